@@ -44,9 +44,10 @@ type sessionParts struct {
 
 // partsAnswer is the log's answer to an ask, at the cluster time t.
 type partsAnswer struct {
-	at       Located
-	t, bound int64
-	lease    *partsLease
+	at        Located
+	t, bound  int64
+	lease     *partsLease
+	lastLimit uint64 // the serial of the newest limit at t
 }
 
 // live returns how many parts the log leases to the session at t.
@@ -136,7 +137,7 @@ func (m *model) askParts(at *Located) *Violation {
 		}
 	}
 	if e.Seq > 0 {
-		sp.answer = partsAnswer{*at, m.T, sp.lease.bound, sp.lease}
+		sp.answer = partsAnswer{*at, m.T, sp.lease.bound, sp.lease, m.lastLimit}
 	}
 	return nil
 }

@@ -116,6 +116,6 @@ func (m *model) acceptParts(s *session, sp *sessionParts, e *trace.Event) (bool,
 	}
 	h.size, h.accepted, h.awaitsReplay = e.Amount, sp.answer, false
 	h.start, h.life, h.read = sent.at, e.Life, e.At
-	m.markRemovedDebts(s, sp.limit, m.lastLimit)
+	m.markRemovedDebts(s, sp.limit, sp.answer.lastLimit)
 	return false, nil
 }

@@ -34,6 +34,7 @@ func (d debtor) names(l *limit) bool {
 // debt is what a session owes of a limit, and since when.
 type debt struct {
 	n, since int64
+	serial   uint64 // of the limit that had the debtor's name at that time; 0: none
 	// ambiguous says that limits of several kinds have the debtor's name. A holder does not record
 	// which of them it owes, so the debt is not checked.
 	ambiguous bool
@@ -136,8 +137,10 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 		of.budget = s.owner.budget
 	}
 	var limit int64
+	var serial uint64
 	for _, l := range m.inForce {
 		if of.names(l) {
+			serial = l.serial
 			key, _ := m.families.key(s.owner, l.budget)
 			limit = max(limit, min(l.kind.most(l.amount), l.whole(key)))
 		} else if _, moved := s.debts[debtor{l.budget, l.metric, l.per}]; moved {
@@ -155,7 +158,7 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 	if s.debts == nil {
 		s.debts = make(map[debtor]debt)
 	}
-	if s.debts[of] = (debt{n: e.N, since: e.At}); m.isAmbiguous(of) {
+	if s.debts[of] = (debt{n: e.N, since: e.At, serial: serial}); m.isAmbiguous(of) {
 		s.debts[of] = debt{ambiguous: true}
 	}
 	s.line = nil // what is owed of one level may be held of another
@@ -179,7 +182,9 @@ func (m *model) isAmbiguous(of debtor) bool {
 // the newest limit that the holder can know of; a later one only reuses a name.
 func (m *model) markRemovedDebts(s *session, l *limit, lastLimit uint64) {
 	for of, d := range s.debts {
-		isOwed := func(o *limit) bool { return of.names(o) && o.serial <= lastLimit }
+		isOwed := func(o *limit) bool {
+			return o.serial == d.serial || of.names(o) && o.serial <= lastLimit
+		}
 		if !of.names(l) && !slices.ContainsFunc(m.inForce, isOwed) {
 			d.removed = true
 			s.debts[of] = d

@@ -240,8 +240,6 @@ func TestDebtOnTwoKindsOfOnePeriod(t *testing.T) {
 	checkValid(t, w, 2, Options{})
 }
 
-// TestDebtIsCappedByALoweredLimit: the checker once judged a capped debt before it had read the
-// entry that lowered the limit, and expected more debt than a token bucket's burst.
 // TestDebtAfterALateGrant: a debt ends with its limit, even if a limit of that name exists again
 // when the holder accepts an earlier grant. It stays if the limit was never removed.
 func TestDebtAfterALateGrant(t *testing.T) {
@@ -270,6 +268,8 @@ func TestDebtAfterALateGrant(t *testing.T) {
 	})
 }
 
+// TestDebtIsCappedByALoweredLimit: the checker once judged a capped debt before it had read the
+// entry that lowered the limit, and expected more debt than a token bucket's burst.
 func TestDebtIsCappedByALoweredLimit(t *testing.T) {
 	for script, valid := range map[string]bool{
 		"lower cap":                  true,
