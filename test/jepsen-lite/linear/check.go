@@ -108,7 +108,7 @@ const (
 type checker struct {
 	until  time.Time             // when it gives up
 	ops    []porcupine.Operation // in the order of their calls
-	memory uint64                // the live heap at which it gives up, in bytes
+	memory uint64                // the live heap at which the search stops, in bytes
 
 	picture picture // of those that fit nowhere
 }

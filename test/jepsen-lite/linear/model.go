@@ -2,6 +2,7 @@ package linear
 
 import (
 	"context"
+	"runtime"
 	"runtime/metrics"
 	"slices"
 	"strings"
@@ -35,8 +36,11 @@ func withMemoryLimit(m porcupine.Model, limit uint64, exceeded *bool) porcupine.
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	m.StepContext = func(ctx context.Context, s, in, out any) (bool, any) {
 		if steps++; steps%stepsPerSample == 0 && !*exceeded {
-			metrics.Read(heap)
-			*exceeded = heap[0].Value.Uint64() > limit
+			if metrics.Read(heap); heap[0].Value.Uint64() > limit {
+				runtime.GC() // the figure may be that of an earlier search
+				metrics.Read(heap)
+				*exceeded = heap[0].Value.Uint64() > limit
+			}
 		}
 		if *exceeded {
 			return false, s
