@@ -58,8 +58,7 @@ type proposal struct {
 }
 
 func newCluster(w *world) *cluster {
-	c := &cluster{w: w, leader: -1}
-	c.seqAtUpgrade = map[lease.SessionID]uint64{}
+	c := &cluster{w: w, leader: -1, seqAtUpgrade: map[lease.SessionID]uint64{}}
 	c.replicas = newReplicas(c)
 	c.elect()
 	return c
