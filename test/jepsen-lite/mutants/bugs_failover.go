@@ -57,8 +57,8 @@ var failoverMutants = []Mutant{
 		Means: "a leader that comes back goes on with the clock of its first epoch",
 		Edits: []Edit{
 			{"test/jepsen-lite/sim.cluster", Body, before("firsts map[int]clock")},
-			{"test/jepsen-lite/sim.newCluster", "assign 1 of 2 > literal",
-				"$1{$2, $3, firsts: map[int]clock{}}"},
+			{"test/jepsen-lite/sim.newCluster", "assign 1 of 2 > literal 1 of 2",
+				"$1{$2, $3, $4, firsts: map[int]clock{}}"},
 			{"test/jepsen-lite/sim.cluster.open", "if 2 of 2", before(`
 				if first, ok := c.firsts[c.leader]; ok {
 					c.tick = first
