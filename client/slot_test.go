@@ -45,10 +45,14 @@ func TestSlotsAreHeldUntilReleased(t *testing.T) {
 		f.Put("work", slotsPer(2, 8*time.Second))
 		here, there := open(t, c, "work"), open(t, newClient(t, f), "work")
 		first, second := acquire(t, here), acquire(t, there)
+		// At its deadline, a waiter retries once per round trip until its goroutine runs. Round trips
+		// take no virtual time, so the calls are counted just before.
+		calls := make(chan int, 1)
+		time.AfterFunc(time.Minute-time.Nanosecond, func() { calls <- len(f.Calls()) })
 		if _, err := here.AcquireSlot(within(t, time.Minute)); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("a third slot of two: got %v, want to wait until the deadline", err)
 		}
-		if n := len(f.Calls()); n > 120 {
+		if n := <-calls; n > 60 {
 			t.Errorf("%d calls in a minute", n)
 		}
 		if first.Err() != nil || second.Err() != nil || gone(first) || gone(second) {
