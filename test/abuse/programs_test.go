@@ -38,8 +38,8 @@ var programs = []program{
 		decisions},
 	{"lists", "a thousand budgets are listed in a loop", 128 << 20, alone, lists},
 	{"hellos", "TLS connections are begun in a loop, and not finished", 128 << 20, encrypted, hellos},
-	// A node lets its heap grow by up to 64 MiB between garbage collections.
-	{calmProgram, "a program that only computes", 64 << 20, alone, calm},
+	// A node lets a small heap grow by 32 MiB between garbage collections.
+	{calmProgram, "a program that only computes", 32 << 20, alone, calm},
 }
 
 const (
