@@ -268,6 +268,24 @@ func TestDebtAfterALateGrant(t *testing.T) {
 	})
 }
 
+// TestDebtOnANewerLimit: a late grant does not excuse a debt on a limit that was created after it.
+func TestDebtOnANewerLimit(t *testing.T) {
+	checkEdge(t, "Admit.Owing", func(w *world, owed int64) {
+		older, app := w.put("team", "bytes", 9, second, 0), w.process("app")
+		h := w.open(app, "team", "")
+		h.seq++
+		attempt := h.send()
+		var late []*held
+		w.entry(func() { late = h.charge(1, older) })
+		newer := w.put("team", "calls", 9, second, 0)
+		w.open(app, "team", "").acquire(1, newer) // makes the checker read the edit before the debt
+		h.owe(newer, owed)
+		h.accept(attempt, late...)
+		w.until(2 * second)
+		h.admit(h.acquire(1, newer)[0], 1)
+	})
+}
+
 // TestDebtIsCappedByALoweredLimit: the checker once judged a capped debt before it had read the
 // entry that lowered the limit, and expected more debt than a token bucket's burst.
 func TestDebtIsCappedByALoweredLimit(t *testing.T) {
