@@ -13,12 +13,14 @@ type Kind string
 
 // Events of every recorder.
 const (
-	// KindHeader is the first line of a file: Version, Run, Recorder, Role, Clock, DriftPPM.
+	// KindHeader is the first line of a file: Version, Run, Recorder, Role, Clock, DriftPPM and Wall.
+	// A rotated file also has Stream and Segment.
 	KindHeader Kind = "header"
 	// KindGap says that N events before this one were lost: the recorder's buffer was full or
 	// its disk failed. A trace with a gap can be refuted but not vouched for.
 	KindGap Kind = "gap"
-	// KindEnd is the last line of a file that was closed in order.
+	// KindEnd is the last line of a file that was closed in order. With Segment, the recorder
+	// continues in the file with that number.
 	KindEnd Kind = "end"
 )
 
@@ -261,6 +263,12 @@ type Event struct {
 	// Clock names the clock that At is read from: files with the same one are comparable.
 	Clock    string `json:"clock,omitempty"`
 	DriftPPM int64  `json:"drift_ppm,omitempty"` // max_clock_drift of this recorder
+	// Wall is the wall clock at At, in nanoseconds since 1970. It dates the report and selects
+	// files; no invariant depends on it. Releases up to 0.4.0 omit it.
+	Wall int64 `json:"wall,omitempty"`
+	// Stream identifies the files that one process wrote in sequence, and Segment numbers them from 1.
+	Stream  string `json:"stream,omitempty"`
+	Segment uint64 `json:"segment,omitempty"`
 
 	// Log.
 	Index uint64 `json:"index,omitempty"`

@@ -21,6 +21,9 @@ var fields = [...]field{
 	{name: "role", text: func(e *Event) *string { return &e.Role }},
 	{name: "clock", text: func(e *Event) *string { return &e.Clock }},
 	{name: "drift_ppm", i64: func(e *Event) *int64 { return &e.DriftPPM }},
+	{name: "wall", i64: func(e *Event) *int64 { return &e.Wall }},
+	{name: "stream", text: func(e *Event) *string { return &e.Stream }},
+	{name: "segment", u64: func(e *Event) *uint64 { return &e.Segment }},
 	{name: "index", u64: func(e *Event) *uint64 { return &e.Index }},
 	{name: "term", u64: func(e *Event) *uint64 { return &e.Term }},
 	{name: "epoch", u64: func(e *Event) *uint64 { return &e.Epoch }},
@@ -84,7 +87,7 @@ var fields = [...]field{
 }
 
 // numKinds is more than there are kinds.
-const numKinds = 64
+const numKinds = 128
 
 // known is a kind of the schema and its number in the table.
 type known struct {
@@ -108,6 +111,7 @@ var kinds = func() map[string]known {
 		KindBatch, KindUnused, KindConfirm, KindBatchReplay, KindDecision, KindCharge, KindReject,
 		KindBatchSend, KindBatchAdmit, KindBatchGiveUp,
 		KindParts, KindPartsAccept, KindPartsRelease, KindPartsAdmit, KindPartsRefund,
+		KindCheckpoint, KindCheckpointEnd,
 	} {
 		m[string(k)] = known{k, uint8(i)}
 	}

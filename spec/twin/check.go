@@ -18,6 +18,9 @@ type Options struct {
 	// Horizon is how long, in cluster time, what ended is still known: a lease that nobody
 	// took, after its window; a session, after its end. Zero means DefaultHorizon.
 	Horizon time.Duration
+	// From and To select a period by the recorders' wall clocks. The check covers at least that
+	// period, because it reads whole files. A zero time means no bound.
+	From, To time.Time
 	// OnWindow, if set, is called once for each window of an account that was granted from,
 	// when nothing more can happen to it. Not called once an invariant is violated.
 	OnWindow func(WindowTally)
@@ -222,6 +225,13 @@ func (c *checker) observe(at *Located, in *input) {
 func (r *Report) unknown(format string, args ...any) {
 	if len(r.Reasons) < maxReasons {
 		r.Reasons = append(r.Reasons, fmt.Sprintf(format, args...))
+	}
+}
+
+// unchecked says what the verdict does not cover.
+func (r *Report) unchecked(format string, args ...any) {
+	if len(r.Unchecked) < maxNotes {
+		r.Unchecked = append(r.Unchecked, fmt.Sprintf(format, args...))
 	}
 }
 

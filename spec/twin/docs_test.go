@@ -55,6 +55,9 @@ func TestTheDocumentsAreComplete(t *testing.T) {
 // fieldsOf returns the JSON fields of a struct and of its parts, but for those of events.
 func fieldsOf(of reflect.Type) (names []string) {
 	for _, field := range reflect.VisibleFields(of) {
+		if !field.IsExported() {
+			continue
+		}
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		names = append(names, name)
 		part := field.Type

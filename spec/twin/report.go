@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math/bits"
+	"time"
 
 	"github.com/leased-io/leased/trace"
 )
@@ -29,6 +30,16 @@ type Report struct {
 	Violation *Violation `json:"violation,omitempty"` // with Invalid: the first one
 	Reasons   []string   `json:"reasons,omitempty"`   // with Unknown
 	Notes     []string   `json:"notes,omitempty"`     // what a reader of the verdict should know
+	// Unchecked says, in a user's words, what the files hold or imply that the verdict does not cover.
+	Unchecked []string `json:"unchecked,omitempty"`
+
+	// From and To are the checked period, by the nodes' wall clocks. Both are zero if the files have
+	// no wall clock readings.
+	From time.Time `json:"from,omitzero"`
+	To   time.Time `json:"to,omitzero"`
+	// Checkpoint is the log index of the checkpoint at which the check began, or 0 if it began with
+	// the cluster's first entry.
+	Checkpoint uint64 `json:"checkpoint,omitempty"`
 
 	Run      string   `json:"run"`
 	Nodes    []string `json:"nodes"` // recorders, each once
