@@ -59,5 +59,3 @@ func cpuTime(pid int) (used time.Duration, known bool) {
 	}
 	return used, true
 }
-
-func ownGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

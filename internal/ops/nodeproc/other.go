@@ -5,7 +5,6 @@ package nodeproc
 import (
 	"context"
 	"net"
-	"syscall"
 	"time"
 )
 
@@ -19,5 +18,3 @@ func reserveTCP(ctx context.Context) (Port, error) {
 }
 
 func cpuTime(int) (used time.Duration, known bool) { return 0, false }
-
-func ownGroup() *syscall.SysProcAttr { return nil }

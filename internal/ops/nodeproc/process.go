@@ -1,11 +1,12 @@
 // Package nodeproc runs "leased serve" as a child process, and reserves loopback ports for it. The
-// bench command and internal/testing/testcluster use it.
+// commands bench and dev, and internal/testing/testcluster, use it.
 package nodeproc
 
 import (
 	"bufio"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"regexp"
@@ -21,12 +22,14 @@ const (
 	stopTimeout = 20 * time.Second
 	// maxQuoted is how much of a node's log an error quotes, in bytes: the end of it has the reason.
 	maxQuoted = 500
+	// ExitOnEOFFlag is the hidden flag that makes "leased serve" stop when standard input is closed.
+	ExitOnEOFFlag = "exit-on-stdin-eof"
 )
 
 // readyLine is what "leased serve" prints once its node knows a leader.
 var readyLine = regexp.MustCompile(`^leased: node \S+ is ready: api ([^,]+), `)
 
-// Config describes one node. It maps to flags that every release has.
+// Config describes one node. Except for ExitWithParent, it maps to flags that every release has.
 type Config struct {
 	// Command is the program and its first arguments, such as {"leased", "serve", "--hold-upgrade"}.
 	Command           []string
@@ -38,12 +41,16 @@ type Config struct {
 	LogFile string
 	// OwnGroup starts the node in its own process group, which Ctrl-C at a terminal does not reach.
 	OwnGroup bool
+	// ExitWithParent makes the node shut down when this process exits, even by SIGKILL. The node's
+	// standard input is then a pipe from this process, which works on every operating system.
+	ExitWithParent bool
 }
 
 // Process is a node that was started. The caller must end it with Stop or Kill.
 type Process struct {
 	cfg   Config
 	cmd   *exec.Cmd
+	stdin io.Closer     // nil without ExitWithParent
 	ready chan string   // size 1: the API address
 	done  chan struct{} // closed when the process has exited
 	err   error         // of the exit; read after done
@@ -67,6 +74,12 @@ func Start(cfg Config) (*Process, error) {
 	p.cmd.Stderr = log
 	if cfg.OwnGroup {
 		p.cmd.SysProcAttr = ownGroup()
+	}
+	if cfg.ExitWithParent {
+		p.cmd.Args = append(p.cmd.Args, "--"+ExitOnEOFFlag)
+		if p.stdin, err = p.cmd.StdinPipe(); err != nil {
+			return nil, err
+		}
 	}
 	out, err := p.cmd.StdoutPipe()
 	if err != nil {
@@ -103,6 +116,9 @@ func (p *Process) WaitReady(ctx context.Context) (api string, err error) {
 // Stop shuts the node down with SIGTERM. It returns an error unless the node exits with code 0.
 func (p *Process) Stop() error {
 	_ = p.cmd.Process.Signal(syscall.SIGTERM) // it may have exited already
+	if p.stdin != nil {
+		_ = p.stdin.Close() // Windows has no SIGTERM
+	}
 	timer := time.NewTimer(stopTimeout)
 	defer timer.Stop()
 	select {
@@ -131,6 +147,15 @@ func (p *Process) Exited() bool {
 	default:
 		return false
 	}
+}
+
+// Done returns a channel that is closed when the process has exited.
+func (p *Process) Done() <-chan struct{} { return p.done }
+
+// Wait blocks until the process has exited, and returns how it exited.
+func (p *Process) Wait() *os.ProcessState {
+	<-p.done
+	return p.cmd.ProcessState
 }
 
 // PID returns the process ID.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/ops/daemon"
+	"github.com/leased-io/leased/internal/ops/nodeproc"
 	"github.com/leased-io/leased/node"
 )
 
@@ -22,6 +23,7 @@ type serveFlags struct {
 	cli.LogFlags
 	httpAPIListen string
 	otlpEndpoint  string
+	exitOnEOF     bool
 }
 
 // NewServe returns the "serve" command.
@@ -52,10 +54,21 @@ node forms a cluster. Three nodes tolerate one node failure, and five nodes tole
 			for _, name := range ignoredEnvVars(cmd.Flags()) {
 				cfg.Logger.Warn("environment variable has no effect: use the flag", "variable", name)
 			}
-			return serve(cmd.Context(), cfg, cmd.OutOrStdout())
+			ctx, cancel := context.WithCancel(cmd.Context())
+			defer cancel()
+			if f.exitOnEOF {
+				go func() { // a read cannot be cancelled, so this may end only with the process
+					defer cancel()
+					_, _ = io.Copy(io.Discard, cmd.InOrStdin()) // an error counts as the end of input
+				}()
+			}
+			return serve(ctx, cfg, cmd.OutOrStdout())
 		},
 	}
 	f.addFlags(cmd.Flags())
+	cmd.Flags().BoolVar(&f.exitOnEOF, nodeproc.ExitOnEOFFlag, false,
+		"shut down when standard input is closed; for 'leased dev'")
+	cmd.Flags().Lookup(nodeproc.ExitOnEOFFlag).Hidden = true
 	return cmd
 }
 
