@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/budgetcmd"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clustercmd"
+	"github.com/leased-io/leased/cmd/leased/internal/devcmd"
 	"github.com/leased-io/leased/cmd/leased/internal/servecmd"
 	"github.com/leased-io/leased/cmd/leased/internal/toolcmd"
 )
@@ -28,6 +29,7 @@ func newRoot(endpoints string) *cobra.Command {
 		budgetcmd.NewShadow(endpoints),
 		clustercmd.NewCluster(endpoints), clustercmd.NewStatus(endpoints), clustercmd.NewTop(endpoints),
 		doctor, accesscmd.NewAccess(endpoints), accesscmd.NewAudit(endpoints), accesscmd.NewCert(),
+		devcmd.NewDev(endpoints),
 		servecmd.NewLocal(), toolcmd.NewDemo(), toolcmd.NewBench(), toolcmd.NewTrace(), newVersion(),
 		&cobra.Command{Use: "exit-codes", Short: "Exit codes", Long: exitHelp()},
 		&cobra.Command{Use: "environment", Short: "Environment variables", Long: environmentHelp()},
@@ -37,6 +39,7 @@ func newRoot(endpoints string) *cobra.Command {
 (requests, tokens) and grants short leases to limiters in your processes. Limiters admit requests
 locally, and together they never admit more than the budget.
 
+  leased dev                           run a local three-node cluster for development
   leased demo                          run a demo cluster with traffic and a failover
   leased serve --bootstrap-expect 1    run a single-node cluster`
 	root.Version = buildVersion()

@@ -6,8 +6,8 @@
 // A command writes its result to standard output and returns an error instead of printing it. Run
 // prints that error as one line and maps it to an exit code, whose number never changes.
 //
-// Package main calls Run. The command groups (budgetcmd, accesscmd, clustercmd, servecmd and
-// toolcmd) build their commands from the rest.
+// Package main calls Run. The command groups (budgetcmd, accesscmd, clustercmd, devcmd, servecmd
+// and toolcmd) build their commands from the rest.
 package cli
 
 import (
