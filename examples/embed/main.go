@@ -1,7 +1,9 @@
 // Embed shows a limiter inside a program: it spends a budget as fast as it is admitted, and prints
-// how much that is each second. Start several: together they stay within the budget.
+// how much that is each second, and how few RPCs its decisions have needed. Start several: together
+// they stay within the budget. The arguments are API addresses; the default is that of leased dev.
 //
-//	go run ./examples/embed -budget llm 127.0.0.1:7101 127.0.0.1:7201 127.0.0.1:7301
+//	leased dev
+//	go run ./examples/embed -duration 3s
 package main
 
 import (
@@ -23,16 +25,27 @@ func main() {
 	budget := flag.String("budget", "llm", "name of the budget")
 	key := flag.String("key", "", "account key in a keyed budget")
 	record := flag.String("trace", "", "record a trace of the limiter in this file, NAME.jsonl")
+	duration := flag.Duration("duration", 0, "stop after this time (default: at Ctrl-C)")
 	flag.Parse()
+	if *duration < 0 {
+		fmt.Fprintf(os.Stderr, "embed: -duration is %s: it must not be negative\n", *duration)
+		os.Exit(2)
+	}
+	endpoints := flag.Args()
+	if len(endpoints) == 0 {
+		endpoints = []string{"127.0.0.1:7101"}
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, flag.Args(), *budget, *key, *record); err != nil {
+	if err := run(ctx, endpoints, *budget, *key, *record, *duration); err != nil {
 		fmt.Fprintln(os.Stderr, "embed:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, endpoints []string, budget, key, record string) (err error) {
+func run(
+	ctx context.Context, endpoints []string, budget, key, record string, duration time.Duration,
+) (err error) {
 	var options []client.Option
 	if record != "" { // 'leased trace check' judges it together with the traces of the nodes
 		header := trace.Event{Run: "default", Role: trace.RoleFleet, Recorder: filepath.Base(record)}
@@ -56,6 +69,16 @@ func run(ctx context.Context, endpoints []string, budget, key, record string) (e
 	if err != nil {
 		return err
 	}
+	if duration > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, duration)
+		defer cancel()
+	}
+	return spend(ctx, l)
+}
+
+// spend uses the limiter until ctx ends. It prints a line each second, and the totals at the end.
+func spend(ctx context.Context, l *client.Limiter) error {
 	one := client.Cost{} // of each metric
 	for _, limit := range l.Status().Limits {
 		one[limit.Metric] = 1
@@ -65,15 +88,23 @@ func run(ctx context.Context, endpoints []string, budget, key, record string) (e
 		var denied *client.DeniedError
 		switch {
 		case ctx.Err() != nil:
+			fmt.Printf("total: %s\n", totals(l))
 			return nil
 		case !errors.Is(err, context.DeadlineExceeded):
 			return err
 		case errors.As(err, &denied):
-			fmt.Printf("%d admitted, more in %s\n", admitted, denied.RetryAfter.Round(time.Millisecond))
+			fmt.Printf("%d admitted, more in %s (so far %s)\n", admitted,
+				denied.RetryAfter.Round(time.Millisecond), totals(l))
 		default:
-			fmt.Printf("%d admitted\n", admitted)
+			fmt.Printf("%d admitted (so far %s)\n", admitted, totals(l))
 		}
 	}
+}
+
+// totals compares the limiter's decisions with its requests to the cluster.
+func totals(l *client.Limiter) string {
+	n := l.Status().Counters
+	return fmt.Sprintf("%d decisions with %d RPCs", n.Admitted+n.Denied, n.Calls)
 }
 
 // second spends one cost after the other for a second. It returns how many, and the error that

@@ -1,9 +1,9 @@
 // Handler is a web server with a rate limit per user that all of its replicas share. The Api-Key
-// header identifies the user. docs/integrations/go.md describes the middleware.
+// header identifies the user. docs/integrations/go.md describes the middleware. The arguments are
+// API addresses; the default is that of leased dev, whose example budgets include "users".
 //
-//	echo "budgets: [{name: users, keyed: true, limits: [{metric: requests, amount: 3, per: 1m}]}]" |
-//		leased budget apply -f -
-//	go run ./examples/handler 127.0.0.1:7101
+//	leased dev
+//	go run ./examples/handler
 //	curl -i -H 'Api-Key: ann' http://127.0.0.1:8081
 package main
 
@@ -20,7 +20,11 @@ import (
 func main() {
 	address := flag.String("listen", "127.0.0.1:8081", "address to listen on")
 	flag.Parse()
-	c, err := client.New(flag.Args())
+	endpoints := flag.Args()
+	if len(endpoints) == 0 {
+		endpoints = []string{"127.0.0.1:7101"}
+	}
+	c, err := client.New(endpoints)
 	if err != nil {
 		log.Fatal(err)
 	}
