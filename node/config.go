@@ -127,8 +127,11 @@ type Config struct {
 
 	// Logger takes the node's logs; nil means slog.Default().
 	Logger *slog.Logger
-	// TraceDir gets a trace file per start of the node; empty: no trace.
+	// TraceDir is the directory of the node's rotated trace files; empty: no trace.
 	TraceDir string
+	// TraceMaxBytes is the disk budget of TraceDir, at least trace.MinMaxBytes; 0 means
+	// trace.DefaultMaxBytes.
+	TraceMaxBytes int64
 	// Run names the cluster's life in traces; empty means "default". The checker does not mix files of
 	// different runs, so a cluster that is founded anew needs another name.
 	Run string

@@ -114,7 +114,7 @@ func (n *Node) openStores(context.Context) (err error) {
 	if err := n.openGate(); err != nil {
 		return fmt.Errorf("certificates: %w", err)
 	}
-	n.recorder, err = newRecorder(n.cfg, n.id)
+	n.recorder, err = newRecorder(n.cfg, n.id, n.log)
 	return err
 }
 
@@ -339,7 +339,7 @@ func (n *Node) unwind() {
 	if n.network != nil {
 		_ = n.network.Close()
 	}
-	_ = n.recorder.close()
+	n.recorder.close()
 	if n.data != nil {
 		_ = n.data.close()
 	}

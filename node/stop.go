@@ -98,7 +98,7 @@ func (n *Node) end(polite bool) {
 	if !polite {
 		// What this node proposed is recorded. What raft still does is not, as after a crash. While the
 		// state is read no entry is applied, so that none is recorded in part.
-		n.fsm.View(func(*fsm.State) { problems = append(problems, n.recorder.close()) })
+		n.fsm.View(func(*fsm.State) { n.recorder.close() })
 	}
 	n.reader.close()
 	<-n.reader.done
@@ -121,7 +121,8 @@ func (n *Node) end(polite bool) {
 		}
 		problems = append(problems, n.finder.stop())
 	}
-	problems = append(problems, n.data.close(), n.recorder.close())
+	problems = append(problems, n.data.close())
+	n.recorder.close()
 	n.serving.Wait()
 	n.mu.Lock()
 	n.err = errors.Join(append(problems, n.failures...)...)

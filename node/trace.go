@@ -2,39 +2,41 @@ package node
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"time"
+	"log/slog"
 
 	"github.com/leased-io/leased/trace"
 )
 
-// recorder writes a node's trace file. The zero recorder records nothing.
-type recorder struct{ writer *trace.Writer }
+// recorder writes a node's trace files. The zero recorder records nothing.
+type recorder struct {
+	writer *trace.Writer
+	log    *slog.Logger
+}
 
-// newRecorder creates a trace file. Each start of a node gets its own, because the node replays its
-// log.
-func newRecorder(cfg Config, id string) (recorder, error) {
+// newRecorder starts a stream of trace files. Each start of a node gets its own, because the node
+// replays its log.
+func newRecorder(cfg Config, id string, log *slog.Logger) (recorder, error) {
 	if cfg.TraceDir == "" {
 		return recorder{}, nil
-	}
-	if err := os.MkdirAll(cfg.TraceDir, 0o755); err != nil {
-		return recorder{}, fmt.Errorf("trace directory: %w", err)
 	}
 	clock := cfg.TraceClock
 	if clock.Now == nil {
 		clock = trace.SystemClock()
 	}
-	name := fmt.Sprintf("%s-%d.jsonl", id, time.Now().UnixNano())
 	header := trace.Event{
 		Run:      cmp.Or(cfg.Run, DefaultConfig().Run),
 		Recorder: id,
 		Role:     trace.RoleNode,
 		DriftPPM: cfg.DriftPPM,
 	}
-	w, err := trace.Create(filepath.Join(cfg.TraceDir, name), header, clock)
-	return recorder{w}, err
+	w, err := trace.CreateDir(cfg.TraceDir, header, clock,
+		trace.WithMaxBytes(cfg.TraceMaxBytes), trace.WithLogger(log))
+	if err != nil {
+		return recorder{}, fmt.Errorf("trace directory: %w", err)
+	}
+	return recorder{w, log}, nil
 }
 
 // record records an event. It never blocks.
@@ -61,10 +63,10 @@ func (r recorder) now() int64 {
 	return r.writer.Now()
 }
 
-// close writes out what was recorded. Later events are dropped.
-func (r recorder) close() error {
-	if r.writer == nil {
-		return nil
+// close writes out what was recorded. Later events are dropped. A trace that could not be written
+// is no failure of the node, and the writer has logged it.
+func (r recorder) close() {
+	if r.writer != nil && errors.Is(r.writer.Close(), trace.ErrStalled) {
+		r.log.Warn("the end of the trace was not written, because the disk does not respond")
 	}
-	return r.writer.Close()
 }

@@ -10,59 +10,168 @@ import (
 // run writes what is queued until Close. It is the only one that touches the file.
 func (w *Writer) run() {
 	defer close(w.done)
-	defer func() { w.keepError(w.file.file.Close()) }()
 	timer := time.NewTimer(w.delay)
 	timer.Stop()
-	var spare []byte
-	var lost int64 // events of batches that could not be written, not yet told in a gap
+	var tick <-chan time.Time
+	if w.dir != nil {
+		ticker := time.NewTicker(checkInterval)
+		defer ticker.Stop()
+		tick = ticker.C
+		w.dir.prune()
+	}
 	for {
 		var written chan struct{}
 		select {
 		case <-w.wake:
-			if w.queued() < batchBytes {
+			if !w.hasFullBatch() {
 				timer.Reset(w.delay)
 				continue
 			}
 		case <-timer.C:
+		case <-tick:
 		case written = <-w.flush:
 		case <-w.stop:
-			w.drain(spare, lost)
+			w.drain()
+			w.finish()
 			return
 		}
 		timer.Stop()
-		spare, lost = w.drain(spare, lost)
+		w.drain()
 		if written != nil {
 			close(written)
 		}
 	}
 }
 
-func (w *Writer) queued() int {
+func (w *Writer) hasFullBatch() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.queue.lines)
+	return w.queued >= batchBytes || len(w.sealed) > 0
 }
 
-// drain swaps the queue for spare and writes it, after a gap that tells of the lost events
-// before it. It returns the buffer to use next time and how many events are now untold.
-func (w *Writer) drain(spare []byte, lost int64) ([]byte, int64) {
+// drain writes everything that is queued.
+func (w *Writer) drain() {
+	batches := w.take()
+	for i, b := range batches {
+		batches[i] = batch{} // a long queue and its checkpoints are freed as they are written
+		w.writeBatch(b)
+		w.spare = reusable(b.lines)
+		if b.boundary != nil {
+			w.writeBoundary(b.boundary)
+		}
+	}
+	if w.dir != nil {
+		w.checkRotation()
+	}
+}
+
+// take empties the queue. The count of the events that were dropped at its end stays, because more
+// may follow.
+func (w *Writer) take() []batch {
 	w.mu.Lock()
-	b := w.queue
-	w.queue = batch{lines: spare[:0]}
-	w.mu.Unlock()
-	if len(b.lines) == 0 {
-		return reusable(b.lines), lost
+	defer w.mu.Unlock()
+	last := w.queue
+	w.queue = batch{lines: w.spare[:0]}
+	if !w.closed {
+		w.queue.lost, last.lost = last.lost, 0
 	}
-	lines := b.lines
-	if lost > 0 {
-		gap := Event{Kind: KindGap, At: w.clock.Now(), N: lost}
-		lines = append(appendEvent(nil, &gap), lines...)
+	batches := append(w.sealed, last)
+	w.sealed, w.spare, w.queued = nil, nil, 0
+	return batches
+}
+
+func (w *Writer) writeBatch(b batch) {
+	if len(b.lines) > 0 && !w.write(b.lines) {
+		w.unreported += b.events + b.gaps
+		w.lostTotal.Add(b.events)
+	} else if b.entries && w.dir != nil {
+		w.dir.current.hasLog = true
 	}
-	if err := w.file.write(lines); err != nil {
+	w.unreported += b.lost
+}
+
+// write appends lines to the file, and reports whether it could.
+func (w *Writer) write(lines []byte) bool {
+	var err error
+	switch {
+	case w.dir != nil && (w.unreported > 0 || w.dir.current.path == ""):
+		return false // the next file resumes the recording
+	case w.dir != nil:
+		err = w.dir.write(&w.file, lines)
+	case w.unreported > 0:
+		err = w.file.write(append(appendGap(nil, w.clock.Now(), w.unreported), lines...))
+	default:
+		err = w.file.write(lines)
+	}
+	if err != nil {
 		w.keepError(err)
-		return reusable(b.lines), lost + b.events
+		return false
 	}
-	return reusable(b.lines), 0
+	w.unreported = 0
+	return true
+}
+
+func (w *Writer) writeBoundary(b *boundary) {
+	if w.dir != nil {
+		w.rotate(b)
+	}
+	if b.checkpoint == nil {
+		return
+	}
+	size, ok := w.writeCheckpoint(b)
+	if !ok {
+		w.unreported++
+		w.lostTotal.Add(1)
+	}
+	if w.dir != nil {
+		w.dir.checkpointWritten(b, size, ok)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.checkpoints--
+	if w.dir != nil {
+		w.rotateAt = w.dir.rotateAt()
+	}
+}
+
+// writeCheckpoint streams a checkpoint to the file. It returns the bytes written, and whether they
+// are the whole checkpoint.
+func (w *Writer) writeCheckpoint(b *boundary) (size int64, ok bool) {
+	if w.dir != nil && w.dir.current.path == "" {
+		return 0, false
+	}
+	var lines []byte
+	for e := range b.checkpoint {
+		dated := *e
+		dated.At = b.at
+		start := len(lines)
+		if lines = appendEvent(lines, &dated); len(lines)-start > MaxLine {
+			return size, false
+		}
+		if len(lines) >= batchBytes {
+			if !w.write(lines) {
+				return size, false
+			}
+			size, lines = size+int64(len(lines)), lines[:0]
+		}
+	}
+	return size + int64(len(lines)), len(lines) == 0 || w.write(lines)
+}
+
+// finish ends the last file.
+func (w *Writer) finish() {
+	if w.dir == nil {
+		w.write(appendEvent(nil, &Event{Kind: KindEnd, At: w.clock.Now()}))
+		w.keepError(w.file.file.Close())
+		return
+	}
+	w.dir.prune() // while the last file is open, so that it stays even if it exceeds the budget
+	w.closeSegment(w.clock.Now(), 0)
+	w.dir.logLoss(w.Lost(), true)
+}
+
+func appendGap(b []byte, at, lost int64) []byte {
+	return appendEvent(b, &Event{Kind: KindGap, At: at, N: lost})
 }
 
 // reusable returns a buffer for the next batch, or nil if the last batch left most of a large one
@@ -77,15 +186,18 @@ func reusable(used []byte) []byte {
 // output is the file, written in runs of whole lines. A run that fails is cut off again, so
 // that the file always ends at a line, or at most in a torn one if the process dies.
 type output struct {
-	file interface {
-		io.WriterAt
-		io.Closer
-		Truncate(size int64) error
-	}
+	file     file
 	size     int64
 	compress bool
 	encoder  *zstd.Encoder
 	frame    []byte
+}
+
+// file is the part of os.File that output uses.
+type file interface {
+	io.WriterAt
+	io.Closer
+	Truncate(size int64) error
 }
 
 // write appends lines; compressed, they make one zstd frame, so that what is on disk can be

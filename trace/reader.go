@@ -29,8 +29,8 @@ func (e *FormatError) Error() string {
 	return fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Reason)
 }
 
-// Reader reads one trace file from its beginning, strictly: what it does not understand is an
-// error, never skipped. It is not safe for concurrent use.
+// Reader reads one trace file, or the files of one stream, from the beginning and strictly: what it
+// does not understand is an error, never skipped. It is not safe for concurrent use.
 type Reader struct {
 	name     string
 	file     io.Closer
@@ -40,7 +40,10 @@ type Reader struct {
 	header   Event
 	event    Event // what Next read; here because it would escape to the heap
 	line     int
-	complete bool
+	complete bool     // the current file's end line was read
+	segment  uint64   // the current file's number
+	follows  uint64   // the number of the next file, according to the end line
+	rest     []string // the files of the stream that are not open yet
 	torn     bool
 	err      error // sticky; io.EOF at the end
 }
@@ -88,7 +91,7 @@ func newReader(name string, f io.ReadCloser) (*Reader, error) {
 		}
 		return nil, err
 	}
-	r.header = header
+	r.header, r.segment = header, header.Segment
 	return r, nil
 }
 
@@ -143,18 +146,22 @@ func checkHeader(h Event) error {
 	return nil
 }
 
-// Name returns the file's path as it was opened.
+// Name returns the current file's path as it was opened.
 func (r *Reader) Name() string { return r.name }
 
-// Header returns the first line.
+// Header returns the first line of the first file.
 func (r *Reader) Header() Event { return r.header }
 
 // Line returns the number of the line that Next returned last; the header is line 1.
 func (r *Reader) Line() int { return r.line }
 
-// Complete reports whether the end line was met: the file was closed in order. It is known
-// when Next has returned io.EOF.
-func (r *Reader) Complete() bool { return r.complete }
+// Complete reports whether the recorder was closed in order: the last file has an end line that
+// names no next file. It is known when Next has returned io.EOF.
+func (r *Reader) Complete() bool { return r.complete && r.follows == 0 }
+
+// Continues reports whether the last file was rotated: its end line names a next file, which was
+// not read. It is known when Next has returned io.EOF.
+func (r *Reader) Continues() bool { return r.follows != 0 }
 
 // Torn reports whether the file ends in the middle of a line (or compressed frame): its writer
 // died while writing. The piece is not returned. It is known when Next has returned io.EOF.
@@ -183,6 +190,9 @@ func (r *Reader) Next() (Event, error) {
 func (r *Reader) Read(e *Event) error {
 	if r.err == nil {
 		r.err = r.next(e)
+		for r.err != nil && len(r.rest) > 0 && errors.Is(r.err, io.EOF) {
+			r.err = r.nextFile(e)
+		}
 	}
 	return r.err
 }
@@ -197,7 +207,7 @@ func (r *Reader) next(e *Event) error {
 	case e.Kind == KindGap && e.N < 1:
 		return r.malformed(fmt.Sprintf("a gap of %d events; it must be 1 or more", e.N))
 	case e.Kind == KindEnd:
-		r.complete = true
+		r.complete, r.follows = true, e.Segment
 		if err := r.read(e); err != nil {
 			return err
 		}

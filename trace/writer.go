@@ -3,9 +3,11 @@ package trace
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,6 +20,10 @@ const (
 	MaxLine = 16 << 10
 	// batchBytes wakes the writing goroutine without waiting for more.
 	batchBytes = 256 << 10
+	// chunkBytes ends a batch, so that Record never copies a long queue to grow it.
+	chunkBytes = 1 << 20
+	// maxCheckpoints bounds the queued checkpoints, each of which retains a copy of the state.
+	maxCheckpoints = 4
 	// keptBytes is the capacity up to which a buffer is reused, however little of it is needed.
 	keptBytes = 32 << 10
 	// patience bounds Flush and Close: a disk that does not answer must not hold up a stop.
@@ -45,13 +51,15 @@ var (
 type Option func(*Writer)
 
 // WithQueueBytes bounds what may wait for the disk to n bytes of encoded events, at least one
-// line of the greatest length. The default is DefaultQueueBytes.
+// line of the greatest length. The default is DefaultQueueBytes, or 128 MiB for a node
+// that uses CreateDir.
 func WithQueueBytes(n int) Option {
 	return func(w *Writer) { w.limit = max(n, MaxLine) }
 }
 
-// Writer records events to one file. It is safe for concurrent use. Recording never waits for
-// the disk: one goroutine writes, started by Create and joined by Close.
+// Writer records events to one file, or to rotated files in a directory. It is safe for concurrent
+// use. Recording never waits for the disk: one goroutine writes, started by Create or CreateDir and
+// joined by Close.
 type Writer struct {
 	clock Clock
 	limit int // bytes that may be queued
@@ -62,20 +70,41 @@ type Writer struct {
 	stop  chan struct{}      // closed by Close
 	done  chan struct{}      // closed when the goroutine has ended
 
-	file output // the goroutine's alone
+	due       atomic.Bool // see CheckpointDue
+	lostTotal atomic.Int64
 
-	mu     sync.Mutex
-	queue  batch
-	event  Event // the one being encoded; here because it would escape to the heap
-	lost   int64 // events dropped at the queue's end, since the last line queued
-	closed bool
-	err    error // the first one
+	// Only the goroutine changes these, and what dir points to.
+	file       output
+	dir        *directory // nil without rotation
+	unreported int64      // lost events that no gap in a file reports yet
+	spare      []byte     // the buffer of the next batch
+
+	mu          sync.Mutex
+	sealed      []batch // precede queue
+	queue       batch
+	queued      int   // bytes in sealed and queue
+	checkpoints int   // queued or being written
+	recorded    int64 // bytes queued since the last boundary
+	rotateAt    int64 // the value of recorded at which rotation is due
+	closed      bool
+	err         error // the first one
 }
 
-// batch is a run of whole lines.
+// batch is a run of whole lines, and what follows them.
 type batch struct {
-	lines  []byte
-	events int64
+	lines    []byte
+	events   int64
+	gaps     int64 // lost events that the gaps among the lines report
+	entries  bool  // one of the lines is a KindEntry
+	lost     int64 // events dropped after the last line
+	boundary *boundary
+}
+
+// boundary is a point between two events at which a rotating writer starts a new file.
+type boundary struct {
+	at         int64
+	wall       time.Time
+	checkpoint iter.Seq[*Event] // nil if the writer rotates by itself
 }
 
 // Create makes the trace file at path and writes its header, for which it takes Run, Recorder,
@@ -95,7 +124,7 @@ func Create(path string, header Event, clock Clock, opts ...Option) (*Writer, er
 			path, suffixPlain, suffixZstd)
 	}
 	header.Kind, header.Version, header.Clock = KindHeader, Version, clock.Name
-	header.At = clock.Now()
+	header.At, header.Wall = clock.Now(), time.Now().UnixNano()
 	if err := checkHeader(header); err != nil {
 		return nil, fmt.Errorf("trace: %s: %w", path, err)
 	}
@@ -107,13 +136,13 @@ func Create(path string, header Event, clock Clock, opts ...Option) (*Writer, er
 	if err := out.write(appendEvent(nil, &header)); err != nil {
 		return nil, errors.Join(fmt.Errorf("trace: %w", err), f.Close())
 	}
-	w := newWriter(out, clock, delay, opts...)
+	w := newWriter(out, clock, delay).apply(opts)
 	go w.run()
 	return w, nil
 }
 
-func newWriter(out output, clock Clock, delay time.Duration, opts ...Option) *Writer {
-	w := &Writer{
+func newWriter(out output, clock Clock, delay time.Duration) *Writer {
+	return &Writer{
 		clock: clock,
 		limit: DefaultQueueBytes,
 		delay: delay,
@@ -123,6 +152,9 @@ func newWriter(out output, clock Clock, delay time.Duration, opts ...Option) *Wr
 		done:  make(chan struct{}),
 		file:  out,
 	}
+}
+
+func (w *Writer) apply(opts []Option) *Writer {
 	for _, opt := range opts {
 		opt(w)
 	}
@@ -137,40 +169,99 @@ func (w *Writer) Now() int64 { return w.clock.Now() }
 // and counted, and a gap stands in its place. After Close it does nothing.
 func (w *Writer) Record(e Event) {
 	w.mu.Lock()
-	if w.closed {
-		w.mu.Unlock()
-		return
-	}
-	if e.At == 0 {
-		e.At = w.clock.Now()
-	}
-	start := len(w.queue.lines)
-	if w.lost > 0 {
-		w.appendLocked(Event{Kind: KindGap, At: e.At, N: w.lost})
-	}
-	line := len(w.queue.lines)
-	w.appendLocked(e)
-	end := len(w.queue.lines)
-	if end > w.limit || end-line > MaxLine {
-		w.queue.lines = w.queue.lines[:start]
-		w.lost++
-		w.mu.Unlock()
-		return
-	}
-	w.queue.events += 1 + w.lost // a gap that is lost in turn counts what it stood for
-	w.lost = 0
+	before := w.queued
+	queued := w.enqueueLocked(&e)
+	wake := before < batchBytes && w.queued >= batchBytes || before == 0 && queued
 	w.mu.Unlock()
-	if start == 0 || start < batchBytes && end >= batchBytes {
-		select {
-		case w.wake <- struct{}{}:
-		default:
-		}
+	if wake {
+		w.signal()
 	}
 }
 
-func (w *Writer) appendLocked(e Event) {
-	w.event = e
-	w.queue.lines = appendEvent(w.queue.lines, &w.event)
+// enqueueLocked reports whether it has queued e.
+func (w *Writer) enqueueLocked(e *Event) bool {
+	q := &w.queue
+	switch {
+	case w.closed:
+		return false
+	case q.lost > 0 && w.dir != nil: // the gap ends the file, so it lasts until the next boundary
+		w.dropLocked()
+		return false
+	case e.At == 0:
+		e.At = w.clock.Now()
+	}
+	start := len(q.lines)
+	if q.lost > 0 {
+		q.lines = appendGap(q.lines, e.At, q.lost)
+	}
+	line := len(q.lines)
+	q.lines = appendEvent(q.lines, e)
+	added := len(q.lines) - start
+	if w.queued+added > w.limit || len(q.lines)-line > MaxLine {
+		q.lines = q.lines[:start]
+		w.dropLocked()
+		return false
+	}
+	w.queued += added
+	w.recorded += int64(added)
+	q.events++
+	q.gaps, q.lost = q.gaps+q.lost, 0
+	q.entries = q.entries || e.Kind == KindEntry
+	if w.dir != nil && w.recorded >= w.rotateAt {
+		w.requestRotationLocked()
+	}
+	if len(q.lines) >= chunkBytes {
+		w.sealLocked(nil)
+	}
+	return true
+}
+
+func (w *Writer) dropLocked() {
+	w.queue.lost++
+	w.lostTotal.Add(1)
+}
+
+// sealLocked ends the current batch, at a boundary unless that is nil.
+func (w *Writer) sealLocked(b *boundary) {
+	w.queue.boundary = b
+	w.sealed = append(w.sealed, w.queue)
+	w.queue = batch{}
+	if b != nil {
+		w.recorded = 0
+	}
+}
+
+func (w *Writer) signal() {
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Lost returns the number of events that were dropped or could not be written.
+func (w *Writer) Lost() int64 { return w.lostTotal.Load() }
+
+// CheckpointDue reports whether a node's rotating writer needs a call of Checkpoint to start its
+// next file. It costs one atomic load, and is always false for other writers.
+func (w *Writer) CheckpointDue() bool { return w.due.Load() }
+
+// Checkpoint queues the events of a checkpoint, in order with Record, and does not block. A
+// rotating writer starts a new file for them, unless the current one has no entry or checkpoint
+// yet. The writing goroutine iterates events later, and sets their At to the time of this call. It
+// does not retain an event. After a failure or Close it iterates only some of them, or none.
+func (w *Writer) Checkpoint(events iter.Seq[*Event]) {
+	w.mu.Lock()
+	w.due.Store(false)
+	switch {
+	case w.closed:
+	case w.checkpoints == maxCheckpoints:
+		w.dropLocked()
+	default:
+		w.checkpoints++
+		w.sealLocked(&boundary{at: w.clock.Now(), wall: time.Now(), checkpoint: events})
+	}
+	w.mu.Unlock()
+	w.signal()
 }
 
 // Flush returns when all that was recorded before has been given to the operating system, with
@@ -201,12 +292,6 @@ func (w *Writer) Close() error {
 	w.mu.Lock()
 	if !w.closed {
 		w.closed = true
-		at := w.clock.Now()
-		if w.lost > 0 {
-			w.appendLocked(Event{Kind: KindGap, At: at, N: w.lost})
-		}
-		w.appendLocked(Event{Kind: KindEnd, At: at})
-		w.queue.events += w.lost
 		close(w.stop)
 	}
 	w.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"go.uber.org/goleak"
 )
@@ -78,6 +79,10 @@ func TestWhatIsRecordedIsRead(t *testing.T) {
 		}
 		header := nodeHeader
 		header.Kind, header.At, header.Version, header.Clock = KindHeader, 1, Version, "counter"
+		header.Wall = r.Header().Wall
+		if age := time.Since(time.Unix(0, header.Wall)); age < 0 || age > time.Hour {
+			t.Errorf("%s: the header is %v old, want the present", name, age)
+		}
 		if r.Header() != header {
 			t.Errorf("%s: header %+v, want %+v", name, r.Header(), header)
 		}
@@ -175,7 +180,7 @@ func (d *disk) Truncate(size int64) error { d.data = d.data[:size]; return nil }
 func (d *disk) Close() error              { return nil }
 
 func onDisk(d *disk, opts ...Option) *Writer {
-	w := newWriter(output{file: d}, counter(), delayPlain, opts...)
+	w := newWriter(output{file: d}, counter(), delayPlain).apply(opts)
 	go w.run()
 	return w
 }
@@ -239,7 +244,7 @@ func TestOverflowIsAGapAtThePointOfLoss(t *testing.T) {
 
 func TestOverflowBeforeCloseIsTold(t *testing.T) {
 	d := &disk{}
-	w := newWriter(output{file: d}, counter(), delayPlain, WithQueueBytes(1))
+	w := newWriter(output{file: d}, counter(), delayPlain).apply([]Option{WithQueueBytes(1)})
 	for i := range 1000 {
 		w.Record(Event{Kind: KindEntry, Index: uint64(i + 1)})
 	}

@@ -1,0 +1,219 @@
+package trace
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"path/filepath"
+	"time"
+)
+
+// DefaultMaxBytes is the default disk budget of a trace directory.
+const DefaultMaxBytes = 1 << 30
+
+// MinMaxBytes is the smallest disk budget. With less, a file would hold only a few events.
+const MinMaxBytes = 64 << 10
+
+// Bounds of rotation.
+const (
+	// filesPerBudget sets the size of a file, and so how much history one deletion removes.
+	filesPerBudget = 16
+	// maxFileAge is the precision with which a period can be selected by the files' headers.
+	maxFileAge = time.Hour
+	// nodeQueueBytes holds five seconds of a busy node's events while a checkpoint is written.
+	nodeQueueBytes = 128 << 20
+	// checkInterval is how often an idle writer looks at its file's age and existence.
+	checkInterval = time.Second
+	// A writer that loses events starts a new file at most every retryInterval. A node waits for
+	// retryFactor times as long as its last checkpoint took, if that is longer.
+	retryInterval = time.Second
+	retryFactor   = 10
+	// logInterval is the least time between two warnings about lost events.
+	logInterval = time.Minute
+)
+
+// WithMaxBytes sets the disk budget of CreateDir's directory. The default, also for 0, is
+// DefaultMaxBytes. CreateDir rejects less than MinMaxBytes, and Create ignores the option.
+func WithMaxBytes(n int64) Option {
+	return func(w *Writer) {
+		if w.dir != nil && n != 0 {
+			w.dir.budget = n
+		}
+	}
+}
+
+// WithLogger sets where a writer of CreateDir warns about lost events, at most once a minute. The
+// default, also for nil, is slog.Default. Create ignores the option.
+func WithLogger(log *slog.Logger) Option {
+	return func(w *Writer) {
+		if w.dir != nil && log != nil {
+			w.dir.log = log
+		}
+	}
+}
+
+// CreateDir returns a writer of rotated files in dir, which it creates if necessary. It takes Run,
+// Recorder, Role and DriftPPM from header. The writer starts a new file when the current one holds
+// a sixteenth of the disk budget, is an hour old or was deleted, and after it has lost events. A
+// writer with RoleNode does so only in Checkpoint; see CheckpointDue.
+//
+// The budget covers the rotated files of all processes in dir. The writer deletes the oldest ones
+// that no process has open, and never touches other files.
+//
+// A full or failing disk is not an error of CreateDir: the writer drops events until it can write
+// again. A path that is not a directory, or lacks permission, is one.
+//
+// The caller must Close the writer.
+func CreateDir(dir string, header Event, clock Clock, opts ...Option) (*Writer, error) {
+	start := &boundary{at: clock.Now(), wall: time.Now()}
+	header.Kind, header.Version, header.Clock = KindHeader, Version, clock.Name
+	header.Stream = start.wall.UTC().Format(streamLayout) + "-" + rand.Text()[:streamRandom]
+	header.Segment = 0
+	if err := checkHeader(header); err != nil {
+		return nil, fmt.Errorf("trace: %s: %w", dir, err)
+	}
+	if dir == "" {
+		return nil, errors.New("trace: the directory's name is empty")
+	}
+	path, err := filepath.Abs(dir) // the process may change its working directory
+	if err != nil {
+		return nil, fmt.Errorf("trace: %w", err)
+	}
+	w := newWriter(output{}, clock, delayPlain)
+	w.dir = &directory{path: path, header: header, node: header.Role == RoleNode,
+		budget: DefaultMaxBytes, capacity: math.MaxInt64, log: slog.Default()}
+	if w.dir.node {
+		w.limit = nodeQueueBytes
+	}
+	if w.apply(opts); w.dir.budget < MinMaxBytes {
+		return nil, fmt.Errorf("trace: a disk budget of %d bytes; it must be at least %d",
+			w.dir.budget, MinMaxBytes)
+	}
+	w.rotateAt = w.dir.rotateAt()
+	w.file, err = w.dir.create(start)
+	if err != nil && !isDiskFailure(err) {
+		return nil, fmt.Errorf("trace: %w", err)
+	}
+	w.keepError(err)
+	go w.run()
+	return w, nil
+}
+
+// requestRotationLocked starts a new file after the events that are queued, or asks a node for the
+// checkpoint that does.
+func (w *Writer) requestRotationLocked() {
+	switch {
+	case w.closed:
+	case !w.dir.node:
+		w.sealLocked(&boundary{at: w.clock.Now(), wall: time.Now()})
+	case w.checkpoints == 0:
+		w.due.Store(true)
+	}
+}
+
+// checkRotation requests a rotation for the reasons that Record cannot see.
+func (w *Writer) checkRotation() {
+	d := w.dir
+	deleted := d.deleted(w.file.size)
+	d.logLoss(w.Lost(), false)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.rotateAt = d.rotateAt()
+	if len(w.sealed) > 0 {
+		return // the next drain follows at once, and may reach a boundary
+	}
+	var due bool
+	if w.queue.lost > 0 || w.unreported > 0 || deleted || d.current.path == "" {
+		due = !time.Now().Before(d.retryAt)
+	} else {
+		due = w.recorded >= w.rotateAt ||
+			w.recorded >= max(d.checkpointBytes, 1) && time.Since(d.current.created) >= maxFileAge
+	}
+	if due {
+		w.requestRotationLocked()
+		if len(w.sealed) > 0 {
+			w.signal()
+		}
+	}
+}
+
+// rotate ends the current file, and starts the next one at b.
+func (w *Writer) rotate(b *boundary) {
+	d := w.dir
+	intact := w.unreported == 0 && d.current.path != "" && !d.deleted(w.file.size)
+	if intact && b.checkpoint != nil && !d.current.hasLog {
+		return
+	}
+	if !intact {
+		d.retryAt = time.Now().Add(retryInterval)
+	}
+	if !w.closeSegment(b.at, d.header.Segment+1) {
+		d.header.Segment++ // the skipped number stands for the gap that could not be written
+	}
+	w.unreported = 0
+	var err error
+	w.file, err = d.create(b)
+	w.keepError(err)
+	d.prune()
+}
+
+// closeSegment ends the current file, if there is one, with a gap for the lost events and an end
+// line that names the file next. It returns false if those lines could not be written.
+func (w *Writer) closeSegment(at int64, next uint64) bool {
+	d := w.dir
+	if d.current.path == "" {
+		return true
+	}
+	var lines []byte
+	if w.unreported > 0 {
+		lines = appendGap(lines, at, w.unreported)
+	}
+	// Without this, every attempt on a full disk would leave a file with nothing to check.
+	useless := w.unreported > 0 && (!d.current.hasEvents || d.current.badCheckpoint)
+	var err error
+	if !useless {
+		err = d.write(&w.file, appendEvent(lines, &Event{Kind: KindEnd, At: at, Segment: next}))
+	}
+	err = errors.Join(err, d.close(&w.file, useless))
+	w.keepError(err)
+	return err == nil
+}
+
+// rotateAt returns how many bytes of events a file takes after its checkpoint. They are at least
+// as many as the checkpoint has, so that checkpoints are at most half of what is written.
+func (d *directory) rotateAt() int64 {
+	size := max(min(d.budget, d.capacity), MinMaxBytes) / filesPerBudget
+	return max(size-d.checkpointBytes, d.checkpointBytes)
+}
+
+// checkpointWritten notes the checkpoint of b, of which size bytes were written: all, if ok.
+func (d *directory) checkpointWritten(b *boundary, size int64, ok bool) {
+	if retry := b.wall.Add(retryFactor * time.Since(b.wall)); retry.After(d.retryAt) {
+		d.retryAt = retry
+	}
+	d.current.hasLog, d.current.badCheckpoint = true, !ok
+	if !ok {
+		d.checkpointBytes = max(d.checkpointBytes, size)
+		return
+	}
+	if size > d.budget/2 && d.checkpointBytes <= d.budget/2 {
+		d.log.Warn("a trace checkpoint exceeds half of the disk budget, so only one file is retained",
+			"dir", d.path, "checkpoint_bytes", size, "max_bytes", d.budget)
+	}
+	d.checkpointBytes = size
+}
+
+// logLoss warns about the events lost and the failure met since the last warning, if there are any.
+func (d *directory) logLoss(lost int64, closing bool) {
+	if lost == d.loggedLost && d.failure == nil || !closing && time.Since(d.loggedAt) < logInterval {
+		return
+	}
+	cause := "the queue was full"
+	if d.failure != nil {
+		cause = d.failure.Error()
+	}
+	d.log.Warn("trace events are being lost", "dir", d.path, "lost", lost-d.loggedLost, "error", cause)
+	d.loggedAt, d.loggedLost, d.failure = time.Now(), lost, nil
+}
