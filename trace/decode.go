@@ -8,13 +8,23 @@ import (
 	"io"
 )
 
-// decoder turns lines into events. It remembers the last string of each field, because a
-// trace repeats its names: most strings are then not allocated again. And since lines of a kind
-// have the same fields as a rule, it remembers which came after which, and looks there first.
+// decoder turns lines into events. A trace repeats itself, so the decoder predicts each kind from
+// the previous line and each field from the previous field, and verifies a prediction with one
+// comparison. It also keeps the last string of each field, which saves most allocations.
 type decoder struct {
-	last  [len(fields)]string
-	after [numKinds][len(fields) + 1]uint8 // by kind and the number of the field before, plus one
+	last      [len(fields)]string
+	kind      uint8                            // the number of the previous line's kind
+	nextKind  [numKinds]known                  // by the number of the kind before
+	nextField [numKinds][len(fields) + 1]uint8 // by kind and the number of the field before, plus one
 }
+
+// fieldPrefixes has the text that precedes each field's value in a canonical line.
+var fieldPrefixes = func() (prefixes [len(fields)]string) {
+	for i := range fields {
+		prefixes[i] = `,"` + fields[i].name + `":`
+	}
+	return prefixes
+}()
 
 // decode reads one line, without its newline, into e. Canonical lines, as appendEvent writes
 // them, are read by hand; any other JSON takes the slow way, with the same strictness: known
@@ -33,34 +43,32 @@ func (d *decoder) canonical(line []byte, e *Event) bool {
 	*e = Event{}
 	s := scanner{rest: line, ok: true}
 	s.literal(`{"kind":"`)
-	kind, known := kinds[string(s.untilQuote())]
-	e.Kind = kind.kind
-	after := &d.after[kind.number%numKinds]
+	kind := &d.nextKind[d.kind%numKinds]
+	if name := s.untilQuote(); string(kind.kind) != string(name) {
+		*kind = kinds[string(name)]
+	}
+	if kind.kind == "" {
+		return false
+	}
+	e.Kind, d.kind = kind.kind, kind.number
 	s.literal(`,"at":`)
 	e.At = s.int64()
-	next := 0
-	for s.ok && known && len(s.rest) > 0 && s.rest[0] == ',' {
-		s.literal(`,"`)
-		name := s.untilQuote()
-		s.literal(`:`)
-		if guess := int(after[next]); guess >= next && fields[guess].name == string(name) {
-			d.value(&s, guess, e)
-			next = guess + 1
-			continue
+	predicted := &d.nextField[kind.number%numKinds]
+	for next := 0; s.ok && len(s.rest) > 1; {
+		i := int(predicted[next])
+		if i < next || !s.skip(fieldPrefixes[i]) {
+			for i = next; i < len(fields) && !s.skip(fieldPrefixes[i]); i++ {
+			}
+			if i == len(fields) {
+				return false
+			}
+			predicted[next] = uint8(i)
 		}
-		before := next
-		for next < len(fields) && fields[next].name != string(name) {
-			next++
-		}
-		if next == len(fields) {
-			return false
-		}
-		after[before] = uint8(next)
-		d.value(&s, next, e)
-		next++
+		d.value(&s, i, e)
+		next = i + 1
 	}
 	s.literal(`}`)
-	return s.ok && known && len(s.rest) == 0
+	return s.ok && len(s.rest) == 0
 }
 
 func (d *decoder) value(s *scanner, i int, e *Event) {

@@ -1,6 +1,9 @@
 package trace
 
-import "math"
+import (
+	"encoding/binary"
+	"math"
+)
 
 // scanner walks over the tokens of a canonical line. The first thing it does not expect
 // clears ok, and it stays cleared.
@@ -16,6 +19,17 @@ func (s *scanner) literal(text string) {
 		return
 	}
 	s.rest = s.rest[len(text):]
+}
+
+// skip takes text if it comes next, and reports whether it did.
+func (s *scanner) skip(text string) bool {
+	n := len(text)
+	// The last byte rules out most other texts without a call.
+	if len(s.rest) < n || s.rest[n-1] != text[n-1] || string(s.rest[:n]) != text {
+		return false
+	}
+	s.rest = s.rest[n:]
+	return true
 }
 
 // untilQuote takes a string that contains no escape, and its closing quote.
@@ -39,6 +53,13 @@ func (s *scanner) untilQuote() []byte {
 func (s *scanner) uint64() uint64 {
 	var v uint64
 	i := 0
+	for i < 16 && len(s.rest) >= i+8 {
+		digits, ok := eightDigits(binary.LittleEndian.Uint64(s.rest[i:]))
+		if !ok {
+			break
+		}
+		v, i = v*1e8+digits, i+8
+	}
 	for ; i < len(s.rest); i++ {
 		digit := uint64(s.rest[i] - '0')
 		if digit > 9 {
@@ -57,6 +78,18 @@ func (s *scanner) uint64() uint64 {
 	}
 	s.rest = s.rest[i:]
 	return v
+}
+
+// eightDigits returns the number that eight bytes spell in decimal, the first in the lowest byte.
+// It reports false unless all are digits. Instants have 10 to 19 digits, and fill much of a trace.
+func eightDigits(b uint64) (uint64, bool) {
+	const each = 0x0101010101010101
+	if b&(0xf0*each) != '0'*each || (b+6*each)&(0xf0*each) != '0'*each {
+		return 0, false
+	}
+	b = (b & (0x0f * each)) * (10<<8 + 1) >> 8
+	b = (b & 0x00ff00ff00ff00ff) * (100<<16 + 1) >> 16
+	return (b & 0x0000ffff0000ffff) * (10000<<32 + 1) >> 32, true
 }
 
 // int64 takes a number that may be negative.
