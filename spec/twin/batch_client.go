@@ -211,6 +211,7 @@ func (m *model) mayFollow(r *response, a *attempt, clock int) bool {
 // admitCharges books the admission of each charge as that of a whole lease.
 func (m *model) admitCharges(p *process, d *directGrant, at *Located) *Violation {
 	m.report.DirectAdmissions++
+	m.report.Requests++
 	for _, g := range d.charges {
 		if g.forgotten {
 			return refuse("AdmitDirect", "Late", "%s is admitted long after its window", g.direct.id)

@@ -113,6 +113,8 @@ type checker struct {
 	awaitEntry   []*process // these wait for the next entry
 	woken        []*process
 
+	failedOpen, shadowed exemptCounts
+
 	digests  recent
 	members  membersTold
 	state    Located   // the last KindState
@@ -182,11 +184,13 @@ func (c *checker) conclude() *Report {
 			r.Kinds = append(r.Kinds, KindCount{k, n})
 		}
 	}
+	c.listOutside()
 	if r.Violation != nil {
 		r.Verdict, r.Reasons = Invalid, nil
 		return r
 	}
 	c.forgetAll()
+	c.listUnchecked()
 	switch {
 	case r.Entries == 0:
 		r.unknown("no log entry was recorded: nothing was checked")

@@ -80,6 +80,9 @@ func (m *model) credit(e *trace.Event) *Violation {
 	if v := l.kind.present(m, e.Key); v != nil {
 		return v
 	}
+	if l.name == KindBucket {
+		m.used.bucketCredits++
+	}
 	if isCorrection {
 		return m.correctCredit(l, e, until)
 	}

@@ -52,6 +52,26 @@ func TestTheDocumentsAreComplete(t *testing.T) {
 	}
 }
 
+// TestTheManualListsWhatIsNotProved compares the manual with features, which the report uses.
+func TestTheManualListsWhatIsNotProved(t *testing.T) {
+	want, theoremTable := "\n\n", document(t, "spec/proof-details.md")
+	for _, f := range features {
+		switch {
+		case (f.theorem == 0) == (f.manual == ""):
+			t.Errorf("%+v must have either a theorem or an item in the manual", f)
+		case f.theorem == 0:
+			want += "- " + f.manual + "\n"
+		case !strings.Contains(theoremTable, fmt.Sprintf("\n| %d, ", f.theorem)):
+			t.Errorf("spec/proof-details.md has no theorem %d, for %s", f.theorem, f.name)
+		}
+	}
+	_, section, _ := strings.Cut(document(t, "docs/internals/verification.md"),
+		"### What is not proved\n")
+	if section, _, _ = strings.Cut(section, "\n#"); !strings.HasSuffix(section, want) {
+		t.Errorf(`"What is not proved" in docs/internals/verification.md must end with%s`, want)
+	}
+}
+
 // fieldsOf returns the JSON fields of a struct and of its parts, but for those of events.
 func fieldsOf(of reflect.Type) (names []string) {
 	for _, field := range reflect.VisibleFields(of) {

@@ -56,6 +56,9 @@ func (m *model) putBudget(e *trace.Event) *Violation {
 		f.weights != was.weights {
 		m.changes[e.Budget]++
 	}
+	if f.parent != "" && f.parent != m.families[e.Budget].parent {
+		m.used.parents++
+	}
 	m.families[e.Budget] = f
 	m.counts.step(relates)
 	return nil

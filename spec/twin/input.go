@@ -95,7 +95,8 @@ func (c *checker) admit(s source, f feed) error {
 		r.Run = h.Run
 	}
 	if h.Run != r.Run {
-		return refuse("run %q; the files before are of run %q, and runs do not mix", h.Run, r.Run)
+		return refuse("run %q; the files before are of run %q, and runs do not mix: pass only the "+
+			"files of one run, and record each run in its own directory", h.Run, r.Run)
 	}
 	r.Files++
 	in := input{source: s, feed: f, header: h, last: h.At, clock: slices.Index(c.clocks, h.Clock)}

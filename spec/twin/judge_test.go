@@ -313,15 +313,24 @@ func TestReportOfFiles(t *testing.T) {
 		t.Fatalf("got %v, %v", r, err)
 	}
 	var text, out bytes.Buffer
-	if err := r.WriteText(&text); err != nil {
+	if err := errors.Join(r.WriteText(&text), r.WriteDetails(&text)); err != nil {
 		t.Fatal(err)
 	}
-	want := `VALID: run run, 3 nodes, 4 fleet recorders, 8 files, 525 events
+	want := `VALID: no limit was exceeded in 148 recorded admissions (3 nodes, 4 clients), ` +
+		`but other usage was outside the bound.
+Period: 1m6s of cluster time (the files have no dates).
+Busiest: team, 100 of 100 requests in one window of 1s.
+Outside the bound: 2 admissions on other budgets failed open, without a lease.
+Outside the bound: 1 admission on other budgets in shadow mode, which enforcement would have denied.
+Proof: Theorems 1 and 6 cover this run in part. Not proved: admissions without a lease, ` +
+		`restored snapshots, changes of members.
+
+Details of run run: 8 files, 525 events
   in part a run of the proved system: Theorem 1 (window): Elect 4, Ready 4, Read 52, Skip 1, ` +
 		`Do 51, Send 18, Charge 15, Again 2, PutBack 3, Nothing 5, Accept 13, Admit 248, ` +
 		`Return 3, Crash 14
   beyond that system: changed limits 2 (Theorem 6), replaced limits 2 (Theorem 6), ` +
-		`restored snapshots 1 (in no proof), admissions without a lease 2 (in no proof), ` +
+		`admissions without a lease 2 (in no proof), restored snapshots 1 (in no proof), ` +
 		`changes of members 1 (in no proof)
   log         56 entries (1 stale), 4 epochs, 1 restore, cluster time 1m6.1825s
   leases      15 granted in 11 sessions, 376 credits, 45 returned; 3 replays, 4 denials
@@ -367,8 +376,8 @@ func TestViolationInText(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"INVALID: run run",
-		"NoOverGrant is violated: 41 credits were granted; limit 1 of 100 has 40 left",
+		"INVALID: the check found a violation after 60 recorded admissions",
+		"Violation: 41 credits were granted; limit 1 of 100 has 40 left.", "NoOverGrant is violated",
 		"(WindowLease!Books (Limit - avail))",
 		`n1-0.jsonl:`, `{"kind":"grant",`, `"amount":41`,
 	} {

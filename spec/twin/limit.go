@@ -35,6 +35,8 @@ type limit struct {
 	credits
 	parts   limitParts
 	retired *retired // nil: it has not
+
+	features limitFeatures
 }
 
 // newLimit returns the limit that an event brings into force, not yet in a window.
@@ -106,7 +108,7 @@ func (l *limit) account(key string) *account {
 	if a == nil {
 		a = &account{window: w, key: key, tally: WindowTally{
 			Budget: l.budget, Metric: l.metric, Key: key, Limit: l.serial, Kind: l.name,
-			Per: l.per, Span: l.span, Window: l.number,
+			Per: l.per, Span: l.span, Window: l.number, Align: l.align,
 		}}
 		w.byKey[key] = a
 		w.accounts = append(w.accounts, a)
@@ -264,7 +266,7 @@ func (m *model) changeLimit(l *limit, e *trace.Event) *Violation {
 		return refuse("ChangeLimit", "Heir", "limit %d is changed and does not stay empty until %d, "+
 			"when the old cluster's leases of it count no more", l.serial, until)
 	case same && e.Shares == l.shares && e.Blocked == l.blocked && e.Lapse == l.lapses[""] &&
-		!m.mayBePaced(l, e):
+		!m.mayBePaced(l, e.Amount, e.Burst):
 		return refuse("ChangeLimit", "Amount", "limit %d of %d, burst %d is changed, and stays as it is",
 			l.serial, l.amount, l.burst)
 	case e.Until != until || e.OK != (until == 0):
@@ -303,7 +305,7 @@ func (m *model) changeKey(l *limit, e *trace.Event) *Violation {
 		return refuse("ChangeKey", "Alike", "key %q gets a bucket of its own in limit %d; all of a "+
 			"limit are refilled alike", e.Key, l.serial)
 	case e.Amount == 0 && !has || e.Amount > 0 && has && own == set && e.Lapse == l.lapses[e.Key] &&
-		!m.mayBePaced(l, e):
+		!m.mayBePaced(l, e.Amount, e.Burst):
 		return refuse("ChangeKey", "Amount", "key %q has %d of its own of limit %d (%t), and gets %d",
 			e.Key, own.amount, l.serial, has, e.Amount)
 	case e.OK != (until == 0) || e.Until != until:

@@ -36,10 +36,12 @@ const million = 1_000_000
 // What the specification calls by a letter has that name here: T, avail (limit less used), tab
 // (decided and charged of a session), cli (the holder's side of session and lease).
 type model struct {
-	opts   Options
-	report *Report
-	counts counts
-	clocks []string // names; an input's clock is an index
+	opts     Options
+	report   *Report
+	counts   counts
+	used     featureUse
+	untraced untraced
+	clocks   []string // names; an input's clock is an index
 
 	// ClusterClock.
 	T      int64 // cluster time

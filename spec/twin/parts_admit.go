@@ -16,6 +16,9 @@ func (m *model) admitParts(p *process, s *session, sp *sessionParts, at *Located
 	m.report.Credits += e.N
 	m.report.PartsCredits += e.N
 	m.report.Admissions += e.Count
+	if s != nil {
+		m.report.Requests += s.requests.add(e.Limit, e)
+	}
 	if p.gap { // a lease or a refund may be lost
 		return nil
 	}

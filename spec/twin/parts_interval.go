@@ -112,6 +112,7 @@ func (m *model) judgeDeferred(w *watch, until int64) {
 			m.judgeSpend(w, s.located(w.limit))
 		} else if !d.skipped {
 			d.skipped = true
+			m.untraced.lateParts++
 			m.report.note("some admissions of limit %d were recorded too late to be checked against "+
 				"AnyInterval", w.limit.serial)
 		}

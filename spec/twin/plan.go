@@ -167,11 +167,11 @@ func (m *model) carry(e *trace.Event) *Violation {
 // pacesBuckets is the cluster version from which a burst may refill in less than minFill.
 const pacesBuckets = 8
 
-// mayBePaced reports whether an event has the smallest capacity for its rate. That stands for all
+// mayBePaced reports whether a bucket has the smallest capacity for its rate. That stands for all
 // smaller bursts too, so a change between two of those repeats the capacity.
-func (m *model) mayBePaced(l *limit, e *trace.Event) bool {
-	return m.version >= pacesBuckets && l.name == KindBucket && e.Burst > 1 &&
-		e.Burst-1 == product(e.Amount, minFill-1).floor(l.pace())
+func (m *model) mayBePaced(l *limit, amount, burst int64) bool {
+	return m.version >= pacesBuckets && l.name == KindBucket && burst > 1 &&
+		burst-1 == product(amount, minFill-1).floor(l.pace())
 }
 
 // growBursts raises the burst of each override to the proportion that the limit has now. The trace

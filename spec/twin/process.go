@@ -124,10 +124,12 @@ func (c *checker) happens(p *process, at *Located) (blocked bool, err error) {
 	case trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit, trace.KindPartsRefund:
 		return c.happensToParts(p, at)
 	case trace.KindFailOpen:
+		c.failedOpen.add(e)
 		c.report.FailOpen += max(0, e.N)
 		c.counts.step(failOpens)
 		return false, nil
 	case trace.KindShadow:
+		c.shadowed.add(e)
 		c.report.Shadow += max(0, e.N)
 		c.counts.step(failOpens)
 		return false, nil

@@ -4,9 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
-
-	"github.com/leased-io/leased/trace"
 )
 
 // Proved says of which theorems of spec/proof-details.md a valid run is an instance, and
@@ -126,32 +125,13 @@ func (c *checker) proved() *Proved {
 		found.Steps = summed(found.Steps, t.steps, of)
 		p.Theorems = append(p.Theorems, found)
 	}
-	for _, b := range []struct {
-		theorem int
-		provedStep
-	}{
-		{6, provedStep{"changed limits", []step{changes, changesBucket, changesKey, lapses}}},
-		{6, provedStep{"replaced limits", []step{putsEmpty, putsCharged}}},
-		{7, provedStep{"restored clusters", []step{takesOver}}},
-		{0, provedStep{"restored snapshots", []step{restores}}},
-		{0, provedStep{"admissions without a lease", []step{failOpens}}},
-		{0, provedStep{"use beyond what was reserved", []step{owes}}},
-	} {
-		for _, n := range summed(nil, []provedStep{b.provedStep}, &c.counts.steps) {
-			p.Beyond = append(p.Beyond, Beyond{n.Name, n.Count, b.theorem})
+	for _, f := range features {
+		if f.count == nil {
+			continue
 		}
-	}
-	if n := c.kinds[trace.KindCredit]; n > 0 {
-		p.Beyond = append(p.Beyond, Beyond{Name: "credits", Count: n, Theorem: 8})
-	}
-	if n := c.report.PartsGranted; n > 0 {
-		p.Beyond = append(p.Beyond, Beyond{Name: "parts", Count: n, Theorem: 10})
-	}
-	if c.resumed > 0 {
-		p.Beyond = append(p.Beyond, Beyond{Name: "limits resumed from a backup", Count: c.resumed})
-	}
-	if n := len(c.members) - 1; n > 0 { // the first founds the cluster
-		p.Beyond = append(p.Beyond, Beyond{Name: "changes of members", Count: int64(n)})
+		if n := f.count(c); n > 0 {
+			p.Beyond = append(p.Beyond, Beyond{f.name, n, f.theorem})
+		}
 	}
 	return p
 }
@@ -168,6 +148,35 @@ func summed(list []Count, steps []provedStep, of *[numSteps]int64) []Count {
 		}
 	}
 	return list
+}
+
+// describe names the theorems that apply to the run, and the features that none covers.
+func (p *Proved) describe() string {
+	var numbers []int
+	var unproved []string
+	for _, t := range p.Theorems {
+		numbers = append(numbers, t.Number)
+	}
+	for _, b := range p.Beyond {
+		if b.Theorem > 0 {
+			numbers = append(numbers, b.Theorem)
+		} else {
+			unproved = append(unproved, b.Name)
+		}
+	}
+	slices.Sort(numbers)
+	var names []string
+	for _, n := range slices.Compact(numbers) {
+		names = append(names, strconv.Itoa(n))
+	}
+	text := "Theorem " + names[0] + " covers this run"
+	if len(names) > 1 {
+		text = "Theorems " + enumerate(names) + " cover this run"
+	}
+	if len(unproved) > 0 {
+		text += " in part. Not proved: " + strings.Join(unproved, ", ")
+	}
+	return text
 }
 
 func (p *Proved) write(b *bytes.Buffer) {

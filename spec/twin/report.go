@@ -32,6 +32,8 @@ type Report struct {
 	Notes     []string   `json:"notes,omitempty"`     // what a reader of the verdict should know
 	// Unchecked says, in a user's words, what the files hold or imply that the verdict does not cover.
 	Unchecked []string `json:"unchecked,omitempty"`
+	// Outside likewise describes the usage that no limit bounds, such as fail-open admissions.
+	Outside []string `json:"outside,omitempty"`
 
 	// From and To are the checked period, by the nodes' wall clocks. Both are zero if the files have
 	// no wall clock readings.
@@ -79,6 +81,9 @@ type Report struct {
 
 	// Windows counts the windows of accounts that anything was granted from.
 	Windows int64 `json:"windows"`
+	// Requests counts the admitted requests, each once whatever the number of its limits. A request
+	// that draws on leases of several unrelated budgets counts once for each budget.
+	Requests int64 `json:"requests"`
 	// Admissions counts an admission once for each lease or direct charge that it drew on.
 	Admissions int64 `json:"admissions"`
 	Credits    int64 `json:"admitted_credits"`
@@ -128,6 +133,8 @@ type WindowTally struct {
 	Per    int64  `json:"per"`
 	Span   int64  `json:"span"` // how long the window is: per, or a part of it
 	Window int64  `json:"window"`
+	// Align is the calendar unit of an aligned limit, such as "month".
+	Align string `json:"align,omitempty"`
 	// Bound is the largest limit in force while the window was granted from. It says little of a
 	// sliding limit's or a bucket's: the most that the window alone may admit, which is more than
 	// it may together with its neighbours (IntervalTally).

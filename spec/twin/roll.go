@@ -181,6 +181,7 @@ func (m *model) recycle() *Violation {
 		if v := m.everyLevel(s); v != nil {
 			return v
 		}
+		m.noteSessionEnd(s)
 		delete(m.sessions, s.id)
 	}
 	return nil
@@ -233,6 +234,9 @@ func (m *model) forget(g *lease) {
 		m.believes(g)
 	}
 	unknown := g.amount - g.admitted - max(g.givenUp, g.returned)
+	if g.session.process == nil {
+		m.noteUntraced(g, unknown)
+	}
 	switch p := g.session.process; {
 	case g.state == leaseGone || unknown <= 0 || g.slots != nil:
 	case p == nil:
@@ -254,6 +258,7 @@ func (m *model) forget(g *lease) {
 // closeAccount reports a window of an account, of which everything is known.
 func (m *model) closeAccount(a *account) {
 	m.report.Windows++
+	m.noteLimitFeatures(a.window.limit)
 	m.judged(a)
 	m.together(a)
 	if f := m.report.Fullest; a.tally.Kind == KindWindow && (f == nil ||

@@ -54,6 +54,8 @@ type session struct {
 	denied         []seqRange
 	recordsDenials bool
 
+	requests requestCounter
+
 	newest  []newest
 	settled []settlement // of the log
 	leases  []*lease     // granted to it, and perhaps forgotten
@@ -132,6 +134,7 @@ func (m *model) openSession(at *Located) *Violation {
 	s.line = m.lineOf(s, at)
 	m.sessions[e.Session] = s
 	m.report.Sessions++
+	m.noteSessionFeatures(s)
 	m.counts.step(opensSession)
 	return nil
 }

@@ -10,13 +10,13 @@ import (
 	"time"
 )
 
-// WriteText writes the report for people, on one screen: the verdict, why, and what it rests
-// on. A violation comes with the lines that show it.
+// WriteText writes the report for people, on one screen: the Summary, and for a violation the
+// invariant and the trace lines that show it.
 func (r *Report) WriteText(w io.Writer) error {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s: run %s, %s\n", bytes.ToUpper([]byte(r.Verdict)), r.Run, r.summary())
+	b.WriteString(strings.Join(r.Summary(), "\n") + "\n")
 	if v := r.Violation; v != nil {
-		fmt.Fprintf(&b, "\n%s is violated: %s\n", v.Invariant, v.Text)
+		fmt.Fprintf(&b, "\n%s is violated:\n", v.Invariant)
 		for _, i := range Invariants() {
 			if i.Name == v.Invariant {
 				fmt.Fprintf(&b, "  %s (%s)\n", i.Text, i.Rule)
@@ -29,11 +29,17 @@ func (r *Report) WriteText(w io.Writer) error {
 			}
 			fmt.Fprintf(&b, "  %s:%d: %s\n", e.File, e.Line, line)
 		}
-		b.WriteString("\nUp to there:\n")
 	}
-	for _, reason := range r.Reasons {
-		fmt.Fprintf(&b, "  unknown because %s\n", reason)
-	}
+	_, err := w.Write(b.Bytes())
+	return err
+}
+
+// WriteDetails writes what WriteText leaves out: the steps of the proved models that the run took,
+// the checker's counters, and the Notes. After a violation, the counters cover the run up to it.
+func (r *Report) WriteDetails(w io.Writer) error {
+	var b bytes.Buffer
+	fmt.Fprintf(&b, "\nDetails of run %s: %s, %s\n", r.Run, count(int64(r.Files), "file"),
+		count(r.Events, "event"))
 	if r.Proved != nil {
 		r.Proved.write(&b)
 	}
@@ -45,16 +51,13 @@ func (r *Report) WriteText(w io.Writer) error {
 	return err
 }
 
-func (r *Report) summary() string {
-	return fmt.Sprintf("%s, %s, %s, %s",
-		count(int64(len(r.Nodes)), "node"), count(int64(len(r.Fleet)), "fleet recorder"),
-		count(int64(r.Files), "file"), count(r.Events, "event"))
-}
-
 func (r *Report) writeFigures(b *bytes.Buffer) {
 	fmt.Fprintf(b, "  log         %d entries (%d stale), %s, %s, cluster time %s\n",
 		r.Entries, r.Stale, count(r.Epochs, "epoch"), count(r.Restores, "restore"),
 		time.Duration(r.ClusterTime))
+	if r.Checkpoint > 0 {
+		fmt.Fprintf(b, "  checkpoint  after entry %d\n", r.Checkpoint)
+	}
 	fmt.Fprintf(b, "  leases      %d granted in %s, %d credits, %d returned; %s, %s\n",
 		r.Grants, count(r.Sessions, "session"), r.Granted, r.Returned,
 		count(r.Replays, "replay"), count(r.Denials, "denial"))
@@ -103,13 +106,6 @@ func (r *Report) writeFigures(b *bytes.Buffer) {
 	}
 }
 
-func count(n int64, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
 // percent returns part of whole with one decimal, rounded down: 100.0% is all of it.
 func percent(part, whole int64) string {
 	hi, lo := bits.Mul64(uint64(part), 1000)
@@ -118,10 +114,4 @@ func percent(part, whole int64) string {
 	}
 	permille, _ := bits.Div64(hi, lo, uint64(whole))
 	return fmt.Sprintf("%d.%d%%", permille/10, permille%10)
-}
-
-// formatPeriod omits trailing units that are zero. The checker does not import budget.FormatPer,
-// because it shares no code with what it checks.
-func formatPeriod(per time.Duration) string {
-	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(per.String())
 }

@@ -30,7 +30,9 @@ type page struct {
 	Script template.JS
 	Data   json.RawMessage
 
-	Summary   string
+	Headline  string   // without the verdict
+	Summary   []figure // the other lines of Report.Summary
+	Sources   string
 	Figures   []figure
 	Violation *violation
 	Axis      string
@@ -48,13 +50,16 @@ func (t *Timeline) WriteHTML(w io.Writer, report *twin.Report) error {
 	if err != nil {
 		return err
 	}
+	headline, summary := summarize(report)
 	return pageTemplate.Execute(w, &page{
 		Report:    report,
 		Policy:    look.Policy(pageStyle, pageScript),
 		Style:     template.CSS(pageStyle), // our own, whole
 		Script:    template.JS(pageScript), // our own, whole
 		Data:      raw,
-		Summary:   summary(report),
+		Headline:  headline,
+		Summary:   summary,
+		Sources:   sources(report),
 		Figures:   figures(report),
 		Violation: b.Violation,
 		Axis:      b.Axis.Text,

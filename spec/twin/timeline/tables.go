@@ -16,7 +16,21 @@ import (
 
 // What the page says in words and tables, for those who read it without its script.
 
-func summary(r *twin.Report) string {
+// summarize splits the report's summary into its sentence and its lines with headings. The page
+// shows a violation and the reasons for an unknown verdict in sections of their own.
+func summarize(r *twin.Report) (headline string, lines []figure) {
+	for i, line := range r.Summary() {
+		switch heading, text, _ := strings.Cut(line, ": "); {
+		case i == 0:
+			headline = strings.ToUpper(text[:1]) + text[1:]
+		case heading != "Violation" && heading != "Missing":
+			lines = append(lines, figure{heading, text})
+		}
+	}
+	return headline, lines
+}
+
+func sources(r *twin.Report) string {
 	nodes := "no node"
 	if len(r.Nodes) > 0 {
 		nodes = plural(int64(len(r.Nodes)), "node") + " (" + strings.Join(r.Nodes, ", ") + ")"

@@ -39,10 +39,10 @@ func NewShadow(endpoints string) *cobra.Command {
 		Args:              cli.OneArg,
 		ValidArgsFunction: target.Complete(cli.BudgetNames),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if q.From, err = parseUsageTime("--from", from, time.Now()); err != nil {
+			if q.From, err = cli.ParseTime("--from", from, time.Now()); err != nil {
 				return err
 			}
-			if q.To, err = parseUsageTime("--to", to, time.Now()); err != nil {
+			if q.To, err = cli.ParseTime("--to", to, time.Now()); err != nil {
 				return err
 			}
 			q.Budget = args[0]

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	files "github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
@@ -97,30 +96,11 @@ func (u *usageFlags) parse(now time.Time) (err error) {
 		return cli.UsageErrorf("--sum and --group-by are mutually exclusive")
 	}
 	u.query.Hourly = u.by == byHour
-	if u.query.From, err = parseUsageTime("--from", u.from, now); err != nil {
+	if u.query.From, err = cli.ParseTime("--from", u.from, now); err != nil {
 		return err
 	}
-	u.query.To, err = parseUsageTime("--to", u.to, now)
+	u.query.To, err = cli.ParseTime("--to", u.to, now)
 	return err
-}
-
-// parseUsageTime reads a time, which is in UTC unless it has a zone, or an age. Empty text is the
-// zero time.
-func parseUsageTime(flag, text string, now time.Time) (time.Time, error) {
-	if text == "" {
-		return time.Time{}, nil
-	}
-	layouts := []string{"2006-01", time.DateOnly, "2006-01-02T15:04", time.RFC3339}
-	for _, layout := range layouts {
-		if t, err := time.Parse(layout, text); err == nil {
-			return t, nil
-		}
-	}
-	if age, err := files.ParsePer(text); err == nil && age > 0 {
-		return now.Add(-age), nil
-	}
-	return time.Time{}, cli.UsageErrorf("%s is %q: it must be a month (2026-03), a day "+
-		"(2026-03-14), a time (2026-03-14T09:00:00Z) or an age (24h, 7d)", flag, text)
 }
 
 func (u *usageFlags) run(

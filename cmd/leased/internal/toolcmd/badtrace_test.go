@@ -54,7 +54,7 @@ var brokenHeaders = map[string]struct{ from, to, want string }{
 	"no version":     {`"version":1,`, ``, `version 0; this reader knows version 1`},
 	"unknown role":   {`"role":"fleet"`, `"role":"door"`, `role "door"; .*`},
 	"no clock":       {`"clock"`, `"key"`, `the header must name run, recorder and clock`},
-	"another run":    {`"run":"demo-`, `"run":"other-`, `run "[^"]*"; .* runs do not mix`},
+	"another run":    {`"run":"demo-`, `"run":"other-`, `run "[^"]*"; .* runs do not mix: pass .*`},
 	"no header":      {`"kind":"header"`, `"kind":"send"`, `the first line is a send, not a header`},
 	"too much drift": {`"clock"`, `"drift_ppm":1000000,"clock"`, `drift_ppm 1000000; .*`},
 }
@@ -142,7 +142,8 @@ func TestBrokenHeadersAreNamed(t *testing.T) {
 		node := other.nodes()[0]
 		path = filepath.Join(filepath.Dir(path), "z.jsonl")
 		clitest.WriteFile(t, path, node.bytes(t))
-		wantRejected(t, path, "1", `run "r"; the files before are of run "demo-.*", and runs do not mix`)
+		wantRejected(t, path, "1", `run "r"; the files before are of run "demo-.*", and runs do not `+
+			`mix: pass only the files of one run, and record each run in its own directory`)
 	})
 }
 
@@ -199,8 +200,10 @@ func TestTruncatedFilesAreAccepted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := replaceFleetFile(t, test.suffix, test.change)
-			r := leased(t, "", "trace", "check", filepath.Dir(path))
+			r := leased(t, "", "trace", "check", "--verbose", filepath.Dir(path))
 			if r.Code != cli.ExitOK || r.Err != "" || !strings.HasPrefix(r.Out, "VALID: ") ||
+				!strings.Contains(r.Out, "but the check is partial.\n") ||
+				!strings.Contains(r.Out, "crashed or had not stopped ("+filepath.Base(path)) ||
 				!strings.Contains(r.Out, path+" "+test.note) {
 				t.Errorf("%+v", r)
 			}

@@ -73,7 +73,7 @@ func TestCorruptedTraces(t *testing.T) {
 func checkCorruptions(t *testing.T, set string, runs []*traceRun) {
 	t.Helper()
 	for _, run := range runs {
-		leased(t, "", "trace", "check", run.write(t)).WantOut(t, "VALID: run .*")
+		leased(t, "", "trace", "check", run.write(t)).WantOut(t, "VALID: no limit was exceeded .*")
 	}
 	for i, c := range corruptionSets[set] {
 		t.Run(set+"/"+c.name, func(t *testing.T) {

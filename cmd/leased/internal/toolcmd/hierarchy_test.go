@@ -46,7 +46,8 @@ func testHierarchy(t *testing.T) {
 	leased(t, "", "cluster", "backup", file).WantOut(t, ".*")
 	r.stop()
 	leased(t, "", "trace", "check", r.read("first").write(t)).WantOut(t,
-		`VALID: run r,.*fullest +org tokens per 1h, key "acme", window 0: 350 of 350.*`)
+		`VALID: .*\nBusiest: org, key "acme", 350 of 350 tokens in one window of 1h\.\n`+
+			`Proof: Theorem 1 covers this run in part\. Not proved: parent budgets\.\n`)
 	r.startCluster("restored", 0)
 	leased(t, "", "cluster", "restore", file).WantOut(t,
 		"budget org: restored\nbudget team: restored\nbudget app: restored\n.*")

@@ -61,6 +61,6 @@ func spendKind(ctx context.Context, c *client.Client, budget string) error {
 func TestKindsAreRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leased(t, "", "trace", "check", record(t, kindsBudgets, spendKinds).write(t)).WantOut(t,
-			`VALID: run r,.*any time .*: \d+ of 60 \((9\d|100)\.\d%\).*`)
+			`VALID: .*\nBusiest at any time: \w+, (5[4-9]|60) of 60 requests .*`)
 	})
 }

@@ -78,6 +78,6 @@ func holdAllSlots(ctx context.Context, c *client.Client) error {
 func TestSlotsAreRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leased(t, "", "trace", "check", record(t, slotsBudget, useSlots).write(t)).WantOut(t,
-			`VALID: run r,.*any time .*: 3 of 3 \(100\.0%\).*`)
+			`VALID: .*\nBusiest at any time: work, 3 of 3 jobs held at once\.\n.*`)
 	})
 }

@@ -9,7 +9,9 @@ package toolcmd
 
 import (
 	"errors"
+	"io"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -24,12 +26,17 @@ func NewTrace() *cobra.Command {
 	return cli.Group("trace", "Work with recorded traces", newCheck())
 }
 
+// checkCommand holds the flags of "leased trace check".
+type checkCommand struct {
+	opts     twin.Options
+	from, to string
+	htmlPath string
+	verbose  bool
+	output   cli.Format
+}
+
 func newCheck() *cobra.Command {
-	var (
-		output   cli.Format
-		htmlPath string
-		opts     twin.Options
-	)
+	c := &checkCommand{opts: twin.Options{Slack: twin.DefaultSlack}}
 	cmd := &cobra.Command{
 		Use:   "check PATH...",
 		Short: "Check a recorded run against the specification",
@@ -37,38 +44,72 @@ func newCheck() *cobra.Command {
 directory of *.jsonl and *.jsonl.zst files. Pass the files of all nodes and all client processes
 together: missing events cannot be verified.
 
+--from and --to select a period. Each takes a time in UTC, a day, a month, or an age such as 24h.
+The check reads whole files, so it may cover more. The report gives the period that was checked,
+and lists anything that was not checked or was outside the bound.
+
 The exit code is the result: 0 valid, 1 violation, 3 unknown, 2 if the input is not a trace.
 --html also writes a self-contained HTML report, whatever the result.`,
+		Example: `  leased trace check trace
+  leased trace check nodes clients --from 2026-03-14T12:00 --to 2026-03-14T18:00`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			files, err := traceFiles(args)
-			if err != nil {
-				return cli.UsageErrorf("%w", err)
-			}
-			html, err := cli.CreateHTMLFile(htmlPath)
-			if err != nil {
-				return err
-			}
-			defer html.Discard()
-			report, checkErr := checkTrace(html, files, opts)
-			if report == nil {
-				return cli.UsageErrorf("%w", checkErr)
-			}
-			if output == cli.FormatJSON {
-				err = report.WriteJSON(cmd.OutOrStdout())
-			} else {
-				err = report.WriteText(display.EscapeWriter{Writer: cmd.OutOrStdout()})
-			}
-			// The verdict comes first, because it decides the exit code.
-			return errors.Join(verdictError(report), checkErr, err)
-		},
+		RunE: c.run,
 	}
-	opts.Slack = twin.DefaultSlack
-	cli.DurationFlag(cmd.Flags(), &opts.Slack, "slack",
+	flags := cmd.Flags()
+	flags.StringVar(&c.from, "from", "", "the start `time` (default all that is kept)")
+	flags.StringVar(&c.to, "to", "", "the end `time`")
+	cli.DurationFlag(flags, &c.opts.Slack, "slack",
 		"tolerance between two clock readings of one instant")
-	cmd.Flags().StringVar(&htmlPath, "html", "", "also write an HTML report of the run to this `file`")
-	output.AddFlag(cmd)
+	flags.StringVar(&c.htmlPath, "html", "", "also write an HTML report of the run to this `file`")
+	flags.BoolVar(&c.verbose, "verbose", false,
+		"also print the checker's counters and the steps of the proof")
+	c.output.AddFlag(cmd)
 	return cmd
+}
+
+func (c *checkCommand) run(cmd *cobra.Command, args []string) error {
+	if err := c.parsePeriod(time.Now()); err != nil {
+		return err
+	}
+	files, err := traceFiles(args)
+	if err != nil {
+		return cli.UsageErrorf("%w", err)
+	}
+	html, err := cli.CreateHTMLFile(c.htmlPath)
+	if err != nil {
+		return err
+	}
+	defer html.Discard()
+	report, checkErr := checkTrace(html, files, c.opts)
+	if report == nil {
+		return cli.UsageErrorf("%w", checkErr)
+	}
+	// The verdict comes first, because it decides the exit code.
+	return errors.Join(verdictError(report), checkErr, c.print(cmd.OutOrStdout(), report))
+}
+
+func (c *checkCommand) parsePeriod(now time.Time) (err error) {
+	if c.opts.From, err = cli.ParseTime("--from", c.from, now); err != nil {
+		return err
+	}
+	if c.opts.To, err = cli.ParseTime("--to", c.to, now); err != nil {
+		return err
+	}
+	if c.to != "" && !c.opts.From.Before(c.opts.To) {
+		return cli.UsageErrorf("--from is %q: it must be before --to, %q", c.from, c.to)
+	}
+	return nil
+}
+
+func (c *checkCommand) print(w io.Writer, report *twin.Report) error {
+	if c.output == cli.FormatJSON {
+		return report.WriteJSON(w)
+	}
+	w = display.EscapeWriter{Writer: w}
+	if err := report.WriteText(w); err != nil || !c.verbose {
+		return err
+	}
+	return report.WriteDetails(w)
 }
 
 // traceFiles expands paths to a sorted list of distinct trace files.

@@ -40,7 +40,8 @@ func TestTraceCheck(t *testing.T) {
 		code           cli.ExitCode
 		out, err, html string
 	}{
-		{"", "", cli.ExitOK, "VALID: run r, 1 node,", "", `class="verdict valid".*</html>\n$`},
+		{"", "", cli.ExitOK, "VALID: no limit was exceeded in 88 recorded admissions (1 node, " +
+			"1 client).\n", "", `class="verdict valid".*</html>\n$`},
 		{`(\{"kind":)"end"(.*\n)`, `$1"gap","n":7$2$0`, cli.ExitUnknown, "UNKNOWN: ",
 			"leased: the trace check is inconclusive.*\n", `class="verdict unknown"`},
 		{`("kind":"admit".*"n":)\d+`, "${1}9000000", cli.ExitViolation, "INVALID: ",
@@ -70,4 +71,11 @@ func TestTraceCheck(t *testing.T) {
 	if clitest.ReadSoleFile(t, htmlPath) != html {
 		t.Error("an input that is not a trace has replaced the report")
 	}
+}
+
+func TestTraceCheckRejectsBadPeriods(t *testing.T) {
+	leased(t, "", "trace", "check", ".", "--from", "noon").WantError(t, cli.ExitUsage,
+		`--from is "noon": it must be a month .*`)
+	leased(t, "", "trace", "check", ".", "--from", "1h", "--to", "2h").WantError(t, cli.ExitUsage,
+		`--from is "1h": it must be before --to, "2h".*`)
 }

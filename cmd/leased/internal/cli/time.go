@@ -1,0 +1,26 @@
+package cli
+
+import (
+	"time"
+
+	"github.com/leased-io/leased/budget"
+)
+
+// ParseTime reads the value of a flag such as --from: a time, which is in UTC unless it has a zone,
+// or an age. Empty text is the zero time.
+func ParseTime(flag, text string, now time.Time) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	layouts := []string{"2006-01", time.DateOnly, "2006-01-02T15:04", time.DateTime, time.RFC3339}
+	for _, layout := range layouts {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t, nil
+		}
+	}
+	if age, err := budget.ParsePer(text); err == nil && age > 0 {
+		return now.Add(-age), nil
+	}
+	return time.Time{}, UsageErrorf("%s is %q: it must be a month (2026-03), a day "+
+		"(2026-03-14), a time (2026-03-14T09:00:00Z) or an age (24h, 7d)", flag, text)
+}
