@@ -3,16 +3,21 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/jepsen-lite/hosts"
 	"github.com/leased-io/leased/trace"
 )
 
 // Judge plays the schedule that belongs to o, records it into files under dir, which is empty,
 // and has the trace checker judge them. Where the product panics, the files are judged as far
 // as they go, and the panic's text is in panicked. The error is one of the files or their form.
+//
+// A valid trace is checked again with a separate clock for each recorder. If it is not valid then,
+// the report is that of the second check.
 func Judge(o Options, dir string) (out Outcome, report *twin.Report, panicked string, err error) {
 	return judge(o, dir, nil)
 }
@@ -31,7 +36,28 @@ func judge(o Options, dir string, watch Watcher) (
 		return out, nil, panicked, err
 	}
 	report, err = twin.Check(paths, twin.Options{})
+	if err != nil || report.Verdict != twin.Valid {
+		return out, report, panicked, err
+	}
+	separate, err := checkOnSeparateHosts(paths, o.Seed)
+	if err == nil && separate.Verdict != twin.Valid {
+		report = separate
+	}
 	return out, report, panicked, err
+}
+
+// checkOnSeparateHosts checks a copy of a trace in which no two recorders share a clock.
+func checkOnSeparateHosts(paths []string, seed uint64) (*twin.Report, error) {
+	dir, err := os.MkdirTemp("", "sim-hosts")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir) //nolint:errcheck // a leftover directory affects no result
+	copies, err := hosts.Separate(paths, dir, seed)
+	if err != nil {
+		return nil, err
+	}
+	return twin.Check(copies, twin.Options{})
 }
 
 // survive returns what run does, or the text of its panic.
