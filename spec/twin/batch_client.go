@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -189,8 +190,10 @@ func (m *model) withinLife(
 	case a >= 0 && (e.At < b.attempts[a].at || e.At-b.attempts[a].at >= e.Life):
 		return false, refuse("AdmitDirect", "Life", "%s is admitted %d ns after its attempt was sent; "+
 			"its life was %d", id, e.At-b.attempts[a].at, e.Life)
-	case r < 0 && b.moreResponses && t <= m.T,
-		r >= 0 && (a < 0 || m.mayFollow(&b.responses[r], &b.attempts[a], p.clock)):
+	case r < 0 && b.moreResponses && t <= m.T, r >= 0 && a < 0:
+		return false, nil
+	case r >= 0 && m.mayFollow(&b.responses[r], &b.attempts[a], p.clock):
+		m.compareClocks(p, exchange{b.attempts[a].at, t, e.At})
 		return false, nil
 	case t >= m.T: // a later entry may give that response
 		return true, nil
@@ -221,7 +224,7 @@ func (m *model) admitCharges(p *process, d *directGrant, at *Located) *Violation
 		g.accepted, g.read = spent, at.Event.At
 		m.report.Credits += g.amount
 		m.report.Admissions++
-		if v := m.admitted(p, g, spent); v != nil {
+		if v := cmp.Or(m.admitted(p, g, spent), m.usedBeforeEnd(p, g, spent)); v != nil {
 			return v
 		}
 		m.counts.proved[g.limit.theorem()][accepts]++

@@ -6,10 +6,9 @@ import (
 	"slices"
 )
 
-// AtMostL is about every instant of real time: no cluster clock and no log are in it. So it is
-// held against what holders told alone, where one clock covers all recorders: each believes that
-// it has the slots of a lease from its acceptance until it said that the lease is over, or its
-// life was, less what it gave up before.
+// AtMostL is about every instant, so it is judged on the time axis (placement.go) from what holders
+// recorded. A holder believes that it has the slots of a lease from its acceptance until it ends
+// the lease or the lifetime is over, less the slots that it gave up before.
 
 // beliefs are what holders believed of a limit's accounts, by key, and how much of that was left
 // when it was last judged.
@@ -30,21 +29,19 @@ const maxBeliefs = 4096
 
 // believes keeps what the holder of a lease that is forgotten believed.
 func (m *model) believes(g *lease) {
-	if g.slots.judged || g.accepted == nil || !m.oneClock() {
+	if g.slots.judged || g.accepted == nil {
 		return
 	}
 	g.slots.judged = true
-	until, known := g.believedUntil()
-	from := g.accepted.Event.At
-	until -= m.slack()
-	if !known || until <= from {
+	from, until := m.placeBelief(g)
+	if until <= from {
 		return
 	}
 	n := g.amount
 	list := []belief{{from, n, g}}
 	for _, s := range g.slots.gaveUp {
 		if s.at < until {
-			list = append(list, belief{max(from, s.at-m.slack()), -s.n, g})
+			list = append(list, belief{max(from, s.at-m.axisSlack()), -s.n, g})
 			n -= s.n
 		}
 	}
@@ -68,7 +65,7 @@ func (m *model) believe(l *slotLimit, key string, list []belief) {
 	}
 }
 
-// judgeBeliefs adds an account's beliefs up in the order of real time, and forgets leases that
+// judgeBeliefs adds an account's beliefs up in the order of the axis, and forgets leases that
 // ended before all that are still alive were granted.
 func (m *model) judgeBeliefs(l *slotLimit, key string) {
 	list := l.beliefs.byKey[key]
@@ -76,8 +73,8 @@ func (m *model) judgeBeliefs(l *slotLimit, key string) {
 		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.n, b.n)) // what ends makes room
 	})
 	lastOf := func(g *lease) int64 { // when its holder stopped to believe
-		until, _ := g.believedUntil()
-		return until - m.slack()
+		_, until := m.placeBelief(g)
+		return until
 	}
 	live, sum, fullest := map[*lease]bool{}, int64(0), tallyOf(l.limit, key)
 	for _, b := range list {
@@ -88,19 +85,14 @@ func (m *model) judgeBeliefs(l *slotLimit, key string) {
 			continue
 		}
 		live[b.g] = true
-		bound := int64(0)
-		for g := range live {
-			if g.limit == l.limit {
-				bound = max(bound, g.bound)
-			}
-		}
-		if bound == 0 { // only leases of limits before are out
+		bound := slotsBound(l.limit, live)
+		// Without a bound, only leases of replaced limits are held. The sum is negative while slots that
+		// were given up at this instant are not yet added.
+		if bound == 0 || sum < 0 {
 			continue
 		}
-		if sum > bound && m.overshot == nil {
-			m.overshot = violated(AtMostL, []Located{*b.g.accepted, *b.g.granted, l.at},
-				"%d slots of %s %s, key %q, were believed to be held at %d; there were %d",
-				sum, l.budget, l.metric, key, b.at, bound)
+		if m.overshot == nil {
+			m.overshot = checkAtMostL(l.limit, b, sum, bound)
 		}
 		fullest.fill(sum, bound)
 	}
@@ -108,10 +100,10 @@ func (m *model) judgeBeliefs(l *slotLimit, key string) {
 		m.reportInterval(fullest)
 	}
 	// No lease was accepted before first that is not judged yet.
-	first := m.entry.now().after[0].at
+	first := m.now()
 	for _, g := range m.leases {
 		if g.slots != nil && g.limit == l.limit && g.key == key {
-			first = min(first, g.born.after[0].at)
+			first = min(first, m.instantOf(g.born))
 		}
 	}
 	l.beliefs.byKey[key] = slices.DeleteFunc(list, func(b belief) bool { return lastOf(b.g) < first })

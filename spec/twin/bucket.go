@@ -24,7 +24,7 @@ type bucketLimit struct {
 	perKey bool
 	// outUntil is when the timed leases expire that were granted before the latest change.
 	outUntil int64
-	rates    rates // in real time
+	rates    rates // on the time axis
 	watches  watches
 }
 
@@ -62,14 +62,6 @@ func (l *bucketLimit) memory(amount int64) int64 { return l.fill(amount, l.burst
 // longest is more than a window, since another cluster may have had longer ones: a window is a
 // quarter of the time in which a bucket fills at most (docs/internals/decisions/0010).
 func (l *bucketLimit) longest(amount int64) int64 { return max(l.span, l.memory(amount)/4) }
-
-// most is what fills a bucket at the window's start, and what is refilled in the window.
-func (l *bucketLimit) most(amount int64) int64 {
-	if l.pace() == 0 {
-		return amount
-	}
-	return l.burst + product(amount, l.span).ceil(l.pace())
-}
 
 func (l *bucketLimit) since() int64 { return l.m.T }
 
@@ -225,9 +217,6 @@ func (l *bucketLimit) full(key string) int64 { return l.burstOf(key) }
 
 func (l *bucketLimit) charge(m *model, g, _ *lease) step {
 	m.watch(g, &l.watches)
-	a := g.account
-	a.most = max(a.most, l.burstOf(g.key)+product(l.amountOf(g.key), l.span).ceil(l.pace())+
-		l.added[g.key])
 	b := l.buckets[g.key]
 	b.tokens = b.tokens.minus(product(g.amount, l.pace()))
 	b.out.add(g.ends, g.amount)
@@ -288,10 +277,9 @@ func (l *bucketLimit) change(m *model, amount, burst int64) {
 			a.most = max(a.most, l.most(amount))
 		}
 	}
-	if m.oneClock() { // where the burst is smaller, more may be out until the window is over
-		from, to := m.entry.around()
-		l.rates.set(max(amount, l.partsLoad(m.T).amount), max(burst, l.rates.last().burst), from, to)
-	}
+	// If the burst is smaller, more may be outstanding until the window is over.
+	from, to := m.stampedBetween()
+	l.rates.set(max(amount, l.partsLoad(m.T).amount), max(burst, l.rates.last().burst), from, to)
 }
 
 // roll forgets the buckets that are as if they had never been asked.
@@ -306,8 +294,8 @@ func (l *bucketLimit) roll(m *model, _ *window) *Violation {
 	if max(l.lastBefore(), l.outUntil) <= m.T {
 		burst = max(l.burst, load.burst)
 	}
-	if m.oneClock() && (amount < was.amount || burst < was.burst) {
-		from, to := m.entry.around()
+	if amount < was.amount || burst < was.burst {
+		from, to := m.stampedBetween()
 		l.rates.set(amount, burst, from, to)
 	}
 	l.watches.recycle(l.limit)
@@ -315,7 +303,7 @@ func (l *bucketLimit) roll(m *model, _ *window) *Violation {
 }
 
 func (l *bucketLimit) judge(m *model, key string) judge {
-	j := &bucketJudge{rates: &l.rates, per: l.realPeriod(m.report.DriftPPM), slack: m.slack()}
+	j := &bucketJudge{rates: &l.rates, per: m.bucketPeriod(l.limit), slack: m.axisSlack()}
 	if l.perKey {
 		j.rates = &rates{}
 		j.rates.set(max(l.amountOf(key), l.parts.peak.amount),

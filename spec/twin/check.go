@@ -197,6 +197,7 @@ func (c *checker) conclude() *Report {
 	case r.Credits == 0:
 		r.unknown("no admission was recorded: the log was checked, the bound was not")
 	}
+	c.reportUnverified()
 	r.RealTimeChecked = r.Credits > 0 && r.Incomparable == 0
 	if r.Unrecorded > 0 {
 		r.note("processes that died held %d credits that may have been spent unrecorded; "+

@@ -207,6 +207,7 @@ func (m *model) commit(g *group) *Violation {
 		return nil
 	}
 	m.counts.step(commits)
+	m.noteUnverified(t)
 	if e.Version > 0 {
 		m.version = e.Version
 	}

@@ -25,9 +25,6 @@ func (c *credits) creditedAfter(key string, t int64) (sum int64) {
 	return sum
 }
 
-// credited returns what key may be granted beyond its amount now.
-func (l *limit) credited(key string) int64 { return l.creditedAfter(key, l.m.T) }
-
 func (c *credits) offset(key string) *expiries {
 	if c.offsets == nil {
 		c.offsets = make(map[string]*expiries)
@@ -147,11 +144,9 @@ func (l *bucketLimit) gain(key string, n, until int64) {
 	b := l.bucket(key)
 	b.tokens = b.tokens.plus(product(n, l.pace()))
 	l.addTokens(key, n)
-	if l.m.oneClock() {
-		w := l.watches.of(l.limit, key)
-		w.newest = max(w.newest, l.windowAt(max(l.m.T, until)))
-		w.judge.(*bucketJudge).boost(l.m, n, max(0, until-l.m.T))
-	}
+	w := l.watches.of(l.limit, key)
+	w.newest = max(w.newest, l.windowAt(max(l.m.T, until)))
+	w.judge.(*bucketJudge).boost(l.m, n, max(0, until-l.m.T))
 }
 
 // lose takes n tokens from key's bucket, as far as it has them.
@@ -162,14 +157,14 @@ func (l *bucketLimit) lose(key string, n int64) {
 	}
 }
 
-// boost is n tokens that a bucket has gained no earlier than from, in real time. An interval that
+// boost is n tokens that a bucket has gained no earlier than from, on the axis. An interval that
 // begins before until may admit that many more.
 type boost struct{ from, until, n int64 }
 
 // boost notes that the bucket gains n tokens with the current entry, and that leases which they
 // stand for may be spent for a while after it.
 func (j *bucketJudge) boost(m *model, n, lasts int64) {
-	from, to := m.entry.around()
+	from, to := m.stampedBetween()
 	drift := scale(min(lasts, never), min(2*m.report.DriftPPM, million), million)
 	j.boosts = append(j.boosts, boost{from, to + j.slack + min(lasts, never) + drift, n})
 }

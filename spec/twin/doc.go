@@ -28,7 +28,7 @@
 // cannot tell is taken to be as it should be: what happened in a gap, after the last line of a
 // process that died, and in processes whose files are not there.
 //
-// The invariants that compare the fleet's clocks with the nodes' need files whose clocks have the
-// same name; where names differ those comparisons are skipped, and the report says so. Everything
-// else holds on any machines.
+// The files may come from separate hosts. bound.go has the comparisons of admissions with a limit.
+// placement.go puts the admissions of all hosts on one time axis, and drift.go relates that axis to
+// real time. Files that share a clock are also compared directly.
 package twin

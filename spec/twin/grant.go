@@ -187,7 +187,7 @@ func (m *model) newLease(id uint64, s *session, l *limit, at *Located) *lease {
 	e := &at.Event
 	a := l.account(e.Key)
 	g := &lease{id: id, session: s, limit: l, key: e.Key, account: a, lastLimit: m.lastLimit,
-		amount: e.Amount, rest: e.Amount, bound: l.amountOf(e.Key) + l.credited(e.Key),
+		amount: e.Amount, rest: e.Amount, bound: l.leaseBound(e.Key),
 		window: e.Window, ends: m.T + e.TTL, granted: copyOf(at), born: m.entry.now()}
 	m.leases[id] = g
 	if e.Timed {
@@ -207,7 +207,7 @@ func (m *model) book(g, from *lease) step {
 	a.live++
 	a.tally.Leases++
 	a.tally.Granted += g.amount
-	a.tally.Bound = max(a.tally.Bound, l.kind.most(g.bound), a.most)
+	a.raiseWindowBound(g)
 	m.report.Granted += g.amount
 	return taken
 }

@@ -104,6 +104,9 @@ func (m *model) admit(p *process, g *lease, at *Located) *Violation {
 		return refuse("Admit", "Newest", "lease %d of window %d is spent after one of a newer window "+
 			"was taken", g.id, g.window)
 	}
+	if v := m.usedBeforeEnd(p, g, at); v != nil {
+		return v
+	}
 	g.read = e.Last
 	m.spentAt(p, g, e.First, e.N)
 	if v := g.reserve(p, e); v != nil {
@@ -137,46 +140,42 @@ func (m *model) admitted(p *process, g *lease, at *Located) *Violation {
 	if g.slots != nil {
 		return nil
 	}
-	if v := m.inWindow(g.term(), at, p.clock); v != nil {
+	if v := m.inWindow(g.term(), at, p.clock, g.timedSince(p)); v != nil {
 		return v
 	}
+	s := m.placeAdmission(g, at)
 	if a.watch != nil {
-		a.spent = append(a.spent, spend{copyOf(at), e.First, e.Last, e.N, g.bound})
+		s.at = copyOf(at)
+		a.spent = append(a.spent, s)
 	}
-	m.remember(g, spend{first: e.First, last: e.Last, n: e.N})
-	if a.tally.Admitted > a.tally.Bound {
-		tally := a.tally
-		m.report.Fullest = &tally
-		return violated(Safe, []Located{*at, *g.accepted, *g.granted},
-			"%d credits were admitted in window %d of %s %s, key %q; its limit was %d",
-			a.tally.Admitted, a.window.number, a.tally.Budget, a.tally.Metric, a.key, a.tally.Bound)
-	}
-	return nil
+	m.remember(g, s)
+	return m.checkSafe(g, at)
 }
 
 // inWindow checks that an admission was over when the log left its window (NoCarryOver). If the log
-// has not left it yet, the latest admission is kept until it does.
-func (m *model) inWindow(w *window, at *Located, clock int) *Violation {
+// has not left it yet, the latest admission is kept until it does. since is lease.timedSince.
+func (m *model) inWindow(w *window, at *Located, clock int, since int64) *Violation {
 	if w.closed != nil {
-		return m.beforeRoll(w, at, clock)
+		return m.beforeRoll(w, at, clock, since)
 	}
 	for i := range w.last {
 		if l := &w.last[i]; l.clock == clock {
+			l.since = min(l.since, since)
 			if at.Event.Last > l.at.Event.Last {
 				l.at = *at
 			}
 			return nil
 		}
 	}
-	w.last = append(w.last, latest{clock, *at})
+	w.last = append(w.last, latest{clock, *at, since})
 	return nil
 }
 
 // beforeRoll compares an admission, or the last of several, with the end of its window.
-func (m *model) beforeRoll(w *window, at *Located, clock int) *Violation {
+func (m *model) beforeRoll(w *window, at *Located, clock int, since int64) *Violation {
 	left, comparable := on(w.closed.after, clock)
 	if !comparable {
-		m.report.Incomparable++
+		m.countIncomparable(since, w.closed)
 		return nil
 	}
 	if at.Event.Last-m.slack() >= left {
@@ -215,7 +214,8 @@ func (m *model) giveUp(p *process, g *lease, e *trace.Event) *Violation {
 		g.gaveUps = append(g.gaveUps, gaveUp{e.N, e.Kept})
 	}
 	if g.slots != nil {
-		g.slots.gaveUp = append(g.slots.gaveUp, less{e.At, e.N})
+		at, _ := m.place(g, e.At)
+		g.slots.gaveUp = append(g.slots.gaveUp, less{at, e.N})
 	}
 	m.counts.of(g.limit, givesUp, 1)
 	return nil

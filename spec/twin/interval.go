@@ -6,26 +6,27 @@ import (
 	"slices"
 )
 
-// What sliding limits and buckets promise is about any interval of real time (AnyInterval): no
-// windows, no log, no leases are in it. So it is held against the admissions alone, in the order
-// of real time, where one clock covers all recorders.
+// Sliding limits and buckets bound every interval of time (AnyInterval), whatever the windows and
+// leases. So the admissions alone are judged, in their order on the time axis (placement.go).
 //
 // A process's file may tell an admission long after others of the time. But the admissions of a
 // window are before those of the next (NoCarryOver), and when a window's leases are over all of
 // them are known. So they are judged window by window, when all before are over. Admissions on
 // timed leases may be later than those of the next window, and then wait to be judged with them.
 
-// judge takes the admissions of an account in the order of real time. It returns what was admitted
+// judge takes the admissions of an account in the order of the axis. It returns what was admitted
 // in the fullest interval that ends with s, and what that may be.
 type judge interface {
 	take(s *spend) (admitted, bound int64)
 }
 
-// spend is an admit event: n credits in [first, last], wherever in it.
+// spend is an admit event: n credits anywhere in the interval [first, last] of the axis.
 type spend struct {
 	at          *Located // nil once it was judged
 	first, last int64
-	n, bound    int64 // bound: the amount in force when its lease was granted
+	n, bound    int64  // bound: the amount in force when its lease was granted
+	session     uint64 // 0 for an admission from parts
+	reading     int64  // the event's First, on the holder's clock
 }
 
 // watch is one account of a sliding limit or a bucket, over all of its windows.
@@ -87,11 +88,8 @@ func (m *model) reportInterval(t IntervalTally) {
 	}
 }
 
-// watch has the admissions on a new lease judged, where that can be done.
+// watch has the admissions on a new lease judged.
 func (m *model) watch(g *lease, of *watches) {
-	if !m.oneClock() {
-		return
-	}
 	a := g.account
 	l := a.window.limit
 	w := of.of(l, a.key)
@@ -113,7 +111,7 @@ func (ws *watches) of(l *limit, key string) *watch {
 		w = &watch{limit: l, key: key, judge: l.kind.judge(l.m, key), fullest: tallyOf(l, key),
 			before: l.before}
 		if len(w.before) > 0 {
-			w.taken = l.born.after[0].at + l.m.slack()
+			w.taken = l.m.instantOf(l.born) + l.m.axisSlack()
 		}
 		if *ws == nil {
 			*ws = make(watches)
@@ -141,7 +139,7 @@ func (m *model) judged(a *account) {
 
 // judge holds the admissions of one of w's windows against AnyInterval.
 func (m *model) judge(w *watch, a *account) {
-	left := a.window.left()
+	left := m.endOf(a.window)
 	if w.timed {
 		left = w.holdBack(a, left)
 	}
@@ -173,14 +171,8 @@ func (m *model) judgeSpend(w *watch, s *spend) {
 	if bound == 0 { // the limit had not granted anything yet: it bounds what is spent from then on
 		return
 	}
-	if admitted > bound && m.overshot == nil {
-		shown := []Located{w.limit.at}
-		if s.at != nil {
-			shown = []Located{*s.at, w.limit.at}
-		}
-		m.overshot = violated(AnyInterval, shown,
-			"only a %s limit of %d would have admitted what was admitted of %s %s, key %q; it was of %d",
-			w.limit.name, admitted, w.limit.budget, w.limit.metric, w.key, bound)
+	if m.overshot == nil {
+		m.overshot = checkAnyInterval(w, s, admitted, bound)
 	}
 	if w.fullest.fill(admitted, bound) {
 		m.reportInterval(w.fullest)

@@ -40,9 +40,7 @@ func (j *slidingJudge) take(s *spend) (admitted, bound int64) {
 	}
 	bound = s.bound
 	if j.sum > bound { // of a limit that was lowered, perhaps
-		for i := range j.within {
-			bound = max(bound, j.within[i].bound)
-		}
+		bound = max(bound, slidingBound(j.within))
 	}
 	return j.sum, bound
 }
@@ -69,12 +67,12 @@ func (j *bucketJudge) take(s *spend) (admitted, bound int64) {
 	if j.any {
 		last = max(j.last, s.last)
 	}
-	start, over := s.first, n.minus(j.refilled(s.first, last)).minus(j.burst(s.first))
+	start, over := s.first, n.minus(j.bucketRefill(s.first, last)).minus(j.burst(s.first))
 	if j.any {
-		with := j.over.minus(j.refilled(j.last, last)).plus(n)
+		with := j.over.minus(j.bucketRefill(j.last, last)).plus(n)
 		from := j.start
 		if s.first < from {
-			with = with.minus(j.refilled(s.first, from)).
+			with = with.minus(j.bucketRefill(s.first, from)).
 				plus(j.burst(from)).minus(j.burst(s.first))
 			from = s.first
 		}
@@ -83,40 +81,18 @@ func (j *bucketJudge) take(s *spend) (admitted, bound int64) {
 		}
 	}
 	j.any, j.start, j.last, j.over = true, start, last, over
-	bound = j.size(start)
+	bound = j.bucketBurst(start)
 	// Two recorders' readings may be slack apart, and the interval that much longer.
-	need := over.plus(j.burst(start)).minus(j.refilled(last, last+j.slack))
+	need := over.plus(j.burst(start)).minus(j.bucketRefill(last, last+j.slack))
 	if need.hi < 0 {
 		return 0, bound
 	}
 	return need.ceil(j.per), bound
 }
 
-func (j *bucketJudge) burst(at int64) wide { return product(j.size(at), j.per) }
+func (j *bucketJudge) burst(at int64) wide { return product(j.bucketBurst(at), j.per) }
 
-// size returns what an interval that begins at an instant may admit at once.
-func (j *bucketJudge) size(at int64) int64 {
-	n := j.rates.at(at).burst
-	for _, b := range j.boosts {
-		if b.from <= at && at <= b.until {
-			n += b.n
-		}
-	}
-	return n
-}
-
-// refilled returns what the bucket may gain after a and until b, in credits times the period.
-func (j *bucketJudge) refilled(a, b int64) wide {
-	sum := j.rates.refilled(a, b)
-	for _, c := range j.boosts {
-		if a < c.from && c.from <= b {
-			sum = sum.plus(product(c.n, j.per))
-		}
-	}
-	return sum
-}
-
-// rates are what a bucket's amount and burst were in real time, oldest first. Where it is not
+// rates are what a bucket's amount and burst were on the time axis, oldest first. Where it is not
 // known which of two was in force, the larger counts.
 type rates []rate
 

@@ -150,24 +150,6 @@ func unhash(f *file) {
 	}
 }
 
-func TestIncomparableClocksAreTold(t *testing.T) {
-	w, app := small(1)
-	app.header.Clock = "another"
-	for i := range app.events { // hours away: no comparison may be made
-		e := &app.events[i].event
-		for _, at := range []*int64{&e.At, &e.First, &e.Last} {
-			if *at != 0 {
-				*at += 7200 * second
-			}
-		}
-	}
-	r, err := checkFiles(t, w.files, Options{})
-	if err != nil || r.Verdict != Valid || r.RealTimeChecked || r.Incomparable != 1 {
-		t.Errorf("got %s, checked %v, %d incomparable (%v); want valid, false, 1",
-			r.Verdict, r.RealTimeChecked, r.Incomparable, err)
-	}
-}
-
 // TestSlackLoosensRealTimeOnly: an offset of 20 ms between a process's clock and the log's is a
 // violation without slack and none with it; a life that is too long is one with any.
 func TestSlackLoosensRealTimeOnly(t *testing.T) {

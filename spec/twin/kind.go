@@ -61,7 +61,7 @@ type kind interface {
 	counted() int64
 	// loose: what is left may be less than left says.
 	loose() bool
-	// judge returns what judges the admissions of an account in real time, or nil.
+	// judge returns what judges the admissions of an account on the time axis, or nil.
 	judge(m *model, key string) judge
 }
 
@@ -129,12 +129,6 @@ func (s *shape) pace() int64 {
 	return s.per + (s.per+199)/200
 }
 
-// realPeriod returns how long, in real time, the intervals are that the bound is about: per, or
-// less if the cluster's clock may run faster than pace allows for.
-func (s *shape) realPeriod(driftPPM int64) int64 {
-	return min(s.per, product(s.pace(), million).floor(million+driftPPM))
-}
-
 // Windows returns how long the windows are of the limit that an event brings into force or
 // changes, and WindowTally.Bound of one of them.
 func Windows(e *trace.Event) (span, bound int64) {
@@ -167,8 +161,7 @@ func (l windowLimit) longest(int64) int64 {
 	return l.span
 }
 
-func (l windowLimit) memory(int64) int64      { return 0 }
-func (l windowLimit) most(amount int64) int64 { return amount }
+func (l windowLimit) memory(int64) int64 { return 0 }
 
 func (l windowLimit) ends(now int64) int64 {
 	if l.zone != nil {

@@ -10,17 +10,6 @@ import (
 	"github.com/leased-io/leased/internal/testing/testseed"
 )
 
-// TestIntervalsNeedOneClock: without one clock that covers all recorders no interval is judged, and
-// the same run is valid.
-func TestIntervalsNeedOneClock(t *testing.T) {
-	w := kinds()
-	w.files[1].header.Clock = "another"
-	r, err := checkFiles(t, w.files, Options{})
-	if err != nil || r.Verdict != Valid || r.FullestInterval != nil || r.RealTimeChecked {
-		t.Errorf("got %v %v, an interval %+v: %v", r.Verdict, r.Violation, r.FullestInterval, err)
-	}
-}
-
 // TestSlackIsLeftToIntervals: what overshoots by less than the slack between two readings is no
 // violation.
 func TestSlackIsLeftToIntervals(t *testing.T) {

@@ -53,6 +53,10 @@ type model struct {
 	terms  []uint64                 // of leads, in the order of their first election
 	entry  entry                    // the one that is being applied
 
+	// stalled is how far the time axis is ahead of cluster time, without a shared clock.
+	stalled    int64
+	unverified unverifiedTime
+
 	limits  map[uint64]*limit
 	inForce []*limit // in the order of their numbers
 	nextEnd int64    // no window ends before
@@ -88,7 +92,7 @@ type model struct {
 	lastLimit, lastSession, lastLease uint64
 	directCharges                     uint64 // how many there were
 
-	// What is judged in real time, of more than one event.
+	// What is judged on the time axis, of more than one event.
 	slowest  []extreme       // on each clock
 	watched  map[*watch]bool // those with windows that are not judged
 	slotted  []*slotLimit    // of slots, which are judged at the end
@@ -117,10 +121,6 @@ func newModel(opts Options, report *Report) model {
 		watched:  make(map[*watch]bool),
 	}
 }
-
-// oneClock reports whether all recorders read the same clock, so that any two instants can be
-// compared.
-func (m *model) oneClock() bool { return len(m.clocks) == 1 }
 
 func (m *model) slack() int64 { return int64(m.opts.Slack) }
 
@@ -228,6 +228,7 @@ type window struct {
 type latest struct {
 	clock int
 	at    Located
+	since int64 // the earliest timedSince of the admissions on that clock
 }
 
 // account is one key's part of a window.

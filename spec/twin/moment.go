@@ -1,7 +1,5 @@
 package twin
 
-import "math"
-
 // reading is an instant on one of the run's clocks.
 type reading struct {
 	clock int
@@ -29,6 +27,8 @@ type entry struct {
 	proposer int       // the clock of proposal
 	applied  []reading // the first of the replicas' applies, on each clock
 	moment   *moment   // made when first asked for
+
+	stalled, unverifiedUntil int64 // as in moment
 }
 
 // moment says when a log entry was appended, as far as recorders' clocks tell.
@@ -39,6 +39,9 @@ type moment struct {
 	// after: the append came before these; or, of a proposal, the entry's stamp was read
 	// before, which bounds the same admissions: they were over when it was read.
 	after []reading
+	// t is the entry's cluster time. stalled and unverifiedUntil are model.stalled and
+	// model.unverified.until at the entry.
+	t, stalled, unverifiedUntil int64
 }
 
 // begin makes the entry of g the one that is being applied. It reports whether a leader may have
@@ -46,6 +49,7 @@ type moment struct {
 func (m *model) begin(g *group) (proposed bool) {
 	m.entry = entry{at: g.entry, cut: g.cut, applied: append(m.entry.applied[:0], g.applied...)}
 	n := &m.entry
+	n.stalled, n.unverifiedUntil = m.stalled, m.unverified.until
 	n.proposal, n.skipped, n.proposer, proposed = m.proposalOf(&g.entry.Event)
 	return proposed
 }
@@ -55,23 +59,14 @@ func (n *entry) now() *moment {
 	if n.moment != nil {
 		return n.moment
 	}
-	n.moment = &moment{entry: n.at, after: append([]reading(nil), n.applied...)}
+	n.moment = &moment{entry: n.at, after: append([]reading(nil), n.applied...),
+		t: n.at.Event.T, stalled: n.stalled, unverifiedUntil: n.unverifiedUntil}
 	if n.proposal.Line > 0 {
 		proposed := reading{n.proposer, n.proposal.Event.At}
 		n.moment.before = []reading{proposed}
 		n.moment.after = earliest(n.moment.after, proposed)
 	}
 	return n.moment
-}
-
-// around returns two readings of the only clock that there is, between which the entry's stamp
-// was read. Without a proposal it may have been at any time before.
-func (n *entry) around() (from, to int64) {
-	from, to = math.MinInt64, n.now().after[0].at
-	if n.proposal.Line > 0 {
-		from = n.proposal.Event.First
-	}
-	return from, to
 }
 
 func earliest(list []reading, r reading) []reading {

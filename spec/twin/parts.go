@@ -46,6 +46,7 @@ type sessionParts struct {
 type partsAnswer struct {
 	at        Located
 	t, bound  int64
+	stalled   int64 // model.stalled at t
 	lease     *partsLease
 	lastLimit uint64 // the serial of the newest limit at t
 }
@@ -117,6 +118,11 @@ func (m *model) askParts(at *Located) *Violation {
 	if v := cmp.Or(m.mayKeepParts(s, sp, at), m.wasSent("Parts", s, at)); v != nil {
 		return v
 	}
+	sent := sp.holder.read // if the send is not recorded, the ask follows all that is
+	if 0 < e.Seq && e.Seq <= s.sent {
+		sent = s.firstSent
+	}
+	m.stallUntilSent(&sp.holder, sent, m.T)
 	l := sp.limit
 	if l.gone {
 		m.releaseRetiredParts(sp, e)
@@ -137,7 +143,7 @@ func (m *model) askParts(at *Located) *Violation {
 		}
 	}
 	if e.Seq > 0 {
-		sp.answer = partsAnswer{*at, m.T, sp.lease.bound, sp.lease, m.lastLimit}
+		sp.answer = partsAnswer{*at, m.T, sp.lease.bound, m.stalled, sp.lease, m.lastLimit}
 	}
 	return nil
 }
@@ -208,8 +214,7 @@ func (m *model) grantParts(sp *sessionParts, e *trace.Event) *Violation {
 	}
 	g := sp.lease
 	g.size, g.until, g.ceiling = e.Amount, m.T+e.TTL, cmp.Or(e.Slots, l.whole(""))
-	// After the amount was lowered, older leases may be charged more than the limit has.
-	g.bound = l.amount + l.credited("") + max(0, -l.kind.left(""))
+	g.bound = l.partsBound()
 	m.report.PartsGranted += added
 	if b, is := l.kind.(*bucketLimit); is && added > 0 {
 		b.lose("", added)

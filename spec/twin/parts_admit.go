@@ -38,7 +38,11 @@ func (m *model) admitParts(p *process, s *session, sp *sessionParts, at *Located
 	if v := sp.mayReuse(e); v != nil {
 		return v
 	}
-	if v := m.inWindow(&h.accepted.lease.term, at, p.clock); v != nil {
+	if m.knewEnded(p, h.accepted.t+h.accepted.at.Event.TTL, e.Last) {
+		return violated(NoCarryOver, []Located{*at, h.accepted.at},
+			"parts were spent after their process had received a response from after the lease's end")
+	}
+	if v := m.inWindow(&h.accepted.lease.term, at, p.clock, h.accepted.t); v != nil {
 		return v
 	}
 	sp.addSpend(s, at)
@@ -70,8 +74,9 @@ func (sp *sessionParts) mayReuse(e *trace.Event) *Violation {
 // addSpend remembers an admission for the checks of reuse and of the limit's bound.
 func (sp *sessionParts) addSpend(holder *session, at *Located) {
 	e, h := &at.Event, &sp.holder
-	s := &partsSpend{spend: spend{first: e.First, last: e.Last, n: e.N, bound: h.accepted.bound},
-		holder: holder, line: at.Line, recorded: e.At, reservation: e.Reservation}
+	s := &partsSpend{holder: holder, line: at.Line, recorded: e.At, reservation: e.Reservation}
+	s.spend = spend{first: h.placeParts(e.First), last: h.placeParts(e.Last), n: e.N,
+		bound: h.accepted.bound, reading: e.First}
 	h.recent, h.recentSum, h.read = append(h.recent, s), h.recentSum+e.N, e.Last
 	if w := sp.limit.parts.watch; w != nil {
 		w.deferred.spends = append(w.deferred.spends, s)
@@ -90,7 +95,7 @@ func (sp *sessionParts) addSpend(holder *session, at *Located) {
 func (sp *sessionParts) settleSpend(s *partsSpend) {
 	s.refundable = false
 	delete(sp.holder.reserved, s.reservation)
-	if l := sp.limit; l.retired != nil && l.m.oneClock() {
+	if l := sp.limit; l.retired != nil {
 		l.retired.inheritSpend(s)
 	}
 }
@@ -99,7 +104,7 @@ func (sp *sessionParts) settleSpend(s *partsSpend) {
 func (sp *sessionParts) forgetSpends(until int64) {
 	h := &sp.holder
 	h.released.drop(until)
-	for len(h.recent) > 0 && h.recent[0].first <= until {
+	for len(h.recent) > 0 && h.recent[0].reading <= until {
 		s := h.recent[0]
 		h.recent, h.recentSum = h.recent[1:], h.recentSum-s.n
 		if s.refundable {

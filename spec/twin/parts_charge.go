@@ -20,7 +20,7 @@ type limitParts struct {
 
 	longestPeriod int64     // of its own leases, ever
 	peak          keyAmount // the most that parts ever took of a bucket
-	watch         *watch    // nil without a common clock
+	watch         *watch    // nil unless it is a sliding limit or a bucket
 }
 
 // countsUntil returns when the lease stops counting against its own limit, or a bucket (P4).

@@ -12,6 +12,9 @@ type partsHolder struct {
 	read        int64 // the latest reading of its clock
 	// awaitsReplay says that its acceptance has waited for the entry that answered a retry.
 	awaitsReplay bool
+	// axisOffset converts its readings to the time axis. placed says that a response has set it.
+	axisOffset int64
+	placed     bool
 
 	// recent are the admissions of the last period, oldest first, and recentSum their credits less
 	// refunds. released has the parts that it gave up in that period.
@@ -98,7 +101,8 @@ func (m *model) acceptParts(s *session, sp *sessionParts, e *trace.Event) (bool,
 			"allows %d", e.Life, e.TTL, life)
 	}
 	// A replay has no event, but the TTL must count from an entry that came after the send.
-	switch t := sp.answer.t + granted.TTL - e.TTL; {
+	t := sp.answer.t + granted.TTL - e.TTL
+	switch {
 	case e.TTL <= 0:
 	case t > m.T,
 		t == m.T && !m.mayFollow(&response{t, m.index, m.entry.now()}, sent, s.process.clock):
@@ -116,6 +120,11 @@ func (m *model) acceptParts(s *session, sp *sessionParts, e *trace.Event) (bool,
 	}
 	h.size, h.accepted, h.awaitsReplay = e.Amount, sp.answer, false
 	h.start, h.life, h.read = sent.at, e.Life, e.At
+	if e.TTL > 0 {
+		m.stallUntilSent(h, sent.at, t)
+		m.placeAcceptance(h, e.At, t+sp.answer.stalled)
+		m.compareClocks(s.process, exchange{sent.at, t, e.At})
+	}
 	m.markRemovedDebts(s, sp.limit, sp.answer.lastLimit)
 	return false, nil
 }

@@ -51,9 +51,6 @@ func (m *model) trackParts(l *limit) {
 	}
 	l.parts.tracked, m.withParts = true, append(m.withParts, l)
 	m.hadParts[grave{l.budget, l.metric}] = true
-	if !m.oneClock() {
-		return
-	}
 	switch k := l.kind.(type) {
 	case *slidingLimit:
 		l.parts.watch = k.watches.of(l, "")
@@ -85,7 +82,7 @@ func (m *model) expireParts() *Violation {
 			l.parts.tracked, l.parts.watch = false, nil
 		case w != nil && w.deferred.next <= m.T:
 			w.deferred.next = m.T + lag/4
-			m.judgeDeferred(w, m.entry.now().after[0].at-lag)
+			m.judgeDeferred(w, m.now()-lag)
 		}
 	}
 	m.withParts = slices.DeleteFunc(m.withParts, func(l *limit) bool { return !l.parts.tracked })
@@ -126,7 +123,7 @@ func (s *partsSpend) located(l *limit) *spend {
 	if s.holder != nil {
 		shown.at = &Located{s.holder.process.Name(), s.line, trace.Event{Kind: trace.KindPartsAdmit,
 			At: s.recorded, Limit: l.serial, Session: s.holder.id, Reservation: s.reservation, N: s.n,
-			First: s.first, Last: s.last}}
+			First: s.reading, Last: s.reading + s.last - s.first}}
 	}
 	return &shown
 }

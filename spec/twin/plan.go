@@ -52,22 +52,6 @@ func (l *limit) amountsOf(key string) (keyAmount, bool) {
 	return a, has
 }
 
-// amountOf returns what l has for key.
-func (l *limit) amountOf(key string) int64 {
-	if a, _ := l.amountsOf(key); a.amount > 0 {
-		return a.amount
-	}
-	return l.amount
-}
-
-// burstOf returns the size of key's bucket.
-func (l *limit) burstOf(key string) int64 {
-	if a, _ := l.amountsOf(key); a.amount > 0 {
-		return a.burst
-	}
-	return l.burst
-}
-
 // blocks reports whether l surely grants nothing to key. An override that blocks all keys also
 // blocks keys on a plan, and a budget's amount of 0 does not. The trace tells the two apart only if
 // the override expires.
@@ -239,7 +223,7 @@ func (l *bucketLimit) afterChange(was map[string]keyAmount) {
 			b.tokens = b.tokens.plus(product(grown, l.pace()))
 		}
 		if l.current != nil && l.current.byKey[key] != nil { // its window has had both rates
-			l.addTokens(key, old.burst+product(old.amount, l.span).ceil(l.pace()))
+			l.addTokens(key, l.burstAndRefill(old.burst, old.amount))
 		}
 		if w := l.watches[key]; w != nil {
 			now.amount = max(now.amount, l.partsLoad(l.m.T).amount)
@@ -252,7 +236,7 @@ func (l *bucketLimit) afterChange(was map[string]keyAmount) {
 // larger bucket may be outstanding.
 func (j *bucketJudge) change(m *model, to keyAmount, grown int64) {
 	own := append(rates(nil), *j.rates...)
-	from, until := m.entry.around()
+	from, until := m.stampedBetween()
 	own.set(to.amount, max(to.burst, own.last().burst), from, until)
 	if j.rates = &own; grown > 0 {
 		j.boost(m, grown, 0)

@@ -19,6 +19,8 @@ type process struct {
 	doubt *Violation
 	// lostDebt is what the waiting event violates, unless the log goes on to lower the debt's limit.
 	lostDebt *Violation
+
+	clientClock clientClock
 }
 
 // doubts notes a doubt. The first one counts.

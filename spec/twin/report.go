@@ -103,10 +103,11 @@ type Report struct {
 	Gaps     int64 `json:"gaps"`
 	Lost     int64 `json:"lost_events"` // in gaps
 
-	// RealTimeChecked: every admission was compared, in real time, with the roll that ended its
-	// window, if one did.
+	// RealTimeChecked: every admission was shown to precede the end of its lease in real time, by a
+	// shared clock, or else by causal order and each host's elapsed time under the drift assumption.
 	RealTimeChecked bool `json:"real_time_checked"`
-	// Incomparable counts the admit events that could not be, for want of a common clock.
+	// Incomparable counts the admit events for which neither was possible, because the lease's request
+	// or the leader's record is missing. A host's events in one open window count once.
 	Incomparable int64 `json:"incomparable_admits"`
 
 	// Kinds counts the events read of each kind, in the order of the schema.

@@ -64,6 +64,7 @@ func (m *model) send(p *process, at *Located) *Violation {
 		if s.sent > 0 && s.answered.seq != s.sent {
 			s.silent = s.sent
 		}
+		s.firstSent = e.At
 		m.counts.step(sends)
 	} else {
 		m.counts.step(retries)
@@ -163,6 +164,7 @@ func (m *model) accept(p *process, at *Located) (early bool, _ *Violation) {
 	g.accepted, g.told, g.state, g.life, g.read = copyOf(at), nil, leaseHeld, e.Life, e.At
 	if s.made(e) {
 		g.start, g.started = s.attempts[e.Attempt%maxAttempts].at, true
+		m.compareClocks(p, exchange{g.start, t, e.At})
 	}
 	s.held = append(s.held, g)
 	m.markRemovedDebts(s, g.limit, g.lastLimit)

@@ -103,9 +103,9 @@ func (m *model) refund(p *process, g *lease, e *trace.Event) *Violation {
 	if r.spend >= 0 && r.spend < len(a.spent) {
 		a.spent[r.spend].n -= e.N
 	}
-	takeFrom(g.ahead, r.at, e.N)
+	takeFrom(g.ahead, g.session.id, r.at, e.N)
 	if g.limit != nil && g.limit.retired != nil {
-		takeFrom(g.limit.retired.spent[g.key], r.at, e.N)
+		takeFrom(g.limit.retired.spent[g.key], g.session.id, r.at, e.N)
 	}
 	m.counts.step(refunds)
 	if g.limit != nil {
@@ -114,10 +114,10 @@ func (m *model) refund(p *process, g *lease, e *trace.Event) *Violation {
 	return nil
 }
 
-// takeFrom takes n credits that were not used from an admission that began at an instant.
-func takeFrom(spent []spend, at, n int64) {
+// takeFrom takes n credits that were not used from a session's admission at a reading.
+func takeFrom(spent []spend, session uint64, reading, n int64) {
 	for i := range spent {
-		if s := &spent[i]; s.first == at && s.n >= n {
+		if s := &spent[i]; s.session == session && s.reading == reading && s.n >= n {
 			s.n -= n
 			return
 		}

@@ -136,7 +136,7 @@ func (m *model) closeWindow(w *window) *Violation {
 func (m *model) closeTerm(w *window) *Violation {
 	w.closed = m.entry.now()
 	for i := range w.last {
-		if v := m.beforeRoll(w, &w.last[i].at, w.last[i].clock); v != nil {
+		if v := m.beforeRoll(w, &w.last[i].at, w.last[i].clock, w.last[i].since); v != nil {
 			return v
 		}
 	}

@@ -47,6 +47,7 @@ type session struct {
 	process       *process
 	early         uint64
 	sent, attempt uint64
+	firstSent     int64 // when request sent was first sent
 	attempts      [maxAttempts]attempt
 	answered      answer
 	silent        uint64 // the latest request that was closed with no lease taken

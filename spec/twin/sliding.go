@@ -167,5 +167,5 @@ func (l *slidingLimit) waits(key string, now, d int64) (bool, step) {
 }
 
 func (l *slidingLimit) judge(m *model, _ string) judge {
-	return &slidingJudge{per: l.realPeriod(m.report.DriftPPM) - m.slack()}
+	return &slidingJudge{per: m.slidingPeriod(l.limit)}
 }

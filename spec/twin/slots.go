@@ -2,6 +2,7 @@ package twin
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/leased-io/leased/trace"
@@ -26,12 +27,13 @@ type slots struct {
 	inUse      int64
 	gaveUp     []less // what its holder gave up, and when
 	endAt      int64  // when its holder said that it is over
+	endsBy     int64  // the instant on the axis by which its holder was done with it
 	judged     bool   // what its holder believed is among the account's beliefs
 	// moved is how many slots may be in use besides inUse: see reacquiredAs. Read it by mostInUse.
 	moved int64
 }
 
-// less is n slots less from an instant of the recorder's clock on.
+// less is n slots less from an instant of the time axis on.
 type less struct{ at, n int64 }
 
 func (l *slotLimit) rules() kindRules { return kindRules{Granted, "Room", "Frees", false} }
@@ -136,12 +138,13 @@ func (l *slotLimit) left(key string) int64 {
 func (l *slotLimit) full(string) int64 { return -1 } // a late heartbeat may have had more
 
 func (l *slotLimit) charge(m *model, g, from *lease) step {
-	g.slots = &slots{out: g.amount}
+	g.slots = &slots{out: g.amount, endsBy: math.MaxInt64}
 	if from != nil {
 		from.slots.next, g.slots.prev = g, from
 		if old := from.slots.prev; old != nil && (old.state == leaseGone || old.ends <= m.T) {
 			from.slots.prev = nil // nobody has anything as that one
 		}
+		m.placeBeforeEntry(from)
 		m.free(from)
 		g.bound = max(g.bound, from.bound)
 		m.counts.step(beats)
@@ -153,7 +156,10 @@ func (l *slotLimit) charge(m *model, g, from *lease) step {
 	return grants
 }
 
-func (l *slotLimit) takeBack(g *lease, n int64) { g.slots.out -= n }
+func (l *slotLimit) takeBack(g *lease, n int64) {
+	g.slots.out -= n
+	l.m.placeReturn(g)
+}
 
 // asksAgain is after which part of a period (one over it) a denied request is told to ask again.
 const asksAgain = 8
@@ -288,7 +294,7 @@ func (m *model) neverEarly(g *lease) *Violation {
 	case !known || until <= g.accepted.Event.At: // it never had them
 		return nil
 	case !comparable:
-		m.report.Incomparable++
+		m.countIncomparable(g.timedSince(g.session.process), g.slots.over)
 		return nil
 	case until-m.slack() > freed:
 		return violated(NeverEarly, []Located{*g.accepted, *g.granted, g.slots.over.entry},

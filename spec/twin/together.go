@@ -8,13 +8,12 @@ import (
 // What a corrected limit grants is held to the charges of the leases before it. What it promises is
 // about real time and about credits that are spent: from the change on, on old and new leases
 // together, no more than the limit allows that granted last (Theorem 6, LastGrant.v). So Safe and
-// AnyInterval judge what was spent on old leases with the admissions of the limits that came after,
-// where one clock covers all recorders.
+// AnyInterval judge what was spent on old leases with the admissions of the limits that came after.
 
 // remember keeps an admission on a lease that may be after the end of its limit: a file may tell it
 // long before the log comes to that.
 func (m *model) remember(g *lease, s spend) {
-	if m.version < corrects || !m.oneClock() {
+	if m.version < corrects {
 		return
 	}
 	s.at, s.bound = nil, 0
@@ -22,7 +21,7 @@ func (m *model) remember(g *lease, s spend) {
 		r.spent[g.key] = append(r.spent[g.key], s)
 		return
 	}
-	if now := m.entry.now().after[0].at; len(g.ahead) > 0 && g.ahead[0].last < now {
+	if now := m.now(); len(g.ahead) > 0 && g.ahead[0].last < now {
 		g.ahead = slices.DeleteFunc(g.ahead, func(s spend) bool { return s.last < now })
 	}
 	g.ahead = append(g.ahead, s)
@@ -47,29 +46,25 @@ func (l *limit) spentBefore(before []*generation, key string, from, to int64) (a
 	return all
 }
 
-// left returns by when the log had left a window, on the only clock.
-func (w *window) left() int64 {
+// endOf returns the instant on the axis by which the log had left a window.
+func (m *model) endOf(w *window) int64 {
 	if w.closed == nil {
 		return math.MaxInt64
 	}
-	return w.closed.after[0].at
+	return m.instantOf(w.closed)
 }
 
 // together checks what was admitted in a window of a window limit, once that is known, with what
 // was spent meanwhile on leases of limits before it.
 func (m *model) together(a *account) {
 	w, t := a.window, &a.tally
-	if len(w.before) == 0 || t.Kind != KindWindow || !m.oneClock() || m.overshot != nil {
+	if len(w.before) == 0 || t.Kind != KindWindow || m.overshot != nil {
 		return
 	}
 	old := int64(0)
-	from := w.opened.after[0].at + m.slack()
-	for _, s := range w.limit.spentBefore(w.before, a.key, from, w.left()) {
+	from := m.instantOf(w.opened) + m.axisSlack()
+	for _, s := range w.limit.spentBefore(w.before, a.key, from, m.endOf(w)) {
 		old += s.n
 	}
-	if old > 0 && t.Admitted+old > t.Bound {
-		m.overshot = violated(Safe, []Located{w.limit.at, w.before[0].limits[0].at},
-			"%d credits were admitted in window %d of %s %s, key %q, and %d meanwhile on leases of limits "+
-				"before it; its limit was %d", t.Admitted, w.number, t.Budget, t.Metric, a.key, old, t.Bound)
-	}
+	m.overshot = checkSafeAfterEdit(a, old)
 }

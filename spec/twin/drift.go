@@ -1,0 +1,117 @@
+package twin
+
+import (
+	"math"
+	"time"
+)
+
+// Without a shared clock, three checks tie cluster time to real time (Theorem 0):
+//
+//   - Within an epoch, the stamps advance no faster than the leader's own clock (Propose, Fast).
+//   - An epoch starts at the log's last cluster time (Open, Time; Propose, Resume).
+//   - Between a client's send and any later response, cluster time advances no faster than the
+//     client's clock allows. This file has that check, which is the only one across hosts.
+//
+// A lease that is spent within its lifetime (Admit, Life) is then spent before the log ends it,
+// which gives NoCarryOver and NeverEarly.
+
+// exchange is a request and its response. The response was stamped with the cluster time t between
+// the readings sent and accepted of the client's clock.
+type exchange struct{ sent, t, accepted int64 }
+
+// clientClock relates the clock of one process to cluster time.
+type clientClock struct {
+	known bool
+	// base is the exchange since which cluster time has gained most on the clock, so that one
+	// comparison covers all pairs. latest is the exchange with the latest cluster time.
+	base, latest exchange
+	// lagged says that the report has a remark on this clock.
+	lagged bool
+}
+
+// unverifiedTime is the cluster time that passed in entries whose proposal is not recorded.
+type unverifiedTime struct {
+	entries, total int64
+	until          int64 // the cluster time of the latest such entry
+}
+
+// noteUnverified notes that the current entry advances cluster time to t, if no leader's file
+// vouches for its stamp.
+func (m *model) noteUnverified(t int64) {
+	if u := &m.unverified; t > m.T && m.entry.proposal.Line == 0 {
+		u.entries, u.total, u.until = u.entries+1, u.total+t-m.T, t
+		m.entry.unverifiedUntil = t
+	}
+}
+
+// reportUnverified tells the user about the entries that noteUnverified has counted.
+func (m *model) reportUnverified() {
+	if u := m.unverified; u.entries > 0 && !m.oneClock() {
+		m.report.unchecked("the speed of the cluster's clock during %v, because the files lack the "+
+			"leader's record of that time; include the files of every node", time.Duration(u.total))
+	}
+}
+
+// compareClocks checks an exchange against the earlier ones of its process. A clock that lags is no
+// violation by itself: a monotonic clock stops while its host is suspended, and the client then
+// ends its leases by the wall clock, which is not recorded.
+func (m *model) compareClocks(p *process, x exchange) {
+	c := &p.clientClock
+	if m.oneClock() {
+		return
+	}
+	if !c.known {
+		c.known, c.base, c.latest = true, x, x
+	}
+	if x.t > c.latest.t {
+		c.latest = x
+	}
+	drift := max(m.report.DriftPPM, p.header.DriftPPM)
+	needed, elapsed := lifeOf(x.t-c.base.t, drift), x.accepted-c.base.sent
+	if !c.lagged && elapsed >= 0 && needed > elapsed+m.slack()+clockRounding {
+		c.lagged = true
+		m.report.unchecked("whether %s stopped using its leases in time: its clock advanced %v while "+
+			"the cluster's advanced %v, so its host was suspended or a clock drifts more than %d ppm",
+			p.header.Recorder, time.Duration(elapsed), time.Duration(x.t-c.base.t), drift)
+	}
+	if x.t >= c.base.t && needed <= x.sent-c.base.sent {
+		c.base = x
+	}
+}
+
+// knewEnded reports whether p had accepted a response from the cluster time end or later before it
+// read its clock at reading. Causal order then proves that the reading is after end.
+func (m *model) knewEnded(p *process, end, reading int64) bool {
+	c := &p.clientClock
+	return c.known && c.latest.t >= end && reading-m.slack() > c.latest.accepted
+}
+
+// usedBeforeEnd checks an admission on g against the responses that its process had accepted.
+func (m *model) usedBeforeEnd(p *process, g *lease, at *Located) *Violation {
+	if !m.knewEnded(p, g.ends, at.Event.Last) {
+		return nil
+	}
+	invariant := NoCarryOver
+	if g.slots != nil {
+		invariant = NeverEarly
+	}
+	return violated(invariant, []Located{*at, *g.accepted, *g.granted},
+		"%s was used after its process had received a response from after the lease's end", g.name())
+}
+
+// timedSince returns the cluster time from which the lifetime of g was verified on its holder's
+// clock, or the least instant if it was not.
+func (g *lease) timedSince(p *process) int64 {
+	if g.started || g.direct != nil && !p.gap {
+		return g.born.t
+	}
+	return math.MinInt64
+}
+
+// countIncomparable counts an event that no shared clock compares with the entry that ends its
+// lease, unless the lease's lifetime and the cluster clock were both verified from since on.
+func (m *model) countIncomparable(since int64, end *moment) {
+	if end.unverifiedUntil > since {
+		m.report.Incomparable++
+	}
+}
