@@ -34,6 +34,7 @@ func (e *FormatError) Error() string {
 type Reader struct {
 	name     string
 	file     io.Closer
+	bytes    *byteCounter
 	unpack   func() // ends the reading of a compressed file; nil for a plain one
 	lines    *bufio.Reader
 	decoder  decoder
@@ -62,12 +63,13 @@ func Open(path string) (*Reader, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
+	r.bytes.expect(path)
 	return r, nil
 }
 
 func newReader(name string, f io.ReadCloser) (*Reader, error) {
-	r := &Reader{name: name, file: f}
-	switch err := r.open(f); {
+	r := &Reader{name: name, file: f, bytes: &byteCounter{file: f}}
+	switch err := r.open(r.bytes); {
 	case err != nil && r.unpack == nil:
 		return nil, fmt.Errorf("trace: %w", err)
 	case err != nil:

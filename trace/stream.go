@@ -31,6 +31,7 @@ func OpenStream(paths []string) (*Reader, error) {
 		return nil, err
 	}
 	r.rest = paths[1:]
+	r.bytes.expect(r.rest...)
 	return r, nil
 }
 
@@ -49,6 +50,7 @@ func (r *Reader) nextFile(e *Event) error {
 	}
 	consecutive := header.Segment == r.follows
 	next.header, next.rest, next.decoder = r.header, r.rest[1:], r.decoder
+	next.bytes.read, next.bytes.total = next.bytes.read+r.bytes.read, r.bytes.total
 	err = r.Close()
 	*r = *next
 	switch {

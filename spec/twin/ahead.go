@@ -37,6 +37,8 @@ type ahead struct {
 type batch struct {
 	events []Located
 	err    error
+	// read and total are the progress of the source after these events, in bytes.
+	read, total int64
 }
 
 var _ feed = (*ahead)(nil)
@@ -77,6 +79,9 @@ func (a *ahead) read(s source) {
 				break
 			}
 			at.File, at.Line = name, s.Line()
+		}
+		if sized, ok := s.(progressReporter); ok {
+			b.read, b.total = sized.Progress()
 		}
 		a.full <- b // there is room: it has as many places as there are batches
 		if b.err != nil {

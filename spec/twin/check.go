@@ -29,6 +29,9 @@ type Options struct {
 	// not before what it rests on. header is that of the file it stands in. Both pointers are
 	// good for the call only. After a violation it is not called any more.
 	Observe func(at *Located, header *trace.Event)
+	// Progress, if set, is called many times a second with the bytes that were read of all files, and
+	// with their total size. read may exceed total if a file grows during the check.
+	Progress func(read, total int64)
 }
 
 const (
@@ -114,6 +117,8 @@ type checker struct {
 	woken        []*process
 
 	failedOpen, shadowed exemptCounts
+
+	sinceProgress int // events since the last call of Options.Progress
 
 	digests  recent
 	members  membersTold

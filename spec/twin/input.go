@@ -71,6 +71,7 @@ func (in *input) next(c *checker) (*Located, error) {
 		return nil, err
 	}
 	c.kinds[at.Event.Kind]++
+	c.countProgress()
 	if in.header.Role == trace.RoleNode {
 		in.ticks(in.last, at)
 	}

@@ -1,11 +1,12 @@
 package timeline
 
 // Bounds of what is kept and shown. With all of them reached, the file stays below 6 MB, and a
-// Timeline below 20 MB, but for the leases that live at a time, which are as many as the check
-// itself has to know.
+// Timeline below 20 MB, plus the open sessions and at most maxLate leases.
 const (
 	// maxLeases are kept as rectangles, the newest. Older ones are summed up in cells.
 	maxLeases = 20_000
+	// maxLate leases that are summed up still take events. Older ones count as LeftOut.Late.
+	maxLate = 50_000
 	// maxCells are the sums of one session's leases of one window of an account.
 	maxCells = 20_000
 	// maxSpans is how many spans of admissions a lease is drawn with; beyond that the two that

@@ -1,5 +1,7 @@
 package timeline
 
+import "slices"
+
 // cell sums up the leases that a session had of one window of an account.
 type cell struct {
 	cellID
@@ -46,9 +48,21 @@ func (t *Timeline) fold(g *lease) {
 	g.cell, g.spans = c, nil
 	if g.isOver() || g.id == partsID {
 		delete(t.leases, g.id)
-	} else {
-		t.late = append(t.late, g)
+		return
 	}
+	if t.late = append(t.late, g); len(t.late) > maxLate {
+		t.trimLate()
+	}
+}
+
+// trimLate forgets the summed-up leases that are over, and the oldest beyond half of maxLate.
+func (t *Timeline) trimLate() {
+	t.late = slices.DeleteFunc(t.late, func(g *lease) bool { return t.leases[g.id] != g })
+	excess := max(0, len(t.late)-maxLate/2)
+	for _, g := range t.late[:excess] {
+		delete(t.leases, g.id)
+	}
+	t.late = slices.Delete(t.late, 0, excess)
 }
 
 // isOver reports whether nothing more is to come of g but what says that it is over. A lease

@@ -83,7 +83,7 @@ type failOpen struct {
 func (t *Timeline) session(id uint64) *session {
 	s := t.sessions[id]
 	if s == nil {
-		if len(t.sessions) >= maxSessions {
+		if len(t.sessions) >= max(maxSessions, t.forgetSessionsAt) {
 			t.forgetSessions()
 		}
 		s = &session{id: id}
@@ -105,6 +105,7 @@ func (t *Timeline) forgetSessions() {
 	for _, s := range over[:min(len(over), maxSessions/4)] {
 		delete(t.sessions, s.id)
 	}
+	t.forgetSessionsAt = len(t.sessions) + maxSessions/4
 }
 
 func (t *Timeline) grant(e *trace.Event) {

@@ -1,8 +1,11 @@
 package timeline
 
 import (
+	"cmp"
 	"errors"
 	"io"
+	"runtime"
+	"sync"
 
 	"github.com/leased-io/leased/trace"
 )
@@ -24,13 +27,19 @@ type File struct {
 
 // Scan reads trace files once for New. Its errors are those that a check of them has.
 func Scan(paths []string) ([]File, error) {
-	files := make([]File, 0, len(paths))
-	for _, path := range paths {
-		f, err := scan(path)
-		if err != nil {
-			return nil, err
-		}
-		files = append(files, f)
+	files, errs := make([]File, len(paths)), make([]error, len(paths))
+	var wg sync.WaitGroup
+	running := make(chan struct{}, runtime.GOMAXPROCS(0)) // blocks while every core has a file
+	for i, path := range paths {
+		running <- struct{}{}
+		wg.Go(func() {
+			files[i], errs[i] = scan(path)
+			<-running
+		})
+	}
+	wg.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return nil, err
 	}
 	return files, nil
 }
@@ -44,8 +53,9 @@ func scan(path string) (File, error) {
 	h := r.Header()
 	f := File{Name: r.Name(), Recorder: h.Recorder, Role: h.Role, Clock: h.Clock,
 		DriftPPM: h.DriftPPM, First: h.At, Last: h.At}
+	var e trace.Event
 	for {
-		e, err := r.Next()
+		err := r.Read(&e)
 		if errors.Is(err, io.EOF) {
 			f.Ended, f.Torn = r.Complete(), r.Torn()
 			return f, nil

@@ -30,6 +30,8 @@ type Timeline struct {
 	denials  newest[denial]
 	failures newest[failOpen]
 	direct   directleases.Translator // a direct charge is drawn as a lease
+
+	forgetSessionsAt int // the number of sessions at which the next scan pays
 }
 
 // New returns a Timeline for a check of files.

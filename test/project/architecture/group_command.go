@@ -74,7 +74,8 @@ var commandRows = []Row{
 		Imports: "cmd/leased/internal/cli cmd/leased/internal/display core/budget " +
 			"internal/base/money internal/cluster/impact"},
 	{Package: "cmd/leased/internal/display",
-		Purpose: "escapes text for terminals, and prints tables"},
+		Purpose: "escapes text for terminals, and prints tables and progress",
+		Imports: "internal/cluster/impact"},
 	{Package: "cmd/leased/internal/nodestatus",
 		Purpose: "queries the status of every node",
 		Imports: "client/admin cmd/leased/internal/display internal/base/timetext " +

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -128,7 +126,9 @@ func (f *replayFlags) run(cmd *cobra.Command, logs []string) (*impact.Report, er
 		return nil, err
 	}
 	defer log.Close()
-	defer showReplayProgress(cmd.ErrOrStderr(), log.Progress)()
+	defer display.ShowProgress(cmd.ErrOrStderr(), func() string {
+		return "replaying: " + display.BytesRead(log.Progress())
+	})()
 	return replay.Run(cmd.Context(), parsed, log, f.replay)
 }
 
@@ -201,36 +201,4 @@ func mergeKeys(keys []budget.KeySettings, imported keycsv.File) []budget.KeySett
 		}
 	}
 	return keys
-}
-
-// showReplayProgress reports the bytes read until stop is called. A terminal gets one line that is
-// updated and finally erased.
-func showReplayProgress(w io.Writer, progress func() (read, total int64)) (stop func()) {
-	interval, erase, end := 2*time.Second, "", "\n"
-	if display.IsTerminal(w) {
-		interval, erase, end = 250*time.Millisecond, "\r\x1b[K", ""
-	}
-	ticker, done := time.NewTicker(interval), make(chan struct{})
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for {
-			select {
-			case <-done:
-				_, _ = io.WriteString(w, erase) // progress is best effort
-				return
-			case <-ticker.C:
-			}
-			read, total := progress()
-			text := impact.Number(read/1e6) + " MB"
-			if total > 0 {
-				text += fmt.Sprintf(" of %s MB (%d%%)", impact.Number(total/1e6), min(100, 100*read/total))
-			}
-			_, _ = io.WriteString(w, erase+"replaying: read "+text+end)
-		}
-	})
-	return func() {
-		ticker.Stop()
-		close(done)
-		wg.Wait()
-	}
 }

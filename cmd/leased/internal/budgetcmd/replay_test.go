@@ -7,8 +7,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
@@ -133,16 +131,4 @@ func TestReplayAddressesAndWarnings(t *testing.T) {
 			t.Errorf("%s %s: got %+v, want %s", c.log, c.flags, r, c.want)
 		}
 	}
-}
-
-func TestReplayProgress(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var out strings.Builder
-		stop := showReplayProgress(&out, func() (int64, int64) { return 3e8, 12e8 })
-		clitest.Sleep(3 * time.Second)
-		stop()
-		if want := "replaying: read 300 MB of 1,200 MB (25%)\n"; out.String() != want {
-			t.Errorf("got %q, want %q", out.String(), want)
-		}
-	})
 }

@@ -80,7 +80,9 @@ func (c *checkCommand) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	defer html.Discard()
+	stopProgress := showCheckProgress(cmd.ErrOrStderr(), &c.opts)
 	report, checkErr := checkTrace(html, files, c.opts)
+	stopProgress()
 	if report == nil {
 		return cli.UsageErrorf("%w", checkErr)
 	}
