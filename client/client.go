@@ -56,6 +56,7 @@ type Client struct {
 	regional  bool
 	maxShards int           // of a local token pool
 	sink      trace.Sink    // nil: nothing is recorded
+	ownTrace  *trace.Writer // of WithTraceDir; may be nil
 	observer  *observer     // nil: nobody is told
 	tracer    inside.Tracer // nil: nothing is traced
 	log       *slog.Logger
@@ -95,6 +96,11 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	ownTrace, err := o.openTraceDir()
+	if err != nil {
+		cluster.Close()
+		return nil, err
+	}
 	*c = Client{
 		cluster:   cluster,
 		batcher:   rpc.NewBatcher(cluster),
@@ -107,6 +113,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		regional:  o.regional,
 		maxShards: maxShards(),
 		sink:      newSink(o, clock),
+		ownTrace:  ownTrace,
 		observer:  newObserver(o),
 		tracer:    o.tracer,
 		log:       o.logger,
@@ -350,6 +357,7 @@ func (c *Client) Close(ctx context.Context) error {
 	c.detector.Close()
 	c.scheduler.close()
 	c.observer.close()
+	closeTrace(c.ownTrace, c.log) // last, when nothing records any more
 	if len(errs) > maxCloseErrors {
 		errs = append(errs[:maxCloseErrors:maxCloseErrors], omittedErrors(errs[maxCloseErrors:]))
 	}

@@ -42,6 +42,7 @@ type options struct {
 	clock       func() lease.Reading // nil: the process's clocks
 	monotonic   bool                 // the wall clock is not read
 	trace       *trace.Writer
+	traceDir    traceDir
 	traceTime   func(mono int64) int64
 	logger      *slog.Logger
 	dialOptions []grpc.DialOption
@@ -78,8 +79,8 @@ func MonotonicOnly() Option { return func(o *options) { o.monotonic = true } }
 // Use it in a few long-lived processes of each remote region: see docs/operations/regions.md.
 func Regional() Option { return func(o *options) { o.regional = true } }
 
-// WithTrace records a trace of the client's limiters. The caller must close the writer after
-// closing the client. Together with WithClock, it requires WithTraceTime.
+// WithTrace is like WithTraceDir, but records to a writer that the caller must close after closing
+// the client. Together with WithClock, it requires WithTraceTime.
 func WithTrace(w *trace.Writer) Option { return func(o *options) { o.trace = w } }
 
 // WithTraceTime sets the conversion from a Reading's Mono to the trace's clock. By default the
@@ -155,6 +156,9 @@ func newOptions(opts []Option) (options, error) {
 	if o.trace != nil && o.clock != nil && o.traceTime == nil {
 		problems = append(problems,
 			rpc.Invalidf("WithTrace together with WithClock requires WithTraceTime"))
+	}
+	if o.trace != nil && o.traceDir.path != "" {
+		problems = append(problems, rpc.Invalidf("WithTrace and WithTraceDir are mutually exclusive"))
 	}
 	if o.token.Text != "" && o.token.File != "" {
 		problems = append(problems, rpc.Invalidf("WithToken and WithTokenFile are mutually exclusive"))

@@ -218,6 +218,11 @@ func (l *Limiter) tickSoonLocked(delay time.Duration) {
 // at once if a request can help the caller, soon if credits run low, and otherwise later.
 func (l *Limiter) wakeAfterLocked(now lease.Reading, v Verdict) {
 	if l.phase != resting {
+		// In an outage, the tick that follows the call would be too late for the trace.
+		if l.sink != nil && l.phase != over && l.nextTick == tickUnscheduled {
+			l.nextTick = tickLater
+			l.client.scheduler.schedule(decisionTickDelay, l)
+		}
 		return
 	}
 	since := time.Duration(now.Mono - l.lastTick)

@@ -17,12 +17,14 @@ func newSink(o options, c *clock) trace.Sink {
 		offset := clockOffset(c.now, o.trace.Now)
 		at = func(mono int64) int64 { return mono + offset }
 	}
-	return func(e trace.Event) {
-		for _, t := range []*int64{&e.At, &e.First, &e.Last} {
-			if *t != 0 {
-				*t = at(*t)
-			}
+	convert := func(mono int64) int64 {
+		if mono == 0 { // the field is not set
+			return 0
 		}
+		return at(mono)
+	}
+	return func(e trace.Event) {
+		e.At, e.First, e.Last = convert(e.At), convert(e.First), convert(e.Last)
 		o.trace.Record(e)
 	}
 }

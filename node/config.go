@@ -228,6 +228,10 @@ func (c Config) validateIdentity() (problems []error) {
 		problems = append(problems, bad("DriftPPM", c.DriftPPM,
 			fmt.Sprintf("must be 0..%d", lease.MaxMaxClockDriftPPM)))
 	}
+	if c.TraceMaxBytes != 0 && c.TraceMaxBytes < trace.MinMaxBytes {
+		problems = append(problems, bad("TraceMaxBytes", c.TraceMaxBytes,
+			fmt.Sprintf("must be 0 or at least %d", trace.MinMaxBytes)))
+	}
 	return problems
 }
 

@@ -28,7 +28,7 @@ func (n *Node) look() metrics.Look {
 		}
 	}
 	l.DriftPPM, l.Drifts = n.cfg.DriftPPM, n.drift.rates()
-	l.Denials = n.denials()
+	l.Denials, l.TraceLost = n.denials(), n.recorder.lost()
 	l.Refused = n.server.Refused()
 	maps.Copy(l.Refused, n.metrics.Full())
 	var names []string

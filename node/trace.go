@@ -63,6 +63,14 @@ func (r recorder) now() int64 {
 	return r.writer.Now()
 }
 
+// lost counts the events that could not be recorded.
+func (r recorder) lost() int64 {
+	if r.writer == nil {
+		return 0
+	}
+	return r.writer.Lost()
+}
+
 // close writes out what was recorded. Later events are dropped. A trace that could not be written
 // is no failure of the node, and the writer has logged it.
 func (r recorder) close() {

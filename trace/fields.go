@@ -1,8 +1,8 @@
 package trace
 
 // field is one column of the schema: its name in JSON and where it lives in an Event. Exactly
-// one accessor is set. The table serves the encoder and the decoder, so they cannot disagree;
-// a test holds it against Event's own tags.
+// one accessor is set. The table serves the decoder, and appendEvent lists the same fields; tests
+// hold both against Event's own tags.
 type field struct {
 	name   string
 	i64    func(*Event) *int64

@@ -212,6 +212,7 @@ func (w *Writer) enqueueLocked(e *Event) bool {
 	}
 	if len(q.lines) >= chunkBytes {
 		w.sealLocked(nil)
+		q.lines = make([]byte, 0, chunkBytes+MaxLine)
 	}
 	return true
 }

@@ -114,8 +114,9 @@ func (p *progress) next(ctx context.Context) error {
 	return nil
 }
 
-// compareThroughput reports the decisions per second of each system under a closed loop.
-func compareThroughput(b *testing.B, systems []system, callers int, w workload) {
+// compareThroughput reports the decisions per second of each system under a closed loop. It
+// returns how many requests each has decided.
+func compareThroughput(b *testing.B, systems []system, callers int, w workload) (requests []int64) {
 	all, rates := make([]progress, len(systems)), make([][]float64, len(systems))
 	rate := func(i int, length time.Duration) float64 {
 		decided, took, _ := drive(b, slices.Repeat([]caller{all[i].next}, callers), length, 1)
@@ -134,6 +135,7 @@ func compareThroughput(b *testing.B, systems []system, callers int, w workload) 
 	}
 	for i := range all {
 		p := &all[i]
+		requests = append(requests, p.requests.Load())
 		b.ReportMetric(median(rates[i]), p.name+"-decisions/s")
 		if w.mayDeny {
 			share := float64(p.denied.Load()) / float64(p.requests.Load())
@@ -141,6 +143,7 @@ func compareThroughput(b *testing.B, systems []system, callers int, w workload) 
 		}
 	}
 	b.ReportMetric(0, "ns/op") // the length of a run is fixed
+	return requests
 }
 
 func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }

@@ -41,6 +41,8 @@ type Look struct {
 	// Refused counts the calls whose client was at a bound, by the bound, and the requests for which a
 	// table was full.
 	Refused map[string]uint64
+	// TraceLost counts the events that are missing from the node's trace.
+	TraceLost int64
 }
 
 // state collects a Look. It does not describe its series beforehand, since those of limits come and
@@ -55,6 +57,9 @@ var unsettledDesc = prometheus.NewDesc("leased_reservations_unsettled_total",
 
 var refusedDesc = prometheus.NewDesc("leased_refused_calls_total",
 	"Requests rejected because the client reached a per-client limit.", []string{"bound"}, nil)
+
+var traceLostDesc = prometheus.NewDesc("leased_trace_lost_events_total",
+	"Trace events that were lost because the disk was full, failing or too slow.", nil, nil)
 
 // Describe describes nothing: see state.
 func (state) Describe(chan<- *prometheus.Desc) {}
@@ -110,6 +115,7 @@ func (s state) Collect(to chan<- prometheus.Metric) {
 	}
 	to <- prometheus.MustNewConstMetric(unsettledDesc, prometheus.CounterValue,
 		float64(l.Counts.Unsettled))
+	to <- prometheus.MustNewConstMetric(traceLostDesc, prometheus.CounterValue, float64(l.TraceLost))
 	tell("limits_omitted", "Budgets omitted from the per-limit metrics to bound cardinality.",
 		float64(l.Omitted))
 	for bound, n := range l.Refused { // in any order, as all series

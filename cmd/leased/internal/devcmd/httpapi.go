@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -21,8 +20,6 @@ import (
 	"github.com/leased-io/leased/internal/ops/daemon"
 	"github.com/leased-io/leased/internal/ops/keycsv"
 	"github.com/leased-io/leased/internal/ops/plan"
-	"github.com/leased-io/leased/lease"
-	"github.com/leased-io/leased/trace"
 )
 
 // exampleBudgets are the defaults of examples/embed and examples/handler.
@@ -136,17 +133,8 @@ func (h *httpAPI) applyBudgets(ctx context.Context, c *admin.Client) error {
 // serve runs the agent until ctx is cancelled. It calls started once the agent accepts requests,
 // and stops if that fails.
 func (h *httpAPI) serve(ctx context.Context, endpoints []string, started func() error) (err error) {
-	options := []client.Option{client.WithLogger(h.log)}
-	if dir := h.options.traceDir; dir != "" {
-		w, createErr := trace.Create(filepath.Join(dir, "agent.jsonl"), trace.Event{Run: "default",
-			Recorder: "agent", Role: trace.RoleFleet, DriftPPM: lease.DefaultMaxClockDriftPPM},
-			trace.SystemClock())
-		if createErr != nil {
-			return fmt.Errorf("--trace-dir: %w", createErr)
-		}
-		defer func() { err = errors.Join(err, w.Close()) }()
-		options = append(options, client.WithTrace(w))
-	}
+	options := []client.Option{client.WithLogger(h.log),
+		client.WithTraceDir(h.options.traceDir, client.TraceName("agent"))}
 	config := daemon.Config{Logger: h.log, Endpoints: endpoints, DrainTimeout: drainTimeout,
 		NewClient: func(endpoints []string) (*client.Client, error) {
 			return client.New(endpoints, options...)

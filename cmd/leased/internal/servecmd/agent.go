@@ -3,12 +3,9 @@ package servecmd
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -16,14 +13,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/agent"
 	"github.com/leased-io/leased/internal/base/browserguard"
 	"github.com/leased-io/leased/internal/ops/daemon"
 	"github.com/leased-io/leased/internal/ops/plan"
-	"github.com/leased-io/leased/lease"
-	"github.com/leased-io/leased/trace"
 )
 
 const (
@@ -41,11 +35,10 @@ type agentFlags struct {
 	clusterFlags
 	cli.LogFlags
 	stopFlags
-	tls                daemon.TLSFiles
-	metricsListen      string
-	traceDir, traceRun string
-	checkOnly          bool
-	local              localMode
+	tls           daemon.TLSFiles
+	metricsListen string
+	checkOnly     bool
+	local         localMode
 }
 
 // NewAgent returns the "agent" command. endpoints is the default of --endpoints.
@@ -129,9 +122,6 @@ func (f *agentFlags) addFlags(flags *pflag.FlagSet, endpoints, dataDir string) {
 	addAllowHostFlag(flags, &f.cfg.AllowedHosts)
 	flags.BoolVar(&f.checkOnly, "check", false,
 		"validate the files, report ignored settings, and exit")
-	flags.StringVar(&f.traceDir, "trace-dir", "",
-		"`directory` to record a trace in, for 'leased trace check'")
-	flags.StringVar(&f.traceRun, "trace-run", "default", "`name` of the cluster run in traces")
 	f.addStopFlags(flags, defaultStopTimeout)
 }
 
@@ -207,26 +197,14 @@ func (f *agentFlags) run(cmd *cobra.Command) (err error) {
 	return f.serve(cmd, a)
 }
 
-func (f *agentFlags) serve(cmd *cobra.Command, a *agent.Agent) (err error) {
+func (f *agentFlags) serve(cmd *cobra.Command, a *agent.Agent) error {
 	ctx, cancel := context.WithCancel(cmd.Context())
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	defer cancel()
 	tasks.Go(func() { limitMemory(ctx) })
-	recorder, err := f.createTrace()
-	if err != nil {
-		return cli.Errorf(cli.ExitFailed, "--trace-dir: %w", err)
-	}
-	var options []client.Option
-	if recorder != nil {
-		options = append(options, client.WithTrace(recorder))
-		defer func() { err = errors.Join(err, recorder.Close()) }()
-	}
 	f.version = cmd.Root().Version
-	cfg := f.daemonConfig(ctx, f.cfg.Logger, options...)
-	if cfg.Node != nil {
-		cfg.Node.TraceDir, cfg.Node.Run = f.traceDir, f.traceRun
-	}
+	cfg := f.daemonConfig(ctx, f.cfg.Logger, "agent")
 	cfg.ExitWithNode, cfg.ReloadOnSIGHUP = cfg.Node != nil, true
 	cfg.DrainDelay, cfg.DrainTimeout = f.stopDelay, f.stopTimeout
 	a.Configure(&cfg)
@@ -248,20 +226,6 @@ func (f *agentFlags) serve(cmd *cobra.Command, a *agent.Agent) (err error) {
 	}
 	printAgentReady(cmd.OutOrStdout(), d, f.cfg.Listeners)
 	return f.local.wait(ctx, d, a)
-}
-
-// createTrace creates the agent's trace file. It returns nil without --trace-dir.
-func (f *agentFlags) createTrace() (*trace.Writer, error) {
-	if f.traceDir == "" {
-		return nil, nil
-	}
-	if err := os.MkdirAll(f.traceDir, 0o755); err != nil {
-		return nil, err
-	}
-	name := "agent-" + strings.ToLower(rand.Text()[:12])
-	return trace.Create(filepath.Join(f.traceDir, name+".jsonl"), trace.Event{Run: f.traceRun,
-		Recorder: name, Role: trace.RoleFleet, DriftPPM: lease.DefaultMaxClockDriftPPM},
-		trace.SystemClock())
 }
 
 func printAgentReady(out io.Writer, d *daemon.Daemon, listeners []agent.Listener) {

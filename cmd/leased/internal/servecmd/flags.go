@@ -22,6 +22,7 @@ type clusterFlags struct {
 	regional   bool
 	dataDir    string
 	nodeListen string
+	trace      traceFlags
 	version    string // of the embedded node; set when the command runs
 }
 
@@ -37,6 +38,7 @@ func (c *clusterFlags) addClusterFlags(flags *pflag.FlagSet, fromEnv, dataDir st
 		"keep serving regional budgets while the cluster is unreachable")
 	flags.StringVar(&c.dataDir, "data-dir", dataDir, "data `directory` of the embedded node")
 	flags.StringVar(&c.nodeListen, "node-listen", "127.0.0.1:0", "API `address` of the embedded node")
+	c.trace.addFlags(flags)
 }
 
 func (c *clusterFlags) checkCluster() error {
@@ -47,22 +49,23 @@ func (c *clusterFlags) checkCluster() error {
 }
 
 // daemonConfig returns the configuration of a daemon with a client, and with a single-node cluster
-// unless there are endpoints.
+// unless there are endpoints. In traces, the client's name begins with name.
 func (c *clusterFlags) daemonConfig(
-	ctx context.Context, log *slog.Logger, options ...client.Option,
+	ctx context.Context, log *slog.Logger, name string,
 ) daemon.Config {
-	options = append(append(options, c.ClientOptions(ctx)...), client.WithLogger(log))
+	options := append(c.ClientOptions(ctx), client.WithLogger(log))
 	if c.regional {
 		options = append(options, client.Regional())
 	}
 	cfg := daemon.Config{Logger: log, Endpoints: cli.TrimAddresses(c.endpoints),
 		NewClient: func(endpoints []string) (*client.Client, error) {
-			return cli.NewClient(endpoints, options...)
+			return c.trace.newClient(name, endpoints, options...)
 		}}
 	if len(c.endpoints) == 0 {
 		n := node.DefaultConfig()
 		n.DataDir, n.ListenAPI, n.ListenRaft = c.dataDir, c.nodeListen, "127.0.0.1:0"
 		n.BootstrapExpect, n.Version, n.TLSDir = 1, c.version, c.TLSDir
+		c.trace.configure(&n)
 		cfg.Node = &n
 	}
 	return cfg

@@ -211,7 +211,7 @@ func (f *gatewayFlags) parseShortForm() (err error) {
 // config returns the daemon configuration: one HTTP front end, and an embedded node unless
 // --endpoints is set.
 func (f *gatewayFlags) config(ctx context.Context) daemon.Config {
-	cfg := f.budget.daemonConfig(ctx, f.cfg.Logger)
+	cfg := f.budget.daemonConfig(ctx, f.cfg.Logger, "gateway")
 	cfg.Frontends = []daemon.Frontend{{Name: "--listen", Address: f.listen, NewServer: f.newServer}}
 	cfg.Frontends = append(cfg.Frontends, f.server.metricsFrontends(f.cfg.Logger)...)
 	// The gateway's limiters return their credits after the last request, before the client closes.

@@ -19,7 +19,8 @@ import (
 
 // serveFlags holds the flags of serve. Most of them set a field of cfg directly.
 type serveFlags struct {
-	cfg node.Config
+	trace traceFlags
+	cfg   node.Config
 	cli.LogFlags
 	httpAPIListen string
 	otlpEndpoint  string
@@ -46,7 +47,7 @@ node forms a cluster. Three nodes tolerate one node failure, and five nodes tole
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := f.config(cmd.Root().Version, cmd.ErrOrStderr())
 			if err == nil && f.httpAPIListen != "" {
-				err = addHTTPAPI(cmd.Context(), &cfg, f.httpAPIListen)
+				err = addHTTPAPI(cmd.Context(), &cfg, f.httpAPIListen, &f.trace)
 			}
 			if err != nil {
 				return err
@@ -113,10 +114,7 @@ func (f *serveFlags) addFlags(flags *pflag.FlagSet) {
 		"do not raise the cluster version, so rollback stays possible")
 	flags.Int64Var(&cfg.DriftPPM, "max-clock-drift", cfg.DriftPPM,
 		"maximum clock drift, in `ppm`")
-	flags.StringVar(&cfg.TraceDir, "trace-dir", "",
-		"`directory` to record a trace in, for 'leased trace check'")
-	flags.StringVar(&cfg.Run, "trace-run", cfg.Run,
-		"`name` of this cluster run in traces")
+	f.trace.addFlags(flags)
 	flags.StringVar(&f.otlpEndpoint, "otlp-endpoint", "",
 		"OpenTelemetry trace collector `address` (default: none)")
 	f.AddLogFlags(flags, "info")
@@ -150,6 +148,7 @@ func (f *serveFlags) config(version string, stderr io.Writer) (daemon.Config, er
 		}
 	}
 	cfg.Node.Version = version
+	f.trace.configure(cfg.Node)
 	if err := cfg.Node.Validate(); err != nil {
 		return cfg, cli.UsageErrorf("%s", serveFlagNames.Replace(err.Error()))
 	}

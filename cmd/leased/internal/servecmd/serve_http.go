@@ -18,7 +18,7 @@ const nodeMaxWaiting = 16_384
 // addHTTPAPI makes a node serve the agent's HTTP front ends. With TLS, the node's own client has
 // every permission, so the API requires a token from each caller. Without TLS, that client needs a
 // token from the environment once access control is enabled.
-func addHTTPAPI(ctx context.Context, cfg *daemon.Config, address string) error {
+func addHTTPAPI(ctx context.Context, cfg *daemon.Config, address string, trace *traceFlags) error {
 	log := cfg.Logger
 	listener := agent.Listener{Flag: "--http-api-listen", Address: address, Kind: agent.HTTP}
 	if err := cli.CheckListenAddress(listener.Flag, address); err != nil {
@@ -42,7 +42,7 @@ func addHTTPAPI(ctx context.Context, cfg *daemon.Config, address string) error {
 	a.Configure(cfg)
 	options := (&cli.AuthFlags{TLSDir: dir}).ClientOptions(ctx)
 	cfg.NewClient = func(endpoints []string) (*client.Client, error) {
-		return client.New(endpoints, append(options, client.WithLogger(log))...)
+		return trace.newClient("agent", endpoints, append(options, client.WithLogger(log))...)
 	}
 	return nil
 }
