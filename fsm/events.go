@@ -104,9 +104,13 @@ func (s *State) emitHierarchy(h *hierarchy) {
 		return
 	}
 	for _, p := range slices.Backward(h.policies) {
-		s.emit(trace.Event{Kind: trace.KindBudget, Budget: p.Name, Template: p.template.String(),
-			Parent: p.Parent, Weights: weightText(p.Weights)})
+		s.emit(p.budgetEvent())
 	}
+}
+
+func (p *policy) budgetEvent() trace.Event {
+	return trace.Event{Kind: trace.KindBudget, Budget: p.Name, Template: p.template.String(),
+		Parent: p.Parent, Weights: weightText(p.Weights)}
 }
 
 // needsBudgetEvent reports whether there is more to say of a budget than its limits.
@@ -262,7 +266,11 @@ func (s *State) emitCalendar(ev calendar.Event) {
 
 func (s *State) emitZone(rules *ZoneRules) {
 	if s.sink != nil {
-		s.emit(trace.Event{Kind: trace.KindZone, Zone: rules.Name, Hash: rules.Version,
-			Data: base64.StdEncoding.EncodeToString(rules.Data)})
+		s.emit(zoneEvent(rules))
 	}
+}
+
+func zoneEvent(rules *ZoneRules) trace.Event {
+	return trace.Event{Kind: trace.KindZone, Zone: rules.Name, Hash: rules.Version,
+		Data: base64.StdEncoding.EncodeToString(rules.Data)}
 }

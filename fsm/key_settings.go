@@ -14,10 +14,14 @@ func (s *State) changeKey(p *policy, key string, next *keys.Settings) {
 	s.ledger.ChangeKey(p.Name, key, old, next, func() {
 		s.keys.Put(p.settings, key, next)
 		if s.sink != nil && (old.Plan() != next.Plan() || old.Block() != next.Block()) {
-			s.emit(trace.Event{Kind: trace.KindKey, Budget: p.Name, Key: key, Plan: next.Plan(),
-				Blocked: next.Block() != nil, Lapse: int64(next.Block().Until())})
+			s.emit(keyEvent(p.Name, key, next))
 		}
 	})
+}
+
+func keyEvent(budgetName, key string, settings *keys.Settings) trace.Event {
+	return trace.Event{Kind: trace.KindKey, Budget: budgetName, Key: key, Plan: settings.Plan(),
+		Blocked: settings.Block() != nil, Lapse: int64(settings.Block().Until())}
 }
 
 // dropKeys removes the settings of all keys of a budget.

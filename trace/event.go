@@ -365,6 +365,11 @@ type Event struct {
 	// Elapsed is a duration of cluster time.
 	Elapsed int64 `json:"elapsed,omitempty"`
 	Direct  bool  `json:"direct,omitempty"`
+
+	// Checkpoints. Expires is when the last timed or extended lease of a limit ends. KeyRates says
+	// that keys of a bucket have had their own rates.
+	Expires  int64 `json:"expires,omitempty"`
+	KeyRates bool  `json:"key_rates,omitempty"`
 }
 
 // Sink takes events. The pure packages report to one with At left zero; the edge that owns

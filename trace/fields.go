@@ -84,6 +84,8 @@ var fields = [...]field{
 	{name: "own", i64: func(e *Event) *int64 { return &e.Own }},
 	{name: "elapsed", i64: func(e *Event) *int64 { return &e.Elapsed }},
 	{name: "direct", flag: func(e *Event) *bool { return &e.Direct }},
+	{name: "expires", i64: func(e *Event) *int64 { return &e.Expires }},
+	{name: "key_rates", flag: func(e *Event) *bool { return &e.KeyRates }},
 }
 
 // numKinds is more than there are kinds.
@@ -111,7 +113,7 @@ var kinds = func() map[string]known {
 		KindBatch, KindUnused, KindConfirm, KindBatchReplay, KindDecision, KindCharge, KindReject,
 		KindBatchSend, KindBatchAdmit, KindBatchGiveUp,
 		KindParts, KindPartsAccept, KindPartsRelease, KindPartsAdmit, KindPartsRefund,
-		KindCheckpoint, KindCheckpointEnd,
+		KindCheckpoint, KindAccount, KindLease, KindCheckpointEnd,
 	} {
 		m[string(k)] = known{k, uint8(i)}
 	}

@@ -62,6 +62,9 @@ func (o *Override) Resolve(l budget.Limit) budget.LimitAmount {
 	return budget.LimitAmount{Per: o.per, Amount: o.amount, Burst: o.burst}.Resolve(l)
 }
 
+// Per returns the period that Amount was set for, or 0 if it has none.
+func (o *Override) Per() time.Duration { return o.per }
+
 // Before orders overrides by expiry, lineage, budget and key, for cow.Heap.
 func (o *Override) Before(p *Override) bool {
 	return cmp.Or(cmp.Compare(o.until, p.until), cmp.Compare(o.lineage, p.lineage),

@@ -38,6 +38,11 @@ func (l *Limit) emitOverride(key string, old, next *keys.Settings) {
 	if l.ledger.emit == nil || o == old.Override(l.lineage) {
 		return
 	}
+	l.ledger.emit(l.overrideEvent(key, o))
+}
+
+// overrideEvent returns the event of a key's override, which is nil if the key has lost it.
+func (l *Limit) overrideEvent(key string, o *keys.Override) trace.Event {
 	ev := limitEvent(l)
 	ev.Key, ev.Amount, ev.Blocked, ev.TTL = key, 0, false, int64(l.ledger.RemainingTTL(l))
 	if o != nil {
@@ -47,7 +52,16 @@ func (l *Limit) emitOverride(key string, old, next *keys.Settings) {
 			ev.Burst = tracedBurst(spec)
 		}
 	}
-	l.ledger.emit(ev)
+	return ev
+}
+
+func (l *Limit) planEvent(name string, plan planLimit) trace.Event {
+	ev := trace.Event{Kind: trace.KindPlan, Limit: l.serial, Plan: name,
+		Amount: int64(plan.amount.Amount), Blocked: plan.hasAmount && plan.amount.Amount == 0}
+	if ev.Amount > 0 {
+		ev.Burst = tracedBurst(l.spec.With(plan.amount))
+	}
+	return ev
 }
 
 // tracedBurst returns the burst that bounds the whole fleet, or 0 if l is not a token bucket.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/trace"
 )
 
 // planLimit is one plan's setting for one limit.
@@ -75,13 +74,7 @@ func (l *Limit) setPlans(plans map[string]planLimit) (leaseTTL time.Duration) {
 		l.recordRate(next.amount)
 		leaseTTL = l.ledger.RemainingTTL(l)
 		if l.ledger.emit != nil {
-			burst := int64(0)
-			if next.amount.Amount > 0 {
-				burst = tracedBurst(l.spec.With(next.amount))
-			}
-			l.ledger.emit(trace.Event{Kind: trace.KindPlan, Limit: l.serial, Plan: name,
-				Amount: int64(next.amount.Amount), Burst: burst,
-				Blocked: next.hasAmount && next.amount.Amount == 0})
+			l.ledger.emit(l.planEvent(name, next))
 		}
 	}
 	l.plans = plans
