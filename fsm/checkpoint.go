@@ -14,6 +14,20 @@ import (
 	"github.com/leased-io/leased/trace"
 )
 
+// CheckpointWriter takes the checkpoints of a trace. A *trace.Writer is one.
+type CheckpointWriter interface {
+	// CheckpointDue is called after every entry, and reports whether a checkpoint should follow it.
+	CheckpointDue() bool
+	// Checkpoint puts the events after those that the sink has received. It must not block.
+	Checkpoint(events iter.Seq[*trace.Event])
+}
+
+var _ CheckpointWriter = (*trace.Writer)(nil)
+
+// WriteCheckpoints gives w a checkpoint after each restored snapshot, and whenever one is due. It
+// must be called before the first entry or snapshot.
+func (f *FSM) WriteCheckpoints(w CheckpointWriter) { f.checkpoints = w }
+
 // Checkpoint yields the events of a trace checkpoint of the image: see spec/trace-format.md. Each
 // event is valid until the next one. Any goroutine may iterate it while later entries are applied.
 // It decodes a copy of the state, because only a State can compute the current balances.

@@ -19,7 +19,8 @@ import (
 // FSM puts a State behind hashicorp/raft. Raft calls Apply, StoreConfiguration, Snapshot and
 // Restore, one at a time. Anyone may call the other methods.
 type FSM struct {
-	sink trace.Sink
+	sink        trace.Sink
+	checkpoints CheckpointWriter // nil: the trace has no checkpoints
 
 	mu      sync.RWMutex
 	state   *State // Restore replaces it
@@ -186,6 +187,9 @@ func (f *FSM) apply(log *raft.Log, e Entry) (Applied, effects) {
 		return Applied{Err: f.stopLocked(f.state.err)}, effects{}
 	}
 	f.digests.Add(f.state.index, f.state.digest)
+	if f.checkpoints != nil && f.checkpoints.CheckpointDue() {
+		f.checkpoints.Checkpoint(f.state.Freeze().Checkpoint())
+	}
 	changed := effects{revised: f.state.revised, freed: f.state.freed}
 	if f.waitlist.queues.HasSpares() {
 		changed.low = append(f.state.lowAccounts(e.Commands, results), f.state.low...)
@@ -252,6 +256,9 @@ func (f *FSM) Restore(snapshot io.ReadCloser) error {
 	f.digests.Add(state.index, state.digest)
 	f.publishLocked()
 	state.emitRestore(hash)
+	if f.checkpoints != nil {
+		f.checkpoints.Checkpoint(state.Freeze().Checkpoint())
+	}
 	f.mu.Unlock()
 	f.watches.NotifyAll()
 	f.waitlist.queues.FreedAll()

@@ -16,7 +16,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/node/internal/metrics"
 	"github.com/leased-io/leased/node/internal/raftio"
 	"github.com/leased-io/leased/transport"
@@ -155,7 +154,7 @@ func (n *Node) listen(ctx context.Context) (err error) {
 
 // startRaft restores the state machine and starts raft, with everything that depends on it.
 func (n *Node) startRaft(context.Context) (err error) {
-	n.fsm = fsm.NewFSM(n.recorder.sink())
+	n.fsm = n.recorder.newFSM()
 	n.leadership = newLeadership(n.cfg.Clock, n.log, n.recorder.record, n.leaderChanged)
 	n.fsm.Waitlist().SetClock(n.leadership.now)
 	n.server, err = transport.New(transport.Config{

@@ -6,13 +6,15 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/trace"
 )
 
 // recorder writes a node's trace files. The zero recorder records nothing.
 type recorder struct {
-	writer *trace.Writer
-	log    *slog.Logger
+	writer          *trace.Writer
+	log             *slog.Logger
+	checkpointEvery int
 }
 
 // newRecorder starts a stream of trace files. Each start of a node gets its own, because the node
@@ -36,7 +38,7 @@ func newRecorder(cfg Config, id string, log *slog.Logger) (recorder, error) {
 	if err != nil {
 		return recorder{}, fmt.Errorf("trace directory: %w", err)
 	}
-	return recorder{w, log}, nil
+	return recorder{w, log, cfg.TraceCheckpointEvery}, nil
 }
 
 // record records an event. It never blocks.
@@ -46,13 +48,25 @@ func (r recorder) record(e trace.Event) {
 	}
 }
 
-// sink returns what the state machine reports to. It is nil without a trace, which saves the state
-// machine the work.
-func (r recorder) sink() trace.Sink {
+// newFSM returns a state machine that reports to the recorder. Without a trace it builds no events.
+func (r recorder) newFSM() *fsm.FSM {
 	if r.writer == nil {
-		return nil
+		return fsm.NewFSM(nil)
 	}
-	return r.writer.Record
+	f := fsm.NewFSM(r.writer.Record)
+	f.WriteCheckpoints(&checkpointSchedule{Writer: r.writer, every: r.checkpointEvery})
+	return f
+}
+
+// checkpointSchedule adds Config.TraceCheckpointEvery to the checkpoints that rotation needs.
+type checkpointSchedule struct {
+	*trace.Writer
+	every, entries int
+}
+
+func (s *checkpointSchedule) CheckpointDue() bool {
+	s.entries++
+	return s.Writer.CheckpointDue() || s.every > 0 && s.entries%s.every == 0
 }
 
 // now reads the recorder's clock; 0 without a trace.

@@ -60,7 +60,6 @@ func readAhead(s source) *ahead {
 
 // read fills batches until the source ends, fails, or nobody wants more.
 func (a *ahead) read(s source) {
-	name := s.Name()
 	for {
 		var b batch
 		select {
@@ -78,7 +77,7 @@ func (a *ahead) read(s source) {
 				b.events = b.events[:len(b.events)-1]
 				break
 			}
-			at.File, at.Line = name, s.Line()
+			at.File, at.Line = s.Name(), s.Line()
 		}
 		if sized, ok := s.(progressReporter); ok {
 			b.read, b.total = sized.Progress()

@@ -32,6 +32,7 @@ type directBatch struct {
 	responses     []response
 	moreResponses bool
 	grants        map[int64]*directGrant // by item
+	prior         bool                   // it was decided before the checkpoint
 
 	// The client's side. answered is the attempt whose response it has used, or 0.
 	attempts []attempt
@@ -118,11 +119,11 @@ func (m *model) beginBatch(at *Located) *Violation {
 	}
 	var v *Violation
 	switch known := &s.batches; {
-	case !s.tells():
+	case s.process == nil || !s.process.tellsAll() || s.partial && known.sentFloor == 0:
 	case e.Floor > known.sentFloor:
 		v = refuse("Batch", "Floor", "the batches of session %d below %d are confirmed; its client "+
 			"has confirmed those below %d", s.id, e.Floor, known.sentFloor)
-	case e.Serial > known.sentSerial:
+	case e.Serial > known.sentSerial && !s.partial:
 		v = refuse("Batch", "Sent", "batch %d of session %d was not sent; the last one is %d", e.Serial,
 			s.id, known.sentSerial)
 	}

@@ -28,7 +28,9 @@ func (m *model) batchEvent(p *process, at *Located) (early bool, _ *Violation) {
 		return false, refuse("ClientBatch", "Mine", "session %d lives in %s, and appears in another "+
 			"file", s.id, s.process.Name())
 	}
-	s.process = p
+	if s.process == nil {
+		s.meet(p, e)
+	}
 	switch e.Kind {
 	case trace.KindBatchSend:
 		return false, m.sendBatch(s, at)
@@ -131,7 +133,7 @@ func (m *model) admitDirect(s *session, at *Located) (early bool, _ *Violation) 
 	case e.Part < d.admitted:
 		return false, refuse("AdmitDirect", "Once", "%s is admitted twice", id)
 	case e.Count != int64(len(d.parts)) || e.Part < 0 || e.Part >= e.Count ||
-		e.Part != d.admitted && !s.process.gap:
+		e.Part != d.admitted && !s.process.gap && (!s.partial || d.admitted > 0):
 		return false, refuse("AdmitDirect", "Parts", "part %d of %d of %s is admitted after %d; %d were "+
 			"granted", e.Part, e.Count, id, d.admitted, len(d.parts))
 	}
@@ -184,7 +186,7 @@ func (m *model) withinLife(
 	case e.Life > life:
 		return false, refuse("AdmitDirect", "Life", "%s has %d ns to live; of a TTL of %d it may use %d",
 			id, e.Life, e.TTL, life)
-	case a < 0 && !p.gap:
+	case a < 0 && !p.gap && (!p.late || m.outlives(p, e.At, e.Life)):
 		return false, refuse("AdmitDirect", "Sent", "attempt %d of batch %d was answered, and was never "+
 			"sent", e.Attempt, e.Serial)
 	case a >= 0 && (e.At < b.attempts[a].at || e.At-b.attempts[a].at >= e.Life):

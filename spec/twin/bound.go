@@ -86,8 +86,16 @@ func checkAtMostL(l *limit, b belief, held, bound int64) *Violation {
 // an operator has credited to it (Theorem 8).
 func (l *limit) leaseBound(key string) int64 { return l.amountOf(key) + l.credited(key) }
 
-// partsBound is leaseBound for parts. After the amount was lowered, older leases may be charged
-// more than the limit has, and parts may be renewed beside them.
+// priorBound is leaseBound for a lease in a checkpoint. After the amount was lowered, older leases
+// may be charged more than the limit has.
+func (l *limit) priorBound(key string) int64 {
+	if l.name == KindBucket { // resumeBuckets allows for that
+		return l.leaseBound(key)
+	}
+	return l.leaseBound(key) + max(0, -l.kind.left(key))
+}
+
+// partsBound is leaseBound for parts, which may be renewed beside such older leases.
 func (l *limit) partsBound() int64 { return l.leaseBound("") + max(0, -l.kind.left("")) }
 
 // amountOf returns the amount of key: that of its override or plan, or else the limit's.

@@ -56,6 +56,14 @@ func Check(files []string, opts Options) (*Report, error) {
 	if len(files) == 0 {
 		return nil, errors.New("twin: no files to check")
 	}
+	streams, err := groupStreams(files)
+	if err != nil {
+		return nil, err
+	}
+	selected, err := selectPeriod(streams, opts.From, opts.To)
+	if err != nil {
+		return nil, err
+	}
 	sources := make([]source, 0, len(files))
 	var readers []*ahead
 	defer func() {
@@ -66,33 +74,35 @@ func Check(files []string, opts Options) (*Report, error) {
 			_ = s.Close() // only read from
 		}
 	}()
-	for _, file := range files {
-		r, err := trace.Open(file)
-		if err != nil {
-			return nil, err
-		}
-		sources = append(sources, r)
-	}
 	feeds := make([]feed, 0, len(files))
-	for _, s := range sources {
-		a := readAhead(s)
-		readers, feeds = append(readers, a), append(feeds, a)
+	for _, s := range selected.streams {
+		r, err := trace.OpenStream(s.paths())
+		if err != nil {
+			return nil, explainDeleted(err)
+		}
+		a := readAhead(r)
+		sources, readers, feeds = append(sources, openStream{r, s[0]}), append(readers, a), append(feeds, a)
 	}
-	return check(sources, feeds, opts)
+	report, err := check(sources, feeds, selected, opts)
+	return report, explainDeleted(err)
 }
 
 // errHole stops a check where the log cannot be followed any further. The reason is noted.
 var errHole = errors.New("twin: the log has a hole")
 
-func check(sources []source, feeds []feed, opts Options) (*Report, error) {
+func check(sources []source, feeds []feed, selected selection, opts Options) (*Report, error) {
 	if opts.Horizon == 0 {
 		opts.Horizon = DefaultHorizon
 	}
 	c := newChecker(opts)
+	c.period.selection = selected
 	for i, s := range sources {
 		if err := c.admit(s, feeds[i]); err != nil {
 			return nil, err
 		}
+	}
+	for _, s := range selected.streams {
+		c.report.Files += len(s) - 1
 	}
 	err := c.run()
 	if v, ok := errors.AsType[*Violation](err); ok {
@@ -120,6 +130,7 @@ type checker struct {
 
 	sinceProgress int // events since the last call of Options.Progress
 
+	period   period
 	digests  recent
 	members  membersTold
 	state    Located   // the last KindState
@@ -137,17 +148,20 @@ func newChecker(opts Options) *checker {
 
 // run reads everything. Its error is a *Violation, errHole, or one of the input.
 func (c *checker) run() error {
-	for _, p := range c.processes {
-		if err := c.advance(p); err != nil {
-			return err
-		}
-	}
 	if err := c.followLog(); err != nil {
 		return c.firstDoubt(err)
 	}
 	if err := c.judgeWaiting(); err != nil {
 		return err
 	}
+	if err := c.judgeEnd(); err != nil {
+		return err
+	}
+	return c.clockWentBack()
+}
+
+// judgeEnd checks what is left when the model has taken its last entry.
+func (c *checker) judgeEnd() error {
 	for _, s := range c.ended {
 		if v := c.everyLevel(s); v != nil {
 			return v
@@ -157,7 +171,7 @@ func (c *checker) run() error {
 	if v := c.judgeRest(); v != nil {
 		return v
 	}
-	return c.clockWentBack()
+	return nil
 }
 
 // clockWentBack returns the violation of a recorder's clock that went back, if one did. It is
@@ -190,6 +204,7 @@ func (c *checker) conclude() *Report {
 		}
 	}
 	c.listOutside()
+	c.reportPeriod()
 	if r.Violation != nil {
 		r.Verdict, r.Reasons = Invalid, nil
 		return r
@@ -255,6 +270,7 @@ func (r *Report) note(format string, args ...any) {
 var kindsInOrder = [...]trace.Kind{
 	trace.KindGap, trace.KindLeader, trace.KindPropose, trace.KindRestore,
 	trace.KindMembers,
+	trace.KindCheckpoint, trace.KindAccount, trace.KindLease, trace.KindCheckpointEnd,
 	trace.KindEntry, trace.KindEpoch, trace.KindState, trace.KindLimit, trace.KindBudget,
 	trace.KindRoll,
 	trace.KindSession, trace.KindSessionEnd, trace.KindGrant, trace.KindReplay,

@@ -22,6 +22,7 @@ type leadership struct {
 	// others that are not known.
 	proposed []Located
 	more     bool
+	inferred bool // from a proposal, because the file lacks the election
 }
 
 // leadership returns the file's leadership of a term, or nil.
@@ -56,7 +57,7 @@ func (m *model) leader(in *input, e *trace.Event) *Violation {
 	name := in.header.Recorder
 	if !e.OK {
 		l := in.leadership(e.Term)
-		if (l == nil || !l.up) && !in.gap {
+		if (l == nil || !l.up) && !in.gap && !in.late {
 			return refuse("Failover", "Up", "%s lost leadership of term %d, which it did not have",
 				name, e.Term)
 		}
@@ -66,7 +67,7 @@ func (m *model) leader(in *input, e *trace.Event) *Violation {
 		m.counts.step(failovers)
 		return nil
 	}
-	if n := len(in.leads); n > 0 && !in.gap {
+	if n := len(in.leads); n > 0 && !in.gap && !in.leads[n-1].inferred {
 		switch last := in.leads[n-1]; {
 		case last.up:
 			return refuse("Elect", "Down", "%s gained leadership in term %d and had not lost that of %d",
@@ -77,7 +78,7 @@ func (m *model) leader(in *input, e *trace.Event) *Violation {
 		}
 	}
 	for _, l := range m.leads[e.Term] {
-		if l.file != in {
+		if l.file != in && (!l.inferred || l.file.header.Recorder != name) {
 			return refuse("Elect", "One", "%s gained leadership in term %d, in which %s led", name, e.Term,
 				l.file.header.Recorder)
 		}
@@ -93,8 +94,8 @@ func (m *model) leader(in *input, e *trace.Event) *Violation {
 func (m *model) propose(in *input, at *Located) *Violation {
 	e := &at.Event
 	l, name := in.leadership(e.Epoch), in.header.Recorder
-	if l == nil && in.gap { // its beginning was lost
-		l = &leadership{file: in, term: e.Epoch, up: true, ready: true, more: true,
+	if l == nil && (in.gap || in.late) { // its beginning is missing
+		l = &leadership{file: in, term: e.Epoch, up: true, ready: true, more: true, inferred: true,
 			start: math.MinInt64, clock: math.MinInt64, sinceAt: e.First, sinceT: e.Stamp}
 		m.lead(in, l)
 	}
@@ -257,7 +258,8 @@ func (m *model) open(g *group) *Violation {
 
 // opened reports whether an epoch was opened, as far as is remembered.
 func (m *model) opened(epoch uint64) bool {
-	return slices.Contains(m.epochs, epoch) || len(m.epochs) == maxTerms && epoch < m.epochs[0]
+	return slices.Contains(m.epochs, epoch) || epoch > 0 && epoch <= m.start.at.Event.Epoch ||
+		len(m.epochs) == maxTerms && epoch < m.epochs[0]
 }
 
 // extreme is the effective entry since which the cluster clock has run fastest: the one of

@@ -143,6 +143,11 @@ func (l *limit) creditedOnce(action, key string) *Violation {
 func (l *bucketLimit) gain(key string, n, until int64) {
 	b := l.bucket(key)
 	b.tokens = b.tokens.plus(product(n, l.pace()))
+	l.allowExtra(key, n, until)
+}
+
+// allowExtra raises the bounds of key's bucket by n credits, which may be leased until an instant.
+func (l *bucketLimit) allowExtra(key string, n, until int64) {
 	l.addTokens(key, n)
 	w := l.watches.of(l.limit, key)
 	w.newest = max(w.newest, l.windowAt(max(l.m.T, until)))

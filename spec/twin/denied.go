@@ -30,7 +30,7 @@ func (m *model) denied(p *process, at *Located) *Violation {
 	case e.Seq < s.sent || s.answered.seq == e.Seq || s.silent == e.Seq:
 		return refuse("Denied", "Closes", "request %d of session %d is closed by a denial, and was "+
 			"closed before", e.Seq, s.id)
-	case !p.gap && !s.made(e):
+	case !s.made(e) && !s.mayLackSend(e):
 		return refuse("Denied", "Sent", "attempt %d of request %d of session %d is denied, and was not "+
 			"sent", e.Attempt, e.Seq, s.id)
 	}
@@ -57,6 +57,6 @@ func (s *session) noteDenied(seq uint64) {
 // mayHaveLeft reports whether a holder may have gone on from a granted request without accepting a
 // lease. Older holders do not record denials, so any of their requests may have been denied.
 func (m *model) mayHaveLeft(s *session, seq uint64) bool {
-	return s.homeless || m.version >= unloggedDenials && (!s.recordsDenials ||
+	return s.homeless || s.partial && seq < s.opening || m.version >= unloggedDenials && (!s.recordsDenials ||
 		slices.ContainsFunc(s.denied, func(r seqRange) bool { return r.from <= seq && seq <= r.to }))
 }

@@ -40,3 +40,11 @@ func (x *expiries) drop(t int64) {
 		x.sum, x.list = x.sum-x.list[0].n, x.list[1:]
 	}
 }
+
+// last returns when the last charge ends, or 0 if there is none. The receiver may be nil.
+func (x *expiries) last() int64 {
+	if x == nil || len(x.list) == 0 {
+		return 0
+	}
+	return x.list[len(x.list)-1].at
+}

@@ -230,6 +230,9 @@ func (g *lease) isOver(t int64) bool {
 func (m *model) replay(e *trace.Event) *Violation {
 	m.report.Replays++
 	s := m.sessions[e.Session]
+	if s != nil && e.Lease <= m.start.at.Event.Lease && e.Seq == s.decided && e.Seq == s.priorSeq {
+		return m.replayPrior(e)
+	}
 	if s == nil || s.over || e.Seq != s.decided ||
 		!slices.ContainsFunc(s.charged, func(g *lease) bool { return g.id == e.Lease }) {
 		return refuse("Replay", "IsDup", "lease %d was told again as the answer to request %d of "+

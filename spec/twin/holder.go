@@ -22,10 +22,14 @@ func (m *model) use(p *process, at *Located) *Violation {
 		return v
 	}
 	if g.state == leaseOffered {
-		if !p.gap {
+		g.partial = g.session.mayLackAccept(g.id)
+		if !p.gap && !g.partial {
 			return refuse(action, "Taken", "lease %d was used and never accepted", g.id)
 		}
-		g.state, g.accepted, g.told = leaseHeld, copyOf(at), nil // its acceptance was lost
+		g.state, g.accepted, g.told = leaseHeld, copyOf(at), nil // its acceptance is missing
+		if g.partial && g.slots != nil {
+			g.slots.moved = g.amount
+		}
 	}
 	switch {
 	case g.state == leaseGone:
@@ -88,6 +92,10 @@ func (m *model) admit(p *process, g *lease, at *Located) *Violation {
 	case g.started && (e.First < g.start || e.Last-g.start >= g.life):
 		return refuse("Admit", "Life", "lease %d was spent from %d to %d ns after its attempt was "+
 			"sent; its life was %d", g.id, e.First-g.start, e.Last-g.start, g.life)
+	case !g.started && p.late && !p.gap &&
+		m.outlives(p, e.Last, lifeOf(g.ends-g.born.t, m.report.DriftPPM)):
+		return refuse("Admit", "Life", "lease %d was spent %d ns after its file began, without a send; "+
+			"it lasted %d", g.id, e.Last-p.began, g.ends-g.born.t)
 	}
 	g.drew(at)
 	m.report.Credits += e.N
@@ -240,7 +248,7 @@ func (m *model) release(g *lease, e *trace.Event) *Violation {
 // it is lost.
 func (m *model) expire(p *process, g *lease, at *Located) *Violation {
 	e := &at.Event
-	if e.N != g.left() && !p.gap {
+	if e.N != g.left() && !p.gap && !g.partial {
 		return refuse("Expire", "All", "lease %d expired with %d credits; of %d it had admitted %d "+
 			"and given up %d", g.id, e.N, g.amount, g.admitted, g.givenUp)
 	}

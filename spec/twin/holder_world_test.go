@@ -212,6 +212,8 @@ func TestTheWorldIsValid(t *testing.T) {
 		case trace.KindParts, trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit,
 			trace.KindPartsRefund:
 			continue // see parts_world_test.go
+		case trace.KindCheckpoint, trace.KindAccount, trace.KindLease, trace.KindCheckpointEnd:
+			continue // see test/jepsen-lite/hosts
 		}
 		if !has(r.Kinds, k) {
 			t.Errorf("the story has no %s event", k)

@@ -17,6 +17,7 @@ type source interface {
 	Read(*trace.Event) error
 	Line() int
 	Complete() bool
+	Continues() bool
 	Torn() bool
 	Close() error
 }
@@ -34,9 +35,26 @@ type input struct {
 	// gap: events were lost. eof: everything was read. ended: with the end line, so that nothing is
 	// missing at the end.
 	gap, eof, ended bool
+	// late says that the recorder's earlier events are missing. They precede the reading began.
+	late  bool
+	began int64
+	// name is the file of the event read last, and latest the highest reading so far.
+	name   string
+	latest int64
 
 	leads     []*leadership // of a node: the latest maxTerms
 	moreLeads bool          // there were others before
+}
+
+// Name returns the file that is being read. The source's own name belongs to the reading goroutine.
+func (in *input) Name() string { return in.name }
+
+// wallAt converts a reading of the recorder's clock to its wall clock, or to 0 if that is unknown.
+func (in *input) wallAt(reading int64) int64 {
+	if in.header.Wall == 0 {
+		return 0
+	}
+	return in.header.Wall + reading - in.header.At
 }
 
 // tellsAll reports whether what is not in the file so far did not happen. A process that died may
@@ -75,9 +93,9 @@ func (in *input) next(c *checker) (*Located, error) {
 	if in.header.Role == trace.RoleNode {
 		in.ticks(in.last, at)
 	}
-	in.last = at.Event.At
-	if at.Event.Kind == trace.KindGap {
-		in.gap = true
+	in.name, in.last, in.latest = at.File, at.Event.At, max(in.latest, at.Event.At)
+	in.gap = in.gap || at.Event.Kind == trace.KindGap
+	if at.Event.Kind == trace.KindGap && (in.header.Wall == 0 || in.wallAt(in.last) >= c.period.wall) {
 		c.report.Gaps++
 		c.report.Lost += at.Event.N
 		c.report.unknown("%s: %d events were lost", at.place(), at.Event.N)
@@ -100,7 +118,8 @@ func (c *checker) admit(s source, f feed) error {
 			"files of one run, and record each run in its own directory", h.Run, r.Run)
 	}
 	r.Files++
-	in := input{source: s, feed: f, header: h, last: h.At, clock: slices.Index(c.clocks, h.Clock)}
+	in := input{source: s, feed: f, header: h, name: s.Name(), last: h.At, latest: h.At, began: h.At,
+		late: h.Segment > 1, clock: slices.Index(c.clocks, h.Clock)}
 	if in.clock < 0 {
 		c.clocks, in.clock = append(c.clocks, h.Clock), len(c.clocks)
 	}
@@ -112,11 +131,11 @@ func (c *checker) admit(s source, f feed) error {
 	}
 	switch h.Role {
 	case trace.RoleNode:
-		c.replicas = append(c.replicas, &replica{input: in})
+		c.replicas = append(c.replicas, &replica{input: in, hole: in.late})
 		r.Nodes = appendOnce(r.Nodes)
 		r.DriftPPM = max(r.DriftPPM, h.DriftPPM)
 	case trace.RoleFleet:
-		c.processes = append(c.processes, &process{input: in})
+		c.processes = append(c.processes, &process{input: in, uses: make(map[uint64]*priorUse)})
 		r.Fleet = appendOnce(r.Fleet)
 	default:
 		return refuse("role %q; it must be node or fleet", h.Role)

@@ -294,6 +294,10 @@ func TestReportOfFiles(t *testing.T) {
 	if err != nil || r.Verdict != Valid {
 		t.Fatalf("got %v, %v", r, err)
 	}
+	if period := r.To.Sub(r.From).Round(time.Second); period < 66*time.Second || period > time.Hour {
+		t.Errorf("got the period %v to %v, want the story's 66 s", r.From, r.To)
+	}
+	r.From, r.To = time.Time{}, time.Time{} // the files are dated today
 	var text, out bytes.Buffer
 	if err := errors.Join(r.WriteText(&text), r.WriteDetails(&text)); err != nil {
 		t.Fatal(err)

@@ -104,11 +104,16 @@ func (l *limit) account(key string) *account {
 			before: l.before, opened: l.opened}
 		l.current = w
 	}
-	a := w.byKey[key]
+	return w.account(key)
+}
+
+// account returns the account of key in the window, and creates it if necessary.
+func (w *window) account(key string) *account {
+	l, a := w.limit, w.byKey[key]
 	if a == nil {
 		a = &account{window: w, key: key, tally: WindowTally{
 			Budget: l.budget, Metric: l.metric, Key: key, Limit: l.serial, Kind: l.name,
-			Per: l.per, Span: l.span, Window: l.number, Align: l.align,
+			Per: l.per, Span: l.span, Window: w.number, Align: l.align,
 		}}
 		w.byKey[key] = a
 		w.accounts = append(w.accounts, a)

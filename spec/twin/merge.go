@@ -11,68 +11,114 @@ import (
 // the processes that waited for it go on.
 func (c *checker) followLog() error {
 	for {
-		var next *replica // one that has the lowest index not yet applied
-		for _, r := range c.replicas {
-			if err := c.passRepeated(r); err != nil {
-				return err
-			}
-			if r.full && (next == nil || r.index() < next.index()) {
-				next = r
-			}
+		next, err := c.nextReplica()
+		switch {
+		case err != nil:
+			return err
+		case next == nil:
+			return c.endLog()
+		case next.group.checkpoint:
+			err = c.resume(next)
+		case !c.continues(next.index()):
+			c.skip(next)
+		default:
+			err = c.follow(next.index())
 		}
-		if next == nil {
-			return c.restoredBeyond()
-		}
-		index := next.index()
-		g, err := c.agree(index)
 		if err != nil {
-			return err
-		}
-		if err := c.apply(g); err != nil {
-			return err
-		}
-		for _, r := range c.replicas {
-			if r.has(index) {
-				r.consume()
-			}
-		}
-		if err := c.wake(); err != nil {
 			return err
 		}
 	}
 }
 
-func (r *replica) index() uint64         { return r.group.entry.Event.Index }
-func (r *replica) has(index uint64) bool { return r.full && r.index() == index }
+// nextReplica returns one that has the lowest index not yet applied, or nil. A checkpoint follows
+// the entry with its index.
+func (c *checker) nextReplica() (next *replica, _ error) {
+	for _, r := range c.replicas {
+		if err := c.passRepeated(r); err != nil {
+			return nil, err
+		}
+		if r.full && (next == nil || r.index() < next.index() ||
+			r.index() == next.index() && next.group.checkpoint) {
+			next = r
+		}
+	}
+	return next, nil
+}
+
+// continues reports whether some replica shows that no entry is missing before index.
+func (c *checker) continues(index uint64) bool {
+	if c.period.skipping || c.entry.cut || index <= c.period.index {
+		return false
+	}
+	return slices.ContainsFunc(c.replicas, func(r *replica) bool {
+		return r.has(index) && !r.group.hole && r.applied <= c.index
+	})
+}
+
+// endLog is called when the nodes' files are at their ends.
+func (c *checker) endLog() error {
+	if !c.period.started {
+		skipping := c.period.skipping
+		if err := c.startAt(0); err != nil {
+			return err
+		}
+		c.period.skipping = skipping
+	}
+	if c.period.skipping {
+		c.reportHole(0)
+		return errHole
+	}
+	return c.restoredBeyond()
+}
+
+// follow applies the next entry.
+func (c *checker) follow(index uint64) error {
+	g, err := c.agree(index)
+	if err != nil {
+		return err
+	}
+	c.period.stopped = g.from.wallAt(g.entry.Event.At)
+	if !c.period.started {
+		if err := c.startAt(g.from.header.Wall); err != nil {
+			return err
+		}
+	}
+	if err := c.apply(g); err != nil {
+		return err
+	}
+	for _, r := range c.replicas {
+		if r.has(index) {
+			r.consume()
+		}
+	}
+	return c.wake()
+}
+
+func (r *replica) index() uint64 { return r.group.entry.Event.Index }
+
+// has reports whether the entry with an index is next in r.
+func (r *replica) has(index uint64) bool { return r.full && !r.group.checkpoint && r.index() == index }
 
 // agree compares what the replicas wrote about entry index and returns the fullest account of
-// it; of several, that of the replica that applied it first. It returns errHole if nobody can tell
-// that no entry is missing before it.
+// it; of several, that of the replica that applied it first.
 func (c *checker) agree(index uint64) (*group, error) {
 	var best *replica
-	continuous := false
 	for _, r := range c.replicas {
 		if !r.has(index) {
 			continue
 		}
-		continuous = continuous || !r.group.hole && r.applied <= c.index
 		if best == nil || r.group.fuller(&best.group) ||
 			!best.group.fuller(&r.group) && r.clock == best.clock &&
 				r.group.entry.Event.At < best.group.entry.Event.At {
 			best = r
 		}
 	}
-	if !continuous || c.entry.cut {
-		c.report.unknown("the nodes' files leave out what happened between entries %d and %d",
-			c.index, index)
-		return nil, errHole
-	}
 	for _, r := range c.replicas {
 		if r.has(index) {
 			if err := sameGroup(&best.group, &r.group); err != nil {
 				return nil, err
 			}
-		} else if r.full && r.applied < index && !r.group.hole {
+		} else if r.full && r.applied < index && !r.group.hole && !r.group.checkpoint {
 			return nil, violated(ReplicasAgree, []Located{r.group.entry, best.group.entry},
 				"a node applied entry %d next after %d and left out entry %d",
 				r.index(), r.applied, index)

@@ -36,12 +36,10 @@ const million = 1_000_000
 // What the specification calls by a letter has that name here: T, avail (limit less used), tab
 // (decided and charged of a session), cli (the holder's side of session and lease).
 type model struct {
-	opts     Options
-	report   *Report
-	counts   counts
-	used     featureUse
-	untraced untraced
-	clocks   []string // names; an input's clock is an index
+	opts   Options
+	report *Report
+	start  start
+	totals
 
 	// ClusterClock.
 	T      int64 // cluster time
@@ -54,8 +52,7 @@ type model struct {
 	entry  entry                    // the one that is being applied
 
 	// stalled is how far the time axis is ahead of cluster time, without a shared clock.
-	stalled    int64
-	unverified unverifiedTime
+	stalled int64
 
 	limits  map[uint64]*limit
 	inForce []*limit // in the order of their numbers
@@ -97,6 +94,16 @@ type model struct {
 	watched  map[*watch]bool // those with windows that are not judged
 	slotted  []*slotLimit    // of slots, which are judged at the end
 	overshot *Violation      // the first interval with too many admissions
+}
+
+// totals is what the model keeps when it begins again at a checkpoint.
+type totals struct {
+	counts     counts
+	used       featureUse
+	untraced   untraced
+	unverified unverifiedTime
+	undecided  undecided
+	clocks     []string // names; an input's clock is an index
 }
 
 func newModel(opts Options, report *Report) model {
@@ -289,7 +296,9 @@ type lease struct {
 	timed     *timed        // nil: it ends with its window, or is a lease of slots
 	slots     *slots        // nil: its credits are spent, not used
 	forgotten bool
-	revived   bool // its holder accepted it after it was forgotten
+	// partial says that its holder's file may lack its earlier events: see prior.go.
+	partial bool
+	revived bool // its holder accepted it after it was forgotten
 }
 
 // leaseState is WindowLease's cli.st, of one lease.

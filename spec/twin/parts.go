@@ -40,6 +40,8 @@ type sessionParts struct {
 	answer partsAnswer // the latest one
 	spent  int64       // as last reported while the limit was in force
 	holder partsHolder
+	// partial says that the session's first events are missing.
+	partial bool
 }
 
 // partsAnswer is the log's answer to an ask, at the cluster time t.

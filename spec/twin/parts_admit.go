@@ -119,7 +119,7 @@ func (m *model) refundParts(p *process, sp *sessionParts, e *trace.Event) *Viola
 	if sp != nil && !p.gap {
 		h := &sp.holder
 		switch s := h.reserved[e.Reservation]; {
-		case s == nil && e.Reservation > h.forgotten:
+		case s == nil && e.Reservation > h.forgotten && !sp.partial:
 			return refuse("RefundParts", "Reserved", "reservation %d is refunded %d parts; it took none, "+
 				"or was settled before", e.Reservation, e.N)
 		case s == nil:

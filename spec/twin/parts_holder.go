@@ -118,6 +118,7 @@ func (m *model) acceptParts(s *session, sp *sessionParts, e *trace.Event) (bool,
 	if h.keep(granted.Kept, e.At); granted.Kept == 0 { // all parts are new, and so may the period be
 		sp.forgetSpends(e.At)
 	}
+	sp.partial = s.partial
 	h.size, h.accepted, h.awaitsReplay = e.Amount, sp.answer, false
 	h.start, h.life, h.read = sent.at, e.Life, e.At
 	if e.TTL > 0 {

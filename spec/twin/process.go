@@ -21,6 +21,10 @@ type process struct {
 	lostDebt *Violation
 
 	clientClock clientClock
+
+	// after is the reading from which the process's events surely follow the model's checkpoint.
+	after int64
+	uses  map[uint64]*priorUse // by lease
 }
 
 // doubts notes a doubt. The first one counts.
@@ -50,6 +54,12 @@ func (c *checker) advance(p *process) error {
 			p.waiting = false
 			continue
 		}
+		if taken, v := c.takePrior(p, at); v != nil {
+			return c.shown(v, at)
+		} else if taken {
+			p.waiting = false
+			continue
+		}
 		blocked, err := c.happens(p, at)
 		if !blocked && p.doubt != nil {
 			return p.doubt
@@ -64,6 +74,7 @@ func (c *checker) advance(p *process) error {
 			return nil
 		}
 		p.waiting = false
+		p.noteCausality(&at.Event)
 		c.observe(at, &p.input)
 	}
 }
@@ -229,7 +240,11 @@ func (c *checker) judgeWaiting() error {
 		if p.doubt != nil {
 			return p.doubt
 		}
-		c.report.unknown("the nodes' files end before what %s:%d rests on", p.head.File, p.head.Line)
+		if passed, err := c.passTail(p); err != nil {
+			return err
+		} else if !passed {
+			c.report.unknown("the nodes' files end before what %s:%d rests on", p.head.File, p.head.Line)
+		}
 	}
 	return nil
 }
@@ -289,7 +304,7 @@ func (c *checker) logEnded() bool {
 	for _, r := range c.replicas {
 		closed := false
 		for _, s := range c.replicas {
-			if s.Header().Recorder == r.Header().Recorder && s.applied >= r.applied && s.ended {
+			if s.header.Recorder == r.header.Recorder && s.applied >= r.applied && s.ended {
 				closed = true
 			}
 		}

@@ -36,6 +36,10 @@ func (c *checker) passRepeated(r *replica) error {
 				"entry %d was applied again, and the digest after it is %s; it was %s",
 				e.Index, e.Hash, d.hash)
 		}
-		r.consume()
+		if !r.group.checkpoint {
+			r.consume()
+		} else if _, err := r.readCheckpoint(c, nil); err != nil {
+			return err
+		}
 	}
 }

@@ -48,6 +48,8 @@ type group struct {
 	restored bool
 	// over: a change of members was applied after the entry, so that no event of it follows.
 	over bool
+	// checkpoint says that entry begins a checkpoint, whose events are not read yet.
+	checkpoint bool
 }
 
 // fill reads the next group, unless it is there or the file is at its end. It hands what is
@@ -98,7 +100,7 @@ func (r *replica) open() bool { return r.group.entry.Line > 0 }
 // end closes the last group. A file without an end line may have lost events of it.
 func (r *replica) end() {
 	if r.open() {
-		r.group.cut = r.group.cut || !r.ended
+		r.group.cut = r.group.cut || !r.ended && !r.Continues()
 		r.full = true
 	}
 }
@@ -106,9 +108,13 @@ func (r *replica) end() {
 func (r *replica) take(c *checker, at *Located) error {
 	e := &at.Event
 	switch {
-	case e.Kind == trace.KindEntry, e.Kind == trace.KindRestore:
+	case e.Kind == trace.KindEntry, e.Kind == trace.KindRestore, e.Kind == trace.KindCheckpoint:
 		if r.open() {
 			r.ahead, r.held, r.full = *at, true, true
+			return nil
+		}
+		if e.Kind == trace.KindCheckpoint {
+			r.group.entry, r.group.checkpoint, r.full = *at, true, true
 			return nil
 		}
 		if e.Kind == trace.KindRestore {

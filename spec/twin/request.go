@@ -1,6 +1,10 @@
 package twin
 
-import "github.com/leased-io/leased/trace"
+import (
+	"cmp"
+
+	"github.com/leased-io/leased/trace"
+)
 
 // speaker returns the session of a fleet's event, nil if it was forgotten.
 func (m *model) speaker(action string, p *process, at *Located) (*session, *Violation) {
@@ -15,7 +19,7 @@ func (m *model) speaker(action string, p *process, at *Located) (*session, *Viol
 // order of time.
 func (s *session) speaks(action string, p *process, at *Located) *Violation {
 	if s.process == nil {
-		s.process = p
+		s.meet(p, &at.Event)
 	}
 	if s.process != p {
 		return refuse(action, "Mine", "session %d lives in %s, and appears in another file", s.id,
@@ -30,7 +34,6 @@ func (s *session) speaks(action string, p *process, at *Located) *Violation {
 // of the one that is outstanding, again.
 func (m *model) send(p *process, at *Located) *Violation {
 	e := &at.Event
-	first := m.sessions[e.Session] != nil && m.sessions[e.Session].process == nil
 	s, v := m.speaker("Send", p, at)
 	if v != nil {
 		return v
@@ -42,6 +45,9 @@ func (m *model) send(p *process, at *Located) *Violation {
 		m.counts.step(sends)
 		return nil
 	}
+	if s.partial && s.sent == 0 {
+		s.opening = e.Seq
+	}
 	if e.Seq < s.sent {
 		return refuse("Send", "Latest", "request %d was sent after request %d, which its answer must "+
 			"precede", e.Seq, s.sent)
@@ -52,7 +58,7 @@ func (m *model) send(p *process, at *Located) *Violation {
 		}
 	}
 	if !p.gap {
-		if first && s.early > s.opening {
+		if s.sent == 0 && s.early > s.opening {
 			return refuse("Send", "Met", "request %d of session %d was decided before its process recorded "+
 				"anything of it", s.early, s.id)
 		}
@@ -166,7 +172,7 @@ func (m *model) accept(p *process, at *Located) (early bool, _ *Violation) {
 		g.start, g.started = s.attempts[e.Attempt%maxAttempts].at, true
 		m.compareClocks(p, exchange{g.start, t, e.At})
 	}
-	s.held = append(s.held, g)
+	s.held, s.firstLease = append(s.held, g), cmp.Or(s.firstLease, g.id)
 	m.markRemovedDebts(s, g.limit, g.lastLimit)
 	if g.slots == nil && g.timed == nil {
 		s.hasTaken(g)
@@ -197,7 +203,7 @@ func (s *session) mayAccept(p *process, g *lease, e *trace.Event) *Violation {
 	case was.seq == e.Seq && was.attempt != e.Attempt:
 		return refuse("Accept", "Closes", "two attempts of request %d were accepted, %d and %d", e.Seq,
 			was.attempt, e.Attempt)
-	case p.gap:
+	case p.gap, !s.made(e) && s.mayLackSend(e):
 		return nil
 	case !s.made(e):
 		return refuse("Accept", "Sent", "attempt %d of request %d was answered, and was never sent, "+
@@ -307,7 +313,7 @@ func (m *model) drop(p *process, at *Located) *Violation {
 	switch {
 	case s == nil:
 		m.counts.refused(droppedForgotten)
-	case !p.gap && !s.made(e) && !s.isOpening(e.Seq):
+	case !p.gap && !s.made(e) && !s.isOpening(e.Seq) && !(s.partial && (s.sent == 0 || e.Seq < s.opening)):
 		return refuse("Drop", "Sent", "attempt %d of request %d of session %d is answered, and was "+
 			"not sent", e.Attempt, e.Seq, s.id)
 	case e.Seq < s.sent:

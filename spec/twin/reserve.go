@@ -81,7 +81,7 @@ func (g *lease) reserve(p *process, e *trace.Event) *Violation {
 func (m *model) refund(p *process, g *lease, e *trace.Event) *Violation {
 	r, open := g.reserved[e.Reservation]
 	switch {
-	case !open && p.gap:
+	case !open && (p.gap || g.partial):
 		return nil // what it took was lost in the gap
 	case !open:
 		return refuse("Refund", "Reserved", "reservation %d is refunded %d credits of lease %d; it took "+
@@ -221,7 +221,7 @@ func (m *model) reduceDebt(s *session, l *limit, n int64) *Violation {
 	of := debtor{l.budget, l.metric, l.per}
 	d := s.debts[of]
 	// The debt may have been read before the log had the second limit.
-	if n > d.n && !d.ambiguous && !m.isAmbiguous(of) && !s.process.gap {
+	if n > d.n && !d.ambiguous && !m.isAmbiguous(of) && !s.process.gap && !s.partial {
 		return refuse("Owe", "Repaid", "session %d repays %d credits, and owed %d", s.id, n, d.n)
 	}
 	if d.n > 0 {

@@ -128,7 +128,7 @@ func (m *model) gaveUp(action string, s *session, at *Located) *Violation {
 	case e.Lease > m.lastLease:
 		return refuse(action, "Granted", "session %d returns lease %d, which was never granted", s.id,
 			e.Lease)
-	case g == nil || g.limit == nil || g.revived: // long over
+	case g == nil || g.limit == nil || g.revived || s.mayLackAccept(g.id): // long over, or long ago
 		return nil
 	case g.session != s:
 		return refuse(action, "Mine", "session %d returns lease %d, which is session %d's", s.id, g.id,

@@ -234,12 +234,16 @@ func (m *model) forget(g *lease) {
 		m.believes(g)
 	}
 	unknown := g.amount - g.admitted - max(g.givenUp, g.returned)
-	if g.session.process == nil {
+	untraced := g.session.process == nil || g.state == leaseOffered && g.session.mayLackAccept(g.id) && g.direct == nil
+	if g.revived && g.partial { // it is from the checkpoint
+		unknown, untraced = 0, false
+	}
+	if untraced {
 		m.noteUntraced(g, unknown)
 	}
 	switch p := g.session.process; {
 	case g.state == leaseGone || unknown <= 0 || g.slots != nil:
-	case p == nil:
+	case untraced:
 		m.report.Untraced += unknown
 	case p.eof && !p.ended:
 		m.report.Unrecorded += unknown

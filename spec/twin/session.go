@@ -57,6 +57,15 @@ type session struct {
 
 	requests requestCounter
 
+	// partial says that the model or the file lacks the session's first events: see prior.go. Its
+	// opening is then the first request that the file has, and firstLease the first acceptance.
+	partial    bool
+	firstLease uint64
+	// priorSeq and priorSerial are the last request and the last stale batch at the checkpoint.
+	// priorParts says that the holder has accepted parts from such a request.
+	priorSeq, priorSerial uint64
+	priorParts            bool
+
 	newest  []newest
 	settled []settlement // of the log
 	leases  []*lease     // granted to it, and perhaps forgotten
@@ -90,7 +99,10 @@ type newest struct {
 
 // tells reports whether the session's process is known, and what it did not record so far did
 // not happen.
-func (s *session) tells() bool { return s.process != nil && s.process.tellsAll() }
+func (s *session) tells() bool {
+	return s.process != nil && s.process.tellsAll() &&
+		(!s.partial || s.opening > 0 && s.decided >= s.opening)
+}
 
 // lastSend returns the event of the last attempt, or none.
 func (s *session) lastSend() Located {

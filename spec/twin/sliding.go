@@ -123,13 +123,18 @@ func (l *slidingLimit) charge(m *model, g, _ *lease) step {
 		taken = grantsPast
 	}
 	if g.timed != nil {
-		if l.timed == nil {
-			l.timed = make(map[string]*expiries)
-		}
-		l.timed[g.key] = l.timedOf(g.key)
-		l.timed[g.key].add(g.ends, g.amount)
+		l.chargeTimed(g.key, g.ends, g.amount)
 	}
 	return taken
+}
+
+// chargeTimed charges key n credits that may be spent until an instant.
+func (l *slidingLimit) chargeTimed(key string, until, n int64) {
+	if l.timed == nil {
+		l.timed = make(map[string]*expiries)
+	}
+	l.timed[key] = l.timedOf(key)
+	l.timed[key].add(until, n)
 }
 
 // leaves returns the first instant at which what is charged to a tick of window number counts no

@@ -198,7 +198,7 @@ func (m *model) keeps(l *limit, s *session, at *Located) (*lease, *Violation) {
 		return nil, refuse("Grant", "Hold", "%d of the %d slots of lease %d were kept, in one of %d",
 			e.Kept, g.amount, g.id, e.Amount)
 	}
-	if has := g.has(); s.tells() && has != nil && has.left() > e.Kept {
+	if has := g.has(); s.tells() && has != nil && !has.partial && has.left() > e.Kept {
 		if v := m.silent(s, refuse("Grant", "GivenUp", "%d slots of lease %d were kept, and the others "+
 			"are free; its holder had %d of them", e.Kept, g.id, has.left()), at); v != nil {
 			return nil, v
@@ -273,7 +273,7 @@ func (g *lease) mostInUse() int64 { return min(g.slots.inUse+g.slots.moved, g.le
 // believedUntil returns until when the holder of g believes to hold it.
 func (g *lease) believedUntil() (until int64, known bool) {
 	if !g.started {
-		return g.slots.endAt, g.state == leaseGone
+		return g.slots.endAt, g.state == leaseGone && !g.session.partial
 	}
 	until = g.start + g.life
 	if g.state == leaseGone {

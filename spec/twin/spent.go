@@ -122,14 +122,19 @@ func (m *model) spentEarly(at *Located) *Violation {
 
 // reportTick charges the reported credits of a lease to their tick.
 func (g *lease) reportTick(at *Located) {
-	e, a := &at.Event, g.account
-	if a.early == nil {
-		a.early = make([]int64, lastTick)
-	}
-	a.early[e.Tick] += e.Amount
+	e := &at.Event
+	g.account.chargeEarly(e.Tick, e.Amount)
 	t := g.ticks()
 	t.told[e.Tick] += e.Amount
 	t.last = copyOf(at)
+}
+
+// chargeEarly moves n of the used credits to a tick before the last.
+func (a *account) chargeEarly(tick, n int64) {
+	if a.early == nil {
+		a.early = make([]int64, lastTick)
+	}
+	a.early[tick] += n
 }
 
 // mayTell is SlidingLease!MayTell: what may be returned, may be told to be spent.

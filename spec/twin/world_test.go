@@ -79,6 +79,7 @@ func (f *file) Header() trace.Event { return f.header }
 func (f *file) Line() int           { return f.next + 1 }
 func (f *file) Complete() bool      { return f.complete }
 func (f *file) Torn() bool          { return f.torn }
+func (f *file) Continues() bool     { return false }
 func (f *file) Close() error        { return nil }
 func (f *file) Read(e *trace.Event) error {
 	if f.next == len(f.events) {
@@ -334,7 +335,7 @@ func checkFiles(t testing.TB, files []*file, opts Options) (*Report, error) {
 		f.next = 0
 		sources[i], feeds[i] = f, &direct{source: f}
 	}
-	report, err := check(sources, feeds, opts)
+	report, err := check(sources, feeds, selection{}, opts)
 	if err == nil && report.Violation != nil {
 		refusedBy[report.Violation.Action+"."+report.Violation.Guard] = true
 	}

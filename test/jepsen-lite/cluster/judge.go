@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/jepsen-lite/hosts"
 	"github.com/leased-io/leased/test/jepsen-lite/linear"
 	"github.com/leased-io/leased/test/jepsen-lite/report"
 	"github.com/leased-io/leased/trace"
@@ -114,6 +115,9 @@ func (j *Judgement) judge(dir string, h linear.History, traced map[string]ledger
 			traced[header.Recorder] = l
 		},
 	})
+	if j.valid() {
+		err = hosts.VerifySuffix(files, j.Trace.LastIndex, twin.Options{})
+	}
 	j.Linear = linear.Check(h, searchBound(h))
 	j.Err = errors.Join(j.Err, err, j.Linear.Keep(dir)) // beside the trace
 }

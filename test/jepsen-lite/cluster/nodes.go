@@ -95,7 +95,7 @@ func (c *nodes) start(ctx context.Context, id string) error {
 	cfg.Logger = c.logger()
 	pause(ctx, time.Microsecond) // its trace is named by the instant, and no two lives share one
 	now := c.life()
-	cfg.TraceDir, cfg.Run = now.dir, now.name
+	cfg.TraceDir, cfg.Run, cfg.TraceCheckpointEvery = now.dir, now.name, 499
 	cfg.Clock = srv.nap.read
 	if c.walls != nil {
 		cfg.Wall = func() time.Time { return c.walls.read(id, c.now()) }

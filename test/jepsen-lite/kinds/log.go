@@ -105,9 +105,12 @@ func play(seed uint64, steps int, dir string, mode func(*log)) (file string, bro
 		l.setCalendar()
 	}
 	l.replace()
-	for range steps {
+	for i := range steps {
 		if l.partsStep == nil || !l.partsStep() {
 			l.step()
+		}
+		if i%(1+steps/8) == int(seed%16) {
+			record.Checkpoint(l.s.Freeze().Checkpoint())
 		}
 	}
 	if l.broken == nil && l.s.Hash() != l.again.Hash() {

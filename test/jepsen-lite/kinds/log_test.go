@@ -6,6 +6,7 @@ import (
 
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/jepsen-lite/hosts"
 )
 
 // commands is the length of each log.
@@ -42,6 +43,9 @@ func (g logGenerator) check(t *testing.T, first, n uint64) (covered twin.Coverag
 		r, err := twin.Check([]string{file}, twin.Options{})
 		if err != nil || r.Verdict != twin.Unknown || len(r.Reasons) != 1 {
 			t.Fatalf("%s: %v %s\n%s", g.name, err, reportText(r), replay("TestLogs", seed))
+		}
+		if err := hosts.VerifySuffix([]string{file}, seed, twin.Options{}); err != nil {
+			t.Fatalf("%s: %v\n%s", g.name, err, replay("TestLogs", seed))
 		}
 		covered.Merge(r.Coverage)
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -16,8 +17,8 @@ import (
 // and has the trace checker judge them. Where the product panics, the files are judged as far
 // as they go, and the panic's text is in panicked. The error is one of the files or their form.
 //
-// A valid trace is checked again with a separate clock for each recorder. If it is not valid then,
-// the report is that of the second check.
+// A valid trace is checked again with a separate clock for each recorder, and so is a random suffix
+// of it. If one of those checks disagrees, the report is that check's.
 func Judge(o Options, dir string) (out Outcome, report *twin.Report, panicked string, err error) {
 	return judge(o, dir, nil)
 }
@@ -42,6 +43,11 @@ func judge(o Options, dir string, watch Watcher) (
 	separate, err := checkOnSeparateHosts(paths, o.Seed)
 	if err == nil && separate.Verdict != twin.Valid {
 		report = separate
+	}
+	if err == nil && report.Verdict == twin.Valid {
+		var suffixes []*twin.Report
+		suffixes, err = hosts.CheckSuffix(paths, o.Seed, twin.Options{})
+		report = cmp.Or(hosts.Disputed(suffixes), report)
 	}
 	return out, report, panicked, err
 }

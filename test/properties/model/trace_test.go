@@ -13,6 +13,7 @@ import (
 	"github.com/leased-io/leased/internal/testing/testseed"
 	"github.com/leased-io/leased/internal/testing/tier"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/jepsen-lite/hosts"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -121,11 +122,17 @@ func playTraced(t *testing.T, s script) result {
 	r := playRecorded(t, s, rec)
 	clients := must(filepath.Glob(filepath.Join(rec.dir, "*.jsonl")))
 	for _, dir := range rec.clusters {
-		checked := must(twin.Check(slices.Concat(must(trace.Files(dir)), clients), twin.Options{}))
+		files := slices.Concat(must(trace.Files(dir)), clients)
+		checked := must(twin.Check(files, twin.Options{}))
 		r.Direct += checked.DirectGrants + checked.DirectDenials
 		r.FromParts += checked.PartsCredits
 		if v := checked.Violation; v != nil && r.Property == "" {
 			r.Property, r.Message = "trace", fmt.Sprintf("%v: %+v", v, v.Events[0].Event)
+		}
+		if checked.Verdict == twin.Valid && r.Property == "" {
+			if err := hosts.VerifySuffix(files, uint64(len(s))+checked.LastIndex, twin.Options{}); err != nil {
+				r.Property, r.Message = "trace", err.Error()
+			}
 		}
 	}
 	return r

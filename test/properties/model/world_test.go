@@ -239,7 +239,7 @@ func (w *world) unsyncAll(until time.Time) {
 func (w *world) newCluster() {
 	traceDir, clock := w.recording.newCluster()
 	w.cluster = testcluster.New(w.t, testcluster.Config{Configure: func(cfg *node.Config) {
-		cfg.TraceDir, cfg.TraceClock = traceDir, clock
+		cfg.TraceDir, cfg.TraceClock, cfg.TraceCheckpointEvery = traceDir, clock, 41
 		// Idle timers are most of the test's CPU time.
 		cfg.HeartbeatTimeout, cfg.LeaderLeaseTimeout = 2*time.Second, 2*time.Second
 		// Frequent snapshots make a restart read both a snapshot and the log.

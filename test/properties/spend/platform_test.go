@@ -26,6 +26,7 @@ import (
 	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/jepsen-lite/hosts"
 	"github.com/leased-io/leased/test/provider"
 	"github.com/leased-io/leased/trace"
 )
@@ -96,6 +97,7 @@ func newPlatform(t *testing.T, o options) *platform {
 		tokens: map[*team]string{}, history: history{counts: map[string]int{}}}
 	p.cluster = testcluster.New(t, testcluster.Config{Nodes: o.Nodes, Configure: func(c *node.Config) {
 		p.logs[c.ID], c.TraceDir = c.Stores.Logs, p.traceDir
+		c.TraceCheckpointEvery = 211
 		c.TraceClock = trace.Clock{Name: "bubble", Now: func() int64 { return time.Now().UnixNano() }}
 		// With the defaults, idle replication would take most of the CPU time.
 		c.CommitTimeout, c.HeartbeatTimeout, c.LeaderLeaseTimeout = time.Second, time.Second, time.Second
@@ -240,6 +242,7 @@ func (p *platform) checkCluster() {
 	if report.Violation != nil || report.Verdict != twin.Valid && !onlyLog {
 		p.t.Errorf("the trace is %s: %v %v", report.Verdict, report.Violation, report.Reasons)
 	}
+	p.must(hosts.VerifySuffix(files, report.LastIndex, twin.Options{}))
 }
 
 // sleep waits in virtual time, and reports whether ctx has outlasted the wait.

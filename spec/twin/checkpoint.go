@@ -1,0 +1,424 @@
+package twin
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/leased-io/leased/trace"
+)
+
+// A check can start at a checkpoint, which it takes on trust. The model then has the limits, the
+// sessions, the charges of all accounts, and the leases that the log still takes back. Where a
+// checkpoint does not tell all, the model has more credits left than the nodes, never fewer. What
+// clients do with leases from before the checkpoint is in prior.go.
+
+// start is the checkpoint at which the model began. The zero value means an empty cluster.
+type start struct {
+	at Located
+	// clock is that of the checkpoint's file, and wall the wall clock reading of at, or 0.
+	clock int
+	wall  int64
+	// largest has, by budget, the largest charge that may still be spent. No lease has more.
+	largest map[string]int64
+}
+
+// loader builds a model from the events of a checkpoint.
+type loader struct {
+	*model
+	all     []*limit // active and retired, by serial
+	past    map[pastWindow]*window
+	listed  []*lease
+	charged map[*slotLimit]int64 // slots that no listed lease holds
+}
+
+type pastWindow struct {
+	limit  *limit
+	number int64
+}
+
+// load begins to load the checkpoint at into an empty model.
+func (m *model) load(at *Located, in *input) *loader {
+	e := &at.Event
+	m.start = start{at: *at, clock: in.clock, wall: in.wallAt(e.At), largest: make(map[string]int64)}
+	m.T, m.index, m.term, m.epoch, m.version = e.T, e.Index, e.Term, e.Epoch, e.Version
+	m.lastSession, m.lastLimit, m.lastLease = e.Session, e.Limit, e.Lease
+	m.forgives = e.Version < expiresDebts
+	m.entry = entry{at: *at, applied: []reading{{in.clock, e.At}}}
+	return &loader{model: m, past: make(map[pastWindow]*window), charged: make(map[*slotLimit]int64)}
+}
+
+// add takes an event of the checkpoint. The error says why the event cannot be part of one.
+func (c *loader) add(at *Located) error {
+	e := &at.Event
+	l, s := c.limits[e.Limit], c.sessions[e.Session]
+	if min(e.Amount, e.Kept, e.N, e.Burst) < 0 || e.Tick < 0 || e.Tick > lastTick {
+		return foreign(*at, "has a number that is out of range")
+	}
+	var v *Violation
+	switch kind := e.Kind; {
+	case kind == trace.KindZone:
+		v = c.tellZone(e)
+	case kind == trace.KindSlow:
+		c.calendar.set, c.calendar.off, c.calendar.slowed = true, e.Off, e.By
+	case kind == trace.KindLeap:
+		c.calendar.at, c.calendar.by, c.calendar.announced = e.Until, e.By, *at
+	case kind == trace.KindTakeOver:
+		c.addOrigin(e)
+	case kind == trace.KindBudget:
+		c.addBudget(e)
+	case kind == trace.KindKey:
+		v = c.setKey(e)
+	case kind == trace.KindLimit && l == nil:
+		return c.addLimit(at)
+	case kind == trace.KindSession && s == nil && (e.Limit == 0 || l != nil):
+		c.addSession(l, e)
+	case kind == trace.KindBatch && s != nil:
+		b := s.batch(e.Serial)
+		b.prior, b.grants = true, make(map[int64]*directGrant)
+		b.responses = []response{{e.T, c.index, c.entry.now()}}
+	case kind == trace.KindLease && s != nil && (e.Direct && s.batch(e.Serial).prior || !e.Direct && l != nil):
+		c.addLease(s, l, at)
+	case l == nil || !c.addToLimit(l, s, e):
+		return foreign(*at, "does not belong in a checkpoint, or names something that it lacks")
+	}
+	if v != nil {
+		return c.shown(v, at)
+	}
+	return nil
+}
+
+// addToLimit takes an event about a known limit, and reports whether it is one.
+func (c *loader) addToLimit(l *limit, s *session, e *trace.Event) bool {
+	switch e.Kind {
+	case trace.KindLimit:
+		own := override{keyAmount{e.Amount, e.Burst}, e.Own, e.Per}
+		if e.Blocked {
+			own = override{}
+		}
+		l.own[e.Key] = own
+		c.setLapse(l, e)
+	case trace.KindPlan:
+		l.plans[e.Plan] = keyAmount{e.Amount, e.Burst}
+	case trace.KindAccount:
+		c.addCharge(l, e)
+	case trace.KindCredit:
+		l.offset(e.Key).add(cmp.Or(e.Until, never), e.Amount)
+	case trace.KindParts:
+		c.addParts(l, s, e)
+	default:
+		return false
+	}
+	return true
+}
+
+func (c *loader) addOrigin(e *trace.Event) {
+	if e.TTL > 0 && c.successor.is {
+		c.successor.removed[grave{e.Budget, e.Metric}] = e.TTL
+		return
+	}
+	c.successor = successor{is: true, t: e.T, removed: map[grave]int64{}, session: e.Session,
+		limit: e.Limit, timed: e.Timed, restoring: e.Blocked, resumed: e.OK, debts: map[accountOf]bool{}}
+}
+
+func (c *loader) addBudget(e *trace.Event) {
+	f := family{template: e.Template, parent: e.Parent, weights: e.Weights}
+	f.parse()
+	c.families[e.Budget] = f
+}
+
+// addLimit takes a limit that is active or, with From, has retired.
+func (c *loader) addLimit(at *Located) error {
+	e, l := &at.Event, newLimit(at)
+	if e.Amount < 1 || e.Per < 1 || l.kind.wrong(e) != "" {
+		return foreign(*at, "describes no valid limit")
+	}
+	l.heir = heir{m: c.model, began: c.T, entered: c.T}
+	l.own, l.plans = make(map[string]override), make(map[string]keyAmount)
+	l.number, l.lastExpiry = e.Window, e.Expires
+	if b, is := l.kind.(*bucketLimit); is {
+		b.perKey, b.outUntil = e.KeyRates, e.Expires
+	}
+	c.limits[l.serial], c.all = l, append(c.all, l)
+	if e.From != 0 {
+		l.until = 0
+		l.retired = &retired{limit: l, template: e.Template, until: max(c.T, e.Expires), unsure: true,
+			byKey: make(map[string]charges), whole: make(charges), spent: make(map[string][]spend)}
+		return nil
+	}
+	if v := c.enterCalendar(l); v != nil {
+		return c.shown(v, at)
+	}
+	c.setLapse(l, e)
+	return nil
+}
+
+// addSession takes a session, a reservation or, with a limit, the debt of an account.
+func (c *loader) addSession(l *limit, e *trace.Event) {
+	s := &session{id: e.Session, owner: ownerOf(e), until: e.Until, decided: e.Seq, homeless: true,
+		partial: true, priorSeq: e.Seq, priorSerial: e.Serial}
+	c.sessions[s.id] = s
+	c.report.Sessions++
+	if e.IsParent {
+		s.serials = &serials{children: make(map[uint64]uint64)}
+	}
+	if l != nil {
+		o := &owing{session: s, most: e.N, since: -never}
+		o.overspend.add(l, e.Amount)
+		s.owes = accountOf{l.serial, e.Key}
+		c.owing[s.owes] = o
+	}
+}
+
+// accountIn returns key's account in a window of l, which may be over.
+func (c *loader) accountIn(l *limit, number int64, key string) *account {
+	if number == l.number {
+		return l.account(key)
+	}
+	w := c.past[pastWindow{l, number}]
+	if w == nil {
+		w = &window{limit: l, number: number, byKey: make(map[string]*account)}
+		c.past[pastWindow{l, number}] = w
+	}
+	return w.account(key)
+}
+
+// addLease takes a lease or a direct charge. Its account has the charge already. The limit of a
+// direct charge is nil if the nodes have forgotten it.
+func (c *loader) addLease(s *session, l *limit, at *Located) {
+	e := &at.Event
+	if l == nil {
+		l = newLimit(&Located{Event: trace.Event{Limit: e.Limit, Per: 1}})
+		l.m, l.gone, l.number = c.model, true, -1
+	}
+	number := e.Window
+	if e.Timed || l.name == KindSlots {
+		number = l.number
+	}
+	g := &lease{id: e.Lease, session: s, limit: l, key: e.Key, account: c.accountIn(l, number, e.Key),
+		amount: e.Amount + e.Kept, rest: e.Amount, window: e.Window, ends: cmp.Or(e.Until, l.end()),
+		granted: copyOf(at), born: c.entry.now(), lastLimit: c.lastLimit, partial: true, revived: true}
+	if e.Direct {
+		c.addDirect(g, e)
+	} else {
+		s.leases, s.returnable = append(s.leases, g), append(s.returnable, g)
+	}
+	if s.until > 0 {
+		s.pledges = append(s.pledges, pledge{accountOf{l.serial, e.Key}, e.Amount})
+	}
+	c.leases[g.id], c.listed = g, append(c.listed, g)
+	s.live++
+	g.account.live++
+	// The expiry of an untimed direct charge is unknown, so a successor of its limit must not count it.
+	if w := g.account.window; e.Timed || !e.Direct {
+		w.leases = append(w.leases, g)
+		if l.retired != nil && g.ends > c.T {
+			l.retired.charge(g.key, g.ends, g.amount)
+		}
+	}
+	if _, timed := l.kind.(timedKind); timed && e.Timed {
+		c.beginTimed(g)
+	}
+	if k, is := l.kind.(*slotLimit); is {
+		k.charge(c.model, g, nil)
+		c.charged[k] -= g.amount
+	}
+}
+
+func (c *loader) addDirect(g *lease, e *trace.Event) {
+	g.id, g.direct = firstChargeID+c.directCharges, &directCharge{id: decisionOf(e)}
+	c.directCharges++
+	grants := g.session.batch(e.Serial).grants
+	if grants[e.Item] == nil {
+		grants[e.Item] = &directGrant{}
+	}
+	grants[e.Item].charges = append(grants[e.Item].charges, g)
+}
+
+// addCharge takes a charge of an account, or the tokens of its bucket.
+func (c *loader) addCharge(l *limit, e *trace.Event) {
+	if !e.OK && (e.Until > c.T || e.Until == 0 && e.Window == l.number) {
+		c.start.largest[l.budget] = max(c.start.largest[l.budget], e.Amount)
+	}
+	if l.retired != nil {
+		return
+	}
+	switch k := l.kind.(type) {
+	case *bucketLimit:
+		if b := k.bucket(e.Key); e.OK {
+			b.tokens, b.at = product(e.Amount, l.pace()).plus(product(e.N, 1)), c.T
+		} else {
+			b.out.add(cmp.Or(e.Until, l.end()), e.Amount)
+		}
+	case *slotLimit:
+		c.charged[k] += e.Amount
+	case *slidingLimit:
+		if e.Until != 0 {
+			k.chargeTimed(e.Key, e.Until, e.Amount)
+			return
+		}
+		a := c.accountIn(l, e.Window, e.Key)
+		a.used += e.Amount
+		if e.Tick < lastTick {
+			a.chargeEarly(e.Tick, e.Amount)
+		}
+	default:
+		l.account(e.Key).used += e.Amount
+	}
+}
+
+// addParts takes a lease of parts, which session s can renew unless it is nil.
+func (c *loader) addParts(l *limit, s *session, e *trace.Event) {
+	l.parts.merged = true // the credits that are reserved for parts are unknown
+	g := &partsLease{size: e.Amount, period: e.Per, until: e.Until, ceiling: never}
+	if g.size > 0 && g.period > 0 {
+		l.parts.own, l.parts.longestPeriod = append(l.parts.own, g), max(l.parts.longestPeriod, e.Per)
+	}
+	if s == nil {
+		return
+	}
+	if s.parts == nil {
+		s.parts = make(map[uint64]*sessionParts)
+	}
+	s.parts[l.serial] = &sessionParts{limit: l, lease: g, spent: mostCredits}
+}
+
+// finish completes the model after the checkpoint's last event.
+func (c *loader) finish() *Violation {
+	var retiring []*limit
+	for _, l := range c.all {
+		if l.retired != nil {
+			retiring = append(retiring, l)
+		}
+	}
+	slices.SortStableFunc(retiring, func(a, b *limit) int {
+		return cmp.Or(cmp.Compare(a.at.Event.From, b.at.Event.From), cmp.Compare(a.at.Event.T, b.at.Event.T))
+	})
+	for _, l := range c.all {
+		for ; len(retiring) > 0 && retiring[0].at.Event.From < l.serial; retiring = retiring[1:] {
+			c.retireLoaded(retiring[0])
+		}
+		c.activate(l)
+	}
+	for _, l := range retiring {
+		c.retireLoaded(l)
+	}
+	v := c.closePast()
+	for _, g := range c.listed {
+		c.boundListed(g)
+	}
+	for _, l := range c.withParts {
+		for _, g := range l.parts.own {
+			g.bound = l.partsBound()
+		}
+	}
+	return cmp.Or(v, c.expireTimed())
+}
+
+// activate puts a limit into force, after those that it replaced have retired.
+func (c *loader) activate(l *limit) {
+	name := grave{l.budget, l.metric}
+	l.before, l.late = c.generationsOf(name), c.lastCharge[name]
+	l.enters()
+	l.born, l.heirs = l.opened, min(l.until, c.successor.over(l, l.amount))
+	if l.current != nil {
+		l.current.before, l.current.opened = l.before, l.opened
+	}
+	c.inheritParts(l)
+	l.kind.begin(c.model)
+	if l.parts.merged {
+		c.trackParts(l)
+	}
+	l.parts.merged = l.parts.merged || c.hadParts[name]
+	if l.retired != nil {
+		return
+	}
+	c.inForce = append(c.inForce, l)
+	c.budgets[l.budget]++
+	switch k := l.kind.(type) {
+	case *bucketLimit:
+		k.resumeBuckets()
+	case *slotLimit:
+		for _, out := range k.out {
+			slices.SortStableFunc(out, func(a, b *lease) int { return cmp.Compare(a.ends, b.ends) })
+		}
+		if c.charged[k] > 0 {
+			l.late = max(l.late, c.T+l.per)
+		}
+	}
+}
+
+// resumeBuckets completes the buckets of a checkpoint. One may hold more than its burst, after a
+// credit or while the leases of a larger burst are outstanding.
+func (l *bucketLimit) resumeBuckets() {
+	l.startedLate = true // the rates before the checkpoint are unknown
+	for key := range l.offsets {
+		l.bucket(key)
+	}
+	for key, b := range l.buckets {
+		if b.at == 0 {
+			*b = l.unused(key)
+		}
+		b.tokens = b.tokens.plus(product(l.inherited(key), l.pace()))
+		extra := max(0, b.tokens.ceil(l.pace())+b.out.sum-l.burstOf(key)) + l.credited(key)
+		if extra > 0 {
+			l.allowExtra(key, extra, max(b.out.last(), l.offsets[key].last()))
+		}
+	}
+}
+
+// retireLoaded has a limit retire that the checkpoint describes as retired. The limits that retired
+// at one instant count as one generation, which charges their successors least.
+func (c *loader) retireLoaded(l *limit) {
+	e, name := &l.at.Event, grave{l.budget, l.metric}
+	delete(c.limits, l.serial)
+	l.gone, l.parts.edited, c.retired[l.serial] = true, c.T, l.retired
+	c.lastCharge[name] = max(c.lastCharge[name], e.Expires)
+	c.retireParts(l.retired)
+	if w := l.current; w != nil {
+		w.end, c.dying = e.Until, append(c.dying, w)
+	}
+	all := c.generations[name]
+	if n := len(all); n > 0 && all[n-1].limits[0].at.Event.T == e.T {
+		all[n-1].limits = append(all[n-1].limits, l.retired)
+		return
+	}
+	c.generations[name] = append(all, &generation{limits: []*retired{l.retired}})
+}
+
+// boundListed gives a listed lease its bound, and has its admissions judged.
+func (c *loader) boundListed(g *lease) {
+	l, a := g.limit, g.account
+	if l.gone || a.window.closed != nil {
+		a.tally.Bound = math.MaxInt64
+		return
+	}
+	g.bound = l.priorBound(g.key)
+	switch k := l.kind.(type) {
+	case *slidingLimit:
+		c.watch(g, &k.watches)
+	case *bucketLimit:
+		c.watch(g, &k.watches)
+	}
+	a.raiseWindowBound(g)
+}
+
+// closePast closes the windows before the current ones, oldest first.
+func (c *loader) closePast() *Violation {
+	windows := make([]*window, 0, len(c.past))
+	for _, w := range c.past {
+		windows = append(windows, w)
+	}
+	slices.SortFunc(windows, func(a, b *window) int {
+		return cmp.Or(cmp.Compare(a.limit.serial, b.limit.serial), cmp.Compare(a.number, b.number))
+	})
+	for _, w := range windows {
+		if k, slides := w.limit.kind.(*slidingLimit); slides && w.number >= k.number-k.slots {
+			k.past = append(k.past, w)
+		}
+		if v := c.closeWindow(w); v != nil {
+			return v
+		}
+	}
+	return nil
+}

@@ -1,0 +1,213 @@
+package twin
+
+import (
+	"errors"
+	"time"
+
+	"github.com/leased-io/leased/trace"
+)
+
+// The model follows the log from the cluster's first entry, or from a checkpoint. Where no file has
+// some entries, it pauses until the next checkpoint, and begins again there.
+
+// period is how far the model has got with the log.
+type period struct {
+	selection
+	started bool
+	// skipping says that entries are missing since the model's last one. next is the first entry
+	// that a file has after them, and stopped the wall clock reading of the last one before.
+	skipping bool
+	next     uint64
+	stopped  int64
+}
+
+// skip passes the next entry of r, which does not follow the model's last one.
+func (c *checker) skip(r *replica) {
+	if !c.period.skipping {
+		c.period.skipping, c.period.next = true, r.index()
+	}
+	r.consume()
+}
+
+// reportHole says which entries are missing.
+func (c *checker) reportHole(resumed int64) {
+	advice := ""
+	if c.period.stopped != 0 && resumed != 0 {
+		advice = " (" + formatWall(c.period.stopped) + " to " + formatWall(resumed) +
+			"); select a period before or after that"
+	}
+	c.report.unknown("the nodes' files leave out what happened between entries %d and %d%s", c.index,
+		c.period.next, advice)
+}
+
+func formatWall(wall int64) string { return time.Unix(0, wall).UTC().Format(time.RFC3339) }
+
+// startAt lets the processes begin, once the model has its first state.
+func (c *checker) startAt(wall int64) error {
+	if !c.period.started && wall != 0 {
+		c.report.From = time.Unix(0, wall).UTC()
+	}
+	c.period.started, c.period.skipping = true, false
+	for _, p := range c.processes {
+		c.resync(p)
+		if p.eof {
+			continue
+		}
+		if err := c.advance(p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// resume begins with the checkpoint that is next in r, after judging what the model had before.
+func (c *checker) resume(r *replica) error {
+	at := r.group.entry
+	if at.Event.Index < c.period.index {
+		_, err := r.readCheckpoint(c, nil)
+		return err
+	}
+	if c.period.started && c.index > 0 {
+		if !c.period.skipping {
+			c.period.next = at.Event.Index + 1
+		}
+		c.reportHole(r.wallAt(at.Event.At))
+		if err := c.firstDoubt(errHole); !errors.Is(err, errHole) {
+			return err
+		}
+		if err := c.judgeEnd(); err != nil {
+			return err
+		}
+		c.forgetAll()
+	}
+	c.reset()
+	loader := c.load(&at, &r.input)
+	c.observe(&at, &r.input)
+	complete, err := r.readCheckpoint(c, func(at *Located) error {
+		err := loader.add(at)
+		if k := at.Event.Kind; err == nil && k != trace.KindAccount && k != trace.KindLease {
+			c.observe(at, &r.input)
+		}
+		return err
+	})
+	if err != nil || !complete {
+		c.reset()
+		c.period.skipping, c.period.next = true, at.Event.Index
+		return err
+	}
+	if v := loader.finish(); v != nil {
+		return c.shown(v, &at)
+	}
+	if !c.period.started {
+		c.report.Checkpoint = at.Event.Index
+	}
+	c.digests.remember(at.Event.Index, at.Event.Hash)
+	return c.startAt(c.start.wall)
+}
+
+// reset empties the model. It keeps the totals, and what belongs to single files. To the new
+// model, a process that was read before begins late.
+func (c *checker) reset() {
+	old := c.model
+	c.model = newModel(c.opts, c.report)
+	c.totals, c.leads, c.terms = old.totals, old.leads, old.terms
+	clear(c.awaitLease)
+	clear(c.awaitSession)
+	c.awaitEntry, c.woken = nil, nil
+	for _, p := range c.processes {
+		if c.period.started {
+			p.late, p.began = true, p.latest
+		}
+		p.uses, p.lostDebt, p.clientClock = make(map[uint64]*priorUse), nil, clientClock{}
+	}
+}
+
+// readCheckpoint passes each event of the checkpoint that is next in r to take, unless that is nil.
+// It reports whether the checkpoint is complete.
+func (r *replica) readCheckpoint(c *checker, take func(*Located) error) (complete bool, _ error) {
+	index := r.index()
+	r.group, r.full = group{events: r.group.events[:0], states: r.group.states[:0]}, false
+	for {
+		at, err := r.next(c)
+		if at == nil {
+			return false, err
+		}
+		switch at.Event.Kind {
+		case trace.KindCheckpointEnd:
+			r.applied, r.hole = index, false
+			return true, nil
+		case trace.KindGap, trace.KindEntry, trace.KindRestore, trace.KindCheckpoint, trace.KindPropose,
+			trace.KindLeader, trace.KindMembers:
+			r.ahead, r.held = *at, true
+			return false, nil
+		}
+		if take != nil {
+			if err := take(at); err != nil {
+				return false, err
+			}
+		}
+	}
+}
+
+// passTail passes the rest of a process that waits for the log, and reports true, if the nodes
+// were still recording when their files end. The rest is then after the period.
+func (c *checker) passTail(p *process) (bool, error) {
+	if c.logEnded() || c.period.stopped == 0 || !p.late && isUse(p.head.Event.Kind) {
+		return false, nil
+	}
+	if !c.opts.To.IsZero() && c.period.stopped >= c.opts.To.UnixNano() {
+		return true, nil
+	}
+	for at := &p.head; at != nil; {
+		switch e := &at.Event; e.Kind {
+		case trace.KindAdmit, trace.KindPartsAdmit, trace.KindFailOpen:
+			c.undecided.tail += min(max(0, e.N), mostCredits)
+		case trace.KindBatchAdmit:
+			c.undecided.tail += sumCosts(e.Costs)
+		}
+		var err error
+		if at, err = p.next(c); err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// isUse reports whether an event needs an earlier acceptance of its lease.
+func isUse(k trace.Kind) bool {
+	return k == trace.KindAdmit || useOf(k) != "Expire" || k == trace.KindExpire
+}
+
+// undecided counts the admitted credits that the nodes' files cannot account for: on leases from
+// before the period, and after the end of the log.
+type undecided struct{ prior, tail int64 }
+
+// reportPeriod puts the period into the report, and says what is missing at its ends.
+func (c *checker) reportPeriod() {
+	r, from, to := c.report, c.opts.From, c.opts.To
+	for _, in := range c.replicas {
+		if wall := time.Unix(0, in.wallAt(in.latest)).UTC(); !r.From.IsZero() && wall.After(r.To) {
+			r.To = wall
+		}
+	}
+	if n := c.undecided.prior; n > 0 {
+		r.unchecked("%s admitted on leases that were granted before the files begin", count(n, "credit"))
+	}
+	if n := c.undecided.tail; n > 0 {
+		r.unchecked("%s admitted after the nodes' files end", count(n, "credit"))
+	}
+	switch {
+	case from.IsZero() && to.IsZero():
+	case r.From.IsZero():
+		r.unknown("the nodes' files have no dated entry in the selected period")
+	case r.To.Before(from):
+		r.unknown("the nodes' files end at %s, before the selected period", formatWall(r.To.UnixNano()))
+	default:
+		if !from.IsZero() && from.Before(r.From) {
+			r.unchecked("the time from %s until the nodes' files begin", formatWall(from.UnixNano()))
+		}
+		if to.After(r.To) {
+			r.unchecked("the time from the end of the nodes' files until %s", formatWall(to.UnixNano()))
+		}
+	}
+}

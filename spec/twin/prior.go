@@ -1,0 +1,356 @@
+package twin
+
+import (
+	"cmp"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/leased-io/leased/trace"
+)
+
+// The files of a client and of the nodes rarely begin at the same time.
+//
+// If the client's begin earlier, they mention prior leases: those that were granted before the
+// checkpoint. A prior lease is checked against its own acceptance. What is surely spent of it after
+// the checkpoint also needs a charge in the checkpoint, and counts against the bounds.
+//
+// If the client's begin later, they lack the first events of some sessions and leases, which are
+// then partial. A request that is missing was sent before the first file began, and that still
+// limits how long its lease may be used.
+
+// wallTolerance is how far a client's wall clock may be ahead of a node's before its admissions
+// count as part of the period.
+const wallTolerance = nanos
+
+// priorUse is what a holder has done with a prior lease.
+type priorUse struct {
+	// accepted is nil if the file begins later. Otherwise the lease is valid for its Life from sent.
+	accepted *Located
+	sent     int64
+	// used is what the holder has spent or given up. Of that, recent was spent in the period, and
+	// sure surely after the checkpoint.
+	used, recent, sure int64
+}
+
+// resync prepares a process for a model that begins with a checkpoint.
+func (m *model) resync(p *process) {
+	p.after = math.MaxInt64
+	if m.start.at.Line > 0 && p.clock == m.start.clock {
+		p.after = m.start.at.Event.At + m.slack()
+	}
+}
+
+// noteCausality notes an event that shows that its process has heard from after the checkpoint.
+func (p *process) noteCausality(e *trace.Event) {
+	if e.Kind == trace.KindAccept || e.Kind == trace.KindBatchAdmit || e.Kind == trace.KindPartsAccept {
+		p.after = min(p.after, e.At)
+	}
+}
+
+// inPeriod reports whether a reading of p's clock is after the checkpoint, surely or by the wall
+// clocks.
+func (m *model) inPeriod(p *process, reading int64) bool {
+	return reading > p.after || m.start.wall != 0 && p.wallAt(reading) > m.start.wall+wallTolerance
+}
+
+// meet is called for the first event of a session in its process's files.
+func (s *session) meet(p *process, e *trace.Event) {
+	s.process = p
+	if p.late && (e.Kind != trace.KindSend || e.Seq != 1 || e.Attempt != 1) {
+		s.partial, s.line = true, nil
+	}
+}
+
+// mayLackSend reports whether the attempt that e answers may be missing from the file.
+func (s *session) mayLackSend(e *trace.Event) bool {
+	return s.process.gap || s.partial && s.process.late && (s.sent == 0 || e.Seq == s.opening)
+}
+
+// mayLackAccept reports whether a lease of the session may have been accepted before its process's
+// first file began.
+func (s *session) mayLackAccept(id uint64) bool {
+	return s.partial && s.process != nil && s.process.late && (s.firstLease == 0 || id < s.firstLease)
+}
+
+// outlives reports whether a reading is too late for a lifetime that began before p's first file.
+func (m *model) outlives(p *process, reading, life int64) bool {
+	return reading-p.began-m.slack() >= life
+}
+
+// takePrior takes a client's event if it rests on something that the model has not seen.
+func (m *model) takePrior(p *process, at *Located) (taken bool, _ *Violation) {
+	e, first := &at.Event, &m.start.at.Event
+	if first.Index == 0 && !p.late {
+		return false, nil
+	}
+	s := m.sessions[e.Session]
+	if s != nil && s.process == nil {
+		s.meet(p, e)
+	}
+	ended := s == nil && e.Session != 0 && (e.Session <= first.Session || p.late && e.Session <= m.lastSession)
+	switch e.Kind {
+	case trace.KindAccept, trace.KindAdmit, trace.KindRefund, trace.KindRepay, trace.KindGiveUp,
+		trace.KindRelease, trace.KindExpire:
+		forgotten := e.Kind != trace.KindAccept && e.Lease <= m.lastLease && m.leases[e.Lease] == nil &&
+			(ended && p.late || s != nil && s.mayLackAccept(e.Lease))
+		if e.Lease != 0 && (e.Lease <= first.Lease || forgotten) {
+			return true, m.usePrior(p, s, at)
+		}
+	case trace.KindBatchAdmit:
+		if s == nil && e.Session != 0 && e.Session <= first.Session || s != nil && s.isPriorBatch(e.Serial) {
+			return true, m.admitPriorDirect(p, s, at)
+		}
+	case trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit, trace.KindPartsRefund:
+		return m.takePriorParts(p, s, e, ended), nil
+	case trace.KindOwe:
+		return e.Session <= first.Session && e.At <= p.after, nil
+	case trace.KindFailOpen, trace.KindShadow:
+		return first.Index > 0 && p.header.Wall != 0 && e.Last <= p.after && p.wallAt(e.Last) < m.start.wall, nil
+	}
+	return false, nil
+}
+
+// replayPrior checks that a retry is told no more time than a prior lease has, if that is known.
+func (m *model) replayPrior(e *trace.Event) *Violation {
+	if g := m.leases[e.Lease]; g != nil && e.TTL > g.ends-m.T {
+		return refuse("Replay", "Ttl", "the lease was told %d ns again; from %d to its end it has %d",
+			e.TTL, m.T, g.ends-m.T)
+	}
+	return nil
+}
+
+// usePrior takes an event of a prior lease, or of a partial one that the model has forgotten. The
+// session is nil if it has ended.
+func (m *model) usePrior(p *process, s *session, at *Located) *Violation {
+	e, action := &at.Event, useOf(at.Event.Kind)
+	g, u := m.leases[e.Lease], p.uses[e.Lease]
+	if g != nil && g.session != s {
+		return refuse(action, "Mine", "lease %d was granted to session %d, and used by session %d", g.id,
+			g.session.id, e.Session)
+	}
+	if s != nil {
+		if v := s.speaks(action, p, at); v != nil {
+			return v
+		}
+	}
+	if u == nil {
+		if e.Kind != trace.KindAccept && !p.gap && !(p.late && (s == nil || s.mayLackAccept(e.Lease))) {
+			return refuse(action, "Taken", "lease %d is used, and was never accepted or is over", e.Lease)
+		}
+		u = &priorUse{}
+		p.uses[e.Lease] = u
+	}
+	if g != nil && g.state == leaseOffered {
+		g.state, g.accepted = leaseHeld, copyOf(at)
+	}
+	switch e.Kind {
+	case trace.KindAccept:
+		return m.acceptPrior(p, s, u, at)
+	case trace.KindAdmit, trace.KindRepay:
+		return m.admitPrior(p, s, u, at)
+	case trace.KindGiveUp:
+		u.used += max(0, e.N)
+	case trace.KindExpire:
+		m.expirePrior(p, s, g, e)
+	default:
+		return m.refundPrior(p, g, u, e)
+	}
+	return nil
+}
+
+func (m *model) acceptPrior(p *process, s *session, u *priorUse, at *Located) *Violation {
+	e := &at.Event
+	if u.accepted != nil {
+		return refuse("Accept", "Waits", "lease %d was accepted twice", e.Lease)
+	}
+	if life := lifeOf(e.TTL, max(m.report.DriftPPM, p.header.DriftPPM)); e.Life > life {
+		return refuse("Accept", "Life", "lease %d has a lifetime of %d ns; a TTL of %d ns allows %d",
+			e.Lease, e.Life, e.TTL, life)
+	}
+	u.accepted, u.sent = copyOf(at), e.At
+	if s == nil {
+		return nil
+	}
+	s.answered, s.firstLease = answer{seq: e.Seq, attempt: e.Attempt, at: e.At}, cmp.Or(s.firstLease, e.Lease)
+	if s.made(e) {
+		u.sent = s.attempts[e.Attempt%maxAttempts].at
+	}
+	return nil
+}
+
+func (m *model) admitPrior(p *process, s *session, u *priorUse, at *Located) *Violation {
+	if at.Event.Kind == trace.KindRepay {
+		at = copyOf(at)
+		at.Event.First, at.Event.Last = at.Event.At, at.Event.At
+		if s != nil {
+			s.debts = nil // the limit of the lease may be unknown
+		}
+	}
+	e := &at.Event
+	u.used += e.N
+	switch a := u.accepted; {
+	case e.N < 1 || e.N > mostCredits || e.First > e.Last:
+		return refuse("Admit", "Some", "%d credits were admitted from %d to %d", e.N, e.First, e.Last)
+	case a != nil && u.used > a.Event.Amount && !p.gap:
+		return refuse("Admit", "Credits", "%d credits of lease %d are admitted or given up; it has %d",
+			u.used, e.Lease, a.Event.Amount)
+	case a != nil && e.Last-u.sent >= a.Event.Life:
+		return refuse("Admit", "Life", "lease %d was spent %d ns after its attempt was sent; its "+
+			"lifetime was %d", e.Lease, e.Last-u.sent, a.Event.Life)
+	case e.Lease > m.start.at.Event.Lease:
+		m.undecided.prior += e.N
+		return nil
+	case !m.inPeriod(p, e.Last):
+		return nil
+	}
+	u.recent += e.N
+	m.report.Credits += e.N
+	m.report.Admissions += e.Count
+	if g := m.leases[e.Lease]; g != nil {
+		m.report.Requests += s.requests.add(g.limit.serial, e)
+	}
+	return m.coverPrior(p, s, u, at)
+}
+
+// coverPrior checks that the checkpoint has a charge for an admission on a prior lease.
+func (m *model) coverPrior(p *process, s *session, u *priorUse, at *Located) *Violation {
+	e, g := &at.Event, m.leases[at.Event.Lease]
+	surely, largest := e.First > p.after, m.largestCharge(s, g)
+	if surely {
+		u.sure += e.N
+	}
+	switch {
+	case u.sure > largest && g != nil:
+		return violated(Books, []Located{*at, *g.granted, m.start.at},
+			"%d credits of lease %d were admitted after the checkpoint, which has no charge of more than %d",
+			u.sure, g.id, largest)
+	case u.sure > largest:
+		m.report.unknown("%s: lease %d is used after the checkpoint, which neither lists it nor has a "+
+			"charge of that size", at.place(), e.Lease)
+	case g == nil || u.recent > largest || u.accepted == nil && (!surely || p.clock != m.start.clock):
+		m.undecided.prior += e.N
+	}
+	if g == nil || !surely || g.slots != nil {
+		return nil
+	}
+	return cmp.Or(m.admitted(p, g, at), m.usedBeforeEnd(p, g, at), g.reserve(p, e))
+}
+
+// largestCharge returns the most that a prior lease can have. Its session and the lease are nil if
+// the checkpoint does not list them.
+func (m *model) largestCharge(s *session, g *lease) (largest int64) {
+	switch {
+	case g != nil:
+		return m.start.largest[g.limit.budget]
+	case s != nil:
+		for _, name := range m.families.line(s.owner.budget) {
+			largest = max(largest, m.start.largest[name])
+		}
+	default:
+		for _, n := range m.start.largest {
+			largest = max(largest, n)
+		}
+	}
+	return largest
+}
+
+// refundPrior takes credits that a reservation did not use, or slots that are released.
+func (m *model) refundPrior(p *process, g *lease, u *priorUse, e *trace.Event) *Violation {
+	n := max(0, e.N)
+	recent := min(n, u.recent)
+	u.used, u.recent, u.sure = u.used-n, u.recent-recent, max(0, u.sure-n)
+	switch {
+	case e.Kind == trace.KindRelease:
+	case g != nil && g.reserved[e.Reservation].n > 0:
+		return m.refund(p, g, e)
+	default:
+		m.report.Credits -= recent
+	}
+	return nil
+}
+
+func (m *model) expirePrior(p *process, s *session, g *lease, e *trace.Event) {
+	delete(p.uses, e.Lease)
+	if s == nil {
+		return
+	}
+	for _, next := range s.held { // a heartbeat may have moved the slots in use
+		if next.slots != nil && next.state == leaseHeld && next.accepted.Event.At == e.At {
+			next.slots.moved = next.amount
+		}
+	}
+	if g != nil {
+		g.state = leaseGone
+		if g.isClosed() && (g.slots == nil || g.slots.out == 0) {
+			m.forget(g)
+		}
+	}
+}
+
+func (s *session) isPriorBatch(serial uint64) bool {
+	b := s.batches.open[serial]
+	return b != nil && b.prior || serial <= s.priorSerial
+}
+
+// admitPriorDirect takes the admission of a direct decision from before the checkpoint.
+func (m *model) admitPriorDirect(p *process, s *session, at *Located) *Violation {
+	e, id := &at.Event, decisionOf(&at.Event)
+	var d *directGrant
+	if s != nil && s.batches.open[e.Serial] != nil {
+		b := s.batches.open[e.Serial]
+		d = b.grants[e.Item]
+		for _, a := range b.attempts {
+			if a.id == e.Attempt && e.At-a.at >= e.Life {
+				return refuse("AdmitDirect", "Life", "%s is admitted %d ns after its attempt was sent; its "+
+					"life was %d", id, e.At-a.at, e.Life)
+			}
+		}
+	}
+	switch credits := sumCosts(e.Costs); {
+	case d == nil && credits > 0 && e.At > p.after:
+		m.report.unknown("%s: %s is admitted after the checkpoint, which has no charge for it", at.place(), id)
+	case d == nil && m.inPeriod(p, e.At):
+		m.undecided.prior += credits
+	case d == nil || e.Part > 0:
+	case d.admitted > 0 || d.unused:
+		return refuse("AdmitDirect", "Once", "%s is admitted twice, or was given up", id)
+	case e.At > p.after:
+		d.admitted = 1
+		return m.admitCharges(p, d, at)
+	default:
+		d.admitted = 1
+	}
+	return nil
+}
+
+// sumCosts adds up METRIC=COST pairs.
+func sumCosts(costs string) (sum int64) {
+	for pair := range strings.SplitSeq(costs, ",") {
+		_, cost, _ := strings.Cut(pair, "=")
+		if n, err := strconv.ParseInt(cost, 10, 64); err == nil {
+			sum += min(max(0, n), mostCredits)
+		}
+	}
+	return sum
+}
+
+// takePriorParts takes an event of parts whose lease the model has not seen accepted, and reports
+// whether it is one. Their admissions are counted as unchecked.
+func (m *model) takePriorParts(p *process, s *session, e *trace.Event, ended bool) bool {
+	switch {
+	case ended:
+	case s == nil || !s.partial:
+		return false
+	case e.Kind == trace.KindPartsAccept:
+		prior := e.Seq <= s.priorSeq || !s.made(e) && s.mayLackSend(e)
+		s.priorParts = s.priorParts || prior
+		return prior
+	case !s.priorParts && !p.late, s.parts[e.Limit] != nil && s.parts[e.Limit].holder.accepted.lease != nil:
+		return false
+	}
+	if e.Kind == trace.KindPartsAdmit && (m.start.at.Line == 0 || m.inPeriod(p, e.Last)) {
+		m.undecided.prior += min(max(0, e.N), mostCredits)
+	}
+	return true
+}
