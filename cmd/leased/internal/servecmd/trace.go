@@ -26,7 +26,7 @@ func (t *traceFlags) addFlags(flags *pflag.FlagSet) {
 		"`directory` to record a trace in, for 'leased trace check'")
 	flags.StringVar(&t.run, "trace-run", node.DefaultConfig().Run,
 		"`name` of the cluster run in traces")
-	flags.Var(&t.maxSize, "trace-max-size", "delete the oldest files of --trace-dir beyond this `size`")
+	flags.Var(&t.maxSize, "trace-max-size", "disk budget of --trace-dir, as a `size`")
 }
 
 func (t *traceFlags) configure(cfg *node.Config) {
