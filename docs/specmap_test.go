@@ -21,7 +21,7 @@ func specMap(t *testing.T) [][]string {
 			continue
 		}
 		cells := strings.Split(strings.Trim(line, "| "), " | ")
-		if slices.Contains([]string{"rule", "step", "what"}, cells[0]) {
+		if slices.Contains([]string{"rule", "step", "invariant", "what"}, cells[0]) {
 			continue // a header
 		}
 		rows = append(rows, cells)
@@ -237,7 +237,7 @@ func TestSpecMapIsComplete(t *testing.T) {
 		if regexp.MustCompile(`^R\d+ `).MatchString(cells[0]) {
 			rules++
 		}
-		if len(cells) != 4 {
+		if len(cells) != 5 {
 			continue
 		}
 		for _, module := range strings.Split(cells[1], ", ") {

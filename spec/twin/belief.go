@@ -37,6 +37,7 @@ func (m *model) believes(g *lease) {
 	if until <= from {
 		return
 	}
+	g.slots.endsBy = until
 	n := g.amount
 	list := []belief{{from, n, g}}
 	for _, s := range g.slots.gaveUp {
@@ -72,14 +73,10 @@ func (m *model) judgeBeliefs(l *slotLimit, key string) {
 	slices.SortStableFunc(list, func(a, b belief) int {
 		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.n, b.n)) // what ends makes room
 	})
-	lastOf := func(g *lease) int64 { // when its holder stopped to believe
-		_, until := m.placeBelief(g)
-		return until
-	}
 	live, sum, fullest := map[*lease]bool{}, int64(0), tallyOf(l.limit, key)
 	for _, b := range list {
 		if sum += b.n; b.n < 0 {
-			if b.at == lastOf(b.g) {
+			if b.at == b.g.slots.endsBy {
 				delete(live, b.g)
 			}
 			continue
@@ -106,7 +103,8 @@ func (m *model) judgeBeliefs(l *slotLimit, key string) {
 			first = min(first, m.instantOf(g.born))
 		}
 	}
-	l.beliefs.byKey[key] = slices.DeleteFunc(list, func(b belief) bool { return lastOf(b.g) < first })
+	ended := func(b belief) bool { return b.g.slots.endsBy < first }
+	l.beliefs.byKey[key] = slices.DeleteFunc(list, ended)
 }
 
 // judgeAllBeliefs judges what is left when all files are at their ends.

@@ -218,7 +218,7 @@ func (c *checker) conclude() *Report {
 		r.unknown("no admission was recorded: the log was checked, the bound was not")
 	}
 	c.reportUnverified()
-	r.RealTimeChecked = r.Credits > 0 && r.Incomparable == 0
+	r.RealTimeChecked = r.Credits > 0 && r.Incomparable == 0 && !c.clockLagged
 	if r.Unrecorded > 0 {
 		r.note("processes that died held %d credits that may have been spent unrecorded; "+
 			"their windows stay within the bound even so", r.Unrecorded)

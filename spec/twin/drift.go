@@ -69,7 +69,7 @@ func (m *model) compareClocks(p *process, x exchange) {
 	drift := max(m.report.DriftPPM, p.header.DriftPPM)
 	needed, elapsed := lifeOf(x.t-c.base.t, drift), x.accepted-c.base.sent
 	if !c.lagged && elapsed >= 0 && needed > elapsed+m.slack()+clockRounding {
-		c.lagged = true
+		c.lagged, m.clockLagged = true, true
 		m.report.unchecked("whether %s stopped using its leases in time: its clock advanced %v while "+
 			"the cluster's advanced %v, so its host was suspended or a clock drifts more than %d ppm",
 			p.header.Recorder, time.Duration(elapsed), time.Duration(x.t-c.base.t), drift)
@@ -79,16 +79,23 @@ func (m *model) compareClocks(p *process, x exchange) {
 	}
 }
 
-// knewEnded reports whether p had accepted a response from the cluster time end or later before it
-// read its clock at reading. Causal order then proves that the reading is after end.
-func (m *model) knewEnded(p *process, end, reading int64) bool {
-	c := &p.clientClock
-	return c.known && c.latest.t >= end && reading-m.slack() > c.latest.accepted
+// provenLate reports whether p provably read its clock at reading too late for a lease that was
+// answered at the cluster time answered and ends at end. The proof is a later response: the cluster
+// time up to it, plus the client's elapsed time since, is at most 1+rho times the real time. A
+// suspended host or a stalled cluster clock only makes that sum smaller.
+func (m *model) provenLate(p *process, answered, end, reading int64) bool {
+	x := p.clientClock.latest
+	elapsed := reading - x.accepted - m.slack() - clockRounding
+	return p.clientClock.known && x.t > answered && elapsed > 0 && x.t+elapsed >= end
 }
 
 // usedBeforeEnd checks an admission on g against the responses that its process had accepted.
 func (m *model) usedBeforeEnd(p *process, g *lease, at *Located) *Violation {
-	if !m.knewEnded(p, g.ends, at.Event.Last) {
+	answered := g.ends - 1
+	if g.started || g.direct != nil {
+		answered = g.answeredAt()
+	}
+	if !m.provenLate(p, answered, g.ends, at.Event.Last) {
 		return nil
 	}
 	invariant := NoCarryOver
@@ -96,7 +103,7 @@ func (m *model) usedBeforeEnd(p *process, g *lease, at *Located) *Violation {
 		invariant = NeverEarly
 	}
 	return violated(invariant, []Located{*at, *g.accepted, *g.granted},
-		"%s was used after its process had received a response from after the lease's end", g.name())
+		"%s was used after its end, as a later response to its process shows", g.name())
 }
 
 // timedSince returns the cluster time from which the lifetime of g was verified on its holder's

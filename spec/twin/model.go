@@ -52,7 +52,8 @@ type model struct {
 	entry  entry                    // the one that is being applied
 
 	// stalled is how far the time axis is ahead of cluster time, without a shared clock.
-	stalled int64
+	stalled     int64
+	clockLagged bool // a client's clock has fallen behind cluster time by more than rho allows
 
 	limits  map[uint64]*limit
 	inForce []*limit // in the order of their numbers

@@ -38,9 +38,9 @@ func (m *model) admitParts(p *process, s *session, sp *sessionParts, at *Located
 	if v := sp.mayReuse(e); v != nil {
 		return v
 	}
-	if m.knewEnded(p, h.accepted.t+h.accepted.at.Event.TTL, e.Last) {
+	if m.provenLate(p, h.answeredAt, h.accepted.t+h.accepted.at.Event.TTL, e.Last) {
 		return violated(NoCarryOver, []Located{*at, h.accepted.at},
-			"parts were spent after their process had received a response from after the lease's end")
+			"parts were spent after their lease's end, as a later response to their process shows")
 	}
 	if v := m.inWindow(&h.accepted.lease.term, at, p.clock, h.accepted.t); v != nil {
 		return v

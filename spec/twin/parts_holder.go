@@ -9,6 +9,7 @@ type partsHolder struct {
 	// accepted is the answer that it took last. It may use it for life, counted from start.
 	accepted    partsAnswer
 	start, life int64
+	answeredAt  int64 // the cluster time of that response, which may be a replay
 	read        int64 // the latest reading of its clock
 	// awaitsReplay says that its acceptance has waited for the entry that answered a retry.
 	awaitsReplay bool
@@ -120,7 +121,7 @@ func (m *model) acceptParts(s *session, sp *sessionParts, e *trace.Event) (bool,
 	}
 	sp.partial = s.partial
 	h.size, h.accepted, h.awaitsReplay = e.Amount, sp.answer, false
-	h.start, h.life, h.read = sent.at, e.Life, e.At
+	h.start, h.life, h.read, h.answeredAt = sent.at, e.Life, e.At, t
 	if e.TTL > 0 {
 		m.stallUntilSent(h, sent.at, t)
 		m.placeAcceptance(h, e.At, t+sp.answer.stalled)

@@ -1,9 +1,6 @@
 package twin
 
-import (
-	"math"
-	"slices"
-)
+import "math"
 
 // The bounds that span several leases are judged on one time axis. If all recorders share a clock,
 // the axis is that clock. Otherwise it is cluster time, plus the stalls that clients have revealed,
@@ -59,20 +56,20 @@ func (m *model) place(g *lease, reading int64) (earliest, latest int64) {
 		return reading, reading
 	}
 	end := g.ends + g.born.stalled - 1
-	var at int64
-	switch {
-	case g.direct != nil:
-		at = m.instantOf(g.born) + g.accepted.Event.Elapsed
-	case g.started:
-		at = g.answeredAt() + g.born.stalled + reading - g.accepted.Event.At
-	default:
+	if !g.started && g.direct == nil {
 		return min(g.born.t, g.ends-g.granted.Event.TTL) + g.born.stalled, end
 	}
-	return min(at, end), min(at, end)
+	at := min(g.answeredAt()+g.born.stalled+reading-g.accepted.Event.At, end)
+	return at, at
 }
 
-// answeredAt returns the cluster time of the response that the holder of a lease accepted.
-func (g *lease) answeredAt() int64 { return g.ends - g.accepted.Event.TTL }
+// answeredAt returns the cluster time of the response that the holder of g accepted.
+func (g *lease) answeredAt() int64 {
+	if g.direct != nil {
+		return g.born.t + g.accepted.Event.Elapsed
+	}
+	return g.ends - g.accepted.Event.TTL
+}
 
 // placeAdmission returns an admission on g, with its interval on the axis.
 func (m *model) placeAdmission(g *lease, at *Located) spend {
@@ -86,11 +83,12 @@ func (m *model) placeAdmission(g *lease, at *Located) spend {
 // placeBeforeEntry moves all that the holder did with g to the current entry at the latest, because
 // that entry ends the lease at the holder's request.
 func (m *model) placeBeforeEntry(g *lease) {
-	if m.oneClock() {
+	if m.oneClock() || g.slots != nil && g.slots.judged {
 		return
 	}
 	now := m.now()
 	if g.slots != nil {
+		g.slots.giveUpBy(now)
 		g.slots.endsBy = min(g.slots.endsBy, now)
 		return
 	}
@@ -108,19 +106,23 @@ func (m *model) placeBeforeEntry(g *lease) {
 }
 
 // placeReturn moves the slots that the holder of g has given up to the current entry at the latest,
-// because that entry frees them. If the holder's file lacks that event, the entry stands for it.
+// because that entry frees them. If the holder's file lacks that event, the entry stands for it. On
+// a shared clock that is only necessary if the holder has died.
 func (m *model) placeReturn(g *lease) {
-	if m.oneClock() {
+	if p := g.session.process; m.oneClock() && (p == nil || !p.eof || p.ended) {
 		return
 	}
-	now, unrecorded := m.now(), g.returned
-	for i := range g.slots.gaveUp {
-		s := &g.slots.gaveUp[i]
-		s.at, unrecorded = min(s.at, now), unrecorded-s.n
+	if n := g.returned - g.slots.giveUpBy(m.now()); n > 0 {
+		g.slots.gaveUp = append(g.slots.gaveUp, less{m.now(), n})
 	}
-	if unrecorded > 0 {
-		g.slots.gaveUp = slices.Insert(g.slots.gaveUp, 0, less{now, unrecorded})
+}
+
+// giveUpBy moves the slots that were given up to an instant at the latest, and returns their sum.
+func (s *slots) giveUpBy(instant int64) (n int64) {
+	for i := range s.gaveUp {
+		s.gaveUp[i].at, n = min(s.gaveUp[i].at, instant), n+s.gaveUp[i].n
 	}
+	return n
 }
 
 // placeBelief returns from when until when the holder of g believed that it held the slots. The
@@ -131,6 +133,14 @@ func (m *model) placeBelief(g *lease) (from, until int64) {
 		return 0, 0
 	}
 	_, from = m.place(g, g.accepted.Event.At)
+	if next := g.slots.next; !m.oneClock() && next != nil && next.started && g.session.tells() {
+		// The holder's own clock shows whether it kept g beside the renewal.
+		nextUntil, _ := next.believedUntil()
+		if both := min(reading, nextUntil) - m.slack(); both > next.accepted.Event.At {
+			until, _ = m.place(next, both)
+			return from, min(until, next.slots.endsBy)
+		}
+	}
 	until, _ = m.place(g, reading)
 	return from, min(until-m.axisSlack(), g.slots.endsBy)
 }

@@ -105,6 +105,7 @@ type Report struct {
 
 	// RealTimeChecked: every admission was shown to precede the end of its lease in real time, by a
 	// shared clock, or else by causal order and each host's elapsed time under the drift assumption.
+	// It is false if the files contradict that assumption.
 	RealTimeChecked bool `json:"real_time_checked"`
 	// Incomparable counts the admit events for which neither was possible, because the lease's request
 	// or the leader's record is missing. A host's events in one open window count once.

@@ -87,7 +87,7 @@ func (r *Report) writeFigures(b *bytes.Buffer) {
 	switch {
 	case r.RealTimeChecked:
 		b.WriteString("  real time   every admission completed within its window\n")
-	case r.Credits > 0:
+	case r.Incomparable > 0:
 		fmt.Fprintf(b, "  real time   %s could not be compared with the log's clock\n",
 			count(r.Incomparable, "admit event"))
 	}

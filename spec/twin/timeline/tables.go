@@ -77,7 +77,7 @@ func figures(r *twin.Report) []figure {
 	switch {
 	case r.RealTimeChecked:
 		list = append(list, figure{"Real time", "every admission completed within its window"})
-	case r.Credits > 0 && r.Violation == nil:
+	case r.Incomparable > 0 && r.Violation == nil:
 		list = append(list, figure{"Real time", plural(r.Incomparable, "admit event") +
 			" could not be compared with the log's clock"})
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/jepsen-lite/hosts"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -47,7 +48,7 @@ func checkPartsLog(t *testing.T, seed uint64) *twin.Report {
 	if err := cmp.Or(broken, err, record.Close()); err != nil {
 		t.Fatalf("%v\n%s", err, replay("TestPartsTraces", seed))
 	}
-	r, err := twin.Check([]string{node, fleet}, twin.Options{})
+	r, err := hosts.Check([]string{node, fleet}, twin.Options{}, seed)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -84,7 +84,7 @@ func All() []Mutant {
 		spendSimulationMutants,
 		jointMutants, shadowMutants, confirmedMutants, schemaMutants,
 		regionalSimMutants, spendWatchMutants, trafficLogMutants,
-		queueDepthMutants,
+		queueDepthMutants, checkerMutants,
 		historyMutants, replicaMutants, readMutants, failoverMutants, harmlessMutants,
 	)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -36,34 +35,13 @@ func judge(o Options, dir string, watch Watcher) (
 	if err != nil {
 		return out, nil, panicked, err
 	}
-	report, err = twin.Check(paths, twin.Options{})
-	if err != nil || report.Verdict != twin.Valid {
-		return out, report, panicked, err
-	}
-	separate, err := checkOnSeparateHosts(paths, o.Seed)
-	if err == nil && separate.Verdict != twin.Valid {
-		report = separate
-	}
+	report, err = hosts.Check(paths, twin.Options{}, o.Seed)
 	if err == nil && report.Verdict == twin.Valid {
 		var suffixes []*twin.Report
 		suffixes, err = hosts.CheckSuffix(paths, o.Seed, twin.Options{})
 		report = cmp.Or(hosts.Disputed(suffixes), report)
 	}
 	return out, report, panicked, err
-}
-
-// checkOnSeparateHosts checks a copy of a trace in which no two recorders share a clock.
-func checkOnSeparateHosts(paths []string, seed uint64) (*twin.Report, error) {
-	dir, err := os.MkdirTemp("", "sim-hosts")
-	if err != nil {
-		return nil, err
-	}
-	defer os.RemoveAll(dir) //nolint:errcheck // a leftover directory affects no result
-	copies, err := hosts.Separate(paths, dir, seed)
-	if err != nil {
-		return nil, err
-	}
-	return twin.Check(copies, twin.Options{})
 }
 
 // survive returns what run does, or the text of its panic.

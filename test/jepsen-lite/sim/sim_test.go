@@ -190,7 +190,8 @@ func TestBrokenRules(t *testing.T) {
 			for s := uint64(1); s <= brokenSeeds; s++ {
 				o := Draw(s)
 				o.Broken = rule
-				if o.DriftPPM < 5_000 || o.Local { // the checker cannot compare local clocks
+				// A holder that is timed from the receipt records false sends: that needs a shared clock.
+				if o.DriftPPM < 5_000 || o.Local && rule == TimeFromReceipt {
 					continue
 				}
 				out := Run(o, nil)
