@@ -149,6 +149,7 @@ NIGHTLY_STAGES := \
 	utilisation \
 	efficiency \
 	regions \
+	'check-scale DECISIONS=1000000' \
 	lockstep \
 	proof \
 	'abuse DURATION=20s' \

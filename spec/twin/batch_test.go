@@ -297,11 +297,12 @@ func TestDirectMemoryIsBoundedByAccounts(t *testing.T) {
 				leases, batches = max(leases, len(c.leases)), max(batches, len(s.batches.open))
 			}
 		}})
+		c.folding.every = 100
 		w.feed(t, c)
 		if r := c.conclude(); r.Verdict != Valid || r.Credits != 10*each || r.Windows != 10 {
 			t.Errorf("%s: got %s, %d credits in %d windows", p.metric, r.Verdict, r.Credits, r.Windows)
 		}
-		if leases > minFold || batches > 3 {
+		if leases > 2*c.folding.every || batches > 3 {
 			t.Errorf("%s: the checker kept %d charges and %d batches", p.metric, leases, batches)
 		}
 	}

@@ -10,11 +10,35 @@ import (
 // recorded. A holder believes that it has the slots of a lease from its acceptance until it ends
 // the lease or the lifetime is over, less the slots that it gave up before.
 
-// beliefs are what holders believed of a limit's accounts, by key, and how much of that was left
-// when it was last judged.
-type beliefs struct {
-	byKey  map[string][]belief
-	judged int
+// beliefs are what holders believed of a limit's accounts, by key.
+type beliefs map[string]*accountBeliefs
+
+type accountBeliefs struct {
+	list []belief
+	kept int // how many of list were left when it was last judged
+	// expected are the leases whose beliefs may still be added, in the order of their grants.
+	expected []*lease
+}
+
+func (b *beliefs) of(key string) *accountBeliefs {
+	a := (*b)[key]
+	if a == nil {
+		if *b == nil {
+			*b = make(beliefs)
+		}
+		a = &accountBeliefs{}
+		(*b)[key] = a
+	}
+	return a
+}
+
+// expect notes a new lease.
+func (b *beliefs) expect(g *lease) {
+	a := b.of(g.key)
+	if len(a.expected) == cap(a.expected) {
+		a.expected = slices.DeleteFunc(a.expected, func(g *lease) bool { return g.forgotten })
+	}
+	a.expected = append(a.expected, g)
 }
 
 // belief is so many slots more, or fewer, from an instant on.
@@ -23,9 +47,8 @@ type belief struct {
 	g     *lease
 }
 
-// maxBeliefs is how many changes of an account are kept before those are judged and dropped that
-// lie before all others. It grows with what lives at a time.
-const maxBeliefs = 4096
+// spendsPerBelief is about how many admissions take the memory of a belief, with its lease.
+const spendsPerBelief = 16
 
 // believes keeps what the holder of a lease that is forgotten believed.
 func (m *model) believes(g *lease) {
@@ -56,20 +79,18 @@ func (m *model) believes(g *lease) {
 
 // believe adds beliefs to an account of l, and judges them now and then.
 func (m *model) believe(l *slotLimit, key string, list []belief) {
-	if l.beliefs.byKey == nil {
-		l.beliefs.byKey = make(map[string][]belief)
-	}
-	l.beliefs.byKey[key] = append(l.beliefs.byKey[key], list...)
-	if len(l.beliefs.byKey[key]) >= max(maxBeliefs, 2*l.beliefs.judged) {
+	a := l.beliefs.of(key)
+	a.list = append(a.list, list...)
+	if len(a.list) >= max(m.spendCapacity()/spendsPerBelief, 2*a.kept) {
 		m.judgeBeliefs(l, key)
-		l.beliefs.judged = len(l.beliefs.byKey[key])
 	}
 }
 
 // judgeBeliefs adds an account's beliefs up in the order of the axis, and forgets leases that
 // ended before all that are still alive were granted.
 func (m *model) judgeBeliefs(l *slotLimit, key string) {
-	list := l.beliefs.byKey[key]
+	a := l.beliefs[key]
+	list := a.list
 	slices.SortStableFunc(list, func(a, b belief) int {
 		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.n, b.n)) // what ends makes room
 	})
@@ -98,13 +119,16 @@ func (m *model) judgeBeliefs(l *slotLimit, key string) {
 	}
 	// No lease was accepted before first that is not judged yet.
 	first := m.now()
-	for _, g := range m.leases {
-		if g.slots != nil && g.limit == l.limit && g.key == key {
-			first = min(first, m.instantOf(g.born))
+	for _, of := range m.slotted {
+		if b := of.beliefs[key]; b != nil && (of == l || l.isAfter(of.limit)) {
+			b.expected = slices.DeleteFunc(b.expected, func(g *lease) bool { return g.forgotten })
+			for _, g := range b.expected {
+				first = min(first, m.instantOf(g.born))
+			}
 		}
 	}
-	ended := func(b belief) bool { return b.g.slots.endsBy < first }
-	l.beliefs.byKey[key] = slices.DeleteFunc(list, ended)
+	a.list = slices.DeleteFunc(list, func(b belief) bool { return b.g.slots.endsBy < first })
+	a.kept = len(a.list)
 }
 
 // judgeAllBeliefs judges what is left when all files are at their ends.
@@ -113,8 +137,25 @@ func (m *model) judgeAllBeliefs() {
 		m.believes(g)
 	}
 	for _, l := range m.slotted {
-		for _, key := range slices.Sorted(maps.Keys(l.beliefs.byKey)) {
+		for _, key := range slices.Sorted(maps.Keys(l.beliefs)) {
 			m.judgeBeliefs(l, key)
+		}
+	}
+}
+
+// forgetIdleBeliefs judges and forgets the accounts of l that have no lease, so that keys which are
+// used once take no memory.
+func (m *model) forgetIdleBeliefs(l *slotLimit) {
+	var idle []string
+	for key, a := range l.beliefs {
+		if !slices.ContainsFunc(a.expected, func(g *lease) bool { return !g.forgotten }) {
+			idle = append(idle, key)
+		}
+	}
+	slices.Sort(idle)
+	for _, key := range idle {
+		if m.judgeBeliefs(l, key); len(l.beliefs[key].list) == 0 {
+			delete(l.beliefs, key)
 		}
 	}
 }

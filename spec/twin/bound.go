@@ -59,7 +59,7 @@ func checkAnyInterval(w *watch, s *spend, admitted, bound int64) *Violation {
 	}
 	shown := []Located{w.limit.at}
 	if s.at != nil {
-		shown = []Located{*s.at, w.limit.at}
+		shown = []Located{s.at.located(), w.limit.at}
 	}
 	return violated(AnyInterval, shown,
 		"only a %s limit of %d would have admitted what was admitted of %s %s, key %q; it was of %d",
@@ -162,7 +162,7 @@ func (m *model) slidingPeriod(l *limit) int64 {
 }
 
 // slidingBound returns the largest bound of the admissions in an interval.
-func slidingBound(interval []spend) (bound int64) {
+func slidingBound(interval []windowEntry) (bound int64) {
 	for i := range interval {
 		bound = max(bound, interval[i].bound)
 	}

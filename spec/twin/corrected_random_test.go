@@ -131,6 +131,7 @@ func TestCorrectionsRandomly(t *testing.T) {
 				t.Fatalf("seed %d, %d more: got %v %v, want %v: %v", seed, more, r.Verdict, r.Violation,
 					want, err)
 			}
+			wantSameWhenFolded(t, c.w.files, r, "seed %d, %d more", seed, more)
 		}
 	}
 	if late < 100 {

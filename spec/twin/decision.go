@@ -170,7 +170,6 @@ func (m *model) chargeDirect(at *Located) *Violation {
 	}
 	p.grant.charges = append(p.grant.charges, g)
 	m.book(g, nil)
-	m.foldCharges(l.current)
 	m.counts.direct(l, chargesDirect, grants, 1)
 	return nil
 }

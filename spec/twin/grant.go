@@ -173,11 +173,11 @@ func (m *model) charge(s *session, l *limit, from *lease, at *Located, companion
 	g.seq, g.told = e.Seq, []told{{m.T, m.index}}
 	l.lastExpiry = max(l.lastExpiry, e.Until)
 	s.charged = append(s.charged, g)
-	if len(s.leases) > 2*s.live+maxReturnable {
+	if len(s.leases) > 2*s.live {
 		s.leases = slices.DeleteFunc(s.leases, func(g *lease) bool { return g.forgotten })
 	}
 	s.leases = append(s.leases, g)
-	s.addReturnable(g, m.T)
+	m.addReturnable(s, g)
 	m.report.Grants++
 	return m.book(g, from)
 }
@@ -197,6 +197,7 @@ func (m *model) newLease(id uint64, s *session, l *limit, at *Located) *lease {
 	}
 	a.window.leases = append(a.window.leases, g)
 	s.live++
+	m.folding.added++
 	return g
 }
 
@@ -257,7 +258,7 @@ func (m *model) replay(e *trace.Event) *Violation {
 	} else {
 		m.entry.replaying = s
 	}
-	if n := len(g.told); g.state == leaseOffered {
+	if n := len(g.told); g.state == leaseOffered && !g.forgotten {
 		switch {
 		case g.told[n-1].t == m.T:
 			g.told[n-1].index = m.index

@@ -153,8 +153,8 @@ func (m *model) admitted(p *process, g *lease, at *Located) *Violation {
 	}
 	s := m.placeAdmission(g, at)
 	if a.watch != nil {
-		s.at = copyOf(at)
-		a.spent = append(a.spent, s)
+		s.at = m.evidenceOf(at)
+		a.spent = m.appendSpend(g.limit, a.spent, s)
 	}
 	m.remember(g, s)
 	return m.checkSafe(g, at)

@@ -22,11 +22,13 @@ type judge interface {
 
 // spend is an admit event: n credits anywhere in the interval [first, last] of the axis.
 type spend struct {
-	at          *Located // nil once it was judged
+	at          evidence // nil once it was judged
 	first, last int64
 	n, bound    int64  // bound: the amount in force when its lease was granted
 	session     uint64 // 0 for an admission from parts
 	reading     int64  // the event's First, on the holder's clock
+	// openReservation is the reservation that may still refund it, or 0.
+	openReservation uint64
 }
 
 // watch is one account of a sliding limit or a bucket, over all of its windows.
@@ -84,7 +86,8 @@ func (t *IntervalTally) fill(admitted, bound int64) bool {
 // reportInterval puts a tally into the report, if it is the fullest of all accounts.
 func (m *model) reportInterval(t IntervalTally) {
 	if f := m.report.FullestInterval; f == nil || fuller(t.Admitted, t.Bound, f.Admitted, f.Bound) {
-		m.report.FullestInterval = &t
+		fullest := t // so that t does not escape
+		m.report.FullestInterval = &fullest
 	}
 }
 
@@ -130,7 +133,7 @@ func (m *model) judged(a *account) {
 	}
 	for len(w.queue) > 0 && w.queue[0].told {
 		m.judge(w, w.queue[0])
-		w.queue = w.queue[1:]
+		w.queue = slices.Delete(w.queue, 0, 1)
 	}
 	if len(w.queue) == 0 {
 		delete(m.watched, w)
@@ -154,6 +157,9 @@ func (m *model) judge(w *watch, a *account) {
 	})
 	for i := range a.spent {
 		m.judgeSpend(w, &a.spent[i])
+	}
+	if j, is := w.judge.(*slidingJudge); is {
+		j.coalesce(w.limit.gridCell(), m.spendCapacity())
 	}
 	a.spent = nil
 }
@@ -183,8 +189,11 @@ func (m *model) judgeSpend(w *watch, s *spend) {
 // up to which it has all. If no later window has a lease, that is all of them: the timed leases of
 // a have expired, so any new lease is spent later.
 func (w *watch) holdBack(a *account, left int64) int64 {
-	all := append(w.late, a.spent...)
-	a.spent, w.late = nil, nil
+	all := a.spent
+	if len(w.late) > 0 {
+		all = append(w.late, a.spent...)
+	}
+	a.spent, w.late = all[:0], nil
 	for _, s := range all {
 		if len(w.queue) == 1 {
 			left = max(left, s.last)

@@ -1,7 +1,6 @@
 package twin
 
 import (
-	"container/heap"
 	"math"
 	"slices"
 )
@@ -10,33 +9,25 @@ import (
 // an admission (SlidingLease!AnyInterval). Both ends are in it.
 type slidingJudge struct {
 	per    int64
-	within spends
+	within []windowEntry // by first
 	sum    int64
+	// coalesced is the length of within after it was last coalesced.
+	coalesced int
 }
 
-// spends is a heap, the one that began first at its root.
-type spends []spend
-
-var _ heap.Interface = (*spends)(nil)
-
-func (h spends) Len() int           { return len(h) }
-func (h spends) Less(i, j int) bool { return h[i].first < h[j].first }
-func (h spends) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *spends) Push(x any)        { *h = append(*h, x.(spend)) }
-func (h *spends) Pop() any {
-	last := (*h)[len(*h)-1]
-	*h = (*h)[:len(*h)-1]
-	return last
-}
+// windowEntry is what a slidingJudge keeps of a spend.
+type windowEntry struct{ first, n, bound int64 }
 
 // take returns the sum of the interval that ends with s, and the largest amount in force.
 func (j *slidingJudge) take(s *spend) (admitted, bound int64) {
-	mine := *s
-	mine.at = nil
-	heap.Push(&j.within, mine)
+	i := len(j.within)
+	for i > 0 && j.within[i-1].first > s.first {
+		i--
+	}
+	j.within = slices.Insert(j.within, i, windowEntry{s.first, s.n, s.bound})
 	j.sum += s.n
 	for len(j.within) > 0 && j.within[0].first < s.last-j.per {
-		j.sum -= heap.Pop(&j.within).(spend).n
+		j.sum, j.within = j.sum-j.within[0].n, j.within[1:]
 	}
 	bound = s.bound
 	if j.sum > bound { // of a limit that was lowered, perhaps

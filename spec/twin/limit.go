@@ -34,7 +34,8 @@ type limit struct {
 	heir
 	credits
 	parts   limitParts
-	retired *retired // nil: it has not
+	folded  map[string]*expiries // by key: see foldedOf
+	retired *retired             // nil: it has not
 
 	features limitFeatures
 }

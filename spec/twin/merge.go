@@ -181,6 +181,9 @@ func (c *checker) apply(g *group) error {
 		c.observe(&g.states[0], g.from)
 	}
 	v := c.finish()
+	if v == nil && !g.cut {
+		v = c.foldIfDue()
+	}
 	if v == nil {
 		v = c.overshot
 	}

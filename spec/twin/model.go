@@ -90,6 +90,9 @@ type model struct {
 	lastLimit, lastSession, lastLease uint64
 	directCharges                     uint64 // how many there were
 
+	folding      folding
+	fullEvidence int // how many admissions have kept their whole event
+
 	// What is judged on the time axis, of more than one event.
 	slowest  []extreme       // on each clock
 	watched  map[*watch]bool // those with windows that are not judged
@@ -109,7 +112,7 @@ type totals struct {
 
 func newModel(opts Options, report *Report) model {
 	return model{
-		opts: opts, report: report,
+		opts: opts, report: report, folding: folding{every: minFold},
 		leads:  make(map[uint64][]*leadership),
 		limits: make(map[uint64]*limit),
 		graves: make(map[grave]int64),
@@ -229,7 +232,6 @@ type window struct {
 	accounts []*account
 	byKey    map[string]*account
 	leases   []*lease
-	foldAt   int      // the number of leases at which direct charges are merged
 	last     []latest // the latest admission on each clock, while the window is open
 }
 
@@ -246,6 +248,7 @@ type account struct {
 	used   int64   // granted and not taken back, without timed leases: Limit - avail
 	early  []int64 // of that, by tick but the last: surely spent before its end
 	live   int     // leases not forgotten
+	closed bool    // its tally has been reported
 	tally  WindowTally
 	most   int64 // the tally's bound from what a bucket was since, if anything more is granted
 
@@ -282,6 +285,7 @@ type lease struct {
 	state             leaseState
 	accepted          *Located // nil: not yet, or lost in a gap
 	start, life, read int64
+	ttl               int64 // as accepted
 	started           bool
 	admitted, givenUp int64
 	ahead             []spend // admissions after all that the log has told
@@ -300,6 +304,8 @@ type lease struct {
 	// partial says that its holder's file may lack its earlier events: see prior.go.
 	partial bool
 	revived bool // its holder accepted it after it was forgotten
+	// folded: it was forgotten early, and its charges are summed. untraced: Report.Untraced has it.
+	folded, untraced bool
 }
 
 // leaseState is WindowLease's cli.st, of one lease.

@@ -74,7 +74,8 @@ func (g *lease) answeredAt() int64 {
 // placeAdmission returns an admission on g, with its interval on the axis.
 func (m *model) placeAdmission(g *lease, at *Located) spend {
 	e := &at.Event
-	s := spend{n: e.N, bound: g.bound, session: g.session.id, reading: e.First}
+	s := spend{n: e.N, bound: g.bound, session: g.session.id, reading: e.First,
+		openReservation: e.Reservation}
 	s.first, _ = m.place(g, e.First)
 	_, s.last = m.place(g, e.Last)
 	return s

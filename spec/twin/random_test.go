@@ -20,6 +20,7 @@ func TestRandomRunsAreValid(t *testing.T) {
 		if r.Verdict != Valid && r.Credits > 0 {
 			t.Fatalf("seed %d: %s, %v", seed, r.Verdict, r.Reasons)
 		}
+		wantSameWhenFolded(t, w.files, r, "seed %d", seed)
 	}
 }
 

@@ -168,6 +168,7 @@ func (m *model) accept(p *process, at *Located) (early bool, _ *Violation) {
 	again := s.answered.seq == e.Seq
 	s.answered, s.looked = answer{e.Seq, e.Attempt, e.At, t, true}, e.At
 	g.accepted, g.told, g.state, g.life, g.read = copyOf(at), nil, leaseHeld, e.Life, e.At
+	g.ttl = e.TTL
 	if s.made(e) {
 		g.start, g.started = s.attempts[e.Attempt%maxAttempts].at, true
 		m.compareClocks(p, exchange{g.start, t, e.At})

@@ -14,11 +14,8 @@ import (
 // What was used beyond that was used without a lease. It is owed, and its session admits nothing
 // of that limit before it is repaid.
 
-// reserved is what a reservation took of a lease, when, and which of the account's spends that is.
-type reserved struct {
-	n, at int64
-	spend int
-}
+// reserved is what a reservation took of a lease, and when.
+type reserved struct{ n, at int64 }
 
 // debtor names a limit as its holder does.
 type debtor struct {
@@ -73,7 +70,7 @@ func (g *lease) reserve(p *process, e *trace.Event) *Violation {
 	if g.reserved == nil {
 		g.reserved = make(map[uint64]reserved)
 	}
-	g.reserved[e.Reservation] = reserved{n: e.N, at: e.First, spend: len(g.account.spent) - 1}
+	g.reserved[e.Reservation] = reserved{n: e.N, at: e.First}
 	return nil
 }
 
@@ -91,6 +88,11 @@ func (m *model) refund(p *process, g *lease, e *trace.Event) *Violation {
 			e.Reservation, e.N, g.id, r.n)
 	}
 	delete(g.reserved, e.Reservation)
+	settleSpend(g.account.spent, e, r.n)
+	settleSpend(g.ahead, e, r.n)
+	if g.limit.retired != nil {
+		settleSpend(g.limit.retired.spent[g.key], e, r.n)
+	}
 	if e.N == 0 {
 		m.counts.step(refundsNone)
 		return nil
@@ -100,13 +102,6 @@ func (m *model) refund(p *process, g *lease, e *trace.Event) *Violation {
 	m.spentAt(p, g, r.at, -e.N)
 	a.tally.Admitted -= e.N
 	m.report.Credits -= e.N
-	if r.spend >= 0 && r.spend < len(a.spent) {
-		a.spent[r.spend].n -= e.N
-	}
-	takeFrom(g.ahead, g.session.id, r.at, e.N)
-	if g.limit != nil && g.limit.retired != nil {
-		takeFrom(g.limit.retired.spent[g.key], g.session.id, r.at, e.N)
-	}
 	m.counts.step(refunds)
 	if g.limit != nil {
 		m.counts.proved[g.limit.theorem()][admits] -= e.N
@@ -114,11 +109,12 @@ func (m *model) refund(p *process, g *lease, e *trace.Event) *Violation {
 	return nil
 }
 
-// takeFrom takes n credits that were not used from a session's admission at a reading.
-func takeFrom(spent []spend, session uint64, reading, n int64) {
-	for i := range spent {
-		if s := &spent[i]; s.session == session && s.reading == reading && s.n >= n {
-			s.n -= n
+// settleSpend applies a refund to the admission of n credits that its reservation made.
+func settleSpend(spent []spend, refund *trace.Event, n int64) {
+	for i := len(spent) - 1; i >= 0; i-- {
+		s := &spent[i]
+		if s.openReservation == refund.Reservation && s.session == refund.Session && s.n == n {
+			s.n, s.openReservation = n-refund.N, 0
 			return
 		}
 	}

@@ -93,6 +93,7 @@ func (m *model) retire(l *limit) {
 		}
 		r.spent[g.key], g.ahead = append(r.spent[g.key], g.ahead...), nil
 	}
+	m.retireFolded(r)
 	l.retired = r
 	m.retireParts(r)
 	m.retired[l.serial] = r
@@ -150,9 +151,9 @@ func (m *model) leasesOut(l *limit) []*lease {
 	all := slices.DeleteFunc(slices.Clone(l.kind.leases()), func(g *lease) bool {
 		return g.timed != nil
 	})
-	for _, g := range m.expiring {
-		if g.limit == l {
-			all = append(all, g)
+	for _, x := range m.expiring {
+		if x.lease.limit == l {
+			all = append(all, x.lease)
 		}
 	}
 	return all

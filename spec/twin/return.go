@@ -45,7 +45,10 @@ func (m *model) giveBack(at *Located) *Violation {
 		return nil
 	}
 	g := s.returnable[i]
-	g.rest, g.back, g.returned = e.Kept, copyOf(at), g.returned+e.Amount
+	g.rest, g.returned = e.Kept, g.returned+e.Amount
+	if !g.forgotten {
+		g.back = copyOf(at)
+	}
 	s.dropEmpty(i, m.T)
 	m.counts.of(g.limit, returns, 1)
 	return m.takeBack(g, e.Amount)
@@ -60,6 +63,12 @@ func (m *model) takeBack(g *lease, n int64) *Violation {
 	if r := l.retired; r != nil {
 		m.touchHeirs()
 		r.charge(g.key, g.ends, -n)
+	}
+	if g.folded && g.slots == nil {
+		g.foldedCharges().add(g.ends, -n)
+		if g.untraced {
+			m.report.Untraced -= n
+		}
 	}
 	l.kind.takeBack(g, n)
 	if g.timed == nil {

@@ -7,13 +7,22 @@ import "slices"
 
 // addReturnable adds a new lease. If the list is full, the first lease that has ended makes room,
 // or else the oldest.
-func (s *session) addReturnable(g *lease, t int64) {
+func (m *model) addReturnable(s *session, g *lease) {
+	t := m.T
+	// A short trace keeps obsolete leases, to tell a late return from one of an unknown lease.
+	for m.folding.begun && len(s.returnable) > 0 && s.returnable[0].forgotten &&
+		!s.returnable[0].limit.gone && s.returnable[0].isObsolete(t) {
+		s.returnable = slices.Delete(s.returnable, 0, 1)
+	}
 	if len(s.returnable) >= maxReturnable {
 		s.returnable = slices.DeleteFunc(s.returnable, func(g *lease) bool { return g.isObsolete(t) })
 	}
 	if len(s.returnable) >= maxReturnable {
 		i := max(0, slices.IndexFunc(s.returnable, func(g *lease) bool {
-			return g.slots == nil && g.term().closed != nil
+			if g.timed != nil {
+				return g.ends <= t
+			}
+			return g.slots == nil && (g.account == nil || g.account.window.closed != nil)
 		}))
 		s.returnable = slices.Delete(s.returnable, i, i+1)
 	}

@@ -61,6 +61,7 @@ func (m *model) enter(l *limit) *Violation {
 	}
 	l.forgetBefore()
 	l.forgetParts()
+	l.forgetFolded()
 	return m.closeWindow(w)
 }
 
@@ -126,10 +127,31 @@ func (m *model) closeWindow(w *window) *Violation {
 		return v
 	}
 	m.forgetLeases(w)
+	m.closeFolded(w)
 	if len(w.leases) > 0 {
 		m.closing = append(m.closing, w)
+	} else {
+		w.release()
 	}
 	return nil
+}
+
+// closeFolded closes the accounts of w whose leases were all folded while it was open.
+func (m *model) closeFolded(w *window) {
+	for _, a := range w.accounts {
+		if a.live == 0 && !a.closed {
+			m.closeAccount(a)
+		}
+	}
+}
+
+// release drops the lists of a closed window, so that a lease that refers to it does not keep all
+// other accounts in memory. A sliding limit needs byKey as long as the window counts.
+func (w *window) release() {
+	w.leases, w.accounts = nil, nil
+	if w.limit.name != KindSliding {
+		w.byKey = nil
+	}
 }
 
 // closeTerm checks that the admissions in w were made before the current entry.
@@ -164,27 +186,33 @@ func (m *model) recycle() *Violation {
 	}
 	for len(m.closing) > 0 && m.closing[0].forget <= m.T {
 		w := m.closing[0]
-		m.closing = m.closing[1:]
+		m.closing[0], m.closing = nil, m.closing[1:]
 		m.forgetLeases(w)
 		m.judgeStuck(w)
 		// What is left was taken and is not over: it is forgotten by its holder, or with it.
-		w.leases = nil
+		w.release()
 	}
 	for len(m.ended) > 0 && m.ended[0].forget <= m.T {
 		s := m.ended[0]
-		m.ended = m.ended[1:]
+		m.ended[0], m.ended = nil, m.ended[1:]
 		if s.live > 0 || m.holdsParts(s) {
 			s.forget = m.T + m.horizon()
 			m.ended = append(m.ended, s)
 			continue
 		}
-		if v := m.everyLevel(s); v != nil {
+		if v := m.forgetSession(s); v != nil {
 			return v
 		}
-		m.noteSessionEnd(s)
-		delete(m.sessions, s.id)
 	}
 	return nil
+}
+
+// forgetSession forgets an ended session that has no leases.
+func (m *model) forgetSession(s *session) *Violation {
+	m.noteSessionEnd(s)
+	m.keepFolded(s)
+	delete(m.sessions, s.id)
+	return m.everyLevel(s)
 }
 
 // forgetLeases forgets the leases of a closed window that are over, and keeps the others.
@@ -245,22 +273,36 @@ func (m *model) forget(g *lease) {
 	case g.state == leaseGone || unknown <= 0 || g.slots != nil:
 	case untraced:
 		m.report.Untraced += unknown
+		g.untraced = true
 	case p.eof && !p.ended:
 		m.report.Unrecorded += unknown
 		a.tally.Unrecorded += unknown
 	}
-	// Its session may remember it for a while, of a sliding limit to return it.
-	if g.slots == nil && g.state != leaseHeld && a.tally.Kind != KindSliding {
-		g.account, g.born, g.granted, g.accepted, g.back = nil, nil, nil, nil, nil
-	}
+	g.dropEvents()
 	a.live--
 	if a.live == 0 && a.window.closed != nil {
 		m.closeAccount(a)
 	}
 }
 
+// dropEvents drops what a forgotten lease no longer needs. Its session may remember it for a while,
+// and return it if it is of a sliding limit.
+func (g *lease) dropEvents() {
+	if g.slots != nil || g.state == leaseHeld {
+		return
+	}
+	g.born, g.granted, g.accepted, g.back, g.told, g.ahead = nil, nil, nil, nil, nil, nil
+	if g.limit.name != KindSliding {
+		g.account = nil
+	}
+	if g.timed != nil {
+		g.timed.term, g.timed.lastReport, g.timed.moved = window{}, nil, expiries{}
+	}
+}
+
 // closeAccount reports a window of an account, of which everything is known.
 func (m *model) closeAccount(a *account) {
+	a.closed = true
 	m.report.Windows++
 	m.noteLimitFeatures(a.window.limit)
 	m.judged(a)
@@ -277,6 +319,9 @@ func (m *model) closeAccount(a *account) {
 
 // forgetAll closes the books at the end of the trace.
 func (m *model) forgetAll() {
+	for _, w := range m.openWindows() {
+		m.closeFolded(w)
+	}
 	for _, g := range m.leasesOf(func(*lease) bool { return true }) {
 		a := g.account
 		m.forget(g)

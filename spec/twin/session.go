@@ -72,6 +72,7 @@ type session struct {
 	last    int64        // the instant of its last event
 	looked  int64        // when its holder last sent or took anything
 	held    []*lease     // taken, and not over when last looked through
+	folded  []*foldedCharges
 	debts   map[debtor]debt
 }
 
@@ -164,6 +165,7 @@ func (m *model) endSession(e *trace.Event) *Violation {
 	}
 	s.over, s.closed, s.forget, s.returnable = true, e.OK, m.T+m.horizon(), nil
 	m.ended = append(m.ended, s)
+	m.folding.added++
 	if !e.OK {
 		s.line = nil // what it admitted last may not be told
 		m.counts.step(forgetsSession)

@@ -67,6 +67,7 @@ func (m *model) settleLimit(at *Located) *Violation {
 			return v
 		}
 	}
+	m.settleFolded(s, e.Limit)
 	if len(s.settled) == maxSettled {
 		s.settled = slices.Delete(s.settled, 0, 1)
 	}

@@ -44,7 +44,7 @@ func (l *slidingLimit) roll(_ *model, w *window) *Violation {
 		l.past = append(l.past, w)
 	}
 	for len(l.past) > 0 && l.past[0].number < l.number-l.slots {
-		l.past[0] = nil
+		l.past[0].byKey, l.past[0] = nil, nil
 		l.past = l.past[1:]
 	}
 	maps.DeleteFunc(l.timed, func(key string, _ *expiries) bool { return l.timedOf(key).sum == 0 })

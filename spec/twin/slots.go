@@ -65,7 +65,7 @@ func (l *slotLimit) present(m *model, key string) *Violation {
 	out := l.out[key]
 	for len(out) > 0 && (out[0].ends <= m.T || out[0].slots.out == 0) {
 		g := out[0]
-		out = out[1:]
+		out[0], out = nil, out[1:]
 		if g.slots.out > 0 {
 			g.slots.over = m.entry.now()
 			if v := m.neverEarly(g); v != nil {
@@ -87,6 +87,9 @@ func (l *slotLimit) roll(m *model, _ *window) *Violation {
 		if v := l.present(m, key); v != nil {
 			return v
 		}
+	}
+	if m.folding.begun {
+		m.forgetIdleBeliefs(l)
 	}
 	return nil
 }
@@ -152,7 +155,17 @@ func (l *slotLimit) charge(m *model, g, from *lease) step {
 	if l.out == nil {
 		l.out = make(map[string][]*lease)
 	}
-	l.out[g.key] = append(l.out[g.key], g)
+	out := l.out[g.key]
+	if len(out) == cap(out) { // a long lease at its head keeps present from dropping the others
+		out = slices.DeleteFunc(out, func(g *lease) bool {
+			if g.slots.out == 0 {
+				m.free(g)
+			}
+			return g.slots.out == 0
+		})
+	}
+	l.out[g.key] = append(out, g)
+	l.beliefs.expect(g)
 	return grants
 }
 

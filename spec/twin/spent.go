@@ -66,7 +66,7 @@ func (m *model) spentAt(p *process, g *lease, at, n int64) {
 	switch {
 	case !g.started:
 	case g.timed != nil:
-		g.timed.noteSpent(at-g.start, n)
+		g.timed.noteSpent(at-g.start, n, 2*m.spendCapacity())
 	case g.limit != nil && g.limit.name == KindSliding:
 		g.ticks().spent[m.tickAt(p, g, at)] += n
 	}
@@ -114,10 +114,14 @@ func (m *model) spentEarly(at *Located) *Violation {
 	}
 	s.dropEmpty(i, m.T)
 	m.counts.of(g.limit, tolds, 1)
-	if g.state == leaseGone {
-		return m.toldTruly(g, at)
+	if g.state != leaseGone {
+		return nil
 	}
-	return nil
+	v := m.toldTruly(g, at)
+	if g.ticked != nil {
+		g.ticked.last = nil // it has been checked
+	}
+	return v
 }
 
 // reportTick charges the reported credits of a lease to their tick.

@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"cmp"
 	"container/heap"
 	"slices"
 
@@ -42,18 +43,20 @@ type timed struct {
 	lastReport     *Located
 }
 
-// maxSpentTimes bounds timed.spent. Beyond it, every second admission counts as made earlier.
-const maxSpentTimes = 4096
-
 // expiring is a heap of the timed leases that have not expired, with the earliest at its root.
-type expiring []*lease
+type expiring []timedLease
+
+type timedLease struct {
+	ends  int64 // a copy, so that a comparison does not read the lease
+	lease *lease
+}
 
 var _ heap.Interface = (*expiring)(nil)
 
 func (h expiring) Len() int           { return len(h) }
 func (h expiring) Less(i, j int) bool { return h[i].ends < h[j].ends }
 func (h expiring) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *expiring) Push(x any)        { *h = append(*h, x.(*lease)) }
+func (h *expiring) Push(x any)        { *h = append(*h, x.(timedLease)) }
 func (h *expiring) Pop() any {
 	last := (*h)[len(*h)-1]
 	*h = slices.Delete(*h, len(*h)-1, len(*h))
@@ -94,14 +97,14 @@ func (m *model) mayLast(l *limit, e *trace.Event) *Violation {
 func (m *model) beginTimed(g *lease) {
 	g.timed = &timed{term: window{number: g.window}}
 	g.limit.lastExpiry = max(g.limit.lastExpiry, g.ends)
-	heap.Push(&m.expiring, g)
+	heap.Push(&m.expiring, timedLease{g.ends, g})
 	m.counts.step(grantsTimed)
 }
 
 // expireTimed closes the terms of the timed leases that have expired at T (NoCarryOver).
 func (m *model) expireTimed() *Violation {
 	for len(m.expiring) > 0 && m.expiring[0].ends <= m.T {
-		g := heap.Pop(&m.expiring).(*lease)
+		g := heap.Pop(&m.expiring).(timedLease).lease
 		if v := m.closeTerm(&g.timed.term); v != nil {
 			return v
 		}
@@ -128,7 +131,13 @@ func (g *lease) move(to, n int64) {
 	if to >= g.ends || n == 0 {
 		return
 	}
-	g.timed.moved.add(to, n)
+	if g.folded {
+		x := g.foldedCharges()
+		x.add(g.ends, -n)
+		x.add(to, n)
+	} else {
+		g.timed.moved.add(to, n)
+	}
 	g.limit.kind.(timedKind).move(g.key, g.ends, to, n)
 }
 
@@ -141,7 +150,10 @@ func (m *model) reportTimed(g *lease, at *Located) *Violation {
 	}
 	g.move(e.Until, e.Amount)
 	g.timed.reports.add(e.Early, e.Amount)
-	g.timed.lastReport = copyOf(at)
+	g.timed.lastReport = nil
+	if g.state != leaseGone && !g.forgotten { // else it is checked at once
+		g.timed.lastReport = copyOf(at)
+	}
 	m.counts.step(toldTimed)
 	return nil
 }
@@ -161,8 +173,8 @@ func (m *model) settleTimed(s *session, e *trace.Event) *Violation {
 }
 
 // noteSpent records that n credits were admitted so long after the attempt was sent. A negative n
-// is a refund of such an admission.
-func (t *timed) noteSpent(elapsed, n int64) {
+// is a refund of such an admission. Beyond capacity, every second admission counts as made earlier.
+func (t *timed) noteSpent(elapsed, n int64, capacity int) {
 	list := t.spent.list
 	if n < 0 { // its admission may count as made earlier
 		for _, s := range slices.Backward(list) {
@@ -173,7 +185,7 @@ func (t *timed) noteSpent(elapsed, n int64) {
 		}
 		return
 	}
-	if len(list) >= maxSpentTimes {
+	if len(list) >= capacity {
 		t.spent = expiries{}
 		for i, s := range list {
 			t.spent.add(list[i-i%2].at, s.n)
@@ -188,14 +200,14 @@ func (m *model) reportedTruly(g *lease, at *Located) *Violation {
 	drift := max(m.report.DriftPPM, g.session.process.header.DriftPPM)
 	reported, spent, admissions := int64(0), int64(0), g.timed.spent.list
 	for _, r := range slices.Backward(g.timed.reports.list) {
-		life := lifeOf(g.accepted.Event.TTL-r.at, drift)
+		life := lifeOf(g.ttl-r.at, drift)
 		for ; len(admissions) > 0 && admissions[0].at < life; admissions = admissions[1:] {
 			spent += admissions[0].n
 		}
 		if reported += r.n; reported > spent {
 			v := refuse("Told", "Tick", "the holder of lease %d reported %d credits as spent %d ns before "+
 				"the expiry; it had surely admitted no more than %d by then", g.id, reported, r.at, spent)
-			v.Events = []Located{*at, *g.timed.lastReport}
+			v.Events = []Located{*at, *cmp.Or(g.timed.lastReport, at)}
 			return v
 		}
 	}

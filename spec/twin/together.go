@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"maps"
 	"math"
 	"slices"
 )
@@ -18,13 +19,13 @@ func (m *model) remember(g *lease, s spend) {
 	}
 	s.at, s.bound = nil, 0
 	if r := g.limit.retired; r != nil {
-		r.spent[g.key] = append(r.spent[g.key], s)
+		r.spent[g.key] = m.appendSpend(g.limit, r.spent[g.key], s)
 		return
 	}
 	if now := m.now(); len(g.ahead) > 0 && g.ahead[0].last < now {
 		g.ahead = slices.DeleteFunc(g.ahead, func(s spend) bool { return s.last < now })
 	}
-	g.ahead = append(g.ahead, s)
+	g.ahead = m.appendSpend(g.limit, g.ahead, s)
 }
 
 // spentBefore returns what was spent from one instant to another on leases of limits before l that
@@ -32,10 +33,11 @@ func (m *model) remember(g *lease, s spend) {
 func (l *limit) spentBefore(before []*generation, key string, from, to int64) (all []spend) {
 	for _, g := range before {
 		r := g.limits[0] // whoever spends a credit of one spends one of each
-		for of, spent := range r.spent {
-			if of != key && of != "" && !r.bearsAll(l, key) {
-				continue
-			}
+		lists := [][]spend{r.spent[key], r.spent[""]}
+		if r.bearsAll(l, key) {
+			lists = slices.Collect(maps.Values(r.spent))
+		}
+		for _, spent := range lists {
 			for _, s := range spent {
 				if from < s.first && s.last <= to {
 					all = append(all, s)

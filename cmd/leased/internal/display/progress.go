@@ -9,22 +9,21 @@ import (
 	"github.com/leased-io/leased/internal/cluster/impact"
 )
 
+// The time before the first progress line, which keeps quick commands silent, and between two
+// lines. A log keeps every line, so it gets fewer.
 const (
-	// progressDelay keeps quick commands silent.
-	progressDelay = 2 * time.Second
-	// The time between two progress lines, on a terminal and elsewhere.
-	terminalInterval = 250 * time.Millisecond
-	logInterval      = 10 * time.Second
+	terminalDelay, terminalInterval = 2 * time.Second, 250 * time.Millisecond
+	logDelay, logInterval           = 5 * time.Second, 10 * time.Second
 )
 
 // ShowProgress writes the result of status now and then, until stop is called. A terminal gets one
 // line that is updated and finally erased. status is called from another goroutine.
 func ShowProgress(w io.Writer, status func() string) (stop func()) {
-	interval, erase, end := logInterval, "", "\n"
+	delay, interval, erase, end := logDelay, logInterval, "", "\n"
 	if IsTerminal(w) {
-		interval, erase, end = terminalInterval, "\r\x1b[K", ""
+		delay, interval, erase, end = terminalDelay, terminalInterval, "\r\x1b[K", ""
 	}
-	timer, done := time.NewTimer(progressDelay), make(chan struct{})
+	timer, done := time.NewTimer(delay), make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		defer timer.Stop()

@@ -1,0 +1,76 @@
+package checkscale
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// protocol is how a client gets its decisions.
+type protocol string
+
+const (
+	// directDecisions are sent in batches, each of which confirms the one before.
+	directDecisions protocol = "direct"
+	// prefetchedLeases serve non-blocking callers. Each key has a session, and each admission an event.
+	prefetchedLeases protocol = "prefetch"
+	// exactLeases serve blocking callers, with one lease for each: the most that a trace can have.
+	exactLeases protocol = "blocking"
+	// childSessions are exactLeases in a child session, which is closed when it holds nothing.
+	childSessions protocol = "children"
+)
+
+const shortPeriod = time.Second
+
+// workload is a keyed budget with one limit, and its traffic.
+type workload struct {
+	name     string
+	limit    budget.Limit // without an amount
+	protocol protocol
+
+	decisions, keys int
+	// perSecond decisions arrive in each second, perEntry at a time.
+	perSecond, perEntry int
+}
+
+// workloads returns each kind of limit with a short and a long period, under each protocol.
+func workloads(decisions, keys, perSecond, perEntry int) (all []workload) {
+	for _, l := range []struct {
+		name string
+		budget.Limit
+	}{
+		{"window-1s", budget.Limit{Per: shortPeriod}},
+		{"window-24h", budget.Limit{Per: 24 * time.Hour}},
+		{"calendar-day", budget.Limit{Align: budget.AlignDay}},
+		{"sliding-1s", budget.Limit{Kind: budget.KindSliding, Per: shortPeriod}},
+		{"sliding-1h", budget.Limit{Kind: budget.KindSliding, Per: time.Hour}},
+		{"sliding-24h", budget.Limit{Kind: budget.KindSliding, Per: 24 * time.Hour}},
+		{"bucket-1s", budget.Limit{Kind: budget.KindBucket, Per: shortPeriod}},
+		{"bucket-1h", budget.Limit{Kind: budget.KindBucket, Per: time.Hour}},
+		{"slots-1s", budget.Limit{Kind: budget.KindSlots, Per: shortPeriod}},
+		{"slots-5m", budget.Limit{Kind: budget.KindSlots, Per: 5 * time.Minute}},
+	} {
+		for _, p := range []protocol{directDecisions, prefetchedLeases, exactLeases, childSessions} {
+			if p != directDecisions || l.Kind != budget.KindSlots {
+				all = append(all, workload{fmt.Sprintf("%s/%s", l.name, p), l.Limit, p,
+					decisions, keys, perSecond, perEntry})
+			}
+		}
+	}
+	return all
+}
+
+// budget returns the budget. Its amount is about what a key asks for on average, in a period or in
+// the whole run, so that most decisions are granted and some are denied.
+func (w workload) budget() budget.Budget {
+	l, perKey := w.limit, w.decisions/w.keys
+	if l.Per == shortPeriod {
+		perKey = 2 * w.perSecond / w.keys
+	}
+	l.Metric, l.Amount = "requests", budget.Credits(max(2, perKey))
+	if l.Kind == budget.KindSlots {
+		l.Amount = 4
+	}
+	return budget.Budget{Name: "users", Keyed: true, Limits: []budget.Limit{l}}
+}
