@@ -94,7 +94,7 @@ docs: ## regenerate the reference pages, the budget file schema and the package 
 .PHONY: mutants
 mutants: ## check that the tests catch every mutant; ONLY=regexp selects
 	go test -tags $(TAGS) ./test/jepsen-lite/mutants -count=1 -timeout 3h -v \
-		-run '^TestMutants$$' -mutants.only='$(ONLY)' \
+		-run '^Test(Mutants|Suffixes)$$' -mutants.only='$(ONLY)' \
 		$(if $(WRITE),-mutants.write) $(if $(FIRST),-mutants.first) $(if $(LINEAR),-mutants.linear)
 
 .PHONY: demo

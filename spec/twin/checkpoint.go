@@ -308,6 +308,7 @@ func (c *loader) finish() *Violation {
 		c.boundListed(g)
 	}
 	for _, l := range c.withParts {
+		v = cmp.Or(v, l.kind.present(c.model, ""))
 		for _, g := range l.parts.own {
 			g.bound = l.partsBound()
 		}

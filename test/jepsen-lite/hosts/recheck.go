@@ -12,13 +12,15 @@ import (
 
 // CheckSuffix checks a random Suffix of a trace, as it was recorded and on Separate hosts. It
 // returns the two reports, or none if the trace has no checkpoint.
-func CheckSuffix(files []string, seed uint64, opts twin.Options) (reports []*twin.Report, err error) {
+func CheckSuffix(
+	files []string, seed uint64, by int64, opts twin.Options,
+) (reports []*twin.Report, err error) {
 	dir, err := os.MkdirTemp("", "suffix")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	suffix, err := Suffix(files, dir, seed)
+	suffix, err := Suffix(files, dir, seed, by)
 	if err != nil || len(suffix) == 0 {
 		return nil, err
 	}
@@ -52,7 +54,7 @@ func Disputed(reports []*twin.Report) *twin.Report {
 
 // VerifySuffix returns an error with the report, if a random suffix of a valid trace is Disputed.
 func VerifySuffix(files []string, seed uint64, opts twin.Options) error {
-	reports, err := CheckSuffix(files, seed, opts)
+	reports, err := CheckSuffix(files, seed, 0, opts)
 	r := Disputed(reports)
 	if r == nil {
 		return err

@@ -30,12 +30,21 @@ const (
 	schedulesPerLongRun = 40
 )
 
+// The checks of a suffix: see Runner.Suffixes. They have no column in the table.
+const (
+	SharedClock    Judge = "suffix on a shared clock"
+	SeparateClocks Judge = "suffix on separate clocks"
+)
+
 // Runner builds detectors with mutants in them, and runs them. It is safe for concurrent use.
 type Runner struct {
 	root, dir string
 	shared    string // the overlay that contains all switchable mutants
 	// First stops a run at its first catch, so that the other checks' results stay unknown.
 	First bool
+	// Suffixes has the pure detector check only the suffixes of traces in which a limit is exceeded.
+	// It reports two catches for each: of SharedClock and of SeparateClocks.
+	Suffixes bool
 
 	compiling sync.Mutex // concurrent builds would compile their common packages twice
 	programs  sync.Map   // by target, a func() (string, error) that builds it once
@@ -118,7 +127,7 @@ func (r *Runner) detector(m Mutant, schedules int, output string) (pkg string, a
 		return m.Test.Package, []string{"-test.run=^" + m.Test.Name + "$", "-test.failfast"}
 	case Pure:
 		return pureDetector, []string{"-findings=" + output, "-schedules=" + strconv.Itoa(schedules),
-			"-first=" + strconv.FormatBool(r.First)}
+			"-first=" + strconv.FormatBool(r.First), "-suffixes=" + strconv.FormatBool(r.Suffixes)}
 	}
 	runs := schedules / schedulesPerLongRun
 	if m.By == Cluster {

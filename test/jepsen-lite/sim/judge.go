@@ -38,7 +38,7 @@ func judge(o Options, dir string, watch Watcher) (
 	report, err = hosts.Check(paths, twin.Options{}, o.Seed)
 	if err == nil && report.Verdict == twin.Valid {
 		var suffixes []*twin.Report
-		suffixes, err = hosts.CheckSuffix(paths, o.Seed, twin.Options{})
+		suffixes, err = hosts.CheckSuffix(paths, o.Seed, 0, twin.Options{})
 		report = cmp.Or(hosts.Disputed(suffixes), report)
 	}
 	return out, report, panicked, err

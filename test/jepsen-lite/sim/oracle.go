@@ -14,6 +14,8 @@ import (
 // against the windows that are committed at that true instant, and against all intervals of true
 // time that end with it.
 type oracle struct {
+	overshotAt int64 // the latest overshoot, or 0
+
 	drift   int64             // of the schedule, in ppm
 	applied uint64            // the highest index seen
 	first   bool              // the entry whose events come now was not seen before
@@ -84,6 +86,12 @@ func (o *oracle) violate(e *trace.Event, format string, args ...any) {
 		o.violations = append(o.violations,
 			fmt.Sprintf("at %d: ", e.At)+fmt.Sprintf(format, args...))
 	}
+}
+
+// overshoot is a violation of the bound itself: more was admitted or held than a limit allows.
+func (o *oracle) overshoot(e *trace.Event, format string, args ...any) {
+	o.overshotAt = max(o.overshotAt, e.At)
+	o.violate(e, format, args...)
 }
 
 // see takes every event of every recorder, as it happens.
@@ -275,7 +283,7 @@ func (o *oracle) admit(e *trace.Event) {
 		t.turn(c.window)
 		if t.admitted += e.N; t.admitted > t.bound {
 			o.books.Overshoot = max(o.books.Overshoot, t.admitted-t.bound)
-			o.violate(e, "window %d of limit %d key %q: %d admitted of %d",
+			o.overshoot(e, "window %d of limit %d key %q: %d admitted of %d",
 				c.window, t.serial, t.key, t.admitted, t.bound)
 		}
 	}
@@ -284,6 +292,6 @@ func (o *oracle) admit(e *trace.Event) {
 	}
 	if over := t.take(t.limit, e, c.bound, o.t); over > 0 {
 		o.books.Overshoot = max(o.books.Overshoot, over)
-		o.violate(e, "an interval of limit %d key %q: %d too many admitted", t.serial, t.key, over)
+		o.overshoot(e, "an interval of limit %d key %q: %d too many admitted", t.serial, t.key, over)
 	}
 }

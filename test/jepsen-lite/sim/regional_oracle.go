@@ -146,7 +146,7 @@ func (r *regionalOracle) finish() {
 		for _, b := range l.bounds(r.ttl) {
 			if at, over := b.overshoot(l.admissions); over > 0 {
 				r.books.Overshoot = max(r.books.Overshoot, over)
-				r.violate(&trace.Event{At: at}, "overshoot of a regional %s limit: %d beyond %+v",
+				r.overshoot(&trace.Event{At: at}, "overshoot of a regional %s limit: %d beyond %+v",
 					b.kind, over, b)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 type Outcome struct {
 	Violations []string // the oracle's, first ones first; empty for a sound schedule
 	Starved    []string // processes that the healed phase did not serve
+	OvershotAt int64    // when a limit was last exceeded; 0: never
 	Hash       string   // of the final state, the same on every replica
 	// Broken is the first of fsm.Invariants that a state broke; empty if none did, or Verify
 	// is off.
@@ -88,7 +89,7 @@ func outcome(w *world, c *cluster, fleet []*process) Outcome {
 		Violations: judge.violations, Broken: c.broken, Entries: c.entries, Epochs: c.epochs,
 		Windows: judge.t / int64(o.Limits[0].Per), Grants: judge.grants, Rolls: judge.rolls,
 		Struck: w.struck, Books: judge.books,
-		Fullest: judge.fullest, Regional: covered,
+		Fullest: judge.fullest, Regional: covered, OvershotAt: judge.overshotAt,
 	}
 	for _, p := range fleet {
 		switch {

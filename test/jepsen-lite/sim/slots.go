@@ -128,7 +128,7 @@ func (o *oracle) holds(e *trace.Event, believed func() bool) {
 	t.held = live
 	if sum > bound {
 		o.books.Overshoot = max(o.books.Overshoot, sum-bound)
-		o.violate(e, "%d slots of limit %d key %q are held, of %d", sum, t.serial, t.key, bound)
+		o.overshoot(e, "%d slots of limit %d key %q are held, of %d", sum, t.serial, t.key, bound)
 	}
 	o.fullest = max(o.fullest, float64(sum)/float64(max(1, bound)))
 }

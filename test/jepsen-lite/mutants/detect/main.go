@@ -16,10 +16,11 @@ func main() {
 	seed := flag.Uint64("seed", 1, "the first seed")
 	schedules := flag.Int("schedules", 400, "how many schedules each judge sees at most")
 	first := flag.Bool("first", false, "stop when anyone has noticed anything")
+	suffixes := flag.Bool("suffixes", false, "check only suffixes in which a limit is exceeded")
 	findings := flag.String("findings", "", "the file to write them to; empty: standard output")
 	flag.Parse()
 	debug.SetGCPercent(400) // schedules are short and their garbage is small
-	if err := run(*seed, *schedules, *first, *findings); err != nil {
+	if err := run(*seed, *schedules, *first, *suffixes, *findings); err != nil {
 		fmt.Fprintln(os.Stderr, "detect:", err)
 		os.Exit(1)
 	}
@@ -43,8 +44,13 @@ func search(seed uint64, schedules int, first bool) (mutants.Findings, error) {
 	return hunt(append(detectors, lockstepped), seed, schedules, first)
 }
 
-func run(seed uint64, schedules int, first bool, output string) error {
-	found, err := search(seed, schedules, first)
+func run(seed uint64, schedules int, first, suffixes bool, output string) (err error) {
+	var found mutants.Findings
+	if suffixes {
+		found, err = hunt([]detector{overshootingSuffixes}, seed, schedules, false)
+	} else {
+		found, err = search(seed, schedules, first)
+	}
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,52 @@
+//go:build nightly
+
+package mutants
+
+import (
+	"regexp"
+	"slices"
+	"testing"
+)
+
+// needsSharedClock has the mutants whose overshoot a trace from separate hosts cannot always show.
+var needsSharedClock = map[string]string{}
+
+// suffixSchedules is how many schedules of each shape are searched for an overshoot.
+const suffixSchedules = 100
+
+// TestSuffixes: where a mutant exceeds a limit within a suffix of its trace, the checker finds a
+// violation in that suffix alone, also if every process has its own clock.
+func TestSuffixes(t *testing.T) {
+	root, pattern := moduleRoot(t), regexp.MustCompile(*only)
+	table, err := ReadTable(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	chosen := slices.DeleteFunc(All(), func(m Mutant) bool {
+		return m.By != Pure || table[m.Name][Oracle] != "bound" || !pattern.MatchString(m.Name)
+	})
+	runner, err := NewRunner(root, t.TempDir(), chosen)
+	if err != nil {
+		t.Fatal(err)
+	}
+	runner.Suffixes = true
+	for _, m := range chosen {
+		t.Run(m.Name, func(t *testing.T) {
+			t.Parallel()
+			found, err := runner.Run(t.Context(), t.TempDir(), m, suffixSchedules)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Logf("%d suffixes with an overshoot", len(found.Catches)/2)
+			for _, c := range found.Catches {
+				switch why := needsSharedClock[m.Name]; {
+				case c.Caught:
+				case c.Judge == SeparateClocks && why != "":
+					t.Logf("seed %d needs a shared clock: %s", c.Seed, why)
+				default:
+					t.Errorf("%s: not caught: %s\n  replay, with the mutant in place: %s", c.Judge, c.Text, c.Replay)
+				}
+			}
+		})
+	}
+}
