@@ -1,0 +1,158 @@
+package periods
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/trace"
+)
+
+// perSecond is how many requests the client admits in each second: one on a lease of "api", and one
+// direct decision of "users".
+const perSecond = 2
+
+// file is the lines of a trace file, with its header and end.
+type file []trace.Event
+
+// recording is the rotated files of one node and one client, oldest first.
+type recording struct {
+	node, client []file
+	began        time.Time
+}
+
+// record runs a cluster for ten minutes of virtual time.
+func record(t *testing.T) (rec recording) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		origin := time.Now().Add(-time.Second)
+		clock := trace.Clock{Name: "virtual", Now: func() int64 { return int64(time.Since(origin)) }}
+		cluster := testcluster.New(t, testcluster.Config{Configure: func(cfg *node.Config) {
+			cfg.TraceDir, cfg.TraceClock, cfg.TraceCheckpointEvery = dir, clock, 60
+		}})
+		limit := budget.Limit{Metric: "requests", Amount: 1000, Per: time.Hour}
+		sliding := budget.Limit{Metric: "requests", Amount: 100, Per: time.Minute, Kind: budget.KindSliding}
+		cluster.Put(budget.Budget{Name: "api", Limits: []budget.Limit{sliding}},
+			budget.Budget{Name: "users", Keyed: true, Limits: []budget.Limit{limit}})
+		w, err := trace.CreateDir(filepath.Join(dir, "client"),
+			trace.Event{Run: "default", Recorder: "app", Role: trace.RoleFleet}, clock,
+			trace.WithMaxBytes(800_000))
+		check(t, err)
+		c := cluster.Client(client.WithTrace(w))
+		api, err := c.Limiter(t.Context(), "api")
+		check(t, err)
+		users, err := c.Keyed(t.Context(), "users")
+		check(t, err)
+		rec.began = time.Now()
+		for i := range 600 {
+			check(t, api.Wait(t.Context(), 1))
+			check(t, users.For(fmt.Sprint("user", i%50)).Wait(t.Context(), 1))
+			time.Sleep(time.Until(rec.began.Add(time.Duration(i+1) * time.Second)))
+		}
+		check(t, c.Close(t.Context()))
+		check(t, w.Close())
+		cluster.Stop("n1")
+	})
+	rec.node, rec.client = readFiles(t, dir), readFiles(t, filepath.Join(dir, "client"))
+	if len(rec.node) < 8 || len(rec.client) < 4 {
+		t.Fatalf("got %d node files and %d client files, want several of each", len(rec.node), len(rec.client))
+	}
+	return rec
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func readFiles(t *testing.T, dir string) (files []file) {
+	paths, err := trace.Files(dir)
+	check(t, err)
+	for _, path := range paths {
+		data, err := os.ReadFile(path)
+		check(t, err)
+		var f file
+		for line := range strings.Lines(string(data)) {
+			f = append(f, trace.Event{})
+			check(t, json.Unmarshal([]byte(line), &f[len(f)-1]))
+		}
+		files = append(files, f)
+	}
+	return files
+}
+
+// clone returns a copy that a test may edit.
+func (rec recording) clone() recording {
+	deep := func(files []file) (copies []file) {
+		for _, f := range files {
+			copies = append(copies, slices.Clone(f))
+		}
+		return copies
+	}
+	return recording{deep(rec.node), deep(rec.client), rec.began}
+}
+
+// onSeparateHosts returns a copy in which the client has its own clock.
+func (rec recording) onSeparateHosts() recording {
+	rec = rec.clone()
+	for _, f := range rec.client {
+		f[0].Clock = "another host"
+	}
+	return rec
+}
+
+func (rec recording) tryCheck(t *testing.T, opts twin.Options) (*twin.Report, error) {
+	dir := t.TempDir()
+	var paths []string
+	for i, f := range slices.Concat(rec.node, rec.client) {
+		var data []byte
+		for j := range f {
+			line, err := json.Marshal(&f[j])
+			check(t, err)
+			data = append(append(data, line...), '\n')
+		}
+		paths = append(paths, filepath.Join(dir, fmt.Sprint(i, ".jsonl")))
+		check(t, os.WriteFile(paths[i], data, 0o600))
+	}
+	return twin.Check(paths, opts)
+}
+
+// want checks the recording, and fails unless the verdict is the given one.
+func (rec recording) want(t *testing.T, verdict twin.Verdict, opts twin.Options) *twin.Report {
+	t.Helper()
+	r, err := rec.tryCheck(t, opts)
+	check(t, err)
+	if r.Verdict != verdict {
+		var text strings.Builder
+		check(t, r.WriteText(&text))
+		t.Fatalf("want %s, got:\n%s", verdict, &text)
+	}
+	return r
+}
+
+// find returns the first event of a file that matches, or nil.
+func (f file) find(matches func(*trace.Event) bool) *trace.Event {
+	for i := range f {
+		if matches(&f[i]) {
+			return &f[i]
+		}
+	}
+	return nil
+}
+
+func ofKind(kind trace.Kind) func(*trace.Event) bool {
+	return func(e *trace.Event) bool { return e.Kind == kind }
+}
