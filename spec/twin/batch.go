@@ -23,6 +23,7 @@ type batches struct {
 	floor uint64
 	// sentSerial and sentFloor are the highest that the client has sent.
 	sentSerial, sentFloor uint64
+	firstFloor            uint64 // the first one in the client's files
 }
 
 // directBatch is one serial of a session.

@@ -45,7 +45,7 @@ func (m *model) batchEvent(p *process, at *Located) (early bool, _ *Violation) {
 func (m *model) sendBatch(s *session, at *Located) *Violation {
 	e, known := &at.Event, &s.batches
 	if e.Floor > known.sentFloor {
-		known.sentFloor = e.Floor
+		known.sentFloor, known.firstFloor = e.Floor, cmp.Or(known.firstFloor, e.Floor)
 		for _, serial := range slices.Sorted(maps.Keys(known.open)) {
 			if serial >= e.Floor {
 				break

@@ -73,6 +73,16 @@ func (s *session) mayLackAccept(id uint64) bool {
 	return s.partial && s.process != nil && s.process.late && (s.firstLease == 0 || id < s.firstLease)
 }
 
+// precedesFile reports whether all that a holder did with a lease may precede its first file.
+func (g *lease) precedesFile() bool {
+	s := g.session
+	if g.direct == nil {
+		return g.state == leaseOffered && s.mayLackAccept(g.id)
+	}
+	first := s.batches.firstFloor
+	return s.partial && s.process.late && (first == 0 || g.direct.id.serial < first)
+}
+
 // outlives reports whether a reading is too late for a lifetime that began before p's first file.
 func (m *model) outlives(p *process, reading, life int64) bool {
 	return reading-p.began-m.slack() >= life

@@ -262,7 +262,7 @@ func (m *model) forget(g *lease) {
 		m.believes(g)
 	}
 	unknown := g.amount - g.admitted - max(g.givenUp, g.returned)
-	untraced := g.session.process == nil || g.state == leaseOffered && g.session.mayLackAccept(g.id) && g.direct == nil
+	untraced := g.session.process == nil || g.precedesFile()
 	if g.revived && g.partial { // it is from the checkpoint
 		unknown, untraced = 0, false
 	}
@@ -270,7 +270,7 @@ func (m *model) forget(g *lease) {
 		m.noteUntraced(g, unknown)
 	}
 	switch p := g.session.process; {
-	case g.state == leaseGone || unknown <= 0 || g.slots != nil:
+	case g.state == leaseGone && !untraced || unknown <= 0 || g.slots != nil:
 	case untraced:
 		m.report.Untraced += unknown
 		g.untraced = true
