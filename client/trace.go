@@ -34,6 +34,7 @@ type tally struct {
 	credits     budget.Credits
 	count       int64
 	first, last int64 // Mono
+	starting    bool  // the first one failed open because the limiter was starting
 }
 
 func (t *tally) add(now lease.Reading, n budget.Credits) {
@@ -76,7 +77,7 @@ func (l *Limiter) flushLocked(now lease.Reading) {
 func (l *Limiter) flushWithoutBudgetLocked(t *tally) {
 	if t.count > 0 {
 		l.sink(trace.Event{Kind: trace.KindFailOpen, Budget: l.budget, Key: l.account.key,
-			N: int64(t.credits), Count: t.count, First: t.first, Last: t.last})
+			N: int64(t.credits), Count: t.count, First: t.first, Last: t.last, OK: true})
 		*t = tally{}
 	}
 }
@@ -88,7 +89,7 @@ func (l *Limiter) flushTalliesLocked(kind trace.Kind, tallies []tally) {
 			continue
 		}
 		limit := l.layout.Limits()[i]
-		l.sink(trace.Event{
+		e := trace.Event{
 			Kind:    kind,
 			Session: uint64(l.session),
 			Budget:  l.layout.Owner(i, l.budget),
@@ -99,7 +100,11 @@ func (l *Limiter) flushTalliesLocked(kind trace.Kind, tallies []tally) {
 			Count:   t.count,
 			First:   t.first,
 			Last:    t.last,
-		})
+		}
+		if kind == trace.KindFailOpen { // the checker compares the outage with the log
+			e.Elapsed, e.OK = max(1, int64(l.unavailableAfter)), t.starting
+		}
+		l.sink(e)
 		*t = tally{}
 	}
 }

@@ -83,6 +83,7 @@ func (s *State) storeBudget(old *policy, b budget.Budget) Result {
 	if exists && old.needsBudgetEvent() || p.needsBudgetEvent() || len(s.children[b.Name]) > 0 {
 		s.emitHierarchy(p.hierarchy)
 	}
+	s.emitMode(b.Name, oldDef.Mode, b.Mode)
 	carryCredits()
 	s.ledger.CarryOverspend(limits, overspend, s.newDebtSession)
 	return Result{Code: CodeDone, Revision: p.revision, Created: !exists, Changed: true,
@@ -141,6 +142,7 @@ func (s *State) deleteBudget(c *DeleteBudget) Result {
 	s.dropKeys(p)
 	s.reparent(c.Name, p.Parent, "")
 	delete(s.budgets, c.Name)
+	s.emitMode(c.Name, p.Mode, budget.ModeLeased)
 	s.revised = append(s.revised, c.Name)
 	return Result{Code: CodeDone, Complies: complies}
 }

@@ -79,6 +79,9 @@ func (s *State) describe(emit trace.Sink) {
 		if p.needsBudgetEvent() || len(s.children[name]) > 0 {
 			emit(p.budgetEvent())
 		}
+		if p.Mode == budget.ModeShadow {
+			emit(trace.Event{Kind: trace.KindMode, Index: s.index, Budget: name, OK: true})
+		}
 		p.describeKeys(emit)
 	}
 	s.ledger.DescribeLimits(emit)

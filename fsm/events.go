@@ -113,6 +113,13 @@ func (p *policy) budgetEvent() trace.Event {
 		Parent: p.Parent, Weights: weightText(p.Weights)}
 }
 
+// emitMode reports that a budget enters or leaves shadow mode.
+func (s *State) emitMode(name string, old, mode budget.Mode) {
+	if shadow := mode == budget.ModeShadow; s.sink != nil && shadow != (old == budget.ModeShadow) {
+		s.emit(trace.Event{Kind: trace.KindMode, Index: s.index, Budget: name, OK: shadow})
+	}
+}
+
 // needsBudgetEvent reports whether there is more to say of a budget than its limits.
 func (p *policy) needsBudgetEvent() bool {
 	return p.Template != "" || p.Parent != "" || len(p.Weights) > 0

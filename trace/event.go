@@ -39,6 +39,10 @@ const (
 	// have a vote from then on, others may only listen. It follows all that the entry before
 	// wrote, and the state machine does not see it.
 	KindMembers Kind = "members"
+	// KindMode: entry Index put Budget in shadow mode (OK) or ended that, by a change or a deletion.
+	// It stands among the entry's events. Replicas are not compared by it, because nodes of release
+	// 0.4.0 and earlier do not record it.
+	KindMode Kind = "mode"
 )
 
 // Events of a node that come from applying log entry Index: every replica writes the same
@@ -183,9 +187,11 @@ const (
 	// KindExpire: Lease is over for Session with N credits unspent, or of slots N in all.
 	KindExpire Kind = "expire"
 	// KindFailOpen: N credits were admitted with no lease by an explicit fail-open policy, in
-	// Count admissions from First to Last. Outside every bound.
+	// Count admissions from First to Last. Outside every bound. The cluster had responded to no
+	// request of the client for at least Elapsed before each one; or, with OK, the limiter was still
+	// starting at First. Releases up to 0.4.0 omit both fields.
 	KindFailOpen Kind = "fail_open"
-	// KindShadow: likewise, in shadow mode.
+	// KindShadow: likewise, in shadow mode, without Elapsed and OK.
 	KindShadow Kind = "shadow"
 )
 
@@ -362,7 +368,7 @@ type Event struct {
 	Costs string `json:"costs,omitempty"`
 	// Own is the amount that a decision or session has in place of its limit's, if that is lower.
 	Own int64 `json:"own,omitempty"`
-	// Elapsed is a duration of cluster time.
+	// Elapsed is a duration of cluster time, or with KindFailOpen of the recorder's clock.
 	Elapsed int64 `json:"elapsed,omitempty"`
 	Direct  bool  `json:"direct,omitempty"`
 

@@ -196,6 +196,7 @@ func (m *model) withinLife(
 		return false, nil
 	case r >= 0 && m.mayFollow(&b.responses[r], &b.attempts[a], p.clock):
 		m.compareClocks(p, exchange{b.attempts[a].at, t, e.At})
+		m.noteGrant(p, m.sessions[e.Session], b.responses[0].moment, b.attempts[a].at, e.At)
 		return false, nil
 	case t >= m.T: // a later entry may give that response
 		return true, nil

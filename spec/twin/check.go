@@ -21,6 +21,9 @@ type Options struct {
 	// From and To select a period by the recorders' wall clocks. The check covers at least that
 	// period, because it reads whole files. A zero time means no bound.
 	From, To time.Time
+	// Successor has the node files of the cluster that was restored from this one's backup. They
+	// are the evidence for the sessions that clients opened there, and are not checked themselves.
+	Successor []string
 	// OnWindow, if set, is called once for each window of an account that was granted from,
 	// when nothing more can happen to it. Not called once an invariant is violated.
 	OnWindow func(WindowTally)
@@ -96,6 +99,9 @@ func check(sources []source, feeds []feed, selected selection, opts Options) (*R
 	}
 	c := newChecker(opts)
 	c.period.selection = selected
+	if err := c.exemptions.readSuccessor(opts.Successor); err != nil {
+		return nil, err
+	}
 	for i, s := range sources {
 		if err := c.admit(s, feeds[i]); err != nil {
 			return nil, err
@@ -125,8 +131,6 @@ type checker struct {
 	awaitSession map[uint64][]*process
 	awaitEntry   []*process // these wait for the next entry
 	woken        []*process
-
-	failedOpen, shadowed exemptCounts
 
 	sinceProgress int // events since the last call of Options.Progress
 
@@ -211,6 +215,7 @@ func (c *checker) conclude() *Report {
 	}
 	c.forgetAll()
 	c.listUnchecked()
+	c.concludeExemptions()
 	switch {
 	case r.Entries == 0:
 		r.unknown("no log entry was recorded: nothing was checked")
@@ -269,7 +274,7 @@ func (r *Report) note(format string, args ...any) {
 // kindsInOrder is the order of the schema.
 var kindsInOrder = [...]trace.Kind{
 	trace.KindGap, trace.KindLeader, trace.KindPropose, trace.KindRestore,
-	trace.KindMembers,
+	trace.KindMembers, trace.KindMode,
 	trace.KindCheckpoint, trace.KindAccount, trace.KindLease, trace.KindCheckpointEnd,
 	trace.KindEntry, trace.KindEpoch, trace.KindState, trace.KindLimit, trace.KindBudget,
 	trace.KindRoll,

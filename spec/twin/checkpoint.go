@@ -67,6 +67,8 @@ func (c *loader) add(at *Located) error {
 		c.addOrigin(e)
 	case kind == trace.KindBudget:
 		c.addBudget(e)
+	case kind == trace.KindMode:
+		c.setMode(e, c.start.clock)
 	case kind == trace.KindKey:
 		v = c.setKey(e)
 	case kind == trace.KindLimit && l == nil:
@@ -124,7 +126,7 @@ func (c *loader) addOrigin(e *trace.Event) {
 func (c *loader) addBudget(e *trace.Event) {
 	f := family{template: e.Template, parent: e.Parent, weights: e.Weights}
 	f.parse()
-	c.families[e.Budget] = f
+	c.setFamily(e.Budget, f)
 }
 
 // addLimit takes a limit that is active or, with From, has retired.
@@ -159,6 +161,7 @@ func (c *loader) addSession(l *limit, e *trace.Event) {
 		partial: true, priorSeq: e.Seq, priorSerial: e.Serial}
 	c.sessions[s.id] = s
 	c.report.Sessions++
+	c.noteSessionFeatures(s)
 	if e.IsParent {
 		s.serials = &serials{children: make(map[uint64]uint64)}
 	}

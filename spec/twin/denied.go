@@ -36,6 +36,9 @@ func (m *model) denied(p *process, at *Located) *Violation {
 	}
 	s.silent = e.Seq
 	s.noteDenied(e.Seq)
+	if s.made(e) {
+		s.lastDenied = deniedRequest{s.attempts[e.Attempt%maxAttempts].at, e.At}
+	}
 	return nil
 }
 

@@ -56,12 +56,18 @@ func (m *model) putBudget(e *trace.Event) *Violation {
 		f.weights != was.weights {
 		m.changes[e.Budget]++
 	}
-	if f.parent != "" && f.parent != m.families[e.Budget].parent {
-		m.used.parents++
-	}
-	m.families[e.Budget] = f
+	m.setFamily(e.Budget, f)
 	m.counts.step(relates)
 	return nil
+}
+
+func (m *model) setFamily(budget string, f family) {
+	reparented := f.parent != "" && f.parent != m.families[budget].parent
+	m.families[budget] = f
+	if reparented {
+		m.used.parents++
+		m.relinkShadowBudgets()
+	}
 }
 
 // parse cuts the template into pieces. It returns false if that is not possible.

@@ -174,7 +174,7 @@ func TestTheWorldIsValid(t *testing.T) {
 	}
 	got := fmt.Sprint(r.Epochs, r.Stale, r.Restores, r.Sessions, r.Grants, r.Granted, r.Returned,
 		r.Replays, r.Denials, r.Windows, r.Credits, r.FailOpen, r.Shadow, r.Unrecorded, r.Untraced)
-	want := "4 1 1 11 15 376 45 3 4 9 248 2 3 1 0"
+	want := "4 1 1 11 15 376 45 3 4 9 248 2 0 1 0"
 	if got != want {
 		t.Errorf("figures: got %s, want %s", got, want)
 	}
@@ -205,6 +205,8 @@ func TestTheWorldIsValid(t *testing.T) {
 			continue
 		case trace.KindCredit, trace.KindPlan, trace.KindKey, trace.KindCarry, trace.KindResume:
 			continue // see credit_test.go
+		case trace.KindMode, trace.KindShadow:
+			continue // see exemption_test.go
 		case trace.KindBatch, trace.KindUnused, trace.KindConfirm, trace.KindBatchReplay,
 			trace.KindDecision, trace.KindCharge, trace.KindReject, trace.KindBatchSend,
 			trace.KindBatchAdmit, trace.KindBatchGiveUp:
@@ -298,10 +300,8 @@ func oneRetried(w *world, a *holder, p *policy, app *file) {
 	a.admit(leases[0], 10)
 	w.record(app, trace.Event{Kind: trace.KindDrop, Session: a.id, Seq: a.seq,
 		Attempt: first})
-	w.record(app, trace.Event{Kind: trace.KindFailOpen, Session: a.id, N: 2, Count: 2,
-		First: w.now, Last: w.now})
-	w.record(app, trace.Event{Kind: trace.KindShadow, Session: a.id, N: 3, Count: 1,
-		First: w.now, Last: w.now})
+	w.record(app, trace.Event{Kind: trace.KindFailOpen, Session: a.id, Budget: a.budget, N: 2,
+		Count: 2, First: w.now, Last: w.now, Elapsed: 1})
 	a.expire(leases...)
 }
 

@@ -131,6 +131,7 @@ func (c *checker) admit(s source, f feed) error {
 	}
 	switch h.Role {
 	case trace.RoleNode:
+		c.exemptions.oldNodes = c.exemptions.oldNodes || h.Wall == 0
 		c.replicas = append(c.replicas, &replica{input: in, hole: in.late})
 		r.Nodes = appendOnce(r.Nodes)
 		r.DriftPPM = max(r.DriftPPM, h.DriftPPM)

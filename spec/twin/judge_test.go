@@ -306,26 +306,24 @@ func TestReportOfFiles(t *testing.T) {
 		`but other usage was outside the bound.
 Period: 1m6s of cluster time (the files have no dates).
 Busiest: team, 100 of 100 requests in one window of 1s.
-Outside the bound: 2 admissions on other budgets failed open, without a lease.
-Outside the bound: 1 admission on other budgets in shadow mode, which enforcement would have denied.
+Outside the bound: 2 admissions on team failed open, without a lease.
 Proof: Theorems 1 and 6 cover this run in part. Not proved: admissions without a lease, ` +
 		`restored snapshots, changes of members.
 
-Details of run run: 8 files, 525 events
+Details of run run: 8 files, 524 events
   in part a run of the proved system: Theorem 1 (window): Elect 4, Ready 4, Read 52, Skip 1, ` +
 		`Do 51, Send 18, Charge 15, Again 2, PutBack 3, Nothing 5, Accept 13, Admit 248, ` +
 		`Return 3, Crash 14
   beyond that system: changed limits 2 (Theorem 6), replaced limits 2 (Theorem 6), ` +
-		`admissions without a lease 2 (in no proof), restored snapshots 1 (in no proof), ` +
+		`admissions without a lease 1 (in no proof), restored snapshots 1 (in no proof), ` +
 		`changes of members 1 (in no proof)
   log         56 entries (1 stale), 4 epochs, 1 restore, cluster time 1m6.1825s
   leases      15 granted in 11 sessions, 376 credits, 45 returned; 3 replays, 4 denials
   admissions  248 of 248 credits in 9 account windows
   fullest     team requests per 1s, key "", window 0: 100 of 100 (100.0%)
   real time   every admission completed within its window
-  covered     38 of 79 steps, 98 pairs of them; not PutCharged, ChangeBucket, ChangeKey, and 38 more
+  covered     38 of 79 steps, 97 pairs of them; not PutCharged, ChangeBucket, ChangeKey, and 38 more
   fail open   2 credits admitted without leases, outside the bound
-  shadow      3 credits admitted that would have been refused, outside the bound
 `
 	if text.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", &text, want)

@@ -87,6 +87,8 @@ type model struct {
 	keys    map[string]map[string]keySettings // by budget and key
 	resumed int64                             // limits that an operator has opened after a restore
 
+	modes budgetModes
+
 	lastLimit, lastSession, lastLease uint64
 	directCharges                     uint64 // how many there were
 
@@ -108,6 +110,9 @@ type totals struct {
 	unverified unverifiedTime
 	undecided  undecided
 	clocks     []string // names; an input's clock is an index
+
+	exemptions           exemptions
+	failedOpen, shadowed exemptCounts
 }
 
 func newModel(opts Options, report *Report) model {

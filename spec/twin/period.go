@@ -160,7 +160,7 @@ func (c *checker) passTail(p *process) (bool, error) {
 	}
 	for at := &p.head; at != nil; {
 		switch e := &at.Event; e.Kind {
-		case trace.KindAdmit, trace.KindPartsAdmit, trace.KindFailOpen:
+		case trace.KindAdmit, trace.KindPartsAdmit, trace.KindFailOpen, trace.KindShadow:
 			c.undecided.tail += min(max(0, e.N), mostCredits)
 		case trace.KindBatchAdmit:
 			c.undecided.tail += sumCosts(e.Costs)

@@ -21,6 +21,7 @@ type process struct {
 	lostDebt *Violation
 
 	clientClock clientClock
+	clientEvidence
 
 	// after is the reading from which the process's events surely follow the model's checkpoint.
 	after int64
@@ -50,7 +51,7 @@ func (c *checker) advance(p *process) error {
 			}
 		}
 		if c.elsewhere(at.Event.Session) {
-			p.elsewhere++
+			c.skipOtherCluster(p, at)
 			p.waiting = false
 			continue
 		}
@@ -137,14 +138,10 @@ func (c *checker) happens(p *process, at *Located) (blocked bool, err error) {
 	case trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit, trace.KindPartsRefund:
 		return c.happensToParts(p, at)
 	case trace.KindFailOpen:
-		c.failedOpen.add(e)
-		c.report.FailOpen += max(0, e.N)
-		c.counts.step(failOpens)
+		c.failOpen(p, at)
 		return false, nil
 	case trace.KindShadow:
-		c.shadowed.add(e)
-		c.report.Shadow += max(0, e.N)
-		c.counts.step(failOpens)
+		c.admitInShadowMode(p, at)
 		return false, nil
 	case trace.KindGap:
 		return false, nil

@@ -157,7 +157,7 @@ func (r *replica) take(c *checker, at *Located) error {
 			return err
 		}
 		return r.beside(c, at)
-	case e.Kind == trace.KindPropose, e.Kind == trace.KindLeader:
+	case e.Kind == trace.KindPropose, e.Kind == trace.KindLeader, e.Kind == trace.KindMode:
 		return r.beside(c, at)
 	default:
 		return foreign(*at, "does not belong in a node's file")
@@ -181,6 +181,8 @@ func (r *replica) happens(c *checker, at *Located) error {
 		v = c.propose(&r.input, at)
 	case trace.KindLeader:
 		v = c.leader(&r.input, &at.Event)
+	case trace.KindMode:
+		c.setMode(&at.Event, r.clock)
 	}
 	if v != nil {
 		return c.shown(v, at)

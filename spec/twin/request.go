@@ -172,6 +172,7 @@ func (m *model) accept(p *process, at *Located) (early bool, _ *Violation) {
 	if s.made(e) {
 		g.start, g.started = s.attempts[e.Attempt%maxAttempts].at, true
 		m.compareClocks(p, exchange{g.start, t, e.At})
+		m.noteGrant(p, s, g.born, g.start, e.At)
 	}
 	s.held, s.firstLease = append(s.held, g), cmp.Or(s.firstLease, g.id)
 	m.markRemovedDebts(s, g.limit, g.lastLimit)

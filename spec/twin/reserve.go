@@ -125,8 +125,12 @@ func settleSpend(spent []spend, refund *trace.Event, n int64) {
 func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 	e := &at.Event
 	s, v := m.speaker("Owe", p, at)
-	if v != nil || s == nil {
+	if v != nil {
 		return false, v
+	}
+	if s == nil { // the session ended long ago, but the report must still mention the debt
+		m.counts.step(owes)
+		return false, nil
 	}
 	of := debtor{e.Budget, e.Metric, e.Per}
 	if of.budget == "" {

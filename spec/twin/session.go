@@ -55,7 +55,9 @@ type session struct {
 	denied         []seqRange
 	recordsDenials bool
 
-	requests requestCounter
+	requests   requestCounter
+	mode       knownMode // of its budget
+	lastDenied deniedRequest
 
 	// partial says that the model or the file lacks the session's first events: see prior.go. Its
 	// opening is then the first request that the file has, and firstLease the first acceptance.

@@ -57,12 +57,15 @@ type tally struct {
 // limitEvent is a limit that comes into force, changes or is removed.
 func (t *Timeline) limitEvent(e *trace.Event) {
 	l := t.limits[e.Limit]
+	if l == nil && e.From != 0 { // a checkpoint's retired limit
+		return
+	}
 	if l == nil {
 		l = &limit{serial: e.Limit, budget: e.Budget, metric: e.Metric, per: e.Per,
 			kind: cmp.Or(e.Shape, twin.KindWindow)}
 		l.span, _ = twin.Windows(e)
 		t.limits[e.Limit] = l
-		t.enter(l, t.axis.now/l.span)
+		t.enter(l, cmp.Or(e.Window, t.axis.now/l.span))
 	}
 	if e.Amount > 0 {
 		_, l.bound = twin.Windows(e)
@@ -71,6 +74,14 @@ func (t *Timeline) limitEvent(e *trace.Event) {
 		l.over = true
 		delete(t.limits, e.Limit)
 	}
+}
+
+// endLimits ends all limits, where the trace leaves out a part of the log.
+func (t *Timeline) endLimits() {
+	for _, l := range t.limits {
+		t.leave(l)
+	}
+	clear(t.limits)
 }
 
 // enter begins a window of l, and ends the one before.

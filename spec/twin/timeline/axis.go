@@ -108,6 +108,15 @@ func (x *axis) entry(e *trace.Event) {
 	x.log = x.reached(x.ofEntry(e))
 }
 
+// resume moves the log to a checkpoint. The axis begins there if nothing was placed before, although
+// the files may begin much earlier.
+func (x *axis) resume(e *trace.Event) {
+	if x.real && x.end == 0 {
+		x.origin = e.At
+	}
+	x.entry(e)
+}
+
 func (x *axis) ofEntry(e *trace.Event) instant {
 	if !x.real {
 		return x.clusterTime(e.T)

@@ -31,7 +31,8 @@ func story(budget, key string) *world {
 	w.kill(0)
 	w.sleep(300 * ms)
 	w.record(b.file, trace.Event{Kind: trace.KindFailOpen, Session: 2, Budget: budget,
-		Metric: "requests", Per: sec, Key: key, N: 3, Count: 3, First: w.now, Last: w.now})
+		Metric: "requests", Per: sec, Key: key, N: 3, Count: 3, First: w.now, Last: w.now,
+		Elapsed: 200 * ms})
 	w.elect(1)
 	w.sleep(900 * ms)
 	w.entry()

@@ -136,8 +136,8 @@ func (b *builder) fileRows() []fileRow {
 		row := fileRow{Name: b.names[f.Name], Recorder: f.Recorder, Role: f.Role,
 			Events: grouped(f.Events), End: "closed cleanly"}
 		if b.axis.real {
-			row.From = seconds((f.First - b.axis.origin) / perMicro)
-			row.To = seconds((f.Last - b.axis.origin) / perMicro)
+			row.From = seconds(max(0, f.First-b.axis.origin) / perMicro)
+			row.To = seconds(max(0, f.Last-b.axis.origin) / perMicro)
 		}
 		if !f.Ended {
 			row.End = "no end line: its process died"

@@ -82,6 +82,10 @@ func (t *Timeline) logged(e *trace.Event) {
 				"entry %d was stamped under epoch %d, which was over: no effect",
 				e.Index, e.Epoch)})
 		}
+	case trace.KindCheckpoint:
+		t.endLimits() // the checkpoint lists those in force
+		t.axis.resume(e)
+		t.epoch(e)
 	case trace.KindEpoch:
 		t.epoch(e)
 	case trace.KindLimit:

@@ -33,10 +33,34 @@ func TestTrace(t *testing.T) {
 		readJSON(t, filepath.Join(dir, "report.json"), &want)
 		delete(want, "notes")    // for people
 		delete(want, "coverage") // how much of the model there is to cover depends on the release
+		keepListedFeatures(report, want)
 		if at := missing(t, want, report); at != "" {
 			t.Errorf("the report's%s", at)
 		}
 	})
+}
+
+// keepListedFeatures reduces the features of a report to those that an earlier report lists.
+// Releases up to 0.4.0 detect fewer, and count the credits of token buckets with the proved ones.
+func keepListedFeatures(report *twin.Report, earlier map[string]any) {
+	proved, _ := earlier["proved"].(map[string]any)
+	listed, _ := proved["beyond"].([]any)
+	if report.Proved == nil || proved == nil {
+		return
+	}
+	features := map[string]twin.Beyond{}
+	for _, b := range report.Proved.Beyond {
+		features[b.Name] = b
+	}
+	report.Proved.Beyond = []twin.Beyond{}
+	for _, item := range listed {
+		name := item.(map[string]any)["name"].(string)
+		b := features[name]
+		if name == "credits" && earlier["requests"] == nil { // that field is new in 0.5.0
+			b.Count += features["credited token buckets"].Count
+		}
+		report.Proved.Beyond = append(report.Proved.Beyond, b)
+	}
 }
 
 // TestBackup restores the backup of an earlier release into a new cluster, and finds every budget

@@ -82,7 +82,7 @@ func All() []Mutant {
 		llmStreamMutants, webMutants, outageMutants, amountMutants, priceMutants,
 		creditMutants, accountingMutants, configMutants, jobMutants, localMutants,
 		spendSimulationMutants,
-		jointMutants, shadowMutants, confirmedMutants, schemaMutants,
+		jointMutants, shadowMutants, verdictMutants, confirmedMutants, schemaMutants,
 		regionalSimMutants, spendWatchMutants, trafficLogMutants,
 		queueDepthMutants, checkerMutants,
 		historyMutants, replicaMutants, readMutants, failoverMutants, harmlessMutants,

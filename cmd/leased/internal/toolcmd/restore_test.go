@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/spec/twin"
@@ -87,8 +88,23 @@ func TestRestoreUnderLoad(t *testing.T) { synctest.Test(t, testRestoreUnderLoad)
 
 func testRestoreUnderLoad(t *testing.T) {
 	old, restored := recordRestore(t)
-	checkRestoredRun(t, "old", old)
-	checkRestoredRun(t, "new", restored)
+	oldDir, newDir := old.write(t), restored.write(t)
+	leased(t, "", "trace", "check", newDir).WantOut(t,
+		`VALID: .*partial\..*Not checked: [\d,]+ client events of the cluster whose backup .*`)
+	leased(t, "", "trace", "check", oldDir, "--successor", newDir).WantOut(t,
+		`VALID: .*partial\..*Not checked: [\d,]+ client events of the cluster that was restored .*`)
+	if r := leased(t, "", "trace", "check", oldDir); r.Code != cli.ExitUnknown ||
+		!strings.Contains(r.Out, "pass its nodes' files with --successor") {
+		t.Errorf("the old cluster without its successor: %+v", r)
+	}
+	leased(t, "", "trace", "check", oldDir, "--successor", oldDir).WantError(t, cli.ExitUsage,
+		"the successor's files, such as .*, show no restore from a backup: .*")
+	successor, err := trace.Files(newDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkRestoredRun(t, "old", old, successor)
+	checkRestoredRun(t, "new", restored, nil)
 	fleet := restored.fleet()[0]
 	if err := checkAdmissionOrder(fleet); err != nil {
 		t.Error(err)
@@ -104,13 +120,13 @@ func testRestoreUnderLoad(t *testing.T) {
 }
 
 // checkRestoredRun checks that a cluster's trace is valid and notes the restore.
-func checkRestoredRun(t *testing.T, name string, run *traceRun) {
+func checkRestoredRun(t *testing.T, name string, run *traceRun, successor []string) {
 	t.Helper()
 	files, err := trace.Files(run.write(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	report, err := twin.Check(files, twin.Options{Slack: twin.DefaultSlack})
+	report, err := twin.Check(files, twin.Options{Slack: twin.DefaultSlack, Successor: successor})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,11 +28,12 @@ func NewTrace() *cobra.Command {
 
 // checkCommand holds the flags of "leased trace check".
 type checkCommand struct {
-	opts     twin.Options
-	from, to string
-	htmlPath string
-	verbose  bool
-	output   cli.Format
+	opts      twin.Options
+	from, to  string
+	successor []string
+	htmlPath  string
+	verbose   bool
+	output    cli.Format
 }
 
 func newCheck() *cobra.Command {
@@ -58,6 +59,8 @@ The exit code is the result: 0 valid, 1 violation, 3 unknown, 2 if the input is 
 	flags := cmd.Flags()
 	flags.StringVar(&c.from, "from", "", "the start `time` (default all that is kept)")
 	flags.StringVar(&c.to, "to", "", "the end `time`")
+	flags.StringArrayVar(&c.successor, "successor", nil,
+		"`path` of the node files of a cluster restored from this one")
 	cli.DurationFlag(flags, &c.opts.Slack, "slack",
 		"tolerance between two clock readings of one instant")
 	flags.StringVar(&c.htmlPath, "html", "", "also write an HTML report of the run to this `file`")
@@ -74,6 +77,9 @@ func (c *checkCommand) run(cmd *cobra.Command, args []string) error {
 	files, err := traceFiles(args)
 	if err != nil {
 		return cli.UsageErrorf("%w", err)
+	}
+	if c.opts.Successor, err = traceFiles(c.successor); err != nil {
+		return cli.UsageErrorf("--successor: %w", err)
 	}
 	html, err := cli.CreateHTMLFile(c.htmlPath)
 	if err != nil {

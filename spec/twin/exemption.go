@@ -1,0 +1,130 @@
+package twin
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+
+	"github.com/leased-io/leased/trace"
+)
+
+// A client's file can exempt admissions from the bound in three ways: shadow mode (shadow.go),
+// failing open (failopen.go), and sessions of another cluster. None is valid on its word alone.
+
+// exemptions is what a check knows about the evidence for exemptions.
+type exemptions struct {
+	// oldNodes: a node's file is of release 0.4.0 or earlier, which records no modes.
+	oldNodes bool
+	// successor is the range of sessions that the clusters restored from this one have opened.
+	successor struct{ after, last uint64 }
+
+	// These say which exemptions the files could not have evidence for.
+	unrecordedMode, earlierMode, unrecordedOutage bool
+	// earlierEvents and laterEvents count the events of other clusters' sessions, with evidence.
+	earlierEvents, laterEvents int64
+}
+
+// clientEvidence is what the log has shown about one process.
+type clientEvidence struct {
+	grants      recentGrants
+	modes       map[string]knownMode          // by budget, for keys without a session
+	unexplained map[string][2]*Located        // by budget: the first and latest shadow event that wait
+	afterDenial map[string]*shadowAfterDenial // by budget
+	anchor      clockAnchor                   // of the latest grant
+
+	// A report gives one reason of each kind for a process.
+	rejectedShadow, rejectedFailOpen, rejectedSession bool
+}
+
+// noteGrant takes a request that a log entry has granted, with the client's readings of its send
+// and its acceptance.
+func (m *model) noteGrant(p *process, s *session, granted *moment, sent, accepted int64) {
+	m.settleShadow(p, sent)
+	m.learnMode(p, s, granted.entry.Event.Index, accepted)
+	if len(granted.before) > 0 {
+		p.anchor = clockAnchor{granted.before, accepted}
+	}
+	p.grants.add(acceptedGrant{s.id, s.owner.budget, sent, accepted})
+}
+
+// skipOtherCluster takes an event of another cluster's session. The evidence for it is a take-over:
+// in these nodes' files for an earlier cluster, and in Options.Successor for a later one.
+func (m *model) skipOtherCluster(p *process, at *Located) {
+	p.elsewhere++
+	switch x, session := &m.exemptions, at.Event.Session; {
+	case session <= m.successor.session:
+		x.earlierEvents++
+	case x.successor.after < session && session <= x.successor.last:
+		x.laterEvents++
+	case !p.rejectedSession:
+		p.rejectedSession = true
+		m.report.unknown("%s uses session %d, which no node's file shows. If a cluster was restored "+
+			"from this one's backup, pass its nodes' files with --successor", at.place(), session)
+	}
+}
+
+// readSuccessor finds the sessions of the clusters that were restored from this one.
+func (x *exemptions) readSuccessor(files []string) error {
+	x.successor.after = math.MaxUint64
+	for _, file := range files {
+		if err := x.readSuccessorFile(file); err != nil {
+			return err
+		}
+	}
+	if len(files) > 0 && x.successor.after == math.MaxUint64 {
+		return fmt.Errorf("the successor's files, such as %s, show no restore from a backup: pass the "+
+			"files that its nodes wrote at the time of the restore", files[0])
+	}
+	return nil
+}
+
+func (x *exemptions) readSuccessorFile(file string) error {
+	r, err := trace.Open(file)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	for e := new(trace.Event); r.Header().Role == trace.RoleNode; {
+		switch err := r.Read(e); {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return err
+		case e.Kind == trace.KindTakeOver && e.Session > 0:
+			x.successor.after = min(x.successor.after, e.Session)
+		case e.Kind == trace.KindSession:
+			x.successor.last = max(x.successor.last, e.Session)
+		}
+	}
+	return nil
+}
+
+// concludeExemptions judges the shadow events that still wait, and lists the exemptions for which
+// these files cannot have evidence.
+func (c *checker) concludeExemptions() {
+	for _, p := range c.processes {
+		c.settleShadow(p, math.MaxInt64)
+		c.rejectLateShadow(p)
+	}
+	r, x := c.report, &c.exemptions
+	if x.unrecordedMode {
+		r.unchecked("whether the budgets of the shadow admissions were in shadow mode, which nodes of " +
+			"release 0.4.0 and earlier do not record")
+	}
+	if x.earlierMode {
+		r.unchecked("shadow admissions under a mode that ended before this period")
+	}
+	if x.unrecordedOutage {
+		r.unchecked("the outages behind the fail-open admissions, which clients of release 0.4.0 and " +
+			"earlier do not record")
+	}
+	if n := x.earlierEvents; n > 0 {
+		r.unchecked("%s of the cluster whose backup this one was restored from; check them with its "+
+			"nodes' files", count(n, "client event"))
+	}
+	if n := x.laterEvents; n > 0 {
+		r.unchecked("%s of the cluster that was restored from this one's backup; check them with its "+
+			"nodes' files", count(n, "client event"))
+	}
+}
