@@ -252,6 +252,9 @@ func (m *model) expire(p *process, g *lease, at *Located) *Violation {
 		return refuse("Expire", "All", "lease %d expired with %d credits; of %d it had admitted %d "+
 			"and given up %d", g.id, e.N, g.amount, g.admitted, g.givenUp)
 	}
+	if g.partial && g.slots == nil { // the rest was spent before the file begins
+		m.report.Untraced += max(0, g.amount-g.admitted-max(g.givenUp, g.returned)-e.N)
+	}
 	if g.left() > 0 {
 		m.counts.of(g.limit, expires, 1)
 	} else {
