@@ -6,7 +6,7 @@ check-long: ## have the trace checker check 100,000,000 events, and print what l
 		-check.long
 
 # One workload writes up to 2.5 KB for each decision below TMPDIR, and deletes it afterwards. ONLY=
-# matches LIMIT/PROTOCOL, such as bucket-1h/direct.
+# matches LIMIT/PROTOCOL/FILES, such as bucket-1h/direct/one-clock.
 .PHONY: check-scale
 check-scale: DECISIONS ?= 10000000
 check-scale: ## measure the time and memory of leased trace check on DECISIONS= decisions; ONLY= selects

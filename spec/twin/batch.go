@@ -148,7 +148,7 @@ func (m *model) endBatch() *Violation {
 	m.entry.batch = batchEntry{}
 	for serial, b := range s.batches.open {
 		if serial < s.batches.floor {
-			b.release()
+			m.releaseBatch(b)
 			delete(s.batches.open, serial)
 		}
 	}
@@ -201,11 +201,12 @@ func (m *model) respond(b *directBatch) {
 	}
 }
 
-// release drops what only later events of the batch would have needed.
-func (b *directBatch) release() {
+// releaseBatch drops what only later events of the batch would have needed.
+func (m *model) releaseBatch(b *directBatch) {
 	for _, d := range b.grants {
 		for _, g := range d.charges {
-			g.direct.released, g.granted, g.accepted, g.back, g.born = true, nil, nil, nil, nil
+			g.direct.released = true
+			m.pools.dropEvents(g.leaseDetails)
 		}
 	}
 }

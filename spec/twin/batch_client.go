@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/leased-io/leased/trace"
 )
@@ -156,13 +155,16 @@ func (p *grantedPart) covers(e *trace.Event) *Violation {
 		return refuse("AdmitDirect", "Key", "%s is admitted for key %q; it was granted for %q, or under "+
 			"another session", decisionOf(e), e.Key+e.Labels, p.key+p.labels)
 	}
-	charged := make([]string, len(p.costs))
+	costs := make([]byte, 0, 64)
 	for i, c := range p.costs {
-		charged[i] = c.limit.metric + "=" + strconv.FormatInt(c.amount, 10)
+		if i > 0 {
+			costs = append(costs, ',')
+		}
+		costs = strconv.AppendInt(append(append(costs, c.limit.metric...), '='), c.amount, 10)
 	}
-	if costs := strings.Join(charged, ","); costs != e.Costs {
+	if string(costs) != e.Costs {
 		return refuse("AdmitDirect", "Costs", "%s is admitted with the costs %s; it was charged %s",
-			decisionOf(e), e.Costs, costs)
+			decisionOf(e), e.Costs, string(costs))
 	}
 	return nil
 }
@@ -222,7 +224,7 @@ func (m *model) admitCharges(p *process, d *directGrant, at *Located) *Violation
 		if g.forgotten {
 			return refuse("AdmitDirect", "Late", "%s is admitted long after its window", g.direct.id)
 		}
-		spent := copyOf(at)
+		spent := m.pools.keepEvent(at)
 		spent.Event.N, spent.Event.First, spent.Event.Last = g.amount, at.Event.At, at.Event.At
 		g.accepted, g.read = spent, at.Event.At
 		m.report.Credits += g.amount

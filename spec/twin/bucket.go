@@ -77,7 +77,8 @@ func (l *bucketLimit) begin(m *model) {
 // the bucket, and at each lease's end, since what is out then never comes back.
 func (b *bucket) refill(l *bucketLimit, key string, t int64) (capped, over bool) {
 	old := func(after int64) wide { return product(l.chargedAfter(key, after), l.pace()) }
-	ends := l.parts.appendEnds(append(l.endsBefore(key, b.at, t), t), b.at, t)
+	ends := append(append(make([]int64, 0, 4), t), l.endsBefore(key, b.at, t)...)
+	ends = l.parts.appendEnds(ends, b.at, t)
 	if x := l.offsets[key]; x != nil {
 		for _, c := range x.list {
 			if b.at < c.at && c.at < t {

@@ -200,7 +200,8 @@ func (c *loader) addLease(s *session, l *limit, at *Located) {
 	}
 	g := &lease{id: e.Lease, session: s, limit: l, key: e.Key, account: c.accountIn(l, number, e.Key),
 		amount: e.Amount + e.Kept, rest: e.Amount, window: e.Window, ends: cmp.Or(e.Until, l.end()),
-		granted: copyOf(at), born: c.entry.now(), lastLimit: c.lastLimit, partial: true, revived: true}
+		partial: true, revived: true,
+		leaseDetails: &leaseDetails{granted: copyOf(at), born: c.entry.now(), lastLimit: c.lastLimit}}
 	if e.Direct {
 		c.addDirect(g, e)
 	} else {
@@ -261,12 +262,12 @@ func (c *loader) addCharge(l *limit, e *trace.Event) {
 			return
 		}
 		a := c.accountIn(l, e.Window, e.Key)
-		a.used += e.Amount
+		a.charge(e.Amount)
 		if e.Tick < lastTick {
 			a.chargeEarly(e.Tick, e.Amount)
 		}
 	default:
-		l.account(e.Key).used += e.Amount
+		l.account(e.Key).charge(e.Amount)
 	}
 }
 

@@ -75,7 +75,8 @@ func (m *model) decide(at *Located) *Violation {
 	if v != nil {
 		return v
 	}
-	n.part = openPart{at: copyOf(at), owner: o, missing: 1}
+	m.decision = *at
+	n.part = openPart{at: &m.decision, owner: o, missing: 1}
 	if !e.OK {
 		return nil
 	}
@@ -153,9 +154,11 @@ func (m *model) chargeDirect(at *Located) *Violation {
 	if v := cmp.Or(l.kind.present(m, e.Key), m.mayGrantNow(l, e), l.hasLeft(e)); v != nil {
 		return v
 	}
-	if left := l.kind.left(e.Key) - l.loweredBy(e); e.Amount > left {
-		return refuse("Charge", "Own", "%s is granted %d credits; %d are left of its own amount, %d", id,
-			e.Amount, max(0, left), e.Own)
+	if lowered := l.loweredBy(e); lowered > 0 {
+		if left := l.kind.left(e.Key) - lowered; e.Amount > left {
+			return refuse("Charge", "Own", "%s is granted %d credits; %d are left of its own amount, %d",
+				id, e.Amount, max(0, left), e.Own)
+		}
 	}
 	if v := cmp.Or(l.creditedOnce("Grant", e.Key), m.repaysFirst(s, l, at)); v != nil {
 		return v

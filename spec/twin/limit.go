@@ -122,12 +122,23 @@ func (w *window) account(key string) *account {
 	return a
 }
 
+// charge charges n credits to the account itself, and not to an expiry.
+func (a *account) charge(n int64) { a.used, a.window.hasUntimed = a.used+n, true }
+
 // used returns what key is charged in w, which may be nil.
 func (w *window) used(key string) int64 {
-	if w == nil || w.byKey[key] == nil {
-		return 0
+	if a := w.charges(key); a != nil {
+		return a.used
 	}
-	return w.byKey[key].used
+	return 0
+}
+
+// charges returns key's account in w, or nil if w is nil or has no charge for it.
+func (w *window) charges(key string) *account {
+	if w == nil || !w.hasUntimed {
+		return nil
+	}
+	return w.byKey[key]
 }
 
 // limit is the event of a limit that comes into force, changes or is removed.

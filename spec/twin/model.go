@@ -92,6 +92,8 @@ type model struct {
 	lastLimit, lastSession, lastLease uint64
 	directCharges                     uint64 // how many there were
 
+	pools        pools
+	decision     Located // the latest one, for entry.batch
 	folding      folding
 	fullEvidence int // how many admissions have kept their whole event
 
@@ -117,7 +119,7 @@ type totals struct {
 
 func newModel(opts Options, report *Report) model {
 	return model{
-		opts: opts, report: report, folding: folding{every: minFold},
+		opts: opts, report: report, folding: folding{every: minFold}, pools: newPools(),
 		leads:  make(map[uint64][]*leadership),
 		limits: make(map[uint64]*limit),
 		graves: make(map[grave]int64),
@@ -226,18 +228,21 @@ type grave struct{ budget, metric string }
 
 // window is one window of a limit, from its first grant on.
 type window struct {
-	limit    *limit
-	number   int64
-	end      int64
-	closed   *moment       // when the log left it; nil while it is open
-	before   []*generation // whose leases may be spent meanwhile
-	opened   *moment       // when the log entered it, if there are any
-	forget   int64         // cluster time from which leases that nobody took are forgotten
-	old      bool          // closed under rules before countsSpent
-	accounts []*account
-	byKey    map[string]*account
-	leases   []*lease
-	last     []latest // the latest admission on each clock, while the window is open
+	limit  *limit
+	number int64
+	end    int64
+	closed *moment       // when the log left it; nil while it is open
+	before []*generation // whose leases may be spent meanwhile
+	opened *moment       // when the log entered it, if there are any
+	forget int64         // cluster time from which leases that nobody took are forgotten
+	old    bool          // closed under rules before countsSpent
+	// hasUntimed says that an account has a charge in used. Timed leases have none, which saves a
+	// sliding limit a lookup in each of its windows.
+	hasUntimed bool
+	accounts   []*account
+	byKey      map[string]*account
+	leases     []*lease
+	last       []latest // the latest admission on each clock, while the window is open
 }
 
 type latest struct {
@@ -264,53 +269,60 @@ type account struct {
 	told  bool
 }
 
-// lease is one grant: the log's side of it, and what its holder makes of it.
+// lease is one grant: the log's side of it, and what its holder makes of it. A session may keep 64
+// forgotten leases, so what those do not need is in leaseDetails.
 type lease struct {
-	id, seq uint64
-	session *session
-	limit   *limit // nil: the lease was forgotten, and taken after that
-	key     string
-	account *account // nil if forgotten
-	amount  int64
-	bound   int64 // the limit's amount when it was granted
-	window  int64
-	ends    int64 // cluster time
-	granted *Located
-	born    *moment
-	// lastLimit is the serial of the newest limit at the time of the grant.
-	lastLimit uint64
-	// told are the answers that told of it, until one is taken; untold: some were left out.
-	told     []told
-	untold   bool
+	*leaseDetails
+	id, seq  uint64
+	session  *session
+	limit    *limit // nil: the lease was forgotten, and taken after that
+	key      string
+	account  *account // nil if forgotten
+	amount   int64
+	window   int64
+	ends     int64 // cluster time
 	returned int64
-	back     *Located // the return that was taken
 
-	// The holder's side (WindowLease: cli). start is the send of the answered attempt; started: it
-	// and life are known; read is the last reading of the holder's clock that is known.
-	state             leaseState
-	accepted          *Located // nil: not yet, or lost in a gap
-	start, life, read int64
+	// The holder's side (WindowLease: cli).
 	ttl               int64 // as accepted
-	started           bool
 	admitted, givenUp int64
-	ahead             []spend // admissions after all that the log has told
 	// gaveUps are what was given up at a time, and rest is how much of the lease may yet be returned.
 	gaveUps []gaveUp
 	rest    int64
 	ticked  *ticked // of a sliding limit
 
-	// reserved has the open reservations that took credits of it, by their numbers.
-	reserved map[uint64]reserved
+	direct *directCharge // nil: it is a lease, and not a charge of a direct decision
+	timed  *timed        // nil: it ends with its window, or is a lease of slots
+	slots  *slots        // nil: its credits are spent, not used
 
-	direct    *directCharge // nil: it is a lease, and not a charge of a direct decision
-	timed     *timed        // nil: it ends with its window, or is a lease of slots
-	slots     *slots        // nil: its credits are spent, not used
+	state     leaseState
+	started   bool // start and life are known
 	forgotten bool
 	// partial says that its holder's file may lack its earlier events: see prior.go.
 	partial bool
 	revived bool // its holder accepted it after it was forgotten
 	// folded: it was forgotten early, and its charges are summed. untraced: Report.Untraced has it.
 	folded, untraced bool
+}
+
+// leaseDetails is what a lease needs only until it is forgotten.
+type leaseDetails struct {
+	bound   int64 // the limit's amount when it was granted
+	granted *Located
+	born    *moment
+	// lastLimit is the serial of the newest limit at the time of the grant.
+	lastLimit uint64
+	// told are the answers that told of it, until one is taken; untold: some were left out.
+	told   []told
+	untold bool
+	back   *Located // the return that was taken
+
+	accepted *Located // nil: not yet, or lost in a gap
+	// start is the send of the answered attempt, and read the holder's last known clock reading.
+	start, life, read int64
+	ahead             []spend // admissions after all that the log has told
+	// reserved has the open reservations that took credits of it, by their numbers.
+	reserved map[uint64]reserved
 }
 
 // leaseState is WindowLease's cli.st, of one lease.

@@ -167,8 +167,8 @@ func (m *model) accept(p *process, at *Located) (early bool, _ *Violation) {
 	}
 	again := s.answered.seq == e.Seq
 	s.answered, s.looked = answer{e.Seq, e.Attempt, e.At, t, true}, e.At
-	g.accepted, g.told, g.state, g.life, g.read = copyOf(at), nil, leaseHeld, e.Life, e.At
-	g.ttl = e.TTL
+	g.accepted, g.told, g.state = m.pools.keepEvent(at), nil, leaseHeld
+	g.ttl, g.life, g.read = e.TTL, e.Life, e.At
 	if s.made(e) {
 		g.start, g.started = s.attempts[e.Attempt%maxAttempts].at, true
 		m.compareClocks(p, exchange{g.start, t, e.At})
@@ -285,7 +285,7 @@ func (m *model) revive(p *process, s *session, at *Located) *Violation {
 	}
 	s.live++
 	m.leases[e.Lease] = &lease{id: e.Lease, session: s, seq: e.Seq, amount: e.Amount, window: e.Window,
-		granted: copyOf(at), state: leaseHeld, accepted: copyOf(at)}
+		state: leaseHeld, leaseDetails: &leaseDetails{granted: copyOf(at), accepted: copyOf(at)}}
 	m.counts.step(acceptsOver)
 	return nil
 }

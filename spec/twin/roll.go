@@ -148,7 +148,7 @@ func (m *model) closeFolded(w *window) {
 // release drops the lists of a closed window, so that a lease that refers to it does not keep all
 // other accounts in memory. A sliding limit needs byKey as long as the window counts.
 func (w *window) release() {
-	w.leases, w.accounts = nil, nil
+	w.leases, w.accounts, w.last = nil, nil, nil
 	if w.limit.name != KindSliding {
 		w.byKey = nil
 	}
@@ -162,7 +162,7 @@ func (m *model) closeTerm(w *window) *Violation {
 			return v
 		}
 	}
-	w.last = nil
+	w.last = w.last[:0]
 	return nil
 }
 
@@ -278,25 +278,27 @@ func (m *model) forget(g *lease) {
 		m.report.Unrecorded += unknown
 		a.tally.Unrecorded += unknown
 	}
-	g.dropEvents()
+	m.shrink(g)
 	a.live--
 	if a.live == 0 && a.window.closed != nil {
 		m.closeAccount(a)
 	}
 }
 
-// dropEvents drops what a forgotten lease no longer needs. Its session may remember it for a while,
-// and return it if it is of a sliding limit.
-func (g *lease) dropEvents() {
+// shrink drops what a forgotten lease no longer needs. Its session may remember it for a while, and
+// return it if it is of a sliding limit.
+func (m *model) shrink(g *lease) {
 	if g.slots != nil || g.state == leaseHeld {
 		return
 	}
-	g.born, g.granted, g.accepted, g.back, g.told, g.ahead = nil, nil, nil, nil, nil, nil
+	m.pools.dropEvents(g.leaseDetails)
+	g.leaseDetails = m.pools.noDetails
 	if g.limit.name != KindSliding {
 		g.account = nil
 	}
-	if g.timed != nil {
-		g.timed.term, g.timed.lastReport, g.timed.moved = window{}, nil, expiries{}
+	if t := g.timed; t != nil {
+		m.pools.terms.put(t.term)
+		t.term, t.lastReport, t.moved = m.pools.noTerm, nil, expiries{}
 	}
 }
 

@@ -17,6 +17,8 @@ type slidingLimit struct {
 	past    []*window // those before the current one that count, oldest first
 	watches watches
 	timed   map[string]*expiries // the charges of timed leases, by key
+	// nextSweep is the window in which idle keys are next forgotten, once in a period.
+	nextSweep int64
 }
 
 func (l *slidingLimit) rules() kindRules { return kindRules{InBudget, "Charged", "Slides", false} }
@@ -47,8 +49,11 @@ func (l *slidingLimit) roll(_ *model, w *window) *Violation {
 		l.past[0].byKey, l.past[0] = nil, nil
 		l.past = l.past[1:]
 	}
-	maps.DeleteFunc(l.timed, func(key string, _ *expiries) bool { return l.timedOf(key).sum == 0 })
-	l.watches.recycle(l.limit)
+	if l.number >= l.nextSweep {
+		l.nextSweep = l.number + l.slots
+		maps.DeleteFunc(l.timed, func(key string, _ *expiries) bool { return l.timedOf(key).sum == 0 })
+		l.watches.recycle(l.limit)
+	}
 	return nil
 }
 
@@ -56,7 +61,7 @@ func (l *slidingLimit) roll(_ *model, w *window) *Violation {
 func (l *slidingLimit) before(key string) (sum int64) {
 	for _, w := range l.past {
 		for tick, n := range w.charged(key) {
-			if l.leaves(w.number, tick) > l.m.T {
+			if n != 0 && l.leaves(w.number, tick) > l.m.T {
 				sum += n
 			}
 		}
@@ -119,7 +124,7 @@ func (l *slidingLimit) frees(key string, now, d int64) (bool, step) {
 func (l *slidingLimit) charge(m *model, g, _ *lease) step {
 	m.watch(g, &l.watches)
 	taken := grants
-	if l.before(g.key)+l.timedOf(g.key).sum > 0 {
+	if l.timedOf(g.key).sum > 0 || l.before(g.key) > 0 {
 		taken = grantsPast
 	}
 	if g.timed != nil {
@@ -133,8 +138,11 @@ func (l *slidingLimit) chargeTimed(key string, until, n int64) {
 	if l.timed == nil {
 		l.timed = make(map[string]*expiries)
 	}
-	l.timed[key] = l.timedOf(key)
-	l.timed[key].add(until, n)
+	x := l.timedOf(key)
+	if len(x.list) == 0 {
+		l.timed[key] = x
+	}
+	x.add(until, n)
 }
 
 // leaves returns the first instant at which what is charged to a tick of window number counts no

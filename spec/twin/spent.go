@@ -23,10 +23,10 @@ func (l *slidingLimit) over(tick int) int64 {
 
 // charged returns what key is charged in w, by ticks.
 func (w *window) charged(key string) (by [ticks]int64) {
-	if w == nil || w.byKey[key] == nil {
+	a := w.charges(key)
+	if a == nil {
 		return by
 	}
-	a := w.byKey[key]
 	by[lastTick] = a.used
 	for tick, n := range a.early {
 		by[tick] = n

@@ -34,7 +34,7 @@ var (
 // timed is what the model knows of a timed lease in addition.
 type timed struct {
 	// term closes when the log reaches the expiry, as a window does for the other leases.
-	term window
+	term *window
 	// moved are the credits that are charged to an instant before the expiry.
 	moved expiries
 	// spent are the admissions, by the time since the attempt was sent. reports are the accepted
@@ -95,7 +95,7 @@ func (m *model) mayLast(l *limit, e *trace.Event) *Violation {
 
 // beginTimed gives a new lease its own expiry.
 func (m *model) beginTimed(g *lease) {
-	g.timed = &timed{term: window{number: g.window}}
+	g.timed = &timed{term: m.pools.newTerm(g.window)}
 	g.limit.lastExpiry = max(g.limit.lastExpiry, g.ends)
 	heap.Push(&m.expiring, timedLease{g.ends, g})
 	m.counts.step(grantsTimed)
@@ -105,7 +105,7 @@ func (m *model) beginTimed(g *lease) {
 func (m *model) expireTimed() *Violation {
 	for len(m.expiring) > 0 && m.expiring[0].ends <= m.T {
 		g := heap.Pop(&m.expiring).(timedLease).lease
-		if v := m.closeTerm(&g.timed.term); v != nil {
+		if v := m.closeTerm(g.timed.term); v != nil {
 			return v
 		}
 		if !g.forgotten && g.isClosed() && g.doneWith() {
@@ -118,7 +118,7 @@ func (m *model) expireTimed() *Violation {
 // term returns the interval of the log in which a lease may be spent.
 func (g *lease) term() *window {
 	if g.timed != nil {
-		return &g.timed.term
+		return g.timed.term
 	}
 	return g.account.window
 }

@@ -28,8 +28,8 @@ const (
 )
 
 // BenchmarkTraceCheck runs "leased trace check" on the trace of each workload: on one clock,
-// without the client's file, and on separate clocks. It prints a line for each, and fails if a check
-// exceeds maxPeakBytes or maxDuration.
+// without the client's file, and on separate clocks. It fails if a check exceeds
+// maxPeakBytes or maxDuration.
 func BenchmarkTraceCheck(b *testing.B) {
 	leased := filepath.Join(b.TempDir(), "leased")
 	build := exec.Command("go", "build", "-o", leased, "github.com/leased-io/leased/cmd/leased")
@@ -44,15 +44,15 @@ func BenchmarkTraceCheck(b *testing.B) {
 			if err := copyToFollowers(node, files[1:3]); err != nil {
 				b.Fatal(err)
 			}
-			measure(b, leased, "one clock", twin.Valid, files)
-			measure(b, leased, "no client", twin.Unknown, files[:3])
+			b.Run("one-clock", func(b *testing.B) { measure(b, leased, twin.Valid, files) })
+			b.Run("no-client", func(b *testing.B) { measure(b, leased, twin.Unknown, files[:3]) })
 			separateClocks(b, files)
-			measure(b, leased, "separate clocks", twin.Valid, files)
+			b.Run("separate-clocks", func(b *testing.B) { measure(b, leased, twin.Valid, files) })
 		})
 	}
 }
 
-func measure(b *testing.B, leased, variant string, want twin.Verdict, files []string) {
+func measure(b *testing.B, leased string, want twin.Verdict, files []string) {
 	b.Helper()
 	var stdout, stderr bytes.Buffer
 	cmd := exec.Command(leased, append([]string{"trace", "check", "--output=json"}, files...)...)
@@ -62,16 +62,17 @@ func measure(b *testing.B, leased, variant string, want twin.Verdict, files []st
 	took := time.Since(start)
 	var r twin.Report
 	if err := json.Unmarshal(stdout.Bytes(), &r); err != nil || r.Verdict != want {
-		b.Fatalf("%s: got %q (%v, %v), want %s\n%s", variant, r.Verdict, runErr, err, want, &stderr)
+		b.Fatalf("got %q (%v, %v), want %s\n%s", r.Verdict, runErr, err, want, &stderr)
 	}
 	state := cmd.ProcessState
-	fmt.Printf("%-24s %-16s %6.1f s %6.1f s CPU %4.0f MB  %d events, %d grants, %d denials\n",
-		b.Name()[len("BenchmarkTraceCheck/"):], variant, took.Seconds(),
-		(state.UserTime() + state.SystemTime()).Seconds(), float64(peak)/1e6,
-		r.Events, r.Grants+r.DirectGrants, r.Denials)
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(took.Seconds(), "s")
+	b.ReportMetric((state.UserTime() + state.SystemTime()).Seconds(), "CPU-s")
+	b.ReportMetric(float64(peak)/1e6, "peak-MB")
+	b.ReportMetric(float64(r.Events), "events")
 	if peak == 0 || peak > maxPeakBytes || took > maxDuration {
-		b.Errorf("%s: got %d bytes and %s, want at most %d and %s", variant, peak, took,
-			int64(maxPeakBytes), maxDuration)
+		b.Errorf("got %d bytes and %s (%s of CPU time), want at most %d and %s", peak, took,
+			state.UserTime()+state.SystemTime(), int64(maxPeakBytes), maxDuration)
 	}
 }
 

@@ -1,0 +1,59 @@
+package twin
+
+// maxPooled bounds a pool. It covers what one fold or a few batches release.
+const maxPooled = 4096
+
+// pool keeps large objects for reuse. Each decision would otherwise allocate several events, and
+// their allocation and collection would take a third of a check.
+type pool[T any] struct{ free []*T }
+
+// get returns an object, which may have the contents of its last use.
+func (p *pool[T]) get() *T {
+	if len(p.free) == 0 {
+		return new(T)
+	}
+	last := len(p.free) - 1
+	x := p.free[last]
+	p.free[last], p.free = nil, p.free[:last]
+	return x
+}
+
+// put takes an object to which nothing else refers. It ignores nil.
+func (p *pool[T]) put(x *T) {
+	if x != nil && len(p.free) < maxPooled {
+		p.free = append(p.free, x)
+	}
+}
+
+// pools are the pools of a model.
+type pools struct {
+	events pool[Located]
+	terms  pool[window]
+	// All forgotten leases share noDetails and noTerm, whose contents mean nothing.
+	noDetails *leaseDetails
+	noTerm    *window
+}
+
+func newPools() pools { return pools{noDetails: &leaseDetails{}, noTerm: &window{}} }
+
+// keepEvent returns a copy of an event, for one field of one lease.
+func (p *pools) keepEvent(at *Located) *Located {
+	kept := p.events.get()
+	*kept = *at
+	return kept
+}
+
+// dropEvents takes the events of a lease for reuse.
+func (p *pools) dropEvents(d *leaseDetails) {
+	p.events.put(d.granted)
+	p.events.put(d.accepted)
+	p.events.put(d.back)
+	d.granted, d.accepted, d.back, d.born = nil, nil, nil, nil
+}
+
+// newTerm returns an open term for a timed lease of a window.
+func (p *pools) newTerm(number int64) *window {
+	w := p.terms.get()
+	*w = window{number: number, last: w.last[:0]}
+	return w
+}
