@@ -61,12 +61,12 @@ func (d *decider) emitGrant() {
 		d.emitDecision(part, true)
 		for ; len(draws) > 0 && draws[0].part == part; draws = draws[1:] {
 			w, l := &draws[0], draws[0].limit
-			ev := trace.Event{Kind: trace.KindCharge, Limit: l.Serial(), Key: w.Key}
+			ev := d.s.newEvent(trace.KindCharge)
+			ev.Limit, ev.Key = l.Serial(), w.Key
 			if w.Cost > 0 {
 				ev.Window, ev.Amount, ev.Own = int64(l.Terms.Window), int64(w.Cost), int64(w.Amount)
 				ev.Lease, ev.TTL, ev.Timed = uint64(l.Terms.ID), int64(l.TTL), l.Terms.Timed()
 			}
-			d.s.emit(ev)
 		}
 	}
 }
@@ -85,11 +85,11 @@ func (d *decider) emitDenial() {
 
 func (d *decider) emitDecision(part int, granted bool) {
 	p, sessions := &d.parts[part], d.batch.Sessions
-	ev := trace.Event{Kind: trace.KindDecision, Session: uint64(sessions[0].ID),
-		Serial: d.batch.Serial, Item: int64(d.item), Part: int64(part), OK: granted}
+	ev := d.s.newEvent(trace.KindDecision)
+	ev.Session, ev.Serial = uint64(sessions[0].ID), d.batch.Serial
+	ev.Item, ev.Part, ev.OK = int64(d.item), int64(part), granted
 	if id := sessions[p.Session].ID; id != sessions[0].ID {
 		ev.PartSession = uint64(id)
 	}
 	ev.Key, ev.Labels = direct.TraceKey(p.Key)
-	d.s.emit(ev)
 }

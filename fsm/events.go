@@ -27,8 +27,8 @@ func (s *State) flush(e Entry, effective bool) {
 		entry.Version = int(s.version)
 	}
 	s.sink(entry)
-	for _, ev := range s.events {
-		s.sink(ev)
+	for i := range s.events {
+		s.sink(s.events[i])
 	}
 	s.events = s.events[:0]
 	if s.entries%StateHashEvery == 0 {
@@ -37,6 +37,15 @@ func (s *State) flush(e Entry, effective bool) {
 }
 
 func (s *State) emit(ev trace.Event) { s.events = append(s.events, ev) }
+
+// newEvent emits an event for the caller to fill in before the next one. It saves the frequent
+// events a copy of 600 bytes.
+func (s *State) newEvent(kind trace.Kind) *trace.Event {
+	s.events = append(s.events, make([]trace.Event, 1)...)
+	ev := &s.events[len(s.events)-1]
+	ev.Kind = kind
+	return ev
+}
 
 // StateHashEvery is the number of entries between two hashes of the whole state in a trace.
 const StateHashEvery = 4096

@@ -55,7 +55,11 @@ func (w *Writer) drain() {
 	for i, b := range batches {
 		batches[i] = batch{} // a long queue and its checkpoints are freed as they are written
 		w.writeBatch(b)
-		w.spare = reusable(b.lines)
+		if cap(b.lines) == len(chunk{}) {
+			chunks.Put((*chunk)(b.lines[:cap(b.lines)]))
+		} else {
+			w.spare = reusable(b.lines)
+		}
 		if b.boundary != nil {
 			w.writeBoundary(b.boundary)
 		}

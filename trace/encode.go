@@ -122,7 +122,7 @@ func appendFlag(b []byte, name string, v bool) []byte {
 
 func appendString(b []byte, s string) []byte {
 	for i := range len(s) {
-		if !plain(s[i]) {
+		if !plainBytes[s[i]] {
 			quoted, err := json.Marshal(s)
 			if err != nil {
 				panic("trace: a string cannot be encoded: " + err.Error())
@@ -134,6 +134,14 @@ func appendString(b []byte, s string) []byte {
 	b = append(b, s...)
 	return append(b, '"')
 }
+
+// plainBytes is plain as a table.
+var plainBytes = func() (table [256]bool) {
+	for c := range table {
+		table[c] = plain(byte(c))
+	}
+	return table
+}()
 
 // plain reports whether c stands for itself in what encoding/json writes: it escapes control
 // characters, quotes, backslashes, what is special in HTML, and looks closer at UTF-8.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"os"
 	"strings"
 	"sync"
@@ -86,6 +87,7 @@ type Writer struct {
 	checkpoints int   // queued or being written
 	recorded    int64 // bytes queued since the last boundary
 	rotateAt    int64 // the value of recorded at which rotation is due
+	lastAt      int64 // the latest At so far
 	closed      bool
 	err         error // the first one
 }
@@ -99,6 +101,12 @@ type batch struct {
 	lost     int64 // events dropped after the last line
 	boundary *boundary
 }
+
+// chunk is the buffer of a large batch. Busy writers reuse chunks, and the garbage collector frees
+// those of idle ones.
+type chunk [chunkBytes + 2*MaxLine]byte
+
+var chunks = sync.Pool{New: func() any { return new(chunk) }}
 
 // boundary is a point between two events at which a rotating writer starts a new file.
 type boundary struct {
@@ -151,6 +159,8 @@ func newWriter(out output, clock Clock, delay time.Duration) *Writer {
 		stop:  make(chan struct{}),
 		done:  make(chan struct{}),
 		file:  out,
+
+		rotateAt: math.MaxInt64,
 	}
 }
 
@@ -165,12 +175,15 @@ func (w *Writer) apply(opts []Option) *Writer {
 func (w *Writer) Now() int64 { return w.clock.Now() }
 
 // Record queues e. If its At is zero it is set to the clock's reading, under the lock that
-// orders the lines. It never waits for the disk: an event that finds the queue full is dropped
-// and counted, and a gap stands in its place. After Close it does nothing.
-func (w *Writer) Record(e Event) {
+// orders the lines; the events of a node's direct decisions share the reading before them. It never
+// waits for the disk: an event that finds the queue full is dropped and counted, and a gap stands
+// in its place. After Close it does nothing.
+func (w *Writer) Record(e Event) { w.record(&e) }
+
+func (w *Writer) record(e *Event) {
 	w.mu.Lock()
 	before := w.queued
-	queued := w.enqueueLocked(&e)
+	queued := w.enqueueLocked(e)
 	wake := before < batchBytes && w.queued >= batchBytes || before == 0 && queued
 	w.mu.Unlock()
 	if wake {
@@ -187,10 +200,17 @@ func (w *Writer) enqueueLocked(e *Event) bool {
 	case q.lost > 0 && w.dir != nil: // the gap ends the file, so it lasts until the next boundary
 		w.dropLocked()
 		return false
+	case e.At == 0 && w.lastAt != 0 && sharesReading(e.Kind):
+		e.At = w.lastAt
 	case e.At == 0:
 		e.At = w.clock.Now()
 	}
+	w.lastAt = max(w.lastAt, e.At)
 	start := len(q.lines)
+	// A queue of many small files would hold a chunk for each.
+	if start >= keptBytes/2 && cap(q.lines) < len(chunk{}) && w.rotateAt >= chunkBytes {
+		q.lines = append(chunks.Get().(*chunk)[:0], q.lines...)
+	}
 	if q.lost > 0 {
 		q.lines = appendGap(q.lines, e.At, q.lost)
 	}
@@ -207,14 +227,20 @@ func (w *Writer) enqueueLocked(e *Event) bool {
 	q.events++
 	q.gaps, q.lost = q.gaps+q.lost, 0
 	q.entries = q.entries || e.Kind == KindEntry
-	if w.dir != nil && w.recorded >= w.rotateAt {
+	if w.recorded >= w.rotateAt {
 		w.requestRotationLocked()
 	}
 	if len(q.lines) >= chunkBytes {
 		w.sealLocked(nil)
-		q.lines = make([]byte, 0, chunkBytes+MaxLine)
 	}
 	return true
+}
+
+// sharesReading reports whether a node records the kind for each direct decision. Such events follow
+// their entry, which is recorded after it was applied, so they need no clock reading of their own.
+// A reading is a system call, and would cost more than the rest of the event.
+func sharesReading(k Kind) bool {
+	return k == KindDecision || k == KindCharge || k == KindReject || k == KindConfirm
 }
 
 func (w *Writer) dropLocked() {

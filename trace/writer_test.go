@@ -95,6 +95,23 @@ func TestWhatIsRecordedIsRead(t *testing.T) {
 	}
 }
 
+func TestDecisionsShareTheReadingOfTheirEntry(t *testing.T) {
+	path, w := create(t, "a.jsonl")
+	for _, e := range []Event{{Kind: KindEntry}, {Kind: KindDecision}, {Kind: KindPropose, At: 1},
+		{Kind: KindCharge}, {Kind: KindEntry}, {Kind: KindReject}} {
+		w.Record(e)
+	}
+	if err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+	events, _ := content(t, path)
+	for i, want := range []int64{2, 2, 1, 2, 3, 3} {
+		if events[i].At != want {
+			t.Errorf("got %+v, want at %d", events[i], want)
+		}
+	}
+}
+
 func TestCreateRefuses(t *testing.T) {
 	dir, there := t.TempDir(), write(t, "there.jsonl", "")
 	edit := func(f func(*Event)) Event { h := nodeHeader; f(&h); return h }

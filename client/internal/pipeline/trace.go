@@ -1,8 +1,10 @@
 package pipeline
 
 import (
+	"slices"
 	"time"
 
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/direct"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
@@ -31,18 +33,19 @@ func (p *Pipeline) traceGiveUp(id direct.ItemID) {
 
 // admissionTrace records the admissions of one batch. A nil admissionTrace records nothing.
 type admissionTrace struct {
-	sink   trace.Sink
-	terms  *Terms
-	common trace.Event // the fields that all admissions share
-	items  direct.ItemReader
-	parts  []direct.Part // of the current item
+	sink  trace.Sink
+	terms *Terms
+	event trace.Event      // the last one; the next differs only in the fields of its part
+	cost  []budget.Credits // of event, so that equal costs are formatted once
+	items direct.ItemReader
+	parts []direct.Part // of the current item
 }
 
 func (p *Pipeline) newAdmissionTrace(b *batch, a *attempt, now lease.Reading) *admissionTrace {
 	if p.cfg.Sink == nil {
 		return nil
 	}
-	t := &admissionTrace{sink: p.cfg.Sink, terms: b.terms, common: trace.Event{
+	t := &admissionTrace{sink: p.cfg.Sink, terms: b.terms, event: trace.Event{
 		Kind: trace.KindBatchAdmit, At: now.Mono, Session: uint64(p.cfg.Session), Serial: b.serial,
 		Attempt: a.number, Elapsed: int64(a.response.Elapsed)}}
 	t.items.Reset(string(b.encoded))
@@ -62,13 +65,18 @@ func (t *admissionTrace) record(index int, ttl, life time.Duration) {
 		return
 	}
 	for i, part := range t.parts {
-		e, of := t.common, &t.terms.budgets[part.Session]
-		e.Item, e.Part, e.Count = int64(index), int64(i), int64(len(t.parts))
-		e.TTL, e.Life, e.Costs = int64(ttl), int64(life), direct.TraceCosts(of.Limits, part.Cost)
-		e.Key, e.Labels = direct.TraceKey(part.Key)
+		e, of := &t.event, &t.terms.budgets[part.Session]
+		var session uint64
 		if part.Session != 0 {
-			e.PartSession = uint64(of.ID)
+			session = uint64(of.ID)
 		}
-		t.sink(e)
+		if session != e.PartSession || !slices.Equal(t.cost, part.Cost) {
+			e.PartSession, e.Costs = session, direct.TraceCosts(of.Limits, part.Cost)
+			t.cost = append(t.cost[:0], part.Cost...)
+		}
+		e.Item, e.Part, e.Count = int64(index), int64(i), int64(len(t.parts))
+		e.TTL, e.Life = int64(ttl), int64(life)
+		e.Key, e.Labels = direct.TraceKey(part.Key)
+		t.sink(*e)
 	}
 }
