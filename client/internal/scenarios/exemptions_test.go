@@ -13,13 +13,14 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/jepsen-lite/hosts"
 	"github.com/leased-io/leased/trace"
 )
 
 var exemptionSeeds = flag.Uint64("exemptions.seeds", 2, "number of runs of TestHonestExemptions")
 
 // TestHonestExemptions changes modes and cuts a client's link at random. The checker must find the
-// evidence for every shadow and fail-open admission.
+// evidence for every shadow and fail-open admission, also from a checkpoint on.
 func TestHonestExemptions(t *testing.T) {
 	var shadowed, failedOpen int64
 	for seed := range *exemptionSeeds {
@@ -37,6 +38,9 @@ func TestHonestExemptions(t *testing.T) {
 		}
 		if r.Verdict != twin.Valid {
 			t.Errorf("seed %d: %q", seed, r.Summary())
+		}
+		if err := hosts.VerifySuffix(files, seed, twin.Options{}); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
 		}
 		shadowed, failedOpen = shadowed+r.Shadow, failedOpen+r.FailOpen
 	}

@@ -32,7 +32,7 @@ var verdictMutants = []Mutant{
 		Name: "checker-trusts-unknown-sessions", Rule: "Books", By: Tested,
 		Means: "the trace checker skips the sessions of a cluster that no file shows",
 		Test:  exemptionsTest,
-		Edits: []Edit{{"spec/twin.model.skipOtherCluster", Body, "p.elsewhere++"}},
+		Edits: []Edit{{"spec/twin.model.skipOtherCluster", Body, "return"}},
 	},
 	{
 		Name: "checker-hides-what-is-unchecked", Rule: "Books", By: Tested,

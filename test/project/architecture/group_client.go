@@ -98,6 +98,6 @@ var clientRows = []Row{
 		Purpose: "reservation scenarios that run against every coordinator",
 		Imports: "client core/budget",
 		Tests: "client/admin client/internal/fake client/internal/machine client/llm/dialect " +
-			"core/access gateway internal/testing/testcluster node spec/twin test/provider " +
-			"trace"},
+			"core/access gateway internal/testing/testcluster node spec/twin " +
+			"test/jepsen-lite/hosts test/provider trace"},
 }
