@@ -125,7 +125,7 @@ func TestUnrecordedReturnOfSlots(t *testing.T) {
 	})
 }
 
-// TestRenewedSlotsAreNotHeldTwice: a holder that keeps a lease beside its renewal exceeds the bound.
+// TestRenewedSlotsAreNotHeldTwice: keeping a lease beside its renewal exceeds the bound.
 func TestRenewedSlotsAreNotHeldTwice(t *testing.T) {
 	checkBound(t, AtMostL, "60 slots", func(w *world, excess int64) {
 		p := w.putPolicy(slotsOf(30), 0)
