@@ -58,7 +58,8 @@ func TestTraceDirHasAdmissionsWithinASecond(t *testing.T) {
 				time.Sleep(time.Second)
 				synctest.Wait()
 				if got, _ := admissions(t, onlyTraceFile(t, dir)); got != want || want == 0 {
-					t.Fatalf("outage %v, burst %d: the file has %d admissions, want %d", outage, burst, got, want)
+					t.Fatalf("outage %v, burst %d: the file has %d admissions, want %d",
+						outage, burst, got, want)
 				}
 			}
 		}

@@ -214,6 +214,7 @@ func (d *directory) logLoss(lost int64, closing bool) {
 	if d.failure != nil {
 		cause = d.failure.Error()
 	}
-	d.log.Warn("trace events are being lost", "dir", d.path, "lost", lost-d.loggedLost, "error", cause)
+	d.log.Warn("trace events are being lost", "dir", d.path,
+		"lost", lost-d.loggedLost, "error", cause)
 	d.loggedAt, d.loggedLost, d.failure = time.Now(), lost, nil
 }

@@ -428,7 +428,8 @@ func TestConcurrentRecordersLoseNothingAcrossFiles(t *testing.T) {
 	events, _ := r.read()
 	if err != nil || len(events) != goroutines*each || len(r.files()) < 4 ||
 		!slices.IsSortedFunc(events, func(a, b Event) int { return int(a.At - b.At) }) {
-		t.Errorf("got %d events in %v, %v; want %d in order", len(events), r.files(), err, goroutines*each)
+		t.Errorf("got %d events in %v, %v; want %d in order",
+			len(events), r.files(), err, goroutines*each)
 	}
 }
 
@@ -449,7 +450,8 @@ func TestOpenStream(t *testing.T) {
 			return gaps, reader.Continues(), err
 		}
 		for want, paths := range [][]string{{f[0], f[1]}, {f[0], f[2]}} {
-			if gaps, continues, err := read(paths...); gaps != want || !continues || !errors.Is(err, io.EOF) {
+			gaps, continues, err := read(paths...)
+			if gaps != want || !continues || !errors.Is(err, io.EOF) {
 				t.Errorf("%v: got %d gaps, continues %v, %v; want %d", paths, gaps, continues, err, want)
 			}
 		}

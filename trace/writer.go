@@ -236,9 +236,9 @@ func (w *Writer) enqueueLocked(e *Event) bool {
 	return true
 }
 
-// sharesReading reports whether a node records the kind for each direct decision. Such events follow
-// their entry, which is recorded after it was applied, so they need no clock reading of their own.
-// A reading is a system call, and would cost more than the rest of the event.
+// sharesReading reports whether a node records the kind for each direct decision. Such events
+// follow their entry, which is recorded after it was applied, so they need no clock reading of
+// their own. A reading is a system call, and would cost more than the rest of the event.
 func sharesReading(k Kind) bool {
 	return k == KindDecision || k == KindCharge || k == KindReject || k == KindConfirm
 }
