@@ -20,8 +20,8 @@
 //
 // Memory holds what is alive (limits, sessions, leases, open windows), one entry per node file and
 // one event per fleet file, however long the trace is. What ended is remembered for
-// Options.Horizon of cluster time more. The leases that a process says it took, but never says are
-// over, are kept until its file ends.
+// Options.Horizon of cluster time more, except in a long trace: see fold.go and coalesce.go. The
+// leases that a process says it took, but never says are over, are kept until its file ends.
 //
 // Three steps of the specification are silent, since nothing records them: time passes; a holder
 // stops using a lease without a word; and an answer, a denial among them, is lost. What a file

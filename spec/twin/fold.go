@@ -17,6 +17,8 @@ const (
 	minFold = 2048
 	// maxEndedSessions are remembered after a fold, beside those that have leases.
 	maxEndedSessions = 4096
+	// maxFoldedSpends bounds the admissions that a folded timed lease keeps for later reports.
+	maxFoldedSpends = 4
 )
 
 // folding schedules the folds.
@@ -120,6 +122,7 @@ func (m *model) isPast(g *lease) bool {
 // fold forgets a finished lease before its window or its term is over.
 func (m *model) fold(g *lease) {
 	if g.timed != nil {
+		g.timed.mergeSpent(maxFoldedSpends)
 		for i := range g.timed.term.last {
 			l := &g.timed.term.last[i]
 			if _, comparable := on(m.entry.now().after, l.clock); !comparable {

@@ -186,7 +186,7 @@ func (m *model) charge(s *session, l *limit, from *lease, at *Located, companion
 func (m *model) newLease(id uint64, s *session, l *limit, at *Located) *lease {
 	e := &at.Event
 	a := l.account(e.Key)
-	g := &lease{id: id, session: s, limit: l, key: e.Key, account: a, amount: e.Amount, rest: e.Amount,
+	g := &lease{id: id, session: s, limit: l, key: a.key, account: a, amount: e.Amount, rest: e.Amount,
 		window: e.Window, ends: m.T + e.TTL, leaseDetails: &leaseDetails{lastLimit: m.lastLimit,
 			bound: l.leaseBound(e.Key), granted: m.pools.keepEvent(at), born: m.entry.now()}}
 	m.leases[id] = g

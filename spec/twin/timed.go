@@ -186,12 +186,23 @@ func (t *timed) noteSpent(elapsed, n int64, capacity int) {
 		return
 	}
 	if len(list) >= capacity {
-		t.spent = expiries{}
-		for i, s := range list {
-			t.spent.add(list[i-i%2].at, s.n)
-		}
+		t.mergeSpent(capacity / 2)
 	}
 	t.spent.add(elapsed, n)
+}
+
+// mergeSpent merges neighbouring admissions until at most n are left. Each then counts as made with
+// the first of its group.
+func (t *timed) mergeSpent(n int) {
+	list := t.spent.list
+	if len(list) <= n {
+		return
+	}
+	group := (len(list) + n - 1) / n
+	t.spent = expiries{list: make([]expiry, 0, n)}
+	for i, s := range list {
+		t.spent.add(list[i-i%group].at, s.n)
+	}
 }
 
 // reportedTruly checks that the holder of a timed lease has reported no credit as spent before it
