@@ -2,8 +2,9 @@
 // how much that is each second, and how few RPCs its decisions have needed. Start several: together
 // they stay within the budget. The arguments are API addresses; the default is that of leased dev.
 //
-//	leased dev
-//	go run ./examples/embed -duration 3s
+//	leased dev --trace-dir traces
+//	go run ./examples/embed -duration 3s -trace-dir traces
+//	leased trace check traces
 package main
 
 import (
@@ -21,14 +22,22 @@ import (
 	"github.com/leased-io/leased/trace"
 )
 
+var (
+	budget    = flag.String("budget", "llm", "name of the budget")
+	key       = flag.String("key", "", "account key in a keyed budget")
+	traceDir  = flag.String("trace-dir", "", "record a trace in this `directory`, in rotated files")
+	traceFile = flag.String("trace", "", "record a trace in this one `file`, NAME.jsonl")
+	duration  = flag.Duration("duration", 0, "stop after this time (default: at Ctrl-C)")
+)
+
 func main() {
-	budget := flag.String("budget", "llm", "name of the budget")
-	key := flag.String("key", "", "account key in a keyed budget")
-	record := flag.String("trace", "", "record a trace of the limiter in this file, NAME.jsonl")
-	duration := flag.Duration("duration", 0, "stop after this time (default: at Ctrl-C)")
 	flag.Parse()
 	if *duration < 0 {
 		fmt.Fprintf(os.Stderr, "embed: -duration is %s: it must not be negative\n", *duration)
+		os.Exit(2)
+	}
+	if *traceDir != "" && *traceFile != "" {
+		fmt.Fprintln(os.Stderr, "embed: -trace-dir and -trace are both set: use only one")
 		os.Exit(2)
 	}
 	endpoints := flag.Args()
@@ -37,19 +46,17 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, endpoints, *budget, *key, *record, *duration); err != nil {
+	if err := run(ctx, endpoints); err != nil {
 		fmt.Fprintln(os.Stderr, "embed:", err)
 		os.Exit(1)
 	}
 }
 
-func run(
-	ctx context.Context, endpoints []string, budget, key, record string, duration time.Duration,
-) (err error) {
-	var options []client.Option
-	if record != "" { // 'leased trace check' judges it together with the traces of the nodes
-		header := trace.Event{Run: "default", Role: trace.RoleFleet, Recorder: filepath.Base(record)}
-		w, err := trace.Create(record, header, trace.SystemClock())
+func run(ctx context.Context, endpoints []string) (err error) {
+	options := []client.Option{client.WithTraceDir(*traceDir)} // "" records nothing
+	if *traceFile != "" {
+		header := trace.Event{Run: "default", Role: trace.RoleFleet, Recorder: filepath.Base(*traceFile)}
+		w, err := trace.Create(*traceFile, header, trace.SystemClock())
 		if err != nil {
 			return err
 		}
@@ -65,13 +72,13 @@ func run(
 		defer cancel()
 		err = errors.Join(err, c.Close(ctx))
 	}()
-	l, err := c.Limiter(ctx, budget, client.WithKey(key))
+	l, err := c.Limiter(ctx, *budget, client.WithKey(*key))
 	if err != nil {
 		return err
 	}
-	if duration > 0 {
+	if *duration > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, duration)
+		ctx, cancel = context.WithTimeout(ctx, *duration)
 		defer cancel()
 	}
 	return spend(ctx, l)
