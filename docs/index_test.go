@@ -39,6 +39,8 @@ func TestCommonQuestionsAreWithinTwoLinks(t *testing.T) {
 		t.Error("the README does not link to the index")
 	}
 	for _, c := range []struct{ question, answer string }{
+		{"How do I run three nodes on a laptop?", `leased dev`},
+		{"How do I check that my limits held yesterday?", `leased trace check \w+ --from`},
 		{"Can I run it in two regions?", `(two|several) regions`},
 		{"Can I test a limit on last week's traffic?", `leased replay -f`},
 		{"What hardware do I need for 20,000 requests a second?", `# Sizing .*20,000`},

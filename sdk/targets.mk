@@ -74,7 +74,7 @@ sdk-batch: $(PYTHON_SDKS) $(TYPESCRIPT_CLIENT) build ## run 100,000 waiting call
 	$(SDK_ENV) go test -tags sdkclients -count=1 -timeout 1h -v -run TestBatchJobs ./test/e2e/sdkclients
 
 .PHONY: packages-check
-packages-check: $(PYTHON_SDKS) $(TYPESCRIPT_TOOLS) build ## install the wheels and npm packages without Go, and run the README's examples
+packages-check: $(PYTHON_SDKS) $(TYPESCRIPT_TOOLS) build ## install the wheels and npm packages without Go, and run the installation guide's examples
 	cd sdk/python && $(SDK_ENV) python3 -m pytest -q -rP backend/tests
 
 SDK_FLAGS := $(call unoptimized,github.com/openai github.com/anthropics google.golang.org/genai)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"text/template"
 )
@@ -19,9 +20,8 @@ const (
 	tableBegin = "<!-- begin of the table that `make charts` generates -->\n"
 	tableEnd   = "<!-- end of the generated table -->\n"
 
-	// The results that do not come from make bench are recorded in these files.
-	efficiencyFile = "test/properties/efficiency/results.tsv"
-	failoverFile   = "docs/internals/verification.md"
+	// failoverFile records the failover times, which do not come from make bench.
+	failoverFile = "docs/internals/verification.md"
 )
 
 //go:embed readme.md.tmpl
@@ -33,11 +33,19 @@ var sizingTemplate string
 // withTable returns a hand-written page with its table generated from the recorded results.
 func (r results) withTable(root, file, tableTemplate string) ([]byte, error) {
 	table, err := r.execute(tableTemplate, template.FuncMap{
-		"efficiency": func(workload string) ([]string, error) {
-			return recordedRow(filepath.Join(root, efficiencyFile), "\t", workload)
-		},
 		"failover": func(fault string) ([]string, error) {
-			return recordedRow(filepath.Join(root, failoverFile), "|", fault)
+			return recordedRow(filepath.Join(root, failoverFile), fault)
+		},
+		"rounded": func(benchmark, metric string) (string, error) {
+			v, err := r.value(benchmark, metric)
+			if strings.HasSuffix(metric, "/s") {
+				return grouped(twoDigits(v)), err
+			}
+			return human(twoDigits(v), metric), err
+		},
+		"seconds": func(text string) (string, error) {
+			v, err := strconv.ParseFloat(strings.TrimSuffix(text, " s"), 64)
+			return grouped(twoDigits(v)) + " s", err
 		},
 	})
 	if err != nil {
@@ -55,14 +63,20 @@ func (r results) withTable(root, file, tableTemplate string) ([]byte, error) {
 	return slices.Concat(before, []byte(tableBegin), table, []byte(tableEnd), after), nil
 }
 
-// recordedRow returns the columns of the first row of a table whose first column is name.
-func recordedRow(file, separator, name string) ([]string, error) {
+// twoDigits rounds v to two significant digits.
+func twoDigits(v float64) float64 {
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'e', 1, 64), 64) // always a number
+	return rounded
+}
+
+// recordedRow returns the columns of the first Markdown table row whose first column is name.
+func recordedRow(file, name string) ([]string, error) {
 	data, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
 	for line := range strings.Lines(string(data)) {
-		columns := strings.Split(strings.TrimPrefix(line, separator), separator)
+		columns := strings.Split(strings.TrimPrefix(line, "|"), "|")
 		for i := range columns {
 			columns[i] = strings.TrimSpace(columns[i])
 		}

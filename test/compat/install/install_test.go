@@ -114,6 +114,7 @@ func program(t *testing.T) []byte {
 
 import (
 	"context"
+	"fmt"
 
 	"` + path + `/client"
 )

@@ -10,12 +10,11 @@
 //	<!-- varies: REGEXP -->     before a text block: any match of REGEXP equals any other match
 //	<!-- not run: REASON -->    before an sh block: skip it
 //	<!-- prints: REGEXP -->     before commands: their output is not shown, and matches REGEXP
-//
-// Python and Go blocks run too: the former with python, the latter as the body of a function.
+//	<!-- body of: FILE -->      before a go block: it is the body of a function in FILE, which
+//	                            the page's commands run
 package tutorial
 
 import (
-	"fmt"
 	"os"
 	"regexp"
 	"strings"
@@ -33,22 +32,10 @@ type step struct {
 }
 
 var fencedBlock = regexp.MustCompile(
-	"(?m)^(?:<!-- (varies|not run|prints): (.+) -->\n)?```(\\w*)\n((?s:.*?))^```$")
+	"(?m)^(?:<!-- (varies|not run|prints|body of): (.+) -->\n)?```(\\w*)\n((?s:.*?))^```$")
 
-// runners has the shell commands that run a block, by its language. %s is the block.
-var runners = map[string]string{
-	"sh":     "%s",
-	"python": "python - <<'EOF'\n%sEOF\n",
-	"go": `cat >"$TMPDIR/main.go" <<'EOF'
-package main
-import ("context"; "github.com/leased-io/leased/client")
-func main() { if err := run(context.Background()); err != nil { panic(err) } }
-func run(ctx context.Context) error {
-%s}
-EOF
-go run "$TMPDIR/main.go"
-`,
-}
+// root is the repository, as seen from this directory.
+const root = "../../.."
 
 // parseSteps returns the steps of a page.
 func parseSteps(t *testing.T, page string) (steps []step) {
@@ -59,8 +46,13 @@ func parseSteps(t *testing.T, page string) (steps []step) {
 		directive, language, text := group(1), group(3), group(4)
 		line := strings.Count(page[:m[6]], "\n") + 1
 		switch {
-		case runners[language] != "" && directive != "not run":
-			s := step{line: line, commands: fmt.Sprintf(runners[language], text)}
+		case directive == "body of":
+			if !hasFunctionBody(readFile(t, root+"/"+group(2)), text) {
+				t.Fatalf("line %d: no function in %s has this body", line, group(2))
+			}
+			steps = append(steps, step{line: line, commands: "test -f " + group(2) + "\n"})
+		case language == "sh" && directive != "not run":
+			s := step{line: line, commands: text}
 			if directive == "prints" {
 				s.prints = regexp.MustCompile(group(2))
 			}
@@ -77,6 +69,13 @@ func parseSteps(t *testing.T, page string) (steps []step) {
 		}
 	}
 	return steps
+}
+
+// hasFunctionBody reports whether body, indented, is the whole body of a function in source.
+func hasFunctionBody(source, body string) bool {
+	indented := regexp.MustCompile(`(?m)^.`).ReplaceAllString(body, "\t$0")
+	function := regexp.MustCompile(`(?m)^func .* {\n` + regexp.QuoteMeta(indented) + `}$`)
+	return function.MatchString(source)
 }
 
 // matches reports whether got is the output that the page shows.
@@ -114,15 +113,26 @@ func untestedBlocks(t *testing.T, page string) int {
 }
 
 func TestEveryREADMEBlockIsRun(t *testing.T) {
-	readme := readFile(t, "../../../README.md")
+	readme := readFile(t, root+"/README.md")
 	if n := untestedBlocks(t, readme); n != 0 {
-		t.Fatalf("no test runs %d of the README's blocks: see runners", n)
+		t.Fatalf("no test runs %d of the README's blocks: see the package comment", n)
 	}
 	for _, block := range []string{
-		"```js\nx\n```\n", "<!-- not run: slow -->\n```sh\nx\n```\n", "  ```sh\n  x\n  ```\n",
+		"```go\nx\n```\n", "<!-- not run: slow -->\n```sh\nx\n```\n", "  ```sh\n  x\n  ```\n",
 	} {
 		if n := untestedBlocks(t, readme+block); n != 1 {
 			t.Errorf("with %q: got %d untested blocks, want 1", block, n)
+		}
+	}
+}
+
+func TestFunctionBodyMustMatchExactly(t *testing.T) {
+	const source = "func f() {\n\ta()\n\n\tb()\n}\n"
+	for body, want := range map[string]bool{
+		"a()\n\nb()\n": true, "a()\n": false, "b()\n": false, "a()\n\nc()\n": false,
+	} {
+		if got := hasFunctionBody(source, body); got != want {
+			t.Errorf("body %q: got %t, want %t", body, got, want)
 		}
 	}
 }

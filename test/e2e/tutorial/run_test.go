@@ -25,7 +25,6 @@ var (
 )
 
 const (
-	root = "../../.."
 	// pageTimeout turns a hang into a failure. It includes compiling with a cold cache.
 	pageTimeout = 5 * time.Minute
 	// freshTimeout also allows for "make test".
@@ -36,10 +35,16 @@ const (
 var ports = []int{7101, 7102, 7103, 7104, 7201, 7202, 7203, 7204, 7301, 7302, 7303, 7304,
 	8080, 8081, 8082, 8083, 8090, 8091, 8092}
 
-// prelude makes the scratch directory stand in for a clone: go runs in the repository, where its
-// build cache is valid, but writes bin/ to the scratch directory. A real clone needs no help.
+// prelude makes the scratch directory stand in for a clone: go builds in the repository, where its
+// build cache is valid, but writes bin/ to the scratch directory, and "go run PACKAGE" runs there.
+// A real clone needs no help.
 const prelude = `set -e
-[ -e go.mod ] || go() { command go -C "$REPOSITORY" "${@/#bin\//$PWD/bin/}"; }
+[ -e go.mod ] || go() {
+  case $1 in
+    run) go build -o bin/ "$2" && "bin/${2##*/}" "${@:3}" ;;
+    *) command go -C "$REPOSITORY" "${@/#bin\//$PWD/bin/}" ;;
+  esac
+}
 `
 
 func TestTutorials(t *testing.T) {
@@ -135,7 +140,7 @@ func checkREADME(t *testing.T, clone string) {
 	}
 }
 
-// examples runs the example programs that no page runs, against a limit of one request per key.
+// examples runs the example programs and flags that no page runs, against a limit of one request per key.
 const examples = `go build -o bin/ ./examples/embed ./examples/handler
 PATH="$PWD/bin:$PATH"
 cd "$(mktemp -d)"
@@ -146,10 +151,11 @@ handler 127.0.0.1:7101 >handler.log 2>&1 &
 until curl -s 127.0.0.1:8081; do kill -0 $!; sleep 0.1; done
 curl -s -H 'Api-Key: ann' 127.0.0.1:8081 | grep hello
 curl -s -H 'Api-Key: ann' 127.0.0.1:8081 | grep '"status":429'
-embed -budget users -key bob 127.0.0.1:7101 >embed.log 2>&1 &
+embed -budget users -key bob -trace embed.jsonl 127.0.0.1:7101 >embed.log 2>&1 &
 until grep -s '^1 admitted' embed.log; do kill -0 $!; sleep 0.1; done
 kill $(jobs -p)
 wait
+grep '"kind":"end"' embed.jsonl
 `
 
 // runSteps runs steps in one shell, in dir, and returns the output of each.

@@ -1,4 +1,4 @@
-"""Installs the packages as a user without Go does, and runs the README's programs."""
+"""Installs the packages as a user without Go does, and runs the manual's first programs."""
 
 import os
 import re
@@ -51,9 +51,8 @@ class Sandbox:
         self.run("npm", "install", "--offline", "--ignore-scripts", file)
 
     def program(self, language):
-        """Return the command that runs the first program of the README or installation guide."""
-        source = "README.md" if language == "python" else "docs/start/installation.md"
-        page = (ROOT / source).read_text()
+        """Return the command that runs the first program of the installation guide."""
+        page = (ROOT / "docs/start/installation.md").read_text()
         code = re.search(rf"^```{language}\n(.*?)^```", page, re.M | re.S)[1]
         assert len(code.splitlines()) <= 5
         client = "python" if language == "python" else "typescript"
@@ -65,7 +64,7 @@ class Sandbox:
         return interpreter, name
 
     def cold_start(self, language):
-        """Run the README's program as a new user, and return the seconds that it took."""
+        """Run the first program as a new user, and return the seconds that it took."""
         command, began = self.program(language), time.monotonic()
         assert self.run(*command, HOME=tempfile.mkdtemp(dir=self.root)).lower() == "true 59"
         seconds = time.monotonic() - began
