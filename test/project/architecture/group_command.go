@@ -23,7 +23,7 @@ var commandRows = []Row{
 			"internal/agent/throttlekit internal/base/browserguard internal/cluster/certs " +
 			"internal/limiter/wallet internal/llm/gatewayconfig internal/llm/journal " +
 			"internal/llm/prices/importer internal/ops/daemon internal/ops/keycsv " +
-			"internal/ops/nodeproc internal/ops/plan lease node trace",
+			"internal/ops/nodeproc internal/ops/plan node trace",
 		Tests: "client/tracing cmd/leased/internal/accesscmd cmd/leased/internal/budgetcmd " +
 			"cmd/leased/internal/clitest internal/agent/envoy " +
 			"internal/agent/throttlekit/throttlekitv1 internal/testing/testcluster " +
@@ -61,7 +61,7 @@ var commandRows = []Row{
 		Purpose: "`leased dev`: supervises local node processes behind fixed addresses",
 		Imports: "budget client client/admin cmd/leased/internal/cli cmd/leased/internal/display " +
 			"core/budget internal/agent internal/ops/daemon internal/ops/keycsv " +
-			"internal/ops/nodeproc internal/ops/plan lease trace",
+			"internal/ops/nodeproc internal/ops/plan trace",
 		Tests: "cmd/leased/internal/clitest internal/testing/testcluster"},
 	{Package: "cmd/leased/internal/toolcmd",
 		Purpose: "the commands `demo`, `bench` and `trace`",
