@@ -120,11 +120,11 @@ func (m *model) beginBatch(at *Located) *Violation {
 	}
 	var v *Violation
 	switch known := &s.batches; {
-	case s.process == nil || !s.process.tellsAll() || s.partial && known.sentFloor == 0:
+	case s.process == nil || !s.process.tellsAll() || s.mayLackBatches() && known.sentFloor == 0:
 	case e.Floor > known.sentFloor:
 		v = refuse("Batch", "Floor", "the batches of session %d below %d are confirmed; its client "+
 			"has confirmed those below %d", s.id, e.Floor, known.sentFloor)
-	case e.Serial > known.sentSerial && !s.partial:
+	case e.Serial > known.sentSerial && !s.mayLackBatches():
 		v = refuse("Batch", "Sent", "batch %d of session %d was not sent; the last one is %d", e.Serial,
 			s.id, known.sentSerial)
 	}

@@ -132,7 +132,7 @@ func (m *model) admitDirect(s *session, at *Located) (early bool, _ *Violation) 
 	case e.Part < d.admitted:
 		return false, refuse("AdmitDirect", "Once", "%s is admitted twice", id)
 	case e.Count != int64(len(d.parts)) || e.Part < 0 || e.Part >= e.Count ||
-		e.Part != d.admitted && !s.process.gap && (!s.partial || d.admitted > 0):
+		e.Part != d.admitted && !s.process.gap && (!s.mayLackBatches() || d.admitted > 0):
 		return false, refuse("AdmitDirect", "Parts", "part %d of %d of %s is admitted after %d; %d were "+
 			"granted", e.Part, e.Count, id, d.admitted, len(d.parts))
 	}

@@ -45,7 +45,7 @@ func (m *model) refundUnused(at *Located) *Violation {
 	case e.OK != (why == noRefusal) && (!g.mayBeLate(why) || e.OK && g.account == nil):
 		return refuse("Unused", "MayReturn", "the charge of %s to limit %d is refunded: %t; it is %s",
 			g.direct.id, e.Limit, e.OK, refusalNames[why])
-	case s.tells() && !s.partial && !b.gaveUp[e.Item]:
+	case s.tells() && !s.mayLackBatches() && !b.gaveUp[e.Item]:
 		v := refuse("Unused", "GivenUp", "%s is unused; its client has not given it up", g.direct.id)
 		if v := m.silent(s, v, at); v != nil {
 			return v

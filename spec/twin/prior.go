@@ -80,8 +80,12 @@ func (g *lease) precedesFile() bool {
 		return g.state == leaseOffered && s.mayLackAccept(g.id)
 	}
 	first := s.batches.firstFloor
-	return s.partial && s.process.late && (first == 0 || g.direct.id.serial < first)
+	return s.process.late && (first == 0 || g.direct.id.serial < first)
 }
+
+// mayLackBatches reports whether a session's earlier batches may be missing. A file that has the
+// session's first request for a lease may still lack those.
+func (s *session) mayLackBatches() bool { return s.partial || s.process.late }
 
 // outlives reports whether a reading is too late for a lifetime that began before p's first file.
 func (m *model) outlives(p *process, reading, life int64) bool {
