@@ -9,7 +9,9 @@ import (
 
 // limit is one life of a limit. A limit that is removed and created again has another number.
 type limit struct {
-	serial         uint64
+	serial uint64
+	// lineage is the first of the limits that have had its budget, metric and period without a pause.
+	lineage        uint64
 	budget, metric string
 	shape
 	kind   kind // what its kind does otherwise than others, and what it keeps for that
@@ -43,7 +45,7 @@ type limit struct {
 // newLimit returns the limit that an event brings into force, not yet in a window.
 func newLimit(at *Located) *limit {
 	e := &at.Event
-	l := &limit{serial: e.Limit, budget: e.Budget, metric: e.Metric, shape: shapeOf(e),
+	l := &limit{serial: e.Limit, lineage: e.Limit, budget: e.Budget, metric: e.Metric, shape: shapeOf(e),
 		amount: e.Amount, shares: e.Shares, blocked: e.Blocked, until: e.Until, at: *at}
 	l.kind = kindOf(l)
 	return l
@@ -213,6 +215,11 @@ func (m *model) putLimit(l *limit, e *trace.Event) *Violation {
 	l.heir = heir{m: m, began: m.T, before: m.generationsOf(name), late: m.lastCharge[name]}
 	l.enters()
 	l.born = l.opened
+	for _, old := range m.entry.removed {
+		if (debtor{old.budget, old.metric, old.per}).names(l) {
+			l.lineage = min(l.lineage, old.lineage)
+		}
+	}
 	m.lastLimit = e.Limit
 	m.limits[l.serial] = l
 	m.inForce = append(m.inForce, l)
@@ -410,7 +417,7 @@ func (m *model) removeLimit(l *limit, e *trace.Event) *Violation {
 	}
 	m.graves[g] = max(m.graves[g], until)
 	delete(m.limits, l.serial)
-	l.gone = true
+	l.gone, m.entry.removed = true, append(m.entry.removed, l)
 	m.inForce = slices.DeleteFunc(m.inForce, func(other *limit) bool { return other == l })
 	m.changes[l.budget]++
 	if m.budgets[l.budget]--; m.budgets[l.budget] == 0 {

@@ -18,6 +18,7 @@ type entry struct {
 	replaying *session // a retry is being answered, and was not told all leases
 	granting  *session // the event before was a grant to it
 	unowed    []unowed
+	removed   []*limit
 	batch     batchEntry
 
 	// proposal is when its leader had read its stamp and not yet appended it; Line 0: not

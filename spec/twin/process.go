@@ -259,8 +259,8 @@ func (c *checker) firstDoubt(err error) error {
 	return err
 }
 
-// afterNodes reports whether what p waits for happened after all that the nodes' files hold, by
-// the clock that they share: other nodes, whose files are not there, may have gone on.
+// afterNodes reports whether what p waits for may have happened after all that the nodes' files
+// hold: other nodes, whose files are not there, may have gone on.
 func (c *checker) afterNodes(p *process) bool {
 	last, known := int64(0), false
 	for _, r := range c.replicas {
@@ -268,7 +268,10 @@ func (c *checker) afterNodes(p *process) bool {
 			last, known = max(last, r.last), true
 		}
 	}
-	return known && p.head.Event.At > last
+	if !known { // recording may have been switched off on the nodes first
+		return p.header.Stream != "" && !isUse(p.head.Event.Kind)
+	}
+	return p.head.Event.At > last
 }
 
 // inVain is the violation of a process that waits for what the log does not have.

@@ -182,10 +182,12 @@ func (m *model) isAmbiguous(of debtor) bool {
 // the newest limit that the holder can know of; a later one only reuses a name.
 func (m *model) markRemovedDebts(s *session, l *limit, lastLimit uint64) {
 	for of, d := range s.debts {
+		// The holder may have forgiven the debt while no limit had its name.
+		inherits := func(o *limit) bool { return of.names(o) && (o.lineage <= d.serial || d.serial == 0 && o == l) }
 		isOwed := func(o *limit) bool {
-			return o.serial == d.serial || of.names(o) && o.serial <= lastLimit
+			return o.serial == d.serial || inherits(o) && o.serial <= lastLimit
 		}
-		if !of.names(l) && !slices.ContainsFunc(m.inForce, isOwed) {
+		if !inherits(l) && !slices.ContainsFunc(m.inForce, isOwed) {
 			d.removed = true
 			s.debts[of] = d
 		}

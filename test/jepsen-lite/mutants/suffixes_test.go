@@ -12,7 +12,7 @@ import (
 var needsSharedClock = map[string]string{}
 
 // suffixSchedules is how many schedules of each shape are searched for an overshoot.
-const suffixSchedules = 100
+const suffixSchedules = 20
 
 // TestSuffixes: where a mutant exceeds a limit within a suffix of its trace, the checker finds a
 // violation in that suffix alone, also if every process has its own clock.

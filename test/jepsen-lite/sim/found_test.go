@@ -22,6 +22,11 @@ func TestFound(t *testing.T) {
 			"late=67 legacy=true length=30s limits=requests:54/1s loss=37 odd=7 overload=246 " +
 			"patience=250ms queue=98 replicas=3 reserve=275 reshape=10s restore=16s seed=58 " +
 			"sleep=46 slow=25 suspend=1s upgrade=1ns",
+		// The holder forgave a debt while no limit had its name, and the checker expected it back.
+		"a debt outlives its limit": "change=7m0s crash=5m0s delete=10m0s drift=100000 dup=204 " +
+			"errands=15s exact=715 holders=4 insist=15s late=675 legacy=true length=22m0s " +
+			"limits=requests:3/1m0s,tokens:34/1m0s loss=54 odd=212 overload=63 patience=15s replicas=2 " +
+			"reserve=768 reshape=19m30s restore=8m30s seed=35 sleep=112 strange=2m30s upgrade=1ns",
 		// The simulated queue denied the retry of a request that was granted before the upgrade.
 		"a retry spans the upgrade": "blocking=true children=true delete=50s direct=1.25s " +
 			"drift=5000 dup=217 failover=1m12.5s holders=3 insist=1.25s legacy=true length=2m5s " +
