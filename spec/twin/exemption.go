@@ -29,7 +29,7 @@ type exemptions struct {
 type clientEvidence struct {
 	grants      recentGrants
 	modes       map[string]knownMode          // by budget, for keys without a session
-	unexplained map[string][2]*Located        // by budget: the first and latest shadow event that wait
+	unexplained map[string][2]*Located        // by budget: the first and latest waiting event
 	afterDenial map[string]*shadowAfterDenial // by budget
 	anchor      clockAnchor                   // of the latest grant
 
@@ -109,8 +109,8 @@ func (c *checker) concludeExemptions() {
 	}
 	r, x := c.report, &c.exemptions
 	if x.unrecordedMode {
-		r.unchecked("whether the budgets of the shadow admissions were in shadow mode, which nodes of " +
-			"release 0.4.0 and earlier do not record")
+		r.unchecked("whether the budgets of the shadow admissions were in shadow mode, which nodes " +
+			"of release 0.4.0 and earlier do not record")
 	}
 	if x.earlierMode {
 		r.unchecked("shadow admissions under a mode that ended before this period")

@@ -43,8 +43,8 @@ type knownMode struct {
 	at    int64
 }
 
-// setMode applies a KindMode event, of the log or of a checkpoint, from a node with that clock. Every
-// replica may repeat it.
+// setMode applies a KindMode event, of the log or of a checkpoint, from a node with that clock.
+// Every replica may repeat it.
 func (m *model) setMode(e *trace.Event, clock int) {
 	if m.modes.byBudget == nil {
 		m.modes = budgetModes{map[string]budgetMode{}, map[string][]string{}}
@@ -64,7 +64,8 @@ func (m *model) setMode(e *trace.Event, clock int) {
 // linkAncestors adds a budget to the descendants of each of its ancestors.
 func (m *model) linkAncestors(budget string) {
 	for _, ancestor := range m.families.line(budget) {
-		if below := m.modes.descendants[ancestor]; ancestor != budget && !slices.Contains(below, budget) {
+		below := m.modes.descendants[ancestor]
+		if ancestor != budget && !slices.Contains(below, budget) {
 			m.modes.descendants[ancestor] = append(below, budget)
 		}
 	}
@@ -183,7 +184,7 @@ func (m *model) rejectShadow(p *process, at *Located) {
 		m.exemptions.earlierMode = true
 	case !p.rejectedShadow:
 		p.rejectedShadow = true
-		m.report.unknown("%s claims shadow admissions on budget %q, but the nodes' files do not show it "+
-			"in shadow mode at that time", at.place(), e.Budget)
+		m.report.unknown("%s claims shadow admissions on budget %q, but the nodes' files do not show "+
+			"it in shadow mode at that time", at.place(), e.Budget)
 	}
 }

@@ -105,11 +105,17 @@ func accountName(budget, key string) string {
 	return fmt.Sprintf("%s, key %q", budget, key)
 }
 
+// inlineCeiling is the amount of a shared inline limit, whose requests carry their own amounts.
+const inlineCeiling = 1 << 52
+
 // formatUsage returns "80 of 100 requests", or "$0.80 of $1.00". The checker formats its own
 // numbers, because it shares no code with what it checks.
 func formatUsage(used, bound int64, metric string) string {
 	if metric == "microdollars" {
 		return formatDollars(used) + " of " + formatDollars(bound)
+	}
+	if bound >= inlineCeiling {
+		return grouped(used) + " " + metric
 	}
 	return grouped(used) + " of " + grouped(bound) + " " + metric
 }

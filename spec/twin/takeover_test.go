@@ -192,9 +192,9 @@ func TestAProcessLivesOn(t *testing.T) {
 		b.resign()
 		return r
 	}
-	judge := func(nodes, app *file) *Report {
+	judge := func(nodes, app *file, successor ...string) *Report {
 		t.Helper()
-		r, err := checkFiles(t, []*file{app, nodes}, Options{})
+		r, err := checkFiles(t, []*file{app, nodes}, Options{Successor: successor})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -215,12 +215,13 @@ func TestAProcessLivesOn(t *testing.T) {
 		"one too many of the old": {func(r runs) { overspend(r.app, r.old.id) }, Invalid, Valid},
 		"one too many of the new": {func(r runs) { overspend(r.app, r.own.id) }, Valid, Invalid},
 		"an own session unknown": {
-			func(r runs) { renumber(r.app, r.own, numberJump+150) }, Valid, Invalid},
+			func(r runs) { renumber(r.app, r.own, numberJump+150) }, Unknown, Invalid},
 		"an old session unknown": {func(r runs) { renumber(r.app, r.old, 150) }, Invalid, Valid},
 	} {
 		r := record()
 		tt.plant(r)
-		before, after := judge(r.before, r.app), judge(r.after, r.app)
+		before := judge(r.before, r.app, write(t, t.TempDir(), []*file{r.after})...)
+		after := judge(r.after, r.app)
 		if before.Verdict != tt.before || after.Verdict != tt.after {
 			t.Errorf("%s: before %s (%v, %v), want %s; after %s (%v, %v), want %s", name,
 				before.Verdict, before.Violation, before.Reasons, tt.before,

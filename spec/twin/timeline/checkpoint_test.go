@@ -14,7 +14,8 @@ func TestTimelineFromACheckpoint(t *testing.T) {
 	const at, clusterTime = 900 * sec, 7000 * sec
 	for _, clientClock := range []string{"boot:1", "boot:2"} {
 		line := New([]File{
-			{Name: "n1", Recorder: "n1", Role: trace.RoleNode, Clock: "boot:1", First: at, Last: at + sec},
+			{Name: "n1", Recorder: "n1", Role: trace.RoleNode, Clock: "boot:1", First: at,
+				Last: at + sec},
 			{Name: "app", Recorder: "app", Role: trace.RoleFleet, Clock: clientClock, First: sec,
 				Last: at + sec}})
 		observe := func(file, role string, events ...trace.Event) {
