@@ -25,7 +25,7 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer c.Close(ctx) // returns unused credits
+	defer func() { _ = c.Close(ctx) }() // returns unused credits
 	llm, err := c.Limiter(ctx, "llm")
 	if err != nil {
 		return err

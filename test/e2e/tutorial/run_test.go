@@ -140,7 +140,8 @@ func checkREADME(t *testing.T, clone string) {
 	}
 }
 
-// examples runs the example programs and flags that no page runs, against a limit of one request per key.
+// examples runs the example programs and flags that no page runs, against a limit of one request
+// per key.
 const examples = `go build -o bin/ ./examples/embed ./examples/handler
 PATH="$PWD/bin:$PATH"
 cd "$(mktemp -d)"
