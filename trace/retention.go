@@ -29,7 +29,8 @@ func (d *directory) list() (files []rotatedFile, total int64) {
 			continue
 		}
 		// The creator of an empty file may not have locked it yet.
-		if info, err := entry.Info(); err == nil && info.Size() > 0 {
+		info, err := entry.Info()
+		if err == nil && (info.Size() > 0 || time.Since(info.ModTime()) > maxFileAge) {
 			files = append(files,
 				rotatedFile{filepath.Join(d.path, entry.Name()), info.Size(), info.ModTime()})
 			total += info.Size()

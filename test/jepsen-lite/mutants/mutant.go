@@ -74,7 +74,7 @@ func All() []Mutant {
 		clockMutants, timeMutants, lifeMutants, onceMutants, admitMutants,
 		accountMutants, leaseMutants, budgetMutants, snapshotMutants, takeOverMutants,
 		slidingMutants, bucketMutants, timedMutants, childMutants, batchMutants, waiterMutants,
-		directClientMutants, directServerMutants, directTraceMutants, partsTraceMutants,
+		directClientMutants, directServerMutants, directTraceMutants, partsTraceMutants, periodMutants,
 		compactMutants, holdMutants, slotMutants, familyMutants, firstHitMutants, replayMutants,
 		overrideMutants, calendarMutants, extendedMutants, sharedMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants, gossipMutants,
