@@ -104,7 +104,7 @@ type newest struct {
 // not happen.
 func (s *session) tells() bool {
 	return s.process != nil && s.process.tellsAll() &&
-		(!s.partial || s.opening > 0 && s.decided >= s.opening)
+		(!s.partial || s.sent > 0 && s.decided >= s.opening)
 }
 
 // lastSend returns the event of the last attempt, or none.
