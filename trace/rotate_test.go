@@ -97,6 +97,9 @@ func (r *recording) read() (events []Event, reader *Reader) {
 		e, err := reader.Next()
 		switch {
 		case errors.Is(err, io.EOF):
+			if read, total := reader.Progress(); read == 0 || read != total {
+				r.t.Errorf("at the end, got a progress of %d of %d bytes", read, total)
+			}
 			return events, reader
 		case err != nil:
 			r.t.Fatal(err)

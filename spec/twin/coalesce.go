@@ -10,7 +10,7 @@ import (
 // An account of a long limit may have more admissions than fit into memory before they can be
 // judged. They are then coalesced: those within one cell of a grid on the time axis become one
 // admission that spans them all. The judges count an admission only in the intervals that contain
-// all of it, so coalescing can hide an overshoot at the edges of an interval, but never invents one.
+// all of it, so coalescing can hide an overshoot at an interval's edges, but never invents one.
 
 const (
 	// gridCells is the number of cells in a limit's period, or in the time in which its bucket fills.

@@ -40,7 +40,7 @@ func BenchmarkTraceCheck(b *testing.B) {
 		b.Run(w.name, func(b *testing.B) {
 			dir := b.TempDir()
 			node, client := generate(b, w, dir)
-			files := []string{node, filepath.Join(dir, "n2.jsonl"), filepath.Join(dir, "n3.jsonl"), client}
+			files := []string{node, dir + "/n2.jsonl", dir + "/n3.jsonl", client}
 			if err := copyToFollowers(node, files[1:3]); err != nil {
 				b.Fatal(err)
 			}

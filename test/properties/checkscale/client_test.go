@@ -16,8 +16,8 @@ var oneCredit = lease.Cost{1}
 func (g *generator) runDirect() {
 	limits, session := g.opened.Limits, uint64(g.opened.Session)
 	costs := direct.TraceCosts(limits, oneCredit)
-	b := &direct.Batch{Sessions: []direct.Session{{ID: g.opened.Session, Revision: g.opened.Revision}},
-		TTL: direct.MinTTL(limits)}
+	b := &direct.Batch{TTL: direct.MinTTL(limits),
+		Sessions: []direct.Session{{ID: g.opened.Session, Revision: g.opened.Revision}}}
 	var answer direct.Answer
 	g.arrivals(func(keys []int) {
 		b.Serial, b.Floor, b.Items = b.Serial+1, b.Serial+1, nil
@@ -169,4 +169,3 @@ func (c *leaseClient) outcome(r *fsm.Result) lease.Outcome {
 	}
 	return lease.Granted
 }
-

@@ -13,7 +13,7 @@ type protocol string
 const (
 	// directDecisions are sent in batches, each of which confirms the one before.
 	directDecisions protocol = "direct"
-	// prefetchedLeases serve non-blocking callers. Each key has a session, and each admission an event.
+	// prefetchedLeases serve non-blocking callers. Each admission has its own event.
 	prefetchedLeases protocol = "prefetch"
 	// exactLeases serve blocking callers, with one lease for each: the most that a trace can have.
 	exactLeases protocol = "blocking"

@@ -8,7 +8,7 @@ import (
 	"github.com/leased-io/leased/spec/twin"
 )
 
-// showCheckProgress sets opts.Progress, and shows the progress of a long check until stop is called.
+// showCheckProgress sets opts.Progress, and shows the progress of a long check until stop.
 func showCheckProgress(w io.Writer, opts *twin.Options) (stop func()) {
 	var read, total atomic.Int64
 	opts.Progress = func(r, t int64) {
