@@ -13,7 +13,7 @@ import (
 // lines. A log keeps every line, so it gets fewer.
 const (
 	terminalDelay, terminalInterval = 2 * time.Second, 250 * time.Millisecond
-	logDelay, logInterval           = 5 * time.Second, 10 * time.Second
+	logDelay, logInterval           = 10 * time.Second, 10 * time.Second
 )
 
 // ShowProgress writes the result of status now and then, until stop is called. A terminal gets one

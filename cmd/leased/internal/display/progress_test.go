@@ -9,7 +9,7 @@ import (
 
 func TestShowProgress(t *testing.T) {
 	for duration, lines := range map[time.Duration]int{
-		4 * time.Second: 0, 6 * time.Second: 1, 26 * time.Second: 3,
+		9 * time.Second: 0, 11 * time.Second: 1, 31 * time.Second: 3,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var out strings.Builder
