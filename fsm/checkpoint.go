@@ -65,6 +65,9 @@ func (s *State) describe(emit trace.Sink) {
 	emit(trace.Event{Kind: trace.KindCheckpoint, Index: s.index, Term: s.term, Epoch: s.epoch,
 		T: int64(s.t), Hash: s.Digest(), Version: int(s.version), Session: uint64(s.last.Session),
 		Limit: s.last.Limit, Lease: uint64(s.last.Lease)})
+	if s.cluster != "" {
+		emit(s.clusterEvent())
+	}
 	describeCalendar(emit, s.calendar.Snapshot())
 	if o := s.origin; o != nil {
 		emit(trace.Event{Kind: trace.KindTakeOver, T: int64(o.At), Hash: o.Backup,

@@ -122,6 +122,17 @@ func (p *policy) budgetEvent() trace.Event {
 		Parent: p.Parent, Weights: weightText(p.Weights)}
 }
 
+// emitCluster reports the cluster's id, by which a check tells the files of two clusters apart.
+func (s *State) emitCluster() {
+	if s.sink != nil {
+		s.emit(s.clusterEvent())
+	}
+}
+
+func (s *State) clusterEvent() trace.Event {
+	return trace.Event{Kind: trace.KindCluster, Index: s.index, Hash: s.cluster}
+}
+
 // emitMode reports that a budget enters or leaves shadow mode.
 func (s *State) emitMode(name string, old, mode budget.Mode) {
 	if shadow := mode == budget.ModeShadow; s.sink != nil && shadow != (old == budget.ModeShadow) {

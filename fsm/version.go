@@ -90,6 +90,7 @@ func (s *State) upgrade(c *Upgrade) Result {
 	s.upgraded = true
 	if s.cluster == "" {
 		s.cluster = c.Cluster
+		s.emitCluster()
 	}
 	return Result{Code: CodeDone, Changed: true}
 }

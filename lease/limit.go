@@ -48,6 +48,7 @@ type heldLease struct {
 type admissions struct {
 	n           budget.Credits
 	count       int64
+	continued   int64 // of count, those that drew on an earlier lease too
 	first, last int64 // Reading.Mono of the first and of the last one
 }
 
@@ -274,7 +275,7 @@ func (l *limitState) spend(n budget.Credits, rec *recorder) {
 	l.live -= n
 	l.parked = false
 	l.forgetSpent()
-	for i := 0; n > 0; i++ {
+	for i, whole := 0, n; n > 0; i++ {
 		d := &l.leases[i]
 		part := min(n, d.left)
 		n -= part
@@ -287,6 +288,7 @@ func (l *limitState) spend(n budget.Credits, rec *recorder) {
 			d.inUse += part
 		}
 		d.unreported.add(part, rec.at)
+		d.unreported.continued += int64(min(1, whole-n-part))
 	}
 	if l.leases[0].left == 0 {
 		l.endSpent(rec)

@@ -79,7 +79,7 @@ func (r *recorder) accepted(a attempt, g Grant, life time.Duration) {
 func (r *recorder) admitted(d *heldLease) {
 	if d.unreported.count > 0 && r.sink != nil {
 		e := r.event(trace.KindAdmit, d)
-		e.N, e.Count = int64(d.unreported.n), d.unreported.count
+		e.N, e.Count, e.Continued = int64(d.unreported.n), d.unreported.count, d.unreported.continued
 		e.First, e.Last = d.unreported.first, d.unreported.last
 		r.sink(e)
 	}

@@ -87,6 +87,7 @@ func appendSessionFields(b []byte, e *Event) []byte {
 	b = appendInt(b, `,"own":`, e.Own)
 	b = appendInt(b, `,"elapsed":`, e.Elapsed)
 	b = appendFlag(b, `,"direct":`, e.Direct)
+	b = appendInt(b, `,"continued":`, e.Continued)
 	b = appendInt(b, `,"expires":`, e.Expires)
 	b = appendFlag(b, `,"key_rates":`, e.KeyRates)
 	return b

@@ -43,6 +43,8 @@ const (
 	// It stands among the entry's events. Replicas are not compared by it, because nodes of release
 	// 0.4.0 and earlier do not record it.
 	KindMode Kind = "mode"
+	// KindCluster: entry Index gave the cluster its id, Hash. Replicas are not compared by it either.
+	KindCluster Kind = "cluster"
 )
 
 // Events of a node that come from applying log entry Index: every replica writes the same
@@ -371,6 +373,9 @@ type Event struct {
 	// Elapsed is a duration of cluster time, or with KindFailOpen of the recorder's clock.
 	Elapsed int64 `json:"elapsed,omitempty"`
 	Direct  bool  `json:"direct,omitempty"`
+
+	// Continued is how many of an event's Count admissions drew on an earlier lease of the limit too.
+	Continued int64 `json:"continued,omitempty"`
 
 	// Checkpoints. Expires is when the last timed or extended lease of a limit ends. KeyRates says
 	// that keys of a bucket have had their own rates.

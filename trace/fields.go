@@ -84,6 +84,7 @@ var fields = [...]field{
 	{name: "own", i64: func(e *Event) *int64 { return &e.Own }},
 	{name: "elapsed", i64: func(e *Event) *int64 { return &e.Elapsed }},
 	{name: "direct", flag: func(e *Event) *bool { return &e.Direct }},
+	{name: "continued", i64: func(e *Event) *int64 { return &e.Continued }},
 	{name: "expires", i64: func(e *Event) *int64 { return &e.Expires }},
 	{name: "key_rates", flag: func(e *Event) *bool { return &e.KeyRates }},
 }
@@ -103,7 +104,7 @@ var kinds = func() map[string]known {
 	m := make(map[string]known)
 	for i, k := range [...]Kind{
 		KindHeader, KindGap, KindEnd,
-		KindLeader, KindPropose, KindRestore, KindMembers, KindMode,
+		KindLeader, KindPropose, KindRestore, KindMembers, KindMode, KindCluster,
 		KindEntry, KindEpoch, KindState, KindLimit, KindBudget, KindRoll, KindSession, KindSessionEnd,
 		KindGrant, KindReplay, KindDeny, KindReturn, KindSpent, KindSettle, KindTakeOver,
 		KindLeap, KindSlow, KindZone, KindCredit, KindPlan, KindKey, KindCarry, KindResume,

@@ -3,6 +3,7 @@ package twin
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/trace"
@@ -66,6 +67,11 @@ func Check(files []string, opts Options) (*Report, error) {
 	selected, err := selectPeriod(streams, opts.From, opts.To)
 	if err != nil {
 		return nil, err
+	}
+	if !opts.To.IsZero() && !slices.ContainsFunc(selected.streams, fileStream.isOfNode) {
+		r := &Report{Verdict: Unknown, Coverage: new(counts).coverage()}
+		r.unknown("no node's file begins before %s", formatWall(opts.To.UnixNano()))
+		return r, nil
 	}
 	sources := make([]source, 0, len(files))
 	var readers []*ahead
@@ -274,7 +280,7 @@ func (r *Report) note(format string, args ...any) {
 // kindsInOrder is the order of the schema.
 var kindsInOrder = [...]trace.Kind{
 	trace.KindGap, trace.KindLeader, trace.KindPropose, trace.KindRestore,
-	trace.KindMembers, trace.KindMode,
+	trace.KindMembers, trace.KindMode, trace.KindCluster,
 	trace.KindCheckpoint, trace.KindAccount, trace.KindLease, trace.KindCheckpointEnd,
 	trace.KindEntry, trace.KindEpoch, trace.KindState, trace.KindLimit, trace.KindBudget,
 	trace.KindRoll,

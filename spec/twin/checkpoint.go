@@ -67,6 +67,7 @@ func (c *loader) add(at *Located) error {
 		c.addOrigin(e)
 	case kind == trace.KindBudget:
 		c.addBudget(e)
+	case kind == trace.KindCluster:
 	case kind == trace.KindMode:
 		c.setMode(e, c.start.clock)
 	case kind == trace.KindKey:

@@ -23,6 +23,8 @@ type exemptions struct {
 	unrecordedMode, earlierMode, unrecordedOutage bool
 	// earlierEvents and laterEvents count the events of other clusters' sessions, with evidence.
 	earlierEvents, laterEvents int64
+	// presumedEvents counts those without, in a trace of a release whose checker asked for none.
+	presumedEvents int64
 }
 
 // clientEvidence is what the log has shown about one process.
@@ -35,6 +37,8 @@ type clientEvidence struct {
 
 	// A report gives one reason of each kind for a process.
 	rejectedShadow, rejectedFailOpen, rejectedSession bool
+	// requestedElsewhere says that it has sent a request in a session that no node's file shows.
+	requestedElsewhere bool
 }
 
 // noteGrant takes a request that a log entry has granted, with the client's readings of its send
@@ -57,12 +61,17 @@ func (m *model) skipOtherCluster(p *process, at *Located) {
 		x.earlierEvents++
 	case x.successor.after < session && session <= x.successor.last:
 		x.laterEvents++
+	case x.oldNodes && x.successor.last == 0 && (p.requestedElsewhere || isRequest(at.Event.Kind)):
+		p.requestedElsewhere = true
+		x.presumedEvents++
 	case !p.rejectedSession:
 		p.rejectedSession = true
 		m.report.unknown("%s uses session %d, which no node's file shows. If a cluster was restored "+
 			"from this one's backup, pass its nodes' files with --successor", at.place(), session)
 	}
 }
+
+func isRequest(k trace.Kind) bool { return k == trace.KindSend || k == trace.KindBatchSend }
 
 // readSuccessor finds the sessions of the clusters that were restored from this one.
 func (x *exemptions) readSuccessor(files []string) error {
@@ -122,6 +131,10 @@ func (c *checker) concludeExemptions() {
 	if n := x.earlierEvents; n > 0 {
 		r.unchecked("%s of the cluster whose backup this one was restored from; check them with its "+
 			"nodes' files", count(n, "client event"))
+	}
+	if n := x.presumedEvents; n > 0 {
+		r.unchecked("%s in sessions that no node's file shows, as of a cluster that was restored from "+
+			"this one's backup", count(n, "client event"))
 	}
 	if n := x.laterEvents; n > 0 {
 		r.unchecked("%s of the cluster that was restored from this one's backup; check them with its "+

@@ -35,8 +35,8 @@ func (m *model) use(p *process, at *Located) *Violation {
 	case g.state == leaseGone:
 		return refuse(action, "Held", "lease %d was over for its holder", g.id)
 	case e.N < 0 || e.N > g.left() && e.Kind != trace.KindRefund:
-		return refuse(action, "Credits", "%d of lease %d's credits; of %d it had admitted %d and "+
-			"given up %d", e.N, g.id, g.amount, g.admitted, g.givenUp)
+		return refuse(action, "Credits", "a client uses %s of lease %d, which has %d of its %d left",
+			count(e.N, "credit"), g.id, g.left(), g.amount)
 	}
 	switch e.Kind {
 	case trace.KindAdmit:

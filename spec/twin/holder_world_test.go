@@ -214,7 +214,7 @@ func TestTheWorldIsValid(t *testing.T) {
 		case trace.KindParts, trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit,
 			trace.KindPartsRefund:
 			continue // see parts_world_test.go
-		case trace.KindCheckpoint, trace.KindAccount, trace.KindLease, trace.KindCheckpointEnd:
+		case trace.KindCluster, trace.KindCheckpoint, trace.KindAccount, trace.KindLease, trace.KindCheckpointEnd:
 			continue // see test/jepsen-lite/hosts
 		}
 		if !has(r.Kinds, k) {

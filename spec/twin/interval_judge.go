@@ -75,10 +75,11 @@ func (j *bucketJudge) take(s *spend) (admitted, bound int64) {
 	bound = j.bucketBurst(start)
 	// Two recorders' readings may be slack apart, and the interval that much longer.
 	need := over.plus(j.burst(start)).minus(j.bucketRefill(last, last+j.slack))
+	least := min(1, s.n) // no admission passes an empty bucket
 	if need.hi < 0 {
-		return 0, bound
+		return least, bound
 	}
-	return need.ceil(j.per), bound
+	return max(least, need.ceil(j.per)), bound
 }
 
 func (j *bucketJudge) burst(at int64) wide { return product(j.bucketBurst(at), j.per) }

@@ -157,7 +157,8 @@ func (r *replica) take(c *checker, at *Located) error {
 			return err
 		}
 		return r.beside(c, at)
-	case e.Kind == trace.KindPropose, e.Kind == trace.KindLeader, e.Kind == trace.KindMode:
+	case e.Kind == trace.KindPropose, e.Kind == trace.KindLeader, e.Kind == trace.KindMode,
+		e.Kind == trace.KindCluster:
 		return r.beside(c, at)
 	default:
 		return foreign(*at, "does not belong in a node's file")

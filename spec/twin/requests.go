@@ -16,8 +16,9 @@ type requestCounter struct {
 }
 
 type limitRequests struct {
-	limit uint64
-	n     int64
+	limit       uint64
+	n           int64
+	reservation uint64 // the latest, which has an event for each lease that it drew on
 }
 
 // add takes the admissions of an event on a limit, and returns how many are new requests.
@@ -30,9 +31,11 @@ func (c *requestCounter) add(limit uint64, e *trace.Event) int64 {
 		if len(c.limits) == maxNewest {
 			c.limits = slices.Delete(c.limits, 0, 1)
 		}
-		i, c.limits = len(c.limits), append(c.limits, limitRequests{limit, c.base})
+		i, c.limits = len(c.limits), append(c.limits, limitRequests{limit: limit, n: c.base})
 	}
-	c.limits[i].n += e.Count
+	if l := &c.limits[i]; e.Reservation == 0 || e.Reservation != l.reservation {
+		l.n, l.reservation = l.n+max(0, e.Count-e.Continued), e.Reservation
+	}
 	added := max(0, c.limits[i].n-c.total)
 	c.total, c.last = c.total+added, max(c.last, e.Last)
 	return added

@@ -3,7 +3,7 @@ package twin
 import (
 	"cmp"
 	"errors"
-	"io"
+	"fmt"
 	"io/fs"
 	"slices"
 	"time"
@@ -28,6 +28,8 @@ func (s fileStream) paths() []string {
 	}
 	return paths
 }
+
+func (s fileStream) isOfNode() bool { return s[0].header.Role == trace.RoleNode }
 
 // since returns the stream from its last file that began by a wall clock reading.
 func (s fileStream) since(wall int64) fileStream {
@@ -81,70 +83,109 @@ func groupStreams(paths []string) ([]fileStream, error) {
 // selection is the files that a check reads.
 type selection struct {
 	streams []fileStream
-	// index and wall are the log index and the time of the checkpoint at which the check begins. They
-	// are 0 if it begins as early as the files allow.
+	// index and wall are the log index and the time at which the check begins. They are 0 if it begins
+	// as early as the files allow.
 	index uint64
 	wall  int64
 }
 
 // selectPeriod leaves out the files that the period from..to does not need. The check begins with
-// the latest file that any node began by from, and stops reading a client where the log ends.
+// the latest file that any node began by from, and stops reading a client where the log ends. The
+// nodes' files of the period must be of one cluster.
 func selectPeriod(streams []fileStream, from, to time.Time) (selection, error) {
-	var selected selection
-	if !from.IsZero() {
-		var err error
-		if selected.index, selected.wall, err = latestCheckpoint(streams, from.UnixNano()); err != nil {
-			return selection{}, err
-		}
+	first, err := latestStart(streams, from)
+	if err != nil {
+		return selection{}, err
 	}
+	selected, known := selection{index: first.index, wall: first.header.Wall}, first
 	for _, s := range streams {
-		s = s.since(selected.wall)
-		for !to.IsZero() && len(s) > 0 && s[0].header.Role == trace.RoleNode &&
-			s[len(s)-1].header.Wall > to.UnixNano() {
-			s = s[:len(s)-1]
-		}
-		if len(s) > 0 {
+		if s = s.since(selected.wall); !s.isOfNode() {
 			selected.streams = append(selected.streams, s)
+			continue
 		}
+		s = slices.DeleteFunc(s, func(f traceFile) bool { return !to.IsZero() && f.header.Wall > to.UnixNano() })
+		if len(s) == 0 {
+			continue
+		}
+		switch start, err := readStart(s[0]); {
+		case err != nil:
+			return selection{}, err
+		case known.cluster == "":
+			known = start
+		case start.cluster == "" || start.cluster == known.cluster:
+		case start.header.Wall < selected.wall:
+			continue // the cluster of the period has replaced that one
+		default:
+			return selection{}, fmt.Errorf("%s and %s are of different clusters, which began these files at "+
+				"%s and %s: pass the files of one cluster's nodes, or select a period", known.path, start.path,
+				formatWall(known.header.Wall), formatWall(start.header.Wall))
+		}
+		selected.streams = append(selected.streams, s)
 	}
 	return selected, nil
 }
 
-// latestCheckpoint returns the index and the time of the latest checkpoint that begins a file by a
-// wall clock reading, or zeros.
-func latestCheckpoint(streams []fileStream, by int64) (index uint64, wall int64, err error) {
+// fileStart is how a node's file begins.
+type fileStart struct {
+	traceFile
+	// usable says that a check can begin with the file: at the checkpoint of entry index, or at the
+	// cluster's first entry if that is 0.
+	usable  bool
+	index   uint64
+	cluster string // empty if the file does not say
+}
+
+// latestStart returns the latest usable file that a node began by a time, or the zero value.
+func latestStart(streams []fileStream, by time.Time) (fileStart, error) {
 	candidates := slices.DeleteFunc(slices.Concat(streams...), func(f traceFile) bool {
-		return f.header.Role != trace.RoleNode || f.header.Wall == 0 || f.header.Wall > by
+		h := &f.header
+		return by.IsZero() || h.Role != trace.RoleNode || h.Wall == 0 || h.Wall > by.UnixNano()
 	})
 	slices.SortFunc(candidates, func(a, b traceFile) int { return cmp.Compare(b.header.Wall, a.header.Wall) })
 	for _, f := range candidates {
-		if index, err := checkpointIndex(f.path); err != nil || index > 0 {
-			return index, f.header.Wall, err
+		if start, err := readStart(f); err != nil || start.usable {
+			return start, err
 		}
 	}
-	return 0, 0, nil
+	return fileStart{}, nil
 }
 
-// checkpointIndex returns the index of the complete checkpoint that precedes the entries of a file,
-// or 0.
-func checkpointIndex(path string) (index uint64, err error) {
-	r, err := trace.Open(path)
+// maxStartEntries is how many entries of a new cluster are searched for its id.
+const maxStartEntries = 256
+
+// readStart reads a node's file up to the end of its checkpoint, or else to the cluster's id. A file
+// that cannot be parsed is left to the check, which may find a violation first.
+func readStart(f traceFile) (start fileStart, err error) {
+	r, err := trace.Open(f.path)
 	if err != nil {
-		return 0, err
+		return start, err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
-	for e := new(trace.Event); ; {
-		switch err := r.Read(e); {
-		case errors.Is(err, io.EOF), err == nil && e.Kind == trace.KindEntry:
-			return 0, nil
-		case err != nil:
-			return 0, err
-		case e.Kind == trace.KindCheckpoint:
-			index = e.Index
-		case e.Kind == trace.KindCheckpointEnd:
-			return index, nil
+	start.traceFile = f
+	fromFirstEntry, entries := f.header.Segment <= 1, 0
+	for e := new(trace.Event); entries < maxStartEntries && r.Read(e) == nil; {
+		switch e.Kind {
+		case trace.KindRestore, trace.KindGap:
+			fromFirstEntry = false
+		case trace.KindCluster:
+			start.cluster = e.Hash
+		case trace.KindEntry:
+			start.usable = start.usable || fromFirstEntry
+			if start.cluster != "" {
+				return start, nil
+			}
+			entries++
+		case trace.KindCheckpoint:
+			if entries > 0 {
+				return start, nil
+			}
+			start.index = e.Index
+		case trace.KindCheckpointEnd:
+			start.usable = true
+			return start, nil
 		}
 	}
+	return start, nil
 }
 
 // explainDeleted adds advice to the error of a file that has vanished since it was listed.

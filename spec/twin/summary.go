@@ -63,6 +63,9 @@ func (r *Report) headline() string {
 
 func (r *Report) period() string {
 	text := formatElapsed(time.Duration(r.ClusterTime)) + " of cluster time (the files have no dates)"
+	if r.Entries == 0 {
+		text = "none"
+	}
 	if !r.From.IsZero() && !r.To.IsZero() {
 		from, to, layout := r.From.UTC(), r.To.UTC(), time.DateTime
 		if from.Format(time.DateOnly) == to.Format(time.DateOnly) {

@@ -207,6 +207,10 @@ func TestAProcessLivesOn(t *testing.T) {
 			}
 		}
 	}
+	// A released trace is checked as its release did, without the successor's files.
+	if r := record(); judge(r.before, r.app).Verdict != Valid {
+		t.Errorf("got %+v for the lost cluster alone, want it valid", judge(r.before, r.app).Reasons)
+	}
 	for name, tt := range map[string]struct {
 		plant         func(r runs)
 		before, after Verdict

@@ -20,6 +20,7 @@ func TestPeriods(t *testing.T) {
 		"selected period": selectedPeriod, "period without files": periodWithoutFiles, "hole": hole,
 		"incomplete checkpoint": incompleteCheckpoint, "running cluster": runningCluster,
 		"usage before the checkpoint": usageBeforeTheCheckpoint, "prior lease overspent": priorOverspent,
+		"two clusters":        twoClusters,
 		"expired prior lease": expiredPriorLease, "request missing from a late file": missingRequest,
 	} {
 		t.Run(name+"/one host", func(t *testing.T) { test(t, shared.clone()) })
@@ -100,6 +101,19 @@ func hole(t *testing.T, rec recording) {
 	wantCovered(t, rec.want(t, twin.Valid, twin.Options{From: after}))
 	rec.client[len(rec.client)-1].find(ofKind(trace.KindAdmit)).N = 5000
 	rec.want(t, twin.Invalid, twin.Options{})
+}
+
+// twoClusters: a trace directory that a restored cluster has reused is no violation.
+func twoClusters(t *testing.T, rec recording) {
+	for _, f := range rec.node[:3] {
+		f[0].Stream = "lost"
+		f.find(ofKind(trace.KindCluster)).Hash = "lost"
+	}
+	if _, err := rec.tryCheck(t, twin.Options{}); err == nil || !strings.Contains(err.Error(), "different clusters") {
+		t.Errorf("got %v, want an error about different clusters", err)
+	}
+	rec.node[2].find(ofKind(trace.KindEntry)).Index += 100
+	wantCovered(t, rec.want(t, twin.Valid, twin.Options{From: time.Unix(0, rec.node[3][0].Wall)}))
 }
 
 func incompleteCheckpoint(t *testing.T, rec recording) {

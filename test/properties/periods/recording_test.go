@@ -43,7 +43,8 @@ func record(t *testing.T) (rec recording) {
 		}})
 		limit := budget.Limit{Metric: "requests", Amount: 1000, Per: time.Hour}
 		sliding := budget.Limit{Metric: "requests", Amount: 100, Per: time.Minute, Kind: budget.KindSliding}
-		cluster.Put(budget.Budget{Name: "api", Limits: []budget.Limit{sliding}},
+		tokens := budget.Limit{Metric: "tokens", Amount: 1e6, Per: time.Minute}
+		cluster.Put(budget.Budget{Name: "api", Limits: []budget.Limit{sliding, tokens}},
 			budget.Budget{Name: "users", Keyed: true, Limits: []budget.Limit{limit}})
 		w, err := trace.CreateDir(filepath.Join(dir, "client"),
 			trace.Event{Run: "default", Recorder: "app", Role: trace.RoleFleet}, clock,
@@ -56,7 +57,7 @@ func record(t *testing.T) (rec recording) {
 		check(t, err)
 		rec.began = time.Now()
 		for i := range 600 {
-			check(t, api.Wait(t.Context(), 1))
+			check(t, api.WaitCost(t.Context(), client.Cost{"requests": 1, "tokens": int64(20 + i%37)}))
 			check(t, users.For(fmt.Sprint("user", i%50)).Wait(t.Context(), 1))
 			time.Sleep(time.Until(rec.began.Add(time.Duration(i+1) * time.Second)))
 		}

@@ -12,7 +12,8 @@ func ParseTime(flag, text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
-	layouts := []string{"2006-01", time.DateOnly, "2006-01-02T15:04", time.DateTime, time.RFC3339}
+	layouts := []string{"2006-01", time.DateOnly, "2006-01-02T15:04", "2006-01-02T15:04:05",
+		"2006-01-02 15:04", time.DateTime, time.RFC3339}
 	for _, layout := range layouts {
 		if t, err := time.Parse(layout, text); err == nil {
 			return t, nil
