@@ -35,14 +35,14 @@ var admitMutants = []Mutant{
 	{
 		Name: "spends-more-than-left", Rule: "R10", By: Pure,
 		Means: "a holder takes a whole cost from the first lease, whatever that lease has left",
-		Edits: []Edit{{"lease.limitState.spend", "assign 8 of 11 > call", right}},
+		Edits: []Edit{{"lease.limitState.spend", "assign 8 of 12 > call", right}},
 	},
 	{
 		Name: "spending-not-counted", Rule: "R10", By: Pure,
 		Means: "spending does not reduce a lease",
 		Edits: []Edit{
-			{"lease.limitState.spend", "assign 3 of 11", drop},
-			{"lease.limitState.spend", "assign 10 of 11", drop},
+			{"lease.limitState.spend", "assign 3 of 12", drop},
+			{"lease.limitState.spend", "assign 10 of 12", drop},
 		},
 	},
 	{
