@@ -19,8 +19,8 @@ import (
 
 // Default values of the options.
 const (
-	// DefaultCallTimeout is the timeout of one attempt of an RPC. It is longer than a leader election,
-	// so that a request that waits for one is not sent twice.
+	// DefaultCallTimeout is the timeout of one attempt of an RPC. It is longer than a leader
+	// election, so that a request that waits for one is not sent twice.
 	DefaultCallTimeout = rpc.DefaultCallTimeout
 	// DefaultUnavailableAfter is how long the cluster may be unresponsive before a limiter without
 	// credits reports Unavailable.

@@ -16,7 +16,7 @@ type outside struct {
 	shares     []share
 
 	own           []share // of setup.own
-	withoutBudget tally   // what failed open while the budget was unknown; to be reported to the trace
+	withoutBudget tally   // what failed open while the budget was unknown; not yet in the trace
 }
 
 // outsideLocked returns l.outside, and makes it first if need be.

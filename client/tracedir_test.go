@@ -68,7 +68,8 @@ func TestTraceDirHasAdmissionsWithinASecond(t *testing.T) {
 			want++
 		}
 		err := c.Close(t.Context())
-		if got, complete := admissions(t, onlyTraceFile(t, dir)); err != nil || got != want || !complete {
+		got, complete := admissions(t, onlyTraceFile(t, dir))
+		if err != nil || got != want || !complete {
 			t.Errorf("closed: %v, %d admissions, complete %v; want %d", err, got, complete, want)
 		}
 	})

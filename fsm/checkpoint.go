@@ -74,7 +74,8 @@ func (s *State) describe(emit trace.Sink) {
 			Session: uint64(o.Floor.Session), Limit: o.Floor.Limit, Lease: uint64(o.Floor.Lease),
 			Blocked: o.Restoring, OK: o.Resumed, Timed: o.Timed})
 		for _, r := range o.Removed {
-			emit(trace.Event{Kind: trace.KindTakeOver, Budget: r.Budget, Metric: r.Metric, TTL: int64(r.Out)})
+			emit(trace.Event{Kind: trace.KindTakeOver, Budget: r.Budget, Metric: r.Metric,
+				TTL: int64(r.Out)})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.budgets)) {
@@ -125,8 +126,8 @@ func (s *State) describeHolders(emit trace.Sink) {
 	}
 	byID := func(a, b *session) int { return cmp.Compare(a.ID, b.ID) }
 	for _, ss := range slices.SortedFunc(s.holders(), byID) {
-		ev := trace.Event{Kind: trace.KindSession, Session: uint64(ss.ID), Budget: ss.Budget, Key: ss.Key,
-			Labels: labelText(ss.Labels), Seq: ss.Seq, IsParent: ss.Family != nil,
+		ev := trace.Event{Kind: trace.KindSession, Session: uint64(ss.ID), Budget: ss.Budget,
+			Key: ss.Key, Labels: labelText(ss.Labels), Seq: ss.Seq, IsParent: ss.Family != nil,
 			Serial: s.batches.Stale(ss.ID)}
 		if ss.reserves {
 			ev.Until = int64(cmp.Or(ends[ev.Session], holdDeadline))
@@ -152,7 +153,8 @@ func (s *State) describeLease(emit trace.Sink, ss *session, held ledger.Lease) {
 // describeBatches emits a session's stored batches, each with its charges.
 func (s *State) describeBatches(emit trace.Sink, ss *session) {
 	for _, b := range s.batches.Of(ss.ID) {
-		emit(trace.Event{Kind: trace.KindBatch, Session: uint64(ss.ID), Serial: b.Serial, T: int64(b.At)})
+		emit(trace.Event{Kind: trace.KindBatch, Session: uint64(ss.ID), Serial: b.Serial,
+			T: int64(b.At)})
 		for c := range b.All() {
 			terms := b.Terms[c.Terms]
 			ev := storedChargeEvent(trace.KindLease, ss.ID, b, c)

@@ -17,8 +17,8 @@ const MaxLeasesPerLimit = 8
 type heldLease struct {
 	id     ID
 	window budget.Window
-	// ttl is the time from the send of the answered attempt to the end of the window. life is the part
-	// of it that may be used, by this process's clocks (R6).
+	// ttl is the time from the send of the answered attempt to the end of the window. life is the
+	// part of it that may be used, by this process's clocks (R6).
 	ttl, life time.Duration
 	end       Reading        // where life is over, counted from that send (R7)
 	left      budget.Credits // neither spent nor in use
@@ -226,7 +226,8 @@ func (l *limitState) addLease(now Reading, d heldLease, windowEnd Reading, rec *
 		return false
 	}
 	if len(l.leases) >= l.mostLeases() {
-		least := slices.MinFunc(l.leases, func(a, b heldLease) int { return cmp.Compare(a.left, b.left) })
+		least := slices.MinFunc(l.leases,
+			func(a, b heldLease) int { return cmp.Compare(a.left, b.left) })
 		l.endIf(rec, func(o *heldLease) bool { return o.id == least.id })
 	}
 	l.insert(now, d)

@@ -30,8 +30,8 @@ const (
 	maxHostLen = 128
 	// MinTrailingLogs is the fewest entries that a log may keep behind a snapshot. It is more than a
 	// leader sends again to a follower whose answers were lost, though it has applied the entries: 64
-	// in a message, and a pipeline of messages. With fewer, hashicorp/raft installs a snapshot that is
-	// older than the follower's state, and the follower stops with "log not found".
+	// in a message, and a pipeline of messages. With fewer, hashicorp/raft installs a snapshot that
+	// is older than the follower's state, and the follower stops with "log not found".
 	MinTrailingLogs = raftio.MinTrailingLogs
 	// minHeartbeat is the shortest timeout that raft accepts.
 	minHeartbeat = 5 * time.Millisecond
@@ -82,14 +82,14 @@ type Config struct {
 	TLSTokenAuth bool
 	// ListenHTTP is where /livez and /readyz are served, for probes; empty: nowhere.
 	ListenHTTP string
-	// AllowedHosts are the host names that ListenHTTP serves on a loopback address, besides localhost.
-	// "*" stands for all. Other names are rejected, which defeats DNS rebinding.
+	// AllowedHosts are the host names that ListenHTTP serves on a loopback address, besides
+	// localhost. "*" stands for all. Other names are rejected, which defeats DNS rebinding.
 	AllowedHosts []string
 	// MaxConnections bounds the connections of clients: 0 or more. More are refused, so that raft
 	// always has file descriptors left. 0: as many as the process may have, less some for the node.
 	MaxConnections int
-	// MaxCalls is how many calls a second one client may make: 0 or more. More are refused at once. 0:
-	// transport.MaxCalls, which is many times what a busy program makes.
+	// MaxCalls is how many calls a second one client may make: 0 or more. More are refused at once.
+	// 0: transport.MaxCalls, which is many times what a busy program makes.
 	MaxCalls int
 
 	// BootstrapExpect is the number of servers that found the cluster together, each started
@@ -101,9 +101,9 @@ type Config struct {
 	// Isolation replaces ListenRaft for a node that stays alone; nil: other nodes can connect.
 	Isolation *Isolation
 
-	// HoldUpgrade keeps the cluster's rules at the version that they have, for as long as this node is
-	// a member and runs. Then every node can go back to the release before. Without it, the way back
-	// ends when all members run the new release.
+	// HoldUpgrade keeps the cluster's rules at the version that they have, for as long as this node
+	// is a member and runs. Then every node can go back to the release before. Without it, the way
+	// back ends when all members run the new release.
 	HoldUpgrade bool
 
 	// DriftPPM is rho, told to every holder: 0..lease.MaxMaxClockDriftPPM.
@@ -118,8 +118,8 @@ type Config struct {
 	// CommitTimeout is how soon followers learn of a commit when no other entry follows.
 	CommitTimeout time.Duration
 	// SnapshotInterval is how often raft checks whether SnapshotThreshold entries were appended since
-	// the last snapshot, and takes one if so. The log keeps TrailingLogs entries behind a snapshot: at
-	// least MinTrailingLogs. While entries average more than 4 KiB, both numbers are lowered in
+	// the last snapshot, and takes one if so. The log keeps TrailingLogs entries behind a snapshot:
+	// at least MinTrailingLogs. While entries average more than 4 KiB, both numbers are lowered in
 	// proportion, but not below MinTrailingLogs.
 	SnapshotInterval  time.Duration
 	SnapshotThreshold uint64
@@ -132,13 +132,13 @@ type Config struct {
 	// TraceMaxBytes is the disk budget of TraceDir, at least trace.MinMaxBytes; 0 means
 	// trace.DefaultMaxBytes.
 	TraceMaxBytes int64
-	// Run names the cluster's life in traces; empty means "default". The checker does not mix files of
-	// different runs, so a cluster that is founded anew needs another name.
+	// Run names the cluster's life in traces; empty means "default". The checker does not mix files
+	// of different runs, so a cluster that is founded anew needs another name.
 	Run string
 	// Version of the program, for Status.
 	Version string
-	// Tracing takes the spans of calls that their callers trace, and of the log entries that these are
-	// in; nil: there are none.
+	// Tracing takes the spans of calls that their callers trace, and of the log entries that these
+	// are in; nil: there are none.
 	Tracing oteltrace.TracerProvider
 	// Clock is the monotonic clock; nil means the process's. Only differences of its readings are
 	// used.

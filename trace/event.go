@@ -76,8 +76,8 @@ const (
 	// KindRoll: limit Limit entered Window (R4). Every account of a window limit is fresh.
 	KindRoll Kind = "roll"
 	// KindSession: Session was opened on budget Budget, key Key. Labels are what that is made of,
-	// unless it is of one that is called "key". OK: the budget has no limits of its own. With Until it
-	// stands for a reservation that the log holds, which is over then if nobody settles it before.
+	// unless it is of one that is called "key". OK: the budget has no limits of its own. With Until
+	// it stands for a reservation that the log holds, which is over then if nobody settles it before.
 	// What an account owes, since more was used than such reservations had, has a session of its own,
 	// with the Limit; before version 5 of the rules, without it. IsParent: it is a parent
 	// session, which has no key and holds no lease. With ParentSession it is a child session, opened
@@ -105,21 +105,22 @@ const (
 	KindReturn Kind = "return"
 	// KindSpent: Session told that Amount of Lease, of Window, was spent before the end of that
 	// window's Tick; OK if it was taken. It is then charged to that tick, not to the window's end.
-	// A report of a timed lease has Early in place of Tick: Amount was spent at least that long before
-	// the lease expires. If OK, it is then charged to the instant Until.
+	// A report of a timed lease has Early in place of Tick: Amount was spent at least that long
+	// before the lease expires. If OK, it is then charged to the instant Until.
 	KindSpent Kind = "spent"
 	// KindSettle: from here on Session spends no lease that it has of Limit. What it was charged and
 	// did not return is spent. OK: its holder closed it; or else has learned that the limit ended. If
-	// Session stands for a reservation, N credits were used of it; before version 5 of the rules, that
-	// is not told. From version 7 on, N leaves out an overrun beyond the cap of a common limit. With
-	// Until, what Session keeps of its timed leases of Limit is charged to that instant at the latest.
+	// Session stands for a reservation, N credits were used of it; before version 5 of the rules,
+	// that is not told. From version 7 on, N leaves out an overrun beyond the cap of a common limit.
+	// With Until, what Session keeps of its timed leases of Limit is charged to that instant at the
+	// latest.
 	KindSettle Kind = "settle"
 	// KindTakeOver: at T this new cluster took the place of the one that backup Hash is of. The
 	// numbers up to Session, Limit and Lease are that one's; and no limit grants in a window
 	// that begins before nothing counts any more that such a limit granted there: for a window
-	// limit before T + Per, when its last leases are over. Others follow with a TTL, for how long from
-	// T on leases may be out of a limit that the old cluster had removed, of Budget and Metric. Limits
-	// of that name wait for them too; without a name, all limits do.
+	// limit before T + Per, when its last leases are over. Others follow with a TTL, for how long
+	// from T on leases may be out of a limit that the old cluster had removed, of Budget and Metric.
+	// Limits of that name wait for them too; without a name, all limits do.
 	KindTakeOver Kind = "take_over"
 	// KindLeap: calendar time is announced to advance by By at the instant Until; or, with OK, it has
 	// advanced, and is Off ahead of cluster time from here on. The first one sets it, at once.
@@ -133,8 +134,8 @@ const (
 	// cancelled. A fixed window may do so until it rolls, and a sliding window until the instant
 	// Until. A bucket gains Amount tokens, and holds that many more until Until, if that is set. With
 	// Lease, the event corrects an earlier credit that had cancelled that lease's charge: Amount of
-	// the credit for Until is withdrawn or, with Lapse, ends at that earlier instant. Direct takes the
-	// place of Lease if the charge is that of a direct decision.
+	// the credit for Until is withdrawn or, with Lapse, ends at that earlier instant. Direct takes
+	// the place of Lease if the charge is that of a direct decision.
 	KindCredit Kind = "credit"
 	// KindPlan: keys on Plan have Amount of Limit, and Burst of a bucket, or are Blocked. With
 	// neither an Amount nor Blocked, the plan no longer names the limit.
@@ -143,8 +144,8 @@ const (
 	// to it, until Lapse if that is set. Without a Key, all keys of Budget lose both settings.
 	KindKey Kind = "key"
 	// KindCarry: the new limit Limit inherits the overrides for single keys of the limit From. Their
-	// amounts are scaled by the ratio of the periods, rounded down, and at least 1. With an Amount, it
-	// inherits that much overspend of Key instead.
+	// amounts are scaled by the ratio of the periods, rounded down, and at least 1. With an Amount,
+	// it inherits that much overspend of Key instead.
 	KindCarry Kind = "carry"
 	// KindResume: an operator opened Limit, which started empty after a restore, at once or from
 	// Until on. Without a Limit: long limits that are created later do not start empty; or, with OK,
@@ -160,8 +161,8 @@ const (
 	// was sent without a session is recorded only when its response names a child session, and At is
 	// still the time of the send. OK: the holder records KindDenied, which older holders do not.
 	KindSend Kind = "send"
-	// KindDenied: Session closed request Seq because Attempt was denied. The leader may have denied it
-	// outside the log, so another copy of the request may still be granted.
+	// KindDenied: Session closed request Seq because Attempt was denied. The leader may have denied
+	// it outside the log, so another copy of the request may still be granted.
 	KindDenied Kind = "denied"
 	// KindAccept: Session took the answer to Attempt of Seq: Lease, Window, Amount, TTL as told,
 	// and Life, the part of it that it will use, counted from the attempt's send (R6).
@@ -172,12 +173,12 @@ const (
 	// First to Last. Aggregated exactly; flushed often. Those of a Reservation have an event of their
 	// own: they count as used until KindRefund says otherwise.
 	KindAdmit Kind = "admit"
-	// KindRefund: Reservation is settled. N of the credits of Lease that KindAdmit told of for it were
-	// not used, perhaps 0, and may be admitted again.
+	// KindRefund: Reservation is settled. N of the credits of Lease that KindAdmit told of for it
+	// were not used, perhaps 0, and may be admitted again.
 	KindRefund Kind = "refund"
 	// KindOwe: Session owes N credits in all of the limit Metric per Per of Budget; empty: its own.
-	// They were used without a lease, beyond what was reserved. It admits nothing of that limit before
-	// they are repaid.
+	// They were used without a lease, beyond what was reserved. It admits nothing of that limit
+	// before they are repaid.
 	KindOwe Kind = "owe"
 	// KindRepay: N credits of Lease were spent on what Session owes.
 	KindRepay Kind = "repay"
@@ -202,7 +203,8 @@ const (
 // order of effects: KindBatch, KindUnused, KindConfirm, and then KindBatchReplay or the decisions.
 const (
 	// KindBatch: the entry has a batch of the open session Session, with the Serial and the Floor
-	// that its client sent. Serial is 0 if it has no items. The event does not say that it is decided.
+	// that its client sent. Serial is 0 if it has no items. The event does not say that it is
+	// decided.
 	KindBatch Kind = "batch"
 	// KindUnused: the client gave up the grant (Serial, Item). There is one event for each of its
 	// charges: Amount on (Limit, Key), refunded if OK. A grant that is not stored, or was given up
@@ -226,8 +228,8 @@ const (
 	// same new id in Lease. The TTL of a fixed window's charge may end before the window does.
 	// Session, Serial and Item are omitted.
 	KindCharge Kind = "charge"
-	// KindReject: (Limit, Key) denied the decision, which needed N credits of it in all parts. Amount,
-	// Kept, TTL and Timed are as in KindDeny, and Own is as in KindCharge. TTL assumes that
+	// KindReject: (Limit, Key) denied the decision, which needed N credits of it in all parts.
+	// Amount, Kept, TTL and Timed are as in KindDeny, and Own is as in KindCharge. TTL assumes that
 	// unconfirmed charges end now. Session, Serial and Item are omitted.
 	KindReject Kind = "reject"
 )
@@ -265,7 +267,7 @@ type Event struct {
 
 	// Header. Version is also that of the state machine's rules, with KindEntry and KindRestore.
 	Version  int    `json:"version,omitempty"`
-	Run      string `json:"run,omitempty"`      // names one cluster's life; files of others do not mix
+	Run      string `json:"run,omitempty"`      // names one cluster's life; others' files do not mix
 	Recorder string `json:"recorder,omitempty"` // node id, or the client process's name
 	Role     string `json:"role,omitempty"`
 	// Clock names the clock that At is read from: files with the same one are comparable.
@@ -274,7 +276,8 @@ type Event struct {
 	// Wall is the wall clock at At, in nanoseconds since 1970. It dates the report and selects
 	// files; no invariant depends on it. Releases up to 0.4.0 omit it.
 	Wall int64 `json:"wall,omitempty"`
-	// Stream identifies the files that one process wrote in sequence, and Segment numbers them from 1.
+	// Stream identifies the files that one process wrote in sequence, and Segment numbers them
+	// from 1.
 	Stream  string `json:"stream,omitempty"`
 	Segment uint64 `json:"segment,omitempty"`
 
@@ -335,8 +338,8 @@ type Event struct {
 	Timed bool  `json:"timed,omitempty"`
 	Early int64 `json:"early,omitempty"`
 
-	// Parent and child sessions. Serial numbers the requests under ParentSession, and no request below
-	// Floor may be decided any more.
+	// Parent and child sessions. Serial numbers the requests under ParentSession, and no request
+	// below Floor may be decided any more.
 	IsParent      bool   `json:"is_parent,omitempty"`
 	ParentSession uint64 `json:"parent_session,omitempty"`
 	Serial        uint64 `json:"serial,omitempty"`

@@ -36,7 +36,8 @@ func Files(path string) ([]string, error) {
 			!strings.HasSuffix(name, suffixZstd) && !strings.HasSuffix(name, suffixGzip) {
 			continue
 		}
-		if info, err := entry.Info(); rotatedName.MatchString(name) && (err != nil || info.Size() == 0) {
+		info, err := entry.Info()
+		if rotatedName.MatchString(name) && (err != nil || info.Size() == 0) {
 			continue // its recorder is creating or deleting it, or died before it wrote the header
 		}
 		files = append(files, filepath.Join(path, name))

@@ -380,7 +380,8 @@ func TestADiskSmallerThanTheBudget(t *testing.T) {
 		lost := r.Lost()
 		r.entries(1500)
 		events, _ := r.read()
-		if size := dirSize(r.dir); r.Lost() > lost || count(events, KindGap) > 0 || size < capacity*3/4 {
+		size := dirSize(r.dir)
+		if r.Lost() > lost || count(events, KindGap) > 0 || size < capacity*3/4 {
 			t.Errorf("got %d bytes and %d more lost events, want nearly %d and none",
 				size, r.Lost()-lost, capacity)
 		}

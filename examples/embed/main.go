@@ -55,7 +55,8 @@ func main() {
 func run(ctx context.Context, endpoints []string) (err error) {
 	options := []client.Option{client.WithTraceDir(*traceDir)} // "" records nothing
 	if *traceFile != "" {
-		header := trace.Event{Run: "default", Role: trace.RoleFleet, Recorder: filepath.Base(*traceFile)}
+		header := trace.Event{Run: "default", Role: trace.RoleFleet,
+			Recorder: filepath.Base(*traceFile)}
 		w, err := trace.Create(*traceFile, header, trace.SystemClock())
 		if err != nil {
 			return err

@@ -113,8 +113,8 @@ func (m *model) giveUpDirect(s *session, e *trace.Event) *Violation {
 func (m *model) admitDirect(s *session, at *Located) (early bool, _ *Violation) {
 	e, id := &at.Event, decisionOf(&at.Event)
 	if floor := max(s.batches.floor, s.batches.sentFloor); e.Serial < floor {
-		return false, refuse("AdmitDirect", "Confirmed", "%s is admitted after the floor reached %d", id,
-			floor)
+		return false, refuse("AdmitDirect", "Confirmed", "%s is admitted after the floor reached %d",
+			id, floor)
 	}
 	b := s.batches.open[e.Serial]
 	if b == nil || len(b.responses) == 0 || m.entry.cut && b == m.entry.batch.decided {
@@ -127,14 +127,15 @@ func (m *model) admitDirect(s *session, at *Located) (early bool, _ *Violation) 
 	case d.unused || b.gaveUp[e.Item]:
 		return false, refuse("AdmitDirect", "GivenUp", "%s is admitted, and was given up", id)
 	case d.isConfirmed():
-		return false, refuse("AdmitDirect", "Confirmed", "%s is admitted after its charge was shortened",
-			id)
+		return false, refuse("AdmitDirect", "Confirmed",
+			"%s is admitted after its charge was shortened", id)
 	case e.Part < d.admitted:
 		return false, refuse("AdmitDirect", "Once", "%s is admitted twice", id)
 	case e.Count != int64(len(d.parts)) || e.Part < 0 || e.Part >= e.Count ||
 		e.Part != d.admitted && !s.process.gap && (!s.mayLackBatches() || d.admitted > 0):
-		return false, refuse("AdmitDirect", "Parts", "part %d of %d of %s is admitted after %d; %d were "+
-			"granted", e.Part, e.Count, id, d.admitted, len(d.parts))
+		return false, refuse("AdmitDirect", "Parts",
+			"part %d of %d of %s is admitted after %d; %d were granted",
+			e.Part, e.Count, id, d.admitted, len(d.parts))
 	}
 	if v := d.parts[e.Part].covers(e); v != nil {
 		return false, v
@@ -152,8 +153,9 @@ func (m *model) admitDirect(s *session, at *Located) (early bool, _ *Violation) 
 // covers checks that a part was charged for the key and the costs that the client admits.
 func (p *grantedPart) covers(e *trace.Event) *Violation {
 	if e.PartSession != p.session || e.Key != p.key || e.Labels != p.labels {
-		return refuse("AdmitDirect", "Key", "%s is admitted for key %q; it was granted for %q, or under "+
-			"another session", decisionOf(e), e.Key+e.Labels, p.key+p.labels)
+		return refuse("AdmitDirect", "Key",
+			"%s is admitted for key %q; it was granted for %q, or under another session",
+			decisionOf(e), e.Key+e.Labels, p.key+p.labels)
 	}
 	costs := make([]byte, 0, 64)
 	for i, c := range p.costs {
@@ -180,17 +182,19 @@ func (m *model) withinLife(
 	life := lifeOf(e.TTL, max(m.report.DriftPPM, p.header.DriftPPM))
 	switch {
 	case b.answered != 0 && b.answered != e.Attempt:
-		return false, refuse("AdmitDirect", "Closes", "the responses to attempts %d and %d of batch %d "+
-			"are both used", b.answered, e.Attempt, e.Serial)
+		return false, refuse("AdmitDirect", "Closes",
+			"the responses to attempts %d and %d of batch %d are both used",
+			b.answered, e.Attempt, e.Serial)
 	case slices.ContainsFunc(d.charges, func(g *lease) bool { return e.TTL > g.ends-t }):
-		return false, refuse("AdmitDirect", "Ttl", "%s is admitted with a TTL of %d ns from %d on; one "+
-			"of its charges ends earlier", id, e.TTL, t)
+		return false, refuse("AdmitDirect", "Ttl",
+			"%s is admitted with a TTL of %d ns from %d on; one of its charges ends earlier",
+			id, e.TTL, t)
 	case e.Life > life:
-		return false, refuse("AdmitDirect", "Life", "%s has %d ns to live; of a TTL of %d it may use %d",
-			id, e.Life, e.TTL, life)
+		return false, refuse("AdmitDirect", "Life",
+			"%s has %d ns to live; of a TTL of %d it may use %d", id, e.Life, e.TTL, life)
 	case a < 0 && !p.gap && (!p.late || m.outlives(p, e.At, e.Life)):
-		return false, refuse("AdmitDirect", "Sent", "attempt %d of batch %d was answered, and was never "+
-			"sent", e.Attempt, e.Serial)
+		return false, refuse("AdmitDirect", "Sent",
+			"attempt %d of batch %d was answered, and was never sent", e.Attempt, e.Serial)
 	case a >= 0 && (e.At < b.attempts[a].at || e.At-b.attempts[a].at >= e.Life):
 		return false, refuse("AdmitDirect", "Life", "%s is admitted %d ns after its attempt was sent; "+
 			"its life was %d", id, e.At-b.attempts[a].at, e.Life)

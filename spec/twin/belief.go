@@ -104,8 +104,8 @@ func (m *model) judgeBeliefs(l *slotLimit, key string) {
 		}
 		live[b.g] = true
 		bound := slotsBound(l.limit, live)
-		// Without a bound, only leases of replaced limits are held. The sum is negative while slots that
-		// were given up at this instant are not yet added.
+		// Without a bound, only leases of replaced limits are held. The sum is negative while slots
+		// that were given up at this instant are not yet added.
 		if bound == 0 || sum < 0 {
 			continue
 		}

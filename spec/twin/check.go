@@ -90,7 +90,8 @@ func Check(files []string, opts Options) (*Report, error) {
 			return nil, explainDeleted(err)
 		}
 		a := readAhead(r)
-		sources, readers, feeds = append(sources, openStream{r, s[0]}), append(readers, a), append(feeds, a)
+		sources = append(sources, openStream{r, s[0]})
+		readers, feeds = append(readers, a), append(feeds, a)
 	}
 	report, err := check(sources, feeds, selected, opts)
 	return report, explainDeleted(err)

@@ -2,8 +2,6 @@ package twin
 
 import (
 	"cmp"
-	"math"
-	"slices"
 
 	"github.com/leased-io/leased/trace"
 )
@@ -80,7 +78,8 @@ func (c *loader) add(at *Located) error {
 		b := s.batch(e.Serial)
 		b.prior, b.grants = true, make(map[int64]*directGrant)
 		b.responses = []response{{e.T, c.index, c.entry.now()}}
-	case kind == trace.KindLease && s != nil && (e.Direct && s.batch(e.Serial).prior || !e.Direct && l != nil):
+	case kind == trace.KindLease && s != nil && e.Direct && s.batch(e.Serial).prior,
+		kind == trace.KindLease && s != nil && !e.Direct && l != nil:
 		c.addLease(s, l, at)
 	case l == nil || !c.addToLimit(l, s, e):
 		return foreign(*at, "does not belong in a checkpoint, or names something that it lacks")
@@ -121,7 +120,8 @@ func (c *loader) addOrigin(e *trace.Event) {
 		return
 	}
 	c.successor = successor{is: true, t: e.T, removed: map[grave]int64{}, session: e.Session,
-		limit: e.Limit, timed: e.Timed, restoring: e.Blocked, resumed: e.OK, debts: map[accountOf]bool{}}
+		limit: e.Limit, timed: e.Timed, restoring: e.Blocked, resumed: e.OK,
+		debts: map[accountOf]bool{}}
 }
 
 func (c *loader) addBudget(e *trace.Event) {
@@ -214,7 +214,8 @@ func (c *loader) addLease(s *session, l *limit, at *Located) {
 	c.leases[g.id], c.listed = g, append(c.listed, g)
 	s.live++
 	g.account.live++
-	// The expiry of an untimed direct charge is unknown, so a successor of its limit must not count it.
+	// The expiry of an untimed direct charge is unknown, so a successor of its limit must not
+	// count it.
 	if w := g.account.window; e.Timed || !e.Direct {
 		w.leases = append(w.leases, g)
 		if l.retired != nil && g.ends > c.T {
@@ -286,145 +287,4 @@ func (c *loader) addParts(l *limit, s *session, e *trace.Event) {
 		s.parts = make(map[uint64]*sessionParts)
 	}
 	s.parts[l.serial] = &sessionParts{limit: l, lease: g, spent: mostCredits}
-}
-
-// finish completes the model after the checkpoint's last event.
-func (c *loader) finish() *Violation {
-	var retiring []*limit
-	for _, l := range c.all {
-		if l.retired != nil {
-			retiring = append(retiring, l)
-		}
-	}
-	slices.SortStableFunc(retiring, func(a, b *limit) int {
-		return cmp.Or(cmp.Compare(a.at.Event.From, b.at.Event.From), cmp.Compare(a.at.Event.T, b.at.Event.T))
-	})
-	for _, l := range c.all {
-		for ; len(retiring) > 0 && retiring[0].at.Event.From < l.serial; retiring = retiring[1:] {
-			c.retireLoaded(retiring[0])
-		}
-		c.activate(l)
-	}
-	for _, l := range retiring {
-		c.retireLoaded(l)
-	}
-	v := c.closePast()
-	for _, g := range c.listed {
-		c.boundListed(g)
-	}
-	for _, l := range c.withParts {
-		v = cmp.Or(v, l.kind.present(c.model, ""))
-		for _, g := range l.parts.own {
-			g.bound = l.partsBound()
-		}
-	}
-	return cmp.Or(v, c.expireTimed())
-}
-
-// activate puts a limit into force, after those that it replaced have retired.
-func (c *loader) activate(l *limit) {
-	name := grave{l.budget, l.metric}
-	l.before, l.late = c.generationsOf(name), c.lastCharge[name]
-	l.enters()
-	l.born, l.heirs = l.opened, min(l.until, c.successor.over(l, l.amount))
-	if l.current != nil {
-		l.current.before, l.current.opened = l.before, l.opened
-	}
-	c.inheritParts(l)
-	l.kind.begin(c.model)
-	if l.parts.merged {
-		c.trackParts(l)
-	}
-	l.parts.merged = l.parts.merged || c.hadParts[name]
-	if l.retired != nil {
-		return
-	}
-	c.inForce = append(c.inForce, l)
-	c.budgets[l.budget]++
-	switch k := l.kind.(type) {
-	case *bucketLimit:
-		k.resumeBuckets()
-	case *slotLimit:
-		for _, out := range k.out {
-			slices.SortStableFunc(out, func(a, b *lease) int { return cmp.Compare(a.ends, b.ends) })
-		}
-		if c.charged[k] > 0 {
-			l.late = max(l.late, c.T+l.per)
-		}
-	}
-}
-
-// resumeBuckets completes the buckets of a checkpoint. One may hold more than its burst, after a
-// credit or while the leases of a larger burst are outstanding.
-func (l *bucketLimit) resumeBuckets() {
-	l.startedLate = true // the rates before the checkpoint are unknown
-	for key := range l.offsets {
-		l.bucket(key)
-	}
-	for key, b := range l.buckets {
-		if b.at == 0 {
-			*b = l.unused(key)
-		}
-		b.tokens = b.tokens.plus(product(l.inherited(key), l.pace()))
-		extra := max(0, b.tokens.ceil(l.pace())+b.out.sum-l.burstOf(key)) + l.credited(key)
-		if extra > 0 {
-			l.allowExtra(key, extra, max(b.out.last(), l.offsets[key].last()))
-		}
-	}
-}
-
-// retireLoaded has a limit retire that the checkpoint describes as retired. The limits that retired
-// at one instant count as one generation, which charges their successors least.
-func (c *loader) retireLoaded(l *limit) {
-	e, name := &l.at.Event, grave{l.budget, l.metric}
-	delete(c.limits, l.serial)
-	l.gone, l.parts.edited, c.retired[l.serial] = true, c.T, l.retired
-	c.lastCharge[name] = max(c.lastCharge[name], e.Expires)
-	c.retireParts(l.retired)
-	if w := l.current; w != nil {
-		w.end, c.dying = e.Until, append(c.dying, w)
-	}
-	all := c.generations[name]
-	if n := len(all); n > 0 && all[n-1].limits[0].at.Event.T == e.T {
-		all[n-1].limits = append(all[n-1].limits, l.retired)
-		return
-	}
-	c.generations[name] = append(all, &generation{limits: []*retired{l.retired}})
-}
-
-// boundListed gives a listed lease its bound, and has its admissions judged.
-func (c *loader) boundListed(g *lease) {
-	l, a := g.limit, g.account
-	if l.gone || a.window.closed != nil {
-		a.tally.Bound = math.MaxInt64
-		return
-	}
-	g.bound = l.priorBound(g.key)
-	switch k := l.kind.(type) {
-	case *slidingLimit:
-		c.watch(g, &k.watches)
-	case *bucketLimit:
-		c.watch(g, &k.watches)
-	}
-	a.raiseWindowBound(g)
-}
-
-// closePast closes the windows before the current ones, oldest first.
-func (c *loader) closePast() *Violation {
-	windows := make([]*window, 0, len(c.past))
-	for _, w := range c.past {
-		windows = append(windows, w)
-	}
-	slices.SortFunc(windows, func(a, b *window) int {
-		return cmp.Or(cmp.Compare(a.limit.serial, b.limit.serial), cmp.Compare(a.number, b.number))
-	})
-	for _, w := range windows {
-		if k, slides := w.limit.kind.(*slidingLimit); slides && w.number >= k.number-k.slots {
-			k.past = append(k.past, w)
-		}
-		if v := c.closeWindow(w); v != nil {
-			return v
-		}
-	}
-	return nil
 }

@@ -79,8 +79,8 @@ func (m *model) leader(in *input, e *trace.Event) *Violation {
 	}
 	for _, l := range m.leads[e.Term] {
 		if l.file != in && (!l.inferred || l.file.header.Recorder != name) {
-			return refuse("Elect", "One", "%s gained leadership in term %d, in which %s led", name, e.Term,
-				l.file.header.Recorder)
+			return refuse("Elect", "One", "%s gained leadership in term %d, in which %s led",
+				name, e.Term, l.file.header.Recorder)
 		}
 	}
 	m.lead(in, &leadership{file: in, term: e.Term, up: true})
@@ -177,13 +177,15 @@ func (m *model) commit(g *group) *Violation {
 	}
 	switch {
 	case e.OK != valid:
-		return refuse("Commit", "Valid", "entry %d was stamped under epoch %d while epoch %d was open, "+
-			"and its effect is %t", e.Index, e.Epoch, m.epoch, e.OK)
+		return refuse("Commit", "Valid",
+			"entry %d was stamped under epoch %d while epoch %d was open, and its effect is %t",
+			e.Index, e.Epoch, m.epoch, e.OK)
 	case !valid && len(g.events) > 0:
 		return refuse("Commit", "Valid", "entry %d has no effect, and yet an event", e.Index)
 	case e.T != t:
-		return refuse("Commit", "Effect", "entry %d took effect at %d; with stamp %d at time %d it had "+
-			"to at %d", e.Index, e.T, e.Stamp, m.T, t)
+		return refuse("Commit", "Effect",
+			"entry %d took effect at %d; with stamp %d at time %d it had to at %d",
+			e.Index, e.T, e.Stamp, m.T, t)
 	}
 	if valid {
 		if v := m.neverFast(e.T); v != nil {

@@ -58,7 +58,8 @@ func (m *model) decide(at *Located) *Violation {
 	if n.decided == nil {
 		b := n.session.batch(e.Serial)
 		if len(b.responses) > 0 {
-			return refuse("Decide", "Once", "batch %d of session %d is decided again", e.Serial, e.Session)
+			return refuse("Decide", "Once", "batch %d of session %d is decided again",
+				e.Serial, e.Session)
 		}
 		m.respond(b)
 		n.decided, b.grants = b, make(map[int64]*directGrant)

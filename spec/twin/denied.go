@@ -31,8 +31,8 @@ func (m *model) denied(p *process, at *Located) *Violation {
 		return refuse("Denied", "Closes", "request %d of session %d is closed by a denial, and was "+
 			"closed before", e.Seq, s.id)
 	case !s.made(e) && !s.mayLackSend(e):
-		return refuse("Denied", "Sent", "attempt %d of request %d of session %d is denied, and was not "+
-			"sent", e.Attempt, e.Seq, s.id)
+		return refuse("Denied", "Sent",
+			"attempt %d of request %d of session %d is denied, and was not sent", e.Attempt, e.Seq, s.id)
 	}
 	s.silent = e.Seq
 	s.noteDenied(e.Seq)
@@ -60,6 +60,10 @@ func (s *session) noteDenied(seq uint64) {
 // mayHaveLeft reports whether a holder may have gone on from a granted request without accepting a
 // lease. Older holders do not record denials, so any of their requests may have been denied.
 func (m *model) mayHaveLeft(s *session, seq uint64) bool {
-	return s.homeless || s.partial && seq < s.opening || m.version >= unloggedDenials && (!s.recordsDenials ||
-		slices.ContainsFunc(s.denied, func(r seqRange) bool { return r.from <= seq && seq <= r.to }))
+	if s.homeless || s.partial && seq < s.opening {
+		return true
+	}
+	hasSeq := func(r seqRange) bool { return r.from <= seq && seq <= r.to }
+	return m.version >= unloggedDenials &&
+		(!s.recordsDenials || slices.ContainsFunc(s.denied, hasSeq))
 }

@@ -91,8 +91,10 @@ func TestCoalescingKeepsWhatMayChange(t *testing.T) {
 		{first: 8, last: 8, n: 32, session: 1},
 	}, 10, 5)
 	want := []spend{
-		{first: 1, last: 2, n: 3, session: 1}, {first: 3, last: 3, n: 4, session: 1, openReservation: 7},
-		{first: 6, last: 8, n: 40, session: 1}, {first: 7, last: 7, n: 16, session: 2},
+		{first: 1, last: 2, n: 3, session: 1},
+		{first: 3, last: 3, n: 4, session: 1, openReservation: 7},
+		{first: 6, last: 8, n: 40, session: 1},
+		{first: 7, last: 7, n: 16, session: 2},
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)

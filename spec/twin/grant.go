@@ -121,8 +121,8 @@ func (m *model) grant(at *Located) *Violation {
 func (m *model) mayGrantNow(l *limit, e *trace.Event) *Violation {
 	switch lasts := m.mayLast(l, e); {
 	case e.Window != l.number:
-		return refuse("Grant", "Window", "a lease of window %d was granted at %d, in window %d", e.Window,
-			m.T, l.number)
+		return refuse("Grant", "Window", "a lease of window %d was granted at %d, in window %d",
+			e.Window, m.T, l.number)
 	case lasts != nil:
 		return lasts
 	case l.start() < l.heirs:
@@ -139,10 +139,11 @@ func (l *limit) hasLeft(e *trace.Event) *Violation {
 		return refuse("Grant", "Blocked", "%d credits were granted to key %q, which limit %d blocks",
 			e.Amount-e.Kept, e.Key, l.serial)
 	case l.empty():
-		return refuse("Grant", "Empty", "%d credits were granted; limit %d is empty before %d", e.Amount,
-			l.serial, l.opens())
+		return refuse("Grant", "Empty", "%d credits were granted; limit %d is empty before %d",
+			e.Amount, l.serial, l.opens())
 	case e.Amount < 1 || e.Amount > e.Kept && e.Amount-e.Kept > left:
-		return refuse("Grant", l.kind.rules().left, "%d credits were granted; limit %d of %d has %d left",
+		return refuse("Grant", l.kind.rules().left,
+			"%d credits were granted; limit %d of %d has %d left",
 			e.Amount, l.serial, l.amountOf(e.Key), max(0, left))
 	case e.Amount > e.Kept && e.Amount-e.Kept > left-l.parts.reservedAt(l.m.T):
 		return refuse("Grant", "Parts", "%d credits were granted; limit %d has %d left, and %d are "+
@@ -186,9 +187,10 @@ func (m *model) charge(s *session, l *limit, from *lease, at *Located, companion
 func (m *model) newLease(id uint64, s *session, l *limit, at *Located) *lease {
 	e := &at.Event
 	a := l.account(e.Key)
-	g := &lease{id: id, session: s, limit: l, key: a.key, account: a, amount: e.Amount, rest: e.Amount,
-		window: e.Window, ends: m.T + e.TTL, leaseDetails: &leaseDetails{lastLimit: m.lastLimit,
-			bound: l.leaseBound(e.Key), granted: m.pools.keepEvent(at), born: m.entry.now()}}
+	g := &lease{id: id, session: s, limit: l, key: a.key, account: a, amount: e.Amount,
+		rest: e.Amount, window: e.Window, ends: m.T + e.TTL,
+		leaseDetails: &leaseDetails{lastLimit: m.lastLimit, bound: l.leaseBound(e.Key),
+			granted: m.pools.keepEvent(at), born: m.entry.now()}}
 	m.leases[id] = g
 	if e.Timed {
 		m.beginTimed(g)
@@ -250,8 +252,8 @@ func (m *model) replay(e *trace.Event) *Violation {
 		return refuse("Replay", "Ttl", "the lease was told %d ns again; from %d to its end it has %d",
 			e.TTL, m.T, left)
 	case e.Amount != g.amount || e.Window != g.window || !g.names(e):
-		return refuse("Replay", "Content", "lease %d of %d in window %d was told again as %d in %d", g.id,
-			g.amount, g.window, e.Amount, e.Window)
+		return refuse("Replay", "Content", "lease %d of %d in window %d was told again as %d in %d",
+			g.id, g.amount, g.window, e.Amount, e.Window)
 	}
 	if s.round++; s.round == len(s.charged) {
 		s.round, m.entry.replaying = 0, nil

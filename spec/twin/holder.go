@@ -10,10 +10,11 @@ func (m *model) use(p *process, at *Located) *Violation {
 	g := m.leases[e.Lease]
 	switch {
 	case g == nil:
-		return refuse(action, "Held", "lease %d is over, and all its credits are accounted for", e.Lease)
+		return refuse(action, "Held", "lease %d is over, and all its credits are accounted for",
+			e.Lease)
 	case g.session.id != e.Session:
-		return refuse(action, "Mine", "lease %d was granted to session %d, and used by session %d", g.id,
-			g.session.id, e.Session)
+		return refuse(action, "Mine", "lease %d was granted to session %d, and used by session %d",
+			g.id, g.session.id, e.Session)
 	case g.limit != nil && (e.Window != g.window || !g.names(e)):
 		return refuse(action, "Window", "lease %d of window %d was used under another window or limit",
 			g.id, g.window)
@@ -94,8 +95,9 @@ func (m *model) admit(p *process, g *lease, at *Located) *Violation {
 			"sent; its life was %d", g.id, e.First-g.start, e.Last-g.start, g.life)
 	case !g.started && p.late && !p.gap &&
 		m.outlives(p, e.Last, lifeOf(g.ends-g.born.t, m.report.DriftPPM)):
-		return refuse("Admit", "Life", "lease %d was spent %d ns after its file began, without a send; "+
-			"it lasted %d", g.id, e.Last-p.began, g.ends-g.born.t)
+		return refuse("Admit", "Life",
+			"lease %d was spent %d ns after its file began, without a send; it lasted %d",
+			g.id, e.Last-p.began, g.ends-g.born.t)
 	}
 	g.drew(at)
 	m.report.Credits += e.N
@@ -209,8 +211,8 @@ func (s *session) hasNewer(g *lease, at int64) bool {
 func (m *model) giveUp(p *process, g *lease, e *trace.Event) *Violation {
 	switch {
 	case g.slots != nil && g.slots.inUse > g.left()-e.N:
-		return refuse("GiveUp", "InUse", "%d slots of lease %d are given up; of %d it has %d in use", e.N,
-			g.id, g.left(), g.slots.inUse)
+		return refuse("GiveUp", "InUse", "%d slots of lease %d are given up; of %d it has %d in use",
+			e.N, g.id, g.left(), g.slots.inUse)
 	case e.N < 1:
 		return refuse("GiveUp", "Some", "%d credits of lease %d are given up", e.N, g.id)
 	case g.slots == nil && !g.mayGiveUp() && !p.gap:

@@ -196,8 +196,8 @@ func TestTheWorldIsValid(t *testing.T) {
 	}
 	for _, k := range kindsInOrder {
 		// Nothing is lost in the story, heirs has the cluster that takes another one's place, work
-		// has slots, kin budgets of several levels, days a calendar, calls reservations, corrections what
-		// is settled, early what is told to be spent, and children denials outside the log.
+		// has slots, kin budgets of several levels, days a calendar, calls reservations, corrections
+		// what is settled, early what is told to be spent, and children denials outside the log.
 		switch k {
 		case trace.KindGap, trace.KindTakeOver, trace.KindRelease, trace.KindBudget, trace.KindLeap,
 			trace.KindSlow, trace.KindZone, trace.KindSettle, trace.KindRefund, trace.KindOwe,
@@ -214,7 +214,8 @@ func TestTheWorldIsValid(t *testing.T) {
 		case trace.KindParts, trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit,
 			trace.KindPartsRefund:
 			continue // see parts_world_test.go
-		case trace.KindCluster, trace.KindCheckpoint, trace.KindAccount, trace.KindLease, trace.KindCheckpointEnd:
+		case trace.KindCluster, trace.KindCheckpoint, trace.KindAccount, trace.KindLease,
+			trace.KindCheckpointEnd:
 			continue // see test/jepsen-lite/hosts
 		}
 		if !has(r.Kinds, k) {

@@ -189,7 +189,8 @@ func (l windowLimit) roll(*model, *window) *Violation   { return nil }
 func (l windowLimit) present(*model, string) *Violation { return nil }
 
 func (l windowLimit) left(key string) int64 {
-	return l.amountOf(key) + l.credited(key) - l.current.used(key) - l.inherited(key) - l.partsCharge()
+	charged := l.current.used(key) + l.inherited(key) + l.partsCharge()
+	return l.amountOf(key) + l.credited(key) - charged
 }
 
 func (l windowLimit) full(key string) int64 { return l.amountOf(key) }

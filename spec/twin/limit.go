@@ -45,8 +45,9 @@ type limit struct {
 // newLimit returns the limit that an event brings into force, not yet in a window.
 func newLimit(at *Located) *limit {
 	e := &at.Event
-	l := &limit{serial: e.Limit, lineage: e.Limit, budget: e.Budget, metric: e.Metric, shape: shapeOf(e),
-		amount: e.Amount, shares: e.Shares, blocked: e.Blocked, until: e.Until, at: *at}
+	l := &limit{serial: e.Limit, lineage: e.Limit, budget: e.Budget, metric: e.Metric,
+		shape: shapeOf(e), amount: e.Amount, shares: e.Shares, blocked: e.Blocked, until: e.Until,
+		at: *at}
 	l.kind = kindOf(l)
 	return l
 }
@@ -192,8 +193,8 @@ func (m *model) putLimit(l *limit, e *trace.Event) *Violation {
 	}
 	switch {
 	case wrong != "":
-		return refuse("PutLimit", "Sane", "limit %d of %d per %d ns cannot come into force: %s", e.Limit,
-			e.Amount, e.Per, wrong)
+		return refuse("PutLimit", "Sane", "limit %d of %d per %d ns cannot come into force: %s",
+			e.Limit, e.Amount, e.Per, wrong)
 	case e.Until < until || e.OK != (e.Until == 0):
 		return refuse("PutLimit", "Grave", "limit %d starts empty: %t, until %d; leases of a limit in "+
 			"its place count until %d", e.Limit, !e.OK, e.Until, until)
@@ -204,8 +205,8 @@ func (m *model) putLimit(l *limit, e *trace.Event) *Violation {
 	l.number, l.heirs = l.windowAt(m.T), m.successor.over(l, e.Amount)
 	switch {
 	case l.start() < l.heirs && l.until < l.heirs:
-		return refuse("PutLimit", "Heir", "limit %d comes into force and does not start empty until %d, "+
-			"when the old cluster's leases of it count no more", l.serial, l.heirs)
+		return refuse("PutLimit", "Heir", "limit %d comes into force and does not start empty until "+
+			"%d, when the old cluster's leases of it count no more", l.serial, l.heirs)
 	case e.Limit != m.lastLimit+1:
 		return refuse("PutLimit", "Next", "limit %d comes into force after limit %d", e.Limit,
 			m.lastLimit)
@@ -291,8 +292,8 @@ func (m *model) changeLimit(l *limit, e *trace.Event) *Violation {
 			"when the old cluster's leases of it count no more", l.serial, until)
 	case same && e.Shares == l.shares && e.Blocked == l.blocked && e.Lapse == l.lapses[""] &&
 		!m.mayBePaced(l, e.Amount, e.Burst):
-		return refuse("ChangeLimit", "Amount", "limit %d of %d, burst %d is changed, and stays as it is",
-			l.serial, l.amount, l.burst)
+		return refuse("ChangeLimit", "Amount",
+			"limit %d of %d, burst %d is changed, and stays as it is", l.serial, l.amount, l.burst)
 	case e.Until != until || e.OK != (until == 0):
 		return refuse("ChangeLimit", "Empty", "limit %d is empty: %t, until %d; it is until %d",
 			l.serial, !e.OK, e.Until, until)

@@ -97,7 +97,9 @@ func (c *checker) follow(index uint64) error {
 func (r *replica) index() uint64 { return r.group.entry.Event.Index }
 
 // has reports whether the entry with an index is next in r.
-func (r *replica) has(index uint64) bool { return r.full && !r.group.checkpoint && r.index() == index }
+func (r *replica) has(index uint64) bool {
+	return r.full && !r.group.checkpoint && r.index() == index
+}
 
 // agree compares what the replicas wrote about entry index and returns the fullest account of
 // it; of several, that of the replica that applied it first.

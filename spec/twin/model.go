@@ -176,8 +176,8 @@ func (m *model) take(at *Located) *Violation {
 	switch e.Kind {
 	case trace.KindEpoch: // commit has seen it, if it stands where it may
 		if m.epoch != e.Epoch || m.entry.at.Event.Stamp != 0 {
-			return refuse("Open", "Barrier", "epoch %d is opened inside an entry that does something else",
-				e.Epoch)
+			return refuse("Open", "Barrier",
+				"epoch %d is opened inside an entry that does something else", e.Epoch)
 		}
 		return nil
 	case trace.KindLimit:
@@ -298,7 +298,7 @@ type lease struct {
 	state     leaseState
 	started   bool // start and life are known
 	forgotten bool
-	// partial says that its holder's file may lack its earlier events: see prior.go.
+	// partial says that its holder's file may lack its earlier events: see late.go.
 	partial bool
 	revived bool // its holder accepted it after it was forgotten
 	// folded: it was forgotten early, and its charges are summed. untraced: Report.Untraced has it.

@@ -167,8 +167,9 @@ func (m *model) mayKeepParts(s *session, sp *sessionParts, at *Located) *Violati
 			"with a period of %d ns", s.id, e.Kept, e.Per, live, g.period)
 	case e.Kept > 0 && (e.TTL < g.until-m.T || !e.OK && e.TTL > g.until-m.T),
 		e.Amount > 0 && (e.TTL < 1 || e.TTL > longestParts):
-		return refuse("Parts", "Ttl", "a lease of parts with %d ns left gets a TTL of %d ns; extended: "+
-			"%t; the maximum is %d ns", max(0, g.until-m.T), e.TTL, e.OK, int64(longestParts))
+		return refuse("Parts", "Ttl",
+			"a lease of parts with %d ns left gets a TTL of %d ns; extended: %t; the maximum is %d ns",
+			max(0, g.until-m.T), e.TTL, e.OK, int64(longestParts))
 	case e.Kept < min(live, held) && s.tells():
 		return m.silent(s, refuse("Parts", "Released", "the log releases all but %d parts of session "+
 			"%d; its holder still had %d", e.Kept, s.id, held), at)

@@ -62,11 +62,12 @@ func (sp *sessionParts) mayReuse(e *trace.Event) *Violation {
 	rounds := 1 + (e.Last-e.First)/period
 	switch n := (e.N + rounds - 1) / rounds; {
 	case n > h.size:
-		return refuse("AdmitParts", "Held", "session %d spends %d parts of limit %d at once, and holds "+
-			"%d", e.Session, n, e.Limit, h.size)
+		return refuse("AdmitParts", "Held",
+			"session %d spends %d parts of limit %d at once, and holds %d", e.Session, n, e.Limit, h.size)
 	case h.recentSum+n > h.size+h.released.sum:
-		return refuse("AdmitParts", "Reuse", "session %d spends %d parts within %d ns; it holds %d, and "+
-			"released %d in that time", e.Session, h.recentSum+n, period, h.size, h.released.sum)
+		return refuse("AdmitParts", "Reuse",
+			"session %d spends %d parts within %d ns; it holds %d, and released %d in that time",
+			e.Session, h.recentSum+n, period, h.size, h.released.sum)
 	}
 	return nil
 }
@@ -120,8 +121,9 @@ func (m *model) refundParts(p *process, sp *sessionParts, e *trace.Event) *Viola
 		h := &sp.holder
 		switch s := h.reserved[e.Reservation]; {
 		case s == nil && e.Reservation > h.forgotten && !sp.partial:
-			return refuse("RefundParts", "Reserved", "reservation %d is refunded %d parts; it took none, "+
-				"or was settled before", e.Reservation, e.N)
+			return refuse("RefundParts", "Reserved",
+				"reservation %d is refunded %d parts; it took none, or was settled before",
+				e.Reservation, e.N)
 		case s == nil:
 		case e.N < 0 || e.N > s.n:
 			return refuse("RefundParts", "Amount", "reservation %d is refunded %d parts; it took %d",

@@ -113,8 +113,8 @@ func (m *model) acceptParts(s *session, sp *sessionParts, e *trace.Event) (bool,
 		return false, refuse("AcceptParts", "Told", "no entry after the send of attempt %d left its "+
 			"parts a TTL of %d ns", e.Attempt, e.TTL)
 	case sp.limit.gone && t > sp.limit.parts.edited: // cluster time may have stood still meanwhile
-		return false, refuse("AcceptParts", "Retired", "parts of limit %d get a new lifetime after the "+
-			"limit was removed", e.Limit)
+		return false, refuse("AcceptParts", "Retired",
+			"parts of limit %d get a new lifetime after the limit was removed", e.Limit)
 	}
 	if h.keep(granted.Kept, e.At); granted.Kept == 0 { // all parts are new, and so may the period be
 		sp.forgetSpends(e.At)

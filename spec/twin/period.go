@@ -191,7 +191,8 @@ func (c *checker) reportPeriod() {
 		}
 	}
 	if n := c.undecided.prior; n > 0 {
-		r.unchecked("%s admitted on leases that were granted before the files begin", count(n, "credit"))
+		r.unchecked("%s admitted on leases that were granted before the files begin",
+			count(n, "credit"))
 	}
 	if n := c.undecided.tail; n > 0 {
 		r.unchecked("%s admitted after the nodes' files end", count(n, "credit"))

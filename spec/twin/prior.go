@@ -15,9 +15,7 @@ import (
 // checkpoint. A prior lease is checked against its own acceptance. What is surely spent of it after
 // the checkpoint also needs a charge in the checkpoint, and counts against the bounds.
 //
-// If the client's begin later, they lack the first events of some sessions and leases, which are
-// then partial. A request that is missing was sent before the first file began, and that still
-// limits how long its lease may be used.
+// If the client's begin later, see late.go.
 
 // wallTolerance is how far a client's wall clock may be ahead of a node's before its admissions
 // count as part of the period.
@@ -43,7 +41,8 @@ func (m *model) resync(p *process) {
 
 // noteCausality notes an event that shows that its process has heard from after the checkpoint.
 func (p *process) noteCausality(e *trace.Event) {
-	if e.Kind == trace.KindAccept || e.Kind == trace.KindBatchAdmit || e.Kind == trace.KindPartsAccept {
+	switch e.Kind {
+	case trace.KindAccept, trace.KindBatchAdmit, trace.KindPartsAccept:
 		p.after = min(p.after, e.At)
 	}
 }
@@ -52,44 +51,6 @@ func (p *process) noteCausality(e *trace.Event) {
 // clocks.
 func (m *model) inPeriod(p *process, reading int64) bool {
 	return reading > p.after || m.start.wall != 0 && p.wallAt(reading) > m.start.wall+wallTolerance
-}
-
-// meet is called for the first event of a session in its process's files.
-func (s *session) meet(p *process, e *trace.Event) {
-	s.process = p
-	if p.late && (e.Kind != trace.KindSend || e.Seq != 1 || e.Attempt != 1) {
-		s.partial, s.line = true, nil
-	}
-}
-
-// mayLackSend reports whether the attempt that e answers may be missing from the file.
-func (s *session) mayLackSend(e *trace.Event) bool {
-	return s.process.gap || s.partial && s.process.late && (s.sent == 0 || e.Seq == s.opening)
-}
-
-// mayLackAccept reports whether a lease of the session may have been accepted before its process's
-// first file began.
-func (s *session) mayLackAccept(id uint64) bool {
-	return s.partial && s.process != nil && s.process.late && (s.firstLease == 0 || id < s.firstLease)
-}
-
-// precedesFile reports whether all that a holder did with a lease may precede its first file.
-func (g *lease) precedesFile() bool {
-	s := g.session
-	if g.direct == nil {
-		return g.state == leaseOffered && s.mayLackAccept(g.id)
-	}
-	first := s.batches.firstFloor
-	return s.process.late && (first == 0 || g.direct.id.serial < first)
-}
-
-// mayLackBatches reports whether a session's earlier batches may be missing. A file that has the
-// session's first request for a lease may still lack those.
-func (s *session) mayLackBatches() bool { return s.partial || s.process.late }
-
-// outlives reports whether a reading is too late for a lifetime that began before p's first file.
-func (m *model) outlives(p *process, reading, life int64) bool {
-	return reading-p.began-m.slack() >= life
 }
 
 // takePrior takes a client's event if it rests on something that the model has not seen.
@@ -102,7 +63,8 @@ func (m *model) takePrior(p *process, at *Located) (taken bool, _ *Violation) {
 	if s != nil && s.process == nil {
 		s.meet(p, e)
 	}
-	ended := s == nil && e.Session != 0 && (e.Session <= first.Session || p.late && e.Session <= m.lastSession)
+	unknown := s == nil && e.Session != 0
+	ended := unknown && (e.Session <= first.Session || p.late && e.Session <= m.lastSession)
 	switch e.Kind {
 	case trace.KindAccept, trace.KindAdmit, trace.KindRefund, trace.KindRepay, trace.KindGiveUp,
 		trace.KindRelease, trace.KindExpire:
@@ -112,7 +74,7 @@ func (m *model) takePrior(p *process, at *Located) (taken bool, _ *Violation) {
 			return true, m.usePrior(p, s, at)
 		}
 	case trace.KindBatchAdmit:
-		if s == nil && e.Session != 0 && e.Session <= first.Session || s != nil && s.isPriorBatch(e.Serial) {
+		if unknown && e.Session <= first.Session || s != nil && s.isPriorBatch(e.Serial) {
 			return true, m.admitPriorDirect(p, s, at)
 		}
 	case trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit, trace.KindPartsRefund:
@@ -120,7 +82,8 @@ func (m *model) takePrior(p *process, at *Located) (taken bool, _ *Violation) {
 	case trace.KindOwe:
 		return e.Session <= first.Session && e.At <= p.after, nil
 	case trace.KindFailOpen, trace.KindShadow:
-		return first.Index > 0 && p.header.Wall != 0 && e.Last <= p.after && p.wallAt(e.Last) < m.start.wall, nil
+		return first.Index > 0 && p.header.Wall != 0 && e.Last <= p.after &&
+			p.wallAt(e.Last) < m.start.wall, nil
 	}
 	return false, nil
 }
@@ -140,8 +103,8 @@ func (m *model) usePrior(p *process, s *session, at *Located) *Violation {
 	e, action := &at.Event, useOf(at.Event.Kind)
 	g, u := m.leases[e.Lease], p.uses[e.Lease]
 	if g != nil && g.session != s {
-		return refuse(action, "Mine", "lease %d was granted to session %d, and used by session %d", g.id,
-			g.session.id, e.Session)
+		return refuse(action, "Mine", "lease %d was granted to session %d, and used by session %d",
+			g.id, g.session.id, e.Session)
 	}
 	if s != nil {
 		if v := s.speaks(action, p, at); v != nil {
@@ -186,7 +149,8 @@ func (m *model) acceptPrior(p *process, s *session, u *priorUse, at *Located) *V
 	if s == nil {
 		return nil
 	}
-	s.answered, s.firstLease = answer{seq: e.Seq, attempt: e.Attempt, at: e.At}, cmp.Or(s.firstLease, e.Lease)
+	s.answered = answer{seq: e.Seq, attempt: e.Attempt, at: e.At}
+	s.firstLease = cmp.Or(s.firstLease, e.Lease)
 	if s.made(e) {
 		u.sent = s.attempts[e.Attempt%maxAttempts].at
 	}
@@ -237,8 +201,8 @@ func (m *model) coverPrior(p *process, s *session, u *priorUse, at *Located) *Vi
 	switch {
 	case u.sure > largest && g != nil:
 		return violated(Books, []Located{*at, *g.granted, m.start.at},
-			"%d credits of lease %d were admitted after the checkpoint, which has no charge of more than %d",
-			u.sure, g.id, largest)
+			"%d credits of lease %d were admitted after the checkpoint, which has no charge of "+
+				"more than %d", u.sure, g.id, largest)
 	case u.sure > largest:
 		m.report.unknown("%s: lease %d is used after the checkpoint, which neither lists it nor has a "+
 			"charge of that size", at.place(), e.Lease)
@@ -316,14 +280,15 @@ func (m *model) admitPriorDirect(p *process, s *session, at *Located) *Violation
 		d = b.grants[e.Item]
 		for _, a := range b.attempts {
 			if a.id == e.Attempt && e.At-a.at >= e.Life {
-				return refuse("AdmitDirect", "Life", "%s is admitted %d ns after its attempt was sent; its "+
-					"life was %d", id, e.At-a.at, e.Life)
+				return refuse("AdmitDirect", "Life",
+					"%s is admitted %d ns after its attempt was sent; its life was %d", id, e.At-a.at, e.Life)
 			}
 		}
 	}
 	switch credits := sumCosts(e.Costs); {
 	case d == nil && credits > 0 && e.At > p.after:
-		m.report.unknown("%s: %s is admitted after the checkpoint, which has no charge for it", at.place(), id)
+		m.report.unknown("%s: %s is admitted after the checkpoint, which has no charge for it",
+			at.place(), id)
 	case d == nil && m.inPeriod(p, e.At):
 		m.undecided.prior += credits
 	case d == nil || e.Part > 0:
@@ -360,7 +325,8 @@ func (m *model) takePriorParts(p *process, s *session, e *trace.Event, ended boo
 		prior := e.Seq <= s.priorSeq || !s.made(e) && s.mayLackSend(e)
 		s.priorParts = s.priorParts || prior
 		return prior
-	case !s.priorParts && !p.late, s.parts[e.Limit] != nil && s.parts[e.Limit].holder.accepted.lease != nil:
+	case !s.priorParts && !p.late,
+		s.parts[e.Limit] != nil && s.parts[e.Limit].holder.accepted.lease != nil:
 		return false
 	}
 	if e.Kind == trace.KindPartsAdmit && (m.start.at.Line == 0 || m.inPeriod(p, e.Last)) {

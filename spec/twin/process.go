@@ -286,7 +286,8 @@ func (c *checker) inVain(p *process) error {
 		return violated(OneHolder, []Located{p.head}, "session %d was never opened", e.Session)
 	case e.Kind == trace.KindPartsAccept:
 		return violated(LeaseCover, []Located{p.head},
-			"session %d accepted parts of limit %d on an answer that the log never gave", e.Session, e.Limit)
+			"session %d accepted parts of limit %d on an answer that the log never gave",
+			e.Session, e.Limit)
 	case e.Kind == trace.KindBatchAdmit:
 		return violated(OneHolder, []Located{p.head},
 			"%s was admitted on a response that the log never gave", decisionOf(e))

@@ -30,7 +30,8 @@ type Report struct {
 	Violation *Violation `json:"violation,omitempty"` // with Invalid: the first one
 	Reasons   []string   `json:"reasons,omitempty"`   // with Unknown
 	Notes     []string   `json:"notes,omitempty"`     // what a reader of the verdict should know
-	// Unchecked says, in a user's words, what the files hold or imply that the verdict does not cover.
+	// Unchecked says, in a user's words, what the files hold or imply that the verdict does not
+	// cover.
 	Unchecked []string `json:"unchecked,omitempty"`
 	// Outside likewise describes the usage that no limit bounds, such as fail-open admissions.
 	Outside []string `json:"outside,omitempty"`
@@ -107,8 +108,8 @@ type Report struct {
 	// shared clock, or else by causal order and each host's elapsed time under the drift assumption.
 	// It is false if the files contradict that assumption.
 	RealTimeChecked bool `json:"real_time_checked"`
-	// Incomparable counts the admit events for which neither was possible, because the lease's request
-	// or the leader's record is missing. A host's events in one open window count once.
+	// Incomparable counts the admit events for which neither was possible, because the lease's
+	// request or the leader's record is missing. A host's events in one open window count once.
 	Incomparable int64 `json:"incomparable_admits"`
 
 	// Kinds counts the events read of each kind, in the order of the schema.

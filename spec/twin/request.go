@@ -59,8 +59,9 @@ func (m *model) send(p *process, at *Located) *Violation {
 	}
 	if !p.gap {
 		if s.sent == 0 && s.early > s.opening {
-			return refuse("Send", "Met", "request %d of session %d was decided before its process recorded "+
-				"anything of it", s.early, s.id)
+			return refuse("Send", "Met",
+				"request %d of session %d was decided before its process recorded anything of it",
+				s.early, s.id)
 		}
 		if v := m.maySend(s, e); v != nil {
 			return v
@@ -95,8 +96,8 @@ func (m *model) maySend(s *session, e *trace.Event) *Violation {
 	case s.opening > 0 && s.sent == 0:
 		return s.mayAdopt(e)
 	case e.Seq != s.sent && e.Seq != s.sent+1:
-		return refuse("Send", "Serial", "request %d of session %d is sent after request %d", e.Seq, s.id,
-			s.sent)
+		return refuse("Send", "Serial", "request %d of session %d is sent after request %d",
+			e.Seq, s.id, s.sent)
 	case s.sent > 0 && (e.Attempt <= s.attempt || e.Attempt > s.attempt+1 && !s.isOpening(s.sent)):
 		return refuse("Send", "Attempt", "attempt %d of session %d is sent after attempt %d", e.Attempt,
 			s.id, s.attempt)
@@ -104,8 +105,8 @@ func (m *model) maySend(s *session, e *trace.Event) *Violation {
 		return refuse("Send", "Clock", "attempt %d of session %d is sent at %d, the one before at %d",
 			e.Attempt, s.id, e.At, last.at)
 	case e.Seq == s.sent && (s.answered.seq == e.Seq || s.silent == e.Seq):
-		return refuse("Send", "Idle", "request %d of session %d is sent again after it was closed", e.Seq,
-			s.id)
+		return refuse("Send", "Idle", "request %d of session %d is sent again after it was closed",
+			e.Seq, s.id)
 	case e.Seq == s.sent+1 && s.decided == s.sent && len(s.charged) > 0 && s.answered.seq != s.sent &&
 		!m.mayHaveLeft(s, s.sent):
 		return refuse("Send", "Closes", "request %d of session %d is sent, and no lease of request %d "+
@@ -284,8 +285,9 @@ func (m *model) revive(p *process, s *session, at *Located) *Violation {
 		g.revived = g.revived || g.id == e.Lease
 	}
 	s.live++
-	m.leases[e.Lease] = &lease{id: e.Lease, session: s, seq: e.Seq, amount: e.Amount, window: e.Window,
-		state: leaseHeld, leaseDetails: &leaseDetails{granted: copyOf(at), accepted: copyOf(at)}}
+	m.leases[e.Lease] = &lease{id: e.Lease, session: s, seq: e.Seq, amount: e.Amount,
+		window: e.Window, state: leaseHeld,
+		leaseDetails: &leaseDetails{granted: copyOf(at), accepted: copyOf(at)}}
 	m.counts.step(acceptsOver)
 	return nil
 }
@@ -315,7 +317,8 @@ func (m *model) drop(p *process, at *Located) *Violation {
 	switch {
 	case s == nil:
 		m.counts.refused(droppedForgotten)
-	case !p.gap && !s.made(e) && !s.isOpening(e.Seq) && !(s.partial && (s.sent == 0 || e.Seq < s.opening)):
+	case !p.gap && !s.made(e) && !s.isOpening(e.Seq) &&
+		(!s.partial || s.sent != 0 && e.Seq >= s.opening):
 		return refuse("Drop", "Sent", "attempt %d of request %d of session %d is answered, and was "+
 			"not sent", e.Attempt, e.Seq, s.id)
 	case e.Seq < s.sent:

@@ -81,10 +81,12 @@ func (m *model) refund(p *process, g *lease, e *trace.Event) *Violation {
 	case !open && (p.gap || g.partial):
 		return nil // what it took was lost in the gap
 	case !open:
-		return refuse("Refund", "Reserved", "reservation %d is refunded %d credits of lease %d; it took "+
-			"none, or was settled before", e.Reservation, e.N, g.id)
+		return refuse("Refund", "Reserved",
+			"reservation %d is refunded %d credits of lease %d; it took none, or was settled before",
+			e.Reservation, e.N, g.id)
 	case e.N > r.n:
-		return refuse("Refund", "Amount", "reservation %d is refunded %d credits of lease %d; it took %d",
+		return refuse("Refund", "Amount",
+			"reservation %d is refunded %d credits of lease %d; it took %d",
 			e.Reservation, e.N, g.id, r.n)
 	}
 	delete(g.reserved, e.Reservation)
@@ -183,7 +185,9 @@ func (m *model) isAmbiguous(of debtor) bool {
 func (m *model) markRemovedDebts(s *session, l *limit, lastLimit uint64) {
 	for of, d := range s.debts {
 		// The holder may have forgiven the debt while no limit had its name.
-		inherits := func(o *limit) bool { return of.names(o) && (o.lineage <= d.serial || d.serial == 0 && o == l) }
+		inherits := func(o *limit) bool {
+			return of.names(o) && (o.lineage <= d.serial || d.serial == 0 && o == l)
+		}
 		isOwed := func(o *limit) bool {
 			return o.serial == d.serial || inherits(o) && o.serial <= lastLimit
 		}
@@ -202,8 +206,8 @@ func (s *session) owesNothing(l *limit, e *trace.Event) *Violation {
 	}
 	d := s.debts[debtor{l.budget, l.metric, l.per}]
 	if d.n > 0 && !d.removed && (e.Last > d.since || e.Reservation > 0) {
-		return refuse("Admit", "Owing", "%d credits of limit %d are admitted, while the session owes %d",
-			e.N, l.serial, d.n)
+		return refuse("Admit", "Owing",
+			"%d credits of limit %d are admitted, while the session owes %d", e.N, l.serial, d.n)
 	}
 	return nil
 }

@@ -62,8 +62,9 @@ type heir struct {
 	began   int64 // when it came into force: it bounds what is spent from then on
 	entered int64 // when the log entered its window, or began, if that was later
 	before  []*generation
-	// late is the end of all that the limits before it were charged. Until it counts nothing from then
-	// any more it may have less than it must: what was spent before it came into force may count, too.
+	// late is the end of all that the limits before it were charged. Until it counts nothing from
+	// then any more it may have less than it must: what was spent before it came into force may
+	// count, too.
 	late int64
 	// born and opened are when it came into force and entered its window, if others are before it.
 	born, opened *moment

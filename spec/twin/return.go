@@ -84,7 +84,8 @@ func (m *model) takeBack(g *lease, n int64) *Violation {
 func (m *model) mayReturn(s *session, e *trace.Event) (int, refusal) {
 	i := slices.IndexFunc(s.returnable, func(g *lease) bool { return g.id == e.Lease })
 	if i < 0 {
-		if g := m.leases[e.Lease]; g != nil && (g.back != nil || g.slots != nil && g.slots.next != nil) {
+		g := m.leases[e.Lease]
+		if g != nil && (g.back != nil || g.slots != nil && g.slots.next != nil) {
 			return 0, returnedTwice
 		}
 		return 0, returnedUnknown

@@ -59,7 +59,7 @@ type session struct {
 	mode       knownMode // of its budget
 	lastDenied deniedRequest
 
-	// partial says that the model or the file lacks the session's first events: see prior.go. Its
+	// partial says that the model or the file lacks the session's first events: see late.go. Its
 	// opening is then the first request that the file has, and firstLease the first acceptance.
 	partial    bool
 	firstLease uint64
@@ -124,14 +124,16 @@ func (m *model) openSession(at *Located) *Violation {
 		return refuse("OpenSession", "Unused", "session %d was opened after session %d", e.Session,
 			m.lastSession)
 	case !e.IsParent && (!ok || key != e.Key):
-		return refuse("OpenSession", "Key", "session %d was opened for key %q of budget %s; its labels "+
-			"make %q", e.Session, e.Key, e.Budget, key)
+		return refuse("OpenSession", "Key",
+			"session %d was opened for key %q of budget %s; its labels make %q",
+			e.Session, e.Key, e.Budget, key)
 	case e.Session != m.lastSession+1:
 		return refuse("OpenSession", "Next", "session %d is opened after session %d", e.Session,
 			m.lastSession)
 	case e.OK != (m.budgets[e.Budget] == 0):
-		return refuse("OpenSession", "Budget", "session %d is opened on budget %s, which has %d limits; "+
-			"that it may be one without limits: %t", e.Session, e.Budget, m.budgets[e.Budget], e.OK)
+		return refuse("OpenSession", "Budget", "session %d is opened on budget %s, which has %d "+
+			"limits; that it may be one without limits: %t",
+			e.Session, e.Budget, m.budgets[e.Budget], e.OK)
 	}
 	m.lastSession = e.Session
 	s := &session{id: e.Session, owner: o, until: e.Until, opened: m.index}

@@ -88,8 +88,9 @@ func (m *model) mayBeSettled(g *lease, at *Located) *Violation {
 	}
 	settled, comparable := on(m.entry.now().after, s.process.clock)
 	if late := g.read - m.slack() - settled; comparable && late > 0 {
-		return refuse("Settle", "Spent", "session %d said that it spends nothing of limit %d any more, "+
-			"and used lease %d %d ns later", s.id, g.limit.serial, g.id, late)
+		return refuse("Settle", "Spent",
+			"session %d said that it spends nothing of limit %d any more, and used lease %d %d ns later",
+			s.id, g.limit.serial, g.id, late)
 	}
 	if g.state == leaseHeld && s.tells() && !at.Event.OK {
 		return m.silent(s, refuse("Settle", "Ended", "session %d said that its leases of limit %d are "+

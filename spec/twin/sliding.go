@@ -31,7 +31,8 @@ func (l *slidingLimit) wrong(e *trace.Event) string {
 	case l.slots < 1 || l.slots > mostSlots:
 		return fmt.Sprintf("a sliding limit has 1 to %d slots", mostSlots)
 	case l.span != (pace+l.slots-1)/l.slots: // SlidingLease: (M-1)*LMax < N*S
-		return "its slots must fill its period and half a percent more, and are no longer than that takes"
+		return "its slots must fill its period and half a percent more, " +
+			"and are no longer than that takes"
 	}
 	return ""
 }

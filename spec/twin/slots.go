@@ -212,8 +212,10 @@ func (m *model) keeps(l *limit, s *session, at *Located) (*lease, *Violation) {
 			e.Kept, g.amount, g.id, e.Amount)
 	}
 	if has := g.has(); s.tells() && has != nil && !has.partial && has.left() > e.Kept {
-		if v := m.silent(s, refuse("Grant", "GivenUp", "%d slots of lease %d were kept, and the others "+
-			"are free; its holder had %d of them", e.Kept, g.id, has.left()), at); v != nil {
+		refusal := refuse("Grant", "GivenUp",
+			"%d slots of lease %d were kept, and the others are free; its holder had %d of them",
+			e.Kept, g.id, has.left())
+		if v := m.silent(s, refusal, at); v != nil {
 			return nil, v
 		}
 	}

@@ -174,8 +174,9 @@ func (m *model) toldTruly(g *lease, at *Located) *Violation {
 	for tick := range lastTick {
 		told, spent = told+t.told[tick], spent+t.spent[tick]
 		if told > spent {
-			v := refuse("Told", "Tick", "the holder of lease %d told that %d credits were spent before the "+
-				"end of tick %d; it had surely admitted no more than %d by then", g.id, told, tick, spent)
+			v := refuse("Told", "Tick", "the holder of lease %d told that %d credits were spent before "+
+				"the end of tick %d; it had surely admitted no more than %d by then",
+				g.id, told, tick, spent)
 			v.Events = []Located{*at, *t.last}
 			return v
 		}

@@ -17,8 +17,8 @@ type traceFile struct {
 	header trace.Event
 }
 
-// fileStream is the files that one process wrote, oldest first. A file that was not rotated is a stream
-// by itself.
+// fileStream is the files that one process wrote, oldest first. A file that was not rotated is a
+// stream by itself.
 type fileStream []traceFile
 
 func (s fileStream) paths() []string {
@@ -68,7 +68,9 @@ func groupStreams(paths []string) ([]fileStream, error) {
 	}
 	var split []fileStream
 	for _, s := range streams {
-		slices.SortStableFunc(s, func(a, b traceFile) int { return cmp.Compare(a.header.Segment, b.header.Segment) })
+		slices.SortStableFunc(s, func(a, b traceFile) int {
+			return cmp.Compare(a.header.Segment, b.header.Segment)
+		})
 		begin := 0
 		for i := 1; i <= len(s); i++ {
 			if i == len(s) ||
@@ -83,8 +85,8 @@ func groupStreams(paths []string) ([]fileStream, error) {
 // selection is the files that a check reads.
 type selection struct {
 	streams []fileStream
-	// index and wall are the log index and the time at which the check begins. They are 0 if it begins
-	// as early as the files allow.
+	// index and wall are the log index and the time at which the check begins. They are 0 if it
+	// begins as early as the files allow.
 	index uint64
 	wall  int64
 }
@@ -103,7 +105,9 @@ func selectPeriod(streams []fileStream, from, to time.Time) (selection, error) {
 			selected.streams = append(selected.streams, s)
 			continue
 		}
-		s = slices.DeleteFunc(s, func(f traceFile) bool { return !to.IsZero() && f.header.Wall > to.UnixNano() })
+		s = slices.DeleteFunc(s, func(f traceFile) bool {
+			return !to.IsZero() && f.header.Wall > to.UnixNano()
+		})
 		if len(s) == 0 {
 			continue
 		}
@@ -116,9 +120,9 @@ func selectPeriod(streams []fileStream, from, to time.Time) (selection, error) {
 		case start.header.Wall < selected.wall:
 			continue // the cluster of the period has replaced that one
 		default:
-			return selection{}, fmt.Errorf("%s and %s are of different clusters, which began these files at "+
-				"%s and %s: pass the files of one cluster's nodes, or select a period", known.path, start.path,
-				formatWall(known.header.Wall), formatWall(start.header.Wall))
+			return selection{}, fmt.Errorf("%s and %s are of different clusters, which began these "+
+				"files at %s and %s: pass the files of one cluster's nodes, or select a period",
+				known.path, start.path, formatWall(known.header.Wall), formatWall(start.header.Wall))
 		}
 		selected.streams = append(selected.streams, s)
 	}
@@ -141,7 +145,9 @@ func latestStart(streams []fileStream, by time.Time) (fileStart, error) {
 		h := &f.header
 		return by.IsZero() || h.Role != trace.RoleNode || h.Wall == 0 || h.Wall > by.UnixNano()
 	})
-	slices.SortFunc(candidates, func(a, b traceFile) int { return cmp.Compare(b.header.Wall, a.header.Wall) })
+	slices.SortFunc(candidates, func(a, b traceFile) int {
+		return cmp.Compare(b.header.Wall, a.header.Wall)
+	})
 	for _, f := range candidates {
 		if start, err := readStart(f); err != nil || start.usable {
 			return start, err
@@ -153,8 +159,8 @@ func latestStart(streams []fileStream, by time.Time) (fileStart, error) {
 // maxStartEntries is how many entries of a new cluster are searched for its id.
 const maxStartEntries = 256
 
-// readStart reads a node's file up to the end of its checkpoint, or else to the cluster's id. A file
-// that cannot be parsed is left to the check, which may find a violation first.
+// readStart reads a node's file up to the end of its checkpoint, or else to the cluster's id. A
+// file that cannot be parsed is left to the check, which may find a violation first.
 func readStart(f traceFile) (start fileStart, err error) {
 	r, err := trace.Open(f.path)
 	if err != nil {

@@ -216,8 +216,9 @@ func (m *model) reportedTruly(g *lease, at *Located) *Violation {
 			spent += admissions[0].n
 		}
 		if reported += r.n; reported > spent {
-			v := refuse("Told", "Tick", "the holder of lease %d reported %d credits as spent %d ns before "+
-				"the expiry; it had surely admitted no more than %d by then", g.id, reported, r.at, spent)
+			v := refuse("Told", "Tick", "the holder of lease %d reported %d credits as spent %d ns "+
+				"before the expiry; it had surely admitted no more than %d by then",
+				g.id, reported, r.at, spent)
 			v.Events = []Located{*at, *cmp.Or(g.timed.lastReport, at)}
 			return v
 		}

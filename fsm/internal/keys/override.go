@@ -14,8 +14,8 @@ type Override struct {
 	key    string // empty for all keys
 	// lineage identifies the limit. It is 0 if the override blocks the whole key.
 	lineage uint64
-	// amount and burst were set for the period per, which is 0 for a concurrency limit. An amount of 0
-	// blocks. burst is 0 unless the amount was set on a token bucket.
+	// amount and burst were set for the period per, which is 0 for a concurrency limit. An amount of
+	// 0 blocks. burst is 0 unless the amount was set on a token bucket.
 	amount, burst budget.Credits
 	per           time.Duration
 	// until is when the override expires, or 0 if it lasts until it is cleared.

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// MaxSessions bounds the sessions that hold or want parts of one limit, and so the work of an ask.
-	// Further sessions get only ordinary leases.
+	// MaxSessions bounds the sessions that hold or want parts of one limit, and so the work of an
+	// ask. Further sessions get only ordinary leases.
 	MaxSessions = 256
 	// maxEnded bounds the ended leases of an active limit. Further ones are merged.
 	maxEnded = 256
@@ -33,7 +33,8 @@ type tableLease struct {
 	Size   budget.Credits `cbor:"1,keyasint,omitempty"`
 	Period time.Duration  `cbor:"2,keyasint,omitempty"`
 	Until  budget.Instant `cbor:"3,keyasint,omitempty"`
-	// Uses bounds what the parts admit from one period before their limit retired. It is 0 until then.
+	// Uses bounds what the parts admit from one period before their limit retired. Until then it
+	// is 0.
 	Uses budget.Credits `cbor:"4,keyasint,omitempty"`
 }
 

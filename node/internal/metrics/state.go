@@ -38,8 +38,8 @@ type Look struct {
 	// Unaccounted and Sizes are as in fsm.State.
 	Unaccounted budget.Credits
 	Sizes       map[string]fsm.LeaseSizes
-	// Refused counts the calls whose client was at a bound, by the bound, and the requests for which a
-	// table was full.
+	// Refused counts the calls whose client was at a bound, by the bound, and the requests for which
+	// a table was full.
 	Refused map[string]uint64
 	// TraceLost counts the events that are missing from the node's trace.
 	TraceLost int64
@@ -83,8 +83,10 @@ func (s state) Collect(to chan<- prometheus.Metric) {
 	tell("raft_term", "Current Raft term.", float64(l.Term))
 	tell("raft_last_index", "Index of the last entry in this node's log.", float64(l.Last))
 	tell("raft_commit_index", "Index of the last committed log entry.", float64(l.Commit))
-	tell("raft_applied_index", "Index of the last log entry applied by this node.", float64(l.Applied))
-	tell("leader_silence_seconds", "Time since the last contact with the leader.", l.Silence.Seconds())
+	tell("raft_applied_index", "Index of the last log entry applied by this node.",
+		float64(l.Applied))
+	tell("leader_silence_seconds", "Time since the last contact with the leader.",
+		l.Silence.Seconds())
 	tell("clock_drift_max_ppm", "Maximum allowed clock drift.", float64(l.DriftPPM))
 	for member, ppm := range l.Drifts { // in any order, as all series
 		tell("clock_drift_ppm", "Clock drift of a member relative to this leader; positive is faster.",

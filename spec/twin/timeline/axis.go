@@ -108,8 +108,8 @@ func (x *axis) entry(e *trace.Event) {
 	x.log = x.reached(x.ofEntry(e))
 }
 
-// resume moves the log to a checkpoint. The axis begins there if nothing was placed before, although
-// the files may begin much earlier.
+// resume moves the log to a checkpoint. The axis begins there if nothing was placed before,
+// although the files may begin much earlier.
 func (x *axis) resume(e *trace.Event) {
 	if x.real && x.end == 0 {
 		x.origin = e.At

@@ -51,7 +51,7 @@ func TestEmbedding(t *testing.T) {
 	slices.Sort(modules)
 	want := []string{
 		path,
-		"github.com/klauspost/compress",                             // of traces, which may be compressed
+		"github.com/klauspost/compress",                             // of compressed traces
 		"golang.org/x/net", "golang.org/x/sys", "golang.org/x/text", // of gRPC
 		"google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc",
 		"google.golang.org/protobuf",

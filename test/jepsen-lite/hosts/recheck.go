@@ -42,7 +42,8 @@ func CheckSuffix(
 // suffix may be unknown only because it has no admission, or no file has some of its entries.
 func Disputed(reports []*twin.Report) *twin.Report {
 	unexpected := func(reason string) bool {
-		return !strings.HasPrefix(reason, "no ") && !strings.HasPrefix(reason, "the nodes' files leave out")
+		return !strings.HasPrefix(reason, "no ") &&
+			!strings.HasPrefix(reason, "the nodes' files leave out")
 	}
 	for _, r := range reports {
 		if r.Verdict == twin.Invalid || slices.ContainsFunc(r.Reasons, unexpected) {

@@ -35,7 +35,8 @@ func checkPartsLog(t *testing.T, seed uint64) *twin.Report {
 	t.Helper()
 	dir, p := t.TempDir(), &partsLog{}
 	fleet := filepath.Join(dir, "app.jsonl")
-	record, err := trace.Create(fleet, trace.Event{Run: "log", Recorder: "app", Role: trace.RoleFleet},
+	record, err := trace.Create(fleet,
+		trace.Event{Run: "log", Recorder: "app", Role: trace.RoleFleet},
 		trace.Clock{Name: "virtual", Now: func() int64 { return 1 }})
 	if err != nil {
 		t.Fatal(err)

@@ -44,7 +44,8 @@ func TestSuffixes(t *testing.T) {
 				case c.Judge == SeparateClocks && why != "":
 					t.Logf("seed %d needs a shared clock: %s", c.Seed, why)
 				default:
-					t.Errorf("%s: not caught: %s\n  replay, with the mutant in place: %s", c.Judge, c.Text, c.Replay)
+					t.Errorf("%s: not caught: %s\n  replay, with the mutant in place: %s",
+						c.Judge, c.Text, c.Replay)
 				}
 			}
 		})

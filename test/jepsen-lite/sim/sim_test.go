@@ -14,9 +14,10 @@ import (
 
 var (
 	seed     = flag.Uint64("sim.seed", 1, "first seed of the simulation")
-	duration = flag.Duration("sim.duration", 0, "how long to go on with further seeds; 0: a fixed few")
-	out      = flag.String("sim.out", "", "directory for the campaign's report; none: no report")
-	options  = flag.String("sim.options", "", "play just this schedule, as a failure printed it")
+	duration = flag.Duration("sim.duration", 0,
+		"how long to go on with further seeds; 0: a fixed few")
+	out     = flag.String("sim.out", "", "directory for the campaign's report; none: no report")
+	options = flag.String("sim.options", "", "play just this schedule, as a failure printed it")
 )
 
 const (
@@ -203,7 +204,8 @@ func TestBrokenRules(t *testing.T) {
 					t.Fatal(err)
 				}
 				if report.Verdict != twin.Invalid {
-					t.Errorf("seed %d: the oracle says %q, the checker %v", s, out.Violations[0], report.Verdict)
+					t.Errorf("seed %d: the oracle says %q, the checker %v",
+						s, out.Violations[0], report.Verdict)
 					return
 				}
 				t.Logf("seed %d: %s; the checker: %s", s, out.Violations[0], report.Violation.Invariant)

@@ -130,7 +130,8 @@ func playTraced(t *testing.T, s script) result {
 			r.Property, r.Message = "trace", fmt.Sprintf("%v: %+v", v, v.Events[0].Event)
 		}
 		if checked.Verdict == twin.Valid && r.Property == "" {
-			if err := hosts.VerifySuffix(files, uint64(len(s))+checked.LastIndex, twin.Options{}); err != nil {
+			seed := uint64(len(s)) + checked.LastIndex
+			if err := hosts.VerifySuffix(files, seed, twin.Options{}); err != nil {
 				r.Property, r.Message = "trace", err.Error()
 			}
 		}
@@ -142,7 +143,8 @@ func playTraced(t *testing.T, s script) result {
 func (r *recording) start() {
 	if r != nil {
 		begin := time.Now()
-		r.clock = trace.Clock{Name: "virtual", Now: func() int64 { return int64(time.Since(begin)) + 1 }}
+		r.clock = trace.Clock{Name: "virtual",
+			Now: func() int64 { return int64(time.Since(begin)) + 1 }}
 	}
 }
 

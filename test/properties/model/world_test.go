@@ -63,7 +63,7 @@ type world struct {
 	epochBase    time.Duration // a generation for each restore
 	calendarLags time.Time     // until when calendar time may be catching up after a restart
 	inexactUntil time.Time     // until when the lower bound is suspended for all accounts
-	indebted     bool          // usage may have exceeded what was admitted, which ends the lower bound
+	indebted     bool          // usage may exceed what was admitted, which ends the lower bound
 	operators    map[string]*client.Client
 	processes    map[string]*process
 

@@ -16,12 +16,19 @@ import (
 func TestPeriods(t *testing.T) {
 	shared := record(t)
 	for name, test := range map[string]func(*testing.T, recording){
-		"whole": whole, "old files deleted": oldFilesDeleted, "client begins later": clientBeginsLater,
-		"selected period": selectedPeriod, "period without files": periodWithoutFiles, "hole": hole,
-		"incomplete checkpoint": incompleteCheckpoint, "running cluster": runningCluster,
-		"usage before the checkpoint": usageBeforeTheCheckpoint, "prior lease overspent": priorOverspent,
-		"two clusters":        twoClusters,
-		"expired prior lease": expiredPriorLease, "request missing from a late file": missingRequest,
+		"whole":                            whole,
+		"old files deleted":                oldFilesDeleted,
+		"client begins later":              clientBeginsLater,
+		"selected period":                  selectedPeriod,
+		"period without files":             periodWithoutFiles,
+		"hole":                             hole,
+		"incomplete checkpoint":            incompleteCheckpoint,
+		"running cluster":                  runningCluster,
+		"usage before the checkpoint":      usageBeforeTheCheckpoint,
+		"prior lease overspent":            priorOverspent,
+		"two clusters":                     twoClusters,
+		"expired prior lease":              expiredPriorLease,
+		"request missing from a late file": missingRequest,
 	} {
 		t.Run(name+"/one host", func(t *testing.T) { test(t, shared.clone()) })
 		t.Run(name+"/separate hosts", func(t *testing.T) { test(t, shared.onSeparateHosts()) })
@@ -65,8 +72,10 @@ func oldFilesDeleted(t *testing.T, rec recording) {
 func clientBeginsLater(t *testing.T, rec recording) {
 	rec.client = rec.client[2:]
 	r := rec.want(t, twin.Valid, twin.Options{})
-	if missing := 600*perSecond - r.Requests; r.Untraced < missing-5 || !mentions(r.Unchecked, "without a trace") {
-		t.Errorf("%d requests are missing; got %d untraced credits and %q", missing, r.Untraced, r.Unchecked)
+	missing := 600*perSecond - r.Requests
+	if r.Untraced < missing-5 || !mentions(r.Unchecked, "without a trace") {
+		t.Errorf("%d requests are missing; got %d untraced credits and %q",
+			missing, r.Untraced, r.Unchecked)
 	}
 }
 
@@ -74,7 +83,8 @@ func selectedPeriod(t *testing.T, rec recording) {
 	from, to := rec.began.Add(5*time.Minute), rec.began.Add(7*time.Minute)
 	rec.client[0].find(ofKind(trace.KindAdmit)).N = 5000 // before the period
 	r := rec.want(t, twin.Valid, twin.Options{From: from, To: to})
-	if r.From.After(from) || r.To.Before(to) || r.To.Sub(r.From) > 4*time.Minute || len(r.Unchecked) > 0 {
+	if r.From.After(from) || r.To.Before(to) || r.To.Sub(r.From) > 4*time.Minute ||
+		len(r.Unchecked) > 0 {
 		t.Errorf("got %v to %v without %q, want a little more than %v to %v", r.From, r.To, r.Unchecked,
 			from, to)
 	}
@@ -87,7 +97,8 @@ func periodWithoutFiles(t *testing.T, rec recording) {
 	rec.want(t, twin.Unknown, twin.Options{From: rec.began.Add(time.Hour)})
 	rec.want(t, twin.Unknown, twin.Options{From: rec.began, To: rec.began.Add(time.Second)})
 	r := rec.want(t, twin.Valid, twin.Options{From: rec.began, To: rec.began.Add(time.Hour)})
-	if !mentions(r.Unchecked, "until the nodes' files begin") || !mentions(r.Unchecked, "from the end") {
+	if !mentions(r.Unchecked, "until the nodes' files begin") ||
+		!mentions(r.Unchecked, "from the end") {
 		t.Errorf("got %q unchecked, want both ends of the period", r.Unchecked)
 	}
 }
@@ -95,7 +106,8 @@ func periodWithoutFiles(t *testing.T, rec recording) {
 func hole(t *testing.T, rec recording) {
 	after := time.Unix(0, rec.node[4][0].Wall)
 	rec.node = slices.Delete(rec.node, 3, 4)
-	if r := rec.want(t, twin.Unknown, twin.Options{}); len(r.Reasons) != 1 || !mentions(r.Reasons, "select a period") {
+	r := rec.want(t, twin.Unknown, twin.Options{})
+	if len(r.Reasons) != 1 || !mentions(r.Reasons, "select a period") {
 		t.Errorf("got the reasons %q, want the hole", r.Reasons)
 	}
 	wantCovered(t, rec.want(t, twin.Valid, twin.Options{From: after}))
@@ -109,7 +121,8 @@ func twoClusters(t *testing.T, rec recording) {
 		f[0].Stream = "lost"
 		f.find(ofKind(trace.KindCluster)).Hash = "lost"
 	}
-	if _, err := rec.tryCheck(t, twin.Options{}); err == nil || !strings.Contains(err.Error(), "different clusters") {
+	_, err := rec.tryCheck(t, twin.Options{})
+	if err == nil || !strings.Contains(err.Error(), "different clusters") {
 		t.Errorf("got %v, want an error about different clusters", err)
 	}
 	rec.node[2].find(ofKind(trace.KindEntry)).Index += 100
@@ -120,8 +133,10 @@ func incompleteCheckpoint(t *testing.T, rec recording) {
 	rec.node = rec.node[4:]
 	rec.node[0] = rec.node[0][:4]
 	r := rec.want(t, twin.Unknown, twin.Options{}) // the truncated file is a gap
-	if next := rec.node[1].find(ofKind(trace.KindCheckpoint)); r.Checkpoint != next.Index || r.Requests == 0 {
-		t.Errorf("got %d requests from entry %d, want some from %d", r.Requests, r.Checkpoint, next.Index)
+	next := rec.node[1].find(ofKind(trace.KindCheckpoint))
+	if r.Checkpoint != next.Index || r.Requests == 0 {
+		t.Errorf("got %d requests from entry %d, want some from %d",
+			r.Requests, r.Checkpoint, next.Index)
 	}
 }
 
@@ -136,7 +151,9 @@ func runningCluster(t *testing.T, rec recording) {
 
 func usageBeforeTheCheckpoint(t *testing.T, rec recording) {
 	rec.node = rec.node[4:]
-	used := rec.node[0].find(func(e *trace.Event) bool { return e.Kind == trace.KindAccount && e.Key == "user7" })
+	used := rec.node[0].find(func(e *trace.Event) bool {
+		return e.Kind == trace.KindAccount && e.Key == "user7"
+	})
 	later := int64(600/50) - used.Amount
 	used.Amount = 1000 - later
 	rec.want(t, twin.Valid, twin.Options{})
@@ -159,9 +176,14 @@ func insertLate(rec recording, events ...trace.Event) {
 
 func priorOverspent(t *testing.T, rec recording) {
 	rec.node = rec.node[4:]
-	listed := rec.node[0].find(func(e *trace.Event) bool { return e.Kind == trace.KindLease && !e.Direct })
+	listed := rec.node[0].find(func(e *trace.Event) bool {
+		return e.Kind == trace.KindLease && !e.Direct
+	})
+	admitsListed := func(e *trace.Event) bool {
+		return e.Kind == trace.KindAdmit && e.Lease == listed.Lease
+	}
 	for _, f := range rec.client {
-		if e := f.find(func(e *trace.Event) bool { return e.Kind == trace.KindAdmit && e.Lease == listed.Lease }); e != nil {
+		if e := f.find(admitsListed); e != nil {
 			e.N += 100
 		}
 	}
@@ -197,7 +219,8 @@ func missingRequest(t *testing.T, rec recording) {
 func damagedCheckpoint(t *testing.T, rec recording) {
 	rec.node, rec.client = rec.node[4:5], rec.client[1:2]
 	f := rec.node[0]
-	rec.node[0] = f[:slices.IndexFunc(f, func(e trace.Event) bool { return e.Kind == trace.KindEntry })+30]
+	firstEntry := slices.IndexFunc(f, func(e trace.Event) bool { return e.Kind == trace.KindEntry })
+	rec.node[0] = f[:firstEntry+30]
 	rec.client[0] = rec.client[0][:30]
 	seen := map[string]bool{}
 	for i := 1; f[i].Kind != trace.KindCheckpointEnd; i++ {
@@ -210,8 +233,10 @@ func damagedCheckpoint(t *testing.T, rec recording) {
 			for _, damaged := range []int64{0, -1, math.MaxInt64} {
 				was := f[i]
 				value.Set(reflect.ValueOf(damaged).Convert(field.Type))
-				if _, err := rec.tryCheck(t, twin.Options{}); err != nil && !errors.As(err, new(*trace.FormatError)) {
-					t.Errorf("%s of a %s is %d: got %v, want a verdict or a format error", field.Name, was.Kind, damaged, err)
+				_, err := rec.tryCheck(t, twin.Options{})
+				if err != nil && !errors.As(err, new(*trace.FormatError)) {
+					t.Errorf("%s of a %s is %d: got %v, want a verdict or a format error",
+						field.Name, was.Kind, damaged, err)
 				}
 				f[i] = was
 			}

@@ -42,7 +42,8 @@ func record(t *testing.T) (rec recording) {
 			cfg.TraceDir, cfg.TraceClock, cfg.TraceCheckpointEvery = dir, clock, 60
 		}})
 		limit := budget.Limit{Metric: "requests", Amount: 1000, Per: time.Hour}
-		sliding := budget.Limit{Metric: "requests", Amount: 100, Per: time.Minute, Kind: budget.KindSliding}
+		sliding := budget.Limit{Metric: "requests", Amount: 100, Per: time.Minute,
+			Kind: budget.KindSliding}
 		tokens := budget.Limit{Metric: "tokens", Amount: 1e6, Per: time.Minute}
 		cluster.Put(budget.Budget{Name: "api", Limits: []budget.Limit{sliding, tokens}},
 			budget.Budget{Name: "users", Keyed: true, Limits: []budget.Limit{limit}})
@@ -67,7 +68,8 @@ func record(t *testing.T) (rec recording) {
 	})
 	rec.node, rec.client = readFiles(t, dir), readFiles(t, filepath.Join(dir, "client"))
 	if len(rec.node) < 8 || len(rec.client) < 4 {
-		t.Fatalf("got %d node files and %d client files, want several of each", len(rec.node), len(rec.client))
+		t.Fatalf("got %d node files and %d client files, want several of each",
+			len(rec.node), len(rec.client))
 	}
 	return rec
 }

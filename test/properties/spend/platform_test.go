@@ -95,13 +95,15 @@ func newPlatform(t *testing.T, o options) *platform {
 	t.Helper()
 	p := &platform{options: o, t: t, logs: map[string]raft.LogStore{}, traceDir: t.TempDir(),
 		tokens: map[*team]string{}, history: history{counts: map[string]int{}}}
-	p.cluster = testcluster.New(t, testcluster.Config{Nodes: o.Nodes, Configure: func(c *node.Config) {
+	configure := func(c *node.Config) {
 		p.logs[c.ID], c.TraceDir = c.Stores.Logs, p.traceDir
 		c.TraceCheckpointEvery = 211
 		c.TraceClock = trace.Clock{Name: "bubble", Now: func() int64 { return time.Now().UnixNano() }}
 		// With the defaults, idle replication would take most of the CPU time.
-		c.CommitTimeout, c.HeartbeatTimeout, c.LeaderLeaseTimeout = time.Second, time.Second, time.Second
-	}})
+		c.CommitTimeout = time.Second
+		c.HeartbeatTimeout, c.LeaderLeaseTimeout = time.Second, time.Second
+	}
+	p.cluster = testcluster.New(t, testcluster.Config{Nodes: o.Nodes, Configure: configure})
 	p.putBudgets()
 	p.admin = p.cluster.Admin()
 	var keys []access.VirtualKey

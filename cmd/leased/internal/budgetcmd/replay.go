@@ -92,7 +92,8 @@ func (f *replayFlags) register(cmd *cobra.Command) {
 	flags.Var(costSourceFlag{o.Costs}, "cost", "a cost, as `NAME=FIELD` or NAME=NUMBER; repeatable")
 	flags.StringVar(&f.keysFile, "keys-file", "", "CSV `file` with the plans and overrides of keys")
 	flags.StringVar(&o.PlanField, "plan-field", "", "`field` that names the key's plan")
-	flags.StringVar(&o.Duration, "duration", "", "request duration, as `FIELD:UNIT` (s, ms, us or ns)")
+	flags.StringVar(&o.Duration, "duration", "",
+		"request duration, as `FIELD:UNIT` (s, ms, us or ns)")
 	flags.BoolVar(&o.LoggedAtStart, "logged-at-start", false,
 		"timestamps mark the start of --duration, not its end")
 	flags.BoolVar(&o.FirstHit, "first-hit", false, "start fixed windows at each key's first request")

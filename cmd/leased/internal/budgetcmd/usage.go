@@ -67,7 +67,8 @@ func NewUsage(endpoints string) *cobra.Command {
 			}
 			return target.CallBatch(cmd.Context(),
 				func(ctx context.Context, c *client.Client, resetTimeout func()) error {
-					return explainUnknownBudget(ctx, c, args[0], u.run(ctx, cmd, c.Admin(), args[0], resetTimeout))
+					err := u.run(ctx, cmd, c.Admin(), args[0], resetTimeout)
+					return explainUnknownBudget(ctx, c, args[0], err)
 				})
 		},
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// maxProxyConnections bounds the connections of one proxy; further ones wait. Go clients switch to
-	// the leader's own address after their first response.
+	// maxProxyConnections bounds the connections of one proxy; further ones wait. Go clients switch
+	// to the leader's own address after their first response.
 	maxProxyConnections = 1024
 	// probeTimeout bounds the search for the leader, to which a suspended node never responds.
 	probeTimeout = 500 * time.Millisecond

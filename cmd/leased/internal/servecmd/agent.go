@@ -106,7 +106,8 @@ func (f *agentFlags) addFlags(flags *pflag.FlagSet, endpoints, dataDir string) {
 	f.addThrottleKitFlags(flags)
 	flags.StringVar(&f.tls.Cert, "tls-cert", "", "certificate `file` for callers' connections")
 	flags.StringVar(&f.tls.Key, "tls-key", "", "private key `file` of --tls-cert")
-	flags.StringVar(&f.tls.ClientCA, "tls-ca", "", "require callers' certificates from this CA `file`")
+	flags.StringVar(&f.tls.ClientCA, "tls-ca", "",
+		"require callers' certificates from this CA `file`")
 	flags.StringVar(&f.metricsListen, "metrics-listen", "",
 		"further `address` that serves only metrics and probes, without TLS")
 	flags.BoolVar(&f.cfg.Admission.RequireToken, "require-token", false,

@@ -108,8 +108,8 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, endpoints string) {
 	flags.StringVar(&f.overshoot, "overshoot", "",
 		"`mode` of reserving output tokens: bounded, hard or optimistic (default: bounded)")
 	flags.StringVar(&f.prices, "prices", "", "`file` with the models' prices, for budgets in money")
-	flags.StringVar(&f.allowUnpriced, "allow-unpriced", "", "comma-separated `kinds` that budgets in "+
-		"dollars admit without a price: models, tiers, tools, media, paths")
+	flags.StringVar(&f.allowUnpriced, "allow-unpriced", "", "comma-separated `kinds` that budgets "+
+		"in dollars admit without a price: models, tiers, tools, media, paths")
 	flags.StringVar(&f.profiles, "profiles", "", "`file` that changes or adds provider profiles")
 	flags.StringVar(&f.upstream, "upstream", "", "base `URL` of the provider's API")
 	flags.StringVar(&f.provider, "provider", "",

@@ -112,11 +112,12 @@ func checkHierarchyErrors(t *testing.T) {
 	// An invalid parent must also leave the earlier budgets unchanged.
 	leased(t, strings.Replace(clitest.HierarchyBudgets, "parent: org", "parent: orgs", 1),
 		"budget", "apply", "-f", "-").WantError(t, cli.ExitUsage,
-		`nothing was applied: -:10:11: budgets\[1\].parent: "orgs" is not allowed: did you mean org\? .*`)
+		`nothing was applied: -:10:11: budgets\[1\].parent: "orgs" is not allowed: `+
+			`did you mean org\? .*`)
 	leased(t, "", "budget", "get", "app", "--label", "org=acme").WantError(t, cli.ExitUsage,
 		`.*labels.team: nothing is not allowed.*`)
 	leased(t, "", "budget", "get", "app", "--label", "org").WantError(t, cli.ExitUsage,
 		`invalid argument "org" for "--label" flag: want NAME=VALUE, with each name at most once.*`)
-	leased(t, "", "budget", "get", "app", "--label", "org=a", "--key", "b").WantError(t, cli.ExitUsage,
-		`--key and --label are mutually exclusive`)
+	leased(t, "", "budget", "get", "app", "--label", "org=a", "--key", "b").
+		WantError(t, cli.ExitUsage, `--key and --label are mutually exclusive`)
 }

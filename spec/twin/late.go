@@ -1,0 +1,45 @@
+package twin
+
+import "github.com/leased-io/leased/trace"
+
+// A client's files that begin later than the nodes' lack the first events of some sessions and
+// leases, which are then partial. A request that is missing was sent before the first file began,
+// and that still limits how long its lease may be used.
+
+// meet is called for the first event of a session in its process's files.
+func (s *session) meet(p *process, e *trace.Event) {
+	s.process = p
+	if p.late && (e.Kind != trace.KindSend || e.Seq != 1 || e.Attempt != 1) {
+		s.partial, s.line = true, nil
+	}
+}
+
+// mayLackSend reports whether the attempt that e answers may be missing from the file.
+func (s *session) mayLackSend(e *trace.Event) bool {
+	return s.process.gap || s.partial && s.process.late && (s.sent == 0 || e.Seq == s.opening)
+}
+
+// mayLackAccept reports whether a lease of the session may have been accepted before its process's
+// first file began.
+func (s *session) mayLackAccept(id uint64) bool {
+	return s.partial && s.process != nil && s.process.late && (s.firstLease == 0 || id < s.firstLease)
+}
+
+// precedesFile reports whether all that a holder did with a lease may precede its first file.
+func (g *lease) precedesFile() bool {
+	s := g.session
+	if g.direct == nil {
+		return g.state == leaseOffered && s.mayLackAccept(g.id)
+	}
+	first := s.batches.firstFloor
+	return s.process.late && (first == 0 || g.direct.id.serial < first)
+}
+
+// mayLackBatches reports whether a session's earlier batches may be missing. A file that has the
+// session's first request for a lease may still lack those.
+func (s *session) mayLackBatches() bool { return s.partial || s.process.late }
+
+// outlives reports whether a reading is too late for a lifetime that began before p's first file.
+func (m *model) outlives(p *process, reading, life int64) bool {
+	return reading-p.began-m.slack() >= life
+}
