@@ -243,6 +243,20 @@ func TestFiles(t *testing.T) {
 	}
 }
 
+// TestFilesSkipsAnEmptyRotatedFile: a recorder may die before it writes a new file's header.
+func TestFilesSkipsAnEmptyRotatedFile(t *testing.T) {
+	stream := filepath.Join(t.TempDir(), "app-20260102T030405.000000Z-ABCDEFGH")
+	written, empty := stream+"-00000001.jsonl", stream+"-00000002.jsonl"
+	for path, content := range map[string]string{written: "{}\n", empty: ""} {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := Files(filepath.Dir(stream)); err != nil || len(got) != 1 || got[0] != written {
+		t.Errorf("got %v, %v, want [%s]", got, err, written)
+	}
+}
+
 func TestSystemClockGoesOn(t *testing.T) {
 	a, b := SystemClock(), SystemClock()
 	first, second := a.Now(), b.Now()
