@@ -54,7 +54,7 @@ func (m *model) wasSent(action string, s *session, at *Located) *Violation {
 		s.early = max(s.early, seq)
 		return nil
 	}
-	if !s.tells() || seq <= s.sent {
+	if !s.process.tellsAll() || seq <= s.sent || s.mayPrecedeFile(seq) {
 		return nil
 	}
 	return m.silent(s, refuse(action, "Sent", "request %d of session %d was not sent; the last one "+

@@ -19,6 +19,14 @@ func (s *session) mayLackSend(e *trace.Event) bool {
 	return s.process.gap || s.partial && s.process.late && (s.sent == 0 || e.Seq == s.opening)
 }
 
+// mayPrecedeFile reports whether request seq, which has no recorded send, may have been sent before
+// the file begins. It cannot if the file has a send or an acceptance of an earlier request. A child
+// session's opening request is no such evidence, because it comes from the log.
+func (s *session) mayPrecedeFile(seq uint64) bool {
+	latest := max(s.sent, s.answered.seq)
+	return s.partial && (latest == 0 || seq <= latest)
+}
+
 // mayLackAccept reports whether a lease of the session may have been accepted before its process's
 // first file began.
 func (s *session) mayLackAccept(id uint64) bool {

@@ -1,0 +1,61 @@
+package twin
+
+import (
+	"testing"
+
+	"github.com/leased-io/leased/trace"
+)
+
+// dropFirst removes the first n events of a file, as rotation does.
+func dropFirst(f *file, n int) {
+	for _, r := range f.events[:n] {
+		f.header.At = max(f.header.At, r.event.At)
+	}
+	f.header.Segment, f.events = 2, f.events[n:]
+}
+
+// TestLateClientFileIsNotInvalid: a client's file of a correct run may begin at any event.
+func TestLateClientFileIsNotInvalid(t *testing.T) {
+	for name, run := range map[string]func() *world{
+		"story": story, "children": children, "kinds": kinds, "slots": work, "timed": timedCalls,
+		"parts": movingParts, "direct": directTimed,
+	} {
+		for i, f := range run().files {
+			for n := 1; n <= len(f.events) && f.header.Role != trace.RoleNode; n++ {
+				w := run()
+				dropFirst(w.files[i], n)
+				if r := mustCheck(t, w.files); r.Verdict == Invalid {
+					t.Errorf("%s, without the first %d events of %s: %v", name, n, f.name, r.Violation)
+				}
+			}
+		}
+	}
+}
+
+// TestSendsMissingFromALateFile: the log grants two requests of a child session, and the client's
+// file has no send of the second one. That is a violation exactly if the file begins early enough
+// to have that send. The checker once took the opening request, which it knows from the log, for
+// the file's first send.
+func TestSendsMissingFromALateFile(t *testing.T) {
+	for dropped, want := range []string{
+		"Grant.Sent", // the file begins with the first request's send
+		"Grant.Sent", // with its acceptance
+		"",           // with an admission, which may follow the second request's send
+	} {
+		w := timedWorld()
+		p, app := w.put("tenants", "requests", 15, second, 0), w.process("app")
+		h, l := w.openChild(app, p, "x", w.openParent("tenants"), 3)
+		h.admit(l, 5)
+		h.seq++
+		w.entry(func() { h.charge(5, p) })
+		h.expire(l)
+		dropFirst(app, dropped)
+		got := ""
+		if v := mustCheck(t, w.files).Violation; v != nil {
+			got = v.Action + "." + v.Guard
+		}
+		if got != want {
+			t.Errorf("without the first %d events: got violation %q, want %q", dropped, got, want)
+		}
+	}
+}
