@@ -216,6 +216,7 @@ func (c *checker) conclude() *Report {
 	}
 	c.listOutside()
 	c.reportPeriod()
+	lagged := c.reportLaggingClocks()
 	if r.Violation != nil {
 		r.Verdict, r.Reasons = Invalid, nil
 		return r
@@ -230,7 +231,7 @@ func (c *checker) conclude() *Report {
 		r.unknown("no admission was recorded: the log was checked, the bound was not")
 	}
 	c.reportUnverified()
-	r.RealTimeChecked = r.Credits > 0 && r.Incomparable == 0 && !c.clockLagged
+	r.RealTimeChecked = r.Credits > 0 && r.Incomparable == 0 && !lagged
 	if r.Unrecorded > 0 {
 		r.note("processes that died held %d credits that may have been spent unrecorded; "+
 			"their windows stay within the bound even so", r.Unrecorded)

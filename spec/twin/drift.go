@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"cmp"
 	"math"
 	"time"
 )
@@ -25,9 +26,11 @@ type clientClock struct {
 	// base is the exchange since which cluster time has gained most on the clock, so that one
 	// comparison covers all pairs. latest is the exchange with the latest cluster time.
 	base, latest exchange
-	// lagged says that the report has a remark on this clock.
-	lagged bool
 }
+
+// clockLag is the first interval in which a client's clock fell further behind cluster time than
+// the drift bound allows. The zero value means that there is none.
+type clockLag struct{ client, cluster, driftPPM int64 }
 
 // unverifiedTime is the cluster time that passed in entries whose proposal is not recorded.
 type unverifiedTime struct {
@@ -68,15 +71,32 @@ func (m *model) compareClocks(p *process, x exchange) {
 	}
 	drift := max(m.report.DriftPPM, p.header.DriftPPM)
 	needed, elapsed := lifeOf(x.t-c.base.t, drift), x.accepted-c.base.sent
-	if !c.lagged && elapsed >= 0 && needed > elapsed+m.slack()+clockRounding {
-		c.lagged, m.clockLagged = true, true
-		m.report.unchecked("whether %s stopped using its leases in time: its clock advanced %v while "+
-			"the cluster's advanced %v, so its host was suspended or a clock drifts more than %d ppm",
-			p.header.Recorder, time.Duration(elapsed), time.Duration(x.t-c.base.t), drift)
+	if p.lag == (clockLag{}) && elapsed >= 0 && needed > elapsed+m.slack()+clockRounding {
+		p.lag = clockLag{client: elapsed, cluster: x.t - c.base.t, driftPPM: drift}
 	}
 	if x.t >= c.base.t && needed <= x.sent-c.base.sent {
 		c.base = x
 	}
+}
+
+// reportLaggingClocks adds one sentence for all clients whose clock lagged, with the figures of the
+// first one. It reports whether there is such a client.
+func (c *checker) reportLaggingClocks() bool {
+	var names []string
+	var first clockLag
+	for _, p := range c.processes {
+		if p.lag != (clockLag{}) {
+			names, first = append(names, p.header.Recorder), cmp.Or(first, p.lag)
+		}
+	}
+	if len(names) == 0 {
+		return false
+	}
+	c.report.unchecked("whether %s (%s) stopped using leases in time: the clock of %s advanced %v "+
+		"while the cluster's advanced %v, so its host was suspended or a clock drifts more than %d ppm",
+		count(int64(len(names)), "client"), examples(names), names[0], time.Duration(first.client),
+		time.Duration(first.cluster), first.driftPPM)
+	return true
 }
 
 // provenLate reports whether p provably read its clock at reading too late for a lease that was

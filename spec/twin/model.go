@@ -52,8 +52,7 @@ type model struct {
 	entry  entry                    // the one that is being applied
 
 	// stalled is how far the time axis is ahead of cluster time, without a shared clock.
-	stalled     int64
-	clockLagged bool // a client's clock has fallen behind cluster time by more than rho allows
+	stalled int64
 
 	limits  map[uint64]*limit
 	inForce []*limit // in the order of their numbers

@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -169,10 +170,35 @@ func TestLaggingClock(t *testing.T) {
 			got = r.Violation.Invariant
 		}
 		if got != c.want || r.RealTimeChecked == c.reported ||
-			hasUnchecked(r, "whether app stopped using its leases") != c.reported {
+			hasUnchecked(r, "whether 1 client (app) stopped using") != c.reported {
 			t.Errorf("%d ns lost: got %v, unchecked %q; want %q, reported %t", c.lost, r.Violation,
 				r.Unchecked, c.want, c.reported)
 		}
+	}
+}
+
+// TestLaggingClocksShareOneLine: the list of gaps is capped, so one line for each lagging client
+// would displace the other gaps.
+func TestLaggingClocksShareOneLine(t *testing.T) {
+	w := upgraded()
+	p := w.putPolicy(perWindow(1000, second), 0)
+	for i := range maxNotes + 1 {
+		app := w.process(fmt.Sprint("app", i))
+		a, b := w.open(app, "team", ""), w.open(app, "team", "")
+		a.work(a.asks(p, 10), 1)
+		w.sleep(500 * ms)
+		resumed := w.now
+		b.asks(p, 10)
+		shiftClock(app, resumed, -100*ms)
+		app.complete = false
+	}
+	separateClocks(w.files)
+	r := mustCheck(t, w.files)
+	if r.Verdict != Valid || r.RealTimeChecked || len(r.Unchecked) != 2 ||
+		!hasUnchecked(r, "whether 21 clients (app0, app1, app2 and 18 more) stopped using leases in "+
+			"time: the clock of app0 advanced") || !hasUnchecked(r, "21 clients that crashed") {
+		t.Errorf("got %s (%v), real time %t, unchecked %q; want a line on the clocks and one on the "+
+			"crashes", r.Verdict, r.Violation, r.RealTimeChecked, r.Unchecked)
 	}
 }
 

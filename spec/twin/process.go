@@ -21,6 +21,7 @@ type process struct {
 	lostDebt *Violation
 
 	clientClock clientClock
+	lag         clockLag // unlike clientClock, it is kept across a hole in the log
 	clientEvidence
 
 	// after is the reading from which the process's events surely follow the model's checkpoint.
