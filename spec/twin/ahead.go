@@ -15,9 +15,10 @@ type feed interface {
 
 // Bounds of reading ahead, a file.
 const (
-	// batchSize is how many events are handed over at a time: enough to make the handing over
-	// cheap, and few enough for hundreds of files.
-	batchSize = 128
+	// batchSize is how many events are handed over at a time, which makes the handing over cheap.
+	// Batches grow to it from minBatchSize, so that a source whose turn has not come costs little.
+	batchSize    = 128
+	minBatchSize = 2
 	// maxBatches are in use at once: one that is checked, one that is read, one in between.
 	maxBatches = 3
 )
@@ -60,17 +61,17 @@ func readAhead(s source) *ahead {
 
 // read fills batches until the source ends, fails, or nobody wants more.
 func (a *ahead) read(s source) {
-	for {
+	for size := minBatchSize; ; size = min(batchSize, size+size/2) {
 		var b batch
 		select {
 		case b.events = <-a.free:
 		case <-a.stop:
 			return
 		}
-		if b.events == nil {
-			b.events = make([]Located, 0, batchSize)
+		if cap(b.events) < size {
+			b.events = make([]Located, 0, size)
 		}
-		for b.err == nil && len(b.events) < batchSize {
+		for b.err == nil && len(b.events) < size {
 			b.events = b.events[:len(b.events)+1]
 			at := &b.events[len(b.events)-1]
 			if b.err = s.Read(&at.Event); b.err != nil {
@@ -94,6 +95,7 @@ func (a *ahead) next() (*Located, error) {
 		if err := a.batch.err; err != nil {
 			if errors.Is(err, io.EOF) {
 				a.done.Wait() // so that the source may be asked how it ended
+				a.batch.events, a.at, a.free = nil, 0, nil
 			}
 			return nil, err
 		}

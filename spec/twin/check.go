@@ -19,8 +19,8 @@ type Options struct {
 	// Horizon is how long, in cluster time, what ended is still known: a lease that nobody
 	// took, after its window; a session, after its end. Zero means DefaultHorizon.
 	Horizon time.Duration
-	// From and To select a period by the recorders' wall clocks. The check covers at least that
-	// period, because it reads whole files. A zero time means no bound.
+	// From and To select a period by the recorders' wall clocks. The check covers it from the
+	// last checkpoint before From until a minute after To. A zero time means no bound.
 	From, To time.Time
 	// Successor has the node files of the cluster that was restored from this one's backup. They
 	// are the evidence for the sessions that clients opened there, and are not checked themselves.

@@ -167,6 +167,7 @@ func (m *model) outstanding(s *session, e *trace.Event) *Violation {
 func (m *model) charge(s *session, l *limit, from *lease, at *Located, companion bool) step {
 	e := &at.Event
 	m.lastLease = e.Lease
+	m.maxGrant.amount, m.maxGrant.life = max(m.maxGrant.amount, e.Amount), max(m.maxGrant.life, e.TTL)
 	if !companion {
 		s.decided, s.charged, s.round = e.Seq, s.charged[:0], 0
 	}

@@ -93,10 +93,10 @@ func (in *input) next(c *checker) (*Located, error) {
 	if in.header.Role == trace.RoleNode {
 		in.ticks(in.last, at)
 	}
+	before := in.latest
 	in.name, in.last, in.latest = at.File, at.Event.At, max(in.latest, at.Event.At)
 	in.gap = in.gap || at.Event.Kind == trace.KindGap
-	if at.Event.Kind == trace.KindGap &&
-		(in.header.Wall == 0 || in.wallAt(in.last) >= c.period.wall) {
+	if at.Event.Kind == trace.KindGap && c.countsGap(in, before, in.latest) {
 		c.report.Gaps++
 		c.report.Lost += at.Event.N
 		c.report.unknown("%s: %d events were lost", at.place(), at.Event.N)

@@ -53,9 +53,9 @@ func TestVerdicts(t *testing.T) {
 			f := w.nodes[0]
 			f.events = slices.Replace(f.events, 5, 9, gapAt(f, 5, 4))
 			return w.files
-		}, Unknown, []string{"4 events were lost", "leave out what happened"}},
+		}, Unknown, []string{"4 events were lost", "lack the log between"}},
 		{"no node", func() []*file { w, _ := small(1); return w.files[1:] },
-			Unknown, []string{"no log entry", "files end before what"}},
+			Unknown, []string{"no log entry", "lack the log entry that"}},
 		{"no fleet", func() []*file { w, _ := small(1); return w.files[:1] },
 			Unknown, []string{"no admission", "10 credits were granted to sessions that no fleet"}},
 		{"a node that died", func() []*file {
@@ -71,7 +71,7 @@ func TestVerdicts(t *testing.T) {
 			})
 			f.events, f.complete = f.events[:i], false
 			return w.files
-		}, Unknown, []string{"files end before what"}},
+		}, Unknown, []string{"lack the log entry that"}},
 		{"only a node that was stopped early", func() []*file {
 			w, _ := small(3)
 			n := w.nodes[0]
@@ -80,7 +80,7 @@ func TestVerdicts(t *testing.T) {
 			})
 			n.events = n.events[:i-1]
 			return []*file{n, w.files[3]}
-		}, Unknown, []string{"files end before what"}},
+		}, Unknown, []string{"lack the log entry that"}},
 		{"the log starts in the middle", func() []*file {
 			w, _ := small(1)
 			w.snap()
@@ -88,7 +88,7 @@ func TestVerdicts(t *testing.T) {
 			w.restart(0)
 			w.elect(0)
 			return w.files[1:]
-		}, Unknown, []string{"leave out what happened between entries 0 and 6"}},
+		}, Unknown, []string{"lack the log between entries 0 and 6"}},
 		{"a process that died holding credits", func() []*file {
 			w, app := small(1)
 			app.complete = false
@@ -102,7 +102,7 @@ func TestVerdicts(t *testing.T) {
 			}}}, app.events...)
 			w.nodes[0].complete = false
 			return w.files
-		}, Unknown, []string{"files end before what"}},
+		}, Unknown, []string{"lack the log entry that"}},
 		{"a state too large to be hashed", func() []*file {
 			w, _ := small(2)
 			for _, f := range w.nodes {

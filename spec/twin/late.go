@@ -51,3 +51,19 @@ func (s *session) mayLackBatches() bool { return s.partial || s.process.late }
 func (m *model) outlives(p *process, reading, life int64) bool {
 	return reading-p.began-m.slack() >= life
 }
+
+// admitForgotten takes an admission on a lease that the model has forgotten, and that p accepted
+// before its first file. The lease was no larger and no longer than any that the log has granted.
+func (m *model) admitForgotten(p *process, u *priorUse, e *trace.Event) *Violation {
+	switch {
+	case p.gap:
+	case u.used > m.maxGrant.amount:
+		return refuse("Admit", "Credits", "%d credits of lease %d are admitted or given up; no lease "+
+			"had more than %d", u.used, e.Lease, m.maxGrant.amount)
+	case m.outlives(p, e.Last, m.maxGrant.life):
+		return refuse("Admit", "Life", "lease %d was spent %d ns after its file began, without a "+
+			"send; no lease lasted more than %d", e.Lease, e.Last-p.began, m.maxGrant.life)
+	}
+	m.undecided.prior += e.N
+	return nil
+}

@@ -17,6 +17,8 @@ func (c *checker) followLog() error {
 			return err
 		case next == nil:
 			return c.endLog()
+		case c.stopsBefore(next):
+			return nil
 		case next.group.checkpoint:
 			err = c.resume(next)
 		case !c.continues(next.index()):
@@ -315,7 +317,7 @@ func (c *checker) hashFits(e *trace.Event) bool {
 func (c *checker) restoredBeyond() error {
 	for _, at := range c.restored {
 		e := &at.Event
-		if e.Index > c.index && (e.T != c.T || e.Epoch != c.epoch) {
+		if e.Index > c.index && (e.T != c.T || e.Epoch != c.epoch) && c.period.stopped < c.period.to {
 			c.report.unknown("%s:%d: a snapshot of entry %d, and the nodes' files end with entry %d",
 				at.File, at.Line, e.Index, c.index)
 		}

@@ -89,7 +89,9 @@ type model struct {
 	modes budgetModes
 
 	lastLimit, lastSession, lastLease uint64
-	directCharges                     uint64 // how many there were
+	// maxGrant has the largest amount and the longest lifetime of any lease so far.
+	maxGrant      struct{ amount, life int64 }
+	directCharges uint64 // how many there were
 
 	pools        pools
 	decision     Located // the latest one, for entry.batch

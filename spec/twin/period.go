@@ -2,6 +2,7 @@ package twin
 
 import (
 	"errors"
+	"math"
 	"time"
 
 	"github.com/leased-io/leased/trace"
@@ -21,6 +22,26 @@ type period struct {
 	stopped  int64
 }
 
+// stopsBefore reports whether the selected period is covered without the next entry of r. Entries
+// may be missing after the period.
+func (c *checker) stopsBefore(r *replica) bool {
+	p := &c.period
+	switch {
+	case !p.started || p.skipping || p.to == math.MaxInt64:
+		return false
+	case !r.group.checkpoint && c.continues(r.index()):
+		if r.wallAt(r.group.entry.Event.At) <= p.end {
+			return false
+		}
+	case p.stopped < p.to:
+		return false
+	default:
+		p.end = p.stopped
+	}
+	p.truncated = true
+	return true
+}
+
 // skip passes the next entry of r, which does not follow the model's last one.
 func (c *checker) skip(r *replica) {
 	if !c.period.skipping {
@@ -36,7 +57,7 @@ func (c *checker) reportHole(resumed int64) {
 		advice = " (" + formatWall(c.period.stopped) + " to " + formatWall(resumed) +
 			"); select a period before or after that"
 	}
-	c.report.unknown("the nodes' files leave out what happened between entries %d and %d%s", c.index,
+	c.report.unknown("the nodes' files lack the log between entries %d and %d%s", c.index,
 		c.period.next, advice)
 }
 
@@ -149,16 +170,44 @@ func (r *replica) readCheckpoint(c *checker, take func(*Located) error) (complet
 	}
 }
 
-// passTail passes the rest of a process that waits for the log, and reports true, if the nodes
-// were still recording when their files end. The rest is then after the period.
-func (c *checker) passTail(p *process) (bool, error) {
-	if c.logEnded() || c.period.stopped == 0 || !p.late && isUse(p.head.Event.Kind) {
+// skipBeforePeriod reports whether the event that p has just read precedes the selected period. The
+// process then counts as beginning after it.
+func (c *checker) skipBeforePeriod(p *process) bool {
+	if !c.period.isBefore(p.wallAt(p.latest)) {
+		return false
+	}
+	p.late, p.began, p.gap = true, p.latest, false
+	return true
+}
+
+// isExemptionAfterPeriod reports whether e has shadow or fail-open admissions that all follow the
+// selected period. No such event waits for the log, so the log's end does not stop them.
+func (c *checker) isExemptionAfterPeriod(p *process, e *trace.Event) bool {
+	isExemption := e.Kind == trace.KindShadow || e.Kind == trace.KindFailOpen
+	return isExemption && p.wallAt(e.First) > c.period.end
+}
+
+// countsGap reports whether events that a recorder lost between two readings may be of the period.
+func (c *checker) countsGap(in *input, from, to int64) bool {
+	switch wall := in.wallAt(to); {
+	case wall == 0:
+		return true
+	case in.header.Role == trace.RoleNode:
+		return wall >= c.period.wall && in.wallAt(from) <= c.period.to
+	default:
+		return !c.period.isBefore(wall) && in.wallAt(from) <= c.period.end
+	}
+}
+
+// skipTail skips the rest of a process that waits for the log, and reports true, if the log goes on
+// and the waiting event can follow its last checked entry.
+func (c *checker) skipTail(p *process) (bool, error) {
+	waited := p.wallAt(p.head.Event.At)
+	if c.logEnded() || c.period.stopped == 0 || !p.late && isUse(p.head.Event.Kind) ||
+		waited != 0 && waited < c.period.stopped-maxSkew {
 		return false, nil
 	}
-	if !c.opts.To.IsZero() && c.period.stopped >= c.opts.To.UnixNano() {
-		return true, nil
-	}
-	for at := &p.head; at != nil; {
+	for at := &p.head; at != nil && p.wallAt(at.Event.At) <= c.period.to; {
 		switch e := &at.Event; e.Kind {
 		case trace.KindAdmit, trace.KindPartsAdmit, trace.KindFailOpen, trace.KindShadow:
 			c.undecided.tail += min(max(0, e.N), mostCredits)
@@ -186,7 +235,8 @@ type undecided struct{ prior, tail int64 }
 func (c *checker) reportPeriod() {
 	r, from, to := c.report, c.opts.From, c.opts.To
 	for _, in := range c.replicas {
-		if wall := time.Unix(0, in.wallAt(in.latest)).UTC(); !r.From.IsZero() && wall.After(r.To) {
+		wall := time.Unix(0, min(in.wallAt(in.latest), c.period.end)).UTC()
+		if !r.From.IsZero() && wall.After(r.To) {
 			r.To = wall
 		}
 	}

@@ -27,8 +27,15 @@ type priorUse struct {
 	accepted *Located
 	sent     int64
 	// used is what the holder has spent or given up. Of that, recent was spent in the period, and
-	// sure surely after the checkpoint.
-	used, recent, sure int64
+	// certain provably after the checkpoint.
+	used, recent, certain int64
+	reserved              map[uint64]priorReservation // the open ones
+}
+
+// priorReservation is what a reservation took of a prior lease, and which sums include it.
+type priorReservation struct {
+	n                   int64
+	isRecent, isCertain bool
 }
 
 // resync prepares a process for a model that begins with a checkpoint.
@@ -47,14 +54,17 @@ func (p *process) noteCausality(e *trace.Event) {
 	}
 }
 
-// inPeriod reports whether a reading of p's clock is after the checkpoint, surely or by the wall
-// clocks.
+// inPeriod reports whether a reading of p's clock is after the checkpoint, provably or by the wall
+// clocks. One that cannot be dated counts as such.
 func (m *model) inPeriod(p *process, reading int64) bool {
-	return reading > p.after || m.start.wall != 0 && p.wallAt(reading) > m.start.wall+wallTolerance
+	if m.start.wall == 0 || p.header.Wall == 0 {
+		return reading > p.after || p.clock != m.start.clock
+	}
+	return reading > p.after || p.wallAt(reading) > m.start.wall+wallTolerance
 }
 
-// takePrior takes a client's event if it rests on something that the model has not seen.
-func (m *model) takePrior(p *process, at *Located) (taken bool, _ *Violation) {
+// handlePrior takes a client's event if it rests on something that the model has not seen.
+func (m *model) handlePrior(p *process, at *Located) (taken bool, _ *Violation) {
 	e, first := &at.Event, &m.start.at.Event
 	if first.Index == 0 && !p.late {
 		return false, nil
@@ -78,12 +88,15 @@ func (m *model) takePrior(p *process, at *Located) (taken bool, _ *Violation) {
 			return true, m.admitPriorDirect(p, s, at)
 		}
 	case trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit, trace.KindPartsRefund:
-		return m.takePriorParts(p, s, e, ended), nil
+		return m.handlePriorParts(p, s, e, ended), nil
 	case trace.KindOwe:
 		return e.Session <= first.Session && e.At <= p.after, nil
 	case trace.KindFailOpen, trace.KindShadow:
+		if p.clock == m.start.clock {
+			return first.Index > 0 && e.Last < first.At, nil
+		}
 		return first.Index > 0 && p.header.Wall != 0 && e.Last <= p.after &&
-			p.wallAt(e.Last) < m.start.wall, nil
+			p.wallAt(e.Last) < m.start.wall-maxSkew, nil
 	}
 	return false, nil
 }
@@ -130,6 +143,8 @@ func (m *model) usePrior(p *process, s *session, at *Located) *Violation {
 		u.used += max(0, e.N)
 	case trace.KindExpire:
 		m.expirePrior(p, s, g, e)
+	case trace.KindRelease:
+		return m.releasePrior(g, u, e)
 	default:
 		return m.refundPrior(p, g, u, e)
 	}
@@ -167,6 +182,14 @@ func (m *model) admitPrior(p *process, s *session, u *priorUse, at *Located) *Vi
 	}
 	e := &at.Event
 	u.used += e.N
+	if e.Reservation != 0 {
+		if u.reserved == nil {
+			u.reserved = make(map[uint64]priorReservation)
+		}
+		isPrior := e.Lease <= m.start.at.Event.Lease
+		u.reserved[e.Reservation] = priorReservation{e.N, isPrior && m.inPeriod(p, e.Last),
+			isPrior && e.First > p.after}
+	}
 	switch a := u.accepted; {
 	case e.N < 1 || e.N > mostCredits || e.First > e.Last:
 		return refuse("Admit", "Some", "%d credits were admitted from %d to %d", e.N, e.First, e.Last)
@@ -177,8 +200,7 @@ func (m *model) admitPrior(p *process, s *session, u *priorUse, at *Located) *Vi
 		return refuse("Admit", "Life", "lease %d was spent %d ns after its attempt was sent; its "+
 			"lifetime was %d", e.Lease, e.Last-u.sent, a.Event.Life)
 	case e.Lease > m.start.at.Event.Lease:
-		m.undecided.prior += e.N
-		return nil
+		return m.admitForgotten(p, u, e)
 	case !m.inPeriod(p, e.Last):
 		return nil
 	}
@@ -194,22 +216,29 @@ func (m *model) admitPrior(p *process, s *session, u *priorUse, at *Located) *Vi
 // coverPrior checks that the checkpoint has a charge for an admission on a prior lease.
 func (m *model) coverPrior(p *process, s *session, u *priorUse, at *Located) *Violation {
 	e, g := &at.Event, m.leases[at.Event.Lease]
-	surely, largest := e.First > p.after, m.largestCharge(s, g)
-	if surely {
-		u.sure += e.N
+	isCertain, largest := e.First > p.after, m.largestCharge(s, g)
+	if isCertain {
+		u.certain += e.N
 	}
+	// A return ends what the checkpoint tells of a window lease, but not what its holder may spend.
+	exceeds := g != nil && g.slots == nil && u.certain > g.amount
 	switch {
-	case u.sure > largest && g != nil:
+	case exceeds && g.granted.Event.Timed:
+		return violated(Books, []Located{*at, *g.granted, m.start.at},
+			"%d credits of lease %d were admitted after the checkpoint, at which it had %d",
+			u.certain, g.id, g.amount)
+	case u.certain > largest && g != nil:
 		return violated(Books, []Located{*at, *g.granted, m.start.at},
 			"%d credits of lease %d were admitted after the checkpoint, which has no charge of "+
-				"more than %d", u.sure, g.id, largest)
-	case u.sure > largest:
+				"more than %d", u.certain, g.id, largest)
+	case u.certain > largest:
 		m.report.unknown("%s: lease %d is used after the checkpoint, which neither lists it nor has a "+
 			"charge of that size", at.place(), e.Lease)
-	case g == nil || u.recent > largest || u.accepted == nil && (!surely || p.clock != m.start.clock):
+	case g == nil || exceeds || u.recent > largest,
+		u.accepted == nil && (!isCertain || p.clock != m.start.clock):
 		m.undecided.prior += e.N
 	}
-	if g == nil || !surely || g.slots != nil {
+	if g == nil || !isCertain || g.slots != nil {
 		return nil
 	}
 	return cmp.Or(m.admitted(p, g, at), m.usedBeforeEnd(p, g, at), g.reserve(p, e))
@@ -233,18 +262,39 @@ func (m *model) largestCharge(s *session, g *lease) (largest int64) {
 	return largest
 }
 
-// refundPrior takes credits that a reservation did not use, or slots that are released.
-func (m *model) refundPrior(p *process, g *lease, u *priorUse, e *trace.Event) *Violation {
-	n := max(0, e.N)
-	recent := min(n, u.recent)
-	u.used, u.recent, u.sure = u.used-n, u.recent-recent, max(0, u.sure-n)
-	switch {
-	case e.Kind == trace.KindRelease:
-	case g != nil && g.reserved[e.Reservation].n > 0:
-		return m.refund(p, g, e)
-	default:
-		m.report.Credits -= recent
+// releasePrior takes slots that are released.
+func (m *model) releasePrior(g *lease, u *priorUse, e *trace.Event) *Violation {
+	if g != nil && g.slots == nil {
+		return refuse("Release", "InUse", "lease %d is released, and has no slots", g.id)
 	}
+	n := max(0, e.N)
+	u.used, u.recent, u.certain = u.used-n, max(0, u.recent-n), max(0, u.certain-n)
+	return nil
+}
+
+// refundPrior takes credits that a reservation did not use.
+func (m *model) refundPrior(p *process, g *lease, u *priorUse, e *trace.Event) *Violation {
+	r, open := u.reserved[e.Reservation]
+	delete(u.reserved, e.Reservation)
+	switch {
+	case !open && (u.accepted == nil || p.gap):
+		return nil // the file lacks the admission, so no sum includes it
+	case !open || e.N < 0 || e.N > r.n:
+		return refuse("Refund", "Reserved", "reservation %d is refunded %d credits of lease %d; it "+
+			"holds %d", e.Reservation, e.N, e.Lease, r.n)
+	}
+	u.used -= e.N
+	if r.isCertain {
+		u.certain -= e.N
+	}
+	if !r.isRecent {
+		return nil
+	}
+	u.recent -= e.N
+	if g != nil && g.reserved[e.Reservation].n > 0 {
+		return m.refund(p, g, e)
+	}
+	m.report.Credits -= e.N
 	return nil
 }
 
@@ -286,7 +336,7 @@ func (m *model) admitPriorDirect(p *process, s *session, at *Located) *Violation
 		}
 	}
 	switch credits := sumCosts(e.Costs); {
-	case d == nil && credits > 0 && e.At > p.after:
+	case credits > d.charged() && e.At > p.after:
 		m.report.unknown("%s: %s is admitted after the checkpoint, which has no charge for it",
 			at.place(), id)
 	case d == nil && m.inPeriod(p, e.At):
@@ -303,6 +353,16 @@ func (m *model) admitPriorDirect(p *process, s *session, at *Located) *Violation
 	return nil
 }
 
+// charged returns the sum of the charges of a decision, which may be nil.
+func (d *directGrant) charged() (sum int64) {
+	if d != nil {
+		for _, g := range d.charges {
+			sum += g.amount
+		}
+	}
+	return sum
+}
+
 // sumCosts adds up METRIC=COST pairs.
 func sumCosts(costs string) (sum int64) {
 	for pair := range strings.SplitSeq(costs, ",") {
@@ -314,9 +374,9 @@ func sumCosts(costs string) (sum int64) {
 	return sum
 }
 
-// takePriorParts takes an event of parts whose lease the model has not seen accepted, and reports
+// handlePriorParts takes an event of parts whose lease the model has not seen accepted, and reports
 // whether it is one. Their admissions are counted as unchecked.
-func (m *model) takePriorParts(p *process, s *session, e *trace.Event, ended bool) bool {
+func (m *model) handlePriorParts(p *process, s *session, e *trace.Event, ended bool) bool {
 	switch {
 	case ended:
 	case s == nil || !s.partial:

@@ -50,13 +50,16 @@ func (c *checker) advance(p *process) error {
 			if at == nil {
 				return c.processEnds(p)
 			}
+			if c.skipBeforePeriod(p) || c.isExemptionAfterPeriod(p, &at.Event) {
+				continue
+			}
 		}
 		if c.elsewhere(at.Event.Session) {
 			c.skipOtherCluster(p, at)
 			p.waiting = false
 			continue
 		}
-		if taken, v := c.takePrior(p, at); v != nil {
+		if taken, v := c.handlePrior(p, at); v != nil {
 			return c.shown(v, at)
 		} else if taken {
 			p.waiting = false
@@ -238,10 +241,10 @@ func (c *checker) judgeWaiting() error {
 		if p.doubt != nil {
 			return p.doubt
 		}
-		if passed, err := c.passTail(p); err != nil {
+		if skipped, err := c.skipTail(p); err != nil {
 			return err
-		} else if !passed {
-			c.report.unknown("the nodes' files end before what %s:%d rests on", p.head.File, p.head.Line)
+		} else if !skipped {
+			c.report.unknown("the nodes' files lack the log entry that %s depends on", p.head.place())
 		}
 	}
 	return nil
@@ -300,7 +303,7 @@ func (c *checker) inVain(p *process) error {
 // logEnded reports whether the nodes' files hold the whole log: each node closed the file in
 // order that reaches furthest.
 func (c *checker) logEnded() bool {
-	if len(c.replicas) == 0 || c.entry.cut || c.report.Gaps > 0 {
+	if len(c.replicas) == 0 || c.entry.cut || c.report.Gaps > 0 || c.period.truncated {
 		return false
 	}
 	for _, r := range c.replicas {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"slices"
 	"time"
 
@@ -82,42 +83,59 @@ func groupStreams(paths []string) ([]fileStream, error) {
 	return split, nil
 }
 
+// maxSkew is how far the recorders' wall clocks may differ, in nanoseconds. A selected period is
+// extended by it, so that it includes what another host has dated just outside.
+const maxSkew = int64(time.Minute)
+
 // selection is the files that a check reads.
 type selection struct {
 	streams []fileStream
-	// index and wall are the log index and the time at which the check begins. They are 0 if it
-	// begins as early as the files allow.
+	// index and wall are the log index at which the check begins, and a time that is no later. They
+	// are 0 if it begins as early as the files allow.
 	index uint64
 	wall  int64
+	// to is the end of the selected period, and end the time up to which the log is followed. They
+	// are math.MaxInt64 if the period has no end.
+	to, end int64
+	// truncated says that the log goes on beyond what is checked.
+	truncated bool
 }
 
-// selectPeriod leaves out the files that the period from..to does not need. The check begins with
-// the latest file that any node began by from, and stops reading a client where the log ends. The
-// nodes' files of the period must be of one cluster.
+// selectPeriod leaves out the files that the period from..to does not need. The nodes' files of
+// the period must be of one cluster.
 func selectPeriod(streams []fileStream, from, to time.Time) (selection, error) {
-	first, err := latestStart(streams, from)
+	first, since, err := chooseStart(streams, from)
 	if err != nil {
 		return selection{}, err
 	}
-	selected, known := selection{index: first.index, wall: first.header.Wall}, first
+	selected := selection{index: first.index, wall: since, to: math.MaxInt64, end: math.MaxInt64}
+	if !to.IsZero() {
+		selected.to, selected.end = to.UnixNano(), to.Add(time.Duration(maxSkew)).UnixNano()
+	}
+	known := first
 	for _, s := range streams {
-		if s = s.since(selected.wall); !s.isOfNode() {
-			selected.streams = append(selected.streams, s)
+		if s = s.since(since); !s.isOfNode() {
+			if !selected.isAfter(s[0].header.Wall) {
+				selected.streams = append(selected.streams, s)
+			}
 			continue
 		}
-		s = slices.DeleteFunc(s, func(f traceFile) bool {
-			return !to.IsZero() && f.header.Wall > to.UnixNano()
-		})
+		for len(s) > 0 && s[len(s)-1].header.Wall > selected.end {
+			s, selected.truncated = s[:len(s)-1], true
+		}
 		if len(s) == 0 {
 			continue
 		}
 		switch start, err := readStart(s[0]); {
 		case err != nil:
 			return selection{}, err
+		case start.header.Wall > selected.to && start.cluster != known.cluster:
+			selected.truncated = true
+			continue
 		case known.cluster == "":
 			known = start
 		case start.cluster == "" || start.cluster == known.cluster:
-		case start.header.Wall < selected.wall:
+		case start.header.Wall < first.header.Wall:
 			continue // the cluster of the period has replaced that one
 		default:
 			return selection{}, fmt.Errorf("%s and %s are of different clusters, which began these "+
@@ -129,6 +147,15 @@ func selectPeriod(streams []fileStream, from, to time.Time) (selection, error) {
 	return selected, nil
 }
 
+// isBefore reports whether a client's wall clock reading surely precedes the checked log. A
+// reading of 0 is unknown.
+func (s *selection) isBefore(wall int64) bool {
+	return wall != 0 && s.wall != 0 && wall < s.wall-maxSkew
+}
+
+// isAfter reports whether a client's wall clock reading surely follows the checked log.
+func (s *selection) isAfter(wall int64) bool { return wall-maxSkew > s.end }
+
 // fileStart is how a node's file begins.
 type fileStart struct {
 	traceFile
@@ -137,10 +164,13 @@ type fileStart struct {
 	usable  bool
 	index   uint64
 	cluster string // empty if the file does not say
+	// restored says that the checkpoint is of a snapshot, which may be much older than the file.
+	restored bool
 }
 
-// latestStart returns the latest usable file that a node began by a time, or the zero value.
-func latestStart(streams []fileStream, by time.Time) (fileStart, error) {
+// chooseStart returns the usable file with the latest state that a node began by a time, and a time
+// that is no later than that state. Either is the zero value if no file tells it.
+func chooseStart(streams []fileStream, by time.Time) (best fileStart, since int64, _ error) {
 	candidates := slices.DeleteFunc(slices.Concat(streams...), func(f traceFile) bool {
 		h := &f.header
 		return by.IsZero() || h.Role != trace.RoleNode || h.Wall == 0 || h.Wall > by.UnixNano()
@@ -149,11 +179,22 @@ func latestStart(streams []fileStream, by time.Time) (fileStart, error) {
 		return cmp.Compare(b.header.Wall, a.header.Wall)
 	})
 	for _, f := range candidates {
-		if start, err := readStart(f); err != nil || start.usable {
-			return start, err
+		start, err := readStart(f)
+		switch {
+		case err != nil:
+			return best, 0, err
+		case !start.usable:
+			continue
+		case best.usable && start.cluster != best.cluster:
+			return best, f.header.Wall + 1, nil
+		case !best.usable || start.index > best.index:
+			best = start
+		}
+		if !start.restored {
+			return best, f.header.Wall, nil
 		}
 	}
-	return fileStart{}, nil
+	return best, 0, nil
 }
 
 // maxStartEntries is how many entries of a new cluster are searched for its id.
@@ -173,6 +214,7 @@ func readStart(f traceFile) (start fileStart, err error) {
 		switch e.Kind {
 		case trace.KindRestore, trace.KindGap:
 			fromFirstEntry = false
+			start.restored = start.restored || e.Kind == trace.KindRestore && entries == 0
 		case trace.KindCluster:
 			start.cluster = e.Hash
 		case trace.KindEntry:

@@ -22,7 +22,11 @@ func (r *Report) Summary() []string {
 	add("Missing", r.Reasons...)
 	add("Period", r.period())
 	if f := r.Fullest; f != nil && f.Admitted > 0 {
-		add("Busiest", f.describe())
+		usage := f.describe()
+		if r.Checkpoint > 0 {
+			usage += ", not counting usage before the period"
+		}
+		add("Busiest", usage)
 	}
 	if f := r.FullestInterval; f != nil {
 		add("Busiest at any time", f.describe())

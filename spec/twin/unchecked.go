@@ -75,11 +75,13 @@ func (c *checker) listUnchecked() {
 	}
 }
 
-// listUnfinished names the client files that were not closed.
+// listUnfinished names the client files that were not closed, and may lack events of the period.
 func (c *checker) listUnfinished() {
 	var files []string
 	for _, p := range c.processes {
-		if p.eof && !p.ended {
+		wall := p.wallAt(p.latest)
+		outside := c.period.isBefore(wall) || c.period.isAfter(wall)
+		if p.eof && !p.ended && (!outside || c.report.Unrecorded > 0) {
 			files = append(files, filepath.Base(p.Name()))
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"testing"
 
@@ -335,7 +336,7 @@ func checkFiles(t testing.TB, files []*file, opts Options) (*Report, error) {
 		f.next = 0
 		sources[i], feeds[i] = f, &direct{source: f}
 	}
-	report, err := check(sources, feeds, selection{}, opts)
+	report, err := check(sources, feeds, selection{to: math.MaxInt64, end: math.MaxInt64}, opts)
 	if err == nil && report.Violation != nil {
 		refusedBy[report.Violation.Action+"."+report.Violation.Guard] = true
 	}

@@ -21,6 +21,9 @@ const million = 1_000_000
 // maxOffset is the largest difference between two hosts' clocks.
 const maxOffset = 1000 * time.Hour
 
+// maxWallOffset is how far a host's wall clock may be wrong, in either direction.
+const maxWallOffset = 10 * time.Second
+
 // Check is twin.Check, and checks a valid trace again on separate hosts. If it is not valid there,
 // the report is that of the second check. Only the first check calls the functions in opts.
 func Check(files []string, opts twin.Options, seed uint64) (*twin.Report, error) {
@@ -45,7 +48,8 @@ func Check(files []string, opts twin.Options, seed uint64) (*twin.Report, error)
 }
 
 // Separate copies trace files into dir and returns the copies. Each recorder gets a clock with its
-// own name, offset and rate, which seed determines. All other bytes stay as they are.
+// own name, offset and rate, and a wall clock that is some seconds wrong, all determined by seed. All
+// other bytes stay as they are.
 //
 // The rates are within the drift bound, in the direction that keeps a correct run correct. A node's
 // clock may gain, because its stamps must not outrun it. A client's may lose, because its lifetimes
@@ -86,7 +90,7 @@ func Separate(files []string, dir string, seed uint64) ([]string, error) {
 }
 
 // clock maps the readings of a recorded clock to those of a host.
-type clock struct{ offset, ppm int64 }
+type clock struct{ offset, ppm, wallOffset int64 }
 
 // drawClock returns the same clock for all files of a recorder. Half of the rates are extreme.
 func drawClock(header *trace.Event, seed uint64) clock {
@@ -95,6 +99,7 @@ func drawClock(header *trace.Event, seed uint64) clock {
 	r := rand.New(rand.NewPCG(seed, name.Sum64()))
 	drift := max(0, header.DriftPPM)
 	c := clock{offset: r.Int64N(int64(maxOffset)), ppm: min(drift, r.Int64N(2*drift+1))}
+	c.wallOffset = r.Int64N(int64(2*maxWallOffset)) - int64(maxWallOffset)
 	if header.Role != trace.RoleNode {
 		c.ppm = -c.ppm
 	}
@@ -116,12 +121,17 @@ func (c clock) rewrite(data []byte) []byte {
 			return out
 		}
 		out, data = append(out, `":`...), after
+		convert := c.read
 		switch string(before[bytes.LastIndexByte(before, '"')+1:]) {
 		case "at", "first", "last":
-			rest := bytes.TrimLeft(data, "0123456789")
-			if at, err := strconv.ParseInt(string(data[:len(data)-len(rest)]), 10, 64); err == nil {
-				out, data = strconv.AppendInt(out, c.read(at), 10), rest
-			}
+		case "wall":
+			convert = func(wall int64) int64 { return wall + c.wallOffset }
+		default:
+			continue
+		}
+		rest := bytes.TrimLeft(data, "0123456789")
+		if at, err := strconv.ParseInt(string(data[:len(data)-len(rest)]), 10, 64); err == nil {
+			out, data = strconv.AppendInt(out, convert(at), 10), rest
 		}
 	}
 }

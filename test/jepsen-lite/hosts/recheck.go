@@ -3,15 +3,18 @@ package hosts
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leased-io/leased/spec/twin"
 )
 
 // CheckSuffix checks a random Suffix of a trace, as it was recorded and on Separate hosts. It
-// returns the two reports, or none if the trace has no checkpoint.
+// returns the two reports, or none if the trace has no checkpoint. Unless by is positive, the second
+// check selects a random period for even seeds.
 func CheckSuffix(
 	files []string, seed uint64, by int64, opts twin.Options,
 ) (reports []*twin.Report, err error) {
@@ -29,6 +32,9 @@ func CheckSuffix(
 		return nil, err
 	}
 	for _, files := range [][]string{suffix, separate} {
+		if len(reports) > 0 && by <= 0 && seed%2 == 0 {
+			opts.From, opts.To = randomPeriod(reports[0], seed)
+		}
 		report, err := twin.Check(files, opts)
 		if err != nil {
 			return nil, fmt.Errorf("suffix of seed %d: %w", seed, err)
@@ -38,12 +44,24 @@ func CheckSuffix(
 	return reports, nil
 }
 
+// randomPeriod returns a period that ends within that of a report, however the hosts' wall clocks
+// are set. It may be so short that only the checker's extension for their skew has entries.
+func randomPeriod(of *twin.Report, seed uint64) (from, to time.Time) {
+	r, length := rand.New(rand.NewPCG(seed, 2)), of.To.Sub(of.From)-2*maxWallOffset
+	if length <= 0 {
+		return from, to
+	}
+	a, b := r.Int64N(int64(length)), r.Int64N(int64(length))
+	first := of.From.Add(maxWallOffset)
+	return first.Add(time.Duration(min(a, b))), first.Add(time.Duration(max(a, b)))
+}
+
 // Disputed returns the first report of CheckSuffix that a valid trace must not get, or nil. A
 // suffix may be unknown only because it has no admission, or no file has some of its entries.
 func Disputed(reports []*twin.Report) *twin.Report {
 	unexpected := func(reason string) bool {
 		return !strings.HasPrefix(reason, "no ") &&
-			!strings.HasPrefix(reason, "the nodes' files leave out")
+			!strings.HasPrefix(reason, "the nodes' files lack the log between")
 	}
 	for _, r := range reports {
 		if r.Verdict == twin.Invalid || slices.ContainsFunc(r.Reasons, unexpected) {
