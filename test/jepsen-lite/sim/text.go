@@ -95,7 +95,8 @@ func flags(o *Options) *flag.FlagSet {
 }
 
 // limitsText is limits as metric:amount/period, with commas between; a sliding one as
-// metric:amount/period/slots=N, a bucket as metric:amount/period/burst=N.
+// metric:amount/period/slots=N, a bucket as metric:amount/period/burst=N, and a concurrency limit
+// as metric:amount/period/concurrent.
 type limitsText []budget.Limit
 
 func (t *limitsText) String() string {
@@ -110,6 +111,8 @@ func (t *limitsText) String() string {
 			words[i] += fmt.Sprintf("/slots=%d", l.Slots)
 		case budget.KindBucket:
 			words[i] += fmt.Sprintf("/burst=%d", l.Burst)
+		case budget.KindSlots:
+			words[i] += "/concurrent"
 		}
 	}
 	return strings.Join(words, ",")
@@ -143,7 +146,11 @@ func (t *limitsText) Set(s string) error {
 
 // setKind reads what stands behind a limit's period: nothing, of a window limit.
 func setKind(l *budget.Limit, text string) error {
-	if text == "" {
+	switch text {
+	case "":
+		return nil
+	case "concurrent":
+		l.Kind = budget.KindSlots
 		return nil
 	}
 	name, value, _ := strings.Cut(text, "=")
@@ -158,7 +165,7 @@ func setKind(l *budget.Limit, text string) error {
 	case name == "burst":
 		l.Kind, l.Burst = budget.KindBucket, budget.Credits(n)
 	default:
-		return fmt.Errorf("%q: want slots or burst", name)
+		return fmt.Errorf("%q: want slots, burst or concurrent", name)
 	}
 	return nil
 }
