@@ -9,10 +9,14 @@ import (
 )
 
 // needsSharedClock has the mutants whose overshoot a trace from separate hosts cannot always show.
+// It is empty, because the checker verifies lease lifetimes on the client's clock alone, and stamps
+// on the leader's. The trace clocks in this test keep running while a process is suspended. A clock
+// that stops can hide the late admissions of monotonic-only and expires-by-both-clocks, even in a
+// whole trace.
 var needsSharedClock = map[string]string{}
 
 // suffixSchedules is how many schedules of each shape are searched for an overshoot.
-const suffixSchedules = 20
+const suffixSchedules = 60
 
 // TestSuffixes: where a mutant exceeds a limit within a suffix of its trace, the checker finds a
 // violation in that suffix alone, also if every process has its own clock.

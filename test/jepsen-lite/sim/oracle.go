@@ -88,7 +88,8 @@ func (o *oracle) violate(e *trace.Event, format string, args ...any) {
 	}
 }
 
-// overshoot is a violation of the bound itself: more was admitted or held than a limit allows.
+// overshoot is a violation of the bound itself: more was admitted or held than a limit allows, or
+// credits were admitted when their lease was over, so that no charge covers them.
 func (o *oracle) overshoot(e *trace.Event, format string, args ...any) {
 	o.overshotAt = max(o.overshotAt, e.At)
 	o.violate(e, format, args...)
@@ -273,11 +274,11 @@ func (o *oracle) admit(e *trace.Event) {
 	case c.expiry > o.t:
 	case c.expiry > 0:
 		o.books.Overshoot = max(o.books.Overshoot, e.N)
-		o.violate(e, "admission on lease %d, which expired at %d", e.Lease, c.expiry)
+		o.overshoot(e, "admission on lease %d, which expired at %d", e.Lease, c.expiry)
 		return
 	case now != c.window:
 		o.books.Overshoot = max(o.books.Overshoot, e.N) // that window is over
-		o.violate(e, "admission on lease %d of window %d in window %d", e.Lease, c.window, now)
+		o.overshoot(e, "admission on lease %d of window %d in window %d", e.Lease, c.window, now)
 		return
 	default:
 		t.turn(c.window)
