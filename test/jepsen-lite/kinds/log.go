@@ -111,6 +111,10 @@ func play(seed uint64, steps int, dir string, mode func(*log)) (file string, bro
 		}
 		if i%(1+steps/8) == int(seed%16) {
 			record.Checkpoint(l.s.Freeze().Checkpoint())
+			// The writer drops a checkpoint if too many are queued.
+			if err := record.Flush(); err != nil {
+				return "", nil, errors.Join(err, record.Close())
+			}
 		}
 	}
 	if l.broken == nil && l.s.Hash() != l.again.Hash() {
