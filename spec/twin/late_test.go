@@ -59,3 +59,18 @@ func TestSendsMissingFromALateFile(t *testing.T) {
 		}
 	}
 }
+
+// TestRepaymentFromPartsBeforeTheFile: a repayment counts even if the file lacks the acceptance of
+// the parts that it spends.
+func TestRepaymentFromPartsBeforeTheFile(t *testing.T) {
+	checkEdge(t, "Admit.Owing", func(w *world, excess int64) {
+		r := w.region("east", w.sliding(30, 0), slidingPeriod)
+		r.hold(10)
+		dropFirst(r.file, len(r.file.events))
+		w.record(r.file, trace.Event{Kind: trace.KindOwe, Session: r.id, Metric: "calls", Per: second,
+			N: 3 + excess})
+		r.record(trace.Event{Kind: trace.KindPartsAdmit, N: 3, First: w.now, Last: w.now, OK: true})
+		r.hold(10)
+		r.spend(1, 0)
+	})
+}

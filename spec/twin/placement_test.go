@@ -138,6 +138,27 @@ func TestRenewedSlotsAreNotHeldTwice(t *testing.T) {
 	})
 }
 
+// TestFileEndsAtARenewal: a client ends a lease at the instant at which it accepts the renewal, and
+// its file may end between the two events. A later event shows that it kept both leases.
+func TestFileEndsAtARenewal(t *testing.T) {
+	for _, continues := range []bool{false, true} {
+		w := upgraded()
+		p, app := w.putPolicy(slotsOf(30), 0), w.process("app")
+		h := w.open(app, "team", "")
+		l := h.take(p, nil, 0, 30, 0)
+		h.work(l, 1)
+		renewal := h.take(p, l, 30, 0, 0)
+		app.events, app.complete = app.events[:len(app.events)-1], false
+		if continues {
+			h.work(renewal, 1)
+		}
+		v := mustCheck(t, w.files).Violation
+		if (v != nil) != continues || v != nil && v.Invariant != AtMostL {
+			t.Errorf("the file continues: %t; got violation %v", continues, v)
+		}
+	}
+}
+
 // TestLaggingClock: a client's clock stops for a while. That is reported, and it is a violation if
 // causal order proves that the client used a lease after its end.
 func TestLaggingClock(t *testing.T) {

@@ -389,6 +389,13 @@ func (m *model) handlePriorParts(p *process, s *session, e *trace.Event, ended b
 		s.parts[e.Limit] != nil && s.parts[e.Limit].holder.accepted.lease != nil:
 		return false
 	}
+	if e.Kind == trace.KindPartsAdmit && e.OK && s != nil { // a repayment
+		if l := m.limits[e.Limit]; l != nil {
+			_ = m.reduceDebt(s, l, max(0, e.N)) // it never refuses a partial session
+		} else {
+			s.debts = nil // the model cannot tell which debt was repaid
+		}
+	}
 	if e.Kind == trace.KindPartsAdmit && (m.start.at.Line == 0 || m.inPeriod(p, e.Last)) {
 		m.undecided.prior += min(max(0, e.N), mostCredits)
 	}

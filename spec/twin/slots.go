@@ -293,8 +293,17 @@ func (g *lease) believedUntil() (until int64, known bool) {
 	until = g.start + g.life
 	if g.state == leaseGone {
 		until = min(until, g.slots.endAt)
+	} else if g.mayLackEnd() {
+		until = min(until, g.session.last)
 	}
 	return until, true
+}
+
+// mayLackEnd reports whether an unfinished file ends at the acceptance of a later lease. A holder
+// ends g at the instant at which it accepts the renewal, but records that second.
+func (g *lease) mayLackEnd() bool {
+	s := g.session
+	return s.process.eof && !s.process.ended && s.answered.seq > g.seq && s.answered.at == s.last
 }
 
 // neverEarly checks that the holder of a lease that is over in the log was done with it before, as
