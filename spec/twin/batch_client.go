@@ -117,7 +117,7 @@ func (m *model) admitDirect(s *session, at *Located) (early bool, _ *Violation) 
 			id, floor)
 	}
 	b := s.batches.open[e.Serial]
-	if b == nil || len(b.responses) == 0 || m.entry.cut && b == m.entry.batch.decided {
+	if b == nil || len(b.responses) == 0 || m.mayLackDecision(b, e) {
 		return true, nil
 	}
 	d := b.grants[e.Item]
@@ -148,6 +148,16 @@ func (m *model) admitDirect(s *session, at *Located) (early bool, _ *Violation) 
 		return false, nil
 	}
 	return false, m.admitCharges(s.process, d, at)
+}
+
+// mayLackDecision reports whether the current entry may be truncated before the end of the decision
+// that e admits. The last entry in the file of a running node may always be truncated.
+func (m *model) mayLackDecision(b *directBatch, e *trace.Event) bool {
+	if !m.entry.cut || b != m.entry.batch.decided {
+		return false
+	}
+	d, last := b.grants[e.Item], &m.entry.batch.part
+	return d == nil || d == last.grant && (last.missing > 0 || int64(len(d.parts)) < e.Count)
 }
 
 // covers checks that a part was charged for the key and the costs that the client admits.

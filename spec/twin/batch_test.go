@@ -213,6 +213,63 @@ func TestDirectDecisionsAreCounted(t *testing.T) {
 	}
 }
 
+// TestAdmissionOnTheLastEntryOfARunningNode: the node's file ends at each event of an entry that
+// grants two requests, the second in two parts. An admission counts as soon as the file has all of
+// its charges. The checker once waited for another entry, which an idle cluster never writes.
+func TestAdmissionOnTheLastEntryOfARunningNode(t *testing.T) {
+	play := func() *world {
+		w := directWorld()
+		requests := w.put("team", "requests", 10, second, 0)
+		tokens := w.put("team", "tokens", 100, second, 0)
+		part := func(key string) directPart {
+			return forKey(key, cost{policy: requests, n: 1}, cost{policy: tokens, n: 5})
+		}
+		var one, two *directItem
+		b := w.batcher(w.process("app"), "team").next()
+		b.commit(func() { one, two = b.grant(part("a")), b.grant(part("b"), part("c")) })
+		one.admit()
+		two.admit()
+		w.nodes[0].complete = false
+		return w
+	}
+	charges := 0
+	for i, e := range play().nodes[0].events {
+		if e.event.Kind == trace.KindCharge {
+			charges++
+		}
+		w := play()
+		w.nodes[0].events = w.nodes[0].events[:i+1]
+		r, want := mustCheck(t, w.files), [...]int64{0, 0, 1, 1, 1, 1, 2}[charges]
+		if r.Verdict == Invalid || r.Requests != want || want == 2 && r.Verdict != Valid {
+			t.Errorf("after event %d (%s): got %s (%v) with %d admissions, want %d", i, e.event.Kind,
+				r.Verdict, r.Violation, r.Requests, want)
+		}
+	}
+	if charges != 6 {
+		t.Errorf("got %d charges, want 6", charges)
+	}
+
+	r := recordingOf(t, play().files)
+	admission(3, func(e *trace.Event) { e.Costs = "requests=1,tokens=6" })(r)
+	if report, _ := r.check(); report.Violation == nil || report.Violation.Guard != "Costs" {
+		t.Errorf("an admission above its charge: got %s (%v)", report.Verdict, report.Violation)
+	}
+}
+
+// TestTruncatedDirectLogIsNotInvalid: the node's file of a correct run may end at any event.
+func TestTruncatedDirectLogIsNotInvalid(t *testing.T) {
+	for name, run := range map[string]func() *world{"windows": directWindows, "timed": directTimed} {
+		for n := range run().nodes[0].events {
+			w := run()
+			node := w.nodes[0]
+			node.events, node.complete = node.events[:n], false
+			if r := mustCheck(t, w.files); r.Verdict == Invalid {
+				t.Errorf("%s, with the first %d events: %v", name, n, r.Violation)
+			}
+		}
+	}
+}
+
 // TestDirectDecisionsInRealTime: if the cluster clock runs too fast and no proposal shows it, the
 // admissions still do, also where only a lease and a direct decision together exceed the limit.
 func TestDirectDecisionsInRealTime(t *testing.T) {
