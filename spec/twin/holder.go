@@ -101,7 +101,7 @@ func (m *model) admit(p *process, g *lease, at *Located) *Violation {
 	}
 	g.drew(at)
 	m.report.Credits += e.N
-	m.report.Admissions += e.Count
+	m.report.Admissions += admissionCount(e)
 	m.report.Requests += g.session.requests.add(g.limit.serial, e)
 	if v := m.admitted(p, g, at); v != nil {
 		return v

@@ -15,7 +15,7 @@ func (m *model) admitParts(p *process, s *session, sp *sessionParts, at *Located
 	}
 	m.report.Credits += e.N
 	m.report.PartsCredits += e.N
-	m.report.Admissions += e.Count
+	m.report.Admissions += admissionCount(e)
 	if s != nil {
 		m.report.Requests += s.requests.add(e.Limit, e)
 	}

@@ -206,7 +206,7 @@ func (m *model) admitPrior(p *process, s *session, u *priorUse, at *Located) *Vi
 	}
 	u.recent += e.N
 	m.report.Credits += e.N
-	m.report.Admissions += e.Count
+	m.report.Admissions += admissionCount(e)
 	if g := m.leases[e.Lease]; g != nil {
 		m.report.Requests += s.requests.add(g.limit.serial, e)
 	}

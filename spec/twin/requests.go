@@ -21,6 +21,10 @@ type limitRequests struct {
 	reservation uint64 // the latest, which has an event for each lease that it drew on
 }
 
+// admissionCount returns the number of admissions in an admit event, as far as its credits support
+// that number. Clients record an admission only on the leases of which it took a credit.
+func admissionCount(e *trace.Event) int64 { return max(0, min(e.Count, e.N)) }
+
 // add takes the admissions of an event on a limit, and returns how many are new requests.
 func (c *requestCounter) add(limit uint64, e *trace.Event) int64 {
 	i := slices.IndexFunc(c.limits, func(l limitRequests) bool { return l.limit == limit })
@@ -34,7 +38,7 @@ func (c *requestCounter) add(limit uint64, e *trace.Event) int64 {
 		i, c.limits = len(c.limits), append(c.limits, limitRequests{limit: limit, n: c.base})
 	}
 	if l := &c.limits[i]; e.Reservation == 0 || e.Reservation != l.reservation {
-		l.n, l.reservation = l.n+max(0, e.Count-e.Continued), e.Reservation
+		l.n, l.reservation = l.n+max(0, admissionCount(e)-max(0, e.Continued)), e.Reservation
 	}
 	added := max(0, c.limits[i].n-c.total)
 	c.total, c.last = c.total+added, max(c.last, e.Last)

@@ -43,9 +43,26 @@ func TestRequestsCountOnce(t *testing.T) {
 		{3, 4, 11, 14, 4}, {4, 4, 11, 14, 0}, // two limits have replaced both
 		{4, 2, 15, 16, 2}, {3, 2, 15, 16, 0},
 	} {
-		e := trace.Event{Count: step.count, First: step.first, Last: step.last}
+		e := trace.Event{N: step.count, Count: step.count, First: step.first, Last: step.last}
 		if got := c.add(step.limit, &e); got != step.want {
 			t.Errorf("step %d: got %d new requests, want %d", i, got, step.want)
+		}
+	}
+}
+
+// TestAdmissionsNeedCredits: an edit of count or continued alone once raised the headline's number.
+func TestAdmissionsNeedCredits(t *testing.T) {
+	for name, edit := range map[string]func(*trace.Event){
+		"count":     func(e *trace.Event) { e.Count += 5000 },
+		"continued": func(e *trace.Event) { e.Continued = -5000 },
+	} {
+		run := newCreditRun(KindWindow)
+		run.spend(16)
+		r := recordingOf(t, run.files)
+		change(trace.KindAdmit, 1, edit)(r)
+		if report, _ := r.check(); report.Requests != 16 || report.Admissions != 16 {
+			t.Errorf("%s: got %d requests and %d admissions, want 16", name, report.Requests,
+				report.Admissions)
 		}
 	}
 }

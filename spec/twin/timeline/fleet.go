@@ -66,7 +66,7 @@ func (t *Timeline) accept(at *twin.Located, g *lease) {
 func (t *Timeline) admit(at *twin.Located, g *lease) {
 	e := &at.Event
 	g.admitted += e.N
-	g.admissions += e.Count
+	g.admissions += min(e.Count, e.N)
 	g.account.credits += e.N
 	if !g.tally.closed { // a closed one has it
 		g.tally.Admitted += e.N
@@ -97,7 +97,7 @@ func (t *Timeline) expire(at *twin.Located, g *lease) {
 func (t *Timeline) failOpen(at *twin.Located, s *session) {
 	e := &at.Event
 	f := failOpen{from: t.axis.fleet(at.File, e.First), to: t.axis.fleet(at.File, e.Last),
-		session: s, n: e.N, count: e.Count}
+		session: s, n: e.N, count: min(e.Count, e.N)}
 	f.account = t.accountNamed(e)
 	if _, out := t.failures.push(f, maxFailOpens); out {
 		t.out.FailOpens++
