@@ -1,6 +1,10 @@
 package twin
 
-import "github.com/leased-io/leased/trace"
+import (
+	"slices"
+
+	"github.com/leased-io/leased/trace"
+)
 
 // An operator may reset or credit an account. Its bound is then the amount plus what was credited
 // (Theorem 8, Credited.v). A credit is an offset that ends with a fixed window, or with the charges
@@ -93,8 +97,17 @@ func (m *model) credit(e *trace.Event) *Violation {
 	if b, is := l.kind.(*bucketLimit); is {
 		b.gain(e.Key, e.Amount, until)
 	}
-	m.report.Credited += e.Amount + e.N
+	if !m.isReplacement(l) { // an edit repeats the credits of the limit that it replaces
+		m.report.Credited += e.Amount + e.N
+	}
 	return l.creditedOnce("Credit", e.Key)
+}
+
+// isReplacement reports whether the current entry has put l in the place of another limit.
+func (m *model) isReplacement(l *limit) bool {
+	return l.began == m.T && slices.ContainsFunc(m.entry.removed, func(old *limit) bool {
+		return old.budget == l.budget && old.metric == l.metric
+	})
 }
 
 // correctCredit withdraws or shortens a credit, because the charge that it cancelled was returned
@@ -113,7 +126,7 @@ func (m *model) correctCredit(l *limit, e *trace.Event, until int64) *Violation 
 	if b, is := l.kind.(*bucketLimit); is {
 		b.lose(e.Key, e.Amount)
 	}
-	m.report.Credited -= e.Amount
+	m.report.Credited = max(0, m.report.Credited-e.Amount) // the credit may precede the period
 	return nil
 }
 

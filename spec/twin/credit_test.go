@@ -106,6 +106,24 @@ func TestBoundsOfCreditsAndPlans(t *testing.T) {
 	}
 }
 
+// TestCarriedCreditIsCountedOnce: an edit repeats a credit on the new limit, and the report once
+// added both.
+func TestCarriedCreditIsCountedOnce(t *testing.T) {
+	r := newCreditRun(KindWindow)
+	r.spend(100)
+	r.credit(60)
+	old := r.p
+	r.p = &policy{budget: "team", metric: "calls", amount: 100, per: 2 * second, span: 2 * second}
+	r.entry(func() {
+		r.replace([]*policy{old}, r.p)
+		r.emit(trace.Event{Kind: trace.KindCredit, Limit: r.p.serial, Key: "acme", Amount: 60})
+	})
+	r.credit(5)
+	if got := mustCheck(t, r.files); got.Verdict != Valid || got.Credited != 65 {
+		t.Errorf("got %s (%v) with %d credited, want 65", got.Verdict, got.Violation, got.Credited)
+	}
+}
+
 func TestWrongCreditsAndSettings(t *testing.T) {
 	tell := func(e trace.Event) func(*creditRun) { return func(r *creditRun) { r.tell(e) } }
 	for want, fault := range map[string]func(*creditRun){
