@@ -52,12 +52,7 @@ var features = []feature{
 	{"restored snapshots", 0, "Snapshots, backup files and log storage", stepsOf(restores)},
 	{"changes of members", 0,
 		"Membership changes, and recovery from the data directory of one member",
-		func(c *checker) int64 {
-			if c.report.Checkpoint > 0 {
-				return int64(len(c.members) - c.members.from(c.report.Checkpoint+1))
-			}
-			return int64(len(c.members) - 1) // the first founds the cluster
-		}},
+		func(c *checker) int64 { return c.members.voterChanges(c.report.Checkpoint) }},
 	{"limits resumed from a backup", 0,
 		"Resuming a restored cluster early, with `leased cluster resume`",
 		func(c *checker) int64 { return c.resumed }},

@@ -70,6 +70,19 @@ func (m membersTold) between(last, next uint64) uint64 {
 	return uint64(m.from(next) - m.from(last+1))
 }
 
+// voterChanges counts the entries after a checkpoint, or after index 0, that change the voters.
+// Raft also writes a configuration entry when a node restarts with another address.
+func (m membersTold) voterChanges(checkpoint uint64) (n int64) {
+	for i := m.from(checkpoint + 1); i < len(m); i++ {
+		switch {
+		case i == 0 && checkpoint == 0: // it founds the cluster
+		case i == 0 || m[i].at.Event.Voters != m[i-1].at.Event.Voters:
+			n++
+		}
+	}
+	return n
+}
+
 // agreeOnMembers holds what nodes told of members against the log's next entry: that one is no
 // change of members, and who applied it told of all before, unless a snapshot covered them.
 func (c *checker) agreeOnMembers(entry *Located) error {

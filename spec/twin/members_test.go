@@ -99,6 +99,17 @@ func TestMembersThatFilesTell(t *testing.T) {
 	}
 }
 
+// TestAddressChangeIsNoMembershipChange: the nodes of leased dev get new ports at each start, and
+// the report once listed the resulting configuration entries as unproved changes of members.
+func TestAddressChangeIsNoMembershipChange(t *testing.T) {
+	for voters, want := range map[string]bool{"n1,n2,n3": false, "n1,n2": true} {
+		report, _ := changing(t, func(w *world) { w.members(voters) }).check()
+		if got := report.Proved.describe(); strings.Contains(got, "changes of members") != want {
+			t.Errorf("voters %s: got %q", voters, got)
+		}
+	}
+}
+
 // TestMembersThatNobodyTells: without the events, the run's verdict is unknown.
 func TestMembersThatNobodyTells(t *testing.T) {
 	r := changing(t, lostAmidChange)
