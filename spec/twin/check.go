@@ -233,8 +233,8 @@ func (c *checker) conclude() *Report {
 	c.reportUnverified()
 	r.RealTimeChecked = r.Credits > 0 && r.Incomparable == 0 && !lagged
 	if r.Unrecorded > 0 {
-		r.note("processes that died held %d credits that may have been spent unrecorded; "+
-			"their windows stay within the bound even so", r.Unrecorded)
+		r.note("processes that are still running or have crashed held %s that may have been spent "+
+			"unrecorded; their windows stay within the bound even so", count(r.Unrecorded, "credit"))
 	}
 	if r.Untraced > 0 {
 		r.note("%d credits were granted to sessions that no fleet file mentions", r.Untraced)

@@ -94,7 +94,7 @@ func TestVerdicts(t *testing.T) {
 			app.complete = false
 			app.events = app.events[:len(app.events)-1]
 			return w.files
-		}, Valid, []string{"has no end line", "died held 6 credits"}},
+		}, Valid, []string{"has no end line: its process is still running or", "held 6 credits"}},
 		{"a drop whose send was lost, and the nodes died before its session", func() []*file {
 			w, app := small(1)
 			app.events = append([]recorded{gapAt(app, 0, 1), {event: trace.Event{

@@ -108,8 +108,7 @@ func (c *checker) wakeOn(queue map[uint64][]*process, id uint64) {
 
 func (c *checker) processEnds(p *process) error {
 	if !p.ended {
-		c.report.note("%s has no end line: its process died, and its last events may be missing",
-			p.Name())
+		c.report.note("%s has no end line: its process is still running or has crashed", p.Name())
 	}
 	if p.elsewhere > 0 {
 		c.report.note("%s has %d events of sessions of the cluster before this one, or after it, "+

@@ -146,10 +146,11 @@ func (b *builder) addMarks() {
 			continue
 		}
 		node, process := b.whose(f.Name)
-		text := b.names[f.Name] + " ends without an end line: its process died"
+		text := b.names[f.Name] + " has no end line"
 		if f.Torn {
-			text += " while writing"
+			text = b.names[f.Name] + " ends in a torn line"
 		}
+		text += ": its process is still running or has crashed"
 		b.Marks = append(b.Marks, markData{at, "crash", node, process, text})
 	}
 }

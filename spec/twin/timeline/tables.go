@@ -91,7 +91,7 @@ func figures(r *twin.Report) []figure {
 	}
 	if r.Unrecorded > 0 {
 		list = append(list, figure{"Unrecorded", grouped(r.Unrecorded) +
-			" credits were held by processes that died"})
+			" credits were held by running or crashed processes"})
 	}
 	if r.Gaps > 0 {
 		list = append(list, figure{"Lost", fmt.Sprintf("%s in %s", plural(r.Lost, "event"),
@@ -140,7 +140,7 @@ func (b *builder) fileRows() []fileRow {
 			row.To = seconds(max(0, f.Last-b.axis.origin) / perMicro)
 		}
 		if !f.Ended {
-			row.End = "no end line: its process died"
+			row.End = "no end line: still running or crashed"
 		}
 		rows = append(rows, row)
 	}
@@ -226,7 +226,7 @@ func row(w [8]int64) windowRow {
 		Percent: share(w[5], w[1]), Bar: int(permille(w[5], w[1]) / 10), Over: w[5] > w[1]}
 	switch {
 	case w[6] > 0:
-		r.Note = grouped(w[6]) + " held by processes that died"
+		r.Note = grouped(w[6]) + " held by running or crashed processes"
 	case w[7] == 0:
 		r.Note = "the check stopped in this window"
 	}

@@ -188,15 +188,15 @@ func TestTruncatedFilesAreAccepted(t *testing.T) {
 		"a line": {"", func(text []byte) []byte {
 			half := bytes.IndexByte(text[len(text)/2:], '\n') + len(text)/2
 			return text[:half+10]
-		}, "ends in a torn line: its process died while writing"},
+		}, "ends in a torn line: its process is still running or has crashed"},
 		"a frame": {".zst", func(text []byte) []byte {
 			half := bytes.IndexByte(text[len(text)/2:], '\n') + len(text)/2 + 1
 			data := append(zstd.EncodeTo(nil, text[:half]), zstd.EncodeTo(nil, text[half:])...)
 			return data[:len(data)-1]
-		}, "ends in a torn line: its process died while writing"},
+		}, "ends in a torn line: its process is still running or has crashed"},
 		"between lines": {"", func(text []byte) []byte {
 			return text[:bytes.LastIndex(text, []byte(`{"kind":"end"`))]
-		}, "has no end line: its process died"},
+		}, "has no end line: its process is still running or has crashed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := replaceFleetFile(t, test.suffix, test.change)

@@ -4,7 +4,7 @@ const D = JSON.parse(document.getElementById("data").textContent);
 const V = D.violation;
 
 const ENDINGS = ["active at the end", "spent", "released", "expired",
-  "no acceptance recorded", "its process died", "renewed"];
+  "no acceptance recorded", "its process's file ends", "renewed"];
 
 // PARTS is the id of a lease of parts, whose admissions belong to no window.
 const PARTS = -2;

@@ -46,7 +46,7 @@ function windowLines(b) {
     "admitted\t" + num(w.admitted) + ", " + percent(w.admitted, w.bound));
   if (more > 0) lines.push("violation\t" + num(more) + " more admitted");
   if (charge > 0) lines.push("violation\t" + num(charge) + " more granted");
-  if (w.unrecorded > 0) lines.push(num(w.unrecorded) + " held by processes that died");
+  if (w.unrecorded > 0) lines.push(num(w.unrecorded) + " held by running or crashed processes");
   if (!w.closed) lines.push("the check stopped in this window");
   return lines;
 }
@@ -78,7 +78,7 @@ function processLines(row) {
   if (row.process < 0) return ["sessions that no process's file mentions"];
   const p = D.processes[row.process];
   return ["process " + p.name, p.file, row.sessions.length + " sessions here",
-    p.ended ? "closed cleanly" : "no end line: it died at " + instant(p.to)];
+    p.ended ? "closed cleanly" : "no end line: last event at " + instant(p.to)];
 }
 
 function describeSession(s, x) {
