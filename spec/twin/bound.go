@@ -21,8 +21,7 @@ func (m *model) checkSafe(g *lease, at *Located) *Violation {
 	fullest := t
 	m.report.Fullest = &fullest
 	return violated(Safe, []Located{*at, *g.accepted, *g.granted},
-		"%d credits were admitted in window %d of %s %s, key %q; its limit was %d",
-		t.Admitted, t.Window, t.Budget, t.Metric, t.Key, t.Bound)
+		"%s: clients admitted %s", accountName(t.Budget, t.Key), t.usage(t.Admitted))
 }
 
 // WindowLease!Safe, for a fixed window that has replaced other limits (Theorem 6):
@@ -38,8 +37,8 @@ func checkSafeAfterEdit(a *account, old int64) *Violation {
 		return nil
 	}
 	return violated(Safe, []Located{w.limit.at, w.before[0].limits[0].at},
-		"%d credits were admitted in window %d of %s %s, key %q, and %d meanwhile on leases of limits "+
-			"before it; its limit was %d", t.Admitted, w.number, t.Budget, t.Metric, a.key, old, t.Bound)
+		"%s: clients admitted %s, %s of that on leases of replaced limits",
+		accountName(t.Budget, a.key), t.usage(t.Admitted+old), formatAmount(old, t.Metric))
 }
 
 // SlidingLease!AnyInterval and BucketLease!AnyInterval, for the intervals that end with s:
@@ -61,9 +60,10 @@ func checkAnyInterval(w *watch, s *spend, admitted, bound int64) *Violation {
 	if s.at != nil {
 		shown = []Located{s.at.located(), w.limit.at}
 	}
+	t := IntervalTally{Metric: w.limit.metric, Kind: w.limit.name, Per: w.limit.per,
+		Admitted: admitted, Bound: bound}
 	return violated(AnyInterval, shown,
-		"only a %s limit of %d would have admitted what was admitted of %s %s, key %q; it was of %d",
-		w.limit.name, admitted, w.limit.budget, w.limit.metric, w.key, bound)
+		"%s: clients admitted %s", accountName(w.limit.budget, w.key), t.usage())
 }
 
 // SlotLease!AtMostL, at the instant at which the belief b begins:
@@ -78,8 +78,8 @@ func checkAtMostL(l *limit, b belief, held, bound int64) *Violation {
 		return nil
 	}
 	return violated(AtMostL, []Located{*b.g.accepted, *b.g.granted, l.at},
-		"%d slots of %s %s, key %q, were believed to be held at %d; there were %d",
-		held, l.budget, l.metric, b.g.key, b.at, bound)
+		"%s: clients held %s at once; the limit was %s",
+		accountName(l.budget, b.g.key), count(held, "slot"), grouped(bound))
 }
 
 // leaseBound returns the bound of a lease that is granted to key now: the key's amount, plus what

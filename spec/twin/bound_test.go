@@ -26,16 +26,22 @@ func (w *world) spendAll(p *policy, n int64) {
 
 // TestBounds takes each comparison of bound.go to its bound, and one credit above it.
 func TestBounds(t *testing.T) {
+	const (
+		inWindow  = "team: clients admitted 101 of 100 calls in one window of 1s"
+		afterEdit = "101 of 100 calls in one window of 2s, 41 of that on leases of replaced limits"
+		inSliding = "team: clients admitted 101 of 100 calls in a sliding window of 1s"
+		inBucket  = "team: clients admitted 101 of 100 calls of a token bucket's burst"
+	)
 	for _, c := range []struct {
 		name, invariant, text string
 		play                  func(w *world, excess int64)
 	}{
-		{"window", Safe, "101 credits were admitted", func(w *world, excess int64) {
+		{"window", Safe, inWindow, func(w *world, excess int64) {
 			p := w.putPolicy(perWindow(100, second), 0)
 			w.overspender(p, 40, excess)()
 			w.spendAll(p, 60)
 		}},
-		{"replaced window", Safe, "and 41 meanwhile", func(w *world, excess int64) {
+		{"replaced window", Safe, afterEdit, func(w *world, excess int64) {
 			old, p := w.putPolicy(perWindow(50, second), 0), perWindow(100, 2*second)
 			spend := w.overspender(old, 40, excess)
 			w.correct([]*policy{old}, p)
@@ -44,13 +50,13 @@ func TestBounds(t *testing.T) {
 			w.spendAll(p, 60)
 			w.until(3 * second)
 		}},
-		{"sliding", AnyInterval, "limit of 101", func(w *world, excess int64) {
+		{"sliding", AnyInterval, inSliding, func(w *world, excess int64) {
 			p := w.putPolicy(perSlots(100), 0)
 			w.overspender(p, 40, excess)()
 			w.until(990 * ms)
 			w.spendAll(p, 60)
 		}},
-		{"bucket", AnyInterval, "limit of 101", func(w *world, excess int64) {
+		{"bucket", AnyInterval, inBucket, func(w *world, excess int64) {
 			p := perBucket(100)
 			p.amount = 1 // it refills less than a credit meanwhile
 			w.putPolicy(p, 0)
@@ -73,7 +79,8 @@ func TestBoundOfSlots(t *testing.T) {
 	strict := newKind[KindSlots]
 	defer func() { newKind[KindSlots] = strict }()
 	newKind[KindSlots] = func(w windowLimit) kind { return lenientSlots{strict(w).(*slotLimit)} }
-	checkBound(t, AtMostL, "101 slots", func(w *world, excess int64) {
+	const text = "team: clients held 101 slots at once; the limit was 100"
+	checkBound(t, AtMostL, text, func(w *world, excess int64) {
 		p := w.putPolicy(slotsOf(100), 0)
 		a, b := w.open(w.process("a"), "team", ""), w.open(w.process("b"), "team", "")
 		first := a.take(p, nil, 0, 50, 0)

@@ -1,6 +1,10 @@
 package twin
 
-import "github.com/leased-io/leased/trace"
+import (
+	"fmt"
+
+	"github.com/leased-io/leased/trace"
+)
 
 // use is what a holder does with a lease that it took: admit, refund, release, give up, expire. The
 // guards are those of all of them.
@@ -36,8 +40,7 @@ func (m *model) use(p *process, at *Located) *Violation {
 	case g.state == leaseGone:
 		return refuse(action, "Held", "lease %d was over for its holder", g.id)
 	case e.N < 0 || e.N > g.left() && e.Kind != trace.KindRefund:
-		return refuse(action, "Credits", "a client uses %s of lease %d, which has %d of its %d left",
-			count(e.N, "credit"), g.id, g.left(), g.amount)
+		return refuse(action, "Credits", "%s", g.describeOveruse(e))
 	}
 	switch e.Kind {
 	case trace.KindAdmit:
@@ -56,6 +59,32 @@ func (m *model) use(p *process, at *Located) *Violation {
 	default:
 		return m.expire(p, g, at)
 	}
+}
+
+// describeOveruse describes an event that names more credits than its lease has left.
+func (g *lease) describeOveruse(e *trace.Event) string {
+	verb, unit := "admitted", "credit"
+	switch e.Kind {
+	case trace.KindRefund:
+		verb = "refunded"
+	case trace.KindRepay:
+		verb = "repaid"
+	case trace.KindGiveUp:
+		verb = "gave up"
+	case trace.KindRelease:
+		verb = "released"
+	case trace.KindExpire:
+		verb = "discarded"
+	}
+	if g.slots != nil {
+		unit = "slot"
+	}
+	text := fmt.Sprintf("the client %s %s on lease %d, which granted %s", verb, count(e.N, unit), g.id,
+		grouped(g.amount))
+	if g.left() != g.amount {
+		text += " and had " + grouped(g.left()) + " left"
+	}
+	return text
 }
 
 func useOf(k trace.Kind) (action string) {
@@ -88,8 +117,8 @@ func (m *model) admit(p *process, g *lease, at *Located) *Violation {
 	case g.limit == nil:
 		return refuse("Admit", "Late", "lease %d was accepted long after its window, and spent", g.id)
 	case g.slots != nil && g.slots.inUse+e.N > g.left():
-		return refuse("Admit", "InUse", "%d slots of lease %d are taken into use, which has %d, and "+
-			"%d in use", e.N, g.id, g.left(), g.slots.inUse)
+		return refuse("Admit", "InUse", "the client acquired %s on lease %d, which has %d, with "+
+			"%d in use", count(e.N, "slot"), g.id, g.left(), g.slots.inUse)
 	case g.started && (e.First < g.start || e.Last-g.start >= g.life):
 		return refuse("Admit", "Life", "lease %d was spent from %d to %d ns after its attempt was "+
 			"sent; its life was %d", g.id, e.First-g.start, e.Last-g.start, g.life)
@@ -211,8 +240,8 @@ func (s *session) hasNewer(g *lease, at int64) bool {
 func (m *model) giveUp(p *process, g *lease, e *trace.Event) *Violation {
 	switch {
 	case g.slots != nil && g.slots.inUse > g.left()-e.N:
-		return refuse("GiveUp", "InUse", "%d slots of lease %d are given up; of %d it has %d in use",
-			e.N, g.id, g.left(), g.slots.inUse)
+		return refuse("GiveUp", "InUse", "the client gave up %s of lease %d, which has %d, with "+
+			"%d in use", count(e.N, "slot"), g.id, g.left(), g.slots.inUse)
 	case e.N < 1:
 		return refuse("GiveUp", "Some", "%d credits of lease %d are given up", e.N, g.id)
 	case g.slots == nil && !g.mayGiveUp() && !p.gap:
@@ -235,8 +264,8 @@ func (m *model) giveUp(p *process, g *lease, e *trace.Event) *Violation {
 func (m *model) release(g *lease, e *trace.Event) *Violation {
 	switch {
 	case g.slots == nil || e.N > g.mostInUse():
-		return refuse("Release", "InUse", "%d slots of lease %d are released, and are not in use", e.N,
-			g.id)
+		return refuse("Release", "InUse", "the client released %s of lease %d, more than it had in use",
+			count(e.N, "slot"), g.id)
 	case e.N < 1:
 		return refuse("Release", "Some", "%d slots of lease %d are released", e.N, g.id)
 	}
@@ -251,8 +280,9 @@ func (m *model) release(g *lease, e *trace.Event) *Violation {
 func (m *model) expire(p *process, g *lease, at *Located) *Violation {
 	e := &at.Event
 	if e.N != g.left() && !p.gap && !g.partial {
-		return refuse("Expire", "All", "lease %d expired with %d credits; of %d it had admitted %d "+
-			"and given up %d", g.id, e.N, g.amount, g.admitted, g.givenUp)
+		return refuse("Expire", "All", "lease %d expired with %s unused; it granted %d, of which the "+
+			"client admitted %d and gave up %d", g.id, count(e.N, "credit"),
+			g.amount, g.admitted, g.givenUp)
 	}
 	if g.partial && g.slots == nil { // the rest was spent before the file begins
 		m.report.Untraced += max(0, g.amount-g.admitted-max(g.givenUp, g.returned)-e.N)

@@ -99,7 +99,7 @@ func (in *input) next(c *checker) (*Located, error) {
 	if at.Event.Kind == trace.KindGap && c.countsGap(in, before, in.latest) {
 		c.report.Gaps++
 		c.report.Lost += at.Event.N
-		c.report.unknown("%s: %d events were lost", at.place(), at.Event.N)
+		c.report.unknown("%s: %s lost", at.place(), countWere(at.Event.N, "event"))
 	}
 	return at, nil
 }

@@ -199,22 +199,22 @@ func (m *model) keeps(l *limit, s *session, at *Located) (*lease, *Violation) {
 	}
 	i := slices.IndexFunc(s.returnable, func(g *lease) bool { return g.id == e.From })
 	if i < 0 {
-		return nil, refuse("Grant", "Hold", "%d slots of lease %d were kept, which session %d does "+
-			"not have", e.Kept, e.From, s.id)
+		return nil, refuse("Grant", "Hold", "a heartbeat kept %s of lease %d, which session %d does "+
+			"not have", count(e.Kept, "slot"), e.From, s.id)
 	}
 	g := s.returnable[i]
 	switch {
 	case g.slots == nil || g.limit != l || g.slots.out == 0 || g.ends <= m.T:
-		return nil, refuse("Grant", "Hold", "%d slots of lease %d were kept, which was over", e.Kept,
-			g.id)
+		return nil, refuse("Grant", "Hold", "a heartbeat kept %s of lease %d, which had ended",
+			count(e.Kept, "slot"), g.id)
 	case e.Kept < 1 || e.Kept > g.amount || e.Kept > e.Amount:
-		return nil, refuse("Grant", "Hold", "%d of the %d slots of lease %d were kept, in one of %d",
-			e.Kept, g.amount, g.id, e.Amount)
+		return nil, refuse("Grant", "Hold", "a heartbeat for %s kept %d of lease %d, which granted %d",
+			count(e.Amount, "slot"), e.Kept, g.id, g.amount)
 	}
 	if has := g.has(); s.tells() && has != nil && !has.partial && has.left() > e.Kept {
 		refusal := refuse("Grant", "GivenUp",
-			"%d slots of lease %d were kept, and the others are free; its holder had %d of them",
-			e.Kept, g.id, has.left())
+			"a heartbeat kept %s of lease %d and freed the others; the client still had %d",
+			count(e.Kept, "slot"), g.id, has.left())
 		if v := m.silent(s, refusal, at); v != nil {
 			return nil, v
 		}
@@ -250,8 +250,8 @@ func (g *lease) passOn() *Violation {
 	}
 	n.slots.moved += g.mostInUse() - g.slots.inUse
 	if n.slots.inUse += g.slots.inUse; n.slots.inUse > n.left() {
-		return refuse("Expire", "Kept", "%d slots of lease %d are in use; the heartbeat in its place "+
-			"has %d", g.slots.inUse, g.id, n.left())
+		return refuse("Expire", "Kept", "lease %d has %s in use; the lease that replaces it has %d",
+			g.id, count(g.slots.inUse, "slot"), n.left())
 	}
 	return nil
 }

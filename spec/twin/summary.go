@@ -85,15 +85,23 @@ func (r *Report) period() string {
 }
 
 func (t *WindowTally) describe() string {
+	return accountName(t.Budget, t.Key) + ", " + t.usage(t.Admitted)
+}
+
+// usage compares an amount with the window's bound.
+func (t *WindowTally) usage(admitted int64) string {
 	window := "one window of " + formatPeriod(time.Duration(t.Per))
 	if t.Align != "" {
 		window = "one calendar " + t.Align
 	}
-	return fmt.Sprintf("%s, %s in %s", accountName(t.Budget, t.Key),
-		formatUsage(t.Admitted, t.Bound, t.Metric), window)
+	return formatUsage(admitted, t.Bound, t.Metric) + " in " + window
 }
 
 func (t *IntervalTally) describe() string {
+	return accountName(t.Budget, t.Key) + ", " + t.usage()
+}
+
+func (t *IntervalTally) usage() string {
 	interval := "in a sliding window of " + formatPeriod(time.Duration(t.Per))
 	switch t.Kind {
 	case KindBucket:
@@ -101,8 +109,7 @@ func (t *IntervalTally) describe() string {
 	case KindSlots:
 		interval = "held at once"
 	}
-	return fmt.Sprintf("%s, %s %s", accountName(t.Budget, t.Key),
-		formatUsage(t.Admitted, t.Bound, t.Metric), interval)
+	return formatUsage(t.Admitted, t.Bound, t.Metric) + " " + interval
 }
 
 func accountName(budget, key string) string {
@@ -125,6 +132,14 @@ func formatUsage(used, bound int64, metric string) string {
 		return grouped(used) + " " + metric
 	}
 	return grouped(used) + " of " + grouped(bound) + " " + metric
+}
+
+// formatAmount returns "1,200", or "$0.80".
+func formatAmount(n int64, metric string) string {
+	if metric == "microdollars" {
+		return formatDollars(n)
+	}
+	return grouped(n)
 }
 
 // formatDollars returns an exact amount with two to six decimals.
@@ -164,6 +179,14 @@ func count(n int64, noun string) string {
 		return "1 " + noun
 	}
 	return grouped(n) + " " + noun + "s"
+}
+
+// countWere returns "1 slot was" or "2 slots were".
+func countWere(n int64, noun string) string {
+	if n == 1 {
+		return count(n, noun) + " was"
+	}
+	return count(n, noun) + " were"
 }
 
 // enumerate joins names as in a sentence: "a, b and c".

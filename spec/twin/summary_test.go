@@ -67,6 +67,33 @@ func TestAdmissionsNeedCredits(t *testing.T) {
 	}
 }
 
+func TestOveruseOfALeaseIsDescribed(t *testing.T) {
+	for nth, want := range map[int]string{
+		1: "the client admitted 91 credits on lease 1, which granted 2",
+		2: "the client admitted 91 credits on lease 1, which granted 2 and had 1 left",
+	} {
+		run := newCreditRun(KindWindow)
+		l := run.h.acquire(2, run.p)[0]
+		run.h.admit(l, 1)
+		run.h.admit(l, 1)
+		r := recordingOf(t, run.files)
+		change(trace.KindAdmit, nth, func(e *trace.Event) { e.N = 91 })(r)
+		if report, _ := r.check(); report.Violation == nil || report.Violation.Text != want {
+			t.Errorf("got %v, want %q", report.Violation, want)
+		}
+	}
+}
+
+func TestOneLostEventIsSingular(t *testing.T) {
+	run := newCreditRun(KindWindow)
+	run.spend(1)
+	run.record(run.h.file, trace.Event{Kind: trace.KindGap, N: 1})
+	got := strings.Join(mustCheck(t, run.files).Reasons, "\n")
+	if !strings.Contains(got, "1 event was lost") {
+		t.Errorf("got %q", got)
+	}
+}
+
 // TestSummaryNamesGaps has a run for each thing that a valid verdict does not cover.
 func TestSummaryNamesGaps(t *testing.T) {
 	for _, tc := range []struct {

@@ -63,7 +63,7 @@ func (t *Timeline) observe(at *twin.Located, header *trace.Event) {
 	switch {
 	case e.Kind == trace.KindGap:
 		t.mark(mark{at: t.place(at, header.Role), kind: e.Kind, file: at.File,
-			text: fmt.Sprintf("%d events of %s were lost", e.N, header.Recorder)})
+			text: fmt.Sprintf("%s lost %d of its events", header.Recorder, e.N)})
 	case header.Role == trace.RoleFleet:
 		t.fleet(at)
 	default:
