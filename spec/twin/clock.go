@@ -227,7 +227,7 @@ func (m *model) opens(g *group) bool {
 	if len(g.events) > 0 {
 		return g.events[0].Event.Kind == trace.KindEpoch
 	}
-	return g.cut && g.entry.Event.OK && g.entry.Event.Epoch != m.epoch
+	return g.cut && g.entry.Event.OK && (m.epoch == 0 || g.entry.Event.Epoch != m.epoch)
 }
 
 // open is an entry that opens an epoch, and its only event (ClusterClock!Ready, with its barrier).
