@@ -22,7 +22,8 @@ func TestSummaryInAUsersWords(t *testing.T) {
 		"VALID: no limit was exceeded in 12,345 recorded admissions (1 node, 2 clients), but the " +
 			"check is partial and other usage was outside the bound.",
 		"Period: 2026-03-14 12:00:00 to 13:30:00 UTC (1h30m), from a checkpoint.",
-		`Busiest: llm, key "a\nb", $1,234.500125 of $2,000.00 in one calendar month, not counting usage before the period.`,
+		`Busiest: llm, key "a\nb", $1,234.500125 of $2,000.00 in one calendar month, ` +
+			`not counting usage before the period.`,
 		"Busiest at any time: api, 999 of 1,000 requests in a sliding window of 2d.",
 		"Not checked: this.",
 		"Outside the bound: that.",

@@ -48,8 +48,8 @@ func Check(files []string, opts twin.Options, seed uint64) (*twin.Report, error)
 }
 
 // Separate copies trace files into dir and returns the copies. Each recorder gets a clock with its
-// own name, offset and rate, and a wall clock that is some seconds wrong, all determined by seed. All
-// other bytes stay as they are.
+// own name, offset and rate, and a wall clock that is some seconds wrong, all determined by seed.
+// All other bytes stay as they are.
 //
 // The rates are within the drift bound, in the direction that keeps a correct run correct. A node's
 // clock may gain, because its stamps must not outrun it. A client's may lose, because its lifetimes

@@ -13,8 +13,8 @@ import (
 )
 
 // CheckSuffix checks a random Suffix of a trace, as it was recorded and on Separate hosts. It
-// returns the two reports, or none if the trace has no checkpoint. Unless by is positive, the second
-// check selects a random period for even seeds.
+// returns the two reports, or none if the trace has no checkpoint. Unless by is positive, the
+// second check selects a random period for even seeds.
 func CheckSuffix(
 	files []string, seed uint64, by int64, opts twin.Options,
 ) (reports []*twin.Report, err error) {

@@ -57,7 +57,8 @@ var admitMutants = []Mutant{
 	},
 	{
 		Name: "changed-limit-shares-leases", Rule: "R10", By: Pure,
-		Means: "after a limit has changed, its old and its new state at the holder both have the leases",
+		Means: "after a limit has changed, its old and its new state at the holder " +
+			"both have the leases",
 		Edits: []Edit{{"lease.limitState.inherit", "assign 1 of 10", use("=")}},
 	},
 	{
@@ -80,7 +81,8 @@ var admitMutants = []Mutant{
 	},
 	{
 		Name: "pool-pays-in-part", Rule: "R10", By: Pure,
-		Means: "an admission that needs several limits takes credits from a pool that cannot pay for all",
+		Means: "an admission that needs several limits takes credits from a pool " +
+			"that cannot pay for all",
 		Edits: []Edit{
 			{"lease.shard.spendOthers", "if 1 of 2 > unary", "i > len(s.others)"},
 			{"lease.shard.spendOthers", "if 2 of 2 > condition",
