@@ -144,10 +144,14 @@ type resolver struct {
 func newResolver(t *testing.T) *resolver {
 	r := &resolver{t: t, packages: map[string]map[string]bool{}}
 	r.operators, _ = modules(t)
-	events := read(t, filepath.Join(root, "trace/event.go")) +
-		read(t, filepath.Join(root, "trace/parts.go"))
-	for _, m := range kindConst.FindAllStringSubmatch(events, -1) {
-		r.kinds = append(r.kinds, m[1])
+	files, err := filepath.Glob(filepath.Join(root, "trace/*.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		for _, m := range kindConst.FindAllStringSubmatch(read(t, file), -1) {
+			r.kinds = append(r.kinds, m[1])
+		}
 	}
 	return r
 }
