@@ -29,6 +29,7 @@ func TestPeriods(t *testing.T) {
 		"two clusters":                     twoClusters,
 		"expired prior lease":              expiredPriorLease,
 		"request missing from a late file": missingRequest,
+		"late files without any send":      noSends,
 	} {
 		t.Run(name+"/one host", func(t *testing.T) { test(t, shared.clone()) })
 		t.Run(name+"/separate hosts", func(t *testing.T) { test(t, shared.onSeparateHosts()) })
@@ -213,6 +214,20 @@ func missingRequest(t *testing.T, rec recording) {
 		return e.Kind == trace.KindBatchSend && e.Serial == serial
 	})
 	rec.want(t, twin.Invalid, twin.Options{})
+}
+
+// noSends: a request that was sent before a client's first file expires within its lifetime, so
+// later admissions need a recorded send.
+func noSends(t *testing.T, rec recording) {
+	rec.client = rec.client[2:]
+	for i, f := range rec.client {
+		rec.client[i] = slices.DeleteFunc(f, func(e trace.Event) bool {
+			return e.Kind == trace.KindBatchSend
+		})
+	}
+	if v := rec.want(t, twin.Invalid, twin.Options{}).Violation; v.Invariant != twin.LeaseCover {
+		t.Errorf("got %v, want LeaseCover", v)
+	}
 }
 
 // damagedCheckpoint: whatever a number in a checkpoint is, the checker answers and does not panic.
