@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 
@@ -293,6 +294,8 @@ func (o *oracle) admit(e *trace.Event) {
 	}
 	if over := t.take(t.limit, e, c.bound, o.t); over > 0 {
 		o.books.Overshoot = max(o.books.Overshoot, over)
-		o.overshoot(e, "an interval of limit %d key %q: %d too many admitted", t.serial, t.key, over)
+		// A bucket's interval may be of any length, so its overshoot dates from the interval's start.
+		o.overshotAt = max(o.overshotAt, cmp.Or(t.began, e.At))
+		o.violate(e, "an interval of limit %d key %q: %d too many admitted", t.serial, t.key, over)
 	}
 }

@@ -11,7 +11,7 @@ import (
 type Outcome struct {
 	Violations []string // the oracle's, first ones first; empty for a sound schedule
 	Starved    []string // processes that the healed phase did not serve
-	OvershotAt int64    // when a limit was last exceeded; 0: never
+	OvershotAt int64    // the latest overshoot, or its interval's start for a bucket; 0: none
 	Hash       string   // of the final state, the same on every replica
 	// Broken is the first of fsm.Invariants that a state broke; empty if none did, or Verify
 	// is off.
