@@ -140,7 +140,7 @@ func TestViolationIsShown(t *testing.T) {
 			t.Errorf("%q is not in the page", want)
 		}
 	}
-	if strings.Contains(page, "app-2.jsonl ends without an end line") {
+	if strings.Contains(page, "app-2.jsonl has no end line") {
 		t.Error("a death after the end of the check is shown")
 	}
 }
