@@ -127,14 +127,15 @@ func TestCarriedCreditIsCountedOnce(t *testing.T) {
 func TestWrongCreditsAndSettings(t *testing.T) {
 	tell := func(e trace.Event) func(*creditRun) { return func(r *creditRun) { r.tell(e) } }
 	for want, fault := range map[string]func(*creditRun){
-		"Credit.Credited":  func(r *creditRun) { r.spend(10); r.credit(11) },
-		"Credit.Amount":    tell(trace.Event{Kind: trace.KindCredit, N: 1}),
-		"Credit.Corrected": tell(trace.Event{Kind: trace.KindCredit, Amount: 1, Until: never, Lease: 1}),
-		"Credit.Limit":     func(r *creditRun) { r.remove(r.p); r.credit(1) },
-		"SetPlan.Sane":     tell(trace.Event{Kind: trace.KindPlan, Amount: 1}),
-		"SetKey.Lapse":     tell(trace.Event{Kind: trace.KindKey, Lapse: never}),
-		"Carry.Same":       tell(trace.Event{Kind: trace.KindCarry, From: 9}),
-		"Resume.Restored":  tell(trace.Event{Kind: trace.KindResume}),
+		"Credit.Credited": func(r *creditRun) { r.spend(10); r.credit(11) },
+		"Credit.Amount":   tell(trace.Event{Kind: trace.KindCredit, N: 1}),
+		"Credit.Corrected": tell(trace.Event{Kind: trace.KindCredit, Amount: 1, Until: never,
+			Lease: 1}),
+		"Credit.Limit":    func(r *creditRun) { r.remove(r.p); r.credit(1) },
+		"SetPlan.Sane":    tell(trace.Event{Kind: trace.KindPlan, Amount: 1}),
+		"SetKey.Lapse":    tell(trace.Event{Kind: trace.KindKey, Lapse: never}),
+		"Carry.Same":      tell(trace.Event{Kind: trace.KindCarry, From: 9}),
+		"Resume.Restored": tell(trace.Event{Kind: trace.KindResume}),
 		"Grant.Blocked": func(r *creditRun) {
 			r.tell(trace.Event{Kind: trace.KindKey, Blocked: true})
 			r.spend(1)

@@ -79,8 +79,8 @@ func (g *lease) describeOveruse(e *trace.Event) string {
 	if g.slots != nil {
 		unit = "slot"
 	}
-	text := fmt.Sprintf("the client %s %s on lease %d, which granted %s", verb, count(e.N, unit), g.id,
-		grouped(g.amount))
+	text := fmt.Sprintf("the client %s %s on lease %d, which granted %s",
+		verb, count(e.N, unit), g.id, grouped(g.amount))
 	if g.left() != g.amount {
 		text += " and had " + grouped(g.left()) + " left"
 	}

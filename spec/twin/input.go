@@ -81,7 +81,8 @@ func (in *input) next(c *checker) (*Located, error) {
 	if errors.Is(err, io.EOF) {
 		in.eof, in.ended = true, in.Complete()
 		if in.Torn() {
-			c.report.note("%s ends in a torn line: its process is still running or has crashed", in.Name())
+			c.report.note("%s ends in a torn line: its process is still running or has crashed",
+				in.Name())
 		}
 		return nil, nil
 	}
