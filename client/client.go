@@ -322,7 +322,8 @@ func (c *Client) keysChanged(name string, keys []budget.Labels) {
 // It blocks until it is done, with the same timeouts as Limiter.Close. Credits that were not
 // returned by then stay charged until their window ends. Later calls return nil immediately.
 //
-// Close also reports the remaining LLM spend and shadow traffic, for at most five seconds.
+// Close also reports the remaining LLM spend and shadow traffic, for at most five seconds. With
+// WithTraceDir, a stalled trace disk can block Close for five more seconds, even after ctx is done.
 func (c *Client) Close(ctx context.Context) error {
 	c.mu.Lock()
 	limiters := c.limiters
@@ -357,7 +358,9 @@ func (c *Client) Close(ctx context.Context) error {
 	c.detector.Close()
 	c.scheduler.close()
 	c.observer.close()
-	closeTrace(c.ownTrace, c.log) // last, when nothing records any more
+	if c.ownTrace != nil { // last, when nothing records any more
+		_ = c.ownTrace.Close() // the writer logs its failures, which are not the client's
+	}
 	if len(errs) > maxCloseErrors {
 		errs = append(errs[:maxCloseErrors:maxCloseErrors], omittedErrors(errs[maxCloseErrors:]))
 	}

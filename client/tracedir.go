@@ -3,8 +3,6 @@ package client
 import (
 	"cmp"
 	"crypto/rand"
-	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -24,9 +22,12 @@ type traceDir struct {
 // WithTraceDir records a trace of the client's limiters in dir, for "leased trace check". New
 // creates the directory, and Close finishes the trace. An empty dir records nothing.
 //
-// The files rotate within a disk budget, and several processes may share the directory. A full
-// disk never delays a decision: the client drops events, warns through WithLogger, and resumes when
-// there is room. The option cannot be combined with WithTrace.
+// The files rotate within a disk budget, TraceMaxBytes, of 1 GiB by default. If several processes
+// share the directory, the smallest budget applies to all their files: with the default, a client
+// prunes a node's directory to 1 GiB.
+//
+// A full disk never delays a decision: the client drops events, warns through WithLogger, and
+// resumes when there is room. The option cannot be combined with WithTrace.
 func WithTraceDir(dir string, opts ...TraceOption) Option {
 	return func(o *options) {
 		o.traceDir = traceDir{path: dir}
@@ -44,7 +45,8 @@ func TraceRun(name string) TraceOption { return func(d *traceDir) { d.run = name
 func TraceName(name string) TraceOption { return func(d *traceDir) { d.name = name } }
 
 // TraceMaxBytes sets the disk budget of the directory, which must be at least trace.MinMaxBytes.
-// The default, also for 0, is trace.DefaultMaxBytes.
+// The default, also for 0, is trace.DefaultMaxBytes. Processes that share the directory should set
+// the same budget, because the smallest applies.
 func TraceMaxBytes(n int64) TraceOption { return func(d *traceDir) { d.maxBytes = n } }
 
 // openTraceDir creates the writer of WithTraceDir and makes it the trace of o. It returns nil
@@ -75,12 +77,4 @@ func (o *options) openTraceDir() (*trace.Writer, error) {
 	}
 	o.trace = w
 	return w, nil
-}
-
-// closeTrace closes the writer of WithTraceDir, if there is one. A trace that could not be written
-// is no failure of the client, and the writer has logged it.
-func closeTrace(w *trace.Writer, log *slog.Logger) {
-	if w != nil && errors.Is(w.Close(), trace.ErrStalled) {
-		log.Warn("the end of the trace was not written, because the disk does not respond")
-	}
 }

@@ -2,7 +2,6 @@ package node
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"log/slog"
 
@@ -13,7 +12,6 @@ import (
 // recorder writes a node's trace files. The zero recorder records nothing.
 type recorder struct {
 	writer          *trace.Writer
-	log             *slog.Logger
 	checkpointEvery int
 }
 
@@ -38,7 +36,7 @@ func newRecorder(cfg Config, id string, log *slog.Logger) (recorder, error) {
 	if err != nil {
 		return recorder{}, fmt.Errorf("trace directory: %w", err)
 	}
-	return recorder{w, log, cfg.TraceCheckpointEvery}, nil
+	return recorder{w, cfg.TraceCheckpointEvery}, nil
 }
 
 // record records an event. It never blocks.
@@ -88,7 +86,7 @@ func (r recorder) lost() int64 {
 // close writes out what was recorded. Later events are dropped. A trace that could not be written
 // is no failure of the node, and the writer has logged it.
 func (r recorder) close() {
-	if r.writer != nil && errors.Is(r.writer.Close(), trace.ErrStalled) {
-		r.log.Warn("the end of the trace was not written, because the disk does not respond")
+	if r.writer != nil {
+		_ = r.writer.Close()
 	}
 }

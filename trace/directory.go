@@ -11,6 +11,8 @@ import (
 	"runtime"
 	"syscall"
 	"time"
+
+	"github.com/leased-io/leased/internal/base/filelock"
 )
 
 // A rotated file is named RECORDER-STREAM-SEGMENT.jsonl. A stream is the UTC time of its start and
@@ -35,32 +37,36 @@ func fileName(header *Event) string {
 
 // directory is the state of a rotating writer.
 type directory struct {
-	path   string
-	node   bool // only a checkpoint starts a new file
-	budget int64
-	log    *slog.Logger
+	path            string
+	needsCheckpoint bool // only a checkpoint starts a new file
+	budget          int64
+	log             *slog.Logger
 
-	header  Event // Segment is the last number used
+	// header.Segment is the last number used. header.N counts the events that were lost before that
+	// file, and that no gap line reports.
+	header  Event
 	current segment
 	// capacity is the size of the rotated files when the disk was last full, or their greatest size
 	// since. Files are sized by it, so that a disk below the budget also holds several.
 	capacity        int64
-	checkpointBytes int64     // the size of the last checkpoint
-	retryAt         time.Time // before it, no file is started because of lost events
-	reclaimFailed   bool      // deleting files made no room, and no write has succeeded since
+	checkpointBytes int64           // the size of the last checkpoint
+	retryAt         time.Time       // before it, no file is started because of lost events
+	reclaimFailed   bool            // deleting files made no room, and no file was completed since
+	reclaimedAt     time.Time       // when a full disk last caused a deletion within the budget
+	isCopy          map[string]bool // by name, for the files of the last listing
 
-	failure    error // the last one since the last warning
-	loggedAt   time.Time
-	loggedLost int64
+	failure error // the last one since the last message about lost events
+	loss    lossLog
 }
 
 // segment is the file that is being written. The zero value stands for none.
 type segment struct {
-	path          string
-	created       time.Time
-	hasEvents     bool
-	hasLog        bool // it has an entry or a checkpoint
-	badCheckpoint bool // its checkpoint could not be written
+	path                 string
+	created              time.Time
+	events               int64 // written events, excluding those of a checkpoint
+	hasEvents            bool  // including those of a checkpoint
+	hasEntryOrCheckpoint bool
+	badCheckpoint        bool // its checkpoint could not be written
 }
 
 // create starts the next file. A failure uses up the file's number.
@@ -69,8 +75,8 @@ func (d *directory) create(b *boundary) (out output, err error) {
 	d.header.At, d.header.Wall = b.at, b.wall.UnixNano()
 	path := filepath.Join(d.path, fileName(&d.header))
 	line := appendEvent(nil, &d.header)
-	err = d.withSpace(len(line), func() error {
-		if err := os.MkdirAll(d.path, 0o755); err != nil {
+	err = d.retryOnDiskFull(len(line), func() error {
+		if err := os.MkdirAll(d.path, 0o750); err != nil {
 			return err
 		}
 		f, err := openFile(path)
@@ -91,16 +97,16 @@ func (d *directory) create(b *boundary) (out output, err error) {
 
 // openFile creates and locks a rotated file. Tests replace it to simulate a full disk.
 var openFile = func(path string) (file, error) {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o640)
 	if err != nil {
 		return nil, err
 	}
-	lock(f)
+	filelock.Lock(f)
 	return f, nil
 }
 
 func (d *directory) write(out *output, lines []byte) error {
-	err := d.withSpace(len(lines), func() error { return out.write(lines) })
+	err := d.retryOnDiskFull(len(lines), func() error { return out.write(lines) })
 	d.current.hasEvents = d.current.hasEvents || err == nil
 	return err
 }
@@ -139,5 +145,6 @@ func isDiskFull(err error) bool {
 
 // isDiskFailure distinguishes a full or failing disk from a wrong path.
 func isDiskFailure(err error) bool {
-	return isDiskFull(err) || errors.Is(err, syscall.EFBIG) || errors.Is(err, syscall.EIO)
+	return isDiskFull(err) || errors.Is(err, syscall.EFBIG) || errors.Is(err, syscall.EIO) ||
+		errors.Is(err, syscall.EROFS) // the kernel remounts a failing file system read-only
 }

@@ -88,8 +88,10 @@ func (w *Writer) writeBatch(b batch) {
 	if len(b.lines) > 0 && !w.write(b.lines) {
 		w.unreported += b.events + b.gaps
 		w.lostTotal.Add(b.events)
-	} else if b.entries && w.dir != nil {
-		w.dir.current.hasLog = true
+	} else if w.dir != nil {
+		current := &w.dir.current
+		current.events += b.events
+		current.hasEntryOrCheckpoint = current.hasEntryOrCheckpoint || b.entries
 	}
 	w.unreported += b.lost
 }
@@ -134,7 +136,7 @@ func (w *Writer) writeBoundary(b *boundary) {
 	defer w.mu.Unlock()
 	w.checkpoints--
 	if w.dir != nil {
-		w.rotateAt = w.dir.rotateAt()
+		w.updateRotateBytesLocked()
 	}
 }
 
@@ -150,6 +152,7 @@ func (w *Writer) writeCheckpoint(b *boundary) (size int64, ok bool) {
 		dated.At = b.at
 		start := len(lines)
 		if lines = appendEvent(lines, &dated); len(lines)-start > MaxLine {
+			w.oversized.Store(true)
 			return size, false
 		}
 		if len(lines) >= batchBytes {
@@ -170,8 +173,9 @@ func (w *Writer) finish() {
 		return
 	}
 	w.dir.prune() // while the last file is open, so that it stays even if it exceeds the budget
+	recording := w.isRecording()
 	w.closeSegment(w.clock.Now(), 0)
-	w.dir.logLoss(w.Lost(), true)
+	w.logLoss(recording, true)
 }
 
 func appendGap(b []byte, at, lost int64) []byte {

@@ -14,7 +14,8 @@ type Kind string
 // Events of every recorder.
 const (
 	// KindHeader is the first line of a file: Version, Run, Recorder, Role, Clock, DriftPPM and Wall.
-	// A rotated file also has Stream and Segment.
+	// A rotated file also has Stream and Segment, and N if events were lost before it that no gap
+	// line reports.
 	KindHeader Kind = "header"
 	// KindGap says that N events before this one were lost: the recorder's buffer was full or
 	// its disk failed. A trace with a gap can be refuted but not vouched for.

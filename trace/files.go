@@ -30,8 +30,12 @@ func Files(path string) ([]string, error) {
 		return nil, fmt.Errorf("trace: %w", err)
 	}
 	var files []string
+	hint := ""
 	for _, entry := range entries {
 		name := entry.Name()
+		if entry.IsDir() {
+			hint = "; to include its subdirectories, name them: " + filepath.Join(path, "*")
+		}
 		if entry.IsDir() || !strings.HasSuffix(name, suffixPlain) &&
 			!strings.HasSuffix(name, suffixZstd) && !strings.HasSuffix(name, suffixGzip) {
 			continue
@@ -43,7 +47,7 @@ func Files(path string) ([]string, error) {
 		files = append(files, filepath.Join(path, name))
 	}
 	if len(files) == 0 {
-		return nil, fmt.Errorf("trace: %s holds no %s or %s file", path, suffixPlain, suffixZstd)
+		return nil, fmt.Errorf("trace: %s holds no %s or %s file%s", path, suffixPlain, suffixZstd, hint)
 	}
 	return files, nil
 }

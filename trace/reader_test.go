@@ -243,6 +243,14 @@ func TestFiles(t *testing.T) {
 	}
 }
 
+func TestFilesSuggestsSubdirectories(t *testing.T) {
+	parent := filepath.Dir(t.TempDir())
+	want := filepath.Join(parent, "*")
+	if _, err := Files(parent); err == nil || !strings.HasSuffix(err.Error(), want) {
+		t.Errorf("got %v, want an error that suggests %s", err, want)
+	}
+}
+
 // TestFilesSkipsAnEmptyRotatedFile: a recorder may die before it writes a new file's header.
 func TestFilesSkipsAnEmptyRotatedFile(t *testing.T) {
 	stream := filepath.Join(t.TempDir(), "app-20260102T030405.000000Z-ABCDEFGH")

@@ -8,11 +8,16 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/leased-io/leased/internal/base/filelock"
 )
 
 // maxFiles bounds the rotated files of a directory, which many short-lived processes could
 // otherwise fill with hundreds of thousands. It is over five years of one recorder's hourly files.
 const maxFiles = 50_000
+
+// reclaimEpisode is how long a disk must have had room before a deletion is logged again.
+const reclaimEpisode = 24 * time.Hour
 
 // rotatedFile is a file of any process that counts against the budget.
 type rotatedFile struct {
@@ -21,11 +26,15 @@ type rotatedFile struct {
 	modified time.Time
 }
 
-// list returns the rotated files, oldest first, and their total size. It skips what it cannot read.
+// list returns the rotated files, oldest first, and their total size. It skips users' copies, and
+// what it cannot read.
 func (d *directory) list() (files []rotatedFile, total int64) {
 	entries, _ := os.ReadDir(d.path) // creating the next file reports a bad directory
+	cached := d.isCopy
+	d.isCopy = make(map[string]bool, len(cached))
 	for _, entry := range entries {
-		if !entry.Type().IsRegular() || !rotatedName.MatchString(entry.Name()) {
+		if !entry.Type().IsRegular() || !rotatedName.MatchString(entry.Name()) ||
+			d.isForeign(entry.Name(), cached) {
 			continue
 		}
 		// The creator of an empty file may not have locked it yet.
@@ -42,6 +51,22 @@ func (d *directory) list() (files []rotatedFile, total int64) {
 	return files, total
 }
 
+// isForeign reports whether a file with a rotated file's suffix is outside the budget: a user has
+// named it, as in keep-n1-….jsonl, or this process may not read it. It reads each header once.
+func (d *directory) isForeign(name string, cached map[string]bool) bool {
+	isCopy, ok := cached[name]
+	if !ok {
+		header, err := ReadHeader(filepath.Join(d.path, name))
+		if err != nil {
+			// A malformed file is still being created, or its recorder crashed before the header.
+			return !errors.As(err, new(*FormatError))
+		}
+		isCopy = fileName(&header) != name
+	}
+	d.isCopy[name] = isCopy
+	return isCopy
+}
+
 // prune deletes the oldest files until the directory is within its budget.
 func (d *directory) prune() {
 	files, total := d.list()
@@ -51,26 +76,24 @@ func (d *directory) prune() {
 		if total <= d.budget && count <= maxFiles {
 			return
 		}
-		if isCopy(f.path) || d.remove(f.path) {
+		if d.remove(f.path) {
 			total, count = total-f.size, count-1
 		}
 	}
 }
 
-// withSpace calls write, which adds size bytes to the directory. If the disk is full, it deletes
-// old files and calls write once more.
-func (d *directory) withSpace(size int, write func() error) error {
+// retryOnDiskFull calls write, which adds size bytes to the directory. If the disk is full, it
+// deletes old files and calls write once more.
+func (d *directory) retryOnDiskFull(size int, write func() error) error {
 	err := write()
 	if isDiskFull(err) && !d.reclaimFailed && d.reclaim(int64(size)) {
 		err = write()
-		d.reclaimFailed = true
+		d.reclaimFailed = err != nil
 	}
 	if err != nil {
 		d.failure = err
-		return err
 	}
-	d.reclaimFailed = false
-	return nil
+	return err
 }
 
 // reclaim deletes the oldest files to make room for size bytes, and reports whether it did. It
@@ -80,7 +103,7 @@ func (d *directory) reclaim(size int64) bool {
 	files, total := d.list()
 	d.capacity = total
 	files = slices.DeleteFunc(files, func(f rotatedFile) bool {
-		open := f.path == d.current.path || isLocked(f.path)
+		open := f.path == d.current.path || filelock.IsLocked(f.path)
 		if open && f.path != d.current.path {
 			total -= f.size
 		}
@@ -91,24 +114,25 @@ func (d *directory) reclaim(size int64) bool {
 	}
 	var freed int64
 	for _, f := range files {
-		if freed < size+blockBytes && !isCopy(f.path) && d.remove(f.path) {
+		if freed < size+blockBytes && d.remove(f.path) {
 			freed += f.size
 		}
+	}
+	if freed > 0 && d.capacity < d.budget {
+		if time.Since(d.reclaimedAt) >= reclaimEpisode {
+			d.log.Warn("the trace disk is full, so old trace files are deleted below the disk budget",
+				"dir", d.path, "used_bytes", d.capacity, "max_bytes", d.budget)
+		}
+		d.reclaimedAt = time.Now()
 	}
 	return freed > 0
 }
 
 // remove deletes a file unless a process is writing it, and reports whether the file is gone.
 func (d *directory) remove(path string) bool {
-	if path == d.current.path || isLocked(path) {
+	if path == d.current.path || filelock.IsLocked(path) {
 		return false
 	}
 	err := os.Remove(path)
 	return err == nil || errors.Is(err, fs.ErrNotExist) // another process was faster
-}
-
-// isCopy reports whether a user has given the file its name, as in keep-n1-….jsonl.
-func isCopy(path string) bool {
-	header, err := ReadHeader(path)
-	return err == nil && fileName(&header) != filepath.Base(path)
 }

@@ -30,12 +30,11 @@ const (
 	// retryFactor times as long as its last checkpoint took, if that is longer.
 	retryInterval = time.Second
 	retryFactor   = 10
-	// logInterval is the least time between two warnings about lost events.
-	logInterval = time.Minute
 )
 
 // WithMaxBytes sets the disk budget of CreateDir's directory. The default, also for 0, is
 // DefaultMaxBytes. CreateDir rejects less than MinMaxBytes, and Create ignores the option.
+// If several processes share the directory, the smallest of their budgets applies to all files.
 func WithMaxBytes(n int64) Option {
 	return func(w *Writer) {
 		if w.dir != nil && n != 0 {
@@ -44,8 +43,9 @@ func WithMaxBytes(n int64) Option {
 	}
 }
 
-// WithLogger sets where a writer of CreateDir warns about lost events, at most once a minute. The
-// default, also for nil, is slog.Default. Create ignores the option.
+// WithLogger sets where a writer of CreateDir warns about lost events, at most once a minute, and
+// reports that recording has resumed. The default, also for nil, is slog.Default. Create ignores
+// the option.
 func WithLogger(log *slog.Logger) Option {
 	return func(w *Writer) {
 		if w.dir != nil && log != nil {
@@ -60,7 +60,9 @@ func WithLogger(log *slog.Logger) Option {
 // writer with RoleNode does so only in Checkpoint; see CheckpointDue.
 //
 // The budget covers the rotated files of all processes in dir. The writer deletes the oldest ones
-// that no process has open, and never touches other files.
+// that no process has open, and neither counts nor deletes other files. On a full disk it also
+// deletes rotated files that are within the budget. It creates directories with mode 0750 and files
+// with mode 0640, because events contain keys such as user IDs.
 //
 // A full or failing disk is not an error of CreateDir: the writer drops events until it can write
 // again. A path that is not a directory, or lacks permission, is one.
@@ -70,7 +72,7 @@ func CreateDir(dir string, header Event, clock Clock, opts ...Option) (*Writer, 
 	start := &boundary{at: clock.Now(), wall: time.Now()}
 	header.Kind, header.Version, header.Clock = KindHeader, Version, clock.Name
 	header.Stream = start.wall.UTC().Format(streamLayout) + "-" + rand.Text()[:streamRandom]
-	header.Segment = 0
+	header.Segment, header.N = 0, 0
 	if err := checkHeader(header); err != nil {
 		return nil, fmt.Errorf("trace: %s: %w", dir, err)
 	}
@@ -82,21 +84,21 @@ func CreateDir(dir string, header Event, clock Clock, opts ...Option) (*Writer, 
 		return nil, fmt.Errorf("trace: %w", err)
 	}
 	w := newWriter(output{}, clock, delayPlain)
-	w.dir = &directory{path: path, header: header, node: header.Role == RoleNode,
+	w.dir = &directory{path: path, header: header, needsCheckpoint: header.Role == RoleNode,
 		budget: DefaultMaxBytes, capacity: math.MaxInt64, log: slog.Default()}
-	if w.dir.node {
+	if w.dir.needsCheckpoint {
 		w.limit = nodeQueueBytes
 	}
 	if w.apply(opts); w.dir.budget < MinMaxBytes {
 		return nil, fmt.Errorf("trace: a disk budget of %d bytes; it must be at least %d",
 			w.dir.budget, MinMaxBytes)
 	}
-	w.rotateAt = w.dir.rotateAt()
 	w.file, err = w.dir.create(start)
 	if err != nil && !isDiskFailure(err) {
 		return nil, fmt.Errorf("trace: %w", err)
 	}
 	w.keepError(err)
+	w.updateRotateBytesLocked()
 	go w.run()
 	return w, nil
 }
@@ -106,10 +108,19 @@ func CreateDir(dir string, header Event, clock Clock, opts ...Option) (*Writer, 
 func (w *Writer) requestRotationLocked() {
 	switch {
 	case w.closed:
-	case !w.dir.node:
+	case !w.dir.needsCheckpoint:
 		w.sealLocked(&boundary{at: w.clock.Now(), wall: time.Now()})
 	case w.checkpoints == 0:
 		w.due.Store(true)
+	}
+}
+
+// updateRotateBytesLocked sets the size at which Record requests a rotation. It disables rotation
+// by size while events are being lost, so that only retryAt schedules the next attempt.
+func (w *Writer) updateRotateBytesLocked() {
+	w.rotateBytes = w.dir.rotateBytes()
+	if w.isLosingLocked() {
+		w.rotateBytes = math.MaxInt64
 	}
 }
 
@@ -117,18 +128,18 @@ func (w *Writer) requestRotationLocked() {
 func (w *Writer) checkRotation() {
 	d := w.dir
 	deleted := d.deleted(w.file.size)
-	d.logLoss(w.Lost(), false)
+	w.logLoss(w.isRecording(), false)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.rotateAt = d.rotateAt()
+	w.updateRotateBytesLocked()
 	if len(w.sealed) > 0 {
 		return // the next drain follows at once, and may reach a boundary
 	}
 	var due bool
-	if w.queue.lost > 0 || w.unreported > 0 || deleted || d.current.path == "" {
+	if deleted || w.isLosingLocked() {
 		due = !time.Now().Before(d.retryAt)
 	} else {
-		due = w.recorded >= w.rotateAt ||
+		due = w.recorded >= w.rotateBytes ||
 			w.recorded >= max(d.checkpointBytes, 1) && time.Since(d.current.created) >= maxFileAge
 	}
 	if due {
@@ -143,16 +154,17 @@ func (w *Writer) checkRotation() {
 func (w *Writer) rotate(b *boundary) {
 	d := w.dir
 	intact := w.unreported == 0 && d.current.path != "" && !d.deleted(w.file.size)
-	if intact && b.checkpoint != nil && !d.current.hasLog {
+	if intact && b.checkpoint != nil && !d.current.hasEntryOrCheckpoint {
 		return
 	}
-	if !intact {
+	if intact {
+		d.reclaimFailed = false
+	} else {
 		d.retryAt = time.Now().Add(retryInterval)
 	}
 	if !w.closeSegment(b.at, d.header.Segment+1) {
 		d.header.Segment++ // the skipped number stands for the gap that could not be written
 	}
-	w.unreported = 0
 	var err error
 	w.file, err = d.create(b)
 	w.keepError(err)
@@ -160,30 +172,41 @@ func (w *Writer) rotate(b *boundary) {
 }
 
 // closeSegment ends the current file, if there is one, with a gap for the lost events and an end
-// line that names the file next. It returns false if those lines could not be written.
+// line that names the file next. It returns false if those lines could not be written. Lost
+// events that no retained line reports are left in the next header's N.
 func (w *Writer) closeSegment(at int64, next uint64) bool {
 	d := w.dir
+	lost := w.unreported
+	w.unreported = 0
 	if d.current.path == "" {
+		d.header.N += lost
 		return true
 	}
 	var lines []byte
-	if w.unreported > 0 {
-		lines = appendGap(lines, at, w.unreported)
+	if lost > 0 {
+		lines = appendGap(lines, at, lost)
 	}
 	// Without this, every attempt on a full disk would leave a file with nothing to check.
-	useless := w.unreported > 0 && (!d.current.hasEvents || d.current.badCheckpoint)
+	discard := lost > 0 && (!d.current.hasEvents || d.current.badCheckpoint)
 	var err error
-	if !useless {
+	if discard {
+		w.lostTotal.Add(d.current.events)
+		d.header.N += d.current.events + lost
+	} else {
 		err = d.write(&w.file, appendEvent(lines, &Event{Kind: KindEnd, At: at, Segment: next}))
+		d.header.N = 0
+		if err != nil {
+			d.header.N = lost
+		}
 	}
-	err = errors.Join(err, d.close(&w.file, useless))
+	err = errors.Join(err, d.close(&w.file, discard))
 	w.keepError(err)
 	return err == nil
 }
 
-// rotateAt returns how many bytes of events a file takes after its checkpoint. They are at least
+// rotateBytes returns how many bytes of events a file takes after its checkpoint. They are at least
 // as many as the checkpoint has, so that checkpoints are at most half of what is written.
-func (d *directory) rotateAt() int64 {
+func (d *directory) rotateBytes() int64 {
 	size := max(min(d.budget, d.capacity), MinMaxBytes) / filesPerBudget
 	return max(size-d.checkpointBytes, d.checkpointBytes)
 }
@@ -193,7 +216,7 @@ func (d *directory) checkpointWritten(b *boundary, size int64, ok bool) {
 	if retry := b.wall.Add(retryFactor * time.Since(b.wall)); retry.After(d.retryAt) {
 		d.retryAt = retry
 	}
-	d.current.hasLog, d.current.badCheckpoint = true, !ok
+	d.current.hasEntryOrCheckpoint, d.current.badCheckpoint = true, !ok
 	if !ok {
 		d.checkpointBytes = max(d.checkpointBytes, size)
 		return
@@ -203,18 +226,4 @@ func (d *directory) checkpointWritten(b *boundary, size int64, ok bool) {
 			"dir", d.path, "checkpoint_bytes", size, "max_bytes", d.budget)
 	}
 	d.checkpointBytes = size
-}
-
-// logLoss warns about the events lost and the failure met since the last warning, if there are any.
-func (d *directory) logLoss(lost int64, closing bool) {
-	if lost == d.loggedLost && d.failure == nil || !closing && time.Since(d.loggedAt) < logInterval {
-		return
-	}
-	cause := "the queue was full"
-	if d.failure != nil {
-		cause = d.failure.Error()
-	}
-	d.log.Warn("trace events are being lost", "dir", d.path,
-		"lost", lost-d.loggedLost, "error", cause)
-	d.loggedAt, d.loggedLost, d.failure = time.Now(), lost, nil
 }

@@ -103,7 +103,8 @@ func (r *recording) read() (events []Event, reader *Reader) {
 			return events, reader
 		case err != nil:
 			r.t.Fatal(err)
-		case r.Writer.dir.node && reader.Line() == 2 && reader.segment > 1 && e.Kind != KindCheckpoint:
+		case r.Writer.dir.needsCheckpoint && reader.Line() == 2 && reader.segment > 1 &&
+			e.Kind != KindCheckpoint:
 			r.t.Fatalf("%s begins with a %s, want a checkpoint", reader.Name(), e.Kind)
 		case e.Kind == KindGap:
 			last = 0
@@ -384,6 +385,9 @@ func TestADiskSmallerThanTheBudget(t *testing.T) {
 		if r.Lost() > lost || count(events, KindGap) > 0 || size < capacity*3/4 {
 			t.Errorf("got %d bytes and %d more lost events, want nearly %d and none",
 				size, r.Lost()-lost, capacity)
+		}
+		if n := strings.Count(r.log.String(), "deleted below the disk budget"); n != 1 {
+			t.Errorf("got the log %q, want one warning about the deletions", &r.log)
 		}
 	})
 }

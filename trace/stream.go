@@ -16,7 +16,8 @@ func ReadHeader(path string) (Event, error) {
 
 // OpenStream opens files of one Stream, given in the order of their Segment, as one sequence of
 // events. It keeps one file open at a time. Where a file is missing between two of them, or one
-// but the last is truncated, the reader returns a KindGap with N = 1.
+// but the last is truncated, the reader returns a KindGap whose N is that of the next
+// file's header, or 1 if the header has none.
 //
 // If rotation deletes a file before the reader reaches it, the error of OpenStream, Next or Read
 // matches fs.ErrNotExist. A file of another stream, or out of order, is a *FormatError.
@@ -57,7 +58,7 @@ func (r *Reader) nextFile(e *Event) error {
 	case err != nil:
 		return fmt.Errorf("trace: %w", err)
 	case !consecutive:
-		*e = Event{Kind: KindGap, At: header.At, N: 1}
+		*e = Event{Kind: KindGap, At: header.At, N: max(header.N, 1)}
 		return nil
 	}
 	return r.next(e)

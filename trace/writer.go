@@ -73,6 +73,7 @@ type Writer struct {
 
 	due       atomic.Bool // see CheckpointDue
 	lostTotal atomic.Int64
+	oversized atomic.Bool // an event exceeded MaxLine since the last message about lost events
 
 	// Only the goroutine changes these, and what dir points to.
 	file       output
@@ -86,7 +87,7 @@ type Writer struct {
 	queued      int   // bytes in sealed and queue
 	checkpoints int   // queued or being written
 	recorded    int64 // bytes queued since the last boundary
-	rotateAt    int64 // the value of recorded at which rotation is due
+	rotateBytes int64 // the value of recorded at which rotation is due
 	lastAt      int64 // the latest At so far
 	closed      bool
 	err         error // the first one
@@ -160,7 +161,7 @@ func newWriter(out output, clock Clock, delay time.Duration) *Writer {
 		done:  make(chan struct{}),
 		file:  out,
 
-		rotateAt: math.MaxInt64,
+		rotateBytes: math.MaxInt64,
 	}
 }
 
@@ -200,7 +201,7 @@ func (w *Writer) enqueueLocked(e *Event) bool {
 	case q.lost > 0 && w.dir != nil: // the gap ends the file, so it lasts until the next boundary
 		w.dropLocked()
 		return false
-	case e.At == 0 && w.lastAt != 0 && sharesReading(e.Kind):
+	case e.At == 0 && w.lastAt != 0 && reusesTimestamp(e.Kind):
 		e.At = w.lastAt
 	case e.At == 0:
 		e.At = w.clock.Now()
@@ -208,7 +209,7 @@ func (w *Writer) enqueueLocked(e *Event) bool {
 	w.lastAt = max(w.lastAt, e.At)
 	start := len(q.lines)
 	// A queue of many small files would hold a chunk for each.
-	if start >= keptBytes/2 && cap(q.lines) < len(chunk{}) && w.rotateAt >= chunkBytes {
+	if start >= keptBytes/2 && cap(q.lines) < len(chunk{}) && w.rotateBytes >= chunkBytes {
 		q.lines = append(chunks.Get().(*chunk)[:0], q.lines...)
 	}
 	if q.lost > 0 {
@@ -217,7 +218,10 @@ func (w *Writer) enqueueLocked(e *Event) bool {
 	line := len(q.lines)
 	q.lines = appendEvent(q.lines, e)
 	added := len(q.lines) - start
-	if w.queued+added > w.limit || len(q.lines)-line > MaxLine {
+	if oversized := len(q.lines)-line > MaxLine; oversized || w.queued+added > w.limit {
+		if oversized {
+			w.oversized.Store(true)
+		}
 		q.lines = q.lines[:start]
 		w.dropLocked()
 		return false
@@ -227,7 +231,7 @@ func (w *Writer) enqueueLocked(e *Event) bool {
 	q.events++
 	q.gaps, q.lost = q.gaps+q.lost, 0
 	q.entries = q.entries || e.Kind == KindEntry
-	if w.recorded >= w.rotateAt {
+	if w.recorded >= w.rotateBytes {
 		w.requestRotationLocked()
 	}
 	if len(q.lines) >= chunkBytes {
@@ -236,10 +240,10 @@ func (w *Writer) enqueueLocked(e *Event) bool {
 	return true
 }
 
-// sharesReading reports whether a node records the kind for each direct decision. Such events
+// reusesTimestamp reports whether a node records the kind for each direct decision. Such events
 // follow their entry, which is recorded after it was applied, so they need no clock reading of
 // their own. A reading is a system call, and would cost more than the rest of the event.
-func sharesReading(k Kind) bool {
+func reusesTimestamp(k Kind) bool {
 	return k == KindDecision || k == KindCharge || k == KindReject || k == KindConfirm
 }
 
@@ -314,7 +318,7 @@ func (w *Writer) Flush() error {
 
 // Close writes what is queued and the end line, closes the file and joins the goroutine. It
 // returns the first error that the writer ever met, and waits at most 5 seconds, then
-// ErrStalled. Closing again returns the same.
+// ErrStalled, which a writer of CreateDir also logs. Closing again returns the same.
 func (w *Writer) Close() error {
 	w.mu.Lock()
 	if !w.closed {
@@ -328,6 +332,10 @@ func (w *Writer) Close() error {
 	case <-w.done:
 		return w.firstError()
 	case <-timeout.C:
+		if w.dir != nil {
+			w.dir.log.Warn("the end of the trace was not written, because the disk does not respond",
+				"dir", w.dir.path)
+		}
 		return ErrStalled
 	}
 }

@@ -65,6 +65,9 @@ func commandLines(lines map[string]bool, cmd *cobra.Command) {
 	path := cmd.CommandPath()
 	lines["command "+path] = true
 	describe := func(f *pflag.Flag) {
+		if f.Name == "exit-on-stdin-eof" {
+			return // hidden: only "leased dev" passes it, to nodes of the same binary
+		}
 		names := []string{"--" + f.Name}
 		if f.Shorthand != "" {
 			names = append(names, names[0]+" -"+f.Shorthand)

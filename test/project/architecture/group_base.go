@@ -7,6 +7,8 @@ var baseRows = []Row{
 		Purpose: "formats measured durations for people"},
 	{Package: "internal/base/browserguard",
 		Purpose: "rejects the HTTP requests of web pages: cross-origin ones and DNS rebinding"},
+	{Package: "internal/base/filelock",
+		Purpose: "advisory locks that mark files as being written"},
 	{Package: "internal/base/look",
 		Purpose: "the shared style of the HTML pages"},
 	{Package: "internal/base/memnet",

@@ -39,7 +39,8 @@ var clusterRows = []Row{
 			"nothing",
 		Imports: "core/budget"},
 	{Package: "trace",
-		Purpose: "trace events: schema, writer and reader"},
+		Purpose: "trace events: schema, writer and reader",
+		Imports: "internal/base/filelock"},
 	{Package: "fsm",
 		Purpose: "the replicated state machine: commands, results, sessions, version gates, " +
 			"snapshots and the Raft adapter",

@@ -60,8 +60,8 @@ var commandRows = []Row{
 	{Package: "cmd/leased/internal/devcmd",
 		Purpose: "`leased dev`: supervises local node processes behind fixed addresses",
 		Imports: "budget client client/admin cmd/leased/internal/cli cmd/leased/internal/display " +
-			"core/budget internal/agent internal/ops/daemon internal/ops/keycsv " +
-			"internal/ops/nodeproc internal/ops/plan trace",
+			"core/budget internal/agent internal/base/filelock internal/ops/daemon " +
+			"internal/ops/keycsv internal/ops/nodeproc internal/ops/plan trace",
 		Tests: "cmd/leased/internal/clitest internal/testing/testcluster"},
 	{Package: "cmd/leased/internal/toolcmd",
 		Purpose: "the commands `demo`, `bench` and `trace`",

@@ -69,7 +69,8 @@ Kill any node to see a failover: the three addresses keep working while a majori
 runs. The node is restarted after --restart-delay, unless it has exited with an error.
 
 Each run records its own trace. The files of an earlier run in --trace-dir are moved to a
-subdirectory, which can be checked separately.`,
+subdirectory named before-TIME, which can be checked separately. These subdirectories are outside
+the disk budget, and are never deleted.`,
 		Example: `  leased dev
   leased dev --nodes 5 -f budgets.yaml --trace-dir traces`,
 		Args:              o.files.Args,

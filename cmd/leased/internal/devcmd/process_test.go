@@ -230,6 +230,9 @@ func TestSecondRun(t *testing.T) {
 	wantStatus(t, http.StatusOK, url+"/readyz", "")
 	wantStatus(t, http.StatusOK, url+"/v1/check", `{"budget": "api", "key": "ann"}`)
 	p.readBanner(3)
+	second := startDev(t, "--trace-dir", traces) // it used to archive the first one's open files
+	second.expect(`--trace-dir is .*, in which the running node "n1" records`)
+	second.wait(cli.ExitUsage)
 	p.signal(p.pids["n2"], syscall.SIGTERM)
 	p.readPID("n2", `node n2 was restarted: pid (\d+)`)
 	wantStatus(t, http.StatusTooManyRequests, url+"/v1/check", p.request)

@@ -1,6 +1,6 @@
 //go:build unix && !aix && !solaris
 
-package trace
+package filelock
 
 import (
 	"errors"
@@ -9,14 +9,14 @@ import (
 	"syscall"
 )
 
-// lock marks f as being written until it is closed. The lock is advisory, so readers ignore it.
-func lock(f *os.File) {
+// Lock marks f as being written until it is closed. The lock is advisory, so readers ignore it.
+func Lock(f *os.File) {
 	// A file system without locks can still hold a trace.
 	_ = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 }
 
-// isLocked reports whether a process may be writing the file.
-func isLocked(path string) bool {
+// IsLocked reports whether a process may be writing the file.
+func IsLocked(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist)

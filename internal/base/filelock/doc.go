@@ -1,0 +1,2 @@
+// Package filelock marks files as being written, with advisory locks that other processes can test.
+package filelock
