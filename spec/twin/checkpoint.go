@@ -14,7 +14,7 @@ import (
 // start is the checkpoint at which the model began. The zero value means an empty cluster.
 type start struct {
 	at Located
-	// clock is that of the checkpoint's file, and wall the wall clock reading of at, or 0.
+	// clock is that of the checkpoint's file, and wall the date of at, or 0.
 	clock int
 	wall  int64
 	// largest has, by budget, the largest charge that may still be spent. No lease has more.
@@ -36,13 +36,13 @@ type pastWindow struct {
 }
 
 // load begins to load the checkpoint at into an empty model.
-func (m *model) load(at *Located, in *input) *loader {
+func (m *model) load(at *Located, clock int, date int64) *loader {
 	e := &at.Event
-	m.start = start{at: *at, clock: in.clock, wall: in.wallAt(e.At), largest: make(map[string]int64)}
+	m.start = start{at: *at, clock: clock, wall: date, largest: make(map[string]int64)}
 	m.T, m.index, m.term, m.epoch, m.version = e.T, e.Index, e.Term, e.Epoch, e.Version
 	m.lastSession, m.lastLimit, m.lastLease = e.Session, e.Limit, e.Lease
 	m.forgives = e.Version < expiresDebts
-	m.entry = entry{at: *at, applied: []reading{{in.clock, e.At}}}
+	m.entry = entry{at: *at, applied: []reading{{clock, e.At}}}
 	return &loader{model: m, past: make(map[pastWindow]*window), charged: make(map[*slotLimit]int64)}
 }
 

@@ -49,9 +49,10 @@ func (m *model) noteUnverified(t int64) {
 
 // reportUnverified tells the user about the entries that noteUnverified has counted.
 func (m *model) reportUnverified() {
-	if u := m.unverified; u.entries > 0 && !m.oneClock() {
+	if u := m.unverified; u.total > m.slack() && !m.oneClock() {
 		m.report.unchecked("the speed of the cluster's clock during %v, because the files lack the "+
-			"leader's record of that time; include the files of every node", time.Duration(u.total))
+			"leader's record of that time; a node's files are missing, or it crashed",
+			time.Duration(u.total).Round(time.Millisecond))
 	}
 }
 

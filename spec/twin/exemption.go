@@ -14,7 +14,7 @@ import (
 
 // exemptions is what a check knows about the evidence for exemptions.
 type exemptions struct {
-	// oldNodes: a node's file is of release 0.4.0 or earlier, which records no modes.
+	// oldNodes: some entries are only in files of release 0.4.0 or earlier, which record no modes.
 	oldNodes bool
 	// successor is the range of sessions that the clusters restored from this one have opened.
 	successor struct{ after, last uint64 }

@@ -35,6 +35,8 @@ type input struct {
 	// gap: events were lost. eof: everything was read. ended: with the end line, so that nothing is
 	// missing at the end.
 	gap, eof, ended bool
+	// lostSince and lostUntil are readings between which all lost events were, if there is a gap.
+	lostSince, lostUntil int64
 	// late says that the recorder's earlier events are missing. They precede the reading began.
 	late  bool
 	began int64
@@ -96,8 +98,14 @@ func (in *input) next(c *checker) (*Located, error) {
 	}
 	before := in.latest
 	in.name, in.last, in.latest = at.File, at.Event.At, max(in.latest, at.Event.At)
-	in.gap = in.gap || at.Event.Kind == trace.KindGap
-	if at.Event.Kind == trace.KindGap && c.countsGap(in, before, in.latest) {
+	if at.Event.Kind != trace.KindGap {
+		return at, nil
+	}
+	if !in.gap {
+		in.lostSince = before
+	}
+	in.gap, in.lostUntil = true, in.latest
+	if c.countsGap(in, before, in.latest) {
 		c.report.Gaps++
 		c.report.Lost += at.Event.N
 		c.report.unknown("%s: %s lost", at.place(), countWere(at.Event.N, "event"))
@@ -133,7 +141,6 @@ func (c *checker) admit(s source, f feed) error {
 	}
 	switch h.Role {
 	case trace.RoleNode:
-		c.exemptions.oldNodes = c.exemptions.oldNodes || h.Wall == 0
 		c.replicas = append(c.replicas, &replica{input: in, hole: in.late})
 		r.Nodes = appendOnce(r.Nodes)
 		r.DriftPPM = max(r.DriftPPM, h.DriftPPM)

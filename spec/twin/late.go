@@ -64,6 +64,6 @@ func (m *model) admitForgotten(p *process, u *priorUse, e *trace.Event) *Violati
 		return refuse("Admit", "Life", "lease %d was spent %d ns after its file began, without a "+
 			"send; no lease lasted more than %d", e.Lease, e.Last-p.began, m.maxGrant.life)
 	}
-	m.undecided.prior += e.N
+	m.notePrior(p, e.Last, e.N)
 	return nil
 }

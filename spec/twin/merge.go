@@ -24,7 +24,7 @@ func (c *checker) followLog() error {
 		case !c.continues(next.index()):
 			c.skip(next)
 		default:
-			err = c.follow(next.index())
+			err = c.follow(next)
 		}
 		if err != nil {
 			return err
@@ -73,18 +73,23 @@ func (c *checker) endLog() error {
 	return c.restoredBeyond()
 }
 
-// follow applies the next entry.
-func (c *checker) follow(index uint64) error {
+// follow applies the entry that is next in a replica.
+func (c *checker) follow(next *replica) error {
+	index := next.index()
 	g, err := c.agree(index)
 	if err != nil {
 		return err
 	}
-	c.period.stopped = g.from.wallAt(g.entry.Event.At)
+	isDated := func(r *replica) bool { return r.has(index) && r.header.Wall != 0 }
+	if !slices.ContainsFunc(c.replicas, isDated) {
+		c.exemptions.oldNodes = true
+	}
 	if !c.period.started {
 		if err := c.startAt(g.from.header.Wall); err != nil {
 			return err
 		}
 	}
+	c.noteEntry(next)
 	if err := c.apply(g); err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package twin
 import (
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/trace"
@@ -20,6 +21,21 @@ type period struct {
 	skipping bool
 	next     uint64
 	stopped  int64
+	// firstT is the cluster time at which the model began.
+	firstT int64
+}
+
+// noteEntry dates the entry that is next in r, and with it the beginning of the check.
+func (c *checker) noteEntry(r *replica) {
+	date := c.dateOfNext(r)
+	if date == 0 {
+		return
+	}
+	c.period.stopped = date
+	began := time.Unix(0, date-(r.group.entry.Event.T-c.period.firstT)).UTC()
+	if began.Before(c.report.From) {
+		c.report.From = began
+	}
 }
 
 // stopsBefore reports whether the selected period is covered without the next entry of r. Entries
@@ -30,8 +46,13 @@ func (c *checker) stopsBefore(r *replica) bool {
 	case !p.started || p.skipping || p.to == math.MaxInt64:
 		return false
 	case !r.group.checkpoint && c.continues(r.index()):
-		if r.wallAt(r.group.entry.Event.At) <= p.end {
+		if c.dateOfNext(r) <= p.end {
 			return false
+		}
+		// The entry may be dated late by a replay, unless cluster time or a new leader confirms that.
+		e, pause := &r.group.entry.Event, p.end-p.stopped
+		if e.Epoch == c.epoch && e.T-c.T < pause-pause/16-maxSkew {
+			p.end = p.stopped
 		}
 	case p.stopped < p.to:
 		return false
@@ -66,7 +87,7 @@ func formatWall(wall int64) string { return time.Unix(0, wall).UTC().Format(time
 // startAt lets the processes begin, once the model has its first state.
 func (c *checker) startAt(wall int64) error {
 	if !c.period.started && wall != 0 {
-		c.report.From = time.Unix(0, wall).UTC()
+		c.report.From, c.period.firstT = time.Unix(0, wall).UTC(), c.T
 	}
 	c.period.started, c.period.skipping = true, false
 	for _, p := range c.processes {
@@ -88,11 +109,12 @@ func (c *checker) resume(r *replica) error {
 		_, err := r.readCheckpoint(c, nil)
 		return err
 	}
+	date := c.period.dates.date(at.Event.Index, at.Event.T, r.wallAt(at.Event.At))
 	if c.period.started && c.index > 0 {
 		if !c.period.skipping {
 			c.period.next = at.Event.Index + 1
 		}
-		c.reportHole(r.wallAt(at.Event.At))
+		c.reportHole(date)
 		if err := c.firstDoubt(errHole); !errors.Is(err, errHole) {
 			return err
 		}
@@ -102,7 +124,7 @@ func (c *checker) resume(r *replica) error {
 		c.forgetAll()
 	}
 	c.reset()
-	loader := c.load(&at, &r.input)
+	loader := c.load(&at, r.clock, date)
 	c.observe(&at, &r.input)
 	complete, err := r.readCheckpoint(c, func(at *Located) error {
 		err := loader.add(at)
@@ -190,8 +212,8 @@ func (c *checker) isExemptionAfterPeriod(p *process, e *trace.Event) bool {
 // countsGap reports whether events that a recorder lost between two readings may be of the period.
 func (c *checker) countsGap(in *input, from, to int64) bool {
 	switch wall := in.wallAt(to); {
-	case wall == 0:
-		return true
+	case wall == 0: // a node's missing entries also show by their indexes
+		return in.header.Role != trace.RoleNode || c.period.index == 0 || c.period.started
 	case in.header.Role == trace.RoleNode:
 		return wall >= c.period.wall && in.wallAt(from) <= c.period.to
 	default:
@@ -231,6 +253,17 @@ func isUse(k trace.Kind) bool {
 // before the period, and after the end of the log.
 type undecided struct{ prior, tail int64 }
 
+// endedBeforePeriod returns a function that reports whether all files of a client did.
+func (c *checker) endedBeforePeriod() func(recorder string) bool {
+	active := make(map[string]bool)
+	for _, p := range c.processes {
+		if !p.eof || !c.period.isBefore(p.wallAt(p.latest)) {
+			active[p.header.Recorder] = true
+		}
+	}
+	return func(recorder string) bool { return !active[recorder] }
+}
+
 // reportPeriod puts the period into the report, and says what is missing at its ends.
 func (c *checker) reportPeriod() {
 	r, from, to := c.report, c.opts.From, c.opts.To
@@ -240,8 +273,9 @@ func (c *checker) reportPeriod() {
 			r.To = wall
 		}
 	}
+	r.Fleet = slices.DeleteFunc(r.Fleet, c.endedBeforePeriod())
 	if n := c.undecided.prior; n > 0 {
-		r.unchecked("%s admitted on leases that were granted before the files begin",
+		r.unchecked("%s admitted on leases that were granted before the period",
 			count(n, "credit"))
 	}
 	if n := c.undecided.tail; n > 0 {
@@ -250,7 +284,10 @@ func (c *checker) reportPeriod() {
 	switch {
 	case from.IsZero() && to.IsZero():
 	case r.From.IsZero():
-		r.unknown("the nodes' files have no dated entry in the selected period")
+		r.unknown("the nodes' files have no timestamped entry in the selected period")
+	case !to.IsZero() && r.From.After(to):
+		r.unknown("the nodes' files begin at %s, after the selected period",
+			formatWall(r.From.UnixNano()))
 	case r.To.Before(from):
 		r.unknown("the nodes' files end at %s, before the selected period", formatWall(r.To.UnixNano()))
 	default:

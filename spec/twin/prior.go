@@ -5,6 +5,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/leased-io/leased/trace"
 )
@@ -63,6 +64,14 @@ func (m *model) inPeriod(p *process, reading int64) bool {
 	return reading > p.after || p.wallAt(reading) > m.start.wall+wallTolerance
 }
 
+// notePrior counts credits that the nodes' files cannot account for, unless they were admitted
+// before the selected period.
+func (m *model) notePrior(p *process, reading, credits int64) {
+	if wall := p.wallAt(reading); wall == 0 || !time.Unix(0, wall).Before(m.opts.From) {
+		m.undecided.prior += credits
+	}
+}
+
 // handlePrior takes a client's event if it rests on something that the model has not seen.
 func (m *model) handlePrior(p *process, at *Located) (taken bool, _ *Violation) {
 	e, first := &at.Event, &m.start.at.Event
@@ -92,11 +101,12 @@ func (m *model) handlePrior(p *process, at *Located) (taken bool, _ *Violation) 
 	case trace.KindOwe:
 		return e.Session <= first.Session && e.At <= p.after, nil
 	case trace.KindFailOpen, trace.KindShadow:
-		if p.clock == m.start.clock {
-			return first.Index > 0 && e.Last < first.At, nil
+		began := m.start.wall
+		if p.clock != m.start.clock {
+			began -= maxSkew
 		}
 		return first.Index > 0 && p.header.Wall != 0 && e.Last <= p.after &&
-			p.wallAt(e.Last) < m.start.wall-maxSkew, nil
+			p.wallAt(e.Last) < began, nil
 	}
 	return false, nil
 }
@@ -236,7 +246,7 @@ func (m *model) coverPrior(p *process, s *session, u *priorUse, at *Located) *Vi
 			"charge of that size", at.place(), e.Lease)
 	case g == nil || exceeds || u.recent > largest,
 		u.accepted == nil && (!isCertain || p.clock != m.start.clock):
-		m.undecided.prior += e.N
+		m.notePrior(p, e.Last, e.N)
 	}
 	if g == nil || !isCertain || g.slots != nil {
 		return nil
@@ -340,7 +350,7 @@ func (m *model) admitPriorDirect(p *process, s *session, at *Located) *Violation
 		m.report.unknown("%s: %s is admitted after the checkpoint, which has no charge for it",
 			at.place(), id)
 	case d == nil && m.inPeriod(p, e.At):
-		m.undecided.prior += credits
+		m.notePrior(p, e.At, credits)
 	case d == nil || e.Part > 0:
 	case d.admitted > 0 || d.unused:
 		return refuse("AdmitDirect", "Once", "%s is admitted twice, or was given up", id)
@@ -397,7 +407,7 @@ func (m *model) handlePriorParts(p *process, s *session, e *trace.Event, ended b
 		}
 	}
 	if e.Kind == trace.KindPartsAdmit && (m.start.at.Line == 0 || m.inPeriod(p, e.Last)) {
-		m.undecided.prior += min(max(0, e.N), mostCredits)
+		m.notePrior(p, e.Last, min(max(0, e.N), mostCredits))
 	}
 	return true
 }

@@ -287,6 +287,10 @@ func (g *lease) mostInUse() int64 { return min(g.slots.inUse+g.slots.moved, g.le
 
 // believedUntil returns until when the holder of g believes to hold it.
 func (g *lease) believedUntil() (until int64, known bool) {
+	if p := g.session.process; p != nil && p.gap && p.lostUntil >= g.accepted.Event.At &&
+		(g.state != leaseGone || p.lostSince <= g.slots.endAt) {
+		return 0, false // the events that ended it, or gave up slots, may be lost
+	}
 	if !g.started {
 		return g.slots.endAt, g.state == leaseGone && !g.session.partial
 	}

@@ -16,6 +16,10 @@ import (
 type traceFile struct {
 	path   string
 	header trace.Event
+	// position is set for a node's file. date is the time at which the file begins, or 0: that of the
+	// position (dates.go), or else of the header.
+	position logPosition
+	date     int64
 }
 
 // fileStream is the files that one process wrote, oldest first. A file that was not rotated is a
@@ -32,10 +36,13 @@ func (s fileStream) paths() []string {
 
 func (s fileStream) isOfNode() bool { return s[0].header.Role == trace.RoleNode }
 
-// since returns the stream from its last file that began by a wall clock reading.
-func (s fileStream) since(wall int64) fileStream {
-	for len(s) > 1 && s[1].header.Wall <= wall {
-		s = s[1:]
+// since returns the stream from its last file that began by a time, and no later in the log than
+// start.
+func (s fileStream) since(wall int64, start logPosition) fileStream {
+	for ; len(s) > 1 && s[1].date <= wall; s = s[1:] {
+		if p := s[1].position; p.cluster == start.cluster && p.index > start.index {
+			break
+		}
 	}
 	return s
 }
@@ -65,7 +72,7 @@ func groupStreams(paths []string) ([]fileStream, error) {
 			i, streams = len(streams), append(streams, nil)
 			places[header.Stream] = i
 		}
-		streams[i] = append(streams[i], traceFile{path, header})
+		streams[i] = append(streams[i], traceFile{path: path, header: header})
 	}
 	var split []fileStream
 	for _, s := range streams {
@@ -99,51 +106,57 @@ type selection struct {
 	to, end int64
 	// truncated says that the log goes on beyond what is checked.
 	truncated bool
+	dates     logDates
 }
 
 // selectPeriod leaves out the files that the period from..to does not need. The nodes' files of
 // the period must be of one cluster.
 func selectPeriod(streams []fileStream, from, to time.Time) (selection, error) {
+	dates, err := dateFiles(streams)
+	if err != nil {
+		return selection{}, err
+	}
 	first, since, err := chooseStart(streams, from)
 	if err != nil {
 		return selection{}, err
 	}
-	selected := selection{index: first.index, wall: since, to: math.MaxInt64, end: math.MaxInt64}
+	selected := selection{index: first.position.index, wall: since, to: math.MaxInt64,
+		end: math.MaxInt64}
 	if !to.IsZero() {
 		selected.to, selected.end = to.UnixNano(), to.Add(time.Duration(maxSkew)).UnixNano()
 	}
 	known := first
 	for _, s := range streams {
-		if s = s.since(since); !s.isOfNode() {
-			if !selected.isAfter(s[0].header.Wall) {
+		if !s.isOfNode() {
+			if s = s.since(since, logPosition{}); !selected.isAfter(s[0].date) {
 				selected.streams = append(selected.streams, s)
 			}
 			continue
 		}
-		for len(s) > 0 && s[len(s)-1].header.Wall > selected.end {
+		s = s.since(first.date, first.position)
+		for len(s) > 0 && s[len(s)-1].date > selected.end {
 			s, selected.truncated = s[:len(s)-1], true
 		}
 		if len(s) == 0 {
 			continue
 		}
-		switch start, err := readStart(s[0]); {
-		case err != nil:
-			return selection{}, err
-		case start.header.Wall > selected.to && start.cluster != known.cluster:
+		switch f, cluster := s[0], s[0].position.cluster; {
+		case cluster == "" || cluster == known.position.cluster:
+		case f.date > selected.to:
 			selected.truncated = true
 			continue
-		case known.cluster == "":
-			known = start
-		case start.cluster == "" || start.cluster == known.cluster:
-		case start.header.Wall < first.header.Wall:
+		case known.position.cluster == "":
+			known = f
+		case f.date < first.date:
 			continue // the cluster of the period has replaced that one
 		default:
 			return selection{}, fmt.Errorf("%s and %s are of different clusters, which began these "+
 				"files at %s and %s: pass the files of one cluster's nodes, or select a period",
-				known.path, start.path, formatWall(known.header.Wall), formatWall(start.header.Wall))
+				known.path, f.path, formatWall(known.date), formatWall(f.date))
 		}
 		selected.streams = append(selected.streams, s)
 	}
+	selected.dates = dates[known.position.cluster]
 	return selected, nil
 }
 
@@ -156,84 +169,29 @@ func (s *selection) isBefore(wall int64) bool {
 // isAfter reports whether a client's wall clock reading surely follows the checked log.
 func (s *selection) isAfter(wall int64) bool { return wall-maxSkew > s.end }
 
-// fileStart is how a node's file begins.
-type fileStart struct {
-	traceFile
-	// usable says that a check can begin with the file: at the checkpoint of entry index, or at the
-	// cluster's first entry if that is 0.
-	usable  bool
-	index   uint64
-	cluster string // empty if the file does not say
-	// restored says that the checkpoint is of a snapshot, which may be much older than the file.
-	restored bool
-}
-
-// chooseStart returns the usable file with the latest state that a node began by a time, and a time
-// that is no later than that state. Either is the zero value if no file tells it.
-func chooseStart(streams []fileStream, by time.Time) (best fileStart, since int64, _ error) {
+// chooseStart returns the file with the latest state by a time at which a check can begin, and a
+// time that is no later than that state. Either is the zero value if no file tells it.
+func chooseStart(streams []fileStream, by time.Time) (best traceFile, since int64, _ error) {
 	candidates := slices.DeleteFunc(slices.Concat(streams...), func(f traceFile) bool {
-		h := &f.header
-		return by.IsZero() || h.Role != trace.RoleNode || h.Wall == 0 || h.Wall > by.UnixNano()
+		return by.IsZero() || !f.position.known || f.date == 0 || f.date > by.UnixNano()
 	})
-	slices.SortFunc(candidates, func(a, b traceFile) int {
-		return cmp.Compare(b.header.Wall, a.header.Wall)
-	})
+	slices.SortFunc(candidates, func(a, b traceFile) int { return cmp.Compare(b.date, a.date) })
 	for _, f := range candidates {
-		start, err := readStart(f)
-		switch {
+		switch usable, err := canStartAt(&f); {
 		case err != nil:
 			return best, 0, err
-		case !start.usable:
+		case !usable:
 			continue
-		case best.usable && start.cluster != best.cluster:
-			return best, f.header.Wall + 1, nil
-		case !best.usable || start.index > best.index:
-			best = start
+		case best.path != "" && f.position.cluster != best.position.cluster:
+			return best, f.date + 1, nil
+		case best.path == "" || f.position.index > best.position.index:
+			best = f
 		}
-		if !start.restored {
-			return best, f.header.Wall, nil
+		if !f.position.restored { // a snapshot may be dated after an outage that followed it
+			return best, f.date, nil
 		}
 	}
 	return best, 0, nil
-}
-
-// maxStartEntries is how many entries of a new cluster are searched for its id.
-const maxStartEntries = 256
-
-// readStart reads a node's file up to the end of its checkpoint, or else to the cluster's id. A
-// file that cannot be parsed is left to the check, which may find a violation first.
-func readStart(f traceFile) (start fileStart, err error) {
-	r, err := trace.Open(f.path)
-	if err != nil {
-		return start, err
-	}
-	defer func() { err = errors.Join(err, r.Close()) }()
-	start.traceFile = f
-	fromFirstEntry, entries := f.header.Segment <= 1, 0
-	for e := new(trace.Event); entries < maxStartEntries && r.Read(e) == nil; {
-		switch e.Kind {
-		case trace.KindRestore, trace.KindGap:
-			fromFirstEntry = false
-			start.restored = start.restored || e.Kind == trace.KindRestore && entries == 0
-		case trace.KindCluster:
-			start.cluster = e.Hash
-		case trace.KindEntry:
-			start.usable = start.usable || fromFirstEntry
-			if start.cluster != "" {
-				return start, nil
-			}
-			entries++
-		case trace.KindCheckpoint:
-			if entries > 0 {
-				return start, nil
-			}
-			start.index = e.Index
-		case trace.KindCheckpointEnd:
-			start.usable = true
-			return start, nil
-		}
-	}
-	return start, nil
 }
 
 // explainDeleted adds advice to the error of a file that has vanished since it was listed.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/leased-io/leased/trace"
 )
@@ -49,7 +50,7 @@ func (c *checker) listUnchecked() {
 	grants = appendCount(grants, c.untraced.slots, "concurrency lease")
 	grants = appendCount(grants, c.untraced.regional, "regional share")
 	if len(grants) > 0 {
-		r.unchecked("%s went to processes without a trace", enumerate(grants))
+		r.unchecked("%s went to processes without a trace%s", enumerate(grants), c.describeTruncated())
 	}
 	reservations := appendCount(nil, c.used.reservations, "durable reservation")
 	if reservations = appendCount(reservations, c.used.holds, "dollar hold"); len(reservations) > 0 {
@@ -73,6 +74,20 @@ func (c *checker) listUnchecked() {
 		r.unchecked("the lost cluster's usage of %s that an operator resumed after a restore",
 			count(c.resumed, "limit"))
 	}
+}
+
+// describeTruncated names the clients whose files of the period were deleted, for a sentence's end.
+func (c *checker) describeTruncated() string {
+	var names []string
+	for _, p := range c.processes {
+		if h := &p.header; h.Segment > 1 && time.Unix(0, h.Wall).After(c.report.From) {
+			names = append(names, h.Recorder)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return "; the earlier files of " + examples(names) + " are missing, or exceeded the disk budget"
 }
 
 // listUnfinished names the client files that were not closed, and may lack events of the period.

@@ -25,7 +25,7 @@ type recording struct {
 // Suffix returns no files if the trace has no such checkpoint.
 //
 // If by is positive, all files begin shortly before that reading of their shared clock. Otherwise,
-// for some seeds, they also end early, as those of a running cluster do.
+// for some seeds, they also end early, as those of a running cluster do, or clients lose events.
 func Suffix(files []string, dir string, seed uint64, by int64) ([]string, error) {
 	all, err := readRecordings(files)
 	if err != nil {
@@ -35,6 +35,7 @@ func Suffix(files []string, dir string, seed uint64, by int64) ([]string, error)
 	// Cuts near each other are the hard case, so they scatter around one point of the run.
 	around, live := r.Float64()*0.8, r.IntN(4) == 0 && by <= 0
 	spread := []float64{0.01, 0.1, 0.4}[r.IntN(3)]
+	lossy := by <= 0 && seed%8 == 1
 	var copies []string
 	hasNode := false
 	for i, rec := range all {
@@ -56,6 +57,9 @@ func Suffix(files []string, dir string, seed uint64, by int64) ([]string, error)
 			rec.events, rec.ended = rec.events[:end], false
 		}
 		rec.dropBefore(begin)
+		if lossy && rec.header.Role != trace.RoleNode {
+			rec.lose(r)
+		}
 		path := filepath.Join(dir, fmt.Sprintf("%s-%d.jsonl", rec.header.Recorder, i))
 		if err := rec.write(path); err != nil {
 			return nil, err
@@ -99,6 +103,20 @@ func (rec *recording) dropBefore(i int) {
 	}
 	h := &rec.header
 	h.At, h.Wall, h.Segment, rec.events = at, h.Wall+at-h.At, 2, rec.events[i:]
+}
+
+// lose replaces a random run of events by a gap, as a full disk does.
+func (rec *recording) lose(r *rand.Rand) {
+	if len(rec.events) == 0 {
+		return
+	}
+	from := r.IntN(len(rec.events))
+	to := min(len(rec.events), from+1+r.IntN(1<<r.IntN(10)))
+	gap := trace.Event{Kind: trace.KindGap, N: int64(to - from)}
+	for i := range rec.events[:to] {
+		gap.At = max(gap.At, rec.events[i].At)
+	}
+	rec.events = slices.Replace(rec.events, from, to, gap)
 }
 
 func (rec *recording) write(path string) error {

@@ -30,6 +30,11 @@ func TestPeriods(t *testing.T) {
 		"expired prior lease":              expiredPriorLease,
 		"request missing from a late file": missingRequest,
 		"late files without any send":      noSends,
+		"events outside the period":        eventsOutsideThePeriod,
+		"lease never granted":              leaseNeverGranted,
+		"gap before the period":            gapBeforeThePeriod,
+		"listed lease overspent":           listedLeaseOverspent,
+		"forgotten lease":                  forgottenLease,
 	} {
 		t.Run(name+"/one host", func(t *testing.T) { test(t, shared.clone()) })
 		t.Run(name+"/separate hosts", func(t *testing.T) { test(t, shared.onSeparateHosts()) })

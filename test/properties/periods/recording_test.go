@@ -33,12 +33,41 @@ type recording struct {
 }
 
 // record runs a cluster for ten minutes of virtual time.
-func record(t *testing.T) (rec recording) {
+func record(t *testing.T) recording {
+	rec := recordCluster(t, 1, 600, func(int, *testcluster.Cluster) {})
+	if len(rec.node) < 8 || len(rec.client) < 4 {
+		t.Fatalf("got %d node files and %d client files, want several of each", len(rec.node),
+			len(rec.client))
+	}
+	return rec
+}
+
+// restartAfter is the second from which recordRestarts restarts the nodes.
+const restartAfter = 180
+
+// recordRestarts runs three nodes, and restarts one after the other.
+func recordRestarts(t *testing.T) recording {
+	return recordCluster(t, 3, 220, func(second int, cluster *testcluster.Cluster) {
+		if i := second - restartAfter; i >= 0 && i < 15 && i%5 == 0 {
+			cluster.Restart(fmt.Sprint("n", 1+i/5))
+			cluster.WaitReady()
+		}
+	})
+}
+
+func recordCluster(
+	t *testing.T, nodes, seconds int, each func(second int, _ *testcluster.Cluster),
+) (rec recording) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		origin := time.Now().Add(-time.Second)
 		clock := trace.Clock{Name: "virtual", Now: func() int64 { return int64(time.Since(origin)) }}
-		cluster := testcluster.New(t, testcluster.Config{Configure: func(cfg *node.Config) {
+		cluster := testcluster.New(t, testcluster.Config{Nodes: nodes, Configure: func(cfg *node.Config) {
+			if nodes > 1 { // few heartbeats, and a snapshot that is old at the restarts
+				cfg.SnapshotThreshold, cfg.SnapshotInterval = 250, 5*time.Second
+				cfg.CommitTimeout, cfg.HeartbeatTimeout = time.Second, time.Second
+				cfg.LeaderLeaseTimeout = time.Second
+			}
 			cfg.TraceDir, cfg.TraceClock, cfg.TraceCheckpointEvery = dir, clock, 60
 		}})
 		limit := budget.Limit{Metric: "requests", Amount: 1000, Per: time.Hour}
@@ -57,20 +86,17 @@ func record(t *testing.T) (rec recording) {
 		users, err := c.Keyed(t.Context(), "users")
 		check(t, err)
 		rec.began = time.Now()
-		for i := range 600 {
+		for i := range seconds {
+			each(i, cluster)
 			check(t, api.WaitCost(t.Context(), client.Cost{"requests": 1, "tokens": int64(20 + i%37)}))
 			check(t, users.For(fmt.Sprint("user", i%50)).Wait(t.Context(), 1))
 			time.Sleep(time.Until(rec.began.Add(time.Duration(i+1) * time.Second)))
 		}
 		check(t, c.Close(t.Context()))
 		check(t, w.Close())
-		cluster.Stop("n1")
+		cluster.Close()
 	})
 	rec.node, rec.client = readFiles(t, dir), readFiles(t, filepath.Join(dir, "client"))
-	if len(rec.node) < 8 || len(rec.client) < 4 {
-		t.Fatalf("got %d node files and %d client files, want several of each",
-			len(rec.node), len(rec.client))
-	}
 	return rec
 }
 

@@ -1,0 +1,146 @@
+package periods
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/trace"
+)
+
+// middle selects the third to the sixth minute.
+func (rec recording) middle() twin.Options {
+	return twin.Options{From: rec.began.Add(3 * time.Minute), To: rec.began.Add(6 * time.Minute)}
+}
+
+// withClient returns a copy with a second client, whose events all happen after a delay.
+func (rec recording) withClient(delay time.Duration, events ...trace.Event) recording {
+	header := rec.client[0][0]
+	header.At, header.Wall = header.At+int64(delay), header.Wall+int64(delay)
+	header.Stream, header.Recorder = "other", "other"
+	f := file{header}
+	for _, e := range events {
+		e.At = header.At
+		if e.Count > 0 {
+			e.First, e.Last = e.At, e.At
+		}
+		f = append(f, e)
+	}
+	rec = rec.clone()
+	rec.client = append(rec.client, f)
+	return rec
+}
+
+// eventsOutsideThePeriod: what would qualify the verdict inside the period does not outside it.
+func eventsOutsideThePeriod(t *testing.T, rec recording) {
+	end := trace.Event{Kind: trace.KindEnd}
+	for name, events := range map[string][]trace.Event{
+		"crash":     nil,
+		"gap":       {{Kind: trace.KindGap, N: 7}, end},
+		"shadow":    {{Kind: trace.KindShadow, Budget: "api", N: 7, Count: 7}, end},
+		"fail-open": {{Kind: trace.KindFailOpen, Budget: "api", N: 7, Count: 7, OK: true}, end},
+	} {
+		for _, delay := range []time.Duration{time.Second, 4 * time.Minute, 10 * time.Minute} {
+			r, err := rec.withClient(delay, events...).tryCheck(t, rec.middle())
+			check(t, err)
+			clean := r.Verdict == twin.Valid && len(r.Unchecked)+len(r.Outside) == 0
+			if clean == (delay == 4*time.Minute) {
+				t.Errorf("%s after %v: got %q", name, delay, r.Summary())
+			}
+		}
+	}
+}
+
+// leaseNeverGranted: a client that waits for the log in the middle of the period is not its tail.
+func leaseNeverGranted(t *testing.T, rec recording) {
+	rec.withClient(4*time.Minute,
+		trace.Event{Kind: trace.KindSend, Session: 9999, Seq: 1, Attempt: 1},
+		trace.Event{Kind: trace.KindAdmit, Session: 9999, Lease: 999999, N: 5000, Count: 5000},
+		trace.Event{Kind: trace.KindEnd},
+	).want(t, twin.Unknown, rec.middle())
+}
+
+// gapBeforeThePeriod: a client's guards stay in force after it.
+func gapBeforeThePeriod(t *testing.T, rec recording) {
+	gap := trace.Event{Kind: trace.KindGap, At: rec.client[0][0].At, N: 1}
+	rec.client[0] = slices.Insert(rec.client[0], 1, gap)
+	for _, f := range rec.client[1:] { // one file, so that the check reads the gap
+		rec.client[0] = append(rec.client[0][:len(rec.client[0])-1], f[1:]...)
+	}
+	rec.client = rec.client[:1]
+	opts := twin.Options{From: rec.middle().From}
+	rec.want(t, twin.Valid, opts)
+	half := rec.client[0][len(rec.client[0])/2].At
+	rec.client[0] = slices.DeleteFunc(rec.client[0], func(e trace.Event) bool {
+		return e.Kind == trace.KindAccept && e.At > half
+	})
+	rec.want(t, twin.Invalid, opts)
+}
+
+// listedLeaseOverspent: neither its acceptance nor later events give a lease more than the
+// checkpoint lists.
+func listedLeaseOverspent(t *testing.T, rec recording) {
+	rec.node = rec.node[2:]
+	began := rec.node[0].find(ofKind(trace.KindCheckpoint)).At
+	var admit trace.Event
+	at := slices.IndexFunc(rec.client, func(f file) bool {
+		return nil != f.find(func(e *trace.Event) bool {
+			admit = *e
+			return e.Kind == trace.KindAdmit && e.First > began+int64(1500*time.Millisecond) &&
+				nil != rec.node[0].find(func(l *trace.Event) bool {
+					return l.Kind == trace.KindLease && !l.Direct && l.Lease == e.Lease
+				})
+		})
+	})
+	if at < 0 {
+		t.Fatal("no listed lease is used after the checkpoint")
+	}
+	one := admit
+	one.N, one.Count, one.First = 1, 1, one.Last
+	for _, excuse := range []trace.Kind{trace.KindRelease, trace.KindRefund, trace.KindAccept} {
+		edited, events := rec.clone(), file{one}
+		if excuse != trace.KindAccept {
+			events = file{{Kind: excuse, At: one.At, Session: one.Session, Lease: one.Lease, N: 1}, one}
+		}
+		for _, f := range edited.client {
+			isExcuse := func(e *trace.Event) bool { return e.Kind == excuse && e.Lease == one.Lease }
+			if e := f.find(isExcuse); e != nil && excuse == trace.KindAccept {
+				e.Amount += 20
+			}
+		}
+		f := edited.client[at]
+		edited.client[at] = slices.Insert(f, slices.Index(f, admit)+1, slices.Repeat(events, 20)...)
+		edited.want(t, twin.Invalid, twin.Options{})
+	}
+}
+
+// forgottenLease: a client whose files begin late cannot spend a lease long after their beginning.
+func forgottenLease(t *testing.T, rec recording) {
+	lease := rec.client[0].find(ofKind(trace.KindAdmit)).Lease
+	rec.client = rec.client[2:]
+	insertLate(rec, trace.Event{Kind: trace.KindAdmit, Lease: lease, N: 1, Count: 1})
+	rec.want(t, twin.Invalid, twin.Options{})
+}
+
+// TestRestarts: a restarted node records old entries at the present time. That must not shift the
+// period, and a restart after the period must not end the log.
+func TestRestarts(t *testing.T) {
+	shared := recordRestarts(t)
+	after := func(seconds time.Duration) time.Time { return shared.began.Add(seconds * time.Second) }
+	for _, rec := range []recording{shared, shared.onSeparateHosts()} {
+		for _, opts := range []twin.Options{
+			{To: after(40)}, {From: after(50), To: after(100)}, {From: after(restartAfter + 20)},
+		} {
+			r := rec.want(t, twin.Valid, opts)
+			if wantCovered(t, r); r.To.Before(opts.To) || !opts.From.IsZero() && r.From.After(opts.From) {
+				t.Errorf("got %v to %v, want %v to %v", r.From, r.To, opts.From, opts.To)
+			}
+		}
+		// Only the files since the restarts are left. They begin with a snapshot.
+		rec.node = slices.DeleteFunc(slices.Clone(rec.node), func(f file) bool {
+			return f[0].Wall < after(restartAfter).UnixNano()
+		})
+		wantCovered(t, rec.want(t, twin.Valid, twin.Options{}))
+	}
+}
