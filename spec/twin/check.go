@@ -119,7 +119,9 @@ func check(sources []source, feeds []feed, selected selection, opts Options) (*R
 	}
 	err := c.run()
 	if v, ok := errors.AsType[*Violation](err); ok {
-		c.report.Violation = v
+		if !c.excuseByGap(v) {
+			c.report.Violation = v
+		}
 	} else if err != nil && !errors.Is(err, errHole) {
 		return nil, err
 	}

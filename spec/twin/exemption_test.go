@@ -166,6 +166,12 @@ var shadowCases = []exemptCase{
 	{"a node of an earlier release", func(r *exemptRun) {
 		r.nodes[1].header.Wall = 0
 		r.shadow(1)
+	}, Unknown, notInShadow},
+	{"only nodes of an earlier release", func(r *exemptRun) {
+		for _, n := range r.nodes {
+			n.header.Wall = 0
+		}
+		r.shadow(1)
 	}, Valid, "Not checked: whether the budgets of the shadow admissions"},
 	{"only some replicas record the mode", func(r *exemptRun) {
 		r.setMode("api", true)

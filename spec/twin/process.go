@@ -27,6 +27,8 @@ type process struct {
 	// after is the reading from which the process's events surely follow the model's checkpoint.
 	after int64
 	uses  map[uint64]*priorUse // by lease
+	// reserves says that the process has recorded a reservation.
+	reserves bool
 }
 
 // doubts notes a doubt. The first one counts.
@@ -53,6 +55,7 @@ func (c *checker) advance(p *process) error {
 			if c.skipBeforePeriod(p) || c.isExemptionAfterPeriod(p, &at.Event) {
 				continue
 			}
+			p.reserves = p.reserves || at.Event.Reservation != 0
 		}
 		if c.elsewhere(at.Event.Session) {
 			c.skipOtherCluster(p, at)

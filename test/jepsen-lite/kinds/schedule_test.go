@@ -45,6 +45,10 @@ func TestClosureBeyondTheRun(t *testing.T) { checkSchedule(t, leasesOnly(Draw), 
 // command of its entry introduced.
 func TestRestoreAndUpgradeInOneEntry(t *testing.T) { checkSchedule(t, leasesOnly(Draw), 1618) }
 
+// TestLostEventsOfASlotHolder: the trace checker reported a violation when a client had lost the
+// events that took slots into use.
+func TestLostEventsOfASlotHolder(t *testing.T) { checkSchedule(t, DrawSlots, 1001) }
+
 // TestOverrideOfAReplacedLimit: the oracle forgot a key's override when an edit changed the period.
 func TestOverrideOfAReplacedLimit(t *testing.T) { checkSchedule(t, DrawSlots, 1798424453) }
 
