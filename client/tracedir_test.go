@@ -55,7 +55,7 @@ func TestTraceDirHasAdmissionsWithinASecond(t *testing.T) {
 						want++
 					}
 				}
-				time.Sleep(time.Second)
+				time.Sleep(time.Second) //nolint:forbidigo // in a synctest bubble
 				synctest.Wait()
 				if got, _ := admissions(t, onlyTraceFile(t, dir)); got != want || want == 0 {
 					t.Fatalf("outage %v, burst %d: the file has %d admissions, want %d",

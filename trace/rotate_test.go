@@ -68,13 +68,13 @@ func (r *recording) entries(n int) {
 		}
 		r.index++
 		r.Record(Event{Kind: KindEntry, Index: r.index, Hash: strings.Repeat("0", 150)})
-		time.Sleep(time.Millisecond)
+		time.Sleep(time.Millisecond) //nolint:forbidigo // in a synctest bubble
 	}
 	idle(delayPlain)
 }
 
 func idle(d time.Duration) {
-	time.Sleep(d)
+	time.Sleep(d) //nolint:forbidigo // in a synctest bubble
 	synctest.Wait()
 }
 
