@@ -60,6 +60,7 @@ func Check(files []string, opts Options) (*Report, error) {
 	if len(files) == 0 {
 		return nil, errors.New("twin: no files to check")
 	}
+	opts.From, opts.To = clampTime(opts.From), clampTime(opts.To)
 	streams, err := groupStreams(files)
 	if err != nil {
 		return nil, err

@@ -101,16 +101,24 @@ func (in *input) next(c *checker) (*Located, error) {
 	if at.Event.Kind != trace.KindGap {
 		return at, nil
 	}
+	if in.header.Role != trace.RoleNode && in.wallAt(before) > c.period.end {
+		in.eof = true // the period needs nothing after the gap
+		return nil, nil
+	}
 	if !in.gap {
 		in.lostSince = before
 	}
 	in.gap, in.lostUntil = true, in.latest
 	if c.countsGap(in, before, in.latest) {
-		c.report.Gaps++
-		c.report.Lost += at.Event.N
-		c.report.unknown("%s: %s lost", at.place(), countWere(at.Event.N, "event"))
+		c.reportGap(at.place(), at.Event.N)
 	}
 	return at, nil
+}
+
+func (c *checker) reportGap(place string, lost int64) {
+	c.report.Gaps++
+	c.report.Lost += lost
+	c.report.unknown("%s: %s lost", place, countWere(lost, "event"))
 }
 
 // admit takes a file into the check, by its header. The files of one check are of one run.
@@ -147,6 +155,9 @@ func (c *checker) admit(s source, f feed) error {
 	case trace.RoleFleet:
 		c.processes = append(c.processes, &process{input: in, uses: make(map[uint64]*priorUse)})
 		r.Fleet = appendOnce(r.Fleet)
+		if h.N > 0 && h.Wall > c.period.wall { // the files before this one could not be written
+			c.reportGap(s.Name()+":1", h.N)
+		}
 	default:
 		return refuse("role %q; it must be node or fleet", h.Role)
 	}

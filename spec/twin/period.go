@@ -49,9 +49,12 @@ func (c *checker) stopsBefore(r *replica) bool {
 		if c.dateOfNext(r) <= p.end {
 			return false
 		}
-		// The entry may be dated late by a replay, unless cluster time or a new leader confirms that.
+		// A replay may have dated the entry late, unless cluster time confirms the date, or its new
+		// leader has recorded it.
 		e, pause := &r.group.entry.Event, p.end-p.stopped
-		if e.Epoch == c.epoch && e.T-c.T < pause-pause/16-maxSkew {
+		isLeader := func(r *replica) bool { return r.leadership(e.Epoch) != nil }
+		elected := e.Epoch != c.epoch && slices.ContainsFunc(c.replicas, isLeader)
+		if !elected && e.T-c.T < pause-pause/16-maxSkew {
 			p.end = p.stopped
 		}
 	case p.stopped < p.to:
@@ -217,7 +220,7 @@ func (c *checker) countsGap(in *input, from, to int64) bool {
 	case in.header.Role == trace.RoleNode:
 		return wall >= c.period.wall && in.wallAt(from) <= c.period.to
 	default:
-		return !c.period.isBefore(wall) && in.wallAt(from) <= c.period.end
+		return !c.period.isBefore(wall)
 	}
 }
 
@@ -268,7 +271,11 @@ func (c *checker) endedBeforePeriod() func(recorder string) bool {
 func (c *checker) reportPeriod() {
 	r, from, to := c.report, c.opts.From, c.opts.To
 	for _, in := range c.replicas {
-		wall := time.Unix(0, min(in.wallAt(in.latest), c.period.end)).UTC()
+		last := in.latest
+		if in.gap && in.wallAt(in.lostSince) > c.period.to {
+			last = in.lostSince
+		}
+		wall := time.Unix(0, min(in.wallAt(last), c.period.end)).UTC()
 		if !r.From.IsZero() && wall.After(r.To) {
 			r.To = wall
 		}

@@ -128,7 +128,7 @@ func selectPeriod(streams []fileStream, from, to time.Time) (selection, error) {
 	known := first
 	for _, s := range streams {
 		if !s.isOfNode() {
-			if s = s.since(since, logPosition{}); !selected.isAfter(s[0].date) {
+			if s = s.since(since-maxSkew, logPosition{}); !selected.isAfter(s[0].date) {
 				selected.streams = append(selected.streams, s)
 			}
 			continue
@@ -158,6 +158,17 @@ func selectPeriod(streams []fileStream, from, to time.Time) (selection, error) {
 	}
 	selected.dates = dates[known.position.cluster]
 	return selected, nil
+}
+
+// clampTime moves a time into the range of wall clock readings, unless it is the zero time.
+func clampTime(t time.Time) time.Time {
+	switch first, last := time.Unix(1, 0), time.Unix(0, math.MaxInt64-2*maxSkew); {
+	case t.After(last):
+		return last
+	case !t.IsZero() && t.Before(first):
+		return first
+	}
+	return t
 }
 
 // isBefore reports whether a client's wall clock reading surely precedes the checked log. A

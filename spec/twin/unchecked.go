@@ -95,7 +95,7 @@ func (c *checker) listUnfinished() {
 	var files []string
 	for _, p := range c.processes {
 		wall := p.wallAt(p.latest)
-		outside := c.period.isBefore(wall) || c.period.isAfter(wall)
+		outside := c.period.isBefore(wall) || wall > c.period.end
 		if p.eof && !p.ended && (!outside || c.report.Unrecorded > 0) {
 			files = append(files, filepath.Base(p.Name()))
 		}

@@ -14,7 +14,7 @@ import (
 
 // CheckSuffix checks a random Suffix of a trace, as it was recorded and on Separate hosts. It
 // returns the two reports, or none if the trace has no checkpoint. Unless by is positive, the
-// second check selects a random period for even seeds.
+// second check selects a random period for about half of the seeds.
 func CheckSuffix(
 	files []string, seed uint64, by int64, opts twin.Options,
 ) (reports []*twin.Report, err error) {
@@ -32,7 +32,7 @@ func CheckSuffix(
 		return nil, err
 	}
 	for _, files := range [][]string{suffix, separate} {
-		if len(reports) > 0 && by <= 0 && seed%2 == 0 {
+		if len(reports) > 0 && by <= 0 && (seed%2 == 0 || seed%16 == 1) {
 			opts.From, opts.To = randomPeriod(reports[0], seed)
 		}
 		report, err := twin.Check(files, opts)

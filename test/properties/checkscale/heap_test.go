@@ -64,7 +64,8 @@ func peakHeaps(t *testing.T, files []string) (early, late uint64) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.Verdict == twin.Invalid || early == 0 || late == 0 {
+	if r.Verdict == twin.Invalid || len(r.Fleet) > 0 && r.Verdict != twin.Valid ||
+		early == 0 || late == 0 {
 		t.Fatalf("got %s (%v) and heaps of %d and %d bytes", r.Verdict, r.Violation, early, late)
 	}
 	return early, late

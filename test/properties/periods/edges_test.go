@@ -52,6 +52,27 @@ func eventsOutsideThePeriod(t *testing.T, rec recording) {
 	}
 }
 
+// gapAfterThePeriod: the check ends there, and the events after the gap need not fit those before.
+func gapAfterThePeriod(t *testing.T, rec recording) {
+	rec = rec.withClient(4 * time.Minute)
+	f := &rec.client[len(rec.client)-1]
+	at := (*f)[0].At + int64(4*time.Minute)
+	*f = append(*f, trace.Event{Kind: trace.KindFailOpen, At: at, First: at, Last: at, N: 1},
+		trace.Event{Kind: trace.KindGap, At: at, N: 1},
+		trace.Event{Kind: trace.KindRelease, At: at, Session: 1, Lease: 1, N: 1})
+	if r := rec.want(t, twin.Valid, rec.middle()); len(r.Unchecked) > 0 {
+		t.Errorf("got %q unchecked, want nothing", r.Unchecked)
+	}
+}
+
+// lostFromTheStart: the first file's header counts the events that a full disk has cost.
+func lostFromTheStart(t *testing.T, rec recording) {
+	rec = rec.withClient(4*time.Minute, trace.Event{Kind: trace.KindEnd})
+	header := &rec.client[len(rec.client)-1][0]
+	header.Segment, header.N = 5, 100
+	rec.want(t, twin.Unknown, rec.middle())
+}
+
 // leaseNeverGranted: a client that waits for the log in the middle of the period is not its tail.
 func leaseNeverGranted(t *testing.T, rec recording) {
 	rec.withClient(4*time.Minute,

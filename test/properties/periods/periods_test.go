@@ -31,6 +31,8 @@ func TestPeriods(t *testing.T) {
 		"request missing from a late file": missingRequest,
 		"late files without any send":      noSends,
 		"events outside the period":        eventsOutsideThePeriod,
+		"gap after the period":             gapAfterThePeriod,
+		"lost from the start":              lostFromTheStart,
 		"lease never granted":              leaseNeverGranted,
 		"gap before the period":            gapBeforeThePeriod,
 		"listed lease overspent":           listedLeaseOverspent,
@@ -101,6 +103,7 @@ func selectedPeriod(t *testing.T, rec recording) {
 func periodWithoutFiles(t *testing.T, rec recording) {
 	rec.node = rec.node[4:]
 	rec.want(t, twin.Unknown, twin.Options{From: rec.began.Add(time.Hour)})
+	rec.want(t, twin.Valid, twin.Options{To: rec.began.AddDate(7000, 0, 0)})
 	rec.want(t, twin.Unknown, twin.Options{From: rec.began, To: rec.began.Add(time.Second)})
 	r := rec.want(t, twin.Valid, twin.Options{From: rec.began, To: rec.began.Add(time.Hour)})
 	if !mentions(r.Unchecked, "until the nodes' files begin") ||
