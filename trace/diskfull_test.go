@@ -212,3 +212,23 @@ func TestOtherUsersCannotReadRotatedFiles(t *testing.T) {
 		}
 	}
 }
+
+// A deletion whose space was freed late used to be the last one, unless a whole file fitted there.
+func TestDeletionResumesAfterSpaceIsFreedLate(t *testing.T) {
+	forEachRole(t, func(t *testing.T, header Event) {
+		limit := limitFileSize(t)
+		r := record(t, t.TempDir(), header, WithMaxBytes(16*testBudget)) // a file has 64 KiB
+		r.entries(3000)
+		old := r.files()
+		for round, size := range []int64{4 << 10, 32 << 10} {
+			limit.Store(size)
+			for range 40 {
+				r.burst(25)
+				idle(time.Second)
+			}
+			if deleted := len(old) - countExisting(old); (deleted > 1) != (round > 0) {
+				t.Errorf("with room for %d bytes, %d of %d files were deleted", size, deleted, len(old))
+			}
+		}
+	})
+}

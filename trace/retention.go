@@ -90,11 +90,18 @@ func (d *directory) retryOnDiskFull(size int, write func() error) error {
 		err = write()
 		d.reclaimFailed = err != nil
 	}
+	d.writtenInARow += size
 	if err != nil {
-		d.failure = err
+		d.failure, d.writtenInARow = err, 0
+	} else if d.writtenInARow > usefulBytes {
+		d.reclaimFailed = false
 	}
 	return err
 }
+
+// usefulBytes is more than a full disk may still accept of a new file. If that much is written,
+// deleting files has made room after all.
+const usefulBytes = 16 << 10
 
 // reclaim deletes the oldest files to make room for size bytes, and reports whether it did. It
 // deletes nothing if that cannot make room for a useful file, which has a checkpoint and events.
