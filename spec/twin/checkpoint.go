@@ -19,6 +19,8 @@ type start struct {
 	wall  int64
 	// largest has, by budget, the largest charge that may still be spent. No lease has more.
 	largest map[string]int64
+	// longest is the most cluster time that any lease had left.
+	longest int64
 }
 
 // loader builds a model from the events of a checkpoint.
@@ -50,6 +52,9 @@ func (m *model) load(at *Located, clock int, date int64) *loader {
 func (c *loader) add(at *Located) error {
 	e := &at.Event
 	l, s := c.limits[e.Limit], c.sessions[e.Session]
+	if e.Kind == trace.KindAccount && e.OK && e.Amount < 0 {
+		return violated(NoOverGrant, []Located{*at}, "the checkpoint has an overdrawn token bucket")
+	}
 	if min(e.Amount, e.Kept, e.N, e.Burst) < 0 || e.Tick < 0 || e.Tick > lastTick {
 		return foreign(*at, "has a number that is out of range")
 	}
@@ -139,6 +144,11 @@ func (c *loader) addLimit(at *Located) error {
 	l.heir = heir{m: c.model, began: c.T, entered: c.T}
 	l.own, l.plans = make(map[string]override), make(map[string]keyAmount)
 	l.number, l.lastExpiry = e.Window, e.Expires
+	window := max(l.per, l.span)
+	if e.Align != "" {
+		window *= 2 // a calendar window may exceed its nominal period
+	}
+	c.start.longest = max(c.start.longest, window, e.Expires-c.T, e.Until-c.T)
 	if b, is := l.kind.(*bucketLimit); is {
 		b.perKey, b.outUntil = e.KeyRates, e.Expires
 	}

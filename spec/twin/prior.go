@@ -135,7 +135,8 @@ func (m *model) usePrior(p *process, s *session, at *Located) *Violation {
 		}
 	}
 	if u == nil {
-		if e.Kind != trace.KindAccept && !p.gap && !(p.late && (s == nil || s.mayLackAccept(e.Lease))) {
+		mayLackAccept := p.gap || p.late && (s == nil || s.mayLackAccept(e.Lease))
+		if e.Kind != trace.KindAccept && !mayLackAccept {
 			return refuse(action, "Taken", "lease %d is used, and was never accepted or is over", e.Lease)
 		}
 		u = &priorUse{}
@@ -213,6 +214,9 @@ func (m *model) admitPrior(p *process, s *session, u *priorUse, at *Located) *Vi
 		return m.admitForgotten(p, u, e)
 	case !m.inPeriod(p, e.Last):
 		return nil
+	case m.outlivesPrior(p, u, e):
+		return violated(NoCarryOver, []Located{*at, m.start.at},
+			"lease %d was used after its end, as the checkpoint shows", e.Lease)
 	}
 	u.recent += e.N
 	m.report.Credits += e.N
@@ -221,6 +225,22 @@ func (m *model) admitPrior(p *process, s *session, u *priorUse, at *Located) *Vi
 		m.report.Requests += s.requests.add(g.limit.serial, e)
 	}
 	return m.coverPrior(p, s, u, at)
+}
+
+// outlivesPrior reports whether an admission is too late for the time that its lease had left at
+// the checkpoint. A retry may have been told that time again, but only before the acceptance.
+func (m *model) outlivesPrior(p *process, u *priorUse, e *trace.Event) bool {
+	if p.after == math.MaxInt64 || p.gap {
+		return false
+	}
+	since, left := max(p.after, p.began), m.start.longest
+	if u.accepted != nil {
+		since = max(since, u.accepted.Event.At)
+	}
+	if g := m.leases[e.Lease]; g != nil {
+		left = max(0, g.ends-m.start.at.Event.T)
+	}
+	return e.Last-since-m.slack() > left
 }
 
 // coverPrior checks that the checkpoint has a charge for an admission on a prior lease.

@@ -303,11 +303,13 @@ func (g *lease) believedUntil() (until int64, known bool) {
 	return until, true
 }
 
-// mayLackEnd reports whether an unfinished file ends at the acceptance of a later lease. A holder
-// ends g at the instant at which it accepts the renewal, but records that second.
+// mayLackEnd reports whether an unfinished file may lack the end of g. The log has a renewal whose
+// acceptance is not in the file, or the file ends with an acceptance: a holder ends g at that
+// instant, but records that second.
 func (g *lease) mayLackEnd() bool {
-	s := g.session
-	return s.process.eof && !s.process.ended && s.answered.seq > g.seq && s.answered.at == s.last
+	s, next := g.session, g.slots.next
+	return s.process.eof && !s.process.ended && (next != nil && next.state == leaseOffered ||
+		s.answered.seq > g.seq && s.answered.at == s.last)
 }
 
 // neverEarly checks that the holder of a lease that is over in the log was done with it before, as

@@ -49,6 +49,14 @@ func TestRestoreAndUpgradeInOneEntry(t *testing.T) { checkSchedule(t, leasesOnly
 // events that took slots into use.
 func TestLostEventsOfASlotHolder(t *testing.T) { checkSchedule(t, DrawSlots, 1001) }
 
+// TestClientFileEndsBeforeItsRenewals: the trace checker kept counting the slots of a client's last
+// recorded lease, after the log had taken some of them back.
+func TestClientFileEndsBeforeItsRenewals(t *testing.T) { checkSchedule(t, DrawSlots, 3136) }
+
+// TestSeveralLimitsReplacedAtOnce: the trace checker charged a new bucket with the admissions of a
+// replaced limit of another period, on which the simulated callers have other costs.
+func TestSeveralLimitsReplacedAtOnce(t *testing.T) { checkSchedule(t, Draw, 3155) }
+
 // TestOverrideOfAReplacedLimit: the oracle forgot a key's override when an edit changed the period.
 func TestOverrideOfAReplacedLimit(t *testing.T) { checkSchedule(t, DrawSlots, 1798424453) }
 

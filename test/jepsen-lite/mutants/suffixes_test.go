@@ -5,15 +5,22 @@ package mutants
 import (
 	"regexp"
 	"slices"
+	"sync/atomic"
 	"testing"
 )
 
 // needsSharedClock has the mutants whose overshoot a trace from separate hosts cannot always show.
-// It is empty, because the checker verifies lease lifetimes on the client's clock alone, and stamps
-// on the leader's. The trace clocks in this test keep running while a process is suspended. A clock
-// that stops can hide the late admissions of monotonic-only and expires-by-both-clocks, even in a
-// whole trace.
-var needsSharedClock = map[string]string{}
+// Both use a lease after a suspension. The trace clocks in this test keep running meanwhile; one
+// that stops can hide such admissions even in a whole trace.
+var needsSharedClock = map[string]string{
+	"monotonic-only":         usesPriorLease,
+	"expires-by-both-clocks": usesPriorLease,
+}
+
+const usesPriorLease = "no response dates the client's use of a lease from before the checkpoint"
+
+// minOvershooting is how many mutants must overshoot in some suffix, so that the test checks them.
+const minOvershooting = 40
 
 // suffixSchedules is how many schedules of each shape are searched for an overshoot.
 const suffixSchedules = 60
@@ -34,6 +41,12 @@ func TestSuffixes(t *testing.T) {
 		t.Fatal(err)
 	}
 	runner.Suffixes = true
+	var overshooting atomic.Int64
+	t.Cleanup(func() {
+		if n := overshooting.Load(); *only == "" && n < minOvershooting {
+			t.Errorf("%d mutants overshot in a suffix, want at least %d", n, minOvershooting)
+		}
+	})
 	for _, m := range chosen {
 		t.Run(m.Name, func(t *testing.T) {
 			t.Parallel()
@@ -42,6 +55,7 @@ func TestSuffixes(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Logf("%d suffixes with an overshoot", len(found.Catches)/2)
+			overshooting.Add(int64(min(1, len(found.Catches))))
 			for _, c := range found.Catches {
 				switch why := needsSharedClock[m.Name]; {
 				case c.Caught:
