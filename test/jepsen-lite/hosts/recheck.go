@@ -57,15 +57,16 @@ func randomPeriod(of *twin.Report, seed uint64) (from, to time.Time) {
 }
 
 // Disputed returns the first report of CheckSuffix that a valid trace must not get, or nil. A
-// suffix may be unknown only because it has no admission, no file has some of its entries, or a
-// client has lost events.
+// suffix may be unknown only because it has no entry or no admission, no file has some of its
+// entries, or a client has lost events.
 func Disputed(reports []*twin.Report) *twin.Report {
 	unexpected := func(reason string) bool {
 		return !strings.HasPrefix(reason, "no ") &&
 			!strings.HasPrefix(reason, "the nodes' files lack the log between")
 	}
 	for _, r := range reports {
-		if r.Verdict == twin.Invalid || r.Gaps == 0 && slices.ContainsFunc(r.Reasons, unexpected) {
+		if r.Verdict == twin.Invalid ||
+			r.Gaps == 0 && r.Entries > 0 && slices.ContainsFunc(r.Reasons, unexpected) {
 			return r
 		}
 	}

@@ -90,6 +90,7 @@ func recordCluster(
 			each(i, cluster)
 			check(t, api.WaitCost(t.Context(), client.Cost{"requests": 1, "tokens": int64(20 + i%37)}))
 			check(t, users.For(fmt.Sprint("user", i%50)).Wait(t.Context(), 1))
+			//nolint:forbidigo // in a synctest bubble
 			time.Sleep(time.Until(rec.began.Add(time.Duration(i+1) * time.Second)))
 		}
 		check(t, c.Close(t.Context()))

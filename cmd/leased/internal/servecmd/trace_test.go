@@ -18,7 +18,7 @@ func TestGatewayRecordsATrace(t *testing.T) {
 		callers := serveGateway(t, c, "--trace-dir="+dir, "--trace-run=blue", "--trace-max-size=500MB")
 		callers.Protocols.SetHTTP1(true)
 		wantOK(t, callers, "http://gateway:1/v1/chat/completions", "[DONE]")
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) //nolint:forbidigo // in a synctest bubble
 		files, _ := filepath.Glob(filepath.Join(dir, "gateway*.jsonl"))
 		r, err := trace.OpenStream(files)
 		if err != nil {
