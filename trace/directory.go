@@ -52,7 +52,7 @@ type directory struct {
 	checkpointBytes int64           // the size of the last checkpoint
 	retryAt         time.Time       // before it, no file is started because of lost events
 	reclaimFailed   bool            // deleting files made no room, and little was written since
-	writtenInARow   int             // the bytes that were written since the last failure
+	writtenInARow   int             // the bytes of events written since the last failure
 	reclaimedAt     time.Time       // when a full disk last caused a deletion within the budget
 	isCopy          map[string]bool // by name, for the files of the last listing
 

@@ -232,3 +232,26 @@ func TestDeletionResumesAfterSpaceIsFreedLate(t *testing.T) {
 		}
 	})
 }
+
+// The part of a checkpoint that fits must not count as room that a deletion has made.
+func TestHistorySurvivesACheckpointThatNeverFits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limit := limitFileSize(t)
+		r := record(t, t.TempDir(), Event{Run: "run", Recorder: "n1", Role: RoleNode},
+			WithMaxBytes(256*testBudget))
+		r.accounts = 3 * batchBytes / 40
+		for range 6 {
+			r.burst(6000)
+			idle(time.Second)
+		}
+		old := r.files()
+		limit.Store(3 * batchBytes / 2)
+		for range 10 {
+			r.burst(100)
+			idle(time.Second)
+		}
+		if left := countExisting(old); len(old) < 5 || left < len(old)-1 {
+			t.Errorf("%d of %d files are left, want all but one of several", left, len(old))
+		}
+	})
+}

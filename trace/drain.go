@@ -89,6 +89,7 @@ func (w *Writer) writeBatch(b batch) {
 		w.unreported += b.events + b.gaps
 		w.lostTotal.Add(b.events)
 	} else if w.dir != nil {
+		w.dir.eventsWritten(len(b.lines))
 		current := &w.dir.current
 		current.events += b.events
 		current.hasEntryOrCheckpoint = current.hasEntryOrCheckpoint || b.entries

@@ -90,18 +90,21 @@ func (d *directory) retryOnDiskFull(size int, write func() error) error {
 		err = write()
 		d.reclaimFailed = err != nil
 	}
-	d.writtenInARow += size
 	if err != nil {
 		d.failure, d.writtenInARow = err, 0
-	} else if d.writtenInARow > usefulBytes {
-		d.reclaimFailed = false
 	}
 	return err
 }
 
-// usefulBytes is more than a full disk may still accept of a new file. If that much is written,
-// deleting files has made room after all.
+// usefulBytes is more than a full disk may still accept of a new file.
 const usefulBytes = 16 << 10
+
+// eventsWritten allows deletions again once the disk takes events, because an earlier one has made
+// room after all. Checkpoints do not count: a failed one is discarded, and its space is reused.
+func (d *directory) eventsWritten(size int) {
+	d.writtenInARow += size
+	d.reclaimFailed = d.reclaimFailed && d.writtenInARow <= usefulBytes
+}
 
 // reclaim deletes the oldest files to make room for size bytes, and reports whether it did. It
 // deletes nothing if that cannot make room for a useful file, which has a checkpoint and events.
