@@ -37,6 +37,8 @@ type input struct {
 	gap, eof, ended bool
 	// lostSince and lostUntil are readings between which all lost events were, if there is a gap.
 	lostSince, lostUntil int64
+	// skipped says that the rest was not read, because it follows a gap after the period.
+	skipped bool
 	// late says that the recorder's earlier events are missing. They precede the reading began.
 	late  bool
 	began int64
@@ -102,7 +104,7 @@ func (in *input) next(c *checker) (*Located, error) {
 		return at, nil
 	}
 	if in.header.Role != trace.RoleNode && in.wallAt(before) > c.period.end {
-		in.eof = true // the period needs nothing after the gap
+		in.eof, in.skipped = true, true
 		return nil, nil
 	}
 	if !in.gap {

@@ -110,7 +110,7 @@ func (c *checker) wakeOn(queue map[uint64][]*process, id uint64) {
 }
 
 func (c *checker) processEnds(p *process) error {
-	if !p.ended {
+	if !p.ended && !p.skipped {
 		c.report.note("%s has no end line: its process is still running or has crashed", p.Name())
 	}
 	if p.elsewhere > 0 {

@@ -96,7 +96,7 @@ func (c *checker) listUnfinished() {
 	for _, p := range c.processes {
 		wall := p.wallAt(p.latest)
 		outside := c.period.isBefore(wall) || wall > c.period.end
-		if p.eof && !p.ended && (!outside || c.report.Unrecorded > 0) {
+		if p.eof && !p.ended && !p.skipped && (!outside || c.report.Unrecorded > 0) {
 			files = append(files, filepath.Base(p.Name()))
 		}
 	}
