@@ -22,9 +22,6 @@ type heldLease struct {
 	ttl, life time.Duration
 	end       Reading        // where life is over, counted from that send (R7)
 	left      budget.Credits // neither spent nor in use
-	// returned says that some credits were given up. A lease can be returned only once (R8), unless
-	// reservations may refund more of it.
-	returned bool
 
 	// The rest is about slots. inUse have been admitted and not released. The coordinator knows the
 	// lease as heldAs, which is a later one if the answer to a heartbeat came when its own life was
@@ -36,6 +33,9 @@ type heldLease struct {
 	// reserved is what open reservations have taken of the lease and may give back. It is not left.
 	reserved budget.Credits
 
+	// returned says that some credits were given up. A lease can be returned only once (R8), unless
+	// reservations may refund more of it.
+	returned bool
 	// timed is Grant.Timed. refundsLate says that the limit takes back credits after the lease has
 	// ended: it is a sliding limit, or see boundStockLease.
 	timed, refundsLate bool
