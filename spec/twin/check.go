@@ -154,6 +154,7 @@ type checker struct {
 func newChecker(opts Options) *checker {
 	return &checker{
 		model:        newModel(opts, &Report{}),
+		period:       period{selection: wholeLog},
 		kinds:        make(map[trace.Kind]int64),
 		awaitLease:   make(map[uint64][]*process),
 		awaitSession: make(map[uint64][]*process),

@@ -109,6 +109,9 @@ type selection struct {
 	dates     logDates
 }
 
+// wholeLog is a selection without bounds.
+var wholeLog = selection{to: math.MaxInt64, end: math.MaxInt64}
+
 // selectPeriod leaves out the files that the period from..to does not need. The nodes' files of
 // the period must be of one cluster.
 func selectPeriod(streams []fileStream, from, to time.Time) (selection, error) {
@@ -120,8 +123,8 @@ func selectPeriod(streams []fileStream, from, to time.Time) (selection, error) {
 	if err != nil {
 		return selection{}, err
 	}
-	selected := selection{index: first.position.index, wall: since, to: math.MaxInt64,
-		end: math.MaxInt64}
+	selected := wholeLog
+	selected.index, selected.wall = first.position.index, since
 	if !to.IsZero() {
 		selected.to, selected.end = to.UnixNano(), to.Add(time.Duration(maxSkew)).UnixNano()
 	}

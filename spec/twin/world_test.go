@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"testing"
 
@@ -336,7 +335,7 @@ func checkFiles(t testing.TB, files []*file, opts Options) (*Report, error) {
 		f.next = 0
 		sources[i], feeds[i] = f, &direct{source: f}
 	}
-	report, err := check(sources, feeds, selection{to: math.MaxInt64, end: math.MaxInt64}, opts)
+	report, err := check(sources, feeds, wholeLog, opts)
 	if err == nil && report.Violation != nil {
 		refusedBy[report.Violation.Action+"."+report.Violation.Guard] = true
 	}
