@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"iter"
@@ -117,8 +118,9 @@ type boundary struct {
 }
 
 // Create makes the trace file at path and writes its header, for which it takes Run, Recorder,
-// Role and DriftPPM from header. The suffix .jsonl writes plain lines, .jsonl.zst compressed
-// ones; any other is an error, as is a file that exists: a trace is never overwritten.
+// Role, DriftPPM and, unless it is 0, Wall from header. The suffix .jsonl writes plain lines,
+// .jsonl.zst compressed ones; any other is an error, as is a file that exists: a trace is never
+// overwritten.
 //
 // The caller must Close the writer.
 func Create(path string, header Event, clock Clock, opts ...Option) (*Writer, error) {
@@ -133,7 +135,7 @@ func Create(path string, header Event, clock Clock, opts ...Option) (*Writer, er
 			path, suffixPlain, suffixZstd)
 	}
 	header.Kind, header.Version, header.Clock = KindHeader, Version, clock.Name
-	header.At, header.Wall = clock.Now(), time.Now().UnixNano()
+	header.At, header.Wall = clock.Now(), cmp.Or(header.Wall, time.Now().UnixNano())
 	if err := checkHeader(header); err != nil {
 		return nil, fmt.Errorf("trace: %s: %w", path, err)
 	}

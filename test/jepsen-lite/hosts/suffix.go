@@ -57,6 +57,9 @@ func Suffix(files []string, dir string, seed uint64, by int64) ([]string, error)
 			rec.events, rec.ended = rec.events[:end], false
 		}
 		rec.dropBefore(begin)
+		if !slices.ContainsFunc(all, rec.sharesClockWithNode) {
+			rec.header.Wall = 0 // a simulated clock stops for minutes, so it cannot date events
+		}
 		if lossy && rec.header.Role != trace.RoleNode {
 			rec.lose(r)
 		}
@@ -70,6 +73,10 @@ func Suffix(files []string, dir string, seed uint64, by int64) ([]string, error)
 		return nil, nil
 	}
 	return copies, nil
+}
+
+func (rec *recording) sharesClockWithNode(other *recording) bool {
+	return other.header.Role == trace.RoleNode && other.header.Clock == rec.header.Clock
 }
 
 // firstAfter returns the index of the first event after a reading, or the number of events.

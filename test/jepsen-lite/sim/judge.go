@@ -82,6 +82,9 @@ func (t *tape) record(recorder string, e trace.Event) {
 	r.Record(e)
 }
 
+// firstWall is the wall clock reading at which virtual time begins, in 2001.
+const firstWall = 1e18
+
 // create begins a recorder's file at the instant of its first event. Nil: it cannot be created.
 func (t *tape) create(recorder string, at int64) *reel {
 	role, name, now := trace.RoleFleet, "virtual", &t.now
@@ -91,7 +94,8 @@ func (t *tape) create(recorder string, at int64) *reel {
 		name, now = recorder, new(int64)
 	}
 	*now = max(*now, at)
-	header := trace.Event{Run: "sim", Recorder: recorder, Role: role, DriftPPM: t.drift}
+	header := trace.Event{Run: "sim", Recorder: recorder, Role: role, DriftPPM: t.drift,
+		Wall: firstWall + t.now}
 	clock := trace.Clock{Name: name, Now: func() int64 { return *now }}
 	w, err := trace.Create(filepath.Join(t.dir, recorder+".jsonl"), header, clock)
 	if err != nil {
