@@ -103,6 +103,11 @@ func (c *loader) retireLoaded(l *limit) {
 	l.gone, l.parts.edited, c.retired[l.serial] = true, c.T, l.retired
 	c.lastCharge[name] = max(c.lastCharge[name], e.Expires)
 	c.retireParts(l.retired)
+	for _, g := range l.parts.own {
+		if g.until <= c.T+1 { // its release may have lowered the charge, at most to its size
+			g.uses = min(g.uses, g.size)
+		}
+	}
 	if w := l.current; w != nil {
 		w.end, c.dying = e.Until, append(c.dying, w)
 	}

@@ -224,12 +224,23 @@ func (c *checker) countsGap(in *input, from, to int64) bool {
 	}
 }
 
+// skewAtEnd returns how far the dates of p and of the log's last entry may differ. Both are
+// extrapolated from a header, by clocks that drift.
+func (c *checker) skewAtEnd(p *process) int64 {
+	began := p.header.Wall
+	for _, r := range c.replicas {
+		began = earlier(began, r.header.Wall)
+	}
+	drift := max(c.report.DriftPPM, p.header.DriftPPM)
+	return maxSkew + max(0, c.period.stopped-began)/million*2*drift
+}
+
 // skipTail skips the rest of a process that waits for the log, and reports true, if the log goes on
 // and the waiting event can follow its last checked entry.
 func (c *checker) skipTail(p *process) (bool, error) {
 	waited := p.wallAt(p.head.Event.At)
 	if c.logEnded() || c.period.stopped == 0 || !p.late && isUse(p.head.Event.Kind) ||
-		waited != 0 && waited < c.period.stopped-maxSkew {
+		waited != 0 && waited < c.period.stopped-c.skewAtEnd(p) {
 		return false, nil
 	}
 	for at := &p.head; at != nil && p.wallAt(at.Event.At) <= c.period.to; {

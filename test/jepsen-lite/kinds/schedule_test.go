@@ -57,6 +57,10 @@ func TestClientFileEndsBeforeItsRenewals(t *testing.T) { checkSchedule(t, DrawSl
 // replaced limit of another period, on which the simulated callers have other costs.
 func TestSeveralLimitsReplacedAtOnce(t *testing.T) { checkSchedule(t, Draw, 3155) }
 
+// TestCheckpointAtAReleaseOfParts: the trace checker charged the released parts of a replaced limit
+// as if they could still be spent.
+func TestCheckpointAtAReleaseOfParts(t *testing.T) { checkSchedule(t, sim.DrawRegional, 5004) }
+
 // TestOverrideOfAReplacedLimit: the oracle forgot a key's override when an edit changed the period.
 func TestOverrideOfAReplacedLimit(t *testing.T) { checkSchedule(t, DrawSlots, 1798424453) }
 
