@@ -103,7 +103,8 @@ func (in *input) next(c *checker) (*Located, error) {
 	if at.Event.Kind != trace.KindGap {
 		return at, nil
 	}
-	if in.header.Role != trace.RoleNode && in.wallAt(before) > c.period.end {
+	drifted := (before - in.header.At) / million * 2 * c.report.DriftPPM
+	if in.header.Role != trace.RoleNode && in.wallAt(before)-drifted > c.period.end {
 		in.eof, in.skipped = true, true
 		return nil, nil
 	}

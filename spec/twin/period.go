@@ -227,12 +227,14 @@ func (c *checker) countsGap(in *input, from, to int64) bool {
 // skewAtEnd returns how far the dates of p and of the log's last entry may differ. Both are
 // extrapolated from a header, by clocks that drift.
 func (c *checker) skewAtEnd(p *process) int64 {
+	if c.oneClock() {
+		return maxSkew
+	}
 	began := p.header.Wall
 	for _, r := range c.replicas {
 		began = earlier(began, r.header.Wall)
 	}
-	drift := max(c.report.DriftPPM, p.header.DriftPPM)
-	return maxSkew + max(0, c.period.stopped-began)/million*2*drift
+	return maxSkew + max(0, c.period.stopped-began)/million*2*c.report.DriftPPM
 }
 
 // skipTail skips the rest of a process that waits for the log, and reports true, if the log goes on

@@ -274,7 +274,7 @@ func (m *model) forget(g *lease) {
 	case untraced:
 		m.report.Untraced += unknown
 		g.untraced = true
-	case p.eof && !p.ended:
+	case p.eof && !p.ended && !p.skipped:
 		m.report.Unrecorded += unknown
 		a.tally.Unrecorded += unknown
 	}

@@ -227,7 +227,7 @@ func (g *lease) refundsLate() bool {
 // ends is a process whose file is at its end: its leases are over, and if it is complete, it has
 // told the end of each lease of a session that was closed.
 func (m *model) ends(p *process) *Violation {
-	if !p.ended {
+	if !p.ended && !p.skipped {
 		m.counts.step(crashes)
 	}
 	if p.tellsAll() {
