@@ -78,7 +78,7 @@ const (
 	KindRoll Kind = "roll"
 	// KindSession: Session was opened on budget Budget, key Key. Labels are what that is made of,
 	// unless it is of one that is called "key". OK: the budget has no limits of its own. With Until
-	// it stands for a reservation that the log holds, which is over then if nobody settles it before.
+	// it is a durable reservation, which expires at that time unless its holder has settled it.
 	// What an account owes, since more was used than such reservations had, has a session of its own,
 	// with the Limit; before version 5 of the rules, without it. IsParent: it is a parent
 	// session, which has no key and holds no lease. With ParentSession it is a child session, opened

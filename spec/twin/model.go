@@ -235,7 +235,7 @@ type window struct {
 	closed *moment       // when the log left it; nil while it is open
 	before []*generation // whose leases may be spent meanwhile
 	opened *moment       // when the log entered it, if there are any
-	forget int64         // cluster time from which leases that nobody took are forgotten
+	forget int64         // cluster time from which unaccepted leases are forgotten
 	old    bool          // closed under rules before countsSpent
 	// hasUntimed says that an account has a charge in used. Timed leases have none, which saves a
 	// sliding limit a lookup in each of its windows.

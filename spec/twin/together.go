@@ -32,7 +32,7 @@ func (m *model) remember(g *lease, s spend) {
 // key bears.
 func (l *limit) spentBefore(before []*generation, key string, from, to int64) (all []spend) {
 	for _, g := range before {
-		// Whoever spends a credit of one spends one of each, so l's own predecessor stands for all.
+		// Each limit of a generation has the same admissions, so l's predecessor suffices.
 		samePeriod := slices.IndexFunc(g.limits, func(r *retired) bool { return r.per == l.per })
 		r := g.limits[max(0, samePeriod)]
 		lists := [][]spend{r.spent[key], r.spent[""]}

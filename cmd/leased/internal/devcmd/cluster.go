@@ -196,7 +196,7 @@ func (c *cluster) restartAfterExit(ctx context.Context, n *node) bool {
 	return true
 }
 
-// report prints an event. The cluster keeps serving if nobody reads the output any more.
+// report prints an event. It ignores write errors, so a closed stdout does not stop the cluster.
 func (c *cluster) report(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
