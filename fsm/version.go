@@ -21,9 +21,10 @@ const (
 	version6
 	version7
 	version8
+	version9
 
 	// LatestVersion is the newest version that this binary knows.
-	LatestVersion = version8
+	LatestVersion = version9
 )
 
 // Version returns the version of the rules in force.
