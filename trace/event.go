@@ -33,6 +33,10 @@ const (
 	// KindPropose: this leader read First, then Stamp from its cluster clock under Epoch, then At,
 	// and is about to append the entry (R1): the stamp was read between First and At.
 	KindPropose Kind = "propose"
+	// KindDowntime: this leader starts the clock of Epoch at the cluster time Stamp, which includes
+	// Amount nanoseconds of downtime that only wall clocks measured (R2). The event precedes the
+	// epoch's first KindPropose. The bound across this step assumes correct wall clocks.
+	KindDowntime Kind = "downtime"
 	// KindRestore: this node replaced its state by a snapshot: Index, Hash, T, Epoch, and the Version
 	// of the state machine's rules unless that is 1.
 	KindRestore Kind = "restore"
@@ -55,7 +59,7 @@ const (
 	// the open one), T after it, and Hash, the state machine's running digest after it. An entry that
 	// raised the version of the state machine's rules has the new Version.
 	KindEntry Kind = "entry"
-	// KindEpoch: the entry opened Epoch (R2, R3). T is where its clock starts.
+	// KindEpoch: the entry opened Epoch (R2, R3). Its clock starts at T or later.
 	KindEpoch Kind = "epoch"
 	// KindState: Hash is the hash of the whole state after entry Index. Written now and then. Of a
 	// state too large to be hashed while entries wait it is empty, and N says how many accounts,

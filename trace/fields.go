@@ -104,7 +104,7 @@ var kinds = func() map[string]known {
 	m := make(map[string]known)
 	for i, k := range [...]Kind{
 		KindHeader, KindGap, KindEnd,
-		KindLeader, KindPropose, KindRestore, KindMembers, KindMode, KindCluster,
+		KindLeader, KindPropose, KindDowntime, KindRestore, KindMembers, KindMode, KindCluster,
 		KindEntry, KindEpoch, KindState, KindLimit, KindBudget, KindRoll, KindSession, KindSessionEnd,
 		KindGrant, KindReplay, KindDeny, KindReturn, KindSpent, KindSettle, KindTakeOver,
 		KindLeap, KindSlow, KindZone, KindCredit, KindPlan, KindKey, KindCarry, KindResume,

@@ -285,7 +285,7 @@ func (r *Report) note(format string, args ...any) {
 
 // kindsInOrder is the order of the schema.
 var kindsInOrder = [...]trace.Kind{
-	trace.KindGap, trace.KindLeader, trace.KindPropose, trace.KindRestore,
+	trace.KindGap, trace.KindLeader, trace.KindPropose, trace.KindDowntime, trace.KindRestore,
 	trace.KindMembers, trace.KindMode, trace.KindCluster,
 	trace.KindCheckpoint, trace.KindAccount, trace.KindLease, trace.KindCheckpointEnd,
 	trace.KindEntry, trace.KindEpoch, trace.KindState, trace.KindLimit, trace.KindBudget,

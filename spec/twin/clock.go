@@ -13,8 +13,10 @@ type leadership struct {
 	term  uint64
 	up    bool  // it was not lost
 	ready bool  // its node has applied the entry that opens its epoch
-	start int64 // the cluster time at which its clock started
+	start int64 // the cluster time at which its clock started, at the earliest
 	clock int64 // its last reading
+	// stamped says that it has proposed an entry.
+	stamped bool
 	// sinceT is a reading, and sinceAt an instant at or before it, since which its clock has run
 	// fastest. So one comparison covers all pairs.
 	sinceAt, sinceT int64
@@ -115,6 +117,9 @@ func (m *model) propose(in *input, at *Located) *Violation {
 	case e.Stamp < l.clock:
 		return refuse("Propose", "Clock", "a stamp of %d under epoch %d, after one of %d",
 			e.Stamp, e.Epoch, l.clock)
+	}
+	if !l.stamped { // its clock may start later than the log's time (R2), which neverFast checks
+		l.stamped, l.sinceAt, l.sinceT = true, e.First, e.Stamp
 	}
 	// Two roundings down differ by less than 2 ns from the exact comparison.
 	if l.ready && e.Stamp-l.sinceT > m.fastest(e.At-l.sinceAt)+2 {

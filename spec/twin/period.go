@@ -183,7 +183,7 @@ func (r *replica) readCheckpoint(c *checker, take func(*Located) error) (complet
 			r.applied, r.hole = index, false
 			return true, nil
 		case trace.KindGap, trace.KindEntry, trace.KindRestore, trace.KindCheckpoint, trace.KindPropose,
-			trace.KindLeader, trace.KindMembers:
+			trace.KindLeader, trace.KindMembers, trace.KindDowntime:
 			r.ahead, r.held = *at, true
 			return false, nil
 		}

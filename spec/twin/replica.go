@@ -90,7 +90,6 @@ func (r *replica) reads(e *trace.Event) {
 	}
 	if l := r.leadership(e.Epoch); l != nil {
 		l.ready, l.start, l.clock = true, e.T, e.T
-		l.sinceAt, l.sinceT = e.At, e.T
 	}
 }
 
@@ -158,7 +157,7 @@ func (r *replica) take(c *checker, at *Located) error {
 		}
 		return r.beside(c, at)
 	case e.Kind == trace.KindPropose, e.Kind == trace.KindLeader, e.Kind == trace.KindMode,
-		e.Kind == trace.KindCluster:
+		e.Kind == trace.KindCluster, e.Kind == trace.KindDowntime:
 		return r.beside(c, at)
 	default:
 		return foreign(*at, "does not belong in a node's file")
