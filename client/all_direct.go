@@ -90,7 +90,7 @@ func (p *part) decideWithoutRequest() {
 		p.result.Decision = path.invalid(invalid)
 	} else if isFree(p.cost) {
 		p.result.Decision = path.allowedFree(p.key(), now)
-	} else if denial, found := path.recent.Fresh(p.key(), p.cost, now.Mono); found {
+	} else if denial, found := path.cachedDenial(p.key(), p.cost, now); found {
 		p.result.Decision = path.denied(denial)
 	}
 }

@@ -53,6 +53,8 @@ type directPath struct {
 	used      usedEvents
 	// needsLease says that the cluster decides nothing directly under these terms.
 	needsLease atomic.Bool
+	// clockOffset is the wall clock minus the monotonic clock, to within minSuspend.
+	clockOffset atomic.Int64
 }
 
 // directOwner is the limiter whose session carries the batches.
@@ -211,7 +213,7 @@ func (p *directPath) decide(
 func (p *directPath) ask(
 	ctx context.Context, key string, cost lease.Cost, wait WaitPolicy, c *caller, now lease.Reading,
 ) (Decision, directStep, error) {
-	if denial, found := p.recent.Fresh(key, cost, now.Mono); found {
+	if denial, found := p.cachedDenial(key, cost, now); found {
 		return p.denied(denial), stepDone, nil
 	}
 	waited := c.waited
@@ -243,6 +245,24 @@ func (p *directPath) ask(
 	d := p.answered(res.Answer, cost)
 	p.rememberAnswer(key, cost, res.Answer, d, res.At.Mono, denialsEpoch)
 	return d, step, nil
+}
+
+// minSuspend is the shortest suspend after which cached denials are dropped.
+const minSuspend = time.Second
+
+// cachedDenial returns the recent denial that the cluster would repeat for a cost. It drops all
+// denials after a suspend, because the monotonic clock has missed that time.
+func (p *directPath) cachedDenial(
+	key string, cost lease.Cost, now lease.Reading,
+) (recent.Denial, bool) {
+	offset := now.Wall - now.Mono
+	if step := time.Duration(offset - p.clockOffset.Load()); step.Abs() > minSuspend {
+		if step > 0 {
+			p.recent.Invalidate()
+		}
+		p.clockOffset.Store(offset)
+	}
+	return p.recent.Fresh(key, cost, now.Mono)
 }
 
 // failed returns the results of ask after an error of the pipeline.

@@ -33,6 +33,16 @@ func (r Reading) plus(d time.Duration) Reading {
 	return Reading{Mono: after(r.Mono, d), Wall: after(r.Wall, d)}
 }
 
+// minSuspend is the shortest suspend that a holder detects. A wall clock that is slewed gains as
+// much between two readings only if they are over half an hour apart.
+const minSuspend = time.Second
+
+// followsSuspend reports whether the wall clock has advanced more than the monotonic clock since an
+// earlier reading. A forward step of the wall clock looks the same.
+func (r Reading) followsSuspend(earlier Reading) bool {
+	return r.Wall > after(earlier.Wall, elapsed(earlier.Mono, after(r.Mono, minSuspend)))
+}
+
 // elapsed returns to - from on one clock, saturated.
 func elapsed(from, to int64) time.Duration {
 	d := to - from

@@ -59,6 +59,14 @@ func (d *denial) granted(now Reading, n budget.Credits) {
 	d.left -= n
 }
 
+// dropDenials drops the cached denials and balances after a suspend. Their times are on the
+// monotonic clock, which has missed it, so the limits may have reset.
+func (h *Holder) dropDenials() {
+	for i := range h.states {
+		h.states[i].denial, h.states[i].balance = denial{}, lastBalance{}
+	}
+}
+
 // returned notes that the holder has given back n credits, which a later request may get again.
 func (l *limitState) returned(n budget.Credits) {
 	l.denial.left += n

@@ -54,6 +54,18 @@ func TestDenialIsCached(t *testing.T) {
 	}
 }
 
+// The monotonic clock stops in a suspend, so a denial once outlasted the end of its window.
+func TestSuspendDropsCachedDenial(t *testing.T) {
+	r := newRig(t, perMinute(100)...)
+	r.denied(Denial{RetryAfter: 10 * time.Second}, 40)
+	r.now.Wall -= int64(time.Hour)
+	r.admits(Refused, 40)
+	r.now.Wall += int64(minSuspend)
+	r.admits(Refused, 40)
+	r.now.Wall += int64(time.Minute)
+	r.admits(Pending, 40)
+}
+
 func TestDenialCoversOnlyWhatExceedsTheRest(t *testing.T) {
 	r := newRig(t, perMinute(100)...)
 	r.denied(Denial{Left: 30, RetryAfter: 10 * time.Second}, 40)

@@ -428,6 +428,9 @@ func (h *Holder) flush() {
 func (h *Holder) observe(now Reading) Reading {
 	if h.started {
 		now.Mono = max(now.Mono, h.latest.Mono)
+		if now.followsSuspend(h.latest) {
+			h.dropDenials()
+		}
 	} else {
 		h.started, h.request.answeredAt = true, now.Mono
 	}
