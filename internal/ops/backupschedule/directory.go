@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"time"
@@ -58,33 +57,6 @@ func list(dir string) ([]file, error) {
 	}
 	slices.SortFunc(files, func(a, b file) int { return b.taken.Compare(a.taken) })
 	return files, nil
-}
-
-// prune keeps the file just written and the keep-1 newest earlier backups of its cluster. It also
-// deletes abandoned temporary files. It leaves files with a later time alone: if the clock has gone
-// back, they may be the most valuable ones, and they must not take the place of new backups.
-func prune(dir string, written file, keep int) error {
-	files, err := list(dir)
-	if err != nil {
-		return err
-	}
-	var failures []error
-	kept := 1
-	for _, f := range files {
-		switch {
-		case f.temporary:
-			if written.taken.Sub(f.taken) < abandonedAfter {
-				continue
-			}
-		case f.cluster != written.cluster || f.name == written.name || f.taken.After(written.taken):
-			continue
-		case kept < keep:
-			kept++
-			continue
-		}
-		failures = append(failures, removeIfExists(filepath.Join(dir, f.name)))
-	}
-	return errors.Join(failures...)
 }
 
 func removeIfExists(path string) error {

@@ -2,17 +2,15 @@
 // exports their age as metrics. 'leased cluster schedule-backups' is its only caller.
 //
 // The directory is the schedule's only state, so a restart neither repeats nor delays a backup.
-// Old backups are deleted only after a new one is stored, and only those of the same cluster: an
-// empty cluster that replaces a lost one cannot displace the backups that must restore it.
+// Only backups of the same cluster are deleted, and never its newest intact one: an empty cluster
+// that replaces a lost one cannot displace the backups that must restore it.
 package backupschedule
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 )
@@ -60,7 +58,7 @@ func New(cfg Config) (*Schedule, error) {
 	s, now := &Schedule{cfg: cfg}, time.Now()
 	for _, f := range files {
 		// A file from the future, written under a wrong clock, must not suspend backups and the alert.
-		if !f.temporary && !f.taken.After(now) && cfg.Check(filepath.Join(cfg.Dir, f.name)) == nil {
+		if !f.temporary && !f.taken.After(now) && cfg.Check(s.path(f)) == nil {
 			s.found = f
 			s.newest.Store(f.taken.Unix())
 			break
@@ -109,8 +107,9 @@ func (s *Schedule) firstWait(ctx context.Context) time.Duration {
 	return time.Until(due)
 }
 
-// BackUp takes one backup, and then deletes the cluster's oldest backups beyond Config.Keep. It
-// returns both a path and an error if only the deletion failed.
+// BackUp takes one backup. It deletes the cluster's oldest backups beyond Config.Keep before and
+// after the write, and more if the volume is full. It returns both a path and an error if only the
+// deletion failed.
 func (s *Schedule) BackUp(ctx context.Context) (path string, err error) {
 	defer func() {
 		if err != nil {
@@ -122,14 +121,14 @@ func (s *Schedule) BackUp(ctx context.Context) (path string, err error) {
 	if err != nil {
 		return "", err
 	}
-	written := newFile(cluster, start)
-	path = filepath.Join(s.cfg.Dir, written.name)
-	if err := s.cfg.Store(path, data); err != nil {
-		// A file that failed verification would count as a backup after a restart.
-		return "", errors.Join(err, removeIfExists(path))
+	next := newFile(cluster, start)
+	_ = s.prune(next) // the call after the write reports what cannot be deleted
+	if err := s.store(next, data); err != nil {
+		return "", err
 	}
+	path = s.path(next)
 	s.newest.Store(start.Unix())
-	if err := prune(s.cfg.Dir, written, s.cfg.Keep); err != nil {
+	if err := s.prune(next); err != nil {
 		return path, fmt.Errorf("delete old backups: %w", err)
 	}
 	return path, nil

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,6 +21,9 @@ import (
 type fixture struct {
 	t   *testing.T
 	dir string
+	log strings.Builder
+	// capacity is how many files the volume holds; 0: any number.
+	capacity int
 
 	mu                 sync.Mutex
 	cluster            string
@@ -42,7 +46,7 @@ func (f *fixture) set(cluster string, fetchErr, storeErr error) {
 func (f *fixture) run(d time.Duration) *Schedule {
 	f.t.Helper()
 	s, err := New(Config{Dir: f.dir, Interval: time.Hour, Keep: 3,
-		Logger: slog.New(slog.DiscardHandler),
+		Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
 		Fetch: func(context.Context) (string, []byte, error) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
@@ -57,6 +61,9 @@ func (f *fixture) run(d time.Duration) *Schedule {
 		Store: func(path string, data []byte) error {
 			f.mu.Lock()
 			defer f.mu.Unlock()
+			if entries, _ := os.ReadDir(f.dir); f.capacity > 0 && len(entries) >= f.capacity {
+				return &os.PathError{Op: "write", Path: path, Err: syscall.ENOSPC}
+			}
 			return errors.Join(os.WriteFile(path, data, 0o600), f.storeErr)
 		}})
 	if err != nil {
@@ -177,5 +184,52 @@ func TestOnlyOwnFilesAreDeleted(t *testing.T) {
 		s := f.run(150 * time.Minute)
 		f.wantFiles(append(kept, backupAt("000000"), backupAt("010000"), backupAt("020000"))...)
 		f.wantMetrics(s, 30*time.Minute, 0)
+	})
+}
+
+// Retention ran only after a successful write, so backups stopped for good on a full volume.
+func TestFullVolume(t *testing.T) {
+	const other = "leased-19990101T000000Z-bbbbbbbb.json"
+	b, c, next := backupAt("010000"), backupAt("020000"), backupAt("030000")
+	for _, tc := range []struct {
+		name     string
+		extra    []string // empty files, beside the three backups
+		capacity int
+		want     []string
+		logged   int // deletions within Keep
+	}{
+		{"surplus", []string{"leased-19990101T000000Z-aaaaaaaa.json"}, 4, []string{b, c, next}, 0},
+		{"exactly full", nil, 3, []string{b, c, next}, 1},
+		{"full before Keep", nil, 2, []string{c, next}, 2},
+		{"recent temporary file", []string{"." + backupAt("025900") + ".1"}, 4,
+			[]string{b, c, next}, 1},
+		{"room for one", nil, 1, []string{c}, 2},
+		{"newest is damaged", []string{c}, 1, []string{b}, 2},
+		{"another cluster", []string{other}, 2, []string{other, c}, 2},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			inBubble(t, func(f *fixture) {
+				f.run(3*time.Hour - time.Second)
+				f.create(tc.extra...)
+				f.capacity = tc.capacity
+				f.run(time.Minute)
+				f.wantFiles(tc.want...)
+				if got := strings.Count(f.log.String(), "volume is full"); got != tc.logged {
+					f.t.Errorf("got %d logged deletions, want %d:\n%s", got, tc.logged, &f.log)
+				}
+			})
+		})
+	}
+}
+
+// A failed attempt deleted the backup that was taken in the same second, under the same name.
+func TestFailureKeepsBackupOfTheSameSecond(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		s := f.run(time.Millisecond)
+		f.capacity = 1
+		if _, err := s.BackUp(f.t.Context()); !errors.Is(err, syscall.ENOSPC) {
+			f.t.Errorf("got %v, want a full volume", err)
+		}
+		f.wantFiles(backupAt("000000"))
 	})
 }
