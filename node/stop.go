@@ -14,6 +14,10 @@ import (
 // graceTimeout bounds a Stop, whatever its context allows.
 const graceTimeout = 10 * time.Second
 
+// resignedGrace is how long a leader that stops without a successor may take to send its last
+// responses. The followers notice its exit sooner than its silence.
+const resignedGrace = 20 * time.Millisecond
+
 // Stop ends the node in order: no new calls, what is queued is committed, leadership is handed
 // over, calls in progress are answered, raft stops, gossip says goodbye, stores and trace are
 // closed. What ctx does not leave time for is cut short, not skipped: when Stop returns,
@@ -32,12 +36,20 @@ func (n *Node) Stop(ctx context.Context) error {
 			}
 		}()
 		n.log.Info("node stopping")
+		successor, found := n.awaitSuccessor(ctx)
 		n.server.NotServing()
 		n.committer.drain()
 		select {
 		case <-n.committer.done:
-			n.handOver()
+			if found {
+				n.handOver(successor)
+			}
 		case <-ctx.Done():
+		}
+		if n.raft.State() == raft.Leader && len(n.otherVoters()) > 0 {
+			// The followers start no election while this node sends heartbeats.
+			n.raft.Resign(n.raft.CurrentTerm())
+			defer time.AfterFunc(resignedGrace, cancel).Stop()
 		}
 		n.server.Stop(ctx)
 		n.end(true)
@@ -58,33 +70,6 @@ func (n *Node) Kill() {
 		n.end(false)
 	})
 	<-n.done
-}
-
-// handOver gives leadership to another server, so that the cluster does not have to notice that its
-// leader is gone. If that fails within an election timeout, there will be an election. Calls wait
-// here meanwhile, and are passed on to the next leader.
-func (n *Node) handOver() {
-	servers := n.members.configuration()
-	to, ok := n.members.successor(servers)
-	if n.raft.State() != raft.Leader || !ok {
-		return
-	}
-	if err := n.leadership.transfers.start(n.raft, to).Error(); err != nil {
-		n.log.Warn("leadership transfer failed", "error", err)
-		return
-	}
-	late := time.After(n.cfg.HeartbeatTimeout)
-	for {
-		news := n.leaderNews.next()
-		if id, _ := n.Leader(); id != "" && id != n.id {
-			return
-		}
-		select {
-		case <-news:
-		case <-late:
-			return
-		}
-	}
 }
 
 // end joins everything. Goroutines that wait for raft are joined before raft is shut down, so that

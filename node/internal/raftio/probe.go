@@ -55,16 +55,12 @@ func (r *Raft) ProbeDisks(ctx context.Context, term uint64) (took time.Duration,
 	if len(others) < missing {
 		return 0, false
 	}
-	t, began := r.transport, time.Now()
-	header := raft.RPCHeader{
-		ProtocolVersion: raft.ProtocolVersionMax,
-		ID:              []byte(r.id), Addr: t.EncodePeer(r.id, t.LocalAddr()),
-	}
+	began := time.Now()
 	results := make(chan bool, len(others)) // no probe waits for the caller
 	for _, s := range others {
-		t.probes.Go(func() {
-			request := raft.AppendEntriesRequest{RPCHeader: header, Term: term, PrevLogTerm: probeMarker}
-			results <- t.AppendEntries(s.ID, s.Address, &request, &raft.AppendEntriesResponse{}) == nil
+		r.transport.probes.Go(func() {
+			_, written := r.sendProbe(term, s)
+			results <- written
 		})
 	}
 	for left := len(others); missing > 0 && left >= missing; left-- {
@@ -78,4 +74,31 @@ func (r *Raft) ProbeDisks(ctx context.Context, term uint64) (took time.Duration,
 		}
 	}
 	return time.Since(began), missing == 0
+}
+
+// ProbeDisk has one server write to its disk, and returns the last index of its log. It reports
+// false if the server did not, or if ctx ended. The caller is bound as for ProbeDisks.
+func (r *Raft) ProbeDisk(ctx context.Context, term uint64, s raft.Server) (last uint64, ok bool) {
+	result := make(chan *raft.AppendEntriesResponse, 1) // the probe does not wait for the caller
+	r.transport.probes.Go(func() {
+		response, written := r.sendProbe(term, s)
+		response.Success = response.Success && written
+		result <- response
+	})
+	select {
+	case response := <-result:
+		return response.LastLog, response.Success
+	case <-ctx.Done():
+		return 0, false
+	}
+}
+
+func (r *Raft) sendProbe(term uint64, s raft.Server) (_ *raft.AppendEntriesResponse, written bool) {
+	t, response := r.transport, &raft.AppendEntriesResponse{}
+	header := raft.RPCHeader{
+		ProtocolVersion: raft.ProtocolVersionMax,
+		ID:              []byte(r.id), Addr: t.EncodePeer(r.id, t.LocalAddr()),
+	}
+	request := raft.AppendEntriesRequest{RPCHeader: header, Term: term, PrevLogTerm: probeMarker}
+	return response, t.AppendEntries(s.ID, s.Address, &request, response) == nil
 }
