@@ -54,6 +54,8 @@ type RecoverResult struct {
 	Version, OldVersion fsm.Version
 	// Budgets has all budgets as of the last entry.
 	Budgets []fsm.BudgetStatus
+	// Warnings say what an inconsistent directory lacks, such as a copy of a running node's.
+	Warnings []string
 }
 
 // Recover rebuilds a cluster that has permanently lost its quorum from the data directory of one
@@ -61,7 +63,8 @@ type RecoverResult struct {
 // nodes join and the old cluster's clients follow. Entries that only the lost nodes had are gone,
 // so the credits that those granted may be granted again. See docs/operations/backup.md.
 //
-// It refuses a directory that is in use, damaged or empty, and changes nothing then.
+// The directory may be a file-by-file copy of a running node's: see SalvageState. Recover refuses
+// one that is in use, corrupt or empty, and changes nothing then.
 func Recover(dir string, opts RecoverOptions) (RecoverResult, error) {
 	r, err := prepareRecovery(dir, opts)
 	if err == nil && !opts.DryRun {
@@ -109,10 +112,11 @@ func prepareRecovery(dir string, opts RecoverOptions) (r *recovery, err error) {
 	if r.result.Node, err = readNodeID(dir); err != nil {
 		return nil, err
 	}
-	r.end, err = raftio.ReplayToEnd(dir, r.state, raftio.NewLogger(slog.New(slog.DiscardHandler)))
+	r.end, err = raftio.Salvage(dir, r.state, raftio.NewLogger(slog.New(slog.DiscardHandler)))
 	if err := cmp.Or(r.state.Err(), err); err != nil {
 		return nil, err
 	}
+	r.result.Warnings = r.end.Warnings
 	var applied uint64
 	r.state.View(func(s *fsm.State) {
 		point, recovered := s.RecoveryPoint()
@@ -162,7 +166,17 @@ func (r *recovery) apply(actor fsm.Actor) error {
 
 // write locks the directory, and performs the first n steps, or all if there are fewer.
 func (r *recovery) write(n int) (err error) {
-	stores, err := raftio.OpenStores(r.dir, "", raftio.NewLogger(slog.New(slog.DiscardHandler)))
+	log := raftio.NewLogger(slog.New(slog.DiscardHandler))
+	if len(r.end.Warnings) > 0 {
+		// The marker comes first: a repaired directory has lost its vote, and must not start.
+		if err := writeDurably(filepath.Join(r.dir, recoveringFile), r.result.Cluster); err != nil {
+			return err
+		}
+		if err := raftio.Repair(r.dir, fsm.NewFSM(nil), log); err != nil {
+			return incompleteRecovery(err)
+		}
+	}
+	stores, err := raftio.OpenStores(r.dir, "", log)
 	if err != nil {
 		return err
 	}
@@ -173,10 +187,14 @@ func (r *recovery) write(n int) (err error) {
 	steps := r.steps(stores)
 	for _, step := range steps[:min(n, len(steps))] {
 		if err := step(); err != nil {
-			return fmt.Errorf("%w: fix the cause and run it again: %w", ErrRecoveryIncomplete, err)
+			return incompleteRecovery(err)
 		}
 	}
 	return nil
+}
+
+func incompleteRecovery(cause error) error {
+	return fmt.Errorf("%w: fix the cause and run it again: %w", ErrRecoveryIncomplete, cause)
 }
 
 // steps returns the writes of a recovery, in order. The snapshot is the commit point: an

@@ -243,3 +243,43 @@ func testRecoverFromNewcomer(t *testing.T, store string) {
 		}
 	})
 }
+
+// TestRecoverFromLiveCopy: a copy whose log was older than its other files was refused. It must
+// still not start as the voter that it was.
+func TestRecoverFromLiveCopy(t *testing.T) { eachLogStore(t, testRecoverFromLiveCopy) }
+
+func testRecoverFromLiveCopy(t *testing.T, store string) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dir := startOnDisks(t, store)
+		if err := os.CopyFS(dir("copy"), os.DirFS(dir("n1"))); err != nil {
+			t.Fatal(err)
+		}
+		propose(t, c.leader(""), openHolder(t, c.leader(""), 100).ask(5))
+		c.converged()
+		cfg := c.nodes["n1"].cfg
+		for _, id := range []string{"n1", "n2", "n3"} {
+			c.kill(id)
+		}
+		const watermark = "log-state"
+		err := os.Rename(filepath.Join(dir("n1"), watermark), filepath.Join(dir("copy"), watermark))
+		if err = errors.Join(err, os.RemoveAll(dir("n1")), os.Rename(dir("copy"), dir("n1"))); err != nil {
+			t.Fatal(err)
+		}
+		wantError(t, "start", startError(t, cfg), "is damaged")
+		r, err := prepareRecovery(dir("n1"), RecoverOptions{})
+		if err != nil || !strings.Contains(strings.Join(r.result.Warnings, ""), "are missing") {
+			t.Fatalf("got %+v, %v, want a warning about the missing entries", r, err)
+		}
+		if err := r.write(0); err != nil { // it is interrupted after the repair
+			t.Fatal(err)
+		}
+		wantError(t, "start after the repair", startError(t, cfg), ErrRecoveryIncomplete.Error())
+		if got := mustRecover(t, dir("n1")); got.LastIndex != r.result.LastIndex {
+			t.Errorf("got %+v, want the last index %d", got, r.result.LastIndex)
+		}
+		c.start("n1")
+		if got := used(t, c.leader("")); got != 30 {
+			t.Errorf("used: got %d, want 30", got)
+		}
+	})
+}

@@ -17,6 +17,21 @@ import (
 func CopyState(dir string, to io.Writer) error {
 	state := fsm.NewFSM(nil)
 	err := raftio.ReplayStopped(dir, state, raftio.NewLogger(slog.New(slog.DiscardHandler)))
+	return writeState(dir, state, err, to)
+}
+
+// SalvageState is CopyState for a directory that may be a file-by-file copy of a running node's,
+// whose files need not match. It writes the state at the end of the longest consistent prefix of
+// the log. The warnings say what is missing; an intact directory has none. SalvageState fails if a
+// snapshot is corrupt, or an entry in the middle of the log.
+func SalvageState(dir string, to io.Writer) (warnings []string, err error) {
+	state := fsm.NewFSM(nil)
+	end, err := raftio.Salvage(dir, state, raftio.NewLogger(slog.New(slog.DiscardHandler)))
+	return end.Warnings, writeState(dir, state, err, to)
+}
+
+// writeState writes the state that was read from dir, or explains the error of reading it.
+func writeState(dir string, state *fsm.FSM, err error, to io.Writer) error {
 	if err == nil {
 		err = state.Err()
 	}

@@ -58,6 +58,8 @@ type verifier struct {
 	votedFor      Address // the candidate of the last vote
 	recordedStore string  // the value of storeKey; empty: there is none
 	boltEntries   bool    // boltFile holds entries
+	locked        bool    // boltFile could be opened
+	boltIntact    bool    // the tree of boltFile is well-formed
 
 	end         LogEnd // of what fsm has been given so far
 	found       watermark
@@ -133,6 +135,7 @@ func (v *verifier) lockAndCheck(used bool, log hclog.Logger) error {
 		return err
 	}
 	defer bolt.Close()
+	v.locked = true
 	if v.want, err = readWatermark(v.dir); err != nil {
 		return err
 	}
@@ -184,6 +187,7 @@ func (v *verifier) checkVotes(used bool) (indexes []uint64, err error) {
 		}
 		return err
 	})
+	v.boltIntact = err == nil
 	switch {
 	case err != nil:
 		return nil, err
@@ -211,6 +215,11 @@ func (v *verifier) checkSnapshots(log hclog.Logger) error {
 	if err != nil || newest == nil {
 		return err
 	}
+	return v.useSnapshot(store, newest)
+}
+
+// useSnapshot makes a verified snapshot the start of the log, and restores it.
+func (v *verifier) useSnapshot(store raft.SnapshotStore, newest *raft.SnapshotMeta) error {
 	v.found.Snapshot = newSnapshotMark(newest.ID, newest.Index, newest.Term, newest.Configuration)
 	v.maxTerm = newest.Term
 	v.end = LogEnd{Index: newest.Index, Term: newest.Term, Servers: newest.Configuration.Servers}
@@ -219,10 +228,10 @@ func (v *verifier) checkSnapshots(log hclog.Logger) error {
 		return damaged(v.path(snapshotsDir, newest.ID, snapshotMeta),
 			errors.New("its list of members does not match its checksum"))
 	}
-	if v.fsm != nil {
-		_, err = restoreNewest(v.fsm, store)
+	if v.fsm == nil {
+		return nil
 	}
-	return err
+	return restoreSnapshot(v.fsm, store, newest.ID)
 }
 
 // checkOtherLog verifies the write-ahead log of a directory whose boltFile holds no entries, if it

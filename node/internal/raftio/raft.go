@@ -84,15 +84,15 @@ func restoreNewest(fsm raft.FSM, snapshots raft.SnapshotStore) (last uint64, err
 	if err != nil || len(list) == 0 {
 		return 0, err
 	}
-	newest := list[0].ID
-	_, source, err := snapshots.Open(newest)
+	return list[0].Index, restoreSnapshot(fsm, snapshots, list[0].ID)
+}
+
+func restoreSnapshot(fsm raft.FSM, snapshots raft.SnapshotStore, id string) error {
+	_, source, err := snapshots.Open(id)
 	if err == nil {
 		err = errors.Join(fsm.Restore(source), source.Close())
 	}
-	if err != nil {
-		return 0, damaged("snapshot "+newest, err)
-	}
-	return list[0].Index, nil
+	return damaged("snapshot "+id, err)
 }
 
 // Shutdown begins to stop raft. The future waits for its end.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
@@ -16,6 +15,8 @@ type LogEnd struct {
 	Servers    []raft.Server // the configuration as of the entry
 	// Stored is the last index in the stores. It exceeds Index if the log ends with stale entries.
 	Stored uint64
+	// Warnings say why the directory is inconsistent and what it lacks; empty if it is intact.
+	Warnings []string
 }
 
 // add moves the end to the next entry of the log, and reports whether it did. Terms never decrease
@@ -30,14 +31,6 @@ func (e *LogEnd) add(entry *raft.Log) bool {
 		e.Servers = raft.DecodeConfiguration(entry.Data).Servers
 	}
 	return true
-}
-
-// ReplayToEnd is ReplayStopped, and also returns the end of the log: the zero value if it is empty.
-func ReplayToEnd(dir string, fsm raft.FSM, log hclog.Logger) (LogEnd, error) {
-	v := &verifier{dir: dir, fsm: fsm}
-	err := v.run(log)
-	v.end.Stored = max(v.found.LastIndex, v.found.Snapshot.Index)
-	return v.end, err
 }
 
 // LastIndex returns the last index in the log or the newest snapshot.

@@ -87,19 +87,23 @@ func checkNewestSnapshot(dir string, store raft.SnapshotStore) (*raft.SnapshotMe
 	if len(list) == 0 {
 		return nil, nil
 	}
-	newest := list[0]
-	path := filepath.Join(dir, newest.ID)
-	_, state, err := store.Open(newest.ID) // which verifies the state's checksum
+	return list[0], checkSnapshot(dir, store, list[0])
+}
+
+// checkSnapshot verifies one of the snapshots in dir.
+func checkSnapshot(dir string, store raft.SnapshotStore, meta *raft.SnapshotMeta) error {
+	path := filepath.Join(dir, meta.ID)
+	_, state, err := store.Open(meta.ID) // which verifies the state's checksum
 	if err != nil {
-		return nil, damaged(path, err)
+		return damaged(path, err)
 	}
 	defer state.Close()
 	info, err := os.Stat(filepath.Join(path, snapshotState))
-	if err == nil && (info.Size() != newest.Size ||
-		!strings.HasPrefix(newest.ID, fmt.Sprintf("%d-%d-", newest.Term, newest.Index))) {
+	if err == nil && (info.Size() != meta.Size ||
+		!strings.HasPrefix(meta.ID, fmt.Sprintf("%d-%d-", meta.Term, meta.Index))) {
 		err = errSnapshotMeta
 	}
-	return newest, damaged(path, err)
+	return damaged(path, err)
 }
 
 // checkMeta returns what is wrong with the description of a snapshot.

@@ -25,6 +25,9 @@ const (
 
 var little = binary.LittleEndian
 
+// errZeroedRange marks a gap of zeros in a segment. A copy has one if the writer overtook the reader.
+var errZeroedRange = errors.New("a zeroed range lies between them")
+
 // segmentScan describes the valid batches at the start of a segment.
 type segmentScan struct {
 	size       int64  // of the file
@@ -127,13 +130,14 @@ func scanTornWrite(file *os.File, scan segmentScan) (end int64, err error) {
 	var crc uint32
 	batchStart := int64(-1) // after the last commit frame that was seen
 	end = scan.end
+	zeroed := false
 	for offset := scan.end; offset < scan.size; offset += scanBufferLen {
 		chunk := buffer[:min(scanBufferLen, scan.size-offset)]
 		if _, err := file.ReadAt(chunk, offset); err != nil {
 			return 0, err
 		}
 		if bytes.Equal(chunk, zeros[:len(chunk)]) {
-			crc = crc32.Update(crc, castagnoli, chunk)
+			crc, zeroed = crc32.Update(crc, castagnoli, chunk), true
 			continue
 		}
 		end = offset + int64(len(chunk))
@@ -143,8 +147,13 @@ func scanTornWrite(file *os.File, scan segmentScan) (end int64, err error) {
 			switch {
 			case little.Uint32(word) != uint32(segment.FrameCommit):
 				crc = crc32.Update(crc, castagnoli, word)
+				zeroed = zeroed || at >= segmentHeaderLen && little.Uint64(word) == 0
 			case batchStart >= 0 && at > batchStart && little.Uint32(word[4:]) == crc:
-				return 0, fmt.Errorf("entry %d is corrupt, and later entries follow it", scan.next)
+				err = fmt.Errorf("entry %d is corrupt, and later entries follow it", scan.next)
+				if zeroed {
+					err = fmt.Errorf("%w: %w", err, errZeroedRange)
+				}
+				return 0, err
 			default:
 				crc, batchStart = 0, at+frameHeaderLen
 			}

@@ -38,7 +38,8 @@ FILE is -, the backup goes to standard output. An existing file is overwritten o
 and atomically: a crash leaves either the old file or the new one.
 
 If a majority of the nodes is permanently lost and no backup is recent enough, use --data-dir to
-create a backup from the disk of a surviving node. Stop that node first.`,
+create a backup from the disk of a surviving node. Stop that node first. A file-by-file copy of a
+running node's directory works too: the command warns about the log entries that it lacks.`,
 		Example: "  leased cluster backup cluster.json\n" +
 			"  leased cluster backup - | ssh vault 'cat > cluster.json'\n" +
 			"  leased cluster backup cluster.json --data-dir /var/lib/leased",
@@ -49,7 +50,7 @@ create a backup from the disk of a surviving node. Stop that node first.`,
 				return err
 			}
 			if dataDir != "" {
-				b, err := backupFromDataDir(dataDir, driftPPM)
+				b, err := backupFromDataDir(dataDir, driftPPM, cmd.ErrOrStderr())
 				if err != nil {
 					return err
 				}

@@ -14,16 +14,20 @@ import (
 )
 
 // backupFromDataDir returns a backup of the state in a stopped node's data directory. driftPPM is
-// the --max-clock-drift of the nodes, which the directory does not record.
-func backupFromDataDir(dir string, driftPPM int64) (admin.Backup, error) {
+// the --max-clock-drift of the nodes, which the directory does not record. It writes to stderr what
+// an inconsistent directory lacks.
+func backupFromDataDir(dir string, driftPPM int64, stderr io.Writer) (admin.Backup, error) {
 	var data bytes.Buffer
 	state := fsm.NewFSM(nil)
-	err := node.CopyState(dir, &data)
+	warnings, err := node.SalvageState(dir, &data)
 	if err == nil {
 		err = state.Restore(io.NopCloser(&data))
 	}
 	if err != nil {
 		return admin.Backup{}, cli.UsageErrorf("nothing was backed up: %w", err)
+	}
+	for _, warning := range warnings {
+		fmt.Fprintln(stderr, "warning:", warning)
 	}
 	b := admin.Backup{DriftPPM: driftPPM}
 	restoring := false

@@ -34,7 +34,8 @@ Running clients continue without a restart. Members of the old cluster are rejec
 
 The node may lack the last changes that the lost nodes committed. The command prints its last log
 entry, and for each limit the most that may be admitted twice. If several directories survive,
-compare them with --dry-run, and recover only the one with the latest entry.
+compare them with --dry-run, and recover only the one with the latest entry. A file-by-file copy of
+a running node's directory is used as far as its log is consistent.
 
 Run the command as the user that runs the node. It connects to no node, and raises the cluster
 version to that of this release. If it is interrupted, run it again.`,
@@ -81,6 +82,7 @@ type recoverReport struct {
 	LastTerm    uint64         `json:"last_term"`
 	LastWritten time.Time      `json:"last_written,omitzero"`
 	Limits      []recoverLimit `json:"limits"`
+	Warnings    []string       `json:"warnings,omitempty"`
 }
 
 // recoverLimit reports how much of a limit may be admitted twice.
@@ -98,7 +100,7 @@ type recoverLimit struct {
 func newRecoverReport(r node.RecoverResult, dryRun bool) recoverReport {
 	report := recoverReport{Node: r.Node, DryRun: dryRun, Repeated: r.Repeated,
 		OldCluster: r.OldCluster, Version: r.Version, OldVersion: r.OldVersion,
-		Removed: append([]string{}, r.Removed...), Limits: []recoverLimit{},
+		Removed: append([]string{}, r.Removed...), Limits: []recoverLimit{}, Warnings: r.Warnings,
 		LastIndex: r.LastIndex, LastTerm: r.LastTerm, LastWritten: r.LastWritten.UTC()}
 	if !dryRun || r.Repeated {
 		report.Cluster = r.Cluster
@@ -146,6 +148,9 @@ func (r recoverReport) summary() []string {
 	if r.OldVersion != 0 && r.OldVersion != r.Version {
 		lines = append(lines, fmt.Sprintf("%s the cluster version from %d to %d, which earlier "+
 			"releases cannot run", raise, r.OldVersion, r.Version))
+	}
+	for _, warning := range r.Warnings {
+		lines = append(lines, "warning: "+warning)
 	}
 	last := fmt.Sprintf("The node's last log entry is %d of term %d", r.LastIndex, r.LastTerm)
 	if !r.LastWritten.IsZero() {
