@@ -21,7 +21,6 @@ import (
 
 	"google.golang.org/grpc"
 	grpcbackoff "google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/metadata"
 
 	"github.com/leased-io/leased/client/internal/outage"
 	"github.com/leased-io/leased/internal/cluster/certs"
@@ -82,7 +81,8 @@ type Cluster struct {
 	// seconds to close a connection whose other end reads nothing any more.
 	tasks sync.WaitGroup
 
-	identity identity
+	identity  identity
+	successor successorCheck
 	// reconnecting has the connections that watchReconnect waits for, as keys.
 	reconnecting sync.Map
 
@@ -105,6 +105,7 @@ func NewCluster(config Config) (*Cluster, error) {
 		reconnected: config.Reconnected,
 		detector:    config.Detector,
 		closed:      make(chan struct{}),
+		successor:   successorCheck{lock: make(chan struct{}, 1)},
 		byAddr:      make(map[string]*grpc.ClientConn),
 	}
 	if c.notified == nil {
@@ -201,7 +202,6 @@ func (c *Cluster) dial(addr string) (*grpc.ClientConn, error) {
 		// The last option is the innermost interceptor.
 		share := &streamInterceptor{
 			goUntilClosed: c.goUntilClosed,
-			heard:         func(header metadata.MD) { c.heard(addr, header) },
 			notified:      c.notified,
 			interrupted:   c.interrupted,
 			token:         c.token,
@@ -209,7 +209,8 @@ func (c *Cluster) dial(addr string) (*grpc.ClientConn, error) {
 		opts = append(slices.Clip(opts), grpc.WithChainUnaryInterceptor(share.intercept))
 	}
 	opts = append(slices.Clip(opts), grpc.WithPerRPCCredentials(&c.identity),
-		grpc.WithChainUnaryInterceptor(c.listen(addr)))
+		grpc.WithChainUnaryInterceptor(c.listen(addr)),
+		grpc.WithChainStreamInterceptor(c.listenToStreams(addr)))
 	if c.token != nil {
 		opts = append(opts, grpc.WithPerRPCCredentials(tokenFor{c.token, addr}))
 	}

@@ -62,7 +62,7 @@ var source = sync.OnceValue(func() string {
 func (*identity) RequireTransportSecurity() bool { return false }
 
 // heard notes how an endpoint names its cluster, if it does. It reports whether that is the first
-// cluster that the client hears of, and whether it is another one than the client's.
+// cluster that the client hears of, and whether it is unrelated to the client's.
 func (i *identity) heard(endpoint string, header metadata.MD) (first, other bool) {
 	named := header.Get(wire.ClusterHeader)
 	if len(named) == 0 {
@@ -81,8 +81,7 @@ func (i *identity) heard(endpoint string, header metadata.MD) (first, other bool
 	case named[0] == i.cluster:
 		i.before = cmp.Or(before, i.before)
 	case named[0] == i.before: // a member of the lost cluster, which refuses the client's calls
-	case before == i.cluster: // it was restored or recovered from the client's cluster
-		i.cluster, i.before, i.by = named[0], before, endpoint
+	case before == i.cluster: // a successor of the client's cluster: see followSuccessor
 	default:
 		return false, true
 	}
@@ -107,11 +106,13 @@ func (c *Cluster) ForgetCluster() {
 	c.identity.cluster, c.identity.before, c.identity.by = "", "", ""
 }
 
-// heard notes how an endpoint names its cluster. The first time, the others are asked too.
-func (c *Cluster) heard(endpoint string, header metadata.MD) {
+// heard notes how an endpoint names its cluster. The first time, the others are asked too. It
+// returns an error if the endpoint's response must be discarded.
+func (c *Cluster) heard(endpoint string, header metadata.MD) error {
 	if first, _ := c.identity.heard(endpoint, header); first && len(c.endpoints.configured) > 1 {
 		c.goUntilClosed(c.compareEndpoints)
 	}
+	return c.followSuccessor(endpoint, header)
 }
 
 // listen is the interceptor of single calls to an endpoint.
@@ -121,9 +122,41 @@ func (c *Cluster) listen(endpoint string) grpc.UnaryClientInterceptor {
 	) error {
 		var header metadata.MD
 		err := invoke(ctx, method, req, reply, cc, append(opts, grpc.Header(&header))...)
-		c.heard(endpoint, header)
+		if ctx.Value(probeKey{}) != nil {
+			return err
+		}
+		return cmp.Or(c.heard(endpoint, header), err)
+	}
+}
+
+// listenToStreams is the interceptor of streams to an endpoint.
+func (c *Cluster) listenToStreams(endpoint string) grpc.StreamClientInterceptor {
+	return func(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string,
+		open grpc.Streamer, opts ...grpc.CallOption,
+	) (grpc.ClientStream, error) {
+		stream, err := open(ctx, desc, cc, method, opts...)
+		if err != nil {
+			return nil, err
+		}
+		return checkedStream{stream, sync.OnceValue(func() error {
+			header, _ := stream.Header() // RecvMsg returns the stream's error
+			return c.heard(endpoint, header)
+		})}, nil
+	}
+}
+
+// checkedStream checks the server's cluster before it receives a message.
+type checkedStream struct {
+	grpc.ClientStream
+	check func() error
+}
+
+// RecvMsg receives a message.
+func (s checkedStream) RecvMsg(message any) error {
+	if err := s.check(); err != nil {
 		return err
 	}
+	return s.ClientStream.RecvMsg(message)
 }
 
 // compareEndpoints asks each endpoint for its cluster, once or, if they differ, until they agree.
@@ -156,20 +189,14 @@ func (c *Cluster) askCluster(endpoint string) (wrong string) {
 		return ""
 	}
 	defer c.hangUp(cc)
-	ctx, cancel := context.WithTimeout(context.Background(), c.callTimeout)
+	ctx, cancel := c.probeContext(c.callTimeout)
 	defer cancel()
-	go func() { // it ends with ctx
-		select {
-		case <-c.closed:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
 	var header metadata.MD
 	// The header is all that counts: a server of another cluster refuses the call.
 	_, _ = leasedv1.NewClusterClient(cc).ReadClock(
 		ctx, &leasedv1.ReadClockRequest{}, grpc.Header(&header))
 	if _, other := c.identity.heard(endpoint, header); !other {
+		_ = c.followSuccessor(endpoint, header) // there is no response to discard
 		return ""
 	}
 	c.identity.mu.Lock()

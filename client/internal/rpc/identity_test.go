@@ -101,3 +101,32 @@ func TestEndpointOfTheLostCluster(t *testing.T) {
 		})
 	}
 }
+
+// TestClientsIgnoreARehearsal: one response from a restored or recovered copy moved a client there
+// permanently, although its own cluster was serving at the other endpoints.
+func TestClientsIgnoreARehearsal(t *testing.T) {
+	bubbleOf(t, Config{Unary: true}, 2, func(t *testing.T, f *fake.Cluster, c *Cluster, b *Batcher) {
+		for _, addr := range f.Addrs() {
+			f.Node(addr).SetClusterID("live", "")
+		}
+		if err := open(b); err != nil {
+			t.Fatal(err)
+		}
+		pass(time.Second)
+		f.Node(c.Leader()).SetClusterID("copy", "live")
+		wantErr(t, open(b), ErrUnavailable)
+		for range 3 * electionGrace / time.Second {
+			_ = open(b) // an attempt may go to the copy
+			pass(time.Second)
+		}
+		if got := c.identity.cluster; got != "live" {
+			t.Fatalf("the client belongs to cluster %q", got)
+		}
+		for _, addr := range f.Addrs() {
+			f.Node(addr).SetClusterID("copy", "live")
+		}
+		if err := open(b); err != nil || c.identity.cluster != "copy" {
+			t.Errorf("got %v in cluster %q after the client's cluster was gone", err, c.identity.cluster)
+		}
+	})
+}

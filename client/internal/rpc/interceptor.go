@@ -26,10 +26,9 @@ const unaryFor = time.Minute
 type streamInterceptor struct {
 	// goUntilClosed starts a goroutine that ends with the connection; false: the cluster is closed.
 	goUntilClosed func(func()) bool
-	heard         func(header metadata.MD) // called with what a node says first on a stream
-	notified      func(*leasedv1.Notice)   // called with what a node says without being asked
-	interrupted   func()                   // see Config.Interrupted
-	token         *token                   // nil: the client has none
+	notified      func(*leasedv1.Notice) // called with what a node says without being asked
+	interrupted   func()                 // see Config.Interrupted
+	token         *token                 // nil: the client has none
 
 	mu         sync.Mutex
 	stream     *stream   // the latest; nil: none was opened yet
@@ -115,7 +114,7 @@ func (i *streamInterceptor) open(cc *grpc.ClientConn) *stream {
 		s.token = i.token.now()
 	}
 	run := func() {
-		if s.run(cc, i.heard); s.responded && i.interrupted != nil {
+		if s.run(cc); s.responded && i.interrupted != nil {
 			i.interrupted()
 		}
 	}

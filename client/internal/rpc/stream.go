@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -107,7 +106,7 @@ func (s *stream) unregister(id uint64) {
 }
 
 // run opens the stream on cc, which may have to connect first, and sends calls until it breaks.
-func (s *stream) run(cc *grpc.ClientConn, heard func(metadata.MD)) {
+func (s *stream) run(cc *grpc.ClientConn) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	wire, err := leasedv1.NewLeasesClient(cc).Exchange(ctx)
@@ -116,12 +115,7 @@ func (s *stream) run(cc *grpc.ClientConn, heard func(metadata.MD)) {
 		return
 	}
 	var receiving sync.WaitGroup
-	receiving.Go(func() {
-		if header, err := wire.Header(); err == nil {
-			heard(header)
-		}
-		s.receive(wire)
-	})
+	receiving.Go(func() { s.receive(wire) })
 	defer receiving.Wait()
 	defer cancel()
 	for {
