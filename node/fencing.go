@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,16 +21,27 @@ import (
 )
 
 // The members of a recovered cluster gossip which cluster it replaces. An empty node that was
-// waiting to join that cluster joins the new one. An old member that hears of it stops and does not
-// start again, because a majority of old members would grant the whole budget a second time.
+// waiting to join that cluster joins the new one.
 //
-// So that a needless recovery, such as that of a copy, cannot stop a healthy cluster in this way,
-// the recovered node does not start for the first time while the old cluster has a quorum.
+// A majority of old members that came back would grant the whole budget a second time. But the
+// recovery may be a rehearsal on a copy, and the old cluster the one in production. So gossip never
+// stops a node or deposes a leader. An old member only starts no election, and only while all that
+// it knows fits a real recovery: see electionFence.
+//
+// The recovered node also does not start for the first time while the old cluster has a quorum.
 
 const (
-	// supersededFile marks the data directory of a member of a cluster that a recovery has replaced.
-	// It holds the reason.
+	// supersededFile is how release 0.4.0 marked the data directory of a member of a cluster that a
+	// recovery had replaced. It holds the reason.
 	supersededFile = "superseded"
+	// recoveredAtFile has the wall time of the recovery, in the surviving node's data directory.
+	recoveredAtFile = "recovered-at"
+	// fenceTimeout is how long an old member stays fenced after it last heard of the recovered node.
+	// It covers a restart of that node.
+	fenceTimeout = 30 * time.Second
+	// followDelay is how long an empty node waits for its cluster to add it, before it joins a
+	// recovered one instead. A cluster with a leader adds it much sooner.
+	followDelay = 5 * time.Second
 	// noClusterID stands for a cluster without an id in meta.Replaces.
 	noClusterID = "none"
 	// oldVotersFile has the Raft addresses of the old cluster's voters, from a recovery until the node
@@ -123,16 +135,12 @@ func (i *identity) judgeClusterLocked(m member) error {
 	if m.Cluster != "" && m.Replaces == replacesValue(i.cluster) {
 		disk, in := i.members[m.id]
 		switch {
-		case !i.hasState:
+		case !i.hasState && (i.cluster == "" || time.Since(i.joining) >= followDelay):
 			i.cluster, i.replaces = m.Cluster, m.Replaces
 			i.log.Info("this node joins a recovered cluster", "cluster", i.cluster, "told_by", m.id)
 			return nil
-		case i.cluster != "" || in && disk != raftio.ParseAddress(m.Raft).Disk:
-			select {
-			case i.superseded <- fmt.Sprintf("node %s reports that a recovery has replaced this "+
-				"node's cluster with cluster %s", m.id, shortID(m.Cluster)):
-			default:
-			}
+		case in && m.RecoveredAt != 0 && (i.cluster != "" || disk != raftio.ParseAddress(m.Raft).Disk):
+			i.survivor, i.survivorSeen = m, time.Now()
 		}
 	}
 	if i.replaces != replacesValue(m.Cluster) {
@@ -146,19 +154,71 @@ func (i *identity) judgeClusterLocked(m member) error {
 		return errStale // this may be the survivor, as it was before the recovery
 	}
 	return fmt.Errorf("it is a member of the cluster that a recovery has replaced with cluster %s: "+
-		"stop it, and let it join with an empty data directory", shortID(i.cluster))
+		"stop it, and let it join with an empty data directory; or, if the recovery was a rehearsal, "+
+		"stop the recovered cluster", shortID(i.cluster))
 }
 
-// fence marks the data directory as superseded, and returns the error that ends the node.
-func (d *dataDir) fence(reason string) error {
-	if d.path == "" {
-		return errors.New(reason)
+// recentSurvivor returns the node that a recovery of this cluster was made from, if it was heard of
+// within fenceTimeout.
+func (i *identity) recentSurvivor() (member, bool) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.survivor, time.Since(i.survivorSeen) < fenceTimeout
+}
+
+// electionFence keeps an old member from starting elections beside a recovered cluster.
+type electionFence struct {
+	n *Node
+	// lastEntry is the leader's wall time for the last entry that the node had at its start; zero if
+	// it is unknown.
+	lastEntry time.Time
+	logged    atomic.Bool // the latest result of active
+}
+
+// installFence must run before the node can hear of other nodes.
+func (n *Node) installFence() {
+	f := &electionFence{n: n}
+	var last raft.Log
+	if index, err := n.data.Logs.LastIndex(); err == nil && n.data.Logs.GetLog(index, &last) == nil {
+		f.lastEntry = last.AppendedAt
 	}
-	err := writeDurably(filepath.Join(d.path, supersededFile), reason)
-	return errors.Join(supersededError(d.path, reason), err)
+	n.raft.SuspendElectionsWhile(f.active)
 }
 
-// checkSuperseded returns an error if fence has marked a data directory.
+// active reports whether the node must not start an election. Each of these facts shows that its
+// cluster may be the one in production, and lifts the fence:
+//   - The node has had a leader since it started.
+//   - The cluster has written an entry after the recovery.
+//   - The survivor's original data directory is in use, so the recovery was made from a copy.
+func (f *electionFence) active() bool {
+	survivor, fenced := f.n.identity.recentSurvivor()
+	fenced = fenced && !f.n.hadLeader.Load() && f.lastEntry.UnixMilli() <= survivor.RecoveredAt &&
+		survivor.id != f.n.id && !f.n.members.isAlive(survivor.id)
+	switch was := f.logged.Swap(fenced); {
+	case fenced && !was:
+		f.n.log.Error("a recovery has replaced this node's cluster, so this node starts no election: "+
+			"let it join with an empty data directory; or, if the recovery was a rehearsal, stop the "+
+			"recovered cluster", "recovered_node", survivor.id, "cluster", shortID(survivor.Cluster))
+	case was && !fenced:
+		f.n.log.Info("this node starts elections again")
+	}
+	return fenced
+}
+
+// readRecoveredAt returns meta.RecoveredAt. Without a readable file, old members are not fenced.
+func (d *dataDir) readRecoveredAt() int64 {
+	if d.path == "" {
+		return 0
+	}
+	data, _ := os.ReadFile(filepath.Join(d.path, recoveredAtFile)) // most directories have none
+	at, err := time.Parse(time.RFC3339Nano, strings.TrimSpace(string(data)))
+	if err != nil {
+		return 0
+	}
+	return at.UnixMilli()
+}
+
+// checkSuperseded returns an error if a data directory has supersededFile.
 func checkSuperseded(dir string) error {
 	path := filepath.Join(dir, supersededFile)
 	if _, err := os.Stat(path); err != nil {
@@ -168,10 +228,6 @@ func checkSuperseded(dir string) error {
 	if err != nil {
 		return err
 	}
-	return supersededError(dir, strings.TrimSpace(string(reason)))
-}
-
-func supersededError(dir, reason string) error {
 	return fmt.Errorf("%s: let this node join with an empty data directory; or, if the recovered "+
-		"cluster is stopped permanently, delete %s", reason, filepath.Join(dir, supersededFile))
+		"cluster is stopped permanently, delete %s", strings.TrimSpace(string(reason)), path)
 }

@@ -1,12 +1,18 @@
 package node
 
 import (
+	"context"
+	"encoding/json"
 	"errors"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -25,7 +31,7 @@ func TestJudgeAcrossRecovery(t *testing.T) {
 			return i
 		}
 		gossiped := member{id: "n1", meta: meta{Raft: "new@n1:1", HasState: true, Cluster: recovered,
-			Replaces: replacesValue(lost)}}
+			Replaces: replacesValue(lost), RecoveredAt: 1}}
 		survivor := node("n1", recovered, raft.Server{ID: "n1", Address: "new@n1:1"})
 		survivor.learnReplaced(gossiped.Replaces)
 		for _, c := range []struct {
@@ -42,16 +48,20 @@ func TestJudgeAcrossRecovery(t *testing.T) {
 			}
 		}
 		waiting := node("n2", lost)
+		if err := waiting.judge(gossiped); lost != "" && (err == nil || waiting.cluster != lost) {
+			t.Errorf("a node that is joining its cluster follows a rehearsal at once: %v", err)
+		}
+		waiting.joining = waiting.joining.Add(-followDelay)
 		if err := waiting.judge(gossiped); err != nil || waiting.cluster != recovered {
 			t.Errorf("lost %q: a waiting node joins %q: %v", lost, waiting.cluster, err)
 		}
 		old := node("n2", lost, raft.Server{ID: "n1", Address: "old@n1:1"})
 		if err := old.judge(gossiped); err == nil || errors.Is(err, errStale) ||
-			len(old.superseded) == 0 {
-			t.Errorf("lost %q: an old member goes on: %v", lost, err)
+			old.survivorSeen.IsZero() {
+			t.Errorf("lost %q: an old member ignores the recovery: %v", lost, err)
 		}
 		stranger := node("n2", strings.Repeat("c", fsm.ClusterIDLen), raft.Server{ID: "n1"})
-		if err := stranger.judge(gossiped); err == nil || len(stranger.superseded) > 0 {
+		if err := stranger.judge(gossiped); err == nil || !stranger.survivorSeen.IsZero() {
 			t.Errorf("lost %q: a member of another cluster stops or merges: %v", lost, err)
 		}
 	}
@@ -87,4 +97,103 @@ func TestRecoveredCopyDoesNotStart(t *testing.T) {
 	startLocal(t, cfg)
 	copied.BootstrapExpect, copied.Join = 1, nil
 	clientOf(t, startLocal(t, copied)).used("b")
+}
+
+// startRecovered starts a recovered directory on a Raft network of its own. The cluster's nodes hear
+// its gossip, although one of them may have the same id. It returns a function that stops it.
+func startRecovered(c *virtualCluster, dir string) (stop func()) {
+	c.t.Helper()
+	mustRecover(c.t, dir)
+	own := startFounders(c.t, 1, NewDirectory(), func(cfg *Config) {
+		cfg.Stores, cfg.DataDir = nil, dir
+	})
+	gossiped := member{id: "n1", meta: own.leader("").finder.self()}
+	ctx, cancel := context.WithCancel(c.t.Context())
+	go every(ctx, 100*time.Millisecond, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for _, n := range c.nodes {
+			_ = n.identity.judge(gossiped) // as gossip does, which then drops the record
+		}
+	})
+	return cancel
+}
+
+func (c *virtualCluster) restart(ids ...string) {
+	for _, id := range slices.Sorted(maps.Keys(c.nodes)) {
+		c.kill(id)
+	}
+	for _, id := range ids {
+		c.start(id)
+	}
+}
+
+// TestRehearsalStopsNothing: the nodes in production exited when they heard of a recovered copy. They
+// must keep electing leaders, also without the node that was copied.
+func TestRehearsalStopsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dir := startOnDisks(t, LogStoreWAL)
+		c.kill("n1")
+		h := openHolder(t, c.leader(""), 100)
+		c.converged()
+		startRecovered(c, dir("n1"))
+		pass(time.Second)
+		c.cut("n2")
+		pass(2 * time.Second)
+		c.heal("n2")
+		propose(t, c.leader(""), h.ask(1)) // they have had a leader
+		c.converged()
+		c.restart("n2", "n3")
+		propose(t, c.leader(""), h.ask(1)) // they have an entry from after the recovery
+	})
+}
+
+// TestOldMembersAreFenced: members that were down during a recovery elect no leader, until the
+// recovered cluster is gone, or the original of the recovered directory shows that it was a copy.
+func TestOldMembersAreFenced(t *testing.T) {
+	for _, original := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c, dir := startOnDisks(t, LogStoreWAL)
+			c.kill("n1")
+			openHolder(t, c.leader(""), 100) // so that n1 cannot win an election
+			c.converged()
+			c.restart()
+			if err := os.CopyFS(dir("copy"), os.DirFS(dir("n1"))); err != nil {
+				t.Fatal(err)
+			}
+			stop := startRecovered(c, dir("copy"))
+			c.restart("n2", "n3")
+			pass(fenceTimeout + 5*time.Second)
+			if c.nodes["n2"].hadLeader.Load() || c.nodes["n3"].hadLeader.Load() {
+				t.Fatal("the old members have elected a leader")
+			}
+			if original {
+				c.start("n1")
+			} else {
+				stop()
+				pass(fenceTimeout)
+			}
+			c.leader("")
+		})
+	}
+}
+
+// TestRecoveryIsHiddenFromRelease040: nodes of that release exit if the key "o" names their cluster.
+func TestRecoveryIsHiddenFromRelease040(t *testing.T) {
+	data, err := json.Marshal(meta{Replaces: "aaaaaaaa", RecoveredAt: 1})
+	if err != nil || strings.Contains(string(data), `"o"`) {
+		t.Errorf("got %s, %v", data, err)
+	}
+}
+
+// TestSupersededDirectoryDoesNotStart covers a member that release 0.4.0 has fenced.
+func TestSupersededDirectoryDoesNotStart(t *testing.T) {
+	cfg := localConfig(t, "n1")
+	startLocal(t, cfg).Kill()
+	if err := writeDurably(filepath.Join(cfg.DataDir, supersededFile), "the reason"); err != nil {
+		t.Fatal(err)
+	}
+	_, again := Recover(cfg.DataDir, RecoverOptions{})
+	wantError(t, "start", startError(t, cfg), "the reason", supersededFile)
+	wantError(t, "recover", again, "the reason", supersededFile)
 }

@@ -24,8 +24,11 @@ type meta struct {
 	// Cluster is the id of the cluster that the server belongs to, or joins; empty until it is known.
 	Cluster string `json:"c,omitempty"`
 	// Replaces is set in a recovered cluster. It is the shortID of the cluster that was lost, or
-	// noClusterID: see fencing.go.
-	Replaces string `json:"o,omitempty"`
+	// noClusterID: see fencing.go. Its key must never be "o", on which nodes of release 0.4.0 exit.
+	Replaces string `json:"f,omitempty"`
+	// RecoveredAt is set by the node that the cluster was recovered from. It is the wall time of the
+	// recovery, in Unix milliseconds.
+	RecoveredAt int64 `json:"t,omitempty"`
 	// Starts counts how often its disk was started: see identity. The first release does not count.
 	Starts uint64 `json:"n,omitempty"`
 }
@@ -79,7 +82,7 @@ func (n *Node) startFinder(ctx context.Context) (err error) {
 		Starts:   n.identity.starts,
 	}
 	self.Cluster, _ = n.identity.clusterIDs()
-	self.Replaces = n.replacedCluster()
+	self.Replaces, self.RecoveredAt = n.replacedCluster(), n.data.readRecoveredAt()
 	n.identity.learnReplaced(self.Replaces)
 	switch {
 	case n.cfg.ListenGossip != "":

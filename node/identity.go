@@ -48,15 +48,17 @@ type identity struct {
 	log  *slog.Logger
 	// peersChanged has a value after peers has changed. Size 1: further ones are dropped.
 	peersChanged chan struct{}
-	// superseded has the reason once a recovery is known to have replaced this node's cluster. Size 1:
-	// further ones are dropped.
-	superseded chan string
 
 	mu sync.Mutex
 	// cluster is the cluster's id, and before that of the cluster that it was restored from. Both are
 	// empty until they are known.
 	cluster, before string
 	replaces        string // see meta.Replaces
+	// joining is when this node started or, without state, first heard of its cluster.
+	joining time.Time
+	// survivor is the node of a recovered cluster that replaces this one, as of survivorSeen.
+	survivor     member
+	survivorSeen time.Time
 	// hasState: this node has a log. Without one it belongs to the first cluster that it hears of.
 	hasState bool
 	members  map[string]string // the configuration's servers: the disk by id; "" if it names none
@@ -89,7 +91,7 @@ func newIdentity(id string, d *dataDir, life string, log *slog.Logger) *identity
 		id: id, disk: d.disk, life: life, starts: d.starts, cluster: d.cluster, log: log,
 		members: map[string]string{}, known: map[string]start{}, copies: map[string]bool{},
 		refused: map[string]refused{}, peers: map[string]member{}, peersChanged: make(chan struct{}, 1),
-		superseded: make(chan string, 1),
+		joining: time.Now(),
 	}
 	for _, k := range d.known {
 		i.known[raftio.ParseAddress(k.Raft).Disk] = k.start
@@ -200,7 +202,7 @@ func (i *identity) judgeLocked(m member) error {
 			"%s, or the host in %s and %s", address, flagAdvertise, flagAPI, flagRaft)
 	}
 	if i.cluster == "" && !i.hasState && m.Cluster != "" {
-		i.cluster, i.replaces = m.Cluster, m.Replaces
+		i.cluster, i.replaces, i.joining = m.Cluster, m.Replaces, time.Now()
 		i.log.Info("this node belongs to a cluster", "cluster", i.cluster, "told_by", m.id)
 	}
 	return nil

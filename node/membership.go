@@ -355,6 +355,13 @@ func (m *membership) apiOf(id string) string {
 	return m.known[id].API
 }
 
+// isAlive reports whether a server of this cluster was running at the last look.
+func (m *membership) isAlive(id string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.alive[id]
+}
+
 // lifeOf returns the life that a member is in, as far as is known.
 func (m *membership) lifeOf(id string) string {
 	m.mu.Lock()

@@ -211,6 +211,10 @@ func (r *recovery) steps(stores *raftio.Stores) []func() error {
 			if err := writeOldVoters(r.dir, r.oldServers); err != nil {
 				return err
 			}
+			now := time.Now().UTC().Format(time.RFC3339Nano)
+			if err := writeDurably(path(recoveredAtFile), now); err != nil {
+				return err
+			}
 			return stores.WriteSnapshot(r.state, r.end)
 		},
 		stores.DeleteLog,

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -130,38 +129,6 @@ func testRecoverChangesNothing(t *testing.T, store string) {
 		check(dir("n2"), RecoverOptions{}, "raft.db")
 		check(dir("n4"), RecoverOptions{}, "has no data of a cluster")
 		check(t.TempDir(), RecoverOptions{}, "holds no node's data")
-	})
-}
-
-// TestOldMajorityStops: the two other members were only partitioned, and still have a leader. They
-// stop once they hear of the recovery, and do not start again.
-func TestOldMajorityStops(t *testing.T) { eachLogStore(t, testOldMajorityStops) }
-
-func testOldMajorityStops(t *testing.T, store string) {
-	synctest.Test(t, func(t *testing.T) {
-		c, dir := startOnDisks(t, store)
-		c.kill("n1")
-		c.leader("")
-		mustRecover(t, dir("n1"))
-		c.dir.Cut("n1")
-		recovered := c.start("n1")
-		c.cut("n1")
-		pass(5 * time.Second)
-		c.dir.Heal("n1")
-		for _, id := range []string{"n2", "n3"} {
-			old := c.nodes[id]
-			<-old.Done()
-			_, restart := Start(t.Context(), old.cfg)
-			_, again := Recover(dir(id), RecoverOptions{})
-			for _, err := range []error{old.Err(), restart, again} {
-				if err == nil || !strings.Contains(err.Error(), "a recovery has replaced") {
-					t.Errorf("%s: got %v, want an error that names the recovery", id, err)
-				}
-			}
-		}
-		if servers := recovered.members.configuration(); !recovered.IsLeader() || len(servers) != 1 {
-			t.Errorf("the recovered cluster has the members %v", servers)
-		}
 	})
 }
 

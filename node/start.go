@@ -217,6 +217,7 @@ func (n *Node) startRaft(context.Context) (err error) {
 	n.members = newMembership(n.identity, n.cfg, n.leadership, n.network, n.data, n.log)
 	n.members.onLook, n.members.rules, n.members.clusterIDs = n.leaderNews.wake, n.rules, n.clusterIDs
 	n.members.confirm, n.members.record = n.reader.confirm, n.recordCluster
+	n.installFence()
 	// Before others are heard of: a server without state belongs to the first cluster that it hears
 	// of.
 	founded := n.raft.LastIndex() > 0 || n.cfg.BootstrapExpect == 1
@@ -314,8 +315,6 @@ func (n *Node) serve() {
 			n.fail(err)
 		case err := <-n.leadership.transfers.stuck:
 			n.fail(err)
-		case reason := <-n.identity.superseded:
-			n.fail(n.data.fence(reason))
 		case <-n.fsm.Stopped():
 			n.fail(n.fsm.Err())
 		case <-n.stopFollow: // the node ends anyway

@@ -23,6 +23,8 @@ type guardedTransport struct {
 	// resigned is the latest term in which this server has resigned; 0: none.
 	resigned atomic.Uint64
 	probes   sync.WaitGroup // outgoing disk probes
+	// suspended, unless it is nil, reports whether this server must not ask for votes.
+	suspended atomic.Pointer[func() bool]
 }
 
 var (
@@ -90,13 +92,36 @@ func (p *guardedPipeline) AppendEntries(
 	return p.AppendPipeline.AppendEntries(args, resp)
 }
 
+// SuspendElectionsWhile makes this server lose its own elections while suspended reports true. It
+// still votes and follows a leader. suspended is called concurrently, and must not block.
+func (r *Raft) SuspendElectionsWhile(suspended func() bool) {
+	r.transport.suspended.Store(&suspended)
+}
+
+func (t *guardedTransport) isSuspended() bool {
+	suspended := t.suspended.Load()
+	return suspended != nil && (*suspended)()
+}
+
+// RequestPreVote asks whether a server would vote for this one.
+func (t *guardedTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddress,
+	args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
+	if t.isSuspended() {
+		return nil // resp is a rejection
+	}
+	return t.Transport.RequestPreVote(id, to, args, resp)
+}
+
 // RequestVote requests a vote. A voter with a slow disk may need longer than the transport's
 // timeout to store it, so a request that timed out is repeated while the election lasts. A voter
 // grants a repeated request again.
 func (t *guardedTransport) RequestVote(id raft.ServerID, to raft.ServerAddress,
 	args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
 ) error {
-	<-t.started
+	if <-t.started; t.isSuspended() {
+		return nil // resp is a rejection
+	}
 	for began := time.Now(); ; {
 		attempt := time.Now()
 		err := t.Transport.RequestVote(id, to, args, resp)
