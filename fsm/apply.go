@@ -35,6 +35,7 @@ func (s *State) Apply(index, term uint64, e Entry) []Result {
 	s.index, s.term, s.revised, s.freed, s.low, s.upgraded =
 		index, term, s.revised[:0], s.freed[:0], s.low[:0], false
 	s.audited = nil // not reused, because the node retains the previous slice
+	s.leapAnnounced, s.leapApplied = false, false
 	var results []Result
 	switch {
 	case e.Open:
@@ -51,6 +52,9 @@ func (s *State) Apply(index, term uint64, e Entry) []Result {
 		results = make([]Result, len(e.Commands))
 		for i := range e.Commands {
 			results[i] = s.applyAndAudit(i, &e.Commands[i])
+			if s.calendar.LeapDue(s.t) { // the command has announced it, or ended the last lease
+				s.advance(s.t)
+			}
 		}
 		s.usage.Evict()
 	}
@@ -81,7 +85,7 @@ func rejectStaleEpoch(commands []Command) []Result {
 func (s *State) advance(stamp budget.Instant) {
 	before := s.t
 	s.t = max(s.t, stamp)
-	s.emitCalendar(s.calendar.Advance(before, s.t))
+	s.advanceCalendar(before)
 	s.ledger.Roll(s.t)
 	s.expireSessions()
 	s.batches.Expire(s.t, s.bounds.expired)

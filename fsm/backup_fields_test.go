@@ -46,7 +46,7 @@ var leftOut = map[string]string{
 		header.Index header.Term header.Entries header.Digest header.Rules header.Recovered
 		Snapshot.Cluster`,
 	"the new cluster has its own clocks, and a backup has durations": `header.T header.Calendar
-		receipt.At LimitItem.Created Account.At Account.Parts`,
+		LimitItem.Rebase receipt.At LimitItem.Created Account.At Account.Parts`,
 	"leases and reservations end with the old cluster, and count as used": `header.Sessions
 		header.Reserved Image.sessions Image.reservations LimitItem.WrittenOff LimitItem.TimedUntil
 		LimitItem.TablesUntil Account.Ticked offset.Uncancelled offset.LastLease offset.Shared

@@ -120,6 +120,9 @@ func (s *State) takeOver(c *TakeOver) Result {
 	if len(c.Access) > 0 {
 		s.access = newAccessItem(s.access.Revision+1, c.Access)
 	}
+	if s.version.has(featureCountedLeases) {
+		s.assumeLostLeases()
+	}
 	s.emitTakeOver()
 	return Result{Code: CodeDone, Changed: true}
 }

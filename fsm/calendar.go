@@ -7,23 +7,27 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/calendar"
+	"github.com/leased-io/leased/fsm/internal/ledger"
 )
 
 // SetCalendar corrects the calendar clock, or stores the rules of a time zone. Exactly one of Leap,
-// Slow and Zone is set. The leader chooses the correction; the state machine only checks that it is
-// safe, by the rules K1 to K6 of CalendarLeap.tla.
+// Slow, Rewind and Zone is set. The leader chooses the correction; the state machine only checks
+// that it is safe, by the rules K1 to K8 of CalendarLeap.tla.
 type SetCalendar struct {
 	// Revision is the calendar's revision that the correction is based on. The correction is refused
 	// if the calendar has changed since then: a leap whose outcome is unknown must not be made twice.
 	Revision uint64 `cbor:"1,keyasint,omitempty"`
-	// Leap is how much calendar time advances. It does so MaxAlignedLease of cluster time from now
-	// or after the last extended lease, whichever is later (K2). If the calendar was never set, it
-	// does so at once, since nothing is leased by it yet.
+	// Leap is how much calendar time advances. It does so when no lease of an aligned limit is
+	// outstanding (K2), which may be before the next command. It replaces an announced leap or rewind.
+	// Before version 9, it waits for at least MaxAlignedLease, and cannot replace another.
 	Leap time.Duration `cbor:"2,keyasint,omitempty"`
 	// Slow is how much calendar time falls back, by running at half speed for a while. It replaces
 	// what is left of an earlier slow-down.
 	Slow time.Duration `cbor:"3,keyasint,omitempty"`
 	Zone *ZoneRules    `cbor:"4,keyasint,omitempty"`
+	// Rewind is how much calendar time steps back, since version 9. It waits like a leap. Each aligned
+	// limit keeps its window's number and usage, and the window ends by the new calendar time (K8).
+	Rewind time.Duration `cbor:"5,keyasint,omitempty"`
 }
 
 type (
@@ -51,7 +55,11 @@ func (c SetCalendar) invalidReason() string {
 		}
 	}
 	switch {
-	case numSet != 1:
+	case c.Rewind < 0:
+		return fmt.Sprintf("calendar.rewind: is %d, must be at least 1", c.Rewind)
+	case c.Rewind > 0 && numSet > 0:
+		return "calendar.rewind: is set with leap, slow or zone, must be set alone"
+	case c.Rewind == 0 && numSet != 1:
 		return fmt.Sprintf("calendar: %d of leap, slow and zone are set, must be 1", numSet)
 	case c.Leap < 0:
 		return fmt.Sprintf("calendar.leap: is %d, must be at least 1", c.Leap)
@@ -72,16 +80,63 @@ func (s *State) setCalendar(c *SetCalendar) Result {
 	if c.Zone != nil {
 		return s.putZone(c.Zone)
 	}
-	ev, err := s.calendar.Correct(s.t, c.Revision, c.Leap, c.Slow)
+	ev, err := s.calendar.Correct(s.t, c.Revision, c.Leap-c.Rewind, c.Slow)
 	if err != nil {
 		return Result{Code: CodeCalendar, Detail: err.Error()}
 	}
 	if ev.Kind == calendar.LeapAnnounced {
-		s.calendar.PostponeLeap(s.ledger.ExtendedUntil()) // K2
+		s.calendar.ScheduleLeap(s.t, s.ledger.ExtendedUntil()) // K2
+		s.ledger.EndExtendedLeases(s.calendar.LeapAt())
+		s.leapAnnounced = true
 	}
 	s.emitCalendar(ev)
 	return Result{Code: CodeDone, Changed: true}
 }
+
+// advanceCalendar moves the calendar from cluster time before to T, and applies a leap that is due.
+func (s *State) advanceCalendar(before budget.Instant) {
+	if s.calendar.BringLeapForward(s.t) {
+		s.ledger.EndExtendedLeases(s.t)
+	}
+	if s.calendar.LeapDue(s.t) {
+		s.ledger.PrepareLeap()
+		s.leapApplied = true
+	}
+	s.emitCalendar(s.calendar.Advance(before, s.t))
+}
+
+// countLease makes leaps wait for a lease that was just granted to a session. A session is counted
+// once for each limit, until the latest expiry of its leases.
+func (s *State) countLease(ss *session, l *ledger.Limit, held *ledger.Lease, ttl time.Duration) {
+	deadline := l.CountLease(ttl)
+	if deadline == 0 {
+		return
+	}
+	if ss.reserves { // its records are rebuilt from its leases
+		held.Deadline = deadline
+	}
+	rec := ss.limitRecord(l.Serial())
+	s.calendar.ReleaseLease(min(rec.Deadline, deadline))
+	rec.Deadline = max(rec.Deadline, deadline)
+}
+
+// releaseLeases tells the calendar that a session spends none of its leases of a limit any more.
+// The record may be nil.
+func (s *State) releaseLeases(rec *limitRecord) {
+	if rec != nil {
+		s.calendar.ReleaseLease(rec.Deadline)
+		rec.Deadline = 0
+	}
+}
+
+// assumeLostLeases makes leaps wait for the leases of the cluster that this one replaces.
+func (s *State) assumeLostLeases() {
+	s.calendar.AssumeLeases(s.t, s.t.Add(budget.MaxAlignedLease))
+}
+
+// NextLeap returns when the announced leap or rewind is due, or 0 if there is none. The first entry
+// at or after that time applies it.
+func (s *State) NextLeap() budget.Instant { return s.calendar.NextLeap() }
 
 // putZone stores the rules of a time zone. New rules may change windows that have not begun. They
 // must not change a current window, because leases last until its end.

@@ -102,7 +102,8 @@ func describeCalendar(emit trace.Sink, c *calendar.Item) {
 		emit(zoneEvent(&c.Zones[i]))
 	}
 	if c.Set {
-		emit(trace.Event{Kind: trace.KindSlow, Off: int64(c.Off), By: int64(c.Slowed)})
+		emit(trace.Event{Kind: trace.KindSlow, Off: int64(c.Off), By: int64(c.Slowed),
+			Until: int64(c.Rewound.At), Expires: int64(c.Rewound.From)})
 	}
 	if c.Leap != nil {
 		emit(trace.Event{Kind: trace.KindLeap, Until: int64(c.Leap.At), By: int64(c.Leap.By)})

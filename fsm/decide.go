@@ -134,6 +134,9 @@ func (s *State) refundCharge(id lease.SessionID, b *batches.Batch, c batches.Cha
 
 // confirmBatch ends the timed charges of a batch whose client admits no more requests on it.
 func (s *State) confirmBatch(id lease.SessionID, b *batches.Batch) {
+	for i := range b.Terms {
+		s.calendar.ReleaseLease(b.Terms[i].Deadline)
+	}
 	if !s.shortens(b) {
 		return
 	}

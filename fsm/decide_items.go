@@ -327,7 +327,7 @@ func (d *decider) addTerms(l *batchLimit, hour usage.Hour) {
 	} else {
 		l.Terms.ID = d.terms[0].ID
 	}
-	l.Terms.Hour = hour
+	l.Terms.Hour, l.Terms.Deadline = hour, l.CountLease(l.TTL)
 	l.terms, d.terms = len(d.terms), append(d.terms, l.Terms)
 }
 

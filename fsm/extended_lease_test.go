@@ -10,8 +10,15 @@ import (
 
 // extendedWorld has a regional budget with one aligned limit, whose hour ends in 30 minutes.
 func extendedWorld(t *testing.T, survive time.Duration) *usageWorld {
-	return newUsageWorld(t, calendarCommand(SetCalendar{Leap: time.Duration(usageStart.UnixNano())}),
-		putSurviving(survive, aligned("hour", "", 10)))
+	return extendedWorldAt(t, LatestVersion, survive)
+}
+
+func extendedWorldAt(t *testing.T, v Version, survive time.Duration) *usageWorld {
+	w := &usageWorld{replicas: openReplicas(t), t: t}
+	w.do(upgradeTo(v))
+	w.do(calendarCommand(SetCalendar{Leap: time.Duration(usageStart.UnixNano())}))
+	w.do(putSurviving(survive, aligned("hour", "", 10)))
+	return w
 }
 
 // acquireFor requests n credits of one limit for ttl, in a new session.
@@ -33,7 +40,7 @@ func TestExtendedLeaseEndsWithinItsWindow(t *testing.T) {
 		"leap beyond the end":  {3 * m, 0, 40 * m, 5 * m, m},
 		"leap in a later hour": {3 * m, 30*m - m/2, m, 5 * m, m / 2},
 	} {
-		w := extendedWorld(t, c.survive)
+		w := extendedWorldAt(t, version8, c.survive)
 		if w.pass(c.at); c.leap > 0 {
 			w.do(correct(w.replicas, SetCalendar{Leap: c.leap}))
 		}
@@ -43,12 +50,26 @@ func TestExtendedLeaseEndsWithinItsWindow(t *testing.T) {
 	}
 }
 
+func TestExtendedLeaseEndsAtTheTrueEndOrARewind(t *testing.T) {
+	const m = time.Minute
+	for correction, want := range map[SetCalendar]time.Duration{
+		{Leap: m}: 5 * m, {Leap: 27 * m}: 3 * m, {Leap: 30*m - m/2}: m / 2, {Rewind: time.Hour}: m,
+	} {
+		w := extendedWorld(t, 3*m)
+		w.acquireFor(m, 1)
+		w.do(correct(w.replicas, correction))
+		if got := w.acquireFor(5*m, 1).Grants[0].TTL; got != want {
+			t.Errorf("%+v: got TTL %s, want %s", correction, got, want)
+		}
+	}
+}
+
 func TestLeapWaitsForExtendedLeases(t *testing.T) {
 	w := extendedWorld(t, budget.MaxSurvive)
 	w.acquireFor(budget.MaxRegionalLease, 1)
 	w.do(put("b", aligned("hour", "", 10))) // the lease outlasts the regional settings
 	w.pass(time.Minute)
-	for _, want := range []time.Duration{4 * time.Minute, budget.MaxAlignedLease} {
+	for _, want := range []time.Duration{4 * time.Minute, 0} {
 		w.do(correct(w.replicas, SetCalendar{Leap: time.Hour}))
 		if got := w.a.CalendarAt(w.now).LeapIn; got != want {
 			t.Errorf("got a leap in %s, want %s", got, want)

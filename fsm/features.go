@@ -88,6 +88,10 @@ const (
 
 	featureAdoptByZone          = feature(version8) // a blocked limit keeps its own amount
 	featureUnambiguousOverrides = feature(version8) // an edit cannot make an override ambiguous
+
+	// Version 9.
+	featureCountedLeases = feature(version9) // leaps wait only for outstanding leases: calendar.go
+	featureRewind        = feature(version9) // calendar time can step back: SetCalendar.Rewind
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
@@ -282,6 +286,9 @@ var gates = []gate{
 		subject: "reserve.honors_shadow_mode",
 		isSet:   func(c Command) bool { return c.Reserve != nil && c.Reserve.HonorsShadowMode },
 		strip:   func(c Command) { c.Reserve.HonorsShadowMode = false }},
+
+	{field: "Calendar.Rewind", feature: featureRewind, subject: "calendar.rewind",
+		isSet: func(c Command) bool { return c.Calendar != nil && c.Calendar.Rewind != 0 }},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

@@ -126,6 +126,8 @@ func gatedCommands() map[string]Command {
 		"Resume":          resumeUsage,
 		"Load.Batch":      importOf(backup.Batch{Ledger: backup.Ledger{Until: 1}}),
 
+		"Calendar.Rewind": calendarCommand(SetCalendar{Revision: 1, Rewind: time.Hour}),
+
 		"Shadow": {Shadow: &shadow.Report{Seq: 1}},
 		"Spend":  {Spend: &spend.Report{Seq: 1}},
 		"Decide": {Decide: &direct.Batch{Sessions: []direct.Session{{ID: 1, Revision: 1}}}},
@@ -140,6 +142,8 @@ func gateTestState(v Version, field string, c Command) (Result, string) {
 	switch {
 	case strings.HasPrefix(field, "Load"):
 		s.applyAt(0, gatedCommands()["TakeOver.Staged"])
+	case field == "Calendar.Rewind":
+		s.applyAt(0, calendarCommand(SetCalendar{Leap: time.Duration(usageStart.UnixNano())}))
 	case field == "Resume":
 		s.applyAt(0, gatedCommands()["TakeOver.Staged"], finishStaged)
 	case !strings.HasPrefix(field, "TakeOver"):

@@ -69,7 +69,7 @@ func (s *State) countHolder(ss *session, sc *scope, l *ledger.Limit, key string)
 	}
 	var newHolder ledger.Holder
 	if rec.Window != l.Window() {
-		rec.Window, rec.Charged = l.Window(), 0
+		rec.Window, rec.Charged = l.Window(), s.heldInWindow(ss, l)
 		if !ss.reserves { // a reservation makes one request, for exactly what it needs
 			newHolder = ss
 		}
@@ -186,6 +186,7 @@ func (s *State) grant(ss *session, sc *scope, r *lease.Request) []lease.Grant {
 		if held.Hour != 0 {
 			ss.addMetered(l, held.Hour, amount)
 		}
+		s.countLease(ss, l, &held, g.TTL)
 		grants = append(grants, g)
 		s.addLease(ss, held)
 		s.emitGrant(ss, r.Seq, l, key, g, renewed, lr.Keep)

@@ -48,7 +48,7 @@ func (s *State) applyReturns(
 		l.Return(key, ss, &ss.Leases[idx], r.Amount, s.retainedAmount(held, r))
 		s.removeLeaseIfEmpty(ss, idx)
 		if s.version.has(featureRetiredLimits) && held.Window == l.Window() && !held.Timed() {
-			ss.recordCharge(l, -r.Amount)
+			s.recordReturn(ss, l, r.Amount)
 		}
 		s.meterReturn(ss, l, key, held, r.Amount)
 		taken[i] = r.Amount

@@ -59,6 +59,9 @@ func (s *State) newLedger() *ledger.Ledger {
 // setVersion activates the rules of cluster version v.
 func (s *State) setVersion(v Version) {
 	s.version = v
+	if v.has(featureCountedLeases) {
+		s.calendar.TrackLeases()
+	}
 	s.ledger.SetRules(ledger.Rules{
 		RetiredLimits:    v.has(featureRetiredLimits),
 		RetryGuess:       v.has(featureRetryGuess),

@@ -167,6 +167,9 @@ func (f *FSM) Apply(log *raft.Log) any {
 	}
 	applied, changed := f.apply(log, e)
 	f.watches.Notify(changed.revised)
+	if changed.leapAnnounced {
+		f.watches.Wake()
+	}
 	f.waitlist.applied(&e, applied.Results, &changed)
 	return applied
 }
@@ -176,6 +179,8 @@ type effects struct {
 	revised []string // the budgets that have changed
 	// freed has the accounts that credits were returned to, and low those that have run low.
 	freed, low []unreplicated.AccountID
+	// leapAnnounced and leapApplied are as in State.
+	leapAnnounced, leapApplied bool
 }
 
 func (f *FSM) apply(log *raft.Log, e Entry) (Applied, effects) {
@@ -190,7 +195,8 @@ func (f *FSM) apply(log *raft.Log, e Entry) (Applied, effects) {
 	if f.checkpoints != nil && f.checkpoints.CheckpointDue() {
 		f.checkpoints.Checkpoint(f.state.Freeze().Checkpoint())
 	}
-	changed := effects{revised: f.state.revised, freed: f.state.freed}
+	changed := effects{revised: f.state.revised, freed: f.state.freed,
+		leapAnnounced: f.state.leapAnnounced, leapApplied: f.state.leapApplied}
 	if f.waitlist.queues.HasSpares() {
 		changed.low = append(f.state.lowAccounts(e.Commands, results), f.state.low...)
 	}

@@ -73,7 +73,9 @@ func (w *world) correctCalendar() {
 	switch {
 	case !calendar.Set:
 		w.setCalendar()
-	case w.oneIn(2):
+	case w.oneIn(4):
+		w.batch(fsm.Command{Calendar: &fsm.SetCalendar{Revision: calendar.Revision, Rewind: by}})
+	case !w.oneIn(3):
 		w.batch(fsm.Command{Calendar: &fsm.SetCalendar{Revision: calendar.Revision, Leap: by}})
 	default:
 		w.batch(fsm.Command{Calendar: &fsm.SetCalendar{Revision: calendar.Revision, Slow: by}})

@@ -85,6 +85,9 @@ func (s *State) recoverCluster(r Recover) {
 		s.Apply(s.index+1, s.term, Entry{Epoch: s.epoch, Stamp: s.t, Commands: []Command{c}})
 	}
 	s.Apply(r.LastIndex+1, r.LastTerm, Entry{Open: true})
+	if s.calendar.IsSet() { // before the upgrade, which may apply an announced leap
+		s.assumeLostLeases()
+	}
 	apply(Command{Upgrade: &Upgrade{Version: LatestVersion, Cluster: r.Cluster}})
 
 	s.cluster = r.Cluster

@@ -105,7 +105,7 @@ func (r *reservation) session() *session {
 		ss.Key, ss.Labels = key, nil
 	}
 	for _, h := range ss.Leases {
-		m := limitRecord{Limit: h.Limit, Window: h.Window}
+		m := limitRecord{Limit: h.Limit, Window: h.Window, Deadline: h.Deadline}
 		if !h.Timed() {
 			m.Charged = h.Amount
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm/internal/calendar"
 	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/fsm/internal/usage"
 	"github.com/leased-io/leased/lease"
@@ -73,6 +74,8 @@ type limitRecord struct {
 	Hour    usage.Hour     `cbor:"5,keyasint,omitempty"`
 	// Parts says that the session has held parts of the limit.
 	Parts bool `cbor:"6,keyasint,omitempty"`
+	// Deadline is until when calendar leaps wait for the session's leases, or 0: see countLease.
+	Deadline calendar.Deadline `cbor:"7,keyasint,omitempty"`
 	// row is where the session's account was in the limit's table: see ledger.Limit.Hint.
 	row int32
 }

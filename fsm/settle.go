@@ -31,6 +31,29 @@ func (ss *session) recordCharge(l *ledger.Limit, n budget.Credits) {
 	}
 }
 
+// recordReturn records that a session has returned n credits of a limit's current window. A holder
+// may spend the rest of a lease that it returns in part, so only a complete return ends its leases.
+func (s *State) recordReturn(ss *session, l *ledger.Limit, n budget.Credits) {
+	ss.recordCharge(l, -n)
+	if rec := ss.limitRecord(l.Serial()); rec != nil && rec.Charged == 0 {
+		s.releaseLeases(rec)
+	}
+}
+
+// heldInWindow returns what a session can return to the current window of an aligned limit. It is
+// the initial charge of a record, and positive only if addLimitRecord has dropped an earlier one.
+func (s *State) heldInWindow(ss *session, l *ledger.Limit) (n budget.Credits) {
+	if !s.version.has(featureCountedLeases) || l.Spec().Align == "" {
+		return 0
+	}
+	for _, held := range ss.Leases {
+		if held.Limit == l.Serial() && held.Window == l.Window() {
+			n += held.Amount
+		}
+	}
+	return n
+}
+
 // settleEnded settles the limits in r.Ended.
 func (s *State) settleEnded(ss *session, r *lease.Request) {
 	for _, serial := range r.Ended {
@@ -69,6 +92,7 @@ func (s *State) settle(ss *session, l *ledger.Limit, closed bool, used budget.Cr
 	})
 	s.emitSettle(ss, l, closed, used, moved)
 	rec := ss.limitRecord(l.Serial())
+	s.releaseLeases(rec)
 	if rec != nil && rec.Charged > 0 && rec.Window == l.Window() &&
 		l.Settle(s.accountKey(ss, l), rec.Charged) {
 		rec.Charged = 0

@@ -185,6 +185,7 @@ func appendSession(b []byte, ss *session) ([]byte, error) {
 			b = codec.AppendIntField(b, start, 4, int64(rec.Metered))
 			b = codec.AppendIntField(b, start, 5, int64(rec.Hour))
 			b = codec.AppendBoolField(b, start, 6, rec.Parts)
+			b = codec.AppendUintField(b, start, 7, uint64(rec.Deadline))
 		}
 	}
 	if len(ss.Leases) > 0 {
@@ -215,7 +216,8 @@ func appendLease(b []byte, held *ledger.Lease) []byte {
 	b = codec.AppendIntField(b, start, 6, int64(held.Expires))
 	b = codec.AppendIntField(b, start, 7, int64(held.Granted))
 	b = codec.AppendIntField(b, start, 8, int64(held.Unreturned))
-	return codec.AppendIntField(b, start, 9, int64(held.Hour))
+	b = codec.AppendIntField(b, start, 9, int64(held.Hour))
+	return codec.AppendUintField(b, start, 10, uint64(held.Deadline))
 }
 
 // addKeys adds a budget's key table to its item, in the format of version v. Before version 7, the

@@ -5,7 +5,7 @@ import (
 	"github.com/leased-io/leased/fsm/internal/holds"
 )
 
-// Calendar time stops while the cluster has no leader, and needs a minute to catch up. A hold that
+// Calendar time lags behind the wall clocks until the leader has announced a leap. A hold that
 // is granted meanwhile may be early: its requests run, and are billed, in a window that the limit
 // has not reached. The old window admits them, and the new one counts them too, so that the bill
 // for the new window stays within the limit.

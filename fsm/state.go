@@ -99,6 +99,8 @@ type State struct {
 	// freed lists the accounts that credits were returned to, and low those that direct decisions have
 	// left low.
 	freed, low []unreplicated.AccountID
+	// leapAnnounced and leapApplied say that the entry has announced or applied a calendar leap.
+	leapAnnounced, leapApplied bool
 
 	bounds bounds
 }

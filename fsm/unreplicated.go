@@ -43,7 +43,8 @@ var ErrWatches = unreplicated.ErrWatches
 // as changed. It fails with ErrWatches if there are too many watches. The caller closes the watch.
 func (f *FSM) Watch(budgets []string) (*Watch, error) { return f.watches.Add(budgets) }
 
-// Revised returns a channel, for one reader, that is signalled when any budget has changed.
+// Revised returns a channel, for one reader, that is signalled when any budget has changed or a
+// calendar leap was announced.
 func (f *FSM) Revised() <-chan struct{} { return f.watches.Changed() }
 
 // lockedState implements unreplicated.State.

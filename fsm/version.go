@@ -87,7 +87,11 @@ func (s *State) upgrade(c *Upgrade) Result {
 	if !s.version.has(featureBucketRepairs) && c.Version.has(featureBucketRepairs) {
 		s.clampPlans()
 	}
+	startsCounting := !s.version.has(featureCountedLeases) && c.Version.has(featureCountedLeases)
 	s.setVersion(c.Version)
+	if startsCounting {
+		s.calendar.AssumeLeases(s.t, s.ledger.UncountedLeasesEnd())
+	}
 	s.upgraded = true
 	if s.cluster == "" {
 		s.cluster = c.Cluster

@@ -79,6 +79,9 @@ func isUncertain(d *lease.Denial, balances []lease.Balance) bool {
 func (w *Waitlist) applied(e *Entry, results []Result, changed *effects) {
 	w.queues.Recall(changed.low)
 	w.queues.Freed(changed.freed)
+	if changed.leapApplied {
+		w.queues.FreedAligned()
+	}
 	if !w.queues.Waiting() {
 		return
 	}

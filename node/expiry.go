@@ -13,7 +13,7 @@ import (
 
 // expirer ends overrides when their time is over, while this node leads. Without it they end with
 // the next entry, which may be a minute away, and so long nobody would tell those who wait. It
-// likewise has the holds of a silent process recorded as estimated spend.
+// likewise has the holds of a silent process recorded as estimated spend, and calendar leaps applied.
 type expirer struct {
 	n   *Node
 	log *slog.Logger
@@ -48,6 +48,7 @@ func (e *expirer) expire(ctx context.Context) time.Duration {
 	e.n.fsm.View(func(s *fsm.State) {
 		overrides, silence := s.NextExpiry(), s.NextSilence()
 		next = min(cmp.Or(overrides, silence), cmp.Or(silence, overrides))
+		next = min(cmp.Or(next, s.NextLeap()), cmp.Or(s.NextLeap(), next))
 	})
 	if next == 0 {
 		return expiryMost

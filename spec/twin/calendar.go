@@ -16,6 +16,10 @@ const (
 	extendsLeases   = 8
 )
 
+// countsLeases is the cluster version from which a leap waits only for outstanding leases, a stale
+// window grants nothing, and calendar time can be rewound.
+const countsLeases = 9
+
 // nanos is a second: windows of aligned limits are named by the second that they begin at.
 const nanos = 1_000_000_000
 
@@ -28,6 +32,8 @@ type almanac struct {
 	announced Located
 	was       int64 // cluster time before the entry, less what was slowed down since
 	zones     map[string]*calendar.Zone
+	// rewoundFrom was calendar time at the latest rewind, at rewoundAt; 0: none, or it was undone.
+	rewoundAt, rewoundFrom int64
 }
 
 func (c *almanac) zone(name string) *calendar.Zone {
@@ -42,6 +48,10 @@ type aligned struct {
 	calendar *almanac
 	zone     *calendar.Zone // nil: it does not
 	over     int64          // when its window ends, in calendar time
+	shift    int64          // a window's number less the second at which it begins
+	// rebased says that its window has got new bounds (K8). rebasedStart is limit.start from before.
+	rebased      bool
+	rebasedStart int64
 }
 
 // enterCalendar puts a limit that comes into force on the calendar, if it follows that.
@@ -75,25 +85,19 @@ func (m *model) mayExtend(l *limit, e *trace.Event) *Violation {
 			m.version)
 	}
 	latest := min(l.end(), m.T+longestExtended)
-	if c := l.calendar; c.at > 0 {
+	if c := l.calendar; c.by < 0 {
+		latest = min(latest, c.at)
+	} else if c.at > 0 {
 		latest = min(latest, max(c.at, l.end()-c.by))
+	}
+	if !m.upgrading() {
+		latest = min(latest, l.staleAt())
 	}
 	if e.Until != m.T+e.TTL || e.Until <= l.endsAligned(m.T) || e.Until > latest {
 		return refuse("Grant", "Ttl", "a lease of %d ns is extended at %d until %d; it must end after "+
 			"%d and by %d", e.TTL, m.T, e.Until, l.endsAligned(m.T), latest)
 	}
 	return nil
-}
-
-// earliestLeap returns the instant by which all current leases of aligned limits have ended (K2).
-func (m *model) earliestLeap() int64 {
-	earliest := m.T + longestAligned
-	for _, l := range m.inForce {
-		if l.zone != nil {
-			earliest = max(earliest, l.lastExpiry)
-		}
-	}
-	return earliest
 }
 
 // opensAligned returns when a denied request may be told to ask again: where the limit's window
@@ -126,66 +130,11 @@ func (l *limit) firstStartFrom(t int64) int64 {
 
 // postponedByLeap reports whether the announced leap explains a retry time after the window's end.
 // The leap moves the starts of windows back, so the charges of earlier limits may count again.
+// After a rewind, windows end at other instants.
 func (l *limit) postponedByLeap(retry int64) bool {
 	return l.zone != nil && l.calendar.at > 0 && l.late > 0 && !l.empty() &&
-		retry > l.opensAligned() && retry <= l.firstStartFrom(l.late)
-}
-
-// overdue is the violation of a leap that is due and has not taken effect.
-func (m *model) overdue() *Violation {
-	c := &m.calendar
-	if c.at == 0 || c.at > m.T {
-		return nil
-	}
-	v := refuse("Leap", "Missed", "the leap that was announced for %d does not take effect at %d",
-		c.at, m.T)
-	v.Events = []Located{m.entry.at, c.announced}
-	return v
-}
-
-// leap is a leap that is announced, or takes effect (CalendarLeap!Commit, Calendars, MayAnnounce).
-func (m *model) leap(at *Located) *Violation {
-	e, c := &at.Event, &m.calendar
-	if !e.OK {
-		m.entry.begun = true
-		switch {
-		case !c.set:
-			return refuse("Announce", "Set", "a leap is announced, and the calendar is not set")
-		case c.at > 0 && c.at <= m.T:
-			return m.overdue()
-		case e.By < 1 || e.Off != c.off:
-			return refuse("Announce", "Offset", "a leap by %d from offset %d is announced; the offset is %d",
-				e.By, e.Off, c.off)
-		case c.at > 0:
-			return refuse("Announce", "One", "a second leap is announced for %d, and one is for %d",
-				e.Until, c.at)
-		case e.Until < m.earliestLeap():
-			return refuse("Announce", "Notice", "a leap is announced at %d for %d; leases that know "+
-				"nothing of it last up to %d", m.T, e.Until, m.earliestLeap())
-		}
-		c.at, c.by, c.announced = e.Until, e.By, *at
-		m.counts.step(announces)
-		return nil
-	}
-	switch {
-	case e.By < 1 || e.Off != c.off+e.By:
-		return refuse("Leap", "Offset", "calendar time leaps by %d from offset %d to %d", e.By, c.off,
-			e.Off)
-	case c.set && (c.at == 0 || c.at > m.T):
-		return refuse("Leap", "Due", "calendar time leaps at %d, and the leap is announced for %d", m.T,
-			c.at)
-	case c.set && e.By != c.by:
-		return refuse("Leap", "By", "calendar time leaps by %d, and %d were announced", e.By, c.by)
-	}
-	if c.set {
-		m.counts.step(leaps)
-	} else {
-		m.entry.begun = true
-		m.counts.step(setsCalendar)
-	}
-	c.set, c.off, c.at, c.by = true, e.Off, 0, 0
-	m.nextEnd = 0 // windows of aligned limits end earlier
-	return nil
+		(retry > l.opensAligned() && retry <= l.firstStartFrom(l.late) ||
+			l.calendar.by < 0 && retry >= l.calendar.at)
 }
 
 // slow is calendar time that does not pass (CalendarLeap!Commit, MaySlow: K5), for no longer than
@@ -224,7 +173,7 @@ func (m *model) tellZone(e *trace.Event) *Violation {
 		if l.zone == nil || l.zoneName != e.Zone {
 			continue
 		}
-		if z.Next(l.align, l.over-1) != l.over || z.Begin(l.align, l.over-1) != l.number*nanos {
+		if z.Next(l.align, l.over-1) != l.over || z.Begin(l.align, l.over-1) != (l.number-l.shift)*nanos {
 			return refuse("TellZone", "Begun", "the rules of %s change the window that limit %d is in",
 				e.Zone, l.serial)
 		}

@@ -64,6 +64,7 @@ func (c *loader) add(at *Located) error {
 		v = c.tellZone(e)
 	case kind == trace.KindSlow:
 		c.calendar.set, c.calendar.off, c.calendar.slowed = true, e.Off, e.By
+		c.calendar.rewoundAt, c.calendar.rewoundFrom = e.Until, e.Expires
 	case kind == trace.KindLeap:
 		c.calendar.at, c.calendar.by, c.calendar.announced = e.Until, e.By, *at
 	case kind == trace.KindTakeOver:
@@ -144,6 +145,7 @@ func (c *loader) addLimit(at *Located) error {
 	l.heir = heir{m: c.model, began: c.T, entered: c.T}
 	l.own, l.plans = make(map[string]override), make(map[string]keyAmount)
 	l.number, l.lastExpiry = e.Window, e.Expires
+	l.shift, l.rebased, l.rebasedStart = e.Off, e.Timed, e.Stamp
 	window := max(l.per, l.span)
 	if e.Align != "" {
 		window *= 2 // a calendar window may exceed its nominal period

@@ -32,6 +32,9 @@ func (m *model) justified(l *limit, e *trace.Event) *Violation {
 	if l.blocks(e.Key) || l.mayBlock(e.Key) && e.Amount == 0 && m.endsBlock(l, e) {
 		return m.denyBlocked(l, e)
 	}
+	if l.staleAt() <= m.T && e.Amount == 0 {
+		return m.denyStale(l, e)
+	}
 	left, loose := max(0, l.kind.left(e.Key)), l.kind.loose() || l.parts.merged
 	if l.empty() {
 		left = 0

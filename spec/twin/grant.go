@@ -123,6 +123,9 @@ func (m *model) mayGrantNow(l *limit, e *trace.Event) *Violation {
 	case e.Window != l.number:
 		return refuse("Grant", "Window", "a lease of window %d was granted at %d, in window %d",
 			e.Window, m.T, l.number)
+	case l.staleAt() <= m.T && !m.upgrading():
+		return refuse("Grant", "Stale", "a lease of window %d was granted at %d; with the announced "+
+			"leap, that window ended at %d", e.Window, m.T, l.staleAt())
 	case lasts != nil:
 		return lasts
 	case l.start() < l.heirs:

@@ -54,8 +54,11 @@ func newLimit(at *Located) *limit {
 
 // start returns the first instant of its window, or of an aligned limit one that is no later.
 func (l *limit) start() int64 {
+	if l.rebased {
+		return l.rebasedStart
+	}
 	if l.zone != nil {
-		return max(0, l.number*nanos-l.calendar.off-l.calendar.slowed)
+		return max(0, (l.number-l.shift)*nanos-l.calendar.off-l.calendar.slowed)
 	}
 	return l.number * l.span
 }
@@ -71,7 +74,7 @@ func (l *limit) end() int64 {
 // windowAt returns the window that cluster time t lies in.
 func (l *limit) windowAt(t int64) int64 {
 	if l.zone != nil {
-		return l.zone.Begin(l.align, t+l.calendar.off) / nanos
+		return l.zone.Begin(l.align, t+l.calendar.off)/nanos + l.shift
 	}
 	return t / l.span
 }

@@ -304,6 +304,7 @@ type lease struct {
 	revived bool // its holder accepted it after it was forgotten
 	// folded: it was forgotten early, and its charges are summed. untraced: Report.Untraced has it.
 	folded, untraced bool
+	settled          bool // its session has settled the limit
 }
 
 // leaseDetails is what a lease needs only until it is forgotten.

@@ -33,7 +33,7 @@ func (m *model) roll(e *trace.Event) *Violation {
 	default:
 		n.rollEnd, n.rollLimit, n.aligned = l.end(), l.serial, aligned
 	}
-	if e.Window > l.number+1 && (l.zone == nil || e.Window*nanos > l.over) {
+	if e.Window > l.number+1 && (l.zone == nil || (e.Window-l.shift)*nanos > l.over) {
 		m.counts.step(rollsFar)
 	} else {
 		m.counts.step(rolls)
@@ -44,7 +44,7 @@ func (m *model) roll(e *trace.Event) *Violation {
 // enter puts a limit into the window of T, and closes the one before.
 func (m *model) enter(l *limit) *Violation {
 	w, left := l.current, l.number
-	l.number, l.current = l.windowAt(m.T), nil
+	l.number, l.current, l.rebased = l.windowAt(m.T), nil, false
 	l.enters()
 	if l.zone != nil {
 		l.over = l.zone.Next(l.align, m.T+m.calendar.off)

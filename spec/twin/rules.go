@@ -86,7 +86,7 @@ var rules = []rule{
 	{"Grant", "WindowLease!Commit, SlidingLease!Grant, BucketLease!Grant, SlotLease!Hold",
 		[]guards{
 			{OneHolder, "Session Account"}, {NoOverGrant, "Limit Avail"}, {Lapse, "Lapsed"},
-			{FencingMonotonic, "Unused"}, {RequestOnce, "Once Companion"}, {Roll, "Window"},
+			{FencingMonotonic, "Unused"}, {RequestOnce, "Once Companion"}, {Roll, "Window Stale"},
 			{TTL, "Ttl Timed"}, {TakeOver, "Heir"}, {Granted, "Hold Room"}, {NeverEarly, "GivenUp"},
 			{ofKind, "Empty"}, {InBudget, "Charged"}, {Whole, "Refill"},
 			{Blocked, "Blocked"}, {DebtFirst, "Owing Owed"}, {SettledOnce, "Reserved"},

@@ -54,6 +54,7 @@ func (m *model) settleLimit(at *Located) *Violation {
 		if v := m.mayBeSettled(g, at); v != nil {
 			return v
 		}
+		g.settled = true
 		m.placeBeforeEntry(g)
 		for _, c := range g.charges() {
 			if r != nil && c.at > m.T+1 {

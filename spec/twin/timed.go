@@ -80,7 +80,11 @@ func (m *model) mayLast(l *limit, e *trace.Event) *Violation {
 	if e.Until != 0 && e.Kind == trace.KindGrant {
 		return m.mayExtend(l, e)
 	}
-	switch ends, longest := l.kind.ends(m.T), m.longestTimed(l); {
+	ends := l.kind.ends(m.T)
+	if stale := l.staleAt(); stale < ends && (!m.upgrading() || e.TTL <= stale-m.T) {
+		ends = stale
+	}
+	switch longest := m.longestTimed(l); {
 	case e.Kind == trace.KindCharge && l.name == KindWindow && !e.Timed && e.TTL >= 1 &&
 		e.TTL <= ends-m.T: // it counts for its whole window, and for a successor only until it expires
 	case !e.Timed && e.TTL != ends-m.T:

@@ -1,10 +1,14 @@
 // Package calendar implements the replicated calendar clock, on which aligned windows are based.
 //
 // A Calendar owns the offset from cluster time to calendar time, the pending correction of that
-// offset, and the rules of time zones. It follows the rules K1 to K6 of CalendarLeap.tla:
+// offset, and the rules of time zones. It follows the rules of CalendarLeap.tla:
 //   - calendar time is cluster time plus the offset, so no wall clock is read (K1);
-//   - a leap forward is announced at least budget.MaxAlignedLease ahead (K2), one at a time (K6);
-//   - a backward correction slows the clock down, so calendar time never decreases (K5).
+//   - a leap waits for the outstanding leases (K2), and only one is announced at a time (K6);
+//   - a small backward correction slows the clock down (K5);
+//   - a large one is a rewind: a leap backward, which starts no new window (K8).
+//
+// Before cluster version 9, every leap waits for at least budget.MaxAlignedLease, and there is no
+// rewind.
 //
 // Package fsm advances the calendar with every entry, and applies the leader's corrections. Package
 // ledger reads it for aligned limits. The texts of the errors of Correct and Supports enter results
@@ -38,9 +42,21 @@ type Calendar struct {
 	// revision counts corrections and completed leaps.
 	revision uint64
 	zones    map[string]*zone
+
+	// tracksLeases is set from cluster version 9 on. leases then counts the outstanding leases by
+	// expiry, which is at most budget.MaxRegionalLease and a second away.
+	tracksLeases bool
+	leases       budget.Charges
+	rewound      rewind // the latest rewind, until a leap undoes it
 }
 
-// leap is a forward correction: at cluster time At, the offset grows by By.
+// rewind records that calendar time was From at the cluster time At, and was then rewound.
+type rewind struct {
+	At   budget.Instant  `cbor:"1,keyasint"`
+	From budget.Calendar `cbor:"2,keyasint"`
+}
+
+// leap is a step of the offset by By, at cluster time At. By is negative for a rewind.
 type leap struct {
 	At budget.Instant `cbor:"1,keyasint"`
 	By time.Duration  `cbor:"2,keyasint"`
@@ -67,6 +83,7 @@ const (
 // Advance moves the clock from cluster time before to now. It applies a leap that is due, or the
 // part of a slow-down that the elapsed time allows (K5).
 func (c *Calendar) Advance(before, now budget.Instant) Event {
+	c.leases.Expire(now)
 	switch {
 	case c.leap.At > 0 && c.leap.At <= now:
 		by := c.leap.By
@@ -86,9 +103,10 @@ func (c *Calendar) Advance(before, now budget.Instant) Event {
 	return Event{}
 }
 
-// Correct announces a leap of forward, or starts a slow-down of back; exactly one must be positive.
-// The first leap sets the calendar, and applies at once. Correct returns an error and changes
-// nothing if revision is stale or the correction is not allowed.
+// Correct announces a leap of forward, or starts a slow-down of back; exactly one must be non-zero.
+// A negative forward is a rewind, which needs TrackLeases. The first leap sets the calendar, and
+// applies at once. After any other, the caller calls ScheduleLeap. Correct returns an error and
+// changes nothing if revision is stale or the correction is not allowed.
 func (c *Calendar) Correct(
 	now budget.Instant, revision uint64, forward, back time.Duration,
 ) (Event, error) {
@@ -97,10 +115,13 @@ func (c *Calendar) Correct(
 	case revision != c.revision:
 		return Event{}, fmt.Errorf("calendar.revision: is %d, and the calendar's is %d",
 			revision, c.revision)
-	case c.leap.At > 0: // K6
+	case c.leap.At > 0 && (back > 0 || !c.tracksLeases): // K6
 		return Event{}, errors.New("calendar: a leap is announced")
 	case back > 0 && !c.set:
 		return Event{}, errors.New("calendar.slow: the calendar is not set")
+	case forward < 0 && (!c.set || from.Add(forward) < budget.MinCalendar):
+		return Event{}, fmt.Errorf("calendar.rewind: %s from %s, must lead to %s or later", -forward,
+			from.UTC(), budget.MinCalendar.UTC())
 	case forward > budget.MaxCalendar.Sub(from) ||
 		forward > 0 && from.Add(forward) < budget.MinCalendar:
 		return Event{}, fmt.Errorf("calendar.leap: %s from %s, must lead to %s..%s", forward, from.UTC(),
@@ -120,9 +141,6 @@ func (c *Calendar) Correct(
 		return Event{LeapAnnounced, forward, c.offset}, nil
 	}
 }
-
-// PostponeLeap delays the leap that Correct has just announced until t, if it is due earlier.
-func (c *Calendar) PostponeLeap(t budget.Instant) { c.leap.At = max(c.leap.At, t) }
 
 // IsSet reports whether calendar time is known.
 func (c *Calendar) IsSet() bool { return c.set }
@@ -150,9 +168,23 @@ func (c *Calendar) EarliestInstantOf(v budget.Calendar) budget.Instant {
 // LeapAt returns the cluster time of the announced leap, or 0 if there is none.
 func (c *Calendar) LeapAt() budget.Instant { return c.leap.At }
 
+// LeapBy returns the size of the announced leap, or 0 if there is none.
+func (c *Calendar) LeapBy() time.Duration { return c.leap.By }
+
+// LeapTarget returns the calendar time right after the announced leap.
+func (c *Calendar) LeapTarget() budget.Calendar { return c.TimeAt(c.leap.At).Add(c.leap.By) }
+
+// LeapUndoesRewind reports whether the announced leap returns to the window that the latest rewind
+// left, at a time when that window would still last without the rewind.
+func (c *Calendar) LeapUndoesRewind(zone *budget.Zone, align budget.Align) bool {
+	r, target := c.rewound, c.LeapTarget()
+	return r.From != 0 && target >= r.From &&
+		max(target, r.From.Add(c.leap.At.Sub(r.At))) < zone.End(align, r.From)
+}
+
 // LeapReaches reports whether the announced leap moves calendar time to v or beyond.
 func (c *Calendar) LeapReaches(v budget.Calendar) bool {
-	return c.leap.At > 0 && c.TimeAt(c.leap.At).Add(c.leap.By) >= v
+	return c.leap.At > 0 && c.LeapTarget() >= v
 }
 
 // Slowed returns the total that slow-downs have subtracted from the offset.
@@ -164,6 +196,11 @@ func (c *Calendar) At(t budget.Instant) Calendar {
 	if c.leap.At > 0 && c.leap.At <= t {
 		next.offset += c.leap.By
 		next.leap = leap{}
+		if c.leap.By < 0 {
+			next.rewound = rewind{At: c.leap.At, From: c.TimeAt(c.leap.At)}
+		} else if c.LeapTarget() >= c.rewound.From {
+			next.rewound = rewind{}
+		}
 	}
 	return next
 }
@@ -175,7 +212,8 @@ type Status struct {
 	Time budget.Calendar
 	// Off is calendar time minus cluster time.
 	Off time.Duration
-	// LeapIn is the time until the announced leap, and LeapBy its size. Both are 0 without one.
+	// LeapIn is the time until the announced leap, and LeapBy its size, which is negative for a
+	// rewind. Both are 0 without one.
 	LeapIn, LeapBy time.Duration
 	// Owed is the rest of the current slow-down.
 	Owed time.Duration

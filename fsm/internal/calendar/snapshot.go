@@ -18,14 +18,17 @@ type Item struct {
 	Slowed   time.Duration `cbor:"5,keyasint,omitempty"`
 	Revision uint64        `cbor:"6,keyasint,omitempty"`
 	Zones    []ZoneRules   `cbor:"7,keyasint,omitempty"` // by name
+	Leases   []budget.Out  `cbor:"8,keyasint,omitempty"` // their number, by expiry
+	Rewound  rewind        `cbor:"9,keyasint,omitzero"`
 }
 
 // Snapshot returns a copy that later changes do not affect, or nil if the calendar was never used.
 func (c *Calendar) Snapshot() *Item {
-	if c.revision == 0 && len(c.zones) == 0 {
+	if c.revision == 0 && len(c.zones) == 0 && c.leases.Sum == 0 {
 		return nil
 	}
 	item := &Item{Set: c.set, Off: c.offset, Owed: c.owed, Slowed: c.slowed, Revision: c.revision}
+	item.Leases, item.Rewound = slices.Clone(c.leases.List), c.rewound
 	if leap := c.leap; leap.At > 0 {
 		item.Leap = &leap
 	}
@@ -35,13 +38,19 @@ func (c *Calendar) Snapshot() *Item {
 	return item
 }
 
-// Restore loads the result of Snapshot into an unused calendar. It fails if a zone is malformed.
+// Restore loads the result of Snapshot into an unused calendar. It fails if item is malformed.
 func (c *Calendar) Restore(item *Item) error {
 	if item == nil {
 		return nil
 	}
 	c.set, c.offset, c.owed, c.slowed = item.Set, item.Off, item.Owed, item.Slowed
-	c.revision = item.Revision
+	c.revision, c.rewound = item.Revision, item.Rewound
+	for _, leases := range item.Leases {
+		if leases.N < 1 || leases.Until <= c.leases.Last() {
+			return fmt.Errorf("%d leases expire at %d, after %d", leases.N, leases.Until, c.leases.Last())
+		}
+		c.leases.Add(leases.Until, leases.N)
+	}
 	if item.Leap != nil {
 		c.leap = *item.Leap
 	}
@@ -68,11 +77,15 @@ func (c *Calendar) Check(now budget.Instant, limits int) error {
 	}
 	wait := c.leap.At.Sub(now)
 	switch {
+	case c.leases.After(now) != c.leases.Sum ||
+		c.leases.Last().Sub(now) > budget.MaxRegionalLease+time.Second:
+		return fmt.Errorf("leases %v are counted at T %d", c.leases.List, now)
 	case c.TimeAt(now) < budget.MinCalendar || c.owed < 0 || c.owed > MaxSlow || c.slowed < 0:
 		return fmt.Errorf("calendar time is %s, slowed by %s, and %s are owed",
 			c.TimeAt(now).UTC(), c.slowed, c.owed)
 	case c.leap.At != 0 &&
-		(wait <= 0 || wait > budget.MaxRegionalLease || c.leap.By <= 0 || c.owed > 0):
+		(wait <= 0 || wait > budget.MaxRegionalLease || c.leap.By == 0 || c.owed > 0),
+		c.leap.By < 0 && !c.tracksLeases:
 		return fmt.Errorf("leap %+v is announced at T %d, and %s are owed", c.leap, now, c.owed)
 	}
 	return nil

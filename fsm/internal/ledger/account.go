@@ -168,7 +168,7 @@ func (l *Limit) accountInWindow(w budget.Window, key string) *budget.Account {
 
 // remaining returns what key's account a, which was advanced to t, can grant at t.
 func (l *Limit) remaining(a *budget.Account, key string, t budget.Instant) budget.Credits {
-	if l.Closed() {
+	if l.Closed() || l.isStale(t) {
 		return 0
 	}
 	if l.load != nil {

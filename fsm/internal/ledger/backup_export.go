@@ -129,7 +129,7 @@ func (l *Limit) exportKeyUsage(key string, now budget.Instant) budget.CarriedUsa
 	default:
 		add(used, l.windowEnd())
 		if l.spec.Align != "" {
-			u.Window = l.window
+			u.Window = l.calendarWindow()
 		}
 	}
 	return u
@@ -225,7 +225,7 @@ func (l *Limit) exportCredit(key string, now budget.Instant) (b backup.Balance) 
 	a := l.accountAt(key, now)
 	b.N = max(0, -l.spec.Used(a, l.externalCharges(&a, key, now)))
 	if b.For = max(1, l.windowEnd().Sub(now)); l.spec.Align != "" {
-		b.Window = l.window
+		b.Window = l.calendarWindow()
 	}
 	return b
 }

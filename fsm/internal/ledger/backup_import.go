@@ -25,7 +25,7 @@ func (ld *Ledger) ImportUsage(name string, usage []budget.CarriedUsage) bool {
 	}
 	for _, u := range usage {
 		switch l := limits[u.Limit]; {
-		case !l.spec.Long() || l.spec.Align != "" && l.window != u.Window:
+		case !l.spec.Long() || l.spec.Align != "" && l.calendarWindow() != u.Window:
 		case l.spec.Lasts():
 			l.importBucketOrSlots(u.Key, u.Charges[0])
 		default:
@@ -144,7 +144,7 @@ func (l *Limit) importDebt(b backup.Balance, openSession func() lease.SessionID)
 	ld := l.ledger
 	d, hasDebt := l.debts[b.Key]
 	d.N, d.Expires = b.N-b.Overspend, ld.now.Add(min(b.For, l.debtExpiry().Sub(ld.now)))
-	if l.spec.Align != "" && l.window != b.Window {
+	if l.spec.Align != "" && l.calendarWindow() != b.Window {
 		b.Overspend = 0
 	}
 	if d.N+b.Overspend == 0 {
@@ -170,7 +170,7 @@ func (l *Limit) importDebt(b backup.Balance, openSession func() lease.SessionID)
 // acceptsCredit reports whether a credit belongs to the limit's window, and is not imported yet.
 func (l *Limit) acceptsCredit(c backup.Balance) bool {
 	return l.spec.Long() && l.spec.Independent() && !l.spec.Concurrent() &&
-		(l.spec.Align == "" || l.window == c.Window) && l.offsetOf(c.Key) == nil
+		(l.spec.Align == "" || l.calendarWindow() == c.Window) && l.offsetOf(c.Key) == nil
 }
 
 // acceptsDebt reports whether the limit can have a debt, and it is not imported yet.

@@ -21,6 +21,7 @@ func (l *Limit) describe(emit trace.Sink) {
 	ev := limitEvent(l)
 	ev.Window, ev.Lapse = int64(l.window), int64(l.defaultOverride.Until())
 	ev.Expires, ev.KeyRates = int64(max(l.timedUntil, l.extendedUntil)), l.rates.Fill > 0
+	ev.Off, ev.Timed, ev.Stamp = int64(l.rebase.Shift), l.rebase.Pinned, int64(l.rebase.Start)
 	if r := l.retirement; r != nil {
 		ev.From, ev.T, ev.Template = r.lastSerial, int64(r.retiredAt), l.keyspec.text
 		ev.Until, ev.Expires = int64(r.leaseExpiry), int64(r.lastLeaseExpiry())

@@ -70,7 +70,7 @@ func (l *Limit) StartDirect(d *Direct, ttl time.Duration, now budget.Instant) {
 		ttl = max(ttl, direct.BucketTTL)
 	}
 	*d = Direct{Limit: l, Terms: Lease{Limit: l.serial, Window: l.window},
-		TTL: min(ttl, l.leaseExpiry(now).Sub(now)), at: now, timed: d.timed}
+		TTL: min(ttl, l.grantExpiry(now).Sub(now)), at: now, timed: d.timed}
 	if expires := l.timedExpiry(lease.Ask{TTL: ttl}, now); expires > 0 {
 		d.Terms.Granted, d.Terms.Expires, d.TTL = now, expires, expires.Sub(now)
 		d.confirmed = l.ConfirmedUntil(d.Terms, now)
@@ -171,7 +171,7 @@ func (d *Direct) Denial(w *Draw) (retry time.Duration, guess bool, reason Reason
 	if poll, ok := d.pollForParts(at, now); ok {
 		at, guess = poll, true
 	}
-	if reason = ReasonUsedUp; d.Closed() {
+	if reason = ReasonUsedUp; d.Closed() || d.isStale(now) {
 		reason = ReasonOpening
 	}
 	return min(at.Sub(now), budget.MaxWait), guess || w.Reserved > 0 || at == never, reason

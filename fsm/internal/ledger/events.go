@@ -106,7 +106,7 @@ func (l *Limit) emitRepayment(key string, d debt, n budget.Credits) {
 	if ld := l.ledger; ld.emit != nil {
 		ld.emit(trace.Event{Kind: trace.KindGrant, Session: uint64(d.Session), Seq: d.Seq,
 			Lease: uint64(*ld.lastLease), Limit: l.serial, Key: key, Window: int64(l.window),
-			Amount: int64(n), TTL: int64(l.leaseExpiry(ld.now).Sub(ld.now))})
+			Amount: int64(n), TTL: int64(l.grantExpiry(ld.now).Sub(ld.now))})
 	}
 }
 

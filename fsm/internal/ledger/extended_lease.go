@@ -18,10 +18,10 @@ import (
 // Extend lengthens a lease that was just granted toward ttl, if the limit is aligned. The ttl is at
 // most budget.MaxRegionalLease.
 func (l *Limit) Extend(g *lease.Grant, ttl time.Duration) {
-	if l.spec.Align == "" {
+	if l.spec.Align == "" || l.cal.LeapBy() < 0 { // a rewind may end the window at any time
 		return
 	}
-	until := min(l.now().Add(ttl), l.cal.EarliestInstantOf(l.calendarEnd))
+	until := min(l.now().Add(ttl), l.cal.EarliestInstantOf(l.calendarEnd), l.staleAt())
 	if until > l.leaseExpiry(l.now()) {
 		g.TTL = until.Sub(l.now())
 		l.extendedUntil = max(l.extendedUntil, until)

@@ -75,7 +75,7 @@ func (l *Limit) Grant(
 	kept := l.renewSlots(key, ask, renewed)
 	*l.ledger.lastLease++
 	grant := lease.Grant{Lease: *l.ledger.lastLease, Limit: ask.Limit, Window: l.window,
-		Amount: amount + kept, TTL: l.leaseExpiry(now).Sub(now)}
+		Amount: amount + kept, TTL: l.grantExpiry(now).Sub(now)}
 	ls := Lease{ID: grant.Lease, Limit: l.serial, Window: l.window, Amount: grant.Amount}
 	if l.spec.Concurrent() {
 		ls.Until = l.leaseExpiry(now)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm/internal/calendar"
 	"github.com/leased-io/leased/fsm/internal/usage"
 	"github.com/leased-io/leased/lease"
 )
@@ -26,6 +27,8 @@ type Lease struct {
 	Unreturned budget.Credits `cbor:"8,keyasint,omitempty"`
 	// Hour is when the usage history recorded the lease, or 0. The ledger never reads it.
 	Hour usage.Hour `cbor:"9,keyasint,omitempty"`
+	// Deadline is the result of Limit.CountLease for a lease of a reservation, a hold or a batch.
+	Deadline calendar.Deadline `cbor:"10,keyasint,omitempty"`
 }
 
 // Timed reports whether the lease has its own expiry.

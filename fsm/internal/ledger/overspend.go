@@ -126,7 +126,7 @@ func (l *Limit) exportOverspend(b backup.Balance, key string, now budget.Instant
 	switch b.Overspend = l.overspendOf(l.debts[key]); {
 	case b.Overspend == 0:
 	case l.spec.Align != "":
-		b.Window = l.window
+		b.Window = l.calendarWindow()
 	case l.spec.Independent():
 		b.For = max(1, l.windowEnd().Sub(now))
 	default:

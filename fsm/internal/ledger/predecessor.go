@@ -248,7 +248,7 @@ func (l *Limit) fixedWindowAvailableAt(
 		}
 	}
 	if l.spec.Align == "" || l.cal.LeapAt() == 0 || at < l.cal.LeapAt() {
-		return at
+		return max(at, l.expectedWindowEnd())
 	}
 	at = l.cal.LeapAt() // the announced leap comes first, and moves the windows
 	view := l.viewAt(at)

@@ -21,7 +21,8 @@ const (
 	ReasonUsedUp Reason = iota
 	// ReasonShared means that there is enough left, but it is withheld for other tenants.
 	ReasonShared
-	// ReasonOpening means that the limit is closed until older leases have ended.
+	// ReasonOpening means that the limit is closed, or its window is stale, until older leases
+	// have ended.
 	ReasonOpening
 	// ReasonTooLarge means that more was needed than the limit ever grants at once.
 	ReasonTooLarge
@@ -45,7 +46,7 @@ func (l *Limit) DenialReason(key string, left budget.Credits) Reason {
 	switch {
 	case l.ForKey(key).Blocked:
 		return ReasonBlocked
-	case l.Closed():
+	case l.Closed(), l.isStale(l.now()):
 		return ReasonOpening
 	case l.sharing != nil && l.remaining(l.accounts.get(key), key, l.now()) > left:
 		return ReasonShared
@@ -86,7 +87,7 @@ func (l *Limit) DenialAt(key string, ask lease.Ask, t budget.Instant) (d lease.D
 	account := l.accountAt(key, t)
 	at, guess := l.pollForParts(l.retryAt(&account, key, ask, t), t)
 	d.RetryAfter, d.Guess = min(at.Sub(t), budget.MaxWait), guess || l.sharing != nil
-	if l.Closed() {
+	if l.Closed() || l.isStale(t) {
 		return d, ReasonOpening
 	}
 	return d, ReasonUsedUp

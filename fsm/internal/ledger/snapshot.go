@@ -40,6 +40,7 @@ type LimitItem struct {
 	LostLeasesEnd budget.Instant `cbor:"31,keyasint,omitempty"`
 	Parts         parts.Table    `cbor:"40,keyasint,omitzero"`
 	ExtendedUntil budget.Instant `cbor:"41,keyasint,omitempty"`
+	Rebase        rebase         `cbor:"50,keyasint,omitzero"`
 }
 
 type accountItem struct {
@@ -119,7 +120,7 @@ func (l *Limit) Snapshot(frozen bool) LimitSnapshot {
 			RateHistory: slices.Clone(l.rateHistory), LostLeasesEnd: l.lostLeasesEnd}}
 	snap.item.Overrides, snap.item.Keys = l.defaultOverrideItems(), l.keysItem()
 	snap.item.Parts = l.parts
-	snap.item.ExtendedUntil = l.extendedUntil
+	snap.item.ExtendedUntil, snap.item.Rebase = l.extendedUntil, l.rebase
 	snap.addTable(l.accounts, frozen)
 	for _, tbl := range l.past {
 		snap.item.Past = append(snap.item.Past, tbl.len())

@@ -137,7 +137,7 @@ func (l *Limit) Throttle(key string, now budget.Instant) Throttle {
 		if t.Reason, until = ReasonBlocked, l.blockedUntil(key); until == never {
 			return t
 		}
-	case l.Closed():
+	case l.Closed(), l.isStale(now):
 		t.Reason, until = ReasonOpening, l.availableAt(&a, key, 1, now)
 	case l.remaining(&a, key, now) <= t.Debt:
 		need := min(spec.Capacity(), t.Debt+1)

@@ -11,7 +11,7 @@ import (
 
 // The windows of an aligned limit follow the calendar: they begin with a minute, a day or a month
 // in a time zone. A window's number is the second of calendar time at which it began, so it does
-// not depend on the zone's rules, and only grows.
+// not depend on the zone's rules. After a rewind it is shifted, so that it only grows.
 
 // alignment is the calendar state of an aligned limit. It is zero in a retired limit that was
 // read from a snapshot, so Apply must not use it once the limit has retired.
@@ -19,6 +19,7 @@ type alignment struct {
 	cal         *calendar.Calendar
 	zone        *budget.Zone
 	calendarEnd budget.Calendar // when the next window begins
+	rebase      rebase
 }
 
 // initAlignment attaches a new limit to the calendar.
@@ -39,7 +40,7 @@ func (l *Limit) restoreAlignment() error {
 	if !l.ledger.calendar.IsSet() || l.zone == nil {
 		return fmt.Errorf("limit %d is aligned in %q, and the calendar lacks it", l.serial, l.spec.Zone)
 	}
-	if l.window < 0 || l.calendarStart() > budget.MaxCalendar {
+	if w := l.calendarWindow(); w < 0 || w > budget.Window(budget.MaxCalendar.UTC().Unix()) {
 		return fmt.Errorf("limit %d is aligned, and in window %d", l.serial, l.window)
 	}
 	l.calendarEnd = l.zone.End(l.spec.Align, l.calendarStart())
@@ -92,6 +93,7 @@ func (l *Limit) rollAligned(t budget.Instant) (released []*table) {
 	prevEnd := l.calendarEnd
 	accounts := l.accounts
 	l.accounts, l.writtenOff, l.past = nil, 0, nil
+	l.rebase = rebase{Shift: l.rebase.Shift}
 	l.enterWindow(l.cal.TimeAt(t))
 	if l.calendarStart() == prevEnd && accounts.len() > 0 {
 		l.past = []*table{accounts}
@@ -111,12 +113,12 @@ func (l *Limit) enterWindow(now budget.Calendar) {
 
 // windowOf returns the window that contains a calendar time.
 func (l *Limit) windowOf(c budget.Calendar) budget.Window {
-	return budget.Window(int64(l.zone.Start(l.spec.Align, c)) / int64(time.Second))
+	return budget.Window(int64(l.zone.Start(l.spec.Align, c))/int64(time.Second)) + l.rebase.Shift
 }
 
 // calendarStart returns the calendar time at which the limit's window began.
 func (l *Limit) calendarStart() budget.Calendar {
-	return budget.Calendar(int64(l.window) * int64(time.Second))
+	return budget.Calendar(int64(l.calendarWindow()) * int64(time.Second))
 }
 
 // CalendarBounds is WindowBounds in calendar time, for an active aligned limit.
@@ -148,11 +150,18 @@ func (l *Limit) leaseExpiry(t budget.Instant) budget.Instant {
 // alignedWindowStart returns a lower bound of the window's start. The exact instant is unknown: a
 // leap may have entered the window at any point, and slow-downs may have changed the offset since.
 func (l *Limit) alignedWindowStart() budget.Instant {
+	if l.rebase.Pinned {
+		return l.rebase.Start
+	}
 	return max(0, l.cal.InstantOf(l.calendarStart()).Add(-l.cal.Slowed()))
 }
 
-// expectedWindowEnd returns when the limit's window ends, taking an announced leap into account.
+// expectedWindowEnd returns when the limit enters its next window that is not stale, taking an
+// announced leap into account.
 func (l *Limit) expectedWindowEnd() budget.Instant {
+	if l.nextWindowIsStale() {
+		return l.cal.LeapAt()
+	}
 	if l.spec.Align != "" && l.cal.LeapReaches(l.calendarEnd) {
 		return min(l.cal.LeapAt(), l.windowEnd())
 	}
@@ -170,6 +179,9 @@ func (l *Limit) alignedAvailableAt() budget.Instant {
 // alignedViewAt is viewAt for an aligned limit. It always returns a copy.
 func (l *Limit) alignedViewAt(t budget.Instant) *Limit {
 	rolled, cal := *l, l.cal.At(t)
+	if at := l.cal.LeapAt(); at > 0 && at <= t {
+		rolled.prepareLeap()
+	}
 	rolled.cal = &cal
 	if rolled.windowEnd() <= t {
 		rolled.rollAligned(t)

@@ -124,8 +124,8 @@ func (k *Key) explainEnforced() {
 			k.Explanation = what + " is blocked; the block ends " + clears + "."
 		}
 	case l.Reason == "opening":
-		k.Explanation = fmt.Sprintf("%s is closed after a restore or an edit; it opens %s.",
-			k.subject(l), clears)
+		k.Explanation = fmt.Sprintf("%s is closed after a restore, an edit or a calendar correction; "+
+			"it opens %s.", k.subject(l), clears)
 	case l.Slots:
 		k.Explanation = k.subject(l) + " is exhausted; it clears when a holder releases a slot."
 	case l.Debt > 0:

@@ -21,7 +21,7 @@ func TestExplain(t *testing.T) {
 			own, limit("org", "", "blocked", 0), parent},
 		"The limit on calls in budget b is blocked; the block ends in 3 days.": {
 			limit("b", "k", "blocked", 3*86_400_000)},
-		subject + "is closed after a restore or an edit; it opens in 2 h.": {
+		subject + "is closed after a restore, an edit or a calendar correction; it opens in 2 h.": {
 			limit("b", "k", "opening", 7_199_000)},
 		subject + "is exhausted, except for up to 1,200 in leases and reservations; it clears in " +
 			"62 s.": {leased},

@@ -1,7 +1,9 @@
 package unreplicated
 
 import (
+	"maps"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -102,6 +104,20 @@ func (w *Waitlist) Freed(accounts []AccountID) {
 			w.freedLocked(q)
 		}
 	}
+}
+
+// FreedAligned reports that a calendar leap may have moved the windows of all aligned limits.
+func (w *Waitlist) FreedAligned() {
+	tx := w.begin()
+	accounts := slices.Concat(slices.Collect(maps.Keys(w.queues)),
+		slices.Collect(maps.Keys(w.denied.byAccount)),
+		slices.Collect(maps.Keys(w.directDenials.byAccount)))
+	accounts = slices.DeleteFunc(accounts, func(account AccountID) bool {
+		limit, _ := tx.view.Limit(account)
+		return limit.Align == ""
+	})
+	tx.end()
+	w.Freed(accounts)
 }
 
 // FreedAll reports that any account may have more credits.

@@ -94,6 +94,9 @@ func (ws *Watches) Notify(names []string) {
 	}
 }
 
+// Wake signals Changed without a change of any budget.
+func (ws *Watches) Wake() { signal(ws.changed) }
+
 // NotifyAll reports that any budget may have changed.
 func (ws *Watches) NotifyAll() {
 	signal(ws.changed)

@@ -12,13 +12,13 @@ var extendedMutants = []Mutant{
 		Name: "extended-lease-outlasts-window", Rule: "R5", By: Tested,
 		Means: "an extended lease lasts into the next window",
 		Test:  Test{"fsm", "TestExtendedLeaseEndsWithinItsWindow"},
-		Edits: []Edit{{"fsm/internal/ledger.Limit.Extend", "assign 1 of 3 > call 1 of 4", "$2"}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.Extend", "assign 1 of 3 > call 1 of 5", "$2"}},
 	},
 	{
 		Name: "extended-leap-does-not-wait", Rule: "R4", By: Tested,
 		Means: "a leap takes effect during an extended lease from before its announcement",
 		Test:  Test{"fsm", "TestLeapWaitsForExtendedLeases"},
-		Edits: []Edit{{"fsm/internal/calendar.Calendar.PostponeLeap", "assign", drop}},
+		Edits: []Edit{{"fsm/internal/calendar.Calendar.ScheduleLeap", "assign 1 of 2", drop}},
 	},
 	{
 		Name: "extended-lease-retires-early", Rule: "Books", By: Tested,

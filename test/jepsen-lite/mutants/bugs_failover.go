@@ -84,7 +84,7 @@ var failoverMutants = []Mutant{
 	{
 		Name: "timed-by-stale-stamp", Rule: "R5", By: Pure,
 		Means: "a lease's duration counts from its entry's stamp, even if another epoch is open",
-		Edits: append([]Edit{{"fsm.State.Apply", "assign 2 of 10 > and", right}}, timedByStamp...),
+		Edits: append([]Edit{{"fsm.State.Apply", "assign 2 of 11 > and", right}}, timedByStamp...),
 	},
 	{
 		Name: "client-timed-from-wrong-attempt", Rule: "R7", By: Faults,
@@ -135,7 +135,7 @@ var failoverMutants = []Mutant{
 	{
 		Name: "decisions-lost-at-failover", Rule: "R8", By: Pure,
 		Means: "a new leader has forgotten what was decided, and executes a retry again",
-		Edits: []Edit{{"fsm.State.Apply", "call 3 of 9", before(`
+		Edits: []Edit{{"fsm.State.Apply", "call 3 of 10", before(`
 				for _, ss := range s.sessions {
 					ss.Seq, ss.Decided = 0, decision{}
 				}`)}},

@@ -108,7 +108,7 @@ var leaseMutants = []Mutant{
 		Name: "expired-leases-kept", Rule: "Books", By: Tested,
 		Means: "expired leases of short windows take the room of a lease that may still be returned",
 		Test:  Test{"fsm", "TestLeasesThatAreOverMakeRoom"},
-		Edits: []Edit{{"fsm.State.grant", "call 1 of 6", drop}},
+		Edits: []Edit{{"fsm.State.grant", "call 1 of 7", drop}},
 	},
 	{
 		Name: "roll-ends-no-lease", Rule: "Books", By: Pure,

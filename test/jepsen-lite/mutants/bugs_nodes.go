@@ -64,7 +64,7 @@ var nodeMutants = []Mutant{
 	{
 		Name: "node-epoch-ignored", Rule: "R3", By: Cluster, Ablation: "C_abl_anyepoch",
 		Means: "an entry has an effect whatever epoch it was stamped under",
-		Edits: []Edit{{"fsm.State.Apply", "assign 2 of 10 > and", right}},
+		Edits: []Edit{{"fsm.State.Apply", "assign 2 of 11 > and", right}},
 	},
 	{
 		Name: "client-timed-from-receipt", Rule: "R7", By: Cluster, Ablation: "W_abl_ii_receipt",

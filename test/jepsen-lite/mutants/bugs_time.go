@@ -34,30 +34,30 @@ var clockMutants = []Mutant{
 	{
 		Name: "epoch-ignored", Rule: "R3", By: Pure, Ablation: "C_abl_anyepoch",
 		Means: "an entry has an effect whatever epoch it was stamped under",
-		Edits: []Edit{{"fsm.State.Apply", "assign 2 of 10 > and", right}},
+		Edits: []Edit{{"fsm.State.Apply", "assign 2 of 11 > and", right}},
 	},
 	{
 		Name: "earlier-epoch-accepted", Rule: "R3", By: Pure, Ablation: "C_abl_anyepoch",
 		Means: "an entry of an earlier epoch has an effect too",
 		Edits: []Edit{
-			{"fsm.State.Apply", "assign 2 of 10 > compare 1 of 2", use("<=")},
-			{"fsm.State.Apply", "assign 2 of 10 > compare 2 of 2", "e.Epoch != 0"},
+			{"fsm.State.Apply", "assign 2 of 11 > compare 1 of 2", use("<=")},
+			{"fsm.State.Apply", "assign 2 of 11 > compare 2 of 2", "e.Epoch != 0"},
 		},
 	},
 	{
 		Name: "epoch-not-opened", Rule: "R3", By: Pure, Ablation: "C_abl_anyepoch_fast",
 		Means: "only the first epoch command opens an epoch, so that epoch never ends",
-		Edits: []Edit{{"fsm.State.Apply", "assign 6 of 10", "$1 = max(1, $1)"}},
+		Edits: []Edit{{"fsm.State.Apply", "assign 7 of 11", "$1 = max(1, $1)"}},
 	},
 	{
 		Name: "stale-entry-moves-time", Rule: "R3", By: Pure, Ablation: "C_abl_anyepoch_fast",
 		Means: "the commands of an entry of another epoch are refused, but its stamp moves cluster time",
-		Edits: []Edit{{"fsm.State.Apply", "assign 7 of 10", before("s.advance(e.Stamp)")}},
+		Edits: []Edit{{"fsm.State.Apply", "assign 8 of 11", before("s.advance(e.Stamp)")}},
 	},
 	{
 		Name: "stale-entry-half-applied", Rule: "R3", By: Pure,
 		Means: "the last command of an entry of another epoch is decided before the others are refused",
-		Edits: []Edit{{"fsm.State.Apply", "assign 7 of 10", before(`
+		Edits: []Edit{{"fsm.State.Apply", "assign 8 of 11", before(`
 				for _, c := range e.Commands[max(0, len(e.Commands)-1):] {
 					s.applyCommand(c)
 				}`)}},
@@ -70,7 +70,7 @@ var timeMutants = []Mutant{
 		Name: "time-goes-back", Rule: "R4", By: Pure, Ablation: "W_abl_xi_back",
 		Means: "cluster time is set to the stamp of each entry, also of another epoch, so it may go back",
 		Edits: []Edit{
-			{"fsm.State.Apply", "assign 2 of 10 > and", right},
+			{"fsm.State.Apply", "assign 2 of 11 > and", right},
 			{"fsm.State.advance", "assign 2 of 2 > call", "$3"},
 		},
 	},
@@ -225,7 +225,7 @@ var calendarMutants = []Mutant{
 		Name: "calendar-leap-brought-nearer", Rule: "R4", By: Pure, Ablation: "K_abl_nearer",
 		Means: "a second announcement replaces the first one, and its leap comes earlier",
 		Edits: []Edit{
-			{"fsm/internal/calendar.Calendar.Correct", "case 2 of 7 > compare", "$1 < 0"},
+			{"fsm/internal/calendar.Calendar.Correct", "case 2 of 8 > compare 1 of 2", "$1 < 0"},
 			{"fsm/internal/calendar.Calendar.Correct", "assign 6 of 6 > call",
 				"$1($2 / max(1, min(2, c.leap.By)))"},
 		},
