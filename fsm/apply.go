@@ -44,6 +44,7 @@ func (s *State) Apply(index, term uint64, e Entry) []Result {
 	case !effective:
 		results = rejectStaleEpoch(e.Commands)
 	default:
+		s.usage.Elapse(e.Stamp.Sub(s.t))
 		s.advance(e.Stamp)
 		s.advanceUsage(e.Wall)
 		if !s.holds.Empty() {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm/internal/usage"
 	"github.com/leased-io/leased/internal/testing/testseed"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
@@ -111,6 +112,13 @@ func (s *State) CreditResults() (all []string) {
 }
 
 func (s *State) HistoryNames() []string { return s.usage.Names() }
+
+// StoredUsageRows is UsageRows including the expired rows that are not deleted yet.
+func (s *State) StoredUsageRows(name string) []string {
+	s.usage.SetRules(usage.Rules{})
+	defer s.setVersion(s.version)
+	return s.UsageRows(name)
+}
 
 // UsageRows returns all rows of a usage history, in an order that does not depend on its storage.
 func (s *State) UsageRows(name string) (all []string) {

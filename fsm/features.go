@@ -90,8 +90,10 @@ const (
 	featureUnambiguousOverrides = feature(version8) // an edit cannot make an override ambiguous
 
 	// Version 9.
-	featureCountedLeases = feature(version9) // leaps wait only for outstanding leases: calendar.go
-	featureRewind        = feature(version9) // calendar time can step back: SetCalendar.Rewind
+	featureCountedLeases  = feature(version9) // leaps wait only for outstanding leases: calendar.go
+	featureRewind         = feature(version9) // calendar time can step back: SetCalendar.Rewind
+	featureDeferredExpiry = feature(version9) // a wrong wall clock deletes no usage: usage.go
+	featureSplitDays      = feature(version9) // daily usage is split at a quota's local midnight
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/fsm/internal/usage"
 	"github.com/leased-io/leased/internal/cluster/unreplicated"
 	"github.com/leased-io/leased/lease"
 )
@@ -62,6 +63,8 @@ func (s *State) setVersion(v Version) {
 	if v.has(featureCountedLeases) {
 		s.calendar.TrackLeases()
 	}
+	s.usage.SetRules(usage.Rules{
+		DeferredExpiry: v.has(featureDeferredExpiry), SplitDays: v.has(featureSplitDays)})
 	s.ledger.SetRules(ledger.Rules{
 		RetiredLimits:    v.has(featureRetiredLimits),
 		RetryGuess:       v.has(featureRetryGuess),

@@ -84,7 +84,7 @@ func compareLedgers(source, restored *fsm.State) {
 	}
 	mustEqual("credit ids", source.CreditResults(), restored.CreditResults())
 	for _, name := range source.HistoryNames() {
-		mustEqual("usage history of "+name, source.UsageRows(name), restored.UsageRows(name))
+		mustEqual("usage history of "+name, source.StoredUsageRows(name), restored.StoredUsageRows(name))
 	}
 	for _, name := range source.BudgetNames() {
 		q := fsm.UsageQuery{Budget: name}

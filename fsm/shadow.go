@@ -120,8 +120,9 @@ func (in shadowImport) addDemand(
 		offset := in.wall.Sub(in.t - in.t%budget.Instant(time.Millisecond)) // wall is truncated too
 		limit.Start, limit.End = start.Add(offset), end.Add(offset)
 	}
-	peaks, complete := in.demand.Add(demand.Key{Budget: l.Budget(), Limit: named.id, Key: key},
-		&limit, samples, in.origin, in.t)
+	account := demand.Key{Budget: l.Budget(), Limit: named.id, Key: key}
+	dropped := in.version.has(featureDeferredExpiry) && in.demand.DropFuture(account, in.wall)
+	peaks, complete := in.demand.Add(account, &limit, samples, in.origin, in.t)
 	for _, p := range peaks {
 		cell.Hour, cell.Metric = usageHour(p.At), named.series.Amount
 		in.usage.Raise(cell, p.Amount, in.usageConfig)
@@ -129,7 +130,7 @@ func (in shadowImport) addDemand(
 			in.usage.Raise(cell, limit.ScaledBurst(p.Amount), in.usageConfig)
 		}
 	}
-	return complete
+	return complete && !dropped
 }
 
 func usageHour(wall budget.Instant) usage.Hour {

@@ -52,6 +52,20 @@ func (w *shadowWorld) peaks() UsageQuery {
 	return UsageQuery{Budget: "b", Shadow: true, Metric: w.id.Series().Amount, By: ByHour}
 }
 
+// TestShadowPeaksAfterAWrongClock: requests under a clock that was ahead kept all later ones of
+// their account out of the peaks.
+func TestShadowPeaksAfterAWrongClock(t *testing.T) {
+	w := newShadowWorld(t, budget.KindSliding, time.Hour)
+	w.setWall(usageStart.AddDate(1, 0, 1))
+	for range 2 {
+		w.pass(time.Minute)
+		w.do(w.report(1, "ann", 5, w.millis()))
+	}
+	w.setWall(usageStart)
+	w.do(w.report(1, "ann", 3, w.millis()))
+	w.want(w.peaks(), "14T22 ann 3", "15T22 ann 10")
+}
+
 func TestRetriedShadowReportCountsOnce(t *testing.T) {
 	w := newShadowWorld(t, budget.KindWindow, 24*time.Hour)
 	first := w.report(1, "ann", 5, 0)

@@ -22,7 +22,7 @@ type (
 	UsagePeriod = usage.Period
 )
 
-// The periods are in UTC.
+// Hours are in UTC, and days in UsageQuery.Zone.
 const (
 	ByDay  UsagePeriod = usage.ByDay
 	ByHour UsagePeriod = usage.ByHour
@@ -47,6 +47,11 @@ type UsageInfo struct {
 	Now time.Time
 	// Incomplete reports that usage which the query selects may be in rows marked Other.
 	Incomplete bool
+	// Zone is the time zone of the budget's quota or UTC, and nil if the budget was deleted.
+	Zone *budget.Zone
+	// ExactFrom is the end of the last selected day of UsageQuery.Zone that the history cannot give
+	// exactly, or the zero time if there is none. State.Usage omits such days.
+	ExactFrom time.Time
 	// Rejection has CodeVersion while the cluster version has no usage history.
 	Rejection Result
 }
@@ -66,8 +71,8 @@ func (s *State) Usage(q UsageQuery) (rows []UsageRow, next string) {
 // nor a history of that name.
 func (s *State) UsageInfo(q UsageQuery, now budget.Instant) (info UsageInfo, ok bool) {
 	i, ok := s.usage.Info(q, max(now, s.t), s.usageConfig)
-	info = UsageInfo{
-		Template: i.Template, Retention: i.Retention, Now: i.Now, Incomplete: i.Incomplete}
+	info = UsageInfo{Template: i.Template, Retention: i.Retention, Now: i.Now,
+		Incomplete: i.Incomplete, Zone: i.Zone, ExactFrom: i.ExactFrom}
 	g := gate{feature: featureUsageHistory, subject: "usage history"}
 	if q.Shadow {
 		g = gate{feature: featureShadowReports, subject: "a shadow report"}
@@ -109,7 +114,9 @@ func (s *State) usageGaps(now budget.Instant) []backup.Gap {
 func (s *State) advanceUsage(wall budget.Calendar) {
 	var newHour bool
 	if wall != 0 && s.version.has(featureUsageHistory) {
+		oldWall := s.usage.WallTime(s.t)
 		newHour = s.usage.SetClock(s.t, wall)
+		s.correctRestoreGap(oldWall)
 	} else {
 		newHour = s.usage.Advance(s.t)
 	}
@@ -120,16 +127,41 @@ func (s *State) advanceUsage(wall budget.Calendar) {
 	}
 }
 
+// correctRestoreGap moves the end of the restore's gap if a wrong wall clock has set it.
+func (s *State) correctRestoreGap(oldWall backup.UnixMillis) {
+	if s.origin != nil && s.origin.Wall != 0 && s.version.has(featureDeferredExpiry) {
+		o := *s.origin // a snapshot may be reading the old origin
+		o.Wall = usage.CorrectGapEnd(backup.Gap{From: o.HistoryUntil, To: o.Wall}, oldWall,
+			s.usage.WallTime(s.t))
+		s.origin = &o
+	}
+}
+
 // usageConfig is the usage.Lookup of the state's budgets.
 func (s *State) usageConfig(name string) (usage.Config, bool) {
 	if p := s.budgets[name]; p != nil {
-		return p.usageConfig(), true
+		return s.usageConfigOf(p), true
 	}
 	return usage.Config{}, false
 }
 
-func (p *policy) usageConfig() usage.Config {
-	return usage.Config{Retention: p.Retention(), Template: p.template.String()}
+func (s *State) usageConfigOf(p *policy) usage.Config {
+	return usage.Config{Retention: p.Retention(), Template: p.template.String(), Zone: s.quotaZone(p)}
+}
+
+// quotaZone returns the first time zone other than UTC in which a limit of a budget, or else of its
+// ancestors, is aligned to a day, week or month. It returns UTC if there is none.
+func (s *State) quotaZone(p *policy) *budget.Zone {
+	for i := range p.hierarchy.limits {
+		switch l := &p.hierarchy.limits[i]; l.Align {
+		case "", budget.AlignMinute, budget.AlignHour:
+		default:
+			if zone := s.calendar.Zone(l.Zone); zone != nil && zone != budget.UTC {
+				return zone
+			}
+		}
+	}
+	return budget.UTC
 }
 
 // checkUsage checks the usage history, and the references of reservations to their metered leases.

@@ -31,7 +31,7 @@ func (p *policy) meteredLimit(metric string) (metered *ledger.Limit) {
 func (s *State) meterGrant(p *policy, l *ledger.Limit, key string, n budget.Credits) usage.Hour {
 	if s.usage.Stale(&l.Meter, p.revision) {
 		metric := l.Spec().Metric
-		s.usage.Bind(&l.Meter, usage.Source{Budget: p.Name, Metric: metric, Config: p.usageConfig(),
+		s.usage.Bind(&l.Meter, usage.Source{Budget: p.Name, Metric: metric, Config: s.usageConfigOf(p),
 			Revision: p.revision, Metered: p.meteredLimit(metric) == l}, s.usageConfig)
 	}
 	return s.usage.Grant(&l.Meter, key, n)

@@ -187,12 +187,58 @@ func TestUsageRetention(t *testing.T) {
 	w.want(UsageQuery{By: ByHour})
 	w.want(UsageQuery{Sum: true}, "14T00  4")
 	w.pass(24 * time.Hour)
+	w.want(UsageQuery{Sum: true})
+	for range 26 * 60 { // usage is deleted by the time for which a leader has run
+		w.pass(time.Minute)
+	}
 	if _, ok := w.a.UsageInfo(UsageQuery{Budget: "b"}, 0); ok || w.a.usage.Bytes() != 0 {
 		t.Errorf("the history still has %d bytes", w.a.usage.Bytes())
 	}
 	w.do(usageBudget(&budget.History{}, time.Hour))
 	w.take("alice", 1)
 	w.want(UsageQuery{})
+}
+
+// TestUsageSurvivesAWrongStep: a node that counted downtime by a clock months ahead stepped cluster
+// time, which deleted the history.
+func TestUsageSurvivesAWrongStep(t *testing.T) {
+	w := newUsageWorld(t, usageBudget(nil, time.Hour))
+	w.take("alice", 1)
+	w.now = w.now.Add(200 * 24 * time.Hour)
+	w.setWall(usageStart.AddDate(0, 0, 200))
+	w.want(UsageQuery{})
+	w.setWall(usageStart.Add(time.Hour))
+	w.take("alice", 2)
+	w.want(UsageQuery{By: ByHour}, "14T22 alice 1", "14T23 alice 2")
+}
+
+// TestUsageFollowsTheZoneOfAParent has a zone whose midnight is at 22:45 UTC.
+func TestUsageFollowsTheZoneOfAParent(t *testing.T) {
+	w := newUsageWorld(t, zoneCommand("Toy", "1", shifted(75*60)))
+	w.do(correct(w.replicas, SetCalendar{Leap: time.Duration(usageStart.UnixNano())}))
+	w.do(put("up", aligned(budget.AlignDay, "Toy", 1000)))
+	child := usageBudget(&budget.History{Days: 3, Keys: 1}, time.Hour)
+	child.PutBudget.Budget.Parent = "up"
+	w.do(child)
+	w.pass(14 * time.Minute)
+	r, grants := w.take("alice", 10)
+	w.pass(time.Minute)
+	w.take("alice", 5)
+	w.do(returnsOf(r, grants, 4))
+	info, _ := w.a.UsageInfo(UsageQuery{Budget: "b"}, 0)
+	w.want(UsageQuery{Zone: info.Zone}, "13T22 alice 6", "14T22 alice 5")
+	w.want(UsageQuery{}, "14T00 alice 11")
+}
+
+// TestRestoreGapEndsAtTheCorrection: a restore under a clock years ahead left a gap that marked
+// every later report.
+func TestRestoreGapEndsAtTheCorrection(t *testing.T) {
+	r := newLedgerRun(t, usageStart.AddDate(9, 0, 0), nil)
+	r.must(beginStaged, putKeyedB(budget.Limit{Per: time.Hour}), finishStaged)
+	r.setWall(usageStart)
+	if gaps := r.s.usageGaps(r.now); len(gaps) != 1 || !gaps[0].To.Time().Equal(usageStart) {
+		t.Errorf("got %v, want one gap until %s", gaps, usageStart)
+	}
 }
 
 // meteredState returns a state that records usage, with some budgets.

@@ -47,11 +47,11 @@ func TestSpendReport(t *testing.T) {
 		}{
 			{all, "", "[{llm 2000-01 820 0 false [{team [{red 720 0} {blue 100 0}] 0} " +
 				"{model [{large 800 0} {small 20 0}] 0} " +
-				"{{team}/{model} [{red/large 700 0} {blue/large 100 0} {red/small 20 0}] 0}]}]"},
+				"{{team}/{model} [{red/large 700 0} {blue/large 100 0} {red/small 20 0}] 0}] <nil> }]"},
 			{all, "small", "[{llm 2000-01 20 0 false [{team [{red 20 0}] 0} {model [{small 20 0}] 0} " +
-				"{{team}/{model} [{red/small 20 0}] 0}]}]"},
+				"{{team}/{model} [{red/small 20 0}] 0}] <nil> }]"},
 			{blue, "", "[{llm 2000-01 100 0 false [{team [{blue 100 0}] 0} {model [{large 100 0}] 0} " +
-				"{{team}/{model} [{blue/large 100 0}] 0}]}]"},
+				"{{team}/{model} [{blue/large 100 0}] 0}] <nil> }]"},
 			{blue, "red", "[]"},
 			{outsider, "", "[]"},
 		} {
@@ -69,6 +69,25 @@ func TestSpendReport(t *testing.T) {
 		nextMonth := search.Query{Grants: all, Now: now.Add(31 * 24 * time.Hour)}
 		if got := search.Run(n.fsm.View, nextMonth).Spend; len(got) > 0 {
 			t.Errorf("the next month: got %v, want no spend", got)
+		}
+	})
+}
+
+// In the first hour of 2000 in UTC, it is still December in Los Angeles.
+func TestSpendReportInTheZoneOfTheQuota(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startVirtual(t, 1, nil).leader("")
+		propose(t, n, fsm.Command{PutBudget: &fsm.PutBudget{Budget: budget.Budget{Name: "llm",
+			Limits: []budget.Limit{{Metric: spend.Cost, Amount: 5, Align: budget.AlignMonth,
+				Zone: "America/Los_Angeles"}}}}})
+		propose(t, n, fsm.Command{Spend: &spend.Report{Reporter: spend.ReporterID{1}, Seq: 1,
+			Entries: []spend.Entry{{Account: spend.Account{Budget: "llm"}, Spent: 4}}}})
+		all := overviewOf(t, n, "").Spend
+		if len(all) != 1 || all[0].Month != "2000-01" || all[0].Quota == nil {
+			t.Fatalf("got %+v, want January and a report in the quota's zone", all)
+		}
+		if q := all[0].Quota; q.Month != "1999-12" || q.Microdollars != 4 || q.Zone == "" {
+			t.Errorf("got %+v, want 4 in December", q)
 		}
 	})
 }

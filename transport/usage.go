@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/leased-io/leased/budget/zones"
 	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
@@ -125,17 +126,35 @@ func (s *usageServer) GetUsage(
 			return nil, s.deny(ctx, fmt.Sprintf("read all keys of budget %q", q.Budget))
 		case info.Rejection.Code != 0:
 			return nil, refusal(info.Rejection, fmt.Sprintf("usage of budget %q", q.Budget))
+		case !info.ExactFrom.IsZero():
+			return nil, invalid(inexactZone(q, info))
 		}
 		resp := &leasedv1.GetUsageResponse{KeyTemplate: info.Template, Incomplete: info.Incomplete,
 			KeptHours: uint32(info.Retention.Hours), KeptDays: uint32(info.Retention.Days),
-			Shadow: q.Shadow}
+			Shadow: q.Shadow, Zone: req.GetZone()}
+		if info.Zone != nil {
+			resp.QuotaZone = info.Zone.Name()
+		}
 		for _, g := range gaps {
 			resp.Gaps = append(resp.Gaps, encodeGap(g))
 		}
-		s.readUsage(q, resp)
+		if s.readUsage(q, resp); q.Zone != nil { // hours may have expired during the read
+			s.coordinator.View(func(st *fsm.State) { info, _ = st.UsageInfo(query, 0) })
+			if !info.ExactFrom.IsZero() {
+				return nil, invalid(inexactZone(q, info))
+			}
+		}
 		return resp, nil
 	}
 	return call(ctx, s.Server, leasedv1.Usage_GetUsage_FullMethodName, req, decide)
+}
+
+// inexactZone returns the error of a query whose days the history cannot give exactly.
+func inexactZone(q fsm.UsageQuery, info fsm.UsageInfo) error {
+	return fmt.Errorf("zone: the history of budget %q has exact days in %s only from %s: "+
+		"start the report there, or report in UTC. A zone other than the quota's needs whole hours "+
+		"from UTC and hourly usage (history.hours is %d)", q.Budget, q.Zone.Name(),
+		q.Zone.Time(budget.CalendarOf(info.ExactFrom)).Format(time.DateOnly), info.Retention.Hours)
 }
 
 // readUsage fills a response with one page, in steps between which log entries are applied.
@@ -166,6 +185,15 @@ func parseGetUsage(req *leasedv1.GetUsageRequest) (fsm.UsageQuery, error) {
 	}
 	if req.GetToUnix() != 0 {
 		q.To = time.Unix(req.GetToUnix(), 0).UTC()
+	}
+	if name := req.GetZone(); name != "" && name != budget.UTCZone {
+		data, err := zones.Find(name)
+		if err == nil {
+			q.Zone, err = budget.NewZone(name, data)
+		}
+		if err != nil {
+			return q, err
+		}
 	}
 	switch n := req.GetPageSize(); {
 	case n > fsm.MaxUsageRows:

@@ -18,8 +18,12 @@ type UsageQuery struct {
 	Sum bool
 	// Metric selects one metric. Empty selects all.
 	Metric string
-	// Hourly reports by UTC hour instead of by UTC day.
+	// Hourly reports by UTC hour instead of by day.
 	Hourly bool
+	// Zone is the time zone of the days, such as "Europe/Berlin". Empty means UTC. It excludes Shadow.
+	// The history has exact days in UsagePage.QuotaZone from cluster version 9. In another zone, it
+	// has them while it keeps their hours, if the zone is a whole number of hours from UTC.
+	Zone string
 	// From and To select the periods that overlap [From, To). A zero time is no bound.
 	From, To time.Time
 	// PageSize is the approximate maximum number of rows, up to 5,000. 0 means 5,000.
@@ -45,6 +49,9 @@ type UsagePage struct {
 	Incomplete bool
 	// Gaps has the gaps of the history that overlap a period which the query selects.
 	Gaps []UsageGap
+	// QuotaZone is the time zone of the daily, weekly or monthly limits of the budget or its parents,
+	// or "UTC". It is empty if the budget was deleted, or the leader runs a release before 0.5.0.
+	QuotaZone string
 }
 
 // UsageGap is a time of which the usage history may lack usage.
@@ -69,10 +76,12 @@ type UsageRow struct {
 }
 
 // Usage returns one page of a budget's usage history. The error matches ErrUnsupported before
-// cluster version 7.
+// cluster version 7 or if the leader's release has no q.Zone, and ErrInvalid if the history cannot
+// give a selected day of q.Zone exactly.
 func (c *Client) Usage(ctx context.Context, name string, q UsageQuery) (UsagePage, error) {
 	req := &leasedv1.GetUsageRequest{Budget: name, Keys: q.encode(), Sum: q.Sum, Metric: q.Metric,
-		Hourly: q.Hourly, PageSize: usagePageSize(q.PageSize), Cursor: q.Cursor, Shadow: q.Shadow}
+		Hourly: q.Hourly, PageSize: usagePageSize(q.PageSize), Cursor: q.Cursor, Shadow: q.Shadow,
+		Zone: q.Zone}
 	if !q.From.IsZero() {
 		req.FromUnix = q.From.Unix()
 	}
@@ -88,12 +97,16 @@ func (c *Client) Usage(ctx context.Context, name string, q UsageQuery) (UsagePag
 		err = &rpc.Refusal{Err: ErrUnsupported,
 			Message: "a shadow report needs cluster version 8; upgrade every node first"}
 	}
+	if err == nil && q.Zone != resp.GetZone() && q.Zone != budget.UTCZone {
+		err = &rpc.Refusal{Err: ErrUnsupported,
+			Message: "a report in a time zone needs release 0.5.0; upgrade every node first"}
+	}
 	if err != nil {
 		return UsagePage{}, rpc.Named("get usage of budget", name, err)
 	}
 	page := UsagePage{Next: resp.GetNextCursor(), Template: resp.GetKeyTemplate(),
 		KeptHours: int(resp.GetKeptHours()), KeptDays: int(resp.GetKeptDays()),
-		Incomplete: resp.GetIncomplete()}
+		Incomplete: resp.GetIncomplete(), QuotaZone: resp.GetQuotaZone()}
 	for _, g := range resp.GetGaps() {
 		page.Gaps = append(page.Gaps, UsageGap{From: backup.UnixMillis(g.GetFromUnixMillis()).Time(),
 			To: backup.UnixMillis(g.GetToUnixMillis()).Time(), Cause: g.GetCause()})

@@ -444,7 +444,7 @@ type GetUsageRequest struct {
 	Sum bool `protobuf:"varint,3,opt,name=sum,proto3" json:"sum,omitempty"`
 	// One metric, or empty for all.
 	Metric string `protobuf:"bytes,4,opt,name=metric,proto3" json:"metric,omitempty"`
-	// Whether to report by UTC hour instead of by UTC day.
+	// Whether to report by UTC hour instead of by day.
 	Hourly bool `protobuf:"varint,5,opt,name=hourly,proto3" json:"hourly,omitempty"`
 	// Only periods that end after this time, in seconds since the Unix epoch. 0 is no bound.
 	FromUnix int64 `protobuf:"varint,6,opt,name=from_unix,json=fromUnix,proto3" json:"from_unix,omitempty"`
@@ -455,7 +455,10 @@ type GetUsageRequest struct {
 	// The `next_cursor` of the previous page.
 	Cursor string `protobuf:"bytes,9,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// Whether to return the series of `leased shadow` instead of usage. It excludes `sum`.
-	Shadow        bool `protobuf:"varint,10,opt,name=shadow,proto3" json:"shadow,omitempty"`
+	Shadow bool `protobuf:"varint,10,opt,name=shadow,proto3" json:"shadow,omitempty"`
+	// The time zone of the days, such as "Europe/Berlin". Empty means UTC. It excludes `shadow`. The
+	// call fails with INVALID_ARGUMENT if the history cannot give a selected day exactly.
+	Zone          string `protobuf:"bytes,11,opt,name=zone,proto3" json:"zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -560,6 +563,13 @@ func (x *GetUsageRequest) GetShadow() bool {
 	return false
 }
 
+func (x *GetUsageRequest) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
 // GetUsageResponse is one page of a usage history.
 type GetUsageResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -578,7 +588,11 @@ type GetUsageResponse struct {
 	// The gaps of the history that overlap a selected period.
 	Gaps []*UsageGap `protobuf:"bytes,7,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	// The request's `shadow`. A node of an older release leaves it unset.
-	Shadow        bool `protobuf:"varint,8,opt,name=shadow,proto3" json:"shadow,omitempty"`
+	Shadow bool `protobuf:"varint,8,opt,name=shadow,proto3" json:"shadow,omitempty"`
+	// The request's `zone`. A node of an older release leaves it empty, and reports UTC days.
+	Zone string `protobuf:"bytes,9,opt,name=zone,proto3" json:"zone,omitempty"`
+	// The time zone of the budget's quota, or "UTC". It is empty if the budget was deleted.
+	QuotaZone     string `protobuf:"bytes,10,opt,name=quota_zone,json=quotaZone,proto3" json:"quota_zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -667,6 +681,20 @@ func (x *GetUsageResponse) GetShadow() bool {
 		return x.Shadow
 	}
 	return false
+}
+
+func (x *GetUsageResponse) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *GetUsageResponse) GetQuotaZone() string {
+	if x != nil {
+		return x.QuotaZone
+	}
+	return ""
 }
 
 // UsageGap is a time of which the history may lack usage.
@@ -1237,7 +1265,7 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\x05spent\x18\x06 \x01(\x03R\x05spent\x12\x16\n" +
 	"\x06leased\x18\a \x01(\x03R\x06leased\x12\x12\n" +
 	"\x04left\x18\b \x01(\x03R\x04left\x12\x12\n" +
-	"\x04debt\x18\t \x01(\x03R\x04debt\"\x98\x02\n" +
+	"\x04debt\x18\t \x01(\x03R\x04debt\"\xac\x02\n" +
 	"\x0fGetUsageRequest\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12(\n" +
 	"\x04keys\x18\x02 \x01(\v2\x14.leased.v1.KeyFilterR\x04keys\x12\x10\n" +
@@ -1249,7 +1277,8 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\tpage_size\x18\b \x01(\rR\bpageSize\x12\x16\n" +
 	"\x06cursor\x18\t \x01(\tR\x06cursor\x12\x16\n" +
 	"\x06shadow\x18\n" +
-	" \x01(\bR\x06shadow\"\x9c\x02\n" +
+	" \x01(\bR\x06shadow\x12\x12\n" +
+	"\x04zone\x18\v \x01(\tR\x04zone\"\xcf\x02\n" +
 	"\x10GetUsageResponse\x12'\n" +
 	"\x04rows\x18\x01 \x03(\v2\x13.leased.v1.UsageRowR\x04rows\x12\x1f\n" +
 	"\vnext_cursor\x18\x02 \x01(\tR\n" +
@@ -1262,7 +1291,11 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"incomplete\x18\x06 \x01(\bR\n" +
 	"incomplete\x12'\n" +
 	"\x04gaps\x18\a \x03(\v2\x13.leased.v1.UsageGapR\x04gaps\x12\x16\n" +
-	"\x06shadow\x18\b \x01(\bR\x06shadow\"p\n" +
+	"\x06shadow\x18\b \x01(\bR\x06shadow\x12\x12\n" +
+	"\x04zone\x18\t \x01(\tR\x04zone\x12\x1d\n" +
+	"\n" +
+	"quota_zone\x18\n" +
+	" \x01(\tR\tquotaZone\"p\n" +
 	"\bUsageGap\x12(\n" +
 	"\x10from_unix_millis\x18\x01 \x01(\x03R\x0efromUnixMillis\x12$\n" +
 	"\x0eto_unix_millis\x18\x02 \x01(\x03R\ftoUnixMillis\x12\x14\n" +

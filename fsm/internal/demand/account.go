@@ -97,6 +97,19 @@ func (t *Table) Add(
 	return peaks, t.putAccount(&a) && added == len(samples)
 }
 
+// DropFuture drops an account that has requests more than an hour after a wall time, and reports
+// whether it did. The wall clock has gone back then, and all new samples would come too late.
+func (t *Table) DropFuture(key Key, wall budget.Instant) bool {
+	a := t.accounts[key]
+	if a == nil || !slices.ContainsFunc(a.Pending,
+		func(p arrival) bool { return p.At.Sub(wall) > time.Hour }) {
+		return false
+	}
+	t.bytes -= a.size()
+	delete(t.accounts, key)
+	return true
+}
+
 // countsUntil returns when a request at t stops counting against the limit.
 func (l *Limit) countsUntil(t budget.Instant) budget.Instant {
 	switch per := budget.Instant(l.Per); {

@@ -72,7 +72,8 @@ func (d *day) export(
 		for j := range used {
 			used[j] = r.at(int32(row + j))
 		}
-		if slices.Max(used) == 0 {
+		// A split series without usage still divides its day. A record without keys marks a full day.
+		if slices.Max(used) == 0 && !(r.isSplit() && (row == 0 || row == noRow && d.full)) {
 			continue
 		}
 		j := slices.IndexFunc(out[first:], func(h backup.History) bool { return h.Metric == r.metric })
@@ -104,7 +105,8 @@ func (r *series) exportEstimated(row, n int) (estimated []budget.Credits) {
 func (s *Store) Import(record backup.History, now budget.Instant, budgets Lookup) {
 	h := s.histories[record.Budget]
 	if h == nil {
-		h = s.addHistory(record.Budget, Config{record.Retention, record.Template}, budgets)
+		config := Config{Retention: record.Retention, Template: record.Template}
+		h = s.addHistory(record.Budget, config, budgets)
 	}
 	d := s.openDay(h, record.Day)
 	rows := make([]int32, 0, max(1, len(record.Keys)))
@@ -124,11 +126,14 @@ func (s *Store) Import(record backup.History, now budget.Instant, budgets Lookup
 			r := series{metric: record.Metric, hour: int8(in.Hour)}
 			start := min(millis(now), int64(d.firstHour(&r))*millisPerHour-s.offset)
 			r.start = budget.Instant(start * int64(time.Millisecond))
+			if s.rules.DeferredExpiry { // the age comes from the wall clock
+				r.downtime = now.Sub(r.start)
+			}
 			i = s.addSeries(h, d, r)
 		}
 		for j, n := range in.Used {
 			if n > 0 {
-				s.record(h, d, [2]int{i, -1}, rows[j], n)
+				s.record(h, d, cellSeries{daily: i, hourly: -1, split: -1}, rows[j], n)
 			}
 		}
 		for j, n := range in.Estimated {

@@ -3,6 +3,7 @@ package usage
 import (
 	"math"
 	"slices"
+	"time"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/cow"
@@ -32,6 +33,8 @@ type series struct {
 	metric string
 	hour   int8           // the hour of the day, or wholeDay
 	start  budget.Instant // the start of the period, from which retention counts
+	// downtime is the part of the cluster time since start that only wall clocks may vouch for.
+	downtime time.Duration
 	column
 	// estimated is the part of the usage that is an estimate. Adjust does not lower it, so readers
 	// cap it at the usage.

@@ -7,8 +7,12 @@
 //
 // The data of shadow mode is stored as additional metrics, which only Query.Shadow selects.
 //
-// Hours are labelled by the leader's wall clock, but retention is measured in cluster time. A wrong
-// wall clock therefore records usage under a wrong hour, but never expires any.
+// Hours are labelled by the leader's wall clock, but usage is deleted by the cluster time for which
+// a leader has run (retention.go). A wrong wall clock therefore records usage under a wrong hour,
+// but never deletes any.
+//
+// Days in a time zone are computed from the UTC series (localday.go). For the zone of a budget's
+// quota, one more series divides each day at local midnight (split.go).
 //
 // # Invariants
 //

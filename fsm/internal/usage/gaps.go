@@ -52,6 +52,7 @@ func (s *Store) FilterGaps(
 	gaps []backup.Gap, q Query, now budget.Instant, budgets Lookup,
 ) []backup.Gap {
 	c, _ := s.config(q.Budget, budgets)
+	q = q.widened()
 	period, retained := hoursPerDay*time.Hour, c.Retention.Days
 	if q.By == ByHour {
 		period, retained = time.Hour, c.Retention.Hours
@@ -62,6 +63,27 @@ func (s *Store) FilterGaps(
 		return retained == 0 || !end.After(oldest) || !end.After(q.From) ||
 			!q.To.IsZero() && !first.Before(q.To)
 	})
+}
+
+// CorrectGapEnd returns the end of a gap after the wall clock has changed from before to after. The
+// gap ends now if a wrong clock has ended it: far in the future, or before its start.
+func CorrectGapEnd(g backup.Gap, before, after backup.UnixMillis) backup.UnixMillis {
+	wasAhead, wasBehind := int64(g.To-after) > millisPerHour, g.To <= g.From && before < g.From
+	if before != 0 && g.From <= after && (wasAhead || wasBehind) {
+		return after
+	}
+	return g.To
+}
+
+// correctGaps applies CorrectGapEnd to the stored gaps, which must be closed.
+func (s *Store) correctGaps(before, after backup.UnixMillis) {
+	if !s.rules.DeferredExpiry {
+		return
+	}
+	s.gaps = slices.Clone(s.gaps) // a snapshot may be reading the old slice
+	for i, g := range s.gaps {
+		s.gaps[i].To = CorrectGapEnd(g, before, after)
+	}
 }
 
 // closeGaps ends the open gaps at now.

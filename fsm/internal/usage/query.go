@@ -17,7 +17,7 @@ import (
 // Period is the resolution of a usage report.
 type Period uint8
 
-// The periods are in UTC.
+// Hours are in UTC, and days in Query.Zone.
 const (
 	ByDay Period = iota
 	ByHour
@@ -39,6 +39,9 @@ type Query struct {
 	// Shadow selects the series of package shadow instead of usage.
 	Shadow bool
 	By     Period
+	// Zone is the time zone of the days; nil means UTC. It excludes Shadow. Rows omits the days that
+	// the history cannot give exactly, so a caller must check Info.ExactFrom.
+	Zone *budget.Zone
 	// From and To select the periods that overlap [From, To). A zero time is no bound.
 	From, To time.Time
 	Cursor   string // from the previous page
@@ -64,6 +67,9 @@ type Info struct {
 	Now time.Time
 	// Incomplete reports that usage which the query selects may be in rows marked Other.
 	Incomplete bool
+	// ExactFrom is the end of the last selected day of Query.Zone that the history cannot give
+	// exactly, or the zero time if there is none.
+	ExactFrom time.Time
 }
 
 // Info describes the history that a query reads. It reports false if there is neither a budget nor
@@ -73,13 +79,23 @@ func (s *Store) Info(q Query, now budget.Instant, budgets Lookup) (info Info, ok
 	if s.hour != 0 {
 		info.Now = time.UnixMilli(millis(now) + s.offset).UTC()
 	}
-	if h := s.histories[q.Budget]; h != nil && !q.Sum {
-		info.Incomplete = slices.ContainsFunc(h.days, func(d *day) bool {
-			return d.full && (q.Key == "" || d.row(q.Key) == noRow) &&
-				slices.ContainsFunc(d.series, func(r series) bool {
-					return r.other > 0 && q.selects(d, &r)
-				})
-		})
+	h := s.histories[q.Budget]
+	if h == nil {
+		return info, ok
+	}
+	q = q.widened()
+	info.Incomplete = !q.Sum && slices.ContainsFunc(h.days, func(d *day) bool {
+		return d.full && (q.Key == "" || d.row(q.Key) == noRow) &&
+			slices.ContainsFunc(d.series, func(r series) bool {
+				return r.other > 0 && s.selects(q, h, d, &r)
+			})
+	})
+	if q.byLocalDay() {
+		for l := range s.localDays(h, q, 0) {
+			if l.inexact {
+				info.ExactFrom = l.end.UTC()
+			}
+		}
 	}
 	return info, ok
 }
@@ -90,7 +106,7 @@ func (s *Store) config(name string, budgets Lookup) (Config, bool) {
 		return c, true
 	}
 	if h := s.histories[name]; h != nil {
-		return h.Config, true
+		return Config{Retention: h.Retention, Template: h.Template}, true
 	}
 	return Config{}, false
 }
@@ -139,6 +155,8 @@ func (q Query) Validate() error {
 		return errors.New("sum: is set, must not be set with a key, a prefix or labels")
 	case q.Sum && q.Shadow:
 		return errors.New("sum: is set, must not be set with shadow")
+	case q.Zone != nil && q.Shadow:
+		return errors.New("zone: is set, must not be set with shadow")
 	case !q.From.IsZero() && !q.To.IsZero() && !q.From.Before(q.To):
 		return fmt.Errorf("to: is %s, must be after from, %s",
 			q.To.Format(time.RFC3339), q.From.Format(time.RFC3339))
@@ -159,11 +177,14 @@ func (s *Store) Rows(q Query, maxScan int) (rows []Row, next string) {
 	if q.N <= 0 || q.N > MaxRows {
 		q.N = MaxRows
 	}
+	if q.byLocalDay() {
+		return s.localRows(h, q, maxScan)
+	}
 	from, _ := parseCursor(q.Cursor)
 	first, _ := h.findDay(from.hour.date())
 	read := 0
 	for _, d := range h.days[first:] {
-		for _, period := range q.periods(d) {
+		for _, period := range s.periods(q, h, d) {
 			at := cursor{hour: d.firstHour(period[0])}
 			if at.hour < from.hour {
 				continue
@@ -222,10 +243,10 @@ func appendRows(rows []Row, row Row, at cursor, period []*series) []Row {
 
 // periods returns the series of a day that the query selects, grouped by period and sorted by
 // metric.
-func (q Query) periods(d *day) (periods [][]*series) {
+func (s *Store) periods(q Query, h *history, d *day) (periods [][]*series) {
 	var all []*series
 	for i := range d.series {
-		if q.selects(d, &d.series[i]) {
+		if s.selects(q, h, d, &d.series[i]) {
 			all = append(all, &d.series[i])
 		}
 	}
@@ -245,13 +266,17 @@ func (q Query) matches(key string) bool {
 	return strings.HasPrefix(key, q.Prefix) && (q.Match == nil || q.Match(key))
 }
 
-// selects reports whether a series has the resolution, metric and time range of the query.
-func (q Query) selects(d *day, r *series) bool {
+// selects reports whether a series is retained, and has the query's resolution, metric and range.
+func (s *Store) selects(q Query, h *history, d *day, r *series) bool {
 	first, hours := d.firstHour(r), Hour(1)
 	if r.hour == wholeDay {
 		hours = hoursPerDay
 	}
 	return (r.hour == wholeDay) == (q.By == ByDay) && (q.Metric == "" || q.Metric == r.metric) &&
-		shadow.IsSeries(r.metric) == q.Shadow &&
-		(first + hours).start().After(q.From) && (q.To.IsZero() || first.start().Before(q.To))
+		shadow.IsSeries(r.metric) == q.Shadow && !r.isSplit() && !s.expired(h, d, r) &&
+		q.overlaps(first.start(), (first+hours).start())
+}
+
+func (q Query) overlaps(start, end time.Time) bool {
+	return end.After(q.From) && (q.To.IsZero() || start.Before(q.To))
 }

@@ -17,8 +17,9 @@ type Meter struct {
 	// generation and revision are those of the store and of the budget at the last Bind.
 	generation, revision uint64
 	history              *history
-	day                  *day   // writable; nil if the limit is not metered
-	series               [2]int // the daily and the hourly series: indexes in day.series, or -1
+	day                  *day // writable; nil if the limit is not metered
+	series               cellSeries
+	hour                 Hour // the result of Grant
 }
 
 // Source describes the limit that a Meter belongs to.
@@ -56,13 +57,16 @@ func (s *Store) Bind(m *Meter, src Source, budgets Lookup) {
 	}
 	h.Config = src.Config
 	d := s.openDay(h, s.hour.date())
-	open := func(retention int, hour int8, start budget.Instant) int {
-		return s.openSeries(h, d, series{metric: src.Metric, hour: hour, start: start}, retention > 0)
-	}
 	midnight := s.hourStart.Add(-time.Duration(s.hour.ofDay()) * time.Hour)
-	daily := open(keep.Days, wholeDay, midnight)
-	hourly := open(keep.Hours, s.hour.ofDay(), s.hourStart)
-	*m = Meter{s.generation, src.Revision, h, d, [2]int{daily, hourly}}
+	s.openDaily(h, d, series{metric: src.Metric, hour: wholeDay, start: midnight}, src.Zone,
+		keep.Days > 0)
+	s.openSeries(h, d, series{metric: src.Metric, hour: s.hour.ofDay(), start: s.hourStart},
+		keep.Hours > 0)
+	hour := s.hour
+	if i, split := s.findSplit(d, src.Metric); i >= 0 && split%quartersPerHour != 0 {
+		hour = hour.withQuarter(s.quarter)
+	}
+	*m = Meter{s.generation, src.Revision, h, d, s.findCell(d, src.Metric, hour), hour}
 }
 
 // Grant records n credits that were granted to a key. The meter must not be stale. Grant returns
@@ -77,7 +81,7 @@ func (s *Store) Grant(m *Meter, key string, n budget.Credits) Hour {
 		row = s.addRow(m.history, d, key, m.history.Retention.Keys)
 	}
 	s.record(m.history, d, m.series, row, n)
-	return s.hour
+	return m.hour
 }
 
 // Prefetch loads what Grant will read for some keys into the CPU's cache. The meter may be stale.
@@ -90,7 +94,7 @@ func (s *Store) Prefetch(m *Meter, keys *cow.Prefetcher) {
 // Return subtracts n returned credits from the cell that their grant was recorded in. The meter is
 // that of the granting limit. It only saves lookups, and may be stale.
 func (s *Store) Return(m *Meter, c *Cell, n budget.Credits) {
-	if c.Hour != s.hour || m.generation != s.generation || m.day == nil {
+	if c.Hour != m.hour || m.generation != s.generation || m.day == nil {
 		s.Adjust(*c, -n)
 	} else if row := m.day.row(c.Key); row != noRow || m.day.full {
 		s.record(m.history, m.day, m.series, row, -n)
@@ -106,9 +110,8 @@ func (s *Store) Adjust(c Cell, n budget.Credits) {
 	}
 	if i, found := h.findDay(c.Hour.date()); found {
 		d := s.writableDay(h, i)
-		indexes := [2]int{d.findSeries(c.Metric, wholeDay), d.findSeries(c.Metric, c.Hour.ofDay())}
 		if row := d.row(c.Key); row != noRow || d.full {
-			s.record(h, d, indexes, row, n)
+			s.record(h, d, s.findCell(d, c.Metric, c.Hour), row, n)
 		}
 	}
 }
@@ -116,10 +119,10 @@ func (s *Store) Adjust(c Cell, n budget.Credits) {
 // Correct is Adjust for an amount whose hour is not known exactly. If n subtracts more than the
 // cell holds, the rest is subtracted from the 23 hours before it, the latest first.
 func (s *Store) Correct(c Cell, n budget.Credits) {
-	for end := max(0, c.Hour-hoursPerDay); n != 0 && c.Hour > end; c.Hour-- {
+	for end := max(0, c.Hour.whole()-hoursPerDay); n != 0 && c.Hour.whole() > end; {
 		part := max(n, -s.used(c))
 		s.Adjust(c, part)
-		n -= part
+		n, c.Hour = n-part, (c.Hour.whole() - 1).withQuarter(quartersPerHour-1)
 	}
 }
 
@@ -134,7 +137,7 @@ func (s *Store) used(c Cell) budget.Credits {
 		return 0
 	}
 	d, period := h.days[i], int8(wholeDay)
-	if int(s.hour-c.Hour) < h.Retention.Hours {
+	if int(s.hour-c.Hour.whole()) < h.Retention.Hours {
 		period = c.Hour.ofDay()
 	}
 	if j := d.findSeries(c.Metric, period); j >= 0 {
@@ -143,16 +146,19 @@ func (s *Store) used(c Cell) budget.Credits {
 	return 0
 }
 
-// record adds n to a row of up to two series of a writable day. An index of -1 is skipped.
-func (s *Store) record(h *history, d *day, indexes [2]int, row int32, n budget.Credits) {
+// record adds n to a row of the series of a cell in a writable day.
+func (s *Store) record(h *history, d *day, c cellSeries, row int32, n budget.Credits) {
 	d.lastRow = max(row, 0)
-	for _, i := range indexes {
+	for _, i := range c.indexes() {
 		if i < 0 {
 			continue
 		}
 		if grown := d.series[i].add(row, n, s.freezes); grown > 0 {
 			s.grow(h, d, grown)
 		}
+	}
+	if n < 0 {
+		s.capSplit(h, d, c, row)
 	}
 }
 
@@ -175,7 +181,10 @@ func (s *Store) openSeries(h *history, d *day, r series, create bool) int {
 		s.generation++ // the meter of another limit may lack this series
 	}
 	if i >= 0 { // the start is later than before if the wall clock has gone back
-		d.series[i].start = max(d.series[i].start, r.start)
+		old := &d.series[i]
+		since := max(old.start.Add(old.downtime), r.start.Add(r.downtime))
+		old.start = max(old.start, r.start)
+		old.downtime = since.Sub(old.start)
 	}
 	return i
 }

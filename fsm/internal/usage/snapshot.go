@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
@@ -48,6 +49,8 @@ type seriesItem struct {
 	EstimatedTotal budget.Credits `cbor:"7,keyasint,omitempty"`
 	EstimatedOther budget.Credits `cbor:"8,keyasint,omitempty"`
 	EstimatedPages int            `cbor:"9,keyasint,omitempty"`
+	// Downtime exists from cluster version 9.
+	Downtime time.Duration `cbor:"10,keyasint,omitempty"`
 }
 
 // Snapshot holds the histories of a store for writing.
@@ -98,7 +101,7 @@ func (d *day) write(w *codec.Writer) error {
 	for _, r := range d.series {
 		item.Series = append(item.Series,
 			seriesItem{r.metric, r.hour, r.start, r.total, r.other, len(r.pages),
-				r.estimated.total, r.estimated.other, len(r.estimated.pages)})
+				r.estimated.total, r.estimated.other, len(r.estimated.pages), r.downtime})
 	}
 	if err := w.Encode(item); err != nil {
 		return err
@@ -158,7 +161,7 @@ func (s *Store) Restore(in *codec.Reader, header *Header, now budget.Instant) er
 		if err := in.Decode(&item); err != nil {
 			return fmt.Errorf("usage history %d: %w", i, err)
 		}
-		h := &history{Config: Config{item.Retention, item.Template}}
+		h := &history{Config: Config{Retention: item.Retention, Template: item.Template}}
 		s.histories[item.Budget] = h
 		for range item.Days {
 			d, err := readDay(in)
@@ -182,7 +185,7 @@ func readDay(in *codec.Reader) (*day, error) {
 		return nil, err
 	}
 	for _, it := range item.Series {
-		r := series{metric: it.Metric, hour: it.Hour, start: it.Start,
+		r := series{metric: it.Metric, hour: it.Hour, start: it.Start, downtime: it.Downtime,
 			column:    column{total: it.Total, other: it.Other},
 			estimated: column{total: it.EstimatedTotal, other: it.EstimatedOther}}
 		if err := r.readPages(in, it.Pages); err != nil {

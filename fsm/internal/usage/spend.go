@@ -25,11 +25,11 @@ func (s *Store) Raise(c Cell, n budget.Credits, budgets Lookup) {
 	})
 }
 
-// update calls change for the daily and the hourly series of a cell, if they are retained.
+// update calls change for each stored series of a cell.
 func (s *Store) update(
 	c Cell, create bool, budgets Lookup, change func(h *history, d *day, r *series, row int32),
 ) {
-	if s.hour == 0 || c.Hour <= 0 {
+	if s.hour == 0 || c.Hour.whole() <= 0 {
 		return
 	}
 	if create {
@@ -48,21 +48,27 @@ func (s *Store) update(
 	if row == noRow && !d.full {
 		return
 	}
-	for _, period := range []int8{wholeDay, c.Hour.ofDay()} {
-		if j := d.findSeries(c.Metric, period); j >= 0 {
+	cell := s.findCell(d, c.Metric, c.Hour)
+	for _, j := range cell.indexes() {
+		if j >= 0 {
 			change(h, d, &d.series[j], row)
 		}
 	}
+	s.capSplit(h, d, cell, row)
 }
 
-// openCell creates what is missing to record in a cell, unless its retention has ended.
+// openCell creates what is missing to record in a cell.
 func (s *Store) openCell(c Cell, budgets Lookup) {
 	config, _ := s.config(c.Budget, budgets)
 	// The hour is in the future if the wall clock has gone back. Its retention then starts now.
-	hour := min(c.Hour, s.hour)
-	hourly := int(s.hour-hour) < config.Retention.Hours
-	daily := int(s.hour.date()-hour.date()) < config.Retention.Days
-	if !hourly && !daily {
+	hour := min(c.Hour.whole(), s.hour)
+	start := s.hourStart.Add(-time.Duration(s.hour-hour) * time.Hour)
+	midnight := start.Add(-time.Duration(hour.ofDay()) * time.Hour)
+	daily := series{metric: c.Metric, hour: wholeDay, start: midnight}
+	hourly := series{metric: c.Metric, hour: c.Hour.ofDay(), start: start}
+	keepDay := s.admit(&daily, int(s.hour.date()-hour.date()), config.Retention.Days)
+	keepHour := s.admit(&hourly, int(s.hour-hour), config.Retention.Hours)
+	if !keepDay && !keepHour {
 		return
 	}
 	h := s.histories[c.Budget]
@@ -71,13 +77,23 @@ func (s *Store) openCell(c Cell, budgets Lookup) {
 	}
 	h.Config = config
 	d := s.openDay(h, c.Hour.date())
-	start := s.hourStart.Add(-time.Duration(s.hour-hour) * time.Hour)
-	midnight := start.Add(-time.Duration(hour.ofDay()) * time.Hour)
-	s.openSeries(h, d, series{metric: c.Metric, hour: wholeDay, start: midnight}, daily)
-	s.openSeries(h, d, series{metric: c.Metric, hour: c.Hour.ofDay(), start: start}, hourly)
+	s.openDaily(h, d, daily, config.Zone, keepDay)
+	s.openSeries(h, d, hourly, keepHour)
 	if !d.full && d.row(c.Key) == noRow {
 		s.addRow(h, d, c.Key, config.Retention.Keys)
 	}
+}
+
+// admit reports whether to store a series whose age by the wall clock is a number of periods. That
+// clock may be ahead, so admit counts the age as downtime, and reports omit an expired series.
+func (s *Store) admit(r *series, age, retention int) bool {
+	if !s.rules.DeferredExpiry {
+		return age < retention
+	}
+	if age > 0 {
+		r.downtime = s.hourStart.Sub(r.start)
+	}
+	return retention > 0
 }
 
 // addToColumn adds n to a row of a column of a writable day.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
@@ -21,6 +20,8 @@ type Store struct {
 	// while hour is 0, before the first SetClock.
 	hour      Hour
 	hourStart budget.Instant
+	quarter   Hour // the current quarter of the hour: 0..3
+	rules     Rules
 
 	histories map[string]*history // by budget name
 	bytes     int                 // the sum of history.bytes
@@ -33,6 +34,20 @@ type Store struct {
 	freezes uint32
 
 	maxBytes, maxHistories int
+}
+
+// Rules selects the behavior that depends on the cluster version.
+type Rules struct {
+	// DeferredExpiry keeps a wrong wall clock from deleting usage: see retention.go.
+	DeferredExpiry bool
+	// SplitDays records the usage before local midnight: see split.go.
+	SplitDays bool
+}
+
+// SetRules sets the rules for all later calls. Snapshots do not record them.
+func (s *Store) SetRules(r Rules) {
+	s.rules = r
+	s.generation++
 }
 
 // history is the usage of one budget name. It outlives the budget until its retention ends.
@@ -48,6 +63,8 @@ type history struct {
 type Config struct {
 	Retention budget.History
 	Template  string // the key template; empty if the budget has none
+	// Zone is the time zone of the budget's quota. It is nil if the budget was deleted.
+	Zone *budget.Zone
 }
 
 // Lookup returns the Config of a budget, or false if the budget does not exist.
@@ -69,58 +86,6 @@ func (s *Store) Bytes() int { return s.bytes }
 // record the bound.
 func (s *Store) SetMaxBytes(n int) { s.maxBytes = n }
 
-// Expire drops the hours and days whose retention has ended at now. The history of a deleted
-// budget keeps its last retention.
-func (s *Store) Expire(now budget.Instant, budgets Lookup) {
-	for name, h := range s.histories { // in any order, since histories are independent
-		if c, ok := budgets(name); ok {
-			h.Retention = c.Retention
-		}
-		hours := time.Duration(h.Retention.Hours) * time.Hour
-		days := time.Duration(h.Retention.Days) * hoursPerDay * time.Hour
-		expired := func(r series) bool {
-			if r.hour == wholeDay {
-				return now.Sub(r.start) >= days
-			}
-			return now.Sub(r.start) >= hours
-		}
-		for i := len(h.days) - 1; i >= 0; i-- {
-			if !slices.ContainsFunc(h.days[i].series, expired) {
-				continue
-			}
-			d := s.writableDay(h, i)
-			d.series = slices.DeleteFunc(d.series, expired)
-			s.grow(h, d, d.size()-d.bytes)
-			if len(d.series) == 0 {
-				s.dropDay(name, i)
-			}
-		}
-	}
-}
-
-// Evict frees memory until the store is within its bound. In each step, the largest history loses
-// the keys of its oldest day and keeps that day's totals. If it has no keys left, it loses the day.
-func (s *Store) Evict() {
-	for s.bytes > s.maxBytes {
-		var name string
-		var largest *history
-		for n, h := range s.histories { // in any order, since names break ties
-			if largest == nil || h.bytes > largest.bytes || h.bytes == largest.bytes && n < name {
-				name, largest = n, h
-			}
-		}
-		i := slices.IndexFunc(largest.days, func(d *day) bool { return d.keys.Len() > 0 })
-		if i < 0 {
-			s.dropDay(name, 0)
-			continue
-		}
-		d := s.writableDay(largest, i)
-		d.dropKeys()
-		s.grow(largest, d, d.size()-d.bytes)
-		s.generation++
-	}
-}
-
 // addHistory creates a history. If the store is full, it first drops the history of the deleted
 // budget whose last usage is the oldest.
 func (s *Store) addHistory(name string, c Config, budgets Lookup) *history {
@@ -129,12 +94,12 @@ func (s *Store) addHistory(name string, c Config, budgets Lookup) *history {
 			_, exists := budgets(n)
 			return exists
 		})
-		lastDate := func(n string) int32 {
-			days := s.histories[n].days
-			return days[len(days)-1].date
+		lastUse := func(n string) int64 {
+			return s.recency(slices.MaxFunc(s.histories[n].days,
+				func(a, b *day) int { return cmp.Compare(s.recency(a), s.recency(b)) }))
 		}
 		oldest := slices.MinFunc(deleted, func(a, b string) int {
-			return cmp.Or(cmp.Compare(lastDate(a), lastDate(b)), cmp.Compare(a, b))
+			return cmp.Or(cmp.Compare(lastUse(a), lastUse(b)), cmp.Compare(a, b))
 		})
 		s.bytes -= s.histories[oldest].bytes
 		delete(s.histories, oldest)

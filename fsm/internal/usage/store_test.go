@@ -37,14 +37,14 @@ func newFixture(t *testing.T, retention budget.History) *fixture {
 func (f *fixture) lookup(name string) (Config, bool) { return f.config, f.budgets[name] != nil }
 
 func (f *fixture) wait(d time.Duration) {
+	f.Elapse(d)
 	if f.now = f.now.Add(d); f.Advance(f.now) {
 		f.Expire(f.now, f.lookup)
 	}
 }
 
-// grant records a grant, and creates its budget if necessary.
-func (f *fixture) grant(name, key string, n budget.Credits) Cell {
-	f.t.Helper()
+// meter returns the bound meter of a budget, and creates the budget if necessary.
+func (f *fixture) meter(name string) *Meter {
 	if f.budgets[name] == nil {
 		f.budgets[name] = &Meter{}
 	}
@@ -52,7 +52,12 @@ func (f *fixture) grant(name, key string, n budget.Credits) Cell {
 	if f.Stale(m, 1) {
 		f.Bind(m, Source{name, "m", f.config, 1, true}, f.lookup)
 	}
-	hour := f.Grant(m, key, n)
+	return m
+}
+
+func (f *fixture) grant(name, key string, n budget.Credits) Cell {
+	f.t.Helper()
+	hour := f.Grant(f.meter(name), key, n)
 	f.Evict()
 	if err := f.Check(); err != nil {
 		f.t.Fatal(err)
@@ -100,6 +105,7 @@ func (f *fixture) restored() *fixture {
 	f.t.Helper()
 	g := &fixture{Store: NewStore(2), t: f.t, now: f.now, budgets: map[string]*Meter{},
 		config: f.config}
+	g.SetRules(f.rules)
 	header, snap := f.Snapshot(false)
 	in := codec.NewReader(bytes.NewReader(encode(f.t, snap)))
 	if err := errors.Join(g.Restore(in, header, f.now), g.Check()); err != nil {
@@ -221,7 +227,7 @@ func TestEveryFieldIsBackedUpOrLeftOut(t *testing.T) {
 		dayItem.Day dayItem.Keys dayItem.Full dayItem.Series
 		seriesItem.Metric seriesItem.Hour seriesItem.Total seriesItem.Other seriesItem.Pages
 		seriesItem.EstimatedTotal seriesItem.EstimatedOther seriesItem.EstimatedPages`
-	const leftOut = `Header.Offset seriesItem.Start` // the new cluster has its own clocks
+	const leftOut = `Header.Offset seriesItem.Start seriesItem.Downtime` // clocks of the old cluster
 
 	var fields []string
 	for _, item := range []any{Header{}, historyItem{}, dayItem{}, seriesItem{}} {

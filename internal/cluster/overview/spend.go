@@ -32,6 +32,10 @@ type Spend struct {
 	// Breakdowns has one entry for each label of the budget's key. If there are several labels, a
 	// last entry is by whole key.
 	Breakdowns []Breakdown `json:"breakdowns,omitempty"`
+	// Quota is the same report for the current month in the time zone of the budget's quota. It is nil
+	// if that zone is UTC, or the history cannot give the month exactly. Only Quota has a Zone.
+	Quota *Spend `json:"quota,omitempty"`
+	Zone  string `json:"zone,omitempty"`
 }
 
 // Breakdown divides a Spend by the values of one label, or by key.

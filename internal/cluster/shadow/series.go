@@ -13,6 +13,8 @@ import (
 const (
 	prefix     = "shadow:"
 	peakPrefix = prefix + "peak:"
+	// SplitPrefix is reserved for the usage history's own series, which no report lists.
+	SplitPrefix = prefix + "split:"
 )
 
 // The series of the counters of an Entry.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/cluster/overview"
 )
@@ -17,17 +18,12 @@ const maxSpendPages = 100
 // spend returns this month's spend in the budgets that count money, the largest first, and the
 // number of such budgets.
 func (s *searcher) spend() ([]overview.Spend, int) {
-	var queries []fsm.UsageQuery
+	var budgets [][]fsm.UsageQuery
 	for chunk := range slices.Chunk(slices.Collect(maps.Keys(s.names)), batchSize) {
 		s.view(func(st *fsm.State) {
 			for _, name := range chunk {
-				q := fsm.UsageQuery{Budget: name, Metric: overview.MoneyMetric, Sum: true, N: 1}
-				info, _ := st.UsageInfo(q, s.now)
-				q.From = time.Date(info.Now.Year(), info.Now.Month(), 1, 0, 0, 0, 0, time.UTC)
-				q.To = q.From.AddDate(0, 1, 0)
-				if rows, _ := st.Usage(q); len(rows) > 0 {
-					q.Sum, q.N = false, fsm.MaxUsageRows
-					queries = append(queries, q)
+				if queries := s.monthQueries(st, name); queries != nil {
+					budgets = append(budgets, queries)
 				}
 			}
 		})
@@ -35,20 +31,53 @@ func (s *searcher) spend() ([]overview.Spend, int) {
 	top := overview.NewTop(overview.MaxSpendReports, func(a, b overview.Spend) int {
 		return cmp.Or(cmp.Compare(b.Microdollars, a.Microdollars), cmp.Compare(a.Budget, b.Budget))
 	})
-	for _, q := range queries {
-		if report := s.spendOf(q); report.Microdollars > 0 {
+	for _, queries := range budgets {
+		report := s.spendOf(queries[0])
+		if len(queries) > 1 {
+			report.Quota = new(s.spendOf(queries[1]))
+		}
+		if report.Microdollars > 0 || report.Quota != nil && report.Quota.Microdollars > 0 {
 			top.Add(report)
 		}
 	}
 	return top.Items()
 }
 
+// monthQueries returns the query of a budget's spend in the current UTC month, followed by that in
+// its quota's zone if the history has it exactly. It returns nil if neither month has spend.
+func (s *searcher) monthQueries(st *fsm.State, name string) (queries []fsm.UsageQuery) {
+	q := fsm.UsageQuery{Budget: name, Metric: overview.MoneyMetric, Sum: true, N: 1}
+	info, _ := st.UsageInfo(q, s.now)
+	if rows, _ := st.Usage(q); len(rows) == 0 {
+		return nil
+	}
+	now, hasSpend := budget.CalendarOf(info.Now), false
+	for _, zone := range slices.Compact([]*budget.Zone{budget.UTC, cmp.Or(info.Zone, budget.UTC)}) {
+		q.Zone, q.Sum, q.N = zone, true, 1
+		q.From, q.To = zone.Start(budget.AlignMonth, now).UTC(), zone.End(budget.AlignMonth, now).UTC()
+		if info, _ := st.UsageInfo(q, s.now); info.ExactFrom.IsZero() {
+			rows, _ := st.Usage(q)
+			hasSpend, q.Sum, q.N = hasSpend || len(rows) > 0, false, fsm.MaxUsageRows
+			queries = append(queries, q)
+		}
+	}
+	if !hasSpend {
+		return nil
+	}
+	return queries
+}
+
 // spendOf adds up the rows of a query that the viewer may read and the search matches.
 func (s *searcher) spendOf(q fsm.UsageQuery) overview.Spend {
 	var info fsm.UsageInfo
 	s.view(func(st *fsm.State) { info, _ = st.UsageInfo(q, s.now) })
-	report := overview.Spend{Budget: q.Budget, Month: q.From.Format("2006-01"),
-		Incomplete: info.Incomplete || info.Retention.Days < info.Now.Day()}
+	oldest := info.Now.Truncate(24*time.Hour).AddDate(0, 0, 1-info.Retention.Days)
+	report := overview.Spend{Budget: q.Budget,
+		Month:      q.Zone.Time(budget.CalendarOf(q.From)).Format("2006-01"),
+		Incomplete: info.Incomplete || q.From.Before(oldest)}
+	if q.Zone != budget.UTC {
+		report.Zone = q.Zone.Name()
+	}
 	readsAll := s.all || s.grants.MayRead(q.Budget, nil)
 	var total overview.SpendSum
 	byKey := map[string]overview.SpendSum{}

@@ -13,7 +13,13 @@ var historyMutants = []Mutant{
 		Name: "usage-memory-uncounted", Rule: "Books", By: Tested,
 		Means: "the usage history grows without counting the memory against its bound",
 		Test:  Test{"fsm", "TestUsageIsNetAndCountedOnce"},
-		Edits: []Edit{{"fsm/internal/usage.Store.record", "if 2 of 2 > condition", "grown < 0"}},
+		Edits: []Edit{{"fsm/internal/usage.Store.record", "if 2 of 3 > condition", "grown < 0"}},
+	},
+	{
+		Name: "usage-deleted-by-a-step", Rule: "Books", By: Tested,
+		Means: "a step of cluster time by a wrong wall clock deletes the usage history",
+		Test:  Test{"fsm", "TestUsageSurvivesAWrongStep"},
+		Edits: []Edit{{"fsm/internal/usage.Store.Elapse", "if > condition", "true"}},
 	},
 	{
 		Name: "audit-id-ahead", Rule: "Books", By: Tested,

@@ -79,7 +79,8 @@ var clusterRows = []Row{
 	{Package: "fsm/internal/usage",
 		Purpose: "the usage history: credits granted by budget, key, metric and hour",
 		Imports: "core/backup core/budget fsm/internal/codec fsm/internal/cow " +
-			"internal/cluster/shadow"},
+			"internal/cluster/shadow",
+		Tests: "budget/zones"},
 	{Package: "fsm/internal/keys",
 		Purpose: "the plans, blocks and overrides of keys, with their timers and capacity",
 		Imports: "core/budget fsm/internal/codec fsm/internal/cow"},

@@ -12,6 +12,8 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/base/money"
 )
 
@@ -28,6 +30,9 @@ type usageFlags struct {
 	query    admin.UsageQuery
 	by       string
 	from, to string
+	// zoneName is the value of --zone, and zone the time zone that it stands for.
+	zoneName string
+	zone     *budget.Zone
 	groupBy  []string
 	output   cli.ReportFormat
 	dollars  bool
@@ -36,8 +41,12 @@ type usageFlags struct {
 }
 
 const usageHelp = `Report a budget's net usage: grants minus returns, and settled reservations.
-Periods are in UTC. Credits in live leases count as used until they are returned.
+Credits in live leases count as used until they are returned.
 Money is shown in dollars. ESTIMATED is the part for which the provider has not reported usage.
+
+Days and months are in UTC. With --zone quota they are in the time zone of the budget's limits, and
+so agree with its quota. --zone also takes a name. The command fails if the history cannot give a
+day of that zone exactly.
 
 --from and --to take a month (2026-03), a day (2026-03-14), an RFC 3339 time, or an age (24h, 7d).
 The report has every period that overlaps that range. --to is exclusive.
@@ -55,7 +64,8 @@ func NewUsage(endpoints string) *cobra.Command {
 		Short: "Report usage by key and hour or day",
 		Long:  usageHelp,
 		Example: "  leased usage tenants --key acme --by hour --from 24h\n" +
-			"  leased usage llm --group-by team --by month -o csv",
+			"  leased usage llm --group-by team --by month -o csv\n" +
+			"  leased usage llm --zone quota --from 2026-03",
 		Args:              cli.OneArg,
 		ValidArgsFunction: target.Complete(cli.BudgetNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -80,6 +90,8 @@ func NewUsage(endpoints string) *cobra.Command {
 	flags.StringVar(&u.query.Metric, "metric", "", "only this `metric`")
 	flags.StringVar(&u.from, "from", "", "the start `time` (default all that is kept)")
 	flags.StringVar(&u.to, "to", "", "the end `time`, exclusive")
+	flags.StringVar(&u.zoneName, "zone", "",
+		"time `zone` of periods, --from and --to: a name, or quota for the budget's (default UTC)")
 	flags.StringSliceVar(&u.groupBy, "group-by", nil, "add up the keys by these `labels`")
 	flags.BoolVar(&u.query.Sum, "sum", false, "add up all keys")
 	flags.BoolVar(&u.dollars, "dollars", false,
@@ -89,7 +101,7 @@ func NewUsage(endpoints string) *cobra.Command {
 }
 
 // parse completes the query from the flags.
-func (u *usageFlags) parse(now time.Time) (err error) {
+func (u *usageFlags) parse(now time.Time) error {
 	switch {
 	case !slices.Contains([]string{byHour, byDay, byMonth, byTotal}, u.by):
 		return cli.UsageErrorf("--by is %q: it must be hour, day, month or total", u.by)
@@ -97,16 +109,18 @@ func (u *usageFlags) parse(now time.Time) (err error) {
 		return cli.UsageErrorf("--sum and --group-by are mutually exclusive")
 	}
 	u.query.Hourly = u.by == byHour
-	if u.query.From, err = cli.ParseTime("--from", u.from, now); err != nil {
-		return err
+	if u.zoneName == zoneOfQuota {
+		return u.setZone("", now) // until resolveQuotaZone
 	}
-	u.query.To, err = cli.ParseTime("--to", u.to, now)
-	return err
+	return u.setZone(u.zoneName, now)
 }
 
 func (u *usageFlags) run(
 	ctx context.Context, cmd *cobra.Command, c *admin.Client, name string, resetTimeout func(),
 ) error {
+	if err := u.resolveQuotaZone(ctx, c, name); err != nil {
+		return err
+	}
 	var table *usageTable
 	var page admin.UsagePage
 	incomplete := false
@@ -134,10 +148,7 @@ func (u *usageFlags) run(
 		return err
 	}
 	notes := u.retentionNotes(name, page, table.out.Rows() == 0, time.Now())
-	if from, to := u.query.From, u.query.To; !u.query.Hourly &&
-		(!from.Truncate(24*time.Hour).Equal(from) || !to.Truncate(24*time.Hour).Equal(to)) {
-		notes = append(notes, "warning: the range was widened to whole UTC days: see --by hour")
-	}
+	notes = append(notes, u.zoneNotes(page, display.IsTerminal(cmd.OutOrStdout()))...)
 	for _, g := range table.gaps {
 		notes = append(notes, cli.GapWarning(g))
 	}
@@ -177,12 +188,16 @@ func (u *usageFlags) retentionNotes(
 	}
 	setting := fmt.Sprintf("history.%s of budget %s is %d", field, name, kept)
 	oldest := now.Truncate(unit).Add(-time.Duration(kept-1) * unit)
+	since := strings.TrimSuffix(oldest.UTC().Format(time.RFC3339), "T00:00:00Z")
+	if !u.query.Hourly { // the first whole day of the zone
+		oldest = u.zone.End(budget.AlignDay, budget.CalendarOf(oldest)-1).UTC()
+		since = u.local(oldest).Format(time.DateOnly)
+	}
 	switch {
 	case empty:
 		return []string{"no matching usage; " + setting}
 	case !u.query.From.IsZero() && u.query.From.Before(oldest):
-		return []string{fmt.Sprintf("warning: usage before %s may have expired: %s",
-			strings.TrimSuffix(oldest.UTC().Format(time.RFC3339), "T00:00:00Z"), setting)}
+		return []string{fmt.Sprintf("warning: usage before %s may have expired: %s", since, setting)}
 	}
 	return nil
 }

@@ -2,11 +2,14 @@ package budgetcmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"google.golang.org/grpc"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
@@ -76,6 +79,54 @@ func TestUsageEqualsWhatCallersSpent(t *testing.T) {
 				fmt.Sprintf(`.*total +child +calls +%d\ntotal +own +calls +%d\n$`, child, own))
 			leased(t, "", "usage", "all").WantOut(t, fmt.Sprintf(`.*-01-01 +- +calls +%d\n`, child+own))
 		})
+	}
+}
+
+func TestUsageInTheZoneOfTheQuota(t *testing.T) {
+	clitest.InCluster(t, func(t *testing.T, c *testcluster.Cluster) {
+		c.Put(budget.Budget{Name: "b", History: &budget.History{Days: 9, Keys: 1},
+			Limits: []budget.Limit{
+				{Metric: "calls", Amount: 100, Align: budget.AlignDay, Zone: "Atlantic/Azores"}}})
+		midnight := time.Date(2000, 1, 1, 1, 0, 0, 0, time.UTC)
+		for i, at := range []time.Time{midnight.Add(-5 * time.Minute), midnight.Add(5 * time.Minute)} {
+			clitest.Sleep(time.Until(at))
+			leased(t, "", "reserve", "b", "--cost", fmt.Sprint("calls=", 3+i)).WantOut(t, ".+")
+		}
+		usage := func(args string) clitest.Result {
+			return leased(t, "", strings.Fields("usage b "+args)...)
+		}
+		usage("").WantOut(t, `.*USED\n2000-01-01 +- +calls +7\n$`)
+		usage("--zone quota").WantOut(t, `.*\n1999-12-31 +- +calls +3\n2000-01-01 +- +calls +4\n$`)
+		r := usage("--zone Atlantic/Azores --from 2000-01-01 --by total")
+		if r.WantOut(t, `.*USED\ntotal +- +calls +4\n$`); r.Err != "" {
+			t.Errorf("got the warning %q", r.Err)
+		}
+		usage("--zone Europe/Berlin").WantError(t, cli.ExitUsage, ".*only from 2000-01-03.*")
+		usage("--zone Asia/Kolkatta").WantError(t, cli.ExitUsage, ".*--zone.*mean Asia/Kolkata.*")
+
+		older := c.Admin(client.WithDialOptions(grpc.WithChainUnaryInterceptor(dropZone)))
+		_, err := older.Usage(t.Context(), "b", admin.UsageQuery{Zone: "Atlantic/Azores"})
+		if !errors.Is(err, admin.ErrUnsupported) {
+			t.Errorf("a node that ignores the zone: got %v, want ErrUnsupported", err)
+		}
+	})
+}
+
+// dropZone makes a node look like one of an older release, whose responses have no zone.
+func dropZone(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn,
+	invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	err := invoke(ctx, method, req, reply, cc, opts...)
+	if strings.HasSuffix(method, "/GetUsage") {
+		reply.(interface{ Reset() }).Reset()
+	}
+	return err
+}
+
+func TestUsageHintsAtTheZoneOnATerminal(t *testing.T) {
+	u, page := usageFlags{}, admin.UsagePage{QuotaZone: "Asia/Tokyo"}
+	hint, none := u.zoneNotes(page, true), u.zoneNotes(page, false)
+	if len(hint) != 1 || !strings.Contains(hint[0], "--zone quota") || none != nil {
+		t.Errorf("got %q on a terminal and %q in a pipe, want a hint and nothing", hint, none)
 	}
 }
 

@@ -99,7 +99,7 @@ func (t *usageTable) add(rows []admin.UsageRow) error {
 }
 
 func (t *usageTable) periodOf(start time.Time) string {
-	switch t.by {
+	switch start = t.local(start); t.by {
 	case byHour:
 		return start.Format(time.RFC3339)
 	case byDay:
@@ -229,6 +229,11 @@ func (t *usageTable) close() error {
 
 // inGap reports whether the report's period that contains an instant overlaps a gap.
 func (t *usageTable) inGap(at time.Time) bool {
+	if t.by == byHour { // local hours do not sort as strings when clocks are set back
+		return slices.ContainsFunc(t.gaps, func(g admin.UsageGap) bool {
+			return g.From.Before(at.Add(time.Hour)) && !g.To.Before(at)
+		})
+	}
 	period := t.periodOf(at)
 	return slices.ContainsFunc(t.gaps, func(g admin.UsageGap) bool {
 		return t.periodOf(g.From) <= period && period <= t.periodOf(g.To) // periods sort as strings

@@ -9,15 +9,26 @@ import (
 // ParseTime reads the value of a flag such as --from: a time, which is in UTC unless it has a zone,
 // or an age. Empty text is the zero time.
 func ParseTime(flag, text string, now time.Time) (time.Time, error) {
+	return ParseTimeIn(flag, text, now, budget.UTC)
+}
+
+// ParseTimeIn is ParseTime for times that are in a time zone unless they have an offset.
+func ParseTimeIn(flag, text string, now time.Time, zone *budget.Zone) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
 	layouts := []string{"2006-01", time.DateOnly, "2006-01-02T15:04", "2006-01-02T15:04:05",
 		"2006-01-02 15:04", time.DateTime, time.RFC3339}
 	for _, layout := range layouts {
-		if t, err := time.Parse(layout, text); err == nil {
-			return t, nil
+		t, err := time.ParseInLocation(layout, text, zone.Time(0).Location())
+		if err != nil {
+			continue
 		}
+		if len(layout) <= len(time.DateOnly) && t.Unix() > 0 && t.Before(budget.MaxCalendar.UTC()) {
+			// Clocks may skip or repeat midnight, so the day is found from a time in its middle.
+			t = zone.Start(budget.AlignDay, budget.CalendarOf(t.Add(12*time.Hour))).UTC()
+		}
+		return t, nil
 	}
 	if age, err := budget.ParsePer(text); err == nil && age > 0 {
 		return now.Add(-age), nil

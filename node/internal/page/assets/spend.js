@@ -8,11 +8,12 @@ function drawSpend() {
   say($("spend-more"), omitted > 0 ? num(omitted) + " more with lower spend: search by name." : "");
 }
 
-function spendReport(s) {
+function spendReport(utc) {
+  const s = utc.quota || utc;
   const li = make("li");
   const title = make("h3");
   title.append(named(s.budget), " ", exactDollars(s),
-    make("span", "soft context", " in " + s.month +
+    make("span", "soft context", " in " + s.month + (s.zone ? " (" + s.zone + ")" : "") +
       (s.incomplete ? " (incomplete: see ‘leased usage’)" : "")));
   const tables = make("div", "breakdowns");
   tables.append(...(s.breakdowns || []).map(breakdown));
