@@ -60,6 +60,15 @@ type UsageInfo struct {
 // have a wall time, which members of an older release cannot decode.
 func (f *FSM) RecordsUsage() bool { return Version(f.version.Load()).has(featureUsageHistory) }
 
+// WallTime returns what the leader's wall clock showed at T, or the zero time if the log does not
+// say.
+func (s *State) WallTime() time.Time {
+	if !s.usage.ClockSet() {
+		return time.Time{}
+	}
+	return time.UnixMilli(int64(s.usage.WallTime(s.t)))
+}
+
 // Usage returns one page of a valid query, in order of time. Within a period, keys are in the order
 // of their first use that day. next is the cursor of the next page, and empty after the last one. A
 // call reads a bounded number of keys, so a page before the last one may be short or empty.

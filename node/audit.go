@@ -92,7 +92,7 @@ func (n *Node) recordCluster(ctx context.Context, change clusterChange) {
 		}
 		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 		defer cancel()
-		change.by.Wall = n.calendar.wall().UnixNano()
+		change.by.Wall = n.cfg.Wall().UnixNano()
 		_, err := n.committer.propose(ctx, fsm.Command{Actor: &change.by,
 			RecordCluster: &fsm.RecordCluster{Members: now.Members, Upgraded: change.upgraded}})
 		if err == nil {

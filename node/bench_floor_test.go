@@ -33,7 +33,8 @@ func bareRaft(b *testing.B) *raft.Raft {
 	for i := range servers {
 		cfg := DefaultConfig()
 		cfg.ID, cfg.DataDir = fmt.Sprintf("r%d", i+1), b.TempDir()
-		n := &Node{cfg: cfg, id: cfg.ID, log: slog.New(slog.NewTextHandler(io.Discard, nil))}
+		n := &Node{cfg: cfg.withClocks(), id: cfg.ID,
+			log: slog.New(slog.NewTextHandler(io.Discard, nil))}
 		if err := n.openStores(b.Context()); err != nil {
 			b.Fatal(err)
 		}
@@ -44,7 +45,7 @@ func bareRaft(b *testing.B) *raft.Raft {
 		conns := raftio.NewConns(lis,
 			raftio.Address{Disk: n.data.disk, HostPort: advertised(lis, "")}, n.identity)
 		n.network = raftio.NewContacts(raftio.NewTransport(conns, raftio.NewLogger(n.log)))
-		n.leadership = newLeadership(nil, n.log, nil, nil)
+		n.leadership = newLeadership(n.log, nil, nil)
 		nodes[i] = n
 		members.Servers = append(members.Servers, raft.Server{
 			ID: raft.ServerID(cfg.ID), Address: n.network.LocalAddr(),

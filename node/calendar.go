@@ -5,11 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
-	"sync"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/budget/zones"
 	"github.com/leased-io/leased/core/budget"
@@ -25,27 +21,14 @@ const (
 	// calendarTolerance is how far off calendar time may be before it is corrected. A smaller error is
 	// not worth it: every lease is cut short once a leap is announced.
 	calendarTolerance = 250 * time.Millisecond
-	// clockTimeout bounds how long reading a wall clock takes. A reading may be off by half of that.
-	clockTimeout = calendarTolerance
-	// maxApart is how far apart two wall clocks may be. One that is further off is ignored.
-	maxApart = 100 * 365 * 24 * time.Hour
 )
 
 // calendarKeeper has calendar time follow the wall clocks, while this node leads. Safety does not
 // depend on it, even if clocks are wrong: the state machine takes corrections in safe steps only
-// (CalendarLeap.tla). No clock is read in a cluster in which no limit follows the calendar.
+// (CalendarLeap.tla). It does nothing in a cluster in which no limit follows the calendar.
 type calendarKeeper struct {
-	n    *Node
-	log  *slog.Logger
-	wall func() time.Time
-}
-
-func newCalendarKeeper(n *Node) *calendarKeeper {
-	wall := n.cfg.Wall
-	if wall == nil {
-		wall = time.Now
-	}
-	return &calendarKeeper{n: n, log: n.log, wall: wall}
+	n   *Node
+	log *slog.Logger
 }
 
 // run keeps the calendar until ctx ends.
@@ -59,6 +42,7 @@ func (k *calendarKeeper) run(ctx context.Context) {
 		case <-tick.C:
 		}
 		if !k.isNeeded() {
+			k.n.wallWatch.noteCalendar(0)
 			continue
 		}
 		if err := k.correct(ctx); err != nil {
@@ -71,23 +55,24 @@ func (k *calendarKeeper) run(ctx context.Context) {
 }
 
 // isNeeded reports whether this node leads a cluster that has a calendar.
-func (k *calendarKeeper) isNeeded() (set bool) {
-	if k.n.leadership.current.Load() == nil {
-		return false
-	}
+func (k *calendarKeeper) isNeeded() bool { return k.n.IsLeader() && k.isSet() }
+
+func (k *calendarKeeper) isSet() (set bool) {
 	k.n.fsm.View(func(s *fsm.State) { set = s.CalendarAt(0).Set })
 	return set
 }
 
 // read returns the calendar as it is now, and this node's wall clock. It reports false if this node
 // does not lead, or was put to sleep between reading the one and the other.
-func (k *calendarKeeper) read() (wall time.Time, now fsm.CalendarStatus, ok bool) {
-	clock := k.n.leadership.current.Load()
+func (k *calendarKeeper) read(
+	ctx context.Context,
+) (wall time.Time, now fsm.CalendarStatus, ok bool) {
+	clock := k.n.leadership.clockFor(ctx)
 	if clock == nil {
 		return wall, now, false
 	}
 	at := clock.now()
-	wall = k.wall()
+	wall = k.n.cfg.Wall().Round(0) // Round drops the monotonic reading
 	if clock.now().Sub(at) > clockTimeout {
 		return wall, now, false
 	}
@@ -100,97 +85,74 @@ func (k *calendarKeeper) read() (wall time.Time, now fsm.CalendarStatus, ok bool
 	return wall, now, true
 }
 
-// correct proposes a correction, if one is due. The command names the revision of the calendar
-// that it was decided on, so that no correction is made twice.
+// correct reads the voters' clocks, and proposes a correction if one is due.
 func (k *calendarKeeper) correct(ctx context.Context) error {
-	started, before := k.n.cfg.Clock(), k.wall().Round(0) // Round drops the monotonic reading
-	clocks := k.readClocks(ctx)
-	wall, now, ok := k.read()
-	if !ok || now.LeapIn > 0 {
-		return nil
+	return k.correctBy(ctx, k.n.readClocks(ctx, 0))
+}
+
+// correctBy proposes a correction, if one is due.
+func (k *calendarKeeper) correctBy(ctx context.Context, clocks voterClocks) error {
+	cmd, err := k.correction(ctx, clocks)
+	if cmd == nil {
+		return err
 	}
-	// The other clocks were read relative to this one, so its step would count as one of all clocks.
-	if step := wall.Sub(before) - (k.n.cfg.Clock() - started); step.Abs() > calendarTolerance {
-		return fmt.Errorf("this node's wall clock stepped by %s while the others were read", step)
-	}
-	if !now.Set && !clocks.knowsLow {
-		return errors.New("too few voters reported their wall clocks")
-	}
-	// now.Owed is slowed down already, without another command.
-	by := clocks.correction(now.Time.Sub(budget.CalendarOf(wall)) - now.Owed)
-	if by == 0 {
-		return nil
-	}
-	cmd := fsm.SetCalendar{Revision: now.Revision}
-	if by -= now.Owed; by > 0 {
-		cmd.Leap = by
-	} else if cmd.Slow = min(-by, budget.MaxPer); cmd.Slow == 0 {
-		return nil // a leap by nothing
-	}
-	res, err := k.n.committer.propose(ctx, fsm.Command{Calendar: &cmd})
+	res, err := k.n.committer.propose(ctx, fsm.Command{Calendar: cmd})
 	if err != nil {
 		return err
 	}
 	if res.Code != fsm.CodeDone {
 		return fmt.Errorf("%s: %s", res.Code, res.Detail)
 	}
-	k.log.Info("calendar corrected", "calendar", now.Time.UTC(), "leap", cmd.Leap, "slow", cmd.Slow)
+	k.log.Info("calendar corrected", "leap", cmd.Leap, "slow", cmd.Slow)
 	return nil
 }
 
-// readClocks reads the wall clocks of all voters, each as the time that it is ahead of this node's.
-func (k *calendarKeeper) readClocks(ctx context.Context) median {
-	ctx, cancel := context.WithTimeout(ctx, clockTimeout)
-	defer cancel()
-	var voters int
-	var mu sync.Mutex
-	var known []time.Duration
-	var reading sync.WaitGroup
-	for _, s := range k.n.members.configuration() {
-		if s.Suffrage != raft.Voter {
-			continue
-		}
-		voters++
-		if string(s.ID) == k.n.id {
-			mu.Lock()
-			known = append(known, 0)
-			mu.Unlock()
-			continue
-		}
-		reading.Go(func() {
-			ahead, err := k.readClock(ctx, k.n.members.apiOf(string(s.ID)))
-			if err != nil {
-				k.log.Debug("failed to read a wall clock", "member", s.ID, "error", err)
-				return
-			}
-			mu.Lock()
-			known = append(known, ahead)
-			mu.Unlock()
-		})
+// correction returns the correction that is due, or nil. The command names the revision of the
+// calendar that it was decided on, so that no correction is made twice.
+func (k *calendarKeeper) correction(
+	ctx context.Context, clocks voterClocks,
+) (*fsm.SetCalendar, error) {
+	wall, now, ok := k.read(ctx)
+	if !ok || now.LeapIn > 0 || clocks.count == 0 {
+		return nil, nil
 	}
-	reading.Wait()
-	return medianOf(known, voters)
+	// The other clocks were read relative to this one, so its step would count as one of all clocks.
+	step := wall.Sub(clocks.wall) - (k.n.cfg.Clock() - clocks.mono)
+	if step.Abs() > calendarTolerance {
+		return nil, fmt.Errorf("this node's wall clock stepped by %s while the others were read", step)
+	}
+	if !now.Set && !clocks.knowsLow {
+		return nil, errors.New("too few voters reported their wall clocks")
+	}
+	ahead := now.Time.Sub(budget.CalendarOf(wall))
+	if now.Set {
+		k.n.wallWatch.noteCalendar(-clocks.correction(ahead))
+	}
+	by := clocks.correction(ahead - now.Owed) // now.Owed is slowed down without another command
+	if by == 0 {
+		return nil, nil
+	}
+	cmd := &fsm.SetCalendar{Revision: now.Revision}
+	if by -= now.Owed; by > 0 {
+		cmd.Leap = by
+	} else if cmd.Slow = min(-by, budget.MaxPer); cmd.Slow == 0 {
+		return nil, nil // a leap by nothing
+	}
+	return cmd, nil
 }
 
-// readClock returns how far another node's wall clock is ahead of this one's.
-func (k *calendarKeeper) readClock(ctx context.Context, api string) (time.Duration, error) {
-	if api == "" {
-		return 0, errors.New("its API address is not known")
+// leapAfterStep returns the leap that is due after this node's wall clock has stepped forward, or
+// nil. It blocks for at most clockTimeout.
+func (k *calendarKeeper) leapAfterStep() *fsm.SetCalendar {
+	if !k.isNeeded() {
+		return nil
 	}
-	sent, before := k.n.cfg.Clock(), k.wall()
-	theirs, err := k.n.server.ReadClock(ctx, api)
-	if err != nil {
-		return 0, err
+	ctx := context.Background()
+	cmd, _ := k.correction(ctx, k.n.readClocks(ctx, 0)) // run tries again, and logs the error
+	if cmd == nil || cmd.Leap == 0 {
+		return nil
 	}
-	took := k.n.cfg.Clock() - sent
-	if took > clockTimeout {
-		return 0, fmt.Errorf("reading it took %s", took)
-	}
-	ahead := theirs.Sub(before.Add(took / 2))
-	if ahead.Abs() > maxApart {
-		return 0, fmt.Errorf("its wall clock shows %s", theirs)
-	}
-	return ahead, nil
+	return cmd
 }
 
 // prepare sets the calendar and the time zones that a budget needs before it is put. If that fails,
@@ -200,13 +162,13 @@ func (k *calendarKeeper) prepare(ctx context.Context, b budget.Budget) error {
 		if l.Align == "" {
 			continue
 		}
-		_, now, ok := k.read()
+		_, now, ok := k.read(ctx)
 		if !ok {
 			return nil
 		}
 		if !now.Set {
 			if err := k.correct(ctx); err != nil {
-				if _, now, ok = k.read(); !ok || !now.Set { // a concurrent request may have set it
+				if _, now, ok = k.read(ctx); !ok || !now.Set { // a concurrent request may have set it
 					k.log.Warn("calendar not set", "error", err)
 				}
 			}
@@ -243,43 +205,5 @@ func (k *calendarKeeper) renewZones(ctx context.Context) {
 		if err := k.commitZone(ctx, name); err != nil {
 			k.log.Warn("zone not renewed", "zone", name, "error", err)
 		}
-	}
-}
-
-// median says between which bounds the median of all voters' clocks lies, though some voters did
-// not answer and may be off by anything. One clock of three that is wrong by hours moves neither
-// bound further than a right one could. If two clocks answer and disagree, the calendar stays as
-// it is.
-type median struct {
-	low, high           time.Duration
-	knowsLow, knowsHigh bool
-}
-
-// medianOf returns the bounds of the median of all voters' clocks, of which some are known.
-func medianOf(known []time.Duration, voters int) (m median) {
-	known = slices.Sorted(slices.Values(known))
-	missing := voters - len(known)
-	// The bounds are reached if all missing clocks are far behind, or far ahead. Of an even number of
-	// clocks, the lower bound takes the lower middle one, and the upper bound the upper one.
-	if i := (voters-1)/2 - missing; i >= 0 && i < len(known) {
-		m.low, m.knowsLow = known[i], true
-	}
-	if i := voters / 2; i < len(known) {
-		m.high, m.knowsHigh = known[i], true
-	}
-	return m
-}
-
-// correction returns by how much calendar time must leap forward, or be slowed down if the result
-// is negative. ahead is how far it is ahead of this node's wall clock. The result is 0 while
-// calendar time lies where the median may be.
-func (m median) correction(ahead time.Duration) time.Duration {
-	switch {
-	case m.knowsLow && m.low-ahead > calendarTolerance:
-		return m.low - ahead
-	case m.knowsHigh && m.high-ahead < -calendarTolerance:
-		return m.high - ahead
-	default:
-		return 0
 	}
 }

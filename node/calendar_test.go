@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"testing"
@@ -46,9 +47,8 @@ func TestMedianOf(t *testing.T) {
 
 // wallClocks are the nodes' wall clocks, each off from the bubble's by as much as it is told.
 type wallClocks struct {
-	mu   sync.Mutex
-	off  map[string]time.Duration
-	read int
+	mu  sync.Mutex
+	off map[string]time.Duration
 	// onRead, if set, is called with mu held before the clock of a node is read.
 	onRead func(id string)
 }
@@ -64,7 +64,7 @@ func (w *wallClocks) tune(cfg *Config) {
 	cfg.Wall = func() time.Time {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if w.read++; w.onRead != nil {
+		if w.onRead != nil {
 			w.onRead(id)
 		}
 		return time.Now().Add(w.off[id])
@@ -80,7 +80,7 @@ func daily() fsm.Command {
 
 // shows is what the calendar of a node shows, ahead of right.
 func shows(n *Node, right time.Duration) time.Duration {
-	_, now, _ := n.calendar.read()
+	_, now, _ := n.calendar.read(context.Background())
 	return now.Time.Sub(budget.CalendarOf(time.Now().Add(right)))
 }
 
@@ -148,7 +148,7 @@ func TestCalendarLeapsADay(t *testing.T) {
 			w.set(id, day)
 		}
 		time.Sleep(2 * calendarEvery) //nolint:forbidigo // virtual time: a synctest bubble
-		_, now, _ := leader.calendar.read()
+		_, now, _ := leader.calendar.read(context.Background())
 		if now.LeapIn <= 0 || now.LeapIn > budget.MaxAlignedLease ||
 			(now.LeapBy-day).Abs() > time.Second {
 			t.Errorf("announced: %+v", now)
@@ -187,22 +187,42 @@ func TestCalendarSlowsDown(t *testing.T) {
 	})
 }
 
-// TestNoClockIsRead: a cluster of which no limit follows the calendar reads no wall clock.
-func TestNoClockIsRead(t *testing.T) {
+func TestCalendarIsNotSetWithoutAlignedLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &wallClocks{off: map[string]time.Duration{}}
-		c := startVirtual(t, 3, w.tune)
-		leader := c.leader("")
-		openHolder(t, leader, 100)
-		synctest.Wait()
-		w.mu.Lock()
-		w.read = 0 // the audit records of the setup have a time
-		w.mu.Unlock()
+		c := startVirtual(t, 3, nil)
+		openHolder(t, c.leader(""), 100)
 		time.Sleep(4 * calendarEvery) //nolint:forbidigo // virtual time: a synctest bubble
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if leader.Status().Calendar.Set || w.read > 0 {
-			t.Errorf("%+v, and wall clocks were read %d times", leader.Status().Calendar, w.read)
+		old := c.leader("").ID()
+		c.cut(old)
+		if calendar := c.leader(old).Status().Calendar; calendar.Set {
+			t.Errorf("got %+v", calendar)
 		}
 	})
+}
+
+// A leap that is due must be in the log before any command that could be granted from the old day.
+func TestLeapPrecedesTheFirstDecision(t *testing.T) {
+	for name, failover := range map[string]bool{"new leader": true, "same leader": false} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := &wallClocks{off: map[string]time.Duration{}}
+				c := startVirtual(t, 3, w.tune)
+				leader := c.leader("")
+				propose(t, leader, daily())
+				for id := range c.nodes {
+					w.set(id, 24*time.Hour)
+				}
+				if failover {
+					c.kill(leader.ID())
+					leader = c.leader(leader.ID())
+				} else {
+					propose(t, leader, fsm.Command{Return: &fsm.Return{}})
+				}
+				off := shows(leader, 24*time.Hour) + leader.Status().Calendar.LeapBy
+				if off.Abs() > calendarTolerance {
+					t.Errorf("the calendar is off by %s", off)
+				}
+			})
+		})
+	}
 }

@@ -280,9 +280,9 @@ func TestKillCutsAStopShort(t *testing.T) {
 	})
 }
 
-// TestLeaderlessTimeDoesNotCount: the cluster clock goes on where the last entry left it (R2),
-// and on a leader it runs with its monotonic clock.
-func TestLeaderlessTimeDoesNotCount(t *testing.T) {
+// TestLeaderlessTimeCounts: the cluster clock follows the monotonic clocks, with or without a
+// leader (R2).
+func TestLeaderlessTimeCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startVirtual(t, 3, nil)
 		leader := c.leader("")
@@ -291,7 +291,7 @@ func TestLeaderlessTimeDoesNotCount(t *testing.T) {
 		before := leader.Status().T
 		time.Sleep(10 * time.Second) //nolint:forbidigo // in a synctest bubble
 		propose(t, leader, h.ask(1))
-		after := leader.Status().T
+		after, cutAt := leader.Status().T, time.Now()
 		if got := after.Sub(before); got < 10*time.Second || got > 10*time.Second+100*time.Millisecond {
 			t.Errorf("10 s of real time are %s of cluster time", got)
 		}
@@ -304,8 +304,8 @@ func TestLeaderlessTimeDoesNotCount(t *testing.T) {
 		}
 		leader = c.leader("")
 		propose(t, leader, h.ask(1))
-		if got := leader.Status().T.Sub(after); got < 0 || got > 10*time.Second {
-			t.Errorf("a leaderless minute counted %s", got)
+		if got := leader.Status().T.Sub(after); got != time.Since(cutAt) {
+			t.Errorf("%s, most of it without a leader, counted %s", time.Since(cutAt), got)
 		}
 	})
 }

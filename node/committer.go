@@ -1,9 +1,11 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -62,6 +64,9 @@ type committer struct {
 	closing   atomic.Bool   // refuses new proposals
 	stop      chan struct{} // closed: commit what is queued, then end
 	done      chan struct{} // closed when run has ended
+
+	// leapAfterStep is calendarKeeper.leapAfterStep.
+	leapAfterStep func() *fsm.SetCalendar
 
 	// afterStamp is called between the reading of the stamp and raft.Apply, where a goroutine can
 	// sleep through the loss and regain of leadership. Nil except in tests of R3.
@@ -151,10 +156,16 @@ func (c *committer) commit(batch []*proposal) (followed bool) {
 		clear(commands)
 		c.commands = commands
 	}()
-	clock := c.leadership.current.Load()
+	clock := c.leadership.stamping.Load()
 	if clock == nil {
 		fail(taken, transport.ErrNotLeader)
 		return false
+	}
+	if c.usage.steppedForward(clock) {
+		if leap := c.leapAfterStep(); leap != nil { // the batch must not be granted from an old window
+			p := c.proposal(context.Background(), []fsm.Command{{Calendar: leap}})
+			taken, commands = slices.Insert(taken, 0, p), slices.Insert(commands, 0, p.cmds...)
+		}
 	}
 	before := c.recorder.now()
 	entry := fsm.Entry{Epoch: clock.epoch, Stamp: clock.now(), Commands: commands} // R1, R3

@@ -140,11 +140,17 @@ type Config struct {
 	// Tracing takes the spans of calls that their callers trace, and of the log entries that these
 	// are in; nil: there are none.
 	Tracing oteltrace.TracerProvider
-	// Clock is the monotonic clock; nil means the process's. Only differences of its readings are
-	// used.
+	// Clock is the monotonic clock; nil means the host's. Only differences of its readings are used.
 	Clock func() time.Duration
+	// ClockID names the origin of Clock, such as one boot of a host. Readings under the same ID must
+	// be comparable, so that the time between two runs of the node counts. Empty: they are not. It is
+	// ignored if Clock is nil.
+	ClockID string
 	// Wall is the wall clock, for calendar limits and the usage history; nil means time.Now.
 	Wall func() time.Time
+	// CountDowntime makes limits count the time while every host was off, which only wall clocks know.
+	// The bound then assumes that the wall clocks are correct before and after such a time.
+	CountDowntime bool
 
 	Seams
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,14 +17,23 @@ import (
 // from an epoch that is over. It must have no effect, and its retry one.
 func TestSleepingProposal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startVirtual(t, 3, nil)
+		var fast atomic.Value // the ID of the node whose clock is a minute ahead
+		c := startVirtual(t, 3, func(cfg *Config) {
+			id, origin := cfg.ID, time.Now()
+			cfg.Clock = func() time.Duration {
+				if fast.Load() == id {
+					return time.Since(origin) + time.Minute
+				}
+				return time.Since(origin)
+			}
+		})
 		n := c.leader("")
 		h := openHolder(t, n, 100)
 		firstEpoch := n.Status().Epoch
 
-		// A minute without a command: the cluster time in the log stays behind, and the stamp
-		// that is read now is in the next window.
-		time.Sleep(time.Minute) //nolint:forbidigo // in a synctest bubble
+		// The leader's clock runs ahead of the others, and its next stamp is in the next window.
+		synctest.Wait()
+		fast.Store(n.ID())
 		ask := h.ask(60)
 		answer, wake := sleep(t, n, ask)
 		stamp := n.leadership.current.Load().now()

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -11,61 +10,77 @@ import (
 	"github.com/leased-io/leased/internal/cluster/spend"
 )
 
-// expirer ends overrides when their time is over, while this node leads. Without it they end with
-// the next entry, which may be a minute away, and so long nobody would tell those who wait. It
-// likewise has the holds of a silent process recorded as estimated spend, and calendar leaps applied.
+// expirer appends an entry when something is due and no request does, while this node leads. That
+// ends overrides, applies calendar leaps, and records the holds of a silent process as estimated
+// spend. It also records idle time in the log, where it survives the reboot of every host.
 type expirer struct {
 	n   *Node
 	log *slog.Logger
 }
 
 const (
-	// expiryRetry is the pause after an entry that was not committed, and of those who do not lead.
+	// expiryRetry is the pause after an entry that was not committed.
 	expiryRetry = time.Second
-	// expiryMost is the longest time between two checks. Nothing announces a new hold.
-	expiryMost = spend.SilenceTimeout
+	// idleInterval is the longest time between two entries.
+	idleInterval = 10 * time.Second
+	// finalTickTimeout bounds how long a stopping leader waits for its last entry.
+	finalTickTimeout = 250 * time.Millisecond
 )
 
-// run ends overrides until ctx ends.
+// run appends entries until ctx ends.
 func (e *expirer) run(ctx context.Context) {
 	news := e.n.fsm.Revised()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
+		leaderNews := e.n.leaderNews.next()
+		timer.Reset(e.expire(ctx))
 		select {
 		case <-ctx.Done():
 			return
 		case <-news:
+		case <-leaderNews:
 		case <-timer.C:
 		}
-		timer.Reset(e.expire(ctx))
 	}
 }
 
-// expire ends what is over, and returns after how long to look again.
+// expire appends an entry if one is due, and returns after how long to look again.
 func (e *expirer) expire(ctx context.Context) time.Duration {
-	var next budget.Instant
-	e.n.fsm.View(func(s *fsm.State) {
-		overrides, silence := s.NextExpiry(), s.NextSilence()
-		next = min(cmp.Or(overrides, silence), cmp.Or(silence, overrides))
-		next = min(cmp.Or(next, s.NextLeap()), cmp.Or(s.NextLeap(), next))
-	})
-	if next == 0 {
-		return expiryMost
-	}
 	clock := e.n.leadership.current.Load()
 	if clock == nil {
-		return expiryRetry // it may lead by then
+		return idleInterval
 	}
+	var next budget.Instant
+	e.n.fsm.View(func(s *fsm.State) {
+		next = s.T().Add(idleInterval)
+		for _, due := range [...]budget.Instant{s.NextExpiry(), s.NextSilence(), s.NextLeap()} {
+			if due != 0 {
+				next = min(next, due)
+			}
+		}
+	})
 	if wait := next.Sub(clock.now()); wait > 0 {
-		return min(wait, expiryMost)
+		return min(wait, spend.SilenceTimeout) // nothing announces a new hold
 	}
-	// A return of nobody changes nothing, but it is an entry, with a stamp.
-	if _, err := e.n.committer.propose(ctx, fsm.Command{Return: &fsm.Return{}}); err != nil {
+	if err := e.n.committer.tick(ctx); err != nil {
 		if ctx.Err() == nil {
-			e.log.Debug("failed to expire overrides", "error", err)
+			e.log.Debug("failed to advance cluster time", "error", err)
 		}
 		return expiryRetry
 	}
 	return 0
+}
+
+// recordIdleTime appends an entry before an idle leader stops. After a rolling reboot, the leader
+// may be the only node that can prove the time since the last entry.
+func (n *Node) recordIdleTime(ctx context.Context) {
+	now, _ := n.leadership.now()
+	var logged budget.Instant
+	n.fsm.View(func(s *fsm.State) { logged = s.T() })
+	if now.Sub(logged) > finalTickTimeout {
+		ctx, cancel := context.WithTimeout(ctx, finalTickTimeout)
+		defer cancel()
+		_ = n.committer.tick(ctx) // at worst, idleInterval is lost
+	}
 }

@@ -36,6 +36,7 @@ func (n *Node) conditions() []overview.Condition {
 	all := append([]overview.Condition{}, n.replicas.conditions()...)
 	all = append(all, n.stateCheck.conditions()...)
 	all = append(all, diskConditions(n.diskStall(), n.health.freeBytes.Load())...)
+	all = append(all, n.wallWatch.conditions()...)
 	if n.certs != nil {
 		all = append(all, certificateConditions(n.certs.Status(), time.Now())...)
 	}

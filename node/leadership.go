@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -24,16 +23,20 @@ const (
 	openRetry = 100 * time.Millisecond
 )
 
-// epochClock is the cluster clock of one epoch. It starts at the cluster time that the epoch was
-// opened with and runs on this node's monotonic clock, never on a wall clock (R2).
+// epochEntry is the encoded entry that opens an epoch. That entry is well-formed, so there is no
+// error.
+var epochEntry, _ = fsm.EncodeEntry(fsm.Entry{Open: true})
+
+// epochClock is the cluster clock of one epoch. It starts where Node.startEpoch says, and runs on
+// this node's monotonic clock, never on a wall clock (R2).
 //
 // A clock is never reset: the next epoch gets another one. So an instant and the epoch that it was
 // read under always come from the same value (R3).
 type epochClock struct {
 	epoch uint64
 	base  budget.Instant
-	// start is the monotonic clock's reading after the epoch command was applied. That is later than
-	// the instant that base stands for, so the clock is late, which is safe.
+	// start is the monotonic clock's reading after base was computed. That is later than the instant
+	// that base stands for, so the clock is late, which is safe.
 	start time.Duration
 	mono  func() time.Duration
 }
@@ -50,14 +53,14 @@ func (c *epochClock) now() budget.Instant { return c.base.Add(c.mono() - c.start
 // R3).
 type leadership struct {
 	raft   *raftio.Raft
-	mono   func() time.Duration
 	log    *slog.Logger
 	record trace.Sink
 	// changed is called when another leader may be known, or this one has opened its epoch. It must
 	// not block.
 	changed func()
-	// isolation is Config.Isolation.
-	isolation *Isolation
+	// start and prepare are Node.startEpoch and Node.prepareEpoch.
+	start   func(context.Context, fsm.Applied) (*epochClock, voterClocks)
+	prepare func(context.Context, voterClocks)
 
 	// notify is raft's NotifyCh. It has no buffer, so raft waits until run has received a transition
 	// before it acts on it: none is dropped, and current is nil before raft can answer anything in a
@@ -66,8 +69,9 @@ type leadership struct {
 	// observed wakes run when raft sees another leader. Size 1: further ones are dropped.
 	observed chan raft.Observation
 
-	// current is the clock of the open epoch; nil unless this node leads and may stamp.
-	current atomic.Pointer[epochClock]
+	// stamping is the clock of the open epoch; nil unless this node leads and may stamp. current is
+	// the same clock once the epoch is prepared, and the node decides requests.
+	stamping, current atomic.Pointer[epochClock]
 
 	// abandoned is closed when the node resigns with a stalled disk. Raft cannot fail the entries in
 	// flight then, so their callers wait for this as well. The next leadership replaces it.
@@ -83,11 +87,8 @@ type leadership struct {
 	term   uint64             // of the present leadership
 }
 
-func newLeadership(
-	mono func() time.Duration, log *slog.Logger, record trace.Sink, changed func(),
-) *leadership {
+func newLeadership(log *slog.Logger, record trace.Sink, changed func()) *leadership {
 	l := &leadership{
-		mono:      mono,
 		log:       log,
 		record:    record,
 		changed:   changed,
@@ -126,6 +127,17 @@ func (l *leadership) now() (budget.Instant, uint64) {
 		return 0, 0
 	}
 	return clock.now(), clock.epoch
+}
+
+// preparing is the key of a context value that marks the calls which prepare an epoch.
+type preparing struct{}
+
+// clockFor returns the clock under which a caller may propose, or nil if it may not.
+func (l *leadership) clockFor(ctx context.Context) *epochClock {
+	if clock := l.current.Load(); clock != nil || ctx.Value(preparing{}) == nil {
+		return clock
+	}
+	return l.stamping.Load()
 }
 
 // gained starts to open an epoch.
@@ -178,6 +190,7 @@ func (l *leadership) lostLocked() {
 	l.resign()
 	l.resign = nil
 	l.current.Store(nil)
+	l.stamping.Store(nil)
 	l.record(trace.Event{Kind: trace.KindLeader, Term: l.term})
 	l.log.Info("lost leadership", "term", l.term)
 }
@@ -191,6 +204,7 @@ func (l *leadership) close() {
 		l.resign()
 	}
 	l.current.Store(nil)
+	l.stamping.Store(nil)
 	l.mu.Unlock()
 	l.open.Wait()
 }
@@ -216,11 +230,7 @@ func (l *leadership) openEpoch(ctx context.Context) {
 
 // propose commits one epoch command.
 func (l *leadership) propose() (fsm.Applied, error) {
-	data, err := fsm.EncodeEntry(fsm.Entry{Open: true})
-	if err != nil {
-		return fsm.Applied{}, fmt.Errorf("encode epoch command: %w", err)
-	}
-	future := l.raft.Apply(data, enqueueTimeout)
+	future := l.raft.Apply(epochEntry, enqueueTimeout)
 	if err := future.Error(); err != nil {
 		return fsm.Applied{}, err
 	}
@@ -228,15 +238,28 @@ func (l *leadership) propose() (fsm.Applied, error) {
 	return done, done.Err
 }
 
-// begin starts the epoch's clock, unless the leadership that opened the epoch is over. A later
-// leadership opens its own.
+// begin starts the epoch's clock and prepares the epoch, unless the leadership that opened it is
+// over. A later leadership opens its own.
 func (l *leadership) begin(ctx context.Context, applied fsm.Applied) {
-	clock := startClock(applied.Epoch, l.isolation.epochStart(applied.T), l.mono)
+	clock, voters := l.start(ctx, applied)
+	if !l.publish(ctx, &l.stamping, clock) {
+		return
+	}
+	l.prepare(context.WithValue(ctx, preparing{}, true), voters)
+	if l.publish(ctx, &l.current, clock) {
+		l.log.Info("opened epoch", "epoch", applied.Epoch, "cluster_time", time.Duration(clock.base))
+	}
+}
+
+// publish stores a clock, and reports false instead if the leadership of ctx is over.
+func (l *leadership) publish(
+	ctx context.Context, to *atomic.Pointer[epochClock], clock *epochClock,
+) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if ctx.Err() != nil {
-		return
+		return false
 	}
-	l.current.Store(clock)
-	l.log.Info("opened epoch", "epoch", applied.Epoch, "cluster_time", time.Duration(applied.T))
+	to.Store(clock)
+	return true
 }

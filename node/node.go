@@ -40,6 +40,8 @@ type Node struct {
 	network     *raftio.Contacts // raft's
 	raft        *raftio.Raft
 	stopRaft    func() raft.Future // shuts raft down, once; the future waits for its end
+	logAge      *logAge
+	wallWatch   *wallWatch
 	leadership  *leadership
 	committer   *committer
 	leaderNews  broadcast

@@ -25,7 +25,7 @@ const (
 // proposal is the commands of one call on their way into the log, or a piece of them. They go into
 // one entry and get one decision.
 type proposal struct {
-	cmds   []fsm.Command // 1..piece
+	cmds   []fsm.Command // 0..piece
 	size   int           // the sum of sizeOf over cmds
 	queued time.Time
 	state  atomic.Uint32 // proposalWaiting -> proposalTaken or proposalDropped
@@ -38,7 +38,7 @@ type proposal struct {
 
 // weight is how many commands the proposal counts for in an entry. Large commands come alone.
 func (p *proposal) weight() int {
-	if c := &p.cmds[0]; c.PutBudget != nil || c.Calendar != nil {
+	if len(p.cmds) > 0 && (p.cmds[0].PutBudget != nil || p.cmds[0].Calendar != nil) {
 		return largeCommand
 	}
 	return p.size
@@ -91,6 +91,16 @@ func (c *committer) propose(ctx context.Context, cmd fsm.Command) (fsm.Result, e
 			return results[0], nil
 		}
 	}
+}
+
+// tick commits an entry without commands, which only advances cluster time.
+func (c *committer) tick(ctx context.Context) error {
+	p := c.proposal(ctx, nil)
+	err := c.enqueue(ctx, p)
+	if err == nil {
+		_, err = c.await(ctx, p)
+	}
+	return err
 }
 
 // proposeAll commits cmds, which it copies, in one entry if there is room; see
@@ -149,7 +159,7 @@ func (c *committer) proposeAll(ctx context.Context, cmds []fsm.Command) []transp
 
 // enqueue queues all proposals of a call, or none and says why.
 func (c *committer) enqueue(ctx context.Context, all ...*proposal) error {
-	if c.closing.Load() || c.leadership.current.Load() == nil {
+	if c.closing.Load() || c.leadership.clockFor(ctx) == nil {
 		return transport.ErrNotLeader
 	}
 	n := 0

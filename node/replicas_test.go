@@ -184,10 +184,11 @@ func TestDigestsRaiseNoFalseAlarm(t *testing.T) {
 			}
 		}
 		verified := func() {
+			want := c.leader("").Status().Applied // idle entries follow
 			passTime(detection)
 			for _, n := range c.nodes {
 				wantHealth(t, n, true)
-				if got, want := n.look().Verified, n.Status().Applied; got != want {
+				if got := n.look().Verified; got < want {
 					t.Errorf("%s has verified index %d, want %d", n.ID(), got, want)
 				}
 			}

@@ -137,7 +137,7 @@ func (s service) ClusterIDs() (cluster, before string) {
 }
 
 // Wall reads the node's wall clock.
-func (s service) Wall() time.Time { return s.n.calendar.wall() }
+func (s service) Wall() time.Time { return s.n.cfg.Wall() }
 
 // Mono reads the clock that the node measures elapsed time with.
 func (s service) Mono() time.Duration { return s.n.cfg.Clock() }

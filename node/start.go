@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leased-io/leased/internal/base/hostclock"
 	"github.com/leased-io/leased/node/internal/metrics"
 	"github.com/leased-io/leased/node/internal/raftio"
 	"github.com/leased-io/leased/transport"
@@ -54,11 +55,10 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	if cfg.Clock == nil {
-		cfg.Clock = processClock()
-	}
+	cfg = cfg.withClocks()
 	n := &Node{
 		cfg:        cfg,
+		wallWatch:  newWallWatch(cfg),
 		stopFollow: make(chan struct{}),
 		stopLook:   func() {},
 		hard:       make(chan struct{}),
@@ -104,6 +104,9 @@ func (n *Node) openStores(context.Context) (err error) {
 	n.data.Snapshots = raftio.VerifySnapshots(n.data.Snapshots, &n.stateCheck)
 	n.data.Logs, n.data.Snapshots, err = raftio.BridgeSnapshotGap(n.durable, n.data.Snapshots)
 	if err != nil {
+		return err
+	}
+	if n.logAge, err = n.data.trackLogAge(n.cfg); err != nil {
 		return err
 	}
 	n.id = n.data.id
@@ -155,7 +158,8 @@ func (n *Node) listen(ctx context.Context) (err error) {
 // startRaft restores the state machine and starts raft, with everything that depends on it.
 func (n *Node) startRaft(context.Context) (err error) {
 	n.fsm = n.recorder.newFSM()
-	n.leadership = newLeadership(n.cfg.Clock, n.log, n.recorder.record, n.leaderChanged)
+	n.leadership = newLeadership(n.log, n.recorder.record, n.leaderChanged)
+	n.leadership.start, n.leadership.prepare = n.startEpoch, n.prepareEpoch
 	n.fsm.Waitlist().SetClock(n.leadership.now)
 	n.server, err = transport.New(transport.Config{
 		Coordinator: service{n},
@@ -173,6 +177,10 @@ func (n *Node) startRaft(context.Context) (err error) {
 		Tracing:     n.cfg.Tracing,
 
 		QueryOverview: n.overview,
+		LogAge: func(epoch uint64) time.Duration {
+			age, _ := n.logAge.age(epoch)
+			return age
+		},
 	})
 	if err != nil {
 		return err
@@ -206,11 +214,12 @@ func (n *Node) startRaft(context.Context) (err error) {
 	audit.raft.Store(n.raft)
 	n.stopRaft = sync.OnceValue(n.raft.Shutdown)
 	n.durable.OnFailure(func() { n.stopRaft() })
-	n.leadership.raft, n.leadership.isolation = n.raft, n.cfg.Isolation
+	n.leadership.raft = n.raft
 	n.raft.RegisterObserver(raft.NewObserver(n.leadership.observed, false, isAboutLeader))
 	n.committer.raft, n.committer.fsm = n.raft, n.fsm
 	n.reader = newReader(n)
-	n.calendar = newCalendarKeeper(n)
+	n.calendar = &calendarKeeper{n, n.log}
+	n.committer.leapAfterStep = n.calendar.leapAfterStep
 	n.upgrader = newUpgrader(n)
 	n.drift = newDriftWatch(n)
 	n.replicas = newReplicaCheck(n)
@@ -421,8 +430,17 @@ func advertised(lis net.Listener, host string) string {
 	return net.JoinHostPort(host, strconv.Itoa(tcp.Port))
 }
 
-// processClock returns the process's monotonic clock.
-func processClock() func() time.Duration {
-	origin := time.Now()
-	return func() time.Duration { return time.Since(origin) }
+// withClocks returns c with the host's clocks in place of those that are not set.
+func (c Config) withClocks() Config {
+	if c.Clock == nil {
+		host := hostclock.New()
+		c.Clock, c.ClockID = host.Now, host.ID()
+		if c.Stores != nil { // their owner has not asked for a write with each append
+			c.ClockID = ""
+		}
+	}
+	if c.Wall == nil {
+		c.Wall = time.Now
+	}
+	return c
 }

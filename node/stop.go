@@ -38,6 +38,7 @@ func (n *Node) Stop(ctx context.Context) error {
 		n.log.Info("node stopping")
 		successor, found := n.awaitSuccessor(ctx)
 		n.server.NotServing()
+		n.recordIdleTime(ctx)
 		n.committer.drain()
 		select {
 		case <-n.committer.done:

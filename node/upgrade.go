@@ -69,7 +69,7 @@ func (u *upgrader) run(ctx context.Context) {
 // upgrade commits the latest version that every server knows, if this node leads and the version in
 // force is older. An error says which server keeps the cluster from the latest one.
 func (u *upgrader) upgrade(ctx context.Context) error {
-	if !u.n.IsLeader() || u.n.rules() >= u.n.latestRules() {
+	if u.n.leadership.clockFor(ctx) == nil || u.n.rules() >= u.n.latestRules() {
 		return nil
 	}
 	servers := u.n.members.configuration()

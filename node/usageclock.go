@@ -7,14 +7,14 @@ import (
 	"github.com/leased-io/leased/fsm"
 )
 
-// usageClockTolerance is how far the usage history's clock may drift from the leader's wall clock.
-const usageClockTolerance = time.Second
+// usageClockTolerance is how far the log's wall time may drift from the leader's wall clock.
+const usageClockTolerance = 250 * time.Millisecond
 
 // usageClock adds the leader's wall time to log entries, so that the usage history can name its
-// hours. It proposes no entry of its own. Only the committer's goroutine uses it.
+// hours and a later leader can measure downtime. Only the committer's goroutine uses it.
 type usageClock struct {
-	wall func() time.Time // nil means time.Now
-	fsm  *fsm.FSM         // nil: no entry gets a wall time
+	wall func() time.Time
+	fsm  *fsm.FSM // nil: no entry gets a wall time
 	// epoch is that of the last entry with a wall time, and offset its wall time minus its stamp.
 	epoch  uint64
 	offset time.Duration
@@ -26,13 +26,19 @@ func (c *usageClock) stamp(e *fsm.Entry) {
 	if c.fsm == nil || !c.fsm.RecordsUsage() {
 		return
 	}
-	now := time.Now
-	if c.wall != nil {
-		now = c.wall
-	}
-	wall := max(1, budget.CalendarOf(now()))
+	wall := max(1, budget.CalendarOf(c.wall()))
 	offset := wall.Sub(budget.Calendar(e.Stamp))
 	if e.Epoch != c.epoch || (offset-c.offset).Abs() > usageClockTolerance {
 		e.Wall, c.epoch, c.offset = wall, e.Epoch, offset
 	}
+}
+
+// steppedForward reports whether the wall clock has moved ahead of cluster time since the last
+// entry with a wall time.
+func (c *usageClock) steppedForward(clock *epochClock) bool {
+	if c.epoch != clock.epoch {
+		return false
+	}
+	wall := budget.CalendarOf(c.wall())
+	return wall.Sub(budget.Calendar(clock.now()))-c.offset > usageClockTolerance
 }

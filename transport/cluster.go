@@ -22,6 +22,7 @@ type clusterServer struct {
 	leasedv1.UnimplementedClusterServer
 	*Server
 	overview overviewFunc
+	logAge   func(epoch uint64) time.Duration
 }
 
 var _ leasedv1.ClusterServer = (*clusterServer)(nil)

@@ -106,19 +106,33 @@ func (s *clusterServer) ReadClock(
 	if !req.GetOnlyMono() {
 		clocks.WallNanos = s.cluster.Wall().UnixNano()
 	}
+	if cluster, _ := s.cluster.ClusterIDs(); req.GetEpoch() != 0 && req.GetCluster() == cluster &&
+		s.logAge != nil {
+		clocks.LogAgeNanos = int64(s.logAge(req.GetEpoch()))
+	}
 	return clocks, nil
 }
 
 // ReadClock asks the server at an API address for its wall clock.
 func (s *Server) ReadClock(ctx context.Context, address string) (time.Time, error) {
-	resp, err := s.readClocks(ctx, address, false)
-	return time.Unix(0, resp.GetWallNanos()), err
+	wall, _, err := s.ReadClockAndLogAge(ctx, address, 0)
+	return wall, err
+}
+
+// ReadClockAndLogAge is ReadClock, and also asks for Config.LogAge of an epoch. The age is 0 if the
+// server's release does not tell.
+func (s *Server) ReadClockAndLogAge(
+	ctx context.Context, address string, epoch uint64,
+) (wall time.Time, age time.Duration, err error) {
+	cluster, _ := s.cluster.ClusterIDs()
+	resp, err := s.readClocks(ctx, address, &leasedv1.ReadClockRequest{Epoch: epoch, Cluster: cluster})
+	return time.Unix(0, resp.GetWallNanos()), time.Duration(resp.GetLogAgeNanos()), err
 }
 
 // ReadMono asks the server at an API address for the clock that it measures elapsed time with. It
 // fails if the server's release does not tell.
 func (s *Server) ReadMono(ctx context.Context, address string) (time.Duration, error) {
-	resp, err := s.readClocks(ctx, address, true)
+	resp, err := s.readClocks(ctx, address, &leasedv1.ReadClockRequest{OnlyMono: true})
 	if err == nil && resp.GetMonoNanos() == 0 {
 		err = errors.New("transport: the node does not report its clock")
 	}
@@ -126,14 +140,13 @@ func (s *Server) ReadMono(ctx context.Context, address string) (time.Duration, e
 }
 
 func (s *Server) readClocks(
-	ctx context.Context, address string, onlyMono bool,
+	ctx context.Context, address string, req *leasedv1.ReadClockRequest,
 ) (*leasedv1.ReadClockResponse, error) {
 	conn, err := s.peers.conn(address)
 	if err != nil {
 		return nil, err
 	}
-	return leasedv1.NewClusterClient(conn).ReadClock(ctx,
-		&leasedv1.ReadClockRequest{OnlyMono: onlyMono})
+	return leasedv1.NewClusterClient(conn).ReadClock(ctx, req)
 }
 
 // ReadMaxRules asks server id, at an API address, for the latest version of the state machine's

@@ -71,6 +71,9 @@ type Config struct {
 	Overview func(by access.Grants, find string) ([]byte, error)
 	// QueryOverview takes the place of Overview if it is set. It also gets the call's context.
 	QueryOverview func(context.Context, OverviewQuery) ([]byte, error)
+	// LogAge returns a lower bound of the time since the last entry before an epoch was stamped, for
+	// the leader of that epoch. Nil: the node proves nothing.
+	LogAge func(epoch uint64) time.Duration
 	// Fingerprint returns a value that replicas share if they agree up to a log index, or "" if the
 	// node has none for it. Any caller may read it. Nil: the node never has one.
 	Fingerprint func(index uint64) string
@@ -203,7 +206,8 @@ func (s *Server) registerServices(cfg Config) {
 	leasedv1.RegisterQueuesServer(s.grpc, &queuesServer{Server: s})
 	leasedv1.RegisterSpendServer(s.grpc, &spendServer{Server: s})
 	leasedv1.RegisterReservationsServer(s.grpc, &reservationsServer{Server: s})
-	leasedv1.RegisterClusterServer(s.grpc, &clusterServer{Server: s, overview: cfg.overviewFunc()})
+	leasedv1.RegisterClusterServer(s.grpc,
+		&clusterServer{Server: s, overview: cfg.overviewFunc(), logAge: cfg.LogAge})
 	leasedv1.RegisterRecoveryServer(s.grpc, &recoveryServer{Server: s})
 	leasedv1.RegisterLedgerServer(s.grpc, &ledgerServer{Server: s})
 	leasedv1.RegisterUsageServer(s.grpc, &usageServer{Server: s})

@@ -6124,7 +6124,11 @@ func (x *StatusResponse) GetPartial() bool {
 type ReadClockRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Read only the monotonic clock.
-	OnlyMono      bool `protobuf:"varint,1,opt,name=only_mono,json=onlyMono,proto3" json:"only_mono,omitempty"`
+	OnlyMono bool `protobuf:"varint,1,opt,name=only_mono,json=onlyMono,proto3" json:"only_mono,omitempty"`
+	// The epoch that the caller has opened as leader, if it asks for `log_age_nanos`.
+	Epoch uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// The caller's cluster ID, if `epoch` is set.
+	Cluster       string `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6166,13 +6170,30 @@ func (x *ReadClockRequest) GetOnlyMono() bool {
 	return false
 }
 
+func (x *ReadClockRequest) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ReadClockRequest) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
 // ReadClockResponse contains a node's clock readings.
 type ReadClockResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The wall clock, as Unix time.
 	WallNanos int64 `protobuf:"varint,1,opt,name=wall_nanos,json=wallNanos,proto3" json:"wall_nanos,omitempty"`
 	// The monotonic clock.
-	MonoNanos     int64 `protobuf:"varint,2,opt,name=mono_nanos,json=monoNanos,proto3" json:"mono_nanos,omitempty"`
+	MonoNanos int64 `protobuf:"varint,2,opt,name=mono_nanos,json=monoNanos,proto3" json:"mono_nanos,omitempty"`
+	// A lower bound of the time since the last log entry before `epoch` was stamped. It is 0 if the
+	// node belongs to another cluster, or has no entry of that epoch.
+	LogAgeNanos   int64 `protobuf:"varint,3,opt,name=log_age_nanos,json=logAgeNanos,proto3" json:"log_age_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6217,6 +6238,13 @@ func (x *ReadClockResponse) GetWallNanos() int64 {
 func (x *ReadClockResponse) GetMonoNanos() int64 {
 	if x != nil {
 		return x.MonoNanos
+	}
+	return 0
+}
+
+func (x *ReadClockResponse) GetLogAgeNanos() int64 {
+	if x != nil {
+		return x.LogAgeNanos
 	}
 	return 0
 }
@@ -7762,14 +7790,17 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"cluster_id\x18\x1b \x01(\tR\tclusterId\x12%\n" +
 	"\x0ecluster_before\x18\x1c \x01(\tR\rclusterBefore\x12\x1a\n" +
 	"\bwarnings\x18\x1d \x03(\tR\bwarnings\x12\x18\n" +
-	"\apartial\x18\x1e \x01(\bR\apartial\"/\n" +
+	"\apartial\x18\x1e \x01(\bR\apartial\"_\n" +
 	"\x10ReadClockRequest\x12\x1b\n" +
-	"\tonly_mono\x18\x01 \x01(\bR\bonlyMono\"Q\n" +
+	"\tonly_mono\x18\x01 \x01(\bR\bonlyMono\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
+	"\acluster\x18\x03 \x01(\tR\acluster\"u\n" +
 	"\x11ReadClockResponse\x12\x1d\n" +
 	"\n" +
 	"wall_nanos\x18\x01 \x01(\x03R\twallNanos\x12\x1d\n" +
 	"\n" +
-	"mono_nanos\x18\x02 \x01(\x03R\tmonoNanos\"%\n" +
+	"mono_nanos\x18\x02 \x01(\x03R\tmonoNanos\x12\"\n" +
+	"\rlog_age_nanos\x18\x03 \x01(\x03R\vlogAgeNanos\"%\n" +
 	"\x0fOverviewRequest\x12\x12\n" +
 	"\x04find\x18\x01 \x01(\tR\x04find\"&\n" +
 	"\x10OverviewResponse\x12\x12\n" +

@@ -18,7 +18,7 @@ const StateDirEnv = "LEASED_STATE_DIR"
 const (
 	agentLock, startLock                   = "agent.lock", "start.lock"
 	controlSocket, agentSocket, nodeSocket = "control.sock", "agent.sock", "node.sock"
-	clockFile, versionFile, logFile        = "clock.json", "version", "agent.log"
+	versionFile, logFile                   = "version", "agent.log"
 	readyPrefix                            = "ready-"
 	// maxSocketPath is the limit of macOS. Linux and Windows allow 107 bytes.
 	maxSocketPath = 103

@@ -10,7 +10,6 @@
 //	agent.sock    the HTTP API
 //	node.sock     the embedded node's API, for the agent and the CLI
 //	ready-*       exists while one agent process accepts requests
-//	clock.json    a cluster time and the host's uptime at which it was read
 //	version       the highest cluster version that has opened the data
 //	agent.log     the agent's output
 //	data/         the embedded node's data

@@ -1,12 +1,6 @@
 package localagent
 
-import (
-	"os"
-	"strings"
-	"time"
-
-	"golang.org/x/sys/unix"
-)
+import "golang.org/x/sys/unix"
 
 // The types of cluster file systems that package unix does not define.
 const lustreMagic, gpfsMagic, beegfsMagic = 0x0bd00bd0, 0x47504653, 0x19830326
@@ -23,16 +17,4 @@ func isNetworkFileSystem(path string) bool {
 		return true
 	}
 	return false
-}
-
-// uptime reads a monotonic clock that, unlike Go's, runs while the host is suspended.
-func uptime() time.Duration {
-	var now unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) // every kernel that Go supports has this clock
-	return time.Duration(now.Nano())
-}
-
-func bootID() string {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // the id is optional
-	return strings.TrimSpace(string(id))
 }

@@ -38,7 +38,6 @@ type Config struct {
 type Instance struct {
 	cfg       Config
 	lock      *flock.Flock
-	clock     *clock
 	readyFile string
 	secret    string // the path prefix for Config.Loopback
 	control   net.Listener
@@ -59,7 +58,6 @@ func Open(ctx context.Context, c Config) (*Instance, error) {
 		return nil, err
 	}
 	i := &Instance{cfg: c, lock: lock,
-		clock:     &clock{dir: c.Dir, boot: bootID(), mono: uptime, wall: time.Now},
 		readyFile: c.Dir.file(readyPrefix + rand.Text()), secret: "/" + rand.Text()}
 	i.removeStaleFiles()
 	if err = c.Dir.claimData(c.Build); err == nil {
@@ -81,9 +79,9 @@ func (i *Instance) Close() error {
 // DataDir returns the data directory for the embedded node.
 func (i *Instance) DataDir() string { return i.cfg.Dir.file("data") }
 
-// IsolateNode configures the embedded node to use no TCP port, and to count downtime.
+// IsolateNode configures the embedded node to use no TCP port.
 func (i *Instance) IsolateNode(ctx context.Context, n *node.Config) (err error) {
-	n.Isolation, n.Clock = &node.Isolation{Resume: i.clock.resume}, i.clock.mono
+	n.Isolation = &node.Isolation{}
 	n.AdvertiseAPI = i.cfg.Dir.socketURL(nodeSocket)
 	n.APIListener, err = i.listen(ctx, nodeSocket)
 	return err

@@ -13,8 +13,7 @@ import (
 
 const (
 	// checkInterval is how often the agent checks its use, its files and the size of its log.
-	checkInterval      = 500 * time.Millisecond
-	checkpointInterval = time.Minute
+	checkInterval = 500 * time.Millisecond
 	// drainDelay is how long a client has to send its request after it has seen the ready file.
 	drainDelay = 200 * time.Millisecond
 )
@@ -31,7 +30,7 @@ type Agent struct {
 // Run announces the agent to clients, and returns when it should shut down: it is idle, a command
 // has stopped it, its files were deleted, or ctx has ended. It must serve requests until then.
 func (i *Instance) Run(ctx context.Context, a Agent) error {
-	if err := errors.Join(i.clock.save(), i.announce()); err != nil {
+	if err := i.announce(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -47,9 +46,8 @@ func (i *Instance) Run(ctx context.Context, a Agent) error {
 
 // supervise serves commands one at a time, so none can join an agent that has decided to exit.
 func (i *Instance) supervise(ctx context.Context, a Agent, conns <-chan net.Conn) {
-	checks, checkpoints := time.NewTicker(checkInterval), time.NewTicker(checkpointInterval)
+	checks := time.NewTicker(checkInterval)
 	defer checks.Stop()
-	defer checkpoints.Stop()
 	for usedAt := time.Now(); ; {
 		select {
 		case <-ctx.Done():
@@ -59,8 +57,6 @@ func (i *Instance) supervise(ctx context.Context, a Agent, conns <-chan net.Conn
 			if exit := i.serveCommand(conn, a); exit {
 				return
 			}
-		case <-checkpoints.C:
-			i.warn(i.clock.save())
 		case <-checks.C:
 			if isMissing(i.readyFile) || isMissing(i.cfg.Dir.socket(controlSocket)) ||
 				!i.cfg.Loopback && isMissing(i.cfg.Dir.socket(agentSocket)) {
@@ -118,9 +114,7 @@ func (i *Instance) announce() error { return os.WriteFile(i.readyFile, nil, 0o60
 
 // drain makes the clients stop sending requests, and waits for those that are on their way.
 func (i *Instance) drain() {
-	if os.Remove(i.readyFile) == nil { // otherwise the directory may belong to the next agent
-		i.warn(i.clock.save())
-	}
+	_ = os.Remove(i.readyFile) // it may have been deleted
 	time.Sleep(drainDelay)
 }
 

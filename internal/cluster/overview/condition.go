@@ -30,6 +30,8 @@ const (
 	InvariantViolated       ConditionType = "invariant_violated"
 	DiskStalled             ConditionType = "disk_stalled"
 	DiskSpaceLow            ConditionType = "disk_space_low"
+	ClockJumped             ConditionType = "clock_jumped"
+	CalendarAhead           ConditionType = "calendar_ahead"
 	CertificateExpired      ConditionType = "certificate_expired"
 	CertificateExpiring     ConditionType = "certificate_expiring"
 	CertificateReloadFailed ConditionType = "certificate_reload_failed"
@@ -47,6 +49,8 @@ var conditionTypes = []struct {
 	{InvariantViolated, "state", "this node's state violates an invariant"},
 	{DiskStalled, "disk", "this node's disk is stalled"},
 	{DiskSpaceLow, "space", ""},
+	{ClockJumped, "clocks", ""},
+	{CalendarAhead, "clocks", ""},
 	{CertificateExpired, "tls", "this node's certificate has expired"},
 	{CertificateExpiring, "tls", ""},
 	{CertificateReloadFailed, "tls", ""},

@@ -15,6 +15,7 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/node"
@@ -67,6 +68,8 @@ type member struct {
 	bootstrapExpect   int // 0 for a spare
 	api, raft, gossip string
 	stores            *node.Stores // InMemory only
+	boots             int          // InMemory only: how often its host has rebooted
+	booted            time.Time    // InMemory only
 	log               *os.File     // Loopback only, while the node runs
 	running           instance     // nil while the node is down
 }
@@ -85,7 +88,7 @@ func New(t testing.TB, cfg Config) *Cluster {
 	cfg.Nodes = cmp.Or(cfg.Nodes, 1)
 	c := &Cluster{t: t, cfg: cfg}
 	for i := range cfg.Nodes + cfg.Spares {
-		m := &member{id: fmt.Sprint("n", i+1)}
+		m := &member{id: fmt.Sprint("n", i+1), booted: time.Now()}
 		if i < cfg.Nodes {
 			m.bootstrapExpect = cfg.Nodes
 		}
@@ -147,6 +150,16 @@ func (c *Cluster) Restart(id string) {
 	c.Stop(id)
 	c.Start(id)
 	c.WaitReady()
+}
+
+// Reboot restarts the monotonic clock of an InMemory node that is down.
+func (c *Cluster) Reboot(id string) {
+	c.t.Helper()
+	m := c.member(id)
+	if m.running != nil || c.cfg.Mode != InMemory {
+		c.t.Fatalf("testcluster: node %s must be in memory and down to reboot", id)
+	}
+	m.boots, m.booted = m.boots+1, time.Now()
 }
 
 // Close kills all nodes.

@@ -79,6 +79,8 @@ func (n *memoryNetwork) attach(m *member) node.Config {
 	n.change(func() { n.transports[m.id], n.listeners[m.id] = transport, listener })
 	cfg := node.DefaultConfig()
 	cfg.ID, cfg.BootstrapExpect, cfg.Logger = m.id, m.bootstrapExpect, slog.New(slog.DiscardHandler)
+	cfg.Clock = func() time.Duration { return time.Since(m.booted) }
+	cfg.ClockID = fmt.Sprint(m.id, " ", m.boots)
 	cfg.Seams = node.Seams{
 		Stores: m.stores, RaftTransport: transport, Directory: n.directory,
 		APIListener: memoryListener{listener, m.api},

@@ -80,7 +80,7 @@ func All() []Mutant {
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants, gossipMutants,
 		damageMutants, logStoreMutants, loadMutants, objectMutants, pacingMutants,
 		llmStreamMutants, webMutants, outageMutants, amountMutants, priceMutants,
-		creditMutants, accountingMutants, configMutants, jobMutants, localMutants,
+		creditMutants, accountingMutants, configMutants, jobMutants,
 		spendSimulationMutants,
 		jointMutants, shadowMutants, verdictMutants, confirmedMutants, schemaMutants,
 		regionalSimMutants, spendWatchMutants, trafficLogMutants,

@@ -72,7 +72,7 @@ func (m *localMode) configure(cmd *cobra.Command, cfg *daemon.Config) error {
 	switch {
 	case cfg.Node == nil || cfg.Node.TLSDir != "" || cmd.Flags().Changed("data-dir"):
 		return nil
-	case cmd.Flags().Changed("node-listen"): // other holders may outlive it, so downtime cannot count
+	case cmd.Flags().Changed("node-listen"):
 		cfg.Node.Isolation = &node.Isolation{}
 		return nil
 	}

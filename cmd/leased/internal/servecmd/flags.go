@@ -15,15 +15,21 @@ import (
 	"github.com/leased-io/leased/node"
 )
 
+const (
+	countDowntimeFlag  = "count-downtime"
+	countDowntimeUsage = "trust the wall clock for the time while every host was off"
+)
+
 // clusterFlags select the cluster of a front end: a remote one, or an embedded node.
 type clusterFlags struct {
 	endpoints []string // empty selects an embedded node
 	cli.AuthFlags
-	regional   bool
-	dataDir    string
-	nodeListen string
-	trace      traceFlags
-	version    string // of the embedded node; set when the command runs
+	regional      bool
+	dataDir       string
+	nodeListen    string
+	countDowntime bool
+	trace         traceFlags
+	version       string // of the embedded node; set when the command runs
 }
 
 func (c *clusterFlags) addClusterFlags(flags *pflag.FlagSet, fromEnv, dataDir string) {
@@ -38,6 +44,7 @@ func (c *clusterFlags) addClusterFlags(flags *pflag.FlagSet, fromEnv, dataDir st
 		"keep serving regional budgets while the cluster is unreachable")
 	flags.StringVar(&c.dataDir, "data-dir", dataDir, "data `directory` of the embedded node")
 	flags.StringVar(&c.nodeListen, "node-listen", "127.0.0.1:0", "API `address` of the embedded node")
+	flags.BoolVar(&c.countDowntime, countDowntimeFlag, true, countDowntimeUsage)
 	c.trace.addFlags(flags)
 }
 
@@ -65,6 +72,7 @@ func (c *clusterFlags) daemonConfig(
 		n := node.DefaultConfig()
 		n.DataDir, n.ListenAPI, n.ListenRaft = c.dataDir, c.nodeListen, "127.0.0.1:0"
 		n.BootstrapExpect, n.Version, n.TLSDir = 1, c.version, c.TLSDir
+		n.CountDowntime = c.countDowntime
 		c.trace.configure(&n)
 		cfg.Node = &n
 	}

@@ -1,0 +1,171 @@
+package node_test
+
+import (
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/node"
+)
+
+// hosts is a cluster in virtual time whose wall clocks are all off by the same amount.
+type hosts struct {
+	*testcluster.Cluster
+	t       *testing.T
+	wallOff atomic.Int64
+	zero    time.Time // when cluster time was 0
+}
+
+func startHosts(t *testing.T, nodes int, countDowntime bool) *hosts {
+	h := &hosts{t: t}
+	h.Cluster = testcluster.New(t, testcluster.Config{Nodes: nodes, Configure: func(c *node.Config) {
+		c.CountDowntime = countDowntime
+		c.Wall = func() time.Time { return time.Now().Add(time.Duration(h.wallOff.Load())) }
+	}})
+	h.zero = time.Now().Add(-h.clusterTime())
+	return h
+}
+
+// clusterTime commits an entry, and returns its stamp.
+func (h *hosts) clusterTime() time.Duration {
+	h.WaitReady()
+	c := h.Client()
+	defer c.Close(h.t.Context())
+	_ = c.DeleteBudget(h.t.Context(), "none") // a rejected command is an entry too
+	return time.Duration(h.Node(h.Leader()).Status().T)
+}
+
+// wantLost checks by how much cluster time is behind real time.
+func (h *hosts) wantLost(least, most time.Duration) {
+	h.t.Helper()
+	now := h.clusterTime()
+	if lost := time.Since(h.zero) - now; lost < least || lost > most {
+		h.t.Errorf("cluster time has lost %s, want %s to %s", lost, least, most)
+	}
+}
+
+// outage kills all nodes, reboots some hosts after a time, and starts the nodes.
+func (h *hosts) outage(d time.Duration, reboot ...string) {
+	ids := h.Running()
+	h.Close()
+	sleep(d)
+	for _, id := range ids {
+		if slices.Contains(reboot, id) {
+			h.Reboot(id)
+		}
+		h.Start(id)
+	}
+}
+
+func (h *hosts) warnings() string {
+	return strings.Join(h.Node(h.Leader()).Status().Warnings, "; ")
+}
+
+func sleep(d time.Duration) { time.Sleep(d) } //nolint:forbidigo // virtual time
+
+const (
+	idleTime = 9 * time.Second // less than the time between idle entries
+	night    = 9 * time.Hour
+	day      = 24 * time.Hour
+	exact    = 100 * time.Millisecond
+)
+
+func TestEpochCountsProvenTime(t *testing.T) {
+	for name, fault := range map[string]func(*hosts){
+		"leader crashes":       func(h *hosts) { h.Kill(h.Leader()) },
+		"leader stops":         func(h *hosts) { h.Stop(h.Leader()) },
+		"all nodes restart":    func(h *hosts) { h.outage(night) },
+		"one host stays up":    func(h *hosts) { h.outage(night, "n1", "n2") },
+		"wall clocks go ahead": func(h *hosts) { h.wallOff.Store(int64(day)); h.outage(time.Minute) },
+		"wall clocks go back":  func(h *hosts) { h.wallOff.Store(int64(-day)); h.outage(time.Minute) },
+		"followers reboot, and the leader stops": func(h *hosts) {
+			leader := h.Leader()
+			for _, id := range h.Running() {
+				if id != leader {
+					h.Kill(id)
+					h.Reboot(id)
+					h.Start(id)
+				}
+			}
+			h.WaitReady()
+			h.Stop(h.Leader())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := startHosts(t, 3, false)
+				sleep(idleTime)
+				fault(h)
+				h.wantLost(0, exact)
+			})
+		})
+	}
+}
+
+func TestEpochCountsDowntimeOnRequest(t *testing.T) {
+	const margin = 3 * time.Second
+	for name, tt := range map[string]struct {
+		count         bool
+		wallOff, lost time.Duration
+		warning       string
+	}{
+		"off":              {lost: night},
+		"off, clock ahead": {wallOff: day, lost: night},
+		"on":               {count: true},
+		"on, clock behind": {count: true, wallOff: -3 * day, lost: night,
+			warning: "back by 3 days"},
+		"on, clock ahead": {count: true, wallOff: 3650 * day, lost: night - budget.MaxPer,
+			warning: "forward by 3650 days"},
+	} {
+		for _, nodes := range []int{1, 3} {
+			t.Run(name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					h := startHosts(t, nodes, tt.count)
+					sleep(time.Minute + time.Second)
+					h.wallOff.Store(int64(tt.wallOff))
+					h.outage(night, h.Running()...)
+					h.wantLost(tt.lost, tt.lost+margin)
+					if got := h.warnings(); nodes == 1 &&
+						(!strings.Contains(got, tt.warning) || tt.warning == "" && got != "") {
+						t.Errorf("got warnings %q, want %q", got, tt.warning)
+					}
+					h.wallOff.Store(0)
+					if got := h.warnings(); nodes == 1 && tt.warning != "" && got != "" {
+						t.Errorf("got warnings %q after the clock was corrected", got)
+					}
+				})
+			})
+		}
+	}
+}
+
+// A monotonic clock that proves the downtime takes precedence over a wrong wall clock.
+func TestRestartIgnoresTheWallClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := startHosts(t, 1, true)
+		h.wallOff.Store(int64(3 * day))
+		h.outage(time.Minute)
+		h.wantLost(0, exact)
+		if got, want := h.warnings(), "forward by 3 days"; !strings.Contains(got, want) {
+			t.Errorf("got warnings %q, want %q", got, want)
+		}
+	})
+}
+
+func TestIdleLeaderWritesOneEntryInTenSeconds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := startHosts(t, 1, false)
+		h.Put(budget.Budget{Name: "daily",
+			Limits: []budget.Limit{{Metric: "requests", Amount: 1, Align: budget.AlignDay}}})
+		before := h.Node("n1").Status().Applied
+		sleep(10*time.Minute + time.Second)
+		if got := h.Node("n1").Status().Applied - before; got != 60 {
+			t.Errorf("got %d entries in 10 minutes, want 60", got)
+		}
+	})
+}
