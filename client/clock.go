@@ -2,6 +2,7 @@ package client
 
 import (
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/leased-io/leased/lease"
@@ -13,6 +14,8 @@ type clock struct {
 	custom    func() lease.Reading // nil: Go's clocks
 	base      time.Time
 	monotonic bool // the wall clock is not read
+	// traced converts readings for the trace. It is nil without one, or with WithTraceTime.
+	traced atomic.Pointer[traceClock]
 }
 
 func newClock(o options) *clock {
@@ -27,6 +30,14 @@ func (c *clock) now() lease.Reading {
 	case c.custom != nil:
 		return c.custom()
 	}
+	r := c.readSystem()
+	if traced := c.traced.Load(); traced != nil {
+		traced.observe(r)
+	}
+	return r
+}
+
+func (c *clock) readSystem() lease.Reading {
 	now := time.Now()
 	return lease.Reading{Mono: int64(now.Sub(c.base)), Wall: now.UnixNano()}
 }

@@ -14,8 +14,9 @@ func newSink(o options, c *clock) trace.Sink {
 	}
 	at := o.traceTime
 	if at == nil {
-		offset := clockOffset(c.now, o.trace.Now)
-		at = func(mono int64) int64 { return mono + offset }
+		traced := newTraceClock(c.readSystem, o.trace.Now)
+		c.traced.Store(traced)
+		at = traced.convert
 	}
 	convert := func(mono int64) int64 {
 		if mono == 0 { // the field is not set

@@ -18,22 +18,24 @@ const (
 	offsetsFile = "/proc/self/timens_offsets"
 )
 
-// SystemClock returns the host's monotonic clock, which all processes of one boot share, whatever
-// their container shows them. It is named after that boot. Where the boot has no identity, or it is
-// not known how far a container's clock is ahead, the name is the process's own.
+// SystemClock returns the host's time since boot, which includes suspends, as a node's clock does.
+// All processes of one boot share it, whatever their container shows them, and it is named after
+// that boot. Where the boot has no identity, or it is not known how far a container's clock is
+// ahead, the name is the process's own.
 func SystemClock() Clock {
 	name := processName()
 	ahead, err := readAhead()
 	if err != nil {
-		return Clock{Name: name, Now: monotonic}
+		return Clock{Name: name, Now: boottime}
 	}
 	if id, err := os.ReadFile(bootIDFile); err == nil && len(id) > 0 {
-		name = "boot:" + strings.TrimSpace(string(id))
+		// Releases up to 0.4.0 use the name "boot:ID" for CLOCK_MONOTONIC, which a suspend stops.
+		name = "boottime:" + strings.TrimSpace(string(id))
 	}
-	return Clock{Name: name, Now: func() int64 { return monotonic() - ahead }}
+	return Clock{Name: name, Now: func() int64 { return boottime() - ahead }}
 }
 
-// readAhead returns how far this process's monotonic clock is ahead of the host's, in nanoseconds.
+// readAhead returns how far this process's boot clock is ahead of the host's, in nanoseconds.
 func readAhead() (int64, error) {
 	offsets, err := os.ReadFile(offsetsFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -56,7 +58,7 @@ func readAhead() (int64, error) {
 	return parseAhead(string(offsets))
 }
 
-// parseAhead finds the monotonic clock among lines of a clock, seconds and nanoseconds.
+// parseAhead finds the boot clock among lines of a clock, seconds and nanoseconds.
 func parseAhead(offsets string) (int64, error) {
 	for line := range strings.Lines(offsets) {
 		var clock string
@@ -64,19 +66,19 @@ func parseAhead(offsets string) (int64, error) {
 		if _, err := fmt.Sscan(line, &clock, &seconds, &nanos); err != nil {
 			return 0, fmt.Errorf("trace: %s: %w", offsetsFile, err)
 		}
-		if clock == "monotonic" || clock == fmt.Sprint(unix.CLOCK_MONOTONIC) { // as Linux 5.6 has it
+		if clock == "boottime" || clock == fmt.Sprint(unix.CLOCK_BOOTTIME) { // as Linux 5.6 has it
 			return seconds*1e9 + nanos, nil
 		}
 	}
-	return 0, fmt.Errorf("trace: %s names no monotonic clock", offsetsFile)
+	return 0, fmt.Errorf("trace: %s names no boot clock", offsetsFile)
 }
 
-// monotonic reads CLOCK_MONOTONIC itself, not a difference of two Go times: only the absolute
+// boottime reads CLOCK_BOOTTIME itself, not a difference of two Go times: only the absolute
 // value means the same in every process.
-func monotonic() int64 {
+func boottime() int64 {
 	var ts unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts); err != nil {
-		panic(fmt.Sprintf("trace: the kernel has no monotonic clock: %v", err))
+	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {
+		panic(fmt.Sprintf("trace: the kernel has no boot clock: %v", err))
 	}
 	return ts.Nano()
 }

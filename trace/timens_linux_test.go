@@ -21,7 +21,7 @@ func TestContainersShareTheClock(t *testing.T) {
 		fmt.Println(c.Name, c.Now())
 		os.Exit(0)
 	}
-	cmd := exec.CommandContext(t.Context(), "unshare", "--time", "--monotonic", "5000", "--fork",
+	cmd := exec.CommandContext(t.Context(), "unshare", "--time", "--boottime", "5000", "--fork",
 		os.Args[0], "-test.run=^TestContainersShareTheClock$")
 	cmd.Env = append(os.Environ(), tellClock+"=1")
 	here := SystemClock()
