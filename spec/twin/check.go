@@ -219,6 +219,7 @@ func (c *checker) conclude() *Report {
 		}
 	}
 	c.listOutside()
+	r.Assumed = r.assumptions()
 	c.reportPeriod()
 	lagged := c.reportLaggingClocks()
 	if r.Violation != nil {

@@ -1,7 +1,6 @@
 package twin
 
 import (
-	"math"
 	"slices"
 
 	"github.com/leased-io/leased/trace"
@@ -15,8 +14,9 @@ type leadership struct {
 	ready bool  // its node has applied the entry that opens its epoch
 	start int64 // the cluster time at which its clock started, at the earliest
 	clock int64 // its last reading
-	// stamped says that it has proposed an entry.
-	stamped bool
+	// stamped says that it has proposed an entry. downtime is its record of a step, or nil.
+	stamped  bool
+	downtime *Located
 	// sinceT is a reading, and sinceAt an instant at or before it, since which its clock has run
 	// fastest. So one comparison covers all pairs.
 	sinceAt, sinceT int64
@@ -95,12 +95,7 @@ func (m *model) leader(in *input, e *trace.Event) *Violation {
 // between the two may do so after its leadership was lost.
 func (m *model) propose(in *input, at *Located) *Violation {
 	e := &at.Event
-	l, name := in.leadership(e.Epoch), in.header.Recorder
-	if l == nil && (in.gap || in.late) { // its beginning is missing
-		l = &leadership{file: in, term: e.Epoch, up: true, ready: true, more: true, inferred: true,
-			start: math.MinInt64, clock: math.MinInt64, sinceAt: e.First, sinceT: e.Stamp}
-		m.lead(in, l)
-	}
+	l, name := m.leadershipOf(in, e.Epoch), in.header.Recorder
 	switch {
 	case l == nil && in.moreLeads:
 		m.counts.step(proposes)
@@ -118,9 +113,12 @@ func (m *model) propose(in *input, at *Located) *Violation {
 		return refuse("Propose", "Clock", "a stamp of %d under epoch %d, after one of %d",
 			e.Stamp, e.Epoch, l.clock)
 	}
-	if !l.stamped { // its clock may start later than the log's time (R2), which neverFast checks
-		l.stamped, l.sinceAt, l.sinceT = true, e.First, e.Stamp
+	// The clock may start later than the log's time, which checkRate judges. The files of releases up
+	// to 0.4.0 have no wall clock, and their leaders start at that time.
+	if !l.stamped && (in.header.Wall != 0 || l.inferred || l.downtime != nil) {
+		l.sinceAt, l.sinceT = e.First, e.Stamp
 	}
+	l.stamped = true
 	// Two roundings down differ by less than 2 ns from the exact comparison.
 	if l.ready && e.Stamp-l.sinceT > m.fastest(e.At-l.sinceAt)+2 {
 		return refuse("Propose", "Fast", "a stamp of %d under epoch %d, whose clock was at %d only %d "+
@@ -193,7 +191,7 @@ func (m *model) commit(g *group) *Violation {
 			e.Index, e.T, e.Stamp, m.T, t)
 	}
 	if valid {
-		if v := m.neverFast(e.T); v != nil {
+		if v := m.checkRate(e.T); v != nil {
 			return v
 		}
 	}
@@ -202,8 +200,8 @@ func (m *model) commit(g *group) *Violation {
 		return refuse("Commit", "Epoch", "entry %d was stamped under epoch %d, which was never opened",
 			e.Index, e.Epoch)
 	case valid && e.Stamp < m.T:
-		return refuse("Commit", "Clock", "entry %d has stamp %d, and the log is at %d: every clock "+
-			"starts there", e.Index, e.Stamp, m.T)
+		return refuse("Commit", "Clock", "entry %d has stamp %d, and the log is at %d: no clock "+
+			"starts earlier", e.Index, e.Stamp, m.T)
 	case !proposed:
 		return refuse("Commit", "Proposed", "entry %d has stamp %d, which no leader of epoch %d read",
 			e.Index, e.Stamp, e.Epoch)
@@ -252,6 +250,9 @@ func (m *model) open(g *group) *Violation {
 			return refuse("Open", "Barrier", "epoch %d at %d was opened by an entry of term %d at %d",
 				o.Epoch, o.T, e.Term, m.T)
 		}
+	}
+	for _, applied := range m.entry.applied {
+		m.epochStart.after = earliest(m.epochStart.after, applied)
 	}
 	m.epoch = e.Term
 	if len(m.epochs) == maxTerms {

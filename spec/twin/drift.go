@@ -9,7 +9,7 @@ import (
 // Without a shared clock, three checks tie cluster time to real time (Theorem 0):
 //
 //   - Within an epoch, the stamps advance no faster than the leader's own clock (Propose, Fast).
-//   - An epoch starts at the log's last cluster time (Open, Time; Propose, Resume).
+//   - An epoch starts at the log's last cluster time plus the time since then (downtime.go).
 //   - Between a client's send and any later response, cluster time advances no faster than the
 //     client's clock allows. This file has that check, which is the only one across hosts.
 //
@@ -35,6 +35,7 @@ type clockLag struct{ client, cluster, driftPPM int64 }
 // unverifiedTime is the cluster time that passed in entries whose proposal is not recorded.
 type unverifiedTime struct {
 	entries, total int64
+	atStarts       int64 // what new leaders added beyond that: see noteUnverifiedStart
 	until          int64 // the cluster time of the latest such entry
 }
 
@@ -53,6 +54,10 @@ func (m *model) reportUnverified() {
 		m.report.unchecked("the speed of the cluster's clock during %v, because the files lack the "+
 			"leader's record of that time; a node's files are missing, or it crashed",
 			time.Duration(u.total).Round(time.Millisecond))
+	}
+	if d := m.unverified.atStarts; d > 0 {
+		m.report.unchecked("%s that new leaders added to the cluster's clock, which only a clock shared "+
+			"with the previous leader can confirm", formatElapsed(time.Duration(d)))
 	}
 }
 

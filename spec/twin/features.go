@@ -56,7 +56,6 @@ var features = []feature{
 	{"limits resumed from a backup", 0,
 		"Resuming a restored cluster early, with `leased cluster resume`",
 		func(c *checker) int64 { return c.resumed }},
-	{manual: "The local agent's reboot rule: how much of the time without an agent counts"},
 	{manual: "The eviction of idle accounts"},
 	{manual: "The queue through which a node receives Raft heartbeats"},
 	{manual: "Liveness: no theorem says that any request is granted"},

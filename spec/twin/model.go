@@ -51,6 +51,8 @@ type model struct {
 	terms  []uint64                 // of leads, in the order of their first election
 	entry  entry                    // the one that is being applied
 
+	epochStart epochStart
+
 	// stalled is how far the time axis is ahead of cluster time, without a shared clock.
 	stalled int64
 

@@ -146,9 +146,9 @@ func (m *model) placeBelief(g *lease) (from, until int64) {
 	return from, min(until-m.axisSlack(), g.slots.endsBy)
 }
 
-// A holder reuses its parts by its own clock, also while cluster time stands still for want of a
-// leader. Its admissions therefore keep their distances on the axis, across renewals, and the log
-// is delayed where its entries would otherwise precede the requests that they answer.
+// A holder reuses its parts by its own clock, also in time that cluster time loses at an election.
+// Its admissions therefore keep their distances on the axis, across renewals, and the log is
+// delayed where its entries would otherwise precede the requests that they answer.
 
 // placeParts returns the instant on the axis at which a holder of parts read its clock.
 func (h *partsHolder) placeParts(reading int64) int64 { return reading + h.axisOffset }

@@ -90,6 +90,7 @@ func (r *replica) reads(e *trace.Event) {
 	}
 	if l := r.leadership(e.Epoch); l != nil {
 		l.ready, l.start, l.clock = true, e.T, e.T
+		l.sinceAt, l.sinceT = e.At, e.T
 	}
 }
 
@@ -179,6 +180,8 @@ func (r *replica) happens(c *checker, at *Located) error {
 	switch at.Event.Kind {
 	case trace.KindPropose:
 		v = c.propose(&r.input, at)
+	case trace.KindDowntime:
+		v = c.downtime(&r.input, at)
 	case trace.KindLeader:
 		v = c.leader(&r.input, &at.Event)
 	case trace.KindMode:

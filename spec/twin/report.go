@@ -35,6 +35,12 @@ type Report struct {
 	Unchecked []string `json:"unchecked,omitempty"`
 	// Outside likewise describes the usage that no limit bounds, such as fail-open admissions.
 	Outside []string `json:"outside,omitempty"`
+	// DowntimeSteps counts the steps of cluster time that only wall clocks measured, and Downtimes
+	// lists the first 400. The bound across each assumes correct wall clocks.
+	DowntimeSteps int64      `json:"downtime_steps,omitempty"`
+	Downtimes     []Downtime `json:"downtimes,omitempty"`
+	// Assumed says the same in sentences.
+	Assumed []string `json:"assumed,omitempty"`
 
 	// From and To are the checked period, by the nodes' wall clocks. Both are zero if the files have
 	// no wall clock readings.

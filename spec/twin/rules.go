@@ -30,6 +30,7 @@ var rules = []rule{
 	{"Propose", "ClusterClock!Read, ClusterClock!Append_", []guards{
 		{NeverFast, "Fast"}, {Behaviour, "Led Ready Resume Clock"},
 	}},
+	{"Downtime", "ClusterClock!Ready", []guards{{Behaviour, "Ready First Amount"}}},
 	{"Restore", "", []guards{{Behaviour, "Entry"}}},
 	{"Open", "ClusterClock!Ready", []guards{
 		{EpochOnly, "Term Barrier"}, {Monotone, "Time"},

@@ -34,6 +34,7 @@ func (r *Report) Summary() []string {
 	if r.Credited > 0 {
 		add("Credited", "resets and credits raised the limits by "+count(r.Credited, "credit"))
 	}
+	add("Assumed", r.Assumed...)
 	add("Not checked", r.Unchecked...)
 	add("Outside the bound", r.Outside...)
 	if r.Proved != nil && len(r.Proved.Theorems) > 0 {
@@ -56,11 +57,14 @@ func (r *Report) headline() string {
 	if len(r.Unchecked) > 0 {
 		caveats = append(caveats, "the check is partial")
 	}
+	if len(r.Assumed) > 0 {
+		caveats = append(caveats, "the bound assumes correct wall clocks")
+	}
 	if len(r.Outside) > 0 {
 		caveats = append(caveats, "other usage was outside the bound")
 	}
 	if len(caveats) > 0 {
-		scope += ", but " + strings.Join(caveats, " and ")
+		scope += ", but " + enumerate(caveats)
 	}
 	return "VALID: no limit was exceeded in " + scope + "."
 }

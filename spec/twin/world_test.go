@@ -18,6 +18,7 @@ type world struct {
 	nodes []*file
 	up    []bool
 	files []*file
+	dated bool // the files have wall clock readings
 
 	index, term, epoch uint64
 	leader             int
@@ -108,6 +109,8 @@ const (
 	ms     = int64(1_000_000)
 	second = 1000 * ms
 	ppm    = 5000
+
+	wallOrigin = 1_800_000_000 * second
 )
 
 func newWorld(nodes int) *world {
@@ -125,6 +128,9 @@ func (w *world) file(role, recorder string) *file {
 		complete: true,
 		header: trace.Event{Kind: trace.KindHeader, At: w.now, Version: trace.Version,
 			Run: "run", Recorder: recorder, Role: role, Clock: "sim", DriftPPM: ppm},
+	}
+	if w.dated {
+		f.header.Wall = wallOrigin + w.now
 	}
 	w.files = append(w.files, f)
 	return f

@@ -56,7 +56,7 @@ func (x *axis) text() string {
 			x.clock + "). A log entry is drawn at the time its leader proposed it."
 	}
 	return "Cluster time since the first entry, because the recorders' clocks cannot be compared: " +
-		"node events are drawn at their log time, so periods without a leader have no width; a " +
+		"node events are drawn at their log time, so an election is drawn at the entry before it; a " +
 		"process's events are offset from the grant of its last accepted lease by its own clock."
 }
 
