@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Breaks each rule of Rules.v and PartsRules.v in turn, and fails if the proof still
+# Breaks each rule of Rules.v, PartsRules.v and ClockRules.v in turn, and fails if the proof still
 # goes through without it. Run by `make broken` once the proofs are checked.
 set -euo pipefail
 cd "$(dirname "$0")"
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 cp Lease.v Sums.v Windows.v State.v Steps.v Cover.v Books.v Theorem1.v Lease.vo Sums.vo Windows.vo State.vo "$dir"
-cp Parts.v PartsBuckets.v "$dir"
+cp Parts.v PartsBuckets.v ClusterClock.v OnlyGrows.v Epochs.v Theorem0.v "$dir"
 
 # Arguments: the module of the rules, the modules of the proof, and the rules.
 break_each() {
@@ -53,3 +53,11 @@ break_each PartsRules PartsBuckets "$charge" "$reuse" "$stop" \
 	'P1 (capacity)|:= burst - held.|:= burst.' \
 	'P1 (refill)|:= refill - rates.|:= refill.' \
 	'P1 (rate)|:= rates <= refill.|:= True.'
+
+break_each ClockRules 'ClusterClock OnlyGrows Epochs Theorem0' \
+	'R2 (reset)|: Z := mono h.|: Z := received h.' \
+	'R2 (boot)|:= of_boot r = boot h.|:= True.' \
+	'R2 (index)|(fst p <= fst (at_position r))%nat|True' \
+	'R2 (term)|snd (at_position r) = snd p|True' \
+	'R2 (voter)|:= In t terms.|:= True.' \
+	'R2 (wall clocks)|<= margin.|<= margin + 1.'

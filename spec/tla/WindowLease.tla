@@ -113,7 +113,8 @@ Gone    == [Idle EXCEPT !.st = "gone"]
 \*     opens, is the same mistake.)
 Stamps == {C}
 \* R2  RESUME.  A new leader resumes from committed cluster time, never from its
-\*     wall clock.
+\*     wall clock.  The time that ClusterClock!OnReady adds has really passed: to this
+\*     module it is Ticks of a leader that proposes nothing.
 \*     Why: clients run out by elapsed time.  A clock that jumps at an election
 \*     reaches the window's end while their leases are still good.
 \*     Without it: W_abl_iii_wall; on the clock alone, C_abl_wall.

@@ -1,8 +1,6 @@
 package twin
 
 import (
-	"slices"
-
 	"github.com/leased-io/leased/trace"
 )
 
@@ -10,7 +8,7 @@ import (
 func (r *systemRun) record(m move, before client) {
 	s := r.s
 	r.w.now = 1000*second + s.now*1000
-	if m.name == "Restart" {
+	if m.name == "Restart" || m.name == "Reboot" {
 		r.w.kill(m.x)
 		r.w.restart(m.x)
 		r.led[m.x] = 0
@@ -102,11 +100,6 @@ func (r *systemRun) change(m move) (move, bool) {
 		m.t = 1 + r.rng.Int64N(m.t)
 		return m, m.t != r.led[m.x] // which it may lead already
 	case "Read":
-		if !slices.ContainsFunc(r.w.nodes[m.x].events, func(e recorded) bool {
-			return e.event.Kind == trace.KindPropose && e.event.Epoch == uint64(r.s.cur[m.x])
-		}) {
-			return was, false // the trace does not show where an epoch's clock started
-		}
 		any(func() { m.t += 10 * max(by, -by) }, func() { m.x = r.rng.IntN(systemSize) })
 		return m, m.x == was.x || !r.s.ready[m.x] // it may have read a slower clock
 	case "Do":

@@ -123,6 +123,9 @@ func runSystem(t testing.TB, seed uint64, aim string, left int) *systemRun {
 	r := &systemRun{t: t, rng: rand.New(rand.NewPCG(seed, 0)), aim: aim, left: left,
 		s: newSystem(), w: newWorld(systemSize),
 		taken: map[string]int{}, attempts: map[try]uint64{}, leases: map[key]*systemLease{}}
+	if aim == "" {
+		r.w.dateFiles()
+	}
 	for i := range 2 {
 		r.processes = append(r.processes, r.w.process(fmt.Sprint("p", i)))
 	}
@@ -186,8 +189,8 @@ func (r *systemRun) random() {
 		}
 	case 3:
 		// A node that dies may lose the last lines of its trace, which would explain many changes.
-		if r.aim == "" && r.rng.IntN(4) == 0 {
-			r.take(move{name: "Restart", x: x})
+		if r.aim == "" && r.rng.IntN(2) == 0 {
+			r.take(move{name: []string{"Restart", "Reboot", "Store", "Store"}[r.rng.IntN(4)], x: x})
 		}
 	case 4, 5, 6, 7:
 		if s.lead[x] {
@@ -251,8 +254,14 @@ func (r *systemRun) serve(x int) {
 		r.take(m)
 		r.apply()
 	}
-	if possible, _ := s.next(move{name: "Ready", x: x}); possible {
-		r.take(move{name: "Ready", x: x})
+	// A trace does not show a small change of an epoch's first stamp, if that includes an age.
+	m = move{name: "Ready", x: x, y: x}
+	if r.aim == "" {
+		m.y = r.rng.IntN(systemSize)
+		m.t = s.logAge[m.y]
+	}
+	if possible, _ := s.next(m); possible {
+		r.take(m)
 	}
 }
 

@@ -54,6 +54,12 @@ type hand struct {
 	cmd          *message
 }
 
+// storedAge is a clock reading of this boot, as the time since then, and the log that it is of.
+type storedAge struct {
+	age int64
+	log []*logged
+}
+
 type charged struct {
 	n   int64
 	ret bool
@@ -73,6 +79,8 @@ type system struct {
 	log         [systemSize][]*logged
 	lead, ready [systemSize]bool
 	hand        [systemSize]*hand
+	logAge      [systemSize]int64 // since the last stamped entry
+	stored      [systemSize]*storedAge
 	acks        []ack
 	done        []*logged
 
@@ -160,6 +168,10 @@ func (s *system) next(m move) (possible bool, effect func()) {
 			s.now += m.d
 			for i, f := range m.fast {
 				s.clock[i] += f
+				s.logAge[i] += f
+				if s.stored[i] != nil {
+					s.stored[i].age += f
+				}
 			}
 			for a := range s.age {
 				s.age[a] += 1000 * m.d // at least cMin * m.d
@@ -179,10 +191,10 @@ func (s *system) next(m move) (possible bool, effect func()) {
 			s.lead[x] = true
 			appends(&logged{term: m.t, epoch: m.t})
 		}
-	case "Ready":
-		return s.lead[x] && !s.ready[x] && lastTerm(s.done) == s.cur[x], func() {
-			s.ready[x], s.clock[x] = true, timeOf(s.log[x])
-		}
+	case "Ready": // by the age of y, of which it takes t
+		caughtUp := slices.ContainsFunc(s.log[y], func(e *logged) bool { return e.term == s.cur[x] })
+		return s.lead[x] && !s.ready[x] && lastTerm(s.done) == s.cur[x] && caughtUp &&
+			0 <= m.t && m.t <= s.logAge[y], func() { s.ready[x], s.clock[x] = true, timeOf(s.log[x])+m.t }
 	case "Read":
 		return s.lead[x] && s.ready[x] && s.hand[x] == nil && m.t == s.clock[x] && s.net[*m.cmd],
 			func() { s.hand[x] = &hand{s.cur[x], m.t, m.cmd} }
@@ -190,12 +202,16 @@ func (s *system) next(m move) (possible bool, effect func()) {
 		return s.lead[x] && s.hand[x] != nil, func() {
 			h := s.hand[x]
 			appends(&logged{s.cur[x], h.epoch, h.stamp, h.cmd})
-			s.hand[x] = nil
+			s.hand[x], s.logAge[x] = nil, 0
 		}
 	case "Copy":
 		return s.lead[x] && x != y && s.cur[y] <= s.cur[x], func() {
+			if slices.ContainsFunc(s.log[x], func(e *logged) bool {
+				return e.cmd != nil && !slices.Contains(s.log[y], e)
+			}) {
+				s.logAge[y] = 0
+			}
 			s.log[y], s.cur[y], s.lead[y], s.ready[y] = s.log[x], s.cur[x], false, false
-			s.clock[y] = timeOf(s.log[x])
 			s.acks = append(s.acks, ack{y, s.cur[x], s.log[x]})
 		}
 	case "Commit":
@@ -209,10 +225,17 @@ func (s *system) next(m move) (possible bool, effect func()) {
 		}
 		return possible, func() { s.done = r }
 
-	case "Restart":
+	case "Restart", "Reboot":
 		return true, func() {
-			s.lead[x], s.ready[x], s.clock[x], s.hand[x] = false, false, timeOf(s.log[x]), nil
+			s.lead[x], s.ready[x], s.hand[x], s.logAge[x] = false, false, nil, 0
+			if m.name == "Reboot" {
+				s.stored[x] = nil
+			} else if r := s.stored[x]; r != nil && slices.Equal(r.log, s.log[x]) {
+				s.logAge[x] = r.age
+			}
 		}
+	case "Store":
+		return true, func() { s.stored[x] = &storedAge{s.logAge[x], s.log[x]} }
 
 	// Apply: the state machine goes through what was committed.
 	case "Skip":

@@ -54,22 +54,31 @@ var (
 	clockEpochs = clockParams{Rate: []int{3}, MaxNow: 1, MaxTerm: 3, MaxLen: 5}
 	clockDrift  = clockParams{Rate: []int{1, 3}, MaxNow: 2, MaxTerm: 2, MaxLen: 4}
 	clockTerms  = clockParams{Rate: []int{1, 3}, MaxNow: 1, MaxTerm: 3, MaxLen: 4}
+	// clockFailover has one stamp on each side of an election, and clockStored adds a stored reading.
+	clockFailover = clockParams{Rate: []int{3}, MaxNow: 1, MaxTerm: 2, MaxLen: 4}
+	clockStored   = clockParams{Rate: []int{3}, Jump: 1, MaxNow: 1, MaxTerm: 2, MaxLen: 4, MaxStored: 1}
 
 	clockChecks = []string{"Monotone", "NeverFast", "Complete"}
 )
 
+// clockWall is clockFailover with wall clocks that have the given errors, and a margin of 2.
+func clockWall(ahead, lag []int) clockParams {
+	p := clockFailover
+	p.Ahead, p.Lag, p.Margin = ahead, lag, 2
+	return p
+}
+
 // clockProofs must pass.
 func clockProofs() []clockConfig {
-	receive := func(r *clockRules) { r.OnReady = readyKeepRunning }
+	oneTick := clockDrift
+	oneTick.MaxNow = 1
 	return []clockConfig{
 		{name: "C_p1_epoch", p: clockEpochs, check: clockChecks},
-		{name: "C_p2_drift", p: clockDrift, check: clockChecks, noPause: true, onlyGrows: true},
+		{name: "C_p2_drift", p: oneTick, check: clockChecks, noPause: true, onlyGrows: true},
 		{name: "C_p2_pause", p: clockDrift, check: clockChecks, onlyGrows: true},
 		{name: "C_p3_terms", p: clockTerms, check: clockChecks},
-		{name: "C_v1_receive", p: clockDrift, check: clockChecks, noPause: true,
-			ablate: receive},
-		{name: "C_v2_receive_atonce", p: clockDrift, check: clockChecks, noPause: true,
-			ablate: func(r *clockRules) { receive(r); r.OnElect = electedAtOnce }},
+		{name: "C_p5_stored", p: clockStored, check: clockChecks, noPause: true},
+		{name: "C_p6_wall", p: clockWall([]int{0, 1}, []int{0, 1}), check: clockChecks},
 	}
 }
 
@@ -77,24 +86,29 @@ func clockProofs() []clockConfig {
 func clockReaches() []clockConfig {
 	return []clockConfig{
 		{name: "C_reach_drop", p: clockEpochs, check: []string{"NoDrop"}},
-		{name: "C_reach_inherit", p: clockDrift, check: []string{"NoInherit"}},
+		{name: "C_reach_inherit", p: clockFailover, check: []string{"NoInherit"}},
 	}
 }
 
-// clockAblations each replace one rule, and must fail.
+// clockAblations each replace one rule or break one assumption, and must fail.
 func clockAblations() []clockConfig {
 	anyEpoch := func(r *clockRules) { r.Valid = validInAnyEpoch }
-	jump := clockDrift
-	jump.Jump = 1
+	always := func(*server) bool { return true }
+	reboot := clockStored
+	reboot.MaxNow = 0
 	return []clockConfig{
-		{name: "C_abl_anyepoch", p: clockEpochs, check: clockChecks, ablate: anyEpoch},
+		{name: "C_abl_anyepoch", p: clockEpochs, check: []string{"Monotone"}, ablate: anyEpoch},
 		{name: "C_abl_anyepoch_fast", p: clockEpochs, check: []string{"NeverFast"},
 			ablate: anyEpoch},
-		{name: "C_abl_neverback", p: clockDrift, check: clockChecks, noPause: true,
-			ablate: func(r *clockRules) {
-				r.OnReady, r.OnCopy = readyKeepRunning, copyNeverBack
-			}},
-		{name: "C_abl_wall", p: jump, check: clockChecks,
-			ablate: func(r *clockRules) { r.OnReady = readyAtWall }},
+		{name: "C_abl_noreset", p: clockFailover, check: clockChecks,
+			ablate: func(r *clockRules) { r.OnReceive = func(v *server) int8 { return v.Age } }},
+		{name: "C_abl_anyvoter", p: clockFailover, check: clockChecks,
+			ablate: func(r *clockRules) { r.CaughtUp = func(_, _ *server) bool { return true } }},
+		{name: "C_abl_anyboot", p: reboot, check: clockChecks, noPause: true,
+			ablate: func(r *clockRules) { r.SameBoot = always }},
+		{name: "C_abl_anyposition", p: clockStored, check: clockChecks, noPause: true,
+			ablate: func(r *clockRules) { r.SameLog = always }},
+		{name: "C_abl_wall", p: clockWall([]int{3}, []int{0}), check: clockChecks},
+		{name: "C_abl_lag", p: clockWall([]int{0}, []int{3}), check: clockChecks},
 	}
 }

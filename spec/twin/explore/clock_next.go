@@ -37,10 +37,13 @@ const (
 	cCommit
 	cRestart
 	cCopy
+	cStore
+	cReboot
 )
 
 func nameClock(a Action) string {
-	names := [...]string{"Tick", "Elect", "Ready", "Read", "Append_", "Commit", "Restart", "Copy"}
+	names := [...]string{"Tick", "Elect", "Ready", "Read", "Append_", "Commit", "Restart", "Copy",
+		"Store", "Reboot"}
 	switch k := a.kind(); k {
 	case cTick:
 		return names[k]
@@ -63,6 +66,7 @@ func (m *clockModel) next(s clockState, emit clockEmit) {
 		m.read(&s, i, emit)
 		m.append(&s, i, emit)
 		m.commit(&s, i, emit)
+		m.store(&s, i, emit)
 		m.restart(&s, i, emit)
 		for f := range s.Srv {
 			m.copyLog(&s, i, f, emit)
@@ -84,7 +88,14 @@ func (m *clockModel) tick(s *clockState, emit clockEmit) {
 		to.Now++
 		digits := i
 		for j := range to.Srv {
-			to.Srv[j].Clock += int8(m.p.Rate[digits%len(m.p.Rate)])
+			v, rate := &to.Srv[j], int8(m.p.Rate[digits%len(m.p.Rate)])
+			v.Age += rate
+			if v.Ready {
+				v.Clock += rate
+			}
+			if v.Disk.Boot {
+				v.Disk.Age += rate
+			}
 			digits /= len(m.p.Rate)
 		}
 		emit(act(cTick, 0), to)
@@ -103,17 +114,13 @@ func (m *clockModel) elect(s *clockState, i int, emit clockEmit) {
 		}
 		to := *s
 		for j := range to.Srv {
-			if !in(q, j) {
-				continue
-			}
-			v := &to.Srv[j]
-			v.Term = t
-			if j != i {
-				v.Lead, v.Ready = false, false
+			if in(q, j) {
+				to.Srv[j].Term = t
+				to.Srv[j].stop()
 			}
 		}
 		v := &to.Srv[i]
-		v.Lead, v.Ready = true, m.r.OnElect()
+		v.Lead = true
 		v.Log.push(clockEntry{Term: t, Epoch: t, Bar: true})
 		emit(act(cElect, i), to)
 	}
@@ -147,7 +154,7 @@ func (m *clockModel) ready(s *clockState, i int, emit clockEmit) {
 	if !v.Lead || v.Ready || s.Done.last().Term != v.Term {
 		return
 	}
-	for _, c := range m.r.OnReady(m, v) {
+	for _, c := range m.onReady(s, v) {
 		to := *s
 		to.Srv[i].Ready, to.Srv[i].Clock = true, c
 		emit(act(cReady, i), to)
@@ -175,7 +182,7 @@ func (m *clockModel) append(s *clockState, i int, emit clockEmit) {
 	to.Srv[i].Log.push(clockEntry{
 		Term: v.Term, Epoch: v.Hand.Epoch, Stamp: v.Hand.Stamp, Read: v.Hand.Read, Append: s.Now,
 	})
-	to.Srv[i].Hand = hand{}
+	to.Srv[i].Hand, to.Srv[i].Age = hand{}, m.r.OnReceive(v)
 	emit(act(cAppend, i), to)
 }
 
@@ -187,8 +194,13 @@ func (m *clockModel) copyLog(s *clockState, l, f int, emit clockEmit) {
 	}
 	to := *s
 	w := &to.Srv[f]
-	w.Log, w.Term, w.Lead, w.Ready = from.Log, from.Term, false, false
-	w.Clock = m.r.OnCopy(m, from, v)
+	w.Log, w.Term = from.Log, from.Term
+	w.stop()
+	for i, e := range from.Log.Entries[:from.Log.Len] {
+		if head := from.Log.head(int8(i + 1)); !e.Bar && !head.prefixOf(&v.Log) {
+			w.Age = m.r.OnReceive(v)
+		}
+	}
 	emit(act(cCopy, l*clockServers+f), to)
 }
 
@@ -220,17 +232,42 @@ func (m *clockModel) commit(s *clockState, i int, emit clockEmit) {
 	}
 }
 
-// restart: the log survives, the clock does not. Each reason for which a restart changes
-// something counts as a step of its own, as it does in TLC.
-func (m *clockModel) restart(s *clockState, i int, emit clockEmit) {
-	v := &s.Srv[i]
-	t := m.timeOf(&v.Log)
-	to := *s
-	w := &to.Srv[i]
-	w.Lead, w.Ready, w.Clock, w.Hand = false, false, t, hand{}
-	for _, reason := range [...]bool{v.Lead, v.Clock != t, v.Hand != (hand{})} {
-		if reason {
-			emit(act(cRestart, i), to)
+// store: server i writes its reading. A crash may come between an entry and this step.
+func (m *clockModel) store(s *clockState, i int, emit clockEmit) {
+	v, others := &s.Srv[i], 0
+	for j := range s.Srv {
+		if j != i && s.Srv[j].Disk != (storedReading{}) {
+			others++
 		}
 	}
+	reading := storedReading{Age: v.Age, Index: v.Log.Len, Term: v.Log.last().Term, Boot: true}
+	if v.Log.Len > 0 && others < m.p.MaxStored && v.Disk != reading {
+		to := *s
+		to.Srv[i].Disk = reading
+		emit(act(cStore, i), to)
+	}
+}
+
+// restart emits the restart of server i, and its reboot, which gives the clock a new origin.
+func (m *clockModel) restart(s *clockState, i int, emit clockEmit) {
+	disk := s.Srv[i].Disk
+	if to := m.start(s, i, disk); to != *s {
+		emit(act(cRestart, i), to)
+	}
+	if disk.Boot {
+		disk.Boot, disk.Age = false, int8(m.p.Jump)
+		emit(act(cReboot, i), m.start(s, i, disk))
+	}
+}
+
+// start returns the state in which a new process of server i has found its log and disk.
+func (m *clockModel) start(s *clockState, i int, disk storedReading) clockState {
+	to := *s
+	v := &to.Srv[i]
+	v.stop()
+	v.Disk, v.Hand, v.Age = disk, hand{}, 0
+	if m.r.SameBoot(v) && m.r.SameLog(v) {
+		v.Age = disk.Age
+	}
+	return to
 }

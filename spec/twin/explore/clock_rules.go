@@ -1,33 +1,46 @@
 package explore
 
+import "slices"
+
 // clockParams are the constants of a configuration of ClusterClock.
 type clockParams struct {
-	Rate    []int // units that a server's clock may advance in a tick, ascending
-	MaxNow  int   // bounds: ticks,
-	MaxTerm int   // terms,
-	MaxLen  int   // and entries of a log
-	Jump    int   // ablation: how far a new leader's wall clock is ahead
+	Rate      []int // units that a server's clock may advance in a tick, ascending
+	Ahead     []int // how far the median of the wall clocks may be ahead; empty: no wall clocks
+	Lag       []int // how far the log's wall time for its last stamp may be behind
+	Margin    int   // what a leader subtracts from the downtime that wall clocks measure
+	Jump      int   // the age that a reading of an earlier boot appears to have
+	MaxNow    int   // bounds: ticks,
+	MaxTerm   int   // terms,
+	MaxLen    int   // entries of a log,
+	MaxStored int   // and servers with a stored reading
 }
 
 // clockRules is what the clock's contract hangs on. Each ablation replaces one of them.
 type clockRules struct {
 	// Valid, R3: whether entry i of a log has effect.
 	Valid func(l *clockLog, i int) bool
-	// OnReady, R2: where a new leader's clock may start.
-	OnReady func(m *clockModel, v *server) []int8
-	// OnElect, R3: whether a leader may stamp from its election on.
-	OnElect func() bool
-	// OnCopy: what a follower's clock shows when it takes the leader's log.
-	OnCopy func(m *clockModel, leader, follower *server) int8
+	// OnReceive, R2: a server's age after it has received or appended a stamped entry.
+	OnReceive func(v *server) int8
+	// SameBoot and SameLog, R2: whether a restarted server may use its stored reading.
+	SameBoot, SameLog func(v *server) bool
+	// CaughtUp, R2: whether a new leader may use a voter's age.
+	CaughtUp func(leader, voter *server) bool
 }
 
 // theClockRules are the rules of the specification.
 func theClockRules() clockRules {
 	return clockRules{
-		Valid:   validInEpoch,
-		OnReady: readyAtLogTime,
-		OnElect: electedMustWait,
-		OnCopy:  copyLogTime,
+		Valid:     validInEpoch,
+		OnReceive: func(*server) int8 { return 0 },
+		SameBoot:  func(v *server) bool { return v.Disk.Boot },
+		SameLog: func(v *server) bool {
+			return v.Disk.Index == v.Log.Len && v.Disk.Term == v.Log.last().Term
+		},
+		CaughtUp: func(leader, voter *server) bool {
+			return slices.ContainsFunc(voter.Log.Entries[:voter.Log.Len], func(e clockEntry) bool {
+				return e.Term == leader.Term
+			})
+		},
 	}
 }
 
@@ -42,48 +55,40 @@ func validInEpoch(l *clockLog, i int) bool {
 	return false
 }
 
-// R2. A new leader's clock starts at what its log says, when its barrier is committed.
-func readyAtLogTime(m *clockModel, v *server) []int8 { return []int8{m.timeOf(&v.Log)} }
-
-// R3. A leader stamps only from its barrier's commit on.
-func electedMustWait() bool { return false }
-
-// A follower's clock is what the log says.
-func copyLogTime(m *clockModel, leader, _ *server) int8 { return m.timeOf(&leader.Log) }
-
-// timeOf is cluster time according to a log: the last stamp that counts.
-func (m *clockModel) timeOf(l *clockLog) int8 {
+// lastEffective returns the last entry that has effect, or a barrier if there is none.
+func (m *clockModel) lastEffective(l *clockLog) clockEntry {
 	for i := int(l.Len) - 1; i >= 0; i-- {
 		if !l.Entries[i].Bar && m.r.Valid(l, i) {
-			return l.Entries[i].Stamp
+			return l.Entries[i]
 		}
 	}
-	return 0
+	return clockEntry{Bar: true}
 }
 
-// Variant "receive", safe: a follower's clock runs on from when it received its last entry, so
-// that time without a leader counts.
-func readyKeepRunning(_ *clockModel, v *server) []int8 { return []int8{v.Clock} }
-
-// ... and then a new leader may stamp at once, with no wait for the barrier's commit.
-func electedAtOnce() bool { return true }
-
-// Ablation: a new leader jumps to its wall clock.
-func readyAtWall(m *clockModel, v *server) []int8 {
-	t := m.timeOf(&v.Log)
-	if m.p.Jump == 0 {
-		return []int8{t}
+// onReady, R2, returns where a new leader's clock may start: at the log's time plus the greatest
+// age that was reported, or plus the downtime by the wall clocks if that is greater.
+func (m *clockModel) onReady(s *clockState, leader *server) (starts []int8) {
+	last, downtimes := m.lastEffective(&leader.Log), []int8{0}
+	if !last.Bar {
+		for _, ahead := range m.p.Ahead {
+			for _, lag := range m.p.Lag {
+				downtimes = append(downtimes, int8(m.lMax()*int(s.Now-last.Read)+ahead+lag-m.p.Margin))
+			}
+		}
 	}
-	return []int8{t, t + int8(m.p.Jump)}
+	for i := range s.Srv {
+		if voter := &s.Srv[i]; m.r.CaughtUp(leader, voter) {
+			for _, downtime := range downtimes {
+				starts = append(starts, last.Stamp+max(leader.Age, voter.Age, downtime))
+			}
+		}
+	}
+	slices.Sort(starts)
+	return slices.Compact(starts)
 }
 
 // Ablation: no epoch check.
 func validInAnyEpoch(*clockLog, int) bool { return true }
-
-// Ablation of "receive": a follower never sets its clock back.
-func copyNeverBack(m *clockModel, leader, follower *server) int8 {
-	return max(follower.Clock, m.timeOf(&leader.Log))
-}
 
 // noPause bounds the exploration to stamps that are appended at once, to have larger bounds
 // on the rest.

@@ -12,8 +12,8 @@ const (
 )
 
 // clockState is a state of ClusterClock: where the cluster clock comes from. There is a Raft
-// log, leaders with drifting clocks, deposed leaders that do not know it, restarts, and code
-// that is paused between reading the clock and appending the command.
+// log, leaders with drifting clocks, deposed leaders that do not know it, restarts, reboots, and
+// code that is paused between reading the clock and appending the command.
 //
 // Raft is reduced to what matters here: an election takes a quorum's votes in one step, and a
 // leader copies its whole log to a follower in one step. Terms, the up-to-date check,
@@ -27,11 +27,23 @@ type clockState struct {
 type server struct {
 	Term  int8
 	Log   clockLog
-	Lead  bool // believes that it leads
-	Ready bool // may stamp
-	Clock int8 // its reading of the cluster clock
-	Hand  hand // a stamp read and not yet appended; zero for none
+	Lead  bool          // believes that it leads
+	Ready bool          // may stamp
+	Clock int8          // its reading of the cluster clock; 0 unless it is ready
+	Age   int8          // the time since it last received a stamped entry
+	Disk  storedReading // zero for none
+	Hand  hand          // a stamp read and not yet appended; zero for none
 }
+
+// storedReading is the clock reading in a server's data directory.
+type storedReading struct {
+	Age         int8
+	Index, Term int8 // the log's position when it was stored
+	Boot        bool // the host has not rebooted since
+}
+
+// stop ends the server's leadership.
+func (v *server) stop() { v.Lead, v.Ready, v.Clock = false, false, 0 }
 
 // hand is a stamp, the leadership under which it was read, and (ghost) when.
 type hand struct{ Epoch, Stamp, Read int8 }
@@ -108,10 +120,14 @@ func (v *server) word() uint64 {
 	return pack(v.Term, bit(v.Lead), bit(v.Ready), v.Clock, v.Hand.Epoch, v.Hand.Stamp, v.Hand.Read)
 }
 
+func (v *server) ageWord() uint64 {
+	return pack(v.Age, v.Disk.Age, v.Disk.Index, v.Disk.Term, bit(v.Disk.Boot))
+}
+
 func hashClock(s clockState) uint64 {
 	h := s.Done.hash(uint64(s.Now))
 	for i := range s.Srv {
-		h = s.Srv[i].Log.hash(mix(h, s.Srv[i].word()))
+		h = s.Srv[i].Log.hash(mix(mix(h, s.Srv[i].word()), s.Srv[i].ageWord()))
 	}
 	return h
 }
@@ -131,6 +147,9 @@ func canonicalClock(s clockState) clockState {
 // compareServers is a total order.
 func compareServers(a, b *server) int {
 	if c := cmp.Compare(a.word(), b.word()); c != 0 {
+		return c
+	}
+	if c := cmp.Compare(a.ageWord(), b.ageWord()); c != 0 {
 		return c
 	}
 	if c := cmp.Compare(a.Log.Len, b.Log.Len); c != 0 {
@@ -173,6 +192,8 @@ func showClock(s clockState) []Field {
 		field("lead", "%t", v.Lead)
 		field("ready", "%t", v.Ready)
 		field("clock", "%d", v.Clock)
+		field("age", "%d", v.Age)
+		field("disk", "%+v", v.Disk)
 		if v.Hand == (hand{}) {
 			field("hand", "none")
 			continue

@@ -28,7 +28,7 @@ var nodeMutants = []Mutant{
 			"$1: max($2, budget.Instant(mono()))"}},
 	},
 	{
-		Name: "node-clock-survives", Rule: "R2", By: Cluster, Ablation: "C_abl_neverback",
+		Name: "node-clock-survives", Rule: "R2", By: Cluster, Ablation: "C_abl_noreset",
 		Means: "a leader that comes back goes on with the clock of its first epoch",
 		Edits: []Edit{
 			{"node.leadership", "body", before("first  *epochClock")},
@@ -41,7 +41,7 @@ var nodeMutants = []Mutant{
 	},
 	{
 		Name: "node-stamps-before-epoch", Rule: "R3", By: Cluster,
-		Ablation: "C_abl_neverback",
+		Ablation: "C_abl_noreset",
 		Means:    "until its epoch is open, a new leader stamps by the clock of its last epoch",
 		Edits: []Edit{
 			{"node.leadership", "body", before("kept   *epochClock")},
