@@ -128,7 +128,7 @@ func (s *State) applyCommand(c Command) Result {
 	case c.Load != nil:
 		return s.load(c.Load)
 	case c.Resume != nil:
-		return s.resume()
+		return s.resume(c.Resume)
 	case c.SetLimit != nil:
 		return s.setLimit(c.SetLimit)
 	case c.RecordCluster != nil:

@@ -80,7 +80,7 @@ func (s *State) describeCommand(c *Command) describer {
 	case c.Load != nil: // pages of usage and of the ledger are not recorded
 		return ifChanged()
 	case c.Resume != nil:
-		return ifChanged(audit.Resumed())
+		return ifChanged(audit.Resumed(c.Resume.Budget))
 	case c.RecordCluster != nil:
 		old := s.audit.Cluster()
 		if old.Version == 0 {

@@ -16,9 +16,9 @@ var auditedFields = map[string]string{
 	"SetKeys":       "Budget Keys Fields (Expect)",
 	"Credit":        "ID Budget Key Labels Metric Per Kind Amount Reset",
 	"PutAccess":     "Clients (Expect) (Open)",
-	"TakeOver":      "Backup (Last) Cluster (Removed) Access (Staged) Adopt",
+	"TakeOver":      "Backup (Last) Cluster (Removed) Access (Staged) Adopt (WindowTime)",
 	"Load":          "Backup (Budget) (Usage) Finish (Batch)",
-	"Resume":        "",
+	"Resume":        "Budget",
 	"RecordCluster": "Members Upgraded",
 
 	"CreateVirtualKeys": "Keys",

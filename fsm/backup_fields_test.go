@@ -38,7 +38,7 @@ const backedUp = `
 	Record.ID Record.Actor Record.Category Record.Action Record.Budget
 	Record.Key Record.Target Record.Changes Record.Omitted
 	Actor.Client Actor.Address Actor.Program Actor.Node Actor.Wall
-	Origin.Removed origin.Origin origin.Wall origin.HistoryUntil`
+	LimitItem.Phase Origin.Phase Origin.Removed origin.Origin origin.Wall origin.HistoryUntil`
 
 // leftOut has the state that a backup omits on purpose, by reason.
 var leftOut = map[string]string{
@@ -62,7 +62,7 @@ var leftOut = map[string]string{
 	"a restore closes every limit anew, and has its own progress": `header.Origin origin.Backup
 		Origin.At origin.Floor origin.Cluster Origin.Timed Origin.Staged Origin.Restoring
 		Origin.Resumed origin.HistoryRecords origin.LastAuditID LimitItem.ClosedUntil
-		LimitItem.LostLeasesEnd debt.Imported`,
+		LimitItem.LostLeasesEnd debt.Imported Origin.ResumedBudgets`,
 	"holds count as used, and their reporters tell the new cluster the cost": `header.Holds
 		Image.holds`,
 	"the usage history has the results of shadow reports": `header.Demand Image.demand`,

@@ -3,9 +3,11 @@ package fsm
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/backup"
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/lease"
 )
@@ -36,6 +38,9 @@ type TakeOver struct {
 	Staged bool `cbor:"6,keyasint,omitempty"`
 	// Adopt accepts a cluster that has had budgets: see beginRestore. It requires version 7.
 	Adopt bool `cbor:"7,keyasint,omitempty"`
+	// WindowTime is what State.WindowTime of the old cluster would be now, by wall clocks, or 0 if
+	// that is unknown. Fixed windows count from it, and so keep their ends. It requires version 9.
+	WindowTime time.Duration `cbor:"8,keyasint,omitempty"`
 }
 
 const (
@@ -85,6 +90,10 @@ func (c TakeOver) Validate() error {
 				counterNames[i], n, int64(MaxSerial-SerialJump))
 		}
 	}
+	if c.WindowTime < 0 || c.WindowTime > backup.MaxWindowTime {
+		return fmt.Errorf("window_time: is %d ns, must be in 0..%d", int64(c.WindowTime),
+			int64(backup.MaxWindowTime))
+	}
 	if err := access.Validate(c.Access); err != nil {
 		return err
 	}
@@ -114,6 +123,9 @@ func (s *State) takeOver(c *TakeOver) Result {
 	s.origin = &origin{Backup: c.Backup, Floor: s.last, Cluster: c.Cluster,
 		Origin: ledger.Origin{At: s.t, Removed: c.Removed, Timed: s.version.has(featureTimedLeases),
 			Staged: c.Staged, Restoring: c.Staged}}
+	if c.WindowTime > 0 {
+		s.origin.Phase = c.WindowTime - time.Duration(s.t)
+	}
 	if s.HasLedger() {
 		s.origin.Wall = s.usage.WallTime(s.t)
 	}
@@ -125,6 +137,15 @@ func (s *State) takeOver(c *TakeOver) Result {
 	}
 	s.emitTakeOver()
 	return Result{Code: CodeDone, Changed: true}
+}
+
+// WindowTime returns the time in which fixed windows are counted, at the cluster time now. The two
+// differ only in a restored cluster, whose window time continues that of the old cluster.
+func (s *State) WindowTime(now budget.Instant) time.Duration {
+	if s.origin == nil {
+		return time.Duration(now)
+	}
+	return time.Duration(now) + s.origin.Phase
 }
 
 // counterNames names the elements of Counters.list.
@@ -156,6 +177,9 @@ func checkTakeOver(s *State) error {
 	}
 	if !ValidBackupID(o.Backup) || o.At < 0 || o.At > s.t {
 		return fmt.Errorf("backup %.70q was taken over at %d, T is %d", o.Backup, o.At, s.t)
+	}
+	if t := s.WindowTime(o.At); t < 0 || o.Phase != 0 && t > backup.MaxWindowTime {
+		return fmt.Errorf("the window time of the restore is %d", t)
 	}
 	if err := checkRemoved(o.Removed); err != nil {
 		return err

@@ -9,20 +9,30 @@ import (
 // Resume opens the long limits of a restored cluster, with the usage that the backup had. Limits
 // that are created later do not wait either. This gives up the bound across the restore: what the
 // old cluster granted after the backup may be granted again. Repeating it changes nothing.
-type Resume struct{}
+type Resume struct {
+	// Budget restricts the command to one budget, which must exist. It requires version 9.
+	Budget string `cbor:"1,keyasint,omitempty"`
+}
+
+// maxResumedBudgets bounds the budgets that are resumed individually, and so a snapshot's header.
+const maxResumedBudgets = MaxRemoved
 
 // resume handles a Resume command.
-func (s *State) resume() Result {
+func (s *State) resume(c *Resume) Result {
 	switch {
 	case s.origin == nil:
 		return Result{Code: CodeInvalid, Detail: "this cluster was not restored from a backup"}
 	case s.origin.Restoring:
 		return Result{Code: CodeInvalid, Detail: "the restore is not finished: run it again first"}
-	case s.origin.Resumed:
+	case c.Budget != "" && s.budgets[c.Budget] == nil:
+		return Result{Code: CodeUnknownBudget}
+	case s.origin.IsResumed(c.Budget):
 		return Result{Code: CodeDone}
+	case c.Budget != "" && len(s.origin.ResumedBudgets) >= maxResumedBudgets:
+		return tableFull("resumed budgets", maxResumedBudgets)
 	}
-	s.origin = s.resumedOrigin()
-	for _, name := range s.ledger.Resume() {
+	s.origin = s.resumedOrigin(c.Budget)
+	for _, name := range s.ledger.Resume(c.Budget) {
 		s.revise(s.budgets[name]) // limiters drop the denials that they have cached
 	}
 	return Result{Code: CodeDone, Changed: true}
@@ -31,15 +41,22 @@ func (s *State) resume() Result {
 // resumedOrigin returns the origin as it is after a Resume. A short limit then no longer waits for
 // a long one that it replaced, but it still waits for parts. Any record may include parts: a backup
 // does not mark them, and they outlast the removal of the regional setting or of the budget.
-func (s *State) resumedOrigin() *origin {
+func (s *State) resumedOrigin(only string) *origin {
 	longest := budget.LongPeriod
 	if s.version.has(featureRegions) {
 		longest = budget.MaxRegionalLease
 	}
 	o := *s.origin // a snapshot may be reading the old one
-	o.Resumed, o.Removed = true, slices.Clone(o.Removed)
+	if only == "" {
+		o.Resumed, o.ResumedBudgets = true, nil
+	} else {
+		o.ResumedBudgets = append(slices.Clip(o.ResumedBudgets), only)
+	}
+	o.Removed = slices.Clone(o.Removed)
 	for i, r := range o.Removed {
-		o.Removed[i].Out = min(r.Out, longest)
+		if only == "" || only == r.Budget {
+			o.Removed[i].Out = min(r.Out, longest)
+		}
 	}
 	return &o
 }
@@ -64,10 +81,10 @@ func (s *State) Recovery(now budget.Instant) Recovery {
 		return r
 	}
 	now = max(now, s.t)
-	resumed := s.resumedOrigin()
+	resumed := s.resumedOrigin("")
 	for _, name := range s.BudgetNames() {
 		for _, l := range s.budgets[name].states {
-			if closed, ok := l.ClosedStatus(now, &resumed.Origin); ok {
+			if closed, ok := l.ClosedStatus(now, &resumed.Origin); ok && !o.IsResumed(name) {
 				r.Closed = append(r.Closed, closed)
 			}
 		}

@@ -77,6 +77,9 @@ func (s *State) describe(emit trace.Sink) {
 			emit(trace.Event{Kind: trace.KindTakeOver, Budget: r.Budget, Metric: r.Metric,
 				TTL: int64(r.Out)})
 		}
+		for _, name := range o.ResumedBudgets {
+			emit(trace.Event{Kind: trace.KindTakeOver, Budget: name, OK: true})
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.budgets)) {
 		p := s.budgets[name]

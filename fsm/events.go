@@ -99,7 +99,7 @@ func (s *State) emitTakeOver() {
 	}
 	s.emit(trace.Event{Kind: trace.KindTakeOver, T: int64(s.t), Hash: s.origin.Backup,
 		Session: uint64(s.last.Session), Limit: s.last.Limit, Lease: uint64(s.last.Lease),
-		Blocked: s.origin.Staged})
+		Blocked: s.origin.Staged, Phase: int64(s.origin.Phase)})
 	for _, r := range s.origin.Removed {
 		s.emit(trace.Event{Kind: trace.KindTakeOver, T: int64(s.t), Budget: r.Budget,
 			Metric: r.Metric, TTL: int64(r.Out)})

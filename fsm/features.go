@@ -94,6 +94,8 @@ const (
 	featureRewind         = feature(version9) // calendar time can step back: SetCalendar.Rewind
 	featureDeferredExpiry = feature(version9) // a wrong wall clock deletes no usage: usage.go
 	featureSplitDays      = feature(version9) // daily usage is split at a quota's local midnight
+	featureWindowPhases   = feature(version9) // restored windows keep their ends: TakeOver.WindowTime
+	featureBudgetResume   = feature(version9) // budgets are resumed individually: Resume.Budget
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
@@ -291,6 +293,10 @@ var gates = []gate{
 
 	{field: "Calendar.Rewind", feature: featureRewind, subject: "calendar.rewind",
 		isSet: func(c Command) bool { return c.Calendar != nil && c.Calendar.Rewind != 0 }},
+	{field: "TakeOver.WindowTime", feature: featureWindowPhases, subject: "take_over.window_time",
+		isSet: func(c Command) bool { return c.TakeOver != nil && c.TakeOver.WindowTime != 0 }},
+	{field: "Resume.Budget", feature: featureBudgetResume, subject: "resuming one budget",
+		isSet: func(c Command) bool { return c.Resume != nil && c.Resume.Budget != "" }},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

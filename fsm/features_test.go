@@ -120,11 +120,13 @@ func gatedCommands() map[string]Command {
 		"PutAccess.Clients.Backup": {PutAccess: &PutAccess{Clients: backers}},
 		"TakeOver.Access.Backup":   takeOver(TakeOver{Access: backers}),
 
-		"TakeOver.Staged": takeOver(TakeOver{Staged: true}),
-		"TakeOver.Adopt":  takeOver(TakeOver{Staged: true, Adopt: true}),
-		"Load":            finishStaged,
-		"Resume":          resumeUsage,
-		"Load.Batch":      importOf(backup.Batch{Ledger: backup.Ledger{Until: 1}}),
+		"TakeOver.WindowTime": takeOver(TakeOver{WindowTime: time.Hour}),
+		"Resume.Budget":       {Resume: &Resume{Budget: "b"}},
+		"TakeOver.Staged":     takeOver(TakeOver{Staged: true}),
+		"TakeOver.Adopt":      takeOver(TakeOver{Staged: true, Adopt: true}),
+		"Load":                finishStaged,
+		"Resume":              resumeUsage,
+		"Load.Batch":          importOf(backup.Batch{Ledger: backup.Ledger{Until: 1}}),
 
 		"Calendar.Rewind": calendarCommand(SetCalendar{Revision: 1, Rewind: time.Hour}),
 
@@ -144,8 +146,8 @@ func gateTestState(v Version, field string, c Command) (Result, string) {
 		s.applyAt(0, gatedCommands()["TakeOver.Staged"])
 	case field == "Calendar.Rewind":
 		s.applyAt(0, calendarCommand(SetCalendar{Leap: time.Duration(usageStart.UnixNano())}))
-	case field == "Resume":
-		s.applyAt(0, gatedCommands()["TakeOver.Staged"], finishStaged)
+	case strings.HasPrefix(field, "Resume"):
+		s.applyAt(0, gatedCommands()["TakeOver.Staged"], put("b", hourly(10)), finishStaged)
 	case !strings.HasPrefix(field, "TakeOver"):
 		s.applyAt(0, put("b", hourly(10)), put("unused", hourly(10)), sessionOn("b", ""),
 			ask(1, 1, 1, 5), reserveOf(1, "b", 1), keyed(put("keyed", hourly(10))), parentOn("keyed"))

@@ -148,9 +148,9 @@ func TestInvariantsCanBreak(t *testing.T) {
 			*s = *heir(t)
 			s.origin.Restoring = true
 		}},
-		{"Usage", func(s *State) { s.usage = usage.NewStore(-1) }},           // over its bound
-		{"Usage", func(s *State) { s.usage.SetClock(s.t, 1) }},               // before its version
-		{"AuditHistory", func(s *State) { s.audit.Append(audit.Resumed()) }}, // before its version
+		{"Usage", func(s *State) { s.usage = usage.NewStore(-1) }},             // over its bound
+		{"Usage", func(s *State) { s.usage.SetClock(s.t, 1) }},                 // before its version
+		{"AuditHistory", func(s *State) { s.audit.Append(audit.Resumed("")) }}, // before its version
 		{"AuditHistory", func(s *State) { // a record with an unassigned ID
 			s.audit.Import(backup.AuditRecord{ID: 1, Category: "key"})
 		}},

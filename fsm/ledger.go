@@ -87,6 +87,7 @@ func (s *State) setVersion(v Version) {
 		UnkeyedCredits:   v.has(featureUnkeyedCredits),
 		RekeyedCredits:   v.has(featureRekeyedCredits),
 		PacedBuckets:     v.has(featurePacedBuckets),
+		WindowPhases:     v.has(featureWindowPhases),
 		InheritedRates:   v.has(featureInheritedRates),
 	})
 }

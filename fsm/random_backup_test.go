@@ -159,6 +159,10 @@ func compareUsage(what string, put budget.Limit, was, is fsm.LimitStatus) {
 	case l.Concurrent(): // a restore takes no more slots than the limit has now
 		mustEqual("slots of "+what, min(was.Used, l.Amount), is.Used)
 	default:
+		if l.Kind == budget.KindWindow && was.Used > 0 && l.Align == "" &&
+			was.Ends.Sub(is.Ends).Abs() > time.Second {
+			failf("after a restore: the window of %s ends at %d, want %d", what, is.Ends, was.Ends)
+		}
 		mustEqual("usage of "+what, min(was.Used, budget.MaxAmount), is.Used)
 	}
 }

@@ -19,7 +19,9 @@ func init() {
 		generator{"calendar", 2, (*world).correctCalendar},
 		generator{"record cluster", 1, (*world).recordCluster},
 		generator{"restore", 1, (*world).restoreBackup},
-		generator{"resume", 1, func(w *world) { w.batch(fsm.Command{Resume: &fsm.Resume{}}) }},
+		generator{"resume", 1, func(w *world) {
+			w.batch(fsm.Command{Resume: &fsm.Resume{Budget: pick(w, "", "", childBudget)}})
+		}},
 	)
 }
 
@@ -102,6 +104,9 @@ func (w *world) restoreBackup() {
 		Last: fsm.Counters{Session: 5, Lease: 9, Limit: 2, Revision: 3}}
 	if w.isVersion7() {
 		c.Staged, c.Adopt, c.Access = !w.oneIn(6), !w.oneIn(6), w.clients()
+	}
+	if w.state.Version() >= 9 {
+		c.WindowTime = pick(w, 0, 1, 777*time.Millisecond, 1000*time.Hour+17*time.Second)
 	}
 	if w.state.Version() > 1 && w.oneIn(2) {
 		c.Cluster = strings.Repeat("b", fsm.ClusterIDLen)

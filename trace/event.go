@@ -156,7 +156,8 @@ const (
 	// Until on. Without a Limit: long limits that are created later do not start empty; or, with OK,
 	// a staged restore is complete. Such a restore begins with a KindTakeOver that has Blocked, and
 	// keeps every limit empty in the windows that it enters meanwhile. With N, during such a restore:
-	// Key owes N credits of Limit from the backup, of which Amount are overspend.
+	// Key owes N credits of Limit from the backup, of which Amount are overspend. With Expires, during
+	// such a restore: the window of Limit ends then. With Budget: only that budget is resumed.
 	KindResume Kind = "resume"
 )
 
@@ -389,6 +390,9 @@ type Event struct {
 	// that keys of a bucket have had their own rates.
 	Expires  int64 `json:"expires,omitempty"`
 	KeyRates bool  `json:"key_rates,omitempty"`
+
+	// Phase is added to cluster time to find the window of a fixed window limit, after a restore.
+	Phase int64 `json:"phase,omitempty"`
 }
 
 // Sink takes events. The pure packages report to one with At left zero; the edge that owns

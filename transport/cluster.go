@@ -163,7 +163,7 @@ func backupOf(st *fsm.State, now budget.Instant) *leasedv1.BackupResponse {
 			Limit:    last.Limit,
 			Revision: last.Revision,
 		},
-		ClusterTimeNanos: int64(st.T()),
+		ClusterTimeNanos: int64(st.WindowTime(now)),
 		AppliedIndex:     st.Index(),
 		Digest:           st.Digest(),
 		ClusterId:        st.ClusterID(),

@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -62,10 +63,13 @@ func (s *recoveryServer) BeginRestore(
 		return nil, invalid(err)
 	}
 	c, err := parseTakeOver(ctx, req.GetRestore())
+	c.Staged, c.Adopt, c.WindowTime = true, req.GetAdopt(), time.Duration(req.GetWindowTimeNanos())
+	if err == nil {
+		err = c.Validate()
+	}
 	if err != nil {
 		return nil, invalid(err)
 	}
-	c.Staged, c.Adopt = true, req.GetAdopt()
 	return proposeRecovery(ctx, s.Server, leasedv1.Recovery_BeginRestore_FullMethodName, req,
 		fsm.Command{TakeOver: &c}, fmt.Sprintf("restore backup %.12s", c.Backup),
 		func(changed bool) *leasedv1.BeginRestoreResponse {
@@ -114,7 +118,7 @@ func (s *recoveryServer) Resume(
 		return nil, invalid(err)
 	}
 	return proposeRecovery(ctx, s.Server, leasedv1.Recovery_Resume_FullMethodName, req,
-		fsm.Command{Resume: &fsm.Resume{}}, "nothing was resumed",
+		fsm.Command{Resume: &fsm.Resume{Budget: req.GetBudget()}}, "nothing was resumed",
 		func(bool) *leasedv1.ResumeResponse { return &leasedv1.ResumeResponse{} })
 }
 

@@ -16,7 +16,9 @@ import (
 // Backup is what a new cluster needs to replace a lost one: its policy, its latest serial numbers,
 // the usage of its long limits and its ledger. It does not include leases.
 type Backup struct {
-	ClusterTime  time.Duration // since the cluster's first epoch began
+	// ClusterTime counts from the cluster's first epoch, and continues through restores. Fixed
+	// windows without an alignment are multiples of their period in it.
+	ClusterTime  time.Duration
 	AppliedIndex uint64
 	Digest       string // running digest of the log up to AppliedIndex
 	DriftPPM     int64  // the max_clock_drift that its leases assume

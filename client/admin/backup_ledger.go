@@ -7,7 +7,6 @@ import (
 	"iter"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/backup"
@@ -80,13 +79,9 @@ func (r collector) collectLedgerPage(ctx context.Context, cursor []byte) ([]byte
 	return resp.GetNextCursor(), nil
 }
 
-// importLedger imports batches of the ledger. If the cluster version has no ledger, it leaves all
-// of it out and reports that.
+// importLedger imports batches of the ledger.
 func (r *restorer) importLedger(ctx context.Context, batches iter.Seq[backup.Batch]) error {
-	if r.legacy && !r.result.Already {
-		r.skipLedger()
-	}
-	if !r.staged || r.ledgerSkipped {
+	if !r.staged {
 		return nil
 	}
 	for batch := range batches {
@@ -98,29 +93,13 @@ func (r *restorer) importLedger(ctx context.Context, batches iter.Seq[backup.Bat
 			_, err := leasedv1.NewLedgerClient(node).ImportLedger(ctx, req)
 			return err
 		})
-		if errors.Is(err, ErrUnsupported) && !r.ledgerStarted {
-			r.skipLedger()
-			return nil
-		} else if err != nil {
+		if err != nil {
 			return fmt.Errorf("credits, debts and history: %w", err)
 		}
-		r.ledgerStarted = true
 		r.done += records
 		r.report(r.done)
 	}
 	return nil
-}
-
-// skipLedger reports what a cluster of an earlier version cannot take.
-func (r *restorer) skipLedger() {
-	l := r.backup.Ledger
-	if r.ledgerSkipped || l.IsZero() {
-		return
-	}
-	r.ledgerSkipped, r.result.Gap.From = true, time.Time{}
-	r.result.Skipped = append(r.result.Skipped, fmt.Sprintf("the usage history, audit records (%d), "+
-		"unspent credits (%d), ids of credits (%d) and debts (%d): they need cluster version %d",
-		len(l.Audit), len(l.Credits), len(l.CreditIDs), len(l.Debts), ledgerClusterVersion))
 }
 
 // ledgerProblem returns the first problem of the backup's ledger, or nil.

@@ -13,8 +13,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leased-io/leased/client/internal/machine"
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
@@ -46,8 +44,7 @@ func alteredCluster(t *testing.T, alter func(response any) error, opts ...Option
 var hourlyBudget = budget.Budget{Name: "a",
 	Limits: []budget.Limit{{Metric: "calls", Amount: 5, Per: time.Hour}}}
 
-// TestLedgerAndVersion7: such a cluster takes a backup without its ledger and says so, and its own
-// backup has a format that its release reads.
+// TestLedgerAndVersion7: the backup of such a cluster has a format that its release reads.
 func TestLedgerAndVersion7(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := alteredCluster(t, func(response any) error {
@@ -61,39 +58,13 @@ func TestLedgerAndVersion7(t *testing.T) {
 		})
 		b := Backup{DriftPPM: 5000, Budgets: []budget.Budget{hourlyBudget},
 			Usage: []BackupUsage{{"a",
-				budget.CarriedUsage{Charges: []budget.CarriedCharge{{N: 5, For: time.Hour}}}}},
-			Ledger: backup.Ledger{Until: 1, Debts: []backup.Balance{{Budget: "a", N: 1, For: time.Hour}}}}
-		result, err := c.RestoreWith(t.Context(), b, RestoreOptions{})
-		if err != nil || len(result.Skipped) != 1 || !result.Gap.From.IsZero() ||
-			!strings.Contains(result.Skipped[0], "debts (1): they need cluster version 8") {
-			t.Fatalf("got %+v, %v", result, err)
+				budget.CarriedUsage{Charges: []budget.CarriedCharge{{N: 5, For: time.Hour}}}}}}
+		if _, err := c.RestoreWith(t.Context(), b, RestoreOptions{}); err != nil {
+			t.Fatal(err)
 		}
 		again, err := c.Backup(t.Context())
 		if file := string(again.Encode()); err != nil || !strings.Contains(file, `"version": 3,`) {
 			t.Errorf("got %v and %s", err, file)
-		}
-	})
-}
-
-// TestBackupPermissionAndVersion7: an earlier release rejected the whole restore with "a field that
-// this version does not know", so a backup with that permission allowed no rollback.
-func TestBackupPermissionAndVersion7(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := alteredCluster(t, func(response any) error {
-			if r, is := response.(*leasedv1.StatusResponse); is {
-				r.MaxRulesVersion = recoveryVersion
-			}
-			return nil
-		}, WithToken("secret"))
-		b := Backup{DriftPPM: 5000, Access: []access.Client{{Name: "cron", Backup: true},
-			{Name: "ops", Operate: true, Tokens: []access.TokenHash{access.HashToken("secret")}}}}
-		result, err := c.RestoreWith(t.Context(), b, RestoreOptions{})
-		if err != nil || len(result.Skipped) != 1 || !strings.Contains(result.Skipped[0], `"cron"`) {
-			t.Fatalf("got %+v, %v", result, err)
-		}
-		again, err := c.Backup(t.Context())
-		if err != nil || len(again.Access) != 2 || again.Access[0].Backup || !b.Access[0].Backup {
-			t.Errorf("got %+v from %+v, %v", again.Access, b.Access, err)
 		}
 	})
 }

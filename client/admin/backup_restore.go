@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -15,9 +14,17 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// newClusterAge is how long a cluster with budgets counts as new: time enough for an operator to
-// get from starting the nodes to the restore.
-const newClusterAge = time.Hour
+const (
+	// newClusterAge is how long a cluster with budgets counts as new: time enough for an operator to
+	// get from starting the nodes to the restore.
+	newClusterAge = time.Hour
+	// maxVersionWait bounds the wait for a sufficient cluster version if the context does not.
+	// versionPoll is the pause between two checks.
+	maxVersionWait = 10 * time.Minute
+	versionPoll    = 250 * time.Millisecond
+	// phaseClusterVersion is the first cluster version in which restored windows keep their ends.
+	phaseClusterVersion = 9
+)
 
 // RestoreOptions configure RestoreWith.
 type RestoreOptions struct {
@@ -78,6 +85,9 @@ func (c *Client) Restore(
 // Resume opens it. Changes made after the backup are unknown. If a limit had a longer period by
 // then, put that version of its budget right after the restore, before the limit starts granting.
 //
+// If the cluster version is too old for the backup, RestoreWith waits for an upgrade, for at most
+// ten minutes. Without one it changes nothing, and the error matches ErrUnsupported.
+//
 // RestoreWith blocks until it is done or ctx is. Calling it again with the same b completes an
 // interrupted restore; after a complete one it only restores the budgets that are missing. Errors
 // match ErrNotNew, ErrInvalid, ErrUnsupported, ErrFull, ErrNotAllowed, ErrClosed, or ErrUnavailable
@@ -108,14 +118,9 @@ type restorer struct {
 	backup  Backup
 	options RestoreOptions
 	result  RestoreResult
-	// legacy is set if the cluster is before recoveryVersion, and staged while a staged restore is
-	// in progress.
-	legacy, staged bool
-	done           int // records
-	// ledgerStarted is set once the cluster has taken a batch of the ledger, and ledgerSkipped if its
-	// version has no ledger.
-	ledgerStarted, ledgerSkipped bool
-	skipOwners                   bool // the nodes would reject them; agents record them again
+	version uint32 // of the cluster
+	staged  bool   // a staged restore is in progress
+	done    int    // records
 }
 
 func (r *restorer) run(ctx context.Context) error {
@@ -136,16 +141,13 @@ func (r *restorer) run(ctx context.Context) error {
 	for i, want := range budget.ParentsFirst(r.backup.Budgets) {
 		is, found := have[want.Name]
 		restored := RestoredBudget{Budget: want, Created: !found || r.staged}
-		if want = want.Canonical().ClampPlans(); r.skipOwners {
-			want.Owner = budget.Owner{}
-		}
+		want = want.Canonical().ClampPlans()
 		is.Owner = want.Owner // agents may have recorded another one
 		restored.Differs = !restored.Created && !is.Equal(want.Adopt(is))
 		if restored.Created {
 			_, err = r.client.PutBudget(ctx, want)
 		}
-		// A legacy cluster does not know whether an earlier call got as far as the overrides.
-		if err == nil && (restored.Created || r.legacy && !restored.Differs) {
+		if err == nil && restored.Created {
 			err = r.restoreRecords(ctx, want)
 		}
 		if err != nil {
@@ -176,29 +178,21 @@ func (r *restorer) run(ctx context.Context) error {
 
 // begin makes the cluster the successor of the backup's, unless it is already.
 func (r *restorer) begin(ctx context.Context) error {
-	var status *leasedv1.StatusResponse
-	err := r.client.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
-		status, err = node.Cluster().Status(ctx, &leasedv1.StatusRequest{})
+	status, err := r.awaitVersion(ctx)
+	if err != nil {
 		return err
-	})
-	if err == nil && status.GetMaxRulesVersion() < ledgerClusterVersion {
-		// Without the setting, the cluster would not wait for the parts of the lost one.
-		if i := slices.IndexFunc(r.backup.Budgets, isRegional); i >= 0 {
-			return &rpc.Refusal{Err: ErrUnsupported, Message: fmt.Sprintf(
-				"the regional budget %q needs cluster version %d: upgrade the cluster",
-				r.backup.Budgets[i].Name, ledgerClusterVersion)}
-		}
-		r.skipBackupPermissions()
-		r.skipOwners = true
 	}
-	switch drift := status.GetDriftPpm(); {
-	case err != nil:
-		return err
-	case drift > r.backup.DriftPPM:
+	if drift := status.GetDriftPpm(); drift > r.backup.DriftPPM {
 		return rpc.Invalidf("max_clock_drift: is %d ppm in this cluster, must be at most %d, the "+
 			"value for which the backup's leases were granted", drift, r.backup.DriftPPM)
-	case status.GetMaxRulesVersion() < recoveryVersion:
-		return r.beginLegacy(ctx)
+	}
+	r.version = status.GetRulesVersion()
+	if r.version < recoveryVersion { // the backup has only budgets
+		return r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+			resp, err := node.Cluster().Restore(ctx, r.request())
+			r.result.Already = resp.GetAlready()
+			return err
+		})
 	}
 	before, err := r.client.Recovery(ctx)
 	if err == nil && before.Backup == "" && before.usedFor > 0 && !r.options.Force {
@@ -207,61 +201,78 @@ func (r *restorer) begin(ctx context.Context) error {
 	if err == nil {
 		err = r.beginStaged(ctx)
 	}
-	// Another member may hold the cluster at an earlier version.
-	if errors.Is(err, ErrUnsupported) && r.skipBackupPermissions() {
-		return r.begin(ctx)
-	} else if errors.Is(err, ErrUnsupported) {
-		return r.beginLegacy(ctx)
-	}
 	r.staged = before.Backup == "" || before.Restoring
 	return err
 }
 
+// awaitVersion returns a node's status once the cluster version can hold the whole backup. The
+// error matches ErrUnsupported if that does not happen within ctx and maxVersionWait.
+func (r *restorer) awaitVersion(ctx context.Context) (*leasedv1.StatusResponse, error) {
+	var tooOld error
+	for deadline := time.Now().Add(maxVersionWait); time.Now().Before(deadline); {
+		var status *leasedv1.StatusResponse
+		err := r.client.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+			status, err = node.Cluster().Status(ctx, &leasedv1.StatusRequest{})
+			return err
+		})
+		if err != nil && (tooOld == nil || ctx.Err() == nil) {
+			return nil, err
+		} else if err != nil {
+			break
+		}
+		has, needs := max(1, status.GetRulesVersion()), r.neededVersion(status)
+		if has >= needs {
+			return status, nil
+		}
+		tooOld = &rpc.Refusal{Err: ErrUnsupported, Message: fmt.Sprintf("nothing was restored: the "+
+			"backup needs cluster version %d, and the cluster has version %d. Make sure that every node "+
+			"is reachable, runs a release with that version and has no --hold-upgrade, then restore again",
+			needs, has)}
+		select {
+		case <-ctx.Done():
+			return nil, tooOld
+		case <-time.After(versionPoll):
+		}
+	}
+	return nil, tooOld
+}
+
+// neededVersion returns the lowest cluster version into which the backup may be restored. A backup
+// with only budgets fits the clusters that predate staged restores, but waits for a newer version
+// if the node allows one.
+func (r *restorer) neededVersion(status *leasedv1.StatusResponse) uint32 {
+	switch format := r.backup.file().Version; {
+	case format >= ledgerVersion:
+		return ledgerClusterVersion
+	case format == recordsVersion, r.options.ResumeUsage:
+		return recoveryVersion
+	}
+	return max(1, min(recoveryVersion, status.GetMaxRulesVersion()))
+}
+
 func (r *restorer) beginStaged(ctx context.Context) error {
 	req := &leasedv1.BeginRestoreRequest{Restore: r.request(), Adopt: true}
+	if r.version < phaseClusterVersion && r.backup.hasUnalignedWindows() {
+		r.result.Skipped = append(r.result.Skipped, fmt.Sprintf("the ends of fixed windows without "+
+			"align, which may now be later: they need cluster version %d", phaseClusterVersion))
+	}
 	return r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+		if r.version >= phaseClusterVersion && !r.backup.Taken.IsZero() {
+			req.WindowTimeNanos = int64(min(backup.MaxWindowTime,
+				min(r.backup.ClusterTime, backup.MaxWindowTime)+min(r.age(), backup.MaxWindowTime)))
+		}
 		resp, err := leasedv1.NewRecoveryClient(node).BeginRestore(ctx, req)
 		r.result.Already = resp.GetAlready()
 		return err
 	})
 }
 
-// skipBackupPermissions removes the backup permission from all clients, for a cluster version that
-// lacks it, and reports whether any client had it.
-func (r *restorer) skipBackupPermissions() (found bool) {
-	r.backup.Access = slices.Clone(r.backup.Access)
-	for i := range r.backup.Access {
-		if c := &r.backup.Access[i]; c.Backup {
-			c.Backup, found = false, true
-			r.result.Skipped = append(r.result.Skipped, fmt.Sprintf(
-				"the backup permission of client %q: it needs cluster version %d", c.Name,
-				ledgerClusterVersion))
-		}
-	}
-	return found
-}
-
-// beginLegacy is begin for a cluster without staged restores.
-func (r *restorer) beginLegacy(ctx context.Context) error {
-	needs := ""
-	switch {
-	case r.options.ResumeUsage:
-		needs = "resuming usage"
-	case len(r.backup.VirtualKeys) > 0:
-		needs = "a backup with virtual keys"
-	case slices.ContainsFunc(r.backup.Budgets, needsRecordsVersion),
-		slices.ContainsFunc(r.backup.Keys, func(k BackupKey) bool { return k.Plan != "" || k.Blocked }):
-		needs = "a backup with plans, blocked keys or history settings"
-	}
-	if needs != "" {
-		return &rpc.Refusal{Err: ErrUnsupported, Message: fmt.Sprintf(
-			"%s needs cluster version %d: upgrade the cluster", needs, recoveryVersion)}
-	}
-	r.legacy = true
-	return r.client.call(ctx, func(ctx context.Context, node *rpc.Node) error {
-		resp, err := node.Cluster().Restore(ctx, r.request())
-		r.result.Already = resp.GetAlready()
-		return err
+// hasUnalignedWindows reports whether the backup has a long fixed window that ignores the calendar.
+func (b Backup) hasUnalignedWindows() bool {
+	return slices.ContainsFunc(b.Budgets, func(of budget.Budget) bool {
+		return slices.ContainsFunc(of.Canonical().Limits, func(l budget.Limit) bool {
+			return l.Kind == budget.KindWindow && l.Align == "" && l.Long()
+		})
 	})
 }
 

@@ -53,7 +53,7 @@ func (r *restorer) report(done int) {
 // because the token bucket of a key depends on its settings.
 func (r *restorer) restoreRecords(ctx context.Context, b budget.Budget) error {
 	for _, o := range recordsOf(r.backup.Overrides, b.Name) {
-		if err := r.restoreOverride(ctx, b.Name, "", o.KeyOverride); err != nil {
+		if err := r.restoreOverride(ctx, b.Name, o.KeyOverride); err != nil {
 			return err
 		}
 		r.done++
@@ -66,19 +66,17 @@ func (r *restorer) restoreRecords(ctx context.Context, b budget.Budget) error {
 
 // restoreOverride sets an override unless it has expired. One that the cluster rejects is skipped
 // and reported, since no retry could complete the restore otherwise.
-func (r *restorer) restoreOverride(
-	ctx context.Context, name, key string, o budget.KeyOverride,
-) error {
+func (r *restorer) restoreOverride(ctx context.Context, name string, o budget.KeyOverride) error {
 	left, lasts := remaining(o.For, r.age())
 	if !lasts {
 		return nil
 	}
 	_, err := r.client.SetLimit(ctx, name, LimitSetting{Metric: o.Metric, Per: o.Per, Kind: o.Kind,
-		Key: key, Amount: o.Amount, Burst: o.Burst, For: left})
+		Amount: o.Amount, Burst: o.Burst, For: left})
 	if errors.Is(err, ErrInvalid) {
 		r.result.Skipped = append(r.result.Skipped,
 			fmt.Sprintf("the override of %s to %d: %v", o.Metric, o.Amount, err))
-		r.reportSkippedBlock(name, key, o)
+		r.reportSkippedBlock(name, "", o)
 		return nil
 	}
 	r.report(r.done)
@@ -102,9 +100,6 @@ func (r *restorer) reportSkippedBlock(name, key string, o budget.KeyOverride) {
 func (r *restorer) restoreKeys(ctx context.Context, b budget.Budget) error {
 	records, age := recordsOf(r.backup.Keys, b.Name), r.age()
 	defer func() { r.done += len(records) }()
-	if r.legacy {
-		return r.restoreLegacyKeys(ctx, records)
-	}
 	var keys, blocks []budget.KeySettings
 	var ambiguous []string
 	for _, stored := range records {
@@ -150,24 +145,6 @@ func (r *restorer) restoreKeys(ctx context.Context, b budget.Budget) error {
 			return err
 		}
 		sent += len(batch)
-	}
-	return nil
-}
-
-// restoreLegacyKeys sets the overrides of keys one by one. Blocks come first, because the limit may
-// open meanwhile.
-func (r *restorer) restoreLegacyKeys(ctx context.Context, keys []BackupKey) error {
-	for _, blocks := range [...]bool{true, false} {
-		for _, k := range keys {
-			for _, o := range k.Overrides {
-				if blocks != (o.Amount == 0) {
-					continue
-				}
-				if err := r.restoreOverride(ctx, k.Budget, k.Key, o); err != nil {
-					return err
-				}
-			}
-		}
 	}
 	return nil
 }

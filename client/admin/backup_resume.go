@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/client/internal/rpc"
@@ -79,16 +80,24 @@ func (c *Client) Recovery(ctx context.Context) (Recovery, error) {
 // undone, and repeating it changes nothing. It requires the operate permission. Errors are those of
 // Recovery, or match ErrInvalid if the cluster has no complete restore.
 func (c *Client) Resume(ctx context.Context) (opened []ClosedLimit, err error) {
+	return c.ResumeBudget(ctx, "")
+}
+
+// ResumeBudget is Resume for one budget, or for all if the name is empty. If the old cluster never
+// had the budget, nothing is admitted twice. It requires cluster version 9. The error may also
+// match ErrUnknownBudget, or ErrFull after 512 budgets.
+func (c *Client) ResumeBudget(ctx context.Context, name string) (opened []ClosedLimit, err error) {
 	before, err := c.Recovery(ctx)
 	if err != nil {
 		return nil, err
 	}
 	err = c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
-		_, err := leasedv1.NewRecoveryClient(node).Resume(ctx, &leasedv1.ResumeRequest{})
+		_, err := leasedv1.NewRecoveryClient(node).Resume(ctx, &leasedv1.ResumeRequest{Budget: name})
 		return err
 	})
 	if err != nil {
 		return nil, rpc.Errorf("resume: %w", err)
 	}
-	return before.Closed, nil
+	return slices.DeleteFunc(before.Closed,
+		func(l ClosedLimit) bool { return name != "" && l.Budget != name }), nil
 }

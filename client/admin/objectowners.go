@@ -2,8 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/leased-io/leased/client/internal/rpc"
@@ -78,11 +76,6 @@ func (r *restorer) restoreObjectOwners(ctx context.Context) error {
 		return nil
 	}
 	err := r.client.setObjectOwners(ctx, index.SinceUnix, nil)
-	if errors.Is(err, ErrUnsupported) {
-		r.result.Skipped = append(r.result.Skipped, fmt.Sprintf(
-			"the owners of stored objects: they need cluster version %d", ledgerClusterVersion))
-		return nil
-	}
 	for batch := range slices.Chunk(index.Owners, access.MaxObjectOwnerBatch) {
 		if err != nil {
 			break

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/leased-io/leased/client/internal/rpc"
@@ -28,14 +27,10 @@ func (c *Client) addObjectSecret(ctx context.Context, secret access.ObjectSecret
 	})
 }
 
-// restoreObjectSecrets adds the backup's secrets, or reports that the cluster cannot store them.
+// restoreObjectSecrets adds the backup's secrets.
 func (r *restorer) restoreObjectSecrets(ctx context.Context) error {
 	for _, secret := range r.backup.ObjectSecrets {
-		if err := r.client.addObjectSecret(ctx, secret); errors.Is(err, ErrUnsupported) {
-			r.result.Skipped = append(r.result.Skipped, fmt.Sprintf(
-				"the secret of the gateways' object IDs: it needs cluster version %d", ledgerClusterVersion))
-			return nil
-		} else if err != nil {
+		if err := r.client.addObjectSecret(ctx, secret); err != nil {
 			return fmt.Errorf("object secrets: %w", err)
 		}
 	}

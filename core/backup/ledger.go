@@ -7,9 +7,14 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/leased-io/leased/core/budget"
 )
+
+// MaxWindowTime bounds the time from which a restored cluster counts its fixed windows, so that no
+// wall clock can make it overflow.
+const MaxWindowTime = 100 * 365 * 24 * time.Hour
 
 // Ledger has all of a cluster's accounting records, or one page of them.
 type Ledger struct {

@@ -6,13 +6,15 @@
     The time of the new cluster is numbered on here from where the old one's stopped.  That is a matter
     of names, since a limit may be any function of time.  So r, the state in which the new cluster takes
     over, comes after a change of leaders like any other ([Failover]), but for the charges: they are lost. *)
-Require Import Buckets.
+Require Import Buckets Changed Dropped.
 
 Section Restored.
 Context `{Clocks}.
 Local Existing Instance rule.
-(** L is the longest that a lease can last.  So all old ones are over at T r + L. *)
-Context (r : State) (L : Z) (Old : forall k, In k (reqs r) -> u (tab r k) <= T r + L).
+(** L is the longest that a lease can last.  So all old ones are over at T r + L.  It need not cover
+    a lease that was returned, nor one whose holder has reported its end: that has lowered u.   *)
+Context (r : State) (L : Z)
+  (Old : forall k, In k (reqs r) -> n (tab r k) = 0 \/ u (tab r k) <= T r + L).
 
 (** [Heir own s]: a run of the new cluster led from r to s.  It granted the leases [own], and knows
     no others.                                                                                   *)
@@ -58,6 +60,12 @@ Proof.
     intros a m La Hm. destruct (F a m La Hm) as (Lr & Hf). now rewrite (unknown _ (k :: own)).
 Qed.
 
+(** FIXED WINDOWS of length W may have any phase p, so a wrong wall clock does no harm.  A window that
+    begins at T r + L or later satisfies THE RULE.                                               *)
+Theorem Phase A W p t a m : 0 < W -> T r + L <= (t + p) / W * W - p ->
+  window A (fun x => (x + p) / W) t a m -> T r + L <= a.
+Proof. intros PW Hb (_ & E). pose proof (Z.mul_div_le (a + p) W PW). rewrite E in *. lia. Qed.
+
 (** BUCKETS bound intervals of any length.  So the new cluster waits for F more, the time in which the
     bucket fills, and begins with a full one.  That may be the old bucket: if all that it held was lost
     at r, and nothing was granted since, it is full by then.                                     *)
@@ -94,3 +102,23 @@ Proof.
   transitivity (R * F); [lia|]. apply Z.mul_le_mono_nonneg_l; lia.
 Qed.
 End Restored.
+
+(** THE WAIT IS NEEDED, to the last instant, also for a budget that the backup lacks.  The old cluster
+    grants the amount of 1 with L = 3.  The new one forgets that, and opens a window at 2 instead of 3.
+    Both leases are spent in that window.                                                       *)
+#[local] Existing Instance exact.
+Definition shifted := window 1 (fun t => (t + 1) / 3).
+Ltac ok ::= lazymatch goal with
+  | |- Fits (lim ?s) _ _ => intros a m La F; first [solve [case F] | destruct F as (-> & Ea);
+      unfold Charged, from; cbn; repeat match goal with |- context [?x <? ?y] => destruct (x <? y) end; lia]
+  | |- Due _ _ => eexists; split; [now left | vm_compute; discriminate]
+  | _ => first [now left | vm_compute; intuition discriminate] end.
+Theorem Shorter_wait : exists opened s, @Run _ forgotten Init opened /\ @Run _ forgotten opened s /\
+  T opened = 2 /\ T s = 2 /\ fst (last s) = shifted /\ 1 < adm s - adm opened.
+Proof.
+  begin forgotten. grant 0 1 3. limit shifted.
+  play ltac:(eapply (Tick _ 2 2 (fun _ => 2))). play ltac:(eapply (Move _ 2)).
+  match goal with R : Run _ ?s |- _ => exists s; revert R; pose proof (@here exact forgotten s) end.
+  grant 1 1 5. spend 0 1. spend 1 1.
+  match goal with R : Run _ ?s |- _ => intros R0; exists s; split; [exact R0|]; split; [exact R | easy] end.
+Qed.

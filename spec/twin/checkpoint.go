@@ -125,9 +125,13 @@ func (c *loader) addOrigin(e *trace.Event) {
 		c.successor.removed[grave{e.Budget, e.Metric}] = e.TTL
 		return
 	}
-	c.successor = successor{is: true, t: e.T, removed: map[grave]int64{}, session: e.Session,
-		limit: e.Limit, timed: e.Timed, restoring: e.Blocked, resumed: e.OK,
-		debts: map[accountOf]bool{}}
+	if e.Budget == "" {
+		c.successor = successor{is: true, t: e.T, removed: map[grave]int64{}, session: e.Session,
+			limit: e.Limit, timed: e.Timed, restoring: e.Blocked, debts: map[accountOf]bool{}}
+	}
+	if e.OK {
+		c.successor.resume(e.Budget)
+	}
 }
 
 func (c *loader) addBudget(e *trace.Event) {
@@ -139,7 +143,7 @@ func (c *loader) addBudget(e *trace.Event) {
 // addLimit takes a limit that is active or, with From, has retired.
 func (c *loader) addLimit(at *Located) error {
 	e, l := &at.Event, newLimit(at)
-	if e.Amount < 1 || e.Per < 1 || l.kind.wrong(e) != "" {
+	if e.Amount < 1 || e.Per < 1 || l.kind.wrong(e) != "" || e.Phase != 0 && !l.allowsPhase(e.Phase) {
 		return foreign(*at, "describes no valid limit")
 	}
 	l.heir = heir{m: c.model, began: c.T, entered: c.T}

@@ -26,6 +26,7 @@ type limit struct {
 	at      Located // where it came into force or was last changed
 
 	number  int64   // of its window
+	phase   int64   // added to cluster time to find the window, in a restored cluster
 	current *window // nil until something is granted from it
 	// until: nothing is granted before the first window that begins at or after it. 0: the limit
 	// does not start empty. heirs is when leases that another cluster granted of such a limit
@@ -47,7 +48,7 @@ func newLimit(at *Located) *limit {
 	e := &at.Event
 	l := &limit{serial: e.Limit, lineage: e.Limit, budget: e.Budget, metric: e.Metric,
 		shape: shapeOf(e), amount: e.Amount, shares: e.Shares, blocked: e.Blocked, until: e.Until,
-		at: *at}
+		phase: e.Phase, at: *at}
 	l.kind = kindOf(l)
 	return l
 }
@@ -60,7 +61,7 @@ func (l *limit) start() int64 {
 	if l.zone != nil {
 		return max(0, (l.number-l.shift)*nanos-l.calendar.off-l.calendar.slowed)
 	}
-	return l.number * l.span
+	return max(0, l.number*l.span-l.phase)
 }
 
 // end returns the first instant after its window.
@@ -68,7 +69,7 @@ func (l *limit) end() int64 {
 	if l.zone != nil {
 		return l.over - l.calendar.off
 	}
-	return (l.number + 1) * l.span
+	return (l.number+1)*l.span - l.phase
 }
 
 // windowAt returns the window that cluster time t lies in.
@@ -76,7 +77,7 @@ func (l *limit) windowAt(t int64) int64 {
 	if l.zone != nil {
 		return l.zone.Begin(l.align, t+l.calendar.off)/nanos + l.shift
 	}
-	return t / l.span
+	return (t + l.phase) / l.span
 }
 
 // empty reports whether the limit grants nothing in its window.
@@ -97,7 +98,7 @@ func (l *limit) opens() int64 {
 	case l.zone != nil:
 		return l.opensAligned()
 	case l.empty():
-		return ((l.until-1)/l.span + 1) * l.span
+		return (l.windowAt(l.until-1)+1)*l.span - l.phase
 	default:
 		return l.end()
 	}
@@ -189,6 +190,8 @@ func (m *model) putLimit(l *limit, e *trace.Event) *Violation {
 		wrong = "an amount and a period are at least 1"
 	case e.Key != "" || e.Lapse != 0:
 		wrong = "it would be for one key, or for a time"
+	case e.Phase != 0 && !(m.successor.is && l.allowsPhase(e.Phase)):
+		wrong = "its phase is out of range, or it is no fixed window of a restored cluster"
 	}
 	until := m.graves[grave{l.budget, l.metric}]
 	if until <= m.T || m.successor.resumes(l, e.Amount) {
@@ -253,6 +256,7 @@ func (m *model) mayChange(action string, l *limit, e *trace.Event) *Violation {
 	longest := max(l.kind.ends(m.T), l.lastExpiry, l.parts.lastUntil()) - m.T
 	switch {
 	case e.Budget != l.budget || e.Metric != l.metric || e.Per != l.per || e.Amount < 0 ||
+		e.Amount > 0 && e.Phase != l.phase ||
 		action != "RemoveLimit" && is != l.shape || e.Amount > 0 && l.kind.wrong(e) != "":
 		return refuse(action, "Same", "limit %d is %s %s per %d ns and cannot become another one",
 			l.serial, l.budget, l.metric, l.per)

@@ -14,6 +14,9 @@ func (m *model) resume(e *trace.Event) *Violation {
 	if e.N != 0 {
 		return m.restoreDebt(l, e)
 	}
+	if e.Expires != 0 {
+		return m.moveWindowEnd(l, e)
+	}
 	if l == nil || !m.successor.is || e.Until < 0 || e.Until > l.until {
 		return refuse("Resume", "Restored", "limit %d opens at %d, and no restore has closed it until "+
 			"later", e.Limit, e.Until)
@@ -29,6 +32,31 @@ func (m *model) resume(e *trace.Event) *Violation {
 		b.startedLate = true
 	}
 	m.resumed++
+	return nil
+}
+
+// maxPhase keeps the sum of a phase and a cluster time within 63 bits.
+const maxPhase = 1 << 62
+
+// allowsPhase reports whether the limit is a fixed window without a calendar, and the phase is in
+// range. Any such phase is safe: the limit opens only with a window that begins late enough.
+func (l *limit) allowsPhase(phase int64) bool {
+	return l.name == KindWindow && l.align == "" && -maxPhase < phase && phase < maxPhase
+}
+
+// moveWindowEnd gives a closed limit the window end of the backup's usage. The limit stays closed.
+func (m *model) moveWindowEnd(l *limit, e *trace.Event) *Violation {
+	if l == nil || !m.successor.restoring || !l.empty() || e.Expires <= m.T ||
+		e.Expires-m.T > l.span || !l.allowsPhase(l.phase+l.end()-e.Expires) {
+		return refuse("Resume", "Restored", "the window of limit %d is moved to end at %d: that needs "+
+			"a closed fixed window, a restore in progress, and an end within one period", e.Limit,
+			e.Expires)
+	}
+	l.phase += l.end() - e.Expires
+	l.until, m.nextEnd = max(l.until, m.T+1), min(m.nextEnd, e.Expires)
+	if l.current != nil {
+		l.current.end = e.Expires
+	}
 	return nil
 }
 
@@ -62,23 +90,35 @@ func (m *model) advanceRestore(e *trace.Event) {
 		m.successor.restoring = false
 		return
 	}
-	m.successor.resumed = true
+	m.successor.resume(e.Budget)
 	longest := int64(longPeriod)
 	// An entry that raises the version may resume under the old one.
 	if m.version >= hasParts && m.entry.at.Event.Version == 0 {
 		longest = longestParts
 	}
 	for g, out := range m.successor.removed {
-		m.successor.removed[g] = min(out, longest)
+		if e.Budget == "" || e.Budget == g.budget {
+			m.successor.removed[g] = min(out, longest)
+		}
 	}
 	for g, until := range m.graves {
-		m.graves[g] = min(until, m.T+longPeriod)
+		if e.Budget == "" || e.Budget == g.budget {
+			m.graves[g] = min(until, m.T+longPeriod)
+		}
 	}
+}
+
+// resume notes that a budget was resumed, or all budgets if the name is empty.
+func (h *successor) resume(name string) {
+	if h.resumed == nil {
+		h.resumed = map[string]bool{}
+	}
+	h.resumed[name] = true
 }
 
 // resumes reports whether a limit with an amount does not wait for the old cluster's leases.
 func (h *successor) resumes(l *limit, amount int64) bool {
-	if !h.resumed {
+	if !h.resumed[""] && !h.resumed[l.budget] {
 		return false
 	}
 	if _, is := l.kind.(*bucketLimit); is {

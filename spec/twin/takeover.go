@@ -10,10 +10,12 @@ type successor struct {
 	t       int64
 	removed map[grave]int64 // that without a name stands for any limit
 	timed   bool            // the old cluster may have granted timed leases
-	// restoring: a staged restore keeps every limit empty. resumed: long limits do not wait.
-	restoring, resumed bool
-	limit              uint64 // the last one that is not its own
-	session            uint64
+	// restoring: a staged restore keeps every limit empty.
+	restoring bool
+	// resumed has the budgets whose long limits do not wait. The empty name stands for all.
+	resumed map[string]bool
+	limit   uint64 // the last one that is not its own
+	session uint64
 	// debts has the accounts whose current debt includes that of the backup.
 	debts map[accountOf]bool
 }

@@ -6550,7 +6550,7 @@ type BackupResponse struct {
 	Last *Counters `protobuf:"bytes,1,opt,name=last,proto3" json:"last,omitempty"`
 	// The budgets, sorted by name.
 	Budgets []*Budget `protobuf:"bytes,2,rep,name=budgets,proto3" json:"budgets,omitempty"`
-	// The cluster time of the backup.
+	// The cluster time of the backup. In a restored cluster, it continues that of the old cluster.
 	ClusterTimeNanos int64 `protobuf:"varint,3,opt,name=cluster_time_nanos,json=clusterTimeNanos,proto3" json:"cluster_time_nanos,omitempty"`
 	// The index of the last log entry that the backup reflects.
 	AppliedIndex uint64 `protobuf:"varint,4,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`

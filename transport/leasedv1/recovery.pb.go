@@ -295,9 +295,12 @@ type BeginRestoreRequest struct {
 	Restore *RestoreRequest `protobuf:"bytes,1,opt,name=restore,proto3" json:"restore,omitempty"`
 	// Accept a cluster that has budgets. Its sessions end, and its budgets lose their overrides and
 	// key settings.
-	Adopt         bool `protobuf:"varint,2,opt,name=adopt,proto3" json:"adopt,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Adopt bool `protobuf:"varint,2,opt,name=adopt,proto3" json:"adopt,omitempty"`
+	// The backup's cluster time plus its age. Fixed windows without `align` count from it, and so end
+	// when they would have in the old cluster. It is 0 if unknown, and requires cluster version 9.
+	WindowTimeNanos int64 `protobuf:"varint,3,opt,name=window_time_nanos,json=windowTimeNanos,proto3" json:"window_time_nanos,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *BeginRestoreRequest) Reset() {
@@ -342,6 +345,13 @@ func (x *BeginRestoreRequest) GetAdopt() bool {
 		return x.Adopt
 	}
 	return false
+}
+
+func (x *BeginRestoreRequest) GetWindowTimeNanos() int64 {
+	if x != nil {
+		return x.WindowTimeNanos
+	}
+	return 0
 }
 
 // BeginRestoreResponse is the result of BeginRestore.
@@ -574,9 +584,11 @@ func (*FinishRestoreResponse) Descriptor() ([]byte, []int) {
 	return file_transport_leasedv1_recovery_proto_rawDescGZIP(), []int{9}
 }
 
-// ResumeRequest has no fields.
+// ResumeRequest selects the limits to open.
 type ResumeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of one budget, which requires cluster version 9. It is empty for all budgets.
+	Budget        string `protobuf:"bytes,1,opt,name=budget,proto3" json:"budget,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -609,6 +621,13 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
 	return file_transport_leasedv1_recovery_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ResumeRequest) GetBudget() string {
+	if x != nil {
+		return x.Budget
+	}
+	return ""
 }
 
 // ResumeResponse is the result of Resume.
@@ -879,10 +898,11 @@ const file_transport_leasedv1_recovery_proto_rawDesc = "" +
 	"\x06cursor\x18\x02 \x01(\v2\x1c.leased.v1.BackupUsageCursorR\x06cursor\"v\n" +
 	"\x13BackupUsageResponse\x12-\n" +
 	"\x05usage\x18\x01 \x03(\v2\x17.leased.v1.CarriedUsageR\x05usage\x120\n" +
-	"\x04next\x18\x02 \x01(\v2\x1c.leased.v1.BackupUsageCursorR\x04next\"`\n" +
+	"\x04next\x18\x02 \x01(\v2\x1c.leased.v1.BackupUsageCursorR\x04next\"\x8c\x01\n" +
 	"\x13BeginRestoreRequest\x123\n" +
 	"\arestore\x18\x01 \x01(\v2\x19.leased.v1.RestoreRequestR\arestore\x12\x14\n" +
-	"\x05adopt\x18\x02 \x01(\bR\x05adopt\"0\n" +
+	"\x05adopt\x18\x02 \x01(\bR\x05adopt\x12*\n" +
+	"\x11window_time_nanos\x18\x03 \x01(\x03R\x0fwindowTimeNanos\"0\n" +
 	"\x14BeginRestoreResponse\x12\x18\n" +
 	"\aalready\x18\x01 \x01(\bR\aalready\"q\n" +
 	"\x10LoadUsageRequest\x12\x16\n" +
@@ -892,8 +912,9 @@ const file_transport_leasedv1_recovery_proto_rawDesc = "" +
 	"\x11LoadUsageResponse\".\n" +
 	"\x14FinishRestoreRequest\x12\x16\n" +
 	"\x06backup\x18\x01 \x01(\tR\x06backup\"\x17\n" +
-	"\x15FinishRestoreResponse\"\x0f\n" +
-	"\rResumeRequest\"\x10\n" +
+	"\x15FinishRestoreResponse\"'\n" +
+	"\rResumeRequest\x12\x16\n" +
+	"\x06budget\x18\x01 \x01(\tR\x06budget\"\x10\n" +
 	"\x0eResumeResponse\"\x14\n" +
 	"\x12GetRecoveryRequest\"\xbb\x01\n" +
 	"\x13GetRecoveryResponse\x12\x16\n" +

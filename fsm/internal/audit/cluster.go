@@ -79,8 +79,13 @@ func RestoreStarted(backupID, source string, adopted int) []Record {
 // RestoreFinished describes the end of a staged restore.
 func RestoreFinished() Record { return flagSet("cluster.restore", "finished") }
 
-// Resumed describes the reopening of limits with the usage of a backup.
-func Resumed() Record { return flagSet("cluster.resume", "resumed") }
+// Resumed describes the reopening of limits with the usage of a backup: those of the named budget,
+// or of all budgets if the name is empty.
+func Resumed(name string) Record {
+	r := flagSet("cluster.resume", "resumed")
+	r.Budget = name
+	return r
+}
 
 func flagSet(action, flag string) Record {
 	return Record{Category: CategoryCluster, Action: action,

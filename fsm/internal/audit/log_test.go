@@ -73,7 +73,7 @@ func TestImportKeepsIDs(t *testing.T) {
 	for range 4 { // the last one evicts the first
 		source.Append(large)
 	}
-	source.Append(Resumed())
+	source.Append(Resumed(""))
 	l.Append(RestoreFinished())
 	before := l.History()
 
@@ -110,7 +110,7 @@ func TestCheckFindsCorruption(t *testing.T) {
 	} {
 		var l Log
 		l.Append(RestoreFinished())
-		l.Append(Resumed())
+		l.Append(Resumed(""))
 		if err := l.Check(); err != nil {
 			t.Fatal(err)
 		}

@@ -29,6 +29,7 @@ func (ld *Ledger) ImportUsage(name string, usage []budget.CarriedUsage) bool {
 		case l.spec.Lasts():
 			l.importBucketOrSlots(u.Key, u.Charges[0])
 		default:
+			l.moveWindowEnd(u.Charges[0].For)
 			l.importWindows(u)
 		}
 	}

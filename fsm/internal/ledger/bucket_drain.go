@@ -13,7 +13,8 @@ import "github.com/leased-io/leased/core/budget"
 // initDrain sets the drain of a new limit. One that is open from the start is drained at the end of
 // the lost leases, as long as the slowest bucket that a key may have is not full.
 func (l *Limit) initDrain() {
-	if !l.ledger.rules.DeferredDrain || !l.spec.Refills() || l.ledger.origin().isResumed(l.spec) {
+	if !l.ledger.rules.DeferredDrain || !l.spec.Refills() ||
+		l.ledger.origin().isResumed(l.budget, l.spec) {
 		return
 	}
 	if l.closedUntil > 0 {

@@ -97,6 +97,7 @@ func (ld *Ledger) withLeases(limits []*Limit) []*Limit {
 // createLimit adds a limit to a budget.
 func (ld *Ledger) createLimit(b budget.Budget, target budget.Limit) *Limit {
 	*ld.lastLimit++
+	phase := ld.initialPhase(b.Name, target)
 	l := &Limit{
 		spec:        target,
 		ledger:      ld,
@@ -106,8 +107,9 @@ func (ld *Ledger) createLimit(b budget.Budget, target budget.Limit) *Limit {
 		lineage:     *ld.lastLimit,
 		sharing:     b.Sharing,
 		regional:    b.Regional,
-		window:      target.WindowAt(ld.now),
-		closedUntil: ld.initialClosedUntil(b.Name, target),
+		window:      target.WindowAt(ld.now.Add(phase)),
+		phase:       phase,
+		closedUntil: ld.initialClosedUntil(b.Name, target, phase),
 	}
 	if ld.rules.RetiredLimits {
 		l.created, l.predecessors = ld.now, l.findPredecessors()

@@ -125,7 +125,7 @@ func (ld *Ledger) DescribeLease(ls Lease) trace.Event {
 	switch l := ld.limits[ls.Limit]; {
 	case l == nil || ev.Until > 0:
 	case ls.Window != l.window && l.spec.Align == "":
-		ev.Until = int64(l.spec.End(ls.Window))
+		ev.Until = int64(l.endOf(ls.Window))
 	case ls.Window != l.window:
 		ev.Until = int64(ld.now)
 	case l.retirement != nil:

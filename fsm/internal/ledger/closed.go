@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/trace"
 )
 
 // A closed limit grants nothing. A cluster that is restored from a backup has no record of the
@@ -25,7 +27,9 @@ func (l *Limit) Closed() bool { return l.closedUntil > 0 && l.windowStart() < l.
 
 // initialClosedUntil returns Limit.closedUntil for a new limit. For an aligned limit, initAlignment
 // still has to compare it with the calendar.
-func (ld *Ledger) initialClosedUntil(name string, target budget.Limit) budget.Instant {
+func (ld *Ledger) initialClosedUntil(
+	name string, target budget.Limit, phase time.Duration,
+) budget.Instant {
 	until := ld.tombstones[limitName{name, target.Metric}]
 	if until > 0 && ld.rules.RetiredLimits {
 		// The new limit counts earlier spending for the duration of its Memory.
@@ -35,7 +39,7 @@ func (ld *Ledger) initialClosedUntil(name string, target budget.Limit) budget.In
 	if target.Align != "" {
 		return until
 	}
-	if start := target.End(target.WindowAt(ld.now) - 1); start >= until {
+	if start := target.End(target.WindowAt(ld.now.Add(phase)) - 1).Add(-phase); start >= until {
 		return 0
 	}
 	return until
@@ -46,7 +50,7 @@ func (ld *Ledger) closedUntilAfterRestore(
 	name string, l budget.Limit, until budget.Instant,
 ) budget.Instant {
 	switch {
-	case ld.origin().isResumed(l):
+	case ld.origin().isResumed(name, l):
 		return 0
 	case ld.origin().isRestoring():
 		until = max(until, ld.now+1)
@@ -90,7 +94,7 @@ func (l *Limit) updateLostLeasesEnd(created bool) {
 // extendClosedUntil keeps a closed token bucket that was just changed closed until it has refilled,
 // at its new rate, from the end of the lost leases. That end is unknown before version 8.
 func (l *Limit) extendClosedUntil() {
-	if l.spec.Refills() && l.lostLeasesEnd > 0 && !l.ledger.origin().isResumed(l.spec) {
+	if l.spec.Refills() && l.lostLeasesEnd > 0 && !l.ledger.origin().isResumed(l.budget, l.spec) {
 		l.closedUntil = max(l.closedUntil, l.lostLeasesEnd.Add(l.spec.Memory()))
 	}
 }
@@ -136,14 +140,17 @@ func (ld *Ledger) purgeTombstones() {
 	}
 }
 
-// Resume opens the long limits of a restored cluster, after Origin.Resumed was set. It returns the
-// names of the budgets in which a limit opens earlier as a result, sorted.
-func (ld *Ledger) Resume() (changed []string) {
-	ld.capTombstones(ld.now.Add(budget.LongPeriod))
-	ld.emitResume(0, 0)
+// Resume opens the long limits of the named budget, or of all budgets if only is empty, after the
+// Origin has recorded that. It returns the names of the budgets in which a limit opens earlier as a
+// result, sorted.
+func (ld *Ledger) Resume(only string) (changed []string) {
+	ld.capTombstones(only, ld.now.Add(budget.LongPeriod))
+	if ld.emit != nil {
+		ld.emit(trace.Event{Kind: trace.KindResume, Budget: only})
+	}
 	for _, name := range slices.Sorted(maps.Keys(ld.byBudget)) {
 		for _, l := range ld.byBudget[name] {
-			if l.shortenClosedUntil() {
+			if (only == "" || only == name) && l.shortenClosedUntil() {
 				changed = append(changed, name)
 			}
 		}
@@ -151,21 +158,26 @@ func (ld *Ledger) Resume() (changed []string) {
 	return slices.Compact(changed)
 }
 
-// capTombstones caps the expiry of every tombstone, and every Limit.lostLeasesEnd, at latest.
-func (ld *Ledger) capTombstones(latest budget.Instant) {
+// capTombstones caps the expiry of every tombstone, and every Limit.lostLeasesEnd, at latest. It
+// changes those of the named budget, or of all budgets if only is empty.
+func (ld *Ledger) capTombstones(only string, latest budget.Instant) {
 	for name, until := range ld.tombstones { // in any order, like the limits
-		ld.tombstones[name] = min(until, latest)
-		ld.purgeAt = min(ld.purgeAt, ld.tombstones[name])
+		if only == "" || only == name.budget {
+			ld.tombstones[name] = min(until, latest)
+			ld.purgeAt = min(ld.purgeAt, ld.tombstones[name])
+		}
 	}
 	for _, l := range ld.limits {
-		l.lostLeasesEnd = min(l.lostLeasesEnd, latest)
+		if only == "" || only == l.budget {
+			l.lostLeasesEnd = min(l.lostLeasesEnd, latest)
+		}
 	}
 }
 
 // shortenClosedUntil makes the limit open no later than a new limit would, and reports whether its
 // opening time changed.
 func (l *Limit) shortenClosedUntil() bool {
-	until := l.ledger.initialClosedUntil(l.budget, l.spec)
+	until := l.ledger.initialClosedUntil(l.budget, l.spec, l.phase)
 	if !l.spec.Long() { // it may be waiting for the leases of another short limit, which it replaced
 		until = max(until, l.now().Add(budget.LongPeriod+l.spec.Memory()))
 	}

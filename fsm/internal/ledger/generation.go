@@ -67,7 +67,7 @@ func (l *Limit) covers(other *Limit, t budget.Instant) bool {
 func (l *Limit) coverageStart(other *Limit, t budget.Instant) budget.Instant {
 	from := l.windowStart()
 	if l.spec.Align == "" && !l.spec.Refills() {
-		from = l.spec.End(l.window - budget.Window(l.spec.Past()) - 1)
+		from = l.endOf(l.window - budget.Window(l.spec.Past()) - 1)
 	}
 	// Timed charges and parts are dropped as soon as they stop counting.
 	if l.timedUntil > from || !l.parts.IsZero() {

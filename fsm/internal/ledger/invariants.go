@@ -187,12 +187,13 @@ func (ld *Ledger) checkClosedLimits() error {
 // was restored from.
 func (ld *Ledger) checkClosedAfterRestore() error {
 	o := ld.origin()
-	if o == nil || o.Resumed {
-		return nil
-	}
 	for _, l := range ld.limits {
+		if l.phase != 0 && (o == nil || !hasPhase(l.spec)) {
+			return fmt.Errorf("limit %d has a phase, and is no restored fixed window", l.serial)
+		}
 		// A leap may have moved the start of an open aligned limit's window since it opened.
-		if l.retirement != nil || l.spec.Align != "" && l.closedUntil == 0 {
+		if o == nil || o.IsResumed(l.budget) || l.retirement != nil ||
+			l.spec.Align != "" && l.closedUntil == 0 {
 			continue
 		}
 		until := o.chargesExpireAt(l.budget, l.spec)

@@ -93,6 +93,7 @@ type Rules struct {
 	Generations, DebtExpiry, StagedRestore, OverflowCheck, TimedLeases          bool
 	KeySettings, BoundedClosure, BucketBaselines, CarriedCredits, BucketRepairs bool
 	DeferredDrain, IdleCredits, InheritedRetries, UnkeyedCredits                bool
+	WindowPhases                                                                bool
 	RekeyedCredits, InheritedRates, PacedBuckets                                bool
 }
 

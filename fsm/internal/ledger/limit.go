@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/keys"
@@ -26,6 +27,8 @@ type Limit struct {
 
 	// window contains the ledger's time, unless the limit has retired.
 	window budget.Window
+	// phase is added to cluster time to find the window: see window_phase.go.
+	phase time.Duration
 	// accounts is the table of window, and past[i] that of the window i+1 before it. An account that
 	// outlives its window (Lasts) is only in the table of the window of its last request. Other
 	// accounts are in the table of each window with a request.

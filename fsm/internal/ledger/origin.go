@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -20,6 +21,10 @@ type Origin struct {
 	Staged    bool `cbor:"44,keyasint,omitempty"`
 	Restoring bool `cbor:"45,keyasint,omitempty"`
 	Resumed   bool `cbor:"46,keyasint,omitempty"`
+	// Phase is the old cluster's time minus this one's, by wall clocks: see window_phase.go.
+	Phase time.Duration `cbor:"47,keyasint,omitempty"`
+	// ResumedBudgets has the budgets that were resumed individually. The slice is immutable.
+	ResumedBudgets []string `cbor:"48,keyasint,omitempty"`
 }
 
 // Removed records how long the leases of a limit that was replaced or deleted before a backup may
@@ -36,15 +41,22 @@ type Removed struct {
 // isRestoring reports whether a staged restore is in progress. The receiver may be nil.
 func (o *Origin) isRestoring() bool { return o != nil && o.Restoring }
 
+// IsResumed reports whether the operator has resumed a budget. The receiver may be nil.
+func (o *Origin) IsResumed(name string) bool {
+	return o != nil && (o.Resumed || slices.Contains(o.ResumedBudgets, name))
+}
+
 // isResumed reports whether a limit no longer waits for the old cluster's leases. The receiver may
 // be nil.
-func (o *Origin) isResumed(l budget.Limit) bool { return o != nil && o.Resumed && l.Long() }
+func (o *Origin) isResumed(name string, l budget.Limit) bool {
+	return o.IsResumed(name) && l.Long()
+}
 
 // chargesExpireAt returns when the old cluster's grants stop counting for a limit of a budget. They
 // may be from the same limit with another span, or from a removed one. It returns 0 if o is nil or
 // the limit was resumed.
 func (o *Origin) chargesExpireAt(name string, l budget.Limit) budget.Instant {
-	if o == nil || o.isResumed(l) {
+	if o == nil || o.isResumed(name, l) {
 		return 0
 	}
 	longest := max(l.LongestLease(), longestRemoved(o.Removed, name, l.Metric))
@@ -77,7 +89,7 @@ func (ld *Ledger) RemovedLimits() []Removed {
 		record(name, until)
 	}
 	for _, r := range ld.retired {
-		record(limitName{r.limit.budget, r.limit.spec.Metric}, r.lastLeaseExpiry())
+		record(limitName{r.limit.budget, r.limit.spec.Metric}, r.spendableUntil())
 	}
 	if ld.origin() != nil {
 		for _, r := range ld.origin().Removed {
@@ -105,4 +117,34 @@ func (ld *Ledger) RemovedLimits() []Removed {
 		all = append(all, Removed{name.budget, name.metric, d})
 	}
 	return all
+}
+
+// maxScannedAccounts bounds the accounts of a retired limit that a backup inspects, and so how long
+// it delays grants. A limit with more counts as leased until its last lease could end.
+const maxScannedAccounts = 16_384
+
+// spendableUntil returns until when a restored cluster must allow for the leases of a retired
+// limit, or 0. Such a limit grants nothing more, so the backup knows all its leases.
+func (r *retirement) spendableUntil() (until budget.Instant) {
+	old := r.limit
+	// Its holders also need leases of a limit that they have known as long, and the backup has that.
+	bounds := func(l *Limit) bool {
+		return l.spec.Metric == old.spec.Metric && !l.spec.Concurrent() && !old.spec.Concurrent() &&
+			l.serial <= r.lastSerial && l.created <= old.created
+	}
+	if r.fullyCovered || slices.ContainsFunc(old.ledger.byBudget[old.budget], bounds) {
+		return 0
+	}
+	accounts := 0
+	for _, t := range old.tables() {
+		if accounts += t.len(); accounts > maxScannedAccounts {
+			return r.lastChargeEnd()
+		}
+		for key := range t.all() {
+			for _, c := range (predecessor{retirement: r}).charges(key) {
+				until = max(until, c.Until)
+			}
+		}
+	}
+	return until
 }

@@ -103,7 +103,7 @@ func (l *Limit) unfilledBuckets(w budget.Window, keep int) (carried *table) {
 	if l.load == nil || !l.spec.Refills() {
 		return nil
 	}
-	start := l.spec.End(w - 1)
+	start := l.endOf(w - 1)
 	for age, tbl := range l.tables() {
 		if w-l.window+budget.Window(age) <= budget.Window(keep) {
 			continue

@@ -52,7 +52,7 @@ func (p predecessor) chargedAfter(key string, t budget.Instant) (n budget.Credit
 	}
 	for i, tbl := range l.past {
 		if a := tbl.get(key); a != nil {
-			n += a.ChargedAfter(t, l.spec.End(l.window-budget.Window(i+1)))
+			n += a.ChargedAfter(t, l.endOf(l.window-budget.Window(i+1)))
 		}
 	}
 	return n
@@ -103,7 +103,7 @@ func (p predecessor) windowCharges(key string) (list []budget.Out) {
 	}
 	for i, tbl := range l.past {
 		if a := tbl.get(key); a != nil {
-			add(a, l.spec.End(l.window-budget.Window(i+1)))
+			add(a, l.endOf(l.window-budget.Window(i+1)))
 		}
 	}
 	return list
@@ -116,7 +116,7 @@ func (l *Limit) lookbackStart(t budget.Instant) budget.Instant {
 	case l.spec.Lasts():
 		return t
 	case l.spec.TrailingWindows() > 0:
-		return l.spec.End(l.window - budget.Window(l.spec.TrailingWindows()) - 1)
+		return l.endOf(l.window - budget.Window(l.spec.TrailingWindows()) - 1)
 	}
 	return l.windowStart()
 }
@@ -134,7 +134,7 @@ func (l *Limit) chargeExpiresAt(u, t budget.Instant) budget.Instant {
 	case l.spec.Align != "":
 		return max(u, l.windowEnd())
 	}
-	return l.spec.End(l.spec.WindowAt(u-1) + budget.Window(l.spec.TrailingWindows()))
+	return l.endOf(l.windowAt(u-1) + budget.Window(l.spec.TrailingWindows()))
 }
 
 // inheritedTotal returns the charges of retired limits that count against key, whose account a was

@@ -179,7 +179,7 @@ func (r *retirement) sumAccounts() *budget.Account {
 			switch {
 			case r.limit.spec.Concurrent(): // counts to the end of the last lease
 			case i > 0:
-				end := r.limit.spec.End(r.limit.window - budget.Window(i))
+				end := r.limit.endOf(r.limit.window - budget.Window(i))
 				total.Settle(a.Used, end, end-1)
 			default:
 				for _, out := range a.Out {

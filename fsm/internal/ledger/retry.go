@@ -173,7 +173,7 @@ func (l *Limit) availableAtWithoutParts(
 	case l.spec.Align != "" && (l.Closed() || len(l.predecessors) == 0):
 		return l.alignedAvailableAt()
 	case l.Closed():
-		return l.spec.End(l.windowAt(l.closedUntil - 1))
+		return l.endOf(l.windowAt(l.closedUntil - 1))
 	case l.hasExpiringOffset(key, t):
 		return l.availableAtWithOffset(a, key, need, t)
 	case len(l.predecessors) > 0 && l.spec.Independent() && l.ledger.rules.InheritedRetries:

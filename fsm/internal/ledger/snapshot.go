@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/accounts"
@@ -41,6 +42,7 @@ type LimitItem struct {
 	Parts         parts.Table    `cbor:"40,keyasint,omitzero"`
 	ExtendedUntil budget.Instant `cbor:"41,keyasint,omitempty"`
 	Rebase        rebase         `cbor:"50,keyasint,omitzero"`
+	Phase         time.Duration  `cbor:"51,keyasint,omitempty"`
 }
 
 type accountItem struct {
@@ -119,8 +121,8 @@ func (l *Limit) Snapshot(frozen bool) LimitSnapshot {
 			Created: l.created, WrittenOff: l.writtenOff, Accounts: l.accounts.len(),
 			RateHistory: slices.Clone(l.rateHistory), LostLeasesEnd: l.lostLeasesEnd}}
 	snap.item.Overrides, snap.item.Keys = l.defaultOverrideItems(), l.keysItem()
-	snap.item.Parts = l.parts
 	snap.item.ExtendedUntil, snap.item.Rebase = l.extendedUntil, l.rebase
+	snap.item.Parts, snap.item.Phase = l.parts, l.phase
 	snap.addTable(l.accounts, frozen)
 	for _, tbl := range l.past {
 		snap.item.Past = append(snap.item.Past, tbl.len())

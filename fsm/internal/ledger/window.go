@@ -26,7 +26,7 @@ func (l *Limit) windowStart() budget.Instant {
 	if l.spec.Align != "" {
 		return l.alignedWindowStart()
 	}
-	return l.spec.End(l.window - 1)
+	return l.endOf(l.window - 1)
 }
 
 // windowEnd returns the first instant after the limit's window, unless a calendar leap ends it
@@ -35,14 +35,14 @@ func (l *Limit) windowEnd() budget.Instant {
 	if l.spec.Align != "" {
 		return l.cal.InstantOf(l.calendarEnd)
 	}
-	return l.spec.End(l.window)
+	return l.endOf(l.window)
 }
 
 // nextWindowFrom returns when the first later window begins whose start is not before t. It ignores
 // an announced leap.
 func (l *Limit) nextWindowFrom(t budget.Instant) budget.Instant {
 	if l.spec.Align == "" {
-		return l.spec.End(max(l.window, l.spec.WindowAt(t-1)))
+		return l.endOf(max(l.window, l.windowAt(t-1)))
 	}
 	from := l.cal.TimeAt(t - 1).Add(l.cal.Slowed()) // see alignedWindowStart
 	return l.cal.InstantOf(l.zone.End(l.spec.Align, max(from, l.calendarEnd-1)))
@@ -80,14 +80,14 @@ func (l *Limit) roll(t budget.Instant) (released []*table) {
 		l.past = l.past[:len(l.past)-1]
 	}
 	l.accounts, l.writtenOff, l.window = carried, 0, w
-	l.counters.expired += l.counters.timedOutstanding.Expire(l.spec.End(w - 1))
+	l.counters.expired += l.counters.timedOutstanding.Expire(l.endOf(w - 1))
 	l.endDrop()
 	if !l.Closed() {
 		l.rates, l.closedUntil = l.ratesAfterOpening(), 0
 	}
 	// Every remaining account was used after this instant, and a bucket without an account is full.
 	// So earlier rates are not needed.
-	cutoff := l.cutoffWithParts(l.spec.End(w - budget.Window(keep) - 1))
+	cutoff := l.cutoffWithParts(l.endOf(w - budget.Window(keep) - 1))
 	l.rateHistory = ratesAfter(l.rateHistory, cutoff)
 	return l.deactivatedTables(wasActive)
 }

@@ -129,7 +129,7 @@ func (l *Limit) CalendarBounds() (start, end budget.Calendar) {
 // windowAt returns the window that contains t, unless the calendar is corrected before then.
 func (l *Limit) windowAt(t budget.Instant) budget.Window {
 	if l.spec.Align == "" {
-		return l.spec.WindowAt(t)
+		return l.spec.WindowAt(t.Add(l.phase))
 	}
 	return l.windowOf(l.cal.TimeAt(t))
 }
@@ -138,7 +138,7 @@ func (l *Limit) windowAt(t budget.Instant) budget.Window {
 // its window or at an announced leap (K3), and is never longer than the notice period of a leap.
 func (l *Limit) leaseExpiry(t budget.Instant) budget.Instant {
 	if l.spec.Align == "" {
-		return l.spec.Until(t)
+		return l.spec.Until(t.Add(l.phase)).Add(-l.phase)
 	}
 	until := min(l.windowEnd(), t.Add(budget.MaxAlignedLease))
 	if at := l.cal.LeapAt(); at > 0 {

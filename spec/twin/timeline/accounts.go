@@ -65,7 +65,7 @@ func (t *Timeline) limitEvent(e *trace.Event) {
 			kind: cmp.Or(e.Shape, twin.KindWindow)}
 		l.span, _ = twin.Windows(e)
 		t.limits[e.Limit] = l
-		t.enter(l, cmp.Or(e.Window, t.axis.now/l.span))
+		t.enter(l, cmp.Or(e.Window, (t.axis.now+e.Phase)/l.span))
 	}
 	if e.Amount > 0 {
 		_, l.bound = twin.Windows(e)

@@ -213,12 +213,12 @@ func denies(in linear.Input, out *linear.Output) bool {
 	return out.Answer == linear.NoSession || in.Kind == linear.GiveBack && !out.SessionKnown
 }
 
-// restoredAt is the cluster time at which a cluster took the place of another.
+// restoredAt is the window time at which a cluster took the place of another.
 func restoredAt(files []string) (at int64, err error) {
 	at = math.MinInt64
 	err = readAll(files, trace.RoleNode, func(_ trace.Event, e *trace.Event) {
-		if e.Kind == trace.KindTakeOver {
-			at = e.T
+		if e.Kind == trace.KindTakeOver && e.Hash != "" {
+			at = e.T + e.Phase
 		}
 	})
 	if at == math.MinInt64 {

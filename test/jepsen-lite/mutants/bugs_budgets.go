@@ -106,7 +106,7 @@ var budgetMutants = []Mutant{
 		Name: "created-in-window-zero", Rule: "Books", By: Pure,
 		Means: "a new limit starts in the first window of all",
 		Edits: []Edit{
-			{"fsm/internal/ledger.Ledger.createLimit", "assign 2 of 4 > element 9 of 10", drop},
+			{"fsm/internal/ledger.Ledger.createLimit", "assign 3 of 5 > element 9 of 10", drop},
 		},
 	},
 	{
@@ -196,7 +196,7 @@ var takeOverMutants = []Mutant{
 		Name: "takeover-reuses-numbers", Rule: "R8", By: Tested,
 		Means: "a restored cluster uses numbers that the lost one has used since the backup",
 		Test:  Test{"fsm", "TestTakeOverCoversRemovedLimits"},
-		Edits: []Edit{{"fsm.State.takeOver", "assign 1 of 4 > call", "$1(0 * $2)"}},
+		Edits: []Edit{{"fsm.State.takeOver", "assign 1 of 5 > call", "$1(0 * $2)"}},
 	},
 	{
 		Name: "takeover-does-not-wait", Rule: "Books", By: Pure,
@@ -241,7 +241,26 @@ var takeOverMutants = []Mutant{
 		Name: "takeover-waits-from-the-start", Rule: "Books", By: Tested,
 		Means: "a restored cluster counts its wait from its own first instant, not from the restore",
 		Test:  Test{"fsm", "TestTakeOverCoversTheOldLeases"},
-		Edits: []Edit{{"fsm.State.takeOver", "assign 2 of 4 > element 5 of 9", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.State.takeOver", "assign 2 of 5 > element 5 of 9", "$1: 0 * $2"}},
+	},
+	{
+		Name: "phase-shortens-the-wait", Rule: "Books", By: Tested,
+		Means: "a budget that is created after a restore opens before the lost leases have expired",
+		Test:  Test{"fsm", "TestLaterBudgetWaitsOneLease"},
+		Edits: []Edit{{"fsm/internal/ledger.Ledger.initialClosedUntil", "if 3 of 3",
+			"if phase != 0 && target.Long() { return 0 }; $"}},
+	},
+	{
+		Name: "backup-ignores-retired-leases", Rule: "Books", By: Tested,
+		Means: "a backup omits a removed limit whose holders can still spend their leases",
+		Test:  Test{"fsm", "TestBackupOmitsRemovedLimitsWithoutLeases"},
+		Edits: []Edit{{"fsm/internal/ledger.retirement.spendableUntil", "for 1 of 3", "_ = accounts"}},
+	},
+	{
+		Name: "resume-opens-other-budgets", Rule: "Books", By: Tested,
+		Means: "resuming one budget of a restored cluster opens the others too",
+		Test:  Test{"fsm", "TestResumeOneBudget"},
+		Edits: []Edit{{"fsm.State.resumedOrigin", "if 2 of 3", "o.Resumed = true"}},
 	},
 	{
 		Name: "takeover-again", Rule: "R8", By: Pure,

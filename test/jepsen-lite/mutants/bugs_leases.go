@@ -37,7 +37,7 @@ var leaseMutants = []Mutant{
 	{
 		Name: "limit-number-reused", Rule: "Books", By: Pure,
 		Means: "limits are numbered by their count, so a new limit may be mistaken for a removed one",
-		Edits: []Edit{{"fsm/internal/ledger.Ledger.createLimit", "assign 1 of 4",
+		Edits: []Edit{{"fsm/internal/ledger.Ledger.createLimit", "assign 1 of 5",
 			"$1 = uint64(len(ld.limits)) + 1"}},
 	},
 	{

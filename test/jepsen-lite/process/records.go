@@ -26,7 +26,7 @@ type records struct {
 	admits []admitted
 	direct directRecords
 	sums   map[string]int64 // recorder -> credits
-	// restored is the cluster time at which the cluster took the place of another.
+	// restored is the window time at which the cluster took the place of another.
 	restored int64
 }
 
@@ -112,7 +112,9 @@ func (r *records) file(file *trace.Reader) error {
 		case trace.KindEntry:
 			epoch = e.Epoch
 		case trace.KindTakeOver:
-			r.restored = e.T
+			if e.Hash != "" {
+				r.restored = e.T + e.Phase
+			}
 		case trace.KindLimit:
 			r.slots[e.Limit] = r.slots[e.Limit] || e.Shape == string(budget.KindSlots)
 		case trace.KindRoll:

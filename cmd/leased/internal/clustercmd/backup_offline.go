@@ -34,7 +34,7 @@ func backupFromDataDir(dir string, driftPPM int64, stderr io.Writer) (admin.Back
 	state.View(func(s *fsm.State) {
 		restoring = s.Restoring()
 		last := s.Last()
-		b.ClusterTime, b.AppliedIndex, b.Digest = time.Duration(s.T()), s.Index(), s.Digest()
+		b.ClusterTime, b.AppliedIndex, b.Digest = s.WindowTime(s.T()), s.Index(), s.Digest()
 		b.Cluster = s.ClusterID()
 		b.Last = admin.Serials{Session: uint64(last.Session), Lease: uint64(last.Lease),
 			Limit: last.Limit, Revision: last.Revision}
@@ -69,7 +69,11 @@ func backupFromDataDir(dir string, driftPPM int64, stderr io.Writer) (admin.Back
 		return b, cli.UsageErrorf("nothing was backed up: the node in %s has an incomplete restore; "+
 			"restore that backup into a new cluster", dir)
 	}
-	b.Seal(time.Now())
+	taken := time.Now() // the durations count from the last log entry, if its wall time is known
+	if last := b.Ledger.Until; last != 0 && last.Time().Before(taken) {
+		taken = last.Time()
+	}
+	b.Seal(taken)
 	return b, nil
 }
 

@@ -43,8 +43,8 @@ func testBackupAndRestoreCommands(t *testing.T, c *testcluster.Cluster) {
 	clitest.StartCluster(t, testcluster.Config{})
 	leased(t, "", "cluster", "restore", file).WantOut(t, `budget llm: restored\n`+
 		`budget tenants: restored\nbackup `+id+` is restored: 2 budgets, \d+ audit records\n`+
-		`The backup is \S+( \d+s)? old.*\n\nLeases from the old cluster.*\n\nKIND +PER +LIMITS +GRANT `+
-		`WITHIN\nwindow +1m +3 +(1m \d+s|2m)\n`)
+		`The backup is \S+( \d+s)? old.*\n\nLeases from the old cluster.*\n\nBUDGET +LIMIT +CLOSED FOR `+
+		`+CLOSED UNTIL +AFTER A RESUME\n(\w+ +\w+/1m +(1m|1m \d+s|2m) +\S+Z +no change\n){3}`)
 	leased(t, "", "budget", "delete", "tenants").WantOut(t, ".*")
 	leased(t, "budgets:\n- name: llm\n  limits:\n  - {metric: x, amount: 5, per: 1h}\n",
 		"budget", "apply", "-f", "-").WantOut(t, ".*changed\n.*")

@@ -16,7 +16,6 @@ import (
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/base/money"
 	"github.com/leased-io/leased/internal/base/timetext"
@@ -49,6 +48,9 @@ limit denies requests for one to two minutes, and a per-day limit for one to two
 With --resume-usage, limits of two minutes or longer continue from the backup's usage instead. What
 the old cluster admitted after the backup may then be admitted twice. 'leased cluster resume' makes
 the same choice later, and its help has the details.
+
+The command lists the closed limits, when each one opens, and what a resume would change. If the
+cluster version is too old for the backup, it waits for --timeout and then fails without a change.
 
 No limit grants until the restore is complete. If it is interrupted, run it again. Restore a backup
 into one cluster only: if that cluster has granted leases and is lost too, restore a backup taken
@@ -133,24 +135,21 @@ func restore(
 	if len(created) == 0 {
 		return nil
 	}
-	budgets, err := c.Budgets(ctx)
+	closed, err := readClosedLimits(ctx, c,
+		func(name string) bool { return created[name] || !result.Already })
 	if err != nil {
 		return err
 	}
-	return printGrantDelays(out, grantDelays(budgets, created, options.ResumeUsage))
+	return printClosedLimits(out, closed, time.Now())
 }
 
 // printRestored prints the summary of a restore, and its warnings.
 func printRestored(out io.Writer, b admin.Backup, r admin.RestoreResult, created map[string]bool) {
-	restored := b
-	if r.Gap.From.IsZero() { // the cluster has not restored a ledger
-		restored.Ledger = backup.Ledger{}
-	}
 	if r.Already {
 		fmt.Fprintf(out, "backup %.*s was restored here before: %s, %d of them restored now\n",
 			shortIDLength, r.ID, display.Count(len(b.Budgets), "budget"), len(created))
 	} else {
-		fmt.Fprintf(out, "backup %.*s is restored: %s\n", shortIDLength, r.ID, describeBackup(restored))
+		fmt.Fprintf(out, "backup %.*s is restored: %s\n", shortIDLength, r.ID, describeBackup(b))
 	}
 	for _, assumed := range b.AssumedBlocked() {
 		i := slices.IndexFunc(b.Budgets, func(x budget.Budget) bool { return x.Name == assumed.Name })
@@ -179,7 +178,7 @@ func printRestored(out io.Writer, b admin.Backup, r admin.RestoreResult, created
 		fmt.Fprintln(out, noLedgerWarning)
 	}
 	fmt.Fprintln(out, cli.GapWarning(r.Gap))
-	if len(restored.Ledger.Credits) > 0 && len(r.Opened) == 0 {
+	if len(b.Ledger.Credits) > 0 && len(r.Opened) == 0 {
 		fmt.Fprintln(out, "warning: unspent credits end with their windows, so they can be spent only "+
 			"after 'leased cluster resume'")
 	}

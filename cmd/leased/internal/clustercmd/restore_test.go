@@ -91,6 +91,55 @@ func TestRestoreResumesUsage(t *testing.T) {
 	})
 }
 
+// TestRestoreKeepsWindowEnds restores twice, an hour after each backup. The budget fast has no
+// usage in a backup.
+func TestRestoreKeepsWindowEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clitest.StartCluster(t, testcluster.Config{})
+		leased(t, strings.Replace(quotaBudgets, "1s", "100s", 1), "budget", "apply", "--yes",
+			"-f", "-").WantOut(t, ".*")
+		reserveCalls(t, "quota", "acme", 700)
+		windowEnd := func(name string) time.Time {
+			st, err := c.Admin().GetBudget(t.Context(), name, "acme")
+			if err != nil {
+				t.Fatal(err)
+			}
+			return time.Now().Add(st.Limits[0].EndsIn)
+		}
+		quota, fast := windowEnd("quota"), windowEnd("fast")
+		for _, flag := range []string{"--resume-usage=false", "--resume-usage"} {
+			clitest.Sleep(7 * time.Second)
+			backup := leased(t, "", "cluster", "backup", "-").Out
+			c.Close()
+			clitest.Sleep(time.Hour)
+			c = clitest.StartCluster(t, testcluster.Config{})
+			leased(t, backup, "cluster", "restore", "-", flag).WantOut(t, ".*")
+			late, fastLate := windowEnd("quota").Sub(quota), windowEnd("fast").Sub(fast)%(100*time.Second)
+			if late.Abs() > time.Second || fastLate > time.Second {
+				t.Errorf("%s: the windows end %s and %s later", flag, late, fastLate)
+			}
+		}
+	})
+}
+
+func TestResumeOneBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		backup, _ := lostQuotaCluster(t, 1)
+		leased(t, backup, "cluster", "restore", "-").WantOut(t, ".*")
+		leased(t, "budgets: [{name: new, limits: [{metric: calls, amount: 5, per: 1d}]}]",
+			"budget", "apply", "--yes", "-f", "-").WantOut(t, ".*")
+		leased(t, "", "cluster", "resume", "--budget=").WantError(t, cli.ExitUsage, "--budget is .*")
+		if r := leased(t, "", "cluster", "resume", "--budget", "typo", "--dry-run"); r.Code == 0 {
+			t.Errorf("an unknown budget is accepted: %s", r.Out)
+		}
+		leased(t, "", "cluster", "resume", "--budget", "new").WantOut(t,
+			`resumed 1 limit .*\nnew +calls/1d +(1d|23h 59m) +5\n`)
+		if reserveCalls(t, "new", "", 5) != 0 || reserveCalls(t, "quota", "acme", 1) == 0 {
+			t.Error("want the new budget open, and the restored one closed")
+		}
+	})
+}
+
 // TestResumeAfterInterruptedRestore also follows the advice of doctor, and changes the leader.
 func TestResumeAfterInterruptedRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -120,7 +169,9 @@ func TestResumeAfterInterruptedRestore(t *testing.T) {
 			}
 		}
 		wantDoctor("is not complete, so no limit grants")
-		leased(t, backup, "cluster", "restore", "-").WantOut(t, `.*run 'leased cluster resume'.\n`)
+		leased(t, backup, "cluster", "restore", "-").WantOut(t,
+			`.*quota +calls/30d +59d 2\dh +\S+Z +open; may admit 100 per key twice\n.*`+
+				`fast +calls/1s +\S+ +\S+Z +no change\n.*run 'leased cluster resume'.\n`)
 		leased(t, "", "cluster", "resume", "--dry-run").WantOut(t, "would resume 2 limits"+twiceTable)
 		wantDoctor("keeps 2 limits closed")
 		leased(t, "", "cluster", "resume").WantOut(t, "resumed 2 limits"+twiceTable)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,6 +21,7 @@ import (
 
 func newResume(target *cli.Target) *cobra.Command {
 	var dryRun bool
+	var only string
 	cmd := &cobra.Command{
 		Use:   "resume",
 		Short: "Open the long limits of a restored cluster, with the backup's usage",
@@ -30,21 +32,34 @@ The usage between the backup and the loss of the old cluster is unknown, so it m
 twice. The command prints the most that this can be. In addition, a disconnected region may spend
 its old share of a regional budget for up to five minutes.
 
+With --budget, only that budget opens. Use it for a budget that you created after the restore: if
+the old cluster never had it, nothing is admitted twice.
+
 A resume cannot be undone, and repeating it changes nothing. It requires the operate permission.`,
-		Example: "  leased cluster resume --dry-run\n  leased cluster resume",
-		Args:    cli.NoArgs,
+		Example: "  leased cluster resume --dry-run\n  leased cluster resume\n" +
+			"  leased cluster resume --budget reports",
+		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("budget") && only == "" {
+				return cli.UsageErrorf("--budget is empty: name a budget, or omit the flag to resume all")
+			}
 			return target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-				return resume(ctx, c.Admin(), dryRun, cmd.OutOrStdout())
+				return resume(ctx, c.Admin(), only, dryRun, cmd.OutOrStdout())
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print what would open, and change nothing")
+	cmd.Flags().StringVar(&only, "budget", "", "open only the budget with this `name`")
 	return cmd
 }
 
-func resume(ctx context.Context, c *admin.Client, dryRun bool, out io.Writer) error {
+func resume(ctx context.Context, c *admin.Client, only string, dryRun bool, out io.Writer) error {
 	r, err := c.Recovery(ctx)
+	if err == nil && only != "" {
+		r.Closed = slices.DeleteFunc(r.Closed,
+			func(l admin.ClosedLimit) bool { return l.Budget != only })
+		_, err = c.GetBudget(ctx, only, "")
+	}
 	switch {
 	case err != nil:
 		return err
@@ -56,7 +71,7 @@ func resume(ctx context.Context, c *admin.Client, dryRun bool, out io.Writer) er
 	case dryRun && !r.Resumed:
 		return printResumed(out, "would resume", r.Closed)
 	case !dryRun:
-		if r.Closed, err = c.Resume(ctx); err != nil {
+		if r.Closed, err = c.ResumeBudget(ctx, only); err != nil {
 			return err
 		}
 	}
@@ -79,13 +94,9 @@ func printResumed(out io.Writer, verb string, limits []admin.ClosedLimit) error 
 	}
 	rows, keyed := [][]string{{"BUDGET", "LIMIT", "WAIT SKIPPED", "ADMITTED TWICE, AT MOST"}}, false
 	for _, l := range limits {
-		twice := money.Amount(l.AdmittedTwice(), l.Limit.Metric)
-		if l.Keyed {
-			twice, keyed = twice+" per key", true
-		}
+		keyed = keyed || l.Keyed
 		rows = append(rows, []string{l.Budget, limitname.Title(l.Limit, closed[l.Budget]),
-			timetext.Format(l.OpensIn.Round(time.Second)),
-			twice})
+			timetext.Format(l.OpensIn.Round(time.Second)), admittedTwice(l)})
 	}
 	if err := display.Table(out, rows); err != nil || !keyed {
 		return err
@@ -93,4 +104,13 @@ func printResumed(out io.Writer, verb string, limits []admin.ClosedLimit) error 
 	return cli.PrintLines(out, "",
 		"For each key, the bound is its own amount (plan or override) less its usage in the backup,",
 		"plus its unspent credit.")
+}
+
+// admittedTwice formats the most that a limit may admit twice after a resume.
+func admittedTwice(l admin.ClosedLimit) string {
+	amount := money.Amount(l.AdmittedTwice(), l.Limit.Metric)
+	if l.Keyed {
+		return amount + " per key"
+	}
+	return amount
 }

@@ -1,0 +1,183 @@
+package fsm
+
+import (
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/backup"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
+)
+
+var putDaily = putKeyedB(budget.Limit{Per: oneDay})
+
+func beginStagedAt(windowTime time.Duration) Command {
+	c := *beginStaged.TakeOver
+	c.WindowTime = windowTime
+	return Command{TakeOver: &c}
+}
+
+// endsIn returns the rest of the window of budget "b".
+func (r *recoveryRun) endsIn() time.Duration {
+	st, _ := r.s.BudgetAt("b", "k", r.now)
+	return st.Limits[0].Ends.Sub(r.now)
+}
+
+// wantOpensIn checks that budget "b" denies for exactly d, and then grants.
+func (r *recoveryRun) wantOpensIn(d time.Duration) {
+	r.Helper()
+	if res := r.take("k", 100, 0); res.Code != CodeDenied || res.Denial.RetryAfter != d {
+		r.Fatalf("got %s %+v, want a denial for %s", res.Code, res.Denial, d)
+	}
+	if r.wait(d - 1); r.take("k", 100, 0).Code != CodeDenied {
+		r.Fatal("the limit opens early")
+	}
+	if r.wait(1); r.take("k", 100, 0).Code != CodeDone {
+		r.Fatal("the limit opens late")
+	}
+}
+
+// TestRestoredWindowsKeepTheirEnds: a window used to start again with the new cluster, so that a
+// key that was exhausted at its end stayed denied for another period.
+func TestRestoredWindowsKeepTheirEnds(t *testing.T) {
+	for _, tt := range []struct {
+		name                              string
+		usage, windowTime, gateway, waits bool
+	}{
+		{name: "resumed", usage: true, windowTime: true},
+		{name: "closed", usage: true, windowTime: true, waits: true},
+		{name: "unused", windowTime: true},
+		{name: "gateway first", usage: true, windowTime: true, gateway: true},
+		{name: "older client", usage: true},
+		{name: "older client, closed", usage: true, waits: true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			r := newRecoveryRun(t, recoveryDate, nil)
+			r.must(putDaily)
+			if r.wait(oneDay + 5*time.Hour); tt.usage {
+				r.take("k", 100, 0)
+			}
+			left := 19 * time.Hour
+			for range 2 { // the restored cluster is lost too
+				const age = 3 * time.Hour
+				begin, load := beginStaged, r.usage(age)
+				if left -= age; tt.windowTime {
+					begin = beginStagedAt(r.s.WindowTime(r.now) + age)
+				}
+				if r = tracedRecoveryRun(t); tt.gateway {
+					r.must(putDaily)
+				}
+				r.wait(7 * time.Minute)
+				if r.must(begin, putDaily, load, load, finishStaged); !tt.waits {
+					r.must(resumeUsage)
+				}
+				if got := r.endsIn(); got != left {
+					t.Fatalf("the window ends in %s, want %s", got, left)
+				}
+			}
+			switch {
+			case tt.waits:
+				r.wantOpensIn(left + oneDay)
+			case tt.usage:
+				r.wantOpensIn(left)
+			}
+		})
+	}
+}
+
+// TestNoWindowTimeShortensTheWait: the window time comes from wall clocks, which may be wrong.
+func TestNoWindowTimeShortensTheWait(t *testing.T) {
+	for _, windowTime := range []time.Duration{1, time.Hour - 1, time.Hour, time.Hour + 1, oneDay - 1,
+		oneDay, oneDay + 1, backup.MaxWindowTime} {
+		r := tracedRecoveryRun(t)
+		r.wait(time.Hour)
+		r.must(beginStagedAt(windowTime), putDaily, finishStaged)
+		r.wantOpensIn(oneDay + (oneDay-windowTime%oneDay)%oneDay)
+	}
+	for _, windowTime := range []time.Duration{-1, backup.MaxWindowTime + 1} {
+		if res := tracedRecoveryRun(t).do(beginStagedAt(windowTime)); res.Code != CodeInvalid {
+			t.Errorf("window time %d: got %s, want %s", windowTime, res.Code, CodeInvalid)
+		}
+	}
+}
+
+// TestLaterBudgetWaitsOneLease: a daily budget that the backup lacked was closed for two days.
+func TestLaterBudgetWaitsOneLease(t *testing.T) {
+	r := tracedRecoveryRun(t)
+	r.must(beginStagedAt(time.Minute), finishStaged)
+	r.wait(time.Hour)
+	r.must(putDaily)
+	r.wantOpensIn(23 * time.Hour)
+	r.wait(time.Hour)
+	if r.must(Command{DeleteBudget: &DeleteBudget{Name: "b"}}, putDaily); r.endsIn() != 23*time.Hour {
+		t.Errorf("after an edit, the window ends in %s, want 23h", r.endsIn())
+	}
+
+	r = tracedRecoveryRun(t)
+	r.must(beginStagedAt(time.Minute), finishStaged)
+	r.wait(oneDay)
+	if r.must(putDaily); r.left("k") != 100 {
+		t.Error("a budget is closed although the lost leases have expired")
+	}
+}
+
+func TestResumeOneBudget(t *testing.T) {
+	only := func(name string) Command { return Command{Resume: &Resume{Budget: name}} }
+	r := tracedRecoveryRun(t)
+	r.must(beginStaged, put("a", hourly(5)), finishStaged)
+	if res := r.do(only("b")); res.Code != CodeUnknownBudget {
+		t.Errorf("got %s, want %s", res.Code, CodeUnknownBudget)
+	}
+	r.must(putDaily)
+	if !r.do(only("b")).Changed || r.do(only("b")).Changed || r.take("k", 100, 0).Code != CodeDone {
+		t.Error("the budget does not open, or opens twice")
+	}
+	r.must(putKeyedB(budget.Limit{Per: 7 * oneDay}))
+	got := r.s.Recovery(r.now)
+	if r.left("other") != 100 || got.Resumed || len(got.Closed) != 1 || got.Closed[0].Budget != "a" {
+		t.Errorf("got %d left and %+v, want only budget a closed", r.left("other"), got)
+	}
+}
+
+// TestBackupOmitsRemovedLimitsWithoutLeases: a limit per minute was closed for a day after a
+// restore, because a daily limit had been removed that no holder could spend any more.
+func TestBackupOmitsRemovedLimitsWithoutLeases(t *testing.T) {
+	daily := budget.Limit{Metric: "m", Amount: 100, Per: oneDay}
+	minute := budget.Limit{Metric: "m", Amount: 100, Per: time.Minute}
+	for name, tt := range map[string]struct {
+		before        []Command
+		leased, ended bool
+		want          time.Duration
+	}{
+		"unused":         {[]Command{put("b", daily)}, false, false, 0},
+		"session closed": {[]Command{put("b", daily)}, true, true, 0},
+		"still leased":   {[]Command{put("b", daily)}, true, false, oneDay - time.Hour},
+		"bounded":        {[]Command{put("b", daily, minute)}, true, false, 0},
+		"bounded too late": {[]Command{put("b", daily), put("b", daily, minute)}, true, false,
+			oneDay - time.Hour},
+	} {
+		r := newRecoveryRun(t, recoveryDate, nil)
+		r.must(tt.before[0])
+		open := r.do(sessionOn("b", ""))
+		request := &lease.Request{Session: open.Session, Seq: 1, Revision: open.Revision}
+		for i := range open.Limits {
+			request.Asks = append(request.Asks, lease.Ask{Limit: i, Need: 9, Want: 9})
+		}
+		if tt.leased {
+			r.must(Command{Acquire: request})
+		}
+		r.wait(time.Second)
+		if r.must(tt.before[1:]...); tt.ended {
+			r.must(Command{Return: &Return{Session: open.Session, Close: true}})
+		}
+		r.must(put("b", minute))
+		r.wait(time.Hour - time.Second)
+		var got time.Duration
+		for _, removed := range r.s.Removed() {
+			got = max(got, removed.Out)
+		}
+		if got != tt.want {
+			t.Errorf("%s: a restored cluster would wait for %s, want %s", name, got, tt.want)
+		}
+	}
+}
