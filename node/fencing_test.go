@@ -99,8 +99,8 @@ func TestRecoveredCopyDoesNotStart(t *testing.T) {
 	clientOf(t, startLocal(t, copied)).used("b")
 }
 
-// startRecovered starts a recovered directory on a Raft network of its own. The cluster's nodes hear
-// its gossip, although one of them may have the same id. It returns a function that stops it.
+// startRecovered starts a recovered directory on a Raft network of its own. The cluster's nodes
+// hear its gossip, although one of them may have the same id. It returns a function that stops it.
 func startRecovered(c *virtualCluster, dir string) (stop func()) {
 	c.t.Helper()
 	mustRecover(c.t, dir)
@@ -128,8 +128,8 @@ func (c *virtualCluster) restart(ids ...string) {
 	}
 }
 
-// TestRehearsalStopsNothing: the nodes in production exited when they heard of a recovered copy. They
-// must keep electing leaders, also without the node that was copied.
+// TestRehearsalStopsNothing: the nodes in production exited when they heard of a recovered copy.
+// They must keep electing leaders, also without the node that was copied.
 func TestRehearsalStopsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, dir := startOnDisks(t, LogStoreWAL)
@@ -178,7 +178,7 @@ func TestOldMembersAreFenced(t *testing.T) {
 	}
 }
 
-// TestRecoveryIsHiddenFromRelease040: nodes of that release exit if the key "o" names their cluster.
+// TestRecoveryIsHiddenFromRelease040: its nodes exit if the key "o" names their cluster.
 func TestRecoveryIsHiddenFromRelease040(t *testing.T) {
 	data, err := json.Marshal(meta{Replaces: "aaaaaaaa", RecoveredAt: 1})
 	if err != nil || strings.Contains(string(data), `"o"`) {

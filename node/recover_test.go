@@ -229,7 +229,8 @@ func testRecoverFromLiveCopy(t *testing.T, store string) {
 		}
 		const watermark = "log-state"
 		err := os.Rename(filepath.Join(dir("n1"), watermark), filepath.Join(dir("copy"), watermark))
-		if err = errors.Join(err, os.RemoveAll(dir("n1")), os.Rename(dir("copy"), dir("n1"))); err != nil {
+		err = errors.Join(err, os.RemoveAll(dir("n1")), os.Rename(dir("copy"), dir("n1")))
+		if err != nil {
 			t.Fatal(err)
 		}
 		wantError(t, "start", startError(t, cfg), "is damaged")

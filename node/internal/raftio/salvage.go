@@ -171,7 +171,9 @@ func (s *salvage) describe(damage *DamageError) []string {
 		lines = append(lines, fmt.Sprintf("snapshot %s is incomplete, and is not used", path))
 	}
 	missing := "no later entry is known"
-	if s.known > s.end.Index {
+	if s.known == s.end.Index+1 {
+		missing = fmt.Sprintf("entry %d is missing, and is lost", s.known)
+	} else if s.known > s.end.Index {
 		missing = fmt.Sprintf("entries %d to %d are missing or follow a gap, and are lost",
 			s.end.Index+1, s.known)
 	}

@@ -138,7 +138,7 @@ func TestSalvageReportsDamage(t *testing.T) {
 			name := f.damage(d)
 			end, err := Salvage(d.dir, &imageFSM{}, hclog.NewNullLogger())
 			report := strings.Join(end.Warnings, "\n")
-			lost := fmt.Sprintf("entries %d to ", end.Index+1)
+			lost := fmt.Sprintf(" %d ", end.Index+1)
 			switch {
 			case err != nil:
 				wantDamage(t, f.name, err, d.path(name))

@@ -25,7 +25,7 @@ const (
 
 var little = binary.LittleEndian
 
-// errZeroedRange marks a gap of zeros in a segment. A copy has one if the writer overtook the reader.
+// errZeroedRange marks a gap of zeros in a segment. A copy has one if appends overtook it.
 var errZeroedRange = errors.New("a zeroed range lies between them")
 
 // segmentScan describes the valid batches at the start of a segment.

@@ -40,6 +40,25 @@ var identityMutants = []Mutant{
 		Edits: []Edit{{"node.whoStands", Body, "return true, true"}},
 	},
 	{
+		Name: "rehearsal-fences-production", Rule: "Books", By: Tested,
+		Means: "a recovered copy keeps the cluster in production from electing a leader",
+		Test:  Test{"node", "TestRehearsalStopsNothing"},
+		Edits: []Edit{{"node.electionFence.active", Body,
+			"_, heard := f.n.identity.recentSurvivor(); return heard"}},
+	},
+	{
+		Name: "old-members-elect-a-leader", Rule: "Books", By: Tested,
+		Means: "old members that come back serve beside the recovered cluster",
+		Test:  Test{"node", "TestOldMembersAreFenced"},
+		Edits: []Edit{{"node.electionFence.active", Body, "return false"}},
+	},
+	{
+		Name: "client-follows-a-rehearsal", Rule: "Books", By: Tested,
+		Means: "a client moves to a restored or recovered copy while its own cluster serves",
+		Test:  Test{"client/internal/rpc", "TestClientsIgnoreARehearsal"},
+		Edits: []Edit{{"client/internal/rpc.Cluster.isGone", Body, "return true"}},
+	},
+	{
 		Name: "client-names-no-cluster", Rule: "Books", By: Tested,
 		Means: "a client does not say which cluster its calls are for, so that none refuses them",
 		Test:  Test{"client/internal/rpc", "TestAnEndpointThatOthersTookOver"},
