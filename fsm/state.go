@@ -165,7 +165,7 @@ func New(sink trace.Sink) *State {
 }
 
 // T returns the cluster time of the last entry that had effect. The clock of a new epoch starts
-// there (R2).
+// there, plus the time that has passed (R2).
 func (s *State) T() budget.Instant { return s.t }
 
 // Epoch returns the open epoch, or 0 if none was ever opened (R3).
