@@ -49,6 +49,16 @@ type dataDir struct {
 	close   func() error
 }
 
+// clusterKey is the cluster ID's key in Stores.Stable, for a node without a data directory.
+const clusterKey = "LeasedCluster"
+
+// wrapStores returns the data of a node that has Config.Stores in place of a directory.
+func wrapStores(cfg Config) *dataDir {
+	cluster, _ := cfg.Stores.Stable.Get([]byte(clusterKey)) // the error for a missing key varies
+	return &dataDir{Stores: *cfg.Stores, id: cfg.ID, cluster: string(cluster),
+		close: func() error { return nil }}
+}
+
 // openDataDir opens and locks the directory that cfg names, and creates it if need be. A node
 // without an id takes the directory's. A new directory gets an id.
 func openDataDir(cfg Config, log hclog.Logger) (*dataDir, error) {
@@ -211,7 +221,7 @@ func readCluster(path string) (string, error) {
 // keepCluster writes down which cluster the directory belongs to.
 func (d *dataDir) keepCluster(id string) error {
 	if d.path == "" {
-		return nil
+		return d.Stable.Set([]byte(clusterKey), []byte(id))
 	}
 	return writeDurably(filepath.Join(d.path, clusterFile), id)
 }

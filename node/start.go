@@ -90,7 +90,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 // openStores opens what the node keeps. That says the node's id, under which its trace is recorded.
 func (n *Node) openStores(context.Context) (err error) {
 	if n.cfg.Stores != nil {
-		n.data = &dataDir{Stores: *n.cfg.Stores, id: n.cfg.ID, close: func() error { return nil }}
+		n.data = wrapStores(n.cfg)
 	} else if err = checkRecovered(n.cfg.DataDir); err != nil {
 		return err
 	} else if n.data, err = openDataDir(n.cfg, raftio.NewLogger(n.log)); err != nil {
