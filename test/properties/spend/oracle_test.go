@@ -213,7 +213,6 @@ func (a *audit) checkRejections() error {
 			continue
 		}
 		switch limited := c.status == http.StatusTooManyRequests && a.team.budget != shadow; {
-		case limited && a.awaitsCalendar(c):
 		case limited && c.retryAfter > shortRetry:
 			a.count(longRetryAfter)
 			need := c.costWith(minOutput)
@@ -232,19 +231,6 @@ func (a *audit) checkRejections() error {
 		}
 	}
 	return nil
-}
-
-// awaitsCalendar reports whether a call in February was told to retry when the cluster's calendar
-// gets there. The calendar lags by the time without a leader, counted from the last log entry.
-func (a *audit) awaitsCalendar(c *call) bool {
-	begins := february
-	for _, o := range a.leaderless {
-		if o.from.Before(begins) {
-			begins = begins.Add(o.to.Sub(o.from) + 2*time.Second)
-		}
-	}
-	return interval{february, begins}.overlaps(interval{c.to, c.to}) &&
-		c.retryAfter <= begins.Sub(c.to)+shortRetry
 }
 
 // checkUtilization checks that steady demand has used the budget. The team's only estimates are
