@@ -66,10 +66,17 @@ func (c *Cluster) prepareMemory() {
 		conns: map[*memoryConn]bool{},
 	}
 	for _, m := range c.members {
-		logs := raft.NewInmemStore()
-		m.stores = &node.Stores{Logs: logs, Stable: logs, Snapshots: raft.NewInmemSnapshotStore()}
+		m.stores = newStores()
 		m.api, m.raft = m.id+":1", m.id // as in the data directories of test/compat/data
 	}
+}
+
+// Wipe replaces the data of an InMemory node that is down with empty stores.
+func (c *Cluster) Wipe(id string) { c.member(id).stores = newStores() }
+
+func newStores() *node.Stores {
+	logs := raft.NewInmemStore()
+	return &node.Stores{Logs: logs, Stable: logs, Snapshots: raft.NewInmemSnapshotStore()}
 }
 
 // attach connects a node to the network, and returns its configuration.

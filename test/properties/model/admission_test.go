@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
@@ -138,7 +137,8 @@ func (w *world) withSecondService(r *request, use func(s *admission.Service, ope
 	c := w.cluster.Client(client.WithToken("client"+r.process.name), client.TokenInPlainText())
 	s := newService(c)
 	use(s, !r.settled && r.verdict == client.Allowed && r.process.revoked == "" &&
-		r.epochBase == w.epochBase && r.edits == w.edits() && w.policies[r.budget] != nil)
+		r.restores == w.restores && r.edits == w.edits() && w.policies[r.budget] != nil &&
+		w.clock.now().Sub(r.start) < admission.MaxDurableTTL)
 	w.check(errors.Join(s.Close(w.t.Context()), c.Close(w.t.Context())))
 }
 
@@ -146,7 +146,7 @@ func (w *world) withSecondService(r *request, use func(s *admission.Service, ope
 // the work may still start. A later repeat would be a new charge, so it is left out.
 func (w *world) serviceRetry(ctx context.Context, r *request) (err error) {
 	w.withSecondService(r, func(s *admission.Service, open bool) {
-		if age := time.Since(r.end.Time); !open || age > 0 && age+prompt >= r.beginWithin {
+		if age := w.clock.now().Sub(r.end.Time); !open || age > 0 && age+prompt >= r.beginWithin {
 			return
 		}
 		before := w.creditsLeft(r)
@@ -203,5 +203,5 @@ func (w *world) serviceRelease(ctx context.Context, r *request) error {
 // while the leases of the lost cluster are still valid.
 func (w *world) forgetInline() {
 	clear(w.inline)
-	w.inlineUncountedUntil = time.Now().Add(longestPeriod)
+	w.inlineUncountedUntil = w.clock.now().Add(longestUsualPeriod)
 }

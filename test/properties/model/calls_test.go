@@ -101,7 +101,7 @@ type request struct {
 	partner   *request // the other part of its call of AdmitAll
 
 	definition budget.Budget // when the call began
-	epochBase  time.Duration // when the call began
+	restores   int           // when the call began
 	edits      int           // when the call began
 	closes     int           // when the call began
 	refusal    refusal
@@ -116,6 +116,7 @@ type request struct {
 	uncertain   bool           // the verdict may be that of a concurrent call
 	spent       int64          // n, less what was refunded
 	settled     bool
+	interrupted bool // its limiter may not have confirmed it to the cluster
 	refundLost  bool // the cluster may not have learned of its refund
 	reportLost  bool // the cluster may never count it in the usage history
 	keysAdded   bool // its regional budget got keys while it may have been unreported
@@ -166,14 +167,14 @@ func (r *request) isOverrun(used int64) bool {
 	return used > slices.Min(slices.Collect(maps.Values(r.cost)))
 }
 
-func (r *request) holdsSlots() bool {
+func (r *request) holdsSlots(now time.Time) bool {
 	switch {
 	case r.settled:
 		return false
 	case r.slot != nil:
 		return r.slot.Err() == nil
 	case r.reservation == nil || r.reservation.Lost() == nil,
-		r.step.get("option") == "expiring" && time.Since(r.end.Time) >= shortLife:
+		r.step.get("option") == "expiring" && now.Sub(r.end.Time) >= shortLife:
 		return false
 	}
 	select {
@@ -236,7 +237,7 @@ func (w *world) newRequest(s step, t traits) *request {
 	p := w.processes[s.get("client")]
 	r := &request{step: s, traits: t, process: p, client: p.client, budget: s.get("budget"),
 		n: s.number("n"), id: client.NewReservationID(), oldID: client.NewReservationID()}
-	r.service, r.epochBase, r.edits, r.closes = p.service, w.epochBase, w.edits(), w.closes
+	r.service, r.restores, r.edits, r.closes = p.service, w.restores, w.edits(), w.closes
 	if r.is(inline) {
 		r.budget = w.defineInline(s)
 	}
@@ -272,7 +273,7 @@ func labels(key string) map[string]string { return map[string]string{"key": key,
 
 // begin opens the request's limiter if necessary, and makes the call in a goroutine.
 func (w *world) begin(r *request, method func(*request) error) (done chan struct{}) {
-	r.start = time.Now()
+	r.start = w.clock.now()
 	switch {
 	case r.is(durable):
 	case r.is(served):
@@ -280,7 +281,7 @@ func (w *world) begin(r *request, method func(*request) error) (done chan struct
 		r.process.served[r.budget], r.opening = true, true
 	default:
 		if r.err = w.open(r); r.err == nil {
-			r.start = time.Now()
+			r.start = w.clock.now()
 			w.sleep(0)
 		}
 	}
@@ -300,7 +301,7 @@ func (w *world) begin(r *request, method func(*request) error) (done chan struct
 			r.ctx = ctx
 			r.invoke(method)
 		}
-		r.end.Time = time.Now()
+		r.end.Time = w.clock.now()
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.finished = append(w.finished, r)
@@ -368,7 +369,7 @@ func (w *world) open(r *request) error {
 					return k.ForLabels(labels(key))
 				}
 				return k.For(key)
-			}, nil, k, time.Now(), k.Close}
+			}, nil, k, w.clock.now(), k.Close}
 		} else {
 			options := append(limiterOptions(r.step, false), r.account...)
 			l, err := r.client.Limiter(ctx, r.budget, options...)
@@ -376,7 +377,7 @@ func (w *world) open(r *request) error {
 				return err
 			}
 			r.process.limiters[name] = &handle{
-				func(string) limiter { return l }, l, nil, time.Now(), l.Close}
+				func(string) limiter { return l }, l, nil, w.clock.now(), l.Close}
 		}
 	}
 	r.limiter = r.process.limiters[name].forKey(r.step.get("key"))
@@ -504,9 +505,12 @@ func (w *world) closeLimiter(s step) {
 func (w *world) exit(s step) { w.restartClient(w.processes[s.get("client")]) }
 
 func (w *world) restartClient(p *process) {
-	w.spend.stranded = w.spend.stranded || len(w.spend.all) > 0 && !w.inSync(p, time.Now())
-	if !w.inSync(p, time.Now()) {
+	w.spend.stranded = w.spend.stranded || len(w.spend.all) > 0 && !w.inSync(p, w.clock.now())
+	if !w.inSync(p, w.clock.now()) {
 		w.losePartsReports(p)
+		if len(p.limiters)+len(p.served) > 0 {
+			w.disturbAll() // it cannot return its leases
+		}
 	}
 	w.closes++
 	p.close(w.t.Context())

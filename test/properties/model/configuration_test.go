@@ -60,9 +60,9 @@ func (w *world) retire(name string, leasesEnd time.Time) []savedOverride {
 }
 
 // carryOver puts the overrides that the cluster has kept back into the model, and checks their
-// amounts. The warnings must name exactly the others. Overrides that end by a time of the cluster
-// in which they were saved may be gone.
-func (w *world) carryOver(saved []savedOverride, warnings string, until time.Duration) {
+// amounts. The warnings must name exactly the others. Overrides that have ended may be gone.
+func (w *world) carryOver(saved []savedOverride, warnings string) {
+	now := w.clock.now()
 	var status admin.BudgetStatus
 	var listed map[string]budget.KeySettings
 	for _, o := range saved {
@@ -72,23 +72,17 @@ func (w *world) carryOver(saved []savedOverride, warnings string, until time.Dur
 		}
 		same := func(l budget.Limit) bool { return sameLimit(l, o.limit) }
 		i := core.CarryOver(o.of, p.Budget)[slices.IndexFunc(o.of.Limits, same)]
-		kept := listed[o.key].Overrides
-		for _, c := range status.Overrides {
-			if o.key == "" && c.Key == "" {
-				kept = append(kept, p.limits[c.Limit].keyOverride(c.Amount, c.EndsIn))
-				kept[len(kept)-1].Burst = c.Burst
-			}
-		}
+		kept := p.reportedOverrides(o.key, status, listed)
 		named := strings.Contains(warnings, " "+o.String()+",") ||
 			strings.Contains(warnings, " "+o.String()+";")
 		switch {
 		case i >= 0 && slices.ContainsFunc(kept, p.limits[i].isNamedBy):
 			got := kept[slices.IndexFunc(kept, p.limits[i].isNamedBy)]
-			w.keepOverride(o, p.limits[i], status.Budget.Limits[i], got, until)
+			w.keepOverride(o, p.limits[i], status.Budget.Limits[i], got, now)
 			if named && !slices.ContainsFunc(saved, o.isNamesake) {
 				w.violate("dry-run", nil, "the override %s was predicted to end, but did not", o)
 			}
-		case o.ends != 0 && o.ends <= until+prompt:
+		case !o.ends.IsZero() && o.ends.Sub(now) <= prompt:
 		case (o.key != "" || o.amount == 0) &&
 			(i >= 0 || slices.ContainsFunc(p.Limits, same) && p.SameKeys(o.of)):
 			w.violate("persistence", nil, "the override %s ended, although its limit has a successor", o)
@@ -98,15 +92,29 @@ func (w *world) carryOver(saved []savedOverride, warnings string, until time.Dur
 	}
 }
 
+// reportedOverrides returns the overrides of a key, or those for all keys if it is empty.
+func (p *policy) reportedOverrides(
+	key string, status admin.BudgetStatus, listed map[string]budget.KeySettings,
+) []budget.KeyOverride {
+	reported := listed[key].Overrides
+	for _, c := range status.Overrides {
+		if key == "" && c.Key == "" {
+			reported = append(reported, p.limits[c.Limit].keyOverride(c.Amount, c.EndsIn))
+			reported[len(reported)-1].Burst = c.Burst
+		}
+	}
+	return reported
+}
+
 // keepOverride checks what an override has become in the limit l, which the cluster stores as def.
 func (w *world) keepOverride(
-	o savedOverride, l *limit, def budget.Limit, got budget.KeyOverride, until time.Duration,
+	o savedOverride, l *limit, def budget.Limit, got budget.KeyOverride, now time.Time,
 ) {
 	scaled := func(a budget.LimitAmount) bool { return a.Resolve(def).Amount == got.Amount }
-	if !slices.ContainsFunc(o.origins, scaled) || (got.For == 0) != (o.ends == 0) ||
-		o.ends != 0 && (got.For-(o.ends-until)).Abs() > prompt {
+	if !slices.ContainsFunc(o.origins, scaled) || (got.For == 0) != o.ends.IsZero() ||
+		!o.ends.IsZero() && (got.For-o.ends.Sub(now)).Abs() > prompt {
 		w.violate("persistence", nil, "the override %s (set as %+v, %s left) became %+v",
-			o, o.origins, o.ends-until, got)
+			o, o.origins, o.ends.Sub(now), got)
 	}
 	if !l.Refills() || got.Amount == 0 {
 		got.Burst = 0

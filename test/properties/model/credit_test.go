@@ -23,11 +23,11 @@ type credit struct {
 // credit cancels leases whose holders may still spend them, so it also covers later admissions.
 func (l *limit) credited(key string, since time.Time, now instant) (sum int64) {
 	for _, c := range l.accounts[key].credits {
-		counts := !c.at.Before(since.Add(-l.longestLease()))
-		if l.Kind == budget.KindWindow && l.Align == "" {
-			counts = c.at.cluster/l.Per == now.cluster/l.Per
+		from := since.Add(-l.longestLease())
+		if l.isUnaligned() {
+			from = l.windowEnd(now.Time).Add(-l.Per)
 		}
-		if counts {
+		if !c.at.Add(now.delay - c.at.delay).Before(from) {
 			sum += c.amount
 		}
 	}
@@ -63,7 +63,7 @@ func (w *world) creditAccount(s step, amount budget.Credits) {
 	if p == nil {
 		return
 	}
-	w.startNode()
+	w.startNodes()
 	key, c := accountKey(p.Budget, s.get("key")), w.operators[s.get("as")].Admin()
 	target := admin.CreditTarget{Key: key, ID: fmt.Sprint("step-", len(w.Transcript))}
 	if p.Template != "" {
@@ -88,7 +88,8 @@ func (w *world) creditAccount(s step, amount budget.Credits) {
 		i := slices.IndexFunc(p.Limits, func(l budget.Limit) bool { return sameLimit(l, done.Limit) })
 		w.addCredit(p.limits[i], key, amount, done)
 	}
-	w.creditRequests = append(w.creditRequests, creditRequest{p.Budget, target, amount, result})
+	w.creditRequests = append(w.creditRequests,
+		creditRequest{p.Budget, target, amount, result, w.clock.now()})
 	again, err := send(w.t.Context())
 	if !again.Repeated || !slices.Equal(again.Limits, result.Limits) {
 		w.violate("idempotency", nil, "got %+v, and then %+v: %v", result, again, err)
@@ -100,7 +101,7 @@ func (w *world) creditAccount(s step, amount budget.Credits) {
 func (w *world) addCredit(l *limit, key string, amount budget.Credits, done admin.LimitCredit) {
 	w.note("%s/%s: credited %d, left %d", l.Metric, l.Per, done.Credited, done.Left)
 	// A blocked limit stays blocked, and a restored one may be closed.
-	a, open := l.accounts[key], w.epochBase == 0 && l.setting(key).amount > 0
+	a, open := l.accounts[key], w.restores == 0 && l.setting(key).amount > 0
 	a.credits = append(a.credits, credit{int64(done.Credited), w.now()})
 	switch {
 	case amount > 0 && done.Credited > amount:

@@ -1,11 +1,12 @@
 // Package model is a model-based test across features. It plays random scripts of client calls and
-// operator actions against a real node in virtual time, through the public APIs, the agent's
+// operator actions against real nodes in virtual time, through the public APIs, the agent's
 // admission service and the planner of "leased budget apply", and compares the outcomes with exact
-// counters. It checks thirteen properties:
+// counters. It checks fourteen properties:
 //
 //	limit        No more is admitted than the limit and its credits, or than a fallback limit.
 //	accuracy     Decide and Wait admit what an exact counter admits: see lowerbound_test.go.
 //	quota        A decision reports the limit and the remaining credits of the exact counter.
+//	reset        Limits reset by the true clock, and reported reset and retry times are true.
 //	panic        No client or node panics.
 //	persistence  Nothing that the operator configured disappears unannounced.
 //	dry-run      A dry run predicts its apply.
@@ -16,6 +17,10 @@
 //	usage        The usage history has what was admitted: see reports_test.go.
 //	report       All ways to read and list a budget's keys agree.
 //	trace        The trace checker finds no violation. See trace_test.go.
+//
+// The model has no cluster time. It judges by the simulation's true clock (clock_test.go), through
+// idle days, suspends, failovers, restarts, reboots and restores. hosts_test.go has the delay that
+// each may cause.
 //
 // The properties hold under every goroutine schedule. Where the manual allows several outcomes, as
 // for a client that has not learned of a change yet, the model accepts all of them.

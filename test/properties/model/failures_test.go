@@ -11,54 +11,83 @@ import (
 )
 
 const (
-	// longestPeriod is at least the period and the fill time of every limit.
-	longestPeriod = 2*time.Minute + 2*time.Second
+	// longestUsualPeriod is at least the period and the fill time of every limit that generate puts.
+	longestUsualPeriod = 2*time.Minute + 2*time.Second
 	// sessionLifetime exceeds the time after which the cluster revokes an idle session.
 	sessionLifetime = 11 * time.Minute
 )
 
-func (w *world) outage(s step) {
-	if !w.down && s.get("stop") == "graceful" {
-		w.cluster.Stop(nodeID)
+// longestPeriod returns at least the period and the fill time of every limit that was put.
+func (w *world) longestPeriod() time.Duration {
+	longest := longestUsualPeriod
+	for _, history := range w.history {
+		for _, b := range history {
+			for _, l := range b.Limits {
+				if l.Per >= time.Hour {
+					longest = max(longest, l.Per+l.Per/100)
+				}
+			}
+		}
 	}
-	w.cluster.Kill(nodeID)
-	w.down, w.usageInexact = true, true
+	return longest
+}
+
+// beginOutage precedes the loss of the leader.
+func (w *world) beginOutage() {
+	if !w.down {
+		w.down, w.usageInexact = true, true
+		w.interruptLimiters()
+		w.lastEntry = w.clock.at(time.Now().Add(-idleEntryInterval))
+	}
+}
+
+// outage stops all nodes.
+func (w *world) outage(s step) {
+	w.beginOutage()
+	for _, id := range w.nodes {
+		if s.get("stop") == "graceful" {
+			w.cluster.Stop(id)
+		}
+		w.cluster.Kill(id)
+	}
 	for _, p := range w.processes {
 		p.link.cut()
 	}
 }
 
-// startNode ends an outage.
-func (w *world) startNode() {
+// startNodes ends an outage, and checks how much it has delayed the resets.
+func (w *world) startNodes() {
 	if !w.down {
 		return
 	}
-	w.cluster.Start(nodeID)
+	for _, id := range w.nodes {
+		if !slices.Contains(w.cluster.Running(), id) {
+			w.cluster.Start(id)
+		}
+	}
 	w.cluster.WaitReady()
-	w.sleep(0)
-	w.nodeStarted()
+	maxDelay := w.permittedDelay()
+	w.connectOperators()
+	w.delay += maxDelay
+	w.down, w.allRebooted = false, false
+	w.delayCalendar(maxDelay)
+	w.checkWindowEnds(maxDelay)
+	w.checkExpiries(maxDelay)
 	w.reconnect()
 }
 
-func (w *world) eachAccount(visit func(*account)) {
-	limits := slices.Concat(slices.Collect(maps.Values(w.removed))...)
-	for _, p := range w.policies {
-		limits = append(limits, p.limits...)
-	}
-	for _, p := range w.inline {
-		limits = append(limits, p.limits...)
-	}
-	for _, l := range limits {
-		for _, a := range l.accounts {
-			visit(a)
+// activeLimits returns the limits of all budgets, and the inline limits.
+func (w *world) activeLimits() (limits []*limit) {
+	for _, policies := range []map[string]*policy{w.policies, w.inline} {
+		for _, name := range slices.Sorted(maps.Keys(policies)) {
+			limits = append(limits, policies[name].limits...)
 		}
 	}
+	return limits
 }
 
 func (w *world) reconnect() {
-	w.disturbAll()
-	w.calendarLags = time.Now().Add(longestPeriod)
-	w.unsyncAll(time.Now().Add(reconnectTime))
+	w.unsyncAll(w.clock.now().Add(reconnectTime))
 	w.connect()
 	w.changed()
 }
@@ -71,7 +100,7 @@ func (w *world) resync(s step) {
 
 func (w *world) restart(s step) {
 	w.outage(s)
-	w.startNode()
+	w.startNodes()
 	w.resync(s)
 }
 
@@ -83,11 +112,11 @@ func (w *world) partition(s step) {
 
 // recoverAll ends the outage, the partitions and the revocations.
 func (w *world) recoverAll(s step) {
-	w.startNode()
+	w.startNodes()
 	for _, p := range w.processes {
 		if p.isolated || p.revoked != "" {
 			p.isolated, p.revoked = false, ""
-			p.unsync(time.Now().Add(reconnectTime))
+			p.unsync(w.clock.now().Add(reconnectTime))
 			w.disturbAll()
 		}
 	}
@@ -98,7 +127,7 @@ func (w *world) recoverAll(s step) {
 
 // expireSessions partitions all clients until the cluster has dropped their sessions.
 func (w *world) expireSessions(s step) {
-	w.startNode()
+	w.startNodes()
 	for _, p := range w.processes {
 		p.isolated = true
 		p.link.cut()
@@ -114,6 +143,7 @@ type backup struct {
 	overrides []savedOverride
 	keys      map[string]map[string]keySettings
 	usage     []savedUsage
+	windows   map[string][]time.Time // by budget: the boundary of each limit
 	ledger    savedLedger
 	taken     instant
 	revoked   map[string]string
@@ -131,15 +161,19 @@ func (w *world) edits() (n int) {
 }
 
 func (w *world) backup(step) {
-	w.startNode()
+	w.startNodes()
 	ledger := w.saveLedger()
 	taken, err := w.operators["backup"].Admin().Backup(w.t.Context())
 	w.check(err)
 	w.saved = &backup{file: taken.Encode(), budgets: map[string]budget.Budget{},
 		revoked: map[string]string{}, edits: w.edits(), taken: w.now(), ledger: ledger,
-		keys: map[string]map[string]keySettings{}, virtualKeys: maps.Clone(w.virtualKeys)}
+		keys: map[string]map[string]keySettings{}, virtualKeys: maps.Clone(w.virtualKeys),
+		windows: map[string][]time.Time{}}
 	for name, p := range w.policies {
 		w.saved.budgets[name], w.saved.keys[name] = p.Budget, maps.Clone(p.keys)
+		for _, l := range p.limits {
+			w.saved.windows[name] = append(w.saved.windows[name], l.boundary)
+		}
 		w.saved.usage = append(w.saved.usage, w.savedUsage(p)...)
 		w.saved.overrides = append(w.saved.overrides, p.savedOverrides()...)
 	}
@@ -157,22 +191,26 @@ func (w *world) restore(s step) {
 	saved := w.saved
 	w.saved = nil
 	for _, p := range w.processes {
-		if p.epochBase != w.epochBase { // a client accepts only the direct successor of its cluster
+		if p.restores != w.restores { // a client accepts only the direct successor of its cluster
 			w.restartClient(p)
 		}
 	}
 	w.outage(s)
-	lostAt := w.now().cluster
 	outdated := saved.edits != w.edits() || len(saved.budgets) != len(w.policies)
-	if outdated {
-		w.sleep(longestPeriod)
+	if wait := w.longestPeriod(); outdated && wait > longestUsualPeriod {
+		w.skip(wait, false)
+	} else if outdated {
+		w.sleep(wait)
 	}
 	w.newCluster()
 	w.sleep(0)
-	w.epochBase += generation
-	w.nodeStarted()
+	w.restores++
+	w.down = false
 	file, err := admin.ParseBackup(saved.file)
 	w.check(err)
+	if !file.Taken.IsZero() { // the admin client measures the age in virtual time
+		file.Taken = time.Now().Add(saved.taken.Sub(w.clock.now()))
+	}
 	if w.resumed = s.get("usage") == "resume"; w.resumed {
 		_, err = w.operator().RestoreWith(w.t.Context(), file, admin.RestoreOptions{ResumeUsage: true})
 	} else {
@@ -183,12 +221,12 @@ func (w *world) restore(s step) {
 	clear(w.removed)
 	w.forgetInline()
 	for name, p := range w.policies {
-		w.retire(name, time.Now().Add(longestPeriod))
+		w.retire(name, w.clock.now().Add(w.longestPeriod()))
 		for _, l := range p.limits {
-			if !time.Now().Before(l.restoredUntil) {
-				l.lostAt = lostAt
+			if !w.clock.now().Before(l.restoredUntil) {
+				l.lostBoundary = l.boundary
 			}
-			l.restoredUntil = time.Now().Add(l.Per)
+			l.restoredUntil = w.clock.now().Add(l.Per)
 		}
 	}
 	if outdated {
@@ -200,14 +238,16 @@ func (w *world) restore(s step) {
 	for name, p := range w.processes {
 		p.revoked = saved.revoked[name]
 	}
+	w.restoreWindows(saved)
 	w.restoreKeys(saved)
 	w.restoreLedger(saved)
 	w.virtualKeys = saved.virtualKeys
 	w.verifyVirtualKeys()
-	w.carryOver(saved.overrides, "", saved.taken.cluster+time.Since(saved.taken.Time))
+	w.carryOver(saved.overrides, "")
 	if w.resumed {
 		w.verifyResumed(saved)
 	}
+	w.disturbAll()
 	w.reconnect()
 	w.resync(s)
 }

@@ -36,9 +36,9 @@ func (w *world) hierarchy(name string) (h hierarchy) {
 // judge compares a finished request with the model.
 func (w *world) judge(r *request) {
 	if r.err != nil {
-		w.note("%s at %s: %v", r.step.op.name, r.end.cluster, r.err)
+		w.note("%s at %s: %v", r.step.op.name, r.end.Sub(w.clock.start), r.err)
 	} else {
-		w.note("%s at %s: %s", r.step.op.name, r.end.cluster, r.verdict)
+		w.note("%s at %s: %s", r.step.op.name, r.end.Sub(w.clock.start), r.verdict)
 	}
 	r.judged, r.judgedAfter = true, w.begun
 	if r.step.get("want") == "admitted" && r.err != nil {
@@ -71,7 +71,7 @@ func (w *world) judge(r *request) {
 			w.judgeAvailability(r)
 		}
 		if r.verdict == client.Allowed && r.err == nil {
-			r.process.epochBase = w.epochBase
+			r.process.restores = w.restores
 		}
 	}
 	w.judgeLowerBound(r)
@@ -85,7 +85,10 @@ func (w *world) judgeAllowed(r *request) {
 		return // admitted on leases of an earlier definition
 	}
 	h.each(r, func(l *limit, key string, weight int64) {
-		if l.Align != "" && r.end.Before(w.calendarLags) ||
+		if l.isUnaligned() && l.boundary.IsZero() && !w.down { // the request has created an inline limit
+			w.checkWindowEnds(0)
+		}
+		if l.Align != "" && w.wrongClocks || l.isUnaligned() && l.boundary.IsZero() ||
 			r.is(inline) && r.end.Before(w.inlineUncountedUntil) {
 			return
 		}

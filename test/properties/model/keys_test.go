@@ -18,7 +18,7 @@ import (
 type keySettings struct {
 	plan    string
 	blocked bool
-	ends    time.Duration // of the block, in cluster time; 0: never
+	ends    time.Time // of the block; zero: never
 }
 
 // plansField returns the plans of a step's budget file. The plan pro sets the first limit, and the
@@ -78,7 +78,7 @@ func keyOperation(name string, weight int, params string, fields budget.KeyField
 			k.Overrides = []budget.KeyOverride{
 				p.limitOf(s).keyOverride(budget.Credits(s.number("amount")), s.duration("for"))}
 		}
-		w.startNode()
+		w.startNodes()
 		w.setKeys(p, s.get("as"), fields, k)
 		w.changed()
 	}, ""}
@@ -121,7 +121,7 @@ func (w *world) setKeys(
 			own.blocked, own.ends = k.Blocked, w.endOf(k.BlockedFor)
 		}
 		for _, l := range p.limits {
-			l.resize(k.Key, time.Now().Add(l.longestLease()), w.step.duration("for"))
+			l.resize(k.Key, w.now(), l.longestLease(), w.step.duration("for"))
 			if fields&budget.KeyOverrides == 0 {
 				continue
 			}
@@ -149,7 +149,7 @@ func (w *world) importOverrides(s step) {
 	if p == nil || !p.Keyed {
 		return
 	}
-	w.startNode()
+	w.startNodes()
 	keys := make([]budget.KeySettings, 1024)
 	for i := range keys {
 		keys[i] = budget.KeySettings{Key: accountKey(p.Budget, fmt.Sprint("c", i)),
@@ -165,13 +165,12 @@ func (w *world) importOverrides(s step) {
 // expireBlocks ends the blocks of keys whose time is over.
 func (w *world) expireBlocks(p *policy, now instant) {
 	for key, k := range p.keys {
-		if k.ends != 0 && k.ends <= now.cluster && !w.down {
-			ended := now.Add(k.ends - now.cluster)
+		if !k.ends.IsZero() && !k.ends.After(now.Time) && !w.down {
 			for _, l := range p.limits {
-				l.retire(ended)
+				l.retire(k.ends)
 			}
 			p.keys[key] = keySettings{plan: k.plan}
-			w.unsyncAll(ended.Add(notifyTime))
+			w.unsyncAll(k.ends.Add(notifyTime))
 		}
 	}
 }
@@ -208,7 +207,7 @@ func (w *world) listAccounts(s step) {
 	if p == nil || !p.Keyed {
 		return
 	}
-	w.startNode()
+	w.startNodes()
 	ctx, listed, accounts := w.t.Context(), w.listKeys(p), map[string]admin.Account{}
 	for q := (admin.AccountQuery{PageSize: 2 + len(listed)/2}); ; {
 		page, err := w.operator().Accounts(ctx, p.Name, q)

@@ -13,12 +13,16 @@ import (
 // This file has what a restore does to credits, the usage history and the audit log. See
 // docs/operations/backup.md.
 
+// creditIDLifetime is how long the cluster remembers the ID of a reset or credit.
+const creditIDLifetime = 24 * time.Hour
+
 // creditRequest is a reset or credit that the cluster has accepted.
 type creditRequest struct {
 	of     budget.Budget
 	target admin.CreditTarget
 	amount budget.Credits // 0 for a reset
 	result admin.CreditResult
+	at     time.Time
 }
 
 // savedCredit is what was credited to a long fixed window before a backup.
@@ -60,7 +64,7 @@ func (w *world) saveLedger() savedLedger {
 		for i, l := range p.limits {
 			for _, caller := range parameters["key"] {
 				key := accountKey(p.Budget, caller)
-				n := l.credited(key, time.Now().Add(-l.Per), w.now())
+				n := l.credited(key, w.clock.now().Add(-l.Per), w.now())
 				if n > 0 && l.Kind == budget.KindWindow && l.isLong() && (key != "" || caller == "k1") {
 					saved.credits = append(saved.credits, savedCredit{p.Name, i, caller, n})
 				}
@@ -86,6 +90,9 @@ func (w *world) restoreLedger(b *backup) {
 		!reflect.DeepEqual(audit[len(audit)-len(want):], want) {
 		w.violate("audit", nil, "the restored log %+v does not end with %+v", audit, want)
 	}
+	w.creditRequests = slices.DeleteFunc(w.creditRequests, func(r creditRequest) bool {
+		return b.taken.Sub(r.at) >= creditIDLifetime
+	})
 	for _, r := range w.creditRequests {
 		if p := w.policies[r.of.Name]; p != nil && p.SameKeys(r.of) {
 			w.repeatCredit(r)
@@ -94,8 +101,10 @@ func (w *world) restoreLedger(b *backup) {
 	for name, p := range w.policies {
 		page, err := w.operator().Usage(w.t.Context(), name, admin.UsageQuery{})
 		w.check(err)
-		if n := len(page.Gaps); p.Retention().Days > 0 &&
-			(n == 0 || page.Gaps[n-1].From.Sub(b.taken.Time).Abs() > 2*time.Second) {
+		// The history's clock lags by the delay of a failure, until the next log entry.
+		if n := len(page.Gaps); p.Retention().Days > 0 && !w.wrongClocks &&
+			(n == 0 || page.Gaps[n-1].From.After(b.taken.Add(2*time.Second)) ||
+				page.Gaps[n-1].From.Before(b.taken.earliest().Add(-2*time.Second))) {
 			w.violate("usage", nil, "budget %s has the gaps %v, want one from %s", name, page.Gaps,
 				b.taken.Time)
 		}

@@ -16,8 +16,12 @@ import (
 //
 //   - A credit may become available late, by lag: leases outlast the round trip, their expiry is
 //     rounded up, and the cluster allows for clock drift.
+//   - A sliding window or token bucket counts a credit from the end of its lease, until the limiter
+//     confirms that it has spent it. A retry time may precede that, and a suspend may prevent it.
+//   - A failure may delay each credit: see hosts_test.go.
 //   - Each other Limiter may hold one spare credit, for a first non-blocking caller. Of a limit up
-//     to smallLimit, it may do so only just after it was opened.
+//     to smallLimit, it may do so only just after it was opened. A suspend or an outage may strand
+//     that credit for one period.
 //   - Regional limiters may hold their share of a limit unused: see world.ordinaryShare.
 
 const (
@@ -25,6 +29,8 @@ const (
 	smallLimit = 3
 	// busyCalls is the number of recent calls from which a limiter may lease ahead.
 	busyCalls = 3
+	// leasesPerPeriod is how many leases of a sliding window or token bucket span its horizon.
+	leasesPerPeriod = 16
 )
 
 // horizon returns the period of a limit, or the fill time of a token bucket if that is longer.
@@ -36,7 +42,12 @@ func (l *limit) horizon() time.Duration {
 }
 
 // lag returns how much later than at the exact counter a credit may become available.
-func (l *limit) lag() time.Duration { return prompt + l.horizon()/50 }
+func (l *limit) lag() time.Duration {
+	if l.Align != "" {
+		return prompt + min(l.Per, time.Minute)/50 // its leases last at most a minute
+	}
+	return prompt + l.horizon()/50
+}
 
 // recovery returns how long credits that were leased ahead can matter: a limiter may ask for them
 // for one horizon after its last call, hold them for another, and they count for a third.
@@ -48,9 +59,32 @@ func (a *account) disturb(until time.Time) {
 	}
 }
 
-// disturbAll suspends the lower bound after an edit or a failure, which can strand any lease.
-func (w *world) disturbAll() {
-	w.inexactUntil, w.usageInexact = time.Now().Add(3*longestPeriod), true
+// disturbAll suspends the lower bound after an edit, a restore or a partition, which can strand any
+// lease. A failover or a restart does not suspend it.
+func (w *world) disturbAll() { w.disturbed, w.usageInexact = w.now().earliest(), true }
+
+// inexactUntil returns until when disturbAll has suspended the lower bound, as instant.earliest.
+func (w *world) inexactUntil() time.Time { return w.disturbed.Add(3 * w.longestPeriod()) }
+
+// interruptLimiters precedes an outage or a skip. The open limiters may not have confirmed their
+// latest admissions yet, and cannot return their spare credits before the leases end.
+func (w *world) interruptLimiters() {
+	now := w.now()
+	for _, r := range w.admitted {
+		r.interrupted = r.interrupted || r.client == r.process.client && now.Sub(r.end.Time) < prompt
+	}
+	for _, l := range w.activeLimits() {
+		for key, a := range l.accounts {
+			held := w.heldSpares(l, key, nil, now.Time)
+			for _, r := range a.requests {
+				if r.judged && r.is(waits) && r.err != nil && r.client == r.process.client &&
+					now.Sub(r.end.Time) < prompt {
+					held++ // its limiter has just stopped waiting
+				}
+			}
+			a.stranded = append(a.stranded, credit{held, now})
+		}
+	}
 }
 
 // isPlain reports whether a request blocks for exactly its cost, and never returns any of it.
@@ -74,26 +108,26 @@ func (w *world) noteRequest(r *request) {
 				calls++
 			}
 		}
-		if !r.isPlain() || calls >= busyCalls {
-			a.disturb(r.start.Add(r.step.duration("deadline") + l.recovery()))
+		if !r.isPlain() || calls >= busyCalls || !w.inSync(r.process, r.start) {
+			a.disturb(w.now().earliest().Add(r.step.duration("deadline") + l.recovery()))
 		}
 	})
 }
 
 // isExact reports whether the exact counters know all usage of a request's accounts. They do not
-// after a failure, an edit or a debt, beside a concurrent call, which the fair queue may serve
-// first, or after a call that lets a limiter lease ahead.
+// after disturbAll or a debt, beside a concurrent call, which the fair queue may serve
+// first, or after a call that lets a limiter lease ahead or may lose its response.
 func (w *world) isExact(r *request) bool {
-	h := w.hierarchy(r.budget)
+	h, start := w.hierarchy(r.budget), r.start.Add(-r.end.delay)
 	exact := r.isPlain() && r.refusal == "" && r.limiter != nil && !r.opening && !w.indebted &&
-		!r.start.Before(w.inexactUntil) && !h.has(budget.Limit.Concurrent) &&
+		!w.wrongClocks && !start.Before(w.inexactUntil()) && !h.has(budget.Limit.Concurrent) &&
 		!slices.ContainsFunc(h, func(p *policy) bool { return p.Sharing != nil })
 	for _, p := range w.processes {
 		exact = exact && w.inSync(p, r.start)
 	}
 	h.each(r, func(l *limit, key string, _ int64) {
 		a := l.accounts[key]
-		exact = exact && !r.start.Before(a.inexactUntil) && w.knowsRegionalShare(l, key) &&
+		exact = exact && !start.Before(a.inexactUntil) && w.knowsRegionalShare(l, key) &&
 			!slices.ContainsFunc(a.requests, func(q *request) bool {
 				return q != r && (!q.judged || q.judgedAfter >= r.number)
 			})
@@ -101,13 +135,13 @@ func (w *world) isExact(r *request) bool {
 	return exact
 }
 
-// left returns the credits that an exact counter with the setting s has for a key, if each credit
-// becomes available lag later than it should.
-func (l *limit) left(key string, s setting, now instant, lag time.Duration) int64 {
+// left returns the credits that an exact counter with the setting s has for a key, if the credits
+// of each charge become available later than they should, by its lag.
+func (l *limit) left(key string, s setting, now instant, lag func(charge) time.Duration) int64 {
 	a := l.accounts[key]
 	left, sum := int64(s.burst), int64(0)
 	for _, c := range slices.Backward(a.charges[a.cancelled:]) {
-		age := now.Sub(c.request.end.Time) - lag
+		age := now.Sub(c.request.end.Time) - lag(c)
 		switch {
 		case l.Refills():
 			sum += c.credits()
@@ -117,23 +151,23 @@ func (l *limit) left(key string, s setting, now instant, lag time.Duration) int6
 			if age < l.Per {
 				left -= c.credits()
 			}
-		case l.Align != "":
-			if !c.request.end.Before(now.Add(-lag).Truncate(l.Per)) {
+		case l.Align != "" && lag(c) > 0:
+			if now.Add(-lag(c)).Before(l.windowEnd(c.request.end.Time)) {
 				left -= c.credits()
 			}
-		case c.clusterTime/l.Per >= (now.cluster-lag)/l.Per:
+		case now.Add(-lag(c)).Before(c.windowEnd):
 			left -= c.credits()
 		}
 	}
 	return left
 }
 
-// spares returns how many credits of an account idle limiters may hold.
-func (w *world) spares(l *limit, key string, r *request) (n int64) {
+// heldSpares returns how many credits of an account idle limiters may hold, except one limiter.
+func (w *world) heldSpares(l *limit, key string, except limiter, now time.Time) (n int64) {
 	small := max(l.Bound(), l.setting(key).burst) <= smallLimit && !l.overridden
 	for _, p := range w.processes {
 		for _, h := range p.limiters {
-			if h.only != nil && h.only != r.limiter && (!small || r.end.Sub(h.opened) <= 2*prompt) {
+			if h.only != nil && h.only != except && (!small || now.Sub(h.opened) <= 2*prompt) {
 				n++
 			}
 		}
@@ -142,9 +176,34 @@ func (w *world) spares(l *limit, key string, r *request) (n int64) {
 	return n
 }
 
+// spares returns how many spare credits of an account a request may be unable to get.
+func (w *world) spares(l *limit, key string, r *request) int64 {
+	n := w.heldSpares(l, key, r.limiter, r.end.Time)
+	for _, s := range l.accounts[key].stranded {
+		if r.end.earliest().Sub(s.at.earliest()) < l.horizon()+l.horizon()/leasesPerPeriod+l.lag() {
+			n += s.amount
+		}
+	}
+	return n
+}
+
 // leastLeft returns the credits that a request must be able to get, within the tolerances.
-func (w *world) leastLeft(l *limit, key string, r *request) int64 {
-	return l.left(key, w.ordinaryShare(l, key), r.end, l.lag()) - w.spares(l, key, r)
+func (w *world) leastLeft(l *limit, key string, r *request, at instant) int64 {
+	return l.left(key, w.ordinaryShare(l, key), at, func(c charge) time.Duration {
+		if l.Align != "" {
+			return l.lag() + w.calendarDelay(r.end)
+		}
+		lag := l.lag() + at.delay - c.request.end.delay
+		if l.Timed() && (c.request.interrupted || at != r.end && r.end.Sub(c.request.end.Time) < prompt) {
+			lag += l.horizon() / leasesPerPeriod
+		}
+		return lag
+	}) - w.spares(l, key, r)
+}
+
+// mostLeft returns the credits that an account can have at most, within the tolerances.
+func (l *limit) mostLeft(key string, at instant) int64 {
+	return l.left(key, l.setting(key), at, func(charge) time.Duration { return -l.lag() })
 }
 
 // judgeLowerBound checks a request whose outcome the counters include already.
@@ -160,13 +219,14 @@ func (w *world) judgeLowerBound(r *request) {
 	if w.fits(r) {
 		w.violate("accuracy", r, "an exact counter admits the request, but got %s: %v", r.verdict, r.err)
 	}
+	w.judgeRetryTime(r)
 }
 
 // fits reports whether the exact counters have credits for a request, within the tolerances.
 func (w *world) fits(r *request) bool {
 	fits := true
 	w.hierarchy(r.budget).each(r, func(l *limit, key string, weight int64) {
-		fits = fits && w.leastLeft(l, key, r) >= r.n*weight
+		fits = fits && w.leastLeft(l, key, r, r.end) >= r.n*weight
 	})
 	return fits
 }
@@ -189,9 +249,11 @@ func (w *world) judgeQuota(r *request) {
 		if slices.ContainsFunc(l.accounts[key].requests, another) {
 			return
 		}
-		least, most := w.leastLeft(l, key, r), l.left(key, l.setting(key), r.end, -l.lag())
+		least, most := w.leastLeft(l, key, r, r.end), l.mostLeft(key, r.end)
 		if len(l.accounts[key].credits) > 0 {
 			least, most = min(least, int64(q.Limit)), int64(q.Limit)
+		} else {
+			w.judgeResetTime(r, l, key)
 		}
 		if got := int64(q.Remaining); q.Limit != l.setting(key).burst || got < least || got > most {
 			w.violate("quota", r, "got %+v, want %d to %d remaining of %d",

@@ -28,18 +28,19 @@ type limit struct {
 	overrides  map[string]override // by key; "" applies to all keys without their own
 	accounts   map[string]*account
 	overridden bool // it has had an override
-	// Until restoredUntil, a restored limit admits only on leases of the lost cluster, whose clock
-	// had reached lostAt.
-	restoredUntil time.Time
-	lostAt        time.Duration
-	created       time.Time
+	// boundary is the end of some window, if the limit isUnaligned: see resets_test.go.
+	boundary time.Time
+	// Until restoredUntil, a restored limit may admit on leases of the lost cluster, in which one of
+	// its windows ended at lostBoundary.
+	restoredUntil, lostBoundary time.Time
+	created                     time.Time
 	// unmeteredUntil is how long a client may hold leases from before the limit became metered.
 	unmeteredUntil map[*client.Client]time.Time
 }
 
 type override struct {
 	amount, burst budget.Credits // only a token bucket has a burst
-	ends          time.Duration  // in cluster time; 0: never
+	ends          time.Time      // zero: never
 	// origins are the settings from which an edit may scale the amount.
 	origins []budget.LimitAmount
 }
@@ -49,9 +50,10 @@ type account struct {
 	charges   []charge // oldest first
 	former    []setting
 	credits   []credit
+	stranded  []credit   // spare credits that limiters may have been unable to return
 	cancelled int        // the number of charges before the last reset
 	requests  []*request // admitted or not
-	// inexactUntil is when the charges are all of its usage again: see lowerbound_test.go.
+	// inexactUntil is when the charges are all of its usage again, as instant.earliest.
 	inexactUntil time.Time
 }
 
@@ -66,8 +68,9 @@ type setting struct {
 type charge struct {
 	request     *request
 	weight      int64
-	clusterTime time.Duration
-	unmetered   bool // the usage history may lack it
+	windowEnd   time.Time // of a fixed window, as it was at the admission; zero if inherited
+	onLostLease bool      // it may have used a lease of the cluster before a restore
+	unmetered   bool      // the usage history may lack it
 }
 
 func (c charge) credits() int64 { return c.request.spent * c.weight }
@@ -143,6 +146,7 @@ func (l *limit) inherit(from *limit, now instant) {
 		for _, c := range old.charges {
 			known := func(d charge) bool { return d.request == c.request }
 			if from.counts(c, now) && !slices.ContainsFunc(a.charges, known) {
+				c.windowEnd = time.Time{}
 				a.charges = append(a.charges, c)
 			}
 		}
@@ -173,14 +177,14 @@ func (l *limit) setting(key string) setting {
 
 // resize precedes a change of the limit's size for a key, or for all keys if it is empty. The
 // change may end by itself after some time.
-func (l *limit) resize(key string, leasesEnd time.Time, lasts time.Duration) {
+func (l *limit) resize(key string, now instant, leasesLast, lasts time.Duration) {
 	if key == "" || l.accounts[key] != nil {
-		l.retire(leasesEnd)
+		l.retire(now.Add(leasesLast))
 	}
 	l.overridden = true
 	for other, a := range l.accounts {
 		if l.Refills() && (key == "" || key == other) { // its refill rate has changed
-			a.disturb(time.Now().Add(lasts + 3*longestPeriod))
+			a.disturb(now.earliest().Add(lasts + 3*max(longestUsualPeriod, l.horizon())))
 		}
 	}
 }
@@ -218,13 +222,15 @@ func (l *limit) counts(c charge, now instant) bool {
 	case l.Kind == budget.KindBucket:
 		return true
 	case l.Kind == budget.KindSlots:
-		return c.request.holdsSlots()
+		return c.request.holdsSlots(now.Time)
 	case l.Kind == budget.KindSliding:
 		return now.Sub(c.request.end.Time) < l.Per
-	case l.Align != "":
-		return c.request.end.Truncate(l.Per).Equal(now.Truncate(l.Per))
+	case now.Before(c.windowEnd):
+		return true
+	case l.Align != "" || c.onLostLease || now.Before(l.restoredUntil):
+		return false
 	}
-	return c.clusterTime/l.Per == now.cluster/l.Per
+	return l.windowEnd(c.request.end.Time).After(now.Time) // a failure has delayed the window's end
 }
 
 // minFleetFill is the time whose refill the fleet may admit at once, however small the burst is.
@@ -237,13 +243,26 @@ func (r *request) sharesPacer(q *request) bool {
 		r.budget == q.budget
 }
 
+func (l *limit) newCharge(r *request, weight int64) charge {
+	c := charge{request: r, weight: weight, onLostLease: r.end.Before(l.restoredUntil)}
+	if l.Kind == budget.KindWindow {
+		c.windowEnd = l.windowEnd(r.end.Time)
+	}
+	if l.Align != "" {
+		c.windowEnd = l.windowEnd(r.end.Add(-min(r.end.delay, calendarTolerance)))
+	}
+	if l.isUnaligned() && c.onLostLease {
+		if lost := endOfWindow(l.lostBoundary, l.Per, r.end.Time); lost.Before(c.windowEnd) {
+			c.windowEnd = lost
+		}
+	}
+	return c
+}
+
 // admit counts an admission, and returns an error if it exceeds the limit.
 func (l *limit) admit(key string, r *request, weight int64) error {
 	now, a := r.end, l.accounts[key]
-	if now.Before(l.restoredUntil) {
-		now.cluster = l.lostAt
-	}
-	a.charges = append(a.charges, charge{request: r, weight: weight, clusterTime: now.cluster})
+	a.charges = append(a.charges, l.newCharge(r, weight))
 	var sum int64
 	paced := true // one limiter has admitted all of sum
 	for _, c := range slices.Backward(a.charges) {

@@ -17,7 +17,10 @@ import (
 	"github.com/leased-io/leased/internal/testing/testseed"
 )
 
-var scripts = flag.Uint64("scripts", 5000, "the number of scripts that TestNightly plays")
+var (
+	scripts      = flag.Uint64("scripts", 5000, "the number of scripts that TestNightly plays")
+	resetScripts = flag.Uint64("reset-scripts", 500, "likewise for TestNightlyResets")
+)
 
 const (
 	// scriptEnv passes a script to a child process, which prints resultPrefix and the result.
@@ -36,26 +39,43 @@ func TestNightly(t *testing.T) {
 		fmt.Printf("%s%s\n", resultPrefix, must(json.Marshal(playTraced(t, must(parse(text))))))
 		return
 	}
-	reported := map[string]bool{}
-	for seed := range testseed.Range(t, *scripts) {
-		s := generate(seed)
-		switch seed % 4 {
-		case 1:
-			s = generateDirect(seed)
-		case 2:
-			s = generateRegional(seed)
-		case 3:
-			if s = generateExact(seed); seed%16 == 3 {
-				s = generateExactRegional(seed)
-			}
+	search(t, *scripts, func(seed uint64) script {
+		switch {
+		case seed%4 == 0:
+			return generate(seed)
+		case seed%4 == 1:
+			return generateDirect(seed)
+		case seed%4 == 2:
+			return generateRegional(seed)
+		case seed%16 == 3:
+			return generateExactRegional(seed)
 		}
+		return generateExact(seed)
+	})
+}
+
+// TestNightlyResets is TestNightly for the scripts of TestResetsByRealTime.
+func TestNightlyResets(t *testing.T) { search(t, *resetScripts, generateTimed) }
+
+func search(t *testing.T, n uint64, generate func(seed uint64) script) {
+	reported := map[string]bool{}
+	var failed []uint64
+	exact := 0
+	for seed := range testseed.Range(t, n) {
+		s := generate(seed)
 		r := playInChild(t, s)
+		if exact += r.Exact; r.Property == "" {
+			continue
+		}
+		failed = append(failed, seed)
 		kind := fmt.Sprintf("%s %.30s", r.Property, digits.ReplaceAllString(r.Message, ""))
-		if r.Property != "" && !reported[kind] {
+		if !reported[kind] {
 			reported[kind] = true
 			t.Error(report(t, seed, s, r, playInChild))
 		}
 	}
+	t.Logf("%d of %d scripts failed: %v; the lower bound applied to %d requests",
+		len(failed), n, failed, exact)
 }
 
 func playInChild(t *testing.T, s script) (r result) {

@@ -245,7 +245,8 @@ var withoutOperation = map[string]string{
 	"internal/agent covers the claims of agents":       `admin.ReportClaims`,
 	"the tests of package client cover outage detection": `Client.Assume Client.Outage
 		Client.UntilOutage Client.HasCredentials Limiter.OutagePolicy Key.OutagePolicy`,
-	"ServiceInline calls it": `admin.ClusterVersion`,
+	"admin.Resume calls it, for all budgets":                        `admin.ResumeBudget`,
+	"ServiceInline calls it":                                        `admin.ClusterVersion`,
 	"the tests of package client cover the amounts of reservations": `Reservations.WithAmount`,
 	"deprecated forwarders": `KeyedLimiter.AllowKey KeyedLimiter.AllowCostKey KeyedLimiter.DecideKey
 		KeyedLimiter.DecideCostKey KeyedLimiter.WaitKey KeyedLimiter.WaitCostKey Client.PutBudget

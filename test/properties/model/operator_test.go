@@ -14,7 +14,7 @@ import (
 	"github.com/leased-io/leased/core/access"
 )
 
-// Operator actions start the node first if it is down.
+// Operator actions start the nodes first if they are down.
 
 func (w *world) operator() *admin.Client { return w.operators["operator"].Admin() }
 
@@ -22,9 +22,9 @@ func (w *world) operator() *admin.Client { return w.operators["operator"].Admin(
 func (w *world) command(do func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Second)
 	defer cancel()
-	start := time.Now()
+	start := w.clock.now()
 	err := do(ctx)
-	if took := time.Since(start); took > prompt {
+	if took := w.clock.now().Sub(start); took > prompt {
 		w.violate("refusal", nil, "the command took %s: %v", took, err)
 	}
 	if err != nil {
@@ -35,7 +35,7 @@ func (w *world) command(do func(context.Context) error) error {
 
 // changed gives connected clients the time to learn of a change, and verifies the configuration.
 func (w *world) changed() {
-	w.unsyncAll(time.Now().Add(notifyTime))
+	w.unsyncAll(w.clock.now().Add(notifyTime))
 	w.sleep(notifyTime)
 	w.verifyConfiguration()
 }
@@ -46,6 +46,8 @@ func budgetFile(s step) string {
 		fields := "kind: " + kind + ", per: " + per
 		if kind == "aligned" {
 			fields = "align: minute"
+		} else if kind == "daily" {
+			fields = "align: day"
 		} else if burst != "none" && kind != "slots" {
 			fields += ", burst: " + burst
 		}
@@ -102,7 +104,7 @@ func (w *world) apply(
 		w.note("%v", err)
 		return
 	}
-	w.startNode()
+	w.startNodes()
 	b, c := file.Budgets[0], w.operators[s.get("as")]
 	predicted, warnings := dryRun(w.t.Context(), c, file)
 	var result admin.PutResult
@@ -115,9 +117,10 @@ func (w *world) apply(
 		w.violate("dry-run", nil, "predicted %s, but the budget was %s: %v", predicted, actual, err)
 	}
 	if err == nil {
-		overrides := w.retire(b.Name, time.Now().Add(result.Complies))
+		overrides := w.retire(b.Name, w.clock.now().Add(result.Complies))
 		w.define(b)
-		w.carryOver(overrides, warnings, w.now().cluster)
+		w.checkWindowEnds(0)
+		w.carryOver(overrides, warnings)
 	}
 	w.changed()
 }
@@ -142,7 +145,7 @@ func (w *world) define(b budget.Budget) {
 		w.disturbAll()
 	}
 	if (old == nil || !old.SameKeys(b)) && w.hasLimiter(b.Name) {
-		w.unsyncAll(time.Now().Add(retryTime)) // the cluster has rejected the sessions until now
+		w.unsyncAll(w.clock.now().Add(retryTime)) // the cluster has rejected the sessions until now
 	}
 	if old != nil && !old.SameKeys(b) {
 		w.removed[b.Name] = nil
@@ -176,7 +179,7 @@ func (w *world) hasLimiter(budgetName string) bool {
 
 func (w *world) deleteBudget(s step) {
 	clear(w.spend.queued)
-	w.startNode()
+	w.startNodes()
 	name := s.get("budget")
 	deletion := []admin.BudgetChange{{Budget: budget.Budget{Name: name}, Delete: true}}
 	_, predicted := w.operator().CheckChanges(w.t.Context(), deletion, nil)
@@ -188,7 +191,7 @@ func (w *world) deleteBudget(s step) {
 		w.violate("dry-run", nil, "predicted the error %v, but got %v", predicted, err)
 	}
 	if p := w.policies[name]; err == nil && p != nil {
-		w.retire(name, time.Now())
+		w.retire(name, w.clock.now())
 		w.removed[name] = append(w.removed[name], p.limits...)
 		delete(w.policies, name)
 		for _, r := range w.admitted { // its sessions end with it
@@ -209,7 +212,7 @@ func (w *world) clearOverride(s step) { w.setLimit(s, admin.LimitSetting{Clear: 
 
 func (w *world) setLimit(s step, setting admin.LimitSetting) {
 	if p := w.policies[s.get("budget")]; p != nil {
-		w.startNode()
+		w.startNodes()
 		if s.get("scope") == "key" {
 			setting.Key = accountKey(p.Budget, s.get("key"))
 		}
@@ -229,7 +232,7 @@ func (w *world) setLimitOf(p *policy, l *limit, setting admin.LimitSetting) (ok 
 	if err != nil {
 		return false
 	}
-	l.resize(setting.Key, time.Now().Add(result.Complies), setting.For)
+	l.resize(setting.Key, w.now(), result.Complies, setting.For)
 	if w.setOverride(l, setting.Key, o); setting.Clear {
 		delete(l.overrides, setting.Key)
 	}
@@ -245,12 +248,12 @@ func (w *world) setOverride(l *limit, key string, o budget.KeyOverride) {
 	l.overrides[key] = override{o.Amount, o.Burst, w.endOf(o.For), origins}
 }
 
-// endOf returns the cluster time at which a setting ends, or 0 if it lasts.
-func (w *world) endOf(lasts time.Duration) time.Duration {
+// endOf returns the time at which a setting ends, or the zero time if it lasts.
+func (w *world) endOf(lasts time.Duration) time.Time {
 	if lasts == 0 {
-		return 0
+		return time.Time{}
 	}
-	return w.now().cluster + lasts
+	return w.clock.now().Add(lasts)
 }
 
 // expireOverrides ends the overrides whose time is over.
@@ -259,11 +262,10 @@ func (w *world) expireOverrides(now instant) {
 		w.expireBlocks(p, now)
 		for _, l := range p.limits {
 			for key, o := range l.overrides {
-				if o.ends != 0 && o.ends <= now.cluster && !w.down {
-					ended := now.Add(o.ends - now.cluster)
-					l.retire(ended.Add(l.Per + l.Per/100))
+				if !o.ends.IsZero() && !o.ends.After(now.Time) && !w.down {
+					l.retire(o.ends.Add(l.Per + l.Per/100))
 					delete(l.overrides, key)
-					w.unsyncAll(ended.Add(notifyTime))
+					w.unsyncAll(o.ends.Add(notifyTime))
 				}
 			}
 		}
@@ -308,7 +310,7 @@ func (w *world) putAccess() {
 
 // lockOut tries a policy that locks the operator out, which the dry run and the apply must refuse.
 func (w *world) lockOut(s step) {
-	w.startNode()
+	w.startNodes()
 	policy, err := w.operator().GetAccess(w.t.Context())
 	w.check(err)
 	clients := w.accessPolicy()
@@ -326,7 +328,7 @@ func (w *world) lockOut(s step) {
 
 func (w *world) revoke(s step) {
 	clear(w.spend.queued)
-	w.startNode()
+	w.startNodes()
 	w.usageInexact = true
 	p := w.processes[s.get("client")]
 	p.revoked = s.get("what")

@@ -131,7 +131,7 @@ func (w *world) traffic(s step) {
 	decide := call("", "", decides, func(r *request) error {
 		return r.decided(r.limiter.DecideCost(r.ctx, r.cost))
 	})
-	for end := time.Now().Add(s.duration("time")); time.Now().Before(end) && w.Property == ""; {
+	for end := w.clock.now().Add(s.duration("time")); w.clock.now().Before(end) && w.Property == ""; {
 		decide.run(w, s)
 		w.sleep(time.Second)
 	}
@@ -156,7 +156,8 @@ func (a *account) hasRegionalCalls() bool {
 func (w *world) mostParts(l *limit, key string) budget.Credits {
 	lease, edited := w.regionalLease(l.policy.Name), len(w.history[l.policy.Name]) > 1
 	switch {
-	case lease > 0 && (l.overridden || edited && time.Since(w.inexactUntil) < lease+l.recovery()):
+	case lease > 0 && (l.overridden || edited &&
+		w.now().earliest().Sub(w.inexactUntil()) < lease+l.recovery()):
 		return budget.MaxAmount // the parts of earlier settings count too
 	case edited || l.accounts[key].hasRegionalCalls():
 		return l.policy.Regional.MaxParts(l.Limit)

@@ -77,7 +77,7 @@ func (w *world) noteUnmeteredLeases(old, next *policy) {
 			l.unmeteredUntil = map[*client.Client]time.Time{}
 			for _, p := range w.processes {
 				if len(p.limiters)+len(p.served) > 0 {
-					l.unmeteredUntil[p.client] = time.Now().Add(l.Per)
+					l.unmeteredUntil[p.client] = w.clock.now().Add(l.Per)
 				}
 			}
 		}
@@ -112,7 +112,7 @@ func (r *request) awaitsShadowReport() bool {
 // checkUsage settles all local reservations, closes all limiters and reads the usage history. It
 // has at least what was admitted, and exactly that unless a lease was stranded or a debt was made.
 func (w *world) checkUsage(step) {
-	w.startNode()
+	w.startNodes()
 	w.calls.Wait()
 	w.flushSpend()
 	w.sleep(0)
@@ -121,10 +121,10 @@ func (w *world) checkUsage(step) {
 			_ = r.reservation.Settle(r.settle(r.n)) // fails if it has expired, at the same cost
 		}
 	}
-	for _, name := range parameters["client"] {
-		w.restartClient(w.processes[name])
+	w.restartClients()
+	if w.sleep(0); w.wrongClocks {
+		return // the history follows the wall clocks
 	}
-	w.sleep(0)
 	for _, name := range slices.Sorted(maps.Keys(w.policies)) {
 		page, err := w.operator().Usage(w.t.Context(), name, admin.UsageQuery{})
 		w.check(err)

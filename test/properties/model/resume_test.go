@@ -27,7 +27,7 @@ func (w *world) savedUsage(p *policy) (saved []savedUsage) {
 	for i, l := range p.limits {
 		for _, caller := range parameters["key"] {
 			a := l.accounts[accountKey(p.Budget, caller)]
-			if l.isLong() && !l.Concurrent() && !l.Blocked && len(a.credits) == 0 && w.epochBase == 0 {
+			if l.isLong() && !l.Concurrent() && !l.Blocked && len(a.credits) == 0 && w.restores == 0 {
 				saved = append(saved, savedUsage{p.Name, i, caller, slices.Clone(a.charges)})
 			}
 		}
@@ -37,7 +37,6 @@ func (w *world) savedUsage(p *policy) (saved []savedUsage) {
 
 // verifyResumed checks that the usage of a backup still counts after a resume.
 func (w *world) verifyResumed(b *backup) {
-	age := time.Since(b.taken.Time)
 	for _, saved := range b.usage {
 		p := w.policies[saved.policy]
 		key, then := accountKey(p.Budget, saved.caller), *p.limits[saved.limit]
@@ -45,8 +44,7 @@ func (w *world) verifyResumed(b *backup) {
 		if then.Refills() && (then.overridden || len(w.history[p.Name]) > 1) {
 			continue // the refill rate was not constant
 		}
-		now := instant{time.Now(), b.taken.cluster + age}
-		most := max(0, then.left(key, then.setting(key), now, -then.lag()))
+		most := max(0, then.mostLeft(key, w.now()))
 		if got := w.getBudget(p, saved.caller).Limits[saved.limit].Left; int64(got) > most {
 			w.violate("limit", nil, "budget %s, key %q: %d left after the resume, want at most %d",
 				p.Name, key, got, most)
@@ -56,10 +54,10 @@ func (w *world) verifyResumed(b *backup) {
 
 // resume opens the long limits, if the cluster was restored.
 func (w *world) resume(step) {
-	w.startNode()
+	w.startNodes()
 	_, err := w.operator().Resume(w.t.Context())
-	if (err == nil) != (w.epochBase > 0) {
-		w.violate("refusal", nil, "resume after %d restores: %v", w.epochBase/generation, err)
+	if (err == nil) != (w.restores > 0) {
+		w.violate("refusal", nil, "resume after %d restores: %v", w.restores, err)
 	}
 	if w.resumed = err == nil; w.resumed {
 		recovery, err := w.operator().Recovery(w.t.Context())
@@ -74,11 +72,22 @@ func (w *world) resume(step) {
 // admissions of the new cluster; verifyResumed checks the usage from before the backup.
 func (w *world) forgetLostCluster(l *limit, key string) {
 	a := l.accounts[key]
-	lost := func(c charge) bool { return min(c.request.epochBase, c.clusterTime) < w.epochBase }
+	lost := func(c charge) bool { return c.request.restores < w.restores || c.onLostLease }
 	if slices.ContainsFunc(a.charges, lost) {
 		a.charges, a.cancelled = slices.DeleteFunc(a.charges, lost), 0
 	}
 	l.restoredUntil = time.Time{}
+}
+
+// restoreWindows checks that the fixed windows end when they did at the time of the backup.
+func (w *world) restoreWindows(b *backup) {
+	for name, p := range w.policies {
+		for i, l := range p.limits {
+			l.boundary = b.windows[name][i]
+		}
+	}
+	w.calendar = calendarLag{}
+	w.checkWindowEnds(restartDelay)
 }
 
 // restoreKeys puts the plans and blocks of a backup into the model. A temporary block is shortened
@@ -88,10 +97,10 @@ func (w *world) restoreKeys(b *backup) {
 		p.keys = maps.Clone(b.keys[name])
 		listed := w.listKeys(p)
 		for key, k := range p.keys {
-			if k.ends == 0 {
+			if k.ends.IsZero() {
 				continue
 			}
-			got, want := listed[key].BlockedFor, max(0, k.ends-b.taken.cluster-time.Since(b.taken.Time))
+			got, want := listed[key].BlockedFor, max(0, k.ends.Sub(w.clock.now()))
 			if (got - want).Abs() > prompt {
 				w.violate("persistence", nil, "key %q is blocked for %s, want %s", key, got, want)
 			}

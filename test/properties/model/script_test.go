@@ -27,7 +27,26 @@ func (s step) get(name string) string {
 	if value, ok := s.args[name]; ok {
 		return value
 	}
-	return parameters[name][0]
+	return valuesOf(name)[0]
+}
+
+// valuesOf returns the values of a parameter.
+func valuesOf(name string) []string {
+	if values, ok := hostParameters[name]; ok {
+		return values
+	}
+	return parameters[name]
+}
+
+// drawStep returns a step with the arguments that draw chooses.
+func drawStep(op *operation, draw func(parameter string) string) step {
+	args := map[string]string{}
+	for name := range strings.FieldsSeq(op.params) {
+		if value := draw(name); value != valuesOf(name)[0] {
+			args[name] = value
+		}
+	}
+	return step{op, args}
 }
 
 func (s step) number(name string) int64 { return must(strconv.ParseInt(s.get(name), 10, 64)) }
@@ -84,9 +103,11 @@ func parse(text string) (s script, err error) {
 }
 
 func operationNamed(name string) *operation {
-	for i := range operations {
-		if operations[i].name == name {
-			return &operations[i]
+	for _, table := range [][]operation{operations, hostOperations} {
+		for i := range table {
+			if table[i].name == name {
+				return &table[i]
+			}
 		}
 	}
 	return nil
@@ -108,17 +129,13 @@ func generate(seed uint64) (s script) {
 		}
 	}
 	draw := func(op *operation) step {
-		args := map[string]string{}
-		for name := range strings.FieldsSeq(op.params) {
+		return drawStep(op, func(name string) string {
 			value := pick(random, pools[name])
 			if unusual[name] != nil && random.IntN(10) == 0 {
 				value = pick(random, unusual[name])
 			}
-			if value != parameters[name][0] {
-				args[name] = value
-			}
-		}
-		return step{op, args}
+			return value
+		})
 	}
 	for _, name := range slices.Backward(parameters["budget"]) { // parents first
 		create := draw(operationNamed("put"))
@@ -192,7 +209,8 @@ func shrink(s script, fails func(script) bool) script {
 				}
 			}
 		}
-		for _, name := range slices.Sorted(maps.Keys(parameters)) {
+		for _, name := range slices.Concat(
+			slices.Sorted(maps.Keys(hostParameters)), slices.Sorted(maps.Keys(parameters))) {
 			try(s.without(name, 0, len(s)))
 			for i := range s {
 				try(s.without(name, i, i+1))

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/internal/testing/testseed"
@@ -112,7 +111,7 @@ func generateDirect(seed uint64) script {
 type recording struct {
 	dir      string
 	clock    trace.Clock
-	clusters []string // a directory for each cluster's nodes
+	clusters []string // for each cluster, the parent of its nodes' directories
 	writers  []*trace.Writer
 }
 
@@ -122,14 +121,19 @@ func playTraced(t *testing.T, s script) result {
 	r := playRecorded(t, s, rec)
 	clients := must(filepath.Glob(filepath.Join(rec.dir, "*.jsonl")))
 	for _, dir := range rec.clusters {
-		files := slices.Concat(must(trace.Files(dir)), clients)
+		var files []string
+		for _, node := range must(filepath.Glob(filepath.Join(dir, "*"))) {
+			files = append(files, must(trace.Files(node))...)
+		}
+		files = append(files, clients...)
 		checked := must(twin.Check(files, twin.Options{}))
 		r.Direct += checked.DirectGrants + checked.DirectDenials
 		r.FromParts += checked.PartsCredits
 		if v := checked.Violation; v != nil && r.Property == "" {
 			r.Property, r.Message = "trace", fmt.Sprintf("%v: %+v", v, v.Events[0].Event)
 		}
-		if checked.Verdict == twin.Valid && r.Property == "" {
+		// A suffix is selected by the dates of the files, which are in virtual time and miss a skip.
+		if checked.Verdict == twin.Valid && r.Property == "" && !r.Skipped {
 			seed := uint64(len(s)) + checked.LastIndex
 			if err := hosts.VerifySuffix(files, seed, twin.Options{}); err != nil {
 				r.Property, r.Message = "trace", err.Error()
@@ -140,11 +144,9 @@ func playTraced(t *testing.T, s script) result {
 }
 
 // start starts the recording's clock, within the bubble.
-func (r *recording) start() {
+func (r *recording) start(clock *trueClock) {
 	if r != nil {
-		begin := time.Now()
-		r.clock = trace.Clock{Name: "virtual",
-			Now: func() int64 { return int64(time.Since(begin)) + 1 }}
+		r.clock = trace.Clock{Name: "virtual", Now: clock.traceTime}
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/access"
@@ -21,12 +20,12 @@ type keyCopy struct {
 }
 
 func (w *world) createVirtualKey(s step) {
-	w.startNode()
+	w.startNodes()
 	name, as := s.get("key"), s.get("as")
 	k := access.VirtualKey{Name: name, Hash: access.HashToken(fmt.Sprint(len(w.Transcript))),
 		Labels: map[string]string{"team": s.get("client")}}
 	if lasts := s.duration("for"); lasts > 0 {
-		k.ExpiresUnix = time.Now().Add(lasts).Unix()
+		k.ExpiresUnix = w.clock.now().Add(lasts).Unix()
 	}
 	var want error
 	if _, exists := w.virtualKeys[name]; as != "operator" {
@@ -42,7 +41,7 @@ func (w *world) createVirtualKey(s step) {
 }
 
 func (w *world) revokeVirtualKey(s step) {
-	w.startNode()
+	w.startNodes()
 	name, as := s.get("key"), s.get("as")
 	k, exists := w.virtualKeys[name]
 	found, err := w.operator().FindVirtualKeys(w.t.Context(), []string{name}, nil)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"path/filepath"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -23,22 +24,13 @@ import (
 )
 
 const (
-	nodeID = "n1"
 	// prompt is the longest time that counts as immediate. A round trip takes no virtual time.
 	prompt = 100 * time.Millisecond
 	// notifyTime is how long a connected client may take to learn of a change.
 	notifyTime = 200 * time.Millisecond
 	// reconnectTime is how long a client may take to catch up after an outage.
 	reconnectTime = 15 * time.Second
-	// generation separates the clocks of a lost cluster and its successor. Every period divides it.
-	generation = 1000 * time.Hour
 )
-
-// instant is a time on the clients' clock and on the cluster's, which stops during an outage.
-type instant struct {
-	time.Time
-	cluster time.Duration
-}
 
 // result is the outcome of a script.
 type result struct {
@@ -47,6 +39,7 @@ type result struct {
 	Transcript        string
 	Exact             int   // the number of requests to which the lower bound applied
 	Direct            int64 // the number of direct decisions in the trace, if there is one
+	Skipped           bool  // the true clock has skipped time
 	FromParts         int64 // the credits that were admitted from parts, likewise
 }
 
@@ -56,16 +49,24 @@ type world struct {
 	result
 	step step // the current one
 
-	recording    *recording
-	cluster      *testcluster.Cluster
-	down         bool
-	clockZero    time.Time     // when cluster time was 0, had it never stopped
-	epochBase    time.Duration // a generation for each restore
-	calendarLags time.Time     // until when calendar time may be catching up after a restart
-	inexactUntil time.Time     // until when the lower bound is suspended for all accounts
-	indebted     bool          // usage may exceed what was admitted, which ends the lower bound
-	operators    map[string]*client.Client
-	processes    map[string]*process
+	clock          *trueClock
+	recording      *recording
+	cluster        *testcluster.Cluster
+	nodes          []string
+	countsDowntime bool
+	wrongClocks    bool // a node's wall clock has been wrong
+	restores       int
+
+	down        bool
+	lastEntry   time.Time     // during an outage: the earliest time that the log can end at
+	allRebooted bool          // during an outage: every host has rebooted
+	delay       time.Duration // see instant
+	calendar    calendarLag
+
+	disturbed time.Time // the last disturbAll, as instant.earliest
+	indebted  bool      // usage may exceed what was admitted, which ends the lower bound
+	operators map[string]*client.Client
+	processes map[string]*process
 
 	policies map[string]*policy
 	removed  map[string][]*limit        // by budget: limits whose usage a successor inherits
@@ -105,8 +106,8 @@ type process struct {
 	isolated bool
 	revoked  string    // "token", "permission" or ""
 	syncedAt time.Time // from then on it knows the configuration, if it is connected
-	// epochBase is that of the latest cluster that the client is known to have reached.
-	epochBase time.Duration
+	// restores is that of the latest cluster that the client is known to have reached.
+	restores int
 	// missedEdit reports that its limiters may still enforce an earlier definition of a budget.
 	missedEdit bool
 	// reportedUntil is the time up to which the cluster knows its admissions from parts.
@@ -123,11 +124,15 @@ func playRecorded(t *testing.T, s script, rec *recording) result {
 			policies: map[string]*policy{}, removed: map[string][]*limit{},
 			history: map[string][]budget.Budget{}, inline: map[string]*policy{},
 			usage: map[series][]charge{}, virtualKeys: map[string]access.VirtualKey{}}
-		w.recording, w.spend = rec, newSpendBooks()
-		rec.start()
+		w.recording, w.spend, w.clock = rec, newSpendBooks(), newTrueClock()
+		w.nodes = []string{"n1"}
+		if len(s) > 0 && s[0].op.name == "cluster" {
+			w.nodes = []string{"n1", "n2", "n3"}[:s[0].number("nodes")]
+			w.countsDowntime = s[0].get("downtime") == "counted"
+		}
+		rec.start(w.clock)
 		defer rec.close(t)
 		w.newCluster()
-		w.nodeStarted()
 		for _, name := range parameters["client"] {
 			w.processes[name] = &process{name: name}
 			w.newClient(w.processes[name])
@@ -181,9 +186,7 @@ func (w *world) check(err error) {
 	}
 }
 
-func (w *world) at(t time.Time) instant { return instant{t, w.epochBase + t.Sub(w.clockZero)} }
-
-func (w *world) now() instant { return w.at(time.Now()) }
+func (w *world) now() instant { return instant{w.clock.now(), w.delay} }
 
 // sleep advances virtual time, and judges the requests that have finished.
 func (w *world) sleep(d time.Duration) {
@@ -199,15 +202,18 @@ func (w *world) sleep(d time.Duration) {
 		}
 	}
 	for _, r := range finished {
-		r.end = w.at(r.end.Time)
+		r.end.delay = w.delay
 		w.expireOverrides(r.end)
 		w.judge(r)
 	}
 	w.expireOverrides(w.now())
 	w.noteLostShadowReports()
 	for _, p := range w.processes {
-		p.missedEdit = p.missedEdit && !w.inSync(p, time.Now())
-		if since := time.Now().Add(-parts.MaxRenewInterval - prompt); w.inSync(p, since) {
+		if !w.down && len(p.limiters)+len(p.served)+len(finished) > 0 {
+			w.noteAlignedLeases()
+		}
+		p.missedEdit = p.missedEdit && !w.inSync(p, w.clock.now())
+		if since := w.clock.now().Add(-parts.MaxRenewInterval - prompt); w.inSync(p, since) {
 			p.reportedUntil = since
 		}
 	}
@@ -237,39 +243,46 @@ func (w *world) unsyncAll(until time.Time) {
 }
 
 func (w *world) newCluster() {
-	traceDir, clock := w.recording.newCluster()
-	w.cluster = testcluster.New(w.t, testcluster.Config{Configure: func(cfg *node.Config) {
-		cfg.TraceDir, cfg.TraceClock, cfg.TraceCheckpointEvery = traceDir, clock, 41
+	traceDir, traceClock := w.recording.newCluster()
+	configure := func(cfg *node.Config) {
+		cfg.TraceClock, cfg.TraceCheckpointEvery = traceClock, 41
+		if traceDir != "" {
+			cfg.TraceDir = filepath.Join(traceDir, cfg.ID)
+		}
 		// Idle timers are most of the test's CPU time.
 		cfg.HeartbeatTimeout, cfg.LeaderLeaseTimeout = 2*time.Second, 2*time.Second
+		cfg.CommitTimeout = 200 * time.Millisecond
 		// Frequent snapshots make a restart read both a snapshot and the log.
 		cfg.SnapshotInterval, cfg.SnapshotThreshold = 5*time.Second, 16
-	}})
+		cfg.CountDowntime = w.countsDowntime
+		id, uptime := cfg.ID, cfg.Clock
+		cfg.Wall = func() time.Time { return w.clock.nodeWall(id) }
+		cfg.Clock = func() time.Duration {
+			skipped, _ := w.clock.skipped(time.Now())
+			return uptime() + skipped
+		}
+	}
+	w.cluster = testcluster.New(w.t, testcluster.Config{Nodes: len(w.nodes), Configure: configure})
+	w.connectOperators()
 }
 
-// nodeStarted connects the operators, and reads the cluster's clock before any client is served.
-func (w *world) nodeStarted() {
+// connectOperators follows a start or an election.
+func (w *world) connectOperators() {
+	for _, c := range w.operators {
+		_ = c.Close(w.t.Context()) // has nothing to return
+	}
 	w.operators = map[string]*client.Client{}
 	for _, name := range []string{"operator", "developer", "backup"} {
 		w.operators[name] = w.cluster.Client(client.WithToken(name), client.TokenInPlainText())
 	}
-	// A backup has the time of the latest log entry, and even a rejected command is an entry.
-	_ = w.operator().DeleteBudget(w.t.Context(), "none")
-	backup, err := w.operator().Backup(w.t.Context())
-	w.check(err)
-	w.clockZero, w.down = time.Now().Add(-backup.ClusterTime), false
-	// Cluster time resumes at the latest log entry, which is in the window of every valid lease.
-	w.eachAccount(func(a *account) {
-		for i, c := range a.charges {
-			a.charges[i].clusterTime = min(c.clusterTime, w.now().cluster)
-		}
-	})
 	// Elections take a random time. Waiting for a whole second keeps that out of the windows.
-	time.Sleep(time.Second - backup.ClusterTime%time.Second) //nolint:forbidigo // virtual time
+	now := w.clock.now()
+	time.Sleep(now.Truncate(time.Second).Add(time.Second).Sub(now)) //nolint:forbidigo // virtual time
 }
 
 func (w *world) newClient(p *process) {
-	options := w.recording.newClient()
+	options := append(w.recording.newClient(), client.WithClock(w.clock.clientReading),
+		client.WithTraceTime(w.clock.clientTraceTime))
 	if p.name != homeClient {
 		options = append(options, client.Regional())
 	}
@@ -278,7 +291,7 @@ func (w *world) newClient(p *process) {
 		client.WithToken("client"+p.name), client.TokenInPlainText(),
 		client.WithDialOptions(grpc.WithContextDialer(p.link.dial)))...)
 	w.check(err)
-	p.limiters, p.epochBase = map[string]*handle{}, w.epochBase
+	p.limiters, p.restores = map[string]*handle{}, w.restores
 	p.service, p.served = newService(p.client), map[string]bool{}
 }
 

@@ -1,0 +1,263 @@
+package model
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/internal/testing/tier"
+)
+
+// This file has what happens to the hosts over time: idle days, suspends, failovers, restarts,
+// reboots and wrong wall clocks. The permitted delays come from docs/concepts/guarantees.md.
+
+const (
+	// restartDelay is the most by which a failover or a restart may delay a reset. The simulated
+	// clocks do not drift, so the model allows no margin for that.
+	restartDelay = time.Second
+	// idleEntryInterval is the longest time for which a leader appends no log entry.
+	idleEntryInterval = 10 * time.Second
+)
+
+// hostParameters are the parameters of hostOperations.
+var hostParameters = map[string][]string{
+	"nodes":    {"1", "3"},
+	"downtime": {"ignored", "counted"}, // node.Config.CountDowntime
+	// No period divides a gap.
+	"gap":     {"25h0m7s", "7s", "47s", "3m7s", "1h0m17s", "73h0m37s"},
+	"clients": {"running", "restarted", "restarted", "suspended"},
+	"leader":  {"crash", "graceful", "partition"},
+	// What happens to a follower just before a failover.
+	"follower": {"running", "running", "restarted", "rebooted", "wiped"},
+	"reboot":   {"none", "leader", "all", "all"},
+	"node":     {"all", "n1", "n2"},
+	"by":       {"26h", "-26h", "40s", "-40s", "9000h"},
+}
+
+// hostOperations are the operations that only generateTimed draws.
+var hostOperations = []operation{
+	// The first step may choose the cluster. Elsewhere this operation does nothing.
+	{"cluster", 0, "nodes downtime", func(*world, step) {}, ""},
+	{"idle", 3, "gap clients", (*world).idle, ""},
+	{"suspend", 2, "gap clients", (*world).suspend, ""},
+	{"failover", 5, "leader follower clients", (*world).failover, ""},
+	{"downtime", 4, "stop gap reboot clients", (*world).downtime, ""},
+	{"skew", 0, "node by", (*world).skew, ""},
+}
+
+// TestResetsByRealTime plays scripts with idle days, failovers, restarts, reboots and suspends.
+func TestResetsByRealTime(t *testing.T) {
+	const scripts = 8
+	exact := 0
+	for seed := range testseed.Range(t, tier.Sample[uint64](scripts)) {
+		fmt.Println("seed", seed)
+		r := play(t, generateTimed(seed))
+		if exact += r.Exact; r.Property != "" {
+			t.Fatal(report(t, seed, generateTimed(seed), r, play))
+		}
+	}
+	if t.Logf("the lower bound applied to %d requests", exact); exact == 0 {
+		t.Error("the scripts do not exercise the lower bound")
+	}
+}
+
+// generateTimed returns a script with host operations. Three of four scripts use up one budget
+// between them, with calls to which the lower bound applies. The others are those of generate.
+func generateTimed(seed uint64) script {
+	random := rand.New(rand.NewPCG(seed, 5))
+	draw := func(op *operation) step {
+		return drawStep(op, func(name string) string { return pick(random, valuesOf(name)) })
+	}
+	cluster := draw(operationNamed("cluster"))
+	enabled := []*operation{operationNamed("restore")}
+	for i, op := range hostOperations {
+		enabled = append(enabled, slices.Repeat([]*operation{&hostOperations[i]}, op.weight)...)
+	}
+	if cluster.get("downtime") == "ignored" && random.IntN(3) == 0 {
+		enabled = append(enabled, slices.Repeat([]*operation{operationNamed("skew")}, 5)...)
+	}
+	s := script{cluster}
+	if random.IntN(4) == 0 {
+		for i, next := range generate(seed) {
+			if i >= len(parameters["budget"]) && random.IntN(8) == 0 {
+				s = append(s, draw(pick(random, enabled)))
+			}
+			s = append(s, next)
+		}
+		return s
+	}
+	s = append(s, drawQuota(random))
+	via := pick(random, parameters["via"])
+	for range 4 {
+		s = append(s, drawDemand(random, via)...)
+		for range 1 + random.IntN(2) {
+			s = append(s, draw(pick(random, enabled)))
+		}
+	}
+	return append(s, drawDemand(random, via)...)
+}
+
+// drawQuota returns a step that puts a budget of one limit, which a few calls use up.
+func drawQuota(random *rand.Rand) step {
+	return must(parse(fmt.Sprintf("put kind=%s per=%s amount=%s keys=%s mode=%s",
+		pick(random, []string{"window", "window", "sliding", "bucket", "aligned", "daily"}),
+		pick(random, []string{"10s", "1m", "1h", "24h"}), pick(random, []string{"3", "8"}),
+		pick(random, []string{"none", "plain"}), pick(random, []string{"leased", "strict"}))))[0]
+}
+
+// drawDemand returns calls that exceed the budget of drawQuota, and sometimes one further step.
+func drawDemand(random *rand.Rand, via string) script {
+	text := ""
+	for _, name := range parameters["client"] {
+		text += fmt.Sprintf("%s client=%s via=%s n=%d\n",
+			pick(random, []string{"Decide", "Decide", "Decide", "Wait"}), name, via, 2+random.IntN(2))
+	}
+	text += pick(random, []string{"", "", "backup", "sleep", "sleep time=3s", "sleep time=31s",
+		"block for=1m", "override amount=20 for=1m"})
+	return must(parse(text))
+}
+
+// withClients runs an event that the step's clients either live through, or start after.
+func (w *world) withClients(s step, event func()) {
+	w.startNodes()
+	w.calls.Wait()
+	w.sleep(0)
+	restarted := s.get("clients") == "restarted"
+	if restarted {
+		w.restartClients()
+	}
+	if event(); !restarted {
+		return
+	}
+	w.restartClients()
+	for _, p := range w.processes {
+		p.syncedAt = w.clock.now()
+	}
+}
+
+func (w *world) restartClients() {
+	for _, name := range parameters["client"] {
+		w.restartClient(w.processes[name])
+	}
+}
+
+// skip advances the true time at once.
+func (w *world) skip(length time.Duration, suspendsClients bool) {
+	w.sleep(time.Millisecond) // separates the clock readings before the skip from those after it
+	w.interruptLimiters()
+	w.clock.skip(length, suspendsClients)
+	w.Skipped = true
+	w.usageInexact = true // clients cannot return their leases in time
+	w.spend.stranded = w.spend.stranded || len(w.spend.all) > 0
+	w.sleep(0)
+}
+
+// suspend suspends the hosts of all nodes.
+func (w *world) suspend(s step) {
+	w.withClients(s, func() {
+		w.skip(s.duration("gap"), s.get("clients") == "suspended")
+		w.checkWindowEnds(0)
+	})
+}
+
+// idle lets time pass without a call. Timers run during its end only.
+func (w *world) idle(s step) {
+	w.withClients(s, func() {
+		awake := min(s.duration("gap"), idleEntryInterval+time.Second)
+		w.skip(s.duration("gap")-awake, s.get("clients") == "suspended")
+		w.sleep(awake)
+		w.checkWindowEnds(0)
+	})
+}
+
+// downtime stops all nodes for a while, and may reboot their hosts.
+func (w *world) downtime(s step) {
+	w.withClients(s, func() {
+		leader := w.cluster.Leader()
+		w.outage(s)
+		w.skip(s.duration("gap"), s.get("clients") == "suspended")
+		for _, id := range w.nodes {
+			if s.get("reboot") == "all" || s.get("reboot") == "leader" && id == leader {
+				w.cluster.Reboot(id)
+			}
+		}
+		w.allRebooted = s.get("reboot") == "all" || s.get("reboot") == "leader" && len(w.nodes) == 1
+		w.startNodes()
+		w.note("%s succeeds %s", w.cluster.Leader(), leader)
+		w.awaitClients(s)
+	})
+}
+
+// failover replaces the leader, which then rejoins as a follower. A single node restarts.
+func (w *world) failover(s step) {
+	w.withClients(s, func() {
+		if len(w.nodes) > 1 {
+			w.disruptFollower(s.get("follower"))
+		}
+		leader := w.cluster.Leader()
+		w.beginOutage()
+		switch how := s.get("leader"); {
+		case how == "graceful":
+			w.cluster.Stop(leader)
+		case how == "partition" && len(w.nodes) > 1:
+			w.cluster.Isolate(leader)
+		default:
+			w.cluster.Kill(leader)
+		}
+		if len(w.nodes) > 1 {
+			w.note("%s succeeds %s", w.cluster.Leader(), leader)
+			w.cluster.Heal()
+		}
+		w.startNodes()
+		w.awaitClients(s)
+	})
+}
+
+// disruptFollower restarts a follower, and waits only as long as the next election needs its vote.
+func (w *world) disruptFollower(how string) {
+	if how == "running" {
+		return
+	}
+	id := w.cluster.Follower()
+	w.note("%s is %s", id, how)
+	w.cluster.Kill(id)
+	switch how {
+	case "rebooted":
+		w.cluster.Reboot(id)
+	case "wiped":
+		w.cluster.Wipe(id)
+	}
+	if w.cluster.Start(id); how == "wiped" {
+		w.cluster.WaitReady()
+	}
+	w.sleep(0)
+}
+
+// awaitClients waits until the clients that have lived through an outage have caught up.
+func (w *world) awaitClients(s step) {
+	if s.get("clients") != "restarted" {
+		w.sleep(reconnectTime)
+	}
+}
+
+// skew makes wall clocks wrong, unless the cluster relies on them to count downtime. From then on
+// the model judges neither the lower bound nor the calendar.
+func (w *world) skew(s step) {
+	for _, id := range w.nodes {
+		if !w.countsDowntime && (s.get("node") == "all" || s.get("node") == id) {
+			w.wrongClocks = true
+			w.clock.setSkew(id, s.duration("by"))
+		}
+	}
+}
+
+// permittedDelay returns by how much the outage that ends now may delay a reset.
+func (w *world) permittedDelay() time.Duration {
+	if w.allRebooted && !w.countsDowntime {
+		return restartDelay + w.clock.now().Sub(w.lastEntry)
+	}
+	return restartDelay
+}
