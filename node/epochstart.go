@@ -83,6 +83,7 @@ func (n *Node) readClocksOfMajority(ctx context.Context, epoch uint64, retry boo
 func (n *Node) prepareEpoch(ctx context.Context, voters voterClocks) {
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
+	n.upgrader.upgradeNewCluster(ctx)
 	if !n.calendar.isSet() {
 		return
 	}

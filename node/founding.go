@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leased-io/leased/fsm"
 )
 
 const (
@@ -146,12 +148,14 @@ func (m *membership) found() {
 	if m.expect == 0 {
 		return
 	}
-	f := decideFounding(m.id, m.expect, m.finder.self().Pledge, m.seen())
+	alive := m.seen()
+	f := decideFounding(m.id, m.expect, m.finder.self().Pledge, alive)
 	m.tell(func(own *meta) { own.Pledge = f.pledge })
 	if !f.found {
 		m.logWait(f.waits)
 		return
 	}
+	m.founders.Store(&alive)
 	if err := m.bootstrap(f.servers.Servers); err != nil {
 		m.log.Error("failed to bootstrap the cluster", "error", err)
 		return
@@ -162,6 +166,21 @@ func (m *membership) found() {
 		return
 	}
 	m.log.Info("bootstrapped the cluster", "servers", f.servers.Servers)
+}
+
+// announcedVersion returns the latest version that a server has announced it allows a new cluster,
+// or 0 if that is unknown. A founder's announcement at the bootstrap counts while it is not seen.
+func (m *membership) announcedVersion(s raft.Server) fsm.Version {
+	known := m.finder.members()
+	if founders := m.founders.Load(); founders != nil {
+		known = slices.Concat(known, *founders)
+	}
+	for _, a := range known {
+		if a.id == string(s.ID) && a.Raft == string(s.Address) {
+			return a.Allows
+		}
+	}
+	return 0
 }
 
 // logWait logs why the cluster is not bootstrapped yet, unless that reason was logged last.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -52,6 +53,8 @@ type membership struct {
 	clusterIDs func() (cluster, before string)
 	replaced   func() string // Node.replacedCluster
 	data       *dataDir
+	// founders has the servers that were alive when this process bootstrapped the cluster, or nil.
+	founders atomic.Pointer[[]member]
 
 	// The fields down to newcomers belong to run.
 	loggedWait    string          // the last reason for not founding that was logged

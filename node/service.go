@@ -35,18 +35,6 @@ func (s service) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, erro
 			return fsm.Result{}, err
 		}
 	}
-	if cmd.TakeOver != nil {
-		if _, is := s.n.fsm.TooEarly(cmd); is {
-			// A restore can reach a new cluster before its first upgrade is committed.
-			_ = s.n.upgrader.upgrade(ctx) // if it fails, the version gate rejects the command
-			supported := false
-			s.View(func(st *fsm.State) { supported = st.HasAudit() })
-			if supported {
-				cmd.Actor = new(transport.ActorOf(ctx, s.Rights()))
-				cmd.Actor.Wall = s.Wall().UnixNano()
-			}
-		}
-	}
 	setClient(ctx, cmd)
 	return s.n.committer.propose(ctx, cmd)
 }

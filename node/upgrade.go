@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -21,13 +22,17 @@ const (
 	upgradeTimeout = time.Second
 )
 
+// errUnreachable is returned when a server does not say which version it allows.
+var errUnreachable = errors.New("unreachable")
+
 // upgrader raises the version of the state machine's rules (fsm.Version) while this node leads.
 // During an upgrade the servers run different releases, and an older one could not read an entry
 // that needs a later version. So the leader commits a version only when every server of the
 // configuration, with or without a vote, has answered that it knows it. From then on a server that
 // does not is not added, and one that is started with an older release ends: the way back is over.
 //
-// A new cluster gets the latest version as soon as it has a leader.
+// A new cluster gets its version before its leader decides a request. The founders have announced
+// theirs before the bootstrap, so they need not be reachable then.
 type upgrader struct {
 	n         *Node
 	log       *slog.Logger
@@ -62,6 +67,18 @@ func (u *upgrader) run(ctx context.Context) {
 			return
 		case <-u.leads:
 		case <-tick.C:
+		}
+	}
+}
+
+// upgradeNewCluster gives a new cluster its first version. Static peers and older releases announce
+// none, so it keeps asking those that are unreachable until ctx ends. Method run logs a failure.
+func (u *upgrader) upgradeNewCluster(ctx context.Context) {
+	for u.n.isNewCluster() && errors.Is(u.upgrade(ctx), errUnreachable) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(openRetry):
 		}
 	}
 }
@@ -112,7 +129,14 @@ func (u *upgrader) knownByAll(
 	defer cancel()
 	versions, errs := make([]fsm.Version, len(servers)), make([]error, len(servers))
 	var asking sync.WaitGroup
+	isNew := u.n.isNewCluster()
 	for i, s := range servers {
+		if isNew {
+			versions[i] = u.n.members.announcedVersion(s)
+		}
+		if versions[i] > 0 {
+			continue
+		}
 		asking.Go(func() {
 			if string(s.ID) == u.n.id {
 				versions[i] = u.n.maxRules()
@@ -130,7 +154,7 @@ func (u *upgrader) knownByAll(
 	version = u.n.latestRules()
 	for i, s := range servers {
 		if errs[i] != nil {
-			return 0, fmt.Errorf("node %s is unreachable: %w", s.ID, errs[i])
+			return 0, fmt.Errorf("node %s is %w: %w", s.ID, errUnreachable, errs[i])
 		}
 		if versions[i] < version {
 			version = versions[i]
@@ -145,6 +169,12 @@ func (u *upgrader) knownByAll(
 func (n *Node) rules() (version fsm.Version) {
 	n.fsm.View(func(s *fsm.State) { version = s.Version() })
 	return version
+}
+
+// isNewCluster reports whether the cluster has neither been upgraded nor had a budget.
+func (n *Node) isNewCluster() (isNew bool) {
+	n.fsm.View(func(s *fsm.State) { isNew = s.Version() == 1 && s.Last() == fsm.Counters{} })
+	return isNew
 }
 
 // latestRules returns the latest version that this node knows.

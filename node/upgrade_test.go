@@ -30,19 +30,68 @@ func (c *virtualCluster) rulesAre(version fsm.Version) {
 	})
 }
 
-// TestNewClusterHasLatestRules: it gets them, and an id, as soon as it has a leader.
-func TestNewClusterHasLatestRules(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for _, founders := range []int{1, 3} {
-			c := startFounders(t, founders, NewDirectory(), nil)
-			c.leader("")
-			began := time.Now()
-			c.rulesAre(fsm.LatestVersion)
-			if took := time.Since(began); took > time.Second {
-				t.Errorf("%d founders: it took %s", founders, took)
+// firstVersionServed returns the cluster version at the instant at which a node begins to lead.
+func (c *virtualCluster) firstVersionServed() fsm.Version {
+	c.t.Helper()
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); pass(time.Millisecond) {
+		for _, n := range c.nodes {
+			if n.IsLeader() {
+				return n.rules()
 			}
 		}
-	})
+	}
+	c.t.Fatal("no node leads")
+	return 0
+}
+
+// TestNewClusterHasLatestRules: a new cluster served at version 1 until every founder had
+// responded. It gets the latest version that all founders allow, and an id, before it serves.
+func TestNewClusterHasLatestRules(t *testing.T) {
+	const latest = fsm.LatestVersion
+	for name, tt := range map[string]struct {
+		third func(*Config) // node n3 dies after the bootstrap, before the election
+		want  fsm.Version
+	}{
+		"same release":  {func(*Config) {}, latest},
+		"lower version": {func(cfg *Config) { cfg.latestRules = latest - 1 }, latest - 1},
+		"held":          {func(cfg *Config) { cfg.HoldUpgrade = true }, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := startFounders(t, 3, NewDirectory(), func(cfg *Config) {
+				if cfg.ID == "n3" {
+					tt.third(cfg)
+				}
+			})
+			for c.nodes["n1"].raft.LastIndex() == 0 || c.nodes["n2"].raft.LastIndex() == 0 {
+				pass(time.Millisecond)
+			}
+			c.kill("n3")
+			if got := c.firstVersionServed(); got != tt.want {
+				t.Errorf("%s: the cluster serves at version %d, want %d", name, got, tt.want)
+			}
+			pass(3 * upgradeEvery)
+			c.rulesAre(tt.want)
+		})
+	}
+}
+
+// TestNewClusterOfStaticPeers: such peers announce no version, so the leader must ask each one.
+func TestNewClusterOfStaticPeers(t *testing.T) {
+	for _, tt := range []struct {
+		nodes int
+		dead  bool
+		want  fsm.Version
+	}{{1, false, fsm.LatestVersion}, {3, false, fsm.LatestVersion}, {3, true, 1}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := startFounders(t, tt.nodes, nil, nil)
+			if tt.dead {
+				c.kill("n3")
+			}
+			if got := c.firstVersionServed(); got != tt.want {
+				t.Errorf("%+v: the cluster serves at version %d", tt, got)
+			}
+		})
+	}
 }
 
 // TestRollingUpgrade: the rules change when the last server knows them and nobody holds them back,
