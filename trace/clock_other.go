@@ -2,11 +2,11 @@
 
 package trace
 
-import "time"
+import "github.com/leased-io/leased/internal/base/hostclock"
 
-// SystemClock returns a monotonic clock of this process. Nothing that is known here makes it
-// comparable with another process's, so its name is unique.
+// SystemClock returns a monotonic clock of this process, which counts suspends wherever a node's
+// clock does. Its name is unique, so it is not compared with another process's.
 func SystemClock() Clock {
-	start := time.Now()
-	return Clock{Name: processName(), Now: func() int64 { return 1 + int64(time.Since(start)) }}
+	host := hostclock.New()
+	return Clock{Name: processName(), Now: func() int64 { return 1 + int64(host.Now()) }}
 }

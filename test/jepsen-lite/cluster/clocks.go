@@ -43,6 +43,13 @@ func (w *wander) turn(now, ppm int64) {
 	w.base, w.at, w.ppm = w.readLocked(now), now, ppm
 }
 
+// set gives it another reading, as a reboot does.
+func (w *wander) set(now, reading int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.base, w.at = reading, now
+}
+
 // stop has it stand still, as in a suspend, or run again.
 func (w *wander) stop(now int64, stopped bool) {
 	w.mu.Lock()
@@ -89,21 +96,32 @@ func (s *sleeper) asleep() time.Duration {
 	return time.Duration(s.until.Load() - s.c.clock.Now())
 }
 
-// readByQueue reports whether the leader's queue is reading the clock. Such a reading stamps no
-// entry, and may be taken under a lock, where a sleep would stop virtual time.
-func readByQueue() bool {
+// pausable are the functions of package node that may sleep when they read the clock. Others may
+// hold a lock, where a sleep would stop virtual time.
+var pausable = []string{"(*epochClock).now", "startClock", "(*Node).startEpoch",
+	"(*Node).readClock", "(*calendarKeeper).correction", "timed.Apply.func1"}
+
+// mayPause reports whether a pausable function is reading the clock, and not for the leader's
+// queue, which holds its lock.
+func mayPause() bool {
 	var callers [8]uintptr
 	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers[:])])
-	for {
-		frame, more := frames.Next()
-		if found := strings.Contains(frame.Function, "internal/cluster/unreplicated."); found || !more {
-			return found
+	reader := ""
+	for more := true; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		if strings.Contains(frame.Function, "internal/cluster/unreplicated.") {
+			return false
+		}
+		if _, name, ok := strings.Cut(frame.Function, "/leased/node."); ok {
+			reader = cmp.Or(reader, name)
 		}
 	}
+	return slices.Contains(pausable, reader)
 }
 
 func (s *sleeper) nap() time.Duration {
-	if s.c.o.Sleep == 0 && s.due.Load() == 0 || readByQueue() {
+	if s.c.o.Sleep == 0 && s.due.Load() == 0 || !mayPause() {
 		return 0
 	}
 	if d := s.due.Swap(0); d > 0 {

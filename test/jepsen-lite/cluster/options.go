@@ -47,6 +47,9 @@ type Options struct {
 
 	// Calendar: nodes have wall clocks that are hours apart and step, see walls.
 	Calendar bool
+	// WrongWalls sets each host's wall clock hours off, anew at each boot. CountDowntime is the nodes'
+	// setting, which assumes correct wall clocks. A run has at most one of these three.
+	WrongWalls, CountDowntime bool
 
 	// NoSync makes disks lose their last writes at a power failure. The product does not promise to
 	// survive that, so a run must fail.
@@ -138,6 +141,7 @@ func DrawLong(seed uint64, length time.Duration) Options {
 		o.Loads = append(o.Loads, drawLoad(r, fmt.Sprintf("b%d", i)))
 	}
 	o.Members, o.Succession, o.Errands = r.IntN(2) == 0, r.IntN(3) == 0, seed%2 == 0
+	o.CountDowntime, o.WrongWalls = seed%3 == 1, seed%3 == 2
 	return withKinds(o)
 }
 

@@ -22,6 +22,8 @@ type platter struct {
 	// stalled blocks every write while it is closed; latency, in nanoseconds, delays each.
 	stalled gate
 	latency atomic.Int64
+	// rejectsClock fails the writes of the node's clock reading.
+	rejectsClock atomic.Bool
 
 	mu    sync.Mutex
 	loose []written // the oldest first, none older than writeBack but at the next write
@@ -121,6 +123,9 @@ func (p *platter) DeleteRange(from, to uint64) error {
 
 // Set stores a value.
 func (p *platter) Set(key, value []byte) error {
+	if p.rejectsClock.Load() && string(key) == "LeasedClock" {
+		return errors.New("cluster: the disk rejects the clock reading")
+	}
 	p.delay()
 	p.mu.Lock()
 	defer p.mu.Unlock()

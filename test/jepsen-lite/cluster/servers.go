@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 
 	"github.com/leased-io/leased/node"
 )
@@ -19,6 +21,8 @@ type server struct {
 	id      string
 	founder bool
 	nap     *sleeper
+	// boots counts the reboots of its host. wallError is how far its wall clock is ahead.
+	boots, wallError atomic.Int64
 
 	// The rest is guarded by the lock of nodes.
 	disk     *disk
@@ -46,10 +50,11 @@ func (c *nodes) recruit(founder bool) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	id := fmt.Sprintf("n%d", len(c.servers)+1)
-	c.servers = append(c.servers, &server{
-		id: id, founder: founder, voted: founder, disk: newDisk(c.o.NoSync),
-		nap: newSleeper(c, id, c.o.clockSeed(len(c.servers))),
-	})
+	seed := c.o.clockSeed(len(c.servers))
+	s := &server{id: id, founder: founder, voted: founder, disk: newDisk(c.o.NoSync),
+		nap: newSleeper(c, id, seed)}
+	s.wallError.Store(c.o.wallError(rand.New(rand.NewPCG(seed, 0xa11))))
+	c.servers = append(c.servers, s)
 	c.net.admit(id)
 	return id
 }

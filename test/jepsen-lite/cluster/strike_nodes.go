@@ -25,6 +25,9 @@ var ofNodes = []strike{
 	{"rate", false, (*storm).rate},
 	{"no majority", true, (*storm).cutMost},
 	{"blackout", true, (*storm).blackout},
+	{"crash all", true, (*storm).crashAll},
+	{"stale reading", true, (*storm).staleReading},
+	{"lagging voter", true, (*storm).laggingVoter},
 }
 
 // depose cuts off the leader, while it sleeps between a stamp and its append if that can be.
@@ -124,7 +127,8 @@ func (s *storm) stall(ctx context.Context, rng *hand) {
 // crash kills nodes, and starts them from their disks.
 func (s *storm) crash(ctx context.Context, rng *hand) { s.crashThem(ctx, s.few(rng), rng) }
 
-// losePower crashes nodes with their machines: what they have written and not synced is lost.
+// losePower crashes nodes with their machines: what they have written and not synced is lost,
+// and their clocks restart.
 func (s *storm) losePower(ctx context.Context, rng *hand) { s.darken(ctx, s.few(rng), rng) }
 
 // blackout has all lose power at once.
@@ -137,6 +141,9 @@ func (s *storm) darken(ctx context.Context, ids []string, rng *hand) {
 		s.c.kill(id)
 		s.failed(s.c.disk(id).store.losePower())
 	})
+	for _, id := range ids {
+		s.c.reboot(id, rng.Rand)
+	}
 	s.comeBack(ctx, ids, rng)
 }
 

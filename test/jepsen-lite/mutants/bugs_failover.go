@@ -36,7 +36,7 @@ var failoverMutants = []Mutant{
 		Edits: []Edit{
 			{"node.committer", Body, before("opened budget.Instant")},
 			{"node.committer", Import, "github.com/leased-io/leased/core/budget"},
-			{"node.committer.commit", "assign 7 of 12 > call", `func() (at budget.Instant) {
+			{"node.committer.commit", "assign 10 of 15 > call", `func() (at budget.Instant) {
 				at, c.opened = c.opened, clock.now() // the next batch opens now
 				return at
 			}()`},
@@ -45,7 +45,7 @@ var failoverMutants = []Mutant{
 	{
 		Name: "clock-not-resumed", Rule: "R2", By: Pure,
 		Means: "a new leader's clock starts at zero, so T stands still until the clock has caught up",
-		Edits: []Edit{{"test/jepsen-lite/sim.cluster.open", "assign 4 of 6 > call 1 of 3", nothing}},
+		Edits: []Edit{{"test/jepsen-lite/sim.cluster.open", "assign 4 of 6 > call 2 of 4", nothing}},
 	},
 	{
 		Name: "node-clock-not-resumed", Rule: "R2", By: Faults,
@@ -135,7 +135,7 @@ var failoverMutants = []Mutant{
 	{
 		Name: "decisions-lost-at-failover", Rule: "R8", By: Pure,
 		Means: "a new leader has forgotten what was decided, and executes a retry again",
-		Edits: []Edit{{"fsm.State.Apply", "call 3 of 10", before(`
+		Edits: []Edit{{"fsm.State.Apply", "call 3 of 11", before(`
 				for _, ss := range s.sessions {
 					ss.Seq, ss.Decided = 0, decision{}
 				}`)}},

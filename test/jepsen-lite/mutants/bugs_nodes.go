@@ -6,7 +6,7 @@ var nodeMutants = []Mutant{
 		Name: "node-stamp-cached", Rule: "R1", By: Cluster, Ablation: "W_abl_vii_stale",
 		Means: "a node stamps an entry with its clock reading from the entry before",
 		Edits: []Edit{
-			{"node.committer.commit", "assign 7 of 12 > call", "clock.cached()"},
+			{"node.committer.commit", "assign 10 of 15 > call", "clock.cached()"},
 			{"node.epochClock", "body", before("last budget.Instant")},
 			{"node.epochClock.now", Whole, after(`
 				func (c *epochClock) cached() budget.Instant {
@@ -32,7 +32,7 @@ var nodeMutants = []Mutant{
 		Means: "a leader that comes back goes on with the clock of its first epoch",
 		Edits: []Edit{
 			{"node.leadership", "body", before("first  *epochClock")},
-			{"node.leadership.begin", "if", before(`
+			{"node.leadership.begin", "if 1 of 2", before(`
 				if l.first == nil {
 					l.first = clock
 				}
@@ -45,19 +45,20 @@ var nodeMutants = []Mutant{
 		Means:    "until its epoch is open, a new leader stamps by the clock of its last epoch",
 		Edits: []Edit{
 			{"node.leadership", "body", before("kept   *epochClock")},
-			{"node.leadership.begin", "call 3 of 3", before("l.kept = clock")},
+			{"node.leadership.begin", "call 1 of 2", before("l.kept = clock")},
 			{"node.leadership.gained", "call 5 of 6", before(`
 				if l.kept != nil {
 					l.current.Store(&epochClock{epoch: term, base: l.kept.base,
-						start: l.kept.start, mono: l.mono})
+						start: l.kept.start, mono: l.kept.mono})
+					l.stamping.Store(l.current.Load())
 				}`)},
 		},
 	},
 	{
 		Name: "node-epoch-of-later", Rule: "R3", By: Cluster, Ablation: "C_abl_anyepoch_fast",
 		Means: "an entry names the epoch that is open when it is appended, not its stamp's",
-		Edits: []Edit{{"node.committer.commit", "assign 9 of 12", before(`
-				if again := c.leadership.current.Load(); again != nil {
+		Edits: []Edit{{"node.committer.commit", "assign 12 of 15", before(`
+				if again := c.leadership.stamping.Load(); again != nil {
 					entry.Epoch = again.epoch
 				}`)}},
 	},

@@ -27,8 +27,8 @@ var clockMutants = []Mutant{
 	},
 	{
 		Name: "clock-at-wall", Rule: "R2", By: Pure, Ablation: "W_abl_iii_wall",
-		Means: "a new leader's clock starts at its wall clock's value, so time without a leader counts",
-		Edits: []Edit{{"test/jepsen-lite/sim.cluster.open", "assign 4 of 6 > call 1 of 3",
+		Means: "a new leader's clock starts at its wall clock's value, which makes up for slow clocks",
+		Edits: []Edit{{"test/jepsen-lite/sim.cluster.open", "assign 4 of 6 > call 2 of 4",
 			"max($, c.w.now)"}},
 	},
 	{
@@ -248,8 +248,8 @@ var calendarMutants = []Mutant{
 	{
 		Name: "calendar-no-median", Rule: "R2", By: Calendar, Ablation: "K_abl_wall_ahead",
 		Means: "a leader corrects the calendar by its own wall clock alone",
-		Edits: []Edit{{"node.calendarKeeper.readClocks", "return 2 of 2 > call",
-			"$1([]time.Duration{0}, 1)"}},
+		Edits: []Edit{{"node.Node.readClocks", "return",
+			before("v.median = medianOf([]time.Duration{0}, 1)")}},
 	},
 	{
 		Name: "calendar-furthest-clock", Rule: "R2", By: Calendar, Ablation: "K_abl_wall_ahead",

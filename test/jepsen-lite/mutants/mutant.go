@@ -77,6 +77,7 @@ func All() []Mutant {
 		directClientMutants, directServerMutants, directTraceMutants, partsTraceMutants, periodMutants,
 		compactMutants, holdMutants, slotMutants, familyMutants, firstHitMutants, replayMutants,
 		overrideMutants, calendarMutants, extendedMutants, sharedMutants,
+		epochStartMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants, gossipMutants,
 		damageMutants, logStoreMutants, loadMutants, objectMutants, pacingMutants,
 		llmStreamMutants, webMutants, outageMutants, amountMutants, priceMutants,

@@ -20,8 +20,10 @@ type cluster struct {
 	ready  bool
 	epoch  uint64
 	epochs int64 // that were opened
-	tick   clock // of the leader: cluster time since its epoch opened
+	tick   clock // of the leader: cluster time
 	early  int64 // an older reading, for StampEarly
+	// stamped is the true instant at which the last committed stamp was appended.
+	stamped int64
 
 	spare []call // an empty slice to gather the next batch in
 
@@ -54,6 +56,7 @@ type proposal struct {
 	calls    []call
 	leader   int
 	term     uint64 // in which it was appended; 0: not yet
+	at       int64  // the true instant of that
 	resolved bool
 }
 
@@ -83,12 +86,21 @@ func (c *cluster) open(term uint64) {
 	s := c.replicas[c.leader].state
 	c.epoch, c.ready = s.Epoch(), true
 	c.epochs++
-	c.tick = clock{real: c.w.now, local: int64(s.T()), ppm: c.w.drift()}
+	c.tick = clock{real: c.ageCountsFrom(), local: int64(s.T()), ppm: c.w.drift()}
 	if c.w.o.Broken == ResumeAhead {
 		c.tick.local += int64(c.w.o.Limits[0].Per) / 2
 	}
 	c.early = c.tick.local
 	c.closeBatch()
+}
+
+// ageCountsFrom returns the true instant since which a new leader can prove that time has passed
+// (R2). In one term of three, every host has rebooted and it proves none.
+func (c *cluster) ageCountsFrom() int64 {
+	if c.term%3 == 1 {
+		return c.w.now
+	}
+	return c.stamped
 }
 
 // fail takes the leader away. What it had appended and not committed is lost, or survives and
@@ -108,6 +120,7 @@ func (c *cluster) fail() {
 		p.resolved = true
 		if i < survive {
 			c.w.count(LateSuffix)
+			c.stamped = p.at
 			c.commit(p.term, p.entry) // nobody is left to answer
 		} else {
 			c.w.count(LostSuffix)
@@ -169,7 +182,7 @@ func (c *cluster) append(p *proposal) {
 	if p.entry.Epoch != c.term {
 		c.w.count(Sleeper)
 	}
-	p.term = c.term
+	p.term, p.at = c.term, c.w.now
 	c.appended = append(c.appended, p)
 	c.w.after(c.w.hop(), (*settling)(p), 0)
 }
@@ -191,6 +204,7 @@ func (p *settling) run(int) {
 // settle commits the oldest appended proposal and answers its calls.
 func (c *cluster) settle(p *proposal) {
 	c.appended = append(c.appended[:0], c.appended[1:]...)
+	c.stamped = p.at
 	results := c.commit(p.term, p.entry)
 	c.release(p)
 	for i := range results {

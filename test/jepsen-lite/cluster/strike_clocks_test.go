@@ -1,0 +1,43 @@
+package cluster
+
+import (
+	"cmp"
+	"testing"
+	"time"
+)
+
+// TestClockFaults: the bound holds in true time across restarts and reboots, with clocks that drift
+// by 10 %. Wall clocks are hours off, unless the nodes count downtime by them.
+func TestClockFaults(t *testing.T) {
+	for name, c := range map[string]struct {
+		strike        string
+		countDowntime bool
+	}{
+		"restarts":       {strike: "crash all"},
+		"stale readings": {strike: "stale reading"},
+		"lagging voters": {strike: "lagging voter"},
+		"reboots":        {strike: "blackout"},
+		"downtime":       {strike: "blackout", countDowntime: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for s := *seed; s < *seed+uint64(cmp.Or(*runs, 1)); s++ {
+				o := Options{Seed: s, Nodes: 3, Holders: 2, DriftPPM: 100_000, Latency: time.Millisecond,
+					Loads:  []Load{{Budget: requests("b", 40, 5*time.Second), Cost: 1}},
+					Length: time.Minute, Silence: time.Second, Every: 3 * time.Second, Majority: true,
+					Strikes:       []string{c.strike},
+					CountDowntime: c.countDowntime, WrongWalls: !c.countDowntime}
+				out, judged := Judge(t, o, t.TempDir())
+				r := judged.Trace
+				if !judged.OK() {
+					t.Fatalf("seed %d: %+v", s, judged.verdicts())
+				}
+				if out.Faults[c.strike] == 0 || r.Epochs < 2 || out.Allowed == 0 ||
+					(r.DowntimeSteps > 0) != c.countDowntime {
+					t.Errorf("seed %d: faults %v, %d epochs, %d downtime steps, %d requests allowed", s,
+						out.Faults, r.Epochs, r.DowntimeSteps, out.Allowed)
+				}
+			}
+		})
+	}
+}
