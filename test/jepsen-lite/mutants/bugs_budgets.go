@@ -106,7 +106,7 @@ var budgetMutants = []Mutant{
 		Name: "created-in-window-zero", Rule: "Books", By: Pure,
 		Means: "a new limit starts in the first window of all",
 		Edits: []Edit{
-			{"fsm/internal/ledger.Ledger.createLimit", "assign 3 of 5 > element 9 of 10", drop},
+			{"fsm/internal/ledger.Ledger.createLimit", "assign 3 of 5 > element 9 of 11", drop},
 		},
 	},
 	{
