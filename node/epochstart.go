@@ -16,9 +16,10 @@ const (
 	// downtimeMargin is subtracted from the wall clocks' downtime. It covers usageClockTolerance, the
 	// error of reading another node's clock, and small differences between correct clocks.
 	downtimeMargin = time.Second
-	// clockAttempts bounds how often a leader that lacks a proof of its own asks the voters, until a
-	// majority has answered. After a power failure, they may not know each other's addresses yet.
-	clockAttempts = 5
+	// proofTimeout and majorityTimeout bound how long a leader whose own age is partial waits for a
+	// voter's complete age, and for the wall clocks of a majority. After an outage, the voters start
+	// at different times, and may not know each other's addresses yet.
+	proofTimeout, majorityTimeout = time.Second, 5 * time.Second
 	// prepareTimeout bounds how long a new leader prepares its epoch before it decides requests.
 	prepareTimeout = upgradeTimeout + enqueueTimeout
 )
@@ -40,9 +41,8 @@ func (n *Node) startEpoch(ctx context.Context, opened fsm.Applied) (*epochClock,
 
 	var voters voterClocks
 	if opened.T > 0 && unproven.Abs() > 2*usageClockTolerance || calendarLags {
-		voters = n.readClocksOfMajority(ctx, opened.Epoch, partial)
-		age, _ = n.logAge.age(opened.Epoch)
-		age = max(age, voters.age(n.cfg.Clock()))
+		voters = n.awaitClocks(ctx, opened.Epoch)
+		age, partial = n.ageWith(voters, opened.Epoch)
 	}
 	start := max(opened.T.Add(age), n.cfg.Isolation.epochStart(opened.T))
 	if loggedWall.IsZero() {
@@ -63,12 +63,24 @@ func (n *Node) startEpoch(ctx context.Context, opened fsm.Applied) (*epochClock,
 	return startClock(opened.Epoch, start, n.cfg.Clock), voters
 }
 
-// readClocksOfMajority reads the voters' clocks. With retry, it tries again until a majority has
-// answered.
-func (n *Node) readClocksOfMajority(ctx context.Context, epoch uint64, retry bool) voterClocks {
-	for attempt := 1; ; attempt++ {
+// ageWith returns the greatest age that this node or a voter proves, and whether all are partial.
+// A voter that has only just caught up has a complete age, but that says nothing about an outage.
+func (n *Node) ageWith(voters voterClocks, epoch uint64) (age time.Duration, partial bool) {
+	age, partial = n.logAge.age(epoch)
+	now := n.cfg.Clock()
+	return max(age, voters.any.at(now)), partial && voters.complete.at(now) <= age
+}
+
+// awaitClocks reads the voters' clocks, and repeats that while a voter may still prove more time.
+func (n *Node) awaitClocks(ctx context.Context, epoch uint64) voterClocks {
+	for began := n.cfg.Clock(); ; {
 		voters := n.readClocks(ctx, epoch)
-		if voters.knowsHigh || !retry || attempt == clockAttempts {
+		_, partial := n.ageWith(voters, epoch)
+		switch waited := n.cfg.Clock() - began; {
+		case !partial, voters.knowsHigh && (voters.ages == voters.count-1 || waited >= proofTimeout):
+			return voters
+		case waited >= majorityTimeout:
+			n.log.Warn("too few voters reported their clocks, so limits may reset late")
 			return voters
 		}
 		select {
@@ -79,7 +91,8 @@ func (n *Node) readClocksOfMajority(ctx context.Context, epoch uint64, retry boo
 	}
 }
 
-// prepareEpoch commits what must precede the epoch's first decision. Nobody else can propose yet.
+// prepareEpoch commits what must precede the epoch's first decision. The node rejects other
+// proposals until it returns.
 func (n *Node) prepareEpoch(ctx context.Context, voters voterClocks) {
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()

@@ -144,7 +144,8 @@ func TestEpochCountsDowntimeOnRequest(t *testing.T) {
 	}
 }
 
-// A monotonic clock that proves the downtime takes precedence over a wrong wall clock.
+// A monotonic clock that proves the downtime takes precedence over wrong wall clocks, also if it is
+// a follower's.
 func TestRestartIgnoresTheWallClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := startHosts(t, 1, true)
@@ -154,6 +155,35 @@ func TestRestartIgnoresTheWallClock(t *testing.T) {
 		if got, want := h.warnings(), "forward by 3 days"; !strings.Contains(got, want) {
 			t.Errorf("got warnings %q, want %q", got, want)
 		}
+	})
+	synctest.Test(t, func(t *testing.T) {
+		h := startHosts(t, 3, true)
+		for range 3 {
+			h.WaitConverged()
+			h.Close()
+			h.wallOff.Add(int64(day))
+			sleep(time.Minute)
+			h.Reboot("n1")
+			h.Reboot("n2")
+			for _, id := range []string{"n1", "n2", "n3"} {
+				h.Start(id)
+			}
+			h.wantLost(0, exact)
+		}
+	})
+}
+
+// Nodes are shut down one after another, so the first ones catch up after the outage.
+func TestDowntimeCountsAlthoughAVoterCatchesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := startHosts(t, 3, true)
+		first := h.Follower()
+		h.Stop(first)
+		sleep(time.Minute)
+		h.Reboot(first)
+		h.outage(night, h.Running()...)
+		h.Start(first)
+		h.wantLost(0, 2*time.Second)
 	})
 }
 

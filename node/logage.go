@@ -18,58 +18,61 @@ import (
 )
 
 const (
-	// clockFile is the file in a data directory that holds the receipt. It is never synced: a receipt
-	// is of no use after the host has lost power.
+	// clockFile is the file in a data directory that holds the clockCheckpoint. It is never synced,
+	// because a checkpoint is of no use after the host has lost power.
 	clockFile = "clock"
-	// clockKey is the receipt's key in Stores.Stable, for a node without a data directory.
+	// clockKey is the checkpoint's key in Stores.Stable, for a node without a data directory.
 	clockKey = "LeasedClock"
 )
 
-// receipt states that every stamp in the log that ends with the entry Index of Term was read before
-// the monotonic clock showed At. The statement stays true whatever happens to the log, so a receipt
-// that is outdated or was copied cannot prove too much.
-type receipt struct {
+// clockCheckpoint states that every stamp in the log that ends with the entry Index of Term was
+// read before the monotonic clock showed At. The statement stays true whatever happens to the log,
+// so a checkpoint that is outdated or was copied cannot prove too much.
+type clockCheckpoint struct {
 	Index, Term uint64
 	ClockID     [sha256.Size]byte // the hash of Config.ClockID
 	At          time.Duration
-	// Partial is set if At is only when a process found the log, as after a reboot.
+	// Partial is set if At is only the start of a process, as after a reboot.
 	Partial bool
 }
 
-// encode returns the receipt and its checksum.
-func (r receipt) encode() []byte {
+// encode returns the checkpoint and its checksum.
+func (r clockCheckpoint) encode() []byte {
 	b, _ := binary.Append(nil, binary.BigEndian, r) // all fields have a fixed size
 	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
 }
 
-// decodeReceipt reports false unless b is the result of encode.
-func decodeReceipt(b []byte) (r receipt, ok bool) {
+// decodeCheckpoint reports false unless b is the result of encode.
+func decodeCheckpoint(b []byte) (r clockCheckpoint, ok bool) {
 	_, err := binary.Decode(b, binary.BigEndian, &r)
 	return r, err == nil && bytes.Equal(b, r.encode())
 }
+
+// covers reports whether the checkpoint applies to a log with a given last entry.
+func (r clockCheckpoint) covers(index, term uint64) bool { return r.Term == term && r.Index >= index }
 
 // logAge proves, on the monotonic clock, how old the stamps in this node's log are at least. A new
 // leader adds that age to the log's cluster time (R2).
 type logAge struct {
 	mono func() time.Duration
-	// save stores a receipt. A failed write only loses time at the next start.
+	// save stores a checkpoint. A failed write only loses time at the next start.
 	save func([]byte)
 
-	writing chan struct{} // held while a receipt is replaced and saved. Size 1
+	writing chan struct{} // held while a checkpoint is replaced and saved. Size 1
 
 	mu   sync.Mutex
-	last receipt
+	last clockCheckpoint
 }
 
-// newLogAge continues from a stored receipt if that is from the same clock, and covers the log's
+// newLogAge continues from a stored checkpoint if that is from the same clock, and covers the log's
 // last entry. Otherwise the age starts at zero.
 func newLogAge(cfg Config, stored []byte, index, term uint64, save func([]byte)) *logAge {
-	now := receipt{Index: index, Term: term, ClockID: sha256.Sum256([]byte(cfg.ClockID)),
+	now := clockCheckpoint{Index: index, Term: term, ClockID: sha256.Sum256([]byte(cfg.ClockID)),
 		At: cfg.Clock(), Partial: true}
 	a := &logAge{mono: cfg.Clock, save: save, writing: make(chan struct{}, 1), last: now}
-	r, ok := decodeReceipt(stored)
+	r, ok := decodeCheckpoint(stored)
 	sameClock := ok && cfg.ClockID != "" && r.ClockID == now.ClockID && r.At <= now.At
-	if sameClock && r.Term == term && r.Index >= index {
+	if sameClock && r.covers(index, term) {
 		a.last = r
 	}
 	save(a.last.encode())
@@ -92,7 +95,7 @@ func (a *logAge) receive(index, term uint64, stamped bool) {
 }
 
 // age returns the age of the stamps that precede an epoch, and whether it is only the time since a
-// process found the log. The age is 0 unless this node has all of those stamps, which it does once
+// process started. The age is 0 unless this node has all of those stamps, which it does once
 // it has an entry of the epoch's term.
 func (a *logAge) age(epoch uint64) (age time.Duration, partial bool) {
 	a.mu.Lock()
@@ -109,7 +112,7 @@ func (d *dataDir) trackLogAge(cfg Config) (*logAge, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the last log entry: %w", err)
 	}
-	stored, save, err := d.openReceipt(cfg)
+	stored, save, err := d.openCheckpoint(cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -118,8 +121,8 @@ func (d *dataDir) trackLogAge(cfg Config) (*logAge, error) {
 	return age, nil
 }
 
-// openReceipt returns the stored receipt, if there is one, and a function that replaces it.
-func (d *dataDir) openReceipt(cfg Config) (stored []byte, save func([]byte), err error) {
+// openCheckpoint returns the stored checkpoint, if there is one, and a function that replaces it.
+func (d *dataDir) openCheckpoint(cfg Config) (stored []byte, save func([]byte), err error) {
 	switch {
 	case cfg.ClockID == "":
 		return nil, func([]byte) {}, nil
@@ -134,9 +137,20 @@ func (d *dataDir) openReceipt(cfg Config) (stored []byte, save func([]byte), err
 	}
 	closeStores := d.close
 	d.close = func() error { return errors.Join(closeStores(), f.Close()) }
-	stored = receipt{}.encode()
+	stored = clockCheckpoint{}.encode()
 	n, _ := f.ReadAt(stored, 0) // a short read fails the checksum
 	return stored[:n], func(b []byte) { _, _ = f.WriteAt(b, 0) }, nil
+}
+
+// extendCheckpoint keeps a directory's checkpoint valid after entries without new stamps have
+// extended the log from one index to another, in the same term. A failure only loses time.
+func extendCheckpoint(dir string, from, to, term uint64) {
+	path := filepath.Join(dir, clockFile)
+	stored, _ := os.ReadFile(path)
+	if r, ok := decodeCheckpoint(stored); ok && r.covers(from, term) {
+		r.Index = to
+		_ = os.WriteFile(path, r.encode(), 0o600)
+	}
 }
 
 // lastEntryOf returns the index and term of the latest entry in the log or the newest snapshot.

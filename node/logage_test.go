@@ -10,7 +10,7 @@ import (
 	"github.com/leased-io/leased/node/internal/raftio"
 )
 
-func TestStoredReceiptProvesOnlyItsOwnLog(t *testing.T) {
+func TestClockCheckpointProvesOnlyItsOwnLog(t *testing.T) {
 	now := time.Hour
 	cfg := Config{ClockID: "boot 1", Clock: func() time.Duration { return now }}
 	var stored []byte

@@ -215,6 +215,7 @@ func (r *recovery) steps(stores *raftio.Stores) []func() error {
 			if err := writeDurably(path(recoveredAtFile), now); err != nil {
 				return err
 			}
+			extendCheckpoint(r.dir, r.result.LastIndex, r.end.Index, r.end.Term)
 			return stores.WriteSnapshot(r.state, r.end)
 		},
 		stores.DeleteLog,

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -248,6 +249,33 @@ func testRecoverFromLiveCopy(t *testing.T, store string) {
 		c.start("n1")
 		if got := used(t, c.leader("")); got != 30 {
 			t.Errorf("used: got %d, want 30", got)
+		}
+	})
+}
+
+func TestRecoveryKeepsTheAgeOfTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dir := startOnDisks(t, LogStoreWAL)
+		for _, id := range []string{"n1", "n2", "n3"} {
+			c.kill(id)
+		}
+		before := mustRecover(t, dir("n1"))
+		cfg := Config{DataDir: dir("n1")}.withClocks()
+		if cfg.ClockID == "" { // no age survives a restart on this system
+			return
+		}
+		pass(time.Hour)
+		d, err := openDataDir(cfg, hclog.NewNullLogger())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer d.close()
+		a, err := d.trackLogAge(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if age, partial := a.age(before.LastTerm); partial || age < 50*time.Minute {
+			t.Errorf("got the age %s, partial %t, want about an hour", age, partial)
 		}
 	})
 }

@@ -177,9 +177,9 @@ func (n *Node) startRaft(context.Context) (err error) {
 		Tracing:     n.cfg.Tracing,
 
 		QueryOverview: n.overview,
-		LogAge: func(epoch uint64) time.Duration {
-			age, _ := n.logAge.age(epoch)
-			return age
+		LogAge: func(epoch uint64) (log transport.LogAge) {
+			log.Age, log.Partial = n.logAge.age(epoch)
+			return log
 		},
 	})
 	if err != nil {

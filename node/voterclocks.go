@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leased-io/leased/transport"
 )
 
 const (
@@ -18,7 +20,7 @@ const (
 	maxApart = 100 * 365 * 24 * time.Hour
 )
 
-// voterClocks is one reading of the clocks of all voters. The zero value knows nothing.
+// voterClocks is one reading of the clocks of all voters. The zero value has no reading.
 type voterClocks struct {
 	// median is that of the wall clocks, each as the time that it is ahead of this node's.
 	median
@@ -26,16 +28,35 @@ type voterClocks struct {
 	// wall and mono are this node's clocks before it asked.
 	wall time.Time
 	mono time.Duration
-	// logAge is the greatest age that a voter has proved, when this node's clock showed logAgeAt.
-	logAge, logAgeAt time.Duration
+	// any is the greatest age of the log that another voter has reported, and complete the greatest
+	// that is not partial. ages counts those voters.
+	any, complete reportedAge
+	ages          int
 }
 
-// age returns a lower bound of the age of the log's stamps, when this node's clock shows mono.
-func (v voterClocks) age(mono time.Duration) time.Duration {
-	if v.logAge <= 0 {
+// reportedAge is an age of the log, and this node's clock when it learned that age.
+type reportedAge struct{ age, received time.Duration }
+
+// at returns the age when this node's clock shows mono, or 0 if none was reported.
+func (r reportedAge) at(mono time.Duration) time.Duration {
+	if r.age == 0 {
 		return 0
 	}
-	return v.logAge + mono - v.logAgeAt
+	return r.age + mono - r.received
+}
+
+// addAge takes a voter's answer, which arrived when this node's clock showed mono.
+func (v *voterClocks) addAge(log transport.LogAge, mono time.Duration) {
+	if log.Age <= 0 {
+		return
+	}
+	v.ages++
+	if log.Age > v.any.at(mono) {
+		v.any = reportedAge{log.Age, mono}
+	}
+	if !log.Partial && log.Age > v.complete.at(mono) {
+		v.complete = reportedAge{log.Age, mono}
+	}
 }
 
 // earliestWall returns the lower bound of the median wall time, when this node's clock shows mono.
@@ -68,9 +89,7 @@ func (n *Node) readClocks(ctx context.Context, epoch uint64) voterClocks {
 			if err == nil {
 				known = append(known, ahead)
 			}
-			if now := n.cfg.Clock(); age > v.age(now) {
-				v.logAge, v.logAgeAt = age, now
-			}
+			v.addAge(age, n.cfg.Clock())
 		})
 	}
 	reading.Wait()
@@ -82,18 +101,18 @@ func (n *Node) readClocks(ctx context.Context, epoch uint64) voterClocks {
 // proved. The age is valid even with an error.
 func (n *Node) readClock(
 	ctx context.Context, id string, epoch uint64,
-) (ahead, age time.Duration, err error) {
+) (ahead time.Duration, age transport.LogAge, err error) {
 	if id == n.id {
-		return 0, 0, nil
+		return 0, age, nil
 	}
 	api := n.members.apiOf(id)
 	if api == "" {
-		return 0, 0, errors.New("its API address is not known")
+		return 0, age, errors.New("its API address is not known")
 	}
 	sent, before := n.cfg.Clock(), n.cfg.Wall().Round(0)
 	theirs, age, err := n.server.ReadClockAndLogAge(ctx, api, epoch)
 	if err != nil {
-		return 0, 0, err
+		return 0, age, err
 	}
 	took := n.cfg.Clock() - sent
 	if took > clockTimeout {

@@ -22,7 +22,7 @@ type clusterServer struct {
 	leasedv1.UnimplementedClusterServer
 	*Server
 	overview overviewFunc
-	logAge   func(epoch uint64) time.Duration
+	logAge   func(epoch uint64) LogAge
 }
 
 var _ leasedv1.ClusterServer = (*clusterServer)(nil)

@@ -97,6 +97,13 @@ func closeConns(conns map[string]*grpc.ClientConn) {
 
 // The leader asks the other servers of the cluster a few questions over their API.
 
+// LogAge is what a node's monotonic clock proves about the time since the last entry was stamped.
+type LogAge struct {
+	Age time.Duration // a lower bound; 0 if the node lacks the entry
+	// Partial is set if Age is only the time since the node started, as after a reboot.
+	Partial bool
+}
+
 // ReadClock tells this node's clocks. Only the leader asks: the wall clock for calendar time, and
 // the other one for its rate.
 func (s *clusterServer) ReadClock(
@@ -108,7 +115,8 @@ func (s *clusterServer) ReadClock(
 	}
 	if cluster, _ := s.cluster.ClusterIDs(); req.GetEpoch() != 0 && req.GetCluster() == cluster &&
 		s.logAge != nil {
-		clocks.LogAgeNanos = int64(s.logAge(req.GetEpoch()))
+		log := s.logAge(req.GetEpoch())
+		clocks.LogAgeNanos, clocks.LogAgePartial = int64(log.Age), log.Partial
 	}
 	return clocks, nil
 }
@@ -123,10 +131,11 @@ func (s *Server) ReadClock(ctx context.Context, address string) (time.Time, erro
 // server's release does not tell.
 func (s *Server) ReadClockAndLogAge(
 	ctx context.Context, address string, epoch uint64,
-) (wall time.Time, age time.Duration, err error) {
+) (wall time.Time, log LogAge, err error) {
 	cluster, _ := s.cluster.ClusterIDs()
 	resp, err := s.readClocks(ctx, address, &leasedv1.ReadClockRequest{Epoch: epoch, Cluster: cluster})
-	return time.Unix(0, resp.GetWallNanos()), time.Duration(resp.GetLogAgeNanos()), err
+	log = LogAge{Age: time.Duration(resp.GetLogAgeNanos()), Partial: resp.GetLogAgePartial()}
+	return time.Unix(0, resp.GetWallNanos()), log, err
 }
 
 // ReadMono asks the server at an API address for the clock that it measures elapsed time with. It

@@ -71,9 +71,9 @@ type Config struct {
 	Overview func(by access.Grants, find string) ([]byte, error)
 	// QueryOverview takes the place of Overview if it is set. It also gets the call's context.
 	QueryOverview func(context.Context, OverviewQuery) ([]byte, error)
-	// LogAge returns a lower bound of the time since the last entry before an epoch was stamped, for
-	// the leader of that epoch. Nil: the node proves nothing.
-	LogAge func(epoch uint64) time.Duration
+	// LogAge returns the age of the entries before an epoch, for the leader of that epoch. Nil: the
+	// node reports none.
+	LogAge func(epoch uint64) LogAge
 	// Fingerprint returns a value that replicas share if they agree up to a log index, or "" if the
 	// node has none for it. Any caller may read it. Nil: the node never has one.
 	Fingerprint func(index uint64) string

@@ -6193,7 +6193,9 @@ type ReadClockResponse struct {
 	MonoNanos int64 `protobuf:"varint,2,opt,name=mono_nanos,json=monoNanos,proto3" json:"mono_nanos,omitempty"`
 	// A lower bound of the time since the last log entry before `epoch` was stamped. It is 0 if the
 	// node belongs to another cluster, or has no entry of that epoch.
-	LogAgeNanos   int64 `protobuf:"varint,3,opt,name=log_age_nanos,json=logAgeNanos,proto3" json:"log_age_nanos,omitempty"`
+	LogAgeNanos int64 `protobuf:"varint,3,opt,name=log_age_nanos,json=logAgeNanos,proto3" json:"log_age_nanos,omitempty"`
+	// Whether that is only the time since the node started, as after a reboot.
+	LogAgePartial bool `protobuf:"varint,4,opt,name=log_age_partial,json=logAgePartial,proto3" json:"log_age_partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6247,6 +6249,13 @@ func (x *ReadClockResponse) GetLogAgeNanos() int64 {
 		return x.LogAgeNanos
 	}
 	return 0
+}
+
+func (x *ReadClockResponse) GetLogAgePartial() bool {
+	if x != nil {
+		return x.LogAgePartial
+	}
+	return false
 }
 
 // OverviewRequest filters the overview.
@@ -7794,13 +7803,14 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x10ReadClockRequest\x12\x1b\n" +
 	"\tonly_mono\x18\x01 \x01(\bR\bonlyMono\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
-	"\acluster\x18\x03 \x01(\tR\acluster\"u\n" +
+	"\acluster\x18\x03 \x01(\tR\acluster\"\x9d\x01\n" +
 	"\x11ReadClockResponse\x12\x1d\n" +
 	"\n" +
 	"wall_nanos\x18\x01 \x01(\x03R\twallNanos\x12\x1d\n" +
 	"\n" +
 	"mono_nanos\x18\x02 \x01(\x03R\tmonoNanos\x12\"\n" +
-	"\rlog_age_nanos\x18\x03 \x01(\x03R\vlogAgeNanos\"%\n" +
+	"\rlog_age_nanos\x18\x03 \x01(\x03R\vlogAgeNanos\x12&\n" +
+	"\x0flog_age_partial\x18\x04 \x01(\bR\rlogAgePartial\"%\n" +
 	"\x0fOverviewRequest\x12\x12\n" +
 	"\x04find\x18\x01 \x01(\tR\x04find\"&\n" +
 	"\x10OverviewResponse\x12\x12\n" +
