@@ -40,7 +40,7 @@ var agentRows = []Row{
 			"internal/ops/keylookup internal/ops/plan"},
 	{Package: "internal/agent/localagent",
 		Purpose: "starts, finds and stops a user's [local agent](../integrations/agent.md)",
-		Imports: "core/budget fsm node"},
+		Imports: "fsm node"},
 	{Package: "internal/agent",
 		Purpose: "the [agent](../integrations/agent.md): serves the front ends, with TLS, health " +
 			"checks and metrics",

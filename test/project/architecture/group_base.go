@@ -9,6 +9,8 @@ var baseRows = []Row{
 		Purpose: "rejects the HTTP requests of web pages: cross-origin ones and DNS rebinding"},
 	{Package: "internal/base/filelock",
 		Purpose: "advisory locks that mark files as being written"},
+	{Package: "internal/base/hostclock",
+		Purpose: "the host's monotonic clock, which is comparable between the processes of one boot"},
 	{Package: "internal/base/look",
 		Purpose: "the shared style of the HTML pages"},
 	{Package: "internal/base/memnet",

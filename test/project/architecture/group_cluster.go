@@ -136,6 +136,7 @@ var clusterRows = []Row{
 	{Package: "node",
 		Purpose: "one cluster member: Raft, gossip, cluster clock and group commit",
 		Imports: "budget/zones core/access core/budget fsm internal/base/browserguard " +
+			"internal/base/hostclock " +
 			"internal/cluster/autonomy internal/cluster/certs internal/cluster/direct " +
 			"internal/cluster/overview internal/cluster/spend lease node/internal/gossipio " +
 			"node/internal/metrics node/internal/page node/internal/raftio node/internal/search " +
