@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/leased-io/leased/budget/zones"
@@ -21,6 +22,12 @@ const (
 	// calendarTolerance is how far off calendar time may be before it is corrected. A smaller error is
 	// not worth it: every lease is cut short once a leap is announced.
 	calendarTolerance = 250 * time.Millisecond
+	// minRewind is how far calendar time must be ahead to be rewound. A slow-down takes twice as long
+	// as it corrects.
+	minRewind = 10 * time.Minute
+	// rewindDelay is how long it must have been so far ahead. Wall clocks are often far behind after a
+	// boot, until they are synchronized.
+	rewindDelay = 5 * time.Minute
 )
 
 // calendarKeeper has calendar time follow the wall clocks, while this node leads. Safety does not
@@ -29,6 +36,10 @@ const (
 type calendarKeeper struct {
 	n   *Node
 	log *slog.Logger
+
+	mu sync.Mutex
+	// rewindAt is when a rewind is due, on Config.Clock, or 0 if calendar time is not far ahead.
+	rewindAt time.Duration
 }
 
 // run keeps the calendar until ctx ends.
@@ -42,7 +53,7 @@ func (k *calendarKeeper) run(ctx context.Context) {
 		case <-tick.C:
 		}
 		if !k.isNeeded() {
-			k.n.wallWatch.noteCalendar(0)
+			k.noteLead(0)
 			continue
 		}
 		if err := k.correct(ctx); err != nil {
@@ -60,6 +71,11 @@ func (k *calendarKeeper) isNeeded() bool { return k.n.IsLeader() && k.isSet() }
 func (k *calendarKeeper) isSet() (set bool) {
 	k.n.fsm.View(func(s *fsm.State) { set = s.CalendarAt(0).Set })
 	return set
+}
+
+func (k *calendarKeeper) hasAnnouncedLeap() (announced bool) {
+	k.n.fsm.View(func(s *fsm.State) { announced = s.NextLeap() != 0 })
+	return announced
 }
 
 // read returns the calendar as it is now, and this node's wall clock. It reports false if this node
@@ -91,20 +107,24 @@ func (k *calendarKeeper) correct(ctx context.Context) error {
 }
 
 // correctBy proposes a correction, if one is due.
+// It tries twice, because the first entry may apply an announced leap, which outdates its command.
 func (k *calendarKeeper) correctBy(ctx context.Context, clocks voterClocks) error {
-	cmd, err := k.correction(ctx, clocks)
-	if cmd == nil {
-		return err
+	for attempt := 1; ; attempt++ {
+		cmd, err := k.correction(ctx, clocks)
+		if cmd == nil {
+			return err
+		}
+		res, err := k.n.committer.propose(ctx, fsm.Command{Calendar: cmd})
+		switch {
+		case err != nil:
+			return err
+		case res.Code == fsm.CodeDone:
+			k.log.Info("calendar corrected", "leap", cmd.Leap, "slow", cmd.Slow, "rewind", cmd.Rewind)
+			return nil
+		case attempt == 2:
+			return fmt.Errorf("%s: %s", res.Code, res.Detail)
+		}
 	}
-	res, err := k.n.committer.propose(ctx, fsm.Command{Calendar: cmd})
-	if err != nil {
-		return err
-	}
-	if res.Code != fsm.CodeDone {
-		return fmt.Errorf("%s: %s", res.Code, res.Detail)
-	}
-	k.log.Info("calendar corrected", "leap", cmd.Leap, "slow", cmd.Slow)
-	return nil
 }
 
 // correction returns the correction that is due, or nil. The command names the revision of the
@@ -113,7 +133,9 @@ func (k *calendarKeeper) correction(
 	ctx context.Context, clocks voterClocks,
 ) (*fsm.SetCalendar, error) {
 	wall, now, ok := k.read(ctx)
-	if !ok || now.LeapIn > 0 || clocks.count == 0 {
+	// Before the cluster version of rewinds, an announced leap cannot be replaced either.
+	_, legacy := k.n.fsm.TooEarly(fsm.Command{Calendar: &fsm.SetCalendar{Rewind: 1}})
+	if !ok || now.LeapIn > 0 && legacy || clocks.count == 0 {
 		return nil, nil
 	}
 	// The other clocks were read relative to this one, so its step would count as one of all clocks.
@@ -125,20 +147,47 @@ func (k *calendarKeeper) correction(
 		return nil, errors.New("too few voters reported their wall clocks")
 	}
 	ahead := now.Time.Sub(budget.CalendarOf(wall))
-	if now.Set {
-		k.n.wallWatch.noteCalendar(-clocks.correction(ahead))
+	lead := -clocks.correction(ahead)
+	if now.Set && k.noteLead(lead) && !legacy && now.LeapBy >= 0 &&
+		now.Time.Add(-lead) >= budget.MinCalendar {
+		return &fsm.SetCalendar{Revision: now.Revision, Rewind: lead}, nil
 	}
-	by := clocks.correction(ahead - now.Owed) // now.Owed is slowed down without another command
+	return leapOrSlowDown(now, ahead, clocks.median), nil
+}
+
+// leapOrSlowDown returns the command that corrects a calendar which is ahead of this node's wall
+// clock by a duration, or nil if the pending correction suffices.
+func leapOrSlowDown(now fsm.CalendarStatus, ahead time.Duration, clocks median) *fsm.SetCalendar {
+	pending := now.LeapBy - now.Owed
+	by := clocks.correction(ahead + pending)
 	if by == 0 {
-		return nil, nil
+		return nil
 	}
-	cmd := &fsm.SetCalendar{Revision: now.Revision}
-	if by -= now.Owed; by > 0 {
-		cmd.Leap = by
-	} else if cmd.Slow = min(-by, budget.MaxPer); cmd.Slow == 0 {
-		return nil, nil // a leap by nothing
+	by += pending // a command replaces the pending correction
+	switch {
+	case by > 0:
+		return &fsm.SetCalendar{Revision: now.Revision, Leap: by}
+	case now.LeapBy.Abs() > time.Nanosecond: // the smallest leap cancels a wrong leap or rewind
+		return &fsm.SetCalendar{Revision: now.Revision, Leap: time.Nanosecond}
+	case by == 0 || now.LeapIn > 0:
+		return nil
 	}
-	return cmd, nil
+	return &fsm.SetCalendar{Revision: now.Revision, Slow: min(-by, budget.MaxPer)}
+}
+
+// noteLead records how far calendar time is ahead of the voters' wall clocks, and reports whether a
+// rewind is due.
+func (k *calendarKeeper) noteLead(lead time.Duration) (rewind bool) {
+	k.n.wallWatch.noteCalendar(lead)
+	now := k.n.cfg.Clock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if lead < minRewind {
+		k.rewindAt = 0
+	} else if k.rewindAt == 0 {
+		k.rewindAt = now + rewindDelay
+	}
+	return k.rewindAt != 0 && k.rewindAt <= now
 }
 
 // leapAfterStep returns the leap that is due after this node's wall clock has stepped forward, or

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/lease"
 )
 
 func TestMedianOf(t *testing.T) {
@@ -135,8 +136,8 @@ func TestCalendarIgnoresAStepDuringARound(t *testing.T) {
 	})
 }
 
-// TestCalendarLeapsADay: a cluster that was down for a day, as far as its clocks tell, leaps once,
-// a minute later.
+// TestCalendarLeapsADay: a cluster that was down for a day, as far as its clocks tell, leaps at
+// once if no lease is outstanding.
 func TestCalendarLeapsADay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const day = 24 * time.Hour
@@ -148,12 +149,6 @@ func TestCalendarLeapsADay(t *testing.T) {
 			w.set(id, day)
 		}
 		time.Sleep(2 * calendarEvery) //nolint:forbidigo // virtual time: a synctest bubble
-		_, now, _ := leader.calendar.read(context.Background())
-		if now.LeapIn <= 0 || now.LeapIn > budget.MaxAlignedLease ||
-			(now.LeapBy-day).Abs() > time.Second {
-			t.Errorf("announced: %+v", now)
-		}
-		time.Sleep(budget.MaxAlignedLease) //nolint:forbidigo // virtual time: a synctest bubble
 		if off := shows(leader, day); off.Abs() > 2*calendarTolerance {
 			t.Errorf("the calendar is off by %s", off)
 		}
@@ -223,6 +218,93 @@ func TestLeapPrecedesTheFirstDecision(t *testing.T) {
 					t.Errorf("the calendar is off by %s", off)
 				}
 			})
+		})
+	}
+}
+
+// dailyQuota is a single node with the budget daily, whose wall clock a test can set.
+type dailyQuota struct {
+	*testing.T
+	clocks *wallClocks
+	node   *Node
+}
+
+func startDailyQuota(t *testing.T) *dailyQuota {
+	q := &dailyQuota{T: t, clocks: &wallClocks{off: map[string]time.Duration{}}}
+	q.node = startVirtual(t, 1, q.clocks.tune).leader("")
+	q.setClock(0, 0)
+	propose(t, q.node, daily())
+	return q
+}
+
+// in2026 makes the bubble's clock, which starts in 2000, show a morning in 2026.
+const in2026 = (26*365*24 + 6) * time.Hour
+
+// setClock sets the wall clock's error, and waits.
+func (q *dailyQuota) setClock(off, wait time.Duration) {
+	q.clocks.set(q.node.ID(), in2026+off)
+	time.Sleep(wait) //nolint:forbidigo // virtual time: a synctest bubble
+}
+
+// take asks for the whole quota in a new session, which it leaves open.
+func (q *dailyQuota) take() fsm.Result {
+	s := propose(q.T, q.node, fsm.Command{OpenSession: &fsm.OpenSession{Budget: "daily"}})
+	return propose(q.T, q.node, fsm.Command{Acquire: &lease.Request{Session: s.Session, Seq: 1,
+		Revision: s.Revision, Asks: []lease.Ask{{Need: 10, Want: 10}}}})
+}
+
+func (q *dailyQuota) wantRight() {
+	q.Helper()
+	if off := shows(q.node, in2026); off.Abs() > 2*calendarTolerance {
+		q.Errorf("the calendar is off by %s", off)
+	}
+}
+
+// A clock that had been 30 days ahead left the calendar at half speed for 60 days.
+func TestCalendarIsRewoundAfterAClockWasFarAhead(t *testing.T) {
+	for _, days := range []time.Duration{30, 3650} {
+		synctest.Test(t, func(t *testing.T) {
+			q := startDailyQuota(t)
+			q.setClock(days*24*time.Hour, time.Minute)
+			q.take()
+			q.setClock(0, rewindDelay-time.Minute)
+			if lead := shows(q.node, in2026); lead < minRewind {
+				t.Errorf("the calendar is only %s ahead before the delay has passed", lead)
+			}
+			q.setClock(0, 2*time.Minute)
+			q.wantRight()
+			if d := q.take().Denial; d == nil || d.RetryAfter > 17*time.Hour {
+				t.Errorf("got %+v, want a denial until midnight", d)
+			}
+		})
+	}
+}
+
+func TestClockThatWasFarBehindGivesNoSecondQuota(t *testing.T) {
+	for _, years := range []time.Duration{1, 56} { // the calendar is never rewound to 1970
+		synctest.Test(t, func(t *testing.T) {
+			q := startDailyQuota(t)
+			q.take()
+			q.setClock(-years*365*24*time.Hour, rewindDelay+time.Minute)
+			q.setClock(0, time.Minute)
+			q.wantRight()
+			if res := q.take(); res.Code != fsm.CodeDenied {
+				t.Errorf("%d years behind: got %s, want a denial", years, res.Code)
+			}
+		})
+	}
+}
+
+func TestAnnouncedLeapIsReplaced(t *testing.T) {
+	for _, off := range []time.Duration{0, -time.Second, 48 * time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			q := startDailyQuota(t)
+			q.take()
+			q.setClock(24*time.Hour, calendarEvery+time.Second)
+			q.setClock(off, calendarEvery)
+			if by := q.node.Status().Calendar.LeapBy; (by - max(0, off)).Abs() > calendarTolerance {
+				t.Errorf("the clock is off by %s: got a leap by %s", off, by)
+			}
 		})
 	}
 }

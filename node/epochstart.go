@@ -100,7 +100,8 @@ func (n *Node) prepareEpoch(ctx context.Context, voters voterClocks) {
 	if !n.calendar.isSet() {
 		return
 	}
-	if cmd, _ := n.calendar.correction(ctx, voters); cmd == nil || cmd.Leap == 0 {
+	cmd, _ := n.calendar.correction(ctx, voters)
+	if (cmd == nil || cmd.Leap == 0) && !n.calendar.hasAnnouncedLeap() {
 		return
 	}
 	// Earlier cluster versions delay every leap by a minute. The upgrader logs why it cannot proceed.

@@ -218,7 +218,7 @@ func (n *Node) startRaft(context.Context) (err error) {
 	n.raft.RegisterObserver(raft.NewObserver(n.leadership.observed, false, isAboutLeader))
 	n.committer.raft, n.committer.fsm = n.raft, n.fsm
 	n.reader = newReader(n)
-	n.calendar = &calendarKeeper{n, n.log}
+	n.calendar = &calendarKeeper{n: n, log: n.log}
 	n.committer.leapAfterStep = n.calendar.leapAfterStep
 	n.upgrader = newUpgrader(n)
 	n.drift = newDriftWatch(n)

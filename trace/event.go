@@ -127,8 +127,9 @@ const (
 	// from T on leases may be out of a limit that the old cluster had removed, of Budget and Metric.
 	// Limits of that name wait for them too; without a name, all limits do.
 	KindTakeOver Kind = "take_over"
-	// KindLeap: calendar time is announced to advance by By at the instant Until; or, with OK, it has
-	// advanced, and is Off ahead of cluster time from here on. The first one sets it, at once.
+	// KindLeap: calendar time is announced to step by By, at the instant Until at the latest; or, with
+	// OK, it has stepped, and is Off ahead of cluster time from here on. The first one sets it, at
+	// once. A negative By is a rewind.
 	KindLeap Kind = "leap"
 	// KindSlow: of the time since the entry before, By did not pass in calendar time, which is Off
 	// ahead of cluster time from here on.

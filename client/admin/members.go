@@ -62,7 +62,8 @@ type CalendarStatus struct {
 	Time time.Time // UTC
 	// Offset is how far calendar time is ahead of cluster time, which starts at bootstrap.
 	Offset time.Duration
-	// LeapIn is the time until calendar time jumps forward by LeapBy; 0 if no jump is scheduled.
+	// LeapIn is the time until calendar time jumps by LeapBy, which is negative for a jump back; 0 if
+	// no jump is scheduled.
 	LeapIn, LeapBy time.Duration
 	// Slow is the remaining correction to be applied by slowing calendar time down.
 	Slow time.Duration

@@ -185,3 +185,85 @@ var plantedInDays = []plantedViolation{
 		deny(1, func(e *trace.Event) { e.TTL = 3570 * second })},
 	{"a day with more than its limit", NoOverGrant, granted(2, 2)},
 }
+
+// countedDays is a run of cluster version 9. A leap into the next day waits for one lease, and the
+// stale window denies meanwhile. Later a rewind takes effect at once, and starts no new window.
+func countedDays() *world {
+	w := &calendarWorld{world: newWorld(1), p: &policy{serial: 1, per: 24 * 3600 * second, amount: 10}}
+	w.stateEvery = 1 << 30
+	w.elect(0)
+	w.raises = countsLeases
+	w.entry(func() {
+		w.off = midnight.UnixNano() - w.t // an hour before midnight in UTC
+		w.emit(trace.Event{Kind: trace.KindLeap, OK: true, By: w.off, Off: w.off})
+		w.lastLimit = 1
+		w.p.window = midnight.Add(-23 * time.Hour).Unix()
+		w.emit(trace.Event{Kind: trace.KindLimit, Limit: 1, Budget: "daily", Metric: "tokens",
+			Per: w.p.per, Amount: 10, OK: true, Align: "day", Zone: "UTC"})
+	})
+	h := w.open(w.process("app"), "daily", "")
+	deny := func(until func() int64) {
+		h.seq++
+		h.send()
+		w.entry(func() {
+			w.emit(trace.Event{Kind: trace.KindDeny, Session: h.id, Seq: h.seq, Limit: 1,
+				TTL: until() - w.t})
+		})
+	}
+	first := w.lease(h, 4, never)
+	h.admit(first, 4)
+	w.until(20 * second)
+	w.entry(func() {
+		w.emit(trace.Event{Kind: trace.KindLeap, Until: first.end, By: leapBy, Off: w.off})
+	})
+	deny(func() int64 { return first.end })
+	w.sleep(50 * second)
+	w.entry(func() {
+		w.off += leapBy
+		w.p.window = midnight.Add(time.Hour).Unix()
+		w.emit(trace.Event{Kind: trace.KindLeap, OK: true, By: leapBy, Off: w.off})
+		w.emit(trace.Event{Kind: trace.KindRoll, Limit: 1, Window: w.p.window})
+	})
+	h.expire(first)
+	last := w.lease(h, 10, never)
+	h.admit(last, 10)
+	w.sleep(70 * second)
+	h.expire(last)
+	w.entry(func() {
+		w.emit(trace.Event{Kind: trace.KindLeap, Until: w.t + 1, By: -leapBy, Off: w.off})
+		w.off -= leapBy
+		w.emit(trace.Event{Kind: trace.KindLeap, OK: true, By: -leapBy, Off: w.off})
+	})
+	deny(func() int64 { return midnight.Add(time.Hour).UnixNano() - w.off })
+	h.end()
+	w.resign()
+	return w.world
+}
+
+func TestCountedDaysAreValid(t *testing.T) { checkValid(t, countedDays(), 14, Options{}) }
+
+// plantedInCountedDays are violations, each one change of countedDays.
+var plantedInCountedDays = []plantedViolation{
+	{"a leap before a lease's end", LeapAhead, leapt(2, func(e *trace.Event) { e.Until-- })},
+	{"an early leap while a lease is outstanding", LeapAhead, func(r *recording) {
+		leap := r.event(r.find(trace.KindLeap, 3, nil))
+		r.splice(r.find(trace.KindLeap, 2, nil), func(e trace.Event) []trace.Event {
+			leap.At = e.At
+			return []trace.Event{e, leap}
+		})
+	}},
+	{"a grant in a stale window", Roll, func(r *recording) {
+		first := r.event(r.find(trace.KindGrant, 1, nil))
+		r.edit(r.find(trace.KindDeny, 1, nil), func(e *trace.Event) {
+			e.Kind, e.Lease, e.Window, e.Amount = trace.KindGrant, 2, first.Window, 1
+		})
+	}},
+	{"a stale window's denial that outlasts the leap", TTL, deny(1, func(e *trace.Event) { e.TTL++ })},
+	{"a roll at a rewind", Roll, func(r *recording) {
+		r.splice(r.find(trace.KindLeap, 5, nil), func(e trace.Event) []trace.Event {
+			return []trace.Event{e, {Kind: trace.KindRoll, At: e.At, Limit: 1, Window: 1 << 31}}
+		})
+	}},
+	{"a window that keeps its end after a rewind", TTL,
+		deny(2, func(e *trace.Event) { e.TTL += 24 * 3600 * second })},
+}

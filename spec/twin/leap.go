@@ -34,6 +34,7 @@ func (m *model) announceLeap(at *Located) *Violation {
 			"nothing of it last up to %d", m.T, e.Until, m.earliestLeap())
 	}
 	c.at, c.by, c.announced = e.Until, e.By, *at
+	m.endExtendedLeases(c.at)
 	m.counts.step(announces)
 	return nil
 }
@@ -55,6 +56,9 @@ func (m *model) leap(at *Located) *Violation {
 			c.at)
 	case c.set && e.By != c.by:
 		return refuse("Leap", "By", "calendar time leaps by %d, and %d were announced", e.By, c.by)
+	}
+	if c.at > m.T {
+		m.endExtendedLeases(m.T)
 	}
 	if c.set {
 		m.rebaseLimits(min(c.at, m.T))
@@ -89,6 +93,15 @@ func (m *model) earliestLeap() int64 {
 		}
 	}
 	return earliest
+}
+
+// endExtendedLeases notes that no lease of an aligned limit is outstanding after t.
+func (m *model) endExtendedLeases(t int64) {
+	for _, l := range m.inForce {
+		if l.zone != nil {
+			l.lastExpiry = min(l.lastExpiry, t)
+		}
+	}
 }
 
 // delaysLeap reports whether a lease is of an aligned limit and, by the log, can be spent until it
@@ -143,8 +156,10 @@ func (m *model) denyStale(l *limit, e *trace.Event) *Violation {
 	if l.over+c.by >= l.zone.Next(l.align, l.over) {
 		opens = c.at
 	}
-	if exact := !l.empty() && l.late == 0 && !m.upgrading(); e.TTL < 1 || exact && e.TTL != opens-m.T {
-		return refuse("Deny", "Opens", "a denial is told %d ns; the limit opens in %d", e.TTL, opens-m.T)
+	exact := !l.empty() && l.late == 0 && !m.upgrading()
+	if e.TTL < 1 || exact && e.TTL != opens-m.T {
+		return refuse("Deny", "Stale", "a denial in a stale window is told %d ns; the limit opens in %d",
+			e.TTL, opens-m.T)
 	}
 	m.counts.of(l, denies, 1)
 	return nil

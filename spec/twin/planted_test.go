@@ -590,7 +590,7 @@ var runs = []struct {
 }{
 	{story, planted}, {heirs, plantedInHeirs}, {kinds, plantedInKinds}, {work, plantedInSlots},
 	{kin, plantedInKin}, {overrides, plantedInOverrides}, {blocks, plantedInBlocks},
-	{days, plantedInDays},
+	{days, plantedInDays}, {countedDays, plantedInCountedDays},
 	{calls, plantedInCalls}, {corrections, plantedInCorrections}, {jobs, plantedInJobs},
 	{early, plantedInEarly}, {timedCalls, plantedInTimedCalls}, {timedTokens, plantedInTimedTokens},
 	{children, plantedInChildren}, {directWindows, nil}, {directTimed, nil},

@@ -99,7 +99,7 @@ var rules = []rule{
 	}},
 	{"Deny", "", []guards{
 		{OneHolder, "Session Account"}, {NoOverGrant, "Limit"}, {Lapse, "Lapsed"},
-		{RequestOnce, "Once"}, {TTL, "Withheld Ttl Slides Refills Frees"}, {ofKind, "Left"},
+		{RequestOnce, "Once"}, {TTL, "Withheld Ttl Slides Refills Frees Stale"}, {ofKind, "Left"},
 		{Blocked, "Blocked"}, {Behaviour, "Opens Short Sent"},
 	}},
 	{"Return", "WindowLease!MayReturn, SlidingLease!TakeBack, BucketLease!TakeBack",

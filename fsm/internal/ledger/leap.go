@@ -110,7 +110,8 @@ func (ld *Ledger) PrepareLeap() {
 // prepareLeap rebases the limit if the announced leap must not roll it, and reports whether it did.
 func (l *Limit) prepareLeap() bool {
 	target := l.cal.LeapTarget()
-	if l.cal.LeapBy() > 0 && (target < l.calendarEnd || !l.cal.LeapUndoesRewind(l.zone, l.spec.Align)) {
+	if l.cal.LeapBy() > 0 &&
+		(target < l.calendarEnd || !l.cal.LeapUndoesRewind(l.zone, l.spec.Align)) {
 		return false
 	}
 	number, start := l.window, l.windowStart()

@@ -73,7 +73,7 @@ func (l *log) setCalendar() {
 	}
 }
 
-// correct leaps or slows down, mostly as the calendar allows it.
+// correct leaps, rewinds or slows down, mostly as the calendar allows it.
 func (l *log) correct() {
 	now := l.s.CalendarAt(l.s.T())
 	c := fsm.SetCalendar{Revision: now.Revision}
@@ -84,6 +84,8 @@ func (l *log) correct() {
 		40 * 24 * time.Hour}
 	if by := time.Duration(1 + l.r.Int64N(int64(scales[l.r.IntN(len(scales))]))); l.r.IntN(3) == 0 {
 		c.Slow = by
+	} else if by%4 == 0 && l.s.Version() == fsm.LatestVersion {
+		c.Rewind = by
 	} else {
 		c.Leap = by
 	}

@@ -76,7 +76,7 @@ func All() []Mutant {
 		slidingMutants, bucketMutants, timedMutants, childMutants, batchMutants, waiterMutants,
 		directClientMutants, directServerMutants, directTraceMutants, partsTraceMutants, periodMutants,
 		compactMutants, holdMutants, slotMutants, familyMutants, firstHitMutants, replayMutants,
-		overrideMutants, calendarMutants, extendedMutants, sharedMutants,
+		overrideMutants, calendarMutants, leapMutants, extendedMutants, sharedMutants,
 		epochStartMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants, gossipMutants,
 		damageMutants, logStoreMutants, loadMutants, objectMutants, pacingMutants,
