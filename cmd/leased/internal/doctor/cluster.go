@@ -189,7 +189,8 @@ func checkVersions(reports []report) []Check {
 	return []Check{passed("versions", strings.Join(nodestatus.DescribeVersions(rules), " "))}
 }
 
-func checkClocks(reports []report) (checks []Check) {
+func checkClocks(reports []report) []Check {
+	checks := reported(reports, "clocks")
 	var offsets []time.Duration
 	for _, r := range reports {
 		if r.doc != nil {
@@ -197,7 +198,7 @@ func checkClocks(reports []report) (checks []Check) {
 		}
 	}
 	if len(offsets) == 0 {
-		return nil
+		return checks
 	}
 	slices.Sort(offsets)
 	median := offsets[len(offsets)/2]
