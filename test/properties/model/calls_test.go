@@ -116,10 +116,10 @@ type request struct {
 	uncertain   bool           // the verdict may be that of a concurrent call
 	spent       int64          // n, less what was refunded
 	settled     bool
-	interrupted bool // its limiter may not have confirmed it to the cluster
-	refundLost  bool // the cluster may not have learned of its refund
-	reportLost  bool // the cluster may never count it in the usage history
-	keysAdded   bool // its regional budget got keys while it may have been unreported
+	interrupted time.Time // the first outage or skip that its client has lived through since
+	refundLost  bool      // the cluster may not have learned of its refund
+	reportLost  bool      // the cluster may never count it in the usage history
+	keysAdded   bool      // its regional budget got keys while it may have been unreported
 	reservation *client.Reservation
 	slot        *client.Slot
 	handle      admission.Handle

@@ -124,7 +124,7 @@ func drawDemand(random *rand.Rand, via string) script {
 func (w *world) withClients(s step, event func()) {
 	w.startNodes()
 	w.calls.Wait()
-	w.sleep(0)
+	w.sleep(time.Millisecond) // in a trace, the event must be later than the last admission
 	restarted := s.get("clients") == "restarted"
 	if restarted {
 		w.restartClients()

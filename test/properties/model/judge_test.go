@@ -85,8 +85,8 @@ func (w *world) judgeAllowed(r *request) {
 		return // admitted on leases of an earlier definition
 	}
 	h.each(r, func(l *limit, key string, weight int64) {
-		if l.isUnaligned() && l.boundary.IsZero() && !w.down { // the request has created an inline limit
-			w.checkWindowEnds(0)
+		if l.isUnaligned() && l.boundary.IsZero() && !w.down {
+			w.checkWindowEnds(0) // the request has created an inline limit
 		}
 		if l.Align != "" && w.wrongClocks || l.isUnaligned() && l.boundary.IsZero() ||
 			r.is(inline) && r.end.Before(w.inlineUncountedUntil) {

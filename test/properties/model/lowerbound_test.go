@@ -17,7 +17,8 @@ import (
 //   - A credit may become available late, by lag: leases outlast the round trip, their expiry is
 //     rounded up, and the cluster allows for clock drift.
 //   - A sliding window or token bucket counts a credit from the end of its lease, until the limiter
-//     confirms that it has spent it. A retry time may precede that, and a suspend may prevent it.
+//     confirms, within half a lease, that it has spent it. A retry time may be computed before
+//     that, and a suspend or an outage may prevent it.
 //   - A failure may delay each credit: see hosts_test.go.
 //   - Each other Limiter may hold one spare credit, for a first non-blocking caller. Of a limit up
 //     to smallLimit, it may do so only just after it was opened. A suspend or an outage may strand
@@ -71,7 +72,9 @@ func (w *world) inexactUntil() time.Time { return w.disturbed.Add(3 * w.longestP
 func (w *world) interruptLimiters() {
 	now := w.now()
 	for _, r := range w.admitted {
-		r.interrupted = r.interrupted || r.client == r.process.client && now.Sub(r.end.Time) < prompt
+		if r.interrupted.IsZero() && r.client == r.process.client {
+			r.interrupted = now.Time
+		}
 	}
 	for _, l := range w.activeLimits() {
 		for key, a := range l.accounts {
@@ -194,7 +197,9 @@ func (w *world) leastLeft(l *limit, key string, r *request, at instant) int64 {
 			return l.lag() + w.calendarDelay(r.end)
 		}
 		lag := l.lag() + at.delay - c.request.end.delay
-		if l.Timed() && (c.request.interrupted || at != r.end && r.end.Sub(c.request.end.Time) < prompt) {
+		confirmed := c.request.end.Add(prompt + l.horizon()/leasesPerPeriod/2)
+		lost := !c.request.interrupted.IsZero() && c.request.interrupted.Before(confirmed)
+		if l.Timed() && (lost || at != r.end && r.end.Before(confirmed)) {
 			lag += l.horizon() / leasesPerPeriod
 		}
 		return lag

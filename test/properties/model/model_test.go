@@ -273,7 +273,9 @@ func (l *limit) admit(key string, r *request, weight int64) error {
 		bound, _ := l.peak(key, now.Time)
 		since := now.Add(-l.Per)
 		if l.Kind == budget.KindBucket {
-			since = c.request.end.Time
+			if since = c.request.end.Time; c.request.is(joined) {
+				since = c.request.start // a part takes its credits before the call returns
+			}
 			burst, rate := l.peak(key, since)
 			if paced = paced && r.sharesPacer(c.request); !paced {
 				burst = max(burst, int64(math.Ceil(rate*minFleetFill.Seconds())))

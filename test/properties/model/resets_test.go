@@ -25,6 +25,8 @@ const (
 	reportError = 10 * time.Millisecond
 	// calendarTolerance is the largest lag of the calendar that a leader does not correct.
 	calendarTolerance = 250 * time.Millisecond
+	// longestDirectLease is how long the cluster counts an unconfirmed direct decision as unspent.
+	longestDirectLease = 10 * time.Second
 )
 
 // isUnaligned reports whether the limit is a fixed window that does not follow the calendar.
@@ -174,7 +176,7 @@ func (w *world) judgeRetryTime(r *request) {
 		if l.policy.Name == denied.LimitOf && l.Kind == denied.Kind && l.Per == denied.Per &&
 			l.Metric == denied.Metric && !l.overridden && len(l.accounts[key].credits) == 0 &&
 			l.mostLeft(key, retry) < r.n*weight {
-			w.violate("reset", r, "the exact counter still denies the request at the retry time: %v", r.err)
+			w.violate("reset", r, "the exact counter denies the request at the retry time: %v", r.err)
 		}
 	})
 	if late {
@@ -186,11 +188,15 @@ func (w *world) judgeRetryTime(r *request) {
 // account: the exact counter must be full then, and not much earlier.
 func (w *world) judgeResetTime(r *request, l *limit, key string) {
 	reset, full := instant{r.end.Add(r.quota.Reset), r.end.delay}, int64(l.setting(key).burst)
+	before := reset
+	if l.Refills() && r.quota.Remaining == 0 { // Quota.Next does not rely on the confirmation
+		before.Time = reset.Add(-longestDirectLease)
+	}
 	switch {
 	case l.overridden:
 	case l.mostLeft(key, reset) < full:
 		w.violate("reset", r, "the exact counter is not full at the reset time of %+v", r.quota)
-	case w.leastLeft(l, key, r, reset) >= full:
+	case w.leastLeft(l, key, r, before) >= full:
 		w.violate("reset", r, "the exact counter is full before the reset time of %+v", r.quota)
 	}
 }
