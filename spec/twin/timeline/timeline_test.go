@@ -54,6 +54,17 @@ func TestSamePage(t *testing.T) {
 	}
 }
 
+func TestPageNamesDowntime(t *testing.T) {
+	line, report := check(t, story("llm", "k").write(t, t.TempDir()))
+	report.Assumed = []string{"n1 counted 8h of downtime when it opened epoch 2"}
+	page := render(t, line, report)
+	for _, want := range []string{report.Assumed[0], "the bound assumes correct wall clocks"} {
+		if !strings.Contains(page, want) {
+			t.Errorf("the page does not say %q", want)
+		}
+	}
+}
+
 func pageOf(t *testing.T, paths []string) string {
 	line, report := check(t, paths)
 	return render(t, line, report)
