@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Breaks each rule of Rules.v, PartsRules.v and ClockRules.v in turn, and fails if the proof still
-# goes through without it. Run by `make broken` once the proofs are checked.
+# Breaks each rule of Rules.v, PartsRules.v, ClockRules.v and CalendarRules.v in turn, and fails if
+# the proof still goes through without it. Run by `make broken` once the proofs are checked.
 set -euo pipefail
 cd "$(dirname "$0")"
 dir=$(mktemp -d)
@@ -26,6 +26,12 @@ break_each() {
 		echo "broken: without $name the proof fails, in $file.v"
 	done
 }
+
+# These come first, while the directory has the sound proof of Theorem 1.
+cp Calendar.v Rules.vo Steps.vo Cover.vo Books.vo Theorem1.vo "$dir"
+break_each CalendarRules Calendar 'K2|:= last <= t.|:= last <= t + 1.' \
+	'K7|:= last + offset <= window_end.|:= last + offset <= window_end + 1.' \
+	'K8|:= after = before.|:= after <= before.'
 
 # The rule, the definition as it is, and a broken one.
 rules=(

@@ -25,7 +25,8 @@ View == << C - T, Cal - Win(Cal) * W, avail,
            [a \in Att |-> [ans[a] EXCEPT !.win = RelWin(@)]],
            [a \in Att |-> [cli[a] EXCEPT !.win = RelWin(@)]],
            use, adm,
-           IF leap = NoLeap THEN NoLeap ELSE [leap EXCEPT !.at = @ - T] >>
+           IF leap = NoLeap THEN NoLeap ELSE [leap EXCEPT !.at = @ - T],
+           [k \in Key |-> IF out[k] = 0 THEN 0 ELSE out[k] - T] >>
 
 (* ------------------------------ ablations ------------------------------ *)
 \* K1, K_abl_wall_ahead.  A new leader takes its wall clock's offset, maybe Jump ahead.
@@ -67,4 +68,17 @@ Nearer(t, l) == IF l = NoLeap THEN {t + MaxLease + n : n \in Later} ELSE {l.at -
 \*     A leap by 14 is announced for 6; A sends at c=0 and is told 6.  Two ticks: the leader is
 \*     fast (c=8), A slow (2 of its 6 are left), B is granted.  Both admit.
 FullLife(ttl) == ttl
+\* K2, K_abl_uncounted; K8, K_abl_rewind_atonce.  A leap or a rewind takes effect with the next
+\*     command, though a lease is outstanding.  The window then ends before the lease does.
+AlwaysNone(t) == TRUE
+\* K2, K_abl_retry_uncounted.  A retry's answer lasts longer than the grant that is counted.
+NotCounted == FALSE
+\* K2, K_abl_partial.  A return of some credits releases the lease, and the rest is spent later.
+AnyReturn(e, back) == TRUE
+\* K2, K_abl_revoked.  A lease is released while its holder uses it, as if with a revoked session.
+AnyTime(k) == TRUE
+\* K7, K_abl_stale.  A new lease ignores the size of the announced leap.
+StaleTtl(t, o, l) == Ttl(t, o, l)
+\* K8, K_abl_rewind_rolls.  A rewind leaves the window, which is later entered and granted again.
+PlainRewind(x, by) == off + by
 =============================================================================

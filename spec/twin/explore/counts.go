@@ -193,6 +193,18 @@ var recorded = []Count{
 	{Config: "K_abl_nearer", Violates: "Safe", Generated: 823_155, Distinct: 160_826},
 	{Config: "K_abl_margin", Violates: "Safe", Generated: 601_871, Distinct: 152_274},
 
+	// Counted leases and rewinds.
+	{Config: "K_p7_counted", Generated: 2_489_005, Distinct: 401_220},
+	{Config: "K_p8_released", Generated: 912_159, Distinct: 132_278},
+	{Config: "K_p9_rewind", Generated: 491_228, Distinct: 67_049},
+	{Config: "K_abl_uncounted", Violates: "Safe", Generated: 289_359, Distinct: 69_549},
+	{Config: "K_abl_retry_uncounted", Violates: "NoCarryOver", Generated: 138_619, Distinct: 28_353},
+	{Config: "K_abl_partial", Violates: "NoCarryOver", Generated: 44_041, Distinct: 11_295},
+	{Config: "K_abl_revoked", Violates: "NoCarryOver", Generated: 18_259, Distinct: 4_751},
+	{Config: "K_abl_stale", Violates: "TrueWindow", Generated: 27_588, Distinct: 9_261},
+	{Config: "K_abl_rewind_rolls", Violates: "WinMonotone", Generated: 82, Distinct: 45},
+	{Config: "K_abl_rewind_atonce", Violates: "NoCarryOver", Generated: 15_490, Distinct: 4_244},
+
 	// DirectDecision.
 	{Config: "D_p1_window", Generated: 576_289, Distinct: 62_906},
 	{Config: "D_p2_sliding", Generated: 688_733, Distinct: 77_617},

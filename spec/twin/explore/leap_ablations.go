@@ -43,3 +43,15 @@ func leapNearer(m *leapModel, t int, announced leap) []int {
 	}
 	return []int{int(announced.At) - 2}
 }
+
+// K2, K8. A leap or a rewind does not wait for the outstanding leases.
+func ignoreLeases(*leapState, int) bool { return true }
+
+// K2. A return of some credits releases the lease.
+func returnsAny(grant, int8) bool { return true }
+
+// K2. A lease is released while its holder uses it, as if with a revoked session.
+func settleAnyTime(*leapModel, *leapState, int) bool { return true }
+
+// K8. A rewind leaves the window.
+func rewindPlainly(_ *leapModel, s *leapState, _ int) int { return int(s.Off + s.Leap.By) }

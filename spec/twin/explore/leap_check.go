@@ -9,7 +9,7 @@ func (m *leapModel) typeOK(s leapState) bool {
 		int(s.Avail) > m.p.Limit {
 		return false
 	}
-	if s.Leap != noLeap && (s.Leap.At <= s.T || s.Leap.By <= 0) {
+	if s.Leap != noLeap && (s.Leap.At <= s.T || s.Leap.By == 0) {
 		return false
 	}
 	win := m.window.win(s.cal())
@@ -43,25 +43,44 @@ func (m *leapModel) mayAdmit(s *leapState, wanted func(s *leapState, win int8) b
 func (m *leapModel) leaseCover(s leapState) bool {
 	w := m.window
 	for a, c := range s.Cli[:len(m.p.KeyOf)] {
-		if c.St == held && !m.covered(&s, int(c.Left), c.Win) {
+		if c.St == held && (!m.p.Counted || c.Cred > 0) && !m.covered(&s, a, int(c.Left), c.Win) {
 			return false
 		}
 		n := s.Ans[a]
-		if n != noAnswer && !m.covered(&s, w.r.LeftOnAccept(w, &s.windowState, a, n), n.Win) {
+		if n != noAnswer && !m.covered(&s, a, w.r.LeftOnAccept(w, &s.windowState, a, n), n.Win) {
 			return false
 		}
 	}
 	return true
 }
 
-func (m *leapModel) covered(s *leapState, left int, win int8) bool {
+func (m *leapModel) covered(s *leapState, a, left int, win int8) bool {
 	deadline := int(s.T) + m.r.TTL(m, int(s.T), s.calendar())
+	if m.p.Counted {
+		deadline = min(deadline, int(s.Out[m.p.KeyOf[a]]))
+	}
 	return left <= 0 || !m.isPast(s, win) &&
 		left*m.p.lMax() <= (deadline-int(s.C))*m.p.cMin()
 }
 
 // calMonotone: calendar time never goes back.
 func (m *leapModel) calMonotone(s, n leapState) bool { return n.cal() >= s.cal() }
+
+// winMonotone: a rewind does not set the window's number back.
+func (m *leapModel) winMonotone(s, n leapState) bool {
+	return m.window.win(n.cal()) >= m.window.win(s.cal())
+}
+
+// trueWindow: a new lease ends in its own window, by calendar time plus the announced leap.
+func (m *leapModel) trueWindow(s, n leapState) bool {
+	for k, e := range n.Tab[:m.p.keys()] {
+		isNew := e.Win != -1 && e.Win != s.Tab[k].Win
+		if isNew && n.Leap.By > 0 && m.window.win(int(n.Out[k]-1+n.Off+n.Leap.By)) != int(e.Win) {
+			return false
+		}
+	}
+	return true
+}
 
 // The rest are not invariants: the exploration must find each violated.
 
@@ -111,6 +130,7 @@ func (m *leapModel) check(model *Model[leapState], names ...string) {
 	}
 	steps := map[string]func(s, n leapState) bool{
 		"CalMonotone": m.calMonotone, "NeverWithin": m.neverWithin,
+		"WinMonotone": m.winMonotone, "TrueWindow": m.trueWindow,
 		"NeverSlowed": m.neverSlowed, "NeverSkipped": m.neverSkipped,
 	}
 	for _, name := range names {

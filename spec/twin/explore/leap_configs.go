@@ -44,7 +44,9 @@ func (c leapConfig) model() Model[leapState] {
 // leapConfigs returns the configurations of CalendarLeap.
 func leapConfigs() []Config {
 	var list []Config
-	for _, group := range [][]leapConfig{leapProofs(), leapReaches(), leapAblations()} {
+	for _, group := range [][]leapConfig{
+		leapProofs(), leapReaches(), leapAblations(), countedConfigs(),
+	} {
 		for _, c := range group {
 			list = append(list, Config{c.name, func(o Options) Result {
 				return Explore(c.model(), o)
@@ -133,5 +135,40 @@ func leapAblations() []leapConfig {
 		{name: "K_abl_margin", p: leapBase(two.window(18, 8)).longestLease(6).leaps(14),
 			check:  safe,
 			window: func(r *windowRules) { r.Life = lifeInFull }},
+	}
+}
+
+// countedConfigs have the rules of cluster version 9: proofs, and then ablations.
+func countedConfigs() []leapConfig {
+	counted := func(w windowParams, rewindBy ...int) leapParams {
+		p := leapBase(w).longestLease(4).slowed()
+		p.Counted, p.RewindBy = true, rewindBy
+		return p
+	}
+	checks := func(monotone string) []string {
+		return []string{"TypeOK", "Safe", "NoCarryOver", "LeaseCover", "Books", monotone, "TrueWindow"}
+	}
+	one, two := windowBase(one1, 1).extreme(), windowBase(one2, 1).extreme()
+	carried := []string{"NoCarryOver"}
+	return []leapConfig{
+		{name: "K_p7_counted", p: counted(two).slowed(2), check: checks("CalMonotone")},
+		{name: "K_p8_released", p: counted(windowBase(retry, 2).extreme()),
+			check: checks("CalMonotone")},
+		{name: "K_p9_rewind", p: counted(windowBase(one1, 1), 2, 10).leaps(2, 8).slowed(2),
+			check: checks("WinMonotone")},
+		{name: "K_abl_uncounted", p: counted(two), check: []string{"Safe"},
+			ablate: func(r *leapRules) { r.NoneOut = ignoreLeases }},
+		{name: "K_abl_retry_uncounted", p: counted(windowBase(retry, 1).extreme()).slowed(2),
+			check: carried, ablate: func(r *leapRules) { r.CountsRetry = false }},
+		{name: "K_abl_partial", p: counted(windowBase(one1, 2).extreme()), check: carried,
+			ablate: func(r *leapRules) { r.Releases = returnsAny }},
+		{name: "K_abl_revoked", p: counted(one), check: carried,
+			ablate: func(r *leapRules) { r.MaySettle = settleAnyTime }},
+		{name: "K_abl_stale", p: counted(windowBase(one2, 2).extreme()), check: []string{"TrueWindow"},
+			ablate: func(r *leapRules) { r.GrantTTL = ttlToBoundary }},
+		{name: "K_abl_rewind_rolls", p: counted(one, 2).leaps(), check: []string{"WinMonotone"},
+			ablate: func(r *leapRules) { r.Rewound = rewindPlainly }},
+		{name: "K_abl_rewind_atonce", p: counted(one, 2).leaps().longestLease(6), check: carried,
+			ablate: func(r *leapRules) { r.NoneOut = ignoreLeases }},
 	}
 }

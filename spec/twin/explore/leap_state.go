@@ -1,23 +1,37 @@
 package explore
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // leapState is a state of CalendarLeap: WindowLease, where a window is one of calendar time.
 // Calendar time is elapsed cluster time plus an offset.
 type leapState struct {
 	windowState // C, T and stamps are elapsed time; windows are of calendar time
 
-	Off  int16 // calendar time minus elapsed time
-	Leap leap  // the leap that is announced
+	Off  int16          // calendar time minus elapsed time
+	Leap leap           // the leap that is announced
+	Out  [maxKeys]int16 // by request: when its outstanding lease ends, or 0
 }
 
-// leap is an announcement: at the elapsed instant At the offset grows by By.
+// leap is an announcement: at the elapsed instant At the offset grows by By. A rewind has a
+// negative By.
 type leap struct{ At, By int16 }
 
 var noLeap = leap{At: -1}
 
 // opClock is a command that carries no request. It may correct the calendar.
 const opClock uint8 = 3
+
+// opSettle is the command of a holder that has stopped using its lease.
+const opSettle uint8 = 4
+
+// lastOut is when the last outstanding lease ends, or 0.
+func (s *leapState) lastOut() int { return int(slices.Max(s.Out[:])) }
+
+// with returns s with another state of WindowLease.
+func (s *leapState) with(w windowState) leapState { return leapState{w, s.Off, s.Leap, s.Out} }
 
 // nobody is whom a clock command concerns.
 const nobody int8 = -1
@@ -60,6 +74,7 @@ func (m *leapModel) fold(s leapState) leapState {
 	}
 	for k := range s.Tab {
 		s.Tab[k].Win = rel(s.Tab[k].Win)
+		s.Out[k] = max(0, s.Out[k]-base)
 	}
 	for a := range s.Cli {
 		s.Ans[a].Win = rel(s.Ans[a].Win)
@@ -72,8 +87,13 @@ func (m *leapModel) fold(s leapState) leapState {
 }
 
 func hashLeap(s leapState) uint64 {
-	calendar := uint64(uint16(s.Off))<<32 | uint64(uint16(s.Leap.At))<<16 | uint64(s.Leap.By)
-	return mix(hashWindow(s.windowState), calendar)
+	calendar := uint64(uint16(s.Off))<<32 | uint64(uint16(s.Leap.At))<<16 |
+		uint64(uint16(s.Leap.By))
+	h := mix(hashWindow(s.windowState), calendar)
+	for _, end := range s.Out {
+		h = mix(h, uint64(uint16(end)))
+	}
+	return h
 }
 
 // show returns s in words.
@@ -83,6 +103,8 @@ func (m *leapModel) show(s leapState) []Field {
 		switch c.Op {
 		case opClock:
 			log = append(log, fmt.Sprintf("clock@%d", c.Stamp))
+		case opSettle:
+			log = append(log, fmt.Sprintf("settle(a%d)@%d", c.A+1, c.Stamp))
 		case opReserve:
 			log = append(log, fmt.Sprintf("reserve(a%d)@%d", c.A+1, c.Stamp))
 		default:
@@ -97,6 +119,7 @@ func (m *leapModel) show(s leapState) []Field {
 	without.LogLen = 0
 	fields := []Field{
 		{"cal", fmt.Sprint(s.cal())}, {"leap", announced}, {"proposed", fmt.Sprint(log)},
+		{"out", fmt.Sprint(s.Out[:m.p.keys()])},
 	}
 	return append(fields, m.window.show(without)...)
 }
