@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -370,5 +371,29 @@ func (r *leapRun) randomCommand(rnd *rand.Rand, s lease.SessionID, step uint64) 
 		return settleOf(byte(step)-byte(rnd.IntN(3)), budget.Credits(rnd.IntN(4)))
 	default:
 		return r.ask(s, 2)
+	}
+}
+
+// One client waits for midnight, and another has cached its denial.
+func TestLeapNotifiesDeniedClients(t *testing.T) {
+	l := newLeaderTest(t, calendarCommand(SetCalendar{Leap: time.Duration(usageStart.UnixNano())}),
+		put("b", budget.Limit{Metric: "m", Amount: 10, Align: budget.AlignDay}))
+	holder, waiter, denied := l.open(""), l.open(""), l.open("")
+	l.want(CodeDone, l.next(holder, 0, 10))
+	l.now = sec(30)
+	l.want(CodeDenied, l.next(waiter, 2*time.Minute, 1))
+	revision := l.want(CodeDenied, l.next(denied, 0, 1)).Revision
+	l.client.Answered([]Reply{
+		{Session: denied, Seq: 1, Revision: revision, Denied: true, NoWait: true}})
+	<-l.Revised() // the budget was put
+	l.commit(calendarCommand(SetCalendar{Revision: 1, Leap: oneDay}))
+	if len(l.Revised()) == 0 {
+		t.Error("the announcement does not wake the leader's timer")
+	}
+	l.now = l.state.NextLeap()
+	l.commit()
+	l.Waitlist().Tell(0)
+	if want := []lease.SessionID{denied, waiter}; !slices.Equal(l.notices.Again, want) {
+		t.Errorf("sessions %v were notified, want %v", l.notices.Again, want)
 	}
 }
