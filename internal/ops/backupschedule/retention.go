@@ -9,6 +9,14 @@ import (
 	"syscall"
 )
 
+const (
+	// maxFreedRatio bounds the bytes deleted for one backup, as a multiple of its size. If that makes
+	// no room, another writer is consuming the space.
+	maxFreedRatio = 2
+	// fullMarker is an empty file, so that the bound also holds across retries and runs with --once.
+	fullMarker = ".leased-volume-full"
+)
+
 // deletable returns the temporary files, and the earlier backups of next's cluster, newest first.
 // It omits backups with a later time: if the clock has gone back, they may be the most valuable
 // ones, and they must not take the place of new backups.
@@ -49,16 +57,33 @@ func (s *Schedule) prune(next file) error {
 	return err
 }
 
-// store writes a backup. While the volume is full, it deletes one file and tries again: first the
-// temporary files, then the cluster's oldest backups, but never its newest intact one.
-func (s *Schedule) store(next file, data []byte) error {
-	err := s.storeOnce(next, data)
-	if !isVolumeFull(err) {
+// store writes a backup. While the volume is full, it deletes the cluster's oldest backup and tries
+// again, but never deletes the newest intact one. Once it has freed maxFreedRatio times the new
+// backup's size in vain, it creates fullMarker, and deletes nothing more until a write succeeds.
+func (s *Schedule) store(next file, data []byte) (err error) {
+	marker := filepath.Join(s.cfg.Dir, fullMarker)
+	defer func() {
+		if err == nil {
+			_ = os.Remove(marker) // it seldom exists, and the next backup tries again
+		}
+	}()
+	if err = s.storeOnce(next, data); !isVolumeFull(err) {
 		return err
 	}
-	temporary, backups, listErr := s.deletable(next)
+	_, backups, listErr := s.deletable(next)
+	if _, missing := os.Stat(marker); missing == nil {
+		backups = nil
+	}
 	backups = s.newestIntactFirst(backups)
-	for _, f := range slices.Backward(slices.Concat(backups[min(1, len(backups)):], temporary)) {
+	var freed int64
+	for _, f := range slices.Backward(backups[min(1, len(backups)):]) {
+		if freed >= maxFreedRatio*int64(len(data)) {
+			err = errors.Join(err, os.WriteFile(marker, nil, 0o600))
+			break
+		}
+		if info, statErr := os.Stat(s.path(f)); statErr == nil {
+			freed += info.Size()
+		}
 		if removeErr := removeIfExists(s.path(f)); removeErr != nil {
 			return errors.Join(err, removeErr)
 		}
@@ -68,8 +93,8 @@ func (s *Schedule) store(next file, data []byte) error {
 			return err
 		}
 	}
-	return errors.Join(listErr, fmt.Errorf("%w: enlarge the volume or delete other files: the "+
-		"newest intact backup and the backups of other clusters are never deleted", err))
+	return errors.Join(listErr, fmt.Errorf("%w: the scheduler deletes no more backups: enlarge the "+
+		"volume, delete other files, or lower --keep", err))
 }
 
 // storeOnce writes a backup, and leaves no file that failed verification: it would count as a

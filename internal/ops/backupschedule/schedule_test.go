@@ -1,6 +1,7 @@
 package backupschedule
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -24,6 +25,7 @@ type fixture struct {
 	log strings.Builder
 	// capacity is how many files the volume holds; 0: any number.
 	capacity int
+	keep     int // 0: three
 
 	mu                 sync.Mutex
 	cluster            string
@@ -45,7 +47,7 @@ func (f *fixture) set(cluster string, fetchErr, storeErr error) {
 // run runs a new schedule for d.
 func (f *fixture) run(d time.Duration) *Schedule {
 	f.t.Helper()
-	s, err := New(Config{Dir: f.dir, Interval: time.Hour, Keep: 3,
+	s, err := New(Config{Dir: f.dir, Interval: time.Hour, Keep: cmp.Or(f.keep, 3),
 		Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
 		Fetch: func(context.Context) (string, []byte, error) {
 			f.mu.Lock()
@@ -202,7 +204,7 @@ func TestFullVolume(t *testing.T) {
 		{"exactly full", nil, 3, []string{b, c, next}, 1},
 		{"full before Keep", nil, 2, []string{c, next}, 2},
 		{"recent temporary file", []string{"." + backupAt("025900") + ".1"}, 4,
-			[]string{b, c, next}, 1},
+			[]string{"." + backupAt("025900") + ".1", b, c, next}, 1},
 		{"room for one", nil, 1, []string{c}, 2},
 		{"newest is damaged", []string{c}, 1, []string{b}, 2},
 		{"another cluster", []string{other}, 2, []string{other, c}, 2},
@@ -220,6 +222,22 @@ func TestFullVolume(t *testing.T) {
 			})
 		})
 	}
+}
+
+// If another writer consumed each freed block, the scheduler deleted all backups but one.
+func TestFullVolumeWithAnotherWriter(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		f.keep = 6
+		f.run(6*time.Hour - time.Second)
+		f.capacity = 1
+		f.run(10 * time.Minute)
+		f.run(10 * time.Minute) // a restart does not reset the bound
+		kept := []string{backupAt("020000"), backupAt("030000"), backupAt("040000"), backupAt("050000")}
+		f.wantFiles(append(kept, fullMarker)...)
+		f.capacity = 0
+		f.run(time.Second)
+		f.wantFiles(append(kept, backupAt("061959"))...)
+	})
 }
 
 // A failed attempt deleted the backup that was taken in the same second, under the same name.
