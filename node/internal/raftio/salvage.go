@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 
@@ -25,7 +26,7 @@ const maxListedSnapshots = 1024
 // snapshot, or a corrupt entry that intact ones follow.
 type salvage struct {
 	*verifier // has failed or found unlisted segments; its findings are replaced
-	// entries has the entries after the snapshot, so the size of the log bounds it.
+	// entries has one entry for each index, so the size of the log bounds it.
 	entries map[uint64]*raft.Log
 	// known is the highest index that any file mentions, and term the highest term.
 	known, term uint64
@@ -109,18 +110,27 @@ func (s *salvage) prefix(yield func(*raft.Log) bool) {
 	}
 }
 
-// add collects an entry. Of two at one index, the one of the later term has replaced the other.
-func (s *salvage) add(index uint64, entry *raft.Log) error {
+// check verifies an entry, and notes its index and term.
+func (s *salvage) check(index uint64, entry *raft.Log) error {
 	rolledBack := s.found.Term > 0 && !s.exact
 	required := s.want != nil && index >= s.want.ChecksumsFrom && !rolledBack
 	if err := verifyEntry(entry, index, required); err != nil {
 		return err
 	}
 	s.known, s.term = max(s.known, index), max(s.term, entry.Term)
-	if old := s.entries[index]; index > s.end.Index && (old == nil || old.Term < entry.Term) {
-		s.entries[index] = entry
-	}
 	return nil
+}
+
+// truncate drops the entries from an index on.
+func (s *salvage) truncate(from uint64) {
+	maps.DeleteFunc(s.entries, func(index uint64, _ *raft.Log) bool { return index >= from })
+}
+
+// warnOfConflict reports that the directory has entries of two terms at an index. The terms do not
+// show which is current: Raft can overwrite an uncommitted entry with one of a lower term.
+func (s *salvage) warnOfConflict(index uint64, resolution string) {
+	s.warnings = append(s.warnings,
+		fmt.Sprintf("the log has conflicting versions of entry %d: %s", index, resolution))
 }
 
 // restoreSnapshot restores the newest snapshot that has both of its files, if there is one. A copy

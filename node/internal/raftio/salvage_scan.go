@@ -1,10 +1,14 @@
 package raftio
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"os"
+	"slices"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
@@ -12,15 +16,20 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// collectWAL collects the entries of all segments, listed in the metadata or not.
+// collectWAL collects the entries of all segments, listed in the metadata or not, in the order of
+// their creation. raft-wal overwrites entries by starting a segment at the first of them.
 func (s *salvage) collectWAL() error {
+	segments := map[types.SegmentInfo]string{}
 	for _, name := range segmentFiles(s.path(walDir)) {
-		info, path := types.SegmentInfo{Codec: raftwal.CodecBinaryV1}, s.path(walDir, name)
-		if _, err := fmt.Sscanf(name, "%d-%x"+segmentSuffix, &info.BaseIndex, &info.ID); err != nil {
-			continue // raft-wal has not written it
+		info := types.SegmentInfo{Codec: raftwal.CodecBinaryV1}
+		if _, err := fmt.Sscanf(name, "%d-%x"+segmentSuffix, &info.BaseIndex, &info.ID); err == nil {
+			segments[info] = s.path(walDir, name)
 		}
-		if err := s.collectSegment(path, info); err != nil {
-			return damaged(path, err)
+	}
+	byID := func(a, b types.SegmentInfo) int { return cmp.Compare(a.ID, b.ID) }
+	for _, info := range slices.SortedFunc(maps.Keys(segments), byID) {
+		if err := s.collectSegment(segments[info], info); err != nil {
+			return damaged(segments[info], err)
 		}
 	}
 	return nil
@@ -38,7 +47,15 @@ func (s *salvage) collectSegment(path string, info types.SegmentInfo) error {
 		if err := catchPanic(decode); err != nil {
 			return fmt.Errorf("entry %d: %w", index, err)
 		}
-		return s.add(index, entry)
+		if err := s.check(index, entry); err != nil {
+			return err
+		}
+		if old := s.entries[index]; old != nil && old.Term != entry.Term {
+			s.warnOfConflict(index, "the one in the later segment is used")
+			s.truncate(index)
+		}
+		s.entries[index] = entry
+		return nil
 	})
 	if err != nil {
 		return err
@@ -50,26 +67,58 @@ func (s *salvage) collectSegment(path string, info types.SegmentInfo) error {
 	return err
 }
 
-// collectBolt collects the entries of all leaf pages of boltFile, reachable or not. bbolt reuses
-// pages while the file is copied, so the copy's tree may be broken. But the pages of all entries
-// except the newest stay in place, and each entry has its own checksum.
+// collectBolt collects the entries that boltFile's tree reaches, and fills the gaps from its other
+// leaf pages. bbolt reuses pages while the file is copied, so the copy's tree may be broken. But
+// the pages of all entries except the newest stay in place, and each entry has its own checksum.
 func (s *salvage) collectBolt() error {
 	path := s.path(boltFile)
 	corrupt := map[uint64]error{}
+	decode := func(key, value []byte) (index uint64, entry *raft.Log) {
+		index, entry = binary.BigEndian.Uint64(key), &raft.Log{}
+		if err := codec.NewDecoderBytes(value, &codec.MsgpackHandle{}).Decode(entry); err != nil {
+			corrupt[index], entry = fmt.Errorf("entry %d: %w", index, err), nil
+		} else if err = s.check(index, entry); err != nil {
+			corrupt[index], entry = err, nil
+		}
+		return index, entry
+	}
+	var lastReachable uint64
+	_, treeErr := checkBolt(path, func(bucket string, key, value []byte) error {
+		if bucket == logsBucket && len(key) == 8 {
+			index, entry := decode(key, value)
+			s.entries[index], lastReachable = entry, index
+		}
+		return nil
+	})
+	reachable := maps.Clone(s.entries)
+	conflict, ambiguous := uint64(math.MaxUint64), uint64(math.MaxUint64) // the lowest indexes
 	err := scanBoltLeaves(path, func(e boltElement) {
 		if e.flags != 0 || len(e.key) != 8 {
 			return
 		}
-		index, entry := binary.BigEndian.Uint64(e.key), &raft.Log{}
-		err := codec.NewDecoderBytes(e.value, &codec.MsgpackHandle{}).Decode(entry)
-		if err != nil {
-			corrupt[index] = fmt.Errorf("entry %d: %w", index, err)
-		} else if err = s.add(index, entry); err != nil {
-			corrupt[index] = err
+		switch index, entry := decode(e.key, e.value); {
+		case entry == nil || index <= s.end.Index:
+		case s.entries[index] == nil:
+			s.entries[index] = entry
+		case s.entries[index].Term == entry.Term:
+		case reachable[index] != nil:
+			conflict = min(conflict, index)
+		default:
+			ambiguous = min(ambiguous, index)
 		}
 	})
 	if err != nil {
 		return damaged(path, err)
+	}
+	if conflict < math.MaxUint64 {
+		s.warnOfConflict(conflict, "the one in a freed page is not used")
+	}
+	if treeErr == nil || conflict < math.MaxUint64 {
+		s.truncate(lastReachable + 1) // Raft may have deleted the later entries
+	}
+	if s.entries[ambiguous] != nil {
+		s.warnOfConflict(ambiguous, "neither is used")
+		s.truncate(ambiguous)
 	}
 	gap := s.end.Index + 1
 	for range s.prefix {

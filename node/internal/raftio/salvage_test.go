@@ -116,6 +116,31 @@ func TestSalvageLiveCopies(t *testing.T) {
 	})
 }
 
+// TestSalvageIgnoresOverwrittenEntries: Raft had replaced uncommitted entries with entries of a
+// lower term, and the salvage took the old ones from a freed page or an earlier segment.
+func TestSalvageIgnoresOverwrittenEntries(t *testing.T) {
+	eachStore(t, func(t *testing.T, d *testDir) {
+		d.start(2)
+		d.must(d.Stable.SetUint64([]byte(currentTermKey), 5))
+		d.append(1, 10, 2)
+		d.append(11, 200, 4)
+		d.must(d.Logs.DeleteRange(11, 200))
+		var batch []*raft.Log // one small transaction reuses few of the freed pages
+		for i := uint64(11); i <= 150; i++ {
+			batch = append(batch, &raft.Log{Index: i, Term: 3})
+		}
+		d.must(d.Logs.StoreLogs(batch))
+		s := &salvage{verifier: &verifier{dir: d.dir, fsm: &imageFSM{}}, entries: map[uint64]*raft.Log{}}
+		d.must(s.replay(hclog.NewNullLogger()))
+		if s.end.Index != 150 || s.end.Term != 3 {
+			t.Errorf("the log ends with entry %d of term %d, want 150 of 3", s.end.Index, s.end.Term)
+		}
+		if report := strings.Join(s.warnings, "\n"); !strings.Contains(report, "conflicting versions") {
+			t.Errorf("got the warnings %q", report)
+		}
+	})
+}
+
 func (d *testDir) hasSnapshot() bool {
 	metas, err := filepath.Glob(d.path(filepath.Join(snapshotsDir, "*", snapshotMeta)))
 	d.must(err)
