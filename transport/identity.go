@@ -60,8 +60,9 @@ func (s *Server) checkCluster(ctx context.Context, tell func(metadata.MD) error)
 	if cluster == "" && asksServer(ctx) {
 		return nil
 	}
+	exact := len(metadata.ValueFromIncomingContext(ctx, wire.ClusterExactHeader)) > 0
 	for _, named := range metadata.ValueFromIncomingContext(ctx, wire.ClusterHeader) {
-		if named != cluster && named != before {
+		if named != cluster && (exact || named != before) {
 			return refuseWith(row{codes.FailedPrecondition, wire.ReasonOtherCluster},
 				"this node belongs to "+belongs+", and the request is for cluster "+named,
 				map[string]string{wire.ClusterHeader: cluster})

@@ -62,4 +62,13 @@ func TestCallsForOtherClusters(t *testing.T) {
 			t.Errorf("a stream for %q: got %v", named, err)
 		}
 	}
+	stream, err := api.leases.Exchange(metadata.AppendToOutgoingContext(t.Context(),
+		wire.ClusterHeader, "old", wire.ClusterExactHeader, "1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = stream.CloseSend()
+	if _, err = stream.Recv(); reasonOf(err) != wire.ReasonOtherCluster {
+		t.Errorf("a stream for exactly the cluster before: got %v", err)
+	}
 }

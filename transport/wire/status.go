@@ -16,10 +16,12 @@ const LeaderTrailer = "leased-leader"
 
 // ClusterHeader names the cluster: in a call, the one that it is for; in an answer, the one that
 // the server belongs to. ClusterBeforeHeader names the cluster that this one was restored from, so
-// that those who knew it follow.
+// that those who knew it follow. That cluster's calls are accepted, unless they have
+// ClusterExactHeader.
 const (
 	ClusterHeader       = "leased-cluster"
 	ClusterBeforeHeader = "leased-cluster-before"
+	ClusterExactHeader  = "leased-cluster-exact"
 )
 
 // ProcessHeader is a random name in each call of a client, which a program draws when it starts.

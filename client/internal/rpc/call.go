@@ -91,6 +91,7 @@ func (c *Cluster) attempt(ctx context.Context, call func(context.Context, *Node)
 	if err == nil {
 		c.answered(to.addr, node.leader)
 		c.decided()
+		c.successor.downSince.Store(nil)
 		return nil
 	}
 	c.watchReconnect(to.cc)

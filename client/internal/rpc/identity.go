@@ -41,7 +41,7 @@ func (i *identity) GetRequestMetadata(context.Context, ...string) (map[string]st
 	added := map[string]string{wire.ProcessHeader: process(), wire.SourceHeader: source(),
 		wire.RevisionHeader: strconv.Itoa(wire.APIRevision())}
 	if i.cluster != "" {
-		added[wire.ClusterHeader] = i.cluster
+		added[wire.ClusterHeader], added[wire.ClusterExactHeader] = i.cluster, "1"
 	}
 	return added, nil
 }
@@ -107,12 +107,12 @@ func (c *Cluster) ForgetCluster() {
 }
 
 // heard notes how an endpoint names its cluster. The first time, the others are asked too. It
-// returns an error if the endpoint's response must be discarded.
-func (c *Cluster) heard(endpoint string, header metadata.MD) error {
+// reports whether the endpoint belongs to a successor that the client does not follow.
+func (c *Cluster) heard(endpoint string, header metadata.MD) (foreign bool) {
 	if first, _ := c.identity.heard(endpoint, header); first && len(c.endpoints.configured) > 1 {
 		c.goUntilClosed(c.compareEndpoints)
 	}
-	return c.followSuccessor(endpoint, header)
+	return !c.followSuccessor(endpoint, header)
 }
 
 // listen is the interceptor of single calls to an endpoint.
@@ -122,10 +122,14 @@ func (c *Cluster) listen(endpoint string) grpc.UnaryClientInterceptor {
 	) error {
 		var header metadata.MD
 		err := invoke(ctx, method, req, reply, cc, append(opts, grpc.Header(&header))...)
-		if ctx.Value(probeKey{}) != nil {
-			return err
+		switch {
+		case ctx.Value(probeKey{}) != nil:
+		case c.heard(endpoint, header):
+			return discardResponse(err)
+		case isOtherCluster(err) && c.identity.isOwn(header): // the client has just followed it
+			return invoke(ctx, method, req, reply, cc, opts...)
 		}
-		return cmp.Or(c.heard(endpoint, header), err)
+		return err
 	}
 }
 
@@ -138,7 +142,7 @@ func (c *Cluster) listenToStreams(endpoint string) grpc.StreamClientInterceptor 
 		if err != nil {
 			return nil, err
 		}
-		return checkedStream{stream, sync.OnceValue(func() error {
+		return checkedStream{stream, sync.OnceValue(func() bool {
 			header, _ := stream.Header() // RecvMsg returns the stream's error
 			return c.heard(endpoint, header)
 		})}, nil
@@ -148,13 +152,13 @@ func (c *Cluster) listenToStreams(endpoint string) grpc.StreamClientInterceptor 
 // checkedStream checks the server's cluster before it receives a message.
 type checkedStream struct {
 	grpc.ClientStream
-	check func() error
+	isForeign func() bool // see Cluster.heard
 }
 
 // RecvMsg receives a message.
 func (s checkedStream) RecvMsg(message any) error {
-	if err := s.check(); err != nil {
-		return err
+	if s.isForeign() {
+		return discardResponse(s.ClientStream.RecvMsg(message))
 	}
 	return s.ClientStream.RecvMsg(message)
 }
@@ -196,7 +200,7 @@ func (c *Cluster) askCluster(endpoint string) (wrong string) {
 	_, _ = leasedv1.NewClusterClient(cc).ReadClock(
 		ctx, &leasedv1.ReadClockRequest{}, grpc.Header(&header))
 	if _, other := c.identity.heard(endpoint, header); !other {
-		_ = c.followSuccessor(endpoint, header) // there is no response to discard
+		c.followSuccessor(endpoint, header)
 		return ""
 	}
 	c.identity.mu.Lock()

@@ -130,3 +130,46 @@ func TestClientsIgnoreARehearsal(t *testing.T) {
 		}
 	})
 }
+
+// TestOneFailedProbeMovesNoClient: a client moved to a rehearsal permanently, because its own
+// cluster was unreachable for a moment.
+func TestOneFailedProbeMovesNoClient(t *testing.T) {
+	bubbleOf(t, Config{Unary: true}, 2, func(t *testing.T, f *fake.Cluster, c *Cluster, b *Batcher) {
+		for _, addr := range f.Addrs() {
+			f.Node(addr).SetClusterID("live", "")
+		}
+		if err := open(b); err != nil {
+			t.Fatal(err)
+		}
+		pass(time.Second)
+		f.Node("a:1").SetClusterID("copy", "live")
+		f.Node("b:1").Kill()
+		began := time.Now()
+		for open(b) != nil && time.Since(began) < time.Minute {
+			pass(100 * time.Millisecond)
+		}
+		if took := time.Since(began); took < unreachableGrace || took > unreachableGrace+2*time.Second {
+			t.Errorf("the client moved to cluster %q after %s", c.identity.cluster, took)
+		}
+	})
+}
+
+// TestCallsToARehearsalAreNotExecuted: a successor executed a call, and the client reported that
+// the call had no effect.
+func TestCallsToARehearsalAreNotExecuted(t *testing.T) {
+	bubbleOf(t, Config{Unary: true}, 2, func(t *testing.T, f *fake.Cluster, c *Cluster, b *Batcher) {
+		c.identity.cluster = "live"
+		for _, addr := range f.Addrs() {
+			f.Node(addr).SetClusterID("live", "")
+		}
+		first, _, _ := c.choose()
+		f.Node(first).SetClusterID("copy", "live")
+		// Only the node's own refusal, before the call is executed, is harmless.
+		if u, ok := errors.AsType[*Undecided](open(b)); !ok || !u.Harmless {
+			t.Errorf("got %+v, want the node's refusal", u)
+		}
+	})
+	if u, _ := errors.AsType[*Undecided](outcome("a:1", discardResponse(nil))); u.Harmless {
+		t.Error("a call that an earlier release has executed counts as harmless")
+	}
+}

@@ -3,9 +3,9 @@ package rpc
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
-	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -23,6 +23,9 @@ const (
 	// electionGrace is how long the members of the client's cluster may run without a leader before
 	// the client follows a successor. An election takes much less.
 	electionGrace = 10 * time.Second
+	// unreachableGrace is the same for a cluster of which no member responds. It outlasts a brief
+	// network fault.
+	unreachableGrace = 5 * time.Second
 	// probeInterval is the least time between two probes of the client's cluster.
 	probeInterval = time.Second
 )
@@ -31,18 +34,19 @@ const (
 type clusterState int
 
 const (
-	unreachable clusterState = iota
+	replaced clusterState = iota // the endpoints respond, but not for the cluster
+	unreachable
 	leaderless
 	serving
 )
 
 // successorCheck has the results of the latest probes.
 type successorCheck struct {
-	// lock is held, by sending to it, during a probe. It guards the other fields.
-	lock chan struct{}
-	// probed is when the last probe ended. leaderlessSince is when the probes began to find members
-	// but no leader; zero if the last one found a leader.
-	probed, leaderlessSince time.Time
+	// lock is held, by sending to it, during a probe. It guards probed.
+	lock   chan struct{}
+	probed time.Time // when the last probe ended
+	// downSince is when the first probe failed since the cluster last served; nil if none has.
+	downSince atomic.Pointer[time.Time]
 }
 
 // probeKey marks the context of a call whose response does not change the client's cluster.
@@ -59,55 +63,72 @@ func (i *identity) successorOf(header metadata.MD) string {
 	return i.cluster
 }
 
+// isOwn reports whether header names the client's cluster.
+func (i *identity) isOwn(header metadata.MD) bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return slices.Contains(header.Get(wire.ClusterHeader), i.cluster)
+}
+
 // followSuccessor moves the client to the cluster that header names, if that is a successor and the
-// client's cluster is gone. If it is not gone, the error makes the call go to another endpoint.
-func (c *Cluster) followSuccessor(endpoint string, header metadata.MD) error {
+// client's cluster is gone. It reports false for a successor that the client does not follow.
+func (c *Cluster) followSuccessor(endpoint string, header metadata.MD) bool {
 	if c.identity.successorOf(header) == "" {
-		return nil
+		return true
 	}
 	c.successor.lock <- struct{}{}
 	defer func() { <-c.successor.lock }()
 	own := c.identity.successorOf(header)
 	if own == "" { // another call has followed it
-		return nil
+		return true
 	}
-	if c.isGone(own) {
-		c.identity.mu.Lock()
-		defer c.identity.mu.Unlock()
-		c.identity.cluster, c.identity.before = header.Get(wire.ClusterHeader)[0], own
-		c.identity.by = endpoint
-		return nil
+	if !c.isGone(own) {
+		return false
 	}
-	refusal := status.Newf(codes.FailedPrecondition, "this node belongs to a cluster that was "+
-		"restored or recovered from cluster %s, which is still running", own)
-	info := &errdetails.ErrorInfo{Reason: wire.ReasonOtherCluster, Domain: wire.ErrorDomain}
-	if detailed, err := refusal.WithDetails(info); err == nil {
-		refusal = detailed
-	}
-	return refusal.Err()
+	c.successor.probed = time.Time{}
+	c.successor.downSince.Store(nil)
+	c.identity.mu.Lock()
+	defer c.identity.mu.Unlock()
+	c.identity.cluster, c.identity.before = header.Get(wire.ClusterHeader)[0], own
+	c.identity.by = endpoint
+	return true
 }
 
-// isGone reports whether no endpoint responds for a cluster, or none has had a leader for
-// electionGrace. The caller holds c.successor.lock.
+func isOtherCluster(err error) bool {
+	return err != nil && wire.InfoOf(err).GetReason() == wire.ReasonOtherCluster
+}
+
+// discardResponse returns the error for a call to a successor that the client does not follow.
+// Nodes of release 0.4.0 and earlier execute such a call, so its outcome is unknown then.
+func discardResponse(err error) error {
+	if isOtherCluster(err) {
+		return err
+	}
+	return status.Error(codes.Unavailable, "the node belongs to a cluster that was restored or "+
+		"recovered from the client's, which may still be running")
+}
+
+// isGone reports whether a cluster was replaced at all endpoints, or has been down for its grace
+// period. The caller holds c.successor.lock.
 func (c *Cluster) isGone(cluster string) bool {
 	s := &c.successor
 	if time.Since(s.probed) < probeInterval {
 		return false
 	}
 	state := c.probeCluster(cluster)
-	// A probe from long ago says nothing about the time since. An endpoint is avoided for avoidMax.
-	if state != leaderless || time.Since(s.probed) > 2*avoidMax {
-		s.leaderlessSince = time.Time{}
-	}
 	s.probed = time.Now()
-	if state == leaderless && s.leaderlessSince.IsZero() {
-		s.leaderlessSince = s.probed
-	}
-	if state == serving || state == leaderless && time.Since(s.leaderlessSince) < electionGrace {
+	if state == serving {
+		s.downSince.Store(nil)
 		return false
 	}
-	s.probed, s.leaderlessSince = time.Time{}, time.Time{}
-	return true
+	since := s.downSince.Load()
+	if since == nil {
+		since = new(s.probed)
+		s.downSince.Store(since)
+	}
+	down := s.probed.Sub(*since)
+	return state == replaced || state == unreachable && down >= unreachableGrace ||
+		down >= electionGrace
 }
 
 // probeCluster asks all endpoints and the last leader for their status, on new connections.
@@ -140,10 +161,13 @@ func (c *Cluster) probeEndpoint(ctx context.Context, addr, cluster string) clust
 	defer c.hangUp(cc)
 	var header metadata.MD
 	// After an error, the header still shows a member.
-	resp, _ := leasedv1.NewClusterClient(cc).Status(
+	resp, err := leasedv1.NewClusterClient(cc).Status(
 		ctx, &leasedv1.StatusRequest{}, grpc.Header(&header))
+	member := slices.Contains(header.Get(wire.ClusterHeader), cluster)
 	switch {
-	case !slices.Contains(header.Get(wire.ClusterHeader), cluster):
+	case !member && (err == nil || isOtherCluster(err)):
+		return replaced
+	case !member:
 		return unreachable
 	case resp.GetLeader() == "":
 		return leaderless

@@ -51,7 +51,7 @@ func TestAPIReference(t *testing.T) {
 			"MaxRequestKiB": wire.MaxRequest >> 10, "MaxResponseMiB": wire.MaxAnswer >> 20,
 			"TokenHeader": wire.TokenHeader, "ProcessHeader": wire.ProcessHeader,
 			"ClusterHeader": wire.ClusterHeader, "ClusterBeforeHeader": wire.ClusterBeforeHeader,
-			"LeaderTrailer": wire.LeaderTrailer,
+			"LeaderTrailer": wire.LeaderTrailer, "ClusterExactHeader": wire.ClusterExactHeader,
 		})
 	if err != nil {
 		t.Fatal(err)
