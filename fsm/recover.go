@@ -22,6 +22,8 @@ type Recover struct {
 	Actor   Actor
 	// LastIndex and LastTerm are those of the survivor's last Raft log entry, of any type.
 	LastIndex, LastTerm uint64
+	// WallMS is the wall time of the recovery, in Unix milliseconds.
+	WallMS int64
 }
 
 // RecoveryPoint is what a state remembers of its latest Recover.
@@ -33,6 +35,10 @@ type RecoveryPoint struct {
 	Index     uint64 `cbor:"3,keyasint"`
 	// Restored is set if the cluster had been restored from a backup before.
 	Restored bool `cbor:"4,keyasint,omitempty"`
+	// Survivor is the id of the Recover's member, and WallMS its wall time. A recovery by release
+	// 0.4.0 has neither.
+	Survivor string `cbor:"5,keyasint,omitempty"`
+	WallMS   int64  `cbor:"6,keyasint,omitempty"`
 }
 
 // RecoveryPoint returns the latest recovery, or false if there was none.
@@ -79,7 +85,8 @@ func (s *State) checkRecover(r Recover) error {
 }
 
 func (s *State) recoverCluster(r Recover) {
-	point := RecoveryPoint{From: s.cluster, LastIndex: r.LastIndex, Restored: s.origin != nil}
+	point := RecoveryPoint{From: s.cluster, LastIndex: r.LastIndex, Restored: s.origin != nil,
+		Survivor: r.Member.ID, WallMS: r.WallMS}
 	version := s.version
 	apply := func(c Command) {
 		s.Apply(s.index+1, s.term, Entry{Epoch: s.epoch, Stamp: s.t, Commands: []Command{c}})

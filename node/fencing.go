@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -26,7 +25,7 @@ import (
 // A majority of old members that came back would grant the whole budget a second time. But the
 // recovery may be a rehearsal on a copy, and the old cluster the one in production. So gossip never
 // stops a node or deposes a leader. An old member only starts no election, and only while all that
-// it knows fits a real recovery: see electionFence.
+// it knows fits a real recovery: see electionfence.go.
 //
 // The recovered node also does not start for the first time while the old cluster has a quorum.
 
@@ -34,11 +33,6 @@ const (
 	// supersededFile is how release 0.4.0 marked the data directory of a member of a cluster that a
 	// recovery had replaced. It holds the reason.
 	supersededFile = "superseded"
-	// recoveredAtFile has the wall time of the recovery, in the surviving node's data directory.
-	recoveredAtFile = "recovered-at"
-	// fenceTimeout is how long an old member stays fenced after it last heard of the recovered node.
-	// It covers a restart of that node.
-	fenceTimeout = 30 * time.Second
 	// followDelay is how long an empty node waits for its cluster to add it, before it joins a
 	// recovered one instead. A cluster with a leader adds it much sooner.
 	followDelay = 5 * time.Second
@@ -107,14 +101,16 @@ func (n *Node) runningVoters(addresses []string) []string {
 // replacesValue returns meta.Replaces for the successor of a cluster.
 func replacesValue(cluster string) string { return cmp.Or(shortID(cluster), noClusterID) }
 
-// replacedCluster returns meta.Replaces, as far as this node has applied the log.
-func (n *Node) replacedCluster() (replaces string) {
+// lastRecovery returns meta's Replaces, Survivor and RecoveredAt, as far as this node has applied
+// the log. Release 0.4.0 did not record a recovery's time, so this node's start stands in for it.
+func (n *Node) lastRecovery() (replaces, survivor string, at int64) {
 	n.fsm.View(func(s *fsm.State) {
 		if point, ok := s.RecoveryPoint(); ok {
-			replaces = replacesValue(point.From)
+			replaces, survivor = replacesValue(point.From), point.Survivor
+			at = cmp.Or(point.WallMS, n.fence.started.UnixMilli())
 		}
 	})
-	return replaces
+	return replaces, survivor, at
 }
 
 // learnReplaced notes which cluster this one replaces, unless that is empty.
@@ -139,9 +135,12 @@ func (i *identity) judgeClusterLocked(m member) error {
 			i.cluster, i.replaces = m.Cluster, m.Replaces
 			i.log.Info("this node joins a recovered cluster", "cluster", i.cluster, "told_by", m.id)
 			return nil
-		case in && m.RecoveredAt != 0 && (i.cluster != "" || disk != raftio.ParseAddress(m.Raft).Disk):
-			i.survivor, i.survivorSeen = m, time.Now()
+		case i.hasState && (i.cluster != "" || in && disk != raftio.ParseAddress(m.Raft).Disk):
+			i.noteSuccessorLocked(m)
 		}
+	}
+	if m.HasState && m.Cluster != "" && m.Cluster == i.before {
+		i.predecessor = sighting{m, time.Now()} // also after a restore
 	}
 	if i.replaces != replacesValue(m.Cluster) {
 		return i.clustersDiffer(m.Cluster)
@@ -153,69 +152,29 @@ func (i *identity) judgeClusterLocked(m member) error {
 	case in && m.id == i.id || !i.hasState:
 		return errStale // this may be the survivor, as it was before the recovery
 	}
+	i.predecessor = sighting{m, time.Now()}
 	return fmt.Errorf("it is a member of the cluster that a recovery has replaced with cluster %s: "+
 		"stop it, and let it join with an empty data directory; or, if the recovery was a rehearsal, "+
 		"stop the recovered cluster", shortID(i.cluster))
 }
 
-// recentSurvivor returns the node that a recovery of this cluster was made from, if it was heard of
-// within fenceTimeout.
-func (i *identity) recentSurvivor() (member, bool) {
+// noteSuccessorLocked records a member of a cluster that has replaced this one, with the earliest
+// time heard for the recovery. A time in the future is from a wrong clock, and fences nobody.
+func (i *identity) noteSuccessorLocked(m member) {
+	if m.RecoveredAt > time.Now().UnixMilli() {
+		m.RecoveredAt = 0
+	}
+	if m.Cluster == i.successor.Cluster {
+		m.RecoveredAt = min(m.RecoveredAt, i.successor.RecoveredAt)
+	}
+	i.successor = sighting{m, time.Now()}
+}
+
+// sightings returns the fields successor and predecessor.
+func (i *identity) sightings() (successor, predecessor sighting) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	return i.survivor, time.Since(i.survivorSeen) < fenceTimeout
-}
-
-// electionFence keeps an old member from starting elections beside a recovered cluster.
-type electionFence struct {
-	n *Node
-	// lastEntry is the leader's wall time for the last entry that the node had at its start; zero if
-	// it is unknown.
-	lastEntry time.Time
-	logged    atomic.Bool // the latest result of active
-}
-
-// installFence must run before the node can hear of other nodes.
-func (n *Node) installFence() {
-	f := &electionFence{n: n}
-	var last raft.Log
-	if index, err := n.data.Logs.LastIndex(); err == nil && n.data.Logs.GetLog(index, &last) == nil {
-		f.lastEntry = last.AppendedAt
-	}
-	n.raft.SuspendElectionsWhile(f.active)
-}
-
-// active reports whether the node must not start an election. Each of these facts shows that its
-// cluster may be the one in production, and lifts the fence:
-//   - The node has had a leader since it started.
-//   - The cluster has written an entry after the recovery.
-//   - The survivor's original data directory is in use, so the recovery was made from a copy.
-func (f *electionFence) active() bool {
-	survivor, fenced := f.n.identity.recentSurvivor()
-	fenced = fenced && !f.n.hadLeader.Load() && f.lastEntry.UnixMilli() <= survivor.RecoveredAt &&
-		survivor.id != f.n.id && !f.n.members.isAlive(survivor.id)
-	switch was := f.logged.Swap(fenced); {
-	case fenced && !was:
-		f.n.log.Error("a recovery has replaced this node's cluster, so this node starts no election: "+
-			"let it join with an empty data directory; or, if the recovery was a rehearsal, stop the "+
-			"recovered cluster", "recovered_node", survivor.id, "cluster", shortID(survivor.Cluster))
-	case was && !fenced:
-		f.n.log.Info("this node starts elections again")
-	}
-	return fenced
-}
-
-// readRecoveredAt returns meta.RecoveredAt. Without a readable file, old members are not fenced.
-func (d *dataDir) readRecoveredAt() int64 {
-	if d.path == "" {
-		return 0
-	}
-	data, _ := os.ReadFile(filepath.Join(d.path, recoveredAtFile)) // most directories have none
-	at, err := time.Parse(time.RFC3339Nano, strings.TrimSpace(string(data)))
-	if err != nil {
-		return 0
-	}
-	return at.UnixMilli()
+	return i.successor, i.predecessor
 }
 
 // checkSuperseded returns an error if a data directory has supersededFile.

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/cluster/overview"
 	"github.com/leased-io/leased/node/internal/raftio"
 )
 
@@ -47,6 +48,9 @@ func TestJudgeAcrossRecovery(t *testing.T) {
 				t.Errorf("lost %q: %+v: got %v, want %q", lost, c.member, err, c.want)
 			}
 		}
+		if got := survivor.predecessor; !got.isRecent() || got.id != "n2" {
+			t.Errorf("lost %q: the recovered node has noted the old member %+v", lost, got)
+		}
 		waiting := node("n2", lost)
 		if err := waiting.judge(gossiped); lost != "" && (err == nil || waiting.cluster != lost) {
 			t.Errorf("a node that is joining its cluster follows a rehearsal at once: %v", err)
@@ -57,11 +61,11 @@ func TestJudgeAcrossRecovery(t *testing.T) {
 		}
 		old := node("n2", lost, raft.Server{ID: "n1", Address: "old@n1:1"})
 		if err := old.judge(gossiped); err == nil || errors.Is(err, errStale) ||
-			old.survivorSeen.IsZero() {
+			!old.successor.isRecent() {
 			t.Errorf("lost %q: an old member ignores the recovery: %v", lost, err)
 		}
 		stranger := node("n2", strings.Repeat("c", fsm.ClusterIDLen), raft.Server{ID: "n1"})
-		if err := stranger.judge(gossiped); err == nil || !stranger.survivorSeen.IsZero() {
+		if err := stranger.judge(gossiped); err == nil || stranger.successor.isRecent() {
 			t.Errorf("lost %q: a member of another cluster stops or merges: %v", lost, err)
 		}
 	}
@@ -103,11 +107,23 @@ func TestRecoveredCopyDoesNotStart(t *testing.T) {
 // hear its gossip, although one of them may have the same id. It returns a function that stops it.
 func startRecovered(c *virtualCluster, dir string) (stop func()) {
 	c.t.Helper()
-	mustRecover(c.t, dir)
-	own := startFounders(c.t, 1, NewDirectory(), func(cfg *Config) {
-		cfg.Stores, cfg.DataDir = nil, dir
+	return gossipTo(c, recoverAlone(c.t, dir).leader(""))
+}
+
+// recoverAlone recovers a directory, and starts it on a network of its own.
+func recoverAlone(t *testing.T, dir string) *virtualCluster {
+	t.Helper()
+	mustRecover(t, dir)
+	return startFounders(t, 1, NewDirectory(), func(cfg *Config) {
+		if cfg.ID == "n1" {
+			cfg.Stores, cfg.DataDir = nil, dir
+		}
 	})
-	gossiped := member{id: "n1", meta: own.leader("").finder.self()}
+}
+
+// gossipTo has a cluster's nodes hear a node of another cluster, until stop is called.
+func gossipTo(c *virtualCluster, from *Node) (stop func()) {
+	gossiped := member{id: from.id, meta: from.finder.self()}
 	ctx, cancel := context.WithCancel(c.t.Context())
 	go every(ctx, 100*time.Millisecond, func() {
 		c.mu.Lock()
@@ -142,6 +158,7 @@ func TestRehearsalStopsNothing(t *testing.T) {
 		pass(2 * time.Second)
 		c.heal("n2")
 		propose(t, c.leader(""), h.ask(1)) // they have had a leader
+		wantFenceCondition(t, c.leader(""), overview.ClusterConflict)
 		c.converged()
 		c.restart("n2", "n3")
 		propose(t, c.leader(""), h.ask(1)) // they have an entry from after the recovery
@@ -167,6 +184,7 @@ func TestOldMembersAreFenced(t *testing.T) {
 			if c.nodes["n2"].hadLeader.Load() || c.nodes["n3"].hadLeader.Load() {
 				t.Fatal("the old members have elected a leader")
 			}
+			wantFenceCondition(t, c.nodes["n2"], overview.ElectionsSuspended)
 			if original {
 				c.start("n1")
 			} else {
@@ -176,6 +194,65 @@ func TestOldMembersAreFenced(t *testing.T) {
 			c.leader("")
 		})
 	}
+}
+
+func wantFenceCondition(t *testing.T, n *Node, want overview.ConditionType) {
+	t.Helper()
+	if got := n.fence.conditions(); len(got) != 1 || !overview.Has(n.conditions(), want) {
+		t.Errorf("%s reports %v, want %s", n.id, got, want)
+	}
+}
+
+// TestPartitionedMembersAreFenced: members that ran without a quorum during the recovery elected a
+// leader afterwards, because they had once had one. Also, only the survivor's gossip fenced them.
+func TestPartitionedMembersAreFenced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dir := startOnDisks(t, LogStoreWAL)
+		c.kill("n1")
+		c.cut("n2")
+		pass(5 * time.Second)
+		recovered := recoverAlone(t, dir("n1"))
+		joiner := recovered.join("n4")
+		recovered.voters("n1", "n4")
+		pass(2 * lookEvery)
+		gossipTo(c, joiner)
+		pass(time.Second)
+		c.heal("n2")
+		pass(10 * time.Second)
+		wantFenceCondition(t, c.nodes["n2"], overview.ElectionsSuspended)
+		wantFenceCondition(t, c.nodes["n3"], overview.ElectionsSuspended)
+	})
+}
+
+// TestFenceRules covers a recovery by release 0.4.0, which recorded neither its time nor the
+// survivor, a rehearsal whose clock is ahead, and an election before the first gossip round.
+func TestFenceRules(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := startOnDisks(t, LogStoreWAL)
+		c.restart("n2")
+		n := c.nodes["n2"]
+		pass(time.Second)
+		own, _ := n.identity.clusterIDs()
+		for cluster, tc := range map[string]struct {
+			survivor string
+			ahead    time.Duration
+			want     bool
+		}{
+			"unknown survivor": {"", 0, true},
+			"this node's copy": {"n2", 0, false},
+			"clock ahead":      {"n1", time.Hour, false},
+			"before the log":   {"n1", -time.Hour, false},
+		} {
+			_ = n.identity.judge(member{id: "n9", meta: meta{Cluster: cluster, Survivor: tc.survivor,
+				Replaces: replacesValue(own), RecoveredAt: time.Now().Add(tc.ahead).UnixMilli()}})
+			if got := n.fence.active(); got != tc.want {
+				t.Errorf("%s: got fenced %t, want %t", cluster, got, tc.want)
+			}
+		}
+		if !newElectionFence(n).suspendsElections() {
+			t.Error("a node starts elections before its first gossip round")
+		}
+	})
 }
 
 // TestRecoveryIsHiddenFromRelease040: its nodes exit if the key "o" names their cluster.

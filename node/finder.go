@@ -29,9 +29,10 @@ type meta struct {
 	// Replaces is set in a recovered cluster. It is the shortID of the cluster that was lost, or
 	// noClusterID: see fencing.go. Its key must never be "o", on which nodes of release 0.4.0 exit.
 	Replaces string `json:"f,omitempty"`
-	// RecoveredAt is set by the node that the cluster was recovered from. It is the wall time of the
-	// recovery, in Unix milliseconds.
-	RecoveredAt int64 `json:"t,omitempty"`
+	// Survivor and RecoveredAt are set with Replaces. They are the node that the cluster was recovered
+	// from, or empty if that is unknown, and the wall time of the recovery in Unix milliseconds.
+	Survivor    string `json:"u,omitempty"`
+	RecoveredAt int64  `json:"t,omitempty"`
 	// Starts counts how often its disk was started: see identity. The first release does not count.
 	Starts uint64 `json:"n,omitempty"`
 }
@@ -86,7 +87,7 @@ func (n *Node) startFinder(ctx context.Context) (err error) {
 		Starts:   n.identity.starts,
 	}
 	self.Cluster, _ = n.identity.clusterIDs()
-	self.Replaces, self.RecoveredAt = n.replacedCluster(), n.data.readRecoveredAt()
+	self.Replaces, self.Survivor, self.RecoveredAt = n.lastRecovery()
 	n.identity.learnReplaced(self.Replaces)
 	switch {
 	case n.cfg.ListenGossip != "":

@@ -12,7 +12,7 @@ import (
 	"github.com/leased-io/leased/fsm"
 )
 
-// successorTimeouts is for how many heartbeat timeouts a stopping leader waits for a voter to catch
+// successorTimeouts is for how many heartbeat timeouts a leader waits for a successor to catch
 // up. It still serves requests meanwhile.
 const successorTimeouts = 2
 
@@ -26,10 +26,9 @@ func (n *Node) otherVoters() []raft.Server {
 	})
 }
 
-// awaitSuccessor returns the first voter that proves to be healthy and caught up. It reports false
-// if this node does not lead, or no voter does so in time.
-func (n *Node) awaitSuccessor(ctx context.Context) (raft.Server, bool) {
-	voters := n.otherVoters()
+// awaitSuccessor returns the first of voters that proves to be healthy and caught up. It reports
+// false if this node does not lead, or no voter does so in time.
+func (n *Node) awaitSuccessor(ctx context.Context, voters []raft.Server) (raft.Server, bool) {
 	if n.raft.State() != raft.Leader || len(voters) == 0 {
 		return raft.Server{}, false
 	}
@@ -47,7 +46,7 @@ func (n *Node) awaitSuccessor(ctx context.Context) (raft.Server, bool) {
 	}
 	checks.Wait()
 	if len(ready) == 0 {
-		n.log.Warn("no voter has caught up, so this leader stops without a leadership transfer")
+		n.log.Warn("no voter has caught up, so this leader cannot transfer leadership")
 		return raft.Server{}, false
 	}
 	return <-ready, true

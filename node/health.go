@@ -35,6 +35,7 @@ type healthState struct {
 func (n *Node) conditions() []overview.Condition {
 	all := append([]overview.Condition{}, n.replicas.conditions()...)
 	all = append(all, n.stateCheck.conditions()...)
+	all = append(all, n.fence.conditions()...)
 	all = append(all, diskConditions(n.diskStall(), n.health.freeBytes.Load())...)
 	all = append(all, n.wallWatch.conditions()...)
 	if n.certs != nil {

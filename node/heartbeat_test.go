@@ -93,7 +93,7 @@ func TestDeposedLeaderDoesNotDiverge(t *testing.T) {
 			old := c.leader("")
 			h := openHolder(t, old, 100)
 			<-time.After(2 * time.Second)
-			next, _ := old.members.successor(old.members.configuration())
+			next := old.otherVoters()[0]
 			term := old.raft.CurrentTerm()
 
 			paths.isolate(old.reader.id)

@@ -56,9 +56,9 @@ type identity struct {
 	replaces        string // see meta.Replaces
 	// joining is when this node started or, without state, first heard of its cluster.
 	joining time.Time
-	// survivor is the node of a recovered cluster that replaces this one, as of survivorSeen.
-	survivor     member
-	survivorSeen time.Time
+	// successor and predecessor are the last members heard of a cluster that has replaced this one,
+	// and of the cluster that this one has replaced.
+	successor, predecessor sighting
 	// hasState: this node has a log. Without one it belongs to the first cluster that it hears of.
 	hasState bool
 	members  map[string]string // the configuration's servers: the disk by id; "" if it names none

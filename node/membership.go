@@ -49,9 +49,11 @@ type membership struct {
 	rules   func() fsm.Version
 	confirm func(context.Context) (*epochClock, error)
 	record  func(context.Context, clusterChange) // Node.recordCluster
+	// successor is Node.awaitSuccessor for all other voters.
+	successor func(context.Context) (raft.Server, bool)
 	// clusterIDs returns the ids that the state machine has: see identity.cluster.
 	clusterIDs func() (cluster, before string)
-	replaced   func() string // Node.replacedCluster
+	recovery   func() (replaces, survivor string, at int64) // Node.lastRecovery
 	data       *dataDir
 	// founders has the servers that were alive when this process bootstrapped the cluster, or nil.
 	founders atomic.Pointer[[]member]
@@ -207,9 +209,11 @@ func (m *membership) lookCluster(servers []raft.Server) {
 		m.data.cluster = cluster
 	}
 	own, _ := m.identity.clusterIDs()
-	replaces := m.replaced()
+	replaces, survivor, at := m.recovery()
 	m.identity.learnReplaced(replaces)
-	m.tell(func(self *meta) { self.Cluster, self.Replaces = own, replaces })
+	m.tell(func(self *meta) {
+		self.Cluster, self.Replaces, self.Survivor, self.RecoveredAt = own, replaces, survivor, at
+	})
 }
 
 // lookAlone logs once that no other server is reached, and what to do.
@@ -295,12 +299,13 @@ func (m *membership) tell(change func(*meta)) {
 	}
 }
 
-// runJoin calls missing servers until ctx ends.
-func (m *membership) runJoin(ctx context.Context) {
+// runJoin calls missing servers until ctx ends. It calls afterRound after each round.
+func (m *membership) runJoin(ctx context.Context, afterRound func()) {
 	tick := time.NewTicker(joinEvery)
 	defer tick.Stop()
 	for {
 		m.call(m.missing())
+		afterRound()
 		select {
 		case <-tick.C:
 		case <-ctx.Done():

@@ -45,6 +45,7 @@ type Node struct {
 	leadership  *leadership
 	committer   *committer
 	leaderNews  broadcast
+	fence       *electionFence
 	hadLeader   atomic.Bool // a leader has been known since the start
 	reader      *reader
 	finder      finder
@@ -100,6 +101,7 @@ func (n *Node) leaderChanged() {
 	if leader != "" {
 		n.hadLeader.Store(true)
 	}
+	n.fence.noteLeader(leader != "")
 	n.updateServing()
 	n.upgrader.wake()
 	n.leaderNews.wake()

@@ -161,7 +161,8 @@ func (r *recovery) apply(actor fsm.Actor) error {
 		HostPort: raftio.ParseAddress(string(old.Address)).HostPort}
 	r.end.Servers = []raft.Server{{ID: self, Address: raft.ServerAddress(address.String())}}
 	return r.state.Recover(fsm.Recover{Cluster: newClusterID(), Actor: actor,
-		Member: clusterMembers(r.end.Servers)[0], LastIndex: r.end.Index, LastTerm: r.end.Term})
+		Member: clusterMembers(r.end.Servers)[0], LastIndex: r.end.Index, LastTerm: r.end.Term,
+		WallMS: time.Now().UnixMilli()})
 }
 
 // write locks the directory, and performs the first n steps, or all if there are fewer.
@@ -209,10 +210,6 @@ func (r *recovery) steps(stores *raftio.Stores) []func() error {
 				return nil
 			}
 			if err := writeOldVoters(r.dir, r.oldServers); err != nil {
-				return err
-			}
-			now := time.Now().UTC().Format(time.RFC3339Nano)
-			if err := writeDurably(path(recoveredAtFile), now); err != nil {
 				return err
 			}
 			extendCheckpoint(r.dir, r.result.LastIndex, r.end.Index, r.end.Term)

@@ -51,7 +51,7 @@ func (m *membership) remove(ctx context.Context, id raft.ServerID, by fsm.Actor)
 	}
 	if string(id) == m.id {
 		release()
-		return false, m.yield(ctx, servers)
+		return false, m.yield(ctx)
 	}
 	m.noteRemoved(string(id))
 	change := thenCall{m.raft.RemoveServer(id, 0, enqueueTimeout), func(err error) {
@@ -191,8 +191,8 @@ func checkRemoval(
 
 // yield hands leadership over so that the next leader can remove this server. It always returns an
 // error.
-func (m *membership) yield(ctx context.Context, servers []raft.Server) error {
-	to, ok := m.successor(servers)
+func (m *membership) yield(ctx context.Context) error {
+	to, ok := m.successor(ctx)
 	if !ok {
 		return fmt.Errorf("%w: no reachable voter can take over as leader", transport.ErrNotLeader)
 	}
@@ -205,18 +205,4 @@ func (m *membership) yield(ctx context.Context, servers []raft.Server) error {
 	return fmt.Errorf("%w: transferring leadership to node %s, which will remove this node: retry "+
 		"the request",
 		transport.ErrNotLeader, to.ID)
-}
-
-// successor returns the voter with the longest log among those that have answered lately.
-func (m *membership) successor(servers []raft.Server) (to raft.Server, ok bool) {
-	var last uint64
-	for _, s := range servers {
-		if s.Suffrage != raft.Voter || string(s.ID) == m.id {
-			continue
-		}
-		if heard, up := m.contacts.Within(s.ID, m.heartbeat); up && (!ok || heard.LastIndex > last) {
-			to, last, ok = s, heard.LastIndex, true
-		}
-	}
-	return to, ok
 }

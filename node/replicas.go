@@ -209,9 +209,9 @@ func (c *replicaCheck) avoidLeadership(ctx context.Context) {
 func (c *replicaCheck) resign(ctx context.Context) {
 	v := c.verdict.Load()
 	for _, candidates := range [][]raft.ServerID{v.majority, v.differing} {
-		servers := slices.DeleteFunc(slices.Clone(c.n.members.configuration()),
+		voters := slices.DeleteFunc(c.n.otherVoters(),
 			func(s raft.Server) bool { return !slices.Contains(candidates, s.ID) })
-		if to, ok := c.n.members.successor(servers); ok {
+		if to, ok := c.n.awaitSuccessor(ctx, voters); ok {
 			err := c.n.members.await(ctx, c.n.leadership.transfers.start(c.n.raft, to))
 			c.n.log.Warn("diverged leader transfers leadership", "to", to.ID, "error", err)
 			return

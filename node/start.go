@@ -157,7 +157,7 @@ func (n *Node) listen(ctx context.Context) (err error) {
 
 // startRaft restores the state machine and starts raft, with everything that depends on it.
 func (n *Node) startRaft(context.Context) (err error) {
-	n.fsm = n.recorder.newFSM()
+	n.fsm, n.fence = n.recorder.newFSM(), newElectionFence(n)
 	n.leadership = newLeadership(n.log, n.recorder.record, n.leaderChanged)
 	n.leadership.start, n.leadership.prepare = n.startEpoch, n.prepareEpoch
 	n.fsm.Waitlist().SetClock(n.leadership.now)
@@ -226,7 +226,10 @@ func (n *Node) startRaft(context.Context) (err error) {
 	n.members = newMembership(n.identity, n.cfg, n.leadership, n.network, n.data, n.log)
 	n.members.onLook, n.members.rules, n.members.clusterIDs = n.leaderNews.wake, n.rules, n.clusterIDs
 	n.members.confirm, n.members.record = n.reader.confirm, n.recordCluster
-	n.installFence()
+	n.members.successor = func(ctx context.Context) (raft.Server, bool) {
+		return n.awaitSuccessor(ctx, n.otherVoters())
+	}
+	n.raft.SuspendElectionsWhile(n.fence.suspendsElections)
 	// Before others are heard of: a server without state belongs to the first cluster that it hears
 	// of.
 	founded := n.raft.LastIndex() > 0 || n.cfg.BootstrapExpect == 1
@@ -281,11 +284,11 @@ func (n *Node) foundStatic(context.Context) error {
 
 // startMembership starts the loops that look after the members and the calendar.
 func (n *Node) startMembership(context.Context) error {
-	n.members.finder, n.members.replaced = n.finder, n.replacedCluster
+	n.members.finder, n.members.recovery = n.finder, n.lastRecovery
 	ctx, cancel := context.WithCancel(context.Background())
 	n.stopLook = cancel
 	n.looking.Go(func() { n.members.run(ctx) })
-	n.looking.Go(func() { n.members.runJoin(ctx) })
+	n.looking.Go(func() { n.fence.runJoin(ctx) })
 	if n.conns != nil {
 		n.looking.Go(func() { newSuccession(n).run(ctx) })
 		n.looking.Go(func() { n.conns.Tidy(ctx, n.standing, n.members.configuration) })

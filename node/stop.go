@@ -36,7 +36,7 @@ func (n *Node) Stop(ctx context.Context) error {
 			}
 		}()
 		n.log.Info("node stopping")
-		successor, found := n.awaitSuccessor(ctx)
+		successor, found := n.awaitSuccessor(ctx, n.otherVoters())
 		n.server.NotServing()
 		n.recordIdleTime(ctx)
 		n.committer.drain()

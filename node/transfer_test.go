@@ -67,8 +67,7 @@ func TestStuckTransfer(t *testing.T) {
 			t.Cleanup(release)
 			leader := c.leader("")
 			h := openHolder(t, leader, 100)
-			servers := leader.members.configuration()
-			to, _ := leader.members.successor(servers)
+			servers, to := leader.members.configuration(), leader.otherVoters()[0]
 			held.mu.Lock()
 			held.to = to.ID
 			held.mu.Unlock()

@@ -28,6 +28,8 @@ const (
 	DigestMismatch          ConditionType = "digest_mismatch"
 	SnapshotRejected        ConditionType = "snapshot_rejected"
 	InvariantViolated       ConditionType = "invariant_violated"
+	ClusterConflict         ConditionType = "cluster_conflict"
+	ElectionsSuspended      ConditionType = "elections_suspended"
 	DiskStalled             ConditionType = "disk_stalled"
 	DiskSpaceLow            ConditionType = "disk_space_low"
 	ClockJumped             ConditionType = "clock_jumped"
@@ -47,6 +49,8 @@ var conditionTypes = []struct {
 	{DigestMismatch, "replicas", "another node's state differs from this node's"},
 	{SnapshotRejected, "state", "this node cannot load its own new snapshot"},
 	{InvariantViolated, "state", "this node's state violates an invariant"},
+	{ClusterConflict, "quorum", "a predecessor or successor of this cluster is running"},
+	{ElectionsSuspended, "quorum", "this node starts no election, because of a recovered cluster"},
 	{DiskStalled, "disk", "this node's disk is stalled"},
 	{DiskSpaceLow, "space", ""},
 	{ClockJumped, "clocks", ""},

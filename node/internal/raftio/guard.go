@@ -93,7 +93,7 @@ func (p *guardedPipeline) AppendEntries(
 }
 
 // SuspendElectionsWhile makes this server lose its own elections while suspended reports true. It
-// still votes and follows a leader. suspended is called concurrently, and must not block.
+// still votes and follows a leader. suspended is called concurrently.
 func (r *Raft) SuspendElectionsWhile(suspended func() bool) {
 	r.transport.suspended.Store(&suspended)
 }

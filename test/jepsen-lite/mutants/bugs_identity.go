@@ -44,7 +44,7 @@ var identityMutants = []Mutant{
 		Means: "a recovered copy keeps the cluster in production from electing a leader",
 		Test:  Test{"node", "TestRehearsalStopsNothing"},
 		Edits: []Edit{{"node.electionFence.active", Body,
-			"_, heard := f.n.identity.recentSurvivor(); return heard"}},
+			"heard, _ := f.n.identity.sightings(); return heard.isRecent()"}},
 	},
 	{
 		Name: "old-members-elect-a-leader", Rule: "Books", By: Tested,

@@ -121,7 +121,12 @@ func checkQuorum(reports []report) (checks []Check) {
 		d = new(*d)
 		d.JudgeQuorum()
 	}
+	checks = reported(reports, "quorum")
+	suspended := slices.ContainsFunc(reports, func(r report) bool {
+		return overview.Has(r.conditions(), overview.ElectionsSuspended)
+	})
 	switch {
+	case suspended: // its finding explains the missing leader
 	case d.Health == overview.HealthOK && impaired == 0:
 		checks = append(checks, passed("quorum", d.Summary))
 	case d.Health == overview.HealthOK: // another check names the impaired node
