@@ -152,7 +152,8 @@ func (c *checker) admit(s source, f feed) error {
 	}
 	switch h.Role {
 	case trace.RoleNode:
-		c.replicas = append(c.replicas, &replica{input: in, hole: in.late})
+		// The missing files may end with a restore, whose checkpoint begins this one.
+		c.replicas = append(c.replicas, &replica{input: in, hole: in.late, restored: in.late})
 		r.Nodes = appendOnce(r.Nodes)
 		r.DriftPPM = max(r.DriftPPM, h.DriftPPM)
 	case trace.RoleFleet:

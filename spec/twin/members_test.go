@@ -246,3 +246,22 @@ func TestMembersAreBounded(t *testing.T) {
 		t.Errorf("got %d changes between, want %d", got, maxMembersTold-6)
 	}
 }
+
+// A file may begin with the checkpoint of a snapshot whose restore event was rotated away. Such a
+// snapshot can cover a change of members, which the checker once reported as left out.
+func TestFirstCheckpointMayCoverAChangeOfMembers(t *testing.T) {
+	w := newWorld(2)
+	w.elect(0)
+	w.entry(nil)
+	late := w.nodes[1]
+	checkpoint := late.events[len(late.events)-1].event
+	checkpoint.Kind = trace.KindCheckpoint
+	w.members("n1,n2,n3")
+	late.header.Segment, late.events = 2, nil
+	w.record(late, checkpoint)
+	w.record(late, trace.Event{Kind: trace.KindCheckpointEnd})
+	w.entry(nil)
+	if r := mustCheck(t, w.files); r.Violation != nil || r.LastIndex != w.index {
+		t.Errorf("got %v up to entry %d, want no violation up to %d", r.Violation, r.LastIndex, w.index)
+	}
+}
