@@ -131,10 +131,12 @@ func (i *identity) learn(cluster, before string, hasState bool, servers []raft.S
 	if hasState { // others who are alive are noted again
 		maps.DeleteFunc(i.known, func(disk string, _ start) bool { return !disks[disk] })
 	}
+	successor, predecessor := i.successor, i.predecessor
 	maps.DeleteFunc(i.refused, func(_ string, r refused) bool {
 		// A new configuration may admit a server before gossip reports it again.
 		return time.Since(r.seen) > refusedFor || hasState && i.judgeLocked(r.member) == nil
 	})
+	i.successor, i.predecessor = successor, predecessor // a stored record is not a new sighting
 	if cluster == "" || cluster == i.cluster && before == i.before {
 		return false
 	}
