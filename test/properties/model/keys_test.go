@@ -201,6 +201,21 @@ func (w *world) verifyKeys(p *policy) {
 	}
 }
 
+// sameSettings compares two readings of a key's settings, between which a moment may have passed.
+func sameSettings(got, want budget.KeySettings) bool {
+	align := func(d *time.Duration, to time.Duration) {
+		if (*d-to).Abs() <= reportError && *d != 0 && to != 0 {
+			*d = to
+		}
+	}
+	align(&got.BlockedFor, want.BlockedFor)
+	got.Overrides = slices.Clone(got.Overrides)
+	for i := range min(len(got.Overrides), len(want.Overrides)) {
+		align(&got.Overrides[i].For, want.Overrides[i].For)
+	}
+	return got.Equal(want)
+}
+
 // listAccounts compares all ways to read a budget's keys with the model and with each other.
 func (w *world) listAccounts(s step) {
 	p := w.policies[s.get("budget")]
@@ -226,7 +241,7 @@ func (w *world) listAccounts(s step) {
 		key, status := accountKey(p.Budget, caller), w.getBudget(p, caller)
 		want := listed[key]
 		want.Key = key
-		if got, err := w.operator().GetKey(ctx, p.Name, key); !got.Equal(want) {
+		if got, err := w.operator().GetKey(ctx, p.Name, key); !sameSettings(got, want) {
 			w.violate("report", nil, "got the key %+v (%v), but listed %+v", got, err, want)
 		}
 		a, found := accounts[key]
