@@ -118,9 +118,9 @@ func TestEpochCountsDowntimeOnRequest(t *testing.T) {
 		"off, clock ahead": {wallOff: day, lost: night},
 		"on":               {count: true},
 		"on, clock behind": {count: true, wallOff: -3 * day, lost: night,
-			warning: "back by 3 days"},
+			warning: "back by 2d 15h"},
 		"on, clock ahead": {count: true, wallOff: 3650 * day, lost: night - budget.MaxPer,
-			warning: "forward by 3650 days"},
+			warning: "forward by 3650d"},
 	} {
 		for _, nodes := range []int{1, 3} {
 			t.Run(name, func(t *testing.T) {
@@ -152,7 +152,7 @@ func TestRestartIgnoresTheWallClock(t *testing.T) {
 		h.wallOff.Store(int64(3 * day))
 		h.outage(time.Minute)
 		h.wantLost(0, exact)
-		if got, want := h.warnings(), "forward by 3 days"; !strings.Contains(got, want) {
+		if got, want := h.warnings(), "forward by 3d"; !strings.Contains(got, want) {
 			t.Errorf("got warnings %q, want %q", got, want)
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leased-io/leased/internal/base/timetext"
 	"github.com/leased-io/leased/internal/cluster/overview"
 )
 
@@ -83,26 +84,14 @@ func (w *wallWatch) conditions() (all []overview.Condition) {
 		}
 		all = append(all, overview.NewCondition(overview.ClockJumped,
 			fmt.Sprintf("the wall clock has jumped %s by %s, and now shows %s", direction,
-				roughly(w.jump.Abs()), wall.UTC().Format("2006-01-02 15:04 MST")),
+				timetext.Format(w.jump.Abs()), wall.UTC().Format("2006-01-02 15:04 MST")),
 			"if that time is wrong, set the clock and synchronize it with NTP"))
 	}
 	if w.calendarLead > maxWallJump {
 		all = append(all, overview.NewCondition(overview.CalendarAhead,
 			fmt.Sprintf("calendar time is %s ahead of the wall clocks, so aligned windows end at the "+
-				"wrong time", roughly(w.calendarLead)),
+				"wrong time", timetext.Format(w.calendarLead)),
 			"check the nodes' wall clocks; if they are right, the leader corrects the calendar"))
 	}
 	return all
-}
-
-// roughly formats a long duration.
-func roughly(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d >= 2*day:
-		return fmt.Sprintf("%d days", d.Round(day)/day)
-	case d >= 2*time.Hour:
-		return fmt.Sprintf("%d hours", d.Round(time.Hour)/time.Hour)
-	}
-	return fmt.Sprintf("%d minutes", d.Round(time.Minute)/time.Minute)
 }

@@ -5891,7 +5891,7 @@ type StatusResponse struct {
 	CalendarNanos int64 `protobuf:"varint,20,opt,name=calendar_nanos,json=calendarNanos,proto3" json:"calendar_nanos,omitempty"`
 	// How far calendar time is ahead of cluster time. 0 until a limit is calendar-aligned.
 	CalendarOffsetNanos int64 `protobuf:"varint,21,opt,name=calendar_offset_nanos,json=calendarOffsetNanos,proto3" json:"calendar_offset_nanos,omitempty"`
-	// The time until calendar time jumps forward. 0 means that no jump is scheduled.
+	// The time until calendar time jumps. 0 means that no jump is scheduled.
 	LeapInNanos int64 `protobuf:"varint,22,opt,name=leap_in_nanos,json=leapInNanos,proto3" json:"leap_in_nanos,omitempty"`
 	// The size of that jump.
 	LeapByNanos int64 `protobuf:"varint,23,opt,name=leap_by_nanos,json=leapByNanos,proto3" json:"leap_by_nanos,omitempty"`

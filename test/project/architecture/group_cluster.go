@@ -40,7 +40,7 @@ var clusterRows = []Row{
 		Imports: "core/budget"},
 	{Package: "trace",
 		Purpose: "trace events: schema, writer and reader",
-		Imports: "internal/base/filelock"},
+		Imports: "internal/base/filelock internal/base/hostclock"},
 	{Package: "fsm",
 		Purpose: "the replicated state machine: commands, results, sessions, version gates, " +
 			"snapshots and the Raft adapter",
@@ -136,7 +136,7 @@ var clusterRows = []Row{
 	{Package: "node",
 		Purpose: "one cluster member: Raft, gossip, cluster clock and group commit",
 		Imports: "budget/zones core/access core/budget fsm internal/base/browserguard " +
-			"internal/base/hostclock " +
+			"internal/base/hostclock internal/base/timetext " +
 			"internal/cluster/autonomy internal/cluster/certs internal/cluster/direct " +
 			"internal/cluster/overview internal/cluster/spend lease node/internal/gossipio " +
 			"node/internal/metrics node/internal/page node/internal/raftio node/internal/search " +
