@@ -84,7 +84,7 @@ func Regional() Option { return func(o *options) { o.regional = true } }
 func WithTrace(w *trace.Writer) Option { return func(o *options) { o.trace = w } }
 
 // WithTraceTime sets the conversion from a Reading's Mono to the trace's clock. By default the
-// process's monotonic clock is compared with the trace's once, because they are the same clock.
+// process's monotonic clock is compared with the trace's at the start, and again after a suspend.
 func WithTraceTime(at func(mono int64) int64) Option {
 	return func(o *options) { o.traceTime = at }
 }

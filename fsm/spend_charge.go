@@ -64,7 +64,7 @@ func (s spendLedger) chargeOverrun(h *holds.Hold, n budget.Credits) {
 			return i >= 0 || age < spec.Memory()
 		case i >= 0:
 			return h.Leases[i].Lease.Window == l.Window()
-		case spec.Align == "": // cluster time has stood still for an unknown part of age
+		case spec.Align == "": // cluster time may not have counted all of age
 			return age < spec.Per
 		}
 		start, end := l.CalendarBounds()

@@ -79,7 +79,8 @@ func (f *electionFence) suspendsElections() bool {
 
 // active reports whether a recovered cluster runs, and nothing shows that it is a rehearsal. Each
 // of these facts would:
-//   - This node's cluster has had a leader after the recovery.
+//   - This node's cluster has had a leader after the recovery, or may have: a log has no wall
+//     times before cluster version 7.
 //   - The survivor's original data directory is in use, so the recovery was made from a copy. If
 //     the survivor is unknown, all members must be running.
 func (f *electionFence) active() bool {
@@ -91,7 +92,7 @@ func (f *electionFence) active() bool {
 	if ledUntil == 0 {
 		ledUntil = f.logEnd().UnixMilli()
 	}
-	return ledUntil <= successor.RecoveredAt &&
+	return ledUntil > 0 && ledUntil <= successor.RecoveredAt &&
 		slices.ContainsFunc(f.n.members.configuration(), func(s raft.Server) bool {
 			id := string(s.ID)
 			mayBeSurvivor := successor.Survivor == "" || successor.Survivor == id

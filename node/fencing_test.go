@@ -249,6 +249,12 @@ func TestFenceRules(t *testing.T) {
 				t.Errorf("%s: got fenced %t, want %t", cluster, got, tc.want)
 			}
 		}
+		_ = n.identity.judge(member{id: "n9", meta: meta{Cluster: "old log",
+			Replaces: replacesValue(own), RecoveredAt: time.Now().UnixMilli()}})
+		withoutWallTimes := &electionFence{n: n, logEnd: func() time.Time { return time.Time{} }}
+		if withoutWallTimes.active() {
+			t.Error("a node is fenced although its log may be newer than the recovery")
+		}
 		if !newElectionFence(n).suspendsElections() {
 			t.Error("a node starts elections before its first gossip round")
 		}

@@ -169,7 +169,8 @@ func (m *membership) found() {
 }
 
 // announcedVersion returns the latest version that a server has announced it allows a new cluster,
-// or 0 if that is unknown. A founder's announcement at the bootstrap counts while it is not seen.
+// or 0 if that is unknown. A founder's announcement at the bootstrap is used while gossip does not
+// list that founder.
 func (m *membership) announcedVersion(s raft.Server) fsm.Version {
 	known := m.finder.members()
 	if founders := m.founders.Load(); founders != nil {

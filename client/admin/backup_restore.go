@@ -220,7 +220,7 @@ func (r *restorer) awaitVersion(ctx context.Context) (*leasedv1.StatusResponse, 
 		} else if err != nil {
 			break
 		}
-		has, needs := max(1, status.GetRulesVersion()), r.neededVersion(status)
+		has, needs := max(1, status.GetRulesVersion()), r.neededVersion()
 		if has >= needs {
 			return status, nil
 		}
@@ -238,16 +238,15 @@ func (r *restorer) awaitVersion(ctx context.Context) (*leasedv1.StatusResponse, 
 }
 
 // neededVersion returns the lowest cluster version into which the backup may be restored. A backup
-// with only budgets fits the clusters that predate staged restores, but waits for a newer version
-// if the node allows one.
-func (r *restorer) neededVersion(status *leasedv1.StatusResponse) uint32 {
+// with only budgets fits the clusters that predate staged restores.
+func (r *restorer) neededVersion() uint32 {
 	switch format := r.backup.file().Version; {
 	case format >= ledgerVersion:
 		return ledgerClusterVersion
 	case format == recordsVersion, r.options.ResumeUsage:
 		return recoveryVersion
 	}
-	return max(1, min(recoveryVersion, status.GetMaxRulesVersion()))
+	return 1
 }
 
 func (r *restorer) beginStaged(ctx context.Context) error {

@@ -37,7 +37,6 @@ func TestRestoreIsWholeOrFails(t *testing.T) {
 		backup Backup
 		needs  uint32
 	}{
-		"budgets":  {Backup{}, 7},
 		"usage":    {Backup{Usage: []BackupUsage{{"a", usage}}}, 7},
 		"ledger":   {Backup{Ledger: backup.Ledger{Until: 1}}, 8},
 		"owner":    {Backup{Budgets: []budget.Budget{owned}}, 8},

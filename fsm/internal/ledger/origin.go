@@ -127,7 +127,8 @@ const maxScannedAccounts = 16_384
 // limit, or 0. Such a limit grants nothing more, so the backup knows all its leases.
 func (r *retirement) spendableUntil() (until budget.Instant) {
 	old := r.limit
-	// Its holders also need leases of a limit that they have known as long, and the backup has that.
+	// Holders of the retired limit also need leases of any sibling limit that is at least as old, and
+	// the backup has that sibling.
 	bounds := func(l *Limit) bool {
 		return l.spec.Metric == old.spec.Metric && !l.spec.Concurrent() && !old.spec.Concurrent() &&
 			l.serial <= r.lastSerial && l.created <= old.created

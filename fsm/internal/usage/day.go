@@ -33,7 +33,7 @@ type series struct {
 	metric string
 	hour   int8           // the hour of the day, or wholeDay
 	start  budget.Instant // the start of the period, from which retention counts
-	// downtime is the part of the cluster time since start that only wall clocks may vouch for.
+	// downtime is the part of the cluster time since start that may be wall-clock downtime.
 	downtime time.Duration
 	column
 	// estimated is the part of the usage that is an estimate. Adjust does not lower it, so readers

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+	"time"
 )
 
 const (
@@ -15,6 +16,8 @@ const (
 	maxFreedRatio = 2
 	// fullMarker is an empty file, so that the bound also holds across retries and runs with --once.
 	fullMarker = ".leased-volume-full"
+	// fullPause is how long fullMarker prevents deletions. The other writer may stop by then.
+	fullPause = 6 * time.Hour
 )
 
 // deletable returns the temporary files, and the earlier backups of next's cluster, newest first.
@@ -59,7 +62,7 @@ func (s *Schedule) prune(next file) error {
 
 // store writes a backup. While the volume is full, it deletes the cluster's oldest backup and tries
 // again, but never deletes the newest intact one. Once it has freed maxFreedRatio times the new
-// backup's size in vain, it creates fullMarker, and deletes nothing more until a write succeeds.
+// backup's size in vain, it creates fullMarker, and deletes nothing more for fullPause.
 func (s *Schedule) store(next file, data []byte) (err error) {
 	marker := filepath.Join(s.cfg.Dir, fullMarker)
 	defer func() {
@@ -71,14 +74,16 @@ func (s *Schedule) store(next file, data []byte) (err error) {
 		return err
 	}
 	_, backups, listErr := s.deletable(next)
-	if _, missing := os.Stat(marker); missing == nil {
+	if info, missing := os.Stat(marker); missing == nil &&
+		next.taken.Sub(info.ModTime()).Abs() < fullPause {
 		backups = nil
 	}
 	backups = s.newestIntactFirst(backups)
 	var freed int64
 	for _, f := range slices.Backward(backups[min(1, len(backups)):]) {
 		if freed >= maxFreedRatio*int64(len(data)) {
-			err = errors.Join(err, os.WriteFile(marker, nil, 0o600))
+			err = errors.Join(err, os.WriteFile(marker, nil, 0o600),
+				os.Chtimes(marker, next.taken, next.taken))
 			break
 		}
 		if info, statErr := os.Stat(s.path(f)); statErr == nil {

@@ -240,6 +240,21 @@ func TestFullVolumeWithAnotherWriter(t *testing.T) {
 	})
 }
 
+// After another writer had stopped and kept its files, the marker prevented all later backups.
+func TestFullVolumeRecoversAfterAnotherWriter(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		f.keep = 6
+		f.run(6*time.Hour - time.Second)
+		f.capacity = 1
+		f.run(10 * time.Minute)
+		f.capacity = 4
+		f.run(fullPause + time.Hour)
+		if _, err := os.Stat(filepath.Join(f.dir, backupAt("020000"))); err == nil {
+			f.t.Errorf("no backup has replaced the oldest one:\n%s", &f.log)
+		}
+	})
+}
+
 // A failed attempt deleted the backup that was taken in the same second, under the same name.
 func TestFailureKeepsBackupOfTheSameSecond(t *testing.T) {
 	inBubble(t, func(f *fixture) {

@@ -30,9 +30,9 @@ func backupFromDataDir(dir string, driftPPM int64, stderr io.Writer) (admin.Back
 		fmt.Fprintln(stderr, "warning:", warning)
 	}
 	b := admin.Backup{DriftPPM: driftPPM}
-	restoring := false
+	restoring, lastWritten := false, time.Time{}
 	state.View(func(s *fsm.State) {
-		restoring = s.Restoring()
+		restoring, lastWritten = s.Restoring(), s.WallTime()
 		last := s.Last()
 		b.ClusterTime, b.AppliedIndex, b.Digest = s.WindowTime(s.T()), s.Index(), s.Digest()
 		b.Cluster = s.ClusterID()
@@ -70,8 +70,8 @@ func backupFromDataDir(dir string, driftPPM int64, stderr io.Writer) (admin.Back
 			"restore that backup into a new cluster", dir)
 	}
 	taken := time.Now() // the durations count from the last log entry, if its wall time is known
-	if last := b.Ledger.Until; last != 0 && last.Time().Before(taken) {
-		taken = last.Time()
+	if !lastWritten.IsZero() && lastWritten.Before(taken) {
+		taken = lastWritten
 	}
 	b.Seal(taken)
 	return b, nil
