@@ -105,8 +105,10 @@ func describeCalendar(emit trace.Sink, c *calendar.Item) {
 		emit(zoneEvent(&c.Zones[i]))
 	}
 	if c.Set {
-		emit(trace.Event{Kind: trace.KindSlow, Off: int64(c.Off), By: int64(c.Slowed),
-			Until: int64(c.Rewound.At), Expires: int64(c.Rewound.From)})
+		emit(trace.Event{Kind: trace.KindSlow, Off: int64(c.Off), By: int64(c.Slowed)})
+	}
+	for _, r := range c.Rewinds {
+		emit(trace.Event{Kind: trace.KindLeap, OK: true, Until: int64(r.At), Expires: int64(r.From)})
 	}
 	if c.Leap != nil {
 		emit(trace.Event{Kind: trace.KindLeap, Until: int64(c.Leap.At), By: int64(c.Leap.By)})

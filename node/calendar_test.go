@@ -295,6 +295,21 @@ func TestClockThatWasFarBehindGivesNoSecondQuota(t *testing.T) {
 	}
 }
 
+// The slow-down that precedes each rewind must not hide that the leap undoes them.
+func TestClockThatWentBackTwiceGivesNoSecondQuota(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := startDailyQuota(t)
+		q.take()
+		q.setClock(-48*time.Hour, rewindDelay+time.Minute)
+		q.setClock(-48*time.Hour-20*time.Minute, rewindDelay+time.Minute)
+		q.setClock(0, time.Minute)
+		q.wantRight()
+		if res := q.take(); res.Code != fsm.CodeDenied {
+			t.Errorf("got %s, want a denial", res.Code)
+		}
+	})
+}
+
 func TestAnnouncedLeapIsReplaced(t *testing.T) {
 	for _, off := range []time.Duration{0, -time.Second, 48 * time.Hour} {
 		synctest.Test(t, func(t *testing.T) {

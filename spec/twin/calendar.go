@@ -32,8 +32,7 @@ type almanac struct {
 	announced Located
 	was       int64 // cluster time before the entry, less what was slowed down since
 	zones     map[string]*calendar.Zone
-	// rewoundFrom was calendar time at the latest rewind, at rewoundAt; 0: none, or it was undone.
-	rewoundAt, rewoundFrom int64
+	rewinds   []rewind // those that no leap has undone or passed, newest first
 }
 
 func (c *almanac) zone(name string) *calendar.Zone {

@@ -64,7 +64,8 @@ func (c *loader) add(at *Located) error {
 		v = c.tellZone(e)
 	case kind == trace.KindSlow:
 		c.calendar.set, c.calendar.off, c.calendar.slowed = true, e.Off, e.By
-		c.calendar.rewoundAt, c.calendar.rewoundFrom = e.Until, e.Expires
+	case kind == trace.KindLeap && e.OK:
+		c.calendar.rewinds = append(c.calendar.rewinds, rewind{at: e.Until, from: e.Expires})
 	case kind == trace.KindLeap:
 		c.calendar.at, c.calendar.by, c.calendar.announced = e.Until, e.By, *at
 	case kind == trace.KindTakeOver:

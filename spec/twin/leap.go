@@ -1,6 +1,10 @@
 package twin
 
-import "github.com/leased-io/leased/trace"
+import (
+	"slices"
+
+	"github.com/leased-io/leased/trace"
+)
 
 // overdue is the violation of a leap that is due and has not taken effect.
 func (m *model) overdue() *Violation {
@@ -116,23 +120,42 @@ func (g *lease) delaysLeap() bool {
 		(g.direct == nil || g.direct.id.serial >= s.batches.floor)
 }
 
+// rewind records that calendar time was from at the cluster time at, and was then rewound.
+type rewind struct{ at, from int64 }
+
+// The parameters of the rule for leaps that undo a rewind: see spec/trace-format.md.
+const (
+	maxRewinds        = 16
+	undoTolerance     = 15 * 60 * nanos
+	earlyStartDivisor = 24
+)
+
 // rebaseLimits gives new bounds to the windows that the announced leap, which takes effect at an
-// instant, does not end: all for a rewind, and those to which a leap returns after one (K8).
+// instant, does not end: all for a rewind, and those that a leap resumes by undoing one (K8).
 func (m *model) rebaseLimits(at int64) {
 	c := &m.calendar
-	target, withoutRewind := at+c.off+c.by, c.rewoundFrom+at-c.rewoundAt
-	undoes := c.rewoundFrom != 0 && target >= c.rewoundFrom
+	off := c.off + c.by
+	target := at + off
+	reached := func(r rewind) bool { return off >= r.from-r.at-undoTolerance }
+	undone := slices.IndexFunc(c.rewinds, func(r rewind) bool {
+		return reached(r) && off <= r.from-r.at+undoTolerance
+	})
 	for _, l := range m.inForce {
-		if l.zone != nil && (c.by < 0 || undoes && target >= l.over &&
-			max(target, withoutRewind) < l.zone.Next(l.align, c.rewoundFrom)) {
+		if l.zone == nil {
+			continue
+		}
+		begin := l.zone.Begin(l.align, target)
+		if c.by < 0 || undone >= 0 && target >= l.over &&
+			begin <= max(c.rewinds[undone].from, l.start()+c.slowed+off+l.per/earlyStartDivisor) {
 			l.rebased, l.rebasedStart = true, l.start()
-			l.shift, l.over = l.number-l.zone.Begin(l.align, target)/nanos, l.zone.Next(l.align, target)
+			l.shift, l.over = l.number-begin/nanos, l.zone.Next(l.align, target)
 		}
 	}
 	if c.by < 0 {
-		c.rewoundAt, c.rewoundFrom = at, at+c.off
-	} else if undoes {
-		c.rewoundAt, c.rewoundFrom = 0, 0
+		c.rewinds = slices.Insert(c.rewinds[:min(len(c.rewinds), maxRewinds-1)], 0,
+			rewind{at: at, from: at + c.off})
+	} else {
+		c.rewinds = slices.DeleteFunc(c.rewinds, reached)
 	}
 }
 

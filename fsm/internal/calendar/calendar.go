@@ -47,13 +47,7 @@ type Calendar struct {
 	// expiry, which is at most budget.MaxRegionalLease and a second away.
 	tracksLeases bool
 	leases       budget.Charges
-	rewound      rewind // the latest rewind, until a leap undoes it
-}
-
-// rewind records that calendar time was From at the cluster time At, and was then rewound.
-type rewind struct {
-	At   budget.Instant  `cbor:"1,keyasint"`
-	From budget.Calendar `cbor:"2,keyasint"`
+	rewinds      []rewind // those that no leap has undone or passed, newest first
 }
 
 // leap is a step of the offset by By, at cluster time At. By is negative for a rewind.
@@ -87,6 +81,7 @@ func (c *Calendar) Advance(before, now budget.Instant) Event {
 	switch {
 	case c.leap.At > 0 && c.leap.At <= now:
 		by := c.leap.By
+		c.updateRewinds()
 		*c = c.At(now)
 		c.revision++
 		return Event{LeapApplied, by, c.offset}
@@ -174,14 +169,6 @@ func (c *Calendar) LeapBy() time.Duration { return c.leap.By }
 // LeapTarget returns the calendar time right after the announced leap.
 func (c *Calendar) LeapTarget() budget.Calendar { return c.TimeAt(c.leap.At).Add(c.leap.By) }
 
-// LeapUndoesRewind reports whether the announced leap returns to the window that the latest rewind
-// left, at a time when that window would still last without the rewind.
-func (c *Calendar) LeapUndoesRewind(zone *budget.Zone, align budget.Align) bool {
-	r, target := c.rewound, c.LeapTarget()
-	return r.From != 0 && target >= r.From &&
-		max(target, r.From.Add(c.leap.At.Sub(r.At))) < zone.End(align, r.From)
-}
-
 // LeapReaches reports whether the announced leap moves calendar time to v or beyond.
 func (c *Calendar) LeapReaches(v budget.Calendar) bool {
 	return c.leap.At > 0 && c.LeapTarget() >= v
@@ -196,11 +183,6 @@ func (c *Calendar) At(t budget.Instant) Calendar {
 	if c.leap.At > 0 && c.leap.At <= t {
 		next.offset += c.leap.By
 		next.leap = leap{}
-		if c.leap.By < 0 {
-			next.rewound = rewind{At: c.leap.At, From: c.TimeAt(c.leap.At)}
-		} else if c.LeapTarget() >= c.rewound.From {
-			next.rewound = rewind{}
-		}
 	}
 	return next
 }

@@ -19,7 +19,7 @@ type Item struct {
 	Revision uint64        `cbor:"6,keyasint,omitempty"`
 	Zones    []ZoneRules   `cbor:"7,keyasint,omitempty"` // by name
 	Leases   []budget.Out  `cbor:"8,keyasint,omitempty"` // their number, by expiry
-	Rewound  rewind        `cbor:"9,keyasint,omitzero"`
+	Rewinds  []rewind      `cbor:"9,keyasint,omitempty"` // newest first
 }
 
 // Snapshot returns a copy that later changes do not affect, or nil if the calendar was never used.
@@ -28,7 +28,7 @@ func (c *Calendar) Snapshot() *Item {
 		return nil
 	}
 	item := &Item{Set: c.set, Off: c.offset, Owed: c.owed, Slowed: c.slowed, Revision: c.revision}
-	item.Leases, item.Rewound = slices.Clone(c.leases.List), c.rewound
+	item.Leases, item.Rewinds = slices.Clone(c.leases.List), slices.Clone(c.rewinds)
 	if leap := c.leap; leap.At > 0 {
 		item.Leap = &leap
 	}
@@ -44,7 +44,7 @@ func (c *Calendar) Restore(item *Item) error {
 		return nil
 	}
 	c.set, c.offset, c.owed, c.slowed = item.Set, item.Off, item.Owed, item.Slowed
-	c.revision, c.rewound = item.Revision, item.Rewound
+	c.revision, c.rewinds = item.Revision, slices.Clone(item.Rewinds)
 	for _, leases := range item.Leases {
 		if leases.N < 1 || leases.Until <= c.leases.Last() {
 			return fmt.Errorf("%d leases expire at %d, after %d", leases.N, leases.Until, c.leases.Last())

@@ -12,8 +12,9 @@ import (
 // A window is stale if calendar time plus the announced leap is past its end. The true calendar is
 // in a later window then, so a stale window grants nothing (K7).
 //
-// A rewind does not roll a limit, and neither does the leap that undoes it (K8). The limit is
-// rebased: it keeps its window's number and accounts, and the window gets new calendar bounds.
+// A rewind does not roll a limit (K8). Neither does the leap that undoes it, unless a new window's
+// quota is due. The limit is rebased: it keeps its window's number and accounts, and the window
+// gets new calendar bounds.
 
 // rebase is what rebasing has changed about a limit. It is zero in most limits.
 type rebase struct {
@@ -110,8 +111,7 @@ func (ld *Ledger) PrepareLeap() {
 // prepareLeap rebases the limit if the announced leap must not roll it, and reports whether it did.
 func (l *Limit) prepareLeap() bool {
 	target := l.cal.LeapTarget()
-	if l.cal.LeapBy() > 0 &&
-		(target < l.calendarEnd || !l.cal.LeapUndoesRewind(l.zone, l.spec.Align)) {
+	if l.cal.LeapBy() > 0 && (target < l.calendarEnd || !l.leapResumesWindow()) {
 		return false
 	}
 	number, start := l.window, l.windowStart()
@@ -119,6 +119,20 @@ func (l *Limit) prepareLeap() bool {
 	l.rebase = rebase{Shift: l.rebase.Shift + number - l.window, Pinned: true, Start: start}
 	l.window = number
 	return true
+}
+
+// earlyStartDivisor sets how early a window may have started on a wrong calendar, and still count
+// as the true window: by an hour for a day.
+const earlyStartDivisor = 24
+
+// leapResumesWindow reports whether the announced leap undoes a rewind, and leads into a window
+// whose quota the limit has already started: before the rewind, or by a roll on the wrong calendar.
+func (l *Limit) leapResumesWindow() bool {
+	from, ok := l.cal.UndoneRewind()
+	// windowStart is a lower bound, from which all slow-downs are subtracted.
+	started := l.cal.TimeAt(l.windowStart()).Add(l.cal.Slowed() + l.cal.LeapBy())
+	return ok && l.zone.Start(l.spec.Align, l.cal.LeapTarget()) <=
+		max(from, started.Add(l.spec.Per/earlyStartDivisor))
 }
 
 // calendarWindow returns the number that the limit's window has in every cluster, for backups.

@@ -27,6 +27,13 @@ var leapMutants = []Mutant{
 		Edits: []Edit{{"fsm/internal/ledger.Limit.prepareLeap", "if > condition", "l.cal.LeapBy() > 0"}},
 	},
 	{
+		Name: "leap-downtime-undoes-rewind", Rule: "R4", By: Tested,
+		Means: "a night off after a correct rewind skips the daily reset",
+		Test:  Test{"fsm", "TestQuotaFollowsTheTrueDayAfterRewinds"},
+		Edits: []Edit{{"fsm/internal/calendar.Calendar.UndoneRewind", "if > condition",
+			"c.overshoot(r) >= -undoTolerance"}},
+	},
+	{
 		Name: "leap-backward-moves-start", Rule: "Books", By: Tested,
 		Means: "a rewind moves a window's start past the charges that the window has inherited",
 		Test:  Test{"fsm", "TestRewindKeepsInheritedUsage"},
