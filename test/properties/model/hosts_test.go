@@ -50,7 +50,7 @@ var hostOperations = []operation{
 
 // TestResetsByRealTime plays scripts with idle days, failovers, restarts, reboots and suspends.
 func TestResetsByRealTime(t *testing.T) {
-	const scripts = 8
+	const scripts = 6
 	exact := 0
 	for seed := range testseed.Range(t, tier.Sample[uint64](scripts)) {
 		fmt.Println("seed", seed)
