@@ -251,7 +251,7 @@ func (w *world) newCluster() {
 		}
 		// Idle timers are most of the test's CPU time.
 		cfg.HeartbeatTimeout, cfg.LeaderLeaseTimeout = 2*time.Second, 2*time.Second
-		cfg.CommitTimeout = 200 * time.Millisecond
+		cfg.CommitTimeout = notifyTime / 3 // a follower learns of a commit within twice this
 		// Frequent snapshots make a restart read both a snapshot and the log.
 		cfg.SnapshotInterval, cfg.SnapshotThreshold = 5*time.Second, 16
 		cfg.CountDowntime = w.countsDowntime
