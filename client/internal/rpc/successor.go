@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -104,8 +105,17 @@ func discardResponse(err error) error {
 	if isOtherCluster(err) {
 		return err
 	}
-	return status.Error(codes.Unavailable, "the node belongs to a cluster that was restored or "+
-		"recovered from the client's, which may still be running")
+	return errSuccessor
+}
+
+// errSuccessor replaces a response from a successor that the client does not follow.
+var errSuccessor = status.Error(codes.Unavailable, "the node belongs to a cluster that was "+
+	"restored or recovered from the client's, which may still be running")
+
+// OtherCluster reports whether the endpoint responded, but belongs to another cluster than the
+// client. The commands status and doctor find this method with errors.As.
+func (u *Undecided) OtherCluster() bool {
+	return isOtherCluster(u.Cause) || errors.Is(u.Cause, errSuccessor)
 }
 
 // isGone reports whether a cluster was replaced at all endpoints, or has been down for its grace

@@ -56,6 +56,8 @@ func printStatus(out io.Writer, views []nodestatus.Node) error {
 			row := []string{cmp.Or(v.Node, "?"), cmp.Or(v.Endpoint, "?"), "no response"}
 			if v.Partial {
 				row[2] = "not queried"
+			} else if v.OtherCluster {
+				row[2] = "other cluster"
 			}
 			rows = append(rows, append(row, make([]string, len(rows[0])-len(row))...))
 			lines = append(lines, cmp.Or(v.Endpoint, v.Node)+": "+v.Cause())

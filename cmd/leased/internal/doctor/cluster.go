@@ -67,7 +67,12 @@ func CheckCluster(
 			r, began := &reports[i], time.Now()
 			d, _, err := nodestatus.Overview(ctx, c, n.Endpoint, "")
 			if err != nil {
-				return // an older release, which has no overview
+				// A node of another cluster may have responded before the client knew its own cluster.
+				if failed := nodestatus.Failed(n.Endpoint, err); failed.OtherCluster {
+					failed.Node = n.Node
+					r.status = failed
+				}
+				return // otherwise an older release, which has no overview
 			}
 			r.doc, r.roundTrip = d, time.Since(began)
 			r.clockOffset = time.UnixMilli(d.WallMS).Sub(began.Add(r.roundTrip / 2))
@@ -84,6 +89,10 @@ func checkReports(reports []report, tlsDir string) []Check {
 		checkDisks(reports), checkFreeSpace(reports), checkAccounting(reports), checkTLS(reports, tlsDir))
 }
 
+// otherClusterFix is the advice for a node of another cluster, which may be the old or the new one.
+const otherClusterFix = "check --endpoints; after a recovery or restore, stop the old cluster's " +
+	"nodes and empty their data directories, or stop the new cluster if it is a rehearsal"
+
 func checkNodes(reports []report) (checks []Check) {
 	fix := "start the node, or open its port to this machine"
 	if hasLeader(reports) {
@@ -91,6 +100,9 @@ func checkNodes(reports []report) (checks []Check) {
 	}
 	for _, r := range reports {
 		switch {
+		case r.OtherCluster:
+			checks = append(checks, finding("nodes", r.Node,
+				"is running at "+r.Endpoint+", but belongs to another cluster", otherClusterFix))
 		case r.Error != "":
 			checks = append(checks, finding("nodes", r.Node, "does not respond at "+
 				cmp.Or(r.Endpoint, "any address")+" ("+r.Cause()+")", fix))
@@ -140,7 +152,8 @@ func checkQuorum(reports []report) (checks []Check) {
 		checks = append(checks, checkNoQuorum(d, reports))
 	}
 	for _, m := range d.Members {
-		if m.Refused != "" {
+		inOtherCluster := func(r report) bool { return r.OtherCluster && r.Endpoint == m.API }
+		if m.Refused != "" && !slices.ContainsFunc(reports, inOtherCluster) { // see checkNodes
 			checks = append(checks, checkRefused(m, d.Leader != ""))
 		}
 	}

@@ -60,3 +60,27 @@ func TestUnresponsiveNodesAreNotUp(t *testing.T) {
 		}
 	}
 }
+
+// TestNodeOfAnotherCluster: doctor advised starting a node that was running in a recovered cluster,
+// and reported it a second time as refused.
+func TestNodeOfAnotherCluster(t *testing.T) {
+	d := &overview.Document{Node: "n2", Members: []overview.Member{
+		{ID: "n1", Role: "voter", API: "a:1"},
+		{ID: "n2", Role: "voter", API: "b:1", Alive: true},
+		{ID: "n1", Role: "refused", API: "a:1", Refused: "it belongs to cluster 05702548"},
+	}}
+	d.Judge()
+	var found []Check
+	for _, c := range checkReports([]report{
+		{status: status{Node: "n1", Endpoint: "a:1", Error: "refused", OtherCluster: true}},
+		{doc: d, status: status{Node: "n2", Endpoint: "b:1", Term: 2}},
+	}, "") {
+		if c.Node == "n1" {
+			found = append(found, c)
+		}
+	}
+	if len(found) != 1 || found[0].Name != "nodes" ||
+		!strings.Contains(found[0].Text, "belongs to another cluster") {
+		t.Errorf("got %+v, want one finding that n1 belongs to another cluster", found)
+	}
+}

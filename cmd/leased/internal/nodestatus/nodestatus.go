@@ -36,6 +36,9 @@ type Node struct {
 	Epoch       uint64 `json:"epoch,omitempty"`
 	Applied     uint64 `json:"applied_index,omitempty"`
 	ClusterTime int64  `json:"cluster_time_ns,omitempty"`
+	// OtherCluster is set with Error if the node runs, but belongs to another cluster than the node
+	// that responded first.
+	OtherCluster bool `json:"other_cluster,omitempty"`
 	// Partial is set if the client lacks the read permission on some budgets, and so gets less detail.
 	Partial bool `json:"partial,omitempty"`
 	*Counts
@@ -47,6 +50,14 @@ type Node struct {
 
 	Calendar *Calendar `json:"calendar,omitempty"`
 	Versions
+}
+
+// Failed returns the Node for an endpoint whose request failed with err.
+func Failed(endpoint string, err error) Node {
+	var cause interface{ OtherCluster() bool }
+	other := errors.As(err, &cause) && cause.OtherCluster()
+	return Node{Endpoint: endpoint, Error: display.OneLine(err), OtherCluster: other,
+		refused: other || !errors.Is(err, admin.ErrUnavailable)}
 }
 
 // Counts are the sizes of a node's state. A failed or partial status has none.
@@ -135,6 +146,7 @@ func (n *Node) merge(endpoints []Node, only bool) {
 	case n.Endpoint != "":
 	case only:
 		n.Endpoint, n.Error, n.Partial = endpoints[0].Endpoint, endpoints[0].Error, false
+		n.OtherCluster = endpoints[0].OtherCluster
 	default:
 		for _, e := range endpoints {
 			n.Error += "; could not identify the node at " + e.Endpoint
@@ -167,8 +179,7 @@ func query(ctx context.Context, c *admin.Client, endpoints []string,
 	for i, s := range statuses {
 		if errs[i] != nil {
 			err = errs[i]
-			nodes[i] = Node{Endpoint: endpoints[i], Error: display.OneLine(err),
-				refused: !errors.Is(err, admin.ErrUnavailable)}
+			nodes[i] = Failed(endpoints[i], err)
 			continue
 		}
 		for _, m := range s.Members {
@@ -195,6 +206,9 @@ func query(ctx context.Context, c *admin.Client, endpoints []string,
 
 // Cause returns Error, reduced to the dial error if it is a gRPC connection failure.
 func (n Node) Cause() string {
+	if n.OtherCluster {
+		return "the node is running, but belongs to another cluster"
+	}
 	if i := strings.LastIndex(n.Error, "dial tcp "); i >= 0 {
 		return strings.TrimSuffix(n.Error[i:], `"`)
 	}
