@@ -57,7 +57,7 @@ func (m *model) noteGrant(p *process, s *session, granted *moment, sent, accepte
 func (m *model) skipOtherCluster(p *process, at *Located) {
 	p.elsewhere++
 	switch x, session := &m.exemptions, at.Event.Session; {
-	case session <= m.successor.session:
+	case session <= m.sessionBase():
 		x.earlierEvents++
 	case x.successor.after < session && session <= x.successor.last:
 		x.laterEvents++
@@ -129,8 +129,8 @@ func (c *checker) concludeExemptions() {
 			"earlier do not record")
 	}
 	if n := x.earlierEvents; n > 0 {
-		r.unchecked("%s of the cluster whose backup this one was restored from; check them with its "+
-			"nodes' files", count(n, "client event"))
+		r.unchecked("%s of the cluster that this one was restored or recovered from; check them with "+
+			"its nodes' files", count(n, "client event"))
 	}
 	if n := x.presumedEvents; n > 0 {
 		r.unchecked("%s in sessions that no node's file shows, as of a cluster that was restored from "+

@@ -91,7 +91,16 @@ func (m *model) elsewhere(session uint64) bool {
 	if session == 0 || m.lastLimit == 0 {
 		return false // no session's, or the log has not begun
 	}
-	return session <= m.successor.session || session-m.successor.session >= numberJump
+	base := m.sessionBase()
+	return session <= base || session-base >= numberJump
+}
+
+// sessionBase returns the highest session ID that an earlier cluster may have assigned. A recovery
+// records no take-over, but advances the IDs by numberJump, which the nodes' checkpoints show.
+func (m *model) sessionBase() uint64 {
+	base := m.successor.session
+	recoveries := (max(base, m.lastSession) - base) / numberJump
+	return base + recoveries*numberJump
 }
 
 // isLog reports whether a kind of event comes from applying an entry, and follows it.

@@ -294,3 +294,19 @@ func TestAWaitingBucketIsChanged(t *testing.T) {
 		}
 	}
 }
+
+// TestSessionsAfterRecovery: a recovered cluster's sessions were taken for another cluster's, so
+// the verdict on its trace was always unknown.
+func TestSessionsAfterRecovery(t *testing.T) {
+	for _, restored := range []uint64{0, numberJump + 100} {
+		last := restored + numberJump + 3
+		m := &model{lastLimit: 1, lastSession: last, successor: successor{session: restored}}
+		for session, want := range map[uint64]bool{
+			restored + 3: true, last + 1: false, last + numberJump: true,
+		} {
+			if got := m.elsewhere(session); got != want {
+				t.Errorf("last session %d: elsewhere(%d) = %t, want %t", last, session, got, want)
+			}
+		}
+	}
+}
