@@ -74,7 +74,8 @@ func (n *Node) checkQuorumLost(context.Context) error {
 	if running := n.runningVoters(voters); len(running) > len(voters)/2 {
 		return fmt.Errorf("data directory %s was recovered, but the old cluster has not lost its "+
 			"quorum: %d of its %d voters run, at %s. To keep that cluster, discard this directory. To "+
-			"replace it, stop those nodes first", n.data.path, len(running), len(voters),
+			"replace it, stop those nodes first. To rehearse a recovery, start this node on a network "+
+			"that cannot reach them", n.data.path, len(running), len(voters),
 			strings.Join(running, ", "))
 	}
 	return removeDurably(path)

@@ -90,7 +90,8 @@ func TestRecoveredCopyDoesNotStart(t *testing.T) {
 	original = startLocal(t, cfg)
 	copied.BootstrapExpect, copied.Join = 0, []string{original.GossipAddr()}
 	for range 2 {
-		wantError(t, "copy", startError(t, copied), "has not lost its quorum", cfg.ListenRaft)
+		wantError(t, "copy", startError(t, copied), "has not lost its quorum", cfg.ListenRaft,
+			"To rehearse")
 		mustRecover(t, copied.DataDir)
 	}
 	clientOf(t, original).put("b", 200)

@@ -50,9 +50,10 @@ func Find(name string) ([]byte, error) {
 		return io.ReadAll(io.LimitReader(file, budget.MaxZoneData))
 	}
 	unknown := &budget.FieldError{Field: "zone", Value: fmt.Sprintf("%.40q", name),
-		Allowed: "the name of a zone in the time zone database " + Version + ", such as Europe/Berlin"}
+		Allowed: "use the name of a zone in the time zone database " + Version +
+			", such as Europe/Berlin"}
 	if meant := spelling.Nearest(name, names); meant != "" {
-		unknown.Allowed = "did you mean " + meant + "? Want " + unknown.Allowed
+		unknown.Allowed = "did you mean " + meant + "? Otherwise " + unknown.Allowed
 	}
 	return nil, unknown
 }

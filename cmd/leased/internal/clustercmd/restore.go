@@ -41,9 +41,10 @@ directories. If FILE is -, the backup is read from standard input. Gateways and 
 be running. A cluster that seems to be in use is refused without --force.
 
 Permanently stop the old nodes first: two clusters would each grant the whole budget. Processes
-that hold leases from the old cluster may keep running. They can spend those leases for one more
-period of the limit, so no limit grants credits in a window that begins before then: a per-minute
-limit denies requests for one to two minutes, and a per-day limit for one to two days.
+that hold leases from the old cluster may keep running. They can spend those leases until they
+expire, so no limit grants credits in a window that begins before then. A per-minute limit denies
+requests for one to two minutes. A limit that is aligned to the calendar day usually opens at the
+next midnight in its zone, and an unaligned per-day limit after one to two days.
 
 With --resume-usage, limits of two minutes or longer continue from the backup's usage instead. What
 the old cluster admitted after the backup may then be admitted twice. 'leased cluster resume' makes

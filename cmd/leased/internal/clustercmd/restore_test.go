@@ -126,6 +126,8 @@ func TestResumeOneBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		backup, _ := lostQuotaCluster(t, 1)
 		leased(t, backup, "cluster", "restore", "-").WantOut(t, ".*")
+		leased(t, "", "cluster", "resume", "--budget", "fast").WantOut(t,
+			`resumed 0 limits .*\ncalls/1s stays closed for \ds, until \S+Z: .* two minutes or longer\n`)
 		leased(t, "budgets: [{name: new, limits: [{metric: calls, amount: 5, per: 1d}]}]",
 			"budget", "apply", "--yes", "-f", "-").WantOut(t, ".*")
 		leased(t, "", "cluster", "resume", "--budget=").WantError(t, cli.ExitUsage, "--budget is .*")

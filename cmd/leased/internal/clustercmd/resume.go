@@ -69,16 +69,49 @@ func resume(ctx context.Context, c *admin.Client, only string, dryRun bool, out 
 		return cli.UsageErrorf("nothing was resumed: the restore of backup %.*s is not complete; "+
 			"run 'leased cluster restore' again", shortIDLength, r.Backup)
 	case dryRun && !r.Resumed:
-		return printResumed(out, "would resume", r.Closed)
+		if err := printResumed(out, "would resume", r.Closed); err != nil {
+			return err
+		}
+		return printShortLimits(ctx, c, only, out)
 	case !dryRun:
 		if r.Closed, err = c.ResumeBudget(ctx, only); err != nil {
 			return err
 		}
 	}
 	if r.Resumed {
-		return cli.PrintLines(out, "the long limits were resumed before: nothing changed")
+		err = cli.PrintLines(out, "the long limits were resumed before: nothing changed")
+	} else {
+		err = printResumed(out, "resumed", r.Closed)
 	}
-	return printResumed(out, "resumed", r.Closed)
+	if err != nil {
+		return err
+	}
+	return printShortLimits(ctx, c, only, out)
+}
+
+// printShortLimits prints when the closed short limits of the named budget open. It prints nothing
+// if name is empty.
+func printShortLimits(ctx context.Context, c *admin.Client, name string, out io.Writer) error {
+	if name == "" {
+		return nil
+	}
+	budgets, err := c.Budgets(ctx)
+	if err != nil {
+		return err
+	}
+	for _, b := range budgets {
+		for _, u := range b.Limits {
+			// A limit without credits and without usage is closed, not exhausted.
+			if b.Budget.Name != name || u.Limit.Long() || u.Limit.Blocked || u.Left > 0 || u.Used > 0 {
+				continue
+			}
+			fmt.Fprintf(out, "%s stays closed for %s, until %s: a resume opens only limits of two "+
+				"minutes or longer\n", limitname.Title(u.Limit, b.Budget.Limits),
+				timetext.Format(u.OpensIn.Round(time.Second)),
+				time.Now().Add(u.OpensIn).Round(time.Second).UTC().Format(time.RFC3339))
+		}
+	}
+	return nil
 }
 
 // printResumed prints how much each limit may admit twice.
