@@ -8,16 +8,11 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/leased-io/leased/fsm"
 )
 
 // successorTimeouts is for how many heartbeat timeouts a leader waits for a successor to catch
 // up. It still serves requests meanwhile.
 const successorTimeouts = 2
-
-// fingerprintSince is a cluster version whose members all respond with fingerprints.
-const fingerprintSince fsm.Version = 7
 
 // otherVoters returns the voters of the configuration, without this node.
 func (n *Node) otherVoters() []raft.Server {
@@ -78,7 +73,8 @@ func (n *Node) awaitCaughtUp(ctx context.Context, s raft.Server) bool {
 // same result as this node. If this node has diverged, any result counts.
 func (n *Node) hasApplied(ctx context.Context, id raft.ServerID, index uint64) bool {
 	own, api := n.fingerprint(index), n.members.apiOf(string(id))
-	if own == "" || api == "" || n.rules() < fingerprintSince {
+	// Every release that records usage also responds with fingerprints.
+	if own == "" || api == "" || !n.fsm.RecordsUsage() {
 		return true // the member cannot be asked, so its log decides
 	}
 	theirs, err := n.server.ReadFingerprint(ctx, string(id), api, index)

@@ -173,7 +173,7 @@ func (n *Node) rules() (version fsm.Version) {
 
 // isNewCluster reports whether the cluster has neither been upgraded nor had a budget.
 func (n *Node) isNewCluster() (isNew bool) {
-	n.fsm.View(func(s *fsm.State) { isNew = s.Version() == 1 && s.Last() == fsm.Counters{} })
+	n.fsm.View(func(s *fsm.State) { isNew = s.ClusterID() == "" && s.Last() == fsm.Counters{} })
 	return isNew
 }
 

@@ -48,6 +48,7 @@ var harmless = map[string]string{
 	"give_up.swap":       "with another lease's event, or its own of slots",
 	"grant.Amount":       "of a lease that nobody took, or for a reservation of less",
 	"grant.swap":         "with the hash of the state",
+	"leap.twice":         "an announcement may replace the same one, from version 9 on",
 	"leap.swap":          "with the zone's rules, which the calendar does not need",
 	"leader.drop":        "of a leader that is not heard of again: it may have lost its last lines",
 	"limit.Amount":       "of a limit that nothing comes near to, or whose denial is not told",
@@ -171,6 +172,9 @@ func explained(base []*file, m mutant, before trace.Event) string {
 		return "a nanosecond is less than what lies between two events"
 	}
 	key := string(m.kind) + "." + m.how
+	if key == "leap.twice" && before.OK {
+		return "" // only an announcement may be repeated
+	}
 	if m.kind == trace.KindSpent && before.OK && harmless[key] == "" {
 		return "" // the explanation of all else is of what is refused
 	}

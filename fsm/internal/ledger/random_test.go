@@ -346,7 +346,7 @@ func (w *world) administer() {
 		resumed := *w.Origin
 		resumed.Resumed, resumed.Removed = true, nil
 		w.Origin, w.grants = &resumed, nil // the bound does not hold across a resume
-		w.output(w.Resume())
+		w.output(w.Resume(""))
 	case w.Version >= 8:
 		w.restoreBackup()
 	}
