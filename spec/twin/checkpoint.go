@@ -186,7 +186,7 @@ func (c *loader) addSession(l *limit, e *trace.Event) {
 	if l != nil {
 		o := &owing{session: s, most: e.N, since: -never}
 		o.overspend.add(l, e.Amount)
-		s.owes = accountOf{l.serial, e.Key}
+		s.owes, s.owner.isAccountKey = accountOf{l.serial, e.Key}, true
 		c.owing[s.owes] = o
 	}
 }

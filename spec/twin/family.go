@@ -129,6 +129,9 @@ func (f *family) key(labels map[string]string) (string, bool) {
 type owner struct {
 	budget, key string
 	labels      map[string]string // in place of the key, if there are any
+	// isAccountKey is set if key is the result of the budget's template, and the labels are unknown.
+	// Such an owner has no account in the budget's parents.
+	isAccountKey bool
 }
 
 // ownerOf reads a session's event.
@@ -159,6 +162,9 @@ func (fs families) opener(e *trace.Event) owner {
 // key returns the key of a session's account in a budget. It returns false for a budget that is
 // neither the session's own nor above it.
 func (fs families) key(o owner, in string) (string, bool) {
+	if o.isAccountKey {
+		return o.key, in == o.budget
+	}
 	at := o.budget
 	for range maxLevels {
 		f, told := fs[at]
