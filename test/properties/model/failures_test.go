@@ -69,7 +69,7 @@ func (w *world) startNodes() {
 	maxDelay := w.permittedDelay()
 	w.connectOperators()
 	w.delay += maxDelay
-	w.down, w.allRebooted = false, false
+	w.down, w.allRebooted, w.onlyLaggingHosts = false, false, false
 	w.delayCalendar(maxDelay)
 	w.checkWindowEnds(maxDelay)
 	w.checkExpiries(maxDelay)

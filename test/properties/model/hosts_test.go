@@ -45,6 +45,7 @@ var hostOperations = []operation{
 	{"suspend", 2, "gap clients", (*world).suspend, ""},
 	{"failover", 5, "leader follower clients", (*world).failover, ""},
 	{"downtime", 4, "stop gap reboot clients", (*world).downtime, ""},
+	{"staggered-downtime", 0, "gap", (*world).staggeredDowntime, ""},
 	{"skew", 0, "node by", (*world).skew, ""},
 }
 
@@ -176,19 +177,57 @@ func (w *world) idle(s step) {
 // downtime stops all nodes for a while, and may reboot their hosts.
 func (w *world) downtime(s step) {
 	w.withClients(s, func() {
-		leader := w.cluster.Leader()
-		w.outage(s)
-		w.skip(s.duration("gap"), s.get("clients") == "suspended")
-		for _, id := range w.nodes {
-			if s.get("reboot") == "all" || s.get("reboot") == "leader" && id == leader {
-				w.cluster.Reboot(id)
-			}
+		var rebooted []string
+		switch s.get("reboot") {
+		case "all":
+			rebooted = w.nodes
+		case "leader":
+			rebooted = []string{w.cluster.Leader()}
 		}
-		w.allRebooted = s.get("reboot") == "all" || s.get("reboot") == "leader" && len(w.nodes) == 1
-		w.startNodes()
-		w.note("%s succeeds %s", w.cluster.Leader(), leader)
-		w.awaitClients(s)
+		w.restartAfterGap(s, rebooted)
 	})
+}
+
+// staggeredDowntime stops a follower before the other nodes, whose hosts then reboot.
+func (w *world) staggeredDowntime(s step) {
+	w.withClients(s, func() {
+		first := w.cluster.Follower()
+		w.cluster.Kill(first)
+		w.sleep(idleEntryInterval + time.Second)
+		w.restartAfterGap(s, w.cluster.Running())
+	})
+}
+
+// restartAfterGap stops all nodes for the step's gap, and reboots some hosts meanwhile.
+func (w *world) restartAfterGap(s step, rebooted []string) {
+	leader, gap := w.cluster.Leader(), s.duration("gap")
+	before := w.cluster.Node(leader).Status().T
+	w.outage(s)
+	w.skip(gap, s.get("clients") == "suspended")
+	for _, id := range rebooted {
+		w.cluster.Reboot(id)
+	}
+	w.allRebooted = len(rebooted) == len(w.nodes)
+	lagging := !w.allRebooted && !w.countsDowntime && w.runningHostsLag(rebooted)
+	w.onlyLaggingHosts = lagging
+	w.startNodes()
+	w.note("%s succeeds %s", w.cluster.Leader(), leader)
+	counted := w.cluster.Node(w.cluster.Leader()).Status().T.Sub(before)
+	if lagging && counted < gap {
+		w.reportViolation(violation{property: "reset", onlyLaggingHosts: true,
+			message: fmt.Sprintf("cluster time advanced by %s in an outage of %s", counted, gap)})
+	}
+	w.awaitClients(s)
+}
+
+// runningHostsLag reports whether a rebooted host has a longer log than all running hosts.
+func (w *world) runningHostsLag(rebooted []string) bool {
+	lastIndex := map[bool]uint64{} // by whether the host has rebooted
+	for _, id := range w.nodes {
+		is := slices.Contains(rebooted, id)
+		lastIndex[is] = max(lastIndex[is], must(w.logs[id].LastIndex()))
+	}
+	return lastIndex[true] > lastIndex[false]
 }
 
 // failover replaces the leader, which then rejoins as a follower. A single node restarts.
@@ -256,7 +295,8 @@ func (w *world) skew(s step) {
 
 // permittedDelay returns by how much the outage that ends now may delay a reset.
 func (w *world) permittedDelay() time.Duration {
-	if w.allRebooted && !w.countsDowntime {
+	// The second case is the known fault lagging-host-loses-downtime, which restartAfterGap reports.
+	if w.allRebooted && !w.countsDowntime || w.onlyLaggingHosts {
 		return restartDelay + w.clock.now().Sub(w.lastEntry)
 	}
 	return restartDelay

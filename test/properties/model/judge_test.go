@@ -21,6 +21,8 @@ type violation struct {
 	// usage has the admissions of a series whose history lacks missing credits.
 	usage   []charge
 	missing int64
+	// onlyLaggingHosts is set if an outage was not counted, and runningHostsLag was true for it.
+	onlyLaggingHosts bool
 }
 
 func (w *world) hierarchy(name string) (h hierarchy) {

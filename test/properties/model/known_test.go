@@ -8,6 +8,7 @@ import "testing"
 // removed; then move its scripts to testdata/regression, and edit docs/operations/known-issues.md.
 var knownFaults = map[string]func(violation) bool{
 	"adding-keys-loses-parts-usage": lacksOnlyUnreportedParts,
+	"lagging-host-loses-downtime":   func(v violation) bool { return v.onlyLaggingHosts },
 }
 
 // lacksOnlyUnreportedParts matches a usage history that lacks no more than regional limiters had

@@ -13,6 +13,8 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/access"
@@ -53,15 +55,17 @@ type world struct {
 	recording      *recording
 	cluster        *testcluster.Cluster
 	nodes          []string
+	logs           map[string]raft.LogStore // by node
 	countsDowntime bool
 	wrongClocks    bool // a node's wall clock has been wrong
 	restores       int
 
-	down        bool
-	lastEntry   time.Time     // during an outage: the earliest time that the log can end at
-	allRebooted bool          // during an outage: every host has rebooted
-	delay       time.Duration // see instant
-	calendar    calendarLag
+	down             bool
+	lastEntry        time.Time     // during an outage: the earliest time that the log can end at
+	allRebooted      bool          // during an outage: every host has rebooted
+	onlyLaggingHosts bool          // during an outage: see runningHostsLag
+	delay            time.Duration // see instant
+	calendar         calendarLag
 
 	disturbed time.Time // the last disturbAll, as instant.earliest
 	indebted  bool      // usage may exceed what was admitted, which ends the lower bound
@@ -244,7 +248,9 @@ func (w *world) unsyncAll(until time.Time) {
 
 func (w *world) newCluster() {
 	traceDir, traceClock := w.recording.newCluster()
+	w.logs = map[string]raft.LogStore{}
 	configure := func(cfg *node.Config) {
+		w.logs[cfg.ID] = cfg.Stores.Logs
 		cfg.TraceClock, cfg.TraceCheckpointEvery = traceClock, 41
 		if traceDir != "" {
 			cfg.TraceDir = filepath.Join(traceDir, cfg.ID)
