@@ -73,10 +73,10 @@ func (n *Node) ageWith(voters voterClocks, epoch uint64) (age time.Duration, par
 
 // awaitClocks reads the voters' clocks, and repeats that while a voter may still prove more time.
 func (n *Node) awaitClocks(ctx context.Context, epoch uint64) voterClocks {
-	for began := n.cfg.Clock(); ; {
+	for began := time.Now(); ; {
 		voters := n.readClocks(ctx, epoch)
 		_, partial := n.ageWith(voters, epoch)
-		switch waited := n.cfg.Clock() - began; {
+		switch waited := time.Since(began); {
 		case !partial, voters.knowsHigh && (voters.ages == voters.count-1 || waited >= proofTimeout):
 			return voters
 		case waited >= majorityTimeout:
