@@ -428,7 +428,8 @@ func (h *Holder) flush() {
 func (h *Holder) observe(now Reading) Reading {
 	if h.started {
 		now.Mono = max(now.Mono, h.latest.Mono)
-		if now.followsSuspend(h.latest) {
+		// The first comparison keeps the saturating arithmetic off the hot path.
+		if uint64(now.Wall-h.latest.Wall) > uint64(minSuspend) && now.followsSuspend(h.latest) {
 			h.dropDenials()
 		}
 	} else {

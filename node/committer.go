@@ -182,6 +182,7 @@ func (c *committer) commit(batch []*proposal) (followed bool) {
 		fail(taken, err)
 		return false
 	}
+	clock.inFlight.Add(1)
 	last := c.answered
 	answered, traced := make(chan struct{}), c.spans.calls(taken)
 	c.answered = answered
@@ -190,6 +191,8 @@ func (c *committer) commit(batch []*proposal) (followed bool) {
 		defer c.spans.entry(traced, future, proposed)
 		defer close(answered)
 		c.answer(future, taken, proposed)
+		clock.answeredAt.Store(int64(clock.now()))
+		clock.inFlight.Add(-1)
 	}()
 	<-last
 	return c.settle(answered)

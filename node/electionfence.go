@@ -116,8 +116,8 @@ func (f *electionFence) conditions() (all []overview.Condition) {
 			"a recovery has replaced this node's cluster while it had no leader, so this node starts no "+
 				"election while the recovered cluster runs (node %s at %s)", successor.id, successor.API),
 			"if the recovery was a rehearsal, stop the rehearsal, or start the node whose data "+
-				"directory was copied; otherwise "+replace+", because they elect a leader once they "+
-				"have not heard the recovered cluster for "+fenceTimeout.String()))
+				"directory was copied; otherwise "+replace+", because the old nodes elect a leader "+
+				"once they have not heard the recovered cluster for "+fenceTimeout.String()))
 	case successor.isRecent():
 		conflict(successor, "a new cluster that was recovered from this one")
 	}

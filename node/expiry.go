@@ -51,9 +51,14 @@ func (e *expirer) expire(ctx context.Context) time.Duration {
 	if clock == nil {
 		return idleInterval
 	}
+	// Idleness begins with the last answer: on a slow disk, an idle entry would delay requests.
+	idleSince := clock.now()
+	if clock.inFlight.Load() == 0 {
+		idleSince = budget.Instant(clock.answeredAt.Load())
+	}
 	var next budget.Instant
 	e.n.fsm.View(func(s *fsm.State) {
-		next = s.T().Add(idleInterval)
+		next = max(s.T(), idleSince).Add(idleInterval)
 		for _, due := range [...]budget.Instant{s.NextExpiry(), s.NextSilence(), s.NextLeap()} {
 			if due != 0 {
 				next = min(next, due)

@@ -39,6 +39,9 @@ type epochClock struct {
 	// that base stands for, so the clock is late, which is safe.
 	start time.Duration
 	mono  func() time.Duration
+	// inFlight counts the entries that are not answered yet, and answeredAt is the cluster time of
+	// the last answer, or 0.
+	inFlight, answeredAt atomic.Int64
 }
 
 // startClock starts the clock of an epoch that was opened at base.
