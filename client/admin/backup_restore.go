@@ -205,11 +205,15 @@ func (r *restorer) begin(ctx context.Context) error {
 	return err
 }
 
+// stagedRestoreWait is how long a backup with only budgets waits for a cluster version with staged
+// restores, if the node allows one. Another node may hold the upgrade.
+const stagedRestoreWait = 5 * time.Second
+
 // awaitVersion returns a node's status once the cluster version can hold the whole backup. The
 // error matches ErrUnsupported if that does not happen within ctx and maxVersionWait.
 func (r *restorer) awaitVersion(ctx context.Context) (*leasedv1.StatusResponse, error) {
 	var tooOld error
-	for deadline := time.Now().Add(maxVersionWait); time.Now().Before(deadline); {
+	for began := time.Now(); time.Since(began) < maxVersionWait; {
 		var status *leasedv1.StatusResponse
 		err := r.client.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 			status, err = node.Cluster().Status(ctx, &leasedv1.StatusRequest{})
@@ -221,6 +225,9 @@ func (r *restorer) awaitVersion(ctx context.Context) (*leasedv1.StatusResponse, 
 			break
 		}
 		has, needs := max(1, status.GetRulesVersion()), r.neededVersion()
+		if time.Since(began) < stagedRestoreWait { // the node may not have applied the upgrade yet
+			needs = max(needs, min(recoveryVersion, status.GetMaxRulesVersion()))
+		}
 		if has >= needs {
 			return status, nil
 		}

@@ -37,6 +37,7 @@ func TestRestoreIsWholeOrFails(t *testing.T) {
 		backup Backup
 		needs  uint32
 	}{
+		"budgets":  {Backup{}, 7},
 		"usage":    {Backup{Usage: []BackupUsage{{"a", usage}}}, 7},
 		"ledger":   {Backup{Ledger: backup.Ledger{Until: 1}}, 8},
 		"owner":    {Backup{Budgets: []budget.Budget{owned}}, 8},
@@ -74,6 +75,22 @@ func TestRestoreIsWholeOrFails(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestBudgetsAreRestoredWhileAnotherNodeHoldsTheUpgrade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var version atomic.Uint32
+		version.Store(1)
+		c := versionedCluster(t, &version, phaseClusterVersion)
+		b := Backup{DriftPPM: 5000, Budgets: []budget.Budget{hourlyBudget}}
+		b.Seal(time.Now())
+		if _, err := c.RestoreWith(t.Context(), b, RestoreOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		if listed, err := c.Budgets(t.Context()); err != nil || len(listed) != 1 {
+			t.Errorf("got %+v, %v", listed, err)
+		}
+	})
 }
 
 // TestRestoreIntoEarlierReleases: each takes the backups whose content it knows.

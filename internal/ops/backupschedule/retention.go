@@ -62,7 +62,8 @@ func (s *Schedule) prune(next file) error {
 
 // store writes a backup. While the volume is full, it deletes the cluster's oldest backup and tries
 // again, but never deletes the newest intact one. Once it has freed maxFreedRatio times the new
-// backup's size in vain, it creates fullMarker, and deletes nothing more for fullPause.
+// backup's size in vain, it creates fullMarker, and deletes nothing more for fullPause. Later
+// attempts keep at least half of Config.Keep.
 func (s *Schedule) store(next file, data []byte) (err error) {
 	marker := filepath.Join(s.cfg.Dir, fullMarker)
 	defer func() {
@@ -74,13 +75,16 @@ func (s *Schedule) store(next file, data []byte) (err error) {
 		return err
 	}
 	_, backups, listErr := s.deletable(next)
-	if info, missing := os.Stat(marker); missing == nil &&
-		next.taken.Sub(info.ModTime()).Abs() < fullPause {
-		backups = nil
+	keep := 1
+	if info, missing := os.Stat(marker); missing == nil {
+		keep = max(1, s.cfg.Keep/2)
+		if next.taken.Sub(info.ModTime()).Abs() < fullPause {
+			keep = len(backups)
+		}
 	}
 	backups = s.newestIntactFirst(backups)
 	var freed int64
-	for _, f := range slices.Backward(backups[min(1, len(backups)):]) {
+	for _, f := range slices.Backward(backups[min(keep, len(backups)):]) {
 		if freed >= maxFreedRatio*int64(len(data)) {
 			err = errors.Join(err, os.WriteFile(marker, nil, 0o600),
 				os.Chtimes(marker, next.taken, next.taken))
