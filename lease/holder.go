@@ -426,14 +426,10 @@ func (h *Holder) flush() {
 // and goes by the reading that it returns. That never goes back: a caller may come late with a
 // reading from before one that was seen already, which would make leases last longer (R10).
 func (h *Holder) observe(now Reading) Reading {
-	if h.started {
+	if h.started && uint64(now.Wall-h.latest.Wall) <= uint64(minSuspend) {
 		now.Mono = max(now.Mono, h.latest.Mono)
-		// The first comparison keeps the saturating arithmetic off the hot path.
-		if uint64(now.Wall-h.latest.Wall) > uint64(minSuspend) && now.followsSuspend(h.latest) {
-			h.dropDenials()
-		}
 	} else {
-		h.started, h.request.answeredAt = true, now.Mono
+		now = h.observeAfterGap(now)
 	}
 	h.latest, h.rec.now, h.rec.at = now, now, now.Mono
 	if h.checkout != nil {
@@ -447,6 +443,19 @@ func (h *Holder) observe(now Reading) Reading {
 	}
 	if h.parts != nil {
 		h.advanceParts(now)
+	}
+	return now
+}
+
+// observeAfterGap is the slow path of observe, for the first reading and after a possible suspend.
+func (h *Holder) observeAfterGap(now Reading) Reading {
+	if !h.started {
+		h.started, h.request.answeredAt = true, now.Mono
+		return now
+	}
+	now.Mono = max(now.Mono, h.latest.Mono)
+	if now.followsSuspend(h.latest) {
+		h.dropDenials()
 	}
 	return now
 }

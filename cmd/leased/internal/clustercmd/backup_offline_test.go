@@ -34,7 +34,9 @@ func testBackupFromDataDir(t *testing.T, store string) {
 	running := leased(t, "", "cluster", "backup", "-")
 	c.Stop("n1")
 	stopped := leased(t, "", "cluster", "backup", "-", "--data-dir", data)
-	times := regexp.MustCompile(`"(taken|history_until_unix_ms|checksum)": .*`)
+	// A leader that stops appends an entry without commands.
+	times := regexp.MustCompile(
+		`"(taken|history_until_unix_ms|checksum|cluster_time_ns|applied_index|digest)": .*`)
 	if times.ReplaceAllString(stopped.Out, "") != times.ReplaceAllString(running.Out, "") ||
 		!strings.Contains(stopped.Out, `"budget.delete"`) {
 		t.Errorf("got %+v, want %+v", stopped, running)
