@@ -5,9 +5,11 @@ import json
 import os
 import pickle
 import signal
+import struct
 import subprocess
 import sys
 import time
+import zlib
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -59,9 +61,11 @@ def test_counts_survive_a_restart_and_windows_move_while_it_is_down(state):
     assert not api.decide()
 
     cli("stop")
-    clock = json.loads((state / "clock.json").read_text())
-    clock.update(uptime_ns=clock["uptime_ns"] - 7200 * 10**9, wall_time="2020-01-01T00:00:00Z")
-    (state / "clock.json").write_text(json.dumps(clock))
+    # The node's clock checkpoint now says that its last entry is two hours older.
+    path, layout = state / "data" / "clock", struct.Struct(">48sq?")
+    head, at, partial = layout.unpack_from(path.read_bytes())
+    checkpoint = layout.pack(head, at - 7200 * 10**9, partial)
+    path.write_bytes(checkpoint + zlib.crc32(checkpoint).to_bytes(4, "big"))
     assert api.peek().remaining == 1000
     assert api.decide(1000).remaining == 0
 
