@@ -35,8 +35,8 @@ func startHosts(t *testing.T, nodes int, countDowntime bool) *hosts {
 func (h *hosts) clusterTime() time.Duration {
 	h.WaitReady()
 	c := h.Client()
-	defer c.Close(h.t.Context())
-	_ = c.DeleteBudget(h.t.Context(), "none") // a rejected command is an entry too
+	defer func() { _ = c.Close(h.t.Context()) }()
+	_ = c.Admin().DeleteBudget(h.t.Context(), "none") // a rejected command is an entry too
 	return time.Duration(h.Node(h.Leader()).Status().T)
 }
 

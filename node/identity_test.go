@@ -80,8 +80,8 @@ func TestNewcomerBelongsToOneCluster(t *testing.T) {
 // own, if that one's gossip came before it had looked at its log.
 func TestAFounderJoinsNobody(t *testing.T) {
 	cfg := localConfig(t, "n1")
-	n := &Node{cfg: cfg.withClocks(), log: cfg.Logger, stopFollow: make(chan struct{}), stopLook: func() {},
-		hard: make(chan struct{}), done: make(chan struct{})}
+	n := &Node{cfg: cfg.withClocks(), log: cfg.Logger, stopFollow: make(chan struct{}),
+		stopLook: func() {}, hard: make(chan struct{}), done: make(chan struct{})}
 	defer n.unwind()
 	for _, step := range []func(context.Context) error{n.openStores, n.listen, n.startRaft} {
 		if err := step(t.Context()); err != nil {

@@ -49,7 +49,9 @@ func decodeCheckpoint(b []byte) (r clockCheckpoint, ok bool) {
 }
 
 // covers reports whether the checkpoint applies to a log with a given last entry.
-func (r clockCheckpoint) covers(index, term uint64) bool { return r.Term == term && r.Index >= index }
+func (r clockCheckpoint) covers(index, term uint64) bool {
+	return r.Term == term && r.Index >= index
+}
 
 // logAge proves, on the monotonic clock, how old the stamps in this node's log are at least. A new
 // leader adds that age to the log's cluster time (R2).

@@ -269,7 +269,7 @@ func TestRecoveryKeepsTheAgeOfTheLog(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer d.close()
+		defer func() { _ = d.close() }()
 		a, err := d.trackLogAge(cfg)
 		if err != nil {
 			t.Fatal(err)

@@ -161,28 +161,7 @@ func (n *Node) startRaft(context.Context) (err error) {
 	n.leadership = newLeadership(n.log, n.recorder.record, n.leaderChanged)
 	n.leadership.start, n.leadership.prepare = n.startEpoch, n.prepareEpoch
 	n.fsm.Waitlist().SetClock(n.leadership.now)
-	n.server, err = transport.New(transport.Config{
-		Coordinator: service{n},
-		Cluster:     service{n},
-		DriftPPM:    n.cfg.DriftPPM,
-		MaxCalls:    n.cfg.MaxCalls,
-		Watch:       n.watch,
-		Waitlist:    n.fsm.Waitlist(),
-		Screened:    n.metrics.Decided,
-		Dial:        n.dialMember,
-		Fingerprint: n.fingerprint,
-		Answered:    n.metrics.Answered,
-		Log:         n.log,
-		Credentials: n.gate.Credentials(),
-		Tracing:     n.cfg.Tracing,
-
-		QueryOverview: n.overview,
-		LogAge: func(epoch uint64) (log transport.LogAge) {
-			log.Age, log.Partial = n.logAge.age(epoch)
-			return log
-		},
-	})
-	if err != nil {
+	if n.server, err = transport.New(n.transportConfig()); err != nil {
 		return err
 	}
 	n.committer = newCommitter(n.leadership, n.recorder)
@@ -238,6 +217,30 @@ func (n *Node) startRaft(context.Context) (err error) {
 	go n.committer.run() // joined by its done
 	go n.reader.run()    // joined by its done
 	return nil
+}
+
+func (n *Node) transportConfig() transport.Config {
+	return transport.Config{
+		Coordinator: service{n},
+		Cluster:     service{n},
+		DriftPPM:    n.cfg.DriftPPM,
+		MaxCalls:    n.cfg.MaxCalls,
+		Watch:       n.watch,
+		Waitlist:    n.fsm.Waitlist(),
+		Screened:    n.metrics.Decided,
+		Dial:        n.dialMember,
+		Fingerprint: n.fingerprint,
+		Answered:    n.metrics.Answered,
+		Log:         n.log,
+		Credentials: n.gate.Credentials(),
+		Tracing:     n.cfg.Tracing,
+
+		QueryOverview: n.overview,
+		LogAge: func(epoch uint64) (log transport.LogAge) {
+			log.Age, log.Partial = n.logAge.age(epoch)
+			return log
+		},
+	}
 }
 
 func (n *Node) raftConfig() *raft.Config {

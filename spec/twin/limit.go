@@ -190,7 +190,7 @@ func (m *model) putLimit(l *limit, e *trace.Event) *Violation {
 		wrong = "an amount and a period are at least 1"
 	case e.Key != "" || e.Lapse != 0:
 		wrong = "it would be for one key, or for a time"
-	case e.Phase != 0 && !(m.successor.is && l.allowsPhase(e.Phase)):
+	case e.Phase != 0 && (!m.successor.is || !l.allowsPhase(e.Phase)):
 		wrong = "its phase is out of range, or it is no fixed window of a restored cluster"
 	}
 	until := m.graves[grave{l.budget, l.metric}]

@@ -73,7 +73,8 @@ func (d *day) export(
 			used[j] = r.at(int32(row + j))
 		}
 		// A split series without usage still divides its day. A record without keys marks a full day.
-		if slices.Max(used) == 0 && !(r.isSplit() && (row == 0 || row == noRow && d.full)) {
+		carriesSplit := r.isSplit() && (row == 0 || row == noRow && d.full)
+		if slices.Max(used) == 0 && !carriesSplit {
 			continue
 		}
 		j := slices.IndexFunc(out[first:], func(h backup.History) bool { return h.Metric == r.metric })

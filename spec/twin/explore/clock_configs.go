@@ -56,7 +56,8 @@ var (
 	clockTerms  = clockParams{Rate: []int{1, 3}, MaxNow: 1, MaxTerm: 3, MaxLen: 4}
 	// clockFailover has one stamp on each side of an election, and clockStored adds a stored reading.
 	clockFailover = clockParams{Rate: []int{3}, MaxNow: 1, MaxTerm: 2, MaxLen: 4}
-	clockStored   = clockParams{Rate: []int{3}, Jump: 1, MaxNow: 1, MaxTerm: 2, MaxLen: 4, MaxStored: 1}
+	clockStored   = clockParams{Rate: []int{3}, Jump: 1, MaxNow: 1, MaxTerm: 2, MaxLen: 4,
+		MaxStored: 1}
 
 	clockChecks = []string{"Monotone", "NeverFast", "Complete"}
 )
