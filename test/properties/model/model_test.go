@@ -30,6 +30,8 @@ type limit struct {
 	overridden bool // it has had an override
 	// boundary is the end of some window, if the limit isUnaligned: see resets_test.go.
 	boundary time.Time
+	// delay is by how much failures have postponed boundary.
+	delay time.Duration
 	// Until restoredUntil, a restored limit may admit on leases of the lost cluster, in which one of
 	// its windows ended at lostBoundary.
 	restoredUntil, lostBoundary time.Time

@@ -84,7 +84,12 @@ func (w *world) checkWindowEnds(maxDelay time.Duration) {
 		}
 		if l.Align != "" || !l.boundary.IsZero() {
 			// The report may concern the window before the one that the true time is in.
-			want := l.windowEnd(got.Add(reportError)).Add(-l.Per)
+			// A later leader may also regain a small delay that no log entry has made permanent.
+			regainable := min(l.delay, maxDelay, restartDelay)
+			want := l.windowEnd(got.Add(regainable + reportError)).Add(-l.Per)
+			if l.Align == "" {
+				l.delay = max(0, l.delay+got.Sub(want))
+			}
 			if got.Sub(want) > allowed+reportError {
 				w.violate("reset", nil, "budget %s: the window of %s ends in %s, want %s plus at most %s",
 					l.policy.Name, l.Per, status.EndsIn, l.windowEnd(now.Time).Sub(now.Time), allowed)
