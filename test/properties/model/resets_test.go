@@ -100,15 +100,19 @@ func (w *world) checkWindowEnds(maxDelay time.Duration) {
 }
 
 // checkExpiries checks that the temporary overrides and blocks end when the model expects, or up to
-// maxDelay later.
+// maxDelay later. Like windows, they may regain a small delay.
 func (w *world) checkExpiries(maxDelay time.Duration) {
+	regainable, largest := min(w.expiryDelay, maxDelay, restartDelay), time.Duration(0)
+	defer func() { w.expiryDelay += largest }()
 	confirm := func(what string, want time.Time, left time.Duration) time.Time {
 		now := w.clock.now()
 		got := now.Add(left)
 		if want.IsZero() || left == 0 && want.Before(got) {
 			return want
 		}
-		if late := got.Sub(want); late < -reportError || late > maxDelay+reportError {
+		late := got.Sub(want)
+		largest = max(largest, late)
+		if late < -regainable-reportError || late > maxDelay+reportError {
 			w.violate("reset", nil, "%s ends in %s, want %s plus at most %s", what, left, want.Sub(now),
 				maxDelay)
 		}

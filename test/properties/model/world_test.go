@@ -72,6 +72,8 @@ type world struct {
 	operators map[string]*client.Client
 	processes map[string]*process
 
+	expiryDelay time.Duration // by how much failures have postponed overrides and blocks
+
 	policies map[string]*policy
 	removed  map[string][]*limit        // by budget: limits whose usage a successor inherits
 	history  map[string][]budget.Budget // by budget: every definition that it has had
