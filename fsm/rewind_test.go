@@ -40,7 +40,6 @@ func TestQuotaFollowsTheTrueDayAfterRewinds(t *testing.T) {
 			{skew: 9 * h}, {wait: h}, {wait: oneDay, use: true}, {skew: -twoDays}, {wait: h}},
 		"small leap before the correction": {{skew: -twoDays}, {wait: 3 * oneDay, skew: m - twoDays},
 			{wait: h, skew: m - twoDays, use: true}, {}},
-		"outage corrects the clock": {{use: true}, {skew: -twoDays}, {wait: h, off: 2 * h}},
 		"reboot corrects the clock": {{use: true}, {skew: -twoDays}, {wait: h, off: 5 * m}},
 		"wrong midnight with the true one": {
 			{skew: -twoDays}, {wait: 20 * h, skew: -twoDays, use: true}, {wait: h}},

@@ -127,7 +127,6 @@ type rewind struct{ at, from int64 }
 const (
 	maxRewinds        = 16
 	undoTolerance     = 15 * 60 * nanos
-	undoDivisor       = 16
 	earlyStartDivisor = 24
 )
 
@@ -139,7 +138,7 @@ func (m *model) rebaseLimits(at int64) {
 	target := at + off
 	reached := func(r rewind) bool { return off >= r.from-r.at-undoTolerance }
 	undone := slices.IndexFunc(c.rewinds, func(r rewind) bool {
-		return reached(r) && off <= r.from-r.at+max(undoTolerance, c.by/undoDivisor)
+		return reached(r) && off <= r.from-r.at+undoTolerance
 	})
 	for _, l := range m.inForce {
 		if l.zone == nil {

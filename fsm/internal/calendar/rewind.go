@@ -14,9 +14,6 @@ const (
 	// It covers the slow-down that precedes a rewind, and a reboot. A leap that goes further is taken
 	// for downtime after a correct rewind.
 	undoTolerance = 15 * time.Minute
-	// undoDivisor lets a long leap go further by a fraction of its length, since uncounted downtime
-	// adds to it.
-	undoDivisor = 16
 )
 
 // rewind records that calendar time was From at the cluster time At, and was then rewound.
@@ -35,8 +32,7 @@ func (c *Calendar) overshoot(r rewind) time.Duration {
 // undoes. It reports false if the leap undoes none.
 func (c *Calendar) UndoneRewind() (from budget.Calendar, ok bool) {
 	for _, r := range c.rewinds {
-		if by := c.overshoot(r); by >= -undoTolerance &&
-			by <= max(undoTolerance, c.leap.By/undoDivisor) {
+		if c.overshoot(r).Abs() <= undoTolerance {
 			return r.From, true
 		}
 	}

@@ -62,8 +62,7 @@ func (s *Schedule) prune(next file) error {
 
 // store writes a backup. While the volume is full, it deletes the cluster's oldest backup and tries
 // again, but never deletes the newest intact one. Once it has freed maxFreedRatio times the new
-// backup's size in vain, it creates fullMarker, and deletes nothing more for fullPause. Later
-// attempts keep at least half of Config.Keep.
+// backup's size in vain, it creates fullMarker, and deletes nothing more for fullPause.
 func (s *Schedule) store(next file, data []byte) (err error) {
 	marker := filepath.Join(s.cfg.Dir, fullMarker)
 	defer func() {
@@ -75,16 +74,13 @@ func (s *Schedule) store(next file, data []byte) (err error) {
 		return err
 	}
 	_, backups, listErr := s.deletable(next)
-	keep := 1
-	if info, missing := os.Stat(marker); missing == nil {
-		keep = max(1, s.cfg.Keep/2)
-		if next.taken.Sub(info.ModTime()).Abs() < fullPause {
-			keep = len(backups)
-		}
+	if info, missing := os.Stat(marker); missing == nil &&
+		next.taken.Sub(info.ModTime()).Abs() < fullPause {
+		backups = nil
 	}
 	backups = s.newestIntactFirst(backups)
 	var freed int64
-	for _, f := range slices.Backward(backups[min(keep, len(backups)):]) {
+	for _, f := range slices.Backward(backups[min(1, len(backups)):]) {
 		if freed >= maxFreedRatio*int64(len(data)) {
 			err = errors.Join(err, os.WriteFile(marker, nil, 0o600),
 				os.Chtimes(marker, next.taken, next.taken))
@@ -102,8 +98,8 @@ func (s *Schedule) store(next file, data []byte) (err error) {
 			return err
 		}
 	}
-	return errors.Join(listErr, fmt.Errorf("%w: the scheduler deletes no more backups: enlarge the "+
-		"volume, delete other files, or lower --keep", err))
+	return errors.Join(listErr, fmt.Errorf("%w: the scheduler deletes no more backups for now: "+
+		"enlarge the volume, delete other files, or lower --keep", err))
 }
 
 // storeOnce writes a backup, and leaves no file that failed verification: it would count as a

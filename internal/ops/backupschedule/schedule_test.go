@@ -240,18 +240,15 @@ func TestFullVolumeWithAnotherWriter(t *testing.T) {
 	})
 }
 
-// After another writer had stopped and kept its files, the marker prevented all later backups. A
-// writer that continues must not cost more than half of the backups.
+// After another writer had stopped and kept its files, the marker prevented all later backups.
 func TestFullVolumeRecoversAfterAnotherWriter(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.keep = 6
 		f.run(6*time.Hour - time.Second)
 		f.capacity = 1
 		f.run(10 * time.Minute)
-		f.run(3 * fullPause)
-		f.wantFiles(backupAt("030000"), backupAt("040000"), backupAt("050000"), fullMarker)
-		f.keep, f.capacity = 4, 4
-		f.run(time.Minute)
+		f.capacity = 5 // the marker takes one place
+		f.run(fullPause + time.Minute)
 		if _, err := os.Stat(filepath.Join(f.dir, fullMarker)); err == nil {
 			f.t.Errorf("no backup has succeeded:\n%s", &f.log)
 		}
