@@ -69,7 +69,7 @@ func TestPlan(t *testing.T) {
 	}
 	for want, c := range map[string]struct{ existing, files string }{
 		"f:3:62: budgets[1].limits[1].zone: \"europe/berlin\" is not allowed: did you mean " +
-			"Europe/Berlin? Want the " +
+			"Europe/Berlin? Otherwise use the " +
 			"name of a zone ": {file("name: a"), "budgets:\n- {name: b" + limits + "- {name: c, limits: [" +
 			"{metric: z, amount: 1, per: 1h}, {zone: europe/berlin, metric: m, amount: 1, align: day}]}\n"},
 		`f:3:21: budgets[1].parent: "aa" is not allowed: the name of a budget that exists, or is in ` +

@@ -90,7 +90,7 @@ func testRestoreUnderLoad(t *testing.T) {
 	old, restored := recordRestore(t)
 	oldDir, newDir := old.write(t), restored.write(t)
 	leased(t, "", "trace", "check", newDir).WantOut(t,
-		`VALID: .*partial\..*Not checked: [\d,]+ client events of the cluster whose backup .*`)
+		`VALID: .*partial\..*Not checked: [\d,]+ client events of the cluster that this one was .*`)
 	leased(t, "", "trace", "check", oldDir, "--successor", newDir).WantOut(t,
 		`VALID: .*partial\..*Not checked: [\d,]+ client events of the cluster that was restored .*`)
 	if r := leased(t, "", "trace", "check", oldDir); r.Code != cli.ExitUnknown ||
