@@ -225,7 +225,7 @@ func (w *world) runningHostsLag(rebooted []string) bool {
 	lastIndex := map[bool]uint64{} // by whether the host has rebooted
 	for _, id := range w.nodes {
 		is := slices.Contains(rebooted, id)
-		lastIndex[is] = max(lastIndex[is], must(w.logs[id].LastIndex()))
+		lastIndex[is] = max(lastIndex[is], must(w.stores[id].Logs.LastIndex()))
 	}
 	return lastIndex[true] > lastIndex[false]
 }

@@ -13,8 +13,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/access"
@@ -55,7 +53,7 @@ type world struct {
 	recording      *recording
 	cluster        *testcluster.Cluster
 	nodes          []string
-	logs           map[string]raft.LogStore // by node
+	stores         map[string]*node.Stores // by node
 	countsDowntime bool
 	wrongClocks    bool // a node's wall clock has been wrong
 	restores       int
@@ -250,9 +248,9 @@ func (w *world) unsyncAll(until time.Time) {
 
 func (w *world) newCluster() {
 	traceDir, traceClock := w.recording.newCluster()
-	w.logs = map[string]raft.LogStore{}
+	w.stores = map[string]*node.Stores{}
 	configure := func(cfg *node.Config) {
-		w.logs[cfg.ID] = cfg.Stores.Logs
+		w.stores[cfg.ID] = cfg.Stores
 		cfg.TraceClock, cfg.TraceCheckpointEvery = traceClock, 41
 		if traceDir != "" {
 			cfg.TraceDir = filepath.Join(traceDir, cfg.ID)
