@@ -160,7 +160,7 @@ func (i *identity) judgeClusterLocked(m member) error {
 }
 
 // noteSuccessorLocked records a member of a cluster that has replaced this one, with the earliest
-// time heard for the recovery. A time in the future is from a wrong clock, and fences nobody.
+// reported recovery time. A time in the future comes from a wrong clock, and fences no node.
 func (i *identity) noteSuccessorLocked(m member) {
 	if m.RecoveredAt > time.Now().UnixMilli() {
 		m.RecoveredAt = 0

@@ -154,7 +154,7 @@ func (c *Cluster) probeCluster(cluster string) (best clusterState) {
 	results := make(chan clusterState, len(addrs)) // no probe waits for the receiver
 	for _, addr := range addrs {
 		if !c.goUntilClosed(func() { results <- c.probeEndpoint(ctx, addr, cluster) }) {
-			return serving // a closed client follows nobody
+			return serving // a closed client does not switch clusters
 		}
 	}
 	for i := 0; i < len(addrs) && best != serving; i++ {
