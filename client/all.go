@@ -137,15 +137,13 @@ func (p *part) isShadowed() bool {
 
 // rejects reports whether the part keeps the request from being admitted.
 func (p *part) rejects() bool {
-	return p.isDecided() && !p.result.Allowed() && (!p.isShadowed() || !isShadowable(p.result.Verdict))
+	return p.isDecided() && !p.result.withShadowMode(p.isShadowed()).Allowed()
 }
 
 // failsClosed reports whether the part is rejected because of an outage, and not of overload.
 func (p *part) failsClosed() bool {
 	return p.result.Verdict == Unavailable && !errors.Is(p.result.cause, ErrOverloaded)
 }
-
-func isShadowable(v Verdict) bool { return v != Invalid && v != Closed }
 
 func (j *joint) isRejected() bool {
 	for i := range j.parts {
@@ -293,8 +291,8 @@ func (j *joint) finish(err error) error {
 			*d = p.estimate()
 		}
 		// A Limiter may know before its owner that shadow mode has ended, so its rejection stands.
-		if !rejects && p.isDecided() && !d.Allowed() && isShadowable(d.Verdict) && p.isInShadowMode() {
-			d.Verdict, d.Would = Shadowed, d.Verdict
+		if !rejects && p.isDecided() {
+			*d = d.withShadowMode(p.isInShadowMode())
 		}
 		if p.caller.waited {
 			p.owner.endWait(&p.caller, p.account, d.Verdict, err)

@@ -23,7 +23,8 @@ func (j *joint) reserve(ctx context.Context) error {
 		j.beginTicket(p)
 		err := p.reserve(ctx, WaitForDecision)
 		if v := p.result.Verdict; (err != nil || v == TooManyKeys) && p.isInShadowMode() {
-			p.result.Decision = Decision{Verdict: Shadowed, Would: cmp.Or(v, Pending), Decider: p.owner.by}
+			undecided := Decision{Verdict: cmp.Or(v, Pending), Decider: p.owner.by}
+			p.result.Decision = undecided.withShadowMode(true)
 		} else if err != nil {
 			return err
 		}

@@ -72,7 +72,7 @@ func (k Key) decideByLimiter(ctx context.Context, r Request, c *caller) (Decisio
 		return l.admitSlow(ctx, r, held{}, nil, c)
 	})
 	if d.Verdict == TooManyKeys && shadow {
-		d.Verdict, d.Would = Shadowed, TooManyKeys
+		d = d.withShadowMode(true)
 		k.recordWithoutLimiter(r, d)
 	}
 	return d, err

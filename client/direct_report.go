@@ -42,13 +42,14 @@ func (c *directCounts) load() Counters {
 // report counts a direct decision, and applies shadow mode to it.
 func (p *directPath) report(key string, cost lease.Cost, d Decision, shadow bool) Decision {
 	p.count(d)
-	switch {
-	case d.Verdict == Allowed:
+	d = d.withShadowMode(shadow)
+	switch d.Verdict {
+	case Allowed:
 		p.spent(key, cost)
-	case shadow && d.Verdict != Invalid && d.Verdict != Closed:
-		d.Verdict, d.Would = Shadowed, d.Verdict
+	case Shadowed:
 		p.count(d)
 		p.traceShadowed(key, cost)
+	default:
 	}
 	if shadow && d.Allowed() {
 		p.recordShadow(p.terms.layout, key, cost, p.shadowOutcome(p.terms.layout, d), 0)

@@ -64,6 +64,27 @@
 // Decision.Err returns the same information as an error, for use with errors.Is. A request to the
 // cluster that fails with ErrUnavailable may still have taken effect.
 //
+// # Request routing
+//
+// The first matching row decides how a request gets its credits:
+//
+//	request                                 path                   falls back to the queue
+//	--------------------------------------  ---------------------  ---------------------------
+//	holds nothing, and a lease covers it    fast path, no lock     when the lease is used up
+//	holds nothing, may wait, and is for a   direct decision by     to wait for credits, in an
+//	key without leases, waiters or debt,    the cluster, in one    outage, or if the cluster
+//	or for a budget in strict mode          round trip             requires a lease
+//	any other, including Allow, Reserve     the limiter's leases,  if it may wait and credits
+//	and AcquireSlot                         under its lock         are missing
+//
+// A queued request waits until the limiter has leased more credits. AdmitAll routes each part in
+// the same way, and sends its direct decisions together. Durable [Reservations] bypass the limiter:
+// each is one request to the cluster.
+//
+// On every path of a limiter, one function applies the outage policy and shadow mode to a request
+// that gets no credits. Only an outage becomes FailedOpen. Invalid, NotAllowed and Closed never
+// become Shadowed.
+//
 // # Related packages
 //
 // Package admin manages budgets, members and backups. Package clienttest provides a cluster for

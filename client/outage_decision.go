@@ -53,11 +53,11 @@ func (l *Limiter) outageDecisionLocked(now lease.Reading, cost lease.Cost) Decis
 		return d
 	}
 	limits, d, blocked := l.outageLimitsLocked(now, cost)
-	switch {
-	case blocked:
+	if !blocked {
+		d = l.inOutage(l.failOpenLocked(now, cost, limits))
+	}
+	if d.Verdict != Unavailable {
 		return d
-	case l.failOpenLocked(now, cost, limits):
-		return Decision{Verdict: FailedOpen, Decider: l.by}
 	}
 	// A region that exceeds its share is rate limited. Its callers might fail open on Unavailable.
 	denial, ok := l.holder.PartsDenial(now, cost)
@@ -68,9 +68,8 @@ func (l *Limiter) outageDecisionLocked(now lease.Reading, cost lease.Cost) Decis
 		l.setDenialLocked(now, denial)
 		d = l.deniedLocked(now)
 		d.balance.remaining = denial.Left // the rest of the account is unreachable
-		return d
 	}
-	return Decision{Verdict: Unavailable, Decider: l.by}
+	return d
 }
 
 // waiterInOutageLocked is outageDecisionLocked for a waiter, whatever its wait policy.

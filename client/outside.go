@@ -146,16 +146,19 @@ func (l *Limiter) releaseOutsideLocked(uses []lease.Use) {
 	}
 }
 
-// applyShadowModeLocked turns a rejection into Shadowed if the budget is in shadow mode, unless the
-// cost is invalid or the limiter is closed. Otherwise it returns d.
+// applyShadowModeLocked returns the final decision, and accounts for a cost that only shadow mode
+// admits.
 func (l *Limiter) applyShadowModeLocked(now lease.Reading, d Decision, cost lease.Cost) Decision {
-	if d.Allowed() || d.Verdict == Invalid || d.Verdict == Closed || !l.shadowModeLocked() {
+	if d.Allowed() {
+		return d
+	}
+	final := d.withShadowMode(l.shadowModeLocked())
+	if !final.Allowed() {
 		return d
 	}
 	for i, n := range cost {
 		l.outsideLocked().shadowed[i].add(now, n)
 	}
 	l.countLocked(d)
-	d.Verdict, d.Would = Shadowed, d.Verdict
-	return d
+	return final
 }

@@ -149,11 +149,12 @@ func (l *Limiter) decideWithoutBudgetLocked(now lease.Reading, r Request, h held
 		return refusal
 	case !l.isDown(now) || l.outlastsLocked(now, r.Wait):
 		return Decision{Verdict: Pending, Decider: l.by}
-	case l.failOpen && l.withinOwnLocked(now, r.amount):
-		l.outsideLocked().withoutBudget.add(now, total)
-		return Decision{Verdict: FailedOpen, Decider: l.by}
 	}
-	return Decision{Verdict: Unavailable, Decider: l.by}
+	d := l.inOutage(l.failOpen && l.withinOwnLocked(now, r.amount))
+	if d.Allowed() {
+		l.outsideLocked().withoutBudget.add(now, total)
+	}
+	return d
 }
 
 // amount returns the request's unweighted cost in a metric. N applies to every metric.

@@ -272,9 +272,5 @@ func (u usage) refuseReservation(r Request, err error) Decision {
 			}
 		}
 	}
-	if d.Outcome == Denied && u.shadow {
-		return Decision{Outcome: Allowed, Shadowed: true, Quota: d.Quota, Handle: shadowHandle,
-			TTL: r.TTL}
-	}
-	return d
+	return d.final(u.shadow, false).withHandle(shadowHandle, r)
 }

@@ -100,21 +100,14 @@ func (s *Service) retry(ctx context.Context, r Request, f func() error) error {
 	}
 }
 
-// foreseeOutage returns what the account's limiter would decide during an outage, as far as that is
-// known without charging anything. The outcome is Unavailable if the request fails closed.
-func (s *Service) foreseeOutage(l limiter) Decision {
-	d, policy := rejection(errs.ErrOutage), l.OutagePolicy()
-	if reason := l.Status().Reason; errors.Is(reason, client.ErrDenied) {
-		d = rejection(reason)
+// peekLimiter returns the decision during an outage without charging anything: the limiter's known
+// denial, or else its policy. The outcome is Unavailable if the request fails closed.
+func (s *Service) peekLimiter(l limiter) Decision {
+	reason := l.Status().Reason
+	if !errors.Is(reason, client.ErrDenied) && !errors.Is(reason, client.ErrNotAllowed) {
+		reason = errs.ErrOutage
 	}
-	switch {
-	case d.Outcome == Unavailable && (s.limiters.failOpen || policy != nil && !policy.Shadow):
-		d = Decision{Outcome: Allowed, FailedOpen: true}
-	case policy != nil && policy.Shadow:
-		d = Decision{Outcome: Allowed, Shadowed: true}
-	}
-	d.OnOutage = policy
-	return d
+	return s.finalFor(l, rejection(reason))
 }
 
 // peekInOutage is Peek during an outage.
@@ -124,7 +117,7 @@ func (s *Service) peekInOutage(ctx context.Context, r Request) Decision {
 		return rejection(err)
 	}
 	defer entry.release()
-	return s.foreseeOutage(entry.limiterFor(r))
+	return s.peekLimiter(entry.limiterFor(r))
 }
 
 // reserveInOutage decides on a durable reservation that the cluster cannot store. If the budget's
@@ -136,15 +129,13 @@ func (s *Service) reserveInOutage(ctx context.Context, r Request) Decision {
 	}
 	defer entry.release()
 	l := entry.limiterFor(r)
-	d := s.foreseeOutage(l)
+	d := s.peekLimiter(l)
 	switch {
 	case d.Outcome != Allowed:
 		return d
 	case !d.Shadowed && s.outlasts(r):
 		return rejection(errs.ErrOutage)
 	}
-	if _, d = decide(ctx, l, r, client.WaitForDecision, client.HoldNothing); d.Outcome == Allowed {
-		d.Handle, d.TTL = shadowHandle, r.TTL
-	}
-	return d
+	_, d = decide(ctx, l, r, client.WaitForDecision, client.HoldNothing)
+	return d.withHandle(shadowHandle, r)
 }

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission/errs"
 	"github.com/leased-io/leased/internal/admission/overload"
 )
@@ -57,11 +56,11 @@ func (s *Service) runLong(ctx context.Context, r Request, h handler) Decision {
 func (s *Service) shedHold(r Request, held *holding, d Decision) Decision {
 	held.release()
 	s.handles.unclaim(held.owner)
-	if held.entry.limiterFor(r).Status().Rules.Mode != budget.ModeShadow {
-		return rejection(errTooManyWaiting)
+	shed := s.finalFor(held.entry.limiterFor(r), rejection(errTooManyWaiting))
+	if shed.Outcome == Allowed {
+		shed.Quota = d.Quota
 	}
-	d.Shadowed, d.Handle, d.TTL = true, shadowHandle, r.TTL
-	return d
+	return shed.withHandle(shadowHandle, r)
 }
 
 // admitIfShadow replaces the outcome Overloaded of a request that has bypassed its limiter, if that
@@ -75,10 +74,7 @@ func (s *Service) admitIfShadow(ctx context.Context, r Request, d Decision, h Ha
 		return d
 	}
 	defer entry.release()
-	if policy := entry.limiterFor(r).OutagePolicy(); policy != nil && policy.Shadow {
-		return Decision{Outcome: Allowed, Shadowed: true, OnOutage: policy, Handle: h, TTL: r.TTL}
-	}
-	return d
+	return s.finalFor(entry.limiterFor(r), d).withHandle(h, r)
 }
 
 // classifyShed returns Overloaded for a request that has no decision because it could not block.

@@ -138,10 +138,8 @@ func refillTime(account admin.LimitUsage, n budget.Credits) time.Duration {
 
 func (u usage) deny(q client.Quota, err error) Decision {
 	d := rejection(err)
-	if d.Quota = q; u.shadow {
-		return Decision{Outcome: Allowed, Shadowed: true, Quota: q, denial: new(d)}
-	}
-	return d
+	d.Quota = q
+	return d.final(u.shadow, false)
 }
 
 // tightest returns the quota that allows the fewest further requests with these needs.

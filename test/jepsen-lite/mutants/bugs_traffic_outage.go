@@ -18,7 +18,7 @@ var outageMutants = []Mutant{
 		Name: "outage-forgets-denials", Rule: "Books", By: Tested,
 		Test:  Test{"client", "TestKnownDenialsOutliveKeysAndRevisions"},
 		Means: "an outage admits a blocked or exhausted key that was evicted",
-		Edits: []Edit{{"client.Limiter.outageDecisionLocked", "if 2 of 4", drop}},
+		Edits: []Edit{{"client.Limiter.outageDecisionLocked", "if 2 of 6", drop}},
 	},
 	{
 		Name: "outage-keeps-every-key", Rule: "Books", By: Tested,

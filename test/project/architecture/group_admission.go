@@ -14,7 +14,7 @@ var admissionRows = []Row{
 			"internal/admission/overload internal/cluster/accountkey internal/cluster/claims " +
 			"internal/cluster/errtext internal/cluster/queuedepth internal/limiter/confirmed " +
 			"internal/limiter/cost internal/limiter/hierarchy internal/limiter/recorder " +
-			"internal/limiter/wallet",
+			"internal/limiter/verdict internal/limiter/wallet",
 		Tests: "client/clienttest internal/admission/admissiontest internal/ops/summary"},
 	{Package: "internal/admission/authz",
 		Purpose: "authenticates and authorizes the service's callers, with a cache of the access " +

@@ -16,7 +16,8 @@ var clientRows = []Row{
 			"internal/cluster/shadow/shadowwire internal/cluster/spend " +
 			"internal/cluster/spend/spendwire internal/limiter/confirmed " +
 			"internal/limiter/cost internal/limiter/hierarchy internal/limiter/recorder " +
-			"internal/limiter/wallet lease sizing trace transport/leasedv1 transport/wire",
+			"internal/limiter/verdict internal/limiter/wallet lease sizing trace " +
+			"transport/leasedv1 transport/wire",
 		Tests: "budget client/clienttest client/internal/fake internal/admission"},
 	{Package: "client/admin",
 		Purpose: "administration of budgets, members and backups",
@@ -71,6 +72,8 @@ var clientRows = []Row{
 	{Package: "internal/limiter/recorder",
 		Purpose: "collects and sends a client's shadow reports",
 		Imports: "core/budget internal/cluster/shadow internal/limiter/cost"},
+	{Package: "internal/limiter/verdict",
+		Purpose: "applies shadow mode and the outage policy to the result of enforcement"},
 	{Package: "internal/limiter/confirmed",
 		Purpose: "the changes that a client has made, which its next decision must see",
 		Imports: "core/budget"},

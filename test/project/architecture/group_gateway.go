@@ -30,8 +30,8 @@ var gatewayRows = []Row{
 	{Package: "internal/llm/metering/deferred",
 		Purpose: "keeps batch jobs and background responses reserved until they end",
 		Imports: "client client/llm/dialect core/budget internal/admission internal/cluster/spend " +
-			"internal/limiter/recorder internal/limiter/wallet internal/llm/httpbody " +
-			"internal/llm/metering/batchfile",
+			"internal/limiter/recorder internal/limiter/verdict internal/limiter/wallet " +
+			"internal/llm/httpbody internal/llm/metering/batchfile",
 		Tests: "client/clienttest test/provider"},
 	{Package: "internal/llm/metering/batchfile",
 		Purpose: "parses the requests and results of batch jobs as a stream",

@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/limiter/recorder"
+	"github.com/leased-io/leased/internal/limiter/verdict"
 	"github.com/leased-io/leased/internal/limiter/wallet"
 )
 
@@ -93,10 +94,8 @@ type reserveFunc func(context.Context, client.ReservationID, string, client.Cost
 // for a denial, overload or an outage in shadow mode. In any other outage the limiter decides,
 // because it has the policy, the shares and the known denials.
 func (q *clusterQueue) applyPolicy(ctx context.Context, cost client.Cost, err error) error {
-	outcome, _ := admission.Classify(err)
-	undecided := outcome == admission.Unavailable && errors.Is(err, client.ErrUnavailable)
-	if q.account.Rules.Mode == budget.ModeShadow &&
-		(undecided || outcome == admission.Denied || outcome == admission.Overloaded) {
+	cause, shadow := admission.CauseOf(err), q.account.Rules.Mode == budget.ModeShadow
+	if verdict.Final(verdict.Input{Cause: cause, Shadow: shadow}) == verdict.Shadowed {
 		return nil
 	}
 	if !errors.Is(err, client.ErrUnavailable) {
@@ -107,7 +106,7 @@ func (q *clusterQueue) applyPolicy(ctx context.Context, cost client.Cost, err er
 	switch {
 	case isDenied && (denied.Blocked || denied.Metric == dialect.QueuedKilotokens):
 		return status.Reason
-	case !undecided || !status.Unavailable:
+	case cause != verdict.Outage || !status.Unavailable:
 		return err
 	}
 	reserved, err := q.limiter.TryReserve(ctx, cost)
