@@ -54,6 +54,7 @@ type (
 	KeyFields   = budget.KeyFields
 	History     = budget.History
 	Owner       = budget.Owner
+	Source      = budget.Source
 	Regional    = budget.Regional
 )
 
@@ -94,6 +95,7 @@ const (
 	KeyPlan      = budget.KeyPlan
 	KeyBlock     = budget.KeyBlock
 	KeyOverrides = budget.KeyOverrides
+	KeyRecord    = budget.KeyRecord
 	KeyAll       = budget.KeyAll
 )
 

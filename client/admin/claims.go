@@ -19,6 +19,8 @@ type ClaimsStatus struct {
 	BudgetsVersion uint64
 	// HasOwners reports whether the cluster version stores budget.Budget.Owner.
 	HasOwners bool
+	// HasSources reports whether it stores budget.Budget.Sources and budget.KeySettings.Record.
+	HasSources bool
 }
 
 // ReportClaims is how agents tell each other which budgets and definitions they use: see ADR 0044.

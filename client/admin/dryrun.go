@@ -46,6 +46,8 @@ type FreeCapacity struct {
 	// HasKeySettings reports that the cluster version has plans and key settings, and that edits of a
 	// budget keep its overrides.
 	HasKeySettings bool
+	// HasSources reports that it stores budget.Budget.Sources and budget.KeySettings.Record.
+	HasSources bool
 }
 
 // CheckChanges is a dry run: it returns the error of the first change that the cluster would reject
@@ -59,7 +61,7 @@ func (c *Client) CheckChanges(
 	if onResponse == nil {
 		onResponse = func() {}
 	}
-	free := FreeCapacity{math.MaxInt, math.MaxInt, math.MaxInt, false}
+	free := FreeCapacity{math.MaxInt, math.MaxInt, math.MaxInt, false, false}
 	call := c.call
 	if slices.ContainsFunc(changes, func(ch BudgetChange) bool {
 		return len(ch.Budget.Plans) > 0 || ch.Budget.History != nil
@@ -84,7 +86,7 @@ func (c *Client) CheckChanges(
 		}
 		onResponse()
 		free = FreeCapacity{int(resp.GetFreeBudgets()), int(resp.GetFreeRemovedLimits()),
-			int(resp.GetFreeKeySettings()), resp.GetHasKeySettings()}
+			int(resp.GetFreeKeySettings()), resp.GetHasKeySettings(), false}
 		if changes = changes[len(req.GetChanges()):]; len(changes) == 0 {
 			return free, nil
 		}

@@ -73,6 +73,9 @@ type Budget struct {
 	History *History `json:"history,omitempty" cbor:"13,keyasint,omitempty"`
 	// Owner is set if agents have the budget in their files.
 	Owner Owner `json:"owner,omitzero" cbor:"14,keyasint,omitzero"`
+	// Sources record which configuration has written which setting. A write changes only those that
+	// it has: see MergeSources. Equal ignores them.
+	Sources []Source `json:"sources,omitempty" cbor:"15,keyasint,omitempty"`
 }
 
 // Canonical returns a copy of b with its limits in canonical order, an empty kind read as
@@ -122,7 +125,8 @@ func (b Budget) Adopt(old Budget) Budget {
 	return b
 }
 
-// Equal reports whether every field of b and c has the same value, lists in the same order.
+// Equal reports whether b and c have the same value in every field but Sources, lists in the same
+// order.
 func (b Budget) Equal(c Budget) bool {
 	return b.Name == c.Name && b.SameKeys(c) && b.Parent == c.Parent &&
 		slices.Equal(b.Limits, c.Limits) && slices.Equal(b.Weights, c.Weights) &&

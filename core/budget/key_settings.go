@@ -21,6 +21,9 @@ type KeySettings struct {
 	BlockedFor time.Duration `json:"blocked_for,omitempty" cbor:"4,keyasint,omitempty"`
 	// Overrides has at most one override for each limit.
 	Overrides []KeyOverride `json:"overrides,omitempty" cbor:"5,keyasint,omitempty"`
+	// Record says which configuration has written which setting, like Source.Record. It is no setting:
+	// it outlives them, only KeyRecord selects it, and Empty and Equal ignore it.
+	Record string `json:"record,omitempty" cbor:"6,keyasint,omitempty"`
 }
 
 // KeyOverride is a key's own amount of one limit.
@@ -33,11 +36,13 @@ type KeyOverride struct {
 // KeyFields is a set of the fields of KeySettings.
 type KeyFields uint8
 
-// The fields of KeySettings. KeyBlock stands for Blocked and BlockedFor.
+// The fields of KeySettings. KeyBlock stands for Blocked and BlockedFor, and KeyAll for all
+// settings.
 const (
 	KeyPlan KeyFields = 1 << iota
 	KeyBlock
 	KeyOverrides
+	KeyRecord
 
 	KeyAll = KeyPlan | KeyBlock | KeyOverrides
 )
@@ -57,6 +62,9 @@ func (k KeySettings) Merge(next KeySettings, fields KeyFields) KeySettings {
 	if fields&KeyOverrides != 0 {
 		k.Overrides = next.Overrides
 	}
+	if fields&KeyRecord != 0 {
+		k.Record = next.Record
+	}
 	return k
 }
 
@@ -74,7 +82,7 @@ func (k KeySettings) validate(b Budget, allowPaced bool) error {
 	if err := ValidateKey(b.Keyed || b.Template != "", k.Key); err != nil {
 		return err
 	}
-	var found []*FieldError
+	found := textProblems("record", k.Record, MaxKeyRecordLen)
 	if _, ok := b.Plan(k.Plan); !ok && k.Plan != "" {
 		found = append(found, &FieldError{Field: "plan", Value: Quote(k.Plan), Allowed: b.allowedPlan()})
 	}
@@ -123,7 +131,7 @@ func (k KeySettings) Canonical(b Budget) KeySettings {
 	return k
 }
 
-// Equal reports whether every field of k and m has the same value, overrides in the same order.
+// Equal reports whether k and m have the same key and settings, overrides in the same order.
 func (k KeySettings) Equal(m KeySettings) bool {
 	return k.Key == m.Key && k.Plan == m.Plan && k.Blocked == m.Blocked &&
 		k.BlockedFor == m.BlockedFor && slices.Equal(k.Overrides, m.Overrides)

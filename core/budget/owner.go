@@ -1,11 +1,6 @@
 package budget
 
-import (
-	"strconv"
-	"strings"
-	"unicode"
-	"unicode/utf8"
-)
+import "slices"
 
 // MaxOwnerLen bounds each string of an Owner, in bytes.
 const MaxOwnerLen = 256
@@ -28,13 +23,8 @@ type Owner struct {
 // IsZero reports whether no field is set.
 func (o Owner) IsZero() bool { return o == Owner{} }
 
-func (o Owner) problems() (found []*FieldError) {
-	for _, f := range [][2]string{{"source", o.Source}, {"fleet", o.Fleet}, {"digest", o.Digest}} {
-		if text := f[1]; len(text) > MaxOwnerLen || !utf8.ValidString(text) ||
-			strings.ContainsFunc(text, unicode.IsControl) {
-			found = append(found, &FieldError{Field: "owner." + f[0], Value: Quote(text),
-				Allowed: "0.." + strconv.Itoa(MaxOwnerLen) + " bytes of UTF-8 without control characters"})
-		}
-	}
-	return found
+func (o Owner) problems() []*FieldError {
+	return slices.Concat(textProblems("owner.source", o.Source, MaxOwnerLen),
+		textProblems("owner.fleet", o.Fleet, MaxOwnerLen),
+		textProblems("owner.digest", o.Digest, MaxOwnerLen))
 }

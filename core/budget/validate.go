@@ -79,7 +79,7 @@ func (b Budget) Problems() (found []*FieldError) {
 	found = append(found, b.Sharing.problems(b)...)
 	found = append(found, b.planProblems()...)
 	found = append(found, b.History.problems()...)
-	found = append(found, b.Owner.problems()...)
+	found = append(found, slices.Concat(b.Owner.problems(), sourceProblems(b.Sources))...)
 	found = append(found, b.regionalProblems()...)
 	if b.Template != "" {
 		if _, err := ParseTemplate(b.Template); err != nil {

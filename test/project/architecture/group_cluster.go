@@ -124,6 +124,9 @@ var clusterRows = []Row{
 		Imports: "core/budget lease transport/leasedv1"},
 	{Package: "internal/cluster/claims",
 		Purpose: "the leader's table of the budgets and definitions that running agents use"},
+	{Package: "internal/cluster/ownership",
+		Purpose: "merges a [source's](../guides/change-a-limit.md) settings with those of others",
+		Imports: "core/budget"},
 	{Package: "transport",
 		Purpose: "the gRPC server: identifies callers, validates and forwards requests, and makes no " +
 			"grant decisions",
