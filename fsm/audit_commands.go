@@ -162,7 +162,16 @@ func (s *State) describeKeys(c *SetKeys) describer {
 		return c.Keys[i].Key, old[i], after
 	}
 	return func(res Result) []AuditRecord {
-		return audit.KeyChanges(c.Budget, len(old), res.Keys, changeAt)
+		changed := res.Keys
+		if c.Fields&budget.KeyRecord != 0 { // a change of only the record is not audited
+			changed = 0
+			for i := range old {
+				if _, before, after := changeAt(i); !after.Equal(before) {
+					changed++
+				}
+			}
+		}
+		return audit.KeyChanges(c.Budget, len(old), changed, changeAt)
 	}
 }
 

@@ -19,7 +19,7 @@ type policy struct {
 	// revision identifies the budget's last change. Every change to the definition or to an override,
 	// including an expiry, assigns a new one, so callers can use it for compare-and-swap.
 	revision uint64
-	// changes is nil unless the last change was of one key's override.
+	// changes is nil unless the last change was of single keys, or of records only.
 	changes *keyChanges
 	// states holds the state of each limit of Budget.Limits, in the same order.
 	states []*ledger.Limit
@@ -43,10 +43,12 @@ func (s *State) putBudget(c *PutBudget) Result {
 	switch {
 	case err != nil:
 		return Result{Code: CodeInvalid, Detail: oneLine(err)}
-	case exists && old.definition().Equal(b): // ignore Expect, so that a retry succeeds
+	case old.isStored(b): // ignore Expect, so that a retry succeeds
 		return Result{Code: CodeDone, Revision: old.revision}
 	case !old.matchesRevision(c.Expect):
 		return old.conflictResult()
+	case exists && old.definition().Equal(b):
+		return s.storeSources(old, b.Sources)
 	case !exists && len(s.budgets) >= s.bounds.budgets:
 		return tableFull("budgets", s.bounds.budgets)
 	}
@@ -93,6 +95,7 @@ func (s *State) storeBudget(old *policy, b budget.Budget) Result {
 // mergeDefinition returns the definition to store when the valid, canonical budget b replaces old,
 // which may be nil. It returns an error if the values that b inherits from old make it invalid.
 func (s *State) mergeDefinition(old *policy, b budget.Budget) (budget.Budget, error) {
+	b.Sources = old.sourcesAfter(b.Sources)
 	if old == nil {
 		return b, nil
 	}
@@ -103,6 +106,9 @@ func (s *State) mergeDefinition(old *policy, b budget.Budget) (budget.Budget, er
 	}
 	b = b.FitBlocked()
 	b.Owner = ownerAfter(stored, b, put)
+	if n := len(b.Sources); n > budget.MaxSources {
+		return b, fmt.Errorf("sources: %d with the stored ones, at most %d", n, budget.MaxSources)
+	}
 	if err := b.Validate(); err != nil {
 		return b, fmt.Errorf("a limit with an amount of 0 keeps its previous rate: %w", err)
 	}

@@ -5,7 +5,7 @@ import "github.com/leased-io/leased/core/budget"
 // FreeCapacity is how much the state can still store.
 type FreeCapacity struct {
 	Budgets, RemovedLimits, KeySettings int
-	HasKeySettings                      bool // the cluster version has them
+	HasKeySettings, HasSources          bool // the cluster version has them
 }
 
 // FreeCapacity returns how much the state can still store.
@@ -15,6 +15,7 @@ func (s *State) FreeCapacity() FreeCapacity {
 		RemovedLimits:  s.bounds.tombstones - s.Counts().Graves,
 		KeySettings:    s.KeyCounts("").Room,
 		HasKeySettings: s.version.has(featureKeySettings),
+		HasSources:     s.HasSources(),
 	}
 }
 
@@ -47,7 +48,7 @@ func (s *State) checkPut(b budget.Budget, expect uint64, dependent bool) Result 
 	switch {
 	case err != nil:
 		return Result{Code: CodeInvalid, Detail: oneLine(err)}
-	case old != nil && old.definition().Equal(b):
+	case old.isStored(b):
 		return Result{Code: CodeDone}
 	case !old.matchesRevision(expect):
 		return old.conflictResult()

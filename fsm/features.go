@@ -96,6 +96,7 @@ const (
 	featureSplitDays      = feature(version9) // daily usage is split at a quota's local midnight
 	featureWindowPhases   = feature(version9) // restored windows keep their ends: TakeOver.WindowTime
 	featureBudgetResume   = feature(version9) // budgets are resumed individually: Resume.Budget
+	featureSources        = feature(version9) // budgets and keys record their sources: sources.go
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
@@ -297,6 +298,11 @@ var gates = []gate{
 		isSet: func(c Command) bool { return c.TakeOver != nil && c.TakeOver.WindowTime != 0 }},
 	{field: "Resume.Budget", feature: featureBudgetResume, subject: "resuming one budget",
 		isSet: func(c Command) bool { return c.Resume != nil && c.Resume.Budget != "" }},
+	{field: "PutBudget.Budget.Sources", feature: featureSources, subject: "the sources of a budget",
+		isSet: func(c Command) bool { return c.PutBudget != nil && len(c.PutBudget.Budget.Sources) > 0 },
+		strip: func(c Command) { c.PutBudget.Budget.Sources = nil }},
+	{field: "SetKeys.Keys.Record", feature: featureSources, subject: "the record of a key",
+		isSet: func(c Command) bool { return c.SetKeys != nil && c.SetKeys.hasRecords() }},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

@@ -19,7 +19,7 @@ type keyChanges struct {
 	Common uint64 `cbor:"1,keyasint"`
 	// Since is Common, or the revision of the last change that was dropped from Keys for lack of room.
 	Since uint64 `cbor:"2,keyasint"`
-	// Keys has the last change of each key that changed after Since, by key: 1..maxKeyChanges.
+	// Keys has the last change of each key that changed after Since, by key: 0..maxKeyChanges.
 	Keys []keyChange `cbor:"3,keyasint"`
 }
 
@@ -162,21 +162,21 @@ func (s *State) KeyChangesAfter(name string, after uint64, most int) KeyChanges 
 }
 
 // keyChangesOK: the changes of keys are bounded and in order, and the last of them made the
-// budget's revision.
+// budget's revision, unless a change of records did.
 func keyChangesOK(s *State) error {
 	for name, p := range s.budgets {
 		c := p.changes
 		if c == nil {
 			continue
 		}
-		ok := s.version.has(featureKeyChanges) && p.Keyed && len(c.Keys) <= maxKeyChanges &&
-			c.Common >= 1 && c.Common <= c.Since
+		ok := s.version.has(featureKeyChanges) && (p.Keyed || len(c.Keys) == 0) &&
+			len(c.Keys) <= maxKeyChanges && c.Common >= 1 && c.Common <= c.Since && c.Since < p.revision
 		latest := uint64(0)
 		for i, k := range c.Keys {
 			ok = ok && k.Key != "" && k.Revision > c.Since && (i == 0 || c.Keys[i-1].Key < k.Key)
 			latest = max(latest, k.Revision)
 		}
-		if !ok || latest != p.revision {
+		if !ok || latest > p.revision || latest < p.revision && !s.HasSources() {
 			return fmt.Errorf("budget %q has revision %d and the key changes %+v", name, p.revision, *c)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // SetKeys atomically replaces the selected fields in the settings of a batch of keys. Result.Keys
-// counts the keys whose settings changed.
+// counts the keys whose settings or record changed.
 type SetKeys struct {
 	Budget string `cbor:"1,keyasint"`
 	// Keys has 1..MaxKeysPerCommand different keys.
@@ -41,7 +41,7 @@ func (c SetKeys) Validate() error {
 	switch {
 	case len(c.Keys) < 1 || len(c.Keys) > MaxKeysPerCommand:
 		return fieldError("keys", len(c.Keys), fmt.Sprintf("1..%d keys", MaxKeysPerCommand))
-	case c.Fields == 0 || c.Fields&^budget.KeyAll != 0:
+	case c.Fields == 0 || c.Fields&^(budget.KeyAll|budget.KeyRecord) != 0:
 		return fieldError("fields", c.Fields, "at least one of plan, block and overrides")
 	case c.Expect == ExpectAbsent:
 		return fieldError("expect", "absent", "a revision: keys are set in a budget that exists")
@@ -83,7 +83,11 @@ func (s *State) setKeys(c *SetKeys) Result {
 			changes = append(changes, keys.Change{Key: k.Key, Settings: next})
 		}
 	}
-	return s.changeKeys(p, changes, p.states...)
+	res := s.changeKeys(p, changes, p.states...)
+	if res.Code == CodeDone && c.Fields&budget.KeyRecord != 0 {
+		s.storeKeyRecords(p, c.Keys, changes, &res)
+	}
+	return res
 }
 
 // mergeKey returns a key's settings with some fields replaced by those of k, which is valid.

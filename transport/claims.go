@@ -34,6 +34,7 @@ func (s *claimsServer) ReportClaims(
 		resp := &leasedv1.ReportClaimsResponse{}
 		err := s.coordinator.Read(ctx, func(st *fsm.State, _ budget.Instant) {
 			resp.BudgetsVersion, resp.HasOwners = st.BudgetsVersion(), st.HasOwners()
+			resp.HasSources = st.HasSources()
 		})
 		if err != nil {
 			return nil, toStatus(err)

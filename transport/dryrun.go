@@ -62,7 +62,7 @@ func (s *dryRunServer) CheckChanges(
 		}
 		return &leasedv1.CheckChangesResponse{FreeBudgets: int64(free.Budgets),
 			FreeRemovedLimits: int64(free.RemovedLimits), FreeKeySettings: int64(free.KeySettings),
-			HasKeySettings: free.HasKeySettings}, nil
+			HasKeySettings: free.HasKeySettings, HasSources: free.HasSources}, nil
 	}
 	return call(ctx, s.Server, leasedv1.DryRun_CheckChanges_FullMethodName, req, decide)
 }

@@ -15,6 +15,9 @@ import (
 // keysPerPage bounds how long one ListKeySettings call holds the state.
 const keysPerPage = 2000
 
+// recordsPerPage keeps a page of the longest records below gRPC's default limit of 4 MiB.
+const recordsPerPage = 1000
+
 // keysServer implements the Keys service.
 type keysServer struct {
 	leasedv1.UnimplementedKeysServer
@@ -53,6 +56,7 @@ func (s *keysServer) GetKey(
 		var k budget.KeySettings
 		_, err := s.readBudget(ctx, req.GetBudget(), func(st *fsm.State, now budget.Instant) {
 			k, _ = st.KeySettings(req.GetBudget(), req.GetKey(), now)
+			k.Record = st.KeyRecord(req.GetBudget(), req.GetKey())
 		})
 		if err != nil {
 			return nil, err
@@ -63,7 +67,7 @@ func (s *keysServer) GetKey(
 	return call(ctx, s.Server, leasedv1.Keys_GetKey_FullMethodName, req, decide)
 }
 
-// ListKeySettings reads one page of the keys that have settings.
+// ListKeySettings reads one page of the keys that have settings, or of those that have records.
 func (s *keysServer) ListKeySettings(
 	ctx context.Context, req *leasedv1.ListKeySettingsRequest,
 ) (*leasedv1.ListKeySettingsResponse, error) {
@@ -76,7 +80,11 @@ func (s *keysServer) ListKeySettings(
 		var page []budget.KeySettings
 		resp := &leasedv1.ListKeySettingsResponse{}
 		_, err = s.readBudget(ctx, req.GetBudget(), func(st *fsm.State, now budget.Instant) {
-			page, resp.Next = st.ListKeySettings(req.GetBudget(), req.GetCursor(), keysPerPage, now)
+			if req.GetRecords() {
+				page, resp.Next = st.ListKeyRecords(req.GetBudget(), req.GetCursor(), recordsPerPage)
+			} else {
+				page, resp.Next = st.ListKeySettings(req.GetBudget(), req.GetCursor(), keysPerPage, now)
+			}
 		})
 		if err != nil {
 			return nil, err

@@ -56,6 +56,9 @@ func parseSetKeys(req *leasedv1.SetKeysRequest) (set fsm.SetKeys, err error) {
 	if req.GetSetOverrides() {
 		set.Fields |= budget.KeyOverrides
 	}
+	if req.GetSetRecord() {
+		set.Fields |= budget.KeyRecord
+	}
 	if n := len(req.GetKeys()); n > fsm.MaxKeysPerCommand {
 		return set, fmt.Errorf("keys: %d, at most %d", n, fsm.MaxKeysPerCommand)
 	}
@@ -82,7 +85,7 @@ func (s *keysServer) dryRun(
 		resp.Capacity = encodeCapacity(st.KeyCounts(set.Budget))
 		for i, k := range set.Keys {
 			current[i], _ = st.KeySettings(set.Budget, k.Key, now)
-			current[i].Key = k.Key
+			current[i].Key, current[i].Record = k.Key, st.KeyRecord(set.Budget, k.Key)
 		}
 	})
 	switch {
@@ -101,9 +104,13 @@ func (s *keysServer) dryRun(
 		}
 		next := current[i].Merge(k.Canonical(b.Budget), set.Fields)
 		if next.Equal(current[i]) {
+			if next.Record != current[i].Record {
+				resp.Changed++
+			}
 			continue
 		}
-		if resp.Changed++; resp.Changed <= maxSamples {
+		if resp.Changed++; len(resp.Samples) < maxSamples {
+			current[i].Record = ""
 			resp.Samples = append(resp.Samples, wire.EncodeKeySettings(current[i]))
 		}
 		if more := len(next.Overrides) - len(current[i].Overrides); more > 0 && hasAmount(next) {

@@ -84,6 +84,7 @@ func preserveBudget(
 	}
 	put.Expect = cmp.Or(put.Expect, found[0].Revision)
 	stored := found[0].Budget
+	stored.Sources = nil            // the state machine keeps them
 	if len(put.Budget.Plans) == 0 { // preserved plans follow their limits
 		stored.Plans = budget.CarryPlans(stored, put.Budget)
 	}

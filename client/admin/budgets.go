@@ -333,6 +333,7 @@ func (c *Client) PatchBudget(
 		}
 		b := status.Budget
 		b.Owner = budget.Owner{} // the cluster keeps it, and notes that no agent has made this edit
+		b.Sources = nil          // the cluster keeps them too
 		if err := change(&b); err != nil {
 			return PutResult{}, rpc.Named("patch budget", name, err)
 		}

@@ -46,7 +46,8 @@ func (c *Client) ReportClaims(
 		return ClaimsStatus{}, rpc.Errorf("report claims: %w", err)
 	}
 	status := ClaimsStatus{Held: map[uint64]bool{}, Complete: resp.GetComplete(),
-		BudgetsVersion: resp.GetBudgetsVersion(), HasOwners: resp.GetHasOwners()}
+		BudgetsVersion: resp.GetBudgetsVersion(), HasOwners: resp.GetHasOwners(),
+		HasSources: resp.GetHasSources()}
 	for _, claim := range resp.GetHeld() {
 		status.Held[claim] = true
 	}

@@ -86,7 +86,7 @@ func (c *Client) CheckChanges(
 		}
 		onResponse()
 		free = FreeCapacity{int(resp.GetFreeBudgets()), int(resp.GetFreeRemovedLimits()),
-			int(resp.GetFreeKeySettings()), resp.GetHasKeySettings(), false}
+			int(resp.GetFreeKeySettings()), resp.GetHasKeySettings(), resp.GetHasSources()}
 		if changes = changes[len(req.GetChanges()):]; len(changes) == 0 {
 			return free, nil
 		}

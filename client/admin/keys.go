@@ -21,9 +21,9 @@ type KeyCounts struct {
 	Room, BlockRoom int
 }
 
-// GetKey reads the settings of one key, confirmed by the leader. If the key has none, only Key is
-// set. Errors match ErrUnknownBudget, ErrInvalid, ErrNotAllowed, ErrUnsupported, ErrClosed, or
-// ErrUnavailable together with ctx's error.
+// GetKey reads the settings and the record of one key, confirmed by the leader. If the key has
+// neither, only Key is set. Errors match ErrUnknownBudget, ErrInvalid, ErrNotAllowed,
+// ErrUnsupported, ErrClosed, or ErrUnavailable together with ctx's error.
 func (c *Client) GetKey(ctx context.Context, budgetName, key string) (budget.KeySettings, error) {
 	var k budget.KeySettings
 	req := &leasedv1.GetKeyRequest{Budget: budgetName, Key: key}
@@ -41,15 +41,30 @@ func (c *Client) GetKey(ctx context.Context, budgetName, key string) (budget.Key
 // is not a snapshot: each key that does not change meanwhile appears exactly once. An error ends
 // the iteration; the errors are those of GetKey.
 func (c *Client) Keys(ctx context.Context, budgetName string) iter.Seq2[budget.KeySettings, error] {
+	return c.listKeys(ctx, budgetName, false)
+}
+
+// KeyRecords is like Keys, but iterates over the keys that have a record. It sets only Key and
+// Record, which Keys leaves empty.
+func (c *Client) KeyRecords(
+	ctx context.Context, budgetName string,
+) iter.Seq2[budget.KeySettings, error] {
+	return c.listKeys(ctx, budgetName, true)
+}
+
+func (c *Client) listKeys(
+	ctx context.Context, budgetName string, records bool,
+) iter.Seq2[budget.KeySettings, error] {
 	return func(yield func(budget.KeySettings, error) bool) {
 		for cursor := ""; ; {
-			page, next, err := c.keysPage(ctx, budgetName, cursor)
+			page, next, err := c.keysPage(ctx, budgetName, cursor, records)
 			if err != nil {
 				yield(budget.KeySettings{}, rpc.Named("list keys of budget", budgetName, err))
 				return
 			}
 			for _, k := range page {
-				if !yield(k, nil) {
+				// A node of an earlier release has no records, and lists settings instead.
+				if records && k.Record == "" || !yield(k, nil) {
 					return
 				}
 			}
@@ -61,9 +76,9 @@ func (c *Client) Keys(ctx context.Context, budgetName string) iter.Seq2[budget.K
 }
 
 func (c *Client) keysPage(
-	ctx context.Context, name, cursor string,
+	ctx context.Context, name, cursor string, records bool,
 ) (page []budget.KeySettings, next string, err error) {
-	req := &leasedv1.ListKeySettingsRequest{Budget: name, Cursor: cursor}
+	req := &leasedv1.ListKeySettingsRequest{Budget: name, Cursor: cursor, Records: records}
 	err = c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
 		resp, err := leasedv1.NewKeysClient(node).ListKeySettings(ctx, req)
 		page, next = make([]budget.KeySettings, len(resp.GetKeys())), resp.GetNext()

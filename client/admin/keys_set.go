@@ -27,6 +27,7 @@ const (
 // SetKeysOptions configure SetKeys. The callbacks are never called concurrently.
 type SetKeysOptions struct {
 	// Fields selects the settings to replace; a key keeps the others. 0 means budget.KeyAll.
+	// budget.KeyRecord needs FreeCapacity.HasSources. A key whose record changes counts as changed.
 	Fields budget.KeyFields
 	// DryRun runs all checks and counts the changes, but changes nothing.
 	DryRun bool
@@ -36,7 +37,7 @@ type SetKeysOptions struct {
 	// Progress, if set, is called after each response with the number of keys that are done. That is
 	// 0 while the keys are checked, except in a dry run.
 	Progress func(done, total int)
-	// Sample, if set, is called after the checks for the first ten keys that change.
+	// Sample, if set, is called after the checks for the first ten keys whose settings change.
 	Sample func(before, after budget.KeySettings)
 }
 
@@ -87,9 +88,9 @@ type keyBatch struct {
 // split divides the keys into batches, and rejects malformed and repeated keys.
 func (w *keyWriter) split(keys []budget.KeySettings) error {
 	const keyOverhead, overrideOverhead = 32, 64 // upper bounds of the encoded tags and numbers
-	if w.options.Fields&^budget.KeyAll != 0 {
-		return rpc.Invalidf("fields: %d is not a combination of KeyPlan, KeyBlock and KeyOverrides",
-			w.options.Fields)
+	if w.options.Fields&^(budget.KeyAll|budget.KeyRecord) != 0 {
+		return rpc.Invalidf("fields: %d is not a combination of KeyPlan, KeyBlock, KeyOverrides and "+
+			"KeyRecord", w.options.Fields)
 	}
 	seen := make(map[string]struct{}, len(keys))
 	first, bytes := 0, 0
@@ -100,7 +101,7 @@ func (w *keyWriter) split(keys []budget.KeySettings) error {
 		if seen[k.Key] = struct{}{}; len(seen) <= i {
 			return rpc.Invalidf("key %s occurs more than once", budget.Quote(k.Key))
 		}
-		bytes += keyOverhead + len(k.Key) + len(k.Plan)
+		bytes += keyOverhead + len(k.Key) + len(k.Plan) + len(k.Record)
 		for _, o := range k.Overrides {
 			bytes += overrideOverhead + len(o.Metric)
 		}
@@ -202,11 +203,14 @@ func (w *keyWriter) sendBatch(ctx context.Context, b *keyBatch, dryRun bool) err
 	fields := w.options.Fields
 	req := &leasedv1.SetKeysRequest{Budget: w.budget, DryRun: dryRun,
 		SetPlan: fields&budget.KeyPlan != 0, SetBlock: fields&budget.KeyBlock != 0,
-		SetOverrides: fields&budget.KeyOverrides != 0}
+		SetOverrides: fields&budget.KeyOverrides != 0, SetRecord: fields&budget.KeyRecord != 0}
 	if dryRun || len(w.batches) == 1 {
 		req.Expect = w.options.Revision
 	}
 	for _, k := range b.keys {
+		if !req.GetSetRecord() {
+			k.Record = "" // nodes of earlier releases reject the field
+		}
 		req.Keys = append(req.Keys, wire.EncodeKeySettings(k))
 	}
 	return w.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {

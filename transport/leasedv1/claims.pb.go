@@ -108,7 +108,9 @@ type ReportClaimsResponse struct {
 	// A positive number that changes whenever a budget is created, changed or deleted.
 	BudgetsVersion uint64 `protobuf:"varint,4,opt,name=budgets_version,json=budgetsVersion,proto3" json:"budgets_version,omitempty"`
 	// The cluster version stores the owners of budgets.
-	HasOwners     bool `protobuf:"varint,5,opt,name=has_owners,json=hasOwners,proto3" json:"has_owners,omitempty"`
+	HasOwners bool `protobuf:"varint,5,opt,name=has_owners,json=hasOwners,proto3" json:"has_owners,omitempty"`
+	// The cluster version stores the sources of budgets and the records of keys.
+	HasSources    bool `protobuf:"varint,6,opt,name=has_sources,json=hasSources,proto3" json:"has_sources,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -178,6 +180,13 @@ func (x *ReportClaimsResponse) GetHasOwners() bool {
 	return false
 }
 
+func (x *ReportClaimsResponse) GetHasSources() bool {
+	if x != nil {
+		return x.HasSources
+	}
+	return false
+}
+
 var File_transport_leasedv1_claims_proto protoreflect.FileDescriptor
 
 const file_transport_leasedv1_claims_proto_rawDesc = "" +
@@ -187,7 +196,7 @@ const file_transport_leasedv1_claims_proto_rawDesc = "" +
 	"\x05agent\x18\x01 \x01(\x06R\x05agent\x12\x10\n" +
 	"\x03set\x18\x02 \x01(\x06R\x03set\x12\x16\n" +
 	"\x06claims\x18\x03 \x03(\x06R\x06claims\x12\x14\n" +
-	"\x05query\x18\x04 \x03(\x06R\x05query\"\xaf\x01\n" +
+	"\x05query\x18\x04 \x03(\x06R\x05query\"\xd0\x01\n" +
 	"\x14ReportClaimsResponse\x12\x1f\n" +
 	"\vunknown_set\x18\x01 \x01(\bR\n" +
 	"unknownSet\x12\x12\n" +
@@ -195,7 +204,9 @@ const file_transport_leasedv1_claims_proto_rawDesc = "" +
 	"\bcomplete\x18\x03 \x01(\bR\bcomplete\x12'\n" +
 	"\x0fbudgets_version\x18\x04 \x01(\x04R\x0ebudgetsVersion\x12\x1d\n" +
 	"\n" +
-	"has_owners\x18\x05 \x01(\bR\thasOwners2Y\n" +
+	"has_owners\x18\x05 \x01(\bR\thasOwners\x12\x1f\n" +
+	"\vhas_sources\x18\x06 \x01(\bR\n" +
+	"hasSources2Y\n" +
 	"\x06Claims\x12O\n" +
 	"\fReportClaims\x12\x1e.leased.v1.ReportClaimsRequest\x1a\x1f.leased.v1.ReportClaimsResponseB9Z7github.com/leased-io/leased/transport/leasedv1;leasedv1b\x06proto3"
 

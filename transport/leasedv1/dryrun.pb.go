@@ -176,8 +176,10 @@ type CheckChangesResponse struct {
 	FreeKeySettings int64 `protobuf:"varint,3,opt,name=free_key_settings,json=freeKeySettings,proto3" json:"free_key_settings,omitempty"`
 	// The cluster version has plans and key settings, and edits of a budget keep its overrides.
 	HasKeySettings bool `protobuf:"varint,4,opt,name=has_key_settings,json=hasKeySettings,proto3" json:"has_key_settings,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The cluster version stores the sources of budgets and the records of keys.
+	HasSources    bool `protobuf:"varint,5,opt,name=has_sources,json=hasSources,proto3" json:"has_sources,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CheckChangesResponse) Reset() {
@@ -238,6 +240,13 @@ func (x *CheckChangesResponse) GetHasKeySettings() bool {
 	return false
 }
 
+func (x *CheckChangesResponse) GetHasSources() bool {
+	if x != nil {
+		return x.HasSources
+	}
+	return false
+}
+
 var File_transport_leasedv1_dryrun_proto protoreflect.FileDescriptor
 
 const file_transport_leasedv1_dryrun_proto_rawDesc = "" +
@@ -249,12 +258,14 @@ const file_transport_leasedv1_dryrun_proto_rawDesc = "" +
 	"\x03put\x18\x01 \x01(\v2\x1b.leased.v1.PutBudgetRequestH\x00R\x03put\x128\n" +
 	"\x06delete\x18\x02 \x01(\v2\x1e.leased.v1.DeleteBudgetRequestH\x00R\x06delete\x12\x1c\n" +
 	"\tdependent\x18\x03 \x01(\bR\tdependentB\t\n" +
-	"\arequest\"\xbf\x01\n" +
+	"\arequest\"\xe0\x01\n" +
 	"\x14CheckChangesResponse\x12!\n" +
 	"\ffree_budgets\x18\x01 \x01(\x03R\vfreeBudgets\x12.\n" +
 	"\x13free_removed_limits\x18\x02 \x01(\x03R\x11freeRemovedLimits\x12*\n" +
 	"\x11free_key_settings\x18\x03 \x01(\x03R\x0ffreeKeySettings\x12(\n" +
-	"\x10has_key_settings\x18\x04 \x01(\bR\x0ehasKeySettings2Y\n" +
+	"\x10has_key_settings\x18\x04 \x01(\bR\x0ehasKeySettings\x12\x1f\n" +
+	"\vhas_sources\x18\x05 \x01(\bR\n" +
+	"hasSources2Y\n" +
 	"\x06DryRun\x12O\n" +
 	"\fCheckChanges\x12\x1e.leased.v1.CheckChangesRequest\x1a\x1f.leased.v1.CheckChangesResponseB9Z7github.com/leased-io/leased/transport/leasedv1;leasedv1b\x06proto3"
 

@@ -35,7 +35,10 @@ type KeySettings struct {
 	// The cluster time until the block ends. 0 means that it lasts until the key is unblocked.
 	BlockedForNanos int64 `protobuf:"varint,4,opt,name=blocked_for_nanos,json=blockedForNanos,proto3" json:"blocked_for_nanos,omitempty"`
 	// The key's own amounts, at most one for each limit.
-	Overrides     []*KeyOverride `protobuf:"bytes,5,rep,name=overrides,proto3" json:"overrides,omitempty"`
+	Overrides []*KeyOverride `protobuf:"bytes,5,rep,name=overrides,proto3" json:"overrides,omitempty"`
+	// Which configuration has written which setting: up to 2,048 bytes that are opaque to the cluster.
+	// It is not a setting, and outlives them.
+	Record        string `protobuf:"bytes,6,opt,name=record,proto3" json:"record,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -105,6 +108,13 @@ func (x *KeySettings) GetOverrides() []*KeyOverride {
 	return nil
 }
 
+func (x *KeySettings) GetRecord() string {
+	if x != nil {
+		return x.Record
+	}
+	return ""
+}
+
 // KeyOverride is a key's own amount of one limit.
 type KeyOverride struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -160,7 +170,7 @@ func (x *KeyOverride) GetForNanos() int64 {
 	return 0
 }
 
-// SetKeysRequest is the input of SetKeys. It must select at least one setting.
+// SetKeysRequest is the input of SetKeys. It must select at least one field.
 type SetKeysRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of the budget.
@@ -176,7 +186,10 @@ type SetKeysRequest struct {
 	// The expected revision of the budget. 0 means any.
 	Expect uint64 `protobuf:"varint,6,opt,name=expect,proto3" json:"expect,omitempty"`
 	// Check the permission, the revision and the settings, and change nothing.
-	DryRun        bool `protobuf:"varint,7,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,7,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// Replace each key's `record`; an empty one deletes it. A record that exceeds the cluster's capacity
+	// is not stored, and the call succeeds. It needs cluster version 9.
+	SetRecord     bool `protobuf:"varint,8,opt,name=set_record,json=setRecord,proto3" json:"set_record,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -260,12 +273,19 @@ func (x *SetKeysRequest) GetDryRun() bool {
 	return false
 }
 
+func (x *SetKeysRequest) GetSetRecord() bool {
+	if x != nil {
+		return x.SetRecord
+	}
+	return false
+}
+
 // SetKeysResponse is the result of SetKeys.
 type SetKeysResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The revision after the call.
 	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The number of keys whose settings changed, or would change.
+	// The number of keys whose settings or record changed, or would change.
 	Changed uint32 `protobuf:"varint,2,opt,name=changed,proto3" json:"changed,omitempty"`
 	// The cluster time until every limiter complies, as in PutBudgetResponse.
 	CompliesNanos int64 `protobuf:"varint,3,opt,name=complies_nanos,json=compliesNanos,proto3" json:"complies_nanos,omitempty"`
@@ -275,7 +295,7 @@ type SetKeysResponse struct {
 	AddedBlocks uint32 `protobuf:"varint,5,opt,name=added_blocks,json=addedBlocks,proto3" json:"added_blocks,omitempty"`
 	// With `dry_run`, the capacity for added keys.
 	Capacity *KeyCapacity `protobuf:"bytes,6,opt,name=capacity,proto3" json:"capacity,omitempty"`
-	// With `dry_run`, the current settings of the first ten keys that would change.
+	// With `dry_run`, the current settings of the first ten keys whose settings would change.
 	Samples []*KeySettings `protobuf:"bytes,7,rep,name=samples,proto3" json:"samples,omitempty"`
 	// With `dry_run`, the net number of overrides that would be added to keys that get an amount.
 	AddedOverrides uint32 `protobuf:"varint,8,opt,name=added_overrides,json=addedOverrides,proto3" json:"added_overrides,omitempty"`
@@ -509,7 +529,7 @@ func (x *GetKeyRequest) GetKey() string {
 // GetKeyResponse is the result of GetKey.
 type GetKeyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The settings. Only `key` is set if the key has none.
+	// The settings and the record. Only `key` is set if the key has neither.
 	Settings      *KeySettings `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -558,7 +578,9 @@ type ListKeySettingsRequest struct {
 	// The name of the budget.
 	Budget string `protobuf:"bytes,1,opt,name=budget,proto3" json:"budget,omitempty"`
 	// The `next` of the previous page. Empty for the first page.
-	Cursor        string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// List the keys that have a record instead, with only `key` and `record` set.
+	Records       bool `protobuf:"varint,3,opt,name=records,proto3" json:"records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -605,6 +627,13 @@ func (x *ListKeySettingsRequest) GetCursor() string {
 		return x.Cursor
 	}
 	return ""
+}
+
+func (x *ListKeySettingsRequest) GetRecords() bool {
+	if x != nil {
+		return x.Records
+	}
+	return false
 }
 
 // ListKeySettingsResponse is the result of ListKeySettings.
@@ -794,16 +823,17 @@ var File_transport_leasedv1_keys_proto protoreflect.FileDescriptor
 
 const file_transport_leasedv1_keys_proto_rawDesc = "" +
 	"\n" +
-	"\x1dtransport/leasedv1/keys.proto\x12\tleased.v1\x1a\x1ftransport/leasedv1/leased.proto\"\xaf\x01\n" +
+	"\x1dtransport/leasedv1/keys.proto\x12\tleased.v1\x1a\x1ftransport/leasedv1/leased.proto\"\xc7\x01\n" +
 	"\vKeySettings\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04plan\x18\x02 \x01(\tR\x04plan\x12\x18\n" +
 	"\ablocked\x18\x03 \x01(\bR\ablocked\x12*\n" +
 	"\x11blocked_for_nanos\x18\x04 \x01(\x03R\x0fblockedForNanos\x124\n" +
-	"\toverrides\x18\x05 \x03(\v2\x16.leased.v1.KeyOverrideR\toverrides\"X\n" +
+	"\toverrides\x18\x05 \x03(\v2\x16.leased.v1.KeyOverrideR\toverrides\x12\x16\n" +
+	"\x06record\x18\x06 \x01(\tR\x06record\"X\n" +
 	"\vKeyOverride\x12,\n" +
 	"\x05limit\x18\x01 \x01(\v2\x16.leased.v1.LimitAmountR\x05limit\x12\x1b\n" +
-	"\tfor_nanos\x18\x02 \x01(\x03R\bforNanos\"\xe2\x01\n" +
+	"\tfor_nanos\x18\x02 \x01(\x03R\bforNanos\"\x81\x02\n" +
 	"\x0eSetKeysRequest\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12*\n" +
 	"\x04keys\x18\x02 \x03(\v2\x16.leased.v1.KeySettingsR\x04keys\x12\x19\n" +
@@ -811,7 +841,9 @@ const file_transport_leasedv1_keys_proto_rawDesc = "" +
 	"\tset_block\x18\x04 \x01(\bR\bsetBlock\x12#\n" +
 	"\rset_overrides\x18\x05 \x01(\bR\fsetOverrides\x12\x16\n" +
 	"\x06expect\x18\x06 \x01(\x04R\x06expect\x12\x17\n" +
-	"\adry_run\x18\a \x01(\bR\x06dryRun\"\xb6\x02\n" +
+	"\adry_run\x18\a \x01(\bR\x06dryRun\x12\x1d\n" +
+	"\n" +
+	"set_record\x18\b \x01(\bR\tsetRecord\"\xb6\x02\n" +
 	"\x0fSetKeysResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\rR\achanged\x12%\n" +
@@ -831,10 +863,11 @@ const file_transport_leasedv1_keys_proto_rawDesc = "" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\"D\n" +
 	"\x0eGetKeyResponse\x122\n" +
-	"\bsettings\x18\x01 \x01(\v2\x16.leased.v1.KeySettingsR\bsettings\"H\n" +
+	"\bsettings\x18\x01 \x01(\v2\x16.leased.v1.KeySettingsR\bsettings\"b\n" +
 	"\x16ListKeySettingsRequest\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"Y\n" +
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x18\n" +
+	"\arecords\x18\x03 \x01(\bR\arecords\"Y\n" +
 	"\x17ListKeySettingsResponse\x12*\n" +
 	"\x04keys\x18\x01 \x03(\v2\x16.leased.v1.KeySettingsR\x04keys\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\"*\n" +

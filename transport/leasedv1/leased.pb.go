@@ -327,7 +327,10 @@ type Budget struct {
 	// The retention of the usage history. If unset, the defaults apply.
 	History *History `protobuf:"bytes,13,opt,name=history,proto3" json:"history,omitempty"`
 	// The agents that have the budget in their files. If unset in a request, the stored one stays.
-	Owner         *Owner `protobuf:"bytes,14,opt,name=owner,proto3" json:"owner,omitempty"`
+	Owner *Owner `protobuf:"bytes,14,opt,name=owner,proto3" json:"owner,omitempty"`
+	// Up to 8 records of which configuration has written which setting, sorted by kind. In a request,
+	// each replaces the stored one of its kind, and the others stay.
+	Sources       []*BudgetSource `protobuf:"bytes,15,rep,name=sources,proto3" json:"sources,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -439,6 +442,87 @@ func (x *Budget) GetOwner() *Owner {
 	return nil
 }
 
+func (x *Budget) GetSources() []*BudgetSource {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+// BudgetSource records what one kind of configuration has last written to a budget. It has no effect
+// on decisions, and needs cluster version 9.
+type BudgetSource struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "apply", "agent", "gateway" or "code".
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// Where the configuration is, such as the path of a file.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// A digest of the configuration.
+	Version string `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	// Up to 8,192 bytes that are opaque to the cluster. In a request, empty removes the source.
+	Record        string `protobuf:"bytes,4,opt,name=record,proto3" json:"record,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BudgetSource) Reset() {
+	*x = BudgetSource{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BudgetSource) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BudgetSource) ProtoMessage() {}
+
+func (x *BudgetSource) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BudgetSource.ProtoReflect.Descriptor instead.
+func (*BudgetSource) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *BudgetSource) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *BudgetSource) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BudgetSource) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *BudgetSource) GetRecord() string {
+	if x != nil {
+		return x.Record
+	}
+	return ""
+}
+
 // Owner records that agents have a budget in their configuration files. It needs cluster version 8.
 type Owner struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -456,7 +540,7 @@ type Owner struct {
 
 func (x *Owner) Reset() {
 	*x = Owner{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[2]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -468,7 +552,7 @@ func (x *Owner) String() string {
 func (*Owner) ProtoMessage() {}
 
 func (x *Owner) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[2]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -481,7 +565,7 @@ func (x *Owner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Owner.ProtoReflect.Descriptor instead.
 func (*Owner) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{2}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Owner) GetSource() string {
@@ -525,7 +609,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[3]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -537,7 +621,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[3]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -550,7 +634,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{3}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Plan) GetName() string {
@@ -586,7 +670,7 @@ type LimitAmount struct {
 
 func (x *LimitAmount) Reset() {
 	*x = LimitAmount{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[4]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -598,7 +682,7 @@ func (x *LimitAmount) String() string {
 func (*LimitAmount) ProtoMessage() {}
 
 func (x *LimitAmount) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[4]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -611,7 +695,7 @@ func (x *LimitAmount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitAmount.ProtoReflect.Descriptor instead.
 func (*LimitAmount) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{4}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *LimitAmount) GetMetric() string {
@@ -664,7 +748,7 @@ type History struct {
 
 func (x *History) Reset() {
 	*x = History{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[5]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +760,7 @@ func (x *History) String() string {
 func (*History) ProtoMessage() {}
 
 func (x *History) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[5]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +773,7 @@ func (x *History) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use History.ProtoReflect.Descriptor instead.
 func (*History) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{5}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *History) GetHours() int64 {
@@ -731,7 +815,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[6]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -743,7 +827,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[6]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -756,7 +840,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{6}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Sharing) GetBy() string {
@@ -800,7 +884,7 @@ type Portion struct {
 
 func (x *Portion) Reset() {
 	*x = Portion{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[7]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -812,7 +896,7 @@ func (x *Portion) String() string {
 func (*Portion) ProtoMessage() {}
 
 func (x *Portion) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[7]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -825,7 +909,7 @@ func (x *Portion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Portion.ProtoReflect.Descriptor instead.
 func (*Portion) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{7}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Portion) GetTenant() string {
@@ -860,7 +944,7 @@ type Weight struct {
 
 func (x *Weight) Reset() {
 	*x = Weight{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[8]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -872,7 +956,7 @@ func (x *Weight) String() string {
 func (*Weight) ProtoMessage() {}
 
 func (x *Weight) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[8]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -885,7 +969,7 @@ func (x *Weight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Weight.ProtoReflect.Descriptor instead.
 func (*Weight) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{8}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Weight) GetMetric() string {
@@ -924,7 +1008,7 @@ type Level struct {
 
 func (x *Level) Reset() {
 	*x = Level{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[9]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -936,7 +1020,7 @@ func (x *Level) String() string {
 func (*Level) ProtoMessage() {}
 
 func (x *Level) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[9]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -949,7 +1033,7 @@ func (x *Level) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Level.ProtoReflect.Descriptor instead.
 func (*Level) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{9}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Level) GetBudget() string {
@@ -994,7 +1078,7 @@ type Rules struct {
 
 func (x *Rules) Reset() {
 	*x = Rules{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[10]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1006,7 +1090,7 @@ func (x *Rules) String() string {
 func (*Rules) ProtoMessage() {}
 
 func (x *Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[10]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1019,7 +1103,7 @@ func (x *Rules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rules.ProtoReflect.Descriptor instead.
 func (*Rules) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{10}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Rules) GetMode() string {
@@ -1071,7 +1155,7 @@ type Regional struct {
 
 func (x *Regional) Reset() {
 	*x = Regional{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[11]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1083,7 +1167,7 @@ func (x *Regional) String() string {
 func (*Regional) ProtoMessage() {}
 
 func (x *Regional) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[11]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1096,7 +1180,7 @@ func (x *Regional) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Regional.ProtoReflect.Descriptor instead.
 func (*Regional) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{11}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Regional) GetSurviveNanos() int64 {
@@ -1136,7 +1220,7 @@ type OpenSessionRequest struct {
 
 func (x *OpenSessionRequest) Reset() {
 	*x = OpenSessionRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1148,7 +1232,7 @@ func (x *OpenSessionRequest) String() string {
 func (*OpenSessionRequest) ProtoMessage() {}
 
 func (x *OpenSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1161,7 +1245,7 @@ func (x *OpenSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionRequest.ProtoReflect.Descriptor instead.
 func (*OpenSessionRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{12}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *OpenSessionRequest) GetBudget() string {
@@ -1237,7 +1321,7 @@ type OpenSessionResponse struct {
 
 func (x *OpenSessionResponse) Reset() {
 	*x = OpenSessionResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1249,7 +1333,7 @@ func (x *OpenSessionResponse) String() string {
 func (*OpenSessionResponse) ProtoMessage() {}
 
 func (x *OpenSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1262,7 +1346,7 @@ func (x *OpenSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionResponse.ProtoReflect.Descriptor instead.
 func (*OpenSessionResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{13}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *OpenSessionResponse) GetSession() uint64 {
@@ -1370,7 +1454,7 @@ type Ask struct {
 
 func (x *Ask) Reset() {
 	*x = Ask{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1382,7 +1466,7 @@ func (x *Ask) String() string {
 func (*Ask) ProtoMessage() {}
 
 func (x *Ask) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1395,7 +1479,7 @@ func (x *Ask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ask.ProtoReflect.Descriptor instead.
 func (*Ask) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{14}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Ask) GetLimit() uint32 {
@@ -1472,7 +1556,7 @@ type Return struct {
 
 func (x *Return) Reset() {
 	*x = Return{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1484,7 +1568,7 @@ func (x *Return) String() string {
 func (*Return) ProtoMessage() {}
 
 func (x *Return) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1497,7 +1581,7 @@ func (x *Return) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Return.ProtoReflect.Descriptor instead.
 func (*Return) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{15}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Return) GetLease() uint64 {
@@ -1564,7 +1648,7 @@ type AcquireRequest struct {
 
 func (x *AcquireRequest) Reset() {
 	*x = AcquireRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1576,7 +1660,7 @@ func (x *AcquireRequest) String() string {
 func (*AcquireRequest) ProtoMessage() {}
 
 func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1589,7 +1673,7 @@ func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireRequest.ProtoReflect.Descriptor instead.
 func (*AcquireRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{16}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AcquireRequest) GetSession() uint64 {
@@ -1696,7 +1780,7 @@ type PartsAsk struct {
 
 func (x *PartsAsk) Reset() {
 	*x = PartsAsk{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1708,7 +1792,7 @@ func (x *PartsAsk) String() string {
 func (*PartsAsk) ProtoMessage() {}
 
 func (x *PartsAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1721,7 +1805,7 @@ func (x *PartsAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartsAsk.ProtoReflect.Descriptor instead.
 func (*PartsAsk) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{17}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PartsAsk) GetLife() uint64 {
@@ -1779,7 +1863,7 @@ type PartsGrant struct {
 
 func (x *PartsGrant) Reset() {
 	*x = PartsGrant{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1791,7 +1875,7 @@ func (x *PartsGrant) String() string {
 func (*PartsGrant) ProtoMessage() {}
 
 func (x *PartsGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1804,7 +1888,7 @@ func (x *PartsGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartsGrant.ProtoReflect.Descriptor instead.
 func (*PartsGrant) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{18}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PartsGrant) GetLife() uint64 {
@@ -1865,7 +1949,7 @@ type Open struct {
 
 func (x *Open) Reset() {
 	*x = Open{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1877,7 +1961,7 @@ func (x *Open) String() string {
 func (*Open) ProtoMessage() {}
 
 func (x *Open) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1890,7 +1974,7 @@ func (x *Open) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Open.ProtoReflect.Descriptor instead.
 func (*Open) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{19}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Open) GetParent() uint64 {
@@ -1956,7 +2040,7 @@ type Spent struct {
 
 func (x *Spent) Reset() {
 	*x = Spent{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1968,7 +2052,7 @@ func (x *Spent) String() string {
 func (*Spent) ProtoMessage() {}
 
 func (x *Spent) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1981,7 +2065,7 @@ func (x *Spent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spent.ProtoReflect.Descriptor instead.
 func (*Spent) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{20}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Spent) GetLease() uint64 {
@@ -2043,7 +2127,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2055,7 +2139,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2068,7 +2152,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{21}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Grant) GetLease() uint64 {
@@ -2133,7 +2217,7 @@ type Denial struct {
 
 func (x *Denial) Reset() {
 	*x = Denial{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2145,7 +2229,7 @@ func (x *Denial) String() string {
 func (*Denial) ProtoMessage() {}
 
 func (x *Denial) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2158,7 +2242,7 @@ func (x *Denial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denial.ProtoReflect.Descriptor instead.
 func (*Denial) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{22}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Denial) GetLimit() uint32 {
@@ -2213,7 +2297,7 @@ type Balance struct {
 
 func (x *Balance) Reset() {
 	*x = Balance{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2225,7 +2309,7 @@ func (x *Balance) String() string {
 func (*Balance) ProtoMessage() {}
 
 func (x *Balance) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2238,7 +2322,7 @@ func (x *Balance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balance.ProtoReflect.Descriptor instead.
 func (*Balance) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{23}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Balance) GetLeft() int64 {
@@ -2307,7 +2391,7 @@ type AcquireResponse struct {
 
 func (x *AcquireResponse) Reset() {
 	*x = AcquireResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2319,7 +2403,7 @@ func (x *AcquireResponse) String() string {
 func (*AcquireResponse) ProtoMessage() {}
 
 func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2332,7 +2416,7 @@ func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResponse.ProtoReflect.Descriptor instead.
 func (*AcquireResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{24}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AcquireResponse) GetOutcome() Outcome {
@@ -2450,7 +2534,7 @@ type ReturnRequest struct {
 
 func (x *ReturnRequest) Reset() {
 	*x = ReturnRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2462,7 +2546,7 @@ func (x *ReturnRequest) String() string {
 func (*ReturnRequest) ProtoMessage() {}
 
 func (x *ReturnRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2475,7 +2559,7 @@ func (x *ReturnRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnRequest.ProtoReflect.Descriptor instead.
 func (*ReturnRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{25}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReturnRequest) GetSession() uint64 {
@@ -2520,7 +2604,7 @@ type Correction struct {
 
 func (x *Correction) Reset() {
 	*x = Correction{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2532,7 +2616,7 @@ func (x *Correction) String() string {
 func (*Correction) ProtoMessage() {}
 
 func (x *Correction) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2545,7 +2629,7 @@ func (x *Correction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Correction.ProtoReflect.Descriptor instead.
 func (*Correction) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{26}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Correction) GetLife() uint64 {
@@ -2575,7 +2659,7 @@ type ReturnResponse struct {
 
 func (x *ReturnResponse) Reset() {
 	*x = ReturnResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2587,7 +2671,7 @@ func (x *ReturnResponse) String() string {
 func (*ReturnResponse) ProtoMessage() {}
 
 func (x *ReturnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2600,7 +2684,7 @@ func (x *ReturnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnResponse.ProtoReflect.Descriptor instead.
 func (*ReturnResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{27}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReturnResponse) GetTaken() []int64 {
@@ -2632,7 +2716,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2644,7 +2728,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2657,7 +2741,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{28}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Failure) GetCode() uint32 {
@@ -2692,7 +2776,7 @@ type AcquireBatchRequest struct {
 
 func (x *AcquireBatchRequest) Reset() {
 	*x = AcquireBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2704,7 +2788,7 @@ func (x *AcquireBatchRequest) String() string {
 func (*AcquireBatchRequest) ProtoMessage() {}
 
 func (x *AcquireBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2717,7 +2801,7 @@ func (x *AcquireBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireBatchRequest.ProtoReflect.Descriptor instead.
 func (*AcquireBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{29}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AcquireBatchRequest) GetRequests() []*AcquireRequest {
@@ -2741,7 +2825,7 @@ type AcquireResult struct {
 
 func (x *AcquireResult) Reset() {
 	*x = AcquireResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2753,7 +2837,7 @@ func (x *AcquireResult) String() string {
 func (*AcquireResult) ProtoMessage() {}
 
 func (x *AcquireResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2766,7 +2850,7 @@ func (x *AcquireResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResult.ProtoReflect.Descriptor instead.
 func (*AcquireResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{30}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AcquireResult) GetDecision() isAcquireResult_Decision {
@@ -2823,7 +2907,7 @@ type AcquireBatchResponse struct {
 
 func (x *AcquireBatchResponse) Reset() {
 	*x = AcquireBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2835,7 +2919,7 @@ func (x *AcquireBatchResponse) String() string {
 func (*AcquireBatchResponse) ProtoMessage() {}
 
 func (x *AcquireBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2848,7 +2932,7 @@ func (x *AcquireBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireBatchResponse.ProtoReflect.Descriptor instead.
 func (*AcquireBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{31}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AcquireBatchResponse) GetResults() []*AcquireResult {
@@ -2869,7 +2953,7 @@ type OpenSessionsRequest struct {
 
 func (x *OpenSessionsRequest) Reset() {
 	*x = OpenSessionsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2881,7 +2965,7 @@ func (x *OpenSessionsRequest) String() string {
 func (*OpenSessionsRequest) ProtoMessage() {}
 
 func (x *OpenSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2894,7 +2978,7 @@ func (x *OpenSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionsRequest.ProtoReflect.Descriptor instead.
 func (*OpenSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{32}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *OpenSessionsRequest) GetRequests() []*OpenSessionRequest {
@@ -2918,7 +3002,7 @@ type OpenSessionResult struct {
 
 func (x *OpenSessionResult) Reset() {
 	*x = OpenSessionResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2930,7 +3014,7 @@ func (x *OpenSessionResult) String() string {
 func (*OpenSessionResult) ProtoMessage() {}
 
 func (x *OpenSessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2943,7 +3027,7 @@ func (x *OpenSessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionResult.ProtoReflect.Descriptor instead.
 func (*OpenSessionResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{33}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *OpenSessionResult) GetDecision() isOpenSessionResult_Decision {
@@ -3000,7 +3084,7 @@ type OpenSessionsResponse struct {
 
 func (x *OpenSessionsResponse) Reset() {
 	*x = OpenSessionsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3012,7 +3096,7 @@ func (x *OpenSessionsResponse) String() string {
 func (*OpenSessionsResponse) ProtoMessage() {}
 
 func (x *OpenSessionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3025,7 +3109,7 @@ func (x *OpenSessionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionsResponse.ProtoReflect.Descriptor instead.
 func (*OpenSessionsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{34}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *OpenSessionsResponse) GetResults() []*OpenSessionResult {
@@ -3046,7 +3130,7 @@ type ReturnBatchRequest struct {
 
 func (x *ReturnBatchRequest) Reset() {
 	*x = ReturnBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3058,7 +3142,7 @@ func (x *ReturnBatchRequest) String() string {
 func (*ReturnBatchRequest) ProtoMessage() {}
 
 func (x *ReturnBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3071,7 +3155,7 @@ func (x *ReturnBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnBatchRequest.ProtoReflect.Descriptor instead.
 func (*ReturnBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{35}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReturnBatchRequest) GetRequests() []*ReturnRequest {
@@ -3095,7 +3179,7 @@ type ReturnResult struct {
 
 func (x *ReturnResult) Reset() {
 	*x = ReturnResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3107,7 +3191,7 @@ func (x *ReturnResult) String() string {
 func (*ReturnResult) ProtoMessage() {}
 
 func (x *ReturnResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3120,7 +3204,7 @@ func (x *ReturnResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnResult.ProtoReflect.Descriptor instead.
 func (*ReturnResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{36}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReturnResult) GetDecision() isReturnResult_Decision {
@@ -3177,7 +3261,7 @@ type ReturnBatchResponse struct {
 
 func (x *ReturnBatchResponse) Reset() {
 	*x = ReturnBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3189,7 +3273,7 @@ func (x *ReturnBatchResponse) String() string {
 func (*ReturnBatchResponse) ProtoMessage() {}
 
 func (x *ReturnBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3202,7 +3286,7 @@ func (x *ReturnBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnBatchResponse.ProtoReflect.Descriptor instead.
 func (*ReturnBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{37}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReturnBatchResponse) GetResults() []*ReturnResult {
@@ -3239,7 +3323,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3251,7 +3335,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3264,7 +3348,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{38}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DecideRequest) GetSessions() []*DecideSession {
@@ -3322,7 +3406,7 @@ type DecideSession struct {
 
 func (x *DecideSession) Reset() {
 	*x = DecideSession{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3334,7 +3418,7 @@ func (x *DecideSession) String() string {
 func (*DecideSession) ProtoMessage() {}
 
 func (x *DecideSession) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3347,7 +3431,7 @@ func (x *DecideSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideSession.ProtoReflect.Descriptor instead.
 func (*DecideSession) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{39}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *DecideSession) GetSession() uint64 {
@@ -3377,7 +3461,7 @@ type UnusedGrant struct {
 
 func (x *UnusedGrant) Reset() {
 	*x = UnusedGrant{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3389,7 +3473,7 @@ func (x *UnusedGrant) String() string {
 func (*UnusedGrant) ProtoMessage() {}
 
 func (x *UnusedGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3402,7 +3486,7 @@ func (x *UnusedGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnusedGrant.ProtoReflect.Descriptor instead.
 func (*UnusedGrant) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{40}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *UnusedGrant) GetSerial() uint64 {
@@ -3450,7 +3534,7 @@ type DecideResponse struct {
 
 func (x *DecideResponse) Reset() {
 	*x = DecideResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3462,7 +3546,7 @@ func (x *DecideResponse) String() string {
 func (*DecideResponse) ProtoMessage() {}
 
 func (x *DecideResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3475,7 +3559,7 @@ func (x *DecideResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideResponse.ProtoReflect.Descriptor instead.
 func (*DecideResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{41}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DecideResponse) GetOutcome() Outcome {
@@ -3538,7 +3622,7 @@ type DecideBatchRequest struct {
 
 func (x *DecideBatchRequest) Reset() {
 	*x = DecideBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3550,7 +3634,7 @@ func (x *DecideBatchRequest) String() string {
 func (*DecideBatchRequest) ProtoMessage() {}
 
 func (x *DecideBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3563,7 +3647,7 @@ func (x *DecideBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideBatchRequest.ProtoReflect.Descriptor instead.
 func (*DecideBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{42}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DecideBatchRequest) GetRequests() []*DecideRequest {
@@ -3587,7 +3671,7 @@ type DecideResult struct {
 
 func (x *DecideResult) Reset() {
 	*x = DecideResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3599,7 +3683,7 @@ func (x *DecideResult) String() string {
 func (*DecideResult) ProtoMessage() {}
 
 func (x *DecideResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3612,7 +3696,7 @@ func (x *DecideResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideResult.ProtoReflect.Descriptor instead.
 func (*DecideResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{43}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DecideResult) GetDecision() isDecideResult_Decision {
@@ -3669,7 +3753,7 @@ type DecideBatchResponse struct {
 
 func (x *DecideBatchResponse) Reset() {
 	*x = DecideBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3681,7 +3765,7 @@ func (x *DecideBatchResponse) String() string {
 func (*DecideBatchResponse) ProtoMessage() {}
 
 func (x *DecideBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3694,7 +3778,7 @@ func (x *DecideBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideBatchResponse.ProtoReflect.Descriptor instead.
 func (*DecideBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{44}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DecideBatchResponse) GetResults() []*DecideResult {
@@ -3724,7 +3808,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3736,7 +3820,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3749,7 +3833,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{45}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ExchangeRequest) GetId() uint64 {
@@ -3863,7 +3947,7 @@ type ExchangeResponse struct {
 
 func (x *ExchangeResponse) Reset() {
 	*x = ExchangeResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3875,7 +3959,7 @@ func (x *ExchangeResponse) String() string {
 func (*ExchangeResponse) ProtoMessage() {}
 
 func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3888,7 +3972,7 @@ func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{46}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ExchangeResponse) GetId() uint64 {
@@ -4027,7 +4111,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4039,7 +4123,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4052,7 +4136,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{47}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Notice) GetAgain() []uint64 {
@@ -4106,7 +4190,7 @@ type ReserveRequest struct {
 
 func (x *ReserveRequest) Reset() {
 	*x = ReserveRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4118,7 +4202,7 @@ func (x *ReserveRequest) String() string {
 func (*ReserveRequest) ProtoMessage() {}
 
 func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4131,7 +4215,7 @@ func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveRequest.ProtoReflect.Descriptor instead.
 func (*ReserveRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{48}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ReserveRequest) GetId() []byte {
@@ -4245,7 +4329,7 @@ type Reservation struct {
 
 func (x *Reservation) Reset() {
 	*x = Reservation{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4257,7 +4341,7 @@ func (x *Reservation) String() string {
 func (*Reservation) ProtoMessage() {}
 
 func (x *Reservation) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4270,7 +4354,7 @@ func (x *Reservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reservation.ProtoReflect.Descriptor instead.
 func (*Reservation) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{49}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Reservation) GetState() ReservationState {
@@ -4344,7 +4428,7 @@ type ReserveResponse struct {
 
 func (x *ReserveResponse) Reset() {
 	*x = ReserveResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4356,7 +4440,7 @@ func (x *ReserveResponse) String() string {
 func (*ReserveResponse) ProtoMessage() {}
 
 func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4369,7 +4453,7 @@ func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveResponse.ProtoReflect.Descriptor instead.
 func (*ReserveResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ReserveResponse) GetReservation() *Reservation {
@@ -4414,7 +4498,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4426,7 +4510,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4439,7 +4523,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Refusal) GetBudget() string {
@@ -4499,7 +4583,7 @@ type SettleRequest struct {
 
 func (x *SettleRequest) Reset() {
 	*x = SettleRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4511,7 +4595,7 @@ func (x *SettleRequest) String() string {
 func (*SettleRequest) ProtoMessage() {}
 
 func (x *SettleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4524,7 +4608,7 @@ func (x *SettleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleRequest.ProtoReflect.Descriptor instead.
 func (*SettleRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SettleRequest) GetId() []byte {
@@ -4559,7 +4643,7 @@ type SettleResponse struct {
 
 func (x *SettleResponse) Reset() {
 	*x = SettleResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4571,7 +4655,7 @@ func (x *SettleResponse) String() string {
 func (*SettleResponse) ProtoMessage() {}
 
 func (x *SettleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4584,7 +4668,7 @@ func (x *SettleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResponse.ProtoReflect.Descriptor instead.
 func (*SettleResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SettleResponse) GetReservation() *Reservation {
@@ -4605,7 +4689,7 @@ type GetReservationRequest struct {
 
 func (x *GetReservationRequest) Reset() {
 	*x = GetReservationRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4617,7 +4701,7 @@ func (x *GetReservationRequest) String() string {
 func (*GetReservationRequest) ProtoMessage() {}
 
 func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4630,7 +4714,7 @@ func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationRequest.ProtoReflect.Descriptor instead.
 func (*GetReservationRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *GetReservationRequest) GetId() []byte {
@@ -4651,7 +4735,7 @@ type GetReservationResponse struct {
 
 func (x *GetReservationResponse) Reset() {
 	*x = GetReservationResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4663,7 +4747,7 @@ func (x *GetReservationResponse) String() string {
 func (*GetReservationResponse) ProtoMessage() {}
 
 func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4676,7 +4760,7 @@ func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationResponse.ProtoReflect.Descriptor instead.
 func (*GetReservationResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *GetReservationResponse) GetReservation() *Reservation {
@@ -4703,7 +4787,7 @@ type PutBudgetRequest struct {
 
 func (x *PutBudgetRequest) Reset() {
 	*x = PutBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4715,7 +4799,7 @@ func (x *PutBudgetRequest) String() string {
 func (*PutBudgetRequest) ProtoMessage() {}
 
 func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4728,7 +4812,7 @@ func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetRequest.ProtoReflect.Descriptor instead.
 func (*PutBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *PutBudgetRequest) GetBudget() *Budget {
@@ -4763,7 +4847,7 @@ type PutBudgetResponse struct {
 
 func (x *PutBudgetResponse) Reset() {
 	*x = PutBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4775,7 +4859,7 @@ func (x *PutBudgetResponse) String() string {
 func (*PutBudgetResponse) ProtoMessage() {}
 
 func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4788,7 +4872,7 @@ func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetResponse.ProtoReflect.Descriptor instead.
 func (*PutBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *PutBudgetResponse) GetRevision() uint64 {
@@ -4832,7 +4916,7 @@ type DeleteBudgetRequest struct {
 
 func (x *DeleteBudgetRequest) Reset() {
 	*x = DeleteBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4844,7 +4928,7 @@ func (x *DeleteBudgetRequest) String() string {
 func (*DeleteBudgetRequest) ProtoMessage() {}
 
 func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4857,7 +4941,7 @@ func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *DeleteBudgetRequest) GetName() string {
@@ -4885,7 +4969,7 @@ type DeleteBudgetResponse struct {
 
 func (x *DeleteBudgetResponse) Reset() {
 	*x = DeleteBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4897,7 +4981,7 @@ func (x *DeleteBudgetResponse) String() string {
 func (*DeleteBudgetResponse) ProtoMessage() {}
 
 func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4910,7 +4994,7 @@ func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetResponse.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *DeleteBudgetResponse) GetCompliesNanos() int64 {
@@ -4950,7 +5034,7 @@ type SetLimitRequest struct {
 
 func (x *SetLimitRequest) Reset() {
 	*x = SetLimitRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4962,7 +5046,7 @@ func (x *SetLimitRequest) String() string {
 func (*SetLimitRequest) ProtoMessage() {}
 
 func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4975,7 +5059,7 @@ func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SetLimitRequest) GetBudget() string {
@@ -5063,7 +5147,7 @@ type SetLimitResponse struct {
 
 func (x *SetLimitResponse) Reset() {
 	*x = SetLimitResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5075,7 +5159,7 @@ func (x *SetLimitResponse) String() string {
 func (*SetLimitResponse) ProtoMessage() {}
 
 func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5088,7 +5172,7 @@ func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SetLimitResponse) GetRevision() uint64 {
@@ -5133,7 +5217,7 @@ type Override struct {
 
 func (x *Override) Reset() {
 	*x = Override{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5145,7 +5229,7 @@ func (x *Override) String() string {
 func (*Override) ProtoMessage() {}
 
 func (x *Override) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5158,7 +5242,7 @@ func (x *Override) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Override.ProtoReflect.Descriptor instead.
 func (*Override) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Override) GetLimit() uint32 {
@@ -5216,7 +5300,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5228,7 +5312,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5241,7 +5325,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *WatchRequest) GetBudgets() []string {
@@ -5272,7 +5356,7 @@ type ChangedKey struct {
 
 func (x *ChangedKey) Reset() {
 	*x = ChangedKey{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5284,7 +5368,7 @@ func (x *ChangedKey) String() string {
 func (*ChangedKey) ProtoMessage() {}
 
 func (x *ChangedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5297,7 +5381,7 @@ func (x *ChangedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedKey.ProtoReflect.Descriptor instead.
 func (*ChangedKey) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ChangedKey) GetLabels() map[string]string {
@@ -5325,7 +5409,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5337,7 +5421,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5350,7 +5434,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *WatchResponse) GetRevisions() []*WatchResponse_Revision {
@@ -5375,7 +5459,7 @@ type GetBudgetRequest struct {
 
 func (x *GetBudgetRequest) Reset() {
 	*x = GetBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5387,7 +5471,7 @@ func (x *GetBudgetRequest) String() string {
 func (*GetBudgetRequest) ProtoMessage() {}
 
 func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5400,7 +5484,7 @@ func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetRequest.ProtoReflect.Descriptor instead.
 func (*GetBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *GetBudgetRequest) GetName() string {
@@ -5453,7 +5537,7 @@ type LimitStatus struct {
 
 func (x *LimitStatus) Reset() {
 	*x = LimitStatus{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5465,7 +5549,7 @@ func (x *LimitStatus) String() string {
 func (*LimitStatus) ProtoMessage() {}
 
 func (x *LimitStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5478,7 +5562,7 @@ func (x *LimitStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitStatus.ProtoReflect.Descriptor instead.
 func (*LimitStatus) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *LimitStatus) GetLimit() *Limit {
@@ -5566,7 +5650,7 @@ type GetBudgetResponse struct {
 
 func (x *GetBudgetResponse) Reset() {
 	*x = GetBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5578,7 +5662,7 @@ func (x *GetBudgetResponse) String() string {
 func (*GetBudgetResponse) ProtoMessage() {}
 
 func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5591,7 +5675,7 @@ func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetResponse.ProtoReflect.Descriptor instead.
 func (*GetBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *GetBudgetResponse) GetBudget() *Budget {
@@ -5645,7 +5729,7 @@ type ListBudgetsRequest struct {
 
 func (x *ListBudgetsRequest) Reset() {
 	*x = ListBudgetsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5657,7 +5741,7 @@ func (x *ListBudgetsRequest) String() string {
 func (*ListBudgetsRequest) ProtoMessage() {}
 
 func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5670,7 +5754,7 @@ func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsRequest.ProtoReflect.Descriptor instead.
 func (*ListBudgetsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
 }
 
 // ListBudgetsResponse is the result of ListBudgets.
@@ -5684,7 +5768,7 @@ type ListBudgetsResponse struct {
 
 func (x *ListBudgetsResponse) Reset() {
 	*x = ListBudgetsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5696,7 +5780,7 @@ func (x *ListBudgetsResponse) String() string {
 func (*ListBudgetsResponse) ProtoMessage() {}
 
 func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5709,7 +5793,7 @@ func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsResponse.ProtoReflect.Descriptor instead.
 func (*ListBudgetsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ListBudgetsResponse) GetBudgets() []*GetBudgetResponse {
@@ -5728,7 +5812,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5740,7 +5824,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5753,7 +5837,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
 }
 
 // Member is one node, as the called node sees it.
@@ -5779,7 +5863,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5791,7 +5875,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5804,7 +5888,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Member) GetId() string {
@@ -5917,7 +6001,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5929,7 +6013,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5942,7 +6026,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *StatusResponse) GetNode() string {
@@ -6135,7 +6219,7 @@ type ReadClockRequest struct {
 
 func (x *ReadClockRequest) Reset() {
 	*x = ReadClockRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6147,7 +6231,7 @@ func (x *ReadClockRequest) String() string {
 func (*ReadClockRequest) ProtoMessage() {}
 
 func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6160,7 +6244,7 @@ func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockRequest.ProtoReflect.Descriptor instead.
 func (*ReadClockRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ReadClockRequest) GetOnlyMono() bool {
@@ -6202,7 +6286,7 @@ type ReadClockResponse struct {
 
 func (x *ReadClockResponse) Reset() {
 	*x = ReadClockResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6214,7 +6298,7 @@ func (x *ReadClockResponse) String() string {
 func (*ReadClockResponse) ProtoMessage() {}
 
 func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6227,7 +6311,7 @@ func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockResponse.ProtoReflect.Descriptor instead.
 func (*ReadClockResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ReadClockResponse) GetWallNanos() int64 {
@@ -6269,7 +6353,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6281,7 +6365,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6294,7 +6378,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *OverviewRequest) GetFind() string {
@@ -6315,7 +6399,7 @@ type OverviewResponse struct {
 
 func (x *OverviewResponse) Reset() {
 	*x = OverviewResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6327,7 +6411,7 @@ func (x *OverviewResponse) String() string {
 func (*OverviewResponse) ProtoMessage() {}
 
 func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6340,7 +6424,7 @@ func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewResponse.ProtoReflect.Descriptor instead.
 func (*OverviewResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *OverviewResponse) GetJson() []byte {
@@ -6361,7 +6445,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6373,7 +6457,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6386,7 +6470,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RemoveMemberRequest) GetId() string {
@@ -6407,7 +6491,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6419,7 +6503,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6432,7 +6516,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RemoveMemberResponse) GetRemoved() bool {
@@ -6459,7 +6543,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6471,7 +6555,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6484,7 +6568,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{80}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Counters) GetSession() uint64 {
@@ -6524,7 +6608,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6536,7 +6620,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6549,7 +6633,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{81}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{82}
 }
 
 // BackupResponse is a backup of the cluster.
@@ -6577,7 +6661,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6589,7 +6673,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6602,7 +6686,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{82}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *BackupResponse) GetLast() *Counters {
@@ -6676,7 +6760,7 @@ type RemovedLimit struct {
 
 func (x *RemovedLimit) Reset() {
 	*x = RemovedLimit{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6688,7 +6772,7 @@ func (x *RemovedLimit) String() string {
 func (*RemovedLimit) ProtoMessage() {}
 
 func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6701,7 +6785,7 @@ func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedLimit.ProtoReflect.Descriptor instead.
 func (*RemovedLimit) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{83}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RemovedLimit) GetBudget() string {
@@ -6744,7 +6828,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6756,7 +6840,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6769,7 +6853,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{84}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RestoreRequest) GetBackup() string {
@@ -6818,7 +6902,7 @@ type RestoreResponse struct {
 
 func (x *RestoreResponse) Reset() {
 	*x = RestoreResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6830,7 +6914,7 @@ func (x *RestoreResponse) String() string {
 func (*RestoreResponse) ProtoMessage() {}
 
 func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6843,7 +6927,7 @@ func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResponse.ProtoReflect.Descriptor instead.
 func (*RestoreResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{85}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RestoreResponse) GetAlready() bool {
@@ -6866,7 +6950,7 @@ type AccessScope struct {
 
 func (x *AccessScope) Reset() {
 	*x = AccessScope{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6878,7 +6962,7 @@ func (x *AccessScope) String() string {
 func (*AccessScope) ProtoMessage() {}
 
 func (x *AccessScope) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6891,7 +6975,7 @@ func (x *AccessScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessScope.ProtoReflect.Descriptor instead.
 func (*AccessScope) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{86}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *AccessScope) GetBudget() string {
@@ -6934,7 +7018,7 @@ type AccessClient struct {
 
 func (x *AccessClient) Reset() {
 	*x = AccessClient{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6946,7 +7030,7 @@ func (x *AccessClient) String() string {
 func (*AccessClient) ProtoMessage() {}
 
 func (x *AccessClient) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6959,7 +7043,7 @@ func (x *AccessClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessClient.ProtoReflect.Descriptor instead.
 func (*AccessClient) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{87}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *AccessClient) GetName() string {
@@ -7032,7 +7116,7 @@ type GetAccessRequest struct {
 
 func (x *GetAccessRequest) Reset() {
 	*x = GetAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7044,7 +7128,7 @@ func (x *GetAccessRequest) String() string {
 func (*GetAccessRequest) ProtoMessage() {}
 
 func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7057,7 +7141,7 @@ func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessRequest.ProtoReflect.Descriptor instead.
 func (*GetAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{88}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *GetAccessRequest) GetByToken() bool {
@@ -7089,7 +7173,7 @@ type GetAccessResponse struct {
 
 func (x *GetAccessResponse) Reset() {
 	*x = GetAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7101,7 +7185,7 @@ func (x *GetAccessResponse) String() string {
 func (*GetAccessResponse) ProtoMessage() {}
 
 func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7114,7 +7198,7 @@ func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessResponse.ProtoReflect.Descriptor instead.
 func (*GetAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{89}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *GetAccessResponse) GetRevision() uint64 {
@@ -7153,7 +7237,7 @@ type PutAccessRequest struct {
 
 func (x *PutAccessRequest) Reset() {
 	*x = PutAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7165,7 +7249,7 @@ func (x *PutAccessRequest) String() string {
 func (*PutAccessRequest) ProtoMessage() {}
 
 func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7178,7 +7262,7 @@ func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessRequest.ProtoReflect.Descriptor instead.
 func (*PutAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{90}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *PutAccessRequest) GetExpect() uint64 {
@@ -7215,7 +7299,7 @@ type PutAccessResponse struct {
 
 func (x *PutAccessResponse) Reset() {
 	*x = PutAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7227,7 +7311,7 @@ func (x *PutAccessResponse) String() string {
 func (*PutAccessResponse) ProtoMessage() {}
 
 func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7240,7 +7324,7 @@ func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessResponse.ProtoReflect.Descriptor instead.
 func (*PutAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{91}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PutAccessResponse) GetRevision() uint64 {
@@ -7275,7 +7359,7 @@ type WatchResponse_Revision struct {
 
 func (x *WatchResponse_Revision) Reset() {
 	*x = WatchResponse_Revision{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[100]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7287,7 +7371,7 @@ func (x *WatchResponse_Revision) String() string {
 func (*WatchResponse_Revision) ProtoMessage() {}
 
 func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[100]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7300,7 +7384,7 @@ func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse_Revision.ProtoReflect.Descriptor instead.
 func (*WatchResponse_Revision) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65, 0}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66, 0}
 }
 
 func (x *WatchResponse_Revision) GetBudget() string {
@@ -7350,7 +7434,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\ablocked\x18\n" +
 	" \x01(\bR\ablocked\x12\x1f\n" +
 	"\vpaced_burst\x18\v \x01(\x03R\n" +
-	"pacedBurst\"\x97\x03\n" +
+	"pacedBurst\"\xca\x03\n" +
 	"\x06Budget\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05keyed\x18\x02 \x01(\bR\x05keyed\x12(\n" +
@@ -7362,7 +7446,13 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\asharing\x18\v \x01(\v2\x12.leased.v1.SharingR\asharing\x12%\n" +
 	"\x05plans\x18\f \x03(\v2\x0f.leased.v1.PlanR\x05plans\x12,\n" +
 	"\ahistory\x18\r \x01(\v2\x12.leased.v1.HistoryR\ahistory\x12&\n" +
-	"\x05owner\x18\x0e \x01(\v2\x10.leased.v1.OwnerR\x05owner\"g\n" +
+	"\x05owner\x18\x0e \x01(\v2\x10.leased.v1.OwnerR\x05owner\x121\n" +
+	"\asources\x18\x0f \x03(\v2\x17.leased.v1.BudgetSourceR\asources\"h\n" +
+	"\fBudgetSource\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\x12\x16\n" +
+	"\x06record\x18\x04 \x01(\tR\x06record\"g\n" +
 	"\x05Owner\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x14\n" +
 	"\x05fleet\x18\x02 \x01(\tR\x05fleet\x12\x16\n" +
@@ -7936,269 +8026,271 @@ func file_transport_leasedv1_leased_proto_rawDescGZIP() []byte {
 }
 
 var file_transport_leasedv1_leased_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 103)
+var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 104)
 var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(Outcome)(0),                   // 0: leased.v1.Outcome
 	(ReservationState)(0),          // 1: leased.v1.ReservationState
 	(*Limit)(nil),                  // 2: leased.v1.Limit
 	(*Budget)(nil),                 // 3: leased.v1.Budget
-	(*Owner)(nil),                  // 4: leased.v1.Owner
-	(*Plan)(nil),                   // 5: leased.v1.Plan
-	(*LimitAmount)(nil),            // 6: leased.v1.LimitAmount
-	(*History)(nil),                // 7: leased.v1.History
-	(*Sharing)(nil),                // 8: leased.v1.Sharing
-	(*Portion)(nil),                // 9: leased.v1.Portion
-	(*Weight)(nil),                 // 10: leased.v1.Weight
-	(*Level)(nil),                  // 11: leased.v1.Level
-	(*Rules)(nil),                  // 12: leased.v1.Rules
-	(*Regional)(nil),               // 13: leased.v1.Regional
-	(*OpenSessionRequest)(nil),     // 14: leased.v1.OpenSessionRequest
-	(*OpenSessionResponse)(nil),    // 15: leased.v1.OpenSessionResponse
-	(*Ask)(nil),                    // 16: leased.v1.Ask
-	(*Return)(nil),                 // 17: leased.v1.Return
-	(*AcquireRequest)(nil),         // 18: leased.v1.AcquireRequest
-	(*PartsAsk)(nil),               // 19: leased.v1.PartsAsk
-	(*PartsGrant)(nil),             // 20: leased.v1.PartsGrant
-	(*Open)(nil),                   // 21: leased.v1.Open
-	(*Spent)(nil),                  // 22: leased.v1.Spent
-	(*Grant)(nil),                  // 23: leased.v1.Grant
-	(*Denial)(nil),                 // 24: leased.v1.Denial
-	(*Balance)(nil),                // 25: leased.v1.Balance
-	(*AcquireResponse)(nil),        // 26: leased.v1.AcquireResponse
-	(*ReturnRequest)(nil),          // 27: leased.v1.ReturnRequest
-	(*Correction)(nil),             // 28: leased.v1.Correction
-	(*ReturnResponse)(nil),         // 29: leased.v1.ReturnResponse
-	(*Failure)(nil),                // 30: leased.v1.Failure
-	(*AcquireBatchRequest)(nil),    // 31: leased.v1.AcquireBatchRequest
-	(*AcquireResult)(nil),          // 32: leased.v1.AcquireResult
-	(*AcquireBatchResponse)(nil),   // 33: leased.v1.AcquireBatchResponse
-	(*OpenSessionsRequest)(nil),    // 34: leased.v1.OpenSessionsRequest
-	(*OpenSessionResult)(nil),      // 35: leased.v1.OpenSessionResult
-	(*OpenSessionsResponse)(nil),   // 36: leased.v1.OpenSessionsResponse
-	(*ReturnBatchRequest)(nil),     // 37: leased.v1.ReturnBatchRequest
-	(*ReturnResult)(nil),           // 38: leased.v1.ReturnResult
-	(*ReturnBatchResponse)(nil),    // 39: leased.v1.ReturnBatchResponse
-	(*DecideRequest)(nil),          // 40: leased.v1.DecideRequest
-	(*DecideSession)(nil),          // 41: leased.v1.DecideSession
-	(*UnusedGrant)(nil),            // 42: leased.v1.UnusedGrant
-	(*DecideResponse)(nil),         // 43: leased.v1.DecideResponse
-	(*DecideBatchRequest)(nil),     // 44: leased.v1.DecideBatchRequest
-	(*DecideResult)(nil),           // 45: leased.v1.DecideResult
-	(*DecideBatchResponse)(nil),    // 46: leased.v1.DecideBatchResponse
-	(*ExchangeRequest)(nil),        // 47: leased.v1.ExchangeRequest
-	(*ExchangeResponse)(nil),       // 48: leased.v1.ExchangeResponse
-	(*Notice)(nil),                 // 49: leased.v1.Notice
-	(*ReserveRequest)(nil),         // 50: leased.v1.ReserveRequest
-	(*Reservation)(nil),            // 51: leased.v1.Reservation
-	(*ReserveResponse)(nil),        // 52: leased.v1.ReserveResponse
-	(*Refusal)(nil),                // 53: leased.v1.Refusal
-	(*SettleRequest)(nil),          // 54: leased.v1.SettleRequest
-	(*SettleResponse)(nil),         // 55: leased.v1.SettleResponse
-	(*GetReservationRequest)(nil),  // 56: leased.v1.GetReservationRequest
-	(*GetReservationResponse)(nil), // 57: leased.v1.GetReservationResponse
-	(*PutBudgetRequest)(nil),       // 58: leased.v1.PutBudgetRequest
-	(*PutBudgetResponse)(nil),      // 59: leased.v1.PutBudgetResponse
-	(*DeleteBudgetRequest)(nil),    // 60: leased.v1.DeleteBudgetRequest
-	(*DeleteBudgetResponse)(nil),   // 61: leased.v1.DeleteBudgetResponse
-	(*SetLimitRequest)(nil),        // 62: leased.v1.SetLimitRequest
-	(*SetLimitResponse)(nil),       // 63: leased.v1.SetLimitResponse
-	(*Override)(nil),               // 64: leased.v1.Override
-	(*WatchRequest)(nil),           // 65: leased.v1.WatchRequest
-	(*ChangedKey)(nil),             // 66: leased.v1.ChangedKey
-	(*WatchResponse)(nil),          // 67: leased.v1.WatchResponse
-	(*GetBudgetRequest)(nil),       // 68: leased.v1.GetBudgetRequest
-	(*LimitStatus)(nil),            // 69: leased.v1.LimitStatus
-	(*GetBudgetResponse)(nil),      // 70: leased.v1.GetBudgetResponse
-	(*ListBudgetsRequest)(nil),     // 71: leased.v1.ListBudgetsRequest
-	(*ListBudgetsResponse)(nil),    // 72: leased.v1.ListBudgetsResponse
-	(*StatusRequest)(nil),          // 73: leased.v1.StatusRequest
-	(*Member)(nil),                 // 74: leased.v1.Member
-	(*StatusResponse)(nil),         // 75: leased.v1.StatusResponse
-	(*ReadClockRequest)(nil),       // 76: leased.v1.ReadClockRequest
-	(*ReadClockResponse)(nil),      // 77: leased.v1.ReadClockResponse
-	(*OverviewRequest)(nil),        // 78: leased.v1.OverviewRequest
-	(*OverviewResponse)(nil),       // 79: leased.v1.OverviewResponse
-	(*RemoveMemberRequest)(nil),    // 80: leased.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),   // 81: leased.v1.RemoveMemberResponse
-	(*Counters)(nil),               // 82: leased.v1.Counters
-	(*BackupRequest)(nil),          // 83: leased.v1.BackupRequest
-	(*BackupResponse)(nil),         // 84: leased.v1.BackupResponse
-	(*RemovedLimit)(nil),           // 85: leased.v1.RemovedLimit
-	(*RestoreRequest)(nil),         // 86: leased.v1.RestoreRequest
-	(*RestoreResponse)(nil),        // 87: leased.v1.RestoreResponse
-	(*AccessScope)(nil),            // 88: leased.v1.AccessScope
-	(*AccessClient)(nil),           // 89: leased.v1.AccessClient
-	(*GetAccessRequest)(nil),       // 90: leased.v1.GetAccessRequest
-	(*GetAccessResponse)(nil),      // 91: leased.v1.GetAccessResponse
-	(*PutAccessRequest)(nil),       // 92: leased.v1.PutAccessRequest
-	(*PutAccessResponse)(nil),      // 93: leased.v1.PutAccessResponse
-	nil,                            // 94: leased.v1.OpenSessionRequest.LabelsEntry
-	nil,                            // 95: leased.v1.Open.LabelsEntry
-	nil,                            // 96: leased.v1.ReserveRequest.LabelsEntry
-	nil,                            // 97: leased.v1.ReserveRequest.CostEntry
-	nil,                            // 98: leased.v1.Reservation.CostEntry
-	nil,                            // 99: leased.v1.Reservation.UsedEntry
-	nil,                            // 100: leased.v1.SettleRequest.UsedEntry
-	nil,                            // 101: leased.v1.ChangedKey.LabelsEntry
-	(*WatchResponse_Revision)(nil), // 102: leased.v1.WatchResponse.Revision
-	nil,                            // 103: leased.v1.GetBudgetRequest.LabelsEntry
-	nil,                            // 104: leased.v1.AccessScope.LabelsEntry
+	(*BudgetSource)(nil),           // 4: leased.v1.BudgetSource
+	(*Owner)(nil),                  // 5: leased.v1.Owner
+	(*Plan)(nil),                   // 6: leased.v1.Plan
+	(*LimitAmount)(nil),            // 7: leased.v1.LimitAmount
+	(*History)(nil),                // 8: leased.v1.History
+	(*Sharing)(nil),                // 9: leased.v1.Sharing
+	(*Portion)(nil),                // 10: leased.v1.Portion
+	(*Weight)(nil),                 // 11: leased.v1.Weight
+	(*Level)(nil),                  // 12: leased.v1.Level
+	(*Rules)(nil),                  // 13: leased.v1.Rules
+	(*Regional)(nil),               // 14: leased.v1.Regional
+	(*OpenSessionRequest)(nil),     // 15: leased.v1.OpenSessionRequest
+	(*OpenSessionResponse)(nil),    // 16: leased.v1.OpenSessionResponse
+	(*Ask)(nil),                    // 17: leased.v1.Ask
+	(*Return)(nil),                 // 18: leased.v1.Return
+	(*AcquireRequest)(nil),         // 19: leased.v1.AcquireRequest
+	(*PartsAsk)(nil),               // 20: leased.v1.PartsAsk
+	(*PartsGrant)(nil),             // 21: leased.v1.PartsGrant
+	(*Open)(nil),                   // 22: leased.v1.Open
+	(*Spent)(nil),                  // 23: leased.v1.Spent
+	(*Grant)(nil),                  // 24: leased.v1.Grant
+	(*Denial)(nil),                 // 25: leased.v1.Denial
+	(*Balance)(nil),                // 26: leased.v1.Balance
+	(*AcquireResponse)(nil),        // 27: leased.v1.AcquireResponse
+	(*ReturnRequest)(nil),          // 28: leased.v1.ReturnRequest
+	(*Correction)(nil),             // 29: leased.v1.Correction
+	(*ReturnResponse)(nil),         // 30: leased.v1.ReturnResponse
+	(*Failure)(nil),                // 31: leased.v1.Failure
+	(*AcquireBatchRequest)(nil),    // 32: leased.v1.AcquireBatchRequest
+	(*AcquireResult)(nil),          // 33: leased.v1.AcquireResult
+	(*AcquireBatchResponse)(nil),   // 34: leased.v1.AcquireBatchResponse
+	(*OpenSessionsRequest)(nil),    // 35: leased.v1.OpenSessionsRequest
+	(*OpenSessionResult)(nil),      // 36: leased.v1.OpenSessionResult
+	(*OpenSessionsResponse)(nil),   // 37: leased.v1.OpenSessionsResponse
+	(*ReturnBatchRequest)(nil),     // 38: leased.v1.ReturnBatchRequest
+	(*ReturnResult)(nil),           // 39: leased.v1.ReturnResult
+	(*ReturnBatchResponse)(nil),    // 40: leased.v1.ReturnBatchResponse
+	(*DecideRequest)(nil),          // 41: leased.v1.DecideRequest
+	(*DecideSession)(nil),          // 42: leased.v1.DecideSession
+	(*UnusedGrant)(nil),            // 43: leased.v1.UnusedGrant
+	(*DecideResponse)(nil),         // 44: leased.v1.DecideResponse
+	(*DecideBatchRequest)(nil),     // 45: leased.v1.DecideBatchRequest
+	(*DecideResult)(nil),           // 46: leased.v1.DecideResult
+	(*DecideBatchResponse)(nil),    // 47: leased.v1.DecideBatchResponse
+	(*ExchangeRequest)(nil),        // 48: leased.v1.ExchangeRequest
+	(*ExchangeResponse)(nil),       // 49: leased.v1.ExchangeResponse
+	(*Notice)(nil),                 // 50: leased.v1.Notice
+	(*ReserveRequest)(nil),         // 51: leased.v1.ReserveRequest
+	(*Reservation)(nil),            // 52: leased.v1.Reservation
+	(*ReserveResponse)(nil),        // 53: leased.v1.ReserveResponse
+	(*Refusal)(nil),                // 54: leased.v1.Refusal
+	(*SettleRequest)(nil),          // 55: leased.v1.SettleRequest
+	(*SettleResponse)(nil),         // 56: leased.v1.SettleResponse
+	(*GetReservationRequest)(nil),  // 57: leased.v1.GetReservationRequest
+	(*GetReservationResponse)(nil), // 58: leased.v1.GetReservationResponse
+	(*PutBudgetRequest)(nil),       // 59: leased.v1.PutBudgetRequest
+	(*PutBudgetResponse)(nil),      // 60: leased.v1.PutBudgetResponse
+	(*DeleteBudgetRequest)(nil),    // 61: leased.v1.DeleteBudgetRequest
+	(*DeleteBudgetResponse)(nil),   // 62: leased.v1.DeleteBudgetResponse
+	(*SetLimitRequest)(nil),        // 63: leased.v1.SetLimitRequest
+	(*SetLimitResponse)(nil),       // 64: leased.v1.SetLimitResponse
+	(*Override)(nil),               // 65: leased.v1.Override
+	(*WatchRequest)(nil),           // 66: leased.v1.WatchRequest
+	(*ChangedKey)(nil),             // 67: leased.v1.ChangedKey
+	(*WatchResponse)(nil),          // 68: leased.v1.WatchResponse
+	(*GetBudgetRequest)(nil),       // 69: leased.v1.GetBudgetRequest
+	(*LimitStatus)(nil),            // 70: leased.v1.LimitStatus
+	(*GetBudgetResponse)(nil),      // 71: leased.v1.GetBudgetResponse
+	(*ListBudgetsRequest)(nil),     // 72: leased.v1.ListBudgetsRequest
+	(*ListBudgetsResponse)(nil),    // 73: leased.v1.ListBudgetsResponse
+	(*StatusRequest)(nil),          // 74: leased.v1.StatusRequest
+	(*Member)(nil),                 // 75: leased.v1.Member
+	(*StatusResponse)(nil),         // 76: leased.v1.StatusResponse
+	(*ReadClockRequest)(nil),       // 77: leased.v1.ReadClockRequest
+	(*ReadClockResponse)(nil),      // 78: leased.v1.ReadClockResponse
+	(*OverviewRequest)(nil),        // 79: leased.v1.OverviewRequest
+	(*OverviewResponse)(nil),       // 80: leased.v1.OverviewResponse
+	(*RemoveMemberRequest)(nil),    // 81: leased.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),   // 82: leased.v1.RemoveMemberResponse
+	(*Counters)(nil),               // 83: leased.v1.Counters
+	(*BackupRequest)(nil),          // 84: leased.v1.BackupRequest
+	(*BackupResponse)(nil),         // 85: leased.v1.BackupResponse
+	(*RemovedLimit)(nil),           // 86: leased.v1.RemovedLimit
+	(*RestoreRequest)(nil),         // 87: leased.v1.RestoreRequest
+	(*RestoreResponse)(nil),        // 88: leased.v1.RestoreResponse
+	(*AccessScope)(nil),            // 89: leased.v1.AccessScope
+	(*AccessClient)(nil),           // 90: leased.v1.AccessClient
+	(*GetAccessRequest)(nil),       // 91: leased.v1.GetAccessRequest
+	(*GetAccessResponse)(nil),      // 92: leased.v1.GetAccessResponse
+	(*PutAccessRequest)(nil),       // 93: leased.v1.PutAccessRequest
+	(*PutAccessResponse)(nil),      // 94: leased.v1.PutAccessResponse
+	nil,                            // 95: leased.v1.OpenSessionRequest.LabelsEntry
+	nil,                            // 96: leased.v1.Open.LabelsEntry
+	nil,                            // 97: leased.v1.ReserveRequest.LabelsEntry
+	nil,                            // 98: leased.v1.ReserveRequest.CostEntry
+	nil,                            // 99: leased.v1.Reservation.CostEntry
+	nil,                            // 100: leased.v1.Reservation.UsedEntry
+	nil,                            // 101: leased.v1.SettleRequest.UsedEntry
+	nil,                            // 102: leased.v1.ChangedKey.LabelsEntry
+	(*WatchResponse_Revision)(nil), // 103: leased.v1.WatchResponse.Revision
+	nil,                            // 104: leased.v1.GetBudgetRequest.LabelsEntry
+	nil,                            // 105: leased.v1.AccessScope.LabelsEntry
 }
 var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	2,   // 0: leased.v1.Budget.limits:type_name -> leased.v1.Limit
-	10,  // 1: leased.v1.Budget.weights:type_name -> leased.v1.Weight
-	12,  // 2: leased.v1.Budget.rules:type_name -> leased.v1.Rules
-	8,   // 3: leased.v1.Budget.sharing:type_name -> leased.v1.Sharing
-	5,   // 4: leased.v1.Budget.plans:type_name -> leased.v1.Plan
-	7,   // 5: leased.v1.Budget.history:type_name -> leased.v1.History
-	4,   // 6: leased.v1.Budget.owner:type_name -> leased.v1.Owner
-	6,   // 7: leased.v1.Plan.limits:type_name -> leased.v1.LimitAmount
-	9,   // 8: leased.v1.Sharing.weights:type_name -> leased.v1.Portion
-	9,   // 9: leased.v1.Sharing.guaranteed:type_name -> leased.v1.Portion
-	10,  // 10: leased.v1.Level.weights:type_name -> leased.v1.Weight
-	13,  // 11: leased.v1.Rules.regional:type_name -> leased.v1.Regional
-	94,  // 12: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
-	2,   // 13: leased.v1.OpenSessionResponse.limits:type_name -> leased.v1.Limit
-	11,  // 14: leased.v1.OpenSessionResponse.levels:type_name -> leased.v1.Level
-	12,  // 15: leased.v1.OpenSessionResponse.rules:type_name -> leased.v1.Rules
-	16,  // 16: leased.v1.AcquireRequest.asks:type_name -> leased.v1.Ask
-	17,  // 17: leased.v1.AcquireRequest.returns:type_name -> leased.v1.Return
-	22,  // 18: leased.v1.AcquireRequest.spent:type_name -> leased.v1.Spent
-	21,  // 19: leased.v1.AcquireRequest.open:type_name -> leased.v1.Open
-	28,  // 20: leased.v1.AcquireRequest.corrections:type_name -> leased.v1.Correction
-	19,  // 21: leased.v1.AcquireRequest.parts:type_name -> leased.v1.PartsAsk
-	95,  // 22: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
-	0,   // 23: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
-	23,  // 24: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
-	24,  // 25: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
-	2,   // 26: leased.v1.AcquireResponse.limits:type_name -> leased.v1.Limit
-	11,  // 27: leased.v1.AcquireResponse.levels:type_name -> leased.v1.Level
-	12,  // 28: leased.v1.AcquireResponse.rules:type_name -> leased.v1.Rules
-	25,  // 29: leased.v1.AcquireResponse.balances:type_name -> leased.v1.Balance
-	20,  // 30: leased.v1.AcquireResponse.parts:type_name -> leased.v1.PartsGrant
-	17,  // 31: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
-	28,  // 32: leased.v1.ReturnRequest.corrections:type_name -> leased.v1.Correction
-	18,  // 33: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
-	26,  // 34: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
-	30,  // 35: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
-	32,  // 36: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
-	14,  // 37: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
-	15,  // 38: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
-	30,  // 39: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
-	35,  // 40: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
-	27,  // 41: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
-	29,  // 42: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
-	30,  // 43: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
-	38,  // 44: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
-	41,  // 45: leased.v1.DecideRequest.sessions:type_name -> leased.v1.DecideSession
-	42,  // 46: leased.v1.DecideRequest.unused:type_name -> leased.v1.UnusedGrant
-	0,   // 47: leased.v1.DecideResponse.outcome:type_name -> leased.v1.Outcome
-	40,  // 48: leased.v1.DecideBatchRequest.requests:type_name -> leased.v1.DecideRequest
-	43,  // 49: leased.v1.DecideResult.response:type_name -> leased.v1.DecideResponse
-	30,  // 50: leased.v1.DecideResult.failure:type_name -> leased.v1.Failure
-	45,  // 51: leased.v1.DecideBatchResponse.results:type_name -> leased.v1.DecideResult
-	34,  // 52: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
-	31,  // 53: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
-	37,  // 54: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
-	44,  // 55: leased.v1.ExchangeRequest.decide:type_name -> leased.v1.DecideBatchRequest
-	36,  // 56: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
-	33,  // 57: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
-	39,  // 58: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
-	30,  // 59: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
-	49,  // 60: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
-	46,  // 61: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
-	96,  // 62: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
-	97,  // 63: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
-	1,   // 64: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
-	98,  // 65: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
-	99,  // 66: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
-	51,  // 67: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
-	53,  // 68: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
-	53,  // 69: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
-	2,   // 70: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
-	100, // 71: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
-	51,  // 72: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
-	51,  // 73: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
-	3,   // 74: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
-	101, // 75: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
-	102, // 76: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
-	103, // 77: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
-	2,   // 78: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
-	3,   // 79: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
-	69,  // 80: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
-	64,  // 81: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
-	70,  // 82: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
-	74,  // 83: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
-	82,  // 84: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
-	3,   // 85: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
-	85,  // 86: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
-	89,  // 87: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
-	82,  // 88: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
-	85,  // 89: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
-	89,  // 90: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
-	104, // 91: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
-	88,  // 92: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
-	88,  // 93: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
-	88,  // 94: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
-	88,  // 95: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
-	89,  // 96: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
-	89,  // 97: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
-	66,  // 98: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
-	14,  // 99: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
-	18,  // 100: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
-	27,  // 101: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
-	34,  // 102: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
-	31,  // 103: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
-	37,  // 104: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
-	47,  // 105: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
-	65,  // 106: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
-	44,  // 107: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
-	58,  // 108: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
-	60,  // 109: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
-	62,  // 110: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
-	68,  // 111: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
-	71,  // 112: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
-	50,  // 113: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
-	54,  // 114: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
-	56,  // 115: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
-	73,  // 116: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
-	80,  // 117: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
-	83,  // 118: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
-	86,  // 119: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
-	76,  // 120: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
-	78,  // 121: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
-	90,  // 122: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
-	92,  // 123: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
-	15,  // 124: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
-	26,  // 125: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
-	29,  // 126: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
-	36,  // 127: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
-	33,  // 128: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
-	39,  // 129: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
-	48,  // 130: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
-	67,  // 131: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
-	46,  // 132: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
-	59,  // 133: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
-	61,  // 134: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
-	63,  // 135: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
-	70,  // 136: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
-	72,  // 137: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
-	52,  // 138: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
-	55,  // 139: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
-	57,  // 140: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
-	75,  // 141: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
-	81,  // 142: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
-	84,  // 143: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
-	87,  // 144: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
-	77,  // 145: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
-	79,  // 146: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
-	91,  // 147: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
-	93,  // 148: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
-	124, // [124:149] is the sub-list for method output_type
-	99,  // [99:124] is the sub-list for method input_type
-	99,  // [99:99] is the sub-list for extension type_name
-	99,  // [99:99] is the sub-list for extension extendee
-	0,   // [0:99] is the sub-list for field type_name
+	11,  // 1: leased.v1.Budget.weights:type_name -> leased.v1.Weight
+	13,  // 2: leased.v1.Budget.rules:type_name -> leased.v1.Rules
+	9,   // 3: leased.v1.Budget.sharing:type_name -> leased.v1.Sharing
+	6,   // 4: leased.v1.Budget.plans:type_name -> leased.v1.Plan
+	8,   // 5: leased.v1.Budget.history:type_name -> leased.v1.History
+	5,   // 6: leased.v1.Budget.owner:type_name -> leased.v1.Owner
+	4,   // 7: leased.v1.Budget.sources:type_name -> leased.v1.BudgetSource
+	7,   // 8: leased.v1.Plan.limits:type_name -> leased.v1.LimitAmount
+	10,  // 9: leased.v1.Sharing.weights:type_name -> leased.v1.Portion
+	10,  // 10: leased.v1.Sharing.guaranteed:type_name -> leased.v1.Portion
+	11,  // 11: leased.v1.Level.weights:type_name -> leased.v1.Weight
+	14,  // 12: leased.v1.Rules.regional:type_name -> leased.v1.Regional
+	95,  // 13: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
+	2,   // 14: leased.v1.OpenSessionResponse.limits:type_name -> leased.v1.Limit
+	12,  // 15: leased.v1.OpenSessionResponse.levels:type_name -> leased.v1.Level
+	13,  // 16: leased.v1.OpenSessionResponse.rules:type_name -> leased.v1.Rules
+	17,  // 17: leased.v1.AcquireRequest.asks:type_name -> leased.v1.Ask
+	18,  // 18: leased.v1.AcquireRequest.returns:type_name -> leased.v1.Return
+	23,  // 19: leased.v1.AcquireRequest.spent:type_name -> leased.v1.Spent
+	22,  // 20: leased.v1.AcquireRequest.open:type_name -> leased.v1.Open
+	29,  // 21: leased.v1.AcquireRequest.corrections:type_name -> leased.v1.Correction
+	20,  // 22: leased.v1.AcquireRequest.parts:type_name -> leased.v1.PartsAsk
+	96,  // 23: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
+	0,   // 24: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
+	24,  // 25: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
+	25,  // 26: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
+	2,   // 27: leased.v1.AcquireResponse.limits:type_name -> leased.v1.Limit
+	12,  // 28: leased.v1.AcquireResponse.levels:type_name -> leased.v1.Level
+	13,  // 29: leased.v1.AcquireResponse.rules:type_name -> leased.v1.Rules
+	26,  // 30: leased.v1.AcquireResponse.balances:type_name -> leased.v1.Balance
+	21,  // 31: leased.v1.AcquireResponse.parts:type_name -> leased.v1.PartsGrant
+	18,  // 32: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
+	29,  // 33: leased.v1.ReturnRequest.corrections:type_name -> leased.v1.Correction
+	19,  // 34: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
+	27,  // 35: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
+	31,  // 36: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
+	33,  // 37: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
+	15,  // 38: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
+	16,  // 39: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
+	31,  // 40: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
+	36,  // 41: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
+	28,  // 42: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
+	30,  // 43: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
+	31,  // 44: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
+	39,  // 45: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
+	42,  // 46: leased.v1.DecideRequest.sessions:type_name -> leased.v1.DecideSession
+	43,  // 47: leased.v1.DecideRequest.unused:type_name -> leased.v1.UnusedGrant
+	0,   // 48: leased.v1.DecideResponse.outcome:type_name -> leased.v1.Outcome
+	41,  // 49: leased.v1.DecideBatchRequest.requests:type_name -> leased.v1.DecideRequest
+	44,  // 50: leased.v1.DecideResult.response:type_name -> leased.v1.DecideResponse
+	31,  // 51: leased.v1.DecideResult.failure:type_name -> leased.v1.Failure
+	46,  // 52: leased.v1.DecideBatchResponse.results:type_name -> leased.v1.DecideResult
+	35,  // 53: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
+	32,  // 54: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
+	38,  // 55: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
+	45,  // 56: leased.v1.ExchangeRequest.decide:type_name -> leased.v1.DecideBatchRequest
+	37,  // 57: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
+	34,  // 58: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
+	40,  // 59: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
+	31,  // 60: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
+	50,  // 61: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
+	47,  // 62: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
+	97,  // 63: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
+	98,  // 64: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
+	1,   // 65: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
+	99,  // 66: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
+	100, // 67: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
+	52,  // 68: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
+	54,  // 69: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
+	54,  // 70: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
+	2,   // 71: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
+	101, // 72: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
+	52,  // 73: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
+	52,  // 74: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
+	3,   // 75: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
+	102, // 76: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
+	103, // 77: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
+	104, // 78: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
+	2,   // 79: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
+	3,   // 80: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
+	70,  // 81: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
+	65,  // 82: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
+	71,  // 83: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
+	75,  // 84: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
+	83,  // 85: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
+	3,   // 86: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
+	86,  // 87: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
+	90,  // 88: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
+	83,  // 89: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
+	86,  // 90: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
+	90,  // 91: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
+	105, // 92: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
+	89,  // 93: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
+	89,  // 94: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
+	89,  // 95: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
+	89,  // 96: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
+	90,  // 97: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
+	90,  // 98: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
+	67,  // 99: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
+	15,  // 100: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
+	19,  // 101: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
+	28,  // 102: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
+	35,  // 103: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
+	32,  // 104: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
+	38,  // 105: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
+	48,  // 106: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
+	66,  // 107: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
+	45,  // 108: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
+	59,  // 109: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
+	61,  // 110: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
+	63,  // 111: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
+	69,  // 112: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
+	72,  // 113: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
+	51,  // 114: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
+	55,  // 115: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
+	57,  // 116: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
+	74,  // 117: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
+	81,  // 118: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
+	84,  // 119: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
+	87,  // 120: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
+	77,  // 121: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
+	79,  // 122: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
+	91,  // 123: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
+	93,  // 124: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
+	16,  // 125: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
+	27,  // 126: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
+	30,  // 127: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
+	37,  // 128: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
+	34,  // 129: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
+	40,  // 130: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
+	49,  // 131: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
+	68,  // 132: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
+	47,  // 133: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
+	60,  // 134: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
+	62,  // 135: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
+	64,  // 136: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
+	71,  // 137: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
+	73,  // 138: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
+	53,  // 139: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
+	56,  // 140: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
+	58,  // 141: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
+	76,  // 142: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
+	82,  // 143: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
+	85,  // 144: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
+	88,  // 145: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
+	78,  // 146: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
+	80,  // 147: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
+	92,  // 148: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
+	94,  // 149: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
+	125, // [125:150] is the sub-list for method output_type
+	100, // [100:125] is the sub-list for method input_type
+	100, // [100:100] is the sub-list for extension type_name
+	100, // [100:100] is the sub-list for extension extendee
+	0,   // [0:100] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_leased_proto_init() }
@@ -8206,29 +8298,29 @@ func file_transport_leasedv1_leased_proto_init() {
 	if File_transport_leasedv1_leased_proto != nil {
 		return
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[30].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[31].OneofWrappers = []any{
 		(*AcquireResult_Response)(nil),
 		(*AcquireResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[33].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[34].OneofWrappers = []any{
 		(*OpenSessionResult_Response)(nil),
 		(*OpenSessionResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[36].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[37].OneofWrappers = []any{
 		(*ReturnResult_Response)(nil),
 		(*ReturnResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[43].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[44].OneofWrappers = []any{
 		(*DecideResult_Response)(nil),
 		(*DecideResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[45].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[46].OneofWrappers = []any{
 		(*ExchangeRequest_OpenSessions)(nil),
 		(*ExchangeRequest_Acquire)(nil),
 		(*ExchangeRequest_GiveBack)(nil),
 		(*ExchangeRequest_Decide)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[46].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[47].OneofWrappers = []any{
 		(*ExchangeResponse_OpenSessions)(nil),
 		(*ExchangeResponse_Acquire)(nil),
 		(*ExchangeResponse_GiveBack)(nil),
@@ -8242,7 +8334,7 @@ func file_transport_leasedv1_leased_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_leased_proto_rawDesc), len(file_transport_leasedv1_leased_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   103,
+			NumMessages:   104,
 			NumExtensions: 0,
 			NumServices:   5,
 		},

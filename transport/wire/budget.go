@@ -15,7 +15,8 @@ func EncodeBudget(b budget.Budget) *leasedv1.Budget {
 	return &leasedv1.Budget{Name: b.Name, Keyed: b.Keyed, Limits: EncodeLimits(b.Limits),
 		Weights: encodeWeights(b.Weights), KeyTemplate: b.Template, Parent: b.Parent,
 		Rules: EncodeRules(b.Rules), Sharing: encodeSharing(b.Sharing), Plans: encodePlans(b.Plans),
-		History: encodeHistory(b.History), Owner: encodeOwner(b.Owner)}
+		History: encodeHistory(b.History), Owner: encodeOwner(b.Owner),
+		Sources: encodeSources(b.Sources)}
 }
 
 // DecodePut converts the budget that an operator puts. It is valid, but for what only the
@@ -70,6 +71,9 @@ func decodeBudget(in *leasedv1.Budget) (b budget.Budget, err error) {
 	if b.Plans, err = decodePlans(in.GetPlans()); err != nil {
 		return b, err
 	}
+	if b.Sources, err = decodeSources(in.GetSources()); err != nil {
+		return b, err
+	}
 	b.Sharing, err = decodeSharing("budget.sharing", in.GetSharing())
 	return b, err
 }
@@ -84,6 +88,25 @@ func encodeOwner(o budget.Owner) *leasedv1.Owner {
 func decodeOwner(in *leasedv1.Owner) budget.Owner {
 	return budget.Owner{Source: in.GetSource(), Fleet: in.GetFleet(), Digest: in.GetDigest(),
 		Created: in.GetCreated()}
+}
+
+func encodeSources(sources []budget.Source) (out []*leasedv1.BudgetSource) {
+	for _, s := range sources {
+		out = append(out,
+			&leasedv1.BudgetSource{Kind: s.Kind, Name: s.Name, Version: s.Version, Record: s.Record})
+	}
+	return out
+}
+
+func decodeSources(in []*leasedv1.BudgetSource) (out []budget.Source, err error) {
+	if err := checkLen("budget.sources", len(in), budget.MaxSources); err != nil {
+		return nil, err
+	}
+	for _, s := range in {
+		out = append(out, budget.Source{Kind: s.GetKind(), Name: s.GetName(), Version: s.GetVersion(),
+			Record: s.GetRecord()})
+	}
+	return out, nil
 }
 
 // EncodeLimits converts limits in their order, by which asks and grants name them.

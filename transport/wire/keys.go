@@ -14,7 +14,7 @@ const PlansHeader = "leased-plans"
 // EncodeKeySettings converts the settings of a key.
 func EncodeKeySettings(k budget.KeySettings) *leasedv1.KeySettings {
 	out := &leasedv1.KeySettings{Key: k.Key, Plan: k.Plan, Blocked: k.Blocked,
-		BlockedForNanos: int64(k.BlockedFor)}
+		BlockedForNanos: int64(k.BlockedFor), Record: k.Record}
 	for _, o := range k.Overrides {
 		out.Overrides = append(out.Overrides,
 			&leasedv1.KeyOverride{Limit: encodeLimitAmount(o.LimitAmount), ForNanos: int64(o.For)})
@@ -29,7 +29,7 @@ func DecodeKeySettings(in *leasedv1.KeySettings) (budget.KeySettings, error) {
 		return budget.KeySettings{}, err
 	}
 	k := budget.KeySettings{Key: in.GetKey(), Plan: in.GetPlan(), Blocked: in.GetBlocked(),
-		BlockedFor: time.Duration(in.GetBlockedForNanos())}
+		BlockedFor: time.Duration(in.GetBlockedForNanos()), Record: in.GetRecord()}
 	for _, o := range in.GetOverrides() {
 		k.Overrides = append(k.Overrides, budget.KeyOverride{
 			LimitAmount: decodeLimitAmount(o.GetLimit()), For: time.Duration(o.GetForNanos())})

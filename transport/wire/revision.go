@@ -17,7 +17,7 @@ const ExportHeader = "leased-export"
 
 // APIRevision returns the API revision of this release. It grows with each release that adds a
 // field to stored data, such as budgets or the access policy.
-func APIRevision() int { return 4 }
+func APIRevision() int { return 5 }
 
 // ForExport returns a context whose calls have ExportHeader.
 func ForExport(ctx context.Context) context.Context {

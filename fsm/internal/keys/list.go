@@ -7,38 +7,41 @@ import (
 	"sort"
 )
 
-// sortedList has keys and their settings, sorted by key. Like a cow.List, it shares its pages with
+// sortedList has keys and their values, sorted by key. Like a cow.List, it shares its pages with
 // frozen copies, and copies a page when it first writes to it.
-type sortedList struct {
-	pages      []listPage // none is empty
-	generation uint32     // the number of frozen copies taken
+type sortedList[V value] struct {
+	pages      []listPage[V] // none is empty
+	generation uint32        // the number of frozen copies taken
 }
 
 // pageLen bounds the entries of a page. A million keys have a few thousand pages, so that both an
 // insertion and a copy of the page table move little memory.
 const pageLen = 256
 
-type listPage struct {
-	entries    []entry
+type listPage[V value] struct {
+	entries    []entry[V]
 	generation uint32 // the page is shared with a frozen copy if this is not the list's
 	overrides  int32  // the number of overrides in the page
 }
 
-type entry struct {
-	key      string
-	settings *Settings
+type entry[V value] struct {
+	key   string
+	value V
 }
+
+// value is *Settings or Record.
+type value interface{ Overrides() []*Override }
 
 // search returns the page and the index in it at which key is or belongs. The list must not be
 // empty.
-func (l *sortedList) search(key string) (page, i int, found bool) {
+func (l *sortedList[V]) search(key string) (page, i int, found bool) {
 	page = sort.Search(len(l.pages)-1, func(p int) bool { return l.pages[p+1].entries[0].key > key })
 	i, found = slices.BinarySearchFunc(l.pages[page].entries, key,
-		func(e entry, key string) int { return cmp.Compare(e.key, key) })
+		func(e entry[V], key string) int { return cmp.Compare(e.key, key) })
 	return page, i, found
 }
 
-func (l *sortedList) writable(page int) *listPage {
+func (l *sortedList[V]) writable(page int) *listPage[V] {
 	p := &l.pages[page]
 	if p.generation != l.generation {
 		p.entries, p.generation = slices.Clone(p.entries), l.generation
@@ -46,29 +49,29 @@ func (l *sortedList) writable(page int) *listPage {
 	return p
 }
 
-func (l *sortedList) newPage(entries ...entry) listPage {
-	p := listPage{entries: slices.Clone(entries), generation: l.generation}
+func (l *sortedList[V]) newPage(entries ...entry[V]) listPage[V] {
+	p := listPage[V]{entries: slices.Clone(entries), generation: l.generation}
 	for _, e := range entries {
-		p.overrides += int32(len(e.settings.overrides))
+		p.overrides += int32(len(e.value.Overrides()))
 	}
 	return p
 }
 
 // put inserts or replaces an entry. It returns the list's copy of the key, for the index to share.
-func (l *sortedList) put(key string, k *Settings) string {
+func (l *sortedList[V]) put(key string, k V) string {
 	if len(l.pages) == 0 {
-		l.pages = append(l.pages, l.newPage(entry{key, k}))
+		l.pages = append(l.pages, l.newPage(entry[V]{key, k}))
 		return key
 	}
 	page, i, found := l.search(key)
 	p := l.writable(page)
-	p.overrides += int32(len(k.overrides))
+	p.overrides += int32(len(k.Overrides()))
 	if found {
-		p.overrides -= int32(len(p.entries[i].settings.overrides))
-		p.entries[i].settings = k
+		p.overrides -= int32(len(p.entries[i].value.Overrides()))
+		p.entries[i].value = k
 		return p.entries[i].key
 	}
-	if p.entries = slices.Insert(p.entries, i, entry{key, k}); len(p.entries) == pageLen {
+	if p.entries = slices.Insert(p.entries, i, entry[V]{key, k}); len(p.entries) == pageLen {
 		l.pages = slices.Replace(l.pages, page, page+1,
 			l.newPage(p.entries[:pageLen/2]...), l.newPage(p.entries[pageLen/2:]...))
 	}
@@ -76,10 +79,10 @@ func (l *sortedList) put(key string, k *Settings) string {
 }
 
 // remove removes the entry of a key that is in the list.
-func (l *sortedList) remove(key string) {
+func (l *sortedList[V]) remove(key string) {
 	page, i, _ := l.search(key)
 	p := l.writable(page)
-	p.overrides -= int32(len(p.entries[i].settings.overrides))
+	p.overrides -= int32(len(p.entries[i].value.Overrides()))
 	switch p.entries = slices.Delete(p.entries, i, i+1); {
 	case len(p.entries) == 0:
 		l.pages = slices.Delete(l.pages, page, page+1)
@@ -89,8 +92,8 @@ func (l *sortedList) remove(key string) {
 }
 
 // after yields the entries whose keys are greater than cursor, in order.
-func (l *sortedList) after(cursor string) iter.Seq2[string, *Settings] {
-	return func(yield func(string, *Settings) bool) {
+func (l *sortedList[V]) after(cursor string) iter.Seq2[string, V] {
+	return func(yield func(string, V) bool) {
 		if len(l.pages) == 0 {
 			return
 		}
@@ -100,7 +103,7 @@ func (l *sortedList) after(cursor string) iter.Seq2[string, *Settings] {
 		}
 		for ; page < len(l.pages); page, i = page+1, 0 {
 			for _, e := range l.pages[page].entries[i:] {
-				if !yield(e.key, e.settings) {
+				if !yield(e.key, e.value) {
 					return
 				}
 			}
@@ -109,11 +112,11 @@ func (l *sortedList) after(cursor string) iter.Seq2[string, *Settings] {
 }
 
 // allOverrides yields the overrides of all keys, by key. It skips the pages that have none.
-func (l *sortedList) allOverrides() iter.Seq[*Override] {
+func (l *sortedList[V]) allOverrides() iter.Seq[*Override] {
 	return func(yield func(*Override) bool) {
 		for _, p := range l.pages {
 			for i := 0; p.overrides > 0 && i < len(p.entries); i++ {
-				for _, o := range p.entries[i].settings.overrides {
+				for _, o := range p.entries[i].value.Overrides() {
 					if !yield(o) {
 						return
 					}
@@ -125,10 +128,10 @@ func (l *sortedList) allOverrides() iter.Seq[*Override] {
 
 // snapshot returns a frozen copy or, if frozen is false, a view that is valid until the next change
 // of the list.
-func (l *sortedList) snapshot(frozen bool) sortedList {
+func (l *sortedList[V]) snapshot(frozen bool) sortedList[V] {
 	if !frozen {
 		return *l
 	}
 	l.generation++
-	return sortedList{pages: slices.Clone(l.pages)}
+	return sortedList[V]{pages: slices.Clone(l.pages)}
 }

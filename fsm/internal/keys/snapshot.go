@@ -8,10 +8,17 @@ import (
 	"github.com/leased-io/leased/fsm/internal/codec"
 )
 
-// TableItem describes a table in a snapshot. Count KeyItems follow, sorted by key.
+// TableItem describes a table in a snapshot. Count KeyItems follow, and then Records recordItems,
+// both sorted by key.
 type TableItem struct {
 	Count       int    `cbor:"1,keyasint,omitempty"`
 	SweepCursor string `cbor:"2,keyasint,omitempty"`
+	Records     int    `cbor:"3,keyasint,omitempty"`
+}
+
+type recordItem struct {
+	Key    string `cbor:"1,keyasint"`
+	Record Record `cbor:"2,keyasint"`
 }
 
 // KeyItem is the settings of one key in a snapshot.
@@ -39,20 +46,22 @@ func (o *Override) Item() OverrideItem {
 
 // Snapshot is a read-only copy of a table.
 type Snapshot struct {
-	item TableItem
-	list sortedList
+	item    TableItem
+	list    sortedList[*Settings]
+	records sortedList[Record]
 }
 
 // Snapshot returns a copy that later changes do not affect. If frozen is false, it returns a view
 // that costs nothing and is valid until the next change of the table.
 func (t *Table) Snapshot(frozen bool) Snapshot {
-	return Snapshot{TableItem{t.Len(), t.sweepCursor}, t.list.snapshot(frozen)}
+	return Snapshot{TableItem{t.Len(), t.sweepCursor, t.records.count}, t.list.snapshot(frozen),
+		t.records.list.snapshot(frozen)}
 }
 
 // Item returns the description that Restore needs to read the output of Write.
 func (m *Snapshot) Item() TableItem { return m.item }
 
-// Write writes one KeyItem for each key.
+// Write writes one KeyItem for each key, and then the records.
 func (m *Snapshot) Write(out *codec.Writer) error {
 	var item KeyItem
 	for key, k := range m.list.after("") {
@@ -62,6 +71,11 @@ func (m *Snapshot) Write(out *codec.Writer) error {
 				Until: o.until, Lineage: o.lineage, Per: o.per})
 		}
 		if err := out.Encode(&item); err != nil {
+			return err
+		}
+	}
+	for key, record := range m.records.after("") {
+		if err := out.Encode(recordItem{key, record}); err != nil {
 			return err
 		}
 	}
@@ -97,6 +111,13 @@ func (s *Store) Restore(t *Table, in *codec.Reader, table TableItem, live IsLive
 		}
 		s.Put(t, item.Key, k)
 		last = item.Key
+	}
+	for i := range table.Records { // package fsm verifies that the state encodes to what was read
+		var item recordItem
+		if err := in.Decode(&item); err != nil {
+			return fmt.Errorf("record %d of %d: %w", i, table.Records, err)
+		}
+		s.PutRecord(t, item.Key, string(item.Record))
 	}
 	t.sweepCursor = table.SweepCursor
 	s.setQueued(t, t.NeedsSweep(live))

@@ -1,4 +1,5 @@
 // Package keys stores the settings of individual keys: plan assignments, blocks and overrides.
+// It also stores their records, which say which configuration has written the settings.
 //
 // Each budget has a Table of Settings by key. One Store owns what the tables share: the capacity,
 // the expiry timers and the queue of budgets to sweep. Tables change only through the Store.
@@ -41,9 +42,10 @@ type Store struct {
 }
 
 type totals struct {
-	keys, overrides int
-	capacity        int      // replaces MaxKeys unless it is 0
-	sweeping        []string // the sorted names of the budgets that are queued for the sweep
+	keys, overrides      int
+	records, recordBytes int
+	capacity             int      // replaces MaxKeys unless it is 0
+	sweeping             []string // the sorted names of the budgets that are queued for the sweep
 }
 
 // Change replaces the settings of a key. Nil settings remove the key.
@@ -72,7 +74,7 @@ func (s *Store) Put(t *Table, key string, next *Settings) {
 	s.keys += t.Len()
 }
 
-// Clear removes all keys of a table. It visits no key unless some settings expire.
+// Clear removes all keys and records of a table. It visits no key unless some settings expire.
 func (s *Store) Clear(t *Table) {
 	if t.expiring > 0 {
 		s.timers.DeleteFunc(func(o *Override) bool { return o.budget == t.budget && o.key != "" })
@@ -81,6 +83,8 @@ func (s *Store) Clear(t *Table) {
 	for _, n := range t.overrides { // the order does not affect a sum
 		s.overrides -= n
 	}
+	s.records, s.recordBytes = s.records-t.records.count, s.recordBytes-t.records.bytes
+	t.records = records{}
 	t.reset()
 	s.setQueued(t, false)
 }

@@ -10,7 +10,9 @@ import (
 type Table struct {
 	budget string
 	index  map[string]*Settings
-	list   sortedList
+	list   sortedList[*Settings]
+	// records outlive the settings of their keys.
+	records records
 
 	blocked  int            // the number of keys that are blocked as a whole
 	expiring int            // the number of overrides and blocks that expire
@@ -78,7 +80,7 @@ func (t *Table) put(key string, k *Settings) {
 	t.index[t.list.put(key, k)] = k
 }
 
-func (t *Table) reset() { *t = Table{budget: t.budget} }
+func (t *Table) reset() { *t = Table{budget: t.budget, records: t.records} }
 
 // count adds n to the counters that include k, which may be nil.
 func (t *Table) count(k *Settings, n int) {

@@ -60,6 +60,11 @@ var added = map[Revision]map[protoreflect.Name]string{
 		"Rules":        "regional",
 		"Regional":     "survive_nanos percent",
 	},
+	5: {
+		"Budget":       "sources",
+		"BudgetSource": "kind name version record",
+		"KeySettings":  "record",
+	},
 }
 
 // optional stands for a revision in exportedSince: an export may lack the field and its content.
@@ -73,6 +78,9 @@ var exportedSince = map[protoreflect.FullName]Revision{
 	"leased.v1.BackupResponse.removed":    optional,
 	// Budget files have no owners, and agents record them again after a restore.
 	"leased.v1.Budget.owner": optional,
+	// Nor do they have records. A source writes its records again if they are missing.
+	"leased.v1.Budget.sources":     optional,
+	"leased.v1.KeySettings.record": optional,
 	// Release ad3b822 knows this field, but leaves it out of its backup files.
 	"leased.v1.Limit.blocked": Release88e7013e,
 }

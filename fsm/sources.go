@@ -1,0 +1,94 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm/internal/keys"
+)
+
+// This file stores the records of which configuration has written which setting: Budget.Sources and
+// KeySettings.Record. They are opaque to the cluster, and have no effect on decisions.
+
+// HasSources reports whether the cluster version stores the sources of budgets and the records of
+// keys.
+func (s *State) HasSources() bool { return s.version.has(featureSources) }
+
+// KeyRecord returns the record of a key, or "".
+func (s *State) KeyRecord(name, key string) string {
+	if p := s.budgets[name]; p != nil {
+		return p.settings.Record(key)
+	}
+	return ""
+}
+
+// ListKeyRecords returns Key and Record of at most n keys after cursor, like ListKeySettings.
+func (s *State) ListKeyRecords(
+	name, cursor string, n int,
+) (page []budget.KeySettings, next string) {
+	p := s.budgets[name]
+	if p == nil {
+		return nil, ""
+	}
+	for key, record := range p.settings.RecordsAfter(cursor) {
+		if len(page) >= max(1, n) {
+			return page, page[len(page)-1].Key
+		}
+		page = append(page, budget.KeySettings{Key: key, Record: string(record)})
+	}
+	return page, ""
+}
+
+// sourcesAfter returns the sources of a budget, which may be nil, after a put.
+func (p *policy) sourcesAfter(put []budget.Source) []budget.Source {
+	if p == nil {
+		return budget.MergeSources(nil, put)
+	}
+	return budget.MergeSources(p.Sources, put)
+}
+
+// isStored reports whether the budget exists with the definition and the sources of b.
+func (p *policy) isStored(b budget.Budget) bool {
+	return p != nil && p.definition().Equal(b) && slices.Equal(p.Sources, b.Sources)
+}
+
+// storeSources applies a PutBudget that changes only the sources.
+func (s *State) storeSources(p *policy, sources []budget.Source) Result {
+	p.Sources = sources
+	s.reviseRecords(p)
+	return Result{Code: CodeDone, Revision: p.revision, Changed: true}
+}
+
+// hasRecords reports whether c has a record, or deletes one.
+func (c *SetKeys) hasRecords() bool {
+	return c.Fields&budget.KeyRecord != 0 ||
+		slices.ContainsFunc(c.Keys, func(k budget.KeySettings) bool { return k.Record != "" })
+}
+
+// storeKeyRecords stores the records of a SetKeys after its changes of settings, which are in the
+// order of list. It adds to res the keys of which only the record changes.
+func (s *State) storeKeyRecords(
+	p *policy, list []budget.KeySettings, changes []keys.Change, res *Result,
+) {
+	for _, k := range list {
+		stored := s.keys.PutRecord(p.settings, k.Key, k.Record)
+		if len(changes) > 0 && changes[0].Key == k.Key {
+			changes = changes[1:]
+		} else if stored {
+			res.Keys++
+		}
+	}
+	if res.Keys > 0 && !res.Changed {
+		s.reviseRecords(p)
+		res.Revision, res.Changed = p.revision, true
+	}
+}
+
+// reviseRecords assigns a revision after a change of records, so that writers can compare and swap.
+// It is a change of no key: sessions stay current, and watchers are not notified.
+func (s *State) reviseRecords(p *policy) {
+	changes := p.history()
+	s.last.Revision++
+	p.revision, p.changes = s.last.Revision, &changes
+	s.rebuildHierarchies(p.Name)
+}
