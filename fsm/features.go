@@ -303,6 +303,10 @@ var gates = []gate{
 		strip: func(c Command) { c.PutBudget.Budget.Sources = nil }},
 	{field: "SetKeys.Keys.Record", feature: featureSources, subject: "the record of a key",
 		isSet: func(c Command) bool { return c.SetKeys != nil && c.SetKeys.hasRecords() }},
+	{field: "SetKeys.Fields=8", feature: featureSources, subject: "the record of a key",
+		isSet: func(c Command) bool {
+			return c.SetKeys != nil && c.SetKeys.Fields&budget.KeyRecord != 0
+		}},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

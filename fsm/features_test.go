@@ -109,6 +109,12 @@ func gatedCommands() map[string]Command {
 			Rules:  budget.Rules{Regional: budget.Regional{Survive: time.Minute}}}}},
 		"PutBudget.Budget.Owner": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "b",
 			Limits: []budget.Limit{hourly(10)}, Owner: budget.Owner{Fleet: "f"}}}},
+		"PutBudget.Budget.Sources": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "b",
+			Limits: []budget.Limit{hourly(10)}, Sources: []budget.Source{{Kind: "code", Record: "r"}}}}},
+		"SetKeys.Fields=8": {SetKeys: &SetKeys{Budget: "keyed", Fields: budget.KeyRecord,
+			Keys: []budget.KeySettings{{Key: "a"}}}},
+		"SetKeys.Keys.Record": {SetKeys: &SetKeys{Budget: "keyed", Fields: budget.KeyRecord,
+			Keys: []budget.KeySettings{{Key: "a", Record: "r"}}}},
 
 		"Credit":                   {Credit: &Credit{ID: "a", Budget: "b", Reset: true}},
 		"CreateVirtualKeys":        createKeys("a"),

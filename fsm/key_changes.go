@@ -21,6 +21,8 @@ type keyChanges struct {
 	Since uint64 `cbor:"2,keyasint"`
 	// Keys has the last change of each key that changed after Since, by key: 0..maxKeyChanges.
 	Keys []keyChange `cbor:"3,keyasint"`
+	// Records is the revision of the last change of only records since Common, or 0: see sources.go.
+	Records uint64 `cbor:"4,keyasint,omitempty"`
 }
 
 type keyChange struct {
@@ -171,12 +173,12 @@ func keyChangesOK(s *State) error {
 		}
 		ok := s.version.has(featureKeyChanges) && (p.Keyed || len(c.Keys) == 0) &&
 			len(c.Keys) <= maxKeyChanges && c.Common >= 1 && c.Common <= c.Since && c.Since < p.revision
-		latest := uint64(0)
+		latest := c.Records
 		for i, k := range c.Keys {
 			ok = ok && k.Key != "" && k.Revision > c.Since && (i == 0 || c.Keys[i-1].Key < k.Key)
 			latest = max(latest, k.Revision)
 		}
-		if !ok || latest > p.revision || latest < p.revision && !s.HasSources() {
+		if !ok || latest != p.revision || c.Records != 0 && !s.HasSources() {
 			return fmt.Errorf("budget %q has revision %d and the key changes %+v", name, p.revision, *c)
 		}
 	}

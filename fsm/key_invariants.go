@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/leased-io/leased/core/budget"
@@ -14,7 +15,7 @@ func checkOverrides(s *State) error {
 	var tables []*keys.Table
 	commonTimers := 0
 	for name, p := range s.budgets {
-		if err := p.definition().Validate(); err != nil {
+		if err := cmp.Or(p.definition().Validate(), s.checkSources(p)); err != nil {
 			return err
 		}
 		env := p.keysEnv(s.t, s.last.Limit)

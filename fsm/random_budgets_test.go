@@ -195,6 +195,9 @@ func (w *world) putBudget(name string) budget.Budget {
 	if len(b.Limits) == 2 && w.state.HasOwners() {
 		b.Owner = budget.Owner{Source: "b.yaml", Fleet: "f", Digest: b.Limits[0].Metric, Created: true}
 	}
+	if len(b.Limits) > 1 && w.state.HasSources() {
+		b.Sources = []budget.Source{{Kind: b.Limits[0].Metric, Record: b.Template}}
+	}
 	b.Plans = w.plans(b)
 	w.commit(fsm.Command{PutBudget: &fsm.PutBudget{Budget: b,
 		Expect: pick[uint64](w, 0, 0, 0, 0, 0, 0, 0, 0, 0, fsm.ExpectAbsent)}})
@@ -301,6 +304,12 @@ func (w *world) setKeys() {
 			k.Overrides = []budget.KeyOverride{{LimitAmount: w.limitAmount(b), For: w.lifetime()}}
 		}
 		c.Keys = append(c.Keys, k)
+	}
+	if revision%2 == 1 && w.state.HasSources() { // draws no number, so known seeds keep their logs
+		c.Fields |= budget.KeyRecord
+		for i := range c.Keys {
+			c.Keys[i].Record = c.Keys[i].Plan
+		}
 	}
 	w.batch(fsm.Command{SetKeys: c})
 }

@@ -39,8 +39,10 @@ import (
 // Commands:
 //
 //	put NAME [keyed | key=TEMPLATE] [parent=NAME] [weigh=METRIC:COST:TIMES] [expect=REVISION|absent]
-//	    METRIC=AMOUNT/PER[/KIND[:BURST]] ...
+//	    [source=KIND:RECORD ...] METRIC=AMOUNT/PER[/KIND[:BURST]] ...
 //	                              where the amount "blocked" blocks
+//	record NAME [block] KEY=RECORD ...
+//	                              sets the records of keys, and may block the keys too
 //	delete NAME [expect=REVISION|absent]
 //	set NAME METRIC[/PER][/KIND]=AMOUNT [burst=N] [key=KEY] [for=10m] [expect=REVISION]
 //	block NAME METRIC[/PER][/KIND] [key=KEY] [for=10m] [expect=REVISION]
@@ -209,6 +211,9 @@ func scanCommand(t *testing.T, words []string) Command {
 				c.Budget.Template = of
 			case "parent":
 				c.Budget.Parent = of
+			case "source":
+				kind, record, _ := strings.Cut(of, ":")
+				c.Budget.Sources = append(c.Budget.Sources, budget.Source{Kind: kind, Record: record})
 			case "weigh":
 				parts := strings.Split(of, ":")
 				c.Budget.Weights = append(c.Budget.Weights, budget.Weight{Metric: parts[0],
@@ -218,6 +223,8 @@ func scanCommand(t *testing.T, words []string) Command {
 			}
 		}
 		return Command{PutBudget: &c}
+	case "record":
+		return scanRecords(words)
 	case "set", "clear", "block":
 		return scanSetLimit(t, words)
 	case "takeover":
@@ -570,7 +577,7 @@ func showState(s *State) string {
 		if p.Parent != "" {
 			fmt.Fprintf(&out, " below %s", p.Parent)
 		}
-		fmt.Fprintln(&out)
+		fmt.Fprintln(&out, showRecords(s, p))
 		for _, l := range p.states {
 			_, end := l.WindowBounds()
 			item, accounts := itemOf(l), tablesOf(l)[0].accounts

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/leased-io/leased/core/budget"
@@ -59,10 +60,8 @@ func (s *State) storeSources(p *policy, sources []budget.Source) Result {
 	return Result{Code: CodeDone, Revision: p.revision, Changed: true}
 }
 
-// hasRecords reports whether c has a record, or deletes one.
 func (c *SetKeys) hasRecords() bool {
-	return c.Fields&budget.KeyRecord != 0 ||
-		slices.ContainsFunc(c.Keys, func(k budget.KeySettings) bool { return k.Record != "" })
+	return slices.ContainsFunc(c.Keys, func(k budget.KeySettings) bool { return k.Record != "" })
 }
 
 // storeKeyRecords stores the records of a SetKeys after its changes of settings, which are in the
@@ -89,6 +88,18 @@ func (s *State) storeKeyRecords(
 func (s *State) reviseRecords(p *policy) {
 	changes := p.history()
 	s.last.Revision++
+	changes.Records = s.last.Revision
 	p.revision, p.changes = s.last.Revision, &changes
 	s.rebuildHierarchies(p.Name)
+}
+
+// checkSources checks that a budget's sources are canonical, and that it has neither sources nor
+// key records before the version that introduced them.
+func (s *State) checkSources(p *policy) error {
+	records, _ := s.ListKeyRecords(p.Name, "", 1)
+	if !slices.Equal(p.Sources, p.sourcesAfter(nil)) ||
+		len(p.Sources)+len(records) > 0 && !s.HasSources() {
+		return fmt.Errorf("budget %q has invalid sources or records at version %d", p.Name, s.version)
+	}
+	return nil
 }

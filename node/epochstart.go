@@ -97,6 +97,7 @@ func (n *Node) prepareEpoch(ctx context.Context, voters voterClocks) {
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
 	n.upgrader.upgradeNewCluster(ctx)
+	n.upgrader.expectAttempt()
 	if !n.calendar.isSet() {
 		return
 	}

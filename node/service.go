@@ -79,6 +79,9 @@ func (s service) Read(ctx context.Context, f func(*fsm.State, budget.Instant)) e
 	return nil
 }
 
+// AwaitUpgrade waits for the upgrade that a new leader may be about to commit.
+func (s service) AwaitUpgrade(ctx context.Context) { s.n.upgrader.awaitAttempt(ctx) }
+
 // View calls f with the state as this node knows it.
 func (s service) View(f func(*fsm.State)) { s.n.fsm.View(f) }
 

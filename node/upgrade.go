@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -34,10 +35,12 @@ var errUnreachable = errors.New("unreachable")
 // A new cluster gets its version before its leader decides a request. The founders have announced
 // theirs before the bootstrap, so they need not be reachable then.
 type upgrader struct {
-	n         *Node
-	log       *slog.Logger
-	leads     chan struct{} // has a value when this node has come to lead. Size 1
-	loggedWhy string        // the last reason for waiting that was logged
+	n     *Node
+	log   *slog.Logger
+	leads chan struct{} // has a value when this node has come to lead. Size 1
+	// first is closed when a new leader has made its first attempt. It is nil after that.
+	first     atomic.Pointer[chan struct{}]
+	loggedWhy string // the last reason for waiting that was logged
 }
 
 func newUpgrader(n *Node) *upgrader {
@@ -52,15 +55,39 @@ func (u *upgrader) wake() {
 	}
 }
 
+// expectAttempt makes awaitAttempt wait. The node calls it before it decides an epoch's requests.
+func (u *upgrader) expectAttempt() {
+	if u.n.rules() < u.n.maxRules() {
+		u.first.CompareAndSwap(nil, new(make(chan struct{})))
+	}
+}
+
+// awaitAttempt waits until a new leader has tried once to upgrade the cluster, for at most
+// upgradeTimeout. It returns at once if the cluster has the latest version that this node allows.
+func (u *upgrader) awaitAttempt(ctx context.Context) {
+	if first := u.first.Load(); first != nil {
+		select {
+		case <-*first:
+		case <-ctx.Done():
+		case <-time.After(upgradeTimeout):
+		}
+	}
+}
+
 // run upgrades until ctx ends.
 func (u *upgrader) run(ctx context.Context) {
 	tick := time.NewTicker(upgradeEvery)
 	defer tick.Stop()
 	for {
+		first, leads := u.first.Load(), u.n.IsLeader()
 		if err := u.upgrade(ctx); err != nil && ctx.Err() == nil && err.Error() != u.loggedWhy {
 			u.loggedWhy = err.Error()
 			u.log.Info("cluster version not raised", "version", u.n.rules(),
 				"reason", err)
+		}
+		if first != nil && leads {
+			u.first.Store(nil)
+			close(*first)
 		}
 		select {
 		case <-ctx.Done():

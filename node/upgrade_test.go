@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/transport/leasedv1"
 )
 
 // rulesAre waits until all nodes have a version of the rules in force, and the same cluster id.
@@ -130,6 +131,33 @@ func TestRollingUpgrade(t *testing.T) {
 		traffic.end()
 		c.converged()
 	})
+}
+
+// TestARestartedClusterReportsItsNewVersion: a client that asked right after the restart was told
+// that the cluster has no sources, and wrote its budgets without them.
+func TestARestartedClusterReportsItsNewVersion(t *testing.T) {
+	for _, held := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			knows, holds := fsm.LatestVersion-1, false
+			c := startVirtual(t, 1, func(cfg *Config) { cfg.latestRules, cfg.HoldUpgrade = knows, holds })
+			c.rulesAre(knows)
+			c.kill("n1")
+			knows, holds = fsm.LatestVersion, held
+			c.start("n1")
+			n := c.nodes["n1"]
+			n.members.changing <- struct{}{} // delays the upgrade
+			c.firstVersionServed()
+			time.AfterFunc(upgradeTimeout/2, func() { <-n.members.changing })
+			began := time.Now()
+			resp, err := leasedv1.NewDryRunClient(c.api("n1")).CheckChanges(t.Context(),
+				&leasedv1.CheckChangesRequest{})
+			if waited := time.Since(began); err != nil || resp.GetHasSources() == held ||
+				held && waited >= upgradeTimeout/2 {
+				t.Errorf("held: %t: got %v and %v after %v", held, resp, err, waited)
+			}
+			pass(upgradeTimeout)
+		})
+	}
 }
 
 // TestASilentServerDelaysTheUpgrade: it may run any release.

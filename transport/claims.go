@@ -32,6 +32,7 @@ func (s *claimsServer) ReportClaims(
 	}
 	decide := func(ctx context.Context) (*leasedv1.ReportClaimsResponse, error) {
 		resp := &leasedv1.ReportClaimsResponse{}
+		s.awaitUpgrade(ctx)
 		err := s.coordinator.Read(ctx, func(st *fsm.State, _ budget.Instant) {
 			resp.BudgetsVersion, resp.HasOwners = st.BudgetsVersion(), st.HasOwners()
 			resp.HasSources = st.HasSources()

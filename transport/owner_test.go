@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/leased-io/leased/core/budget"
@@ -10,11 +11,13 @@ import (
 )
 
 // Agents recognize an operator's edit by the empty digest, whichever release has made it.
+// The sources survive that edit too.
 func TestEveryClientKeepsTheOwner(t *testing.T) {
 	eachRoute(t, func(t *testing.T, leader *fakeNode, c api) {
 		for r := revision.ReleaseAd3b822; r <= revision.Latest; r++ {
 			want := budget.Owner{Source: "/b.yaml", Fleet: "f", Digest: "1", Created: true}
-			commit(t, leader, tenants(func(b *budget.Budget) { b.Owner = want }))
+			sources := []budget.Source{{Kind: "agent", Record: "r"}}
+			commit(t, leader, tenants(func(b *budget.Budget) { b.Owner, b.Sources = want, sources }))
 			want.Digest = ""
 			ctx := ofRevision(t, r)
 			if err := putTenants(ctx, c); err != nil {
@@ -25,8 +28,9 @@ func TestEveryClientKeepsTheOwner(t *testing.T) {
 			if err != nil {
 				t.Fatalf("revision %d cannot export the budget: %v", r, err)
 			}
-			if got, err := wire.DecodeBudget(resp.GetBudget()); err != nil || got.Owner != want {
-				t.Errorf("revision %d: got %+v and %v, want %+v", r, got.Owner, err, want)
+			got, err := wire.DecodeBudget(resp.GetBudget())
+			if err != nil || got.Owner != want || !slices.Equal(got.Sources, sources) {
+				t.Errorf("revision %d: got %+v and %v, want %+v and %+v", r, got, err, want, sources)
 			}
 		}
 	})

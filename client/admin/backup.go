@@ -31,11 +31,13 @@ type Backup struct {
 	// Access is the access control policy. The restored cluster enforces it from the start.
 	Access []access.Client
 	// Overrides, Keys and Usage are each sorted by budget. Their durations count from Taken, which is
-	// zero if all three, VirtualKeys and Ledger are empty.
+	// zero if all three, KeyRecords, VirtualKeys and Ledger are empty.
 	Overrides []BackupOverride
 	Keys      []BackupKey
 	Usage     []BackupUsage
 	Taken     time.Time
+	// KeyRecords has the keys' budget.KeySettings.Record, without settings. It is sorted like Keys.
+	KeyRecords []BackupKey
 	// VirtualKeys has the keys of the LLM gateway, with hashes in place of tokens, sorted by name.
 	VirtualKeys []access.VirtualKey
 	// ObjectSecrets decrypt the object IDs that gateways have issued, the oldest first.

@@ -101,7 +101,7 @@ func (r collector) checkUnedited(
 
 func (r collector) records() int {
 	return len(r.backup.Overrides) + len(r.backup.Keys) + len(r.backup.Usage) +
-		r.backup.Ledger.Len()
+		len(r.backup.KeyRecords) + r.backup.Ledger.Len()
 }
 
 func (r collector) collectBudget(ctx context.Context, st BudgetStatus) (err error) {
@@ -116,6 +116,9 @@ func (r collector) collectBudget(ctx context.Context, st BudgetStatus) (err erro
 	r.backup.AddOverrides(b, slices.DeleteFunc(st.Overrides,
 		func(o Override) bool { return o.Key != "" }))
 	if b.Keyed {
+		if err := r.collectKeyRecords(ctx, b.Name); err != nil {
+			return err
+		}
 		for k, err := range r.client.Keys(ctx, b.Name) {
 			if err != nil {
 				return err
@@ -187,6 +190,7 @@ func (b *Backup) Seal(now time.Time) {
 	b.Taken = now.UTC()
 	slices.SortStableFunc(b.Overrides, BackupOverride.compare) // ambiguous ones may repeat
 	slices.SortFunc(b.Keys, BackupKey.compare)
+	slices.SortFunc(b.KeyRecords, BackupKey.compare)
 	b.Usage = slices.DeleteFunc(backup.SortLatest(b.Usage, BackupUsage.compare),
 		func(u BackupUsage) bool { return len(u.Charges) == 0 })
 	b.Ledger.Normalize()

@@ -28,8 +28,8 @@ import (
 // that does not have exactly the fields that Encode writes is rejected.
 const (
 	backupForm = "leased backup"
-	// BackupVersion is the file format version that all releases can read. A backup uses version 2,
-	// 3 or 4 only if its content needs that. ParseBackup rejects any other version.
+	// BackupVersion is the file format version that all releases can read. A backup uses version 2
+	// to 5 only if its content needs that. ParseBackup rejects any other version.
 	BackupVersion = 1
 	// blocksVersion is the version of the form that marks blocked limits.
 	blocksVersion = 2
@@ -38,6 +38,8 @@ const (
 	// ledgerVersion is the version with credits, debts, usage history and audit log, and with the
 	// permission to take backups.
 	ledgerVersion = 4
+	// sourcesVersion is the version with the sources of budgets and the records of keys.
+	sourcesVersion = 5
 	// MaxBackupSize is the maximum size of a backup file before version 3, in bytes. It fits 10,000
 	// budgets of 16 limits.
 	MaxBackupSize = 64 << 20
@@ -87,6 +89,9 @@ func (b Backup) file() backupFile {
 			return c.Backup
 		}) || slices.ContainsFunc(b.Budgets, needsLedgerVersion) {
 		f.Version, f.Taken, f.HistoryUntil = ledgerVersion, b.Taken, b.Ledger.Until
+	}
+	if b.hasSources() {
+		f.Version, f.Taken, f.HistoryUntil = sourcesVersion, b.Taken, b.Ledger.Until
 	}
 	return f
 }
@@ -162,7 +167,7 @@ func parseBackup(data []byte) (Backup, error) {
 		Digest: f.Digest, DriftPPM: f.DriftPPM, Cluster: f.Cluster, Last: f.Last,
 		Budgets: f.Budgets, Removed: f.Removed, Access: f.Access,
 		Overrides: b.Overrides, Keys: b.Keys, Usage: b.Usage, Taken: f.Taken, VirtualKeys: b.VirtualKeys,
-		Ledger: b.Ledger, ObjectSecrets: b.ObjectSecrets, Objects: b.Objects}
+		Ledger: b.Ledger, ObjectSecrets: b.ObjectSecrets, Objects: b.Objects, KeyRecords: b.KeyRecords}
 	b.Ledger.Until = f.HistoryUntil
 	if f.Version == BackupVersion {
 		b.guessBlocks()
@@ -235,9 +240,9 @@ func checkKind(data []byte) error {
 		return fmt.Errorf("not a backup: form is %.40q, must be %q", strings.Trim(form, `"`), backupForm)
 	}
 	version := string(kind.Version)
-	if n, _ := strconv.Atoi(version); n < BackupVersion || n > ledgerVersion {
+	if n, _ := strconv.Atoi(version); n < BackupVersion || n > sourcesVersion {
 		return fmt.Errorf("version: is %.40q, supported versions are %d to %d",
-			version, BackupVersion, ledgerVersion)
+			version, BackupVersion, sourcesVersion)
 	}
 	return nil
 }

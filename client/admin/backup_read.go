@@ -75,6 +75,8 @@ func readBackup(data []byte, b *Backup) (f backupFile, err error) {
 			b.Overrides, err = readList(r, orderProblem(name, func(BackupOverride) bool { return true }))
 		case name == "keys":
 			b.Keys, err = readList(r, orderProblem[BackupKey](name, nil))
+		case name == "key_records":
+			b.KeyRecords, err = readList(r, orderProblem[BackupKey](name, nil))
 		case name == "usage":
 			b.Usage, err = readList(r, orderProblem[BackupUsage](name, nil))
 		case name == "virtual_keys":

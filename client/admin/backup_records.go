@@ -14,7 +14,7 @@ import (
 
 // Version 3 of the file format adds plans, and four lists of records that may have millions of
 // elements. They follow the other fields, one record per line. Version 4 adds the lists of the
-// ledger in the same way.
+// ledger in the same way, and version 5 the records of keys.
 
 // MaxLargeBackupSize is the maximum size of a backup file with key settings or usage, in bytes. It
 // fits about ten million records.
@@ -26,7 +26,7 @@ type BackupOverride struct {
 	budget.KeyOverride
 }
 
-// BackupKey is the plan, block and overrides of one key.
+// BackupKey is the plan, block and overrides of one key, or its record.
 type BackupKey struct {
 	Budget string `json:"budget"`
 	budget.KeySettings
@@ -127,18 +127,19 @@ func (b Backup) recordProblem() error {
 	ambiguous := func(o BackupOverride) bool { return o.Ambiguous(budgets[o.Budget].Limits) }
 	return cmp.Or(listProblem("overrides", b.Overrides, budgets, ambiguous),
 		listProblem("keys", b.Keys, budgets, nil), listProblem("usage", b.Usage, budgets, nil),
-		b.ledgerProblem(budgets))
+		listProblem("key_records", b.KeyRecords, budgets, nil), b.ledgerProblem(budgets))
 }
 
 func (b Backup) hasRecords() bool {
 	return len(b.Overrides)+len(b.Keys)+len(b.Usage)+len(b.VirtualKeys)+len(b.ObjectSecrets) > 0 ||
-		!b.Ledger.IsZero() || !b.Objects.IsZero()
+		len(b.KeyRecords) > 0 || !b.Ledger.IsZero() || !b.Objects.IsZero()
 }
 
 // writeRecords writes the lists as further fields of a JSON object. The writer must not fail.
 func (b Backup) writeRecords(w io.Writer) {
 	writeList(w, "overrides", b.Overrides)
 	writeList(w, "keys", b.Keys)
+	writeList(w, "key_records", b.KeyRecords)
 	writeList(w, "usage", b.Usage)
 	writeList(w, "virtual_keys", b.VirtualKeys)
 	writeList(w, "object_secrets", b.ObjectSecrets)
@@ -173,7 +174,7 @@ func writeList[T any](w io.Writer, name string, list []T) {
 
 // largeHeader matches the beginning of a file that may exceed MaxBackupSize.
 var largeHeader = regexp.MustCompile(
-	`^(\x{feff})?\s*\{\s*"form":\s*"leased backup",\s*"version":\s*[34],`)
+	`^(\x{feff})?\s*\{\s*"form":\s*"leased backup",\s*"version":\s*[345],`)
 
 // headerSize is how many bytes of a file largeHeader must match in.
 const headerSize = 256

@@ -145,6 +145,7 @@ func (r *restorer) run(ctx context.Context) error {
 		is.Owner = want.Owner // agents may have recorded another one
 		restored.Differs = !restored.Created && !is.Equal(want.Adopt(is))
 		if restored.Created {
+			want.Sources = r.sourcesToPut(want, is)
 			_, err = r.client.PutBudget(ctx, want)
 		}
 		if err == nil && restored.Created {
@@ -187,6 +188,10 @@ func (r *restorer) begin(ctx context.Context) error {
 			"value for which the backup's leases were granted", drift, r.backup.DriftPPM)
 	}
 	r.version = status.GetRulesVersion()
+	if r.version < sourcesClusterVersion && r.backup.hasSources() {
+		r.result.Skipped = append(r.result.Skipped, fmt.Sprintf("the records of which source has "+
+			"written which setting: they need cluster version %d", sourcesClusterVersion))
+	}
 	if r.version < recoveryVersion { // the backup has only budgets
 		return r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
 			resp, err := node.Cluster().Restore(ctx, r.request())

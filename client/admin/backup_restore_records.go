@@ -44,8 +44,8 @@ func recordsOf[T record[T]](list []T, name string) []T {
 
 func (r *restorer) report(done int) {
 	if b := r.backup; r.options.Progress != nil {
-		r.options.Progress(done,
-			len(b.Overrides)+len(b.Keys)+len(b.Usage)+len(b.VirtualKeys)+b.Ledger.Len())
+		r.options.Progress(done, len(b.Overrides)+len(b.Keys)+len(b.KeyRecords)+len(b.Usage)+
+			len(b.VirtualKeys)+b.Ledger.Len())
 	}
 }
 
@@ -58,7 +58,10 @@ func (r *restorer) restoreRecords(ctx context.Context, b budget.Budget) error {
 		}
 		r.done++
 	}
-	if err := r.restoreKeys(ctx, b.Canonical()); err != nil || !r.staged {
+	if err := r.restoreKeys(ctx, b.Canonical()); err != nil {
+		return err
+	}
+	if err := r.restoreKeyRecords(ctx, b.Name); err != nil || !r.staged {
 		return err
 	}
 	return r.restoreUsage(ctx, b.Name)

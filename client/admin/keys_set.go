@@ -60,7 +60,8 @@ func (c *Client) SetKeys(
 	}
 	if err == nil && !o.DryRun {
 		// No key changes if an earlier attempt or call has taken effect, but its response was lost.
-		if changed, err = w.write(ctx); changed > 0 || err == nil && len(keys) > 0 {
+		changed, err = w.write(ctx)
+		if o.Fields != budget.KeyRecord && (changed > 0 || err == nil && len(keys) > 0) {
 			c.confirm(ctx, changeOfKeys(budgetName, keys))
 		}
 	}

@@ -15,9 +15,10 @@ import (
 // virtual key, and fails unless a record would show the change.
 func TestEveryNestedFieldIsAudited(t *testing.T) {
 	// The names are in the record itself, and the cluster chooses Lease. Digest is a hash of the
-	// fields that are audited.
-	checkLeaves(t, definitionFields, ".Name", ".Limits.Lease", ".Owner.Digest")
-	checkLeaves(t, keyFields, ".Key")
+	// fields that are audited, and so are sources and records.
+	checkLeaves(t, definitionFields, ".Name", ".Limits.Lease", ".Owner.Digest",
+		".Sources.Kind", ".Sources.Name", ".Sources.Version", ".Sources.Record")
+	checkLeaves(t, keyFields, ".Key", ".Record")
 	checkLeaves(t, clientFields, ".Tokens") // TestAuditRecords in fsm covers tokens
 	checkLeaves(t, virtualKeyFields, ".Hash", ".CreatedUnix")
 }

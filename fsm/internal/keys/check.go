@@ -48,6 +48,23 @@ func (s *Store) CheckTable(t *Table, env Env) error {
 	case t.NeedsSweep(env.Live) && !slices.Contains(s.sweeping, env.Budget.Name):
 		return fmt.Errorf("overrides of removed limits are not swept: %v", t.overrides)
 	}
+	return t.records.check(env.Budget)
+}
+
+func (r *records) check(b budget.Budget) error {
+	count, bytes, last := 0, 0, ""
+	for key, record := range r.list.after("") {
+		if err := (budget.KeySettings{Key: key, Record: string(record)}).Validate(b); err != nil {
+			return err
+		}
+		if key <= last || record == "" {
+			return fmt.Errorf("the record of key %q is empty or out of order", key)
+		}
+		count, bytes, last = count+1, bytes+len(key)+len(record), key
+	}
+	if count != r.count || bytes != r.bytes {
+		return fmt.Errorf("%d records of %d bytes are counted wrongly", count, bytes)
+	}
 	return nil
 }
 
@@ -70,7 +87,9 @@ func (s *Store) CheckOverride(key string, o *Override, env Env) error {
 // commonTimers is the number of overrides for all keys that expire.
 func (s *Store) CheckTotals(tables []*Table, commonTimers int) error {
 	keys, overrides, timers := 0, 0, commonTimers
+	count, bytes := 0, 0 // of records
 	for _, t := range tables {
+		count, bytes = count+t.records.count, bytes+t.records.bytes
 		keys, timers = keys+t.Len(), timers+t.expiring
 		for _, n := range t.overrides {
 			overrides += n
@@ -81,6 +100,8 @@ func (s *Store) CheckTotals(tables []*Table, commonTimers int) error {
 		return fmt.Errorf("%d overrides expire, and there are %d timers", timers, len(s.timers))
 	case keys != s.keys || overrides != s.overrides:
 		return fmt.Errorf("%d keys and %d overrides are counted as %+v", keys, overrides, s.totals)
+	case count != s.records || bytes != s.recordBytes:
+		return fmt.Errorf("%d records of %d bytes are counted as %+v", count, bytes, s.totals)
 	}
 	return nil
 }

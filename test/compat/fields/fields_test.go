@@ -69,6 +69,9 @@ const sampleFile = `budgets:
 // sampleOwner is the owner of the last sample. An agent sets it, and no budget file can.
 var sampleOwner = core.Owner{Source: "/etc/budgets.yaml", Fleet: "f", Digest: "d", Created: true}
 
+// sampleSources are the sources of the last sample. No budget file can set them either.
+var sampleSources = []core.Source{{Kind: "agent", Name: "/etc/b.yaml", Version: "d", Record: "r"}}
+
 // samples returns budgets that together set every field. They also have the zero values with a
 // meaning: an amount of 0, the empty tenant, a sharing without portions, no limits, and
 // a history that records nothing.
@@ -107,7 +110,7 @@ func samples() []budget.Budget {
 			Limits: []budget.Limit{{Metric: "a", Kind: core.KindSliding, Amount: 10, Per: time.Second}},
 			Rules:  core.Rules{Regional: core.Regional{Survive: 2 * time.Minute, Percent: 30}}},
 		{Name: "g-no-history", Limits: []budget.Limit{{Metric: "a", Amount: 1, Per: time.Second}},
-			History: &core.History{}, Owner: sampleOwner},
+			History: &core.History{}, Owner: sampleOwner, Sources: sampleSources},
 	}
 	for i := range all {
 		all[i] = all[i].Canonical()
@@ -196,7 +199,7 @@ func check(t *testing.T, err error) {
 func fromYAML(t *testing.T, _ []budget.Budget) []budget.Budget {
 	out, err := budget.Parse([]byte(sampleFile))
 	check(t, err)
-	out[len(out)-1].Owner = sampleOwner
+	out[len(out)-1].Owner, out[len(out)-1].Sources = sampleOwner, sampleSources
 	return out
 }
 

@@ -281,4 +281,10 @@ var takeOverMutants = []Mutant{
 		Means: "a replica that restores a snapshot does not know that its cluster came from a backup",
 		Edits: []Edit{{"fsm.State.image", "assign 2 of 17 > element 15 of 23", drop}},
 	},
+	{
+		Name: "records-outdate-sessions", Rule: "Books", By: Tested,
+		Means: "a change of only the sources of a budget makes every limiter start again",
+		Test:  Test{"fsm", "TestRecordsAloneAreNeitherAuditedNorWatched"},
+		Edits: []Edit{{"fsm.State.storeSources", "return", "s.revise(p); $"}},
+	},
 }

@@ -77,7 +77,7 @@ func backupFromDataDir(dir string, driftPPM int64, stderr io.Writer) (admin.Back
 	return b, nil
 }
 
-// addRecords adds the overrides, key settings and usage of one budget to a backup.
+// addRecords adds the overrides, key settings, key records and usage of one budget to a backup.
 func addRecords(b *admin.Backup, s *fsm.State, st fsm.BudgetStatus) {
 	name, now := st.Budget.Name, s.T()
 	for _, o := range st.Overrides { // these apply to all keys
@@ -93,6 +93,10 @@ func addRecords(b *admin.Backup, s *fsm.State, st fsm.BudgetStatus) {
 		for _, k := range page {
 			b.Keys = append(b.Keys, admin.BackupKey{Budget: name, KeySettings: k})
 		}
+	}
+	records, _ := s.ListKeyRecords(name, "", fsm.MaxKeys)
+	for _, k := range records {
+		b.KeyRecords = append(b.KeyRecords, admin.BackupKey{Budget: name, KeySettings: k})
 	}
 	for cursor, more := (fsm.UsageCursor{}), s.Version() >= fsm.RecoverySince; more; {
 		var page []budget.CarriedUsage

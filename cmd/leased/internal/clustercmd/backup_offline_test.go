@@ -8,7 +8,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/internal/testing/testcluster"
@@ -68,4 +71,22 @@ func TestAmountZeroSurvivesRestore(t *testing.T) {
 		leased(t, "", "budget", "get", "guests", "-o", "json").WantOut(t,
 			`.*"amount": 0,.*"amount": 0,.*`)
 	}
+}
+
+func TestOfflineBackupHasSourcesAndKeyRecords(t *testing.T) {
+	c := clitest.StartCluster(t, testcluster.Config{Mode: testcluster.Loopback})
+	ops, b := c.Admin(), budget.Budget{Name: "b", Keyed: true,
+		Limits:  []budget.Limit{{Metric: "requests", Amount: 1, Per: time.Second}},
+		Sources: []budget.Source{{Kind: "agent", Record: "of the budget"}}}
+	_, err := ops.PutBudget(t.Context(), b)
+	if err == nil {
+		_, err = ops.SetKeys(t.Context(), "b", []budget.KeySettings{{Key: "a", Record: "of the key"}},
+			admin.SetKeysOptions{Fields: budget.KeyRecord})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Stop("n1")
+	leased(t, "", "cluster", "backup", "-", "--data-dir", c.DataDir("n1")).WantOut(t,
+		`.*"version": 5,.*"of the budget".*"key_records".*"of the key".*`)
 }
