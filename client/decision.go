@@ -47,8 +47,9 @@ const (
 	// TooManyKeys means that a KeyedLimiter has MaxKeys keys and none of them is idle. No credits were
 	// spent or requested.
 	TooManyKeys
-	// NotAllowed means that the client does not have permission to lease from the budget. The limiter
-	// keeps retrying, and recovers if permission is granted.
+	// NotAllowed means that the client does not have permission to lease from the budget, or that its
+	// token or TLS settings do not work. It never fails open. The limiter keeps retrying, and recovers
+	// when that is repaired.
 	NotAllowed
 
 	// verdictCount is the length of every array that a Verdict indexes. It stays last.

@@ -168,9 +168,13 @@ func (overloadError) Is(target error) bool {
 }
 
 // overloaded returns the decision for a request that was not decided in time without an outage.
-// cause is the latest error, or nil. If it says that there was no leader, that is no overload.
+// cause is the latest error, or nil. If it says that there was no leader, or that TLS has
+// failed, that is no overload.
 func (s *setup) overloaded(cause error) Decision {
-	if u, failed := errors.AsType[*rpc.Undecided](cause); failed && u.Harmless && !u.Busy {
+	switch u, failed := errors.AsType[*rpc.Undecided](cause); {
+	case failed && u.Untrusted:
+		return s.notAllowed(rpc.Errorf("%w: %s: %w", ErrNotAllowed, u.Endpoint, u.Cause))
+	case failed && u.Harmless && !u.Busy:
 		return Decision{Verdict: Unavailable, Decider: s.by}
 	}
 	d := s.invalid(overloadError{cause})
@@ -182,7 +186,7 @@ func (s *setup) overloaded(cause error) Decision {
 // out while the cluster responded. responses is the detector's count from before the call.
 func (c *Client) markOverload(err error, responses uint64) error {
 	u, undecided := errors.AsType[*rpc.Undecided](err)
-	if !undecided || !errors.Is(err, context.DeadlineExceeded) || c.Outage() > 0 {
+	if !undecided || u.Untrusted || !errors.Is(err, context.DeadlineExceeded) || c.Outage() > 0 {
 		return err
 	}
 	if u.Busy || c.detector.Responses() > responses && c.detector.LastError() == nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/certs"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -42,7 +43,7 @@ func (c *Client) open(
 		}
 		down := c.detector.Until(c.clock.now().Mono, o.openingThreshold()) <= 0
 		if !errors.Is(err, ErrUnavailable) || errors.Is(context.Cause(ctx), context.Canceled) ||
-			!o.failOpen && (!usable || !down) {
+			errors.Is(err, certs.ErrUntrusted) || !o.failOpen && (!usable || !down) {
 			return opening{}, err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/admission"
 )
 
 const (
@@ -27,20 +28,21 @@ const (
 var (
 	errStopping           = errors.New("stopping")
 	errClusterUnavailable = errors.New("the cluster is unavailable")
+	errNotAllowed         = errors.New("the gateway's token, permissions or certificates do not work")
 	errNoKeys             = errors.New("the virtual keys are not loaded")
 )
 
 // Ready returns nil if the gateway should get traffic, and otherwise the reason: it is stopping,
-// its cluster has not responded for five seconds and it can serve no regional budget, or it lacks
-// the virtual keys. It blocks for less than a second. Without Config.Client it cannot check the
-// cluster.
+// its cluster has not responded for five seconds and it can serve no regional budget, the cluster
+// rejects its credentials, or it lacks the virtual keys. It blocks for less than a second. Without
+// Config.Client it cannot check the cluster.
 func (g *Gateway) Ready(ctx context.Context) error {
 	if g.stopping.Load() {
 		return errStopping
 	}
 	if g.client != nil {
 		err := g.health.verify(ctx, g.ping)
-		if err != nil && (errors.Is(err, client.ErrNotAllowed) || !g.admission.ServesAlone()) {
+		if err != nil && (errors.Is(err, errNotAllowed) || !g.admission.ServesAlone()) {
 			return err
 		}
 	}
@@ -81,8 +83,10 @@ func (rt *routing) anyBudget() string {
 // which names nodes and budgets.
 func (g *Gateway) serveReady(w http.ResponseWriter, r *http.Request) {
 	err := g.Ready(r.Context())
-	if errors.Is(err, errClusterUnavailable) {
-		err = errClusterUnavailable
+	for _, reason := range []error{errClusterUnavailable, errNotAllowed} {
+		if errors.Is(err, reason) {
+			err = reason
+		}
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -116,7 +120,9 @@ func (h *clusterHealth) verify(ctx context.Context, ping func(context.Context) e
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	switch {
+	switch outcome, _ := admission.Classify(h.err); {
+	case outcome == admission.Forbidden:
+		return fmt.Errorf("%w: %w", errNotAllowed, h.err)
 	case time.Since(h.respondedAt) <= readyGrace:
 		return nil
 	case h.err != nil:

@@ -41,6 +41,11 @@ func (n *Node) conditions() []overview.Condition {
 	if n.certs != nil {
 		all = append(all, certificateConditions(n.certs.Status(), time.Now())...)
 	}
+	if err := n.server.RepeatedRejection(); err != nil {
+		all = append(all, overview.NewCondition(overview.AccessDenied,
+			fmt.Sprintf("access control keeps rejecting requests (%v)", err),
+			"replace the client's token, or grant the permission with 'leased access apply'"))
+	}
 	if warning := n.plainWarning(); warning != "" {
 		message, action, _ := strings.Cut(warning, ": ")
 		all = append(all, overview.NewCondition(overview.Plaintext, message, action))

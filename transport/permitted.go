@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"google.golang.org/grpc/peer"
 
@@ -23,6 +24,8 @@ type permitted struct {
 	Coordinator
 	cluster Cluster         // for the time of changes
 	log     *certs.QuietLog // nil: nobody is told
+
+	rejections *rejections
 }
 
 // finding is what keeps a caller from something. The zero finding is nothing.
@@ -270,10 +273,16 @@ func (p permitted) refuse(ctx context.Context, f finding) (fsm.Result, error) {
 	return fsm.Result{}, f.err(provenOf(ctx), p.Rights())
 }
 
-// warn logs who may not do what. A session that does not exist is not logged.
+// warn logs and counts who may not do what. A session that does not exist is ignored.
 func (p permitted) warn(ctx context.Context, f finding) {
-	if from, remote := peer.FromContext(ctx); p.log != nil && remote && (f.what != "" || f.token) {
-		p.log.Warn("request rejected", "", from.Addr, f.err(provenOf(ctx), p.Rights()))
+	from, remote := peer.FromContext(ctx)
+	if !remote || f.what == "" && !f.token {
+		return
+	}
+	err := f.err(provenOf(ctx), p.Rights())
+	p.rejections.add(err, time.Now())
+	if p.log != nil {
+		p.log.Warn("request rejected", "", from.Addr, err)
 	}
 }
 

@@ -161,6 +161,7 @@ func New(cfg Config) (*Server, error) {
 		requests:    NewRoom("requests in flight", maxRequests),
 		watches:     NewRoom("budgets watched", maxWatched),
 	}
+	s.coordinator.rejections = &rejections{}
 	if cfg.Waitlist != nil {
 		s.coordinator.Coordinator = screened{cfg.Coordinator, cfg.Waitlist, cfg.Screened}
 	}

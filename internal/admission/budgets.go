@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -103,10 +104,15 @@ func (c *budgetCreator) create(ctx context.Context, b budget.Budget) error {
 	switch {
 	case errors.Is(err, client.ErrConflict):
 		return nil
-	case errors.Is(err, client.ErrNotAllowed): // the caller is not at fault
-		return errs.Errorf(client.ErrUnavailable, "cannot create budget %q: %v", b.Name, err)
+	case errors.Is(err, client.ErrNotAllowed):
+		return errCannotCreate(b.Name, err)
 	}
 	return err
+}
+
+// errCannotCreate keeps the outcome of its cause: only an outage may be Unavailable.
+func errCannotCreate(name string, cause error) error {
+	return fmt.Errorf("leased: the agent cannot create budget %q: %w", name, cause)
 }
 
 // claimInline counts a new inline limit, and fails if there are too many.

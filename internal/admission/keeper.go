@@ -50,11 +50,7 @@ func (s *Service) createConfigured(ctx context.Context, k Keeper, name string) e
 	if err == nil {
 		return nil
 	}
-	cause := client.ErrUnavailable // the caller is not at fault
-	if outcome, _ := Classify(err); outcome == Overloaded || errs.IsTransient(err) {
-		cause = err
-	}
-	return errs.Errorf(cause, "cannot create budget %q: %v", name, err)
+	return errCannotCreate(name, err)
 }
 
 // getForDeclaration reads a budget. If it is missing although some agent has it in its files, that

@@ -79,6 +79,7 @@ func (s *Service) resolveAndCall(ctx context.Context, r Request, h handler) Deci
 		d = rejection(
 			fmt.Errorf("%w: the wait ended early: %w", client.ErrUnavailable, context.Canceled))
 	}
+	s.trackPermission(r.Budget, &d)
 	return classifyShed(ctx, r.restate(d))
 }
 

@@ -43,8 +43,9 @@ func callCluster(
 // explainNoDecision tells an outage from overload in the error of a call that has given up. Callers
 // fail open on Unavailable, so only an outage may have that outcome.
 func explainNoDecision(c *client.Client, err error) error {
-	switch _, known := Classify(err); {
-	case known && !errors.Is(err, client.ErrUnavailable), errors.Is(err, client.ErrNoRoom):
+	switch outcome, known := Classify(err); {
+	case known && !errors.Is(err, client.ErrUnavailable), errors.Is(err, client.ErrNoRoom),
+		outcome == Forbidden:
 		return err
 	case isDown(c):
 		return errs.ErrOutage

@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission/authz"
 	"github.com/leased-io/leased/internal/admission/errs"
+	"github.com/leased-io/leased/internal/cluster/certs"
 )
 
 // Outcome classifies a decision. A front end maps each outcome to one status of its protocol.
@@ -22,10 +23,12 @@ const (
 	// Denied means that a limit has too few credits. If the error matches client.ErrTooLarge, it
 	// never has enough.
 	Denied
-	// Unavailable means that no decision was possible, usually because the cluster did not respond.
+	// Unavailable means that the cluster did not respond, or that the request or the service has
+	// ended. Callers may fail open on it, so no error of configuration has this outcome.
 	Unavailable
 	// Forbidden means that the caller lacks permission or, with authz.ErrUnauthenticated, a valid
-	// token. The outcome does not depend on whether the budget exists.
+	// token. The outcome does not depend on whether the budget exists. It is also the outcome if the
+	// cluster rejects the service's own credentials.
 	Forbidden
 	// Invalid means that the request is malformed, does not fit the budget, or names a handle that
 	// is no longer open.
@@ -69,16 +72,17 @@ var classes = []struct {
 	{client.ErrTooLarge, Denied},
 	{client.ErrNotAllowed, Forbidden},
 	{authz.ErrUnauthenticated, Forbidden},
+	{certs.ErrUntrusted, Forbidden},
 	{client.ErrUnknownBudget, UnknownBudget},
 	{client.ErrOverloaded, Overloaded},
 	{client.ErrTooManyKeys, Overloaded},
 	{client.ErrNoRoom, Overloaded}, // which admin.ErrFull matches too
-	{admin.ErrUnsupported, Unavailable},
 	{client.ErrUnavailable, Unavailable},
 	{client.ErrPending, Unavailable},
 	{client.ErrClosed, Unavailable},
 	{client.ErrInvalid, Invalid},
 	{admin.ErrMisfit, Invalid},
+	{admin.ErrUnsupported, Invalid},
 	{client.ErrCost, Invalid},
 	{client.ErrSettled, Invalid},
 	{client.ErrExpired, Invalid},

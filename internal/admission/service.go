@@ -112,6 +112,7 @@ type Service struct {
 	waiting    atomic.Int64
 	long       longRequests
 	configured configuration
+	permission atomic.Pointer[permissionError] // may be nil
 }
 
 // New returns a service. It does not contact the cluster. A service that has served only Accounts

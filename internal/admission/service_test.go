@@ -298,7 +298,7 @@ func TestUnreadablePolicyFailsClosed(t *testing.T) {
 			t.Fatal(err)
 		}
 		sleep(authz.PolicyInterval + time.Second)
-		want(t, s.Check(t.Context(), anonymous), admission.Unavailable)
+		want(t, s.Check(t.Context(), anonymous), admission.Forbidden)
 	})
 }
 

@@ -137,6 +137,45 @@ func TestCallerTokens(t *testing.T) {
 	})
 }
 
+// The agent reported these errors as 503 "unavailable", on which callers fail open.
+func TestTheAgentsOwnAccessErrorsAreNoOutage(t *testing.T) {
+	const inline = `{"budget": "login", "limit": {"amount": 9, "per": "1h"}}`
+	inBubble(t, func(t *testing.T, f *fixture) {
+		all := []access.Scope{{Budget: "*"}}
+		agent := access.Client{Name: "agent", Lease: all}
+		web := access.Client{Name: "web", Operate: true}
+		f.putAccess(agent, web)
+		f.config.BudgetFiles = nil
+		f.options = []client.Option{client.WithToken("agent"), client.TokenInPlainText()}
+		f.start()
+		check := func(status int, part string) {
+			t.Helper()
+			f.want(status, part, "/v1/check", inline, "Authorization", "Bearer web")
+		}
+		check(403, "the agent cannot create budget")
+		f.want(200, "warning: the agent lacks a permission", "/readyz", "")
+
+		agent.Operate = true
+		f.putAccess(agent, web)
+		sleep(authz.PolicyInterval)
+		check(200, "")
+		if _, text := f.send("/readyz", ""); text != "ok\n" {
+			t.Errorf("got %q after the permission was granted, want ok", text)
+		}
+
+		f.putAccess(web)
+		sleep(authz.PolicyInterval + time.Second)
+		check(403, "the agent's own credentials")
+		f.want(500, "forbidden", "/v1/auth/api", "", "X-Leased-Token", "web")
+		f.want(503, "the token is not known", "/readyz", "")
+
+		f.putAccess(agent, web)
+		sleep(authz.PolicyInterval + time.Second)
+		f.want(200, "ok", "/readyz", "")
+		check(200, "")
+	})
+}
+
 func TestStartFailsWithoutThePermissionToWriteBudgets(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fixture) {
 		f.putAccess(access.Client{Name: "agent", Lease: []access.Scope{{Budget: "*"}}})

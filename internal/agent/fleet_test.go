@@ -271,7 +271,7 @@ func TestAgentIsNotReadyWithoutItsBudget(t *testing.T) {
 		f.delete("team", "org")
 		sleep(settleTime)
 		f.want(503, "is not in the cluster", "/readyz", "")
-		f.want(503, "cannot create", "/v1/check", checkOf("team", "ann"))
+		f.want(400, "cannot create", "/v1/check", checkOf("team", "ann"))
 		f.wantDrift("budgets", 1)
 		f.put("org=5")
 		sleep(settleTime)

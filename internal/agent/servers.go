@@ -84,6 +84,10 @@ func (a *Agent) newMux(kind ListenerKind) *http.ServeMux {
 			return
 		}
 		fmt.Fprintln(w, "ok")
+		if a.service.PermissionError() != nil { // anyone can probe, so the line names no budget
+			fmt.Fprintln(w, "warning: the agent lacks a permission that a recent request needed: "+
+				"run 'leased doctor'")
+		}
 	})
 	// Envoy's deployments use this as a liveness probe too, so it does not depend on the cluster.
 	mux.HandleFunc("GET /healthcheck", func(w http.ResponseWriter, _ *http.Request) {

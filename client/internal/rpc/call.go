@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leased-io/leased/internal/cluster/certs"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -105,6 +106,10 @@ func (c *Cluster) judge(ctx context.Context, addr, leader string, err error) err
 	if !ok {
 		c.answered(addr, leader)
 		return result
+	}
+	if problem, ok := errors.AsType[*certs.Problem](undecided.Cause); ok && problem.Untrusted &&
+		c.credentials.IsUntrusted(c.endpoints.configured) { // configured never changes
+		undecided.Untrusted, undecided.Busy = true, true
 	}
 	info := wire.InfoOf(err)
 	if info.GetReason() != wire.ReasonNotLeader {

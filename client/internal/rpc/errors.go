@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/leased-io/leased/internal/cluster/certs"
 	"github.com/leased-io/leased/transport/wire"
 )
 
@@ -161,6 +162,8 @@ type Undecided struct {
 	NoRoom bool
 	// TooFast says that this program makes more calls a second than it may.
 	TooFast bool
+	// Untrusted says that TLS fails with most endpoints, as certs.ErrUntrusted. It implies Busy.
+	Untrusted bool
 	// Busy says that the cluster has responded, but has no capacity or support for the call now, or
 	// that this process has no file descriptor for a connection. Neither is an outage.
 	Busy  bool
@@ -180,6 +183,9 @@ func (u *Undecided) Error() string {
 func (u *Undecided) Unwrap() []error {
 	if u.NoRoom || u.TooFast {
 		return []error{ErrUnavailable, ErrNoRoom, u.Cause}
+	}
+	if u.Untrusted {
+		return []error{ErrUnavailable, certs.ErrUntrusted, u.Cause}
 	}
 	return []error{ErrUnavailable, u.Cause}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/internal/admission/errs"
 	"github.com/leased-io/leased/internal/base/timetext"
+	"github.com/leased-io/leased/internal/cluster/certs"
 )
 
 const (
@@ -147,15 +148,15 @@ func (a *Authorizer) refresh(ctx context.Context, keepInvalid bool) {
 		}
 	}
 	var err error
-	if now.result, err = a.read(ctx, now.tokens); err == nil || errors.Is(err, client.ErrNotAllowed) ||
+	if now.result, err = a.read(ctx, now.tokens); err == nil || isRejection(err) ||
 		last == nil || last.err != nil ||
 		last.rights != nil && time.Since(last.readAt) > a.cfg.MaxPolicyAge {
 		a.current.Store(now.result)
 	}
 }
 
-// read looks up tokens, and records in the map which are valid. After an error, the policy reports
-// the cluster as unavailable or overloaded: the callers are not at fault.
+// read looks up tokens, and records in the map which are valid. After an error, the policy has
+// the error for all callers.
 func (a *Authorizer) read(ctx context.Context, tokens map[access.TokenHash]bool) (*policy, error) {
 	ctx, stop := a.cfg.Client.UntilOutage(ctx)
 	defer stop()
@@ -163,22 +164,30 @@ func (a *Authorizer) read(ctx context.Context, tokens map[access.TokenHash]bool)
 	defer cancel()
 	began := time.Now()
 	rights, err := a.cfg.Client.Admin().LookupTokens(ctx, slices.Collect(maps.Keys(tokens)))
-	if err == nil || errors.Is(err, client.ErrNotAllowed) {
+	if err == nil || isRejection(err) {
 		a.answered.Store(true)
 	}
 	switch cause := a.cfg.ClassifyError(a.cfg.Client, err); {
+	case isRejection(err):
+		return &policy{err: errs.Errorf(client.ErrNotAllowed,
+			"the agent's own credentials do not work: %v", err)}, err
 	case errors.Is(cause, errs.ErrOutage):
 		return &policy{err: ErrUnverified}, err
 	case errors.Is(cause, errs.ErrSlow), errors.Is(cause, client.ErrNoRoom):
 		return &policy{err: errs.Errorf(errs.ErrSlow, "cannot authorize callers: %v", cause)}, err
 	case err != nil:
-		return &policy{err: errs.Errorf(client.ErrUnavailable, "cannot authorize callers: %v", err)}, err
+		return &policy{err: errs.Errorf(err, "cannot authorize callers: %v", err)}, err
 	}
 	for token := range tokens {
 		_, known := rights.Of(access.Caller{Token: token, HasToken: true})
 		tokens[token] = known && rights != nil
 	}
 	return &policy{rights: rights, tokens: tokens, readAt: began}, nil
+}
+
+// isRejection reports whether the service's own token, permissions or certificates are at fault.
+func isRejection(err error) bool {
+	return errors.Is(err, client.ErrNotAllowed) || errors.Is(err, certs.ErrUntrusted)
 }
 
 // CheckReachable returns nil if a recent read has succeeded. WaitForPolicy must have succeeded.

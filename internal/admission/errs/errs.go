@@ -32,6 +32,12 @@ type classifiedError struct {
 func (e classifiedError) Error() string { return "leased: " + e.message }
 func (e classifiedError) Unwrap() error { return e.sentinel }
 
+// IsLocal reports whether an error comes from Errorf, and so not from the cluster.
+func IsLocal(err error) bool {
+	_, local := errors.AsType[classifiedError](err)
+	return local
+}
+
 // Errorf returns an error that matches sentinel and nothing else.
 func Errorf(sentinel error, format string, args ...any) error {
 	return classifiedError{sentinel, fmt.Sprintf(format, args...)}

@@ -88,19 +88,19 @@ func (s *set) checkMember(cs tls.ConnectionState) error {
 	leaf := cs.PeerCertificates[0]
 	switch names := memberNames(leaf); {
 	case len(names) == 0:
-		return problemf(nil, "the certificate of %s is not a member certificate: it lacks the name %s",
+		return untrustedf(nil, "the certificate of %s is not a member certificate: it lacks the name %s",
 			subjectOf(leaf), s.names[0])
 	case !overlap(names, s.names):
 		return otherCluster(leaf, s.names)
 	case !isNode(&cs):
-		return problemf(nil, "the certificate of %s is not a member certificate: it or its CA lacks "+
+		return untrustedf(nil, "the certificate of %s is not a member certificate: it or its CA lacks "+
 			"the extended key usage 'server auth'", subjectOf(leaf))
 	}
 	return nil
 }
 
 func otherCluster(node *x509.Certificate, want []string) error {
-	return problemf(nil, "the certificate of %s belongs to a member of another cluster: it has the "+
+	return untrustedf(nil, "the certificate of %s belongs to a member of another cluster: it has the "+
 		"name %s, and this one's has %s", subjectOf(node), nameOf(memberNames(node)[0]), want[0])
 }
 
@@ -115,7 +115,7 @@ func (s *set) checkClient(cs tls.ConnectionState) error {
 	}
 	leaf := cs.PeerCertificates[0]
 	if names := boundNames(leaf); len(names) > 0 && !overlap(names, s.names) {
-		return problemf(nil, "the certificate of %s is for clients of another cluster: %s, and this "+
+		return untrustedf(nil, "the certificate of %s is for clients of another cluster: %s, and this "+
 			"is %s", subjectOf(leaf), nameOf(names[0]), s.names[0])
 	}
 	return nil
@@ -147,10 +147,10 @@ func (s *set) takesNode(cs tls.ConnectionState, host string, want []string) erro
 	case len(names) > 0 && s.roots != nil:
 		return nil
 	case s.roots == nil:
-		return problemf(nil, "the certificate of %s is for %s, and not for %s: without a %s, it must "+
+		return untrustedf(nil, "the certificate of %s is for %s, and not for %s: without a %s, it must "+
 			"have the host name", subjectOf(leaf), nameOf(hostsOf(leaf)), host, CAFile)
 	}
-	return problemf(nil, "the certificate of %s is for %s, and is neither for %s nor a member "+
+	return untrustedf(nil, "the certificate of %s is for %s, and is neither for %s nor a member "+
 		"certificate",
 		subjectOf(leaf), nameOf(hostsOf(leaf)), host)
 }

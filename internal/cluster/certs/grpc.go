@@ -138,6 +138,20 @@ func (c *Client) Explain(address string, err error) error {
 	return problem
 }
 
+// IsUntrusted reports whether the latest handshakes with most of the addresses have failed with an
+// Untrusted problem. A minority of misconfigured nodes must not hide an outage of the others.
+func (c *Client) IsUntrusted(addresses []string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := 0
+	for _, address := range addresses {
+		if problem, ok := errors.AsType[*Problem](c.problems[address]); ok && problem.Untrusted {
+			n++
+		}
+	}
+	return 2*n > len(addresses)
+}
+
 func (c *Client) note(address string, err error) {
 	problem, ok := errors.AsType[*Problem](err)
 	c.mu.Lock()
@@ -224,7 +238,7 @@ func refusesPlain(first []byte) error {
 		return problemf(nil, "the address belongs to a web server, such as a node's web UI: clients "+
 			"connect to the port of --listen, which is 7101 by default")
 	case first[0] == 'H' || first[0] == alert:
-		return problemf(nil, "the node requires TLS: give this client certificates (--tls-dir, or "+
+		return untrustedf(nil, "the node requires TLS: give this client certificates (--tls-dir, or "+
 			"client.WithTLS)")
 	}
 	return nil

@@ -14,10 +14,17 @@ import (
 	"unicode"
 )
 
+// ErrUntrusted is matched by the error of a client whose TLS settings do not fit most nodes of its
+// cluster. That is no outage.
+var ErrUntrusted = errors.New("the client and the cluster do not trust each other")
+
 // Problem is why two sides did not come to speak: a sentence for operators.
 type Problem struct {
 	Text  string
 	Cause error // may be nil
+	// Untrusted says that a peer is running, and that one side does not accept the other's
+	// certificate or the lack of one. A peer whose own certificate has expired counts as down.
+	Untrusted bool
 }
 
 // Error returns the sentence.
@@ -28,6 +35,13 @@ func (p *Problem) Unwrap() error { return p.Cause }
 
 func problemf(cause error, format string, args ...any) *Problem {
 	return &Problem{Text: fmt.Sprintf(format, args...), Cause: cause}
+}
+
+// untrustedf is problemf for a Problem with Untrusted set.
+func untrustedf(cause error, format string, args ...any) *Problem {
+	p := problemf(cause, format, args...)
+	p.Untrusted = true
+	return p
 }
 
 // role is a side of a connection.
@@ -48,7 +62,7 @@ func (s *set) explain(err error, by role) error {
 		return s.explainAlert(err, alert, by)
 	}
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
-		return problemf(err, "the peer uses plain text, but this side uses TLS: give the peer "+
+		return untrustedf(err, "the peer uses plain text, but this side uses TLS: give the peer "+
 			"certificates too")
 	}
 	if bad, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
@@ -72,10 +86,10 @@ func (s *set) explainCert(err error, cert *x509.Certificate) error {
 	who := "the certificate of " + subjectOf(cert)
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		if s.roots == nil {
-			return problemf(err, "%s was issued by %s, which is not among the system's CAs: put it "+
+			return untrustedf(err, "%s was issued by %s, which is not among the system's CAs: put it "+
 				"into a %s", who, nameOf(cert.Issuer.String()), CAFile)
 		}
-		return problemf(err, "%s was issued by %s, which %s does not have: it has %s",
+		return untrustedf(err, "%s was issued by %s, which %s does not have: it has %s",
 			who, nameOf(cert.Issuer.String()), CAFile, s.issuers())
 	}
 	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
@@ -133,11 +147,11 @@ func (s *set) explainAlert(err error, alert tls.AlertError, by role) error {
 		why = alerts[expiredCertificate]
 	}
 	if s.own == nil {
-		return problemf(err, "the peer requires a client certificate, but this side has only CA "+
+		return untrustedf(err, "the peer requires a client certificate, but this side has only CA "+
 			"certificates: put %s and %s beside %s, or start the nodes with "+
 			"--tls-token-auth", CertFile, KeyFile, CAFile)
 	}
-	return problemf(err, "the peer rejected this side's certificate (of %s, for %s, until %s): %s",
+	return untrustedf(err, "the peer rejected this side's certificate (of %s, for %s, until %s): %s",
 		subjectOf(s.own.Leaf), hostsOf(s.own.Leaf), day(s.own.Leaf.NotAfter), why)
 }
 

@@ -38,6 +38,7 @@ const (
 	CertificateExpiring     ConditionType = "certificate_expiring"
 	CertificateReloadFailed ConditionType = "certificate_reload_failed"
 	Plaintext               ConditionType = "plaintext"
+	AccessDenied            ConditionType = "access_denied"
 )
 
 // conditionTypes describes each type. A type with a summary is critical: see Summary.
@@ -59,6 +60,7 @@ var conditionTypes = []struct {
 	{CertificateExpiring, "tls", ""},
 	{CertificateReloadFailed, "tls", ""},
 	{Plaintext, "tls", ""},
+	{AccessDenied, "access", ""},
 }
 
 // ConditionTypes returns all types.

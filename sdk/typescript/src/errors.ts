@@ -55,7 +55,7 @@ export class OverloadedError extends UnavailableError {
 /** An argument is malformed, or does not fit the budget or the state of the reservation. */
 export class InvalidError extends LeasedError {}
 
-/** The token is missing or unknown, or lacks a permission. */
+/** A token or certificate is rejected, or lacks a permission. It may be the agent's own. */
 export class UnauthorizedError extends LeasedError {}
 
 /** The slot is no longer held, so the work that it guards must stop. */

@@ -33,7 +33,14 @@ export function connectionError(url: string, cause: unknown): UnavailableError {
   const { message, code } = cause as NodeJS.ErrnoException;
   const detail = `${url}: ${message || (code ?? "the request failed")}`;
   if (isExhausted(cause)) return new OverloadedError(detail, { cause });
+  if (isUntrusted(cause)) return new UnavailableError("unavailable", detail, { cause });
   return outageError(detail, { cause });
+}
+
+/** Reports whether one side has rejected the other's certificate, unless it has expired. */
+export function isUntrusted(error: unknown): boolean {
+  const code = (error as NodeJS.ErrnoException | undefined)?.code ?? "";
+  return code !== "CERT_HAS_EXPIRED" && /CERT|UNKNOWN_CA|UNABLE_TO_VERIFY/.test(code);
 }
 
 /** Reports whether a connection failed because its port or Unix socket has no listener. */

@@ -4,12 +4,13 @@ import { abortable } from "./abort.js";
 import type { Agents } from "./agents.js";
 import { type Call, remainingWait, type Result, type StartedCall, waitRequest } from "./call.js";
 import type { Endpoint } from "./endpoint.js";
-import { InvalidError, OverloadedError, UnavailableError } from "./errors.js";
+import { InvalidError, OverloadedError, UnauthorizedError, UnavailableError } from "./errors.js";
 import {
   connectionError,
   isAgentFull,
   isCongestion,
   isTransient,
+  isUntrusted,
   mildest,
   outageError,
   responseError,
@@ -300,6 +301,9 @@ export class Transport {
     }
     // If the agent that had the call is gone, the others are still to be tried.
     if (only && !call.endpoint && this.agents.count > 1) return this.#round(call, progress, signal);
+    if (failure && isUntrusted(failure.cause)) {
+      throw new UnauthorizedError("unauthenticated", failure.message, { cause: failure.cause });
+    }
     return failure ?? outageError("no endpoint");
   }
 

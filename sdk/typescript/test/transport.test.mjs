@@ -180,8 +180,8 @@ test("a real agent serves mutual TLS, and its certificate is verified", async (t
   const file = (owner, name) => join(dir, owner, name);
   const [cert, key, ca] = ["tls.crt", "tls.key", "ca.crt"].map((name) => file("127.0.0.1", name));
   const { address } = await startAgent([], "--tls-cert", cert, "--tls-key", key, "--tls-ca", ca);
-  const decide = (tls) =>
-    connect(t, `https://${address}`, { tls, retries: 0 })
+  const decide = (tls, failOpen = false) =>
+    connect(t, `https://${address}`, { tls, failOpen, retries: 0 })
       .budget("api", { limits: [hourly(5)] })
       .decide();
   const identity = {
@@ -189,6 +189,8 @@ test("a real agent serves mutual TLS, and its certificate is verified", async (t
     key: readFileSync(file("client", "tls.key")),
   };
   assert.equal((await decide({ ca: readFileSync(ca), ...identity })).allowed, true);
-  await assert.rejects(decide(identity), /certificate/);
-  await assert.rejects(decide({ ca: readFileSync(ca) }), UnavailableError);
+  const untrusted = { name: "UnauthorizedError", message: /certificate/ };
+  await assert.rejects(decide(identity, true), untrusted);
+  // The agent's alert races with the end of the connection.
+  await assert.rejects(decide({ ca: readFileSync(ca) }), /UnauthorizedError|UnavailableError/);
 });

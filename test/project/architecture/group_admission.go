@@ -11,15 +11,17 @@ var admissionRows = []Row{
 		Purpose: "the [admission service](#admission-service)",
 		Imports: "client client/admin core/access core/budget internal/admission/authz " +
 			"internal/admission/errs internal/admission/firsthit internal/admission/inline " +
-			"internal/admission/overload internal/cluster/accountkey internal/cluster/claims " +
-			"internal/cluster/errtext internal/cluster/queuedepth internal/limiter/confirmed " +
+			"internal/admission/overload internal/cluster/accountkey internal/cluster/certs " +
+			"internal/cluster/claims internal/cluster/errtext internal/cluster/queuedepth " +
+			"internal/limiter/confirmed " +
 			"internal/limiter/cost internal/limiter/hierarchy internal/limiter/recorder " +
 			"internal/limiter/verdict internal/limiter/wallet",
 		Tests: "client/clienttest internal/admission/admissiontest internal/ops/summary"},
 	{Package: "internal/admission/authz",
 		Purpose: "authenticates and authorizes the service's callers, with a cache of the access " +
 			"control policy",
-		Imports: "client core/access core/budget internal/admission/errs internal/base/timetext"},
+		Imports: "client core/access core/budget internal/admission/errs internal/base/timetext " +
+			"internal/cluster/certs"},
 	{Package: "internal/admission/errs",
 		Purpose: "the errors that the service and `authz` share",
 		Imports: "client"},

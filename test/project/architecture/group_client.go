@@ -11,7 +11,8 @@ var clientRows = []Row{
 			"client/internal/debts client/internal/denials client/internal/inside " +
 			"client/internal/outage client/internal/pipeline client/internal/recent " +
 			"client/internal/rpc client/internal/tentative core/budget internal/base/money " +
-			"internal/base/timetext internal/cluster/autonomy internal/cluster/direct " +
+			"internal/base/timetext internal/cluster/autonomy internal/cluster/certs " +
+			"internal/cluster/direct " +
 			"internal/cluster/limitname internal/cluster/queuedepth internal/cluster/shadow " +
 			"internal/cluster/shadow/shadowwire internal/cluster/spend " +
 			"internal/cluster/spend/spendwire internal/limiter/confirmed " +

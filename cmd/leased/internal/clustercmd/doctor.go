@@ -19,8 +19,9 @@ func NewDoctor(endpoints string) *cobra.Command {
 		Short: "Diagnose a cluster, or check a machine before starting a node",
 		Long: `Check the health of all nodes and suggest a fix for each problem: unreachable nodes, a
 quorum at risk, diverged replicas, clock skew and drift, slow, stalled or nearly full disks,
-expiring or rejected certificates, mixed releases, limits that a restore keeps closed, and limits
-that cannot work at this machine's round trip time to the cluster.
+expiring or rejected certificates, clients with an unknown token or a missing permission, mixed
+releases, limits that a restore keeps closed, and limits that cannot work at this machine's round
+trip time to the cluster.
 
 To check a node's flags on this machine before starting it, put 'doctor' before 'serve':
 

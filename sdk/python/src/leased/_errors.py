@@ -74,7 +74,10 @@ class UnknownBudget(Invalid):
 
 
 class Unauthorized(LeasedError):
-    """The token is missing or unknown ("unauthenticated"), or lacks a permission ("forbidden")."""
+    """A token or certificate is rejected ("unauthenticated"), or lacks a permission ("forbidden").
+
+    With "forbidden", that may be the agent's own. It never fails open.
+    """
 
     code = "unauthenticated"
 

@@ -43,6 +43,7 @@ _LENGTH = re.compile(rb"\r\ncontent-length:[ \t]*(\d{1,9})[ \t]*\r\n")
 _CHUNKED = re.compile(rb"\r\ntransfer-encoding:[ \t]*chunked")
 _CLOSE = re.compile(rb"\r\nconnection:[ \t]*close")
 _CHUNK_SIZE = re.compile(rb"([0-9a-fA-F]{1,8})(;.*)?\r\n")
+_CERT_HAS_EXPIRED = 10  # of OpenSSL
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 # The codes with which the agent rejects a request before it reaches an operation.
 _REJECTIONS = ("invalid", "unauthenticated", "forbidden", "overloaded", "unavailable")
@@ -411,9 +412,17 @@ def is_exhausted(error: OSError) -> bool:
     return error.errno in (*_NO_RESOURCES, errno.EAGAIN, errno.EADDRNOTAVAIL)
 
 
+def is_untrusted(error: BaseException | None) -> bool:
+    """Report whether one side has rejected the other's certificate, unless it has expired."""
+    if isinstance(error, ssl.SSLCertVerificationError):
+        return error.verify_code != _CERT_HAS_EXPIRED
+    reason = getattr(error, "reason", None) if isinstance(error, ssl.SSLError) else None
+    return any(alert in (reason or "") for alert in ("CERTIFICATE", "UNKNOWN_CA"))
+
+
 def is_congestion(error: OSError) -> bool:
-    """Report whether this process has run out of time, or `is_exhausted`."""
-    return isinstance(error, OutOfTime) or is_exhausted(error)
+    """Report whether an error is no sign of an outage: out of time, exhausted or untrusted."""
+    return isinstance(error, OutOfTime) or is_exhausted(error) or is_untrusted(error)
 
 
 def is_network_error(error: BaseException) -> bool:

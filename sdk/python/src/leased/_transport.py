@@ -23,6 +23,7 @@ from ._http import (
     TransportError,
     is_congestion,
     is_network_error,
+    is_untrusted,
     spare_descriptors,
 )
 from ._io import BlockingIO, run
@@ -302,12 +303,14 @@ class Transport:
             return monotonic() - self._cluster_failed_at < self.outage.outage_after
         return error.reason == "unreachable" and self.outage.error is not None
 
-    def _give_up(self, errors: dict[Endpoint, Unavailable], started: float) -> Unavailable:
+    def _give_up(self, errors: dict[Endpoint, Unavailable], started: float) -> LeasedError:
         for endpoint, error in errors.items():
             if error.reason == "unreachable":
                 timed_out = isinstance(error.__cause__, TimedOut)
                 self.outage.failed(endpoint, started, str(error), timed_out)
         error = min(errors.values(), key=lambda e: _PRECEDENCE.index(e.reason))
+        if is_untrusted(error.__cause__):
+            return error_for("unauthenticated", str(error))
         if error.reason == "cluster":
             self._cluster_failed_at = monotonic()
         return error

@@ -69,10 +69,12 @@ def test_tls_verifies_both_sides(connect, tls_url, certs, monkeypatch):
     for client, message in [
         (connect(tls_url, retries=0), "CERTIFICATE_VERIFY_FAILED"),
         (connect(tls_url.replace("localhost", "other.invalid"), ssl=context(certs)), "mismatch"),
-        (connect(tls_url, ssl=context(certs, with_certificate=False)), None),
     ]:
-        with pytest.raises(leased.Unavailable, match=message):
-            client.budget("b").decide()
+        with pytest.raises(leased.Unauthorized, match=message):
+            client.budget("b", fail_open=True).decide()
+    # The agent's alert races with the end of the connection.
+    with pytest.raises((leased.Unauthorized, leased.Unavailable)):
+        connect(tls_url, ssl=context(certs, with_certificate=False)).budget("b").decide()
     with refusing_url() as url, pytest.raises(leased.Invalid, match="https://"):
         connect(url, ssl=context(certs))
 
