@@ -27,7 +27,11 @@ func (s *Service) CheckAll(ctx context.Context, requests []Request) (Decision, [
 	began := s.now()
 	j := joint{service: s}
 	defer j.release()
-	return s.observe(OpCheck, began, j.decide(ctx, requests)), j.each
+	d := j.decide(ctx, requests)
+	for i := range requests {
+		s.rejections.record(requests[i].Budget, d.Outcome)
+	}
+	return s.observe(OpCheck, began, d), j.each
 }
 
 // EnterAll is like CheckAll, but waits and holds slots as Enter does. Each request bounds with its

@@ -113,6 +113,8 @@ type Service struct {
 	long       longRequests
 	configured configuration
 	permission atomic.Pointer[permissionError] // may be nil
+	versions   versionClaims
+	rejections rejections
 }
 
 // New returns a service. It does not contact the cluster. A service that has served only Accounts
@@ -130,6 +132,7 @@ func New(c Config) (*Service, error) {
 		handles: newHandleTable(c), budgets: newBudgetCreator(c), declared: newDeclaredBudgets(c),
 		observer: c.Observe, inline: inline.NewDirectory(c.Client),
 		long: longRequests{limit: int64(c.MaxWaiting)}, offline: newOfflineLimiters(c),
+		versions: versionClaims{client: c.Client},
 	}, nil
 }
 
@@ -175,6 +178,7 @@ func (s *Service) IsOpen(ctx context.Context) (bool, error) { return s.authorize
 func (s *Service) Close(ctx context.Context) error {
 	s.authorizer.Close()
 	s.inline.Close()
+	s.versions.close()
 	err := s.limiters.close(ctx)
 	s.handles.close()
 	return err

@@ -48,6 +48,7 @@ func Register(mux *http.ServeMux, s *admission.Service) {
 		"/v1/status":    h.status,
 		"/v1/backlog":   h.backlog,
 		"/v1/declare":   h.declare,
+		"/v1/claim":     h.claim,
 		"/v1/batch":     h.batch,
 		"/v1/check-all": h.checkAll,
 		"/v1/estimate":  h.estimate,

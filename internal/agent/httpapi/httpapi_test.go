@@ -185,7 +185,10 @@ var exchanges = []struct {
 	{"declare", daily + `5}], "parent": "none"}}`, 400, `none`},
 	{"declare", daily + `5}]}}`, 200, `"created":true,"matches":true`},
 	{"declare", daily + `5}]}}`, 200, `"created":false,"matches":true`},
-	{"declare", daily + `6}]}}`, 200, `"created":false,"matches":false`},
+	{"declare", daily + `6}]}}`, 200, `"created":false,"matches":true,"version":"`},
+	{"declare", daily + `7}], "parent": "none"}}`, 200, `"matches":false,"reason":"the change was`},
+	{"claim", `{"versions": {"a/b": "0123456789abcdef"}}`, 200, `{"allowed":true}`},
+	{"claim", `{"versions": {"a/b": "1"}}`, 400, `versions: has \"1\" for budget`},
 	{"declare", daily + `9007199254740992}]}, "update": true}`, 200, `"matches":true`},
 	{"check", `{"budget": "a/b"}`, 200, `"limit":9007199254740992`},
 }
@@ -197,6 +200,7 @@ const daily = `{"budget": {"name": "a\/b",
 // resultSchemas has the schema of a successful response, if that is not Result.
 var resultSchemas = map[string]string{
 	"batch": "BatchResult", "status": "StatusResult", "declare": "DeclareResult",
+	"claim": "ClaimResult",
 }
 
 func TestExchanges(t *testing.T) {
@@ -216,6 +220,28 @@ func TestExchanges(t *testing.T) {
 			isProblem := w.Header().Get("Content-Type") == "application/problem+json"
 			if err := api.validate(schema, w.Body.Bytes()); err != nil || isProblem != (e.status != 200) {
 				t.Errorf("%s %.80s: %v, headers %v", e.path, e.body, err, w.Header())
+			}
+		}
+	})
+}
+
+func TestDeclareHeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mux := usersMux(t)
+		for _, e := range []struct{ header, rest, want string }{
+			{"start", `5}]}}`, `"created":true`},
+			{"compare", `6}]}}`, `"matches":false`},
+			{"limits=1", `6}, {"metric": "n", "per": "1h", "amount": 1}]}, "update": true}`,
+				`"matches":false`},
+			{"compare", `5}, {"metric": "n", "per": "1h", "amount": 1}]}}`, `"matches":true`},
+			{"limits=0", `6}]}}`, "X-Leased-Declare: is"},
+			{"limits=1", `6}]}, "update": true}`, "X-Leased-Declare: is"},
+			{"now", `6}]}}`, "X-Leased-Declare: is"},
+		} {
+			r := post(t.Context(), "declare", daily+e.rest)
+			r.Header.Set(declareHeader, e.header)
+			if w := admissiontest.Serve(mux, r); !strings.Contains(w.Body.String(), e.want) {
+				t.Errorf("%s %s: got %d %s, want %s", e.header, e.rest, w.Code, w.Body, e.want)
 			}
 		}
 	})

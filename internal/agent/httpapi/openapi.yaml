@@ -318,8 +318,17 @@ paths:
       operationId: declare
       summary: Create or update a budget
       description: >-
-        Creates the budget unless it exists. It is idempotent. To write the budget, the caller and
-        the agent both need the permission `change`.
+        Creates the budget, or writes the settings that differ from its previous declaration. It is
+        idempotent. To write the budget, the caller and the agent both need the permission `change`.
+      parameters:
+        - name: X-Leased-Declare
+          in: header
+          description: >-
+            `start` writes the changed settings, `renew` only if no process claims the stored
+            version, and `compare` never. With `update`, `limits=0,2` sets only the limits with
+            these indexes. The default is `start`, or `compare` for two seconds after a request
+            for the budget got 400 or 404.
+          schema: {type: string, pattern: "^(start|renew|compare|limits=[0-9]+(,[0-9]+)*)$"}
       requestBody:
         required: true
         content:
@@ -327,6 +336,24 @@ paths:
             schema: {$ref: "#/components/schemas/Declare"}
       responses:
         "200": {$ref: "#/components/responses/Declare"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/claim:
+    post:
+      operationId: claim
+      summary: Report the declarations that a process runs with
+      description: Each claim lasts 7 seconds. A forbidden budget is skipped.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Claim"}
+      responses:
+        "200":
+          description: The versions are claimed.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClaimResult"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Error"}
 components:
@@ -592,7 +619,24 @@ components:
         update:
           type: boolean
           default: false
-          description: Replace another definition of the budget. Its usage is kept.
+          description: Also write a budget that no declaration has created. Its usage is kept.
+    Claim:
+      type: object
+      additionalProperties: false
+      properties:
+        versions:
+          type: object
+          description: The `version` from `/v1/declare`, by budget name.
+          additionalProperties: {type: string, minLength: 16, maxLength: 16}
+    ClaimResult:
+      type: object
+      required: [allowed]
+      properties:
+        allowed: {type: boolean}
+        renew:
+          type: array
+          items: {type: string}
+          description: The budgets to declare with `renew`, since nobody claims their stored version.
     Reset:
       $ref: "#/components/schemas/Account"
       description: An account, without `cost`.
@@ -740,6 +784,8 @@ components:
         allowed: {type: boolean}
         created: {type: boolean}
         matches: {type: boolean, description: The budget now has the declared definition.}
+        reason: {type: string, description: Why the budget does not match.}
+        version: {type: string, description: The version to send to `/v1/claim`.}
         schema:
           type: object
           description: The requests that the stored budget and its parents accept.

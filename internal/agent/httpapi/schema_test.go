@@ -33,7 +33,7 @@ func TestCallerFollowsTheSchema(t *testing.T) {
 	}{
 		{"declare", "", parent, 200, `"schema":{"costs":["calls"],"slots":["calls"]}`},
 		{"declare", "", stored, 200, described + `}`},
-		{"declare", "", other, 200, `"matches":false,` + described + `,"ignored":["pages"]}`},
+		{"declare", "X-Leased-Declare: compare", other, 200, described + `,"ignored":["pages"]}`},
 
 		{"acquire", complete, partial, 400, `cost: is incomplete, must name \"text\"`},
 		{"peek", complete, partial, 400, "cost: is incomplete"},

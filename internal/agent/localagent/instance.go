@@ -106,9 +106,11 @@ func (i *Instance) Middleware(next http.Handler) http.Handler {
 			http.NotFound(w, r)
 			return
 		}
-		i.inFlight.Add(1)
-		defer i.inFlight.Add(-1)
-		defer i.used.Store(true)
+		if !strings.HasSuffix(r.URL.Path, "/v1/claim") { // idle clients send these too
+			i.inFlight.Add(1)
+			defer i.inFlight.Add(-1)
+			defer i.used.Store(true)
+		}
 		next.ServeHTTP(w, r)
 	})
 }

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 
 import type { Request } from "./call.js";
+import type { Body } from "./decision.js";
 import type { Endpoint } from "./endpoint.js";
 import {
   InvalidError,
@@ -62,20 +63,21 @@ export class Agents {
   }
 
   /**
-   * Sends one request to the preferred endpoint, and reports whether it has succeeded. The request
-   * does not keep the process alive, and its failure is no evidence of an outage.
+   * Sends one request to the preferred endpoint, and returns the response if it has succeeded. The
+   * request does not keep the process alive, and its failure is no evidence of an outage.
    */
-  async notify(path: string, body: Request["body"]): Promise<boolean> {
+  async notify(request: Request): Promise<Body | undefined> {
     const endpoint = this.endpoints[this.#preferred];
-    if (!endpoint) return false;
+    if (!endpoint) return undefined;
     let timer: NodeJS.Timeout | undefined;
     try {
-      const exchange = this.post(endpoint, { path, body });
+      const exchange = this.post(endpoint, request);
       exchange.unref();
       timer = setPeerTimeout(MAX_PROBE_TIMEOUT_MS, () => exchange.close()).unref();
-      return (await exchange.response).status === 200;
+      const { status, body } = await exchange.response;
+      return status === 200 ? body : undefined;
     } catch {
-      return false;
+      return undefined;
     } finally {
       clearTimeout(timer);
     }

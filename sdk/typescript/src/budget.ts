@@ -191,7 +191,8 @@ export class Budget {
 
   /**
    * Changes amounts of a declared budget for all processes, and keeps its usage. Each change
-   * replaces the limit with its metric and period, or adds a limit.
+   * replaces the limit with its metric and period, or adds a limit. As with an operator's change,
+   * the other settings stay, and a restart does not revert it.
    */
   async update(changes: Limits, options: { signal?: AbortSignal } = {}): Promise<void> {
     checkOptions(changes, LIMIT_FIELDS);

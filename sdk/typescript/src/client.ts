@@ -4,6 +4,7 @@ import { Agents } from "./agents.js";
 import { Batch } from "./batch.js";
 import { Budget } from "./budget.js";
 import { type Check, type CombinedDecision, decideAll } from "./checks.js";
+import { Claims } from "./claims.js";
 import type { Decision } from "./decision.js";
 import { Endpoint } from "./endpoint.js";
 import { checkBoolean, checkInteger, checkOptions, invalid } from "./errors.js";
@@ -76,7 +77,7 @@ export class Client implements AsyncDisposable {
     const agents = new Agents(endpoints, timeoutMs, { token, tokenFile });
     this.#agents = agents;
     const transport = new Transport(agents, { timeoutMs, retries, outageAfterMs });
-    const registry = new Registry(transport);
+    const registry = new Registry(transport, new Claims(agents));
     this.#context = { transport, fallback: new Fallback(), failOpen, onEvent, registry };
   }
 
@@ -121,6 +122,7 @@ export class Client implements AsyncDisposable {
 
   /** Rejects pending calls, waits for settlements and refunds in flight, and frees held slots. */
   close(): Promise<void> {
+    this.#context.registry.claims.close();
     return this.#context.transport.close();
   }
 

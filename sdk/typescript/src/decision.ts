@@ -81,6 +81,9 @@ export interface Body {
   output_tokens?: number;
   id?: string;
   matches?: boolean;
+  reason?: string;
+  version?: string;
+  renew?: string[];
   schema?: Schema;
   waiting?: number;
   fleet_waiting?: number;

@@ -130,6 +130,10 @@ function declaredPolicy(definition: Definition, limits: readonly WireLimit[]): D
   return { policy: shadow ?? "share", limits: shares, blocked, weights };
 }
 
+function identity(limit: WireLimit): string {
+  return `${limit.metric}/${limit.kind === "slots" ? "" : limit.per}`;
+}
+
 /** The definition of a budget, and the costs that follow from it. It is immutable. */
 export class Declaration {
   /** The budget in `/v1/declare`. */
@@ -147,6 +151,8 @@ export class Declaration {
     readonly name: string,
     readonly definition: Definition,
     readonly limits = expandLimits(definition),
+    /** It results from `update`, so it is not the text of the code. */
+    readonly updated = false,
   ) {
     const { keyed, parent, weights = {}, unlimited = [], mode, degraded } = definition;
     if (limits.length + unlimited.length === 0) {
@@ -158,7 +164,7 @@ export class Declaration {
     this.weights = weights;
     const template = keyed === true ? "{key}" : String(keyed);
     this.labels = [...new Set(template.match(/(?<=\{)[^{}]*(?=\})/g))];
-    this.fingerprint = JSON.stringify(this.body);
+    this.fingerprint = JSON.stringify([this.body, updated]);
     this.#slots = limits.filter((limit) => limit.kind === "slots").map((limit) => limit.metric);
     const names = [...limits.map((limit) => limit.metric), ...unlimited].flatMap((metric) =>
       weights[metric] ? Object.keys(weights[metric]) : [metric],
@@ -178,7 +184,6 @@ export class Declaration {
 
   /** Returns a copy in which each change replaces the limit of its metric and period. */
   merge(changes: readonly WireLimit[]): Declaration {
-    const identity = (l: WireLimit): string => `${l.metric}/${l.kind === "slots" ? "" : l.per}`;
     const limits = [...this.limits];
     for (const change of changes) {
       const i = limits.findIndex((limit) => identity(limit) === identity(change));
@@ -186,7 +191,13 @@ export class Declaration {
       if (old) limits[i] = { ...old, amount: change.amount, burst: change.burst ?? old.burst };
       else limits.push(change);
     }
-    return new Declaration(this.name, this.definition, limits);
+    return new Declaration(this.name, this.definition, limits, this.updated || changes.length > 0);
+  }
+
+  /** Returns the positions of the limits that `merge` has set. */
+  indexes(changes: readonly WireLimit[]): number[] {
+    const identities = this.limits.map(identity);
+    return [...new Set(changes.map((change) => identities.indexOf(identity(change))))];
   }
 
   /** Reports whether a cost may have a name. */

@@ -1,5 +1,6 @@
 import { abortable } from "./abort.js";
-import type { StartedCall } from "./call.js";
+import type { Request, StartedCall } from "./call.js";
+import { type Claims, declareRequest } from "./claims.js";
 import { type Body, errorOf } from "./decision.js";
 import type { Declaration } from "./declaration.js";
 import { LeasedError, UnavailableError } from "./errors.js";
@@ -16,14 +17,18 @@ export class Registry {
   readonly #plain = new Map<string, Registration>();
   readonly #overwriting = new Map<string, Registration>();
 
-  constructor(private readonly transport: Transport) {}
+  constructor(
+    readonly transport: Transport,
+    readonly claims: Claims,
+  ) {}
 
   /** Returns a declaration's registration, and evicts the least recently used one. */
   get(declaration: Declaration, overwrite: boolean, onMismatch: () => void): Registration {
     const table = overwrite ? this.#overwriting : this.#plain;
     const key = declaration.fingerprint;
-    const found =
-      table.get(key) ?? new Registration(this.transport, declaration, overwrite, onMismatch);
+    const found = table.get(key) ?? new Registration(this, declaration, overwrite, onMismatch);
+    // The program may have returned to an earlier definition.
+    if (found.version) this.claims.add(found.version, declaration, true);
     table.delete(key);
     table.set(key, found);
     if (table.size > MAX_DECLARATIONS) table.delete(table.keys().next().value ?? "");
@@ -38,16 +43,18 @@ export class Registration {
   schema: Schema | undefined;
   /** The expiry of a schema that comes from a status, and otherwise 0. */
   inferredUntil = 0;
+  /** What the agent has given to claim. */
+  version: string | undefined;
   #matches = true;
   #inFlight: Promise<void> | undefined;
   /** Whether the cluster was down at the latest declaration, so that calls do not wait for it. */
   #inBackground = false;
 
   constructor(
-    private readonly transport: Transport,
+    private readonly registry: Registry,
     readonly declaration: Declaration,
     /** The overwrite is still to be done. */
-    public overwrite: boolean,
+    private overwrite: boolean,
     private readonly onMismatch: () => void,
   ) {}
 
@@ -72,29 +79,30 @@ export class Registration {
         // During an election the declaration may time out, which must not end a waiting call.
         const skipped = error.outage === "cluster" || (call.waitMs && error.code === "overloaded");
         if (skipped && !required) return;
-        if (!(await abortable(this.transport.keepWaiting(call, error), call.signal))) throw error;
+        const waiting = this.registry.transport.keepWaiting(call, error);
+        if (!(await abortable(waiting, call.signal))) throw error;
       }
     }
   }
 
   /** Is one attempt of `ensure`, which callers share. It reports whether this one started it. */
-  async refresh(seen: number, account: Account): Promise<boolean> {
+  async refresh(seen: number, account?: Account): Promise<boolean> {
     if (this.generation !== seen) return false;
     const first = !this.#inFlight;
     await (this.#inFlight ??= this.#declare(account));
     return first;
   }
 
-  /** Replaces the stored definition. */
-  async update(signal: AbortSignal | undefined): Promise<void> {
-    await this.#send(true, signal);
+  /** Sets the limits with these indexes. Without any, it overwrites. */
+  async update(indexes: readonly number[], signal: AbortSignal | undefined): Promise<void> {
+    await this.#send(indexes.length > 0 ? `limits=${indexes.join(",")}` : "start", true, signal);
     this.generation++;
   }
 
-  async #declare(account: Account): Promise<void> {
+  async #declare(account: Account | undefined): Promise<void> {
     try {
       await this.#write();
-      if (!this.#matches && !this.schema) await this.#inferSchema(account);
+      if (account && !this.#matches && !this.schema) await this.#inferSchema(account);
       this.#inBackground = false;
       this.generation++;
     } catch (error) {
@@ -106,14 +114,16 @@ export class Registration {
   }
 
   async #write(): Promise<void> {
-    let advice = "overwrite or update() replaces them";
+    // Only the first declaration writes, or two releases would keep replacing each other's.
+    const mode = this.generation || this.declaration.updated ? "compare" : "start";
     const matched = this.#matches;
+    let advice: string;
     try {
-      await this.#send(this.overwrite);
+      advice = (await this.#send(mode, this.overwrite)).reason ?? "overwrite replaces them";
     } catch (error) {
       if (!this.overwrite || !isRefusal(error)) throw error;
       advice = `the overwrite was refused: ${error.message}`;
-      await this.#send(false);
+      await this.#send(mode, false);
     }
     if (this.#matches || !matched) return;
     this.onMismatch();
@@ -121,18 +131,26 @@ export class Registration {
     this.#warn(`exists with other limits, which stay in effect (${detail}); ${advice}`);
   }
 
-  async #send(update: boolean, signal?: AbortSignal): Promise<void> {
-    const body = await this.#post("/v1/declare", { budget: this.declaration.body, update }, signal);
+  async #send(mode: string, update: boolean, signal?: AbortSignal): Promise<Body> {
+    const own = this.declaration;
+    const request = declareRequest(own, mode, update);
+    const body = await this.#post(request, signal);
+    if (body.version && !own.updated) {
+      this.version = body.version;
+      this.registry.claims.add(body.version, own, mode === "start");
+    }
     this.#matches = body.matches !== false;
     this.overwrite = false;
     this.schema = body.schema;
     this.inferredUntil = 0;
+    return body;
   }
 
   async #inferSchema({ key, labels }: Account): Promise<void> {
     const own = this.declaration;
     try {
-      const { limits = [] } = await this.#post("/v1/status", { budget: own.name, key, labels });
+      const body = { budget: own.name, key, labels };
+      const { limits = [] } = await this.#post({ path: "/v1/status", body });
       if (limits.length > 0) this.schema = inferSchema(own, limits);
       this.inferredUntil = performance.now() + INFERRED_TTL_MS;
     } catch (error) {
@@ -141,9 +159,10 @@ export class Registration {
     }
   }
 
-  async #post(path: string, body: Record<string, unknown>, signal?: AbortSignal): Promise<Body> {
+  async #post(request: Request, signal?: AbortSignal): Promise<Body> {
     const policy = { failOpen: false, mayFailOpen: true };
-    const result = await this.transport.call({ path, body, retry: "any-agent", signal, policy });
+    const { transport } = this.registry;
+    const result = await transport.call({ ...request, retry: "any-agent", signal, policy });
     if (result.status !== 200) throw errorOf(result);
     return result.body;
   }

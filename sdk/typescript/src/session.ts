@@ -19,7 +19,7 @@ import type { Call, Result, Transport } from "./transport.js";
 
 /** Options of `Client.budget`. With any field of `Definition`, the client declares the budget. */
 export interface BudgetOptions extends Definition {
-  /** Replaces the definition of a budget that exists already. */
+  /** Also writes a budget that was not created in code. */
   overwrite?: boolean;
   /** The `tokens` that one output token counts as. 1 by default. */
   outputWeight?: number;
@@ -55,7 +55,6 @@ export class Session {
   /** Undefined unless the budget is declared in code. */
   registration: Registration | undefined;
   readonly #context: Context;
-  readonly #overwrite: boolean;
   readonly #failOpen: boolean;
   readonly #inline: (Partial<WireLimit> & { first_hit?: true }) | undefined;
   readonly #id: string;
@@ -81,10 +80,11 @@ export class Session {
       throw invalid("outputWeight", outputWeight, `a number in 0..${MAX_OUTPUT_WEIGHT}`);
     }
     this.#context = context;
-    this.#overwrite = checkBoolean("overwrite", options.overwrite ?? false);
+    const overwrite = checkBoolean("overwrite", options.overwrite ?? false);
     if (Object.values<unknown>(definition).some((value) => value !== undefined)) {
       if (inline) throw invalid("inline", "given", "omitted if limits are declared");
-      this.registration = this.#register(new Declaration(name, structuredClone(definition)));
+      const declaration = new Declaration(name, structuredClone(definition));
+      this.registration = this.#register(declaration, overwrite);
     }
     this.transport = context.transport;
     this.outputWeight = outputWeight;
@@ -176,9 +176,10 @@ export class Session {
     const updated = this.#updated.then(async () => {
       const old = this.registration;
       if (!old) throw invalid("budget", this.name, "declared in code to be updated");
-      const registration = this.#register(old.declaration.merge(changes));
-      await registration.update(signal);
-      old.overwrite = false;
+      if (!old.generation) await old.refresh(0); // a later first declaration could revert this
+      const declaration = old.declaration.merge(changes);
+      const registration = this.#register(declaration, false);
+      await registration.update(declaration.indexes(changes), signal);
       this.registration = registration;
     });
     this.#updated = updated.catch(() => undefined);
@@ -200,8 +201,8 @@ export class Session {
     };
   }
 
-  #register(declaration: Declaration): Registration {
+  #register(declaration: Declaration, overwrite: boolean): Registration {
     const onMismatch = (): void => this.#emitter({})({ type: "mismatch" });
-    return this.#context.registry.get(declaration, this.#overwrite, onMismatch);
+    return this.#context.registry.get(declaration, overwrite, onMismatch);
   }
 }

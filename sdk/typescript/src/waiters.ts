@@ -31,7 +31,7 @@ export class Waiters {
     this.scheduler = new Scheduler(() => this.#closed !== undefined || paused());
     this.reporter = new BacklogReporter(
       () => this.scheduler.backlogs(),
-      async (body) => !outage.down && agents.notify("/v1/backlog", body),
+      async (body) => !outage.down && !!(await agents.notify({ path: "/v1/backlog", body })),
     );
   }
 

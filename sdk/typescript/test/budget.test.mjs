@@ -11,6 +11,7 @@ import {
   leased,
   queueDepth,
   remaining,
+  replace,
   startAgent,
   uniqueName,
 } from "./support.mjs";
@@ -153,22 +154,25 @@ test("a slot that is released elsewhere is lost", async (t) => {
   await slot.release();
 });
 
-test("an existing definition stays until it is overwritten or updated", async (t) => {
+test("a start applies edits, and keeps updates", async (t) => {
   const name = uniqueName();
   const events = [];
   const client = connect(t, agent.url, { onEvent: (event) => events.push(event.type) });
   const amounts = async (budget) => (await budget.status()).limits.map((l) => l.limit).sort();
   const warn = t.mock.method(process, "emitWarning", () => undefined);
-  await client.budget(name, { limits: [hourly(5)] }).decide(2);
-  assert.deepEqual(await amounts(client.budget(name, { limits: [hourly(6)] })), [5]);
-  assert.deepEqual([events, warn.mock.callCount()], [["allowed", "mismatch"], 1]);
-  assert.match(warn.mock.calls[0].arguments[0], /an amount.*"amount":6/);
-  await client.budget(name, { tpm: 2, keyed: true }).status({ key: "a" });
+  const keyed = client.budget(name, { tpm: 2, keyed: true });
+  await keyed.status({ key: "a" });
+  const budget = client.budget(name, { limits: [hourly(7)] });
+  await replace(client.budget(name, { limits: [hourly(6)] }), budget);
+  assert.deepEqual([events, warn.mock.callCount()], [["mismatch"], 1]);
+  assert.match(warn.mock.calls[0].arguments[0], /an amount.*"amount":6.*another version/);
+  await keyed.status({ key: "a" });
   assert.match(warn.mock.calls[1].arguments[0], /\[requests], not \[tokens].*\[], not \[key]/);
-  const budget = client.budget(name, { limits: [hourly(7)], overwrite: true });
-  await eventually(() => amounts(budget), [7]);
+  assert.equal((await budget.decide(2)).limit, 7);
   await Promise.all([budget.update({ limits: [hourly(8)] }), budget.update({ tpm: 9 })]);
   await eventually(() => remaining(budget), { requests: 6, tokens: 9 });
+  const restarted = connect(t, agent.url).budget(name, { limits: [hourly(7)], overwrite: true });
+  assert.deepEqual(await amounts(restarted), [8, 9]);
   await assert.rejects(client.budget(name).update({ rpm: 1 }), InvalidError);
 });
 
@@ -205,12 +209,13 @@ test("a release whose declaration is not the stored one gets decisions", async (
   ]) {
     const name = uniqueName();
     const first = connect(t, agent.url).budget(name, stored);
+    const client = connect(t, agent.url);
+    const second = client.budget(name, declared);
+    await second.status();
     await first.status();
-    const second = connect(t, agent.url).budget(name, declared);
     assert.equal(await second.reserve(usage, (r) => r.settle({ usage })), true);
     await eventually(() => remaining(first), expected);
     if (declared.concurrency) continue;
-    const client = connect(t, agent.url);
     const checks = [{ budget: client.budget(name, declared), cost: usage }];
     assert.equal((await client.decideAll(checks)).allowed, true);
   }

@@ -39,12 +39,13 @@ for (const [first, second] of pairs) {
   test(`${first} and ${second} both get decisions`, async (t) => {
     const [client, name, a, b] = [connect(t, url), uniqueName(), releases[first], releases[second]];
     await client.budget("releases", { limits: [hourly(1e9, "cents")] }).status();
-    const old = client.budget(name, { ...a.budget, overwrite: true });
+    const old = client.budget(name, a.budget);
     const open = await old.reserve(a.cost, a.account);
     await exercise(client, client.budget(name, b.budget), b);
-    await exercise(client, client.budget(name, { ...b.budget, overwrite: true }), b);
     assert.ok(await open.settle(a.cost));
     await exercise(client, old, a);
+    await exercise(client, client.budget(name, { ...a.budget, overwrite: true }), a);
+    await exercise(client, client.budget(name, b.budget), b);
   });
 }
 
@@ -53,7 +54,7 @@ for (const [title, { stored, own, request, cost, used, ...want }] of Object.entr
     const [events, name] = [[], uniqueName()];
     const client = connect(t, url, { onEvent: (event) => events.push(event) });
     await client.budget("releases", { limits: [hourly(1e9, "cents")] }).status();
-    await client.budget(name, stored).status();
+    await support.replace(client.budget(name, own), client.budget(name, stored));
     const reservation = await client.budget(name, own).reserve(request ? { request, cost } : cost);
     assert.deepEqual(events.at(-1).cost, want.reserved);
     assert.ok(await reservation.settle(used));
@@ -64,7 +65,8 @@ for (const [title, { stored, own, request, cost, used, ...want }] of Object.entr
 test("a forgotten key is an error", async (t) => {
   for (const keyed of [true, "{org}"]) {
     const [client, name] = [connect(t, url), uniqueName()];
-    await client.budget(name, { rpm: 9, keyed }).update({ rpm: 8 });
+    await client.budget(name, { rpm: 9, keyed: true }).status({ key: "a" });
+    await client.budget(name, { rpm: 7, keyed }).update({ rpm: 8 });
     const decision = client.budget(name, { rpm: 9, keyed: true }).decide();
     await assert.rejects(decision, { name: "InvalidError", message: /key/ });
   }
@@ -98,4 +100,16 @@ test("a waiting call follows an overwrite, and a refused one changes nothing", a
   await client.budget(name, { concurrency: 1, keyed: true, overwrite: true }).status({ key: "a" });
   await waiting;
   assert.equal((await old.limit(() => old.decide())()).allowed, false);
+});
+
+test("an open client claims and renews its latest declaration", async (t) => {
+  const agent = await support.fakeAgent(t, (_, response) =>
+    support.reply(response, 200, { allowed: true, version: "v", renew: ["b"] }),
+  );
+  const client = connect(t, agent.url);
+  for (const rpm of [1, 2, 1]) await client.budget("b", { rpm }).decide();
+  const last = () => agent.requests.at(-1);
+  await eventually(() => last().headers["x-leased-declare"], "renew");
+  assert.equal(last().body.budget.limits[0].amount, 1);
+  assert.deepEqual(agent.requests.at(-2).body, { versions: { b: "v" } });
 });

@@ -78,6 +78,13 @@ export async function remaining(budget, options) {
   return Object.fromEntries(limits.map((limit) => [limit.metric, limit.remaining]));
 }
 
+/** Starts two releases in order. A rejected call makes the old one read the stored schema. */
+export async function replace(old, next) {
+  await old.status();
+  await next.status();
+  await assert.rejects(old.peek({ typo: 1 }));
+}
+
 /** Polls until a function returns the expected value. */
 export async function eventually(read, expected) {
   const deadline = Date.now() + LONG_MS / 4;

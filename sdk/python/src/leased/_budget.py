@@ -192,14 +192,11 @@ class AsyncBudget(LimitDecorator):
     ) -> None:
         """Change amounts of a declared budget for all processes. Its usage is kept.
 
-        Each argument changes the declared limit with its metric and period, or adds a limit. The
-        other limits are set to what this object has declared.
+        Each argument changes the limit with its metric and period, or adds a limit. As with an
+        operator's change, the other settings stay, and a restart does not revert it.
         """
-        s = self._session
-        if s.declaration is None:
-            raise Invalid(f"budget {s.name!r}: must be declared in code to be updated")
         changes = expand(limits, rpm=rpm, tpm=tpm, itpm=itpm, otpm=otpm, concurrency=concurrency)
-        await s.update(s.declaration.merge(changes))
+        await self._session.update(changes)
 
 
 def _parse_tag(tag: object) -> str | None:

@@ -216,8 +216,8 @@ class _Client(Generic[B]):
     ) -> B:
         """Return a budget, without contacting the agent.
 
-        With limits, the first call creates the budget if it does not exist. An existing budget
-        keeps its definition, unless `overwrite` is set. `rpm`, `tpm`, `itpm` and `otpm` are
+        With limits, the first call creates the budget, or applies the edits of the code. A budget
+        that was created in another way needs `overwrite`. `rpm`, `tpm`, `itpm` and `otpm` are
         sliding windows of a minute; `burst` is the most requests of `rpm` that start at once.
         `keyed` is True or a key template. An output token counts as `output_weight` tokens.
         `inline` sends one limit with each request instead of declaring a budget. `mode` and
@@ -293,7 +293,7 @@ class Client(_Client[Budget]):
 
     def close(self) -> None:
         """Close the idle connections. A later call connects again."""
-        self._transport.close()
+        self._context.close()
 
     def __enter__(self) -> "Client":
         return self
@@ -327,7 +327,7 @@ class AsyncClient(_Client[AsyncBudget]):
     async def close(self) -> None:
         """Finish the refunds of cancelled calls, and close the idle connections."""
         await self._transport.io.join()
-        self._transport.close()
+        self._context.close()
 
     async def __aenter__(self) -> "AsyncClient":
         return self

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Hashable
 from typing import Any
 
+from ._claims import Claims
 from ._declare import Registry
 from ._fallback import Fallback
 from ._io import ForkSafeLock
@@ -17,9 +18,15 @@ class Context:
     """Only the transport's options are pickled. Equal options give one context in a process."""
 
     def __init__(self, transport: Transport) -> None:
-        self.transport, self.fallback, self.registry = transport, Fallback(), Registry()
+        self.transport, self.fallback = transport, Fallback()
+        self.registry = Registry(Claims(transport.notify))
         if isinstance(transport, LocalTransport):
             transport.on_redirect += self.fallback.clear, self.registry.reset
+
+    def close(self) -> None:
+        """Stop the claims, and close the idle connections. A later call resumes both."""
+        self.registry.claims.pause()
+        self.transport.close()
 
     def __reduce__(self) -> tuple[Any, ...]:
         return _restore, (type(self.transport.io), *self.transport.constructor())
@@ -39,5 +46,5 @@ def _restore(io: type, create: Callable[..., Transport], options: tuple[Hashable
         context = _restored[key] = _restored.pop(key, context)
         evicted = _restored.pop(next(iter(_restored))) if len(_restored) > MAX_RESTORED else None
     if evicted:
-        evicted.transport.close()
+        evicted.close()
     return context

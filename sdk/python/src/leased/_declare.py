@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
+from ._claims import Claims
 from ._errors import Invalid, LeasedError, Unauthorized, Unavailable, UnknownBudget
 from ._io import ForkSafeLock
 from ._limits import Declaration
@@ -39,9 +40,13 @@ Body = dict[str, Any]
 class Registration(SingleFlight):
     """What a client knows about one declaration. Its generation is 0 until that is sent."""
 
-    def __init__(self, declaration: Declaration, overwrite: bool) -> None:
+    def __init__(self, declaration: Declaration, overwrite: bool, claims: Claims) -> None:
         super().__init__()
-        self.declaration = declaration
+        self.declaration, self.claims = declaration, claims
+        self.inherited = declaration.updated
+        """An update or another process has written the declaration, so it is only compared."""
+        self.version: str | None = None
+        """What the agent has given to claim."""
         self.overwrite = overwrite
         """The overwrite is still to be done."""
         self.schema: Schema | None = None
@@ -55,46 +60,57 @@ class Registration(SingleFlight):
         """Make the next call declare the budget."""
         self.generation, self.overwrite, self._matches = 0, overwrite, True
         self.schema, self.matching_costs, self.inferred_until = None, None, 0.0
+        self.version = None
 
-    async def refresh(self, session: Session, seen: int, body: Body) -> bool:
+    async def refresh(self, session: Session, seen: int, body: Body | None) -> bool:
         """Declare the budget and read its schema, as `SingleFlight.run` does."""
         transport = session.transport
         return await self.run(
             transport.io, seen, 2 * transport.timeout, lambda: self._declare(session, body)
         )
 
-    async def update(self, session: Session) -> None:
-        """Replace the stored definition."""
-        await self._send(session, True)
+    async def update(self, session: Session, indexes: list[int]) -> None:
+        """Set the limits with these indexes. Without any, overwrite."""
+        mode = "limits=" + ",".join(map(str, indexes)) if indexes else "start"
+        await self._send(session, mode, True)
         self.generation += 1
 
-    async def _declare(self, session: Session, body: Body) -> None:
-        advice = "to replace them, pass overwrite=True or call update()"
-        matched = self._matches
-        if self.overwrite:
-            try:
-                return await self._send(session, True)
-            except (Invalid, Unauthorized) as error:
-                advice = f"the overwrite was refused: {error}"
-        await self._send(session, False)
+    async def _declare(self, session: Session, body: Body | None) -> None:
+        # Only the first declaration writes, or two releases would keep replacing each other's.
+        mode = "compare" if self.generation or self.inherited else "start"
+        matched, advice = self._matches, None
+        try:
+            reason = await self._send(session, mode, self.overwrite)
+        except (Invalid, Unauthorized) as error:
+            if not self.overwrite:
+                raise
+            advice = f"the overwrite was refused: {error}"
+            reason = await self._send(session, mode, False)
         if matched and not self._matches:
             message = "budget %r exists with other limits, which stay in effect (%s); %s"
             detail = describe_mismatch(self.declaration, self.schema)
+            advice = advice or reason or "to replace them, pass overwrite=True"
             log.warning(message, session.name, detail, advice)
             session.emit("mismatch", {})
-        if not (self._matches or self.schema):
+        if body is not None and not (self._matches or self.schema):
             await self._infer_schema(session, body)
 
-    async def _send(self, session: Session, update: bool) -> None:
+    async def _send(self, session: Session, mode: str, update: bool) -> str | None:
+        """Return the agent's reason for a mismatch."""
         own = self.declaration
         body = {"budget": own.body, "update": update}
         request = session.request("/v1/declare", body, Retry.ANYWHERE)
+        request.headers = f"X-Leased-Declare: {mode}\r\n"
         _, response = await session.transport.call(request)
+        if (version := response.get("version")) and not own.updated:
+            self.version = version
+            self.claims.add(version, own.body, replace=mode == "start")
         schema = Schema.parse(response["schema"]) if "schema" in response else None
         self._matches, self.overwrite = response.get("matches", True), False
         self.schema, self.inferred_until = schema, 0.0
         same = schema and self._matches and "parent" not in own.body
         self.matching_costs = schema.costs if schema and same else None
+        return response.get("reason")
 
     async def _infer_schema(self, session: Session, body: Body) -> None:
         account = session.account(body.get("key"), body.get("labels"))
@@ -111,7 +127,8 @@ class Registration(SingleFlight):
 class Registry:
     """The registrations of a client, which its budget objects share."""
 
-    def __init__(self) -> None:
+    def __init__(self, claims: Claims) -> None:
+        self.claims = claims
         self.postponed_until = 0.0
         """Until then the cluster counts as down, and only a missing budget is declared."""
         self._lock = ForkSafeLock()
@@ -122,13 +139,16 @@ class Registry:
         table, key = self._tables[bool(overwrite)], declaration.fingerprint
         with self._lock.held:
             known = table.pop(key, None)
-            found = table[key] = known or Registration(declaration, overwrite)
+            found = table[key] = known or Registration(declaration, overwrite, self.claims)
             if len(table) > MAX_DECLARATIONS:
                 del table[next(iter(table))]
+        if found.version:  # the program may have returned to an earlier definition
+            self.claims.add(found.version, declaration.body)
         return found
 
     def reset(self) -> None:
         """Treat every declaration as unsent, including its overwrite."""
+        self.claims.clear()
         with self._lock.held:
             self.postponed_until = 0.0
             for overwrite, table in enumerate(self._tables):
@@ -154,6 +174,8 @@ async def call_declared(
         seen, complete, translate = [], strict, False
         for session, body in charges:
             if r := session.registration:
+                if r.claims.paused:
+                    r.claims.resume()
                 seen.append((session, r, body, r.generation, r.schema))
                 translate |= "cost" not in body or body["cost"].keys() != r.matching_costs
                 complete &= r.schema is not None and not r.inferred_until

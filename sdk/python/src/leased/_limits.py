@@ -104,10 +104,14 @@ class Charge(dict[str, Any]):
 class Declaration:
     """The definition of a budget. It is immutable."""
 
-    def __init__(self, limits: list[Limit], fields: Mapping[str, Any]) -> None:
+    def __init__(
+        self, limits: list[Limit], fields: Mapping[str, Any], updated: bool = False
+    ) -> None:
         self._limits, self._fields = limits, fields
+        self.updated = updated
+        """It results from `update`, so it is not the text of the code."""
         self.body = {**fields, "limits": [{"metric": x.metric, **_fields(x)} for x in limits]}
-        self.fingerprint = repr(self.body)
+        self.fingerprint = repr((self.body, updated))
         self.policy = {
             **_outage_policy(limits, fields),
             "blocked": [x.metric for x in limits if not x.amount],
@@ -136,7 +140,12 @@ class Declaration:
             old = limits[same[0]]
             burst = old.burst if change.burst is None else change.burst
             limits[same[0]] = replace(old, amount=change.amount, burst=burst)
-        return Declaration(limits, self._fields)
+        return Declaration(limits, self._fields, self.updated or bool(changes))
+
+    def indexes(self, changes: list[Limit]) -> list[int]:
+        """Return the positions of the limits that `merge` has set."""
+        identities = [_identity(x) for x in self._limits]
+        return sorted({identities.index(_identity(change)) for change in changes})
 
     @property
     def cost_names(self) -> list[str]:

@@ -11,7 +11,7 @@ from ._context import Context
 from ._declare import Registration, call_declared
 from ._errors import Invalid, Unavailable
 from ._fallback import Ask, Fallback
-from ._limits import Charge, Declaration, parse_cost
+from ._limits import Charge, Declaration, Limit, parse_cost
 from ._results import Cost, Decision, Event, EventKind, parse_decision
 from ._transport import Request, Retry, Transport
 from ._waiter import Waiter
@@ -36,6 +36,8 @@ class Session:
     output_weight: float
     fail_open: bool
     on_event: Callable[[Event], object] | None
+    declared: bool = False
+    """It is a copy of a budget that has been declared."""
     failing_open: bool = False
     transport: Transport = field(init=False)
     fallback: Fallback = field(init=False)
@@ -45,11 +47,14 @@ class Session:
         context, own = self.context, self.declaration
         self.transport, self.fallback = context.transport, context.fallback
         self.registration = context.registry.get(own, self.overwrite) if own else None
+        if self.declared and self.registration:
+            self.registration.inherited = True
 
     def __reduce__(self) -> tuple[Any, ...]:
-        """Pickle the options. A copy must not repeat an overwrite, which may be stale by then."""
-        overwrite = bool(self.registration and self.registration.overwrite)
-        options = self.inline, self.output_weight, self.fail_open, None
+        """Pickle the options. A copy must not write a declaration again, which may be stale."""
+        r = self.registration
+        overwrite, declared = bool(r and r.overwrite), bool(r and (r.generation or r.inherited))
+        options = self.inline, self.output_weight, self.fail_open, None, declared
         arguments = self.context, self.name, self.declaration, overwrite, *options
         # The callback is state, because it may be a method of an object that has this budget.
         return Session, arguments, (None, {"on_event": self.on_event})
@@ -97,12 +102,15 @@ class Session:
         until = monotonic() + timeout
         return Request(path, body, retry, until + self.transport.timeout, until if timeout else 0)
 
-    async def update(self, declaration: Declaration) -> None:
-        """Replace the stored definition, and this object's."""
-        registration = self.context.registry.get(declaration, self.overwrite)
-        await registration.update(self)
-        if self.registration:
-            self.registration.overwrite = False
+    async def update(self, changes: list[Limit]) -> None:
+        """Set limits in the stored definition, and in this object's."""
+        if not (old := self.registration):
+            raise Invalid(f"budget {self.name!r}: must be declared in code to be updated")
+        if not old.generation:  # a later first declaration could revert the update
+            await old.refresh(self, 0, None)
+        declaration = old.declaration.merge(changes)
+        registration = self.context.registry.get(declaration, False)
+        await registration.update(self, declaration.indexes(changes))
         self.declaration, self.registration = declaration, registration
 
     def call(self, request: Request) -> Awaitable[tuple[bytes, dict[str, Any]]]:

@@ -403,18 +403,24 @@ class Transport:
         return None
 
     def _report_backlog(self, report: dict[str, Any]) -> bool:
-        """Send a report of BacklogReporter. Its failure affects no call."""
-        request = Request("/v1/backlog", report, Retry.ANYWHERE, monotonic() + self.timeout)
-        try:
-            return run(self._send_once(self._endpoints[self._current], BlockingIO(), request))
-        except (OSError, LeasedError):
-            return False
+        return self.notify("/v1/backlog", report) is not None
 
-    async def _send_once(self, endpoint: Endpoint, io: BlockingIO, request: Request) -> bool:
-        """Send a request on a connection of its own, and return whether it has succeeded."""
+    def notify(self, path: str, body: dict[str, Any], headers: str = "") -> dict[str, Any] | None:
+        """Send a request of a background thread. Its failure returns None, and affects no call."""
+        request = Request(path, body, Retry.ANYWHERE, monotonic() + self.timeout, headers=headers)
+        try:
+            response = run(self._send_once(self._endpoints[self._current], BlockingIO(), request))
+        except (OSError, LeasedError):
+            return None
+        return response if response["allowed"] else None
+
+    async def _send_once(
+        self, endpoint: Endpoint, io: BlockingIO, request: Request
+    ) -> dict[str, Any]:
+        """Send a request on a connection of its own, and return the body of the response."""
         with contextlib.closing(await endpoint.connect(io, request.deadline)) as connection:
             await connection.send(self._format(endpoint, request), request.deadline)
-            return bool((await connection.receive(request.deadline))[1]["allowed"])
+            return (await connection.receive(request.deadline))[1]
 
     def _format(self, endpoint: Endpoint, request: Request) -> bytes:
         path = request.path

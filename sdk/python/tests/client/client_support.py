@@ -6,7 +6,9 @@ import socket
 import threading
 import time
 
-from leased import Limit
+import pytest
+
+from leased import Invalid, Limit
 
 HOUR = 3600
 
@@ -19,6 +21,14 @@ def hourly(**amounts):
 def assert_remaining(budget, want, **account):
     """A status lags while a lease or a release is on its way between the agent and the cluster."""
     eventually(lambda: {x.metric: x.remaining for x in budget.status(**account).limits}, want)
+
+
+def replace(old, new):
+    """Start two releases in order. A rejected call makes the old one read the stored schema."""
+    old.status()
+    new.status()
+    with pytest.raises(Invalid):
+        old.peek({"typo": 1})
 
 
 def eventually(get, want):

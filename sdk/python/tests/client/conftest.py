@@ -92,3 +92,9 @@ def serve():
 @pytest.fixture(autouse=True)
 def _short_backoff(monkeypatch):
     monkeypatch.setattr("leased._transport.FIRST_BACKOFF", 0.001)
+
+
+@pytest.fixture(autouse=True)
+def _no_claims(monkeypatch):
+    """Tests count requests, which must not depend on how long they take."""
+    monkeypatch.setattr("leased._claims.CLAIM_INTERVAL", 3600)

@@ -88,15 +88,23 @@ def test_update_changes_one_period_and_keeps_usage(client, observer, name):
     assert not api.decide()
 
 
-def test_an_existing_budget_stays_unless_it_is_overwritten(connect, agent, name, caplog):
+def test_a_start_applies_edits_and_keeps_updates(connect, agent, name):
     events = []
-    connect(agent.url).budget(name, limits=hourly(requests=5)).status()
-    client = connect(agent.url, on_event=events.append)
-    for _ in range(2):
-        assert client.budget(name, limits=hourly(requests=7)).status().limits[0].limit == 5
-    assert [e.kind for e in events] == ["mismatch"] and "overwrite=True" in caplog.text
-    budget = client.budget(name, limits=hourly(requests=7), overwrite=True)
-    assert budget.status().limits[0].limit == 7
+
+    def start(**amounts):
+        return connect(agent.url, on_event=events.append).budget(name, limits=hourly(**amounts))
+
+    def limits(budget):
+        return {x.metric: x.limit for x in budget.status().limits}
+
+    for amount in (5, 7, 5):
+        assert limits(start(requests=amount)) == {"requests": amount}
+    start(requests=5).update(limits=hourly(tokens=9))
+    assert not events
+    start(requests=5).update(limits=hourly(requests=6))
+    assert limits(start(requests=5)) == {"requests": 6, "tokens": 9}
+    assert limits(start(requests=8)) == {"requests": 8, "tokens": 9}
+    assert [e.kind for e in events] == ["mismatch"] * 3
 
 
 def test_slots_are_released_when_the_block_raises(client, name):

@@ -18,9 +18,12 @@ def clone(value):
     return pickle.loads(pickle.dumps(value))
 
 
-def test_a_worker_repeats_no_overwrite(observer, name):
+@pytest.mark.parametrize("updates", [False, True])
+def test_a_worker_repeats_no_overwrite(observer, name, updates):
     budget = observer.budget(name, limits=hourly(requests=5), overwrite=True)
-    budget.update(limits=hourly(requests=7))
+    budget.status()
+    if updates:
+        budget.update(limits=hourly(requests=7))
     observer.budget(name, limits=hourly(requests=1), overwrite=True).status()
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
         assert pool.submit(methodcaller("decide"), budget).result().limit == 1

@@ -1,13 +1,15 @@
 """Two releases of a program that declare one budget differently."""
 
+import functools
 import itertools
 import json
 import os
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from client_support import assert_remaining, eventually, hourly, response
+from client_support import assert_remaining, eventually, hourly, replace, response
 
 import leased
 from leased.wsgi import RateLimitMiddleware
@@ -61,12 +63,13 @@ def exercise(client, budget, release):
 def test_both_releases_get_decisions(observer, name, first, second):
     observer.budget("releases", limits=hourly(cents=10**9)).status()
     a, b = RELEASES[first], RELEASES[second]
-    old = observer.budget(name, **a["budget"], overwrite=True)
+    old = observer.budget(name, **a["budget"])
     with old.reserve(a["cost"], **a["account"]) as open_reservation:
         exercise(observer, observer.budget(name, **b["budget"]), b)
-        exercise(observer, observer.budget(name, **b["budget"], overwrite=True), b)
         assert open_reservation.settle(a["cost"])
     exercise(observer, old, a)
+    exercise(observer, observer.budget(name, **a["budget"], overwrite=True), a)
+    exercise(observer, observer.budget(name, **b["budget"]), b)
 
 
 @pytest.mark.parametrize("second", RELEASES)
@@ -103,6 +106,8 @@ def test_a_durable_reservation_charges_an_added_limit(client, observer, name):
 
 def test_an_undeclared_concurrency_limit_is_enforced(client, observer, name):
     new, old = observer.budget(name, concurrency=1), client.budget(name, rpm=9)
+    observer.budget(name, rpm=9).status()
+    replace(old, new)
     with new.slot():
         assert not old.decide()
     assert old.wait() and old.wait()
@@ -119,8 +124,8 @@ def test_an_undeclared_concurrency_limit_is_enforced(client, observer, name):
     ],
 )
 def test_costs_are_converted(observer, name, stored, weights, own, left):
-    observer.budget(name, limits=hourly(**{stored: 100}), weights=weights).status()
     budget = observer.budget(name, **RELEASES[own]["budget"])
+    replace(budget, observer.budget(name, limits=hourly(**{stored: 100}), weights=weights))
     with budget.reserve() as r:
         r.settle(RELEASES[own]["cost"])
     assert_remaining(budget, {stored: left})
@@ -129,10 +134,10 @@ def test_costs_are_converted(observer, name, stored, weights, own, left):
 @pytest.mark.parametrize("case", TRANSLATIONS.values(), ids=list(TRANSLATIONS))
 def test_translation(agent, observer, name, case):
     observer.budget("releases", limits=hourly(cents=10**9)).status()
-    observer.budget(name, **case["stored"]).status()
     events = []
     with leased.Client(agent.url, timeout=60, on_event=events.append) as client:
         budget = client.budget(name, **case["own"])
+        replace(budget, observer.budget(name, **case["stored"]))
         with budget.reserve(case.get("cost"), request=case.get("request"), timeout=20) as r:
             assert events[-1].cost == case["reserved"]
             assert r.settle(case.get("used"))
@@ -141,14 +146,17 @@ def test_translation(agent, observer, name, case):
 
 @pytest.mark.parametrize("stored", [True, "{org}"])
 def test_a_forgotten_key_is_an_error(observer, name, stored):
-    observer.budget(name, rpm=9, keyed=stored).update(rpm=8)
+    own = observer.budget(name, rpm=9, keyed=True)
+    own.status(key="a")
+    observer.budget(name, rpm=7, keyed=stored).update(rpm=8)
     with pytest.raises(leased.Invalid, match="key"):
-        observer.budget(name, rpm=9, keyed=True).decide()
+        own.decide()
 
 
-def test_a_refused_overwrite_keeps_the_stored_budget(client, observer, name, caplog):
+@pytest.mark.parametrize("overwrite", [False, True])
+def test_a_refused_edit_keeps_the_stored_budget(client, observer, name, caplog, overwrite):
     observer.budget(name, limits=hourly(requests=1)).status()
-    new = client.budget(name, rpm=9, parent="missing", overwrite=True)
+    new = client.budget(name, rpm=9, parent="missing", overwrite=overwrite)
     assert new.decide() and not new.decide()
     assert "refused" in caplog.text
 
@@ -161,8 +169,32 @@ def test_an_older_agent_has_no_schema(connect, serve):
 
 
 def test_the_mismatch_warning_names_the_difference(observer, name, caplog):
-    observer.budget(name, rpm=2).status()
-    observer.budget(name, rpm=100).status()
+    keyed = observer.budget(name, tpm=2, keyed=True)
+    keyed.status(key="a")
+    replace(observer.budget(name, rpm=100), observer.budget(name, rpm=2))
     assert "an amount" in caplog.text and '"amount": 100' in caplog.text
-    observer.budget(name, tpm=2, keyed=True).status(key="a")
+    assert "another version" in caplog.text
+    keyed.status(key="a")
     assert "[requests], not [tokens]; stored key labels are [], not [key]" in caplog.text
+
+
+def test_an_open_client_claims_and_renews_its_latest_declaration(connect, serve, monkeypatch):
+    monkeypatch.setattr("leased._claims.CLAIM_INTERVAL", 0.01)
+    server = serve(response(version="v", renew=["b"]))
+    client = connect(server.url)
+
+    def renews(amount):
+        sent = [body["budget"] for _, body, head in server.requests if "Declare: renew" in head]
+        return bool(sent) and sent[-1]["limits"][0]["amount"] == amount
+
+    for amount in (1, 2, 1):
+        budget = client.budget("b", rpm=amount)
+        budget.decide()
+        eventually(functools.partial(renews, amount), True)
+    assert ("/v1/claim", {"versions": {"b": "v"}}) in [request[:2] for request in server.requests]
+    threads = [t for t in threading.enumerate() if t.name == "leased-claims"]
+    client.close()
+    eventually(lambda: all(t.is_alive() for t in threads), False)
+    server.requests.clear()
+    budget.decide()
+    eventually(functools.partial(renews, 1), True)

@@ -156,8 +156,9 @@ def test_invalid_usage_leaves_the_reservation_open(client, name):
     ],
 )
 def test_costs_follow_a_stored_definition_that_differs(client, name, stored, declared, want):
-    client.budget(name, limits=hourly(**stored)).status()
     llm = client.budget(name, limits=hourly(**declared), concurrency=1)
+    llm.status()
+    client.budget(name, limits=hourly(**stored)).status()
     for _ in range(2):
         with llm.reserve({"input_tokens": 90, "output_tokens": 50}) as r:
             assert r.settle({"usage": {"input_tokens": 20, "output_tokens": 10}})
@@ -167,9 +168,10 @@ def test_costs_follow_a_stored_definition_that_differs(client, name, stored, dec
 
 
 def test_a_metric_is_charged_once_it_is_stored(client, observer, name):
-    observer.budget(name, limits=hourly(requests=9)).status()
     limits = hourly(requests=9, tokens=100)
     llm = client.budget(name, limits=limits)
+    llm.status()
+    observer.budget(name, limits=hourly(requests=9)).status()
     with llm.reserve(40) as r:
         assert r.settle(30)
     observer.budget(name, limits=limits, overwrite=True).status()
