@@ -233,8 +233,7 @@ func (a *Agent) storeAtStart(ctx context.Context, d *daemon.Daemon) error {
 		for embedded && errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 			err = s.syncer.Store(ctx) // a report of claims times out long before the start does
 		}
-		if err != nil && !errors.Is(err, configsync.ErrNoRoom) &&
-			(embedded || !configsync.IsTemporary(err)) {
+		if s.syncer.PreventsStart(err) && (embedded || !configsync.IsTemporary(err)) {
 			return err
 		}
 	}

@@ -9,16 +9,22 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
 )
 
-func TestDroppedBudgetWithABlockIsRemovedAfterAnHour(t *testing.T) {
-	inBubble(t, func(_ *testing.T, f *fixture) {
+func TestDroppedBudgetStaysWhileItHasAnOperatorsBlock(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
 		f.launch(f.path(), budgetsOf("api=1", "blocks=1")).stop()
 		f.block("blocks", "spam")
 		f.launch(f.path(), budgetsOf("api=1"))
-		sleep(time.Hour)
+		sleep(time.Hour + settleTime)
 		f.wantBudgets("api=1 blocks=1")
-		sleep(settleTime)
+		_, err := f.ops().SetKeys(t.Context(), "blocks", []budget.KeySettings{{Key: "spam"}},
+			admin.SetKeysOptions{})
+		must(t, err)
+		sleep(time.Hour + settleTime)
 		f.wantBudgets("api=1")
 	})
 }

@@ -314,7 +314,7 @@ func TestConvergenceKeepsOverridesAndEdits(t *testing.T) {
 		must(t, err)
 		f.put("edited=7")
 		old.stop()
-		f.wantCommands(0)
+		f.wantCommands(1) // records the version of the edited budget
 		sleep(settleTime)
 		f.put("other=1") // the log entry ends the override
 		sleep(settleTime)

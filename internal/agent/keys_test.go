@@ -79,7 +79,7 @@ func TestKeySettingsWithoutEffectAreLogged(t *testing.T) {
 				warnings += line
 			}
 		}
-		for _, want := range []string{"%2:192.0.2.7", "IPv4 network", "stay blocked", "count=1"} {
+		for _, want := range []string{"%2:192.0.2.7", "IPv4 network", `unblocked: \"x\", \"y\"`} {
 			if !strings.Contains(warnings, want) {
 				t.Errorf("no warning contains %q:\n%s", want, warnings)
 			}

@@ -1,13 +1,17 @@
 package configsync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/cluster/ownership"
 )
 
 // failureTTL is how long a rejected creation is remembered, so that a flood of requests for its
@@ -80,6 +84,9 @@ func (k keeper) run(name string, c *creation, needsKeys bool) {
 // create creates a budget after its parents, unless it exists, and sets its keys.
 func (k keeper) create(ctx context.Context, d *definition, needsKeys bool) (bool, error) {
 	b, files := d.budget, k.version.Files
+	k.mu.Lock()
+	w, hasSources := k.writer(d), k.cluster.HasSources
+	k.mu.Unlock()
 	_, err := k.client.GetBudget(ctx, b.Name, "")
 	if errors.Is(err, admin.ErrUnknownBudget) {
 		if k.version.definitions[b.Parent] != nil {
@@ -88,6 +95,9 @@ func (k keeper) create(ctx context.Context, d *definition, needsKeys bool) (bool
 			}
 		}
 		b.Owner = k.ownerOf(k.version, d, b.Owner, true)
+		if hasSources {
+			b = w.Merge(budget.Budget{}, b, len(files.Keys[b.Name]) > 0).Budget
+		}
 		var put admin.PutResult
 		put, err = k.client.PutBudget(ctx, b, admin.IfAbsent())
 		if errors.Is(err, admin.ErrConflict) {
@@ -101,6 +111,14 @@ func (k keeper) create(ctx context.Context, d *definition, needsKeys bool) (bool
 	}
 	if keys := files.Keys[b.Name]; err == nil && needsKeys && len(keys) > 0 {
 		options := admin.SetKeysOptions{Fields: files.KeyFields[b.Name]}
+		if hasSources {
+			options.Fields = cmp.Or(options.Fields, budget.KeyAll) | budget.KeyRecord
+			keys = slices.Clone(keys)
+			for i, key := range keys {
+				text := ownership.KeyText{Settings: key.Canonical(b), IsListed: true}
+				keys[i].Record = w.MergeKey(budget.KeySettings{}, text).Record
+			}
+		}
 		_, err = k.client.SetKeys(ctx, b.Name, keys, options)
 	}
 	return needsKeys && err != nil, err

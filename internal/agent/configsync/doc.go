@@ -1,6 +1,7 @@
-// Package configsync keeps a cluster's budgets in line with one source of an agent's configuration:
-// its budget files, its Envoy rules or its ThrottleKit policies. Package agent parses the files,
-// and offers each valid Version to the source's Syncer. ADR 0044 explains the design.
+// Package configsync keeps a cluster's budgets in line with one source of a process's
+// configuration: an agent's budget files, Envoy rules or ThrottleKit policies, or a gateway's file
+// or flags. The process offers each valid Version to the source's Syncer. ADR 0044 and ADR 0051
+// explain the design.
 //
 // A Syncer owns the version that is in use and the one that waits to be stored. It stores a version
 // once (store.go). After that it compares the cluster with it whenever a budget changes
@@ -12,7 +13,9 @@
 //     outage the latest version is in use.
 //   - After storing, a Syncer replaces only a definition that no running agent claims. So the
 //     writes of a rollout are bounded by its starts, reloads and stops.
-//   - A repair never replaces an operator's edit, or a definition while it has an override.
-//   - A Syncer deletes only budgets that no running agent claims and that have no children. Its
-//     fleet has created them, or they are unused rules of its Envoy domains in a full cluster.
+//   - A start, a reload or a repair writes only the settings whose text has changed. A repair waits
+//     while the budget has an override.
+//   - A Syncer deletes only budgets that no running agent claims and that have no children and no
+//     settings of others. Its fleet has created them, or they are unused rules of its Envoy domains
+//     in a full cluster.
 package configsync

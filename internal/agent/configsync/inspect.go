@@ -6,6 +6,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/cluster/ownership"
 )
 
 // maxNamesInLog bounds the budget names of a log line.
@@ -17,7 +18,7 @@ type findings struct {
 	// were not, or if the cluster has no such number.
 	at       admin.ClaimsStatus
 	missing  []string
-	unmarked []string // have the version's definition, and no owner
+	unmarked []string // have the version's definition, and no owner or record
 	drift    map[string]bool
 	inForce  map[string]budget.Budget // with drift or an override
 	// outdated has the digests of the definitions that other versions have written.
@@ -26,14 +27,14 @@ type findings struct {
 }
 
 // inspect compares the cluster's budgets with v.
-func (s *Syncer) inspect(v *version, all []admin.BudgetStatus) findings {
-	f := findings{drift: map[string]bool{}, inForce: map[string]budget.Budget{},
+func (s *Syncer) inspect(v *version, all []admin.BudgetStatus, at admin.ClaimsStatus) findings {
+	f := findings{at: at, drift: map[string]bool{}, inForce: map[string]budget.Budget{},
 		outdated: map[string]string{}}
 	exists := make(map[string]bool, len(v.definitions))
 	for _, st := range all {
 		if d := v.definitions[st.Budget.Name]; d != nil {
 			exists[st.Budget.Name] = true
-			f.compare(v, d, st)
+			f.compare(v, d, s.writer(d), st)
 		}
 	}
 	for _, b := range v.Files.Budgets {
@@ -47,10 +48,11 @@ func (s *Syncer) inspect(v *version, all []admin.BudgetStatus) findings {
 	return f
 }
 
-func (f *findings) compare(v *version, d *definition, st admin.BudgetStatus) {
+func (f *findings) compare(v *version, d *definition, w ownership.Writer, st admin.BudgetStatus) {
 	b, matches := st.Budget, d.matches(st.Budget)
 	// Another digest on the same definition means other key settings.
-	otherVersion := b.Owner.Digest != "" && b.Owner.Digest != d.digest && (!matches || !v.cannotMark)
+	digest := ownership.VersionOf(b, w.Kind)
+	otherVersion := digest != "" && digest != d.digest && (!matches || !v.cannotMark)
 	if !matches || otherVersion {
 		f.drift[b.Name] = true
 	}
@@ -63,12 +65,18 @@ func (f *findings) compare(v *version, d *definition, st admin.BudgetStatus) {
 		f.inForce[b.Name] = inForce
 	}
 	switch {
-	case matches && b.Owner.Source == "":
+	case matches && !otherVersion && !v.cannotMark && f.isUnmarked(b, w):
 		f.unmarked = append(f.unmarked, b.Name)
 	case !matches && len(st.Overrides) > 0: // writing the definition could end the override
 	case otherVersion:
-		f.outdated[b.Name] = b.Owner.Digest
+		f.outdated[b.Name] = digest
 	}
+}
+
+// isUnmarked reports whether a budget lacks an owner or a record that w would store.
+func (f *findings) isUnmarked(b budget.Budget, w ownership.Writer) bool {
+	return f.at.HasOwners && w.Kind == ownership.Agent && b.Owner.Source == "" ||
+		f.at.HasSources && ownership.SourceOf(b, w.Kind).Record == "" && (!w.Guest || len(b.Sources) == 0)
 }
 
 // leaves returns the selected budgets that are not a parent.

@@ -13,53 +13,53 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/cluster/claims"
+	"github.com/leased-io/leased/internal/cluster/ownership"
 	"github.com/leased-io/leased/internal/ops/plan"
 )
 
-// keepSettingsFor is how long a dropped budget stays if it has settings that no file can restore,
-// so that a rollback, or an agent of an earlier release, still finds them. Counts need no such
-// delay: a budget that is created again inherits them.
-const keepSettingsFor = time.Hour
+// recheckKeptAfter is how often a dropped budget is checked again while it has settings of others,
+// which may expire.
+const recheckKeptAfter = time.Hour
 
 // ErrNoRoom is returned by Store when the cluster is full of dropped budgets that cannot be deleted
 // yet.
 var ErrNoRoom = errors.New("the cluster has no room for the new budgets")
 
-// remove deletes dropped budgets that nobody claims. If the fleet has not created one, it only
-// gives it up.
+// remove deletes dropped budgets that nobody claims. If the fleet has not created one, or another
+// source has it too, it only gives it up.
 func (s *Syncer) remove(ctx context.Context, v *version, dropped []admin.BudgetStatus) error {
-	var mu sync.Mutex // guards removed, s.unclaimedSince and v.dropped
+	var mu sync.Mutex // guards removed, s.keptAt and v.dropped
 	var removed []string
-	err := forEach(ctx, dropped, func(ctx context.Context, st admin.BudgetStatus) error {
-		b := st.Budget
-		mu.Lock()
-		_, hasWaited := s.unclaimedSince[b.Name]
-		mu.Unlock()
-		keep, err := false, error(nil)
-		if b.Owner.Created && !hasWaited {
-			keep, err = s.hasSettings(ctx, v, st)
+	err := forEach(ctx, dropped, func(ctx context.Context, st admin.BudgetStatus) (err error) {
+		b, keep := st.Budget, false
+		deletes := b.Owner.Created && !slices.ContainsFunc(b.Sources, isOtherKind)
+		if deletes {
+			keep, err = s.hasSettings(ctx, st)
 		}
 		switch {
 		case keep || err != nil:
-		case b.Owner.Created:
+		case deletes:
 			err = s.client.DeleteBudget(ctx, b.Name, admin.IfRevision(st.Revision))
 		default:
 			b.Owner = budget.Owner{Fleet: b.Owner.Fleet}
+			if len(b.Sources) > 0 {
+				b.Sources = []budget.Source{{Kind: string(ownership.Agent)}}
+			}
 			_, err = s.client.PutBudget(ctx, b, admin.IfRevision(st.Revision))
 		}
 		mu.Lock()
 		defer mu.Unlock()
 		switch {
 		case keep:
-			s.unclaimedSince[b.Name] = time.Now()
-			s.log.Info("a dropped budget has settings that are not from the files, and is deleted later",
-				"budget", b.Name, "after", keepSettingsFor)
+			s.keptAt[b.Name] = time.Now()
+			s.log.Info("a dropped budget stays while it has settings that are not from the files",
+				"budget", b.Name)
 		case errors.Is(err, admin.ErrMisfit), errors.Is(err, admin.ErrNotAllowed):
 			delete(v.dropped, b.Name)
 			s.log.Warn("a dropped budget stays", "budget", b.Name, "error", err)
 			return nil
-		case err == nil && b.Owner.Created:
-			delete(s.unclaimedSince, b.Name)
+		case err == nil && deletes:
+			delete(s.keptAt, b.Name)
 			removed = append(removed, b.Name)
 		}
 		return ignoreRace(err)
@@ -82,25 +82,39 @@ func hasCredits(st admin.BudgetStatus) bool {
 	})
 }
 
+func isOtherKind(s budget.Source) bool { return s.Kind != string(ownership.Agent) }
+
+// isOthers reports whether anybody but the agents has written a setting.
+func isOthers(o ownership.Origin) bool {
+	return len(o.Sources) == 0 || slices.ContainsFunc(o.Sources, isOtherKind)
+}
+
 // hasSettings reports whether a dropped budget has an edit, an override, credits, or key settings
 // that are not known to be from the files.
-func (s *Syncer) hasSettings(ctx context.Context, v *version, st admin.BudgetStatus) (bool, error) {
-	b := st.Budget
+func (s *Syncer) hasSettings(ctx context.Context, st admin.BudgetStatus) (bool, error) {
+	b, hasRecords := st.Budget, len(st.Budget.Sources) > 0
 	switch {
-	case b.Owner.Digest == "" || len(st.Overrides) > 0 || hasCredits(st):
+	case len(st.Overrides) > 0 || hasCredits(st), !hasRecords && b.Owner.Digest == "",
+		hasRecords && slices.ContainsFunc(ownership.Origins(b), isOthers):
 		return true, nil
 	case st.Idle || !b.Keyed:
 		return false, nil
 	}
-	listed := map[string]budget.KeySettings{}
-	for _, k := range v.droppedKeys[b.Name] {
-		listed[k.Key] = k
+	records := map[string]string{}
+	if hasRecords {
+		for k, err := range s.client.KeyRecords(ctx, b.Name) {
+			if err != nil {
+				break // the keys count as those of others
+			}
+			records[k.Key] = k.Record
+		}
 	}
 	for k, err := range s.client.Keys(ctx, b.Name) {
 		if errors.Is(err, admin.ErrNotAllowed) {
 			return true, nil
 		}
-		if err != nil || !k.Canonical(b).Equal(listed[k.Key].Canonical(b)) {
+		k.Record = records[k.Key]
+		if err != nil || slices.ContainsFunc(ownership.KeyOrigins(b, k), isOthers) {
 			return err == nil, err
 		}
 	}
@@ -130,7 +144,7 @@ func (s *Syncer) makeRoom(ctx context.Context, v *version, all []admin.BudgetSta
 	if err != nil || len(candidates) < need {
 		return err // or else the plan reports that the files do not fit
 	}
-	victims, err := s.removable(ctx, v, candidates, need)
+	victims, err := s.removable(ctx, candidates, need)
 	if err != nil {
 		return err
 	}
@@ -176,7 +190,7 @@ func namesOf(budgets []admin.BudgetStatus) (names []string) {
 // removable returns the candidates whose deletion is due. If those are fewer than n, it adds idle
 // ones that an agent may use without a known claim: first the fleet's, then those without an owner.
 func (s *Syncer) removable(
-	ctx context.Context, v *version, candidates []admin.BudgetStatus, n int,
+	ctx context.Context, candidates []admin.BudgetStatus, n int,
 ) (found []admin.BudgetStatus, err error) {
 	query := make([]uint64, len(candidates))
 	for i, st := range candidates {
@@ -190,7 +204,7 @@ func (s *Syncer) removable(
 		isDue := isOwn && status.Complete
 		keep := status.Held[query[i]] || hasCredits(st) || !isDue && !st.Idle
 		if !keep && isOwn {
-			keep, err = s.hasSettings(ctx, v, st)
+			keep, err = s.hasSettings(ctx, st)
 		}
 		switch {
 		case keep:

@@ -37,8 +37,8 @@ func (s *Syncer) check(ctx context.Context) {
 	defer cancel()
 	var err error
 	due := now.BudgetsVersion == 0 || now.BudgetsVersion != last.at.BudgetsVersion ||
-		now.HasOwners != last.at.HasOwners || len(last.missing) > 0 || s.repairError != "" ||
-		len(s.unfinished()) > 0
+		now.HasOwners != last.at.HasOwners || now.HasSources != last.at.HasSources ||
+		len(last.missing) > 0 || s.repairError != "" || len(s.unfinished()) > 0
 	if !due { // only claims may have expired
 		var r repairs
 		r, err = s.unclaimed(ctx, v, last)
@@ -67,8 +67,7 @@ func (s *Syncer) repair(ctx context.Context, v *version, now admin.ClaimsStatus)
 		pause = max(pause, blindListPause)
 	}
 	s.listAt = time.Now().Add(pause)
-	f := s.inspect(v, all)
-	f.at = now
+	f := s.inspect(v, all, now)
 	s.publish(f)
 	// Agents claim before they write, so claims are read after the budgets.
 	r, err := s.unclaimed(ctx, v, f)
@@ -78,11 +77,8 @@ func (s *Syncer) repair(ctx context.Context, v *version, now admin.ClaimsStatus)
 	missing := slices.DeleteFunc(slices.Concat(f.missing, s.unfinished()), func(name string) bool {
 		return v.definitions[name] == nil // a later version is in use by now
 	})
-	if !now.HasOwners {
-		f.unmarked = nil
-	}
 	return errors.Join(s.remove(ctx, v, r.remove), s.createMissing(ctx, v, missing),
-		s.mark(ctx, v, f.unmarked), s.rewrite(ctx, v, r.rewrite, all))
+		s.mark(ctx, v, f.unmarked, all), s.rewrite(ctx, v, r.rewrite, all))
 }
 
 // unclaimed returns the repairs that are due.
@@ -109,9 +105,9 @@ func (s *Syncer) unclaimed(ctx context.Context, v *version, f findings) (r repai
 	for _, st := range f.dropped {
 		name := st.Budget.Name
 		if status.Held[claims.OfBudget(name)] {
-			delete(s.unclaimedSince, name)
-		} else if since, waits := s.unclaimedSince[name]; v.dropped[name] &&
-			(!waits || time.Since(since) >= keepSettingsFor) {
+			delete(s.keptAt, name)
+		} else if at, isKept := s.keptAt[name]; v.dropped[name] &&
+			(!isKept || time.Since(at) >= recheckKeptAfter) {
 			r.remove = append(r.remove, st)
 		}
 	}
@@ -139,12 +135,7 @@ func (s *Syncer) rewrite(
 	if len(names) == 0 {
 		return nil
 	}
-	slices.Sort(names)
-	budgets := make([]budget.Budget, len(names))
-	for i, name := range names {
-		budgets[i] = v.definitions[name].budget
-	}
-	err := s.write(ctx, v, budgets, all)
+	err := s.write(ctx, v, v.budgetsNamed(names), all)
 	if err == nil && v.AfterStore != nil {
 		err = v.AfterStore(ctx)
 	}
@@ -153,4 +144,24 @@ func (s *Syncer) rewrite(
 			"budgets", sample(names))
 	}
 	return err
+}
+
+// mark records the source of budgets that have v's definitions.
+func (s *Syncer) mark(
+	ctx context.Context, v *version, names []string, all []admin.BudgetStatus,
+) error {
+	if len(names) == 0 {
+		return nil
+	}
+	return s.write(ctx, v, v.budgetsNamed(names), all)
+}
+
+// budgetsNamed sorts names, and returns their definitions.
+func (v *version) budgetsNamed(names []string) []budget.Budget {
+	slices.Sort(names)
+	budgets := make([]budget.Budget, len(names))
+	for i, name := range names {
+		budgets[i] = v.definitions[name].budget
+	}
+	return budgets
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -12,8 +13,12 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/internal/cluster/claims"
+	"github.com/leased-io/leased/internal/cluster/ownership"
 	"github.com/leased-io/leased/internal/ops/plan"
 )
+
+// maxWriteAttempts bounds the retries when processes that start together write the same budgets.
+const maxWriteAttempts = 10
 
 // IsTemporary reports whether an error of Store is due to an outage or to the cluster version,
 // which a new or upgraded cluster raises on its own.
@@ -21,20 +26,53 @@ func IsTemporary(err error) bool {
 	return isOutage(err) || errors.Is(err, admin.ErrUnsupported)
 }
 
-// Store makes one attempt to write the pending version to the cluster, and logs the result. It may
-// be called before Run, but not beside it.
+// Store makes one attempt to write the pending version to the cluster, and logs the result.
 func (s *Syncer) Store(ctx context.Context) error {
+	select {
+	case s.working <- struct{}{}:
+		defer func() { <-s.working }()
+		return s.storePending(ctx)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// PreventsStart reports whether an error of the first Store is a fault of the configuration. What
+// the cluster has stored, such as another source's budget that the files do not fit, is not: the
+// process then uses the stored definitions, and the Syncer tries again.
+func (s *Syncer) PreventsStart(err error) bool {
+	_, isInvalid := errors.AsType[invalidError](err)
+	return err != nil && (isInvalid || s.Ready() != nil && !isRejectedByState(err))
+}
+
+// invalidError says that the files would be rejected by any cluster that lacks their parents.
+type invalidError struct{ error }
+
+func (e invalidError) Unwrap() error { return e.error }
+
+func isRejectedByState(err error) bool {
+	_, isFileError := errors.AsType[plan.FileError](err)
+	return isFileError || errors.Is(err, ErrNoRoom) || errors.Is(err, admin.ErrMisfit) ||
+		errors.Is(err, admin.ErrFull) || errors.Is(err, admin.ErrConflict)
+}
+
+func (s *Syncer) storePending(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, StoreTimeout)
 	defer cancel()
 	s.mu.Lock()
-	v := s.pending
+	v, isFirst := s.pending, s.accepted == nil
 	s.mu.Unlock()
+	if v == nil {
+		return nil
+	}
 	if v != s.tried {
 		s.tried, s.storeError = v, ""
 	}
 	err := s.store(ctx, v)
 	if err == nil {
 		s.warnAboutKeys(ctx, v)
+	} else if isFirst && !IsTemporary(err) && !errors.Is(err, ErrNoRoom) {
+		err = s.serveStored(ctx, v, err)
 	}
 	s.finishStore(v, err)
 	if s.retryAt = (time.Time{}); err != nil {
@@ -46,9 +84,39 @@ func (s *Syncer) Store(ctx context.Context) error {
 		s.warn(ctx, &s.storeError, "cannot write the configuration's budgets to the cluster", err)
 		return err
 	}
-	s.storeError, s.listAt, s.unclaimedSince = "", time.Time{}, map[string]time.Time{}
+	s.storeError, s.listAt, s.keptAt = "", time.Time{}, map[string]time.Time{}
 	s.log.Info("the configuration is in use")
 	return nil
+}
+
+// serveStored creates the missing budgets of a rejected first version, so that the process can
+// serve. It returns the rejection, as an invalidError if the files alone are its cause.
+func (s *Syncer) serveStored(ctx context.Context, v *version, rejection error) error {
+	all, err := s.client.Budgets(ctx)
+	if err != nil {
+		return rejection
+	}
+	exists := make(map[string]bool, len(all))
+	for _, st := range all {
+		exists[st.Budget.Name] = true
+	}
+	_, err = plan.Validate(v.Files)
+	if err != nil || slices.ContainsFunc(v.Files.Budgets, func(b budget.Budget) bool {
+		return b.Parent != "" && !exists[b.Parent] && v.definitions[b.Parent] == nil
+	}) {
+		return invalidError{rejection}
+	}
+	var failed atomic.Bool
+	_ = forEach(ctx, v.Files.Budgets, func(ctx context.Context, b budget.Budget) error {
+		if !exists[b.Name] && (keeper{s, v}).Create(ctx, b.Name) != nil {
+			failed.Store(true)
+		}
+		return nil
+	})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.servesStored = !failed.Load() && ctx.Err() == nil
+	return rejection
 }
 
 // finishStore selects the versions after an attempt to store v.
@@ -107,35 +175,45 @@ func (s *Syncer) joinFleet(v *version, all []admin.BudgetStatus) {
 
 func (s *Syncer) isOwn(b budget.Budget) bool { return s.fleets[fleetOf(b)] }
 
-// write applies some of v's budgets as 'leased budget apply' does without flags, and activates v
-// once the cluster has checked them. all are the cluster's budgets.
+// write merges some of v's budgets into the cluster's, and activates v once the cluster has checked
+// them. all are the cluster's budgets.
 func (s *Syncer) write(
 	ctx context.Context, v *version, budgets []budget.Budget, all []admin.BudgetStatus,
 ) error {
-	existing := make(map[string]admin.BudgetStatus, len(all))
-	for _, st := range all {
-		existing[st.Budget.Name] = st
+	err := s.writeOnce(ctx, v, budgets, all)
+	for n := 1; n < maxWriteAttempts && errors.Is(err, admin.ErrConflict); n++ {
+		if all, err = s.client.Budgets(ctx); err == nil {
+			err = s.writeOnce(ctx, v, budgets, all)
+		}
 	}
-	// Only budgets that change anyway get their owner here: the others need no permission to change.
-	files, unmarked := *v.Files, []string(nil)
+	return err
+}
+
+func (s *Syncer) writeOnce(
+	ctx context.Context, v *version, budgets []budget.Budget, all []admin.BudgetStatus,
+) error {
+	existing := make(map[string]budget.Budget, len(all))
+	for _, st := range all {
+		existing[st.Budget.Name] = st.Budget
+	}
+	if v.reapplied == nil {
+		v.reapplied = map[string]bool{}
+		for name, d := range v.definitions {
+			v.reapplied[name] = len(existing[name].Sources) == 0 && existing[name].Owner.Digest == d.digest
+		}
+	}
+	s.mu.Lock()
+	isRepair := v == s.accepted
+	s.mu.Unlock()
+	files := *v.Files
 	files.Budgets = slices.Clone(budgets)
-	options := plan.Options{Reapplied: map[string]bool{}}
+	options := plan.Options{Writers: map[string]ownership.Writer{}, Reapplied: v.reapplied}
 	for i, b := range budgets {
 		d := v.definitions[b.Name]
 		old, exists := existing[b.Name]
-		owner := s.ownerOf(v, d, old.Budget.Owner, !exists)
-		options.Reapplied[b.Name] = old.Budget.Owner.Digest == d.digest
-		switch {
-		case !exists || !d.matches(old.Budget):
-			// A digest says that the temporary settings have started, so it must follow them.
-			if !owner.IsZero() && !options.Reapplied[b.Name] &&
-				slices.ContainsFunc(files.Keys[b.Name], isTemporary) {
-				owner.Digest, unmarked = "", append(unmarked, b.Name)
-			}
-			files.Budgets[i].Owner = owner
-		case !owner.IsZero() && owner != old.Budget.Owner:
-			unmarked = append(unmarked, b.Name)
-		}
+		w := s.writer(d)
+		w.Yield = isRepair
+		files.Budgets[i].Owner, options.Writers[b.Name] = s.ownerOf(v, d, old.Owner, !exists), w
 	}
 	p, err := options.Prepare(ctx, s.client, &files, func() {})
 	if err != nil {
@@ -149,10 +227,11 @@ func (s *Syncer) write(
 			s.noteCreated(step.Desired)
 		}
 	}
-	if err != nil {
-		return err
+	if p.Unrecorded != nil && !v.cannotMark {
+		v.cannotMark = true
+		s.log.Info("cannot record the owner of the configuration's budgets", "error", p.Unrecorded)
 	}
-	return s.mark(ctx, v, unmarked)
+	return err
 }
 
 // activatePending uses v, which the cluster has checked, unless it is not the pending version.
@@ -174,12 +253,12 @@ func (s *Syncer) noteCreated(b budget.Budget) {
 }
 
 // ownerOf returns the owner to write with a definition. The first fleet that has a budget keeps it.
-// The result is zero if the cluster stores no owners, or has not been read yet.
+// The result is zero in a gateway, and if the cluster stores no owners or has not been read yet.
 func (s *Syncer) ownerOf(v *version, d *definition, old budget.Owner, isNew bool) budget.Owner {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch fleet := fleetOf(budget.Budget{Name: d.budget.Name, Owner: old}); {
-	case !s.cluster.HasOwners || v.fleet == "":
+	case !s.cluster.HasOwners || v.fleet == "" || s.kind != ownership.Agent:
 		return budget.Owner{}
 	case fleet == "":
 		// Only agents give a budget a derived name, so one of an earlier release has created it.
@@ -190,32 +269,6 @@ func (s *Syncer) ownerOf(v *version, d *definition, old budget.Owner, isNew bool
 	}
 	old.Digest = d.digest
 	return old
-}
-
-// mark records the owner of budgets that have v's definitions. An agent that may not change them
-// does without.
-func (s *Syncer) mark(ctx context.Context, v *version, names []string) error {
-	if v.cannotMark {
-		return nil
-	}
-	err := forEach(ctx, names, func(ctx context.Context, name string) error {
-		st, err := s.client.GetBudget(ctx, name, "")
-		if d := v.definitions[name]; err == nil && d.matches(st.Budget) {
-			b := d.budget
-			b.Owner = s.ownerOf(v, d, st.Budget.Owner, false)
-			if _, err = s.client.PutBudget(ctx, b, admin.IfRevision(st.Revision)); err == nil {
-				s.mu.Lock()
-				defer s.mu.Unlock()
-				delete(s.created, name)
-			}
-		}
-		return ignoreRace(err)
-	})
-	if v.cannotMark = errors.Is(err, admin.ErrNotAllowed); v.cannotMark {
-		s.log.Info("cannot record the owner of the configuration's budgets", "error", err)
-		return nil
-	}
-	return err
 }
 
 // ignoreRace returns nil if another client has changed or deleted a budget first. The next

@@ -13,6 +13,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/cluster/claims"
+	"github.com/leased-io/leased/internal/cluster/ownership"
 )
 
 const (
@@ -27,8 +28,10 @@ const (
 // Syncer synchronizes one source with the cluster. It is safe for concurrent use.
 type Syncer struct {
 	name    string
+	kind    ownership.Kind
+	isGuest bool // see ownership.Writer
 	client  *admin.Client
-	service *admission.Service
+	service *admission.Service // nil in a gateway
 	log     *slog.Logger
 	// agent identifies the claims of the latest version, and agent+1 those of the accepted one while
 	// it stays in use because the cluster has rejected a later one.
@@ -51,27 +54,43 @@ type Syncer struct {
 	created                   map[string]bool      // budgets that this process has created unmarked
 	creating                  map[string]*creation // in progress or failed, of the active version
 	interrupt                 func()               // cancels the current pass; may be nil
+	servesStored              bool                 // the first version was rejected, but its budgets exist
 	stopped                   bool                 // no further creation starts
 
-	// Only the goroutine that stores and repairs uses these.
-	fleets         map[string]bool // that this agent has been part of
-	tried          *version        // whose rejection retryAt is about
-	retryAt        time.Time
-	listAt         time.Time // the earliest time of the next inspection
-	unclaimedSince map[string]time.Time
+	// working is held, by sending to it, during a store or a repair. It guards the fields below. Size 1.
+	working chan struct{}
+	fleets  map[string]bool // that this agent has been part of
+	tried   *version        // whose rejection retryAt is about
+	retryAt time.Time
+	listAt  time.Time            // the earliest time of the next inspection
+	keptAt  map[string]time.Time // when a dropped budget was found to have settings of others
 	// storeError and repairError are the latest errors, which were logged.
 	storeError, repairError string
 }
 
-// New returns the Syncer of the named source. It starts nothing, and must be closed.
+// New returns the Syncer of an agent's named source. It starts nothing, and must be closed.
 func New(name string, c *admin.Client, s *admission.Service, log *slog.Logger) *Syncer {
 	attempts, cancel := context.WithCancel(context.Background())
-	return &Syncer{name: name, client: c, service: s, log: log.With("source", name),
+	return &Syncer{name: name, kind: ownership.Agent, client: c, service: s,
+		log: log.With("source", name), working: make(chan struct{}, 1),
 		agent: rand.Uint64()>>1 + 1, wake: make(chan struct{}, 1), created: map[string]bool{},
 		creating: map[string]*creation{}, fleets: map[string]bool{}, cancelAttempts: cancel,
 		newAttempt: func() (context.Context, context.CancelFunc) {
 			return context.WithTimeout(attempts, StoreTimeout)
 		}}
+}
+
+// NewForGateway returns the Syncer of a gateway, which deletes no budgets: other gateways may use
+// them without defining them. A guest leaves the budgets alone that others have created.
+func NewForGateway(c *admin.Client, isGuest bool, log *slog.Logger) *Syncer {
+	s := New("budgets", c, nil, log)
+	s.kind, s.isGuest = ownership.Gateway, isGuest
+	return s
+}
+
+// writer returns the source of a definition.
+func (s *Syncer) writer(d *definition) ownership.Writer {
+	return ownership.Writer{Kind: s.kind, Name: d.source, Version: d.digest, Guest: s.isGuest}
 }
 
 // Close ends the creations that are in progress.
@@ -89,13 +108,6 @@ func (s *Syncer) Offer(v Version) {
 	next := newVersion(v)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if before := s.accepted; before != nil {
-		for name, keys := range before.Files.Keys {
-			if next.definitions[name] == nil {
-				next.droppedKeys[name] = keys
-			}
-		}
-	}
 	if s.pending = next; !s.reachable || s.accepted == nil {
 		s.activateLocked(next)
 	}
@@ -118,8 +130,10 @@ func (s *Syncer) activateLocked(v *version) {
 	}
 	s.active = v
 	clear(s.creating)
-	s.service.SetConfigured(s.name,
-		admission.Configured{Budgets: v.Files.Budgets, Keys: v.Files.Keys, Keeper: keeper{s, v}})
+	if s.service != nil {
+		s.service.SetConfigured(s.name,
+			admission.Configured{Budgets: v.Files.Budgets, Keys: v.Files.Keys, Keeper: keeper{s, v}})
+	}
 	if v.Activate != nil {
 		v.Activate()
 	}
@@ -146,6 +160,8 @@ func (s *Syncer) Run(ctx context.Context) {
 func (s *Syncer) pass(ctx context.Context, mayInterrupt bool) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	s.working <- struct{}{}
+	defer func() { <-s.working }()
 	s.mu.Lock()
 	pending, reachable := s.pending, s.reachable
 	if s.interrupt = nil; mayInterrupt {
@@ -153,7 +169,7 @@ func (s *Syncer) pass(ctx context.Context, mayInterrupt bool) bool {
 	}
 	s.mu.Unlock()
 	if pending != nil && (pending != s.tried || !time.Now().Before(s.retryAt)) {
-		_ = s.Store(ctx) // it logs the error, and a later pass retries
+		_ = s.storePending(ctx) // it logs the error, and a later pass retries
 	} else if reachable {
 		s.check(ctx)
 	}
@@ -233,7 +249,7 @@ func (s *Syncer) warn(ctx context.Context, last *string, message string, err err
 func (s *Syncer) Ready() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.accepted == nil {
+	if s.accepted == nil && !s.servesStored {
 		return errors.New("the budgets of " + s.name + " are not in the cluster yet")
 	}
 	return s.missing

@@ -1,6 +1,7 @@
 package configsync
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -10,12 +11,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	core "github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/claims"
+	"github.com/leased-io/leased/internal/cluster/ownership"
 )
 
 // Version is one valid content of a source's files.
@@ -25,6 +25,8 @@ type Version struct {
 	// Path is the file or directory from which the budgets are derived. It is empty for budget files,
 	// where Files knows the file of each budget.
 	Path string
+	// Name replaces the path for a configuration that is no file.
+	Name string
 	// Prefixes start the names of all budgets of the version's Envoy domains, in any version.
 	Prefixes []string
 	// Activate makes the front end use the version, and must not block. AfterStore is called once the
@@ -39,8 +41,6 @@ type version struct {
 	definitions map[string]*definition
 	sources     map[string]bool // of all definitions
 	claims      []uint64
-	// droppedKeys has the key settings that the previous version had for the budgets that this lacks.
-	droppedKeys map[string][]budget.KeySettings
 
 	// These are guarded by the Syncer's mu.
 	fleet    string // for budgets without an owner; empty until the cluster has been read
@@ -48,6 +48,7 @@ type version struct {
 
 	// Only the goroutine that stores and repairs uses these.
 	dropped    map[string]bool // the fleet's other budgets when it was stored
+	reapplied  map[string]bool // see plan.Options; from before the first attempt to store
 	cannotMark bool            // the agent has no permission to record owners
 }
 
@@ -59,8 +60,7 @@ type definition struct {
 }
 
 func newVersion(in Version) *version {
-	v := &version{Version: in, definitions: map[string]*definition{}, sources: map[string]bool{},
-		droppedKeys: map[string][]budget.KeySettings{}}
+	v := &version{Version: in, definitions: map[string]*definition{}, sources: map[string]bool{}}
 	sources := map[string]string{}
 	for _, b := range in.Files.Budgets {
 		path := in.Path
@@ -68,7 +68,7 @@ func newVersion(in Version) *version {
 			path = in.Files.Place(b.Name, &budget.FieldError{}).File
 		}
 		if sources[path] == "" {
-			sources[path] = sourceOf(path)
+			sources[path] = cmp.Or(in.Name, sourceOf(path))
 			v.sources[sources[path]] = true
 		}
 		claim := claims.Of(fingerprint(b, in.Files.Keys[b.Name]))
@@ -88,13 +88,7 @@ func sourceOf(path string) string {
 	if absolute, err := filepath.Abs(path); err == nil {
 		path = absolute
 	}
-	path = strings.ToValidUTF8(path[max(0, len(path)-core.MaxOwnerLen):], "")
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return '?'
-		}
-		return r
-	}, path)
+	return ownership.ValidName(path)
 }
 
 func fingerprint(b budget.Budget, keys []budget.KeySettings) string {

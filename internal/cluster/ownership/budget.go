@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/leased-io/leased/core/budget"
 )
@@ -12,12 +13,16 @@ import (
 type Writer struct {
 	Kind Kind
 	// Name and Version are stored in budget.Source. All sources of one kind share a budget's
-	// definition, so that a file can move. A key's settings belong to the source with this Name.
+	// definition, so that a file can move. A key's settings belong to the source with this Name, and
+	// a source without a Name removes none.
 	Name, Version string
 	// Guest leaves a budget alone that another source, or a command, has created.
 	Guest bool
 	// Force also writes the permanent settings whose text has not changed.
 	Force bool
+	// Yield replaces nothing that others have written or removed. It is for a running process that takes
+	// over from another version of its source, which is not an edit.
+	Yield bool
 	// Prune also removes the permanent settings of others, except blocks.
 	Prune bool
 	// Unblock lifts others' permanent blocks of the keys that the source lists. With Prune, it also
@@ -77,7 +82,7 @@ func (w Writer) Merge(stored, text budget.Budget, hasKeys bool) Merged {
 	current, wanted := settingsOf(stored), settingsOf(text)
 	fromText, fromStored := map[string]bool{}, map[string]bool{}
 	for _, s := range wanted {
-		fromText[s.id] = isWhole || w.Force || all.find(w.Kind, s.id).text != s.value
+		fromText[s.id] = isWhole || w.Force || all.isDue(w, s.id, s.value, lookup(current, s.id))
 	}
 	for _, s := range current {
 		owners := all.owners(s)
@@ -111,6 +116,30 @@ func (w Writer) Merge(stored, text budget.Budget, hasKeys bool) Merged {
 		m.describe(w.Kind, stored, wanted, next)
 	}
 	return m
+}
+
+// KeepPlan returns Merged.Budget with a plan that the text has dropped, but keys still have. The
+// source stays its owner, and removes it later.
+func KeepPlan(b budget.Budget, p budget.Plan) budget.Budget {
+	b.Plans, b.Sources = append(slices.Clip(b.Plans), p), slices.Clone(b.Sources)
+	b = b.Canonical()
+	for i, s := range b.Sources {
+		id := planID(p.Name)
+		kept := entry{sourceID(Kind(s.Kind), ""), id, id, lookup(settingsOf(b), id).value}
+		b.Sources[i].Record = append(parseRecord(s.Record), kept).encode(budget.MaxSourceRecordLen)
+	}
+	return b
+}
+
+// ValidName returns the end of a path or another text as a valid Writer.Name.
+func ValidName(text string) string {
+	text = strings.ToValidUTF8(text[max(0, len(text)-budget.MaxOwnerLen):], "")
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return '?'
+		}
+		return r
+	}, text)
 }
 
 // ownsValue reports whether a kind of source owns the current value of a setting.

@@ -9,7 +9,7 @@
 //
 // # Invariants
 //
-//   - A setting whose text has changed is written.
+//   - A setting whose text has changed is written, except over another's value with Writer.Yield.
 //   - A setting whose text has not changed is written only with Writer.Force.
 //   - A setting that the text has dropped is removed if the source is its only owner.
 //   - Any other setting is removed only with Writer.Prune.

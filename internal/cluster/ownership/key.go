@@ -11,6 +11,8 @@ type KeyText struct {
 	// Settings are canonical, and empty if the source does not list the key.
 	Settings budget.KeySettings
 	IsListed bool
+	// IsRepeated says that the source has written these settings before, but without a record.
+	IsRepeated bool
 	// Fields are those that the source has columns for. Prune and Unblock change no others.
 	Fields budget.KeyFields
 }
@@ -80,7 +82,7 @@ func (w Writer) MergeKey(current budget.KeySettings, text KeyText) budget.KeySet
 // choose decides about one setting.
 func (m *keyMerge) choose(field budget.KeyFields, current, want version) choice {
 	owners := m.records.owners(current.setting)
-	isOwn := len(owners) == 1 && owners[0].source == m.source
+	isOwn := m.Name != "" && len(owners) == 1 && owners[0].source == m.source
 	mayLift := !current.isBlock || isOwn ||
 		m.Unblock && (m.IsListed || m.Prune) && m.Fields&field != 0 &&
 			(!current.isTemporary || field == budget.KeyOverrides && want.id != "")
@@ -95,9 +97,9 @@ func (m *keyMerge) choose(field budget.KeyFields, current, want version) choice 
 	switch {
 	case !mayLift && (!want.isBlock || want.isTemporary):
 		return keep
-	case want.isTemporary && last == (entry{}) && current.value == want.value:
-		return keep // it is running: an earlier release has written it
-	case last.text != want.text, m.Force && !want.isTemporary:
+	case want.isTemporary && last == (entry{}) && (m.IsRepeated || current.value == want.value):
+		return keep // it has started before the cluster kept records
+	case m.records.isDue(m.Writer, want.id, want.text, current.setting), m.Force && !want.isTemporary:
 		return write
 	case current.id == "" && field == budget.KeyOverrides && !want.isBlock && !want.isTemporary:
 		return write // an operator's override has replaced it, and has ended

@@ -66,6 +66,12 @@ func (r record) find(kind Kind, name string) entry {
 	return entry{}
 }
 
+// isDue reports whether w has to write a setting because its text has changed.
+func (r record) isDue(w Writer, id, text string, current setting) bool {
+	last := r.find(w.Kind, id)
+	return last.text != text && (!w.Yield || last.value == current.value)
+}
+
 // owners returns the entries that match a setting's current value.
 func (r record) owners(s setting) record {
 	return slices.DeleteFunc(slices.Clone(r), func(e entry) bool {

@@ -102,10 +102,10 @@ func overrideID(o budget.KeyOverride) string { return hash("limit", o.Metric, o.
 // but not when, because the cluster reports the remaining time.
 func settingsOfKey(k budget.KeySettings) (settings []setting) {
 	if k.Plan != "" {
-		settings = append(settings, setting{"plan", keyPlanID, hash(k.Plan)})
+		settings = append(settings, setting{"the key's plan", keyPlanID, hash(k.Plan)})
 	}
 	if k.Blocked {
-		settings = append(settings, setting{"block", keyBlockID, hash(k.BlockedFor > 0)})
+		settings = append(settings, setting{"the key's block", keyBlockID, hash(k.BlockedFor > 0)})
 	}
 	for _, o := range k.Overrides {
 		settings = append(settings, overrideSetting(o))
@@ -114,5 +114,5 @@ func settingsOfKey(k budget.KeySettings) (settings []setting) {
 }
 
 func overrideSetting(o budget.KeyOverride) setting {
-	return setting{"override " + o.Selector().String(), overrideID(o), hash(o.Amount, o.For > 0)}
+	return setting{"the key's override " + o.Selector().String(), overrideID(o), hash(o.Amount, o.For > 0)}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/cluster/ownership"
 )
 
 // maxConcurrent bounds the steps in progress. Concurrent changes share log entries.
@@ -82,7 +83,7 @@ func (p *Plan) Apply(ctx context.Context, c *admin.Client, o ApplyOptions) error
 			return err
 		}
 	}
-	return nil
+	return a.record(ctx)
 }
 
 // run applies one step and publishes its result.
@@ -115,7 +116,10 @@ func (a *applier) write(ctx context.Context, s *Step) (result admin.PutResult, e
 			err = nil // another client was faster
 		}
 		result.Changed = true
-	case !s.unchanged:
+	case s.unchanged:
+	case s.writer.Kind != ownership.Apply:
+		result, err = s.putUnlessEdited(ctx, a.client, first)
+	default:
 		result, err = a.client.PutBudget(ctx, first, a.plan.conditions(s)...)
 	}
 	if err != nil {
@@ -145,7 +149,12 @@ func (a *applier) write(ctx context.Context, s *Step) (result admin.PutResult, e
 }
 
 func (a *applier) accepted() {
-	if a.wrote.Store(true); a.OnResponse != nil {
+	a.wrote.Store(true)
+	a.responded()
+}
+
+func (a *applier) responded() {
+	if a.OnResponse != nil {
 		a.OnResponse()
 	}
 }

@@ -113,3 +113,14 @@ func OmitAmbiguous(
 }
 
 func (e *Export) note(name, text string) { e.Notes = append(e.Notes, "budget "+name+": "+text) }
+
+// permanent returns k without its temporary block and overrides.
+func permanent(k budget.KeySettings) budget.KeySettings {
+	if k.BlockedFor > 0 {
+		k.Blocked, k.BlockedFor = false, 0
+	}
+	k.Overrides = slices.DeleteFunc(slices.Clone(k.Overrides), func(o budget.KeyOverride) bool {
+		return o.For > 0
+	})
+	return k
+}

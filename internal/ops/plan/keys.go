@@ -3,13 +3,14 @@ package plan
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	core "github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/ownership"
 )
 
 // maxKeysInDiff bounds the keys that the diff of one budget shows.
@@ -20,72 +21,97 @@ type keyChanges struct {
 	// clears and sets have the new settings by the fields that change, so that a concurrent change of
 	// another field, such as a block, is not overwritten. Clears come first, to free capacity.
 	clears, sets map[budget.KeyFields][]budget.KeySettings
+	// records has the keys of which only the record changes.
+	records []budget.KeySettings
 
 	changed int // keys
-	reduced int // keys that lose a setting
+	reduced int // keys that lose a setting because of Prune or Unblock
 	growth  int // of the table of keys, without keys that are only blocked
 	diff    []string
 }
 
 // keyPlanner compares the keys of one budget with the list in the files.
 type keyPlanner struct {
-	reconciler
-	next      budget.Budget
-	changes   keyChanges
-	reapplied bool // see Options.Reapplied
+	writer     ownership.Writer
+	text       ownership.KeyText // with the fields that all keys have in common
+	hasSources bool
+	next       budget.Budget
+	changes    keyChanges
 
 	assigned         map[string]int // keys of each plan after the changes
 	lifted, kept     sample         // blocks
+	dropped          sample         // keys that lose a setting because the files have dropped it
 	unlistedSettings int            // keys that keep a setting which prune would remove
 }
 
-// planKeys adds the key changes to a step. A budget without a list of keys keeps its keys.
+// planKeys adds the key changes to a step. Without a list of keys, it only removes the settings
+// that the source has written.
 func (p *Plan) planKeys(ctx context.Context, r *reader, s *Step, files *budget.Parsed) error {
-	want, managed := files.Keys[s.Desired.Name]
-	if !managed || !s.Desired.Keyed {
-		return s.planRemovedPlans(ctx, r, files, nil)
-	}
-	if len(want) > 0 && !r.hasKeySettings {
-		return fmt.Errorf("budget %s: keys need cluster version 7: %w", s.Desired.Name,
-			admin.ErrUnsupported)
-	}
-	o := p.options
-	k := keyPlanner{next: s.stored(), assigned: map[string]int{},
-		reapplied: o.Reapplied[s.Desired.Name],
-		reconciler: reconciler{fields: files.KeyFields[s.Desired.Name], unblock: o.Unblock,
-			prune: o.Prune && (len(o.Scope) == 0 || o.Scope.Includes(s.Desired.Name))}}
-	pending := make(map[string]int, len(want)) // indexes of the keys that the cluster has not listed
-	for i := range want {
-		pending[want[i].Key] = i
-	}
-	successors := core.CarryOver(s.current, k.next)
-	err := r.eachKey(ctx, s.current, func(stored budget.KeySettings) error {
-		current, err := s.carryOver(ctx, r, stored, k.next, successors)
-		if err != nil {
-			return err
-		}
-		if i, listed := pending[current.Key]; listed {
-			delete(pending, current.Key)
-			k.compare(current, want[i], true)
-		} else {
-			k.compare(current, budget.KeySettings{Key: current.Key}, false)
-		}
+	name := s.Desired.Name
+	want, hasList := files.Keys[name]
+	k := keyPlanner{writer: s.writer, hasSources: r.hasSources, next: s.stored(),
+		text: ownership.KeyText{IsRepeated: p.options.Reapplied[name]}, assigned: map[string]int{}}
+	switch {
+	case s.Delete:
 		return nil
-	})
-	if err != nil {
-		return err
-	}
-	for _, w := range want {
-		if _, isNew := pending[w.Key]; isNew {
-			k.compare(budget.KeySettings{Key: w.Key}, w, true)
+	case !s.Desired.Keyed && len(s.current.Plans) > 0:
+		// The keys leave their plans first. A process cannot ask an operator to move the others.
+		k.next, want = s.current, nil
+		if s.writer.Kind != ownership.Apply {
+			k.writer.Prune, k.text.Fields = true, budget.KeyPlan
 		}
+	case !s.Desired.Keyed || !hasList && !ownership.HasKeys(s.current, s.writer.Kind):
+		return p.planRemovedPlans(ctx, r, s, files, nil)
+	case len(want) > 0 && !r.hasKeySettings:
+		return fmt.Errorf("budget %s: keys need cluster version 7: %w", name, admin.ErrUnsupported)
+	case hasList:
+		k.text.Fields = files.KeyFields[name]
+	}
+	if err := k.compareAll(ctx, r, s, want); err != nil {
+		return err
 	}
 	r.onResponse()
 	if s.keys = k.changes; s.keys.changed > 0 {
 		s.Result, p.waves = nil, max(p.waves, 1)
 	}
-	k.report(p, s.Desired.Name)
-	return s.planRemovedPlans(ctx, r, files, k.assigned)
+	k.report(p, name)
+	return p.planRemovedPlans(ctx, r, s, files, k.assigned)
+}
+
+// compareAll compares each key that has settings or a record, or that want lists.
+func (k *keyPlanner) compareAll(
+	ctx context.Context, r *reader, s *Step, want []budget.KeySettings,
+) error {
+	records, err := r.keyRecords(ctx, s.current)
+	if err != nil {
+		return err
+	}
+	pending := make(map[string]budget.KeySettings, len(want)) // the keys that were not compared yet
+	for _, w := range want {
+		pending[w.Key] = w
+	}
+	successors := core.CarryOver(s.current, k.next)
+	visit := func(stored budget.KeySettings) error {
+		stored.Record = records[stored.Key]
+		current, err := s.carryOver(ctx, r, stored, k.next, successors)
+		w, isListed := pending[stored.Key]
+		k.compare(current, w, isListed, stored.Record)
+		delete(pending, stored.Key)
+		delete(records, stored.Key)
+		return err
+	}
+	err = r.eachKey(ctx, s.current, visit)
+	for _, w := range want {
+		if _, isNew := pending[w.Key]; isNew && err == nil {
+			err = visit(budget.KeySettings{Key: w.Key})
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(records)) {
+		if err == nil {
+			err = visit(budget.KeySettings{Key: key})
+		}
+	}
+	return err
 }
 
 // carryOver returns the settings that a key has after the step has put its budget.
@@ -104,44 +130,83 @@ func (s *Step) carryOver(
 	for n, o := range old {
 		if i := limits[n]; i >= 0 && successors[i] >= 0 {
 			o.LimitAmount = o.Resolve(next.Limits[successors[i]])
+			k.Record = ownership.CarryOverride(k.Record, old[n], o)
 			k.Overrides = append(k.Overrides, o)
 		}
 	}
 	return k.Canonical(next), nil
 }
 
-// compare records the change of one key, if there is any.
-func (k *keyPlanner) compare(current, want budget.KeySettings, listed bool) {
-	want = want.Canonical(k.next)
-	toSet := want
-	if k.reapplied {
-		toSet = permanent(want)
+// compare records the change of one key, if there is any. storedRecord is its record now.
+func (k *keyPlanner) compare(current, want budget.KeySettings, isListed bool, storedRecord string) {
+	text := k.text
+	text.Settings, text.IsListed = want.Canonical(k.next), isListed
+	merge := func(prune, unblock bool) budget.KeySettings {
+		w := k.writer
+		w.Prune, w.Unblock = prune, unblock
+		return w.MergeKey(current, text).Canonical(k.next)
 	}
-	next := k.reconcile(current, toSet, listed).Canonical(k.next)
+	prune, unblock, quoted := k.writer.Prune, k.writer.Unblock, strconv.Quote(current.Key)
+	next := merge(prune, unblock)
 	k.assigned[next.Plan]++
-	lifts := blocksMore(current, next)
-	if lifts {
-		k.lifted.add(strconv.Quote(current.Key))
-	} else if (listed || k.prune) && blocksMore(next, next.Merge(want, k.fields)) {
-		k.kept.add(strconv.Quote(current.Key))
+	if blocksMore(current, next) {
+		k.lifted.add(quoted)
+	} else if (isListed || prune) && blocksMore(next, next.Merge(text.Settings, text.Fields)) {
+		k.kept.add(quoted)
 	}
-	if !k.prune && !current.Empty() {
-		pruned := reconciler{k.fields, true, k.unblock && listed}.reconcile(current, toSet, listed)
-		if !pruned.Canonical(k.next).Equal(next) {
-			k.unlistedSettings++
+	if !prune && !current.Empty() && !merge(true, unblock && isListed).Equal(next) {
+		k.unlistedSettings++
+	}
+	fields := changedFields(current, next)
+	hasNewRecord := k.hasSources && next.Record != storedRecord
+	if fields == 0 {
+		if hasNewRecord {
+			k.changes.records = append(k.changes.records,
+				budget.KeySettings{Key: next.Key, Record: next.Record})
 		}
+		return
 	}
-	if fields := changedFields(current, next); fields != 0 {
-		k.changes.add(k.next, current, next, fields)
-		losesPlan := next.Plan == "" && current.Plan != ""
-		if lifts || losesPlan || len(next.Overrides) < len(current.Overrides) {
-			k.changes.reduced++
-		}
+	if losesSetting(current, next) && (prune || unblock) && !merge(false, false).Equal(next) {
+		k.changes.reduced++
+	} else if losesSetting(current, next) && !blocksMore(current, next) {
+		k.dropped.add(quoted)
 	}
+	k.changes.add(k.next, current, next, fields, hasNewRecord)
+}
+
+func losesSetting(current, next budget.KeySettings) bool {
+	return blocksMore(current, next) || next.Plan == "" && current.Plan != "" ||
+		len(next.Overrides) < len(current.Overrides)
+}
+
+// changedFields returns the fields in which two canonical settings differ.
+func changedFields(a, b budget.KeySettings) (fields budget.KeyFields) {
+	if a.Plan != b.Plan {
+		fields |= budget.KeyPlan
+	}
+	if a.Blocked != b.Blocked || a.BlockedFor != b.BlockedFor {
+		fields |= budget.KeyBlock
+	}
+	if !slices.Equal(a.Overrides, b.Overrides) {
+		fields |= budget.KeyOverrides
+	}
+	return fields
+}
+
+// blocksMore reports whether a blocks the key, or one of its limits, and b does not.
+func blocksMore(a, b budget.KeySettings) bool {
+	if b.Blocked {
+		return false
+	}
+	return a.Blocked || slices.ContainsFunc(a.Overrides, func(o budget.KeyOverride) bool {
+		return o.Amount == 0 && !slices.ContainsFunc(b.Overrides, func(p budget.KeyOverride) bool {
+			return p.LimitAmount == o.LimitAmount
+		})
+	})
 }
 
 func (c *keyChanges) add(
-	b budget.Budget, current, next budget.KeySettings, fields budget.KeyFields,
+	b budget.Budget, current, next budget.KeySettings, fields budget.KeyFields, hasNewRecord bool,
 ) {
 	if c.changed == 0 {
 		c.clears = map[budget.KeyFields][]budget.KeySettings{}
@@ -154,6 +219,9 @@ func (c *keyChanges) add(
 		c.growth--
 	case current.Empty() && fields != budget.KeyBlock:
 		c.growth++
+	}
+	if hasNewRecord {
+		fields |= budget.KeyRecord
 	}
 	batches[fields] = append(batches[fields], budget.KeySettings{}.Merge(next, fields))
 	if c.changed++; c.changed > maxKeysInDiff {
@@ -173,6 +241,10 @@ func (k *keyPlanner) report(p *Plan, name string) {
 		p.OverrideWarnings = append(p.OverrideWarnings,
 			fmt.Sprintf("budget %s: these keys are unblocked: %s", name, &k.lifted))
 	}
+	if k.dropped.total > 0 {
+		p.OverrideWarnings = append(p.OverrideWarnings, fmt.Sprintf("budget %s: these keys lose "+
+			"settings that the files no longer have: %s", name, &k.dropped))
+	}
 	if k.kept.total > 0 {
 		p.Notes = append(p.Notes, fmt.Sprintf("budget %s: these keys stay blocked although the files "+
 			"do not block them: %s; --unblock lifts permanent blocks", name, &k.kept))
@@ -181,64 +253,6 @@ func (k *keyPlanner) report(p *Plan, name string) {
 		p.Notes = append(p.Notes, fmt.Sprintf("budget %s: the files omit settings of %s; they stay "+
 			"without --prune", name, countKeys(k.unlistedSettings)))
 	}
-}
-
-// planRemovedPlans fails if keys would still have a plan that the step removes. If the step moves
-// all keys off such plans, it keeps the plans until then. assigned has the number of keys of each
-// plan after the step, and is nil if the step changes no keys.
-func (s *Step) planRemovedPlans(
-	ctx context.Context, r *reader, files *budget.Parsed, assigned map[string]int,
-) error {
-	removed := slices.DeleteFunc(slices.Clone(s.current.Plans), func(p budget.Plan) bool {
-		_, stays := s.Desired.Plan(p.Name)
-		return stays
-	})
-	if len(removed) == 0 || s.Delete {
-		return nil
-	}
-	counts, err := r.keyCounts(ctx, s.current)
-	if err != nil {
-		return err
-	}
-	if assigned == nil {
-		assigned = counts.Plans
-	}
-	interim, inUse := s.Desired, []string(nil)
-	interim.Plans = slices.Clone(interim.Plans)
-	for _, p := range removed {
-		if n := assigned[p.Name]; n > 0 {
-			inUse = append(inUse, fmt.Sprintf("%s (%s)", p.Name, countKeys(n)))
-		} else if counts.Plans[p.Name] > 0 {
-			interim.Plans = append(interim.Plans, s.carryOverPlan(p))
-		}
-	}
-	refuse := func(value, allowed string) error {
-		return FileError{files.Place(s.Desired.Name,
-			&budget.FieldError{Field: "plans", Value: value, Allowed: allowed})}
-	}
-	switch n := len(interim.Plans); {
-	case len(inUse) > 0:
-		return refuse("removing "+strings.Join(inUse, ", "), "every plan that keys are assigned to: "+
-			"move the keys to another plan, or remove them from the list of keys and use --prune")
-	case n > core.MaxPlans:
-		return refuse(fmt.Sprintf("%d old and new plans", n),
-			fmt.Sprintf("at most %d while keys move: replace the plans in several steps", core.MaxPlans))
-	case n > len(s.Desired.Plans):
-		interim = interim.Canonical()
-		s.interim = &interim
-	}
-	return nil
-}
-
-// carryOverPlan returns a current plan with its amounts converted to the desired limits.
-func (s *Step) carryOverPlan(p budget.Plan) budget.Plan {
-	carried, successors := budget.Plan{Name: p.Name}, core.CarryOver(s.current, s.Desired)
-	for _, a := range p.Limits {
-		if i, err := a.Find(s.current.Limits); err == nil && successors[i] >= 0 {
-			carried.Limits = append(carried.Limits, a.Resolve(s.Desired.Limits[successors[i]]))
-		}
-	}
-	return carried
 }
 
 func countKeys(n int) string {

@@ -64,7 +64,7 @@ func (p *Plan) addPuts(h *hierarchy, files *budget.Parsed) error {
 				continue
 			}
 			old, exists := h.budgets[b.Name]
-			s := Step{Desired: b, current: old, unchanged: exists && old.Equal(b.Adopt(old))}
+			s := Step{Desired: b, current: old, unchanged: exists && sameDefinition(old, b.Adopt(old))}
 			if s.unchanged {
 				s.Result = &Result{}
 			} else {

@@ -2,15 +2,20 @@
 // line with budget files, and exports them. Everything is validated before anything is changed.
 //
 // The package keeps no state outside a Plan. The budget commands prepare a Plan, print it and apply
-// it. The agent and the gateway write their budget files through a Policy.
+// it. The agent and the gateway do so through package configsync. Package ownership decides what
+// becomes of each setting.
 package plan
 
 import (
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/cluster/ownership"
 )
 
 // Plan is an ordered list of budget changes.
@@ -24,6 +29,9 @@ type Plan struct {
 	// Notes name the overrides that are scaled, and the settings that stay although the files do not
 	// have them.
 	Notes []string
+	// Unrecorded is set by Apply if the client has no permission to record the source of a setting
+	// that does not change.
+	Unrecorded error
 
 	options Options
 	waves   int // the number of waves in Steps
@@ -39,6 +47,8 @@ type Step struct {
 	current   budget.Budget // has no name if the budget does not exist
 	revision  uint64        // of current
 	unchanged bool          // the budget's definition; its keys may change
+	newRecord bool          // its owner or its source changes
+	writer    ownership.Writer
 	keys      keyChanges
 	// interim is Desired with the plans that keys still have. If it is set, it is put first, and
 	// Desired after the keys have moved.
@@ -59,17 +69,21 @@ type FileError struct{ error }
 // Unwrap returns the problems.
 func (e FileError) Unwrap() error { return e.error }
 
-// Options select what a plan may change. The zero value removes nothing that the files omit.
+// Options select what a plan may change. The zero value is 'leased budget apply' without flags: of
+// what the files omit, it removes only the settings that it has written.
 type Options struct {
-	// Prune deletes the budgets in Scope that the files omit. In a budget that has a list of keys, it
-	// also removes the permanent plan assignments and overrides that the list omits.
+	// Writers has the source of each budget that a process writes. Other budgets are applied.
+	Writers map[string]ownership.Writer
+	// Prune deletes the budgets in Scope that the files omit and no other source has. In the others, it
+	// removes the settings that the files omit, and permanent plan assignments and overrides if the
+	// budget has a list of keys.
 	Prune bool
 	Scope Scope
 	// Unblock lifts the permanent blocks of listed keys that the files do not block. With Prune, it
 	// also lifts those of unlisted keys.
 	Unblock bool
-	// Reapplied names the budgets whose lists of keys have been applied before. Their temporary blocks
-	// and overrides do not start again.
+	// Reapplied names the budgets whose lists of keys have been applied before, but not recorded. Their
+	// temporary blocks and overrides do not start again.
 	Reapplied map[string]bool
 	// Conditions apply to the first change of each budget in the files.
 	Conditions []admin.Condition
@@ -99,17 +113,27 @@ func (o Options) Diff(
 	if err != nil {
 		return nil, err
 	}
-	var pruned []string
-	if o.Prune {
-		pruned = o.Scope.omitted(r.budgets, files.Budgets)
-	}
+	pruned, spared := o.prunable(r, files.Budgets)
+	files, merges := o.merge(files, r)
 	p, err := newPlan(files, r.budgets, pruned)
 	if err != nil {
 		return nil, FileError{err}
 	}
 	p.options = o
+	if len(spared) > 0 {
+		p.Notes = append(p.Notes, fmt.Sprintf("these budgets are not pruned, because another source has "+
+			"them: %s; 'leased budget delete' deletes one", &sample{spared[:min(len(spared), maxSampled)],
+			len(spared)}))
+	}
 	for i := range p.Steps {
 		s := &p.Steps[i]
+		m := merges[s.Desired.Name]
+		if m.Foreign {
+			continue
+		}
+		s.writer = o.writer(files, s.Desired.Name)
+		s.newRecord = m.NewRecord || s.stored().Owner != s.current.Owner
+		p.describeMerge(s, m)
 		if err := p.planKeys(ctx, r, s, files); err != nil {
 			return nil, err
 		}
@@ -155,4 +179,15 @@ func (p *Plan) Removals() (budgets []string, keys int) {
 		keys += p.Steps[i].keys.reduced
 	}
 	return budgets, keys
+}
+
+// Log logs the warnings and notes of the plan.
+func (p *Plan) Log(log *slog.Logger) {
+	for _, warning := range slices.Concat(p.OverrideWarnings, p.DenialWarnings) {
+		log.Warn("a budget change has a side effect", "effect", warning)
+	}
+	for _, note := range p.Notes {
+		log.Warn("the cluster has settings beyond the budget files: see 'leased budget get'",
+			"note", note)
+	}
 }

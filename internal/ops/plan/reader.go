@@ -9,6 +9,9 @@ import (
 	"github.com/leased-io/leased/client/admin"
 )
 
+// keysPerReport is how many keys are read between two calls of onResponse: less than a page.
+const keysPerReport = 256
+
 // reader reads a cluster's configuration, and reports progress.
 type reader struct {
 	client     *admin.Client
@@ -18,6 +21,8 @@ type reader struct {
 	// hasKeySettings is false before cluster version 7, where keys have only overrides, and those end
 	// with their limits.
 	hasKeySettings bool
+	// hasSources is false before cluster version 9, which stores no records.
+	hasSources bool
 }
 
 func newReader(ctx context.Context, c *admin.Client, onResponse func()) (*reader, error) {
@@ -27,7 +32,7 @@ func newReader(ctx context.Context, c *admin.Client, onResponse func()) (*reader
 	}
 	onResponse()
 	free, err := c.CheckChanges(ctx, nil, onResponse)
-	return &reader{c, onResponse, budgets, byName(budgets), free.HasKeySettings}, err
+	return &reader{c, onResponse, budgets, byName(budgets), free.HasKeySettings, free.HasSources}, err
 }
 
 func byName(budgets []admin.BudgetStatus) map[string]admin.BudgetStatus {
@@ -45,7 +50,6 @@ func (r *reader) eachKey(
 	if !b.Keyed || !r.hasKeySettings {
 		return nil
 	}
-	const keysPerReport = 256 // less than a page
 	n := 0
 	for k, err := range r.client.Keys(ctx, b.Name) {
 		if err != nil {
@@ -60,6 +64,24 @@ func (r *reader) eachKey(
 	}
 	r.onResponse()
 	return nil
+}
+
+// keyRecords returns the record of each key of b that has one.
+func (r *reader) keyRecords(ctx context.Context, b budget.Budget) (map[string]string, error) {
+	records := map[string]string{}
+	if !b.Keyed || !r.hasSources {
+		return records, nil
+	}
+	for k, err := range r.client.KeyRecords(ctx, b.Name) {
+		if err != nil {
+			return nil, err
+		}
+		records[k.Key] = k.Record
+		if len(records)%keysPerReport == 0 {
+			r.onResponse()
+		}
+	}
+	return records, nil
 }
 
 // overriddenLimits returns the index in b.Limits of each of k's overrides, or -1 if it has none.

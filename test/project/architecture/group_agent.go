@@ -36,8 +36,8 @@ var agentRows = []Row{
 	{Package: "internal/agent/configsync",
 		Purpose: "keeps the cluster's budgets in line with an [agent's " +
 			"files](../integrations/agent.md)",
-		Imports: "budget client/admin core/budget fsm internal/admission internal/cluster/claims " +
-			"internal/ops/keylookup internal/ops/plan"},
+		Imports: "budget client/admin fsm internal/admission internal/cluster/claims " +
+			"internal/cluster/ownership internal/ops/keylookup internal/ops/plan"},
 	{Package: "internal/agent/localagent",
 		Purpose: "starts, finds and stops a user's [local agent](../integrations/agent.md)",
 		Imports: "fsm node"},

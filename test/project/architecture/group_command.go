@@ -16,10 +16,10 @@ var commandRows = []Row{
 	{Package: "cmd/leased/internal/servecmd",
 		Purpose: "`leased serve`, `agent`, `throttlekit` and `gateway`: turns flags and files into a " +
 			"daemon configuration",
-		Imports: "budget budget/spelling client client/admin client/llm client/llm/dialect " +
-			"client/llm/tokens client/metrics cmd/leased/internal/cli " +
-			"cmd/leased/internal/display cmd/leased/internal/doctor gateway internal/admission " +
-			"internal/admission/authz internal/agent internal/agent/localagent " +
+		Imports: "budget budget/spelling client client/llm client/llm/dialect client/llm/tokens " +
+			"client/metrics cmd/leased/internal/cli cmd/leased/internal/display " +
+			"cmd/leased/internal/doctor gateway internal/admission internal/admission/authz " +
+			"internal/agent internal/agent/configsync internal/agent/localagent " +
 			"internal/agent/throttlekit internal/base/browserguard internal/cluster/certs " +
 			"internal/limiter/wallet internal/llm/gatewayconfig internal/llm/journal " +
 			"internal/llm/prices/importer internal/ops/daemon internal/ops/keycsv " +
@@ -34,8 +34,8 @@ var commandRows = []Row{
 			"cmd/leased/internal/display cmd/leased/internal/impactview core/budget fsm " +
 			"internal/base/money internal/base/timetext internal/cluster/accountkey " +
 			"internal/cluster/errtext internal/cluster/impact internal/cluster/keyname " +
-			"internal/cluster/limitname internal/limiter/hierarchy internal/ops/keycsv " +
-			"internal/ops/keylookup internal/ops/plan internal/ops/replay " +
+			"internal/cluster/limitname internal/cluster/ownership internal/limiter/hierarchy " +
+			"internal/ops/keycsv internal/ops/keylookup internal/ops/plan internal/ops/replay " +
 			"internal/ops/summary internal/ops/trafficlog transport/wire",
 		Tests: "cmd/leased/internal/clitest core/access internal/cluster/overview " +
 			"internal/testing/fakenode internal/testing/testcluster transport/leasedv1"},

@@ -17,8 +17,8 @@ var opsRows = []Row{
 		Purpose: "compares budget files with a cluster, applies the changes, and " +
 			"[exports](../guides/gitops.md) budgets",
 		Imports: "budget budget/spelling budget/zones client/admin core/budget fsm " +
-			"internal/base/money internal/base/timetext internal/cluster/limitname",
-		Tests: "internal/testing/testcluster"},
+			"internal/base/money internal/base/timetext internal/cluster/limitname " +
+			"internal/cluster/ownership"},
 	{Package: "internal/ops/keycsv",
 		Purpose: "reads and writes [key settings as CSV](../guides/keys.md#import-keys-from-csv)",
 		Imports: "budget budget/spelling budget/yamlfile core/budget internal/base/money " +

@@ -127,7 +127,12 @@ func (h *httpAPI) applyBudgets(ctx context.Context, c *admin.Client) error {
 			return err
 		}
 	}
-	return plan.Overwrite.Apply(ctx, c, h.unwatched, h.log)
+	p, err := plan.Options{}.Prepare(ctx, c, h.unwatched, func() {})
+	if err != nil {
+		return err
+	}
+	p.Log(h.log)
+	return p.Apply(ctx, c, plan.ApplyOptions{})
 }
 
 // serve runs the agent until ctx is cancelled. It calls started once the agent accepts requests,

@@ -43,8 +43,8 @@ type gatewayFlags struct {
 
 	file    *gatewayFile     // the configuration at the start; nil without --config
 	gateway *gateway.Gateway // set by newServer
-	// deferred is the configuration in use if its budgets are not in the cluster yet, or nil.
-	deferred *gatewayFile
+	// budgetSync is nil until the gateway has written budgets.
+	budgetSync *gatewaySync
 
 	journalFile string // empty: no spend journal
 }
@@ -266,13 +266,7 @@ func (f *gatewayFlags) run(ctx context.Context, cfg daemon.Config, out io.Writer
 	reloadCtx, stop := context.WithCancel(ctx)
 	defer stop()
 	reloads.Go(func() {
-		reloader.Run(reloadCtx.Done(), rewriteInterval, func(signaled bool) {
-			if signaled {
-				f.reloadAndReport(reloadCtx, out)
-			} else {
-				f.writeDeferred(reloadCtx)
-			}
-		})
+		reloader.Run(reloadCtx.Done(), 0, func(bool) { f.reloadAndReport(reloadCtx, out) })
 	})
 	return d.Wait(ctx)
 }
@@ -291,6 +285,7 @@ func (f *gatewayFlags) newServer(ctx context.Context, c *client.Client) (daemon.
 }
 
 func (f *gatewayFlags) closeGateway(ctx context.Context) error {
+	f.budgetSync.close()
 	if f.gateway == nil {
 		return nil
 	}
@@ -301,7 +296,7 @@ func (f *gatewayFlags) closeGateway(ctx context.Context) error {
 func (f *gatewayFlags) openShortForm(ctx context.Context) (*gateway.Gateway, error) {
 	c := f.cfg.Client
 	keyed := f.cfg.Each != gateway.Each{}
-	err := f.budget.put(ctx, c.Admin(), f.cfg.Each.Template())
+	err := f.storeFlags(ctx)
 	if err != nil {
 		return nil, err
 	}

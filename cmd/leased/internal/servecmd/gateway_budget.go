@@ -9,13 +9,12 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/admission/authz"
-	"github.com/leased-io/leased/internal/ops/plan"
+	"github.com/leased-io/leased/internal/agent/configsync"
 )
 
 // gatewayBudget holds the flags that select the budget of a gateway and its cluster.
@@ -51,21 +50,8 @@ func (b *gatewayBudget) check() error {
 	return nil
 }
 
-// policy returns how the gateway writes budgets. Those of a remote cluster may have other users.
-func (b *gatewayBudget) policy() plan.Policy {
-	if len(b.endpoints) > 0 {
-		return plan.CreateOnly
-	}
-	return plan.Overwrite
-}
-
-// put applies --rpm and --tpm, if either is set.
-func (b *gatewayBudget) put(ctx context.Context, c *admin.Client, keys budget.Template) error {
-	if b.rpm == 0 && b.tpm == 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, cli.DefaultTimeout)
-	defer cancel()
+// fromFlags returns the budget of --rpm and --tpm, and false if neither is set.
+func (b *gatewayBudget) fromFlags(keys budget.Template) (configsync.Version, bool) {
 	want := budget.Budget{Name: b.name, Keyed: keys.String() != "", Template: keys.String()}
 	for _, l := range []struct {
 		metric string
@@ -76,12 +62,8 @@ func (b *gatewayBudget) put(ctx context.Context, c *admin.Client, keys budget.Te
 				Amount: budget.Credits(l.amount), Per: time.Minute})
 		}
 	}
-	err := b.policy().Put(ctx, c, want.Canonical())
-	if errors.Is(err, plan.ErrDiffers) {
-		return cli.Errorf(cli.ExitConflict, "budget %q already exists with different limits: "+
-			"omit --rpm and --tpm, or change it with 'leased budget apply'", b.name)
-	}
-	return err
+	return configsync.Version{Files: &budget.Parsed{Budgets: []budget.Budget{want.Canonical()}},
+		Name: "--rpm and --tpm"}, len(want.Limits) > 0
 }
 
 // checkLabels fails if the labels of --each do not fit the budget's key template. The gateway would

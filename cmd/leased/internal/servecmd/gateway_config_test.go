@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/gateway"
@@ -135,12 +136,16 @@ func testGatewayReload(t *testing.T, c *testcluster.Cluster) {
 		return
 	}
 	f := &gateways[0]
-	for _, step := range []struct{ name, more, budgets, serves string }{
-		{"second", "", strings.Replace(budgets, "100", "7", 1), "second"},
-		{"third", "unknown: field", budgets, "second"},
-		{"third", "listen: :1", budgets, "second"},
-		{"third", "limits: [{budget: absent}]", strings.ReplaceAll(budgets, " p,", " new,"), "second"},
-		{"third", "", budgets, "third"},
+	for _, step := range []struct {
+		name, more, budgets, serves string
+		amount                      budget.Credits
+	}{
+		{"second", "", strings.Replace(budgets, "100", "7", 1), "second", 7},
+		{"third", "unknown: field", budgets, "second", 7},
+		{"third", "listen: :1", budgets, "second", 7},
+		{"third", "limits: [{budget: absent}]", strings.ReplaceAll(budgets, " p,", " new,"), "second", 7},
+		{"third", "", strings.Replace(budgets, "parent: p", "parent: absent", 1), "second", 7},
+		{"third", "", budgets, "third", 100},
 	} {
 		write(step.name, step.more, step.budgets)
 		f.reloadAndReport(t.Context(), io.Discard)
@@ -150,9 +155,9 @@ func testGatewayReload(t *testing.T, c *testcluster.Cluster) {
 		if got := w.Header().Get(gateway.DeploymentHeader); got != step.serves {
 			t.Errorf("%+v: deployment %q responds with %s", step, got, w.Body)
 		}
-	}
-	all, err := c.Client().Admin().Budgets(t.Context())
-	if err != nil || len(all) != 2 || all[0].Budget.Limits[0].Amount != 100 {
-		t.Errorf("a reload has changed the cluster's budgets: %+v, %v", all, err)
+		all, err := c.Client().Admin().Budgets(t.Context())
+		if err != nil || len(all) != 2 || all[0].Budget.Limits[0].Amount != step.amount {
+			t.Errorf("%+v: the cluster has %+v, %v", step, all, err)
+		}
 	}
 }

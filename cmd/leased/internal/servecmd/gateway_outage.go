@@ -9,15 +9,11 @@ import (
 	"github.com/leased-io/leased/gateway"
 )
 
-const (
-	// outagePoll is how often a gateway that writes its budgets checks for an outage.
-	outagePoll = 100 * time.Millisecond
-	// rewriteInterval is how often it checks whether it can write those that an outage has kept back.
-	rewriteInterval = time.Second
-)
+// outagePoll is how often a gateway that writes its budgets checks for an outage.
+const outagePoll = 100 * time.Millisecond
 
 // activateFile is prepareFile, but does without a remote cluster that is down if the file defines
-// all budgets that it uses. writeDeferred then writes them later.
+// all budgets that it uses. They are then written in the background.
 func (f *gatewayFlags) activateFile(
 	ctx context.Context, file *gatewayFile,
 ) (gateway.Config, error) {
@@ -35,9 +31,7 @@ func (f *gatewayFlags) activateFile(
 	cfg, err := f.prepareFile(writing, file)
 	switch {
 	case err == nil:
-		f.deferred = nil
 	case ctx.Err() == nil && writing.Err() != nil:
-		f.deferred = file
 		f.cfg.Logger.Warn("the cluster is down: the budgets of the file apply, and are written later")
 	default:
 		return cfg, err
@@ -59,16 +53,4 @@ func cancelOnOutage(ctx context.Context, c *client.Client, cancel context.Cancel
 		}
 	}
 	cancel()
-}
-
-// writeDeferred writes the budgets that an outage has kept back, once it is over.
-func (f *gatewayFlags) writeDeferred(ctx context.Context) {
-	file := f.deferred
-	if file == nil || f.cfg.Client.Outage() > 0 {
-		return
-	}
-	f.deferred = nil
-	if err := f.applyFile(ctx, file); err != nil && ctx.Err() == nil {
-		f.cfg.Logger.Error("cannot write the budgets of the file: reload to retry", "error", err)
-	}
 }

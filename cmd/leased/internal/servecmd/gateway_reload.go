@@ -10,7 +10,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/ops/plan"
+	"github.com/leased-io/leased/internal/agent/configsync"
 )
 
 // activateTimeout bounds writing and reading the budgets of a configuration file.
@@ -84,12 +84,8 @@ func (f *gatewayFlags) prepareFile(ctx context.Context, file *gatewayFile) (gate
 			return cfg, cli.UsageErrorf("%w", err)
 		}
 	}
-	if len(file.budgets.Budgets) == 0 {
+	if len(file.budgets.Budgets) == 0 && f.budgetSync == nil {
 		return cfg, nil
 	}
-	err := f.budget.policy().Apply(ctx, cfg.Client.Admin(), file.budgets, cfg.Logger)
-	if _, ok := errors.AsType[plan.FileError](err); ok {
-		err = cli.UsageErrorf("%w", err)
-	}
-	return cfg, err
+	return cfg, f.storeBudgets(ctx, configsync.Version{Files: file.budgets})
 }

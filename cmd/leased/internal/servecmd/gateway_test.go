@@ -139,14 +139,17 @@ func testEachMustFitTheBudget(t *testing.T, c *testcluster.Cluster) {
 			t.Fatal(err)
 		}
 		_, err := f.newServer(t.Context(), c.Client())
+		f.budgetSync.close()
 		return err
 	}
-	if err := start("org=header:X-Org,team=key", 100); err != nil {
-		t.Fatal(err)
-	}
-	created, err := c.Client().Admin().GetBudget(t.Context(), "llm", "")
-	if err != nil || created.Budget.Template != "{org}/{team}" {
-		t.Errorf("got %+v, %v", created.Budget, err)
+	for _, rpm := range []int64{100, 7, 100} { // an edit of the flag, and its rollback
+		if err := start("org=header:X-Org,team=key", rpm); err != nil {
+			t.Fatal(err)
+		}
+		st, err := c.Client().Admin().GetBudget(t.Context(), "llm", "")
+		if err != nil || st.Budget.Template != "{org}/{team}" || int64(st.Budget.Limits[0].Amount) != rpm {
+			t.Errorf("--rpm %d: got %+v, %v", rpm, st.Budget, err)
+		}
 	}
 	for _, each := range []string{"key", "org=key", "org=key,team=key,user=key"} {
 		if err := start(each, 0); cli.ExitCodeOf(err) != cli.ExitUsage ||

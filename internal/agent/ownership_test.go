@@ -1,0 +1,101 @@
+package agent
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/ops/plan"
+)
+
+const proPlan = "plans: {pro: [{metric: requests, amount: 50}]}"
+
+func (f *fixture) setKey(k budget.KeySettings) {
+	f.t.Helper()
+	_, err := f.ops().SetKeys(f.t.Context(), "api", []budget.KeySettings{k}, admin.SetKeysOptions{})
+	must(f.t, err)
+}
+
+// apply does what 'leased budget apply' does.
+func (f *fixture) apply(o plan.Options, entries ...string) *plan.Plan {
+	f.t.Helper()
+	files, err := budget.ParseFiles(budget.File{Name: "ci.yaml", Data: []byte(budgetsOf(entries...))})
+	must(f.t, err)
+	p, err := o.Prepare(f.t.Context(), f.ops(), files, func() {})
+	must(f.t, err)
+	must(f.t, p.Apply(f.t.Context(), f.ops(), plan.ApplyOptions{}))
+	return p
+}
+
+func TestRestartIsNoEdit(t *testing.T) {
+	inBubble(t, func(_ *testing.T, f *fixture) {
+		const keys = "keys: {ann: {blocked: true}, bob: {blocked: true, blocked_for: 5s}"
+		f.launch(f.path(), budgetsOf("api=5 "+keys+"}")).stop()
+		f.put("api=7")
+		f.setKey(budget.KeySettings{Key: "ann"})
+		sleep(settleTime)
+		g := f.launch(f.path(), budgetsOf("api=5 "+keys+", eve: {blocked: true}}"))
+		g.want(200, `"limit":7,`, "/v1/check", checkOf("api", "ann"))
+		g.want(200, "", "/v1/check", checkOf("api", "bob"))
+		g.want(429, "", "/v1/check", checkOf("api", "eve"))
+		g.stop()
+		f.launch(f.path(), budgetsOf("api=9")).want(200, `"limit":9,`, "/v1/check", checkOf("api", "eve"))
+	})
+}
+
+func TestRemovedPlanStaysForTheKeysOfOthers(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		f.launch(f.path(), budgetsOf("api=5 "+proPlan+", keys: {own: {plan: pro}}")).stop()
+		f.setKey(budget.KeySettings{Key: "other", Plan: "pro"})
+		g := f.launch(f.path(), budgetsOf("api=6"))
+		g.want(200, `"limit":6,`, "/v1/check", checkOf("api", "own"))
+		g.want(200, `"limit":50,`, "/v1/check", checkOf("api", "other"))
+		g.stop()
+		f.setKey(budget.KeySettings{Key: "other"})
+		f.launch(f.path(), budgetsOf("api=6"))
+		if st, err := f.ops().GetBudget(t.Context(), "api", ""); err != nil || st.Budget.Plans != nil {
+			t.Errorf("got %+v, %v, want no plan", st.Budget, err)
+		}
+	})
+}
+
+func TestFileRemovesKeysThatHavePlans(t *testing.T) {
+	inBubble(t, func(_ *testing.T, f *fixture) {
+		f.launch(f.path(), budgetsOf("api=5 "+proPlan)).stop()
+		f.setKey(budget.KeySettings{Key: "other", Plan: "pro"})
+		g := f.launch(f.path(), strings.Replace(budgetsOf("api=6"), "keyed: true, ", "", 1))
+		g.want(200, `"limit":6,`, "/v1/check", `{"budget": "api"}`)
+	})
+}
+
+// The files do not fit a child that an operator has added.
+func TestStoredStateDoesNotPreventTheStart(t *testing.T) {
+	inBubble(t, func(_ *testing.T, f *fixture) {
+		f.launch(f.path(), budgetsOf("api=5")).stop()
+		f.put("child=1 parent: api")
+		g := f.launch(f.path(),
+			strings.Replace(budgetsOf("api=6", "new=1"), "keyed: true", `key: "{org}"`, 1))
+		g.want(200, "", "/readyz", "")
+		g.want(200, `"limit":5,`, "/v1/check", checkOf("api", "ann"))
+		g.wantMetric(`leased_agent_config_current{source="budgets"} 0`)
+		f.wantBudgets("api=5 child=1 new=1")
+		f.delete("child")
+		sleep(2 * settleTime)
+		f.wantBudgets("api=6 new=1")
+	})
+}
+
+func TestHandoverToAPipeline(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		f.launch(f.path(), budgetsOf("api=5", "own=1")).stop()
+		if p := f.apply(plan.Options{Prune: true}, "api=5"); len(p.Notes) != 1 {
+			t.Errorf("got the notes %q, want one about the budget that is spared", p.Notes)
+		}
+		f.launch(f.path(), budgetsOf("own=1"))
+		sleep(2 * settleTime)
+		f.wantBudgets("api=5 own=1")
+		f.apply(plan.Options{Prune: true}, "other=2")
+		f.wantBudgets("other=2 own=1")
+	})
+}
