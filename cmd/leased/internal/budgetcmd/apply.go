@@ -52,8 +52,10 @@ budgets:
 A parent must exist already or be defined in the files; parents are applied first. If the command
 is interrupted, run it again to complete it.
 
---prune also deletes the budgets that the files omit and, in budgets with keys or keys_file, the
-key settings that they omit. Temporary settings always stay, and blocks stay without --unblock.`
+The command removes the settings that it has written and the files no longer have. It keeps those
+of agents, gateways, code and commands. --prune removes these too, except temporary settings, blocks
+without --unblock, and key settings in a budget without keys or keys_file. --prune also deletes the
+budgets that the files omit, unless an agent, a gateway or code has them.`
 
 // planFlags are the flags that apply and diff share.
 type planFlags struct {
@@ -70,7 +72,7 @@ func (f *planFlags) addFlags(cmd *cobra.Command) {
 	flags.StringArrayVar((*[]string)(&f.options.Scope), "match", nil,
 		"prune only a `pattern`: a name, or a prefix and * (repeatable)")
 	flags.BoolVar(&f.options.Unblock, "unblock", false,
-		"lift the permanent blocks of keys that the files do not block")
+		"lift others' permanent blocks of keys that the files do not block")
 	f.output.AddFlag(cmd)
 	cmd.Args = f.files.Args
 }

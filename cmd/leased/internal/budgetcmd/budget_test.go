@@ -95,14 +95,16 @@ func testApplyKeepsUsage(t *testing.T, c *testcluster.Cluster) {
 	mustRun(t, "",
 		`BUDGET .*\nllm +aids +bucket of 500 +1000 .*\nllm +requests +window +50 +1d +40 +10 `+
 			`.*\nllm +tokens +window +9000 .*\nrevision 5\nOVERRIDE OF +LIMIT +FOR +AMOUNT +INSTEAD OF `+
-			`+EXPIRES IN\nllm +requests/1d +all +50 +600 +when cleared\n`, "budget", "get", "llm")
+			`+EXPIRES IN\nllm +requests/1d +all +50 +600 +when cleared\n`+
+			`from a command or API call: limit aids/1h\n`+
+			`from apply: limit requests/1d, limit tokens/1d\n`, "budget", "get", "llm")
 	// The removed limit has no leases, so the change takes effect at once.
 	mustRun(t, "", "budget llm: changed\n", "budget", "patch", "llm", "--remove", "aids")
 	apply(strings.Replace(runtimeBudgets, "600", "700", 1), "budget llm: changed"+complies+
 		"budget tenants: unchanged\n", "overrides end")
 	wantUsed(40, 500)
 	mustRun(t, "",
-		`BUDGET .*\nllm +requests +window +700 +1d +40 +660 .*\nllm +tokens .*\nrevision 7\n`,
+		`BUDGET .*\nllm +requests +window +700 +1d +40 +660 .*\nllm +tokens .*\nrevision 7\nfrom apply.*\n`,
 		"budget", "get", "llm")
 }
 
@@ -156,7 +158,8 @@ func testSetLimit(t *testing.T, _ *testcluster.Cluster) {
 	clitest.Sleep(time.Second)
 	mustRun(t, "",
 		`BUDGET .*\ntenants +requests +window +500 +1d +0 +500 .*\nrevision 3\nOVERRIDE OF.*\n`+
-			`tenants +requests/1d +key "acme" +500 +100 +(2h|1h 59m)\n`,
+			`tenants +requests/1d +key "acme" +500 +100 +(2h|1h 59m)\nfrom apply: .*\n`+
+			`from a command or API call: the key's override requests/1d/window\n`,
 		"budget", "get", "tenants", "--key", "acme")
 	mustRun(t, "", `BUDGET .*\ntenants +requests +window +100 +1d +0 +100 .*`,
 		"budget", "get", "tenants", "--key", "x")
@@ -201,7 +204,7 @@ func testZeroAmountBlocks(t *testing.T, _ *testcluster.Cluster) {
 	clitest.Sleep(time.Second)
 	leased(t, "", "budget", "get", "users", "--key", "acme").WantOut(t,
 		`BUDGET .*\nusers +calls +window +0, blocked +1h +0 +0 .*\nrevision 2\nOVERRIDE OF.*\n`+
-			`users +calls/1h +key "acme" +0, blocked +5 +(1h|59m \d+s)\n`)
+			`users +calls/1h +key "acme" +0, blocked +5 +(1h|59m \d+s)\n(from .*\n)+`)
 	zero := strings.Replace(file, "5", "0", 1)
 	leased(t, zero, "budget", "apply", "-f", "-", "--dry-run").WantOut(t,
 		`budget users: would be changed\n`+
@@ -297,10 +300,11 @@ func testBudgetCommands(t *testing.T, _ *testcluster.Cluster) {
 		`llm +tokens +window +5 +1h +0 +5 +\S+\n`+
 		`tenants +requests +window +100 +1m +\(by key\) +\(by key\) +\S+\n`, "budget", "list")
 	mustRun(t, "", `BUDGET +METRIC +KIND +AMOUNT +PER +USED +LEFT +FULL IN\n`+
-		`tenants +requests +window +100 +1m +0 +100 +\S+\nrevision \d\n`,
+		`tenants +requests +window +100 +1m +0 +100 +\S+\nrevision \d\n`+
+		`from apply budgets.yaml: limit requests/1m, key\n`,
 		"budget", "get", "tenants", "--key", "acme")
 	mustRun(t, "", `BUDGET[^\n]*\ntenants +requests +window +100 +1m +\(by key\) +\(by key\) +\S+\n`+
-		`revision \d\n`, "budget", "get", "tenants")
+		`revision \d\nfrom apply .*\n`, "budget", "get", "tenants")
 	if r := leased(t, "", "__complete", "budget", "delete", "ll"); r.Out != "llm\n:4\n" {
 		t.Errorf("completion: got %+v", r)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/base/money"
+	"github.com/leased-io/leased/internal/cluster/ownership"
 )
 
 // budgetView is a budget in JSON output. Periods have the syntax of budget files.
@@ -35,7 +36,9 @@ type budgetView struct {
 	Sharing *budget.Sharing `json:"sharing,omitempty"`
 	History *budget.History `json:"history,omitempty"`
 	Owner   budget.Owner    `json:"owner,omitzero"`
-	Plans   []planView      `json:"plans,omitempty"`
+	// Origins say who has written each setting.
+	Origins []ownership.Origin `json:"origins,omitempty"`
+	Plans   []planView         `json:"plans,omitempty"`
 	// OmittedOverrides counts the overrides of keys that Overrides does not list.
 	OmittedOverrides int `json:"omitted_overrides,omitempty"`
 	// Keys and BlockedKeys count the keys with settings, if no account was requested.

@@ -127,6 +127,7 @@ func TestOlderClientKeepsPlans(t *testing.T) {
 		}
 		edited := before.Budget.Canonical()
 		edited.Plans, edited.History, edited.Limits[0].Amount = nil, nil, 11
+		edited.Sources = nil
 		_, err = leasedv1.NewBudgetsClient(c.Conn(c.Follower())).PutBudget(t.Context(),
 			&leasedv1.PutBudgetRequest{Budget: wire.EncodeBudget(edited)})
 		if err != nil {

@@ -73,7 +73,8 @@ func planViews(b budget.Budget) (views []planView) {
 }
 
 // addTo completes the JSON view of the budget.
-func (d keyDetails) addTo(view *budgetView) {
+func (d keyDetails) addTo(view *budgetView, b budget.Budget) {
+	view.Origins = originsOf(b, d.settings)
 	if d.settings != nil {
 		view.Plan, view.Blocked = d.settings.Plan, d.settings.Blocked
 	}
@@ -94,7 +95,8 @@ func (d keyDetails) print(out io.Writer, status admin.BudgetStatus) error {
 		lines = append(lines, fmt.Sprintf("and %d more overrides: 'leased key export %s' lists all",
 			more, b.Name))
 	}
-	if b.Owner.Source != "" {
+	lines = append(lines, originLines(originsOf(b, d.settings))...)
+	if b.Owner.Source != "" && len(b.Sources) == 0 {
 		lines = append(lines, "owner: the agents with "+b.Owner.Source)
 	}
 	if h := b.History; h != nil {
