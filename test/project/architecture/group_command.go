@@ -55,7 +55,7 @@ var commandRows = []Row{
 			"fsm internal/base/money internal/base/timetext internal/cluster/limitname " +
 			"internal/cluster/overview internal/ops/backupschedule internal/ops/daemon " +
 			"internal/ops/plan node",
-		Tests: "cmd/leased/internal/accesscmd cmd/leased/internal/budgetcmd " +
+		Tests: "budget cmd/leased/internal/accesscmd cmd/leased/internal/budgetcmd " +
 			"cmd/leased/internal/clitest internal/testing/testcluster"},
 	{Package: "cmd/leased/internal/devcmd",
 		Purpose: "`leased dev`: supervises local node processes behind fixed addresses",
