@@ -137,6 +137,7 @@ func newList(target *cli.Target) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				current.Clients = withoutMarkers(current.Clients)
 				enabled := access.NewRights(current.Clients) != nil
 				out := cmd.OutOrStdout()
 				if output == cli.FormatJSON {

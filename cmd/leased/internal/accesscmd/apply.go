@@ -18,7 +18,7 @@ import (
 )
 
 const applyHelp = `Set client permissions from YAML files. Clients that the files do not
-list are not changed. Tokens change only with --client-token.
+list are not changed. Tokens change only with --client-token or --prune-tokens.
 
 clients:
   - name: ops              # the name in a certificate, or the name of a token
@@ -40,7 +40,10 @@ client has all permissions.
 
 --client-token registers a token from your secret store, of at least 32 random characters. It
 becomes the client's newest token. The previous one stays valid until 'leased access revoke NAME',
-and any older one is revoked.`
+and any older one is revoked.
+
+--prune-tokens revokes the tokens that earlier runs with this flag have registered, if their client
+has no --client-token now. Other tokens stay valid. Use it in only one pipeline for each cluster.`
 
 const (
 	accessFileUsage  = "access `file`, or - for standard input (repeatable)"
@@ -49,9 +52,9 @@ const (
 
 func newApply(target *cli.Target) *cobra.Command {
 	var (
-		files         cli.FileList
-		tokenFiles    []string
-		dryRun, prune bool
+		files                      cli.FileList
+		tokenFiles                 []string
+		dryRun, prune, pruneTokens bool
 	)
 	cmd := &cobra.Command{
 		Use:     "apply -f FILE",
@@ -69,7 +72,11 @@ func newApply(target *cli.Target) *cobra.Command {
 				return err
 			}
 			merge := func(current []access.Client) []access.Client {
-				return setNewestTokens(mergeAccess(current, want, prune), tokens)
+				managed, clients := readMarkers(current), mergeAccess(current, want, prune)
+				if pruneTokens {
+					managed.prune(clients, tokens)
+				}
+				return managed.addMarkers(setNewestTokens(clients, tokens))
 			}
 			var before, after []access.Client
 			if dryRun {
@@ -94,12 +101,7 @@ func newApply(target *cli.Target) *cobra.Command {
 			if err := printAccessChanges(cmd.OutOrStdout(), diffAccess(before, after, want)); err != nil {
 				return err
 			}
-			return target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-				if names, err := cli.BudgetNames(ctx, c); err == nil { // the warning is optional
-					warnUnknownBudgets(cmd.ErrOrStderr(), want, names)
-				}
-				return nil
-			})
+			return warnUnknownScopes(cmd, target, want)
 		},
 	}
 	cmd.Flags().VarP(&files, "file", "f", accessFileUsage)
@@ -108,7 +110,18 @@ func newApply(target *cli.Target) *cobra.Command {
 	cmd.Flags().StringArrayVar(&tokenFiles, "client-token", nil,
 		"give a client the token in a file: `name=file` (repeatable)")
 	cmd.Flags().BoolVar(&prune, "prune", false, accessPruneUsage)
+	cmd.Flags().BoolVar(&pruneTokens, "prune-tokens", false,
+		"revoke tokens of earlier runs that --client-token no longer lists")
 	return cmd
+}
+
+func warnUnknownScopes(cmd *cobra.Command, target *cli.Target, clients []access.Client) error {
+	return target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
+		if names, err := cli.BudgetNames(ctx, c); err == nil { // the warning is optional
+			warnUnknownBudgets(cmd.ErrOrStderr(), clients, names)
+		}
+		return nil
+	})
 }
 
 // mergeAccess replaces the current clients with those of a file that have the same names. The
@@ -133,18 +146,20 @@ type accessChange struct {
 	Change string `json:"change"`           // created, changed, deleted, unchanged or unlisted
 	Before string `json:"before,omitempty"` // the permissions, as text
 	After  string `json:"after,omitempty"`
-	tokens int
+	tokens int    // how many tokens the client loses
 }
 
 func (c accessChange) isDrift() bool { return c.Change != "unchanged" && c.Change != "unlisted" }
 
 // diffAccess returns the effect on each client, with the deleted ones last.
 func diffAccess(before, after, file []access.Client) (changes []accessChange) {
+	before, after = withoutMarkers(before), withoutMarkers(after)
 	for i := range after {
 		c := &after[i]
 		change := accessChange{Name: c.Name, Change: "created", After: formatPermissions(c)}
 		if at := indexOfClient(before, c.Name); at >= 0 {
 			change.Change, change.Before = "changed", formatPermissions(&before[at])
+			change.tokens = len(before[at].Tokens) - len(c.Tokens)
 			switch {
 			case indexOfClient(file, c.Name) < 0:
 				change.Change = "unlisted"
@@ -174,6 +189,9 @@ func printAccessChanges(out io.Writer, changes []accessChange) error {
 			text = "not in the file, left unchanged: " + c.After
 		case "deleted":
 			text = "removed, with " + display.Count(c.tokens, "token")
+		}
+		if c.tokens > 0 && c.Change != "deleted" {
+			text += "; " + display.Count(c.tokens, "token") + " revoked"
 		}
 		lines[i] = fmt.Sprintf("client %s: %s", c.Name, text)
 	}

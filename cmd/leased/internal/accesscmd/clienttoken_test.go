@@ -1,6 +1,7 @@
 package accesscmd
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -54,4 +55,48 @@ func testClientToken(t *testing.T, _ *testcluster.Cluster) {
 		apply("--client-token", value).WantError(t, cli.ExitUsage, want)
 	}
 	wantValid("b")
+}
+
+// The token of a client that the Helm chart's values no longer listed stayed valid.
+func TestPruneTokens(t *testing.T) { clitest.InCluster(t, testPruneTokens) }
+
+func testPruneTokens(t *testing.T, _ *testcluster.Cluster) {
+	const ops, web = "{name: ops, operate: true}", ", {name: web, operate: true}"
+	dir := t.TempDir()
+	auth := "--token-file=" + program.NewToken(t, dir, "ops")
+	files := map[string]string{}
+	for _, name := range []string{"a", "b", "c"} {
+		files[name] = filepath.Join(dir, name)
+		clitest.WriteFile(t, files[name], []byte(strings.Repeat(name, minTokenLen)))
+	}
+	apply := func(clients, token, flag, valid string) clitest.Result {
+		t.Helper()
+		args := []string{"access", "apply", "-f", "-", auth, flag}
+		if token != "" {
+			args = append(args, "--client-token=web="+files[token])
+		}
+		r := leased(t, "clients: ["+clients+"]", args...)
+		for name, file := range files {
+			got := leased(t, "", "access", "list", "--token-file", file)
+			if r.Code != cli.ExitOK || (got.Code == cli.ExitOK) != strings.Contains(valid, name) {
+				t.Fatalf("%q: %+v; token %s: got %+v, want only %q valid", args, r, name, got, valid)
+			}
+		}
+		return r
+	}
+	apply(ops+web, "a", "--prune-tokens", "a")
+	apply(ops+web, "b", "--prune-tokens", "ab")
+	apply(ops+web, "", "--prune", "ab") // an operator's apply keeps the tokens and their markers
+	for _, args := range [][]string{{"list"}, {"export"}, {"diff", "--prune", "-f", "-"}} {
+		r := leased(t, "clients: ["+ops+web+"]", append([]string{"access", auth}, args...)...)
+		if r.Code != cli.ExitOK || strings.Contains(fmt.Sprint(r), markerPrefix) {
+			t.Errorf("%q: got %+v, want no markers", args, r)
+		}
+	}
+	apply(ops, "", "--prune-tokens", "").WantOut(t, ".*\nclient web: .*2 tokens revoked\n")
+
+	apply(ops+web, "c", "--prune=false", "c") // an operator's token
+	apply(ops+web, "a", "--prune-tokens", "ac")
+	apply(ops+web, "b", "--prune-tokens", "bc")
+	apply(ops+web, "", "--prune-tokens", "c")
 }

@@ -48,7 +48,7 @@ Tokens are not compared, because access files have none.`,
 func getClients(ctx context.Context, target *cli.Target) (clients []access.Client, err error) {
 	err = target.Call(ctx, func(ctx context.Context, c *client.Client) error {
 		current, err := c.Admin().GetAccess(ctx)
-		clients = current.Clients
+		clients = withoutMarkers(current.Clients)
 		return err
 	})
 	return clients, err
