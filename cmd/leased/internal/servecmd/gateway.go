@@ -47,6 +47,8 @@ type gatewayFlags struct {
 	budgetSync *gatewaySync
 
 	journalFile string // empty: no spend journal
+
+	startTimeout time.Duration
 }
 
 // NewGateway returns the "gateway" command. endpoints is the default of --endpoints.
@@ -140,6 +142,8 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, endpoints string) {
 		"forward unrecognized API paths without rate limiting")
 	flags.BoolVar(&f.countTokens, "count-tokens", false,
 		"count tokens with OpenAI's tokenizer (default: estimate from length, corrected by usage)")
+	cli.DurationFlag(flags, &f.startTimeout, "start-timeout",
+		"wait this long at startup for the cluster, permissions and budgets")
 	f.addStopFlags(flags, 10*time.Minute)
 }
 
@@ -162,7 +166,7 @@ func (f *gatewayFlags) parse() error {
 		return cli.UsageErrorf("--listen is %q: want host:port, such as 127.0.0.1:8080", f.listen)
 	}
 	for name, d := range map[string]time.Duration{
-		"stop-delay": f.stopDelay, "stop-timeout": f.stopTimeout,
+		"start-timeout": f.startTimeout, "stop-delay": f.stopDelay, "stop-timeout": f.stopTimeout,
 	} {
 		if d < 0 {
 			return cli.UsageErrorf("--%s is %s: it must not be negative", name, d)
@@ -277,8 +281,11 @@ func (f *gatewayFlags) newServer(ctx context.Context, c *client.Client) (daemon.
 	if f.cfg.Client = c; f.file != nil {
 		open = f.openFromFile
 	}
-	var err error
-	if f.gateway, err = open(ctx); err != nil {
+	err := retryStart(ctx, f.startTimeout, f.cfg.Logger, func() (err error) {
+		f.gateway, err = open(ctx)
+		return err
+	})
+	if err != nil {
 		return nil, err
 	}
 	return f.server.newHTTPServer(f.gateway, f.cfg.Logger), nil
