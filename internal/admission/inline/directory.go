@@ -141,7 +141,7 @@ func (d *Directory) read(ctx context.Context) (next *listing, idle []admin.Budge
 	}
 	next = &listing{replaced: map[string][]replacedBudget{}}
 	for _, b := range all {
-		switch name := successor(b.Budget); {
+		switch name := Successor(b.Budget); {
 		case name == "":
 		case b.Idle:
 			idle = append(idle, b)

@@ -58,8 +58,8 @@ func Is(b budget.Budget) bool {
 	return b.Name == shared.Name || b.Name == PerAmount(namespace, b.Limits[0]).Name
 }
 
-// successor returns the name of the shared budget that replaces a result of PerAmount, or "".
-func successor(b budget.Budget) string {
+// Successor returns the name of the shared budget that replaces a result of PerAmount, or "".
+func Successor(b budget.Budget) string {
 	namespace, found := namespaceOf(b)
 	if !found || b.Name != PerAmount(namespace, b.Limits[0]).Name {
 		return ""

@@ -30,8 +30,8 @@ func TestNames(t *testing.T) {
 		if ok != (c.shared != "") || ok && (shared.Name != "a/b/"+c.shared+Suffix || !Is(shared)) {
 			t.Errorf("%s: got the shared budget %q, %t", old.Name, shared.Name, ok)
 		}
-		if successor(old) != shared.Name || successor(shared) != "" {
-			t.Errorf("%s: got the successors %q and %q", old.Name, successor(old), successor(shared))
+		if Successor(old) != shared.Name || Successor(shared) != "" {
+			t.Errorf("%s: got the successors %q and %q", old.Name, Successor(old), Successor(shared))
 		}
 	}
 }

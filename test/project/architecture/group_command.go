@@ -83,8 +83,9 @@ var commandRows = []Row{
 	{Package: "cmd/leased/internal/doctor",
 		Purpose: "the checks of `leased doctor`, and their report",
 		Imports: "client/admin cmd/leased/internal/cli cmd/leased/internal/display " +
-			"cmd/leased/internal/nodestatus core/budget internal/base/timetext " +
-			"internal/cluster/certs internal/cluster/limitname internal/cluster/overview node",
+			"cmd/leased/internal/nodestatus core/budget internal/admission/inline " +
+			"internal/base/timetext internal/cluster/certs internal/cluster/limitname " +
+			"internal/cluster/overview node",
 		Tests: "client internal/testing/testcluster"},
 	{Package: "cmd/leased/internal/top",
 		Purpose: "the view of `leased top`",
