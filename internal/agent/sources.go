@@ -49,6 +49,9 @@ func (a *Agent) parseEnvoy(files []budget.File) (configsync.Version, error) {
 		}
 		return configsync.Version{}, err
 	}
+	if a.config.Envoy.ShadowMode {
+		c.UseShadowBudgets()
+	}
 	for _, warning := range c.Ignored(a.config.Envoy) {
 		a.config.Logger.Warn("an Envoy setting is ignored", "setting", warning)
 	}

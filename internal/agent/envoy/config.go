@@ -13,6 +13,7 @@ import (
 	"github.com/leased-io/leased/budget/spelling"
 	"github.com/leased-io/leased/budget/yamlfile"
 	"github.com/leased-io/leased/internal/agent/ignored"
+	"github.com/leased-io/leased/internal/cluster/accountkey"
 )
 
 const (
@@ -71,6 +72,8 @@ var form = yamlfile.NewDocumentForm(maxFileBytes, fieldNames...)
 type Config struct {
 	domains map[string]*node
 	rules   []*rule
+	// enforced has the budgets that UseShadowBudgets has replaced.
+	enforced []budget.Budget
 	// Warnings name the settings that have no effect.
 	Warnings   []string
 	metadataAt string // the place of the first rule with metadata
@@ -83,7 +86,24 @@ func (c *Config) Budgets() (all []budget.Budget) {
 			all = append(all, r.budget)
 		}
 	}
-	return all
+	return append(all, c.enforced...)
+}
+
+// UseShadowBudgets makes each enforced rule count in a copy of its budget in shadow mode, for
+// Settings.ShadowMode. Changing the budget's own mode would lift it for the agents that enforce it.
+// The original stays in Budgets, so that it keeps its key settings.
+func (c *Config) UseShadowBudgets() {
+	if 2*len(c.rules) > maxRules {
+		c.Warnings = append(c.Warnings, fmt.Sprintf(
+			"SHADOW_MODE has no report, because the files have more than %d rules", maxRules/2))
+		return
+	}
+	for _, r := range c.rules {
+		if !r.unlimited && !r.shadow {
+			c.enforced = append(c.enforced, r.budget)
+			r.budget.Name, r.budget.Mode = r.budget.Name+accountkey.ShadowSuffix, budget.ModeShadow
+		}
+	}
 }
 
 // Parse reads configuration files. Files of the same domain are merged. The error names the file

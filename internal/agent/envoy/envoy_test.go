@@ -70,6 +70,9 @@ func (w *world) load(text string) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+	if w.settings.ShadowMode {
+		c.UseShadowBudgets()
+	}
 	for _, b := range c.Budgets() {
 		w.cluster.Put(b)
 	}

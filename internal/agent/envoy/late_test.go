@@ -79,3 +79,20 @@ func TestOverloadShedsEachDescriptorByItself(t *testing.T) {
 		}
 	})
 }
+
+// The hits of a whole outage were charged to the window in which it ended.
+func TestLateHitsCountOnlyInTheirWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, Settings{})
+		w.load("{domain: d, descriptors: [{key: k, rate_limit: {unit: minute, requests_per_unit: 10}}]}")
+		w.play("k=a > OK 9")
+		w.cluster.Stop()
+		pause(40 * time.Second)
+		w.play("k=a,hits=6 > Unavailable")
+		pause(25 * time.Second)
+		w.play("k=a,hits=3 > Unavailable")
+		w.cluster.Start()
+		pause(20 * time.Second)
+		w.play("k=a,hits=0 > OK 7")
+	})
+}

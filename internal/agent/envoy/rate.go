@@ -79,15 +79,24 @@ func (r rate) untilReset(reported time.Duration) time.Duration {
 	if r.limit.Align == budget.AlignMonth {
 		longest += day
 	}
-	if reported <= 0 {
-		switch now := time.Now().UTC(); r.limit.Align {
-		case "":
-			reported = longest
-		case budget.AlignMonth:
-			reported = time.Date(now.Year(), now.Month()+1, 1, 0, 0, 0, 0, time.UTC).Sub(now)
-		default: // the zero time is a Monday
-			reported = now.Truncate(longest).Add(longest).Sub(now)
-		}
+	if reported <= 0 && r.limit.Align == "" {
+		reported = longest
+	} else if now := time.Now(); reported <= 0 {
+		reported = r.windowEnd(now).Sub(now)
 	}
 	return min((reported + time.Second - 1).Truncate(time.Second), longest)
+}
+
+// windowEnd returns when the window of now ends. Only the cluster knows that of an unaligned window,
+// so the result is then about one period away. It is rounded, so that hits share a few values.
+func (r rate) windowEnd(now time.Time) time.Time {
+	period := units[r.unit].length * time.Duration(r.multiplier)
+	switch now = now.UTC(); r.limit.Align {
+	case "":
+		return now.Add(period).Truncate(period / 4)
+	case budget.AlignMonth:
+		return time.Date(now.Year(), now.Month()+1, 1, 0, 0, 0, 0, time.UTC)
+	default: // the zero time is a Monday
+		return now.Truncate(period).Add(period)
+	}
 }

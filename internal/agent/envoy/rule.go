@@ -119,6 +119,9 @@ type rule struct {
 	counters     ruleCounters
 }
 
+// hasShadowBudget is true for a rule with shadow_mode, and after Config.UseShadowBudgets.
+func (r *rule) hasShadowBudget() bool { return r.budget.Mode == budget.ModeShadow }
+
 // namespace returns what the names of a domain's budgets start with.
 func namespace(domain string) string {
 	const maxLen = 48 // leaves room for the rule's path

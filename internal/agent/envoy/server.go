@@ -7,6 +7,7 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
 	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
@@ -109,10 +110,10 @@ func (c *check) limited() bool { return c.rule != nil && !c.rule.unlimited }
 // rejects reports whether the descriptor's code is OVER_LIMIT.
 func (c *check) rejects() bool { return c.over && !c.rule.shadow }
 
-// setDecision stores a decision. A rule with shadow_mode needs that of enforcement, for its metrics
+// setDecision stores a decision. A budget in shadow mode needs that of enforcement, for the metrics
 // and metadata.
 func (c *check) setDecision(d admission.Decision) {
-	if c.decision = d; c.rule.shadow {
+	if c.decision = d; c.rule.hasShadowBudget() {
 		c.decision = d.AsEnforced()
 	}
 }
@@ -154,7 +155,8 @@ func (s *Server) decide(
 
 	rejected := s.isRejected(checks)
 	for _, c := range limited {
-		if !c.rule.shadow && !rejected { // Envoy admits after an error, so a rejection comes first
+		shadow := c.rule.shadow || s.settings.ShadowMode && c.decision.Outcome == admission.Unavailable
+		if !shadow && !rejected { // Envoy admits after an error, so a rejection comes first
 			err = cmp.Or(err, c.err)
 		}
 	}
@@ -162,7 +164,7 @@ func (s *Server) decide(
 	for i, c := range limited {
 		mustCharge := !refund && c.outlivesCall(ctx)
 		if mustCharge && c.isUncharged() {
-			s.late.Add(requests[i])
+			s.late.Add(requests[i], c.rule.windowEnd(time.Now()))
 		}
 		s.finish(ctx, c, !mustCharge && (rejected || err != nil))
 		s.metrics.count(c, s.settings.NearLimitRatio)
@@ -248,7 +250,7 @@ func (s *Server) charge(ctx context.Context, c *check, r admission.Request, refu
 		c.setDecision(s.service.Peek(ctx, r))
 		c.over = d.Outcome == admission.Denied && !c.negative
 	case !refundable || d.Outcome == admission.Denied:
-		if c.rule.shadow {
+		if c.rule.hasShadowBudget() {
 			*d = s.service.TakeAsEnforced(ctx, r)
 		} else {
 			*d = s.service.Take(ctx, r)

@@ -49,3 +49,31 @@ descriptors:
 		})
 	}
 }
+
+// With SHADOW_MODE, an agent had no report, and used up the limits that other agents enforce.
+func TestShadowModeCountsInItsOwnBudgets(t *testing.T) {
+	for refund, left := range map[bool]int{false: 7, true: 8} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, Settings{ShadowMode: true, RefundOthers: refund})
+			w.play(fmt.Sprintf(`
+				user=a site=s > OK 1 9
+				user=a site=s > OK 0 8
+				user=a site=s > OK !0 %d`, left))
+			pause(2 * time.Second)
+			report, err := summary.Read(t.Context(), w.cluster.Client().Admin(),
+				summary.Query{Budget: w.config.Load().Budgets()[0].Name, Progress: func() {}})
+			if err != nil || report.Budgets[0].Requests != 3 || report.Budgets[0].Denied != 1 {
+				t.Errorf("refund %t: got %+v, %v, want 1 of 3 denied", refund, report, err)
+			}
+			enforcing := &world{New(w.service, Settings{}), t, w.cluster}
+			enforcing.load(rules)
+			enforcing.play("user=a,hits=2 > OK 0\n user=a > !OK !0")
+
+			w.cluster.Stop()
+			_, err = w.ShouldRateLimit(t.Context(), requestOf("site=t other=x,limit=1"))
+			if w.Close(t.Context()); err != nil {
+				t.Errorf("refund %t: got %v in an outage", refund, err)
+			}
+		})
+	}
+}

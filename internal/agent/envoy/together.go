@@ -15,7 +15,8 @@ import (
 func (s *Server) chargeAll(
 	ctx context.Context, limited []*check, requests []admission.Request, refundable bool,
 ) {
-	if canJoin(limited, requests) {
+	// A joint decision of shadow budgets charges all of them, and cannot be refunded.
+	if canJoin(limited, requests) && (!refundable || !s.settings.ShadowMode) {
 		s.chargeJointly(overload.Fork(ctx), limited, requests, refundable)
 		var rest []*check
 		var restRequests []admission.Request
@@ -60,7 +61,7 @@ func (s *Server) chargeJointly(
 	var partRequests []admission.Request
 	for i, c := range limited {
 		// Shadow mode would admit several hits over the limit without using up what is left.
-		if c.hits == 1 || c.hits > 1 && !c.rule.shadow {
+		if c.hits == 1 || c.hits > 1 && !c.rule.hasShadowBudget() {
 			parts, partRequests = append(parts, c), append(partRequests, requests[i])
 		}
 	}

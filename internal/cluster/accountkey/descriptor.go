@@ -3,6 +3,9 @@ package accountkey
 // EnvoyPrefix starts the name of every budget of the Envoy front end.
 const EnvoyPrefix = "envoy/"
 
+// ShadowSuffix follows the name of an Envoy rule's budget in that of its copy for SHADOW_MODE.
+const ShadowSuffix = ":shadow"
+
 // AppendEntry extends the text of an Envoy descriptor, such as "site=a,user=b", which no other
 // entries have. The descriptor's key is Escape of that text.
 func AppendEntry(b []byte, key, value string) []byte {

@@ -3,7 +3,6 @@ package keyname
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 
 	"github.com/leased-io/leased/internal/cluster/accountkey"
@@ -12,7 +11,7 @@ import (
 const (
 	// addressEntry is the key of the entry in which Envoy sends the client's address.
 	addressEntry = "remote_address"
-	// maxRuleDepth bounds the entries of a descriptor for RuleSuffixes, which doubles with each.
+	// maxRuleDepth bounds the entries of a descriptor for ruleSuffixes, which doubles with each.
 	maxRuleDepth = 10
 )
 
@@ -49,6 +48,7 @@ func entriesIn(budget, text string) []entry {
 	if entries := parseEntries(text); entries != nil {
 		return entries
 	}
+	budget = strings.TrimSuffix(budget, accountkey.ShadowSuffix)
 	segments := strings.Split(budget, "/") // envoy, the domain, the rule's path, its period
 	path := segments[max(0, len(segments)-2)]
 	if strings.HasSuffix(budget, accountkey.RuleSuffix(accountkey.AppendEntry(nil, path, ""))) {
@@ -87,17 +87,18 @@ func IsDomain(name string) bool {
 	return ok && domain != "" && !strings.Contains(domain, "/")
 }
 
-// FitsRule reports whether a budget's name shows that it counts a descriptor. A name does not show
-// wildcards. Every descriptor fits the budget of overrides, and a hashed one may fit any.
+// FitsRule reports whether a budget's name shows that it counts a descriptor. Every descriptor fits
+// the budget of overrides, and a hashed one may fit any.
 func FitsRule(budget, descriptor string) bool {
+	budget = strings.TrimSuffix(budget, accountkey.ShadowSuffix)
+	found, _ := MatchRules(budget, descriptor, []string{budget})
 	return strings.Count(budget, "/") < 3 || strings.Contains(budget, "/override") ||
-		IsHash(descriptor) || slices.ContainsFunc(RuleSuffixes(budget, descriptor),
-		func(suffix string) bool { return strings.HasSuffix(budget, suffix) })
+		IsHash(descriptor) || len(found) > 0
 }
 
-// RuleSuffixes returns the ends of the budget names of the rules without wildcards that can match a
+// ruleSuffixes returns the ends of the budget names of the rules without wildcards that can match a
 // descriptor, in their order of precedence: at each level, the exact value comes first.
-func RuleSuffixes(domain, descriptor string) (suffixes []string) {
+func ruleSuffixes(domain, descriptor string) (suffixes []string) {
 	entries := entriesIn(domain, descriptor)
 	if len(entries) == 0 || len(entries) > maxRuleDepth {
 		return nil

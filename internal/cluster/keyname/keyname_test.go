@@ -83,7 +83,7 @@ func TestRuleSuffixesPreferExactValues(t *testing.T) {
 	for _, path := range []string{"a=1,b=2", "a=1,b=", "a=,b=2", "a=,b="} {
 		want = append(want, accountkey.RuleSuffix([]byte(path)))
 	}
-	if got := RuleSuffixes("envoy/edge", "a=1,b=2"); !slices.Equal(got, want) {
+	if got := ruleSuffixes("envoy/edge", "a=1,b=2"); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	if !FitsRule(addressRule, "remote_address=192.0.2.1") || FitsRule(addressRule, "ip=192.0.2.1") {

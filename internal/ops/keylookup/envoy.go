@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission/inline"
+	"github.com/leased-io/leased/internal/cluster/accountkey"
 	"github.com/leased-io/leased/internal/cluster/keyname"
 )
 
@@ -36,7 +37,7 @@ func (l *Lookup) FindAll(ctx context.Context, name, text string) (callers []Call
 		for _, b := range all {
 			if strings.HasSuffix(b, inline.Suffix) {
 				overrides = append(overrides, b)
-			} else {
+			} else if !strings.HasSuffix(b, accountkey.ShadowSuffix) { // a block is to be enforced
 				rules = append(rules, b)
 			}
 		}
@@ -105,18 +106,12 @@ func (l *Lookup) domainBudgets(
 	return names, nil
 }
 
-// matchRules returns those of the rules that count a descriptor. A name does not reveal a wildcard,
+// matchRules returns those of the rules that count a descriptor. Names do not always decide that,
 // so usage takes precedence.
 func (l *Lookup) matchRules(
 	ctx context.Context, domain, descriptor string, rules []string,
-) (found []string) {
-	for _, suffix := range keyname.RuleSuffixes(domain, descriptor) {
-		found = slices.DeleteFunc(slices.Clone(rules),
-			func(name string) bool { return !strings.HasSuffix(name, suffix) })
-		if len(found) > 0 {
-			break
-		}
-	}
+) []string {
+	found, wildcard := keyname.MatchRules(domain, descriptor, rules)
 	key := keyname.Parse(domain, descriptor).Keys[0]
 	for _, names := range [][]string{found, rules[:min(len(rules), maxRules)]} {
 		used := slices.DeleteFunc(slices.Clone(names),
@@ -124,6 +119,9 @@ func (l *Lookup) matchRules(
 		if len(used) > 0 {
 			return used
 		}
+	}
+	if wildcard {
+		l.warn("the rule has a wildcard: if it has share_threshold too, give its pattern as the value")
 	}
 	if len(found) > 0 {
 		return found

@@ -24,7 +24,8 @@ var agentRows = []Row{
 		Imports: "budget budget/spelling budget/yamlfile core/budget internal/admission " +
 			"internal/admission/authz internal/admission/grpcapi internal/admission/overload " +
 			"internal/agent/envoy/latecost internal/agent/ignored internal/cluster/accountkey",
-		Tests: "client/clienttest internal/admission/admissiontest internal/ops/summary"},
+		Tests: "client/clienttest internal/admission/admissiontest internal/cluster/keyname " +
+			"internal/ops/summary"},
 	{Package: "internal/agent/throttlekit",
 		Purpose: "[ThrottleKit's protocol](../integrations/throttlekit.md) and policy files",
 		Imports: "budget budget/yamlfile internal/admission internal/admission/authz " +

@@ -183,10 +183,6 @@ func (f *agentFlags) run(cmd *cobra.Command) (err error) {
 	}
 	f.warnOfIgnoredVariables()
 	f.warnOfIgnoredFlags(cmd.Flags())
-	if f.cfg.Envoy.ShadowMode {
-		f.cfg.Logger.Warn("SHADOW_MODE changes only this agent's responses, so leased top shows " +
-			"the budgets as enforced; set shadow_mode on a rule to get a report from leased shadow")
-	}
 	a, err := agent.New(f.cfg)
 	if err != nil {
 		return cli.UsageErrorf("%w", err)

@@ -25,7 +25,7 @@ func TestCheckReportsWhatIsIgnored(t *testing.T) {
 	}
 	for _, c := range []struct{ flags, named, unnamed string }{
 		{"--fail=open --envoy-config=" + rules,
-			"detailed_metric REDIS_AUTH LIMIT_RESET_HEADER --fail SHADOW_MODE",
+			"detailed_metric REDIS_AUTH LIMIT_RESET_HEADER --fail",
 			"hidden GRPC_MAX THROTTLEKIT_"},
 		{"--fail=open --throttlekit-config=" + policies,
 			"concurrency.aggregate THROTTLEKIT_REDIS", "hidden REDIS_AUTH --fail SHADOW_MODE"},

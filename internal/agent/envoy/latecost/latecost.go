@@ -1,8 +1,9 @@
 // Package latecost charges the costs that Envoy reports after a response, if the call that reported
 // them has ended without a decision. The work is done by then, and Envoy does not call again.
 //
-// A Queue owns those costs, summed by caller and account. A cost is counted once as charged or as
-// dropped. It is dropped if the queue is full, after Timeout, or if its request has become invalid.
+// A Queue owns those costs, summed by caller, account and window. A cost is counted once as charged
+// or as dropped. It is dropped if the queue is full, after Timeout, if its request has become
+// invalid, or at the end of its window, because it would use up the next one.
 // An attempt without a decision charges nothing, or is refunded, so a retry does not charge twice.
 //
 // Package envoy has one Queue for each server.
@@ -51,6 +52,7 @@ type account struct {
 	caller      authz.Caller
 	budget, key string
 	limit       budget.Limit // of the request, if it has one
+	windowEnd   time.Time
 }
 
 // cost is guarded by the queue's mu.
@@ -68,9 +70,11 @@ func New(
 	return &Queue{take: take, charged: charged, dropped: dropped, costs: map[account]*cost{}}
 }
 
-// Add queues r.Count hits for the key in r.Labels. It retains the labels, and does not block.
-func (q *Queue) Add(r admission.Request) {
-	a := account{caller: r.Caller, budget: r.Budget, key: r.Labels[admission.KeyLabel]}
+// Add queues r.Count hits for the key in r.Labels, which count until windowEnd. It retains the
+// labels, and does not block.
+func (q *Queue) Add(r admission.Request, windowEnd time.Time) {
+	a := account{caller: r.Caller, budget: r.Budget, key: r.Labels[admission.KeyLabel],
+		windowEnd: windowEnd}
 	if r.Limit != nil {
 		a.limit = *r.Limit
 	}
@@ -121,7 +125,7 @@ func (q *Queue) retry(ctx context.Context) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for a, c := range q.costs {
-		if ctx.Err() != nil || time.Since(c.addedAt) > Timeout {
+		if ctx.Err() != nil || c.hasExpired(a) {
 			q.dropped(c.request.Count)
 			delete(q.costs, a)
 		}
@@ -139,12 +143,12 @@ func (q *Queue) retry(ctx context.Context) {
 func (q *Queue) attempt(ctx context.Context, a account) {
 	q.mu.Lock()
 	c := q.costs[a]
-	r, expired := c.request, time.Since(c.addedAt) > Timeout
+	r, expired := c.request, c.hasExpired(a)
 	q.mu.Unlock()
 	if expired || ctx.Err() != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	ctx, cancel := context.WithTimeout(ctx, min(attemptTimeout, time.Until(a.windowEnd)))
 	defer cancel()
 	d := q.take(ctx, r)
 
@@ -163,6 +167,10 @@ func (q *Queue) attempt(ctx context.Context, a account) {
 	if c.request.Count -= done; c.request.Count <= 0 {
 		delete(q.costs, a)
 	}
+}
+
+func (c *cost) hasExpired(a account) bool {
+	return time.Since(c.addedAt) > Timeout || !time.Now().Before(a.windowEnd)
 }
 
 // awaitsRefund reports whether hits that a limit has denied are tried again. They are not if the

@@ -52,7 +52,7 @@ func (r *rig) take(_ context.Context, request admission.Request) (d admission.De
 
 func (r *rig) add(key string, hits int64) {
 	r.Add(admission.Request{Budget: "b", Labels: map[string]string{admission.KeyLabel: key},
-		Count: hits})
+		Count: hits}, time.Now().Truncate(24*time.Hour).Add(24*time.Hour))
 }
 
 func (r *rig) wantAfter(d time.Duration, left, charged, dropped int64) {
