@@ -75,6 +75,7 @@ data:
       operate: true
     - backup: true
       name: backup
+  tokens: '[]'
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -88,7 +89,7 @@ metadata:
 data:
   # In the pod template, this number would restart the nodes during a scale-down, and lose the quorum.
   replicas: "3"
-  podChecksum: "15274405a37682653c815ec5dfd4015db19aff876e23a7788f8ad101547f4350"
+  podChecksum: "c73088c793b096e6364ec90a87dce6ed5eff2fe577cb0c741c3491dacdbafad3"
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -253,6 +254,15 @@ spec:
         runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  app: leased
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       volumes:
         - name: tls
           secret:
@@ -260,14 +270,6 @@ spec:
             defaultMode: 0440
       # A graceful shutdown takes up to 15 s.
       terminationGracePeriodSeconds: 20
-      affinity:
-        podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels: {app: leased}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -350,7 +352,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: leased-setup-1-f9d42ec0
+  name: leased-setup-1-2d2b8ba2
   labels:
     app: leased-setup
     app.kubernetes.io/name: leased
@@ -423,6 +425,7 @@ spec:
             - --file=/access/access.yaml
             - --client-token=admin=/tokens/admin
             - --client-token=backup=/tokens/backup
+            - --prune-tokens
             - --prune=false
             - --timeout=10m
           image: "localhost/leased:0.5.0"

@@ -23,17 +23,18 @@ spread:
   hosts: required
   zones: preferred
 
-# For all pods. On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
-podSecurityContext:
-  runAsNonRoot: true
-  runAsUser: 65532
-  runAsGroup: 65532
-  fsGroup: 65532
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: {type: RuntimeDefault}
+# podSecurityContext changes these defaults for all pods, and null removes a field. On OpenShift,
+# the three IDs are omitted: see global.compatibility.openshift.adaptSecurityContext in the manual.
+#   runAsNonRoot: true
+#   runAsUser: 65532
+#   runAsGroup: 65532
+#   fsGroup: 65532
+#   fsGroupChangePolicy: OnRootMismatch
+#   seccompProfile: {type: RuntimeDefault}
 
-# node, setup, agent, gateway and backup also accept nodeSelector, tolerations, priorityClassName,
-# serviceAccountName, podLabels, podAnnotations, extraEnv, extraVolumes and extraVolumeMounts.
+# node, setup, agent, gateway and backup also accept nodeSelector, affinity, tolerations,
+# priorityClassName, serviceAccountName, podLabels, podAnnotations, extraEnv, extraVolumes and
+# extraVolumeMounts. node.affinity adds to the rule of spread.hosts.
 node:
   # Keeps the cluster version, so that a new image can be rolled back. Set it only for an upgrade:
   # a new cluster would stay at version 1, where the setup Job fails.
@@ -50,6 +51,7 @@ node:
 tls:
   enabled: true
   # A Secret with the nodes' ca.crt, tls.crt and tls.key. Without it, the chart generates a CA.
+  # Argo CD and "helm template" need it, and access.existingSecret.
   existingSecret: ""
   # The lifetime of generated certificates. The CA is valid for ten years.
   validDays: 1825
@@ -61,7 +63,7 @@ access:
   existingSecret: ""
   # Further clients, as in an access file: [{name: web, lease: [api]}]
   clients: []
-  # The names of those clients that get a token in the Secret: [web]
+  # The names of those clients that get a token in the Secret: [web]. Removing one revokes its token.
   tokens: []
   # Removes the clients that these values do not list.
   prune: false

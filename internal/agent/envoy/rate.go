@@ -87,7 +87,7 @@ func (r rate) untilReset(reported time.Duration) time.Duration {
 	return min((reported + time.Second - 1).Truncate(time.Second), longest)
 }
 
-// windowEnd returns when the window of now ends. Only the cluster knows that of an unaligned window,
+// windowEnd returns when the window of now ends. Only the cluster knows that of an unaligned one,
 // so the result is then about one period away. It is rounded, so that hits share a few values.
 func (r rate) windowEnd(now time.Time) time.Time {
 	period := units[r.unit].length * time.Duration(r.multiplier)

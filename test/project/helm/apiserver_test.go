@@ -78,14 +78,27 @@ func testRelease(t *testing.T, c *controlPlane) {
 	step(3, "a", append(upgrade, "--set=image.tag=a,backup.restoreFile=backup.json")...)
 	c.want("pvc", "app", "metadata.uid", claims)
 
-	t.Log("renew the node certificate")
-	const secret = "app=prod-leased-node-tls"
-	ca, key := c.get("secrets", secret, `data.ca\.crt`), c.get("secrets", secret, `data.tls\.key`)
-	c.run("kubectl", "delete", "secret", "prod-leased-node-tls")
+	testRotation(t, c, upgrade)
+}
+
+// testRotation checks that a rollback restores no certificate or token.
+func testRotation(t *testing.T, c *controlPlane, upgrade []string) {
+	const cert, tokens = "app=prod-leased-node-tls", "app=prod-leased-tokens"
 	c.run("helm", upgrade...)
-	c.want("secrets", secret, `data.ca\.crt`, ca)
-	if c.get("secrets", secret, `data.tls\.key`) == key {
+	ca, key := c.get("secrets", cert, `data.ca\.crt`), c.get("secrets", cert, `data.tls\.key`)
+	admin, web := c.get("secrets", tokens, "data.admin"), c.get("secrets", tokens, "data.web")
+
+	t.Log("renew the node certificate, remove a token, and roll back")
+	c.run("kubectl", "delete", "secret", "prod-leased-node-tls")
+	c.run("helm", append(upgrade, "--set-json=access.tokens=[]")...)
+	c.run("helm", "rollback", "prod")
+	c.want("secrets", cert, `data.ca\.crt`, ca)
+	c.want("secrets", tokens, "data.admin", admin)
+	if got := c.get("secrets", cert, `data.tls\.key`); got == key || got == "" {
 		t.Error("the node's key is not new")
+	}
+	if got := c.get("secrets", tokens, "data.web"); got == web || got == "" {
+		t.Error("the removed token is not replaced")
 	}
 }
 
@@ -131,6 +144,12 @@ func testRepairs(t *testing.T, c *controlPlane) {
 		c.want("statefulset", nodes, "status.availableReplicas", replicas)
 	}
 	check(t, upgrade("replicas=3"))
+	c.want("pods", nodes, "status.phase", "Running Running Running")
+
+	t.Log("refuse to undo kubectl scale")
+	c.run("kubectl", "scale", "statefulset", name, "--replicas=5")
+	wantError(t, upgrade("replicas=3"), "was scaled to 5 pods")
+	c.run("kubectl", "scale", "statefulset", name, "--replicas=3")
 	c.want("pods", nodes, "status.phase", "Running Running Running")
 
 	t.Log("change the size of the volumes")

@@ -80,7 +80,7 @@ func (k *kubelet) apply(manifest string) {
 		}
 	}
 	for _, o := range objects {
-		if o.Kind == "Job" {
+		if o.Kind == "Job" && o.Metadata.Annotations["helm.sh/hook"] == "" {
 			k.complete(o)
 		}
 	}
@@ -137,6 +137,9 @@ func (k *kubelet) waitReady() {
 				if k.pods[name].exited() {
 					if restarts++; restarts > maxRestarts {
 						k.t.Fatalf("pod %s keeps exiting", name)
+					}
+					if strings.Contains(name, "gateway") {
+						k.t.Errorf("pod %s did not wait for the setup Job", name)
 					}
 					k.t.Logf("restarting pod %s", name)
 					k.startPod(name, k.pods[name].template)
@@ -227,12 +230,20 @@ func (k *kubelet) prepare(name string, spec podSpec, c container) (s sandbox, ar
 	}
 	// The root file system is read-only.
 	s = sandbox{k.t, k.dir, []string{"TMPDIR=" + cmp.Or(mounts["/tmp"], k.dir+"/missing")}}
+	for _, from := range c.EnvFrom {
+		for key, value := range k.object("ConfigMap", from.ConfigMapRef.Name).Data {
+			variables = append(variables, "$("+key+")", value)
+		}
+	}
 	for _, e := range c.Env {
 		value := translate(k.envValue(name, c, e))
 		s.env, variables = append(s.env, e.Name+"="+value), append(variables, "$("+e.Name+")", value)
 	}
 	for _, arg := range c.Args {
-		args = append(args, translate(arg))
+		if arg != "$(SCALE_DOWN_FLAG)" || slices.Contains(variables, arg) { // it may be undefined
+			arg = translate(arg)
+		}
+		args = append(args, arg)
 	}
 	return s, args
 }

@@ -44,13 +44,14 @@ type podTemplate struct {
 type podSpec struct {
 	InitContainers, Containers []container
 	Volumes                    []volume
-	SecurityContext            map[string]any
+	SecurityContext, Affinity  map[string]any
 }
 
 type container struct {
 	Name, Image  string
 	Args         []string
 	Env          []envVar
+	EnvFrom      []struct{ ConfigMapRef struct{ Name string } }
 	VolumeMounts []struct{ Name, MountPath string }
 	Ports        []struct {
 		Name          string

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -171,6 +172,18 @@ func testLifecycle(t *testing.T, k *kubelet) {
 	r.upgrade()
 	r.wantServing(3)
 
+	t.Log("remove a token from the values")
+	r.upgrade("--set-json=access.tokens=[]")
+	eventually(t, "the revocation", func() error {
+		_, err := r.post("leased-agent", "/v1/peek", r.data("Secret", "leased-tokens", "web"),
+			`{"budget": "api"}`)
+		if !strings.Contains(fmt.Sprint(err), "status 401") {
+			return fmt.Errorf("want status 401: %w", err)
+		}
+		return nil
+	})
+	r.upgrade()
+
 	t.Log("lose a volume") // this would lose the quorum if five nodes still voted
 	k.loseVolume("leased-0")
 	k.waitReady()
@@ -208,6 +221,24 @@ func testPlaintext(t *testing.T, k *kubelet) {
 	newRelease(t, k).upgrade(plaintext, "--set=replicas=5")
 	k.wantVoters(5)
 	k.complete(k.object("Pod", "leased-test"))
+
+	t.Log("roll back to three nodes")
+	objects := parse(t, k.render("leased", fullValues, plaintext, "--namespace", namespace))
+	hook := objects[slices.IndexFunc(objects,
+		func(o *object) bool { return o.Metadata.Name == "leased-scale-down" })]
+	k.complete(hook)
+	eventually(t, "three voters", func() error { // the removed nodes still run
+		if out := k.cli("cluster", "members", "-o=json"); strings.Count(out, `"voter"`) != 2 {
+			return fmt.Errorf("got %s", out)
+		}
+		return nil
+	})
+
+	t.Log("roll back at the same size without a quorum")
+	delete(k.object("ConfigMap", "leased").Data, "SCALE_DOWN_FLAG")
+	k.stop("leased-0", syscall.SIGKILL)
+	k.stop("leased-1", syscall.SIGKILL)
+	k.complete(hook)
 }
 
 // testManifests runs the plain manifests, with the Secrets that the manual creates.

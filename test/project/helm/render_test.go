@@ -51,7 +51,7 @@ func TestGeneratedFiles(t *testing.T) {
 	}
 	generate(chart+"/values.schema.json", schema)
 
-	manifest := newSandbox(t).render("leased", "--skip-tests", "--namespace=any",
+	manifest := newSandbox(t).renderOffline("--skip-tests", "--namespace=any",
 		"--values="+deploy+"helm/manifest-values.yaml")
 	manifest = regexp.MustCompile(`(?m)^(  namespace: "any"|# Source: .*| *)\n`).
 		ReplaceAllString(manifest, "")
@@ -66,6 +66,7 @@ func TestGeneratedFiles(t *testing.T) {
 }
 
 const (
+	openShift = "global.compatibility.openshift.adaptSecurityContext"
 	plaintext = "--set=tls.enabled=false,access.enabled=false"
 	existing  = "--set=tls.existingSecret=a,access.existingSecret=b,agent.tls.existingSecret=c," +
 		"gateway.tls.existingSecret=d,backup.existingClaim=e"
@@ -136,6 +137,59 @@ commonLabels: {owner: platform, app: other}`)
 	}
 }
 
+func TestAffinity(t *testing.T) {
+	t.Parallel()
+	const rule = ".affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0]"
+	args := []string{fullValues}
+	for _, component := range []string{"node", "setup", "agent", "gateway", "backup"} {
+		args = append(args, "--set="+component+rule+".topologyKey=rack-"+component)
+	}
+	for _, o := range parse(t, newSandbox(t).render("leased", args...)) {
+		pod := o.Spec.Template
+		component := pod.Metadata.Labels["app.kubernetes.io/component"]
+		got := fmt.Sprint(pod.Spec.Affinity)
+		if component != "" && !strings.Contains(got, "rack-"+strings.Replace(component, "test",
+			"setup", 1)) || strings.Count(got, "hostname") != strings.Count(component, "node") {
+			t.Errorf("%s %s has the affinity %s", o.Kind, o.Metadata.Name, got)
+		}
+	}
+}
+
+// TestOpenShiftSubchart checks each way in which a parent chart can drop the fixed IDs.
+func TestOpenShiftSubchart(t *testing.T) {
+	t.Parallel()
+	s := newSandbox(t)
+	parent := s.dir + "/parent"
+	check(t, os.CopyFS(parent+"/charts/leased", os.DirFS(chart)))
+	writeFile(t, parent+"/Chart.yaml", `{apiVersion: v2, name: parent, version: 1.0.0,
+  dependencies: [{name: leased, version: "*", condition: leased.enabled}]}`)
+	const (
+		nulls = "podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}"
+		api   = "--api-versions=security.openshift.io/v1"
+	)
+	for _, test := range []struct {
+		values, args string
+		fixedIDs     bool
+	}{
+		{"", "", true},
+		{"podSecurityContext: {supplementalGroups: [1]}", "", true},
+		{"", "--set=" + openShift + "=disabled " + api, true},
+		{"", api, false},
+		{"", "--set=" + openShift + "=force", false},
+		{nulls, "", false},
+		{"", "--set-json=leased.podSecurityContext=" +
+			`{"runAsUser":null,"runAsGroup":null,"fsGroup":null}`, false},
+	} {
+		writeFile(t, parent+"/values.yaml", `leased: {enabled: true, tls: {existingSecret: a},
+  access: {existingSecret: b}, `+test.values+"}")
+		manifest := s.run("helm", append([]string{"template", parent}, strings.Fields(test.args)...)...)
+		if regexp.MustCompile(`(runAsUser|runAsGroup|fsGroup):`).MatchString(manifest) != test.fixedIDs ||
+			!strings.Contains(manifest, "runAsNonRoot: true") {
+			t.Errorf("%+v: got\n%s", test, manifest)
+		}
+	}
+}
+
 func TestInvalidValues(t *testing.T) {
 	t.Parallel()
 	s := newSandbox(t)
@@ -145,6 +199,8 @@ func TestInvalidValues(t *testing.T) {
 		"node.storage.sise=1Gi":            "'sise' not allowed",
 		"access.clients[0].leese=api":      "'leese' not allowed",
 		"budgets.definitions[0].keyd=true": "'keyd' not allowed",
+		"node.affinity.nodeAfinity.a=b":    "'nodeAfinity' not allowed",
+		openShift + "=yes":                 "must be auto, force or disabled",
 		"tls.enabled=false":                "needs tls.enabled",
 		"access.enabled=false":             "needs access.enabled",
 		"tls.existingSecret=a":             "set agent.tls.existingSecret",
@@ -162,14 +218,18 @@ func TestInvalidValues(t *testing.T) {
 func TestExistingSecrets(t *testing.T) {
 	t.Parallel()
 	s := newSandbox(t)
-	first := s.render("leased", fullValues, existing)
-	if first != s.render("leased", fullValues, existing) || strings.Contains(first, "kind: Secret") {
+	for _, value := range []string{"tls.existingSecret", "access.existingSecret"} {
+		_, err := s.try("helm", "template", "leased", chart, fullValues, existing, "--set", value+"=")
+		wantError(t, err, "set "+value+":") // new credentials once locked out all clients
+	}
+	first := s.renderOffline(fullValues, existing)
+	if first != s.renderOffline(fullValues, existing) || strings.Contains(first, "kind: Secret") {
 		t.Error("the chart generates credentials although all exist")
 	}
 	job := regexp.MustCompile(`leased-setup-1-\w+`).FindString(first)
 	for _, change := range []string{"replicas=5", "image.tag=next", "access.clients[0].read=llm",
 		"budgets.definitions[0].limits[0].amount=7", "gateway.config.deployments[0].budget=api"} {
-		if strings.Contains(s.render("leased", fullValues, existing, "--set", change), job) {
+		if strings.Contains(s.renderOffline(fullValues, existing, "--set", change), job) {
 			t.Errorf("%s does not run the setup Job again", change)
 		}
 	}

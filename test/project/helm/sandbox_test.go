@@ -136,9 +136,21 @@ func (s sandbox) run(name string, args ...string) string {
 	return out
 }
 
+// render returns the manifest and hooks of an installation into an empty namespace. It renders a
+// copy of the chart that assumes an API server, because the chart generates no Secrets without one.
 func (s sandbox) render(release string, args ...string) string {
 	s.t.Helper()
-	return s.run("helm", append([]string{"template", release, chart}, args...)...)
+	dir := s.t.TempDir()
+	check(s.t, os.CopyFS(dir, os.DirFS(chart)))
+	path := dir + "/templates/_cluster.tpl"
+	writeFile(s.t, path, strings.Replace(readFile(s.t, path), "if or (lookup", "if or 1 (lookup", 1))
+	return s.run("helm", append([]string{"template", release, dir}, args...)...)
+}
+
+// renderOffline renders the release "leased" as Argo CD does.
+func (s sandbox) renderOffline(args ...string) string {
+	s.t.Helper()
+	return s.run("helm", append([]string{"template", "leased", chart}, args...)...)
 }
 
 // process is a program that runs until the test ends.

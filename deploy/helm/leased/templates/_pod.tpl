@@ -15,6 +15,45 @@ annotations:
 {{- end }}
 {{- end -}}
 
+{{/*
+Takes $. The defaults are not in values.yaml, because Helm 4.2 discards the nulls in a parent chart's
+values.yaml before it merges them. It leaves an empty map, which defaults would hide.
+*/}}
+{{- define "leased.podSecurityContext" -}}
+{{- $values := .Values.podSecurityContext -}}
+{{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") -}}
+{{- $hadOnlyNulls := and (hasKey .Values "podSecurityContext") (not $values) (or (kindIs "invalid" $values) (contains "/charts/" .Template.BasePath)) -}}
+{{- if not $hadOnlyNulls -}}
+{{- $context = merge $context (dict "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532) -}}
+{{- end -}}
+{{- range $field, $value := $values -}}
+{{- $_ := set $context $field $value -}}
+{{- if kindIs "invalid" $value }}{{ $_ := unset $context $field }}{{ end -}}
+{{- end -}}
+{{- if include "leased.adaptsToOpenShift" . -}}
+{{- $context = omit $context "runAsUser" "runAsGroup" "fsGroup" -}}
+{{- end -}}
+{{- toYaml $context -}}
+{{- end -}}
+
+{{/* The component's affinity, if it has one. That of the nodes includes the rule of spread.hosts. */}}
+{{- define "leased.affinity" -}}
+{{- $ := first . -}}
+{{- $affinity := (get $.Values (last .) | default $.Values.setup).affinity | default dict | deepCopy -}}
+{{- if eq (last .) "node" -}}
+{{- $selector := dict "matchLabels" (dict "app" (include "leased.fullname" $)) -}}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector -}}
+{{- $field := "requiredDuringSchedulingIgnoredDuringExecution" -}}
+{{- if ne $.Values.spread.hosts "required" -}}
+{{- $field = "preferredDuringSchedulingIgnoredDuringExecution" -}}
+{{- $term = dict "weight" 100 "podAffinityTerm" $term -}}
+{{- end -}}
+{{- $rules := $affinity.podAntiAffinity | default dict -}}
+{{- $_ := set $affinity "podAntiAffinity" (set $rules $field (append (get $rules $field | default list) $term)) -}}
+{{- end -}}
+{{- with $affinity }}{{ toYaml . }}{{ end -}}
+{{- end -}}
+
 {{/* It ends with the list of volumes, so that a caller can add some. */}}
 {{- define "leased.podSpec" -}}
 {{- $ := first . -}}
@@ -23,7 +62,11 @@ annotations:
 automountServiceAccountToken: false
 enableServiceLinks: false
 securityContext:
-  {{- toYaml $.Values.podSecurityContext | nindent 2 }}
+  {{- include "leased.podSecurityContext" $ | nindent 2 }}
+{{- with include "leased.affinity" . }}
+affinity:
+  {{- . | nindent 2 }}
+{{- end }}
 {{- with $.Values.image.pullSecrets }}
 imagePullSecrets:
   {{- range . }}

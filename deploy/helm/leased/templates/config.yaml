@@ -15,7 +15,7 @@
   {{- range $components }}
     {{- $clients = append $clients (merge (dict "name" .) (get $permissions .)) }}
   {{- end }}
-  {{- $_ := set $maps "access" (dict "access.yaml" (dict "clients" $clients | toYaml)) }}
+  {{- $_ := set $maps "access" (dict "access.yaml" (dict "clients" $clients | toYaml) "tokens" (toJson .Values.access.tokens)) }}
 {{- end }}
 {{- with .Values.budgets.definitions }}
   {{- $_ := set $maps "budgets" (dict "budgets.yaml" (dict "budgets" . | toYaml)) }}

@@ -78,6 +78,7 @@ spec:
             - --config=/config/gateway.yaml
             - --listen=:8080
             - --spend-journal=/journal/spend
+            - --start-timeout=9m{{/* The setup Job creates the token and the budgets. */}}
             - --stop-timeout={{ int $values.stopTimeoutSeconds }}s
             {{- else }}
             - --http-listen=:8080

@@ -7,21 +7,6 @@ spec:
   {{- include "leased.podSpec" $node | nindent 2 }}
   # A graceful shutdown takes up to 15 s.
   terminationGracePeriodSeconds: 20
-  affinity:
-    podAntiAffinity:
-      {{- if eq .Values.spread.hosts "required" }}
-      requiredDuringSchedulingIgnoredDuringExecution:
-        - topologyKey: kubernetes.io/hostname
-          labelSelector:
-            matchLabels: {app: {{ $name }}}
-      {{- else }}
-      preferredDuringSchedulingIgnoredDuringExecution:
-        - weight: 100
-          podAffinityTerm:
-            topologyKey: kubernetes.io/hostname
-            labelSelector:
-              matchLabels: {app: {{ $name }}}
-      {{- end }}
   topologySpreadConstraints:
     - topologyKey: topology.kubernetes.io/zone
       maxSkew: 1
@@ -85,6 +70,10 @@ data:
   # In the pod template, this number would restart the nodes during a scale-down, and lose the quorum.
   replicas: {{ quote .Values.replicas }}
   podChecksum: {{ include "leased.nodePod" . | sha256sum | quote }}
+  {{- if eq (int .Values.replicas) 5 }}
+  # Enables the hook of a rollback to three nodes.
+  SCALE_DOWN_FLAG: --help=false
+  {{- end }}
 ---
 apiVersion: v1
 kind: Service

@@ -1,19 +1,21 @@
 {{- /*
-Generated credentials are read back with lookup, so that an upgrade keeps them. They exist for
-disabled components too, so that a rollback neither adds nor removes one. They outlive the release,
-as its volumes do.
+Generated credentials are hooks, and are rendered only when they change. So they are not part of a
+revision: a rollback leaves them alone, and they outlive the release, as its volumes do. They exist
+for disabled components too, because a rollback may enable one.
 */ -}}
 {{- $namespace := .Release.Namespace }}
 {{- $secrets := dict }}
+{{- $missing := list }}
 {{- if and .Values.tls.enabled (not .Values.tls.existingSecret) }}
+  {{- $missing = append $missing "tls.existingSecret" }}
   {{- $stored := (lookup "v1" "Secret" $namespace (include "leased.name" (list . "ca"))).data }}
   {{- $ca := "" }}
   {{- if $stored }}
     {{- $ca = buildCustomCert (get $stored "ca.crt") (get $stored "ca.key") }}
   {{- else }}
     {{- $ca = genCAWithKey (include "leased.name" (list . "ca")) 3650 (genPrivateKey "ecdsa") }}
+    {{- $_ := set $secrets "ca" (dict "ca.crt" (b64enc $ca.Cert) "ca.key" (b64enc $ca.Key)) }}
   {{- end }}
-  {{- $_ := set $secrets "ca" (dict "ca.crt" (b64enc $ca.Cert) "ca.key" (b64enc $ca.Key)) }}
   {{- range list "node" "agent" "gateway" }}
     {{- $secret := printf "%s-tls" . }}
     {{- $data := (lookup "v1" "Secret" $namespace (include "leased.name" (list $ $secret))).data }}
@@ -30,26 +32,47 @@ as its volumes do.
         {{- $hosts = concat $hosts (list $name (print $name "." $namespace)) }}
       {{- end }}
       {{- $cert := genSignedCertWithKey $name nil $hosts (int $.Values.tls.validDays) $ca (genPrivateKey "ecdsa") }}
-      {{- $data = dict "ca.crt" (b64enc $ca.Cert) "tls.crt" (b64enc $cert.Cert) "tls.key" (b64enc $cert.Key) }}
+      {{- $_ := set $secrets $secret (dict "ca.crt" (b64enc $ca.Cert) "tls.crt" (b64enc $cert.Cert) "tls.key" (b64enc $cert.Key)) }}
     {{- end }}
-    {{- $_ := set $secrets $secret $data }}
   {{- end }}
 {{- end }}
 {{- if and .Values.access.enabled (not .Values.access.existingSecret) }}
+  {{- $missing = append $missing "access.existingSecret" }}
   {{- $stored := (lookup "v1" "Secret" $namespace (include "leased.tokenSecret" .)).data | default dict }}
-  {{- $tokens := dict }}
-  {{- range concat (list "admin" "agent" "gateway" "backup") .Values.access.tokens }}
-    {{- $_ := set $tokens . (get $stored . | default (print "leased_" (randAlphaNum 43) | b64enc)) }}
+  {{- $tokens := deepCopy $stored }}
+  {{- $listed := concat (list "admin" "agent" "gateway" "backup") .Values.access.tokens }}
+  {{- /*
+  The token of a removed name is replaced, so that it never becomes valid again. Its key stays,
+  because the setup Job of a rollback reads it.
+  */}}
+  {{- $previous := lookup "v1" "ConfigMap" $namespace (include "leased.name" (list . "access")) | dig "data" "tokens" (keys $stored | toJson) }}
+  {{- range concat $listed (fromJsonArray $previous) }}
+    {{- if not (and (has . $listed) (get $stored .)) }}
+      {{- $_ := set $tokens . (print "leased_" (randAlphaNum 43) | b64enc) }}
+    {{- end }}
   {{- end }}
-  {{- $_ := set $secrets "tokens" $tokens }}
+  {{- if not (deepEqual $tokens $stored) }}
+    {{- $_ := set $secrets "tokens" $tokens }}
+  {{- end }}
+{{- end }}
+{{- if and $secrets (not (include "leased.hasAPIServer" .)) }}
+  {{- fail (printf "set %s: Argo CD, 'helm template' and '--dry-run' cannot read the cluster's Secrets, so each run would generate new credentials and lock out all clients. To preview an install or upgrade, use '--dry-run=server'" (join " and " $missing)) }}
 {{- end }}
 {{- range $component, $data := $secrets }}
 ---
 apiVersion: v1
 kind: Secret
 metadata:
-  {{- include "leased.metadata" (list $ $component) | nindent 2 }}
-  annotations: {helm.sh/resource-policy: keep}
+  {{- $managed := dict "labels" (dict "app.kubernetes.io/managed-by" "Helm") }}
+  {{- merge $managed (include "leased.metadata" (list $ $component) | fromYaml) | toYaml | nindent 2 }}
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation
+    # The manifest of chart 0.4.0 has these Secrets. An upgrade from it must not delete them, and a
+    # downgrade must adopt them.
+    helm.sh/resource-policy: keep
+    meta.helm.sh/release-name: {{ quote $.Release.Name }}
+    meta.helm.sh/release-namespace: {{ quote $namespace }}
 data:
   {{- toYaml $data | nindent 2 }}
 {{- end }}

@@ -53,6 +53,7 @@ spec:
         {{- range concat (list "admin") (include "leased.components" . | fromJsonArray) .Values.access.tokens }}
         - --client-token={{ . }}=/tokens/{{ . }}
         {{- end }}
+        - --prune-tokens
         - --prune={{ .Values.access.prune }}
         - --timeout=10m
       {{- include "leased.container" $setup | nindent 6 }}

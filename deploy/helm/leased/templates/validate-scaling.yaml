@@ -3,6 +3,12 @@
 {{- $namespace := .Release.Namespace }}
 {{- $previous := (lookup "v1" "ConfigMap" $namespace $name).data | default dict }}
 {{- $change := sub .Values.replicas ($previous.replicas | default .Values.replicas) }}
+{{- $running := lookup "apps/v1" "StatefulSet" $namespace $name | dig "spec" "replicas" 0 | int }}
+
+{{- /* The setup Job would remove the members that "kubectl scale" has added. */}}
+{{- if and (not $change) (gt $running (int .Values.replicas)) }}
+  {{- fail (printf "the StatefulSet %s was scaled to %d pods, but replicas is %d: upgrade with replicas=5, or first run 'kubectl scale -n %s statefulset %s --replicas %d'" $name $running (int .Values.replicas) $namespace $name (int .Values.replicas)) }}
+{{- end }}
 
 {{- $ready := list }}
 {{- if $change }}
@@ -31,7 +37,6 @@ A removed node cannot rejoin with its old data. But while a node is down, a scal
 unfinished, and then only these volumes can restore the quorum.
 */}}
 {{- if and (gt $change 0) $firstThreeReady }}
-  {{- $running := lookup "apps/v1" "StatefulSet" $namespace $name | dig "spec" "replicas" 0 }}
   {{- range untilStep (max 3 $running | int) 5 1 }}
     {{- $claim := printf "data-%s-%d" $name . }}
     {{- if lookup "v1" "PersistentVolumeClaim" $namespace $claim }}
