@@ -70,7 +70,7 @@ func (l *Limiter) rulesLocked() budget.Rules {
 func (l *Limiter) outageLimitsLocked(
 	now lease.Reading, cost lease.Cost,
 ) (limits []budget.Limit, denial Decision, blocked bool) {
-	limits = l.knownLimitsLocked(now)
+	limits = l.knownLimitsLocked()
 	b, reloaded := l.client.assumed.Load().Get(l.budget), l.reloaded() != nil
 	assumes := b != nil && (reloaded || l.session == 0) // a session has the key's own limits
 	var labels budget.Labels
@@ -97,23 +97,6 @@ func (l *Limiter) outageLimitsLocked(
 		}
 	}
 	return limits, Decision{}, false
-}
-
-// knownLimitsLocked returns the account's limits. A key without session has learned the amounts of
-// its plan or override only from its latest direct decision.
-func (l *Limiter) knownLimitsLocked(now lease.Reading) []budget.Limit {
-	limits, p := l.layout.Limits(), l.currentPath()
-	if l.session != 0 || p == nil || p.terms != l.key.terms {
-		return limits
-	}
-	balances, _ := p.recent.Balances(nil, l.key.id, now.Mono)
-	for i, b := range balances {
-		if b.Amount != 0 && i < len(limits) && limits[i].Same(p.terms.Limits[i]) {
-			limits = slices.Clone(limits)
-			limits[i].Amount, limits[i].Burst = b.Amount, b.Burst
-		}
-	}
-	return limits
 }
 
 // sortedLabels returns the account's labels. A plain key is the label "key".

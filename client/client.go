@@ -313,7 +313,7 @@ func (c *Client) keysChanged(name string, keys []budget.Labels) {
 	for _, l := range c.limitersOn(name) {
 		l.keysChanged(keys)
 		if k, keyed := l.(*KeyedLimiter); keyed {
-			k.recheckBlocks(blocked)
+			k.recheck(blocked)
 		}
 	}
 }

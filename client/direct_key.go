@@ -209,18 +209,29 @@ func (k *KeyedLimiter) directResponded(id lease.SessionID, t *terms, outcome lea
 }
 
 // forgetDirect drops what direct decisions have said about keys whose settings have changed. The
-// labels may also be part of other keys, so those lose their denials.
+// labels may also be part of other keys, so those lose their denials. It reads the new amounts of
+// keys that had their own.
 func (k *KeyedLimiter) forgetDirect(keys []budget.Labels) {
 	p := k.direct.path.Load()
-	if p == nil {
-		return
+	if p != nil {
+		p.recent.Invalidate()
 	}
-	p.recent.Invalidate()
+	var known []string
 	for _, labels := range keys {
-		if len(labels) == 1 && labels[0].Name == keyLabel {
-			p.recent.Forget(labels[0].Value)
-		} else {
-			p.recent.Forget(direct.EncodeLabels(labels))
+		id, plain := labels.Key()
+		if !plain {
+			id = direct.EncodeLabels(labels)
+		}
+		if p != nil {
+			p.recent.Forget(id)
+		}
+		switch {
+		case k.limits.get(id) == nil:
+		case len(known) < maxRechecks:
+			known = append(known, id)
+		default:
+			k.limits.put(id, nil)
 		}
 	}
+	k.recheck(known)
 }

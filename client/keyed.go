@@ -41,6 +41,7 @@ type KeyedLimiter struct {
 	table      keyTable
 	parent     parent
 	allowances allowances
+	limits     keyLimits
 	byAmount   amounts.Index[*Limiter]
 	debts      *debts.Table[evictedDebt]
 	opened     atomic.Uint64 // keys, ever

@@ -93,6 +93,11 @@ func outlivesGrant(d knownDenial, name string, amount budget.Credits) bool {
 func (p *directPath) rememberAnswer(
 	key string, cost lease.Cost, a *direct.Answer, d Decision, at int64, epoch uint64,
 ) {
+	if p.keys != nil {
+		p.keys.rememberLimits(key, p.terms.layout, func(i int) (amount, burst budget.Credits) {
+			return a.Balances[i].Amount, a.Balances[i].Burst
+		})
+	}
 	switch a.Verdict {
 	case direct.Granted:
 		// The callers of one batch return in any order.
@@ -179,9 +184,9 @@ func (l *Limiter) forgetLiftedBlockLocked() {
 	})
 }
 
-// recheckBlocks opens sessions for blocked keys whose settings have changed. Their limits say
-// whether the blocks were lifted.
-func (k *KeyedLimiter) recheckBlocks(ids []string) {
+// recheck opens sessions for keys whose settings have changed. Their limits have the new amounts,
+// and say whether blocks were lifted.
+func (k *KeyedLimiter) recheck(ids []string) {
 	for _, id := range ids[:min(len(ids), maxRechecks)] {
 		Key{of: k, id: strings.Clone(id), labeled: direct.HasLabels(id)}.openSession()
 	}

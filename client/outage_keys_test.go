@@ -3,6 +3,7 @@ package client
 import (
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/core/budget"
@@ -47,6 +48,43 @@ func TestAnOutageEvictsTheKeysOfRejectedJointRequests(t *testing.T) {
 			t.Errorf("%d keys are in memory, want at most 256", n)
 		}
 	})
+}
+
+// An edit of the budget made a client forget the amounts of its idle keys.
+func TestAKeysOwnAmountHoldsInAnOutageAfterEdits(t *testing.T) {
+	for _, ask := range []func(*testing.T, Key, Verdict){
+		func(t *testing.T, key Key, v Verdict) { decides(t, key, 1, v) },
+		func(t *testing.T, key Key, v Verdict) { reserves(t, key, v) },
+	} {
+		bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+			f.EnableWatch()
+			edit := func(amount budget.Credits) {
+				f.PutKeyed("llm", perHour(amount))
+				f.SetRules("llm", budget.Rules{Degraded: budget.DegradedShare, Share: 2})
+			}
+			edit(6)
+			k := keyedOn(t, c, ForgetAfter(time.Second))
+			for key, amount := range map[string]budget.Credits{"large": 20, "small": 2, "changed": 20} {
+				override(t, c, key, amount)
+				ask(t, k.For(key), Allowed)
+			}
+			ask(t, k.For("plain"), Allowed)
+			for _, amount := range []budget.Credits{7, 8} {
+				edit(amount)
+				pass(time.Minute)
+				ask(t, k.For("recent"), Allowed)
+			}
+			override(t, c, "changed", 12)
+			pass(time.Minute)
+			goDown(t, f, c)
+			for key, share := range map[string]int{"large": 10, "small": 1, "changed": 6, "plain": 4} {
+				for range share {
+					ask(t, k.For(key), FailedOpen)
+				}
+				ask(t, k.For(key), Unavailable)
+			}
+		})
+	}
 }
 
 func TestAnOutageKeepsAKeyWithItsOwnLimits(t *testing.T) {

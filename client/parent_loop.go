@@ -182,7 +182,9 @@ func (p *parent) refresh(ctx context.Context, id lease.SessionID, changes uint64
 
 // learnLocked replaces the terms. The loop then passes them on to the keys without session.
 func (p *parent) learnLocked(s wire.Session) {
-	p.terms.Store(newTerms(s))
+	t := newTerms(s)
+	p.terms.Store(t)
+	p.keys.limits.dropDefaults(t.layout, p.keys.budget)
 	p.keys.policy.Store(newOutagePolicy(s.Rules, s.Limits))
 	p.parked = true
 	p.keys.client.learn(p.keys.budget, s)

@@ -129,6 +129,9 @@ func (l *Limiter) layOutLocked() {
 	l.denial, l.tooLarge = denial{}, 0
 	if l.holder.Session() != 0 {
 		l.forgetLiftedBlockLocked()
+		if l.keys != nil {
+			l.rememberLimitsLocked()
+		}
 	}
 	l.updateStrictLocked()
 	l.requeueLocked()

@@ -69,6 +69,22 @@ func TestMissingLabel(t *testing.T) {
 	}
 }
 
+func TestAShadowBudgetNeedsNoLabelAndSendsNoHeaders(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.deploy("a", "openai")
+		s.fleet.Put(budget.Budget{Name: "teams", Keyed: true, Template: "{team}",
+			Rules: budget.Rules{Mode: budget.ModeShadow}, Limits: []budget.Limit{hourly("requests", 1)}})
+		s.cfg.Limits = []gateway.Limit{{Budget: "teams"}}
+		each("team=header:X-Team")(&s.cfg)
+		s.start()
+		s.expect(200, "a", chat, ask("m"))
+		resp, _ := s.call(chat, ask("m"), "X-Team", "red")
+		if left := resp.Header.Get("X-Ratelimit-Remaining-Requests"); left == "0" {
+			t.Error("the response has the quota of a shadow limit")
+		}
+	})
+}
+
 func TestKeyTemplateChangesWhileRunning(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		s.deploy("a", "openai")

@@ -62,7 +62,7 @@ func TestUnpricedPathsAndModelsNeedAnOptIn(t *testing.T) {
 	}
 }
 
-// A budget in shadow mode rejected a tier, tool or medium without a price.
+// A budget in shadow mode rejected a model, tier, tool or medium without a price.
 func TestShadowBudgetAdmitsAnUnpricedTier(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		s.deploy("a", "openai")
@@ -72,6 +72,7 @@ func TestShadowBudgetAdmitsAnUnpricedTier(t *testing.T) {
 		s.cfg.Limits = []gateway.Limit{{Budget: "spend"}}
 		s.start()
 		s.expect(200, "a", chat, `{"service_tier":"priority",`+ask("m")[1:])
+		s.expect(200, "a", chat, ask("unpriced"))
 		pass(time.Minute)
 		if got := s.used("spend", ""); !slices.Equal(got, []budget.Credits{15}) {
 			t.Errorf("got %v, want 15 tokens at the standard price", got)

@@ -124,7 +124,7 @@ func (c *caller) modifyResponse(resp *http.Response) error {
 		c.body.answered()
 		var quotas []client.Quota
 		for _, account := range a.accounts {
-			quotas = append(quotas, account.Quotas()...)
+			quotas = append(quotas, account.EnforcedQuotas()...)
 		}
 		writeQuotas(resp.Header, c.call.Format, quotas)
 	}

@@ -96,7 +96,8 @@ func (l *Limiter) enter(
 	for _, rule := range l.rules {
 		each.Caller, each.Budget, each.Cost = authz.Self(), rule.Budget, nil
 		each.Labels, err = Labels(rule.Labels, r)
-		if rule.Optional && errors.Is(err, ErrNoKey) {
+		if rule.Optional && errors.Is(err, ErrNoKey) ||
+			err != nil && l.service.AdmitsWithoutKey(r.Context, each.Caller, rule.Budget) {
 			continue
 		} else if err != nil {
 			return d, nil, err

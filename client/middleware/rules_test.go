@@ -55,6 +55,32 @@ var sides = map[string]func(*testing.T, *middleware.Limiter, map[string]string) 
 	},
 }
 
+func TestAShadowRuleNeedsNoKeyAndSendsNoHeaders(t *testing.T) {
+	cluster := twoBudgets(t)
+	cluster.Put(budget.Budget{Name: "trial", Keyed: true, Rules: budget.Rules{Mode: budget.ModeShadow},
+		Limits: []budget.Limit{{Metric: "requests", Amount: 1, Per: time.Hour}}})
+	trial := middleware.Config{Budget: "trial", Key: middleware.Header("Api-Key")}
+	l := newLimiter(t, cluster.Client(), trial)
+	for name, send := range sides {
+		if !send(t, l, nil) {
+			t.Errorf("%s: a request without a key was rejected", name)
+		}
+	}
+	for range 2 {
+		w := admissiontest.Serve(l.Handler(ok), requestWith(map[string]string{"Api-Key": "ann"}))
+		if w.Code != http.StatusOK || w.Header().Get("RateLimit") != "" {
+			t.Errorf("got %d with %v, want 200 without RateLimit", w.Code, w.Header())
+		}
+	}
+	trial.Rules = []middleware.Rule{{Budget: "user", Key: middleware.Constant("all")}}
+	l = newLimiter(t, cluster.Client(), trial)
+	for i, want := range []bool{true, false} {
+		if got := sides["handler"](t, l, nil); got != want {
+			t.Errorf("request %d beside an enforced rule: got %t, want %t", i, got, want)
+		}
+	}
+}
+
 func requestWith(headers map[string]string) *http.Request {
 	r := httptest.NewRequest(http.MethodGet, healthv1.Health_Check_FullMethodName, nil)
 	for name, value := range headers {

@@ -85,6 +85,23 @@ func (a *Account) Quotas() []client.Quota {
 	if err != nil {
 		return nil
 	}
+	return quotasOf(l)
+}
+
+// EnforcedQuotas is Quotas for response headers. It returns nil in shadow mode, because callers
+// that obey the headers would slow down.
+func (a *Account) EnforcedQuotas() []client.Quota {
+	l, err := a.limiter(context.Background())
+	if err != nil {
+		return nil
+	}
+	if policy := l.OutagePolicy(); policy != nil && policy.Shadow {
+		return nil
+	}
+	return quotasOf(l)
+}
+
+func quotasOf(l limiter) []client.Quota {
 	quotas, w := l.Quotas(), wallet.Of(l)
 	if w == nil {
 		return quotas

@@ -55,6 +55,11 @@ func errSlots(name string) error {
 // Enter is Wait for work that runs in this process. If the budget has a concurrency limit, the work
 // also holds a slot until the caller calls exit. exit is never nil.
 func (s *Service) Enter(ctx context.Context, r Request) (d Decision, exit func()) {
+	d, exit = s.enter(ctx, r)
+	return s.finish(ctx, OpWait, r, d), exit
+}
+
+func (s *Service) enter(ctx context.Context, r Request) (d Decision, exit func()) {
 	r = r.startWait()
 	_, entry, err := s.prepare(ctx, r)
 	if err != nil {

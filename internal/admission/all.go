@@ -79,8 +79,8 @@ type member struct {
 	limiter limiter
 }
 
-// decide returns the deciding result, and sets each. The caller must call release.
-func (j *joint) decide(ctx context.Context, requests []Request) Decision {
+// decideTogether is one attempt of decide.
+func (j *joint) decideTogether(ctx context.Context, requests []Request) Decision {
 	n := len(requests)
 	if n < 1 || n > MaxParts {
 		return rejection(invalidf("checks: has %d entries, must have 1..%d", n, MaxParts))

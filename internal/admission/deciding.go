@@ -46,7 +46,9 @@ func (j *joint) isTighter(i, than int) bool {
 }
 
 // InShadowMode reports whether the decision's quota is known to be that of a budget in shadow mode.
-func (d *Decision) InShadowMode() bool { return d.OnOutage != nil && d.OnOutage.Shadow }
+func (d *Decision) InShadowMode() bool {
+	return d.shadowQuota || d.OnOutage != nil && d.OnOutage.Shadow
+}
 
 // waitOf returns how long a denial lasts, as far as that is known.
 func waitOf(d *Decision) time.Duration {

@@ -51,7 +51,7 @@ func (s *Service) run(ctx context.Context, op Operation, r Request, h handler) D
 	if r.FirstHit {
 		return s.observe(op, began, s.runFirstHit(ctx, op, r, h))
 	}
-	d := s.dispatch(ctx, r, h)
+	d := s.finish(ctx, op, r, s.dispatch(ctx, r, h))
 	s.rejections.record(r.Budget, d.Outcome)
 	return s.observe(op, began, d)
 }

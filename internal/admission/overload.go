@@ -63,20 +63,6 @@ func (s *Service) shedHold(r Request, held *holding, d Decision) Decision {
 	return shed.withHandle(shadowHandle, r)
 }
 
-// admitIfShadow replaces the outcome Overloaded of a request that has bypassed its limiter, if that
-// limiter is known to be in shadow mode. It does not block.
-func (s *Service) admitIfShadow(ctx context.Context, r Request, d Decision, h Handle) Decision {
-	if d.Outcome != Overloaded {
-		return d
-	}
-	_, entry, err := s.prepareOnce(overload.NonBlocking(ctx), r)
-	if err != nil {
-		return d
-	}
-	defer entry.release()
-	return s.finalFor(entry.limiterFor(r), d).withHandle(h, r)
-}
-
 // classifyShed returns Overloaded for a request that has no decision because it could not block.
 // Whatever lies beneath may have taken that for an outage, on which callers fail open.
 func classifyShed(ctx context.Context, d Decision) Decision {

@@ -41,9 +41,11 @@ func (s *Service) peek(ctx context.Context, r Request) Decision {
 		}
 		return rejection(err) // a caller that may only read does not open a limiter
 	case err != nil:
-		return s.admitIfShadow(ctx, r, rejection(err), "")
+		return rejection(err)
 	}
-	return u.decide(r)
+	d := u.decide(r)
+	d.shadowQuota = u.shadow
+	return d
 }
 
 // AccountStatus is the state of an account.

@@ -158,6 +158,8 @@ type Decision struct {
 	holding *holding // set if Held
 	// denial is the decision that shadow mode has replaced, if a limit made it.
 	denial *Decision
+	// shadowQuota says that Quota is that of a budget in shadow mode, although OnOutage is not set.
+	shadowQuota bool
 }
 
 // AsEnforced returns the denial by a limit that shadow mode has turned into d, or else d.

@@ -13,7 +13,8 @@ func CauseOf(err error) verdict.Cause {
 	switch outcome, _ := Classify(err); {
 	case outcome == Denied:
 		return verdict.Exceeded
-	case outcome == Overloaded, outcome == UnknownBudget, errors.Is(err, client.ErrPending):
+	case outcome == Overloaded, outcome == UnknownBudget, errors.Is(err, client.ErrPending),
+		errors.Is(err, errNoAccount):
 		return verdict.Undecided
 	case outcome == Unavailable && errors.Is(err, client.ErrUnavailable):
 		return verdict.Outage

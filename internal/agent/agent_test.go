@@ -176,6 +176,31 @@ func TestTheAgentsOwnAccessErrorsAreNoOutage(t *testing.T) {
 	})
 }
 
+func TestShadowModeAdmitsRequestsWithoutAKey(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		const limits = "limits: [{metric: requests, amount: 2, per: 1h}]}\n"
+		write(t, f.config.BudgetFiles[0], "budgets:\n- {name: trial, keyed: true, mode: shadow, "+limits+
+			"- {name: teams, key: '{org}/{team}', mode: shadow, "+limits+
+			"- {name: users, keyed: true, "+limits+"- {name: api, "+limits)
+		f.start()
+		for _, account := range []string{`"budget": "trial"`, `"budget": "teams", "key": "ann"`,
+			`"budget": "teams", "labels": {"org": "acme"}`, `"budget": "trial", "labels": {"": ""}`} {
+			for _, path := range []string{"/v1/check", "/v1/reserve", "/v1/acquire"} {
+				f.want(200, `"shadowed":true`, path, "{"+account+"}")
+			}
+		}
+		f.want(400, "", "/v1/check", `{"budget": "users"}`)
+		f.want(400, "ttl", "/v1/reserve", `{"budget": "trial", "key": "ann", "ttl_ms": 1}`)
+		f.want(200, "", "/v1/auth/trial/key=bearer", "")
+		f.want(200, "", "/v1/auth/trial/key=header:X-Key", "", "X_Key", "alias")
+		f.want(401, "no_key", "/v1/auth/trial/key=bearer/+/users/key=bearer", "")
+		f.want(200, "", "/v1/auth/trial/key=bearer/+/api", "")
+		for _, status := range []int{200, 429} { // the enforced limit is still charged
+			f.want(status, "", "/v1/auth/teams/org=value:acme/+/api", "")
+		}
+	})
+}
+
 func TestStartFailsWithoutThePermissionToWriteBudgets(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fixture) {
 		f.putAccess(access.Client{Name: "agent", Lease: []access.Scope{{Budget: "*"}}})

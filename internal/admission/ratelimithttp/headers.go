@@ -48,13 +48,14 @@ func RetryAfter(d *admission.Decision) int64 {
 }
 
 // SetHeaders sets RateLimit, RateLimit-Policy and Retry-After, as far as a decision has them. If an
-// outer middleware has set RateLimit to a tighter limit, an allowed decision keeps that.
+// outer middleware has set RateLimit to a tighter limit, an allowed decision keeps that. A limit in
+// shadow mode sets none, because clients that obey the headers would slow down.
 func SetHeaders(h http.Header, d *admission.Decision) {
 	retryAfter := RetryAfter(d)
 	if retryAfter > 0 {
 		h[HeaderRetryAfter] = []string{strconv.FormatInt(retryAfter, 10)}
 	}
-	if !d.Known() {
+	if !d.Known() || d.Outcome == admission.Allowed && d.InShadowMode() {
 		return
 	}
 	next := Seconds(cmp.Or(d.Next, d.Reset))
@@ -62,7 +63,7 @@ func SetHeaders(h http.Header, d *admission.Decision) {
 		next = retryAfter // before then, there are too few credits for this request
 	}
 	if outer := h[HeaderLimit]; len(outer) > 0 && d.Outcome == admission.Allowed &&
-		(d.InShadowMode() || hasTighter(outer, int64(d.Remaining), next)) {
+		hasTighter(outer, int64(d.Remaining), next) {
 		return
 	}
 	name := PolicyName(d.Quota)

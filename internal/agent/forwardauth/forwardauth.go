@@ -54,7 +54,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if rule.exempt.Matches(exemptionRequest(r)) {
 		return
 	}
-	requests, err := rule.requests(r, make([]admission.Request, 0, 2)) // on the stack
+	requests, err := rule.requests(h.service, r, make([]admission.Request, 0, 2)) // on the stack
 	if errors.Is(err, middleware.ErrNoKey) {
 		rule.reject(w, ratelimithttp.NewProblem(http.StatusUnauthorized, "no_key", err.Error()))
 		return

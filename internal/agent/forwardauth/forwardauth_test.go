@@ -96,13 +96,17 @@ var keyCases = []struct {
 }
 
 func TestKeys(t *testing.T) {
+	service, err := admission.New(admission.DefaultConfig(nil)) // it knows no shadow budget
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range keyCases {
 		r := subrequest(t.Context(), c.path, c.headers...)
 		var labels map[string]string
 		var requests []admission.Request
 		rule, err := parseRule(r.URL.EscapedPath())
 		if err == nil {
-			requests, err = rule.requests(r, nil)
+			requests, err = rule.requests(service, r, nil)
 		}
 		if err == nil {
 			labels = requests[0].Labels

@@ -1,6 +1,7 @@
 package forwardauth
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"net/url"
@@ -19,16 +20,17 @@ const (
 	targetHeader = "X-Forwarded-Uri"
 )
 
-// requests appends a request for each limit that applies to a subrequest. The error is that of a
-// key.
-func (r *rule) requests(sub *http.Request, to []admission.Request) ([]admission.Request, error) {
-	if err := rejectAliases(sub.Header, r.headers); err != nil {
-		return nil, err
-	}
+// requests appends a request for each limit that applies to a subrequest. The error is that of the
+// key of an enforced limit.
+func (r *rule) requests(
+	s *admission.Service, sub *http.Request, to []admission.Request,
+) ([]admission.Request, error) {
 	original, caller := originalRequest(sub), authz.TokenCaller(sub.Header.Get(tokenHeader))
 	for _, l := range r.limits {
 		labels, err := middleware.Labels(l.keys, original)
-		if l.optional && errors.Is(err, middleware.ErrNoKey) {
+		err = cmp.Or(rejectAliases(sub.Header, l.headers), err)
+		if l.optional && errors.Is(err, middleware.ErrNoKey) ||
+			err != nil && s.AdmitsWithoutKey(sub.Context(), caller, l.budget) {
 			continue
 		} else if err != nil {
 			return nil, err

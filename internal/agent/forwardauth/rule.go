@@ -24,16 +24,16 @@ const (
 
 // rule is a parsed path.
 type rule struct {
-	limits  []limit
-	headers []string // that the keys read
-	exempt  exemption.Set
-	nginx   bool // every rejection has the status 403
+	limits []limit
+	exempt exemption.Set
+	nginx  bool // every rejection has the status 403
 }
 
 // limit is a budget with its options.
 type limit struct {
 	budget   string
 	keys     map[string]middleware.Key // by label
+	headers  []string                  // that the keys read
 	cost     client.Cost               // nil: one credit
 	optional bool                      // a request without the key skips the limit
 }
@@ -70,16 +70,14 @@ func parseRule(escaped string) (*rule, error) {
 		}
 	}
 	r := &rule{limits: make([]limit, len(sections))}
-	keys := sources{hops: int(hops)}
 	for i, s := range sections {
 		if s.budget == "" {
 			return nil, fmt.Errorf("path: names no budget, must be like %sBUDGET/key=ip", Prefix)
 		}
-		if r.limits[i], err = parseLimit(s, &keys); err != nil {
+		if r.limits[i], err = parseLimit(s, &sources{hops: int(hops)}); err != nil {
 			return nil, err
 		}
 	}
-	r.headers = keys.headers
 	return r, r.setOptions(options, int(hops))
 }
 
@@ -164,6 +162,7 @@ func parseLimit(s section, keys *sources) (l limit, err error) {
 			return l, err
 		}
 	}
+	l.headers = keys.headers
 	if l.optional && len(l.keys) == 0 {
 		return l, errors.New("optional: the limit has no key, must have one")
 	}

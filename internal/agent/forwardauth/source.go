@@ -10,7 +10,7 @@ import (
 	"github.com/leased-io/leased/client/middleware"
 )
 
-// sources parses the key sources of a rule.
+// sources parses the key sources of a limit.
 type sources struct {
 	hops    int
 	headers []string // the canonical names of the headers that the keys read

@@ -70,14 +70,14 @@ func (m *meter) estimateCost(a *account) error {
 	a.money = wallet.Request{}
 	if a.has(dialect.Microdollars) && m.estimate.Requests > 0 {
 		var err error
-		// In shadow mode only the model needs a price.
-		if a.money, err = m.moneyRequest(); err != nil && a.status.Rules.Mode != budget.ModeShadow {
+		enforced := a.status.Rules.Mode != budget.ModeShadow // shadow mode needs no price
+		if a.money, err = m.moneyRequest(); err != nil && enforced {
 			return err
 		}
 		if a.upstream && m.call.HasFallback && !a.money.Elastic {
 			a.money.Least = a.money.Amount
 		}
-		if price, err = m.price(usage); err != nil {
+		if price, err = m.price(usage); err != nil && enforced {
 			return err
 		}
 		if price == 0 { // an exhausted limit would admit a cost of 0

@@ -151,14 +151,14 @@ class Middleware(Generic[App, B]):
             raise Invalid(f"budget: is {budget!r}, must be the result of {self._client}.budget()")
         return budget
 
-    def _checks(self, request: Request) -> list[Check]:
+    async def _checks(self, request: Request) -> list[Check]:
         checks = []
         for rule in self._rules:
             try:
                 key = derive(rule.key, request) if rule.key else None
                 labels = {name: derive(f, request) for name, f in (rule.labels or {}).items()}
-            except NoKey:
-                if rule.optional:
+            except (NoKey, InvalidKey) as error:
+                if (rule.optional and isinstance(error, NoKey)) or await _is_shadow(rule.budget):
                     continue
                 raise
             cost = rule.cost(request) if rule.cost else None
@@ -169,7 +169,7 @@ class Middleware(Generic[App, B]):
         if self._exempt and self._exempt(request):
             return Admission({})
         try:
-            checks = self._checks(request)
+            checks = await self._checks(request)
             if not checks:
                 return Admission({})
             if len(self._rules) == 1:
@@ -225,6 +225,20 @@ class Middleware(Generic[App, B]):
                 self._has_slots = has_slots
                 return admission
         raise Invalid("; ".join(dict.fromkeys(errors)))
+
+
+async def _is_shadow(budget: Budget | AsyncBudget) -> bool:
+    """Report whether a budget is in shadow mode, and so admits a request without a valid key."""
+    s = session_of(budget)
+    if s.inline:
+        return False
+    body = {"budget": s.name, "labels": {"": ""}}  # which select no account, so nothing is charged
+    try:
+        return (await s.attempt(s.request("/v1/check", body, Retry.NOWHERE)))[0].shadowed
+    except Unavailable as error:
+        return any(d.shadowed for d in s.fallback.decide([s.ask(body)], error, charge=False) or ())
+    except LeasedError:
+        return False
 
 
 def _admission(decision: Decision, slot: AsyncSlot | None = None) -> Admission:

@@ -107,6 +107,14 @@ def test_a_request_without_a_valid_key(server, url):
     assert (invalid.status, json.loads(invalid.body)["code"]) == (400, "invalid")
 
 
+def test_shadow_mode_admits_a_request_without_a_key(server, url, unique):
+    trial = {"rpm": 1, "keyed": True, "mode": "shadow"}
+    limited = server(url, unique, trial, key=API_KEY)
+    for headers in ({}, {"api_key": "ann"}, {"api_key": "ann"}, {}):
+        response = limited.get(**headers)
+        assert (response.status, response.headers.get("ratelimit")) == (200, None)
+
+
 def test_a_utf8_header_is_the_same_key_as_in_the_client(server, url, unique):
     key = unique + "é"
     assert server(url, "two", key=API_KEY).get(api_key=key.encode().decode("latin-1")).status == 200
