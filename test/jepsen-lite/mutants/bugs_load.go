@@ -13,13 +13,13 @@ var loadMutants = []Mutant{
 	{
 		Name: "plan-exceeds-blocked-bucket", Rule: "Books", By: Tested, Test: randomLogs,
 		Means: "a blocked bucket keeps a burst that is too small for its new plans",
-		Edits: []Edit{{"fsm.State.mergeDefinition", "if 2 of 4 > condition", always}},
+		Edits: []Edit{{"fsm.State.mergeDefinition", "if 2 of 5 > condition", always}},
 	},
 	{
 		Name: "edit-makes-override-ambiguous", Rule: "Books", By: Tested,
 		Means: "an edit leaves an override on a limit that no command or backup can name",
 		Test:  Test{"fsm", "TestAmbiguousOverrides"},
-		Edits: []Edit{{"fsm.State.mergeDefinition", "if 4 of 4 > condition", "false"}},
+		Edits: []Edit{{"fsm.State.mergeDefinition", "if 5 of 5 > condition", "false"}},
 	},
 	{
 		Name: "blocked-limit-adopts-other-zone", Rule: "Books", By: Tested,
