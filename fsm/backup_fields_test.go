@@ -23,7 +23,7 @@ const backedUp = `
 	header.Offsets header.Receipts header.Audit header.Usage header.VirtualKeys
 	Image.head Image.budgets Image.ledger Image.receipts Image.usage
 	Image.virtualKeys header.ObjectSecrets header.ObjectOwners Image.objectOwners
-	budgetItem.Budget budgetItem.States budgetItem.Keys TableItem.Count
+	budgetItem.Budget budgetItem.States budgetItem.Keys TableItem.Count TableItem.Records
 	KeyItem.Key KeyItem.Plan KeyItem.Overrides
 	OverrideItem.Key OverrideItem.Amount OverrideItem.Burst OverrideItem.Until OverrideItem.Per
 	LimitItem.Window LimitItem.Accounts LimitItem.Past LimitItem.Overrides LimitItem.Debts
