@@ -13,6 +13,9 @@ func (s *State) acquire(r *lease.Request) Result {
 	if r.Open != nil {
 		return s.acquireForKey(r)
 	}
+	if ss := s.misfitSession(r.Session); ss != nil && r.Seq >= ss.Seq {
+		return s.drainMisfit(ss, r)
+	}
 	ss, sc := s.session(r.Session)
 	switch {
 	case ss == nil:

@@ -57,7 +57,8 @@ var leftOut = map[string]string{
 		OverrideItem.Lineage debt.Session debt.Seq accessItem.Revision HeaderItem.Created
 		HeaderItem.Revocations StoredKey.Serial`,
 	"a backup has each account as it is now, without its earlier rates and bounds": `
-		LimitItem.RateHistory LimitItem.Keys Account.Peak TableItem.SweepCursor accountItem.Baseline`,
+		LimitItem.RateHistory LimitItem.Keys Account.Peak TableItem.SweepCursor accountItem.Baseline
+		Account.Size LimitItem.SharesUsage`,
 	"demand only sizes and shares leases": `Account.Askers Account.PrevAskers Account.Tenants`,
 	"a restore closes every limit anew, and has its own progress": `header.Origin origin.Backup
 		Origin.At origin.Floor origin.Cluster Origin.Timed Origin.Staged Origin.Restoring

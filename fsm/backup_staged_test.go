@@ -292,7 +292,11 @@ func TestResumeCountsInheritedUsage(t *testing.T) {
 			for _, key := range []string{"", "k"} {
 				edit := putKeyedB(to)
 				edit.PutBudget.Budget.Keyed = key != ""
-				old := newRecoveryRun(t, recoveryDate, nil)
+				old := recoveryRunAt(t, version8)
+				old.must(Command{Calendar: &SetCalendar{Leap: time.Duration(budget.CalendarOf(recoveryDate))}})
+				if key != "" { // a key inherits its own usage in every version
+					old.must(upgradeTo(LatestVersion))
+				}
 				old.must(putKeyedB(from))
 				old.take("k", 60, 0)
 				old.must(edit)

@@ -35,8 +35,7 @@ type policy struct {
 const ExpectAbsent = math.MaxUint64
 
 // putBudget creates a budget or replaces its definition. An existing limit keeps its accounts even
-// if its amount or burst changes, unless the budget's key template changes, because the same keys
-// would then identify other accounts.
+// if its amount or burst changes. For a change of the key template, see template.go.
 func (s *State) putBudget(c *PutBudget) Result {
 	old, exists := s.budgets[c.Budget.Name]
 	b, err := s.mergeDefinition(old, c.Budget.Canonical())
@@ -70,7 +69,7 @@ func (s *State) storeBudget(old *policy, b budget.Budget) Result {
 	p := &policy{Budget: b, template: b.KeyTemplate(), settings: keys.NewTable(b.Name)}
 	var oldDef budget.Budget
 	if exists {
-		oldDef, p.settings = old.definition(), old.settings
+		oldDef, p.settings = s.withTemplateOf(old.definition(), b), old.settings
 	}
 	overspend := s.ledger.OverspendToCarry(oldDef, b)
 	limits, complies, carryCredits := s.ledger.Put(oldDef, b, p.settings)
@@ -113,7 +112,7 @@ func (s *State) mergeDefinition(old *policy, b budget.Budget) (budget.Budget, er
 		return b, fmt.Errorf("a limit with an amount of 0 keeps its previous rate: %w", err)
 	}
 	if s.version.has(featureUnambiguousOverrides) {
-		return b, old.checkInheritedOverrides(stored, b)
+		return b, old.checkInheritedOverrides(s.withTemplateOf(stored, b), b)
 	}
 	return b, nil
 }

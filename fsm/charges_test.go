@@ -38,6 +38,7 @@ type chargedLimit struct {
 	serial     uint64
 	born, gone budget.Instant // gone is 0 while it is in force
 	keys       budget.Budget
+	byName     bool   // a key counts only the charges of its own name
 	came, went uint64 // the entries
 	// most and fastest are the largest burst and rate that it ever had, and first what it was charged
 	// in the beginning, by key.
@@ -118,7 +119,7 @@ func (w *chargeWorld) chargedTo(
 		}
 		n := budget.Credits(0)
 		for _, c := range m.leases {
-			if c.u > a && (c.key == key || !m.keys.SameKeys(l.keys)) {
+			if c.u > a && (c.key == key || !l.byName && !m.keys.SameKeys(l.keys)) {
 				n += c.n
 			}
 		}
@@ -219,7 +220,7 @@ func (w *chargeWorld) follow(now budget.Instant) {
 			i = len(w.lives)
 			l := &chargedLimit{serial: m.Serial(), born: now, came: w.s.index,
 				first: map[string]budget.Credits{}}
-			l.Limit, l.keys = m.Spec(), p.Budget
+			l.Limit, l.keys, l.byName = m.Spec(), p.Budget, w.s.version.has(featureNamedAccounts)
 			w.lives = append(w.lives, l)
 			for _, key := range chargedKeys {
 				l.first[key] = w.chargedTo(l, key, now)
@@ -471,6 +472,7 @@ func TestCorrectedLimits(t *testing.T) {
 			}
 			if i == 25 && seed%2 > 0 || i == 0 && seed%4 == 3 {
 				w.do(now, upgradeTo(LatestVersion))
+				w.follow(now)
 			}
 			now = now.Add([]time.Duration{0, 1, time.Second / 2, 3 * time.Second,
 				20 * time.Second}[w.rng.IntN(5)])

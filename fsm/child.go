@@ -146,7 +146,7 @@ func (s *State) closeChildren(parent *session, ids []lease.SessionID) {
 		if ss := s.sessions[id]; ss == nil || ss.Parent != parent.ID {
 			continue
 		}
-		if ss, _ := s.session(id); ss != nil {
+		if ss := s.returningSession(id); ss != nil {
 			s.closeSession(s.touch(ss))
 		}
 	}

@@ -130,7 +130,7 @@ func TestResetAfterKeysAreRemoved(t *testing.T) {
 			keyed, reserve := put("b", limit), reserveOf(1, "b", 10)
 			keyed.PutBudget.Budget.Keyed = true
 			reserve.Reserve.Whom.Key, reserve.Reserve.TTL = "k", ttl
-			r.at(t, 0, upgradeTo(LatestVersion), keyed, reserve)
+			r.at(t, 0, upgradeTo(version8), keyed, reserve)
 			r.at(t, sec(1), put("b", limit))
 			reset := r.at(t, sec(2), Command{Credit: &Credit{Budget: "b", Reset: true, ID: "x"}})[0]
 			if len(reset.Credited) != 1 || reset.Credited[0].Credited != 10 {

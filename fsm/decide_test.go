@@ -295,7 +295,7 @@ func TestDirectChargesAreSettled(t *testing.T) {
 // the sum of all keys. Some grants have expired when the limit retires, and some have not.
 func TestRefundAfterTemplateChange(t *testing.T) {
 	r := openReplicas(t)
-	r.at(t, 0, upgradeTo(LatestVersion), keyed(put("org", hourly(100))),
+	r.at(t, 0, upgradeTo(version8), keyed(put("org", hourly(100))),
 		under("org", keyed(put("b", hourly(100)))), parentOn("b"))
 	for i, key := range []string{"a", "b", "c", "d"} {
 		b := batchOf(uint64(i+1), 0)

@@ -53,6 +53,7 @@ func (l *ledgerLimit) counts(a *admission, now budget.Instant) bool {
 // history: it passes on only how empty it is, which binds buckets that refill at least as fast.
 func (l *ledgerLimit) passesOn(to *ledgerLimit) []*admission {
 	switch {
+	case l.keyed != to.keyed: // they have no key in common
 	case !l.Refills():
 		return slices.Concat(l.own, l.inherited)
 	case to.Refills() && int64(to.Amount)*int64(l.Per) >= int64(l.Amount)*int64(to.Per):

@@ -97,6 +97,9 @@ const (
 	featureWindowPhases   = feature(version9) // restored windows keep their ends: TakeOver.WindowTime
 	featureBudgetResume   = feature(version9) // budgets are resumed individually: Resume.Budget
 	featureSources        = feature(version9) // budgets and keys record their sources: sources.go
+
+	featureNamedAccounts  = feature(version9) // a key inherits only its own usage: template.go
+	featureResizedBuckets = feature(version9) // a larger burst adds tokens: ledger/bucket_resize.go
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.

@@ -39,9 +39,9 @@ func TestKeyBucketRates(t *testing.T) {
 		least, most    int
 	}{
 		"plan":           {assignKeys("pro", "k"), assignKeys("pro", "j"), 30, 250, 300},
-		"plan is raised": {assignKeys("pro", "k"), putWithPro(1200, perMinuteBucket(60)), 30, 350, 400},
+		"plan is raised": {assignKeys("pro", "k"), putWithPro(1200, perMinuteBucket(60)), 30, 950, 1000},
 		"plan is cut":    {assignKeys("pro", "k"), putWithPro(300, perMinuteBucket(60)), 30, 200, 250},
-		"upgrade":        {assignKeys("pro", "j"), assignKeys("pro", "k"), 30, 110, 120},
+		"upgrade":        {assignKeys("pro", "j"), assignKeys("pro", "k"), 30, 590, 600},
 		"downgrade":      {assignKeys("pro", "k"), assignKeys("", "k"), 30, 60, 60},
 		"slow and idle":  {slow, assignKeys("pro", "j"), 300, 290, 300},
 		"limit replaced": {assignKeys("pro", "k"), putWithPro(60, wider), 30, 20, 30},
@@ -102,7 +102,8 @@ func randomKeyCommand(random *rand.Rand, key string, replace bool) Command {
 }
 
 // TestRandomKeyChanges changes plans, keys and limits at random on two replicas. While the limit
-// is not replaced, a key gets no more in any interval than its largest burst and rate allow.
+// is not replaced, a key gets no more in any interval than its largest burst and rate allow. The
+// trace checker must agree with every decision.
 func TestRandomKeyChanges(t *testing.T) {
 	type step struct {
 		at      budget.Instant
@@ -110,10 +111,14 @@ func TestRandomKeyChanges(t *testing.T) {
 		granted int
 	}
 	for seed := range uint64(sample(32)) {
-		random, r, replace := rand.New(rand.NewPCG(seed, 1)), openReplicas(t), seed%2 == 1
-		r.mustApply(t, 0, upgradeTo(LatestVersion), putWithPro(600, perMinuteBucket(60)))
-		steps := map[string][]step{}
-		for range 40 {
+		random, replace := rand.New(rand.NewPCG(seed, 1)), seed%2 == 1
+		r, check := tracedReplicas(t, version8, nil)
+		r.mustApply(t, 0, putWithPro(600, perMinuteBucket(60)))
+		steps, upgradeAt := map[string][]step{}, max(0, random.IntN(40)-20)
+		for i := range 40 {
+			if i == upgradeAt {
+				r.mustApply(t, r.a.T(), upgradeTo(LatestVersion))
+			}
 			now, key := r.a.T().Add(time.Duration(random.IntN(4)<<random.IntN(6))*time.Second), "j"
 			if random.IntN(4) > 0 {
 				key = "k"
@@ -128,6 +133,9 @@ func TestRandomKeyChanges(t *testing.T) {
 				steps[k] = append(steps[k], step{at: now, in: r.a.budgets["b"].states[0].ForKey(k)})
 			}
 			steps[key][len(steps[key])-1].granted = granted
+		}
+		if err := check(); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
 		}
 		for from := 0; from < len(steps["k"]) && !replace; from++ {
 			var sum, burst, amount budget.Credits

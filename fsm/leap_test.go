@@ -164,7 +164,8 @@ var leapHistories = map[string]struct {
 	"revoked session of a retired limit": {wait: time.Minute, play: func(r *leapRun) {
 		s := r.session("k")
 		r.lease(s, 4)
-		r.run(put("b", budget.Limit{Metric: "m", Amount: 10, Align: budget.AlignDay}), closeOf(s))
+		r.run(put("b", budget.Limit{Metric: "m", Amount: 10, Align: budget.AlignDay}))
+		r.run(r.ask(s, 1))
 	}},
 	"unconfirmed batch": {wait: 2 * time.Second, play: func(r *leapRun) {
 		r.run(Command{Decide: batchOf(1, 4, "k")})

@@ -11,7 +11,7 @@ import (
 // returnCredits handles a Return command: it applies the returns, and closes the session if Close
 // is set (TLA+: Commit, "return").
 func (s *State) returnCredits(c *Return) Result {
-	ss, _ := s.session(c.Session)
+	ss := s.returningSession(c.Session)
 	if ss == nil {
 		return Result{Code: CodeUnknownSession}
 	}

@@ -89,6 +89,8 @@ func (s *State) setVersion(v Version) {
 		PacedBuckets:     v.has(featurePacedBuckets),
 		WindowPhases:     v.has(featureWindowPhases),
 		InheritedRates:   v.has(featureInheritedRates),
+		NamedAccounts:    v.has(featureNamedAccounts),
+		ResizedBuckets:   v.has(featureResizedBuckets),
 	})
 }
 

@@ -37,7 +37,7 @@ func (s *State) askParts(ss *session, sc *scope, r *lease.Request) []lease.Parts
 	grants := make([]lease.PartsGrant, len(r.Parts))
 	for i, ask := range r.Parts {
 		l := s.ledger.Limit(ask.Limit)
-		if l == nil || l.Budget() != ss.Budget {
+		if l == nil || l.Budget() != ss.Budget || sc.hierarchy == nil && !l.Retired() {
 			grants[i].Limit = ask.Limit
 			continue
 		}

@@ -32,7 +32,9 @@ func TestAClosedBucketWithPartsIsRetriedWhenItOpens(t *testing.T) {
 // TestInheritedPartsKeepABucketFromFilling: a bucket without an account forgot its earlier burst
 // after one fill time, and so gained tokens although inherited parts took all of its refill.
 func TestInheritedPartsKeepABucketFromFilling(t *testing.T) {
-	w := newPartsWorld(t, perSecond(budget.KindSliding, 100))
+	w := partsWorld{&usageWorld{replicas: openReplicas(t), t: t}}
+	w.mustApply(t, 0, upgradeTo(version8), // a larger burst adds no tokens
+		putRegional(perSecond(budget.KindSliding, 100)), sessionOn("b", ""))
 	w.ask(1, 0, 50, 50)
 	bucket := perSecond(budget.KindBucket, 40)
 	for _, bucket.Burst = range []budget.Credits{60, 100} {

@@ -92,6 +92,7 @@ func (s *State) upgrade(c *Upgrade) Result {
 	if startsCounting {
 		s.calendar.AssumeLeases(s.t, s.ledger.UncountedLeasesEnd())
 	}
+	s.separateAccounts()
 	s.upgraded = true
 	if s.cluster == "" {
 		s.cluster = c.Cluster

@@ -90,6 +90,7 @@ func appendSessionFields(b []byte, e *Event) []byte {
 	b = appendInt(b, `,"continued":`, e.Continued)
 	b = appendInt(b, `,"expires":`, e.Expires)
 	b = appendFlag(b, `,"key_rates":`, e.KeyRates)
+	b = appendFlag(b, `,"keyed":`, e.Keyed)
 	b = appendInt(b, `,"phase":`, e.Phase)
 	return b
 }

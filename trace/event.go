@@ -392,6 +392,9 @@ type Event struct {
 	Expires  int64 `json:"expires,omitempty"`
 	KeyRates bool  `json:"key_rates,omitempty"`
 
+	// Keyed says that the budget of a limit has keys. It is set from cluster version 9.
+	Keyed bool `json:"keyed,omitempty"`
+
 	// Phase is added to cluster time to find the window of a fixed window limit, after a restore.
 	Phase int64 `json:"phase,omitempty"`
 }

@@ -87,6 +87,7 @@ var fields = [...]field{
 	{name: "continued", i64: func(e *Event) *int64 { return &e.Continued }},
 	{name: "expires", i64: func(e *Event) *int64 { return &e.Expires }},
 	{name: "key_rates", flag: func(e *Event) *bool { return &e.KeyRates }},
+	{name: "keyed", flag: func(e *Event) *bool { return &e.Keyed }},
 	{name: "phase", i64: func(e *Event) *int64 { return &e.Phase }},
 }
 

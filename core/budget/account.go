@@ -37,6 +37,9 @@ type Account struct {
 	// Timed has the charges of timed leases, whichever window they were granted in. They are not part
 	// of Used. A copy of the account shares them.
 	Timed Charges `cbor:"13,keyasint,omitzero"`
+
+	// Size is set while a token bucket must remember its size: see Resize.
+	Size *BucketSize `cbor:"14,keyasint,omitempty"`
 }
 
 // NewAccount returns the initial account for a key at t. The paces are as in Advance.

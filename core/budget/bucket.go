@@ -37,6 +37,9 @@ type Pace struct {
 	Until  Instant `cbor:"1,keyasint"`
 	Amount Credits `cbor:"2,keyasint"`
 	Burst  Credits `cbor:"3,keyasint"`
+	// Largest is Burst, or the largest of them if several paces were merged into this one. It is 0 if
+	// the change at Until does not Resize the accounts.
+	Largest Credits `cbor:"4,keyasint,omitempty"`
 }
 
 func (bucketKind) complete(l Limit) Limit {
@@ -119,7 +122,11 @@ func (bucketKind) advance(l *Limit, a *Account, was []Pace, end, t Instant) {
 		if len(a.Timed.List) > 0 {
 			to = min(to, max(a.At, a.Timed.List[0].Until))
 		}
-		a.refill(&pace, to)
+		if a.Size != nil && a.Size.Rate > 0 {
+			a.refillWithExcess(&pace, to)
+		} else {
+			a.refill(&pace, to)
+		}
 		a.Timed.Expire(to)
 		if to >= end {
 			a.Used, a.Out = 0, nil

@@ -19,6 +19,7 @@ type bucketLimit struct {
 	changed                []int64
 	leastAmount, mostBurst int64
 	changedOften           bool
+	edits                  int  // counts the changes that may concern all keys
 	startedLate            bool // it may have begun with less than it must
 	// perKey: plans or keys have had rates of their own. The model's buckets are upper bounds then.
 	perKey bool
@@ -33,6 +34,7 @@ type bucket struct {
 	tokens wide // in parts, with what it is charged for limits before: that may come back
 	at     int64
 	out    expiries // granted, and neither taken back nor expired
+	resizing
 }
 
 func newBucketLimit(w windowLimit) *bucketLimit {
@@ -113,6 +115,9 @@ func (b *bucket) pour(l *bucketLimit, key string, old wide, t int64) (capped boo
 	}
 	if t == b.at {
 		return false
+	}
+	if b.excess != (wide{}) {
+		defer b.refillExcess(l, key, b.tokens, old, t-b.at)
 	}
 	b.tokens = b.tokens.plus(product(t-b.at, max(0, l.amountOf(key)-l.partsLoad(b.at).amount)))
 	room := product(max(0, l.room(b, key)), l.pace())
@@ -221,6 +226,7 @@ func (l *bucketLimit) charge(m *model, g, _ *lease) step {
 	b := l.buckets[g.key]
 	b.tokens = b.tokens.minus(product(g.amount, l.pace()))
 	b.out.add(g.ends, g.amount)
+	b.due = max(0, b.due-g.amount)
 	return grants
 }
 
@@ -264,7 +270,12 @@ func (l *bucketLimit) change(m *model, amount, burst int64) {
 	m.countRefill(l.refillAll(m.T))
 	if l.perKey {
 		defer m.changeRates(l.limit, "")()
+	} else if m.version >= resizesBuckets {
+		// Of two changes at one instant, the nodes may apply only the result.
+		l.changedOften = l.changedOften || slices.Contains(l.changed, m.T)
+		l.resizeAll(keyAmount{l.amount, l.burst}, keyAmount{amount, burst})
 	}
+	l.changedOften = l.changedOften || m.version >= resizesBuckets && m.T == m.upgradedAt
 	l.amount, l.burst, l.outUntil = amount, burst, l.lastExpiry
 	l.growBursts()
 	l.mostBurst, l.leastAmount = max(l.mostBurst, burst), min(l.leastAmount, amount)
@@ -287,7 +298,8 @@ func (l *bucketLimit) change(m *model, amount, burst int64) {
 func (l *bucketLimit) roll(m *model, _ *window) *Violation {
 	m.countRefill(l.refillAll(m.T))
 	maps.DeleteFunc(l.buckets, func(key string, b *bucket) bool {
-		return b.tokens == l.unused(key).tokens && b.out.sum == 0 && l.before == nil
+		return b.tokens == l.unused(key).tokens && b.out.sum == 0 && l.before == nil &&
+			b.excess == l.unused(key).excess
 	})
 	// A lower amount or burst binds once the older leases and parts that exceed it have ended.
 	was, load := l.rates.last(), l.partsLoad(m.T)

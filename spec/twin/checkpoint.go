@@ -147,7 +147,7 @@ func (c *loader) addLimit(at *Located) error {
 	if e.Amount < 1 || e.Per < 1 || l.kind.wrong(e) != "" || e.Phase != 0 && !l.allowsPhase(e.Phase) {
 		return foreign(*at, "describes no valid limit")
 	}
-	l.heir = heir{m: c.model, began: c.T, entered: c.T}
+	l.heir = heir{m: c.model, began: c.T, entered: c.T, byName: c.version >= namesAccounts}
 	l.own, l.plans = make(map[string]override), make(map[string]keyAmount)
 	l.number, l.lastExpiry = e.Window, e.Expires
 	l.shift, l.rebased, l.rebasedStart = e.Off, e.Timed, e.Stamp

@@ -215,6 +215,9 @@ func (m *model) commit(g *group) *Violation {
 	m.counts.step(commits)
 	m.noteUnverified(t)
 	if e.Version > 0 {
+		if m.version < resizesBuckets && len(m.inForce) > 0 {
+			m.upgradedAt = max(t, m.T)
+		}
 		m.version = e.Version
 	}
 	if t > m.T {

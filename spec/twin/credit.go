@@ -156,6 +156,9 @@ func (l *limit) creditedOnce(action, key string) *Violation {
 func (l *bucketLimit) gain(key string, n, until int64) {
 	b := l.bucket(key)
 	b.tokens = b.tokens.plus(product(n, l.pace()))
+	if b.excess != (wide{}) { // a reset cancels it, and the trace does not tell a reset from a credit
+		b.excess, l.changedOften = wide{}, true
+	}
 	l.allowExtra(key, n, until)
 }
 
@@ -170,6 +173,7 @@ func (l *bucketLimit) allowExtra(key string, n, until int64) {
 // lose takes n tokens from key's bucket, as far as it has them.
 func (l *bucketLimit) lose(key string, n int64) {
 	b := l.bucket(key)
+	b.due = 0
 	if b.tokens = b.tokens.minus(product(n, l.pace())); b.tokens.hi < 0 {
 		b.tokens = wide{}
 	}

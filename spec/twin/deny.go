@@ -49,7 +49,8 @@ func (m *model) justified(l *limit, e *trace.Event) *Violation {
 	}
 	switch {
 	case withheld:
-	case e.Amount != left && (!loose || e.Amount < 0 || e.Amount > left):
+	case e.Amount != left && (!loose || e.Amount < 0 || e.Amount > left),
+		e.Amount < min(left, l.leastLeft(e.Key)-max(0, e.Kept)):
 		return refuse("Deny", "Left", "a denial says that %d credits are left; there are %d", e.Amount,
 			left)
 	case left == l.kind.full(e.Key) && !loose && l.credited(e.Key) == 0:

@@ -46,6 +46,8 @@ var features = []feature{
 	{"token buckets with per-key rates", 0,
 		"The history of refill rates that a token bucket keeps for plans and keys",
 		func(c *checker) int64 { return c.used.keyRates }},
+	{"resized token buckets", 0, "The tokens that a larger burst adds to a token bucket",
+		func(c *checker) int64 { return c.used.resized }},
 	{"messages of regional budgets", 0, "The messages that carry parts, and [other details]" +
 		"(../../spec/proof-details.md#parts-of-regional-budgets) of regional budgets",
 		func(c *checker) int64 { return c.kinds[trace.KindParts] }},
@@ -74,7 +76,7 @@ func stepsOf(steps ...step) func(*checker) int64 {
 type featureUse struct {
 	reservations, holds       int64 // sessions
 	parents                   int64 // times that a budget got a parent
-	bucketCredits             int64 // events
+	bucketCredits, resized    int64 // events; accounts
 	paced, firstHit, keyRates int64 // limits that granted something
 }
 

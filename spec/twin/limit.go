@@ -21,6 +21,7 @@ type limit struct {
 	lapses map[string]int64     // by key, "" for all: until when an override is in force
 	shares bool                 // what is left of an account may be withheld from some who ask
 	gone   bool                 // it was removed
+	keyed  bool                 // its budget has keys; always false before namesAccounts
 	// blocked: it grants nothing but to keys that have an amount of their own.
 	blocked bool
 	at      Located // where it came into force or was last changed
@@ -48,7 +49,7 @@ func newLimit(at *Located) *limit {
 	e := &at.Event
 	l := &limit{serial: e.Limit, lineage: e.Limit, budget: e.Budget, metric: e.Metric,
 		shape: shapeOf(e), amount: e.Amount, shares: e.Shares, blocked: e.Blocked, until: e.Until,
-		phase: e.Phase, at: *at}
+		phase: e.Phase, keyed: e.Keyed, at: *at}
 	l.kind = kindOf(l)
 	return l
 }
@@ -219,7 +220,8 @@ func (m *model) putLimit(l *limit, e *trace.Event) *Violation {
 	}
 	l.starts()
 	name := grave{l.budget, l.metric}
-	l.heir = heir{m: m, began: m.T, before: m.generationsOf(name), late: m.lastCharge[name]}
+	l.heir = heir{m: m, began: m.T, before: m.generationsOf(name), late: m.lastCharge[name],
+		byName: m.version >= namesAccounts}
 	l.enters()
 	l.born = l.opened
 	for _, old := range m.entry.removed {

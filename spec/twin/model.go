@@ -69,6 +69,7 @@ type model struct {
 	retired   map[uint64]*retired
 	// generations are the retired limits by their name, oldest first.
 	generations map[grave][]*generation
+	upgradedAt  int64           // when a cluster with limits got resizesBuckets, or -1
 	lastCharge  map[grave]int64 // when all is over that limits were charged that retired
 	calendar    almanac
 	successor   successor
@@ -123,6 +124,9 @@ type totals struct {
 func newModel(opts Options, report *Report) model {
 	return model{
 		opts: opts, report: report, folding: folding{every: minFold}, pools: newPools(),
+
+		upgradedAt: -1,
+
 		leads:  make(map[uint64][]*leadership),
 		limits: make(map[uint64]*limit),
 		graves: make(map[grave]int64),

@@ -148,9 +148,10 @@ func (m *model) retireParts(r *retired) {
 }
 
 // inheritParts has a new limit count the parts of retired limits that may still be spent (P5).
+// They belong to the account without a key.
 func (m *model) inheritParts(l *limit) {
 	for _, old := range m.withParts {
-		if !old.gone || old.budget != l.budget || old.metric != l.metric {
+		if l.keyed || !old.gone || old.budget != l.budget || old.metric != l.metric {
 			continue
 		}
 		for _, g := range old.parts.own {

@@ -181,7 +181,7 @@ func (m *model) changeRates(l *limit, key string) (done func()) {
 	}
 	was := b.beforeChange(key)
 	return func() {
-		b.afterChange(was)
+		b.afterChange(was, key != "")
 		m.lowerOwing(l)
 	}
 }
@@ -199,6 +199,7 @@ func (l *bucketLimit) beforeChange(key string) map[string]keyAmount {
 		}
 		return was
 	}
+	l.edits++
 	for key := range l.buckets {
 		note(key)
 	}
@@ -208,9 +209,9 @@ func (l *bucketLimit) beforeChange(key string) map[string]keyAmount {
 	return was
 }
 
-// afterChange continues the buckets at their new rates. A bucket that was full may be full at its
-// new size, because the nodes forget full buckets.
-func (l *bucketLimit) afterChange(was map[string]keyAmount) {
+// afterChange continues the buckets at their new rates. Before resizesBuckets, a bucket that was
+// full may be full at its new size, because the nodes forget full buckets.
+func (l *bucketLimit) afterChange(was map[string]keyAmount, oneKey bool) {
 	l.perKey = l.perKey || len(l.plans) > 0 || len(l.own) > 0 && l.m.version >= hasPlans
 	for key, old := range was {
 		now, b := keyAmount{l.amountOf(key), l.burstOf(key)}, l.buckets[key]
@@ -218,7 +219,13 @@ func (l *bucketLimit) afterChange(was map[string]keyAmount) {
 			continue
 		}
 		grown := int64(0)
-		if b.out.sum == 0 && !b.tokens.less(product(old.burst, l.pace())) {
+		if l.m.version >= resizesBuckets {
+			grown = l.resize(b, old, now)
+			l.addTokens(key, grown)
+			if _, own := l.own[key]; own && !oneKey || l.m.T == l.m.upgradedAt { // see growBursts
+				b.due = 0
+			}
+		} else if b.out.sum == 0 && !b.tokens.less(product(old.burst, l.pace())) {
 			grown = max(0, now.burst-old.burst)
 			b.tokens = b.tokens.plus(product(grown, l.pace()))
 		}

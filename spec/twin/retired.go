@@ -19,6 +19,10 @@ const corrects = 3
 // longest limit of a generation remembers, and a bucket starts with what earlier limits spent.
 const keepsUsage = 7
 
+// namesAccounts is the version of the rules from which a key inherits only the charges of the key
+// with the same name, whichever template built it.
+const namesAccounts = 9
+
 // charges are credits, by the instant until which they may be spent.
 type charges map[int64]int64
 
@@ -62,6 +66,7 @@ type heir struct {
 	began   int64 // when it came into force: it bounds what is spent from then on
 	entered int64 // when the log entered its window, or began, if that was later
 	before  []*generation
+	byName  bool // it came into force under the rules of namesAccounts
 	// late is the end of all that the limits before it were charged. Until it counts nothing from
 	// then any more it may have less than it must: what was spent before it came into force may
 	// count, too.
@@ -185,9 +190,11 @@ func (g *lease) mayBeSpentUntil() int64 {
 }
 
 // borneBy returns the charges of r that the account of key bears in the limit l, which comes after
-// it. If keys are made in another way now, each bears all of them.
+// it. Before namesAccounts, each key bears all of them if the template has changed.
 func (r *retired) borneBy(l *limit, key string) []charges {
-	if r.bearsAll(l, key) {
+	if l.byName {
+		return []charges{r.byKey[key]}
+	} else if r.bearsAll(l, key) {
 		return []charges{r.whole}
 	}
 	return []charges{r.byKey[key], r.byKey[""]}

@@ -36,7 +36,9 @@ func (l *limit) spentBefore(before []*generation, key string, from, to int64) (a
 		samePeriod := slices.IndexFunc(g.limits, func(r *retired) bool { return r.per == l.per })
 		r := g.limits[max(0, samePeriod)]
 		lists := [][]spend{r.spent[key], r.spent[""]}
-		if r.bearsAll(l, key) {
+		if l.byName {
+			lists = lists[:1]
+		} else if r.bearsAll(l, key) {
 			lists = slices.Collect(maps.Values(r.spent))
 		}
 		for _, spent := range lists {

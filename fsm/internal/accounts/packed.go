@@ -61,7 +61,8 @@ func (p *packed) setFullIndex(i int) {
 // pack stores a in p, if unpack would return an equal account. Otherwise it leaves p unchanged and
 // returns false.
 func (f *format) pack(p *packed, a *budget.Account) bool {
-	if len(a.Out) > maxOut || len(a.Timed.List) > maxCharges || a.Tenants != nil || a.Ticked != nil {
+	if len(a.Out) > maxOut || len(a.Timed.List) > maxCharges || a.Tenants != nil || a.Ticked != nil ||
+		a.Size != nil {
 		return false
 	}
 	var buf [(8 + 2*maxOut) * binary.MaxVarintLen64]byte

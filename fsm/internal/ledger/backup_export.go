@@ -70,9 +70,9 @@ func (ld *Ledger) ExportUsage(
 	return page, UsageCursor{}, false
 }
 
-// usageTables returns the tables of all keys that may have usage, the oldest first. After a change
-// of the key template, every possible key of a keyed limit inherits usage. A backup cannot list
-// them all, and has only those with an account.
+// usageTables returns the tables of all keys that may have usage, the oldest first. Where every key
+// inherits the usage of all earlier keys (templateChanged), a backup cannot list them all, and has
+// only those with an account.
 func (l *Limit) usageTables() (all []usageTable) {
 	add := func(owner *Limit, tables []*table) {
 		for age, t := range tables {

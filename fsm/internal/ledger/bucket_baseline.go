@@ -6,10 +6,9 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// Raising a burst adds no tokens: otherwise lowering and raising it again would refill a bucket.
-// The added capacity is missing until it has been refilled, but it is not usage. So the usage of
-// a bucket is measured against its baseline: the bucket that the key would have without any usage.
-// Only reports depend on it.
+// Without Rules.ResizedBuckets, raising a burst adds no tokens. The added capacity is missing until
+// it has been refilled, but it is not usage. So the usage of a bucket is measured against its
+// baseline: the bucket that the key would have without any usage. Only reports depend on it.
 
 // baseline is a token bucket without usage. The fields are those of budget.Account.
 type baseline struct {
@@ -31,13 +30,14 @@ func (l *Limit) reportedUsage(a *budget.Account, key string, t budget.Instant) b
 // baselineAt returns the baseline of key's bucket at t.
 func (l *Limit) baselineAt(key string, t budget.Instant) baseline {
 	spec, rates := l.ForKey(key), l.keyRateHistory(key)
-	unused, b := spec.NewAccount(rates, t), l.accounts.baseline(key)
+	unused, b := unusedBucket(&spec, rates, t), l.accounts.baseline(key)
 	for i := 0; b == nil && i < len(l.past); i++ {
 		b = l.past[i].baseline(key)
 	}
 	if b != nil {
-		unused = spec.Advance(budget.Account{Tokens: b.Tokens, Parts: b.Parts, At: b.At}, rates, 0, t)
+		unused = budget.Account{Tokens: b.Tokens, Parts: b.Parts, At: b.At}
 	}
+	unused = advanceResizing(&spec, unused, rates, rates, 0, t)
 	return baseline{Tokens: min(unused.Tokens, spec.Capacity()), Parts: unused.Parts, At: t}
 }
 

@@ -25,7 +25,7 @@ func (ld *Ledger) matchLimits(b budget.Budget) (kept, removed []*Limit) {
 		i := slices.IndexFunc(b.Limits, func(target budget.Limit) bool {
 			return l.canChangeTo(target, ld.now, ld.rules)
 		})
-		if i >= 0 && l.keyspec.matches(b) {
+		if i >= 0 && l.keyspec.matches(b) && !l.sharesUsage {
 			kept[i] = l
 		} else {
 			removed = append(removed, l)

@@ -39,6 +39,9 @@ func (l *Limit) Credit(key string, amount budget.Credits, reset bool) LimitCredi
 		refilled := l.refillBucket(key, remainder)
 		result.Credited += refilled + l.cancelCharges(key, remainder-refilled)
 		l.raiseBaseline(key)
+		if reset && result.Credited > result.Debt {
+			l.cancelExcess(key)
+		}
 	default:
 		result.Credited += l.cancelCharges(key, remainder)
 	}
@@ -74,7 +77,8 @@ func (l *Limit) bucketCapacity(a *budget.Account, key string, t budget.Instant) 
 func (l *Limit) refillBucket(key string, maxCredits budget.Credits) budget.Credits {
 	a := l.accountAt(key, l.now())
 	capacity := l.bucketCapacity(&a, key, l.now())
-	if last := len(l.rateHistory) - 1; last >= 0 && l.rateHistory[last].Until == l.now() {
+	if last := len(l.rateHistory) - 1; last >= 0 && l.rateHistory[last].Until == l.now() &&
+		l.rateHistory[last].Largest == 0 {
 		// A burst that was raised at this instant may be lowered again and leave no rate history.
 		capacity -= max(0, l.spec.Capacity()-l.rateHistory[last].Burst)
 	}

@@ -80,6 +80,7 @@ func limitEvent(l *Limit) trace.Event {
 	}
 	ev.Align, ev.Zone = string(l.spec.Align), l.spec.Zone
 	ev.Shares, ev.Blocked, ev.Phase = l.sharing != nil, l.spec.Blocked, int64(l.phase)
+	ev.Keyed = l.keyspec.keyed && l.matchesByName()
 	if !l.spec.Independent() { // the period describes a fixed window completely
 		ev.Shape, ev.Slots, ev.Burst = string(l.spec.Kind), int64(l.spec.Slots), tracedBurst(l.spec)
 		ev.Span = int64(l.spec.Span())

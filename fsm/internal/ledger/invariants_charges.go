@@ -31,6 +31,9 @@ func (ld *Ledger) checkNoOverGrant() error {
 				if l.spec.Refills() && l.retirement == nil {
 					cur = l.accountAt(key, ld.now)
 				}
+				if cur.Size != nil && a.At == ld.now { // tokens are capped once time has passed
+					cur.Tokens -= cur.Size.Excess
+				}
 				if a.Used < 0 || sum > peak || a.Peak > budget.MaxAmount || a.Tokens < 0 ||
 					!l.spec.Refills() && a.Tokens > 0 ||
 					cur.Tokens > 0 &&

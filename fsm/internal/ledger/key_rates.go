@@ -28,6 +28,9 @@ type keyRates struct {
 	// a limit with a DrainedAt opened: see bucket_drain.go. Both are zero before version 8.
 	DeferDrain bool           `cbor:"3,keyasint,omitempty"`
 	OpenedAt   budget.Instant `cbor:"4,keyasint,omitempty"`
+	// MinPast is the most windows in which the limit's own bucket has filled before a change. An idle
+	// account is kept for that long, because it may have an excess. It is 0 before version 9.
+	MinPast int `cbor:"5,keyasint,omitempty"`
 }
 
 // recordRate records that a plan or key has the amount a.
@@ -93,16 +96,22 @@ func (l *Limit) planRateHistory(name string) []budget.Pace {
 func (ld *Ledger) ChangeKey(name, key string, old, next *keys.Settings, store func()) {
 	var buckets [budget.MaxLimits]*budget.Account
 	var baselines [budget.MaxLimits]baseline
+	var specs [budget.MaxLimits]budget.Limit
 	limits := ld.byBudget[name]
 	for i, l := range limits {
 		if buckets[i] = l.beginRateChange(key, old, next, ld.now); buckets[i] != nil {
-			baselines[i] = l.baselineAt(key, ld.now)
+			baselines[i], specs[i] = l.baselineAt(key, ld.now), l.ForKey(key)
 		}
 	}
 	store()
 	for i, l := range limits {
 		if a := buckets[i]; a != nil {
-			a.Tokens = min(a.Tokens, max(0, l.ForKey(key).Capacity()-a.Charged()))
+			if ld.rules.ResizedBuckets {
+				l.resizeForKey(key, a, specs[i])
+				baselines[i].Tokens += max(0, a.Size.Burst-specs[i].Capacity())
+			} else {
+				a.Tokens = min(a.Tokens, max(0, l.ForKey(key).Capacity()-a.Charged()))
+			}
 			l.preserveBaseline(key, baselines[i])
 		}
 		l.emitOverride(key, old, next)
@@ -153,13 +162,9 @@ func (l *Limit) advanceAtKeyRate(
 	key string, a *budget.Account, age int, t budget.Instant,
 ) (cur budget.Account) {
 	spec := l.ForKey(key)
-	if a == nil {
-		cur = spec.NewAccount(l.effectiveRates(key), t)
-	} else {
-		cur = spec.Advance(*a, l.effectiveRates(key), l.spec.End(l.window-budget.Window(age)), t)
-		if l.missedDrain(a) {
-			l.drain(key, &cur)
-		}
+	cur = l.advanceBucketAt(key, &spec, a, l.spec.End(l.window-budget.Window(age)), t)
+	if a != nil && l.missedDrain(a) {
+		l.drain(key, &cur)
 	}
 	cur.Peak = max(cur.Peak, spec.Capacity(), cur.Tokens)
 	return cur

@@ -93,7 +93,7 @@ type Rules struct {
 	Generations, DebtExpiry, StagedRestore, OverflowCheck, TimedLeases          bool
 	KeySettings, BoundedClosure, BucketBaselines, CarriedCredits, BucketRepairs bool
 	DeferredDrain, IdleCredits, InheritedRetries, UnkeyedCredits                bool
-	WindowPhases                                                                bool
+	WindowPhases, NamedAccounts, ResizedBuckets                                 bool
 	RekeyedCredits, InheritedRates, PacedBuckets                                bool
 }
 
@@ -129,6 +129,11 @@ func (ld *Ledger) SetRules(r Rules) {
 	}
 	if !ld.rules.DeferredDrain && r.DeferredDrain {
 		ld.upgradeDrains()
+	}
+	if !ld.rules.NamedAccounts && r.NamedAccounts {
+		for _, l := range ld.limits { // in any order
+			l.sharesUsage = l.countsOtherKeys()
+		}
 	}
 	ld.rules = r
 }

@@ -51,6 +51,9 @@ type Limit struct {
 	created budget.Instant
 	// predecessors are the retired limits whose charges this one counts.
 	predecessors []predecessor
+	// sharesUsage marks a limit from before Rules.NamedAccounts whose keys count the usage of other
+	// keys. It keeps that rule until it is replaced.
+	sharesUsage bool
 	// retirement is nil while the limit is active.
 	retirement *retirement
 

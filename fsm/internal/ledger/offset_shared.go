@@ -6,8 +6,9 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// After a change of the key template, every key counts the charges of all earlier keys: the shared
-// charges. A holder that returns or shortens one of them cannot visit every offset that cancels it.
+// Without Rules.NamedAccounts, a change of the key template makes every key count the charges of
+// all earlier keys: the shared charges. A holder that returns or shortens one of them cannot visit
+// every offset that cancels it.
 // So with Rules.RekeyedCredits an offset records the shared charges when it is stored, and is
 // corrected for the difference when it is read. The trace has no event for this correction.
 

@@ -12,7 +12,7 @@ import (
 // it has replaced. The only lease is one of 60 credits from the old limit.
 func rekeyedFixture(t *testing.T, kind budget.Kind, ttl time.Duration) (f *fixture, old, l *Limit) {
 	f = newFixture(t)
-	f.key = ""
+	f.key, f.rules.NamedAccounts = "", false
 	old = f.put("b", kind, time.Hour)
 	f.grant(old, 60, ttl)
 	f.key = "k"

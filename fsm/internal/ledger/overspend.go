@@ -112,11 +112,14 @@ func (ld *Ledger) OverspendToCarry(old, b budget.Budget) (all []CarriedOverspend
 func (ld *Ledger) CarryOverspend(limits []*Limit, all []CarriedOverspend, open SessionOpener) {
 	for _, c := range all {
 		l := limits[c.to]
+		labels, ok := l.keyspec.template.Match(c.key)
+		if !ok && c.key != "" && ld.rules.NamedAccounts { // no request can have the key any more
+			continue
+		}
 		if ld.emit != nil {
 			ld.emit(trace.Event{Kind: trace.KindCarry, Limit: l.serial, From: c.from, Key: c.key,
 				Amount: int64(c.n)})
 		}
-		labels, _ := l.keyspec.template.Match(c.key)
 		l.AddOverspend(c.key, c.n, func() lease.SessionID { return open(l, c.key, labels) })
 	}
 }

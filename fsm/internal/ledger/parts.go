@@ -14,7 +14,7 @@ import (
 
 // A short limit of a regional budget leases parts: see package parts. This file changes the limit's
 // table of parts, and parts_load.go applies the table to its accounts. A regional budget has no
-// keys, so the limit has one account. The limits that replace it may have many.
+// keys, so the limit has one account. Before version 9, keyed successors count the parts too.
 
 // AskParts applies the valid ask of a session's request seq. The limit may have retired.
 func (l *Limit) AskParts(session lease.SessionID, seq uint64, ask parts.Ask) parts.Grant {

@@ -31,10 +31,12 @@ func (l *Limit) newLoad() *partsLoad {
 	return load
 }
 
-// inheritsParts reports whether l counts the parts of another limit of its budget (P5 Edit).
+// inheritsParts reports whether l counts the parts of another limit of its budget (P5 Edit). Parts
+// belong to the account without a key.
 func (l *Limit) inheritsParts(old *Limit) bool {
 	return old.retirement != nil && old.retirement.lastSerial < l.serial &&
-		old.spec.Metric == l.spec.Metric && !old.parts.IsZero()
+		old.spec.Metric == l.spec.Metric && !old.parts.IsZero() &&
+		(!l.keyspec.keyed || !l.matchesByName())
 }
 
 // inheritedParts returns the tables of the retired limits whose parts l counts.
@@ -116,7 +118,8 @@ func (l *Limit) unfilledBuckets(w budget.Window, keep int) (carried *table) {
 			if carried == nil {
 				carried = l.newTable()
 			}
-			carried.put(key, budget.Account{Tokens: a.Tokens, Parts: a.Parts, At: a.At, Peak: a.Peak})
+			carried.put(key, budget.Account{Tokens: a.Tokens, Parts: a.Parts, At: a.At, Peak: a.Peak,
+				Size: a.Size})
 		}
 	}
 	return carried

@@ -14,10 +14,24 @@ import (
 // predecessor is a retired limit, as seen by a successor with the same budget name and metric.
 type predecessor struct {
 	*retirement
-	// templateChanged is true if the key template has changed. Each key then counts the charges of all
-	// keys.
+	// templateChanged is true if the key template has changed, and the successor does not match
+	// accounts by name. Each key then counts the charges of all keys.
 	templateChanged bool
 }
+
+// matchesByName reports whether each key of the limit counts only the charges of the key with the
+// same name, whichever template built it.
+func (l *Limit) matchesByName() bool { return l.ledger.rules.NamedAccounts && !l.sharesUsage }
+
+// countsOtherKeys reports whether the keys of an active limit count the usage of other keys.
+func (l *Limit) countsOtherKeys() bool {
+	return l.keyspec.keyed && l.load != nil ||
+		slices.ContainsFunc(l.predecessors, func(p predecessor) bool { return p.templateChanged })
+}
+
+// SharesUsage reports whether the limit still has the rule from before Rules.NamedAccounts, by
+// which its keys count the usage of other keys. Put replaces such a limit.
+func (l *Limit) SharesUsage() bool { return l.sharesUsage }
 
 // findPredecessors returns the retired limits whose charges l counts, ordered by generation.
 func (l *Limit) findPredecessors() (preds []predecessor) {
@@ -25,8 +39,13 @@ func (l *Limit) findPredecessors() (preds []predecessor) {
 		if other.retirement.fullyCovered || other.retirement.lastSerial >= l.serial {
 			continue
 		}
-		p := predecessor{other.retirement, other.keyspec.keyed != l.keyspec.keyed ||
-			other.keyspec.text != l.keyspec.text}
+		p := predecessor{retirement: other.retirement}
+		if !l.matchesByName() {
+			p.templateChanged = other.keyspec.keyed != l.keyspec.keyed ||
+				other.keyspec.text != l.keyspec.text
+		} else if other.keyspec.keyed != l.keyspec.keyed {
+			continue // the limits have no key in common
+		}
 		if p.templateChanged && p.total == nil {
 			p.total, p.totalDeficit = p.sumAccounts(), p.sumDeficits()
 		}

@@ -57,6 +57,7 @@ func (l *Limit) effectiveRates(key string) []budget.Pace {
 
 // bucketCharges returns the charges of retired limits that drain key's bucket.
 func (l *Limit) bucketCharges(key string) []budget.Out {
+	covering, coveredUntil := l.coveringBucket(key)
 	return l.mergeInherited(func(p predecessor) (list []budget.Out) {
 		for _, c := range p.windowCharges(key) {
 			if c.Until <= l.created && p.generation == 0 {
@@ -70,8 +71,27 @@ func (l *Limit) bucketCharges(key string) []budget.Out {
 		if c := p.deficit(key); c.N > 0 {
 			list = append(list, budget.Out{Until: min(c.Until, p.lastChargeEnd()), N: c.N})
 		}
-		return p.appendTimed(list, key)
+		if list = p.appendTimed(list, key); p.lastSerial >= covering {
+			return list
+		}
+		return slices.DeleteFunc(list, func(c budget.Out) bool { return c.Until <= coveredUntil })
 	})
+}
+
+// coveringBucket returns the serial number of the latest retired bucket in which key has an account
+// that is as large as its present one, or 0. That account's deficit includes the charges of earlier
+// limits that had ended by its last use, so they must not count again.
+func (l *Limit) coveringBucket(key string) (serial uint64, lastUse budget.Instant) {
+	for _, p := range l.predecessors {
+		if !l.matchesByName() || !p.limit.spec.Refills() || p.generation == 0 || p.coveredFrom > 0 {
+			continue
+		}
+		a, _ := p.limit.findAccount(key)
+		if a != nil && p.limit.burstOfAccount(a) >= l.ForKey(key).Capacity() {
+			serial, lastUse = p.limit.serial, a.At
+		}
+	}
+	return serial, lastUse
 }
 
 // appendTimed appends key's charges of timed leases. Those that had ended when the limit retired
@@ -105,7 +125,7 @@ func (r *retirement) deficitOf(a *budget.Account) budget.Out {
 	if a == nil || r.generation == 0 || !r.limit.spec.Refills() {
 		return budget.Out{}
 	}
-	burst := r.limit.specForAccount("", a).Capacity()
+	burst := r.limit.burstOfAccount(a)
 	if r.limit.missedDrain(a) {
 		return budget.Out{Until: r.limit.rates.DrainedAt, N: burst}
 	}

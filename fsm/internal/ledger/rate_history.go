@@ -17,7 +17,10 @@ const maxRateHistory = 16
 // setSpec gives the limit another amount or burst, or blocks it, from t on.
 func (l *Limit) setSpec(target budget.Limit, t budget.Instant) {
 	if l.spec.Refills() && (l.spec.Amount != target.Amount || l.spec.Burst != target.Burst) {
-		l.rateHistory = appendRate(l.spec, l.rateHistory, t)
+		l.rateHistory = appendRate(l.spec, l.rateHistory, t, l.ledger.rules.ResizedBuckets)
+		if l.ledger.rules.ResizedBuckets {
+			l.rates.MinPast = max(l.rates.MinPast, l.spec.Past())
+		}
 	}
 	l.spec = target
 	if l.load != nil {
@@ -32,17 +35,20 @@ func (l *Limit) canChangeTo(target budget.Limit, t budget.Instant, rules Rules) 
 	if !l.spec.Same(target) || !l.spec.Refills() {
 		return l.spec.Same(target)
 	}
-	past := slowestSpec(target, appendRate(l.spec, l.rateHistory, t)).Past()
+	past := slowestSpec(target, appendRate(l.spec, l.rateHistory, t, false)).Past()
 	return past <= maxPastWindows && (past >= 0 || !rules.OverflowCheck)
 }
 
 // appendRate returns a copy of a rate history with the rate of l, which ends at t. If the history
-// is full, it merges the oldest two entries.
-func appendRate(l budget.Limit, rates []budget.Pace, t budget.Instant) []budget.Pace {
+// is full, it merges the oldest two entries. Resizes is Rules.ResizedBuckets.
+func appendRate(l budget.Limit, rates []budget.Pace, t budget.Instant, resizes bool) []budget.Pace {
 	if n := len(rates); n > 0 && rates[n-1].Until == t { // l applied for a zero duration
 		return rates
 	}
 	rates = append(slices.Clone(rates), budget.Pace{Until: t, Amount: l.Amount, Burst: l.Capacity()})
+	if resizes {
+		rates[len(rates)-1].Largest = l.Capacity()
+	}
 	if len(rates) > maxRateHistory {
 		return mergeOldest(rates)
 	}
@@ -63,6 +69,9 @@ func mergeOldest(rates []budget.Pace) []budget.Pace {
 	merged := slices.Clone(rates[1:])
 	merged[0].Amount = min(rates[0].Amount, rates[1].Amount)
 	merged[0].Burst = min(rates[0].Burst, rates[1].Burst)
+	if merged[0].Largest > 0 {
+		merged[0].Largest = max(merged[0].Largest, rates[0].Largest, rates[0].Burst)
+	}
 	return merged
 }
 

@@ -97,8 +97,11 @@ func (l *Limit) retire(keepPast bool) {
 	}
 	l.endDrop()
 	l.ledger.releaseAccounts(l.deactivatedTables(wasActive))
-	l.closedUntil = 0
-	l.sharing, l.rateHistory, l.predecessors = nil, nil, nil
+	l.closedUntil, l.sharesUsage = 0, false
+	l.sharing, l.predecessors = nil, nil
+	if !l.ledger.rules.ResizedBuckets || l.rates.Fill > 0 { // see burstOfAccount
+		l.rateHistory = nil
+	}
 	name := limitName{l.budget, l.spec.Metric}
 	l.ledger.retiredByName[name] = append(l.ledger.retiredByName[name], l)
 	l.ledger.retired.Push(l.retirement)

@@ -43,6 +43,7 @@ type LimitItem struct {
 	ExtendedUntil budget.Instant `cbor:"41,keyasint,omitempty"`
 	Rebase        rebase         `cbor:"50,keyasint,omitzero"`
 	Phase         time.Duration  `cbor:"51,keyasint,omitempty"`
+	SharesUsage   bool           `cbor:"52,keyasint,omitempty"`
 }
 
 type accountItem struct {
@@ -119,7 +120,8 @@ func (l *Limit) Snapshot(frozen bool) LimitSnapshot {
 	snap := LimitSnapshot{limit: l.Definition(), debts: l.debts,
 		item: LimitItem{Serial: l.serial, Window: l.window, ClosedUntil: l.closedUntil,
 			Created: l.created, WrittenOff: l.writtenOff, Accounts: l.accounts.len(),
-			RateHistory: slices.Clone(l.rateHistory), LostLeasesEnd: l.lostLeasesEnd}}
+			RateHistory: slices.Clone(l.rateHistory), LostLeasesEnd: l.lostLeasesEnd,
+			SharesUsage: l.sharesUsage}}
 	snap.item.Overrides, snap.item.Keys = l.defaultOverrideItems(), l.keysItem()
 	snap.item.ExtendedUntil, snap.item.Rebase = l.extendedUntil, l.rebase
 	snap.item.Parts, snap.item.Phase = l.parts, l.phase
@@ -223,7 +225,7 @@ func writeTable(out *codec.Writer, t *tableSnapshot) error {
 
 // appendAccount appends an account as an accountItem.
 func appendAccount(b []byte, key string, a *budget.Account, creator uint64) ([]byte, error) {
-	if len(a.Out) > 0 || a.Tenants != nil || a.Ticked != nil || creator != 0 {
+	if len(a.Out) > 0 || a.Tenants != nil || a.Ticked != nil || a.Size != nil || creator != 0 {
 		return codec.AppendValue(b, accountItem{Key: key, Account: *a, Creator: creator})
 	}
 	if key == "" {

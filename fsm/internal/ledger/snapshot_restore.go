@@ -60,7 +60,8 @@ func (ld *Ledger) newLimit(item LimitItem, l budget.Limit, name string, spec key
 		window: item.Window, closedUntil: item.ClosedUntil, writtenOff: item.WrittenOff,
 		rateHistory: item.RateHistory, lineage: cmp.Or(extra.Lineage, item.Serial), rates: extra.Rates,
 		created: item.Created, timedUntil: item.TimedUntil, lostLeasesEnd: item.LostLeasesEnd,
-		extendedUntil: item.ExtendedUntil, phase: item.Phase, alignment: alignment{rebase: item.Rebase}}
+		extendedUntil: item.ExtendedUntil, phase: item.Phase, alignment: alignment{rebase: item.Rebase},
+		sharesUsage: item.SharesUsage}
 }
 
 // restoreOverrides restores the rate histories of the plans, and the override for all keys.

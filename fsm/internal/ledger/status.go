@@ -21,7 +21,7 @@ type LimitStatus struct {
 	// Ends is when the window ends, in cluster time, taking an announced calendar leap into account.
 	Ends budget.Instant
 	// Used is what counts against the limit: see budget.Limit.Used. It is never negative, and does not
-	// include what a token bucket lacks only because its burst was raised.
+	// include what a token bucket lacks only because its burst was raised before version 9.
 	Used budget.Credits
 	// Debt was used beyond the limit, and is not part of Used.
 	Debt budget.Credits

@@ -56,7 +56,7 @@ func (l *Limit) chargesExpireAt() budget.Instant {
 // retainedWindows returns for how many windows the limit keeps a table after its last lease ends.
 func (l *Limit) retainedWindows() int {
 	if past := slowestSpec(l.spec, l.rateHistory).Past(); past >= 0 {
-		return max(past, l.keyPastWindows())
+		return max(past, l.keyPastWindows(), l.rates.MinPast)
 	}
 	return maxPastWindows // it overflowed, after a change before version 7: see canChangeTo
 }

@@ -90,7 +90,7 @@ func (k *keyPlanner) compareAll(
 	for _, w := range want {
 		pending[w.Key] = w
 	}
-	successors := core.CarryOver(s.current, k.next)
+	successors := core.CarryOver(s.carried(), k.next)
 	visit := func(stored budget.KeySettings) error {
 		stored.Record = records[stored.Key]
 		current, err := s.carryOver(ctx, r, stored, k.next, successors)

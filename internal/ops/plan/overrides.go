@@ -60,6 +60,7 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 			return err
 		}
 	}
+	st.Budget.Template = s.carried().Template
 	e := effectsOf(st, counts, next, r.hasKeySettings)
 	add := func(lines *[]string, n int, format string, items any) {
 		if n > 0 {

@@ -50,6 +50,8 @@ type Step struct {
 	newRecord bool          // its owner or its source changes
 	writer    ownership.Writer
 	keys      keyChanges
+	// namedAccounts says that keys keep their accounts by name: see template.go.
+	namedAccounts bool
 	// interim is Desired with the plans that keys still have. If it is set, it is put first, and
 	// Desired after the keys have moved.
 	interim *budget.Budget
@@ -134,6 +136,7 @@ func (o Options) Diff(
 		s.writer = o.writer(files, s.Desired.Name)
 		s.newRecord = m.NewRecord || s.stored().Owner != s.current.Owner
 		p.describeMerge(s, m)
+		p.describeTemplate(r, s)
 		if err := p.planKeys(ctx, r, s, files); err != nil {
 			return nil, err
 		}

@@ -73,7 +73,7 @@ func (p *Plan) planRemovedPlans(
 
 // carryOverPlan returns a current plan with its amounts converted to the desired limits.
 func (s *Step) carryOverPlan(p budget.Plan) budget.Plan {
-	carried, successors := budget.Plan{Name: p.Name}, core.CarryOver(s.current, s.Desired)
+	carried, successors := budget.Plan{Name: p.Name}, core.CarryOver(s.carried(), s.Desired)
 	for _, a := range p.Limits {
 		if i, err := a.Find(s.current.Limits); err == nil && successors[i] >= 0 {
 			carried.Limits = append(carried.Limits, a.Resolve(s.Desired.Limits[successors[i]]))

@@ -5,14 +5,14 @@ var budgetMutants = []Mutant{
 	{
 		Name: "change-empties-accounts", Rule: "Books", By: Pure,
 		Means: "a limit whose amount changes forgets what it has granted",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.setSpec", "assign 2 of 2", `
+		Edits: []Edit{{"fsm/internal/ledger.Limit.setSpec", "assign 3 of 3", `
 				$1, l.writtenOff = $2, 0
 				l.accounts = new(table)`}},
 	},
 	{
 		Name: "lowered-amount-not-applied", Rule: "Books", By: Pure,
 		Means: "an amount that is lowered stays in force",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.setSpec", "assign 2 of 2",
+		Edits: []Edit{{"fsm/internal/ledger.Limit.setSpec", "assign 3 of 3",
 			before("target.Amount = max(l.spec.Amount, target.Amount)")}},
 	},
 	{

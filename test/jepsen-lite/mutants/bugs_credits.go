@@ -15,6 +15,19 @@ var creditMutants = []Mutant{
 		Edits: []Edit{{"fsm/internal/ledger.Limit.findOffset", "if 2 of 2 > condition", never}},
 	},
 	{
+		Name: "keys-inherit-all-usage", Rule: "Books", By: Tested,
+		Means: "after an edit of the key template, every key counts the usage of all keys",
+		Test:  Test{"fsm", "TestAKeyKeepsItsAccountByName"},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.matchesByName", Body, "return false"}},
+	},
+	{
+		Name: "smaller-burst-forgets-usage", Rule: "Books", By: Tested,
+		Means: "lowering and raising a burst refills the bucket",
+		Test:  Test{"fsm", "TestALargerAmountIsAvailableAtOnce"},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.resizeForKey", "assign 2 of 2",
+			before("l.cancelExcess(key)")}},
+	},
+	{
 		Name: "credit-retry-applied", Rule: "R8", By: Tested,
 		Means: "a retry of a credit is credited again",
 		Test:  Test{"fsm", "TestCreditIsIdempotent"},

@@ -170,17 +170,17 @@ var bucketMutants = []Mutant{
 	{
 		Name: "bucket-changed-from-before", Rule: "Books", By: Pure,
 		Means: "a changed bucket is refilled at the new rate from when it was last looked at",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.setSpec", "assign 1 of 2", "_ = t"}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.setSpec", "assign 1 of 3", "_ = t"}},
 	},
 	{
 		Name: "bucket-of-many-changes-is-fast", Rule: "Books", By: Pure,
 		Means: "of more changes than are remembered, the oldest two merge into one with the higher rate",
-		Edits: []Edit{{"fsm/internal/ledger.mergeOldest", "assign 2 of 3 > call", toMore}},
+		Edits: []Edit{{"fsm/internal/ledger.mergeOldest", "assign 2 of 4 > call", toMore}},
 	},
 	{
 		Name: "bucket-of-many-changes-is-large", Rule: "Books", By: Pure,
 		Means: "of more changes than are remembered, the oldest two merge into one with the larger burst",
-		Edits: []Edit{{"fsm/internal/ledger.mergeOldest", "assign 3 of 3 > call", toMore}},
+		Edits: []Edit{{"fsm/internal/ledger.mergeOldest", "assign 3 of 4 > call", toMore}},
 	},
 	{
 		Name: "bucket-changes-forgotten", Rule: "Books", By: Pure,
@@ -201,7 +201,7 @@ var bucketMutants = []Mutant{
 	{
 		Name: "bucket-found-too-young", Rule: "Books", By: Pure,
 		Means: "leases of an account from earlier windows are believed to expire one window later",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.advanceAccount", "return 3 of 6 > call 4 of 4",
+		Edits: []Edit{{"fsm/internal/ledger.Limit.advanceAccount", "return 4 of 7 > call 4 of 4",
 			"$1(max(0, $2-1))"}},
 	},
 	{
@@ -247,7 +247,7 @@ var slotMutants = []Mutant{
 	{
 		Name: "slots-not-in-snapshots", Rule: "Books", By: Pure,
 		Means: "a restored account does not know which of its slots are leased",
-		Edits: []Edit{{"core/budget.Account", "field 8 of 11", "$1 $2 `cbor:\"-\"`"}},
+		Edits: []Edit{{"core/budget.Account", "field 8 of 12", "$1 $2 `cbor:\"-\"`"}},
 	},
 	{
 		Name: "slots-tombstone-too-short", Rule: "Books", By: Pure,

@@ -16,7 +16,7 @@ var onceMutants = []Mutant{
 	{
 		Name: "decision-not-kept", Rule: "R8", By: Pure, Ablation: "W_abl_viii_nodedupe",
 		Means: "the number of the last decided request is not remembered",
-		Edits: []Edit{{"fsm.State.acquire", "assign 13 of 13", "_, $2 = $3, $4"}},
+		Edits: []Edit{{"fsm.State.acquire", "assign 14 of 14", "_, $2 = $3, $4"}},
 	},
 	{
 		Name: "returned-twice", Rule: "R8", By: Pure, Ablation: "W_abl_v_twice",

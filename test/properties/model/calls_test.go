@@ -119,7 +119,6 @@ type request struct {
 	interrupted time.Time // the first outage or skip that its client has lived through since
 	refundLost  bool      // the cluster may not have learned of its refund
 	reportLost  bool      // the cluster may never count it in the usage history
-	keysAdded   bool      // its regional budget got keys while it may have been unreported
 	reservation *client.Reservation
 	slot        *client.Slot
 	handle      admission.Handle

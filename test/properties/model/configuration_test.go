@@ -59,6 +59,14 @@ func (w *world) retire(name string, leasesEnd time.Time) []savedOverride {
 	return saved
 }
 
+// successors is core.CarryOver, except that a key keeps its settings under another template.
+func successors(old, next budget.Budget) []int {
+	if old.Keyed {
+		old.Template = next.Template
+	}
+	return core.CarryOver(old, next)
+}
+
 // carryOver puts the overrides that the cluster has kept back into the model, and checks their
 // amounts. The warnings must name exactly the others. Overrides that have ended may be gone.
 func (w *world) carryOver(saved []savedOverride, warnings string) {
@@ -71,7 +79,7 @@ func (w *world) carryOver(saved []savedOverride, warnings string) {
 			status, listed = w.getBudget(p, ""), w.listKeys(p)
 		}
 		same := func(l budget.Limit) bool { return sameLimit(l, o.limit) }
-		i := core.CarryOver(o.of, p.Budget)[slices.IndexFunc(o.of.Limits, same)]
+		i := successors(o.of, p.Budget)[slices.IndexFunc(o.of.Limits, same)]
 		kept := p.reportedOverrides(o.key, status, listed)
 		named := strings.Contains(warnings, " "+o.String()+",") ||
 			strings.Contains(warnings, " "+o.String()+";")

@@ -8,7 +8,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	core "github.com/leased-io/leased/core/budget"
 )
 
 // This file has resets and credits. Their rules come from docs/guides/keys.md.
@@ -40,12 +39,15 @@ func (p *policy) carryCredits(old *policy, now instant) {
 	if old == nil {
 		return
 	}
-	for i, j := range core.CarryOver(old.Budget, p.Budget) {
+	for i, j := range successors(old.Budget, p.Budget) {
 		from := old.limits[i]
 		if j < 0 || slices.Contains(old.limits, p.limits[j]) || from.Refills() && p.limits[j].Refills() {
 			continue // limit.inherit has the credits of a token bucket
 		}
 		for key, a := range p.limits[j].accounts {
+			if from.accounts[key] == nil { // the key template has changed
+				continue
+			}
 			if n := from.credited(key, now.Add(-from.horizon()), now); n > 0 {
 				a.credits = append(a.credits, credit{n, now})
 			}

@@ -18,9 +18,6 @@ type violation struct {
 	property, message string
 	step              step     // during which it was found
 	request           *request // nil unless a client call caused it
-	// usage has the admissions of a series whose history lacks missing credits.
-	usage   []charge
-	missing int64
 	// onlyLaggingHosts is set if an outage was not counted, and runningHostsLag was true for it.
 	onlyLaggingHosts bool
 }

@@ -54,7 +54,6 @@ func (w *world) saveLedger() savedLedger {
 		for _, c := range charges {
 			// A limiter may not have reported its overrun yet, and the new cluster takes no settlement.
 			c.request = &request{n: c.request.n, spent: min(c.request.spent, c.request.n),
-				keysAdded: c.request.keysAdded,
 				reportLost: c.request.reportLost || c.unmetered || c.request.mayBeUnreported() ||
 					c.request.awaitsShadowReport()}
 			saved.usage[s] = append(saved.usage[s], c)

@@ -149,9 +149,6 @@ func (w *world) define(b budget.Budget) {
 	}
 	if old != nil && !old.SameKeys(b) {
 		w.removed[b.Name] = nil
-		for _, r := range w.admitted {
-			r.keysAdded = r.keysAdded || r.budget == b.Name && r.mayBeUnreported()
-		}
 	}
 	w.policies[b.Name], w.removed[b.Name] = edit(old, b, w.removed[b.Name], w.now())
 	if old != nil {

@@ -3,7 +3,6 @@ package model
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -160,7 +159,6 @@ func (w *world) judgeUsage(s series, got int64) {
 		}
 	}
 	if got < least || got > most && !w.usageInexact && !w.indebted {
-		w.reportViolation(violation{property: "usage", usage: w.usage[s], missing: max(0, least-got),
-			message: fmt.Sprintf("the history of %+v has %d, want %d to %d", s, got, least, most)})
+		w.violate("usage", nil, "the history of %+v has %d, want %d to %d", s, got, least, most)
 	}
 }

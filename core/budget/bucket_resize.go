@@ -1,0 +1,56 @@
+package budget
+
+// When the burst of a token bucket changes, its usage stays the same. A larger burst therefore adds
+// its difference to the tokens at once. A smaller burst only caps the tokens, so that the key is
+// served at its new rate. The usage that the smaller bucket does not show is the excess, and the
+// next larger burst deducts it. So lowering and raising a burst adds no tokens.
+
+// BucketSize records the size that the tokens of an Account refer to. It is immutable.
+type BucketSize struct {
+	// Burst is the bucket's Capacity, and Amount its refill rate.
+	Burst  Credits `cbor:"1,keyasint"`
+	Amount Credits `cbor:"2,keyasint"`
+	// If all usage counted, the bucket would hold Tokens-Excess credits and Parts of one more. That
+	// level refills at Rate, the highest rate since the burst was lowered, until it reaches the
+	// tokens. From then on all three fields are 0.
+	Excess Credits `cbor:"3,keyasint,omitempty"`
+	Parts  uint64  `cbor:"4,keyasint,omitempty"`
+	Rate   Credits `cbor:"5,keyasint,omitempty"`
+}
+
+// Resize gives a token bucket another capacity and rate from a.At on. a.Size must be set.
+func (a *Account) Resize(burst, amount Credits) {
+	if a.Size.Burst == burst && a.Size.Amount == amount {
+		return
+	}
+	s := *a.Size
+	if s.Rate == 0 {
+		s.Parts = a.Parts
+	}
+	s = BucketSize{burst, amount, s.Excess + s.Burst - burst, s.Parts, max(s.Rate, s.Amount, amount)}
+	if !a.storeSize(s) {
+		a.Tokens, a.Parts = max(a.Tokens, min(a.Tokens-s.Excess, MaxAmount-a.Charged())), s.Parts
+	}
+}
+
+// refillWithExcess is refill for a bucket that has an excess.
+func (a *Account) refillWithExcess(l *Limit, t Instant) {
+	s, faster := *a.Size, *l
+	level, gained := a.Tokens-s.Excess, Account{At: a.At, Parts: s.Parts}
+	room := l.Burst - a.Charged() // negative while the leases of a larger burst are outstanding
+	faster.Amount, faster.Burst = l.Amount+s.Rate-s.Amount, room-level
+	gained.refill(&faster, t)
+	a.refill(l, t)
+	s.Excess, s.Parts = a.Tokens-min(room, level+gained.Tokens), gained.Parts
+	a.storeSize(s)
+}
+
+// storeSize stores s, and reports whether it has an excess.
+func (a *Account) storeSize(s BucketSize) bool {
+	hasExcess := s.Excess > 0 || s.Excess == 0 && s.Parts < a.Parts
+	if !hasExcess {
+		s = BucketSize{Burst: s.Burst, Amount: s.Amount}
+	}
+	a.Size = &s
+	return hasExcess
+}

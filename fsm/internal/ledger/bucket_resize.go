@@ -1,0 +1,96 @@
+package ledger
+
+import (
+	"slices"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// With Rules.ResizedBuckets, a change of the burst keeps each key's usage: see budget.BucketSize.
+// An edit visits no account. Each is resized when it is next advanced through the rate history, and
+// records its size only while that history cannot tell it.
+
+// advanceBucketAt returns key's token bucket a, which may be nil, advanced to t. Spec is the key's
+// limit, and end is the end of the account's window.
+func (l *Limit) advanceBucketAt(
+	key string, spec *budget.Limit, a *budget.Account, end, t budget.Instant,
+) budget.Account {
+	history, rates := l.keyRateHistory(key), l.effectiveRates(key)
+	// The burst of an override follows that of the limit, and has no history.
+	keepSize := l.ledger.rules.ResizedBuckets && l.keyOverride(l.settings.Get(key)) != nil
+	if a == nil {
+		unused := unusedBucket(spec, rates, t)
+		a, end = &unused, 0
+	}
+	if n := len(history); keepSize || a.Size != nil ||
+		n > 0 && history[n-1].Largest > 0 && history[n-1].Until >= a.At {
+		cur := advanceResizing(spec, *a, history, rates, end, t)
+		if !keepSize && cur.Size.Rate == 0 && (n == 0 || history[n-1].Until < t) {
+			cur.Size = nil
+		}
+		return cur
+	}
+	return spec.Advance(*a, rates, end, t)
+}
+
+// unusedBucket returns a bucket without an account, at the start of its rates or at t.
+func unusedBucket(spec *budget.Limit, rates []budget.Pace, t budget.Instant) budget.Account {
+	if len(rates) > 0 {
+		t = min(t, rates[0].Until)
+	}
+	return spec.NewAccount(rates, t)
+}
+
+// advanceResizing is spec.Advance with rates, and resizes the bucket at each change in its history.
+// The result has a Size.
+func advanceResizing(
+	spec *budget.Limit, a budget.Account, history, rates []budget.Pace, end, t budget.Instant,
+) budget.Account {
+	for _, p := range history {
+		if p.Until < a.At || p.Until == a.At && a.Size != nil {
+			continue
+		}
+		if p.Largest > 0 {
+			resize(&a, p.Largest, p.Burst, p.Amount)
+		}
+		a = spec.Advance(a, rates, end, min(p.Until, t))
+	}
+	resize(&a, spec.Capacity(), spec.Capacity(), spec.Amount)
+	return spec.Advance(a, rates, end, t)
+}
+
+// resize gives a bucket a burst and a rate. If it has recorded no size, its burst was from.
+func resize(a *budget.Account, from, burst, amount budget.Credits) {
+	if a.Size == nil {
+		a.Size = &budget.BucketSize{Burst: from, Amount: amount}
+	}
+	a.Resize(burst, amount)
+}
+
+// resizeForKey resizes key's bucket after its settings have changed. Old was its limit before.
+func (l *Limit) resizeForKey(key string, a *budget.Account, old budget.Limit) {
+	spec := l.ForKey(key)
+	resize(a, old.Capacity(), old.Capacity(), old.Amount)
+	a.Resize(spec.Capacity(), spec.Amount)
+	a.Peak = max(a.Peak, spec.Capacity(), a.Tokens)
+}
+
+// cancelExcess removes the usage from a larger burst that key's bucket remembers.
+func (l *Limit) cancelExcess(key string) {
+	if a := l.advanceBucket(key); a != nil && a.Size != nil {
+		a.Size = &budget.BucketSize{Burst: a.Size.Burst, Amount: a.Size.Amount}
+	}
+}
+
+// burstOfAccount returns the burst that the tokens of a retired bucket's account refer to.
+func (l *Limit) burstOfAccount(a *budget.Account) budget.Credits {
+	if a.Size != nil {
+		return a.Size.Burst
+	}
+	burst := l.specForAccount("", a).Capacity()
+	i := slices.IndexFunc(l.rateHistory, func(p budget.Pace) bool { return p.Until >= a.At })
+	if i >= 0 && l.rateHistory[i].Largest > 0 {
+		return min(burst, l.rateHistory[i].Largest)
+	}
+	return burst
+}

@@ -1,0 +1,146 @@
+package fsm
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/trace"
+)
+
+// tracedReplicas returns replicas at a version, and a function that checks their trace. Edit, if it
+// is not nil, may change each event on its way to the checker.
+func tracedReplicas(t *testing.T, v Version, edit func(*trace.Event)) (*replicas, func() error) {
+	r := newReplicas()
+	sink, check := checkedTrace(t)
+	r.a = New(func(e trace.Event) {
+		if r.events = append(r.events, e); edit != nil {
+			edit(&e)
+		}
+		sink(e)
+	})
+	r.open(t)
+	r.mustApply(t, 0, upgradeTo(v))
+	return r, check
+}
+
+func daily(kind budget.Kind, amount budget.Credits) budget.Limit {
+	if kind == budget.KindSlots {
+		return budget.Limit{Metric: "m", Kind: kind, Amount: amount, Per: time.Minute}
+	}
+	return budget.Limit{Metric: "m", Kind: kind, Amount: amount, Per: 24 * time.Hour}
+}
+
+// moves are the ways to give key k another amount. It is 10 or 100.
+var moves = map[string]func(kind budget.Kind, n budget.Credits) []Command{
+	"assignment": func(kind budget.Kind, n budget.Credits) []Command {
+		plan := map[budget.Credits]string{10: "", 100: "pro"}[n]
+		return []Command{putWithPro(100, daily(kind, 10)), assignKeys(plan, "k")}
+	},
+	"override": func(kind budget.Kind, n budget.Credits) []Command {
+		return []Command{putWithPro(7, daily(kind, 10)), overrideKey("k", n)}
+	},
+	"override for all": func(kind budget.Kind, n budget.Credits) []Command {
+		return []Command{putWithPro(7, daily(kind, 20)), overrideKey("", n)}
+	},
+	"plan": func(kind budget.Kind, n budget.Credits) []Command {
+		return []Command{putWithPro(n, daily(kind, 10)), assignKeys("pro", "k")}
+	},
+	"budget": func(kind budget.Kind, n budget.Credits) []Command {
+		return []Command{keyed(put("b", daily(kind, n)))}
+	},
+}
+
+// TestALargerAmountIsAvailableAtOnce: an exhausted token bucket stayed empty after an upgrade.
+func TestALargerAmountIsAvailableAtOnce(t *testing.T) {
+	for name, move := range moves {
+		for _, kind := range append([]budget.Kind{budget.KindSlots}, spendingKinds...) {
+			for _, pause := range []time.Duration{0, time.Second} {
+				r, check := tracedReplicas(t, LatestVersion, nil)
+				for i, step := range []struct {
+					amount budget.Credits
+					want   int
+				}{{10, 10}, {100, 90}, {10, 0}, {100, 0}, {10, 0}, {100, 0}} {
+					r.mustApply(t, r.a.T().Add(pause), move(kind, step.amount)...)
+					if got := drain(t, r, "k", r.a.T(), 0); got != step.want {
+						t.Errorf("%s of a %s after %s, step %d: got %d, want %d",
+							name, kind, pause, i, got, step.want)
+					}
+				}
+				if err := check(); err != nil {
+					t.Errorf("%s of a %s after %s: %v", name, kind, pause, err)
+				}
+			}
+		}
+	}
+}
+
+func TestABucketRemembersItsUsageWhileItIsSmaller(t *testing.T) {
+	for name, move := range moves {
+		r, check := tracedReplicas(t, LatestVersion, nil)
+		set := func(at time.Duration, n budget.Credits) {
+			r.mustApply(t, budget.Instant(at), move(budget.KindBucket, n)...)
+		}
+		want := func(least, most int) {
+			t.Helper()
+			if got := drain(t, r, "k", r.a.T(), 0); got < least || got > most {
+				t.Errorf("%s at %s: got %d, want %d..%d", name, clock(r.a.T()), got, least, most)
+			}
+		}
+		set(0, 100)
+		want(100, 100)
+		for i := range time.Duration(2 * maxRateChanges) { // the rate history overflows
+			set((2*i+1)*time.Second, 10)
+			set((2*i+2)*time.Second, 100)
+		}
+		want(0, 0)
+		set(time.Hour, 10)
+		set(13*time.Hour, 100) // half a day after its lease has ended, at the higher rate
+		want(40, 50)
+		set(14*time.Hour, 10)
+		want(4, 5)
+		r.mustApply(t, budget.Instant(15*time.Hour), Command{Credit: &Credit{ID: "1", Budget: "b",
+			Key: "k", Reset: true}})
+		set(16*time.Hour, 100)
+		want(100, 100)
+		if err := check(); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// maxRateChanges is the length of a bucket's rate history.
+const maxRateChanges = 16
+
+// TestTheCheckerJudgesResizedBuckets forges the traces of nodes that deny an upgraded key, and that
+// refill a bucket which is lowered and raised again.
+func TestTheCheckerJudgesResizedBuckets(t *testing.T) {
+	for name, move := range moves {
+		for want, forge := range map[string]func(*trace.Event){
+			"a denial says that 0 credits are left": func(e *trace.Event) {
+				if e.Kind == trace.KindDeny && e.Amount == 90 {
+					e.Amount = 0
+				}
+			},
+			"90 credits were granted": func(e *trace.Event) {
+				if e.Kind == trace.KindGrant && e.Amount == 1 {
+					e.Amount = 90
+				}
+			},
+		} {
+			r, check := tracedReplicas(t, LatestVersion, forge)
+			r.mustApply(t, sec(1), move(budget.KindBucket, 10)...)
+			drain(t, r, "k", sec(1), 0)
+			r.mustApply(t, sec(2), move(budget.KindBucket, 100)...)
+			s := r.at(t, sec(2), sessionOn("b", "k"))[0]
+			r.at(t, sec(2), ask(s.Session, 1, s.Revision, 91), ask(s.Session, 2, s.Revision, 89))
+			r.mustApply(t, sec(3), move(budget.KindBucket, 10)...)
+			r.mustApply(t, sec(4), move(budget.KindBucket, 100)...)
+			drain(t, r, "k", sec(4), 0)
+			if err := check(); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: got %v, want %q", name, err, want)
+			}
+		}
+	}
+}

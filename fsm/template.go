@@ -1,0 +1,80 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/lease"
+)
+
+// A key template only computes the names of keys. An edit of it retires the budget's limits,
+// because a lease is charged to the key that its limit's template builds. With
+// featureNamedAccounts, each key of the new limits inherits the usage, credits and overrides of the
+// key with the same name, and nothing else.
+
+// withTemplateOf returns the definition old as budget.CarryOver must see it when next replaces it.
+func (s *State) withTemplateOf(old, next budget.Budget) budget.Budget {
+	if s.version.has(featureNamedAccounts) && old.Keyed {
+		old.Template = next.Template
+	}
+	return old
+}
+
+// separateAccounts replaces the limits whose keys count the usage of other keys, after an upgrade.
+// If the table of retired limits is full, a budget keeps them until its next edit.
+func (s *State) separateAccounts() {
+	for _, name := range s.BudgetNames() {
+		if p := s.budgets[name]; slices.ContainsFunc(p.states, (*ledger.Limit).SharesUsage) {
+			s.storeBudget(p, p.definition())
+		}
+	}
+}
+
+// misfitSession returns the session with an id if its labels no longer fit its budget, and it may
+// still return its leases. Otherwise it returns nil.
+func (s *State) misfitSession(id lease.SessionID) *session {
+	ss := s.sessions[id]
+	if !s.version.has(featureNamedAccounts) || ss == nil || ss.Family != nil || ss.expires() <= s.t {
+		return nil
+	}
+	if _, fits := s.scopeOf(ss); fits {
+		return nil
+	}
+	return ss
+}
+
+// returningSession returns the session for a command that only returns leases, or nil.
+func (s *State) returningSession(id lease.SessionID) *session {
+	ss := s.misfitSession(id)
+	if ss == nil {
+		ss, _ = s.session(id)
+	}
+	return ss
+}
+
+// drainMisfit answers a request of a misfitSession, and grants nothing. The session first learns
+// that its limits have changed. It ends with the request that returns its leases, so that its key
+// is not charged for unspent credits.
+func (s *State) drainMisfit(ss *session, r *lease.Request) Result {
+	if r.Seq == ss.Seq {
+		return s.replay(ss, &scope{})
+	}
+	ss = s.touch(ss)
+	s.applySpendReports(ss, r.Spent)
+	s.meterCorrections(ss, r.Corrections)
+	s.returnBuf = s.applyReturns(s.returnBuf[:0], ss, r.Returns)
+	s.settleEnded(ss, r)
+	parts := s.askParts(ss, &scope{}, r)
+	sc := scope{hierarchy: s.budgets[ss.Budget].hierarchy}
+	if r.Revision >= sc.common {
+		s.endSession(ss, false)
+		return Result{Code: CodeUnknownSession}
+	}
+	res := s.changedResult(&sc)
+	if len(parts) > 0 {
+		res.Parts = parts
+	}
+	ss.Seq, ss.Decided = r.Seq, decision{At: s.t, Result: compactResult(&res)}
+	return res
+}

@@ -1,0 +1,80 @@
+package twin
+
+// From resizesBuckets on, a change of a bucket's burst keeps its usage. A larger burst adds its
+// difference to the tokens. A smaller burst only caps them, and the bucket remembers the rest of
+// its usage as an excess, which the next larger burst deducts.
+
+// resizesBuckets is the cluster version from which a larger burst adds tokens.
+const resizesBuckets = 9
+
+// resizing is what a bucket remembers of its earlier sizes.
+type resizing struct {
+	// If all usage counted, the bucket would hold its tokens less excess. That level refills at rate,
+	// the highest since the burst was lowered.
+	excess wide
+	rate   int64
+	// largest is the largest burst that the bucket has had. Its usage is never more, so due credits of
+	// a still larger burst are certain to be there, even if the model's tokens are an upper bound.
+	largest, due int64
+}
+
+// resize gives a bucket another size, and returns the tokens that it gains, rounded up.
+func (l *bucketLimit) resize(b *bucket, from, to keyAmount) int64 {
+	if b.excess == (wide{}) && !l.loose() {
+		b.rate = 0
+	}
+	b.rate, b.largest = max(b.rate, from.amount, to.amount), max(b.largest, from.burst)
+	b.due = max(0, to.burst-b.largest)
+	b.excess = b.excess.plus(product(from.burst, l.pace())).minus(product(to.burst, l.pace()))
+	if b.excess.hi < 0 {
+		gain := wide{}.minus(b.excess)
+		b.tokens, b.excess = b.tokens.plus(gain), wide{}
+		l.m.used.resized++
+		return gain.ceil(l.pace())
+	}
+	if l.m.T == l.m.upgradedAt { // the nodes may have followed the earlier rule
+		b.excess = wide{}
+	}
+	return 0
+}
+
+// resizeAll resizes the buckets of a limit whose keys have no rates of their own.
+func (l *bucketLimit) resizeAll(from, to keyAmount) {
+	for key := range l.watches {
+		l.bucket(key)
+	}
+	l.resize(&l.untouched, from, to)
+	for key, b := range l.buckets {
+		gain := l.resize(b, from, to)
+		if w := l.watches[key]; w != nil && gain > 0 {
+			l.addTokens(key, gain)
+			w.judge.(*bucketJudge).boost(l.m, gain, 0)
+		}
+	}
+}
+
+// refillExcess updates the excess after pour has refilled the bucket for d, from the given tokens.
+func (b *bucket) refillExcess(l *bucketLimit, key string, tokens, old wide, d int64) {
+	load, amount := l.partsLoad(b.at-d), l.amountOf(key)
+	level := tokens.minus(b.excess).plus(product(d, max(0, amount-load.amount)+max(0, b.rate-amount)))
+	room := product(max(0, l.burstOf(key)+l.creditedAfter(key, b.at-d)-load.burst), l.pace())
+	if room.less(old) {
+		room = old
+	}
+	if room = room.minus(product(b.out.sum, l.pace())); room.less(level) {
+		level = room
+	}
+	if b.excess = b.tokens.minus(level); b.excess.hi < 0 {
+		b.excess = wide{}
+	}
+}
+
+// leastLeft returns what key certainly has left of a larger burst, or 0 if that is not known.
+func (l *limit) leastLeft(key string) int64 {
+	k, is := l.kind.(*bucketLimit)
+	if !is || k.buckets[key] == nil || k.startedLate || k.changedOften || k.edits > exactChanges ||
+		l.m.successor.is || l.m.hadParts[grave{l.budget, l.metric}] {
+		return 0
+	}
+	return k.buckets[key].due
+}
