@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/llm/httpbody"
@@ -50,6 +51,23 @@ const (
 // admit waits for at most maxWait until the accounts of the caller and the deployment admit r. If
 // they do not, it records the rejection and returns nil.
 func (a *attempt) admit(r *http.Request, maxWait time.Duration) *metering.Ticket {
+	c, began := a.caller, time.Now()
+	ticket := a.admitOnce(r, maxWait)
+	if ticket != nil || !errors.Is(a.err, client.ErrInvalid) {
+		return ticket
+	}
+	// A key template may have changed since its labels were read.
+	for _, l := range c.routing.limits {
+		c.gateway.rereadLabels(r.Context(), l, began)
+	}
+	c.gateway.rereadLabels(r.Context(), a.deployment.limit, began)
+	if c.body == nil && r.ContentLength != 0 { // the first try has consumed the body
+		return nil
+	}
+	return a.admitOnce(r, maxWait)
+}
+
+func (a *attempt) admitOnce(r *http.Request, maxWait time.Duration) *metering.Ticket {
 	c, d, g, ctx := a.caller, a.deployment, a.caller.gateway, r.Context()
 	a.outcome = rejected // until the request is sent
 	var denial *dialect.Denial

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -59,6 +60,9 @@ type limit struct {
 	Limit
 	attached bool // it is Config.Limiter or Config.Keyed, whose labels are those of Each
 	labels   atomic.Pointer[budgetLabels]
+
+	rereading sync.Mutex // held by rereadLabels
+	rereadAt  time.Time  // when its last read began
 }
 
 // budgetLabels are the labels that select an account of a budget.
@@ -212,6 +216,24 @@ func (g *Gateway) labelsOf(l *limit) *budgetLabels {
 		})
 	}
 	return old
+}
+
+// rereadLabels reads the labels of a limit, which may be nil, after a request that began at since
+// was rejected as invalid. Concurrent requests share a read.
+func (g *Gateway) rereadLabels(ctx context.Context, l *limit, since time.Time) {
+	if l == nil || l.attached {
+		return
+	}
+	l.rereading.Lock()
+	defer l.rereading.Unlock()
+	if l.rereadAt.After(since) {
+		return
+	}
+	began := time.Now()
+	if labels, err := g.readLabels(ctx, l.Budget); err == nil {
+		l.labels.Store(labels)
+		l.rereadAt = began
+	}
 }
 
 // accounts returns the accounts that a request to a deployment is charged to: the caller's, and

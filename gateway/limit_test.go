@@ -91,11 +91,11 @@ func TestKeyTemplateChangesWhileRunning(t *testing.T) {
 		s.cfg.Limits = []gateway.Limit{{Budget: s.put("b", "{model}", hourly("requests", 100))}}
 		s.start()
 		s.expect(200, "a", chat, ask("m"))
-		s.put("b", "{deployment}/{model}", hourly("requests", 100))
-		pass(2 * time.Hour)
-		s.call(chat, ask("m")) // which may still have the old labels
-		pass(2 * time.Second)
-		s.expect(200, "a", chat, ask("m"))
+		for i, template := range []string{"", "{deployment}", "{model}", "", "{deployment}/{model}"} {
+			s.put("b", template, hourly("requests", 100))
+			pass(time.Duration(i%3) * time.Second)
+			s.expect(200, "a", chat, ask("m"))
+		}
 		if got := s.used("b", "a/m"); got[0] == 0 {
 			t.Error("the new account is not charged")
 		}
