@@ -196,7 +196,8 @@ func (w *world) putBudget(name string) budget.Budget {
 		b.Owner = budget.Owner{Source: "b.yaml", Fleet: "f", Digest: b.Limits[0].Metric, Created: true}
 	}
 	if len(b.Limits) > 1 && w.state.HasSources() {
-		b.Sources = []budget.Source{{Kind: b.Limits[0].Metric, Record: b.Template}}
+		b.Sources = []budget.Source{
+			{Kind: b.Limits[0].Metric, Name: "b.yaml", Version: "1", Record: b.Template}}
 	}
 	b.Plans = w.plans(b)
 	w.commit(fsm.Command{PutBudget: &fsm.PutBudget{Budget: b,

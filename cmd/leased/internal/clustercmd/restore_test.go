@@ -226,7 +226,7 @@ func TestDamagedRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		backup, _ := lostQuotaCluster(t, 1)
 		for before, after := range map[string]string{
-			`"n":700`: `"n":70`, `"blocked":true`: `"blocked":false`, `"version": 4`: `"version": 1`,
+			`"n":700`: `"n":70`, `"blocked":true`: `"blocked":false`, `"version": 5`: `"version": 1`,
 			`"plan":"pro"`: `"plan":"pro","x":1`, `"usage": [`: `"usage": [{},`, "\n  ]\n}": "",
 		} {
 			if !strings.Contains(backup, before) {
