@@ -79,6 +79,8 @@ type Config struct {
 	BudgetFiles     []string
 	EnvoyDir        string
 	ThrottleKitFile string
+	// Fleet tells apart the agents of different services whose files have the same paths.
+	Fleet string
 
 	Envoy       envoy.Settings
 	ThrottleKit throttlekit.Settings

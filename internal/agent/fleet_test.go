@@ -38,7 +38,7 @@ func (f *fixture) launch(path, text string) *fixture {
 	if g.config.BudgetFiles = nil; path != "" {
 		g.config.BudgetFiles = []string{write(f.t, path, text)}
 	}
-	g.readsOnce = true
+	g.readsOnce, g.config.Fleet = true, f.config.Fleet
 	g.start()
 	synctest.Wait()
 	return g

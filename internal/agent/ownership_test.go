@@ -99,3 +99,15 @@ func TestHandoverToAPipeline(t *testing.T) {
 		f.wantBudgets("other=2 own=1")
 	})
 }
+
+func TestNamedFleetsWithOnePathKeepEachOthersSettings(t *testing.T) {
+	inBubble(t, func(_ *testing.T, f *fixture) {
+		f.config.Fleet = "shop"
+		f.launch(f.path(), budgetsOf("api=5 keys: {ann: {blocked: true}}", "shop=1")).stop()
+		f.config.Fleet = "blog"
+		g := f.launch(f.path(), budgetsOf("api=5", "blog=1"))
+		sleep(2 * settleTime)
+		f.wantBudgets("api=5 blog=1 shop=1")
+		g.want(429, "", "/v1/check", checkOf("api", "ann"))
+	})
+}

@@ -27,6 +27,9 @@ const (
 
 // Syncer synchronizes one source with the cluster. It is safe for concurrent use.
 type Syncer struct {
+	// Fleet, if it is set before the first Offer, qualifies the paths that identify the source.
+	Fleet string
+
 	name    string
 	kind    ownership.Kind
 	isGuest bool // see ownership.Writer
@@ -105,7 +108,7 @@ func (s *Syncer) Close() {
 // Offer makes v the version to store. It does not block. The first version is in use at once, and a
 // later one when the cluster accepts it or cannot be reached.
 func (s *Syncer) Offer(v Version) {
-	next := newVersion(v)
+	next := newVersion(v, s.Fleet)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.pending = next; !s.reachable || s.accepted == nil {

@@ -59,7 +59,7 @@ type definition struct {
 	digest string // of the budget and its keys
 }
 
-func newVersion(in Version) *version {
+func newVersion(in Version, fleet string) *version {
 	v := &version{Version: in, definitions: map[string]*definition{}, sources: map[string]bool{}}
 	sources := map[string]string{}
 	for _, b := range in.Files.Budgets {
@@ -68,7 +68,7 @@ func newVersion(in Version) *version {
 			path = in.Files.Place(b.Name, &budget.FieldError{}).File
 		}
 		if sources[path] == "" {
-			sources[path] = cmp.Or(in.Name, sourceOf(path))
+			sources[path] = cmp.Or(in.Name, sourceOf(fleet, path))
 			v.sources[sources[path]] = true
 		}
 		claim := claims.Of(fingerprint(b, in.Files.Keys[b.Name]))
@@ -76,7 +76,7 @@ func newVersion(in Version) *version {
 		v.claims = append(v.claims, claims.OfBudget(b.Name), claim)
 	}
 	if in.Path != "" { // also without budgets
-		v.sources[sourceOf(in.Path)] = true
+		v.sources[sourceOf(fleet, in.Path)] = true
 	}
 	v.claims = v.claims[:min(len(v.claims), claims.MaxClaims)] // the cluster rejects a larger version
 	return v
@@ -84,9 +84,12 @@ func newVersion(in Version) *version {
 
 // sourceOf returns a path as a valid Owner.Source. It does not resolve symbolic links, whose
 // targets change with each version of a Kubernetes ConfigMap.
-func sourceOf(path string) string {
+func sourceOf(fleet, path string) string {
 	if absolute, err := filepath.Abs(path); err == nil {
 		path = absolute
+	}
+	if fleet != "" {
+		path += " of " + fleet
 	}
 	return ownership.ValidName(path)
 }

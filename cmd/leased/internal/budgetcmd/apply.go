@@ -68,7 +68,7 @@ func (f *planFlags) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.VarP(&f.files, "file", "f", budgetFileUsage)
 	flags.BoolVar(&f.options.Prune, "prune", false,
-		"remove the budgets and key settings that the files omit")
+		"remove the budgets, and others' settings, that the files omit")
 	flags.StringArrayVar((*[]string)(&f.options.Scope), "match", nil,
 		"prune only a `pattern`: a name, or a prefix and * (repeatable)")
 	flags.BoolVar(&f.options.Unblock, "unblock", false,

@@ -16,7 +16,7 @@ func newDiff(target *cli.Target) *cobra.Command {
 		Use:   "diff -f FILE",
 		Short: "Check whether budgets and key settings differ from YAML files",
 		Long: `Show what 'leased budget apply' would change with the same flags, and exit with code 12 if
-that is anything. With --prune, budgets and key settings that the files omit count as drift. Unlike
+that is anything. With --prune, whatever it would remove counts as drift too. Unlike
 'apply --dry-run', the command needs only the permission to read.`,
 		Example: "  leased budget diff -f budgets.yaml --prune",
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -89,6 +89,8 @@ previous configuration if they are invalid.`,
 	flags.StringVar(&f.cfg.EnvoyDir, "envoy-config", "",
 		"`directory` with the configuration of envoyproxy/ratelimit")
 	flags.StringVar(&f.cfg.ThrottleKitFile, "throttlekit-config", "", "ThrottleKit policy `file`")
+	flags.StringVar(&f.cfg.Fleet, "fleet", "",
+		"`name` that tells this service's files from another's with the same paths")
 	flags.IntVar(&admission.MaxInlineLimits, "max-inline-limits", admission.MaxInlineLimits,
 		"allow `n` different limits in requests; 0 allows none")
 	flags.Int64Var(&admission.MaxInlineAmount, "max-inline-amount", admission.MaxInlineAmount,
