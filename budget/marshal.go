@@ -98,6 +98,9 @@ func (w *yamlWriter) rules(r Rules) {
 	if r.Regional.Enabled() {
 		w.line("    regional: %s", r.Regional)
 	}
+	if r.DefaultMetric != "" {
+		w.line("    default_metric: %s", scalar(r.DefaultMetric))
+	}
 	var metrics []string
 	for _, metric := range r.Unlimited {
 		metrics = append(metrics, scalar(metric))

@@ -10,7 +10,7 @@ var budgetFile = yamlfile.NewForm("budgets", MaxFileBytes, "name", "keyed", "key
 	"limits", "weights", "mode", "degraded", "unlimited", "sharing", "metric", "kind", "amount", "per",
 	"slots", "burst", "align", "zone", "share", "by", "guaranteed", "reserved", "plans", "keys",
 	"keys_file", "history", "plan", "blocked", "blocked_for", "for", "hours", "days", "regional",
-	"survive", "percent")
+	"survive", "percent", "default_metric")
 
 // ParseError is one error in a budget file, with its position. Parse leaves File empty.
 type ParseError = yamlfile.ParseError

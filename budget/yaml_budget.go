@@ -47,7 +47,8 @@ func (p places) note(f yamlfile.Fields, prefix string, names ...string) {
 func (r *fileReader) budget(n *yaml.Node, path string) {
 	before := len(r.Problems)
 	f, ok := r.Mapping(n, path, "name", "keyed", "key", "parent", "limits", "weights",
-		"mode", "degraded", "unlimited", "sharing", "plans", "keys", "keys_file", "history", "regional")
+		"mode", "degraded", "unlimited", "sharing", "plans", "keys", "keys_file", "history", "regional",
+		"default_metric")
 	if !ok {
 		return
 	}
@@ -68,6 +69,10 @@ func (r *fileReader) budget(n *yaml.Node, path string) {
 	b.Sharing = r.sharing(f, at)
 	b.Limits = r.limits(f, at, len(b.Unlimited) > 0)
 	b.Plans, b.History = r.plans(f, at), r.history(f, at)
+	if names := b.CostNames(); b.DefaultMetric != "" && !slices.Contains(names, b.DefaultMetric) {
+		r.Refuse(f.PosOf("default_metric"), f.At("default_metric"), budget.Quote(b.DefaultMetric),
+			"one of the budget's metrics: "+strings.Join(names, ", "))
+	}
 	r.validate(b, source{path, at, b}, before)
 	canonical := b.Canonical()
 	r.keySettings(f, canonical, len(r.Problems) == before)
@@ -207,7 +212,8 @@ func (r *fileReader) rules(f yamlfile.Fields, at places) (rules Rules) {
 	rules.Mode = yamlfile.Choice(r.Reader, f, "mode", "leased", ModeStrict, ModeShadow)
 	rules.Degraded, rules.Share = r.degraded(f)
 	rules.Regional = r.regional(f, at)
-	at.note(f, "", "mode", "degraded", "unlimited")
+	rules.DefaultMetric = r.Text(f, "default_metric", false)
+	at.note(f, "", "mode", "degraded", "unlimited", "default_metric")
 	at["share"] = f.PosOf("degraded")
 	if _, ok := f.Values["unlimited"]; !ok {
 		return rules

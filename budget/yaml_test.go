@@ -77,13 +77,14 @@ func TestParseRefuses(t *testing.T) {
 		{"no budgets field", "{}\n", "1:1: budgets: missing; want a list"},
 		{"budget is text", "budgets: [b]\n",
 			`1:11: budgets[0]: "b" is not allowed: a mapping of name, keyed, key, parent, limits, ` +
-				`weights, mode, degraded, unlimited, sharing, plans, keys, keys_file, history, regional`},
+				`weights, mode, degraded, unlimited, sharing, plans, keys, keys_file, history, ` +
+				"regional, default_metric"},
 		{"unknown at top", "budget: []\nbudgets: [{name: b, limits: [{metric: m, amount: 1, per: 1m}]}]",
 			`1:1: "budget": this field is not allowed: did you mean budgets? Valid names: budgets`},
 		{"unknown in budget", "budgets:\n- nam: b\n",
 			"2:3: budgets[0].\"nam\": this field is not allowed: did you mean name? Valid names: name, " +
 				"keyed, key, parent, limits, weights, mode, degraded, unlimited, sharing, plans, keys, " +
-				"keys_file, history, regional\n2:3: " +
+				"keys_file, history, regional, default_metric\n2:3: " +
 				"budgets[0].name: missing; want text\n2:3: budgets[0].limits: missing; want a list"},
 		{"unknown in limit", one("{metric: m, amount: 1, per: 1m, brust: 2}"),
 			"4:37: budgets[0].limits[0].\"brust\": this field is not allowed: did you mean burst? Valid " +

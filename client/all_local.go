@@ -118,10 +118,10 @@ func (p *part) reserveOn(ctx context.Context, l *Limiter, wait WaitPolicy) (Deci
 			return l.invalid(invalid), nil
 		}
 		if cost == nil {
-			cost = Cost{p.onlyName(lay): p.Request.N}
+			cost = p.defaultCost(lay)
 		}
 		r, c := &Reservation{limiter: l}, caller{uncounted: true}
-		r.cost = lay.Copy(r.buf[:0], cost)
+		r.cost, r.noSlots = lay.Copy(r.buf[:0], cost), p.Request.Hold == HoldNothing
 		d, err := l.admitSlow(ctx, Request{Wait: wait, Hold: HoldReservation}, held{reservation: r},
 			nil, &c)
 		if c.waited {
@@ -174,16 +174,16 @@ func (p *part) resolve(buf lease.Cost, lay *layout) (lease.Cost, error) {
 	return cost, lay.resolve(cost, p.Request, held{})
 }
 
-// onlyName returns the name that Request.N stands for. While the budget is not known, only the
+// defaultCost returns the cost that Request.N stands for. While the budget is not known, only the
 // limits of FailOpenWithin look at it.
-func (p *part) onlyName(lay *layout) string {
+func (p *part) defaultCost(lay *layout) Cost {
 	switch {
 	case !lay.Empty():
-		return lay.Names()[0]
+		return lay.Named(p.Request.N)
 	case len(p.owner.own) > 0:
-		return p.owner.own[0].Metric
+		return Cost{p.owner.own[0].Metric: p.Request.N}
 	}
-	return ""
+	return Cost{"": p.Request.N}
 }
 
 // spend turns the reservations of an admitted request into what its parts hold.

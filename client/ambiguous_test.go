@@ -12,7 +12,7 @@ func TestShadowOutcomeOfAmbiguousLimits(t *testing.T) {
 		{Metric: "m", Amount: 10, Per: 24 * time.Hour},
 		{Metric: "m", Amount: 20, Align: budget.AlignDay},
 	}}.Canonical()
-	s, lay := &setup{budget: "b"}, newLayout(b.Limits, nil, nil)
+	s, lay := &setup{budget: "b"}, newLayout(b.Limits, nil, budget.Rules{})
 	for i := range b.Limits {
 		for _, verdict := range []Verdict{Denied, TooLarge} {
 			direct := Decision{Verdict: verdict, Decider: new(lay.describe(i, "b"))}

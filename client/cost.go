@@ -50,23 +50,50 @@ type layout struct {
 	decidersOnce sync.Once
 }
 
-func newLayout(limits []budget.Limit, levels budget.Levels, unlimited []string) *layout {
-	return &layout{Layout: cost.NewLayout(limits, levels, unlimited)}
+func init() {
+	cost.Of = func(limiter any) *cost.Layout {
+		l, single := limiter.(*Limiter)
+		if !single {
+			k := limiter.(Key)
+			if l = k.lookup(); l == nil && k.of.opens() {
+				return &k.of.parent.terms.Load().layout.Layout
+			}
+		}
+		if l == nil || l.setup == nil {
+			return &cost.Layout{}
+		}
+		return &l.declared.Load().Layout
+	}
+}
+
+func newLayout(limits []budget.Limit, levels budget.Levels, rules budget.Rules) *layout {
+	return &layout{Layout: cost.NewLayout(limits, levels, rules)}
 }
 
 // resolve sets dst, which has one entry per limit, to the credits that a request draws. An error
 // matches ErrCost.
-func (lay *layout) resolve(dst lease.Cost, r Request, h held) error {
+func (lay *layout) resolve(dst lease.Cost, r Request, h held) (err error) {
 	switch {
-	case h.reservation != nil: // it also holds the slots, if there are any
-		return lay.ResolveUsage(dst, h.reservation.cost, nil)
-	case lay.HasSlots() && h.slot == nil:
-		return rpc.Errorf("%w: the budget has slots, which must be released: "+
-			"use AcquireSlot, or Admit with HoldSlot", ErrCost)
+	case h.reservation != nil:
+		err = lay.ResolveUsage(dst, h.reservation.cost, nil)
+		if h.reservation.noSlots {
+			lay.SkipSlots(dst)
+		}
+		return err
 	case !lay.HasSlots() && h.slot != nil:
 		return rpc.Errorf("%w: the budget has no slots", ErrCost)
 	case r.Cost != nil:
-		return lay.Resolve(dst, r.Cost)
+		err = lay.Resolve(dst, r.Cost)
+	default:
+		err = lay.ResolveN(dst, r.N)
 	}
-	return lay.ResolveN(dst, r.N)
+	if !lay.HasSlots() || h.slot != nil {
+		return err
+	}
+	if lay.NeedsSlot(r.Cost) {
+		return rpc.Errorf("%w: the budget has slots, which must be released: "+
+			"use AcquireSlot, or Admit with HoldSlot", ErrCost)
+	}
+	lay.SkipSlots(dst)
+	return err
 }

@@ -27,7 +27,7 @@ import (
 //   - Wait blocks until credits are available or its context is done. Use it for work that must be
 //     done eventually, as in a queue consumer.
 //
-// AllowN, Decide and Wait take a number of credits, for budgets with one metric. AllowCost,
+// AllowN, Decide and Wait take a number of credits of the budget's default metric. AllowCost,
 // DecideCost and WaitCost take a cost per metric. For concurrency limits (slots), AcquireSlot waits
 // for a slot, DecideSlot waits for the cluster's response, and TrySlot does not wait.
 //
@@ -151,8 +151,9 @@ func (l *Limiter) Allow() (d Decision) {
 	return d
 }
 
-// AllowN decides immediately on n credits of the budget's only metric. n must be in
-// 0..budget.MaxAmount. If the budget has several metrics, the verdict is Invalid: use AllowCost.
+// AllowN decides immediately on n credits of the budget's default metric, and one request if
+// the budget also limits "requests". n must be in 0..budget.MaxAmount. If the budget has no default
+// metric (see budget.Budget.DefaultCostName), the verdict is Invalid: use AllowCost.
 // AllowN never waits for the network, and does not overtake waiting callers.
 func (l *Limiter) AllowN(n int64) (d Decision) {
 	l.allow(&d, n)
@@ -192,7 +193,7 @@ func (l *Limiter) DecideCost(ctx context.Context, cost Cost) (Decision, error) {
 	return l.admit(ctx, Request{Cost: cost.orEmpty()}, held{})
 }
 
-// Wait blocks until n credits of the budget's only metric are spent, and returns nil. Callers are
+// Wait blocks until n credits are spent, as in AllowN, and returns nil. Callers are
 // served in FIFO order. A caller whose ctx is done leaves the queue immediately.
 //
 // If ctx is done first, the error matches ctx's error and, if the cause is known, ErrDenied (a

@@ -64,6 +64,7 @@ func TestEachVerdict(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Put("llm", perMinute("requests", 10))
 		f.Put("both", perMinute("requests", 10), perMinute("tokens", 1000))
+		f.Put("neither", perMinute("bytes", 10), perMinute("tokens", 1000))
 		l, both := open(t, c, "llm"), open(t, c, "both")
 		for _, test := range []struct {
 			name    string
@@ -79,8 +80,8 @@ func TestEachVerdict(t *testing.T) {
 			{"zero", l.AllowN(0), Allowed, nil, ""},
 			{"negative", l.AllowN(-1), Invalid, ErrCost, "n is -1, must be in 0..9007199254740992"},
 			{"huge", l.AllowN(1 << 60), Invalid, ErrCost, "n is 1152921504606846976"},
-			{"no metric named", both.AllowN(1), Invalid, ErrCost,
-				"several metrics, specify the cost by name: requests, tokens"},
+			{"no default metric", open(t, c, "neither").AllowN(1), Invalid, ErrCost,
+				"several metrics, specify the cost by name: bytes, tokens"},
 			{"unknown metric", both.AllowCost(Cost{"slots": 1, "tokens": 2}), Invalid, ErrCost,
 				`unknown metric "slots", the budget has: requests, tokens`},
 			{"negative metric", both.AllowCost(Cost{"requests": 1, "tokens": -2}), Invalid,
@@ -182,7 +183,7 @@ func TestChangedLimits(t *testing.T) {
 		l.AllowN(2) // misses, asks, and hears of the change
 		synctest.Wait()
 		pass(time.Second)
-		want(t, l.AllowN(1), Invalid)
+		want(t, l.AllowN(31), TooLarge) // a number still counts requests
 		cost := Cost{"requests": 20, "tokens": 500}
 		for range 50 {
 			if l.AllowCost(cost).Allowed() {

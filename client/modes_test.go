@@ -317,7 +317,7 @@ func TestUnlimited(t *testing.T) {
 		want(t, l.AllowCost(Cost{"hits": 1, "requests": 11}), TooLarge)
 		want(t, l.AllowCost(Cost{"hits": 0}), Allowed)
 		want(t, l.AllowCost(Cost{"bits": 1}), Invalid)
-		want(t, l.AllowN(1), Invalid) // of which metric?
+		want(t, l.AllowN(11), TooLarge) // a number counts requests
 		for range 1000 {
 			want(t, free.AllowN(1<<50), Allowed)
 		}

@@ -52,7 +52,7 @@ type terms struct {
 
 func newTerms(s wire.Session) *terms {
 	s.ID = 0
-	t := &terms{Session: s, layout: newLayout(s.Limits, s.Levels, s.Rules.Unlimited)}
+	t := &terms{Session: s, layout: newLayout(s.Limits, s.Levels, s.Rules)}
 	if s.Template != "" {
 		t.template, _ = budget.ParseTemplate(s.Template) // if it fails, only the cluster checks labels
 	}

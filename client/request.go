@@ -11,7 +11,7 @@ import (
 // Request is the argument of Admit. Exactly one of N and Cost must be set, so that a forgotten cost
 // cannot bypass the limit. Request{N: 1} is equivalent to Decide(ctx, 1).
 type Request struct {
-	// N is the cost as a number of credits or slots, for a budget with one metric. To request no
+	// N is the cost as credits or slots of the default metric: see AllowN. To request no
 	// credits, use a Cost with an amount of 0.
 	N int64
 	// Cost is the cost by name. It is required with HoldReservation, because a reservation is settled
@@ -77,7 +77,8 @@ type Hold uint8
 
 // The kinds of Hold.
 const (
-	// HoldNothing spends the cost. The budget must not have slots.
+	// HoldNothing spends the cost, and takes no slots. The cost must not have a metric that has only
+	// concurrency limits.
 	HoldNothing Hold = iota
 	// HoldReservation reserves the cost, as Reserve does. If the budget has slots, the reservation
 	// also holds them.

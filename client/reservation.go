@@ -45,6 +45,8 @@ type Reservation struct {
 	buf     [3]cost.Part
 	by      *Decider // with balance, the quota at admission
 	balance balance
+	// noSlots marks a part of AdmitAll that holds nothing, so only rate limits apply to it.
+	noSlots bool
 
 	// Guarded by the limiter's mu.
 	slot  *Slot    // nil if the budget has no slots

@@ -119,7 +119,7 @@ func (l *Limiter) sessionRefusal(err error) (Decision, bool) {
 func (l *Limiter) layOutLocked() {
 	l.flushLocked(l.clock.now()) // under the limits that were in force
 	old := l.layout.Limits()
-	l.layout = l.layoutOf(l.holder.Limits(), l.holder.Levels(), l.holder.Rules().Unlimited)
+	l.layout = l.layoutOf(l.holder.Limits(), l.holder.Levels(), l.holder.Rules())
 	l.declared.Store(l.layout)
 	if l.keys == nil {
 		l.policy.Store(newOutagePolicy(l.holder.Rules(), l.layout.Limits()))
@@ -139,12 +139,12 @@ func (l *Limiter) layOutLocked() {
 
 // layoutOf returns the layout of these limits. Keys without override share one.
 func (l *Limiter) layoutOf(
-	limits []budget.Limit, levels budget.Levels, unlimited []string,
+	limits []budget.Limit, levels budget.Levels, rules budget.Rules,
 ) *layout {
 	if l.keys != nil {
-		if shared := l.keys.parent.terms.Load().layout; shared.Matches(limits, levels, unlimited) {
+		if shared := l.keys.parent.terms.Load().layout; shared.Matches(limits, levels, rules) {
 			return shared
 		}
 	}
-	return newLayout(limits, levels, unlimited)
+	return newLayout(limits, levels, rules)
 }

@@ -27,12 +27,12 @@ type Slot struct {
 	failedOpen bool // the slot was acquired without credits, during an outage
 }
 
-// AcquireSlot blocks until a slot of the budget's only metric is free, and acquires it. Callers are
+// AcquireSlot blocks until a slot of each concurrency limit is free, and acquires it. Callers are
 // served in FIFO order. Errors are those of Wait; if the budget has no slots, they match ErrCost.
 // The caller must release the slot.
 //
-// If the metric also has other limits, such as a rate per minute, the slot costs one credit of
-// each. Release returns only the slot.
+// If the budget also has rate limits, the call costs what Allow does.
+// Release returns only the slot.
 func (l *Limiter) AcquireSlot(ctx context.Context) (*Slot, error) {
 	return slotOrError(l.Admit(ctx, Request{N: 1, Wait: WaitForCredits, Hold: HoldSlot}))
 }
@@ -43,7 +43,7 @@ func (l *Limiter) AcquireSlotCost(ctx context.Context, cost Cost) (*Slot, error)
 	return slotOrError(l.Admit(ctx, r))
 }
 
-// DecideSlot acquires a slot of the budget's only metric if one is free. Like Decide, it blocks
+// DecideSlot acquires a slot, as AcquireSlot does, if one is free. Like Decide, it blocks
 // until the cluster has responded, about one round trip, and does not wait for a release. The slot
 // is nil unless the decision allows the caller to proceed. Errors are those of Decide.
 func (l *Limiter) DecideSlot(ctx context.Context) (*Slot, Decision, error) {
@@ -57,7 +57,7 @@ func (l *Limiter) DecideSlotCost(ctx context.Context, cost Cost) (*Slot, Decisio
 	return res.Slot, res.Decision, err
 }
 
-// TrySlot acquires a slot of the budget's only metric if the limiter holds an idle one. Otherwise
+// TrySlot acquires a slot, as AcquireSlot does, if the limiter holds an idle one. Otherwise
 // the slot is nil and the decision gives the reason. TrySlot never waits for the network: it
 // requests a missing slot in the background, for the next caller. Use DecideSlot if the caller can
 // wait for one round trip.

@@ -125,7 +125,11 @@ func (s *State) adopt(b, stored budget.Budget) budget.Budget {
 			return l.Selector() == m.Selector()
 		})
 	}
-	return b.Adopt(stored)
+	adopted := b.Adopt(stored)
+	if !s.version.has(featureDefaultMetric) {
+		adopted.DefaultMetric = ""
+	}
+	return adopted
 }
 
 // deleteBudget removes a budget. Its sessions stay until they expire, and belong to the next budget

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"testing"
 	"time"
@@ -47,6 +48,22 @@ func TestRulesTravel(t *testing.T) {
 	}
 	if got[3].Denial.Left != 4 || got[7].Rules != nil {
 		t.Errorf("got %+v left, and then rules %+v", got[3].Denial, got[7].Rules)
+	}
+}
+
+// An edit records the default metric from version 9 on, and limiters learn it with the rules.
+func TestAnEditKeepsTheDefaultMetric(t *testing.T) {
+	tokens := budget.Limit{Metric: "tokens", Amount: 10, Per: 10e9}
+	requests := budget.Limit{Metric: "requests", Amount: 10, Per: 10e9}
+	for v, want := range map[Version]string{version8: "", version9: "tokens"} {
+		got := newState(upgradeTo(v)).applyAt(0, put("b", tokens), put("b", requests, tokens),
+			put("b", requests, tokens), sessionOn("b", ""), put("b", tokens), sessionOn("b", ""))
+		if kept := cmp.Or(got[3].Rules, &budget.Rules{}).DefaultMetric; kept != want {
+			t.Errorf("version %d: got the default metric %q, want %q", v, kept, want)
+		}
+		if got[2].Changed || got[5].Rules != nil {
+			t.Errorf("version %d: got %+v when repeated, and %+v after the rollback", v, got[2], got[5])
+		}
 	}
 }
 

@@ -100,6 +100,7 @@ const (
 
 	featureNamedAccounts  = feature(version9) // a key inherits only its own usage: template.go
 	featureResizedBuckets = feature(version9) // a larger burst adds tokens: ledger/bucket_resize.go
+	featureDefaultMetric  = feature(version9) // edits keep the meaning of a default cost
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
@@ -309,6 +310,11 @@ var gates = []gate{
 	{field: "SetKeys.Fields=8", feature: featureSources, subject: "the record of a key",
 		isSet: func(c Command) bool {
 			return c.SetKeys != nil && c.SetKeys.Fields&budget.KeyRecord != 0
+		}},
+	{field: "PutBudget.Budget.Rules.DefaultMetric", feature: featureDefaultMetric,
+		subject: "a default metric",
+		isSet: func(c Command) bool {
+			return c.PutBudget != nil && c.PutBudget.Budget.DefaultMetric != ""
 		}},
 }
 

@@ -107,6 +107,8 @@ func gatedCommands() map[string]Command {
 		"PutBudget.Budget.Rules.Regional": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "r",
 			Limits: []budget.Limit{hourly(10)},
 			Rules:  budget.Rules{Regional: budget.Regional{Survive: time.Minute}}}}},
+		"PutBudget.Budget.Rules.DefaultMetric": ruled("r",
+			budget.Rules{Unlimited: []string{"hits"}, DefaultMetric: "hits"}, hourly(10)),
 		"PutBudget.Budget.Owner": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "b",
 			Limits: []budget.Limit{hourly(10)}, Owner: budget.Owner{Fleet: "f"}}}},
 		"PutBudget.Budget.Sources": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "b",

@@ -185,6 +185,9 @@ func (w *world) putBudget(name string) budget.Budget {
 			budget.Rules{Mode: budget.ModeShadow, Degraded: budget.DegradedShare, Share: 4,
 				Unlimited: []string{"images"}})
 	}
+	if w.state.Version() >= 9 && len(b.Unlimited) > 0 && w.oneIn(2) {
+		b.DefaultMetric = b.Unlimited[0]
+	}
 	if w.oneIn(4) && w.isVersion7() {
 		b.History = &budget.History{Hours: w.IntN(3), Days: w.IntN(3), Keys: w.IntN(3)}
 	}

@@ -38,7 +38,7 @@ const (
 	// ledgerVersion is the version with credits, debts, usage history and audit log, and with the
 	// permission to take backups.
 	ledgerVersion = 4
-	// sourcesVersion is the version with the sources of budgets and the records of keys.
+	// sourcesVersion is the version with budgets' sources and default metrics, and keys' records.
 	sourcesVersion = 5
 	// MaxBackupSize is the maximum size of a backup file before version 3, in bytes. It fits 10,000
 	// budgets of 16 limits.
@@ -90,7 +90,7 @@ func (b Backup) file() backupFile {
 		}) || slices.ContainsFunc(b.Budgets, needsLedgerVersion) {
 		f.Version, f.Taken, f.HistoryUntil = ledgerVersion, b.Taken, b.Ledger.Until
 	}
-	if b.hasSources() {
+	if b.hasSources() || slices.ContainsFunc(b.Budgets, hasDefaultMetric) {
 		f.Version, f.Taken, f.HistoryUntil = sourcesVersion, b.Taken, b.Ledger.Until
 	}
 	return f
@@ -101,6 +101,8 @@ func needsRecordsVersion(b budget.Budget) bool { return len(b.Plans) > 0 || b.Hi
 
 // needsLedgerVersion reports whether a budget has fields that recordsVersion lacks.
 func needsLedgerVersion(b budget.Budget) bool { return !b.Owner.IsZero() || isRegional(b) }
+
+func hasDefaultMetric(b budget.Budget) bool { return b.DefaultMetric != "" }
 
 func isRegional(b budget.Budget) bool { return b.Regional.Enabled() }
 

@@ -18,7 +18,8 @@ type Config struct {
 	// label name. Without either, all requests share one account.
 	Key    Key
 	Labels map[string]Key
-	// Cost returns the cost of a request. If it is nil, the cost is one credit of the only metric.
+	// Cost returns the cost of a request. If it is nil, the cost is one credit of the budget's default
+	// metric.
 	Cost func(*Request) client.Cost
 	// MaxWait is how long a request waits for credits, at most 10 minutes. By default, a server does
 	// not wait, and a client waits for 10 minutes or until its context ends.

@@ -98,6 +98,7 @@ func (b Budget) Canonical() Budget {
 		)
 	})
 	b.Weights = sortWeights(b.Weights)
+	b.DefaultMetric = b.canonicalDefaultMetric()
 	b.Sharing = b.Sharing.canonical()
 	b.Plans, b.History = b.canonicalPlans(), b.History.canonical()
 	b.Keyed = b.Keyed || b.Template != ""
@@ -108,10 +109,11 @@ func (b Budget) Canonical() Budget {
 }
 
 // Adopt returns b as it is when it replaces old: limits that stay keep the windows that they have,
-// as Limit.Adopt says, and the owner stays unless b has one. Both budgets are in canonical form,
-// and so is the result.
+// as Limit.Adopt says, and the owner and the default metric stay unless b has its own. Both budgets
+// are in canonical form, and so is the result.
 func (b Budget) Adopt(old Budget) Budget {
 	b.Owner = cmp.Or(b.Owner, old.Owner)
+	b.DefaultMetric = b.adoptDefaultMetric(old)
 	b.Limits = slices.Clone(b.Limits)
 	for i, l := range b.Limits {
 		at := slices.IndexFunc(old.Limits, l.duplicates)

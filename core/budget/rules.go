@@ -19,6 +19,9 @@ type Rules struct {
 	Unlimited []string `json:"unlimited,omitempty" cbor:"4,keyasint,omitempty"`
 	// Regional lets limiters that opt in keep serving through a network partition.
 	Regional Regional `json:"regional,omitzero" cbor:"5,keyasint,omitzero"`
+	// DefaultMetric is the name that a cost without a name is charged to: see DefaultCostName. If it
+	// is empty, an edit keeps the previous default. It is ignored unless it is one of CostNames.
+	DefaultMetric string `json:"default_metric,omitempty" cbor:"6,keyasint,omitempty"`
 }
 
 // Mode selects how the limiters of a budget make decisions.
@@ -87,7 +90,8 @@ func (r Rules) Extra(l Limit) (Credits, bool) {
 // Equal reports whether r and s are the same value.
 func (r Rules) Equal(s Rules) bool {
 	return r.Mode == s.Mode && r.Degraded == s.Degraded && r.Share == s.Share &&
-		r.Regional == s.Regional && slices.Equal(r.Unlimited, s.Unlimited)
+		r.Regional == s.Regional && r.DefaultMetric == s.DefaultMetric &&
+		slices.Equal(r.Unlimited, s.Unlimited)
 }
 
 // canonicalRules returns r with the zero value for each default, and its metrics in order.
@@ -136,6 +140,9 @@ func (r Rules) problems(limits []Limit, weights []Weight) (found []*FieldError) 
 		refuse("degraded", Quote(string(r.Degraded)), allowedDegraded)
 	}
 	found = append(found, r.Regional.problems()...)
+	if r.DefaultMetric != "" && !validName(r.DefaultMetric, metricByte) {
+		refuse("default_metric", Quote(r.DefaultMetric), allowedMetric)
+	}
 	if n := len(r.Unlimited); n > MaxLimits {
 		refuse("unlimited", strconv.Itoa(n)+" metrics", "at most "+strconv.Itoa(MaxLimits))
 		return found

@@ -3,12 +3,11 @@ package admission
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission/errs"
+	"github.com/leased-io/leased/internal/limiter/cost"
 )
 
 // Check decides on a request within about one round trip, and charges its cost if it is allowed.
@@ -33,16 +32,16 @@ func (s *Service) charge(ctx context.Context, r Request) Decision {
 	}
 	defer entry.release()
 	l := entry.limiterFor(r)
-	_, d := s.admit(ctx, l, r, client.HoldNothing)
-	if !needsSlot(l, d) {
+	if r.TransientSlots {
+		held, d := s.admitWithSlots(ctx, l, r)
+		if held.slot != nil {
+			held.release()
+		}
 		return d
 	}
-	if !r.TransientSlots {
+	_, d := s.admit(ctx, l, r, client.HoldNothing)
+	if needsSlot(l, r, d) {
 		return rejection(errSlots(r.Budget))
-	}
-	held, d := s.admit(ctx, l, r, client.HoldSlot)
-	if held.slot != nil {
-		held.release()
 	}
 	return d
 }
@@ -65,11 +64,7 @@ func (s *Service) enter(ctx context.Context, r Request) (d Decision, exit func()
 	if err != nil {
 		return rejection(err), func() {}
 	}
-	l := entry.limiterFor(r)
-	held, d := s.admit(ctx, l, r, client.HoldNothing)
-	if needsSlot(l, d) {
-		held, d = s.admit(ctx, l, r, client.HoldSlot)
-	}
+	held, d := s.admitWithSlots(ctx, entry.limiterFor(r), r)
 	if held.slot == nil {
 		entry.release()
 		return d, func() {}
@@ -80,10 +75,37 @@ func (s *Service) enter(ctx context.Context, r Request) (d Decision, exit func()
 	})
 }
 
-// needsSlot reports whether a request failed only because the budget has a concurrency limit.
-func needsSlot(l limiter, d Decision) bool {
-	isSlots := func(s client.LimitStatus) bool { return s.Kind == budget.KindSlots }
-	return errors.Is(d.Err, client.ErrCost) && slices.ContainsFunc(l.Status().Limits, isSlots)
+// admitWithSlots is admit for a request that takes a slot of each concurrency limit, if the budget
+// has any. It tries again if an edit adds or removes them meanwhile.
+func (s *Service) admitWithSlots(ctx context.Context, l limiter, r Request) (resource, Decision) {
+	hold := slotHold(l)
+	r.addsSlots = hold == client.HoldSlot
+	held, d := s.admit(ctx, l, r, hold)
+	if errors.Is(d.Err, client.ErrCost) && hold != slotHold(l) {
+		hold = slotHold(l)
+		r.addsSlots = hold == client.HoldSlot
+		return s.admit(ctx, l, r, hold)
+	}
+	return held, d
+}
+
+// slotHold returns HoldSlot if the budget has a concurrency limit, and HoldNothing otherwise.
+func slotHold(l limiter) client.Hold {
+	if cost.Of(l).HasSlots() {
+		return client.HoldSlot
+	}
+	return client.HoldNothing
+}
+
+// needsSlot reports whether a request that holds nothing failed because it asks for slots.
+func needsSlot(l limiter, r Request, d Decision) bool {
+	if !errors.Is(d.Err, client.ErrCost) {
+		return false
+	}
+	if _, unnamed := r.count(); unnamed {
+		r.Cost = nil
+	}
+	return cost.Of(l).NeedsSlot(r.Cost)
 }
 
 // prepare validates and authorizes a request. It returns the caller's name and the cache entry of
@@ -167,8 +189,10 @@ func decide(
 	request := client.Request{Wait: wait, Hold: hold}
 	var err error
 	switch n, unnamed := r.count(); {
-	case !unnamed || hold != client.HoldNothing:
-		if request.Cost, err = r.namedCost(func() []string { return l.Status().Names }); err != nil {
+	case !unnamed && !r.addsSlots:
+		request.Cost = r.Cost
+	case !unnamed || hold == client.HoldReservation || hold == client.HoldSlot && n == 0:
+		if request.Cost, err = r.namedCost(cost.Of(l)); err != nil {
 			return resource{}, rejection(err)
 		}
 	case n == 0:
@@ -184,8 +208,8 @@ func decide(
 	return resource{reservation: res.Reservation, slot: res.Slot}, d
 }
 
-// decideZero decides on zero credits of the only metric, which a client.Request cannot express. The
-// request has to wait if the limiter does not know its budget yet.
+// decideZero decides on zero credits of the default metric, which a client.Request cannot express.
+// The request has to wait if the limiter does not know its budget yet.
 func decideZero(ctx context.Context, l limiter, wait client.WaitPolicy) Decision {
 	if wait == client.WaitForDecision {
 		return decisionOf(l.Decide(ctx, 0))

@@ -3,11 +3,13 @@ package admission
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"time"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/internal/limiter/confirmed"
+	"github.com/leased-io/leased/internal/limiter/cost"
 )
 
 // MaxParts bounds the requests of CheckAll and EnterAll.
@@ -103,7 +105,7 @@ func (j *joint) decideTogether(ctx context.Context, requests []Request) Decision
 	}
 	for i, m := range j.members {
 		j.each[i] = classifyShed(ctx, j.each[i])
-		if !j.enters && m.limiter != nil && needsSlot(m.limiter, j.each[i]) {
+		if !j.enters && m.limiter != nil && needsSlot(m.limiter, m.Request, j.each[i]) {
 			j.each[i] = rejection(errSlots(m.Budget))
 		}
 	}
@@ -118,9 +120,7 @@ func (j *joint) prepare(ctx context.Context, i int, r Request) Decision {
 	}
 	l := entry.limiterFor(r)
 	var p client.Part
-	if n, unnamed := r.count(); unnamed && n != 0 {
-		p.Request.N = n
-	} else if p.Request.Cost, err = r.namedCost(func() []string { return namesOf(l) }); err != nil {
+	if p.Request, err = j.partRequest(l, r); err != nil {
 		entry.release()
 		return rejection(err)
 	}
@@ -134,23 +134,34 @@ func (j *joint) prepare(ctx context.Context, i int, r Request) Decision {
 	return Decision{Outcome: Allowed}
 }
 
-// namesOf returns the names that are valid in a cost. Any name is while the budget is not known.
-func namesOf(l limiter) []string {
-	if names := l.Status().Names; len(names) > 0 {
-		return names
+// partRequest returns the cost and the hold of a request under its budget's current definition.
+func (j *joint) partRequest(l limiter, r Request) (p client.Request, err error) {
+	if j.enters || r.TransientSlots {
+		p.Hold = slotHold(l)
 	}
-	return []string{OnlyMetric}
+	r.addsSlots = p.Hold == client.HoldSlot
+	switch n, unnamed := r.count(); {
+	case unnamed && n != 0:
+		p.N = n
+	case unnamed && cost.Of(l).Empty(): // any name is valid while the budget is not known
+		p.Cost = client.Cost{OnlyMetric: 0}
+	default:
+		p.Cost, err = r.namedCost(cost.Of(l))
+	}
+	return p, err
 }
 
-// correct follows an attempt. It asks for the slots of the budgets that have some, and creates
-// the declared budgets that were deleted. It reports whether another attempt may succeed.
+// correct follows an attempt. It adapts the parts whose budgets have gained or lost slots, and
+// creates the declared budgets that were deleted. It reports whether another attempt may succeed.
 func (j *joint) correct(ctx context.Context, requests []Request) (corrected bool) {
 	for i, m := range j.members {
 		switch d := j.each[i]; {
 		case m.limiter == nil:
-		case (j.enters || m.TransientSlots) && j.parts[i].Request.Hold != client.HoldSlot &&
-			needsSlot(m.limiter, d):
-			j.parts[i].Request.Hold, corrected = client.HoldSlot, true
+		case errors.Is(d.Err, client.ErrCost):
+			p := &j.parts[i].Request
+			if next, err := j.partRequest(m.limiter, m.Request); err == nil && next.Hold != p.Hold {
+				p.Cost, p.Hold, corrected = next.Cost, next.Hold, true
+			}
 		case d.Outcome == UnknownBudget:
 			// The handler is called again only if the budget was created.
 			j.each[i] = j.service.resolveAndCall(ctx, requests[i], func(context.Context, Request) Decision {

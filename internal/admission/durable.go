@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission/authz"
 	"github.com/leased-io/leased/internal/admission/errs"
+	"github.com/leased-io/leased/internal/limiter/cost"
 	"github.com/leased-io/leased/internal/limiter/recorder"
 )
 
@@ -161,7 +162,7 @@ func (s *Service) prepareDurable(
 			err = r.checkComplete(u.names)
 		}
 		if err == nil {
-			r.Cost, err = r.namedCost(u.names)
+			r.Cost, err = r.namedCost(&u.layout)
 		}
 		if r.Count = 0; err != nil {
 			return r, "", err
@@ -217,7 +218,7 @@ func (s *Service) settleDurably(
 		if _, unnamed := used[OnlyMetric]; unnamed {
 			held, err := s.client.Reservations().Get(ctx, id)
 			if err == nil {
-				used, err = namedUsage(used, held.Cost)
+				used, err = namedUsage(used, held.Cost, &cost.Layout{}) // it has no slots
 			}
 			if err != nil {
 				return err

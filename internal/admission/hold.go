@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission/authz"
+	"github.com/leased-io/leased/internal/limiter/cost"
 )
 
 // Reserve charges an estimated cost, and waits up to r.MaxWait for credits. The caller passes the
@@ -158,7 +159,8 @@ func (s *Service) settleLocally(
 		if held.reservation == nil {
 			return invalidf("id: belongs to a slot, must belong to a reservation")
 		}
-		used, err := namedUsage(used, held.reservation.Cost())
+		layout := cost.Of(held.entry.limiterFor(Request{Labels: held.labels, amount: held.amount}))
+		used, err := namedUsage(used, held.reservation.Cost(), layout)
 		if err != nil {
 			return err
 		}
@@ -227,13 +229,20 @@ func (s *Service) closeHolding(
 	return d, true
 }
 
-// namedUsage replaces OnlyMetric in used by the only name in reserved.
-func namedUsage(used, reserved client.Cost) (client.Cost, error) {
+// namedUsage replaces OnlyMetric in used by the only name in reserved, apart from the slots and the
+// one request that a default cost adds.
+func namedUsage(used, reserved client.Cost, layout *cost.Layout) (client.Cost, error) {
 	n, unnamed := used[OnlyMetric]
 	if !unnamed || len(used) > 1 {
 		return used, nil
 	}
 	names := slices.Sorted(maps.Keys(reserved))
+	if rates := slices.DeleteFunc(slices.Clone(names), layout.OnlySlots); len(rates) > 0 {
+		names = rates
+	}
+	if len(names) == 2 && reserved[cost.Requests] == 1 {
+		names = slices.DeleteFunc(names, func(name string) bool { return name == cost.Requests })
+	}
 	if len(names) != 1 {
 		return nil, invalidf("used: must name metrics of the reservation: %s", strings.Join(names, ", "))
 	}

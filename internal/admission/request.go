@@ -3,12 +3,14 @@ package admission
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission/authz"
+	"github.com/leased-io/leased/internal/limiter/cost"
 )
 
 const (
@@ -25,7 +27,7 @@ const (
 	// MaxIDLen bounds Request.ID, in bytes.
 	MaxIDLen = 128
 
-	// OnlyMetric stands for the budget's only metric, if it is the only name in a cost.
+	// OnlyMetric stands for the budget's default metric, if it is the only name in a cost.
 	OnlyMetric = ""
 )
 
@@ -35,8 +37,8 @@ type Request struct {
 	Budget string
 	// Labels select the account, as in client.WithLabels. A plain key is the label "key".
 	Labels map[string]string
-	// Cost is the amount of each metric. If it is nil, the cost is Count credits of the budget's only
-	// metric, and a Count of 0 means 1.
+	// Cost is the amount of each metric. If it is nil, the cost is Count credits of the budget's
+	// default metric, and a Count of 0 means 1.
 	Cost  client.Cost
 	Count int64
 	// MaxWait is how long Wait, Reserve and Acquire wait for credits, in 0..MaxWait. After that,
@@ -62,6 +64,8 @@ type Request struct {
 	// TransientSlots lets Check, Wait and CheckAll pass a concurrency limit: they take its slots, and
 	// release them at once.
 	TransientSlots bool
+	// addsSlots completes Cost with one slot of each concurrency limit that it omits.
+	addsSlots bool
 	// mayNotHold says that the service has no room for another held request.
 	mayNotHold bool
 	// readOnly says that the request charges nothing, so its caller needs only to read the account.
@@ -113,18 +117,19 @@ func (r Request) count() (int64, bool) {
 	return n, found && len(r.Cost) == 1
 }
 
-// namedCost returns the request's cost by name. names returns the budget's cost names.
-func (r Request) namedCost(names func() []string) (client.Cost, error) {
+// namedCost returns the request's cost by name.
+func (r Request) namedCost(layout *cost.Layout) (client.Cost, error) {
 	n, unnamed := r.count()
-	if !unnamed {
+	switch {
+	case !unnamed && r.addsSlots:
+		return layout.WithSlots(r.Cost), nil
+	case !unnamed:
 		return r.Cost, nil
-	}
-	all := names()
-	if len(all) != 1 {
+	case layout.DefaultName() == "":
 		return nil, invalidf("cost: must name metrics of budget %q: %s", r.Budget,
-			strings.Join(all, ", "))
+			strings.Join(slices.Sorted(slices.Values(layout.Names())), ", "))
 	}
-	return client.Cost{all[0]: n}, nil
+	return layout.Named(n), nil
 }
 
 // Decision is the result of a request.

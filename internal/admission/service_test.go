@@ -110,6 +110,7 @@ func TestRequestsAreValidated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		two := perMinute("two", 5)
 		two.Limits = append(two.Limits, budget.Limit{Metric: "tokens", Amount: 9, Per: time.Minute})
+		two.Limits[0].Metric = "bytes" // so that it has no default metric
 		cluster := newCluster(t, perMinute("api", 5), two, slots("db", 1))
 		s, ctx := newService(t, admission.DefaultConfig(cluster.Client())), t.Context()
 		for _, r := range []admission.Request{

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/limiter/cost"
 	"github.com/leased-io/leased/internal/limiter/recorder"
 )
 
@@ -55,7 +56,7 @@ func (s *Service) takeAsEnforced(ctx context.Context, r Request) Decision {
 	})
 	if denial != nil {
 		r.Count -= d.Granted
-		rest, _ := r.namedCost(func() []string { return l.Status().Names }) // valid in each attempt
+		rest, _ := r.namedCost(cost.Of(l)) // valid in each attempt
 		recorder.Observe(l, rest, denial,
 			recorder.Outcome{Unmetered: true, RequestCounted: d.Granted > 0, DenialCounted: d.Shadowed})
 	}

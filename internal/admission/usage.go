@@ -43,7 +43,7 @@ func newUsage(statuses []admin.BudgetStatus, local client.Status) usage {
 			u.quotas = append(u.quotas, quotaOf(s.Budget.Name, account, local.Limits))
 		}
 	}
-	u.layout = cost.NewLayout(limits, levels, own.Unlimited)
+	u.layout = cost.NewLayout(limits, levels, own.Rules)
 	return u
 }
 
@@ -164,7 +164,7 @@ func (u usage) needs(r Request) ([]budget.Credits, error) {
 	if err := r.checkComplete(u.names); err != nil {
 		return nil, err
 	}
-	named, err := r.namedCost(u.names)
+	named, err := r.namedCost(&u.layout)
 	if err != nil {
 		return nil, err
 	}

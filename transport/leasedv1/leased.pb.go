@@ -1071,7 +1071,10 @@ type Rules struct {
 	// At most 16 metrics that callers can name but that have no limit.
 	Unlimited []string `protobuf:"bytes,4,rep,name=unlimited,proto3" json:"unlimited,omitempty"`
 	// Lets limiters that opt in keep serving through a network partition. Requires cluster version 8.
-	Regional      *Regional `protobuf:"bytes,5,opt,name=regional,proto3" json:"regional,omitempty"`
+	Regional *Regional `protobuf:"bytes,5,opt,name=regional,proto3" json:"regional,omitempty"`
+	// The metric that a cost without a name is charged to. If it is empty, an edit keeps the previous
+	// default. Requires cluster version 9.
+	DefaultMetric string `protobuf:"bytes,6,opt,name=default_metric,json=defaultMetric,proto3" json:"default_metric,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1139,6 +1142,13 @@ func (x *Rules) GetRegional() *Regional {
 		return x.Regional
 	}
 	return nil
+}
+
+func (x *Rules) GetDefaultMetric() string {
+	if x != nil {
+		return x.DefaultMetric
+	}
+	return ""
 }
 
 // Regional configures how limiters prepare for a network partition. The limits still hold.
@@ -7488,13 +7498,14 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x05Level\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x16\n" +
 	"\x06limits\x18\x02 \x01(\rR\x06limits\x12+\n" +
-	"\aweights\x18\x03 \x03(\v2\x11.leased.v1.WeightR\aweights\"\x9c\x01\n" +
+	"\aweights\x18\x03 \x03(\v2\x11.leased.v1.WeightR\aweights\"\xc3\x01\n" +
 	"\x05Rules\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\tR\x04mode\x12\x1a\n" +
 	"\bdegraded\x18\x02 \x01(\tR\bdegraded\x12\x14\n" +
 	"\x05share\x18\x03 \x01(\x03R\x05share\x12\x1c\n" +
 	"\tunlimited\x18\x04 \x03(\tR\tunlimited\x12/\n" +
-	"\bregional\x18\x05 \x01(\v2\x13.leased.v1.RegionalR\bregional\"I\n" +
+	"\bregional\x18\x05 \x01(\v2\x13.leased.v1.RegionalR\bregional\x12%\n" +
+	"\x0edefault_metric\x18\x06 \x01(\tR\rdefaultMetric\"I\n" +
 	"\bRegional\x12#\n" +
 	"\rsurvive_nanos\x18\x01 \x01(\x03R\fsurviveNanos\x12\x18\n" +
 	"\apercent\x18\x02 \x01(\x03R\apercent\"\x88\x02\n" +

@@ -182,21 +182,23 @@ func EncodeRules(r budget.Rules) *leasedv1.Rules {
 		return nil
 	}
 	return &leasedv1.Rules{
-		Mode:      string(r.Mode),
-		Degraded:  string(r.Degraded),
-		Share:     r.Share,
-		Unlimited: r.Unlimited,
-		Regional:  encodeRegional(r.Regional),
+		Mode:          string(r.Mode),
+		Degraded:      string(r.Degraded),
+		Share:         r.Share,
+		Unlimited:     r.Unlimited,
+		Regional:      encodeRegional(r.Regional),
+		DefaultMetric: r.DefaultMetric,
 	}
 }
 
 func decodeRules(in *leasedv1.Rules) budget.Rules {
 	return budget.Rules{
-		Mode:      budget.Mode(in.GetMode()),
-		Degraded:  budget.Degraded(in.GetDegraded()),
-		Share:     in.GetShare(),
-		Unlimited: in.GetUnlimited(),
-		Regional:  decodeRegional(in.GetRegional()),
+		Mode:          budget.Mode(in.GetMode()),
+		Degraded:      budget.Degraded(in.GetDegraded()),
+		Share:         in.GetShare(),
+		Unlimited:     in.GetUnlimited(),
+		Regional:      decodeRegional(in.GetRegional()),
+		DefaultMetric: in.GetDefaultMetric(),
 	}
 }
 

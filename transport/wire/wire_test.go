@@ -28,7 +28,7 @@ func full() budget.Budget {
 		},
 		Weights: []budget.Weight{{Metric: "tokens", Cost: "output", Times: 5}},
 		Rules: budget.Rules{Mode: budget.ModeShadow, Degraded: budget.DegradedShare, Share: 4,
-			Unlimited: []string{"bytes"}},
+			Unlimited: []string{"bytes"}, DefaultMetric: "bytes"},
 		Sharing: &budget.Sharing{By: "user", Reserved: 10,
 			Weights:    []budget.Portion{{Tenant: "a", N: 3}},
 			Guaranteed: []budget.Portion{{Tenant: "b", N: 20}}},

@@ -90,7 +90,8 @@ func definitionFields(b budget.Budget) fields {
 	f := fields{"template": b.Template, "parent": b.Parent, "mode": string(b.Mode),
 		"degraded": string(b.Degraded), "share": formatNonZero(b.Share),
 		"unlimited": strings.Join(b.Unlimited, ", "), "owner": b.Owner.Source,
-		"owner.fleet": b.Owner.Fleet, "regional": b.Regional.String()}
+		"owner.fleet": b.Owner.Fleet, "regional": b.Regional.String(),
+		"default_metric": b.DefaultMetric}
 	if b.Owner.Created {
 		f["owner.created"] = "true"
 	}

@@ -461,7 +461,7 @@ components:
   schemas:
     Credits: {type: integer, format: int64, minimum: 0, maximum: 9007199254740992}
     Cost:
-      description: Credits of the budget's only metric, or credits by metric.
+      description: Credits of the budget's default metric, or credits by metric.
       oneOf:
         - $ref: "#/components/schemas/Credits"
         - type: object

@@ -65,6 +65,7 @@ func settingsOf(b budget.Budget) (settings []setting) {
 // Plans follow the limits of the result.
 func combine(text, stored budget.Budget, fromText, fromStored map[string]bool) budget.Budget {
 	b := budget.Budget{Name: text.Name, Owner: text.Owner}
+	b.DefaultMetric = text.DefaultMetric // no source owns it: without one, Adopt keeps the stored one
 	from, selected := [...]budget.Budget{text, stored}, [...]map[string]bool{fromText, fromStored}
 	for i, source := range from {
 		for _, l := range source.Limits {

@@ -17,7 +17,7 @@ type Reason uint8
 // The reasons.
 const (
 	Empty       Reason = iota + 1 // the cost has no names
-	Ambiguous                     // the cost is a number, and the budget has several names
+	Ambiguous                     // the cost is a number, and the budget has no default metric
 	UnknownName                   // the budget does not declare Name
 	OutOfRange                    // N is not in 0..budget.MaxAmount
 	Overflow                      // N at Weight takes a limit's total above budget.MaxAmount

@@ -23,12 +23,16 @@ type Layout struct {
 	unlimited []string // metrics that are valid in a cost, and have no limit in the budget
 	inputs    []input  // one for each valid name, the unlimited ones first
 	slots     bool     // at least one limit is a concurrency limit
+
+	defaultMetric string // budget.Rules.DefaultMetric
+	defaultInput  int    // the index in inputs that a default cost counts, or -1
 }
 
 // input is a valid name in a cost: a metric, or a weighted input of a metric.
 type input struct {
 	name  string
 	draws []draw // at most one for each limit
+	slots bool   // at least one draw is from a concurrency limit
 }
 
 // draw is the weight with which an input draws from the limit at an index.
@@ -38,9 +42,10 @@ type draw struct {
 }
 
 // NewLayout returns the layout of a budget. It retains limits and levels, which must not change.
-func NewLayout(limits []budget.Limit, levels budget.Levels, unlimited []string) Layout {
-	l := Layout{limits: limits, levels: levels, unlimited: slices.Clone(unlimited)}
-	for _, name := range unlimited {
+func NewLayout(limits []budget.Limit, levels budget.Levels, rules budget.Rules) Layout {
+	l := Layout{limits: limits, levels: levels, unlimited: slices.Clone(rules.Unlimited),
+		defaultMetric: rules.DefaultMetric}
+	for _, name := range rules.Unlimited {
 		l.addInput(name)
 	}
 	for i, limit := range limits {
@@ -48,8 +53,10 @@ func NewLayout(limits []budget.Limit, levels budget.Levels, unlimited []string) 
 		for _, w := range levels.Draws(i, limit.Metric) {
 			in := l.addInput(w.Cost)
 			in.draws = append(in.draws, draw{limit: i, weight: w})
+			in.slots = in.slots || limit.Concurrent()
 		}
 	}
+	l.defaultInput = l.findDefault()
 	return l
 }
 
@@ -69,8 +76,9 @@ func (l *Layout) index(name string) int {
 }
 
 // Matches reports whether NewLayout would return an equal layout for these arguments.
-func (l *Layout) Matches(limits []budget.Limit, levels budget.Levels, unlimited []string) bool {
-	return slices.Equal(l.limits, limits) && slices.Equal(l.unlimited, unlimited) &&
+func (l *Layout) Matches(limits []budget.Limit, levels budget.Levels, rules budget.Rules) bool {
+	return slices.Equal(l.limits, limits) && slices.Equal(l.unlimited, rules.Unlimited) &&
+		l.defaultMetric == rules.DefaultMetric &&
 		slices.EqualFunc(l.levels, levels, func(a, b budget.Level) bool {
 			return a.Budget == b.Budget && a.Limits == b.Limits && slices.Equal(a.Weights, b.Weights)
 		})

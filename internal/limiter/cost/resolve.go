@@ -34,21 +34,6 @@ func (l *Layout) Resolve(dst []budget.Credits, cost map[string]int64) error {
 	return nil
 }
 
-// ResolveN is Resolve for n credits of the layout's only name.
-func (l *Layout) ResolveN(dst []budget.Credits, n int64) error {
-	if len(l.inputs) != 1 {
-		return &Error{Reason: Ambiguous, valid: l.Names()}
-	}
-	if !inRange(n) {
-		return &Error{Reason: OutOfRange, Name: "n", N: n}
-	}
-	clear(dst)
-	if over := l.inputs[0].add(dst, n); over != nil {
-		return &Error{Reason: Overflow, Name: over.Cost, N: n, Weight: *over}
-	}
-	return nil
-}
-
 // ResolveUsage is Resolve for the actual usage of a reservation. A name that used omits counts with
 // its reserved amount, so an empty used resolves the reservation itself.
 func (l *Layout) ResolveUsage(dst []budget.Credits, reserved Parts, used map[string]int64) error {

@@ -53,7 +53,7 @@ func TestCostVector(t *testing.T) {
 		{"too large", []budget.Limit{a, b}, named{"a": 1<<53 + 1}, nil},
 		{"unknown", []budget.Limit{a, b}, named{"c": 1}, nil},
 	} {
-		lay := cost.NewLayout(test.limits, nil, nil)
+		lay := cost.NewLayout(test.limits, nil, budget.Rules{})
 		got := make(credits, len(test.limits))
 		got[0] = 99 // left over from an earlier cost
 		err := resolve(lay, got, test.cost)
@@ -109,9 +109,9 @@ func TestWeightedCosts(t *testing.T) {
 		{"n of one", single, 3, credits{12}, ""},
 		{"n that is too large", single, int64(1 << 52), nil, "words is 4503599627370496"},
 	} {
-		lay := cost.NewLayout(limits, test.levels, nil)
+		lay := cost.NewLayout(limits, test.levels, budget.Rules{})
 		if len(test.levels) == 1 {
-			lay = cost.NewLayout(limits[:1], test.levels, nil)
+			lay = cost.NewLayout(limits[:1], test.levels, budget.Rules{})
 		}
 		got := make(credits, len(lay.Limits()))
 		got[0] = 99 // left over from an earlier cost
@@ -127,7 +127,7 @@ func TestWeightedCosts(t *testing.T) {
 }
 
 func TestResolveUsage(t *testing.T) {
-	lay := cost.NewLayout([]budget.Limit{perMinute("a", 10), perMinute("b", 10)}, nil, nil)
+	lay := cost.NewLayout([]budget.Limit{perMinute("a", 10), perMinute("b", 10)}, nil, budget.Rules{})
 	for _, test := range []struct {
 		reserved, used named
 		want           credits

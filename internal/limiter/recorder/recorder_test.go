@@ -14,7 +14,8 @@ import (
 )
 
 var layout = cost.NewLayout(
-	[]budget.Limit{{Metric: "calls", Kind: budget.KindWindow, Amount: 1, Per: time.Second}}, nil, nil)
+	[]budget.Limit{{Metric: "calls", Kind: budget.KindWindow, Amount: 1, Per: time.Second}}, nil,
+	budget.Rules{})
 
 func add(r *Recorder, key string, age time.Duration) {
 	r.Add(&layout, key, func() shadow.Account { return shadow.Account{Budget: "b", Key: key} },

@@ -88,6 +88,7 @@ func WithDollars(line string) string {
 
 // diff returns the lines that differ between two budgets.
 func diff(current, desired budget.Budget) (lines []string) {
+	desired.DefaultMetric = desired.Adopt(current).DefaultMetric
 	old, now := fileLines(current), fileLines(desired)
 	for _, line := range old {
 		if !slices.Contains(now, line) {
@@ -150,6 +151,7 @@ func fileLines(b budget.Budget) (lines []string) {
 	add(b.Degraded == budget.DegradedShare, "degraded: {share: %d}", b.Share)
 	add(b.Degraded == budget.DegradedOpen, "degraded: open")
 	add(b.Regional.Enabled(), "regional: %s", b.Regional)
+	add(b.DefaultMetric != "", "default_metric: %s", b.DefaultMetric)
 	add(len(b.Unlimited) > 0, "unlimited: [%s]", strings.Join(b.Unlimited, ", "))
 	if s := b.Sharing; s != nil {
 		add(true, "sharing: {by: %s, weights: {%s}, guaranteed: {%s}, reserved: %d}", s.By,

@@ -97,6 +97,8 @@ func budgetSchema() object {
 			"description": "Metrics that callers can name but that have no limit.",
 			"type":        "array", "maxItems": budget.MaxLimits, "uniqueItems": true, "items": metric,
 		},
+		"default_metric": text("The metric that a cost without a name is charged to.",
+			metricPattern, budget.MaxNameLen),
 		"sharing":  sharingSchema(),
 		"regional": regionalSchema(),
 		"plans": object{

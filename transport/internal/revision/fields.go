@@ -64,6 +64,7 @@ var added = map[Revision]map[protoreflect.Name]string{
 		"Budget":       "sources",
 		"BudgetSource": "kind name version record",
 		"KeySettings":  "record",
+		"Rules":        "default_metric",
 	},
 }
 
@@ -81,6 +82,8 @@ var exportedSince = map[protoreflect.FullName]Revision{
 	// Nor do they have records. A source writes its records again if they are missing.
 	"leased.v1.Budget.sources":     optional,
 	"leased.v1.KeySettings.record": optional,
+	// An edit may set this field implicitly, which must not make the backups of older clients fail.
+	"leased.v1.Rules.default_metric": optional,
 	// Release ad3b822 knows this field, but leaves it out of its backup files.
 	"leased.v1.Limit.blocked": Release88e7013e,
 }

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 Cost = int | Mapping[str, int]
-"""Credits of the budget's only metric, or credits by metric."""
+"""Credits of the budget's default metric, or credits by metric."""
 
 EventKind = Literal[
     "wait", "allowed", "denied", "unavailable", "settled", "cancelled", "slot_lost", "mismatch"
