@@ -60,6 +60,17 @@ func NewLayout(limits []budget.Limit, levels budget.Levels, rules budget.Rules) 
 	return l
 }
 
+// LayoutOf returns the layout of a hierarchy: a budget, followed by its ancestors.
+func LayoutOf(hierarchy []budget.Budget) Layout {
+	var limits []budget.Limit
+	var levels budget.Levels
+	for _, b := range hierarchy {
+		limits = append(limits, b.Limits...)
+		levels = append(levels, budget.Level{Budget: b.Name, Limits: len(b.Limits), Weights: b.Weights})
+	}
+	return NewLayout(limits, levels, hierarchy[0].Rules)
+}
+
 // addInput returns the input with a name, and adds it first if there is none.
 func (l *Layout) addInput(name string) *input {
 	i := l.index(name)

@@ -227,14 +227,14 @@ func FuzzKeyRoundTrip(f *testing.F) {
 
 // A row with the sums of a sheet used to become a key named Total.
 func TestSummaryRowsAreRejected(t *testing.T) {
-	const head = "company,key,plan,blocked,calls\nAcme,acme,pro,,5\n"
+	const head = "company,key,plan,blocked,calls\nAcme,acme,pro,,2\nBolt,bolt,,,3\n"
 	rows := []string{",Total,,,", ",Total,,1,", ",Total,2,,5", ",Subtotal,pro,,5", "Total,2,,,5"}
 	for _, label := range summaryLabels {
 		rows = append(rows, ","+label+",,,5")
 	}
 	for _, row := range rows {
 		_, err := read(head + row)
-		if got := fmt.Sprint(err); !strings.HasPrefix(got, "k.csv:3:2: ") ||
+		if got := fmt.Sprint(err); !strings.HasPrefix(got, "k.csv:4:2: ") ||
 			!strings.Contains(got, "summary row") || strings.Contains(got, "\n") {
 			t.Errorf("%s: got %v, want one error that names the summary row", row, err)
 		}
@@ -243,10 +243,22 @@ func TestSummaryRowsAreRejected(t *testing.T) {
 		",'Total,,,5": "Total", `,="Total",,,5`: "Total", ",total,pro,,": "total", ",sum,,yes,": "sum",
 		"Total,17,pro,,5": "17", "Total,'17,,,5": "17", ",total-wine,,,5": "total-wine",
 		",total:eu,,,5": "total:eu", ",dim sum,,,5": "dim sum", ",summer,,,5": "summer",
+		",Total Example,,,3": "Total Example", ",Example Total,pro,,70": "Example Total",
 	} {
-		if got, err := read(head + row); err != nil || len(got.Keys) != 2 || got.Keys[1].Key != want {
+		if got, err := read(head + row); err != nil || len(got.Keys) != 3 || got.Keys[2].Key != want {
 			t.Errorf("%s: got %+v, %v, want the key %s", row, got.Keys, err, want)
 		}
+	}
+}
+
+// Release 0.3.0 exported keys that read like summaries without an apostrophe.
+func TestOldExportsImport(t *testing.T) {
+	const export = "key,plan,blocked,calls\nAcme,,,70\nTotal Example,,,70\nsum,,,5\ntotal,pro,,9\n"
+	if got, err := read(export); err != nil || len(got.Keys) != 4 {
+		t.Errorf("got %+v, %v, want four keys", got.Keys, err)
+	}
+	if _, err := read(export + "Total,,,154\n"); !strings.Contains(fmt.Sprint(err), "summary row") {
+		t.Errorf("a sum below an export: got %v, want an error that names the summary row", err)
 	}
 }
 

@@ -46,6 +46,8 @@ type File struct {
 	Ignored []string             // the names of unrelated columns
 	// Warnings has a line for each ignored column whose name selects a limit.
 	Warnings []string
+
+	limits []budget.Selector // the limits that the file has columns for
 }
 
 // reader collects the keys and the errors of one file.
@@ -59,6 +61,8 @@ type reader struct {
 	problems  []*yamlfile.ParseError
 	// long counts the keys that are long numbers, and rounded those of them that end in zeros.
 	long, rounded, firstRoundedLine int
+	// total sums the amounts of all rows so far, and subtotal those since the last summary row.
+	total, subtotal sums
 }
 
 // position locates a key in reader.keys and in the file.
@@ -68,7 +72,8 @@ type position struct{ index, line int }
 // stops early in a file of another kind. The error joins the problems of the file, each a
 // *yamlfile.ParseError whose Column is the number of the cell.
 func ReadFrom(file io.Reader, b budget.Budget, o Options) (File, error) {
-	r := &reader{name: o.Name, budget: b, seen: map[string]position{},
+	r := &reader{name: o.Name, budget: b, seen: map[string]position{}, total: sums{},
+		subtotal:  sums{},
 		keyColumn: strings.ToLower(cmp.Or(trim(o.KeyColumn), columnKey))}
 	r.read(file)
 	if len(r.problems) > 0 {
@@ -80,6 +85,9 @@ func ReadFrom(file io.Reader, b budget.Budget, o Options) (File, error) {
 	}
 	for _, c := range r.header.columns {
 		f.Fields |= c.field
+		if c.field == budget.KeyOverrides {
+			f.limits = append(f.limits, c.limit.Selector())
+		}
 	}
 	return f, nil
 }
@@ -194,7 +202,8 @@ func (r *reader) readRow(line int, cells []string) {
 				Value: budget.Quote(trim(cell(c.index))), Allowed: err.Error()})
 		}
 	}
-	if label := summaryLabel(cells, k); label != "" && !marked {
+	if label := r.summaryLabel(cells, k, len(r.problems) == before); label != "" && !marked {
+		clear(r.subtotal)
 		r.problems = r.problems[:before] // its sums and counts need not be valid settings
 		r.fail(line, h.key, fmt.Errorf("%s looks like a spreadsheet's summary row: delete the row, or "+
 			"put an apostrophe before a key that is correct: '%.64s", budget.Quote(label), key))
@@ -206,6 +215,8 @@ func (r *reader) readRow(line int, cells []string) {
 		r.fail(line, h.key, err)
 		return
 	}
+	r.total.add(k)
+	r.subtotal.add(k)
 	k = k.Canonical(r.budget)
 	switch first, repeated := r.seen[k.Key]; {
 	case !repeated:

@@ -21,7 +21,8 @@ import (
 // Plan is an ordered list of budget changes.
 type Plan struct {
 	Steps []Step // parents are put first, and deleted last
-	// DenialWarnings name the limits that may deny all requests for a long time after the change.
+	// DenialWarnings name the limits that may deny all requests for a long time after the change, and
+	// the requests that become invalid.
 	DenialWarnings []string
 	// OverrideWarnings name the overrides, blocks, resets and credits that end with the change, and
 	// the regional budgets in which it may take effect late.
@@ -140,6 +141,7 @@ func (o Options) Diff(
 		if err := p.planKeys(ctx, r, s, files); err != nil {
 			return nil, err
 		}
+		p.describeKeyDenials(ctx, r, s)
 		if err := p.describeOverrides(ctx, r, s); err != nil {
 			return nil, err
 		}
@@ -169,6 +171,7 @@ func newPlan(files *budget.Parsed, existing []admin.BudgetStatus, pruned []strin
 		}
 		p.OverrideWarnings = append(p.OverrideWarnings, s.regionalWarnings()...)
 	}
+	p.DenialWarnings = append(p.DenialWarnings, p.callerWarnings(existing)...)
 	return p, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/leased-io/leased/budget"
@@ -33,22 +34,15 @@ func (s Step) replacements() (limits []budget.Limit) {
 }
 
 // denialWarnings names the limits that may deny all requests for a long time, given the usage of
-// the old limits. The usage of a keyed budget is not known.
+// the old limits. See describeKeyDenials for a keyed budget.
 func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
 	lines = s.blockWarnings()
 	if s.current.Keyed {
 		return lines
 	}
 	for _, l := range s.replacements() {
-		var first *admin.LimitUsage // the old limit whose leases expire first
-		for i := range usage {
-			u := &usage[i]
-			kept := slices.ContainsFunc(s.stored().Limits, u.Limit.Same)
-			if u.Limit.Metric == l.Metric && !kept && (first == nil || u.EndsIn < first.EndsIn) {
-				first = u
-			}
-		}
-		if first == nil || first.Used < l.Capacity() || first.EndsIn <= maxSilentDenial {
+		first := s.predecessor(l, usage)
+		if first == nil || first.Used < l.Capacity() {
 			continue
 		}
 		used := fmt.Sprintf("%d credits are", first.Used)
@@ -61,6 +55,56 @@ func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
 			timetext.Format(first.EndsIn.Round(time.Second)), used))
 	}
 	return lines
+}
+
+// predecessor returns the limit that l replaces, or of several the one whose leases expire first.
+// It returns nil if they expire within maxSilentDenial.
+func (s Step) predecessor(l budget.Limit, usage []admin.LimitUsage) (first *admin.LimitUsage) {
+	for i := range usage {
+		u := &usage[i]
+		kept := slices.ContainsFunc(s.stored().Limits, u.Limit.Same)
+		if u.Limit.Metric == l.Metric && !kept && (first == nil || u.EndsIn < first.EndsIn) {
+			first = u
+		}
+	}
+	if first == nil || first.EndsIn <= maxSilentDenial {
+		return nil
+	}
+	return first
+}
+
+// describeKeyDenials is denialWarnings for the busiest keys of a keyed budget.
+func (p *Plan) describeKeyDenials(ctx context.Context, r *reader, s *Step) {
+	if !s.current.Keyed || !s.Desired.Keyed || s.unchanged {
+		return
+	}
+	for _, l := range s.replacements() {
+		old := s.predecessor(l, r.statuses[s.current.Name].Limits)
+		if old == nil {
+			continue
+		}
+		// A client that may change the budget need not be allowed to read its usage.
+		page, _ := r.client.Accounts(ctx, s.current.Name,
+			admin.AccountQuery{Top: true, Metric: l.Metric, Per: old.Limit.Per})
+		r.onResponse()
+		var keys sample
+		for _, account := range page.Accounts {
+			if slices.ContainsFunc(account.Limits, func(u admin.AccountLimit) bool {
+				// A key's own amount is taken to change by the same factor as the limit.
+				return u.Metric == l.Metric && u.Per == old.Limit.Per && u.Amount > 0 &&
+					float64(u.Spent+u.Leased)/float64(u.Amount) >=
+						float64(l.Capacity())/float64(old.Limit.Capacity())
+			}) {
+				keys.add(strconv.Quote(account.Key))
+			}
+		}
+		if keys.total > 0 {
+			p.DenialWarnings = append(p.DenialWarnings, fmt.Sprintf("budget %s: %s may deny all "+
+				"requests of keys for up to %s, because of their usage under the previous limit: %s",
+				s.Desired.Name, limitname.Title(l, s.stored().Limits),
+				timetext.Format(old.EndsIn.Round(time.Second)), &keys))
+		}
+	}
 }
 
 // regionalWarnings says how late a change of a regional budget's limits may take effect.

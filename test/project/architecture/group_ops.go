@@ -18,7 +18,7 @@ var opsRows = []Row{
 			"[exports](../guides/gitops.md) budgets",
 		Imports: "budget budget/spelling budget/zones client/admin core/budget fsm " +
 			"internal/base/money internal/base/timetext internal/cluster/limitname " +
-			"internal/cluster/ownership"},
+			"internal/cluster/ownership internal/limiter/cost"},
 	{Package: "internal/ops/keycsv",
 		Purpose: "reads and writes [key settings as CSV](../guides/keys.md#import-keys-from-csv)",
 		Imports: "budget budget/spelling budget/yamlfile core/budget internal/base/money " +

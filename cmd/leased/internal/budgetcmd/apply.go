@@ -91,7 +91,7 @@ func (f *planFlags) read(cmd *cobra.Command, args []string) (*budget.Parsed, err
 // planner is plan.Options.Prepare or plan.Options.Diff.
 type planner func(context.Context, *admin.Client, *budget.Parsed, func()) (*plan.Plan, error)
 
-// makePlan plans the changes, and prints the plan's notes and its warnings about overrides.
+// makePlan plans the changes, and prints the plan's notes.
 func makePlan(
 	cmd *cobra.Command, target *cli.Target, parsed *budget.Parsed, prepare planner,
 ) (p *plan.Plan, err error) {
@@ -112,14 +112,14 @@ func makePlan(
 	if err != nil {
 		return nil, err
 	}
-	return p, cli.PrintLines(cmd.ErrOrStderr(), slices.Concat(p.Notes, p.OverrideWarnings)...)
+	return p, cli.PrintLines(cmd.ErrOrStderr(), p.Notes...)
 }
 
 func newApply(target *cli.Target) *cobra.Command {
 	var (
-		f           planFlags
-		revision    revisionFlag
-		dryRun, yes bool
+		f        planFlags
+		revision revisionFlag
+		ask      confirmation
 	)
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
@@ -143,22 +143,17 @@ func newApply(target *cli.Target) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if dryRun {
-				return printPlan(cmd.OutOrStdout(), f.output, p)
+			if err := ask.confirmPlan(cmd, p); err != nil {
+				return err
 			}
-			// The prompt is outside of the timeout, which is for the cluster's responses.
-			if !yes {
-				if err := confirmPlan(p, cmd.InOrStdin(), cmd.ErrOrStderr()); err != nil {
-					return err
-				}
+			if ask.dryRun {
+				return printPlan(cmd.OutOrStdout(), f.output, p)
 			}
 			return runPlan(cmd, f.output, target, p)
 		},
 	}
 	f.addFlags(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the changes without applying them")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false,
-		"do not prompt before removals, or changes that deny requests")
+	ask.addFlags(cmd)
 	revision.addFlag(cmd, true)
 	return cmd
 }

@@ -1,13 +1,12 @@
 package budgetcmd
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
@@ -58,10 +57,9 @@ func changeLines(changes []plan.Change) (lines []string, changed int) {
 	return lines, changed
 }
 
-// confirmPlan prints what a plan removes and its warnings and, on a terminal, asks whether to
-// continue. Without a terminal, it accepts a plan with warnings, and rejects one with removals.
-func confirmPlan(p *plan.Plan, in io.Reader, out io.Writer) error {
-	warnings := slices.Clone(p.DenialWarnings)
+// planWarnings returns the warnings of a plan, and says what it removes.
+func planWarnings(p *plan.Plan) []string {
+	warnings := p.Warnings()
 	budgets, keys := p.Removals()
 	for _, name := range budgets {
 		warnings = append(warnings, fmt.Sprintf("budget %s: will be deleted", name))
@@ -69,20 +67,22 @@ func confirmPlan(p *plan.Plan, in io.Reader, out io.Writer) error {
 	if keys > 0 {
 		warnings = append(warnings, display.Count(keys, "key")+" will lose settings")
 	}
-	if err := cli.PrintLines(out, warnings...); err != nil ||
-		len(warnings)+len(p.OverrideWarnings) == 0 {
+	return warnings
+}
+
+// confirmPlan confirms a plan. Without a terminal, its removals need --yes.
+func (c *confirmation) confirmPlan(cmd *cobra.Command, p *plan.Plan) error {
+	switch {
+	case c.dryRun: // the output lists the removals
+		return c.confirm(cmd, p.Warnings())
+	case c.yes:
+		return c.confirm(cmd, p.OverrideWarnings)
+	}
+	if err := c.confirm(cmd, planWarnings(p)); err != nil {
 		return err
 	}
-	if !display.IsTerminal(in) || !display.IsTerminal(out) {
-		if len(budgets)+keys > 0 {
-			return cli.UsageErrorf("nothing was applied: confirm the removals with --yes")
-		}
-		return nil
-	}
-	fmt.Fprint(out, "apply it? [y/N] ")
-	answer, err := bufio.NewReader(in).ReadString('\n')
-	if err != nil || !strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y") {
-		return cli.UsageErrorf("nothing was applied")
+	if budgets, keys := p.Removals(); len(budgets)+keys > 0 && !c.prompts(cmd) {
+		return cli.UsageErrorf("nothing was applied: confirm the removals with --yes")
 	}
 	return nil
 }

@@ -206,8 +206,8 @@ func testZeroAmountBlocks(t *testing.T, _ *testcluster.Cluster) {
 		`BUDGET .*\nusers +calls +window +0, blocked +1h +0 +0 .*\nrevision 2\nOVERRIDE OF.*\n`+
 			`users +calls/1h +key "acme" +0, blocked +5 +(1h|59m \d+s)\n(from .*\n)+`)
 	zero := strings.Replace(file, "5", "0", 1)
-	leased(t, zero, "budget", "apply", "-f", "-", "--dry-run").WantOut(t,
-		`budget users: would be changed\n`+
+	expect(t, cli.ExitOK, zero, "budget apply -f - --dry-run",
+		`^budget users: calls/1h is blocked by its amount of 0: [^\n]*\nbudget users: would be changed\n`+
 			`  - limit: {metric: calls, amount: 5, per: 1h}\n`+
 			`  \+ limit: {metric: calls, amount: 0, per: 1h}\n.*`)
 	r := leased(t, zero, "budget", "apply", "-f", "-")
@@ -295,7 +295,8 @@ func testBudgetCommands(t *testing.T, _ *testcluster.Cluster) {
 	mustRun(t, "", "budget llm: unchanged\nbudget tenants: unchanged\n",
 		"budget", "apply", "-f", budgetsFile)
 	mustRun(t, "budgets:\n- name: llm\n  limits:\n  - {metric: tokens, amount: 5, per: 1h}\n",
-		"budget llm: changed\n  tokens/1h: all 5 can be granted now\n", "budget", "apply", "-f", "-")
+		"budget llm: changed\n  tokens/1h: all 5 can be granted now\n",
+		"budget", "apply", "--yes", "-f", "-")
 	mustRun(t, "", `BUDGET +METRIC +KIND +AMOUNT +PER +USED +LEFT +FULL IN\n`+
 		`llm +tokens +window +5 +1h +0 +5 +\S+\n`+
 		`tenants +requests +window +100 +1m +\(by key\) +\(by key\) +\S+\n`, "budget", "list")

@@ -25,6 +25,9 @@ that is anything. With --prune, whatever it would remove counts as drift too. Un
 				return err
 			}
 			p, err := makePlan(cmd, target, parsed, f.options.Diff)
+			if err == nil {
+				err = cli.PrintLines(cmd.ErrOrStderr(), p.Warnings()...)
+			}
 			if err != nil {
 				return err
 			}

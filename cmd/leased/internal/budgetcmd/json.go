@@ -28,6 +28,8 @@ type budgetView struct {
 	Degraded  string   `json:"degraded"`
 	Share     int64    `json:"share,omitempty"` // only if Degraded is "share"
 	Unlimited []string `json:"unlimited,omitempty"`
+	// DefaultMetric is omitted unless it was set, by a file or to keep a default cost.
+	DefaultMetric string `json:"default_metric,omitempty"`
 	// Regional is omitted unless the budget is regional.
 	Regional regionalView `json:"regional,omitzero"`
 	// Overrides come from set-limit. A list of budgets omits those of keys.
@@ -97,7 +99,8 @@ func newBudgetView(b admin.BudgetStatus, account string) budgetView {
 		Limits: []limitView{}, Mode: rules.Mode.String(), Degraded: rules.Degraded.String(),
 		Share: rules.Share, Unlimited: rules.Unlimited, Overrides: overrideViews(b),
 		Sharing: b.Budget.Sharing, Account: account, History: b.Budget.History, Owner: b.Budget.Owner,
-		Plans: planViews(b.Budget), OmittedOverrides: max(0, b.OverridesTotal-len(b.Overrides))}
+		Plans: planViews(b.Budget), OmittedOverrides: max(0, b.OverridesTotal-len(b.Overrides)),
+		DefaultMetric: rules.DefaultMetric}
 	if r := rules.Regional; r.Enabled() {
 		view.Regional = regionalView{Survive: budget.FormatPer(r.Survive), Percent: r.Percent}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -26,14 +27,18 @@ const maxKeyEdits = 16
 
 // keyEdit is a command that changes the settings of the keys in its arguments.
 type keyEdit struct {
-	dryRun bool
-	names  nameFlags
+	confirmation
+	names nameFlags
 	// fields are the settings that change replaces.
 	fields budget.KeyFields
 	// merges is set if change keeps some of the existing overrides. The write then fails if the budget
 	// was modified after the read.
 	merges bool
 	change func(budget.Budget, *budget.KeySettings) error
+	// erases is set if change removes settings that no flag names, which needs confirmation.
+	erases bool
+	// erased describes the keys that lose settings, as of the latest run.
+	erased []string
 }
 
 // command completes cmd with the arguments and flags that all edits share.
@@ -49,6 +54,9 @@ func (e *keyEdit) command(target *cli.Target, cmd *cobra.Command) *cobra.Command
 		if err := e.names.read(cmd, len(args) > 1); err != nil {
 			return err
 		}
+		if err := e.confirmErasure(cmd, target, args); err != nil {
+			return err
+		}
 		return target.CallBatch(cmd.Context(),
 			func(ctx context.Context, c *client.Client, resetTimeout func()) error {
 				return explainUnknownBudget(ctx, c, args[0], e.run(ctx, cmd, c, args, resetTimeout))
@@ -57,6 +65,22 @@ func (e *keyEdit) command(target *cli.Target, cmd *cobra.Command) *cobra.Command
 	cmd.Flags().BoolVar(&e.dryRun, "dry-run", false, "show the change without making it")
 	e.names.addFlags(cmd)
 	return cmd
+}
+
+// confirmErasure shows the settings that the edit would erase, and asks on a terminal.
+func (e *keyEdit) confirmErasure(cmd *cobra.Command, target *cli.Target, args []string) error {
+	if !e.erases || !e.prompts(cmd) {
+		return nil
+	}
+	return e.preview(cmd, target,
+		func(ctx context.Context, c *client.Client, resetTimeout func()) ([]string, error) {
+			trial, quiet := *e, &cobra.Command{}
+			trial.dryRun = true
+			quiet.SetOut(io.Discard)
+			quiet.SetErr(io.Discard)
+			err := trial.run(ctx, quiet, c, args, resetTimeout)
+			return trial.erased, explainUnknownBudget(ctx, c, args[0], err)
+		})
 }
 
 // run changes the accounts of the callers that args name. Only the descriptors of an Envoy domain
@@ -152,6 +176,9 @@ func (e *keyEdit) apply(
 			if i == 0 || !before.Equal(after.Canonical(b)) {
 				stored, changed = append(stored, before), append(changed, after)
 				lines = append(lines, keyChangeLine(b, before, after.Canonical(b)))
+			}
+			if e.erases && !before.Empty() {
+				e.erased = append(e.erased, fmt.Sprintf("key %q will lose: %s", key, describeKey(b, before)))
 			}
 		}
 	}

@@ -27,8 +27,8 @@ const minProgressKeys = 10_000
 type keyImport struct {
 	files     cli.FileList
 	keyColumn string
-	dryRun    bool
-	output    cli.Format
+	confirmation
+	output cli.Format
 }
 
 // importView is the JSON output of 'leased key import'.
@@ -52,9 +52,8 @@ The header row names the column key and any of these:
   blocked   yes, no, or a duration
   LIMIT     a limit, such as requests/month: the key's own amount; empty: none
 
-Keys that are not in the file, and settings without a column, stay as they are. The limit columns
-together replace all overrides of a key. A summary row, such as Total, is an error: write 'Total
-for a key of that name.
+Keys that are not in the file, and settings and limits without a column, stay as they are. A
+summary row, such as Total, is an error: write 'Total for a key of that name.
 
 The whole file, the permission and the capacity are checked before anything changes. If the import
 is interrupted, run it again.`,
@@ -71,7 +70,7 @@ is interrupted, run it again.`,
 	}
 	cmd.Flags().VarP(&im.files, "file", "f", "CSV `file`, or - for stdin")
 	cmd.Flags().StringVar(&im.keyColumn, "key-column", "key", "`name` of the column with the keys")
-	cmd.Flags().BoolVar(&im.dryRun, "dry-run", false, "show the changes without making them")
+	im.addFlags(cmd)
 	im.output.AddFlag(cmd)
 	return cmd
 }
@@ -100,6 +99,9 @@ func (im *keyImport) run(cmd *cobra.Command, target *cli.Target, name, path stri
 		return cli.UsageErrorf("nothing was imported: %w", err)
 	}
 	view := importView{Budget: name, Keys: len(file.Keys), DryRun: im.dryRun, Ignored: file.Ignored}
+	if err := im.mergeStored(cmd, target, status.Budget, &file); err != nil {
+		return err
+	}
 	var samples []string
 	err = target.CallBatch(cmd.Context(),
 		func(ctx context.Context, c *client.Client, resetTimeout func()) error {
@@ -123,6 +125,56 @@ func (im *keyImport) run(cmd *cobra.Command, target *cli.Target, name, path stri
 		return cli.PrintJSON(cmd.OutOrStdout(), view)
 	}
 	return cli.PrintLines(cmd.OutOrStdout(), view.lines(samples)...)
+}
+
+// mergeStored adds to the file's keys their stored overrides of the limits that have no column, and
+// confirms the settings that empty cells erase.
+func (im *keyImport) mergeStored(
+	cmd *cobra.Command, target *cli.Target, b budget.Budget, file *keycsv.File,
+) error {
+	warns := im.dryRun || im.prompts(cmd)
+	if !warns && !file.OmitsLimits(b) {
+		return nil
+	}
+	rows, unchanged, reduced := make(map[string]int, len(file.Keys)), map[string]bool{}, 0
+	for i, k := range file.Keys {
+		rows[k.Key] = i
+	}
+	err := target.CallBatch(cmd.Context(),
+		func(ctx context.Context, c *client.Client, resetTimeout func()) error {
+			for stored, err := range c.Admin().Keys(ctx, b.Name) {
+				if err != nil {
+					return err
+				}
+				resetTimeout()
+				if i, listed := rows[stored.Key]; listed {
+					file.Keys[i] = file.Merge(b, stored, file.Keys[i])
+					unchanged[stored.Key] = file.Keys[i].Equal(stored)
+					if losesSettings(stored, file.Keys[i]) {
+						reduced++
+					}
+				}
+			}
+			return nil
+		})
+	// Writing back the remaining time of a temporary override would extend it.
+	file.Keys = slices.DeleteFunc(file.Keys, func(k budget.KeySettings) bool {
+		return unchanged[k.Key] && slices.ContainsFunc(k.Overrides,
+			func(o budget.KeyOverride) bool { return o.For > 0 })
+	})
+	if err != nil || reduced == 0 || !warns {
+		return err
+	}
+	return im.confirm(cmd, []string{display.Count(reduced, "key") + " will lose settings"})
+}
+
+// losesSettings reports whether after lacks a plan, a block or an override that before has.
+func losesSettings(before, after budget.KeySettings) bool {
+	lost := slices.Clone(before.Overrides)
+	for _, o := range after.Overrides {
+		lost = withoutOverride(lost, o.LimitAmount)
+	}
+	return len(lost) > 0 || before.Plan != "" && after.Plan == "" || before.Blocked && !after.Blocked
 }
 
 // progress returns a callback that prints a line for each tenth of a large import.

@@ -104,11 +104,12 @@ select. Usage is not affected.` + limitHelp,
 				return cli.UsageErrorf("--plan=false selects nothing to clear")
 			}
 			if edit.fields == 0 {
-				edit.fields = budget.KeyAll
+				edit.fields, edit.erases = budget.KeyAll, true
 			}
 			return nil
 		},
 	})
+	edit.addYesFlag(cmd)
 	cmd.Flags().BoolVar(&plan, "plan", false, "remove the plan assignment")
 	cmd.Flags().StringArrayVar(&limits, "limit", nil, "remove the override of `LIMIT` (repeatable)")
 	return cmd

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	files "github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/core/budget"
@@ -17,6 +18,7 @@ import (
 	"github.com/leased-io/leased/internal/cluster/errtext"
 	"github.com/leased-io/leased/internal/cluster/limitname"
 	"github.com/leased-io/leased/internal/ops/keycsv"
+	"github.com/leased-io/leased/internal/ops/plan"
 )
 
 // patch holds the flags of 'leased budget patch'.
@@ -28,6 +30,7 @@ type patch struct {
 
 func newPatch(target *cli.Target) *cobra.Command {
 	var p patch
+	var ask confirmation
 	cmd := &cobra.Command{
 		Use:   "patch NAME",
 		Short: "Change, add or remove individual limits of a budget",
@@ -54,6 +57,20 @@ If a patch replaces a limit, the amounts that plans have for it are scaled to th
 			if p.plan != "" {
 				change = p.changePlan
 			}
+			var planned *plan.Plan
+			err := ask.preview(cmd, target,
+				func(ctx context.Context, c *client.Client, resetTimeout func()) (_ []string, err error) {
+					if planned, err = planPatch(ctx, c, args[0], change, resetTimeout); err != nil {
+						return nil, explainUnknownBudget(ctx, c, args[0], err)
+					}
+					return slices.Concat(p.warnings, planWarnings(planned)), nil
+				})
+			if err != nil {
+				return err
+			}
+			if ask.dryRun {
+				return printPlan(cmd.OutOrStdout(), cli.FormatText, planned)
+			}
 			return target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 				result, err := c.Admin().PatchBudget(ctx, args[0], change)
 				if err != nil {
@@ -69,7 +86,24 @@ If a patch replaces a limit, the amounts that plans have for it are scaled to th
 	flags.StringArrayVar(&p.add, "add", nil, "add a limit: `LIMIT=AMOUNT[:BURST]`")
 	flags.StringArrayVar(&p.remove, "remove", nil, "remove a limit: `LIMIT`")
 	flags.StringVar(&p.plan, "plan", "", "change the amounts of the plan with this `name`")
+	ask.addFlags(cmd)
 	return cmd
+}
+
+// planPatch returns the plan that has the effect of a patch.
+func planPatch(
+	ctx context.Context, c *client.Client, name string, change func(*budget.Budget) error,
+	resetTimeout func(),
+) (*plan.Plan, error) {
+	status, err := c.Admin().GetBudget(ctx, name, "")
+	if err == nil {
+		err = change(&status.Budget)
+	}
+	if err != nil {
+		return nil, err
+	}
+	patched := &files.Parsed{Budgets: []budget.Budget{status.Budget.Canonical()}}
+	return plan.Options{}.Prepare(ctx, c.Admin(), patched, resetTimeout)
 }
 
 // change applies the patch to the limits of a budget.

@@ -14,6 +14,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/limitname"
 )
 
 const setLimitHelp = "" +
@@ -34,6 +35,7 @@ func newSetLimit(target *cli.Target) *cobra.Command {
 		revision revisionFlag
 		burst    = burstFlag("0")
 		names    nameFlags
+		ask      confirmation
 	)
 	cmd := &cobra.Command{
 		Use:   "set-limit NAME LIMIT AMOUNT",
@@ -69,17 +71,13 @@ func newSetLimit(target *cli.Target) *cobra.Command {
 				return err
 			}
 			set.Metric, set.Per, set.Kind = limit.Metric, limit.Per, limit.Kind
-			return target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-				result, err := c.Admin().SetLimit(ctx, args[0], set, revision.conditions()...)
-				if err != nil {
-					return explainUnknownBudget(ctx, c, args[0], err)
-				}
-				printChange(cmd.OutOrStdout(), args[0], result)
-				if set.Key == "" && set.Amount > 0 {
-					printUnaffectedPlans(ctx, cmd.OutOrStdout(), c.Admin(), args[0], limit)
-				}
-				return nil
-			})
+			if err := ask.preview(cmd, target, setLimitPreview(args[0], set, limit)); err != nil {
+				return err
+			}
+			if ask.dryRun {
+				return printDryRun(cmd, args[0], "changed")
+			}
+			return setLimit(cmd, target, args[0], set, limit, revision.conditions())
 		},
 	}
 	cmd.Flags().Var(&burst, "burst",
@@ -90,7 +88,44 @@ func newSetLimit(target *cli.Target) *cobra.Command {
 	cmd.Flags().BoolVar(&set.Clear, "clear", false, "remove the override")
 	revision.addFlag(cmd, false)
 	names.addFlags(cmd)
+	ask.addFlags(cmd)
 	return cmd
+}
+
+// setLimitPreview checks that the limit exists, and warns if the setting blocks all keys.
+func setLimitPreview(name string, set admin.LimitSetting, limit budget.Selector) previewer {
+	return func(ctx context.Context, c *client.Client, _ func()) ([]string, error) {
+		status, err := c.Admin().GetBudget(ctx, name, set.Key)
+		if err != nil {
+			return nil, explainUnknownBudget(ctx, c, name, err)
+		}
+		found, err := limit.Select(status.Budget.Limits)
+		if err != nil {
+			return nil, usageError(err)
+		}
+		if set.Clear || set.Amount > 0 || set.Key != "" {
+			return nil, nil
+		}
+		return []string{fmt.Sprintf("budget %s: an amount of 0 blocks %s: it denies all requests", name,
+			limitname.Title(status.Budget.Limits[found[0]], status.Budget.Limits))}, nil
+	}
+}
+
+func setLimit(
+	cmd *cobra.Command, target *cli.Target, name string, set admin.LimitSetting,
+	limit budget.Selector, conditions []admin.Condition,
+) error {
+	return target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
+		result, err := c.Admin().SetLimit(ctx, name, set, conditions...)
+		if err != nil {
+			return explainUnknownBudget(ctx, c, name, err)
+		}
+		printChange(cmd.OutOrStdout(), name, result)
+		if set.Key == "" && set.Amount > 0 {
+			printUnaffectedPlans(ctx, cmd.OutOrStdout(), c.Admin(), name, limit)
+		}
+		return nil
+	})
 }
 
 // burstFlag is the text of --burst, whose unit is known only when the limit is.

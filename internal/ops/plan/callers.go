@@ -1,0 +1,105 @@
+package plan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/limiter/cost"
+)
+
+// An edit can make the requests of running callers invalid, or change what they mean. That includes
+// the callers of descendants, whose costs are also resolved against the edited budget.
+
+// Warnings returns all warnings of the plan.
+func (p *Plan) Warnings() []string { return slices.Concat(p.OverrideWarnings, p.DenialWarnings) }
+
+// callerWarnings describes how the steps affect requests that are valid now.
+func (p *Plan) callerWarnings(existing []admin.BudgetStatus) (lines []string) {
+	before, after, edited := newHierarchy(existing), newHierarchy(existing), map[string]bool{}
+	for i := range p.Steps {
+		switch s := &p.Steps[i]; {
+		case s.Delete:
+			after.remove(s.Desired.Name)
+		case !s.unchanged:
+			after.put(s.stored())
+			edited[s.Desired.Name] = true
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(before.budgets)) {
+		b, stays := after.budgets[name]
+		if !stays || !slices.ContainsFunc(append(after.ancestors(b), name),
+			func(level string) bool { return edited[level] }) {
+			continue
+		}
+		old, next := before.levels(name), after.levels(name)
+		for _, text := range slices.Concat(costWarnings(cost.LayoutOf(old), cost.LayoutOf(next)),
+			tenantWarnings(old, next)) {
+			lines = append(lines, "budget "+name+": "+text)
+		}
+	}
+	return lines
+}
+
+// levels returns a budget and its ancestors.
+func (h *hierarchy) levels(name string) []budget.Budget {
+	levels := []budget.Budget{h.budgets[name]}
+	for _, ancestor := range h.ancestors(levels[0]) {
+		levels = append(levels, h.budgets[ancestor])
+	}
+	return levels
+}
+
+// costWarnings describes the costs that are valid in old, and invalid or different in next.
+func costWarnings(old, next cost.Layout) (lines []string) {
+	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	var removed, slotsOnly []string
+	for _, name := range old.Names() {
+		if !slices.Contains(next.Names(), name) {
+			removed = append(removed, name)
+		} else if next.OnlySlots(name) && !old.OnlySlots(name) {
+			slotsOnly = append(slotsOnly, name)
+		}
+	}
+	if len(removed) > 0 {
+		add("requests whose cost names %s will fail; list a metric under unlimited to keep "+
+			"accepting it", strings.Join(removed, " or "))
+	}
+	switch was, now := old.DefaultName(), next.DefaultName(); {
+	case was == "" || was == now:
+	case now == "":
+		add("requests with a default cost, which counts %s, will fail unless default_metric is set", was)
+	default:
+		add("a default cost will count %s instead of %s", now, was)
+	}
+	switch {
+	case len(slotsOnly) > 0:
+		add("requests for %s will fail unless they acquire a slot", strings.Join(slotsOnly, " or "))
+	case next.HasSlots() && !old.HasSlots():
+		add("with a concurrency limit, reservations that the cluster stores will fail; the limit " +
+			"does not apply to calls that hold nothing, such as Allow and /v1/check")
+	case old.HasSlots() && !next.HasSlots():
+		add("without a concurrency limit, calls that acquire a slot will fail")
+	}
+	return lines
+}
+
+// tenantWarnings names the labels of fair sharing that callers may no longer send.
+func tenantWarnings(old, next []budget.Budget) (lines []string) {
+	accepted := next[0].KeyTemplate().Labels()
+	for _, b := range next {
+		if b.Sharing != nil {
+			accepted = append(accepted, b.Sharing.By)
+		}
+	}
+	for _, b := range old {
+		if b.Sharing != nil && b.Sharing.By != "client" && !slices.Contains(accepted, b.Sharing.By) {
+			accepted = append(accepted, b.Sharing.By) // one warning is enough
+			lines = append(lines, "requests with the label "+b.Sharing.By+" will fail")
+		}
+	}
+	return lines
+}

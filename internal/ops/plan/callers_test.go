@@ -1,0 +1,50 @@
+package plan
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
+)
+
+func TestCallerWarnings(t *testing.T) {
+	expand := strings.NewReplacer("RATE", "amount: 9, per: 1m",
+		"SLOT", "amount: 9, per: 1m, kind: slots")
+	parse := func(text string) *budget.Parsed {
+		parsed, err := budget.ParseFiles(budget.File{Name: "f", Data: []byte(expand.Replace(
+			"budgets: [{name: org, limits: [{metric: bytes, RATE}]}, {name: api, " + text + "}]"))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return parsed
+	}
+	const tokens = "limits: [{metric: tokens, RATE}]"
+	const withSlots = "limits: [{metric: tokens, RATE}, {metric: jobs, SLOT}]"
+	for _, tt := range []struct{ before, after, want string }{
+		{tokens, "limits: [{metric: tokens, RATE}, {metric: requests, RATE}]", "^$"},
+		{tokens, tokens + ", parent: org", "^$"},
+		{tokens, "limits: [{metric: calls, RATE}], unlimited: [tokens]", "^$"},
+		{tokens, "limits: [{metric: calls, RATE}]", "names tokens will fail.*calls instead of tokens"},
+		{tokens + ", parent: org", tokens, "^budget api: requests whose cost names bytes will fail"},
+		{tokens, tokens + ", weights: {tokens: {a: 1, b: 2}}", "fail unless default_metric is set"},
+		{tokens, withSlots, "reservations that the cluster stores will fail"},
+		{withSlots, tokens, "calls that acquire a slot will fail"},
+		{tokens, "limits: [{metric: tokens, SLOT}]", "tokens will fail unless they acquire a slot"},
+		{tokens + ", sharing: {by: team}", tokens, "with the label team will fail"},
+	} {
+		var existing []admin.BudgetStatus
+		for _, b := range parse(tt.before).Budgets {
+			existing = append(existing, admin.BudgetStatus{Budget: b})
+		}
+		p, err := order(parse(tt.after), existing, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := strings.Join(p.callerWarnings(existing), "; ")
+		if !regexp.MustCompile(tt.want).MatchString(got) {
+			t.Errorf("%s to %s: got %q, want %s", tt.before, tt.after, got, tt.want)
+		}
+	}
+}
