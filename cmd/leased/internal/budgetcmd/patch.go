@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	files "github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/core/budget"
@@ -102,8 +101,8 @@ func planPatch(
 	if err != nil {
 		return nil, err
 	}
-	patched := &files.Parsed{Budgets: []budget.Budget{status.Budget.Canonical()}}
-	return plan.Options{}.Prepare(ctx, c.Admin(), patched, resetTimeout)
+	status.Budget.Owner, status.Budget.Sources = budget.Owner{}, nil // as PatchBudget puts it
+	return plan.PreviewPut(ctx, c.Admin(), status.Budget.Canonical(), resetTimeout)
 }
 
 // change applies the patch to the limits of a budget.

@@ -1,0 +1,28 @@
+package plan
+
+import (
+	"context"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
+)
+
+// PreviewPut is Prepare for a command that replaces a whole definition with the canonical budget b,
+// whichever sources have written it. The plan is for display only.
+func PreviewPut(
+	ctx context.Context, c *admin.Client, b budget.Budget, onResponse func(),
+) (*Plan, error) {
+	r, err := newReader(ctx, c, onResponse)
+	if err != nil {
+		return nil, err
+	}
+	p, err := newPlan(&budget.Parsed{Budgets: []budget.Budget{b}}, r.budgets, nil)
+	if err != nil {
+		return nil, FileError{err}
+	}
+	p.describeKeyDenials(ctx, r, &p.Steps[0])
+	if err := p.describeOverrides(ctx, r, &p.Steps[0]); err != nil {
+		return nil, err
+	}
+	return p, p.check(ctx, c, onResponse)
+}
