@@ -21,6 +21,12 @@ var outageMutants = []Mutant{
 		Edits: []Edit{{"client.Limiter.outageDecisionLocked", "if 2 of 6", drop}},
 	},
 	{
+		Name: "errors-fail-open", Rule: "Books", By: Tested,
+		Test:  Test{"internal/limiter/verdict", "TestFinal"},
+		Means: "a missing permission fails open like an outage",
+		Edits: []Edit{{"internal/limiter/verdict.Final", Body, "return FailedOpen"}},
+	},
+	{
 		Name: "outage-keeps-every-key", Rule: "Books", By: Tested,
 		Test:  Test{"client", "TestAnOutageKeepsFewKeysInMemory"},
 		Means: "every key that is used during an outage keeps a limiter in memory",
