@@ -43,6 +43,8 @@ type DeclareOptions struct {
 	Overwrite bool
 	// Limits, with Overwrite, are the only settings to write. They count as an operator's change.
 	Limits []budget.Limit
+
+	force bool // an unmarked overwrite writes all its settings, as in earlier releases
 }
 
 // Declaration is the result of DeclareFor.
@@ -69,7 +71,7 @@ func (s *Service) DeclareFor(
 ) (Declaration, Decision) {
 	began, ttl := s.now(), claimTTL
 	if o.Mode == DeclareUnmarked {
-		o.Mode, ttl = DeclareStart, unmarkedClaimTTL
+		o.Mode, o.force, ttl = DeclareStart, o.Overwrite, unmarkedClaimTTL
 		if !o.Overwrite && s.rejections.isRecent(b.Name) {
 			o.Mode = DeclareCompare
 		}

@@ -29,7 +29,8 @@ func newEdit(old admin.BudgetStatus, b budget.Budget, o DeclareOptions) *edit {
 		if !b.Regional.Enabled() {
 			stored.Regional = budget.Regional{}
 		}
-		w := ownership.Writer{Kind: ownership.Code, Version: e.version.version, Guest: !o.Overwrite}
+		w := ownership.Writer{Kind: ownership.Code, Version: e.version.version, Guest: !o.Overwrite,
+			Force: o.force, Yield: o.Mode == DeclareRenew}
 		e.Merged = w.Merge(stored, b, false)
 		e.Budget.Regional = cmp.Or(e.Budget.Regional, old.Budget.Regional)
 	}

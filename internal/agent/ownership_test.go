@@ -80,6 +80,8 @@ func TestStoredStateDoesNotPreventTheStart(t *testing.T) {
 		g.want(200, `"limit":5,`, "/v1/check", checkOf("api", "ann"))
 		g.wantMetric(`leased_agent_config_current{source="budgets"} 0`)
 		f.wantBudgets("api=5 child=1 new=1")
+		sleep(settleTime)
+		g.wantDrift("budgets", 1)
 		f.delete("child")
 		sleep(2 * settleTime)
 		f.wantBudgets("api=6 new=1")
@@ -109,5 +111,33 @@ func TestNamedFleetsWithOnePathKeepEachOthersSettings(t *testing.T) {
 		sleep(2 * settleTime)
 		f.wantBudgets("api=5 blog=1 shop=1")
 		g.want(429, "", "/v1/check", checkOf("api", "ann"))
+	})
+}
+
+func TestStatedDefaultReplacesAnAgentsMode(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		f.launch(f.path(), budgetsOf("api=5 mode: shadow"))
+		for _, step := range []struct {
+			file string
+			want budget.Mode
+		}{{"api=5", budget.ModeShadow}, {"api=5 mode: leased", budget.ModeLeased}} {
+			f.apply(plan.Options{}, step.file)
+			if st, err := f.ops().GetBudget(t.Context(), "api", ""); err != nil || st.Budget.Mode != step.want {
+				t.Errorf("%s: got %+v, %v", step.file, st.Budget, err)
+			}
+		}
+	})
+}
+
+func TestRollbackConvergesBesideAnUnrelatedOverride(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		good := strings.Replace(budgetsOf("api=5"), "}]", "}, {metric: tokens, amount: 9, per: 1d}]", 1)
+		f.launch(f.path(), good)
+		canary := f.launch(f.path(), strings.Replace(good, "5", "1", 1))
+		_, err := f.ops().SetLimit(t.Context(), "api", admin.LimitSetting{Metric: "tokens", Amount: 50})
+		must(t, err)
+		canary.stop()
+		sleep(2 * settleTime)
+		f.wantBudgets("api=5")
 	})
 }

@@ -14,7 +14,7 @@
 //   - After storing, a Syncer replaces only a definition that no running agent claims. So the
 //     writes of a rollout are bounded by its starts, reloads and stops.
 //   - A start, a reload or a repair writes only the settings whose text has changed. A repair waits
-//     while the budget has an override.
+//     while it would end an override.
 //   - A Syncer deletes only budgets that no running agent claims and that have no children and no
 //     settings of others. Its fleet has created them, or they are unused rules of its Envoy domains
 //     in a full cluster.

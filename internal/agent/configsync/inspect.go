@@ -6,6 +6,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
+	core "github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/ownership"
 )
 
@@ -67,10 +68,22 @@ func (f *findings) compare(v *version, d *definition, w ownership.Writer, st adm
 	switch {
 	case matches && !otherVersion && !v.cannotMark && f.isUnmarked(b, w):
 		f.unmarked = append(f.unmarked, b.Name)
-	case !matches && len(st.Overrides) > 0: // writing the definition could end the override
+	case !matches && otherVersion && endsOverride(st, d, w):
 	case otherVersion:
 		f.outdated[b.Name] = digest
 	}
+}
+
+// endsOverride reports whether a repair of a budget would end an override for all keys.
+func endsOverride(st admin.BudgetStatus, d *definition, w ownership.Writer) bool {
+	w.Yield = true
+	old := st.Budget
+	next := w.Merge(old, d.budget, false).Budget.Adopt(old)
+	successors := core.CarryOver(old, next)
+	return slices.ContainsFunc(st.Overrides, func(o admin.Override) bool {
+		i := successors[o.Limit]
+		return i < 0 || !core.KeepsCommonOverride(old.Limits[o.Limit], next.Limits[i], o.Amount)
+	})
 }
 
 // isUnmarked reports whether a budget lacks an owner or a record that w would store.

@@ -106,6 +106,7 @@ func (s *Syncer) serveStored(ctx context.Context, v *version, rejection error) e
 	}) {
 		return invalidError{rejection}
 	}
+	s.publish(s.inspect(v, all, admin.ClaimsStatus{}))
 	var failed atomic.Bool
 	_ = forEach(ctx, v.Files.Budgets, func(ctx context.Context, b budget.Budget) error {
 		if !exists[b.Name] && (keeper{s, v}).Create(ctx, b.Name) != nil {

@@ -16,6 +16,9 @@ type Writer struct {
 	// definition, so that a file can move. A key's settings belong to the source with this Name, and
 	// a source without a Name removes none.
 	Name, Version string
+	// Defaults names the fields that the text sets to their default, as in "mode: leased". Any other
+	// field with its default value counts as omitted.
+	Defaults []string
 	// Guest leaves a budget alone that another source, or a command, has created.
 	Guest bool
 	// Force also writes the permanent settings whose text has not changed.
@@ -80,6 +83,11 @@ func (w Writer) Merge(stored, text budget.Budget, hasKeys bool) Merged {
 	// Without records, the whole definition is taken for the source's earlier version.
 	isWhole := len(all) == 0 || w.Kind == Agent && byEarlierAgent(stored)
 	current, wanted := settingsOf(stored), settingsOf(text)
+	for _, name := range w.Defaults {
+		if id := hash(name); lookup(wanted, id) == (setting{}) {
+			wanted = append(wanted, setting{name, id, id})
+		}
+	}
 	fromText, fromStored := map[string]bool{}, map[string]bool{}
 	for _, s := range wanted {
 		fromText[s.id] = isWhole || w.Force || all.isDue(w, s.id, s.value, lookup(current, s.id))
@@ -90,17 +98,16 @@ func (w Writer) Merge(stored, text budget.Budget, hasKeys bool) Merged {
 			(isWhole || w.Prune || len(owners) == 1 && owners[0].is(w.Kind))
 		fromStored[s.id] = !fromText[s.id] && !isDropped
 	}
-	m := Merged{Budget: combine(text, stored, fromText, fromStored)}
-	if isWhole || m.Budget.Adopt(stored).FitBlocked().Validate() != nil {
-		// An edit takes effect even if the settings of others no longer fit.
-		m.Budget, fromText = text, nil
+	m := Merged{Budget: text}
+	if !isWhole {
+		m.Budget = combineValid(text, stored, fromText, fromStored)
 	}
 	next, own := settingsOf(m.Budget.Adopt(stored).FitBlocked()), record(nil)
 	for _, s := range wanted {
 		// A setting that the source neither writes nor owns gets its text as the value. So the source
 		// owns it again if somebody restores that value.
 		e := entry{sourceID(w.Kind, ""), s.id, s.value, s.value}
-		if fromText == nil || fromText[s.id] || ownsValue(all, w.Kind, current, s.id) {
+		if fromText[s.id] || ownsValue(all, w.Kind, current, s.id) {
 			e.value = cmp.Or(lookup(next, s.id).value, s.value)
 		}
 		own = append(own, e)

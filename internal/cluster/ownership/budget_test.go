@@ -48,6 +48,9 @@ var testWriters = map[string]Writer{
 func put(stored budget.Budget, by, text string) (budget.Budget, Merged) {
 	m := Merged{Budget: parse(text)}
 	if w, isSource := testWriters[by]; isSource {
+		if strings.Contains(text, "leased") {
+			w.Defaults = []string{"mode"}
+		}
 		m = w.Merge(stored, m.Budget, false)
 	}
 	next := m.Budget.Adopt(stored)
@@ -65,16 +68,17 @@ func TestBudgetHistories(t *testing.T) {
 		"an edited limit stays":     "agent: a=5 b=1; operator: a=5 b=2; agent: a=5 > a=5 b=2",
 		"an undone edit is no edit": "agent: a=5 b=1; operator: a=5 b=2; agent: a=5 b=1 > a=5 b=2; " +
 			"operator: a=5 b=1; agent: a=5",
-		"a repair keeps an edit":     "agent: a=1 b=1; operator: a=7 b=1; repair: a=2 b=2 c=2 > a=7 b=2 c=2",
-		"a blocked limit is removed": "agent: a=5 b=1; agent: a=5 b=0; agent: a=5",
-		"apply repeats its values":   "apply: a=5; operator: a=7 b=1; apply: a=5 > a=5 b=1; prune: a=5",
-		"apply keeps an agent's":     "agent: a=5 shadow; apply: b=1 > a=5 b=1 shadow; prune: b=1",
-		"a shared limit needs both":  "agent: a=5 b=1; apply: a=5 b=1; agent: a=5 > a=5 b=1; apply: a=5",
-		"a guest leaves it alone":    "apply: a=5; code: a=5; code: a=2 b=1 > a=5",
-		"a guest adopts an equal":    "operator: a=5; code: a=2 > a=5; code: a=5; code: a=2",
-		"no records: all is its own": "operator: a=5 b=1 shadow; agent: a=2",
-		"a plan ends with the keys":  "agent: a=5; operator: a=5 plan:a=9; agent: a=5 unkeyed",
-		"what does not fit ends":     "agent: a=5; operator: a=5 free:b; agent: a=5 b=1",
+		"a repair keeps an edit":      "agent: a=1 b=1; operator: a=7 b=1; repair: a=2 b=2 c=2 > a=7 b=2 c=2",
+		"a blocked limit is removed":  "agent: a=5 b=1; agent: a=5 b=0; agent: a=5",
+		"apply repeats its values":    "apply: a=5; operator: a=7 b=1; apply: a=5 > a=5 b=1; prune: a=5",
+		"apply keeps an agent's":      "agent: a=5 shadow; apply: b=1 > a=5 b=1 shadow; prune: b=1",
+		"a shared limit needs both":   "agent: a=5 b=1; apply: a=5 b=1; agent: a=5 > a=5 b=1; apply: a=5",
+		"a stated default is written": "agent: a=5 shadow; apply: a=5 leased; agent: a=5 shadow > a=5",
+		"a guest leaves it alone":     "apply: a=5; code: a=5; code: a=2 b=1 > a=5",
+		"a guest adopts an equal":     "operator: a=5; code: a=2 > a=5; code: a=5; code: a=2",
+		"no records: all is its own":  "operator: a=5 b=1 shadow; agent: a=2",
+		"a plan ends with the keys":   "agent: a=5; operator: a=5 plan:a=9; agent: a=5 unkeyed",
+		"what does not fit ends":      "agent: a=5; operator: a=7 c=1 free:b; agent: a=5 b=1 > a=7 b=1 c=1",
 	} {
 		var stored budget.Budget
 		for step := range strings.SplitSeq(steps, "; ") {

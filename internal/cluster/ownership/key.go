@@ -13,6 +13,8 @@ type KeyText struct {
 	IsListed bool
 	// IsRepeated says that the source has written these settings before, but without a record.
 	IsRepeated bool
+	// IsAdopted says that the source only records its text, because it is a Guest of the budget.
+	IsAdopted bool
 	// Fields are those that the source has columns for. Prune and Unblock change no others.
 	Fields budget.KeyFields
 }
@@ -44,6 +46,9 @@ const (
 // MergeKey returns the settings and the record that a key has after the source has written text.
 // The settings in current are canonical for the same budget as those of text.
 func (w Writer) MergeKey(current budget.KeySettings, text KeyText) budget.KeySettings {
+	if current.Record == "" && text.Settings.Empty() && !w.Prune && !w.Unblock {
+		return current // most keys of a large budget, without the cost of hashing
+	}
 	m := keyMerge{w, text, sourceID(w.Kind, w.Name), parseRecord(current.Record)}
 	next, want := current, text.Settings
 	if m.choose(budget.KeyPlan, planVersion(current), planVersion(want)) != keep {
@@ -81,6 +86,9 @@ func (w Writer) MergeKey(current budget.KeySettings, text KeyText) budget.KeySet
 
 // choose decides about one setting.
 func (m *keyMerge) choose(field budget.KeyFields, current, want version) choice {
+	if m.IsAdopted {
+		return keep
+	}
 	owners := m.records.owners(current.setting)
 	isOwn := m.Name != "" && len(owners) == 1 && owners[0].source == m.source
 	mayLift := !current.isBlock || isOwn ||
@@ -108,7 +116,10 @@ func (m *keyMerge) choose(field budget.KeyFields, current, want version) choice 
 }
 
 func planVersion(k budget.KeySettings) version {
-	s := lookup(settingsOfKey(budget.KeySettings{Plan: k.Plan}), keyPlanID)
+	if k.Plan == "" {
+		return version{}
+	}
+	s := settingsOfKey(budget.KeySettings{Plan: k.Plan})[0]
 	return version{setting: s, text: s.value}
 }
 

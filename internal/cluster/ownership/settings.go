@@ -1,6 +1,7 @@
 package ownership
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/leased-io/leased/core/budget"
@@ -59,6 +60,35 @@ func settingsOf(b budget.Budget) (settings []setting) {
 		}
 	}
 	return settings
+}
+
+// combineValid is combine, except that stored settings which do not fit the text end, so that an
+// edit always takes effect. It updates the selections.
+func combineValid(text, stored budget.Budget, fromText, fromStored map[string]bool) budget.Budget {
+	isValid := func(b budget.Budget) bool { return b.Adopt(stored).FitBlocked().Validate() == nil }
+	b := combine(text, stored, fromText, fromStored)
+	if isValid(b) {
+		return b
+	}
+	kept := maps.Clone(fromStored)
+	clear(fromStored)
+	for id := range fromText {
+		fromText[id] = true
+	}
+	b = text
+	for _, s := range settingsOf(stored) {
+		if !kept[s.id] {
+			continue
+		}
+		isInText := fromText[s.id]
+		fromText[s.id], fromStored[s.id] = false, true
+		if next := combine(text, stored, fromText, fromStored); isValid(next) {
+			b = next
+		} else {
+			fromText[s.id], fromStored[s.id] = isInText, false
+		}
+	}
+	return b
 }
 
 // combine returns the budget that has the selected settings of text and of stored, by their IDs.

@@ -117,7 +117,9 @@ func (a *applier) write(ctx context.Context, s *Step) (result admin.PutResult, e
 		}
 		result.Changed = true
 	case s.unchanged:
-	case s.writer.Kind != ownership.Apply:
+	case s.writer.Kind != ownership.Apply,
+		hasOtherSource(s.current) && len(s.current.Sources) > 0 && len(a.plan.conditions(s)) == 0:
+		// The budget has the values of other sources, which would not write a lost edit again.
 		result, err = s.putUnlessEdited(ctx, a.client, first)
 	default:
 		result, err = a.client.PutBudget(ctx, first, a.plan.conditions(s)...)

@@ -51,6 +51,7 @@ func (p *Plan) planKeys(ctx context.Context, r *reader, s *Step, files *budget.P
 	want, hasList := files.Keys[name]
 	k := keyPlanner{writer: s.writer, hasSources: r.hasSources, next: s.stored(),
 		text: ownership.KeyText{IsRepeated: p.options.Reapplied[name]}, assigned: map[string]int{}}
+	k.text.IsAdopted = s.writer.Guest && s.current.Name != "" && len(s.current.Sources) == 0
 	switch {
 	case s.Delete:
 		return nil
@@ -154,7 +155,8 @@ func (k *keyPlanner) compare(current, want budget.KeySettings, isListed bool, st
 	} else if (isListed || prune) && blocksMore(next, next.Merge(text.Settings, text.Fields)) {
 		k.kept.add(quoted)
 	}
-	if !prune && !current.Empty() && !merge(true, unblock && isListed).Equal(next) {
+	if k.writer.Kind == ownership.Apply && !prune && !current.Empty() &&
+		!merge(true, unblock && isListed).Equal(next) {
 		k.unlistedSettings++
 	}
 	fields := changedFields(current, next)

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/internal/cluster/ownership"
 )
 
@@ -23,6 +22,14 @@ func (o Options) writer(files *budget.Parsed, name string) ownership.Writer {
 	}
 	w.Prune = o.Prune && (len(o.Scope) == 0 || o.Scope.Includes(name))
 	w.Unblock = o.Unblock
+	start := files.Place(name, &budget.FieldError{})
+	for _, field := range [...]string{"mode", "degraded"} {
+		// An omitted field has the position of its budget.
+		at := files.Place(name, &budget.FieldError{Field: field})
+		if at.Line != start.Line || at.Column != start.Column {
+			w.Defaults = append(w.Defaults, field)
+		}
+	}
 	return w
 }
 
@@ -70,7 +77,7 @@ func (o Options) prunable(r *reader, listed []budget.Budget) (pruned, spared []s
 	omitted, isSpared := o.Scope.omitted(r.budgets, listed), map[string]bool{}
 	for _, name := range omitted {
 		// A derived budget is in the scope only if the operator has named it.
-		if !IsDerived(name) && hasOtherSource(r.statuses[name]) {
+		if !IsDerived(name) && hasOtherSource(r.statuses[name].Budget) {
 			for ; name != "" && !isSpared[name]; name = r.statuses[name].Budget.Parent {
 				isSpared[name] = true
 			}
@@ -86,9 +93,9 @@ func (o Options) prunable(r *reader, listed []budget.Budget) (pruned, spared []s
 	return pruned, spared
 }
 
-func hasOtherSource(st admin.BudgetStatus) bool {
-	return st.Budget.Owner.Source != "" ||
-		slices.ContainsFunc(st.Budget.Sources, func(s budget.Source) bool {
+func hasOtherSource(b budget.Budget) bool {
+	return b.Owner.Source != "" ||
+		slices.ContainsFunc(b.Sources, func(s budget.Source) bool {
 			return s.Kind != string(ownership.Apply)
 		})
 }

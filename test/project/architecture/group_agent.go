@@ -37,7 +37,7 @@ var agentRows = []Row{
 	{Package: "internal/agent/configsync",
 		Purpose: "keeps the cluster's budgets in line with an [agent's " +
 			"files](../integrations/agent.md)",
-		Imports: "budget client/admin fsm internal/admission internal/cluster/claims " +
+		Imports: "budget client/admin core/budget fsm internal/admission internal/cluster/claims " +
 			"internal/cluster/ownership internal/ops/keylookup internal/ops/plan"},
 	{Package: "internal/agent/localagent",
 		Purpose: "starts, finds and stops a user's [local agent](../integrations/agent.md)",

@@ -34,11 +34,13 @@ func (f *gatewayFlags) storeBudgets(ctx context.Context, v configsync.Version) e
 	for errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		err = s.syncer.Store(ctx) // a report of claims times out long before ctx does
 	}
-	switch {
-	case isFirst:
+	if isFirst {
 		var background context.Context
 		background, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
 		s.running.Go(func() { s.syncer.Run(background) })
+	}
+	switch {
+	case f.gateway == nil: // the gateway is starting
 		if !s.syncer.PreventsStart(err) {
 			err = nil
 		}
