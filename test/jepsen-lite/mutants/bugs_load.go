@@ -25,7 +25,7 @@ var loadMutants = []Mutant{
 		Name: "blocked-limit-adopts-other-zone", Rule: "Books", By: Tested,
 		Means: "a blocked limit inherits the amount of a limit in another time zone",
 		Test:  Test{"fsm", "TestBlockedAmbiguousLimitAdoptsByVersion"},
-		Edits: []Edit{{"fsm.State.adopt", "if > condition", always}},
+		Edits: []Edit{{"fsm.State.adopt", "if 1 of 2 > condition", always}},
 	},
 	{
 		Name: "plan-paces-unbounded", Rule: "Books", By: Tested, Test: randomLogs,
