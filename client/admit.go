@@ -183,6 +183,9 @@ func (l *Limiter) decideLocked(now lease.Reading, r Request, h held) Decision {
 	if d.Verdict == Pending && r.Wait != NoWait && l.queue.length < MaxWaiters {
 		return d
 	}
+	if l.layout.Mixed() {
+		return l.decideMixedLocked(now, r, h, d)
+	}
 	if d.Verdict != Allowed {
 		d = l.applyShadowModeLocked(now, d, l.scratch)
 	}
@@ -206,6 +209,11 @@ func (l *Limiter) enforceLocked(now lease.Reading, r Request, h held) Decision {
 	if err := l.layout.resolve(l.scratch, r, h); err != nil {
 		return l.invalid(err)
 	}
+	return l.enforceCostLocked(now, r)
+}
+
+// enforceCostLocked is enforceLocked for the cost in scratch.
+func (l *Limiter) enforceCostLocked(now lease.Reading, r Request) Decision {
 	if isFree(l.scratch) {
 		return l.allowedFreeLocked(now)
 	}

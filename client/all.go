@@ -110,6 +110,7 @@ type part struct {
 
 	path         *directPath // nil unless the part is decided directly in this attempt
 	cost         lease.Cost  // under the terms of path
+	would        Decision    // the rejection for which its shadow limits were waived, or zero
 	needsLimiter bool        // the cluster does not decide on it directly
 	// epoch is that of the path's table before the request, and denialsEpoch that of the client's.
 	epoch, denialsEpoch uint64
@@ -266,7 +267,7 @@ func (j *joint) mayWait() bool {
 func (j *joint) reset() {
 	for i := range j.parts {
 		p := &j.parts[i]
-		*p.result, p.path, p.decidedBy, p.ticket = Result{}, nil, nil, nil
+		*p.result, p.path, p.decidedBy, p.ticket, p.would = Result{}, nil, nil, nil, Decision{}
 	}
 }
 
@@ -286,7 +287,7 @@ func (j *joint) finish(err error) error {
 		}
 		switch {
 		case p.path != nil && (admitted || rejects):
-			*d = p.path.report(p.key(), p.cost, *d, p.isShadowed())
+			*d = p.report()
 		case err == nil && !p.isDecided():
 			*d = p.estimate()
 		}

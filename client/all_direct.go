@@ -88,10 +88,18 @@ func (p *part) decideWithoutRequest() {
 	p.cost = make(lease.Cost, len(path.exhausted))
 	if invalid := path.terms.layout.resolve(p.cost, p.Request, held{}); invalid != nil {
 		p.result.Decision = path.invalid(invalid)
-	} else if isFree(p.cost) {
+		return
+	}
+	if p.would.Verdict != 0 && !path.terms.layout.DropShadow(p.cost) {
+		p.would = Decision{} // the modes have changed
+	}
+	if isFree(p.cost) {
 		p.result.Decision = path.allowedFree(p.key(), now)
 	} else if denial, found := path.cachedDenial(p.key(), p.cost, now); found {
 		p.result.Decision = path.denied(denial)
+		if p.waive() {
+			p.decideWithoutRequest()
+		}
 	}
 }
 
@@ -233,6 +241,9 @@ func (j *joint) answered(parts []*part, res pipeline.Result) {
 		first += len(p.cost)
 	}
 	if res.Verdict != direct.Granted {
+		for _, p := range parts {
+			p.waive()
+		}
 		j.dropShadowed(parts, onlyTogether)
 	}
 }
@@ -308,6 +319,12 @@ func (all sessionOwners) responded(session int, outcome lease.Outcome) {
 // sliding window is unknown.
 func (p *directPath) answerFrom(balances []direct.Balance, cost lease.Cost) direct.Answer {
 	a := direct.Answer{Verdict: direct.Granted, Balances: balances}
+	for i, n := range cost {
+		if n > 0 && balances[i].KeyBlocked { // it must not be waived with another limit's denial
+			return direct.Answer{Verdict: direct.Denied, Limit: i, Duration: balances[i].Reset,
+				Guess: balances[i].Reset == 0, Balances: balances}
+		}
+	}
 	for i, n := range cost {
 		b := &balances[i]
 		if n == 0 || n <= b.Left && !b.Blocked {

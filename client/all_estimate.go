@@ -21,6 +21,7 @@ func (p *part) estimate() Decision {
 	if invalid != nil {
 		return p.owner.invalid(invalid)
 	}
+	lay.DropShadow(cost)
 	if path := p.owner.currentPath(); path != nil && path.terms.layout == lay {
 		if balances := path.recentBalances(p.key(), path.clock.now()); balances != nil {
 			a := path.answerFrom(balances, cost)

@@ -243,7 +243,7 @@ func (r *Reservation) refund(d *Decision) {
 	if d.Verdict == FailedOpen && current {
 		l.refundOutsideLocked(cost, r.Cost())
 	}
-	if d.Verdict == Allowed {
+	if !r.holds.outside {
 		l.holder.RefundPacing(&r.holds.taken)
 	}
 	if l.settleLocked(r, make(lease.Cost, len(cost))) == nil && d.Verdict == Allowed && current &&

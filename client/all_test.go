@@ -223,11 +223,7 @@ func TestPartsWithACommonParentCountTogether(t *testing.T) {
 			a.Parent, b.Parent, b.Mode = "org", "org", mode
 			parts := []Part{openLimited(t, f, c, a).part("x"), openLimited(t, f, c, b).part("x")}
 			wantAll(t, parts, Allowed, Allowed)
-			if mode == budget.ModeShadow {
-				wantAll(t, parts, Allowed, Shadowed)
-				return
-			}
-			wantAll(t, parts, Denied, Allowed)
+			wantAll(t, parts, Denied, Allowed) // the parent is enforced in either mode
 			wantLeft(t, parts[0], 1)
 		})
 	}

@@ -82,7 +82,9 @@ func (l *Limiter) outageLimitsLocked(
 		if owner := l.layout.Owner(i, l.budget); assumes {
 			if reloaded {
 				wasBlocked := limits[i].Blocked && l.session != 0 // only the cluster lifts its block
+				keyBlocked := limits[i].KeyBlocked
 				limits[i] = b.Defined(owner, limits[i])
+				limits[i].KeyBlocked = keyBlocked
 				limits[i].Blocked = limits[i].Blocked || wasBlocked
 			}
 			limits[i], blockedFor = b.ForKey(owner, limits[i], labels, now.Mono)
@@ -93,6 +95,7 @@ func (l *Limiter) outageLimitsLocked(
 		if limits[i].Blocked && (cost == nil || cost[i] > 0) {
 			by := l.decider(i)
 			by.limit, by.Amount, by.Blocked = &limits[i], limits[i].Bound(), true
+			by.shadow = by.shadow && !limits[i].KeyBlocked
 			return nil, Decision{Verdict: Denied, Decider: by, RetryAfter: blockedFor}, true
 		}
 	}

@@ -74,8 +74,8 @@ func (v Verdict) String() string {
 // Quota returns the limit, the remaining credits and the reset time.
 type Decision struct {
 	Verdict Verdict
-	// Would is set with Shadowed: the verdict if the budget were enforced. The fields below then
-	// describe that verdict.
+	// Would is set with Shadowed: the verdict if all limits were enforced. The fields below then
+	// describe that verdict, unless the hierarchy has an enforced level, whose quota they have.
 	Would Verdict
 	// RetryAfter is set with Denied, as in DeniedError.
 	RetryAfter time.Duration
@@ -105,6 +105,7 @@ type Decider struct {
 	Left    budget.Credits
 	Blocked bool
 
+	shadow  bool          // the limit is a shadow limit of a mixed hierarchy
 	limit   *budget.Limit // the deciding limit; nil: there is none
 	next    time.Duration // Quota.Next, if the cluster has reported it
 	cause   error         // with Invalid, NotAllowed, and Unavailable without an outage
@@ -137,7 +138,7 @@ func (d Decision) Err() error {
 	case Denied:
 		return &DeniedError{
 			Budget: d.Budget, LimitOf: d.LimitOf, Metric: d.Metric, Kind: d.Kind, Per: d.Per, Zone: d.Zone,
-			Left: d.Left, RetryAfter: d.RetryAfter, Blocked: d.Blocked,
+			Left: d.Left, RetryAfter: d.RetryAfter, Blocked: d.Blocked, KeyBlocked: d.isKeyBlock(),
 		}
 	case TooLarge:
 		return &TooLargeError{

@@ -186,12 +186,19 @@ func (p *directPath) decide(
 	case isFree(cost):
 		d = p.allowedFree(key, now)
 	default:
-		d, step, err = p.ask(ctx, key, cost, r.Wait, c, now)
-		if step == stepDone && r.Wait == WaitForDecision && p.isImminent(d) {
-			p.beginDirectWait(ctx, c, now)
-			if p.client.cluster.Pause(ctx, d.RetryAfter) == nil {
-				d, step, err = p.ask(ctx, key, cost, r.Wait, c, p.clock.now())
+		d, step, err = p.askOrAwait(ctx, key, cost, r.Wait, c, now)
+	}
+	if lay := p.terms.layout; lay.Mixed() && step <= stepPromote && err == nil {
+		var would Decision
+		var enforced [budget.MaxLimits]budget.Credits
+		if rest := append(enforced[:0], cost...); lay.waive(rest, d) {
+			would, d = d, Decision{Verdict: Allowed, Decider: p.by}
+			if !isFree(rest) {
+				d, step, err = p.askOrAwait(ctx, key, rest, r.Wait, c, p.clock.now())
 			}
+		}
+		if d.Allowed() {
+			return p.reportMixed(key, cost, d, would), step, nil
 		}
 	}
 	shadow := p.terms.Rules.Mode == budget.ModeShadow
@@ -207,6 +214,20 @@ func (p *directPath) decide(
 		d = Decision{Verdict: Pending, Decider: p.by}
 	}
 	return p.report(key, cost, d, shadow), step, nil
+}
+
+// askOrAwait is ask, but waits out a denial that is about to end.
+func (p *directPath) askOrAwait(
+	ctx context.Context, key string, cost lease.Cost, wait WaitPolicy, c *caller, now lease.Reading,
+) (Decision, directStep, error) {
+	d, step, err := p.ask(ctx, key, cost, wait, c, now)
+	if step == stepDone && wait == WaitForDecision && p.isImminent(d) {
+		p.beginDirectWait(ctx, c, now)
+		if p.client.cluster.Pause(ctx, d.RetryAfter) == nil {
+			return p.ask(ctx, key, cost, wait, c, p.clock.now())
+		}
+	}
+	return d, step, err
 }
 
 // ask returns the cluster's decision on a cost, or a recent denial that it would repeat.

@@ -34,6 +34,9 @@ func (p *directPath) answered(a *direct.Answer, cost lease.Cost) Decision {
 func (p *directPath) allowed(balances []direct.Balance, cost lease.Cost) Decision {
 	tightest, least := -1, budget.Headroom{}
 	for i := range balances {
+		if p.exhausted[i].shadow {
+			continue
+		}
 		b := &balances[i]
 		room := budget.Headroom{Remaining: b.Left, Per: p.exhausted[i].Per,
 			Cost: cmp.Or(b.Burst, b.Amount, p.exhausted[i].Amount)}
@@ -59,7 +62,7 @@ func (p *directPath) allowedFree(key string, now lease.Reading) Decision {
 
 func (p *directPath) denied(denial recent.Denial) Decision {
 	b, by := &denial.Balance, &p.exhausted[denial.Limit]
-	if b.Left != 0 || b.Amount != 0 || b.Blocked != by.Blocked {
+	if b.Left != 0 || b.Amount != 0 || b.Blocked != by.Blocked || b.KeyBlocked {
 		if by = p.newDecider(denial.Limit, b); !b.Blocked {
 			by.Left = b.Left
 		}
@@ -95,6 +98,7 @@ func (p *directPath) newDecider(i int, b *direct.Balance) *Decider {
 		of budget.Limit
 	}{p.exhausted[i], recent.Apply(*p.exhausted[i].limit, b)}
 	own.limit, own.Amount, own.Blocked = &own.of, own.of.Bound(), own.of.Blocked
+	own.shadow = own.shadow && !b.KeyBlocked
 	return &own.Decider
 }
 
@@ -175,6 +179,7 @@ func (l *Limiter) addDirectStatusLocked(s *Status, now lease.Reading) {
 		by, to := p.deciderOf(i, &b), &s.Limits[i]
 		quota := directBalance(by, &b).quota(by)
 		to.Amount, to.Burst, to.Blocked = by.limit.Amount, by.limit.Burst, by.Blocked
+		to.Shadow = to.Shadow && !b.KeyBlocked
 		to.Remaining, to.Reset = quota.Remaining, quota.Reset
 	}
 }

@@ -110,6 +110,9 @@ type HeldReservation struct {
 	Used   Cost // set once the reservation is no longer open
 	// EndsIn is the remaining lifetime, in cluster time.
 	EndsIn time.Duration
+	// Shadowed reports that a limit in shadow mode would have denied the reservation, which is
+	// therefore charged to the enforced limits only.
+	Shadowed bool
 
 	seq   uint64
 	clock *clock
@@ -274,7 +277,7 @@ func (r *refusal) error(name string) error {
 	}
 	denied := &DeniedError{Budget: name, LimitOf: r.GetBudget(), Metric: limit.Metric,
 		Kind: limit.Kind, Per: limit.Per, Zone: limit.Zone, Left: budget.Credits(r.GetLeft()),
-		RetryAfter: r.wait, Blocked: limit.Blocked}
+		RetryAfter: r.wait, Blocked: limit.Blocked, KeyBlocked: limit.KeyBlocked}
 	if r.GetGuess() {
 		denied.RetryAfter = 0
 	}
@@ -426,6 +429,6 @@ func (r Reservations) held(in *leasedv1.Reservation, from lease.Reading) *HeldRe
 	drift := max(r.client.driftPPM, in.GetDriftPpm())
 	return &HeldReservation{State: reservationStates[in.GetState()], Budget: in.GetBudget(),
 		Cost: in.GetCost(), Used: in.GetUsed(), EndsIn: time.Duration(in.GetLeftNanos()),
-		seq: in.GetSeq(), clock: r.client.clock, from: from,
+		Shadowed: in.GetShadowed(), seq: in.GetSeq(), clock: r.client.clock, from: from,
 		begin: lease.Life(time.Duration(in.GetBeginNanos()), drift)}
 }

@@ -95,6 +95,9 @@ type DeniedError struct {
 	// Blocked reports that the limit's amount is 0. RetryAfter is then the remaining duration of the
 	// block, or 0 if an operator must clear it.
 	Blocked bool
+	// KeyBlocked is set with Blocked if the limit is in shadow mode, and denies the request anyway
+	// because the key itself is blocked.
+	KeyBlocked bool
 	// StillReserved reports that the ID of a durable reservation was granted earlier, too long ago to
 	// start the work now. That reservation is still open, and counts as fully used when it expires.
 	// Cancel it, unless another attempt with the same ID has started the work.

@@ -130,7 +130,7 @@ func (l *Limiter) whyLocked(now lease.Reading) error {
 	switch {
 	case l.notAllowedLocked():
 		return l.notAllowed(l.failure.err).Err()
-	case l.denial.remaining(now) > 0:
+	case l.denial.remaining(now) > 0 && !l.layout.IsShadow(l.denial.limit):
 		return l.deniedLocked(now).Err()
 	case l.isDown(now):
 		if d, denied := l.outageDenialLocked(now); denied {

@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/client/internal/debts"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/shadow"
 	"github.com/leased-io/leased/internal/limiter/hierarchy"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -125,7 +126,7 @@ func newKeyedLimiter(c *Client, name string, o limiterOptions, s wire.Session) *
 func withoutBlocks(s wire.Session) wire.Session {
 	s.Limits = slices.Clone(s.Limits)
 	for i := range s.Limits {
-		s.Limits[i].Blocked = false
+		s.Limits[i].Blocked, s.Limits[i].KeyBlocked = false, false
 	}
 	return s
 }
@@ -164,7 +165,7 @@ func (c *Client) openParent(
 
 // sessionOf returns the initial state of a session on b: its limits and those of its ancestors.
 func (c *Client) sessionOf(ctx context.Context, b admin.BudgetStatus) (wire.Session, error) {
-	s := wire.Session{Rules: b.Budget.Rules, Template: b.Budget.Template}
+	s := wire.Session{Template: b.Budget.Template}
 	levels, err := hierarchy.Read(ctx, c.Admin(), b, nil)
 	if err != nil {
 		return s, err
@@ -172,12 +173,13 @@ func (c *Client) sessionOf(ctx context.Context, b admin.BudgetStatus) (wire.Sess
 	if levels[len(levels)-1].Budget.Parent != "" {
 		return s, rpc.Invalidf("budget %q has more than %d levels", b.Budget.Name, budget.MaxLevels)
 	}
+	var chain []*budget.Budget
 	for _, level := range levels {
 		s.Revision = max(s.Revision, level.Revision)
 		s.Limits = append(s.Limits, level.Budget.Limits...)
-		s.Levels = append(s.Levels, budget.Level{Budget: level.Budget.Name,
-			Limits: len(level.Budget.Limits), Weights: level.Budget.Weights})
+		chain = append(chain, &level.Budget)
 	}
+	s.Levels, s.Rules = shadow.Hierarchy(chain)
 	return s, nil
 }
 

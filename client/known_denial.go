@@ -55,6 +55,9 @@ func (s *setup) accountOf(key string) denials.Account {
 
 // rememberDenial stores a denial whose request was sent in an epoch of the table.
 func (s *setup) rememberDenial(key string, d knownDenial, epoch uint64) {
+	if d.Limit.shadow { // it must not replace the denial of an enforced limit
+		return
+	}
 	d.Amount, d.Blocked = d.Limit.limit.Amount, d.Limit.Blocked
 	if s.keys != nil {
 		terms := s.keys.parent.terms.Load()

@@ -75,7 +75,11 @@ func (l *Limiter) outageDecisionLocked(now lease.Reading, cost lease.Cost) Decis
 // waiterInOutageLocked is outageDecisionLocked for a waiter, whatever its wait policy.
 func (l *Limiter) waiterInOutageLocked(now lease.Reading, w *waiter) Decision {
 	if !l.budgetUnknown {
-		return l.outageDecisionLocked(now, w.cost)
+		d := l.outageDecisionLocked(now, w.cost)
+		if l.waiveLocked(now, w, d) {
+			d = l.outageDecisionLocked(now, w.cost)
+		}
+		return d
 	}
 	r := w.request
 	r.Wait = NoWait
@@ -114,7 +118,7 @@ func (l *Limiter) expire(ctx context.Context, w *waiter) {
 	if l.queue.length > 1 && l.headNeedsClusterLocked(l.clock.now()) {
 		l.serveLocked() // w may overtake the head
 	}
-	if w.place.of == nil || !w.deciding {
+	if l.stopAwaitingShadowLocked(w); w.place.of == nil || !w.deciding {
 		return
 	}
 	now := l.clock.now()

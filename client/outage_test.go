@@ -240,6 +240,12 @@ func TestAssumedBudgets(t *testing.T) {
 		if err := c.Assume([]budget.Budget{llm, org}, keys); err != nil {
 			t.Fatal(err)
 		}
+		decides(t, of("acme", "free"), 1, Unavailable) // the enforced parent fails closed
+		trial := org
+		trial.Mode = budget.ModeShadow
+		if err := c.Assume([]budget.Budget{llm, trial}, keys); err != nil {
+			t.Fatal(err)
+		}
 		decides(t, of("acme", "free"), 1, Shadowed)
 
 		llm.Rules = budget.Rules{}

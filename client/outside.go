@@ -156,6 +156,9 @@ func (l *Limiter) applyShadowModeLocked(now lease.Reading, d Decision, cost leas
 	if !final.Allowed() {
 		return d
 	}
+	if block, blocked := l.keyBlockLocked(cost); blocked {
+		return block
+	}
 	for i, n := range cost {
 		l.outsideLocked().shadowed[i].add(now, n)
 	}

@@ -32,6 +32,7 @@ type waiter struct {
 	deadline time.Duration // the scheduler's uptime, or noDeadline
 	done     chan struct{} // closed once decision is set
 	decision Decision
+	would    Decision    // the rejection for which its shadow limits were waived, or zero
 	span     inside.Span // nil: it is not traced
 
 	// deciding is true if the caller waits only for a decision, and false if it waits for credits.
@@ -98,14 +99,13 @@ func (q *queue) push(w *waiter) {
 	if w.request.Wait == WaitWhileAvailable {
 		q.whileAvailable++
 	}
-	addCost(q.total, w.cost, 1)
+	q.addCostOf(w, 1)
 	if !w.deciding {
 		q.deadline = max(q.deadline, w.deadline)
 		return
 	}
 	q.deciders.push(w, &w.deciderPlace)
 	q.deciding++
-	addCost(q.due, w.cost, 1)
 }
 
 // remove takes w out, wherever it stands.
@@ -119,14 +119,21 @@ func (q *queue) remove(w *waiter) {
 	if w.request.Wait == WaitWhileAvailable {
 		q.whileAvailable--
 	}
-	addCost(q.total, w.cost, -1)
+	q.addCostOf(w, -1)
 	if w.deciding {
 		q.deciders.remove(&w.deciderPlace)
 		q.deciding--
-		addCost(q.due, w.cost, -1)
 	}
 	if q.length == q.deciding {
 		q.deadline = 0
+	}
+}
+
+// addCostOf adds a waiter's cost to the sums, or subtracts it.
+func (q *queue) addCostOf(w *waiter, sign budget.Credits) {
+	addCost(q.total, w.cost, sign)
+	if w.deciding {
+		addCost(q.due, w.cost, sign)
 	}
 }
 
@@ -191,7 +198,9 @@ func (l *Limiter) shadowModeLocked() bool { return l.rulesLocked().Mode == budge
 func (l *Limiter) resolveLocked(now lease.Reading, w *waiter, d Decision) {
 	l.queue.remove(w)
 	d = l.applyShadowModeLocked(now, d, w.cost)
-	if d.Allowed() {
+	if d.Allowed() && l.layout.Mixed() {
+		d = l.admitMixedLocked(now, w.request, w.held, w.cost, d, w.would)
+	} else if d.Allowed() {
 		l.holdLocked(now, w.held, w.cost, d.Verdict)
 		if l.recordsShadow(d.Verdict) {
 			l.recordAdmissionLocked(w.held, w.cost, d)
@@ -210,7 +219,7 @@ func (l *Limiter) resolveLocked(now lease.Reading, w *waiter, d Decision) {
 func (l *Limiter) leave(w *waiter, cause error) (Decision, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if w.place.of == nil {
+	if l.stopAwaitingShadowLocked(w); w.place.of == nil {
 		return w.decision, nil
 	}
 	now := l.clock.now()
@@ -302,7 +311,7 @@ func (l *Limiter) requeueLocked() {
 	now := l.clock.now()
 	for w := waiting.first(); w != nil; w = waiting.first() {
 		waiting.remove(&w.place)
-		w.deciderPlace = link[waiter]{}
+		w.deciderPlace, w.would = link[waiter]{}, Decision{}
 		w.deciding, w.denied, w.overtakes = l.decidesOnlyLocked(w.request.Wait), false, false
 		w.cost = make(lease.Cost, len(l.layout.Limits()))
 		err := l.layout.resolve(w.cost, w.request, w.held)
@@ -313,7 +322,9 @@ func (l *Limiter) requeueLocked() {
 		case isFree(w.cost): // its metrics are unlimited now
 			l.resolveLocked(now, w, l.allowedLocked(now, nil))
 		case l.exceededLocked(w.cost) >= 0:
-			l.resolveLocked(now, w, l.explainLocked(now, lease.Oversized, w.cost))
+			if d := l.explainLocked(now, lease.Oversized, w.cost); !d.shadow {
+				l.resolveLocked(now, w, d)
+			}
 		}
 	}
 	l.tellBacklogLocked(now)

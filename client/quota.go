@@ -190,5 +190,6 @@ func (lay *layout) sharedDecider(limit int, own string) *Decider {
 func (lay *layout) describe(i int, own string) Decider {
 	limit := &lay.Limits()[i]
 	return Decider{Budget: own, LimitOf: lay.Owner(i, own), Metric: limit.Metric, Kind: limit.Kind,
-		Per: limit.Per, Zone: limit.Zone, Amount: limit.Bound(), Blocked: limit.Blocked, limit: limit}
+		Per: limit.Per, Zone: limit.Zone, Amount: limit.Bound(), Blocked: limit.Blocked, limit: limit,
+		shadow: lay.IsShadow(i)}
 }

@@ -199,7 +199,7 @@ func (l *Limiter) Record(cost Cost) error {
 	}
 	now := l.clock.now()
 	l.usage.last = now.Mono
-	if l.recordsShadow(Allowed) {
+	if l.recordsShadow(Allowed) || l.layout.Mixed() {
 		l.recordShadow(l.layout, l.key.id, l.scratch, recorder.Outcome{RequestCounted: true}, 0)
 	}
 	l.holder.Record(now, l.scratch)

@@ -22,6 +22,7 @@ type holding struct {
 	layout  *layout // that the cost was admitted under
 	taken   lease.Reservation
 	outside bool             // it was admitted outside the bound
+	waived  bool             // it is charged to no shadow limit
 	overdue bool             // it expired unsettled, so it counts as used
 	shadow  recorder.Outcome // zero unless the shadow report still needs the usage
 	overAt  int64            // Mono
@@ -78,7 +79,7 @@ func (l *Limiter) holdLocked(now lease.Reading, dst held, cost lease.Cost, why V
 	}
 	h := l.reservations.next()
 	h.layout, h.outside, h.overdue = l.layout, why != Allowed, false
-	h.shadow = recorder.Outcome{}
+	h.shadow, h.waived = recorder.Outcome{}, false
 	h.overAt = now.Mono + int64(l.reservationLifetime)
 	if why == Allowed && isFree(cost) {
 		l.holder.Reserve(now, cost, &h.taken) // which may be settled with debt
@@ -97,6 +98,9 @@ func (l *Limiter) holdLocked(now lease.Reading, dst held, cost lease.Cost, why V
 // settleLocked corrects what a reservation has taken to what was used.
 func (l *Limiter) settleLocked(r *Reservation, used lease.Cost) error {
 	h := r.holds
+	if h.waived {
+		h.layout.DropShadow(used)
+	}
 	if !h.overdue {
 		l.endReservationLocked(h)
 	} else if !h.outside {
@@ -157,6 +161,9 @@ func (l *Limiter) endReservationLocked(h *holding) {
 func (h *holding) reserved() lease.Cost {
 	cost := make(lease.Cost, len(h.layout.Limits()))
 	h.layout.ResolveUsage(cost, h.of.cost, nil) //nolint:errcheck // it was admitted, so it fits
+	if h.waived {
+		h.layout.DropShadow(cost)
+	}
 	return cost
 }
 

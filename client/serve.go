@@ -3,6 +3,7 @@ package client
 import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
+	"slices"
 )
 
 // Queued callers are served in FIFO order. A decider (a caller of Decide, DecideSlot or TryReserve)
@@ -28,6 +29,9 @@ func (l *Limiter) serveInOrderLocked() {
 		now := l.clock.now() // R10: again for each waiter, since the queue may be long
 		l.tellBacklogLocked(now)
 		d := l.offerLocked(now, w)
+		if (d.Verdict != Pending || l.knowsOutage()) && l.waiveLocked(now, w, d) {
+			d = l.offerLocked(now, w)
+		}
 		if d.Verdict == Pending && w.deciding && w.since <= l.sentAt && last.covers(w.cost) {
 			d = last.decision
 		}
@@ -71,6 +75,9 @@ func (l *Limiter) offerLocked(now lease.Reading, w *waiter) Decision {
 	if l.budgetUnknown { // w.cost is empty until the limits are known, so the holder would admit it
 		return l.decideWithoutBudgetLocked(now, w.request, w.held)
 	}
+	if w.would.Verdict != 0 && isFree(w.cost) {
+		return l.allowedEnforcedLocked(now, w.cost)
+	}
 	var v lease.Verdict
 	if w.held.reservation != nil {
 		v = l.holder.ReserveWaiting(now, w.cost, &l.reservations.next().taken)
@@ -95,6 +102,10 @@ func (l *Limiter) answerDecidersLocked(now lease.Reading, d Decision) {
 // mayOvertakeLocked reports whether a decider's cost may go before the head of the queue, whose
 // decision is head.
 func (l *Limiter) mayOvertakeLocked(now lease.Reading, head Decision, cost lease.Cost) bool {
+	if l.layout.Mixed() {
+		cost = slices.Clone(cost)
+		l.layout.DropShadow(cost)
+	}
 	return head.Verdict == Denied && head.Kind == budget.KindWindow && !head.Blocked &&
 		!l.holder.Denies(now, cost)
 }
@@ -107,7 +118,7 @@ func (l *Limiter) decideBehindQueueLocked(
 	if l.exceededLocked(cost) >= 0 {
 		return l.explainLocked(now, lease.Oversized, cost)
 	}
-	if l.queue.first().denied && l.denial.remaining(now) > 0 {
+	if l.queue.first().denied && l.denial.remaining(now) > 0 && !l.layout.IsShadow(l.denial.limit) {
 		d := l.deniedLocked(now)
 		if p == NoWait || !l.decidesOnlyLocked(p) || !l.mayOvertakeLocked(now, d, cost) {
 			return d
@@ -128,7 +139,7 @@ func (l *Limiter) denyUnservedLocked(balances []lease.Balance, denied *lease.Den
 	if l.queue.deciding == 0 || len(balances) != len(l.layout.Limits()) {
 		return
 	}
-	now, before, head := l.clock.now(), l.queue.length, l.queue.next()
+	now, before, head, waived := l.clock.now(), l.queue.length, l.queue.next(), false
 	for w := l.queue.deciders.first(); w != nil && w.since <= l.sentAt; {
 		next := w.deciderPlace.after()
 		if i := lackingLimit(l.layout.Limits(), balances, w.cost); i >= 0 {
@@ -137,13 +148,17 @@ func (l *Limiter) denyUnservedLocked(balances []lease.Balance, denied *lease.Den
 				if d.RetryAfter > 0 && denied != nil && denied.Limit == i && w == head {
 					d.RetryAfter = max(d.RetryAfter, denied.RetryAfter, denied.Refilled)
 				}
+				if l.waiveLocked(now, w, d) {
+					waived, w = true, next
+					continue
+				}
 				l.resolveLocked(now, w, d)
 			}
 			w.passedOver = true
 		}
 		w = next
 	}
-	if l.queue.length < before {
+	if l.queue.length < before || waived {
 		l.leftLocked(now)
 	}
 }

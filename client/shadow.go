@@ -73,6 +73,10 @@ func (s *setup) recordsShadow(v Verdict) bool {
 func (s *setup) recordShadow(
 	lay *layout, id string, cost lease.Cost, o recorder.Outcome, age time.Duration,
 ) {
+	if lay.Mixed() {
+		var buf [budget.MaxLimits]budget.Credits
+		cost = lay.ShadowPart(buf[:0], cost)
+	}
 	s.client.shadow.Add(&lay.Layout, id, func() shadow.Account {
 		a := s.standalone
 		if s.keys != nil {

@@ -50,6 +50,9 @@ func (p *spendPolicy) Decide(
 		if err := l.layout.Resolve(cost, Cost{spend.Cost: int64(amount)}); err != nil {
 			return l.invalid(err), nil
 		}
+		if l.layout.DropShadow(cost) && isFree(cost) && isUndecided(cause) {
+			return Decision{Verdict: Allowed, Decider: l.by}, nil // only shadow limits count money
+		}
 		if d, err = p.explainLocked(l, now, cost, cause); err != nil {
 			return d, err
 		}
@@ -69,6 +72,11 @@ func (p *spendPolicy) Decide(
 		r.Err, err = err, r
 	}
 	return settle, err
+}
+
+// isUndecided reports whether a request has no hold because the cluster has not answered in time.
+func isUndecided(cause error) bool {
+	return errors.Is(cause, wallet.ErrOutage) || errors.Is(cause, wallet.ErrOverloaded)
 }
 
 // explainLocked returns the decision for a request that has no hold, or the error of its context.

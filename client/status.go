@@ -59,10 +59,13 @@ type LimitStatus struct {
 	Burst  budget.Credits // the size of a token bucket; otherwise 0
 	// Blocked reports that the limit admits nothing for this account, whatever its Amount.
 	Blocked bool
-	Live    budget.Credits // credits that the limiter holds and can spend now
-	InUse   budget.Credits // held slots that are in use
-	Owed    budget.Credits // debt: usage beyond reservations that is not repaid yet
-	Window  budget.Window  // the window of the live credits, if any
+	// Shadow reports that the limit rejects no request of this account, because its budget is in
+	// shadow mode and the key is not blocked.
+	Shadow bool
+	Live   budget.Credits // credits that the limiter holds and can spend now
+	InUse  budget.Credits // held slots that are in use
+	Owed   budget.Credits // debt: usage beyond reservations that is not repaid yet
+	Window budget.Window  // the window of the live credits, if any
 	// Left is the time until the last live credit expires: the end of the window minus the clock drift
 	// margin.
 	Left time.Duration
@@ -253,6 +256,7 @@ func (l *Limiter) Status() Status {
 			Reset:        quota.Reset,
 			MaxRoundTrip: limit.MaxRoundTrip(),
 			Blocked:      limit.Blocked,
+			Shadow:       l.layout.IsShadow(i) || l.shadowModeLocked() && !limit.KeyBlocked,
 			TooSlow:      l.tooSlowLocked(limit),
 		})
 	}

@@ -30,6 +30,9 @@ func (d Decision) withShadowMode(shadow bool) Decision { return d.final(shadow, 
 func (d Decision) rejectionCause() verdict.Cause {
 	switch d.Verdict {
 	case Denied, TooLarge:
+		if d.isKeyBlock() {
+			return verdict.Blocked
+		}
 		return verdict.Exceeded
 	case Unavailable:
 		if errors.Is(d.cause, ErrOverloaded) {

@@ -78,6 +78,9 @@ func (s *State) replay(ss *session, sc *scope) Result {
 	s.emitReplay(ss, res.Grants)
 	if sc.hierarchy != nil && sc.isCurrent(res.Revision) { // otherwise the indexes may differ
 		s.addBalances(&res, sc)
+		if len(res.Limits) > 0 && sc.hasKeyBlock() { // snapshots omit Limit.KeyBlocked
+			res.Limits = sc.limitsForKeys()
+		}
 	}
 	return res
 }
@@ -142,7 +145,7 @@ func (s *State) decide(ss *session, sc *scope, r *lease.Request) Result {
 			s.emitDeny(ss, r, l, key, *denial, sc.amountOf(denial.Limit))
 		}
 		return Result{Code: CodeDenied, Denial: denial,
-			Refusal: Refusal{l.Serial(), l.DenialReason(key, denial.Left), sc.isShadow()}}
+			Refusal: Refusal{l.Serial(), l.DenialReason(key, denial.Left), sc.isWaivable(denial.Limit)}}
 	}
 	return Result{Code: CodeDone, Grants: s.grant(ss, sc, r), Denial: partialDenial}
 }

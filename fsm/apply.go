@@ -150,7 +150,7 @@ func (s *State) applyCommand(c Command) Result {
 	case c.Upgrade != nil:
 		return s.upgrade(c.Upgrade)
 	case c.Reserve != nil:
-		return c.Reserve.markEnforced(s.reserve(c.Reserve))
+		return s.reserveByMode(c.Reserve)
 	case c.Settle != nil:
 		return s.settleReservation(c.Settle)
 	case c.PutAccess != nil:

@@ -58,6 +58,8 @@ type draw struct {
 	ledger.Draw
 	limit *batchLimit
 	part  int
+	// waivable and keyBlocked are set only if the item is denied: see scope.isWaivable.
+	waivable, keyBlocked bool
 	// repeated is true if an earlier draw of the item charges the same account.
 	repeated bool
 }
@@ -268,15 +270,17 @@ func (d *decider) quotaProblem(newAccounts int) string {
 }
 
 // deny answers with the first limit that is too small, or else with the first of those that have
-// the latest retry time.
+// the latest retry time. It names a shadow limit only if no other limit denies the item.
 func (d *decider) deny() {
-	a, reason := &d.answer, ReasonTooLarge
-	if a.Limit = slices.IndexFunc(d.draws, func(w draw) bool { return w.TooLarge }); a.Limit >= 0 {
+	a, reason, enforced := &d.answer, ReasonTooLarge, d.markWaivable()
+	a.Limit = slices.IndexFunc(d.draws,
+		func(w draw) bool { return w.TooLarge && (!enforced || !w.waivable) })
+	if a.Limit >= 0 {
 		a.Verdict = direct.TooLarge
 	} else {
 		for i := range d.draws {
 			w := &d.draws[i]
-			if w.Need <= w.Left {
+			if w.Need <= w.Left || enforced && w.waivable {
 				continue
 			}
 			retry, guess, why := w.limit.Denial(&w.Draw)
@@ -286,8 +290,25 @@ func (d *decider) deny() {
 		}
 	}
 	w := &d.draws[a.Limit]
-	refusal := Refusal{w.limit.Serial(), reason, d.sessions[d.parts[w.part].Session].scope.isShadow()}
+	refusal := Refusal{w.limit.Serial(), reason, w.waivable}
 	d.denials = append(d.denials, DeniedItem{d.item, refusal, w.Key})
+}
+
+// markWaivable sets the shadow mode fields of the draws. From version 9 on, it reports whether a
+// limit that cannot be waived has too little.
+func (d *decider) markWaivable() (enforced bool) {
+	for i := range d.draws {
+		w := &d.draws[i]
+		isShadow := w.limit.policy.Mode == budget.ModeShadow
+		if sc := &d.sessions[d.parts[w.part].Session].scope; !sc.levelModes {
+			w.waivable = sc.isShadow()
+			continue
+		}
+		w.keyBlocked = isShadow && w.limit.IsKeyBlocked(w.Key)
+		w.waivable = isShadow && !w.keyBlocked
+		enforced = enforced || !w.waivable && (w.TooLarge || w.Need > w.Left)
+	}
+	return enforced
 }
 
 // freeGrantTTL is how long a grant is valid if all of its costs are 0. Any duration would be safe.
@@ -339,6 +360,7 @@ func (d *decider) finishAnswer() {
 		w := &d.draws[i]
 		granted := d.answer.Verdict == direct.Granted && w.Cost > 0
 		left, bound := w.limit.Balance(&w.Draw, granted, &d.answer.Balances[i])
+		d.answer.Balances[i].KeyBlocked = w.keyBlocked
 		if granted && unreplicated.IsLow(budget.Limit{Amount: bound}, left) {
 			d.s.low = append(d.s.low, unreplicated.AccountID{Limit: w.limit.Serial(), Key: w.Key})
 		}

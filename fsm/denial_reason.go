@@ -10,7 +10,7 @@ import (
 type Refusal struct {
 	Limit  uint64 // the limit's serial number; 0 if nothing was refused
 	Reason Reason
-	// Shadow reports that the request was for a budget in shadow mode, and its caller admits it.
+	// Shadow reports that the limit is in shadow mode, so the request proceeds without it.
 	Shadow bool
 }
 

@@ -101,6 +101,7 @@ const (
 	featureNamedAccounts  = feature(version9) // a key inherits only its own usage: template.go
 	featureResizedBuckets = feature(version9) // a larger burst adds tokens: ledger/bucket_resize.go
 	featureDefaultMetric  = feature(version9) // edits keep the meaning of a default cost
+	featureLevelModes     = feature(version9) // each level has its own mode: shadow_levels.go
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.

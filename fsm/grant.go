@@ -18,7 +18,7 @@ func (s *State) prepareAccounts(
 		l, key := sc.limit(lr.Limit)
 		if spec := l.ForKey(key); lr.Need > spec.Bound() && !spec.Blocked {
 			return Result{Code: CodeTooLarge, Limit: lr.Limit,
-				Refusal: Refusal{l.Serial(), ReasonTooLarge, sc.isShadow()}}, true
+				Refusal: Refusal{l.Serial(), ReasonTooLarge, sc.isWaivable(lr.Limit)}}, true
 		}
 	}
 	if n := s.countNewAccounts(sc, limitReqs); n > 0 {

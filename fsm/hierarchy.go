@@ -31,6 +31,8 @@ type hierarchy struct {
 	// parent and without weights.
 	levels budget.Levels
 	rules  *budget.Rules // of the first policy; nil for the default rules
+	// levelModes says that each level has its own mode, and mixed that only some are in shadow mode.
+	levelModes, mixed bool
 }
 
 // newHierarchy returns the hierarchy of a budget and its ancestors. Without ancestors, it shares
@@ -60,9 +62,6 @@ func newHierarchy(policies []*policy) *hierarchy {
 	return h
 }
 
-// isShadow reports whether requests are in shadow mode. The modes of the ancestors do not matter.
-func (h *hierarchy) isShadow() bool { return h.rules != nil && h.rules.Mode == budget.ModeShadow }
-
 func limitSerials(states []*ledger.Limit) (lives []uint64) {
 	for _, l := range states {
 		lives = append(lives, l.Serial())
@@ -86,6 +85,8 @@ type scope struct {
 	keys [budget.MaxLevels]string
 	// amount is the session's own, or 0: see request_amount.go.
 	amount budget.Credits
+	// waived says that the current request is charged to no shadow limit: see shadow_levels.go.
+	waived bool
 	// shares holds the tenant's share of each shared limit in the current request.
 	shares [budget.MaxLimits]*budget.Division
 }
@@ -131,6 +132,7 @@ func (sc *scope) overriddenLimits() (limits []budget.Limit) {
 			limits = slices.Clone(sc.limits)
 		}
 		limits[i] = l.ForKey(key)
+		limits[i].KeyBlocked = sc.isKeyBlocked(i)
 	}
 	return limits
 }
@@ -197,6 +199,9 @@ func (s *State) rebuildHierarchies(name string) {
 			policies = append(policies, ancestor)
 		}
 		p.hierarchy = newHierarchy(policies)
+		if s.version.has(featureLevelModes) {
+			p.hierarchy.applyModes()
+		}
 	}
 }
 

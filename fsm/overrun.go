@@ -39,9 +39,11 @@ func (s *State) settlementCharges(r *reservation, ss *session, used []Cost) []bu
 		weights := slices.DeleteFunc(slices.Clone(r.draws(i, l)),
 			func(w budget.Weight) bool { return costOf(used, w.Cost) == nil })
 		leases = append(leases, i)
+		p := s.budgets[owner]
+		isShadow := p != nil && p.hierarchy.mixed && p.hierarchy.isShadow()
 		usage = append(usage, budget.Usage{Level: level, Shared: l.Sharing() != nil, Weights: weights,
 			Bound: l.ForKey(key).Capacity(), Reserved: held.Amount, Used: amounts[i],
-			Headroom: l.Headroom(key, held.Amount)})
+			Headroom: l.Headroom(key, held.Amount), Shadow: isShadow})
 	}
 	budget.CapOverruns(usage)
 	for j, i := range leases {

@@ -39,6 +39,8 @@ type ReservationStatus struct {
 	Seq   uint64        `cbor:"5,keyasint,omitempty"` // of the Reserve that was charged
 	// Used is what was used, once that is known.
 	Used []Cost `cbor:"4,keyasint,omitempty"`
+	// Shadowed says that a shadow limit would have denied it.
+	Shadowed bool `cbor:"6,keyasint,omitempty"`
 
 	// Budget and Cost are what was reserved. They follow from the state, so the digest does without.
 	Budget string `cbor:"-"`
@@ -76,6 +78,8 @@ type reservation struct {
 	Used   []Cost            `cbor:"9,keyasint,omitempty"`
 	// Metered is what an open reservation has added to the usage history.
 	Metered []meteredCost `cbor:"10,keyasint,omitempty"`
+	// Shadowed says that a shadow limit would have denied it, so that it has no lease of any.
+	Shadowed bool `cbor:"11,keyasint,omitempty"`
 
 	heapIndex int // in reservations.open or closed
 	listIndex int // in reservations.list
@@ -123,7 +127,7 @@ func (r *reservation) draws(i int, l *ledger.Limit) []budget.Weight {
 }
 
 func (r *reservation) status(t budget.Instant) *ReservationStatus {
-	st := &ReservationStatus{State: r.State, Seq: r.Asked.Seq, Used: r.Used,
+	st := &ReservationStatus{State: r.State, Seq: r.Asked.Seq, Used: r.Used, Shadowed: r.Shadowed,
 		Budget: r.Asked.Whom.Budget, Cost: r.Asked.Cost}
 	if r.State == ReservationOpen {
 		st.Begin, st.Left = max(0, r.Begin.Sub(t)), r.Due.Sub(t)
@@ -264,7 +268,7 @@ func (s *State) closeReservation(
 	r.meterSettlement(&s.usage, used)
 	s.reservations.remove(r)
 	closed := &reservation{ID: r.ID, Session: r.Session, Asked: r.Asked, State: state, Used: used,
-		Due: s.t.Add(ReservationMemory)}
+		Due: s.t.Add(ReservationMemory), Shadowed: r.Shadowed}
 	s.reservations.add(closed)
 	s.emitSessionEnd(ss, state != ReservationExpired)
 	return closed

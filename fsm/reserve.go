@@ -41,7 +41,7 @@ type Reserve struct {
 	// positive, sliding windows and buckets grant timed leases: see leaseTTL. Version 7 knows it.
 	TTL time.Duration `cbor:"7,keyasint,omitempty"`
 	// HonorsShadowMode says that the caller admits a denied request if the budget is in shadow mode.
-	// It affects only Refusal.Shadow, and needs version 8.
+	// Otherwise, from version 9 on, the state machine does: see waivesFor. It needs version 8.
 	HonorsShadowMode bool `cbor:"8,keyasint,omitempty"`
 }
 
@@ -143,8 +143,8 @@ func drawn(cost []Cost, by []budget.Weight) (sum budget.Credits) {
 	return sum
 }
 
-// reserve makes a reservation.
-func (s *State) reserve(c *Reserve) Result {
+// reserve makes a reservation. If waived is set, it charges no shadow limit.
+func (s *State) reserve(c *Reserve, waived bool) Result {
 	if refused, is := s.refuseZero(c.Cost); is {
 		return refused
 	}
@@ -168,7 +168,7 @@ func (s *State) reserve(c *Reserve) Result {
 	if refused.Code != 0 {
 		return refused
 	}
-	ss.reserves = true
+	ss.reserves, at.waived = true, waived
 	at.lowerLimits()
 	defer at.restoreLimits()
 	if p := at.costProblem(c); p != "" {
@@ -201,7 +201,8 @@ func (s *State) reserve(c *Reserve) Result {
 	s.supersede(late)
 	s.last.Session++
 	ss.ID = s.last.Session
-	r := &reservation{ID: c.ID, Session: ss.ID, Asked: *c, Due: s.t.Add(c.Lifetime), Draws: draws}
+	r := &reservation{ID: c.ID, Session: ss.ID, Asked: *c, Due: s.t.Add(c.Lifetime), Draws: draws,
+		Shadowed: waived}
 	r.Asked.Instead, r.Asked.HonorsShadowMode = nil, false // they apply only to this command
 	r.Begin = r.Due
 	s.emitSession(ss, &at, r.Due, nil)
@@ -244,7 +245,7 @@ func (s *State) denyReservation(ss *session, at *scope, asks []lease.Ask) (denie
 	}
 	l, key := at.limit(denial.Limit)
 	denied = Result{Code: CodeDenied, Denial: denial,
-		Refusal: Refusal{l.Serial(), l.DenialReason(key, denial.Left), at.isShadow()}}
+		Refusal: Refusal{l.Serial(), l.DenialReason(key, denial.Left), at.isWaivable(denial.Limit)}}
 	denied.Limits, denied.Detail = at.only(denial.Limit)
 	denial.Limit = 0
 	return denied, true
@@ -259,7 +260,7 @@ func (sc *scope) costProblem(c *Reserve) string {
 		}
 	}
 	for i, l := range sc.limits {
-		if l.Concurrent() {
+		if l.Concurrent() && !sc.isShadowLimit(i) {
 			return fmt.Sprintf("budget %q: has slots of %q, which the log does not hold: take them with "+
 				"a limiter", c.Whom.Budget, l.Metric)
 		}
@@ -296,7 +297,7 @@ func (sc *scope) asks(cost []Cost) (asks []lease.Ask, draws [][]budget.Weight) {
 	for i, l := range sc.limits {
 		by := sc.levels.Draws(i, l.Metric)
 		n := drawn(cost, by)
-		if n == 0 && !namesZero(cost, by) {
+		if n == 0 && !namesZero(cost, by) || l.Concurrent() || sc.waived && sc.isWaivable(i) {
 			continue
 		}
 		asks = append(asks, lease.Ask{Limit: i, Need: n, Want: n})
@@ -317,7 +318,9 @@ func unweighed(metric string) []budget.Weight {
 // only returns one limit as it is for the session's key, and the name of its budget.
 func (sc *scope) only(i int) (limit []budget.Limit, of string) {
 	l, key := sc.view(i)
-	return []budget.Limit{l.ForKey(key)}, l.Budget()
+	limit = []budget.Limit{l.ForKey(key)}
+	limit[0].KeyBlocked = sc.isKeyBlocked(i)
+	return limit, l.Budget()
 }
 
 // settleReservation corrects what a reservation is charged to what was used of it. What was not

@@ -125,6 +125,8 @@ func (s *State) screenReserve(tx *unreplicated.Tx, c *Reserve, now budget.Instan
 	}
 	named, _ := at.asks(c.Cost)
 	asks, accounts := withNeed(named), at.accounts(ss)
+	waives := at.waivesFor(c)
+	asks = slices.DeleteFunc(asks, func(a lease.Ask) bool { return waives && at.isWaivable(a.Limit) })
 	for i := range asks {
 		a := &asks[i]
 		a.TTL = c.leaseTTL(at.limits[a.Limit])
@@ -166,7 +168,7 @@ func (s *State) predictDenial(at *scope, asks []lease.Ask, t budget.Instant) Res
 		d, reason := l.DenialAt(key, a, t)
 		d.Left, guess = lefts[a.Limit], guess || d.Guess
 		if res.Denial == nil || d.RetryAfter > res.Denial.RetryAfter {
-			res.Denial, res.Refusal = &d, Refusal{l.Serial(), reason, at.isShadow()}
+			res.Denial, res.Refusal = &d, Refusal{l.Serial(), reason, at.isWaivable(a.Limit)}
 		}
 	}
 	if res.Denial.Guess = guess; !guess {

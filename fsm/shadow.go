@@ -33,17 +33,23 @@ func (s *State) reportShadow(r *shadow.Report) Result {
 	if s.expireDemand(); len(r.Entries) == 0 || s.demand.IsRetry(r) || !s.usage.ClockSet() {
 		return Result{Code: CodeDone}
 	}
-	wall := budget.Instant(time.Duration(s.usage.WallTime(s.t)) * time.Millisecond)
-	origin, ok := s.demand.Accept(r, s.t, wall)
+	in := s.newShadowImport()
+	origin, ok := s.demand.Accept(r, s.t, in.wall)
 	if !ok {
 		return Result{Code: CodeFull,
 			Detail: fmt.Sprintf("%d clients already send shadow reports", demand.MaxReporters)}
 	}
-	in := shadowImport{s, wall, origin, map[*ledger.Limit]shadowLimit{}}
+	in.origin = origin
 	for i := range r.Entries {
 		in.addEntry(&r.Entries[i])
 	}
 	return Result{Code: CodeDone, Changed: true}
+}
+
+// newShadowImport returns an import whose origin is the current time.
+func (s *State) newShadowImport() shadowImport {
+	wall := budget.Instant(time.Duration(s.usage.WallTime(s.t)) * time.Millisecond)
+	return shadowImport{s, wall, wall, map[*ledger.Limit]shadowLimit{}}
 }
 
 func (s *State) expireDemand() {
@@ -61,33 +67,54 @@ func (in shadowImport) addEntry(e *shadow.Entry) {
 	if refused.Code != 0 {
 		return
 	}
-	cell := usage.Cell{Budget: e.Account.Budget, Key: sc.keys[0],
-		Hour: usageHour(in.origin.Add(e.At.Duration()))}
-	in.count(cell, shadow.Requests, e.Requests)
-	in.count(cell, shadow.Denied, e.Denied)
-	in.count(cell, shadow.Blocked, e.Blocked)
-	in.count(cell, shadow.Undecided, e.Undecided)
-	in.count(cell, shadow.Dropped, e.Dropped)
-	complete := true
-	for i := range sc.states {
-		l, key := sc.limit(i)
-		named := in.limit(l)
-		j := slices.IndexFunc(e.Draws, func(d shadow.Draw) bool { return d.Limit == named.id })
-		if j < 0 {
-			continue
+	cells := in.reportCells(e, &sc)
+	denied, complete := e.Denied, true
+	for level, cell := range cells {
+		if cell.Budget != "" {
+			in.count(cell, shadow.Requests, e.Requests)
+			in.count(cell, shadow.Denied, denied)
+			in.count(cell, shadow.Blocked, min(e.Blocked, denied))
+			in.count(cell, shadow.Undecided, min(e.Undecided, denied))
+			in.count(cell, shadow.Dropped, e.Dropped)
 		}
-		d, metric := &e.Draws[j], l.Spec().Metric
-		in.count(cell, named.series.Denied, d.Denied)
-		if sc.policies[sc.policyIndex[i]].meteredLimit(metric) == l {
-			in.count(usage.Cell{Budget: l.Budget(), Key: key, Hour: cell.Hour}, metric, int64(d.Unmetered))
-		}
-		if !l.Spec().Concurrent() && !in.addDemand(cell, l, key, d.Samples) {
-			complete = false
+		for i := range sc.states {
+			l, key := sc.limit(i)
+			id := in.limit(l).id
+			j := slices.IndexFunc(e.Draws, func(d shadow.Draw) bool { return d.Limit == id })
+			if sc.policyIndex[i] != level || j < 0 {
+				continue
+			}
+			d, metric := &e.Draws[j], l.Spec().Metric
+			denied = max(0, denied-d.Denied) // an ancestor's report omits the denials below it
+			for _, below := range cells[:level+1] {
+				in.count(below, in.limit(l).series.Denied, d.Denied)
+			}
+			if sc.policies[level].meteredLimit(metric) == l {
+				in.count(usage.Cell{Budget: l.Budget(), Key: key, Hour: cell.Hour}, metric, int64(d.Unmetered))
+			}
+			if !l.Spec().Concurrent() && !in.addDemand(cells[:level+1], l, key, d.Samples) {
+				complete = false
+			}
 		}
 	}
-	if !complete {
-		in.count(cell, shadow.Untracked, max(1, e.Requests))
+	for _, cell := range cells {
+		if !complete {
+			in.count(cell, shadow.Untracked, max(1, e.Requests))
+		}
 	}
+}
+
+// reportCells returns where an entry is recorded for each level. A level without a report has no
+// Budget. The requested budget has a report unless only its ancestors are in shadow mode.
+func (in shadowImport) reportCells(e *shadow.Entry, sc *scope) []usage.Cell {
+	cells := make([]usage.Cell, len(sc.policies))
+	for i, p := range sc.policies {
+		cells[i].Hour = usageHour(in.origin.Add(e.At.Duration()))
+		if i == 0 && !sc.mixed || sc.levelModes && p.Mode == budget.ModeShadow {
+			cells[i].Budget, cells[i].Key = p.Name, sc.keys[i]
+		}
+	}
+	return cells
 }
 
 func (in shadowImport) limit(l *ledger.Limit) shadowLimit {
@@ -101,15 +128,15 @@ func (in shadowImport) limit(l *ledger.Limit) shadowLimit {
 }
 
 func (in shadowImport) count(cell usage.Cell, metric string, n int64) {
-	if cell.Metric = metric; n > 0 {
+	if cell.Metric = metric; n > 0 && cell.Budget != "" {
 		in.usage.Record(cell, budget.Credits(n), 0, in.usageConfig)
 	}
 }
 
 // addDemand adds samples to an account of l, which may belong to an ancestor, and records the peaks
-// under the cell's budget and key. It reports whether they include all samples.
+// under each cell's budget and key. It reports whether they include all samples.
 func (in shadowImport) addDemand(
-	cell usage.Cell, l *ledger.Limit, key string, samples []shadow.Sample,
+	cells []usage.Cell, l *ledger.Limit, key string, samples []shadow.Sample,
 ) bool {
 	named, limit := in.limit(l), demand.Limit{Limit: l.ForKey(key)}
 	if limit.Align != "" {
@@ -123,11 +150,15 @@ func (in shadowImport) addDemand(
 	account := demand.Key{Budget: l.Budget(), Limit: named.id, Key: key}
 	dropped := in.version.has(featureDeferredExpiry) && in.demand.DropFuture(account, in.wall)
 	peaks, complete := in.demand.Add(account, &limit, samples, in.origin, in.t)
-	for _, p := range peaks {
-		cell.Hour, cell.Metric = usageHour(p.At), named.series.Amount
-		in.usage.Raise(cell, p.Amount, in.usageConfig)
-		if cell.Metric = named.series.Burst; limit.Refills() {
-			in.usage.Raise(cell, limit.ScaledBurst(p.Amount), in.usageConfig)
+	for _, cell := range cells {
+		for i := 0; cell.Budget != "" && i < len(peaks); i++ {
+			p := peaks[i]
+			cell.Hour, cell.Metric = usageHour(p.At), named.series.Amount
+			in.usage.Raise(cell, p.Amount, in.usageConfig)
+			cell.Metric = named.series.Burst
+			if limit.Refills() {
+				in.usage.Raise(cell, limit.ScaledBurst(p.Amount), in.usageConfig)
+			}
 		}
 	}
 	return complete && !dropped

@@ -153,7 +153,7 @@ func TestEmptyShadowReportRegistersNoReporter(t *testing.T) {
 	}
 }
 
-// The denials of the CLI and the Go client were shown as admitted, although they enforce them.
+// The cluster admits a reservation over a shadow limit, unless its caller does that itself.
 func TestDeniedReservationInShadowMode(t *testing.T) {
 	w := newShadowWorld(t, budget.KindWindow, time.Hour)
 	reserve := func(c Command, n budget.Credits, honors bool) Command {
@@ -161,12 +161,14 @@ func TestDeniedReservationInShadowMode(t *testing.T) {
 		return withKey("ann", c)
 	}
 	w.do(reserve(reserveOf(1, "b", 0), 100, true))
-	for _, honors := range []bool{false, true} {
-		for _, n := range []budget.Credits{1, 101} {
-			got := w.at(t, w.now, reserve(reserveOf(2, "b", 0), n, honors))[0].Refusal
-			if got.Limit == 0 || got.Shadow != honors {
-				t.Errorf("cost %d: got %+v, want a denial with Shadow %t", n, got, honors)
-			}
+	for c, n := range map[*Command]budget.Credits{
+		new(reserveOf(2, "b", 0)): 1, new(reserveOf(3, "b", 0)): 101,
+	} {
+		if got := w.at(t, w.now, reserve(*c, n, true))[0].Refusal; got.Limit == 0 || !got.Shadow {
+			t.Errorf("cost %d: got %+v, want a denial with Shadow", n, got)
+		}
+		if got := w.at(t, w.now, reserve(*c, n, false))[0].Reservation; got == nil || !got.Shadowed {
+			t.Errorf("cost %d: got %+v, want a shadowed reservation", n, got)
 		}
 	}
 }
@@ -177,7 +179,7 @@ func TestEnforcedChildOfAShadowBudget(t *testing.T) {
 		w.do(Command{PutBudget: &PutBudget{Budget: budget.Budget{Name: "child", Parent: "b",
 			Keyed: true, Rules: budget.Rules{Mode: mode}, Limits: []budget.Limit{w.limit}}}})
 		child, _ := w.a.InShadowMode("child")
-		if parent, enforcedBelow := w.a.InShadowMode("b"); !parent || enforcedBelow == child ||
+		if parent, enforcedBelow := w.a.InShadowMode("b"); !parent || enforcedBelow ||
 			child != (mode == budget.ModeShadow) {
 			t.Errorf("mode %q: got child %t, parent %t, enforced %t", mode, child, parent, enforcedBelow)
 		}

@@ -80,11 +80,14 @@ func (q *holdRequest) claimOn(l moneyLimit) holds.Claim {
 	return c
 }
 
-func (q *holdRequest) countDenial(answer *spend.Answer, l *ledger.Limit, reason Reason) {
+// countDenial counts a denial by limit i of the scope. It reports whether the state machine waives
+// that limit. If every level is in shadow mode, the reporter does, unless the key is blocked.
+func (q *holdRequest) countDenial(answer *spend.Answer, i int, reason Reason) (waives bool) {
 	if q.Prefetch == 0 {
-		answer.Denials = append(answer.Denials,
-			spend.Denial{Limit: l.Serial(), Reason: uint8(reason), Shadow: q.sc.isShadow()})
+		answer.Denials = append(answer.Denials, spend.Denial{Limit: q.sc.states[i].Serial(),
+			Reason: uint8(reason), Shadow: q.sc.isWaivable(i)})
 	}
+	return q.sc.isWaivable(i) && (q.sc.mixed || q.sc.hasKeyBlock())
 }
 
 // decideAsk charges a new hold to all limits that money draws on, or to none. It adds a denial to
@@ -107,11 +110,34 @@ func (s spendLedger) decideAsk(c *spend.Report, a *spend.Ask, answer *spend.Answ
 	defer sc.restoreLimits()
 	q := &holdRequest{Ask: a, ss: ss, sc: sc, limits: moneyLimits(&sc), claim: holds.Claim{
 		Reporter: c.Reporter, Waiter: a.Waiter, Amount: a.Amount, Since: s.t.Add(-a.Waited), At: s.t}}
+	return s.decideHold(q, answer)
+}
+
+// waive decides a request again without its shadow limits, after limit i has denied it. The hold's
+// spend is not charged to them.
+func (s spendLedger) waive(q *holdRequest, i int, answer *spend.Answer) spend.Decision {
+	if q.Prefetch > 0 { // each request asks for its own hold, so that the report counts it
+		return spend.Decision{}
+	}
+	q.asks = nil
+	q.limits = slices.DeleteFunc(q.limits, func(l moneyLimit) bool { return q.sc.isWaivable(l.index) })
+	d := s.decideHold(q, answer)
+	if d.Outcome == spend.Granted { // the reporter records the request and its price
+		s.recordShadow(openSessionOf(&q.Account, 0), &q.sc, 0, nil, q.sc.states[i].Serial())
+	}
+	return d
+}
+
+// decideHold is decideAsk for a valid account.
+func (s spendLedger) decideHold(q *holdRequest, answer *spend.Answer) spend.Decision {
+	a, ss := q.Ask, q.ss
 	timing := Reserve{TTL: minHoldTTL, Lifetime: MaxReservationLifetime}
 	for i, l := range q.limits {
 		s.holds.DropClaim(q.claimOn(l))
 		if spec := l.ForKey(l.account.Key); a.Amount > spec.Bound()/l.weight && !spec.Blocked {
-			q.countDenial(answer, l.Limit, ReasonTooLarge)
+			if q.countDenial(answer, l.index, ReasonTooLarge) {
+				return s.waive(q, l.index, answer)
+			}
 			return spend.Decision{Outcome: spend.TooLarge, Limit: i, Left: spec.Bound() / l.weight,
 				Balances: s.balances(q)}
 		}
@@ -131,7 +157,9 @@ func (s spendLedger) decideAsk(c *spend.Report, a *spend.Ask, answer *spend.Answ
 	s.recordDemand(ss, &q.sc, q.asks)
 	if denial, _ := s.checkLimits(ss, &q.sc, q.asks); denial != nil {
 		l, key := q.sc.limit(denial.Limit)
-		q.countDenial(answer, l, l.DenialReason(key, denial.Left))
+		if q.countDenial(answer, denial.Limit, l.DenialReason(key, denial.Left)) {
+			return s.waive(q, denial.Limit, answer)
+		}
 		return s.deny(q, denial)
 	}
 	return s.grantHold(q)
@@ -159,7 +187,7 @@ func (s spendLedger) grantHold(q *holdRequest) spend.Decision {
 	q.ss.ID = s.last.Session
 	h := &holds.Hold{Reporter: q.claim.Reporter, Number: q.Hold, Account: q.Account, Amount: amount,
 		Client: q.ss.Client, At: s.t, Wall: s.wall(), Until: s.t.Add(budget.MaxAlignedLease),
-		Targets: targetsOf(&q.sc, q.limits), Session: q.ss.ID}
+		Targets: targetsOf(&q.sc, moneyLimits(&q.sc)), Session: q.ss.ID}
 	s.emitSession(q.ss, &q.sc, holdDeadline, nil)
 	for i, g := range s.grant(q.ss, &q.sc, &lease.Request{Seq: 1, Asks: q.asks}) {
 		h.Until = min(h.Until, s.t.Add(g.TTL))
@@ -169,6 +197,10 @@ func (s spendLedger) grantHold(q *holdRequest) spend.Decision {
 	s.holds.Add(h)
 	s.record(h, 0, 0) // creates the history, which outlives the budget
 	d := s.granted(h)
+	if q.sc.mixed { // callers see only the enforced limits
+		q.limits = slices.DeleteFunc(q.limits,
+			func(l moneyLimit) bool { return q.sc.isShadowLimit(l.index) })
+	}
 	d.Balances = s.balances(q)
 	return d
 }
@@ -241,6 +273,7 @@ func (s spendLedger) balances(q *holdRequest) []spend.Balance {
 		b := l.Balance(l.account.Key, s.t)
 		balances[i] = spend.Balance{Budget: l.Budget(), Limit: l.ForKey(l.account.Key), Left: b.Left,
 			Reset: b.Reset}
+		balances[i].Limit.KeyBlocked = q.sc.isKeyBlocked(l.index)
 	}
 	return balances
 }

@@ -7,12 +7,12 @@ import (
 )
 
 // InShadowMode reports whether a budget is in shadow mode. If it is, enforcedBelow reports that a
-// descendant is not, and so enforces the budget's limits on its own requests.
+// descendant is not, and so enforces the budget's limits on its own requests, as before version 9.
 func (s *State) InShadowMode(name string) (shadow, enforcedBelow bool) {
 	if p := s.budgets[name]; p == nil || !p.hierarchy.isShadow() {
 		return false, false
 	}
-	return true, slices.ContainsFunc(s.descendants(name),
+	return true, !s.version.has(featureLevelModes) && slices.ContainsFunc(s.descendants(name),
 		func(below string) bool { return !s.budgets[below].hierarchy.isShadow() })
 }
 

@@ -88,11 +88,15 @@ func (s *State) upgrade(c *Upgrade) Result {
 		s.clampPlans()
 	}
 	startsCounting := !s.version.has(featureCountedLeases) && c.Version.has(featureCountedLeases)
+	startsLevelModes := !s.version.has(featureLevelModes) && c.Version.has(featureLevelModes)
 	s.setVersion(c.Version)
 	if startsCounting {
 		s.calendar.AssumeLeases(s.t, s.ledger.UncountedLeasesEnd())
 	}
 	s.separateAccounts()
+	if startsLevelModes {
+		s.startLevelModes()
+	}
 	s.upgraded = true
 	if s.cluster == "" {
 		s.cluster = c.Cluster

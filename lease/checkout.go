@@ -2,6 +2,7 @@ package lease
 
 import (
 	"math/bits"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -48,7 +49,8 @@ func (h *Holder) CheckOut(now Reading, span time.Duration, maxShards int) *Token
 	now = h.observe(now)
 	n := len(h.states)
 	if h.state != 0 || h.concurrent || h.paced || h.hasBacklog || h.rules.Mode != budget.ModeLeased ||
-		len(h.rules.Unlimited) > 0 || n == 0 || n > MaxPoolLimits || h.parts != nil {
+		len(h.rules.Unlimited) > 0 || n == 0 || n > MaxPoolLimits || h.parts != nil ||
+		slices.ContainsFunc(h.levels, func(l budget.Level) bool { return l.Shadow }) {
 		return nil
 	}
 	p := &TokenPool{

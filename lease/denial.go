@@ -185,7 +185,7 @@ func (h *Holder) askPaused(now Reading, l *limitState) bool {
 // deniesNow reports whether some limit has denied, so that callers may not spend of the others.
 func (h *Holder) deniesNow(now Reading) bool {
 	for i := range h.states {
-		if h.states[i].denial.paused(now) {
+		if of, _ := h.levels.Of(i); h.states[i].denial.paused(now) && !of.Shadow {
 			return true
 		}
 	}

@@ -52,11 +52,11 @@ func capOverruns(
 	}
 	usage := make([]budget.Usage, len(limits))
 	for i, l := range limits {
-		_, level := levels.Of(i)
+		of, level := levels.Of(i)
 		usage[i] = budget.Usage{Level: level, Used: used[i]}
 		if !l.Concurrent() { // slots are not settled, so they have no weights and cover no cost
 			usage[i] = budget.Usage{Level: level, Weights: levels.Draws(i, l.Metric), Bound: l.Capacity(),
-				Reserved: reserved(i), Used: used[i], Headroom: headroom(i)}
+				Reserved: reserved(i), Used: used[i], Headroom: headroom(i), Shadow: of.Shadow}
 		}
 	}
 	budget.CapOverruns(usage)

@@ -143,7 +143,7 @@ func (h *Holder) planAsks(now Reading) {
 		return
 	}
 	missed := h.hasMissed && (h.missedWaits || !h.missIsStale(now)) &&
-		h.checkCost(h.missed) == Admitted && !h.covered(h.missed)
+		h.checkCost(h.missed) == Admitted && !h.covered(h.missed) && !h.missIsWaived(now)
 	if missed && (h.owesFirst(h.missed) || h.askSuppressed(now, h.missed)) {
 		return
 	}
@@ -240,6 +240,17 @@ func (h *Holder) covered(cost Cost) bool {
 		}
 	}
 	return true
+}
+
+// missIsWaived reports whether a shadow limit has denied the missed cost. Its callers proceed
+// without that limit, so the others must keep prefetching.
+func (h *Holder) missIsWaived(now Reading) bool {
+	for i, n := range h.missed {
+		if of, _ := h.levels.Of(i); of.Shadow && !h.missedWaits && h.states[i].lacks(n) {
+			return h.askPaused(now, &h.states[i])
+		}
+	}
+	return false
 }
 
 // missIsStale reports whether callers have stopped coming for the missed cost, which does not wait.

@@ -118,6 +118,7 @@ func (s *Server) reservation(r *fsm.ReservationStatus) *leasedv1.Reservation {
 		LeftNanos:  int64(r.Left),
 		Seq:        r.Seq,
 		DriftPpm:   s.driftPPM,
+		Shadowed:   r.Shadowed,
 	}
 }
 

@@ -17,6 +17,9 @@ type Level struct {
 	// Limits is the number of limits that the budget has. Those of its parent follow.
 	Limits  int      `json:"limits" cbor:"2,keyasint"`
 	Weights []Weight `json:"weights,omitempty" cbor:"3,keyasint,omitempty"`
+	// Shadow reports that this budget is in shadow mode, and another level is not. If all levels are,
+	// it is false, and the Rules have ModeShadow.
+	Shadow bool `json:"shadow,omitempty" cbor:"4,keyasint,omitempty"`
 }
 
 // Levels lists the levels of a budget's hierarchy, from the budget itself up to the root. It is

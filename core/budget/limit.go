@@ -34,6 +34,9 @@ type Limit struct {
 	// amount of 0, and a client that puts a budget can do the same. Accounts keep following the
 	// previous amount, which takes effect again only when the limit is unblocked.
 	Blocked bool `json:"blocked,omitempty" cbor:"10,keyasint,omitempty"`
+	// KeyBlocked is set with Blocked when the cluster reports a shadow limit for a key that is
+	// blocked, or has an override of 0. Shadow mode enforces that. A definition ignores the field.
+	KeyBlocked bool `json:"-" cbor:"-"`
 }
 
 // ZeroBlocks returns l with an amount of 0 interpreted as blocked.
@@ -51,7 +54,7 @@ func (l Limit) Same(m Limit) bool {
 
 // canonical returns l with every field filled in that was left out.
 func (l Limit) canonical() Limit {
-	l.Kind = cmp.Or(l.Kind, KindWindow)
+	l.Kind, l.KeyBlocked = cmp.Or(l.Kind, KindWindow), false
 	row := l.Kind.row()
 	if row.aligns {
 		l = l.completeAlign()

@@ -26,6 +26,8 @@ type Usage struct {
 	Level int
 	// Shared is true if the limit's account is divided among tenants.
 	Shared bool
+	// Shadow is true for a shadow limit, which caps nothing that an ancestor is charged.
+	Shadow bool
 	// Weights are the costs that draw on the limit.
 	Weights []Weight
 	// Bound is the limit's Bound for the caller's key.
@@ -94,7 +96,7 @@ const unbounded Credits = 1<<63 - 1
 // spent on that weight's cost: at most 2*MaxAmount, or unbounded if the cost does not draw on u.
 func (u *Usage) convert(to Weight) Credits {
 	i := slices.IndexFunc(u.Weights, func(w Weight) bool { return w.Cost == to.Cost })
-	if i < 0 {
+	if i < 0 || u.Shadow {
 		return unbounded
 	}
 	from := uint64(u.Weights[i].Times)

@@ -32,9 +32,9 @@ const (
 	ModeLeased Mode = ""
 	// ModeStrict prefetches no credits, so each admission takes a round trip to the cluster.
 	ModeStrict Mode = "strict"
-	// ModeShadow is a dry run that admits everything. Limiters request and spend leases as in
-	// ModeLeased, but requests that they would have denied are only counted, and recorded as outside
-	// the guarantee.
+	// ModeShadow is a dry run of the budget's own limits. Limiters request and spend leases as in
+	// ModeLeased, but requests that these limits would have denied are only counted. Blocked keys and
+	// the enforced levels of a hierarchy still deny.
 	ModeShadow Mode = "shadow"
 )
 

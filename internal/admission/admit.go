@@ -204,7 +204,7 @@ func decide(
 	}
 	res, err := l.Admit(ctx, request)
 	d := decisionOf(res.Decision, err)
-	d.OnOutage = l.OutagePolicy()
+	d.setPolicy(l.OutagePolicy())
 	return resource{reservation: res.Reservation, slot: res.Slot}, d
 }
 

@@ -49,14 +49,15 @@ func (c *Capacity) hasWeights() bool {
 
 func (c *Capacity) setStored(u usage) {
 	c.stored, c.Status.Names, c.Status.Limits = &u, u.names(), nil
-	for _, q := range u.quotas {
+	for i, q := range u.quotas {
 		c.Status.Limits = append(c.Status.Limits, client.LimitStatus{Budget: q.Budget,
 			Metric: q.Metric, Kind: q.Kind, Per: q.Per, Zone: q.Zone, Amount: q.Limit,
-			Remaining: q.Remaining})
+			Remaining: q.Remaining, Shadow: u.layout.IsShadow(i)})
 	}
 }
 
-// Excess returns the first limit that is smaller than a cost, or nil. It skips blocked limits.
+// Excess returns the first limit that is smaller than a cost, or nil. It skips blocked and shadow
+// limits.
 func (c *Capacity) Excess(cost client.Cost) *client.TooLargeError {
 	var weighted []budget.Credits
 	if c.stored != nil {
@@ -67,7 +68,7 @@ func (c *Capacity) Excess(cost client.Cost) *client.TooLargeError {
 		if weighted != nil {
 			need = weighted[i]
 		}
-		if size := cmp.Or(l.Burst, l.Amount); need > size && size > 0 && !l.Blocked {
+		if size := cmp.Or(l.Burst, l.Amount); need > size && size > 0 && !l.Blocked && !l.Shadow {
 			return &client.TooLargeError{LimitOf: l.Budget, Metric: l.Metric, Kind: l.Kind, Per: l.Per,
 				Zone: l.Zone, Amount: size, Cost: need}
 		}

@@ -86,6 +86,7 @@ func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision
 		return rejection(readErr)
 	}
 	needs, _ := u.needs(r) // without them, as after a failed read, the quota is unknown
+	u.layout.DropShadow(needs)
 	if err := s.pacer.wait(ctx, r, u, needs, held.BeginWithin()); err != nil {
 		if r.ID == "" {
 			s.abandon(ctx, id)
@@ -96,7 +97,7 @@ func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision
 		s.recordShadow(ctx, r, u, nil)
 	}
 	return Decision{Outcome: Allowed, Quota: u.tightest(needs), Handle: h, TTL: held.EndsIn,
-		BeginWithin: held.BeginWithin(), OnOutage: policy}
+		BeginWithin: held.BeginWithin(), OnOutage: policy, Shadowed: held.Shadowed}
 }
 
 // learnOutagePolicy returns the policy for an authorized request. It opens a limiter, so that the
@@ -273,5 +274,7 @@ func (u usage) refuseReservation(r Request, err error) Decision {
 			}
 		}
 	}
-	return d.final(u.shadow, false).withHandle(shadowHandle, r)
+	// Before version 9, the cluster leaves a shadow child of an enforced parent to its caller too.
+	shadow := u.shadow || d.Quota.Budget == u.budget && u.layout.IsShadow(0)
+	return d.final(shadow, false).withHandle(shadowHandle, r)
 }

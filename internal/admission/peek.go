@@ -145,7 +145,8 @@ func readHierarchy(
 
 // resolveBlocks sets OpensIn of each blocked limit to the remaining duration of the block, or to 0
 // if an operator must clear it. The cluster's value is no earlier than the end of the window, and
-// stays as an upper bound if the key's settings cannot be read.
+// stays as an upper bound if the key's settings cannot be read. In shadow mode, it also sets
+// KeyBlocked.
 func resolveBlocks(
 	ctx context.Context, c *admin.Client, b admin.BudgetStatus, labels budget.Labels,
 ) {
@@ -160,6 +161,13 @@ func resolveBlocks(
 		u := &b.Limits[i]
 		if !u.Limit.Blocked {
 			continue
+		}
+		if b.Budget.Mode == budget.ModeShadow {
+			settings, _ := readKey() // if that fails, the block may be an amount of 0
+			u.Limit.KeyBlocked = settings.Blocked || slices.ContainsFunc(b.Overrides,
+				func(o admin.Override) bool {
+					return o.Limit == i && o.Amount == 0 && o.Key != "" && o.Key == key
+				})
 		}
 		if u.OpensIn >= budget.MaxPer {
 			u.OpensIn = 0

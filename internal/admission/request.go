@@ -170,6 +170,15 @@ type Decision struct {
 // AsEnforced returns the denial by a limit that shadow mode has turned into d, or else d.
 func (d *Decision) AsEnforced() Decision { return *cmp.Or(d.denial, d) }
 
+// setPolicy completes the decision of a limiter. If its hierarchy has an enforced level, that has
+// admitted the request, so AsEnforced must not deny it.
+func (d *Decision) setPolicy(p *client.OutagePolicy) {
+	d.OnOutage = p
+	if !d.InShadowMode() {
+		d.denial = nil
+	}
+}
+
 // rejection returns the decision for an error that is not nil.
 func rejection(err error) Decision {
 	d := Decision{Err: err}

@@ -9,13 +9,14 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/shadow"
 	"github.com/leased-io/leased/internal/limiter/cost"
 )
 
 // usage is a snapshot of an account and its ancestors, on which Peek decides.
 type usage struct {
 	budget string
-	shadow bool
+	shadow bool // every level is in shadow mode
 	// hasPolicy says that the budget admits requests during an outage.
 	hasPolicy bool
 	keyed     bool
@@ -30,20 +31,21 @@ type usage struct {
 // newUsage combines the cluster's accounts with the credits and debts of the local limiter.
 func newUsage(statuses []admin.BudgetStatus, local client.Status) usage {
 	own := statuses[0].Budget
-	u := usage{budget: own.Name, shadow: own.Mode == budget.ModeShadow, waiting: local.Waiting}
-	u.keyed, u.hasPolicy = own.Keyed, u.shadow || own.Degraded != budget.DegradedClosed
+	u := usage{budget: own.Name, keyed: own.Keyed, waiting: local.Waiting}
 	var limits []budget.Limit
-	var levels budget.Levels
+	var chain []*budget.Budget
 	for _, s := range statuses {
-		levels = append(levels,
-			budget.Level{Budget: s.Budget.Name, Limits: len(s.Limits), Weights: s.Budget.Weights})
+		chain = append(chain, &s.Budget)
 		for _, account := range s.Limits {
 			limits = append(limits, account.Limit)
 			u.accounts = append(u.accounts, account)
 			u.quotas = append(u.quotas, quotaOf(s.Budget.Name, account, local.Limits))
 		}
 	}
-	u.layout = cost.NewLayout(limits, levels, own.Rules)
+	levels, rules := shadow.Hierarchy(chain)
+	u.shadow = rules.Mode == budget.ModeShadow
+	u.hasPolicy = u.shadow || rules.Degraded != budget.DegradedClosed
+	u.layout = cost.NewLayout(limits, levels, rules)
 	return u
 }
 
@@ -87,6 +89,20 @@ func (u usage) decide(r Request) Decision {
 	if err != nil {
 		return rejection(err)
 	}
+	d := u.decideNeeds(needs)
+	if u.layout.DropShadow(needs) {
+		waived := d.Outcome != Allowed
+		d = u.decideNeeds(needs)
+		d.Shadowed = waived && d.Outcome == Allowed
+	}
+	return d
+}
+
+// decideNeeds is decide for the credits that a request draws from each limit.
+func (u usage) decideNeeds(needs []budget.Credits) Decision {
+	if i := u.keyBlock(needs); i >= 0 {
+		return u.denyBlocked(i)
+	}
 	var denying client.Quota
 	var retry time.Duration
 	for i, limit := range u.layout.Limits() {
@@ -96,8 +112,7 @@ func (u usage) decide(r Request) Decision {
 			return u.deny(q, &client.TooLargeError{Budget: u.budget, LimitOf: q.Budget,
 				Metric: q.Metric, Kind: q.Kind, Per: q.Per, Zone: q.Zone, Amount: q.Limit, Cost: needs[i]})
 		case needs[i] > 0 && limit.Blocked:
-			return u.deny(q, &client.DeniedError{Budget: u.budget, LimitOf: q.Budget,
-				Metric: q.Metric, Kind: q.Kind, Per: q.Per, Zone: q.Zone, Blocked: true, RetryAfter: q.Reset})
+			return u.denyBlocked(i)
 		case needs[i] > q.Remaining:
 			if after := u.retryAfter(i, needs[i]); !denying.Known() || after > retry {
 				denying, retry = q, after
@@ -109,6 +124,24 @@ func (u usage) decide(r Request) Decision {
 			Kind: q.Kind, Per: q.Per, Zone: q.Zone, Left: q.Remaining, RetryAfter: retry})
 	}
 	return Decision{Outcome: Allowed, Quota: u.tightest(needs)}
+}
+
+// keyBlock returns the first shadow limit that a request draws on although its key is blocked, or
+// -1.
+func (u usage) keyBlock(needs []budget.Credits) int {
+	for i, limit := range u.layout.Limits() {
+		if needs[i] > 0 && limit.KeyBlocked {
+			return i
+		}
+	}
+	return -1
+}
+
+func (u usage) denyBlocked(i int) Decision {
+	q := u.quotas[i]
+	return u.deny(q, &client.DeniedError{Budget: u.budget, LimitOf: q.Budget, Metric: q.Metric,
+		Kind: q.Kind, Per: q.Per, Zone: q.Zone, Blocked: true, RetryAfter: q.Reset,
+		KeyBlocked: u.layout.Limits()[i].KeyBlocked})
 }
 
 // retryAfter estimates the time until limit i has need credits, which is more than it has left.

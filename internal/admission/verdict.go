@@ -12,6 +12,9 @@ import (
 func CauseOf(err error) verdict.Cause {
 	switch outcome, _ := Classify(err); {
 	case outcome == Denied:
+		if denied, ok := errors.AsType[*client.DeniedError](err); ok && denied.KeyBlocked {
+			return verdict.Blocked
+		}
 		return verdict.Exceeded
 	case outcome == Overloaded, outcome == UnknownBudget, errors.Is(err, client.ErrPending),
 		errors.Is(err, errNoAccount):

@@ -112,8 +112,8 @@ func Invariants() []Invariant {
 		{AtMostL, "SlotLease!AtMostL (Theorem 4)",
 			"At every instant of real time at most as many slots are believed to be held as there are."},
 		{EveryLevel, "ADR 0016",
-			"An admission draws on all levels of its budget, and the same where costs weigh the same. " +
-				"Concurrency slots are compared only with slots."},
+			"An admission draws on all enforced levels of its budget, and the same where costs weigh " +
+				"the same. Concurrency slots are compared only with slots."},
 		{Books, "WindowLease!Books",
 			"Each credit of a lease is admitted, given up or expired, and never two of these."},
 		{SettledOnce, "reservations",

@@ -52,7 +52,8 @@ func (m *model) everyLevel(s *session) *Violation {
 	}
 	same := map[string]*limit{}
 	for _, l := range m.inForce {
-		if !slices.Contains(n.budgets, l.budget) {
+		// A request that a shadow limit would deny is charged to the enforced levels only.
+		if !slices.Contains(n.budgets, l.budget) || m.modes.byBudget[l.budget].shadow {
 			continue
 		}
 		costs := m.families.costs(n.budgets, l.budget, l.metric)

@@ -23,8 +23,8 @@ const modeDelay = int64(10 * time.Second)
 // budgetModes are the budgets that are or were in shadow mode.
 type budgetModes struct {
 	byBudget map[string]budgetMode
-	// descendants has those below each budget. The mode of a request's own budget also exempts what
-	// it draws on the limits of the ancestors.
+	// descendants has those below each budget. Before cluster version 9, and for clients of 0.4.0 and
+	// earlier, the mode of a request's own budget also exempts what it draws on the ancestors.
 	descendants map[string][]string
 }
 
@@ -55,6 +55,7 @@ func (m *model) setMode(e *trace.Event, clock int) {
 	}
 	if e.Index > mode.index {
 		mode.applied = nil
+		m.changes[e.Budget]++
 	}
 	m.modes.byBudget[e.Budget] = budgetMode{e.OK, e.Index,
 		earliest(mode.applied, reading{clock, e.At})}
@@ -101,7 +102,7 @@ func (m *model) learnMode(p *process, s *session, index uint64, at int64) {
 // is not shadow mode.
 func (m *model) knewEnforced(p *process, e *trace.Event, budget string) bool {
 	mode, k := m.modes.byBudget[budget], p.modes[budget]
-	if s := m.sessions[e.Session]; s != nil {
+	if s := m.sessions[e.Session]; s != nil && s.owner.budget == budget {
 		k = s.mode
 	}
 	return k.known && k.index == mode.index && !mode.shadow && k.at < e.Last-m.slack()
@@ -112,9 +113,15 @@ func (m *model) hasShadowEvidence(p *process, e *trace.Event) bool {
 	s := m.sessions[e.Session]
 	explains := func(budget string) bool {
 		_, wasShadow := m.modes.byBudget[budget]
-		return wasShadow && (s == nil || s.owner.budget == budget) && !m.knewEnforced(p, e, budget)
+		return wasShadow && !m.knewEnforced(p, e, budget) &&
+			(s == nil || s.owner.budget == budget || budget == e.Budget && m.isAbove(budget, s))
 	}
 	return explains(e.Budget) || slices.ContainsFunc(m.modes.descendants[e.Budget], explains)
+}
+
+// isAbove reports whether a budget is an ancestor of a session's budget.
+func (m *model) isAbove(budget string, s *session) bool {
+	return slices.Contains(m.families.line(s.owner.budget)[1:], budget)
 }
 
 // admitInShadowMode takes a shadow event. The process may have been read ahead of the entry that

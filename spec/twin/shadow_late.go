@@ -35,6 +35,10 @@ func (m *model) noteShadowAfterDenial(p *process, at *Located) {
 	if s == nil || s.lastDenied.sent == 0 || s.lastDenied.denied > at.Event.Last-m.slack() {
 		return
 	}
+	if _, wasShadow := m.modes.byBudget[at.Event.Budget]; wasShadow &&
+		at.Event.Budget != s.owner.budget { // the ancestor's own mode may explain it
+		return
+	}
 	if p.afterDenial == nil {
 		p.afterDenial = map[string]*shadowAfterDenial{}
 	}

@@ -191,7 +191,10 @@ type Limit struct {
 	Blocked bool `protobuf:"varint,10,opt,name=blocked,proto3" json:"blocked,omitempty"`
 	// For a paced "bucket", the burst that each limiter enforces. `burst` is then the larger capacity
 	// that bounds the fleet. A request can also give the small burst in `burst`.
-	PacedBurst    int64 `protobuf:"varint,11,opt,name=paced_burst,json=pacedBurst,proto3" json:"paced_burst,omitempty"`
+	PacedBurst int64 `protobuf:"varint,11,opt,name=paced_burst,json=pacedBurst,proto3" json:"paced_burst,omitempty"`
+	// Set with `blocked` on a shadow limit if the key itself is blocked, which shadow mode enforces.
+	// Set in responses only.
+	KeyBlocked    bool `protobuf:"varint,12,opt,name=key_blocked,json=keyBlocked,proto3" json:"key_blocked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -301,6 +304,13 @@ func (x *Limit) GetPacedBurst() int64 {
 		return x.PacedBurst
 	}
 	return 0
+}
+
+func (x *Limit) GetKeyBlocked() bool {
+	if x != nil {
+		return x.KeyBlocked
+	}
+	return false
 }
 
 // Budget is a named set of limits that an admission must satisfy together.
@@ -1001,7 +1011,11 @@ type Level struct {
 	// How many of the session's limits belong to this budget. They follow those of earlier levels.
 	Limits uint32 `protobuf:"varint,2,opt,name=limits,proto3" json:"limits,omitempty"`
 	// The budget's cost weights.
-	Weights       []*Weight `protobuf:"bytes,3,rep,name=weights,proto3" json:"weights,omitempty"`
+	Weights []*Weight `protobuf:"bytes,3,rep,name=weights,proto3" json:"weights,omitempty"`
+	// The budget is in shadow mode, and another level is not. If one of its limits denies a request,
+	// the client asks again with a cost of 0 for all shadow limits. It ignores the mode "shadow" in
+	// the rules. Needs cluster version 9.
+	Shadow        bool `protobuf:"varint,4,opt,name=shadow,proto3" json:"shadow,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1055,6 +1069,13 @@ func (x *Level) GetWeights() []*Weight {
 		return x.Weights
 	}
 	return nil
+}
+
+func (x *Level) GetShadow() bool {
+	if x != nil {
+		return x.Shadow
+	}
+	return false
 }
 
 // Rules define how the limiters of a budget decide.
@@ -4332,7 +4353,9 @@ type Reservation struct {
 	// The sequence number of the request that was charged.
 	Seq uint64 `protobuf:"varint,7,opt,name=seq,proto3" json:"seq,omitempty"`
 	// The cluster's maximum clock drift, in parts per million.
-	DriftPpm      int64 `protobuf:"varint,8,opt,name=drift_ppm,json=driftPpm,proto3" json:"drift_ppm,omitempty"`
+	DriftPpm int64 `protobuf:"varint,8,opt,name=drift_ppm,json=driftPpm,proto3" json:"drift_ppm,omitempty"`
+	// A shadow limit would have denied the reservation, so only enforced limits were charged.
+	Shadowed      bool `protobuf:"varint,9,opt,name=shadowed,proto3" json:"shadowed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4421,6 +4444,13 @@ func (x *Reservation) GetDriftPpm() int64 {
 		return x.DriftPpm
 	}
 	return 0
+}
+
+func (x *Reservation) GetShadowed() bool {
+	if x != nil {
+		return x.Shadowed
+	}
+	return false
 }
 
 // ReserveResponse is the result of Reserve. Exactly one field is set.
@@ -7429,7 +7459,7 @@ var File_transport_leasedv1_leased_proto protoreflect.FileDescriptor
 
 const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\n" +
-	"\x1ftransport/leasedv1/leased.proto\x12\tleased.v1\"\x9a\x02\n" +
+	"\x1ftransport/leasedv1/leased.proto\x12\tleased.v1\"\xbb\x02\n" +
 	"\x05Limit\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
@@ -7444,7 +7474,9 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\ablocked\x18\n" +
 	" \x01(\bR\ablocked\x12\x1f\n" +
 	"\vpaced_burst\x18\v \x01(\x03R\n" +
-	"pacedBurst\"\xca\x03\n" +
+	"pacedBurst\x12\x1f\n" +
+	"\vkey_blocked\x18\f \x01(\bR\n" +
+	"keyBlocked\"\xca\x03\n" +
 	"\x06Budget\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05keyed\x18\x02 \x01(\bR\x05keyed\x12(\n" +
@@ -7494,11 +7526,12 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06Weight\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x12\n" +
 	"\x04cost\x18\x02 \x01(\tR\x04cost\x12\x14\n" +
-	"\x05times\x18\x03 \x01(\x03R\x05times\"d\n" +
+	"\x05times\x18\x03 \x01(\x03R\x05times\"|\n" +
 	"\x05Level\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x16\n" +
 	"\x06limits\x18\x02 \x01(\rR\x06limits\x12+\n" +
-	"\aweights\x18\x03 \x03(\v2\x11.leased.v1.WeightR\aweights\"\xc3\x01\n" +
+	"\aweights\x18\x03 \x03(\v2\x11.leased.v1.WeightR\aweights\x12\x16\n" +
+	"\x06shadow\x18\x04 \x01(\bR\x06shadow\"\xc3\x01\n" +
 	"\x05Rules\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\tR\x04mode\x12\x1a\n" +
 	"\bdegraded\x18\x02 \x01(\tR\bdegraded\x12\x14\n" +
@@ -7740,7 +7773,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a7\n" +
 	"\tCostEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa5\x03\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xc1\x03\n" +
 	"\vReservation\x121\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.leased.v1.ReservationStateR\x05state\x12\x16\n" +
 	"\x06budget\x18\x02 \x01(\tR\x06budget\x124\n" +
@@ -7751,7 +7784,8 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\n" +
 	"left_nanos\x18\x06 \x01(\x03R\tleftNanos\x12\x10\n" +
 	"\x03seq\x18\a \x01(\x04R\x03seq\x12\x1b\n" +
-	"\tdrift_ppm\x18\b \x01(\x03R\bdriftPpm\x1a7\n" +
+	"\tdrift_ppm\x18\b \x01(\x03R\bdriftPpm\x12\x1a\n" +
+	"\bshadowed\x18\t \x01(\bR\bshadowed\x1a7\n" +
 	"\tCostEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a7\n" +

@@ -96,6 +96,7 @@ func DecodeAnswer(in *leasedv1.AcquireResponse, r lease.Request) (a lease.Answer
 		if err == nil {
 			a.Lives = decodeLives(in.GetLives(), a.Limits)
 			a.Levels, err = decodeLevels(in.GetLevels(), a.Limits)
+			a.Rules = rulesForLevels(a.Rules, a.Levels)
 		}
 	}
 	if grants := in.GetParts(); err == nil && len(grants) > 0 {

@@ -137,6 +137,7 @@ func EncodeLimit(l budget.Limit) *leasedv1.Limit {
 		Align:      string(l.Align),
 		Zone:       l.Zone,
 		Blocked:    l.Blocked,
+		KeyBlocked: l.KeyBlocked,
 	}
 }
 
@@ -158,7 +159,8 @@ func decodeLimit(in *leasedv1.Limit) budget.Limit {
 		Align:  budget.Align(in.GetAlign()),
 		Zone:   in.GetZone(),
 
-		Blocked: in.GetBlocked(),
+		Blocked:    in.GetBlocked(),
+		KeyBlocked: in.GetKeyBlocked(),
 	}
 	if l.Kind == "" {
 		l.Kind = budget.KindWindow
@@ -250,7 +252,7 @@ func decodeWeights(field string, in []*leasedv1.Weight) (out []budget.Weight, er
 func encodeLevels(levels budget.Levels) (out []*leasedv1.Level) {
 	for _, l := range levels {
 		out = append(out, &leasedv1.Level{Budget: l.Budget, Limits: uint32(l.Limits),
-			Weights: encodeWeights(l.Weights)})
+			Weights: encodeWeights(l.Weights), Shadow: l.Shadow})
 	}
 	return out
 }
@@ -261,7 +263,7 @@ func decodeLevels(in []*leasedv1.Level, limits []budget.Limit) (levels budget.Le
 		return nil, err
 	}
 	for i, l := range in {
-		level := budget.Level{Budget: l.GetBudget(), Limits: int(l.GetLimits())}
+		level := budget.Level{Budget: l.GetBudget(), Limits: int(l.GetLimits()), Shadow: l.GetShadow()}
 		level.Weights, err = decodeWeights(fmt.Sprintf("levels[%d].weights", i), l.GetWeights())
 		if err != nil {
 			return nil, err
@@ -269,6 +271,15 @@ func decodeLevels(in []*leasedv1.Level, limits []budget.Limit) (levels budget.Le
 		levels = append(levels, level)
 	}
 	return levels, levels.Validate(limits)
+}
+
+// rulesForLevels returns the rules that a limiter follows. If the budget has an enforced ancestor,
+// the cluster reports shadow mode only for the clients that ignore budget.Level.Shadow.
+func rulesForLevels(rules budget.Rules, levels budget.Levels) budget.Rules {
+	if len(levels) > 0 && levels[0].Shadow {
+		rules.Mode = budget.ModeLeased
+	}
+	return rules
 }
 
 func encodeSharing(s *budget.Sharing) *leasedv1.Sharing {

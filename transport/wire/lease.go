@@ -67,6 +67,7 @@ func DecodeSession(in *leasedv1.OpenSessionResponse) (s Session, err error) {
 	}
 	s.Lives = decodeLives(in.GetLives(), s.Limits)
 	s.Levels, err = decodeLevels(in.GetLevels(), s.Limits)
+	s.Rules = rulesForLevels(s.Rules, s.Levels)
 	return s, err
 }
 

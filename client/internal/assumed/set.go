@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/shadow"
 	"github.com/leased-io/leased/transport/wire"
 )
 
@@ -75,8 +76,13 @@ func (s *Set) Get(name string) Budget {
 	return s.budgets[name]
 }
 
-// Rules returns the budget's rules.
-func (b Budget) Rules() budget.Rules { return b[0].Rules }
+// Rules returns the rules that the budget's limiters follow.
+func (b Budget) Rules() budget.Rules {
+	if b[0].Mode != budget.ModeShadow {
+		return b[0].Rules
+	}
+	return b.Session().Rules
+}
 
 // Keyed reports whether the budget has keys.
 func (b Budget) Keyed() bool { return b[0].Keyed }
@@ -89,12 +95,12 @@ func (b Budget) IsNewerThan(responses uint64) bool {
 
 // Session returns the terms of a session without ID. Any revision of the cluster replaces its own.
 func (b Budget) Session() wire.Session {
-	s := wire.Session{Revision: 1, Rules: b.Rules(), Template: b[0].Template}
+	s := wire.Session{Revision: 1, Template: b[0].Template}
+	var chain []*budget.Budget
 	for _, l := range b {
-		s.Limits = append(s.Limits, l.Limits...)
-		s.Levels = append(s.Levels,
-			budget.Level{Budget: l.Name, Limits: len(l.Limits), Weights: l.Weights})
+		s.Limits, chain = append(s.Limits, l.Limits...), append(chain, &l.Budget)
 	}
+	s.Levels, s.Rules = shadow.Hierarchy(chain)
 	return s
 }
 
@@ -146,11 +152,12 @@ func (b Budget) ForKey(
 		return err == nil && at == index
 	}
 	if s.Blocked && (s.BlockedFor == 0 || age < s.BlockedFor) {
-		limit.Blocked = true
+		limit.Blocked, limit.KeyBlocked = true, l.Mode == budget.ModeShadow
 		return limit, max(0, s.BlockedFor-age)
 	}
 	for _, o := range s.Overrides {
 		if applies(o.LimitAmount) && (o.For == 0 || age < o.For) {
+			limit.KeyBlocked = o.Amount == 0 && l.Mode == budget.ModeShadow
 			return limit.With(o.Resolve(limit)), max(0, o.For-age)
 		}
 	}

@@ -114,6 +114,6 @@ func Apply(limit budget.Limit, b *direct.Balance) budget.Limit {
 	if b.Amount != 0 {
 		limit.Amount, limit.Burst = b.Amount, b.Burst
 	}
-	limit.Blocked = b.Blocked
+	limit.Blocked, limit.KeyBlocked = b.Blocked, b.KeyBlocked
 	return limit
 }

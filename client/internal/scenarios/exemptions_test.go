@@ -53,7 +53,11 @@ func playExemptions(t *testing.T, w *nodesWorld, rng *rand.Rand) {
 	limits := []budget.Limit{{Metric: "requests", Amount: 5, Per: 2 * time.Second}}
 	setMode := func(mode budget.Mode) {
 		rules := budget.Rules{Mode: mode, Degraded: budget.DegradedOpen}
-		w.Cluster.Put(budget.Budget{Name: "org", Limits: limits},
+		org := budget.Rules{Degraded: budget.DegradedOpen}
+		if rng.IntN(2) == 0 {
+			org.Mode = budget.ModeShadow
+		}
+		w.Cluster.Put(budget.Budget{Name: "org", Limits: limits, Rules: org},
 			budget.Budget{Name: "api", Limits: limits, Rules: rules},
 			budget.Budget{Name: "users", Keyed: true, Parent: "org", Limits: limits, Rules: rules})
 	}

@@ -33,6 +33,17 @@ func (l *Limit) ForKey(key string) budget.Limit {
 	return l.lower(spec)
 }
 
+// IsKeyBlocked reports whether the key itself is blocked or has an override of 0, as opposed to an
+// amount of 0 in the budget or a plan.
+func (l *Limit) IsKeyBlocked(key string) bool {
+	settings := l.settings.Get(key)
+	if settings == nil {
+		return false
+	}
+	o := l.keyOverride(settings)
+	return settings.Block().InForce(l.asOf) || o != nil && o.Amount() == 0
+}
+
 // Paced reports whether the effective limit of a key is paced.
 func (l *Limit) Paced(key string) bool { return l.spec.Burst > 0 && l.ForKey(key).Paced() }
 

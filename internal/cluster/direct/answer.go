@@ -88,6 +88,8 @@ type Balance struct {
 	Amount, Burst budget.Credits
 	// Blocked says that the limit grants nothing to this key.
 	Blocked bool
+	// KeyBlocked is as in budget.Limit. It is encoded as a Next of 0, which older clients ignore.
+	KeyBlocked bool
 }
 
 // Flags in the lowest bits of an encoded Balance.Left.
@@ -126,7 +128,7 @@ func appendBalance(b []byte, balance *Balance) []byte {
 	if balance.Blocked {
 		left |= isBlocked
 	}
-	if balance.Next > 0 {
+	if balance.Next > 0 || balance.KeyBlocked {
 		left |= hasNext
 	}
 	b = binary.AppendUvarint(binary.AppendUvarint(b, left), uint64(max(0, balance.Reset)))
@@ -134,7 +136,7 @@ func appendBalance(b []byte, balance *Balance) []byte {
 		b = binary.AppendUvarint(b, uint64(balance.Amount))
 		b = binary.AppendUvarint(b, uint64(balance.Burst))
 	}
-	if balance.Next > 0 {
+	if left&hasNext != 0 {
 		b = binary.AppendUvarint(b, uint64(balance.Next))
 	}
 	return b
@@ -171,6 +173,7 @@ func (r *AnswerReader) Next(a *Answer) bool {
 		}
 		if left&hasNext != 0 {
 			b.Next = in.duration()
+			b.KeyBlocked = b.Blocked && b.Next == 0
 		}
 		a.Balances = append(a.Balances, b)
 	}

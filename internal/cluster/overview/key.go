@@ -88,11 +88,11 @@ type Change struct {
 
 // Explain sets Throttled, WouldThrottle and Explanation from the other fields.
 func (k *Key) Explain() {
-	if k.explainEnforced(); !k.Shadow {
+	if k.explainEnforced(); !k.Shadow || k.Blocked {
 		return
 	}
 	k.Throttled, k.WouldThrottle = false, k.Throttled
-	k.Explanation = fmt.Sprintf("Budget %s is in shadow mode, so it admits every request. %s",
+	k.Explanation = fmt.Sprintf("Budget %s is in shadow mode, so its limits deny nothing. %s",
 		k.Budget, k.Explanation)
 	if k.EnforcedBelow {
 		k.Explanation += " Child budgets that are not in shadow mode do enforce these limits."

@@ -23,6 +23,7 @@ type Layout struct {
 	unlimited []string // metrics that are valid in a cost, and have no limit in the budget
 	inputs    []input  // one for each valid name, the unlimited ones first
 	slots     bool     // at least one limit is a concurrency limit
+	mixed     bool     // at least one level has Shadow set
 
 	defaultMetric string // budget.Rules.DefaultMetric
 	defaultInput  int    // the index in inputs that a default cost counts, or -1
@@ -45,6 +46,7 @@ type draw struct {
 func NewLayout(limits []budget.Limit, levels budget.Levels, rules budget.Rules) Layout {
 	l := Layout{limits: limits, levels: levels, unlimited: slices.Clone(rules.Unlimited),
 		defaultMetric: rules.DefaultMetric}
+	l.mixed = slices.ContainsFunc(levels, func(level budget.Level) bool { return level.Shadow })
 	for _, name := range rules.Unlimited {
 		l.addInput(name)
 	}
@@ -91,7 +93,8 @@ func (l *Layout) Matches(limits []budget.Limit, levels budget.Levels, rules budg
 	return slices.Equal(l.limits, limits) && slices.Equal(l.unlimited, rules.Unlimited) &&
 		l.defaultMetric == rules.DefaultMetric &&
 		slices.EqualFunc(l.levels, levels, func(a, b budget.Level) bool {
-			return a.Budget == b.Budget && a.Limits == b.Limits && slices.Equal(a.Weights, b.Weights)
+			return a.Budget == b.Budget && a.Limits == b.Limits && a.Shadow == b.Shadow &&
+				slices.Equal(a.Weights, b.Weights)
 		})
 }
 

@@ -13,7 +13,8 @@ type Cause uint8
 const (
 	// Exceeded means that a limit has too few credits left, or that the cost is too large for it.
 	Exceeded Cause = iota + 1
-	// Blocked means that an operator has blocked the key or the limit.
+	// Blocked means that an operator has blocked the key. An amount of 0 in a budget or a plan is
+	// Exceeded.
 	Blocked
 	// Outage means that the cluster has not responded for longer than the outage threshold.
 	Outage

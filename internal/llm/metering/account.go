@@ -87,7 +87,8 @@ func (a *account) has(metric string) bool { return slices.Contains(a.status.Name
 
 // blocked reports whether the status shows a blocked limit.
 func (a *account) blocked() bool {
-	return slices.ContainsFunc(a.status.Limits, func(l client.LimitStatus) bool { return l.Blocked })
+	return slices.ContainsFunc(a.status.Limits,
+		func(l client.LimitStatus) bool { return l.Blocked && !l.Shadow })
 }
 
 // exhausted reports whether the status shows a limit that is blocked, or used up for a long time.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/limiter/wallet"
 )
 
@@ -66,7 +65,7 @@ func (m *meter) probe(ctx context.Context, a *account) error {
 	// An exhausted limit may have hidden a blocked one.
 	status := a.limiter.Status()
 	for _, l := range status.Limits {
-		if l.Blocked && cost[l.Metric] > 0 && status.Rules.Mode != budget.ModeShadow {
+		if l.Blocked && cost[l.Metric] > 0 && !l.Shadow {
 			return &client.DeniedError{Budget: status.Budget, LimitOf: l.Budget, Metric: l.Metric,
 				Kind: l.Kind, Per: l.Per, Zone: l.Zone, Blocked: true}
 		}

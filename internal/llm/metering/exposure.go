@@ -101,7 +101,7 @@ func (m *meter) outputWithin(
 	input, probe := m.costOf(a, u), m.costOf(a, dialect.Usage{Output: probeOutput})
 	fits := float64(math.MaxInt32)
 	for _, l := range a.status.Limits {
-		if cost := probe[l.Metric]; cost > 0 && sizeOf(l) > 0 {
+		if cost := probe[l.Metric]; cost > 0 && sizeOf(l) > 0 && !l.Shadow {
 			fits = min(fits, float64(int64(credits(l))-input[l.Metric])*probeOutput/float64(cost))
 		}
 	}

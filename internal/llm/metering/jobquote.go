@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/limiter/wallet"
 	"github.com/leased-io/leased/internal/llm/metering/deferred"
 )
@@ -61,7 +60,7 @@ func ledgerAccounts(accounts []*account) []*account {
 // firstEnforcing returns the first account that rejects what it cannot price, or nil.
 func firstEnforcing(payers []*account) *account {
 	for _, a := range payers {
-		if limitsDollars(a) && a.status.Rules.Mode != budget.ModeShadow {
+		if a.enforcesDollars() {
 			return a
 		}
 	}

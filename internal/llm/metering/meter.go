@@ -70,7 +70,7 @@ func (m *meter) estimateCost(a *account) error {
 	a.money = wallet.Request{}
 	if a.has(dialect.Microdollars) && m.estimate.Requests > 0 {
 		var err error
-		enforced := a.status.Rules.Mode != budget.ModeShadow // shadow mode needs no price
+		enforced := a.enforcesDollars() // shadow mode needs no price
 		if a.money, err = m.moneyRequest(); err != nil && enforced {
 			return err
 		}

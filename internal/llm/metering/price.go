@@ -99,7 +99,7 @@ func (t *Ticket) checkUnknownPath() *dialect.Denial {
 		return nil
 	}
 	for _, a := range c.accounts(r.Context(), family) {
-		if limitsDollars(a) && a.status.Rules.Mode != budget.ModeShadow {
+		if a.enforcesDollars() {
 			m := &meter{engine: t.engine, call: c, family: family}
 			return m.reject(priceError{fmt.Errorf("path %.200q has no price: add a route for it to the "+
 				"provider profile, or allow unpriced paths", r.URL.Path)}, a)

@@ -19,7 +19,7 @@ var accountingMutants = []Mutant{
 		Name: "screen-denies-zero", Rule: "Books", By: Tested,
 		Means: "the leader denies a cost of 0 that the log would grant",
 		Test:  Test{"fsm", "TestScreenAgreesWithTheLog"},
-		Edits: []Edit{{"fsm.State.screenReserve", "assign 3 of 9", after("asks = named")}},
+		Edits: []Edit{{"fsm.State.screenReserve", "assign 3 of 11", after("asks = named")}},
 	},
 	{
 		Name: "raised-burst-is-usage", Rule: "Books", By: Tested,

@@ -1,6 +1,6 @@
 package mutants
 
-// shadowMutants break the reports of shadow mode.
+// shadowMutants break shadow mode and its reports.
 var shadowMutants = []Mutant{
 	{
 		Name: "shadow-retry-counts-twice", Rule: "Books", By: Tested,
@@ -19,5 +19,17 @@ var shadowMutants = []Mutant{
 		Means: "a client reports shadow traffic of keys that it may not use",
 		Test:  Test{"cmd/leased/internal/budgetcmd", "TestShadowPermissions"},
 		Edits: []Edit{{"transport.dropForbiddenEntries", Body, "return found"}},
+	},
+	{
+		Name: "shadow-parent-denies", Rule: "Books", By: Tested,
+		Means: "a shadow parent denies a durable reservation",
+		Test:  Test{"fsm", "TestReservationWaivesAShadowParent"},
+		Edits: []Edit{{"fsm.scope.waivesFor", Body, "return false"}},
+	},
+	{
+		Name: "shadow-lifts-a-block", Rule: "Books", By: Tested,
+		Means: "shadow mode admits a blocked key",
+		Test:  Test{"fsm", "TestHoldWaivesAShadowParent"},
+		Edits: []Edit{{"fsm.scope.isKeyBlocked", Body, "return false"}},
 	},
 }

@@ -13,7 +13,7 @@ var admissionRows = []Row{
 			"internal/admission/errs internal/admission/firsthit internal/admission/inline " +
 			"internal/admission/overload internal/cluster/accountkey internal/cluster/certs " +
 			"internal/cluster/claims internal/cluster/errtext internal/cluster/queuedepth " +
-			"internal/cluster/ownership internal/limiter/confirmed " +
+			"internal/cluster/ownership internal/cluster/shadow internal/limiter/confirmed " +
 			"internal/limiter/cost internal/limiter/hierarchy internal/limiter/recorder " +
 			"internal/limiter/verdict internal/limiter/wallet",
 		Tests: "client/clienttest internal/admission/admissiontest internal/ops/summary"},

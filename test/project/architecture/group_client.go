@@ -85,7 +85,7 @@ var clientRows = []Row{
 		Imports: "core/budget internal/cluster/direct"},
 	{Package: "client/internal/assumed",
 		Purpose: "the configured budgets from which a client decides without the cluster",
-		Imports: "core/budget transport/wire"},
+		Imports: "core/budget internal/cluster/shadow transport/wire"},
 	{Package: "client/internal/debts",
 		Purpose: "the debts of a keyed limiter's evicted keys, and their repayment timer"},
 	{Package: "client/internal/inside",
@@ -102,6 +102,7 @@ var clientRows = []Row{
 		Purpose: "reservation scenarios that run against every coordinator",
 		Imports: "client core/budget",
 		Tests: "client/admin client/internal/fake client/internal/machine client/llm/dialect " +
-			"core/access gateway internal/testing/testcluster node spec/twin " +
+			"core/access gateway internal/cluster/spend internal/limiter/wallet " +
+			"internal/ops/summary internal/testing/testcluster node spec/twin " +
 			"test/jepsen-lite/hosts test/provider trace"},
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/leased-io/leased/internal/base/money"
 )
 
-const shadowModeLine = "mode shadow: all requests are admitted; " +
-	"limiters count those that would be denied"
+const shadowModeLine = "mode shadow: the limits deny nothing; " +
+	"limiters count the requests that they would deny"
 
 // ruleLines returns a line for each rule of a budget that differs from the default.
 func ruleLines(b budget.Budget) (lines []string) {

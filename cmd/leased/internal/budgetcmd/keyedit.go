@@ -216,9 +216,6 @@ func describeKey(b budget.Budget, k budget.KeySettings) string {
 	case k.Blocked:
 		parts = append(parts, "blocked")
 	}
-	if k.Blocked && b.Mode == budget.ModeShadow {
-		parts[0] += " (not enforced in shadow mode)"
-	}
 	if k.Plan != "" {
 		parts = append(parts, "plan "+k.Plan)
 	}

@@ -128,12 +128,14 @@ func TestShadowTrial(t *testing.T) {
 		b.Parent, parent.Name, parent.Keyed, parent.Mode = "all", "all", false, budget.ModeLeased
 		c.Put(parent, b)
 		leased(t, "", "shadow", "trial").WantOut(t, `(?s).*No requests were reported.*`)
-		leased(t, "", "key", "block", "trial", "bot").WantOut(t, `(?s).*not enforced in shadow mode.*`)
+		leased(t, "", "key", "block", "trial", "bot").WantOut(t, `(?s).*blocked.*`)
 		leased(t, "", "key", "get", "trial", "ann").WantOut(t, `(?s).*mode shadow: .*`)
 		cl := c.Client()
 		keys := openTrial(t, cl)
 		admitTimes(t, keys.For("ann"), 6)
-		admitTimes(t, keys.For("bot"), 20)
+		if d, err := keys.For("bot").Decide(t.Context(), 1); err != nil || d.Allowed() {
+			t.Errorf("got %v and %v, want the block to be enforced", d.Verdict, err)
+		}
 		var open []*client.Reservation
 		for range 3 {
 			r, err := keys.For("ann").Reserve(t.Context(), client.Cost{"calls": 1})
@@ -150,11 +152,10 @@ func TestShadowTrial(t *testing.T) {
 		if err := cl.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		leased(t, "", "usage", "trial").WantOut(t, `.*\n.* ann +calls +10\n.* bot +calls +20\n`)
-		leased(t, "", "usage", "all").WantOut(t, `.*\n.* calls +30\n`)
-		leased(t, "", "shadow", "trial").WantOut(t, `(?s).*would deny 26 of 28 requests.*`+
-			`budget +6 +10, burst 10\n.*parent all +0 +30\n.*bot +20 +20 +100% +unblocking\n`+
-			`ann +8 +6 .*enforced now.*`)
+		leased(t, "", "usage", "trial").WantOut(t, `.*\n.* ann +calls +10\n`)
+		leased(t, "", "usage", "all").WantOut(t, `.*\n.* calls +10\n`)
+		leased(t, "", "shadow", "trial").WantOut(t, `(?s).*would deny 6 of 8 requests.*`+
+			`budget +6 +10, burst 10\n.*ann +8 +6 .*enforced now.*`)
 		if got := shadowReport(t, "--key", "ann"); got.Requests != 8 {
 			t.Errorf("--key: got %+v, want 8 requests", got)
 		}
@@ -163,7 +164,7 @@ func TestShadowTrial(t *testing.T) {
 		}
 		b.Limits[0].Per, b.History = time.Minute, &budget.History{Days: 7, Keys: 10}
 		c.Put(b)
-		leased(t, "", "shadow", "trial").WantOut(t, `(?s).*26 of 28.*whole UTC days.*since replaced.*`)
+		leased(t, "", "shadow", "trial").WantOut(t, `(?s).*6 of 8.*whole UTC days.*since replaced.*`)
 		leased(t, "", "shadow", "trial", "--from", "soon").WantError(t, cli.ExitUsage, `--from is.*`)
 	})
 }

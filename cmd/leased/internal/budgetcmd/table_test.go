@@ -55,7 +55,7 @@ func TestRuleLines(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"hits", "unlimited",
-		"mode shadow: all requests are admitted; limiters count those that would be denied\n",
+		"mode shadow: the limits deny nothing; limiters count the requests that they would deny\n",
 		"degraded share 20: while no leader is reachable, each limiter admits up to 30 requests per " +
 			"1m locally\n", "admits up to 2 jobs at a time locally\n"} {
 		if !strings.Contains(text.String(), want) {
