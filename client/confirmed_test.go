@@ -108,9 +108,7 @@ func TestRemainingIncludesTheUsageBeforeAChange(t *testing.T) {
 					pass(50 * time.Millisecond)
 				}
 				for i, n := range []budget.Credits{9000, 1000, used + 3} {
-					if resize(n); b.Limits[0].Refills() {
-						n = min(n, b.Limits[0].Burst) // a larger bucket fills only with time
-					}
+					resize(n)
 					if q := p.decide(t, p.Request, Allowed); q.Remaining != n-used-1-budget.Credits(i) {
 						t.Errorf("got %d of %d remaining after %d requests", q.Remaining, q.Limit, used+1+i)
 					}

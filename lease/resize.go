@@ -9,9 +9,6 @@ import "github.com/leased-io/leased/core/budget"
 func (l *limitState) resize(old *limitState, rec *recorder) {
 	l.balance = old.balance
 	growth := l.bound() - old.bound()
-	if l.limit.Refills() {
-		growth = min(growth, 0) // a larger bucket fills only with time
-	}
 	if growth < 0 && !l.concurrent {
 		for i := range l.leases {
 			l.returnLate(&l.leases[i], rec)
