@@ -18,14 +18,14 @@ var creditMutants = []Mutant{
 		Name: "keys-inherit-all-usage", Rule: "Books", By: Tested,
 		Means: "after an edit of the key template, every key counts the usage of all keys",
 		Test:  Test{"fsm", "TestAKeyKeepsItsAccountByName"},
-		Edits: []Edit{{"fsm/internal/ledger.Limit.matchesByName", Body, "return false"}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.matchesByName", "return", "return false"}},
 	},
 	{
 		Name: "smaller-burst-forgets-usage", Rule: "Books", By: Tested,
 		Means: "lowering and raising a burst refills the bucket",
 		Test:  Test{"fsm", "TestALargerAmountIsAvailableAtOnce"},
 		Edits: []Edit{{"fsm/internal/ledger.Limit.resizeForKey", "assign 2 of 2",
-			before("l.cancelExcess(key)")}},
+			before("a.Size = &budget.BucketSize{Burst: a.Size.Burst, Amount: a.Size.Amount}")}},
 	},
 	{
 		Name: "credit-retry-applied", Rule: "R8", By: Tested,
