@@ -108,7 +108,7 @@ func (s *Syncer) Close() {
 // Offer makes v the version to store. It does not block. The first version is in use at once, and a
 // later one when the cluster accepts it or cannot be reached.
 func (s *Syncer) Offer(v Version) {
-	next := newVersion(v, s.Fleet)
+	next := newVersion(v, s.kind, s.Fleet)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.pending = next; !s.reachable || s.accepted == nil {

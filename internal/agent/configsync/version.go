@@ -59,7 +59,7 @@ type definition struct {
 	digest string // of the budget and its keys
 }
 
-func newVersion(in Version, fleet string) *version {
+func newVersion(in Version, kind ownership.Kind, fleet string) *version {
 	v := &version{Version: in, definitions: map[string]*definition{}, sources: map[string]bool{}}
 	sources := map[string]string{}
 	for _, b := range in.Files.Budgets {
@@ -73,7 +73,10 @@ func newVersion(in Version, fleet string) *version {
 		}
 		claim := claims.Of(fingerprint(b, in.Files.Keys[b.Name]))
 		v.definitions[b.Name] = &definition{b, sources[path], strconv.FormatUint(claim, 16)}
-		v.claims = append(v.claims, claims.OfBudget(b.Name), claim)
+		if kind == ownership.Agent { // this claim keeps programs from declaring the budget
+			v.claims = append(v.claims, claims.OfBudget(b.Name))
+		}
+		v.claims = append(v.claims, claim)
 	}
 	if in.Path != "" { // also without budgets
 		v.sources[sourceOf(fleet, in.Path)] = true
