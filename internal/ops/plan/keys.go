@@ -76,7 +76,14 @@ func (p *Plan) planKeys(ctx context.Context, r *reader, s *Step, files *budget.P
 		s.Result, p.waves = nil, max(p.waves, 1)
 	}
 	k.report(p, name)
-	return p.planRemovedPlans(ctx, r, s, files, k.assigned)
+	err := p.planRemovedPlans(ctx, r, s, files, k.assigned)
+	if !s.Desired.Keyed { // the last write removes all settings and records of keys
+		s.keys.records = nil
+		if s.interim == nil {
+			s.keys = keyChanges{}
+		}
+	}
+	return err
 }
 
 // compareAll compares each key that has settings or a record, or that want lists.
