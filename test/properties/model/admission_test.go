@@ -34,13 +34,15 @@ func (r *request) serviceRequest() admission.Request {
 	a := admission.Request{Caller: authz.Self(), Budget: r.budget, Cost: r.cost}
 	switch key := r.step.get("key"); {
 	case r.definition.Template != "":
-		a.Labels = labels(key)
+		a.Labels = labels(r.definition, key)
 	case r.definition.Keyed:
 		a.Labels = map[string]string{admission.KeyLabel: key}
 	}
 	switch {
 	case r.is(durable):
 		a.ID, a.TTL = string(r.id), admission.MaxDurableTTL
+	case r.is(byNumber):
+		a.Cost, a.Count = nil, r.n
 	case r.is(inline):
 		a.Budget, a.Limit = inlineNamespace, &r.definition.Limits[0]
 		a.Cost = client.Cost{admission.OnlyMetric: r.n}
@@ -137,7 +139,7 @@ func (w *world) withSecondService(r *request, use func(s *admission.Service, ope
 	c := w.cluster.Client(client.WithToken("client"+r.process.name), client.TokenInPlainText())
 	s := newService(c)
 	use(s, !r.settled && r.verdict == client.Allowed && r.process.revoked == "" &&
-		r.restores == w.restores && r.edits == w.edits() && w.policies[r.budget] != nil &&
+		r.restores == w.restores && w.policies[r.budget] != nil &&
 		w.clock.now().Sub(r.start) < admission.MaxDurableTTL)
 	w.check(errors.Join(s.Close(w.t.Context()), c.Close(w.t.Context())))
 }

@@ -18,7 +18,7 @@ import (
 type traits int
 
 const (
-	byNumber  traits = 1 << iota // passes a number, so the budget must have one metric
+	byNumber  traits = 1 << iota // passes a number, which counts the default metric
 	costsOne                     // ignores the parameter n
 	decides                      // waits for a decision, and returns it
 	waits                        // waits for credits
@@ -75,7 +75,13 @@ type handle struct {
 	keyed  *client.KeyedLimiter // nil for any other
 	opened time.Time
 	close  func(context.Context) error
+	caller // of only
 }
+
+// caller is the budget and the key that a request names.
+type caller struct{ budget, key string }
+
+func (r *request) caller() caller { return caller{r.budget, r.step.get("key")} }
 
 // request is one client call: its arguments, what the model expects, and its outcome.
 type request struct {
@@ -104,6 +110,8 @@ type request struct {
 	restores   int           // when the call began
 	edits      int           // when the call began
 	closes     int           // when the call began
+	accounts   []accountName // when the call began
+	weight     int64         // when the call began
 	refusal    refusal
 	queued     bool // other callers were waiting on the limiter
 	opening    bool // the limiter had no session
@@ -243,19 +251,14 @@ func (w *world) newRequest(s step, t traits) *request {
 	if r.is(costsOne) {
 		r.n = 1
 	}
-	r.cost, r.spent = client.Cost{"req": r.n}, r.n
 	h := w.hierarchy(r.budget)
-	if h.hasMetric("tok") && !r.is(metered|byNumber) {
-		if r.cost["tok"] = r.n; s.get("tok") == "0" {
-			r.cost["tok"] = 0
-		}
-	}
+	r.cost, r.spent = h.cost(r), r.n
 	if len(h) > 0 {
 		r.definition = h[0].Budget
 	}
 	switch key := s.get("key"); {
 	case r.definition.Template != "":
-		r.account = append(r.account, client.WithLabels(labels(key)))
+		r.account = append(r.account, client.WithLabels(labels(r.definition, key)))
 	case r.definition.Keyed:
 		r.account = append(r.account, client.WithKey(key))
 	}
@@ -268,7 +271,17 @@ func (w *world) newRequest(s step, t traits) *request {
 	return r
 }
 
-func labels(key string) map[string]string { return map[string]string{"key": key, "region": "eu"} }
+// templates has the key template for each value of the parameter keys that needs one. The template
+// "renamed" builds the same keys as "plain".
+var templates = map[string]string{"renamed": "{user}", "template": "{key}/{region}"}
+
+// labels returns the labels with which a caller names its key in a budget that has a template.
+func labels(b budget.Budget, key string) map[string]string {
+	if b.Template == templates["renamed"] {
+		return map[string]string{"user": key}
+	}
+	return map[string]string{"key": key, "region": "eu"}
+}
 
 // begin opens the request's limiter if necessary, and makes the call in a goroutine.
 func (w *world) begin(r *request, method func(*request) error) (done chan struct{}) {
@@ -277,7 +290,7 @@ func (w *world) begin(r *request, method func(*request) error) (done chan struct
 	case r.is(durable):
 	case r.is(served):
 		// The service opens its own limiters, so the model cannot tell whether they have a session.
-		r.process.served[r.budget], r.opening = true, true
+		r.process.served[r.caller()], r.opening = true, true
 	default:
 		if r.err = w.open(r); r.err == nil {
 			r.start = w.clock.now()
@@ -288,8 +301,8 @@ func (w *world) begin(r *request, method func(*request) error) (done chan struct
 	if r.process.revoked != "" && r.limiter == nil && !r.opening {
 		r.refusal = notAllowed
 	}
-	w.begun++
-	r.number = w.begun
+	w.requests = append(w.requests, r)
+	r.number = len(w.requests)
 	w.noteRequest(r)
 	done = make(chan struct{})
 	w.calls.Go(func() {
@@ -348,7 +361,7 @@ func (w *world) handleName(r *request) (name string, keyed bool) {
 	if s.get("via") == "keyed" && b.Keyed {
 		return name + " keyed " + b.Template, true
 	}
-	return name + " key=" + accountKey(b, s.get("key")), false
+	return name + " " + b.Template + " key=" + accountKey(b, s.get("key")), false
 }
 
 func (w *world) open(r *request) error {
@@ -361,14 +374,14 @@ func (w *world) open(r *request) error {
 			if err != nil {
 				return err
 			}
-			template := r.definition.Template
+			b := r.definition
 			r.process.limiters[name] = &handle{func(key string) limiter {
 				k.Status() // must not panic
-				if template != "" {
-					return k.ForLabels(labels(key))
+				if b.Template != "" {
+					return k.ForLabels(labels(b, key))
 				}
 				return k.For(key)
-			}, nil, k, w.clock.now(), k.Close}
+			}, nil, k, w.clock.now(), k.Close, r.caller()}
 		} else {
 			options := append(limiterOptions(r.step, false), r.account...)
 			l, err := r.client.Limiter(ctx, r.budget, options...)
@@ -376,7 +389,7 @@ func (w *world) open(r *request) error {
 				return err
 			}
 			r.process.limiters[name] = &handle{
-				func(string) limiter { return l }, l, nil, w.clock.now(), l.Close}
+				func(string) limiter { return l }, l, nil, w.clock.now(), l.Close, r.caller()}
 		}
 	}
 	r.limiter = r.process.limiters[name].forKey(r.step.get("key"))

@@ -13,6 +13,9 @@ import (
 	core "github.com/leased-io/leased/core/budget"
 )
 
+// unlistedWarnings ends a warning that has no room for all overrides.
+const unlistedWarnings = " more;"
+
 // savedOverride is an override from before an edit or a restore.
 type savedOverride struct {
 	of    budget.Budget
@@ -94,7 +97,7 @@ func (w *world) carryOver(saved []savedOverride, warnings string) {
 		case (o.key != "" || o.amount == 0) &&
 			(i >= 0 || slices.ContainsFunc(p.Limits, same) && p.SameKeys(o.of)):
 			w.violate("persistence", nil, "the override %s ended, although its limit has a successor", o)
-		case !named && !strings.Contains(warnings, " more;"):
+		case !named && !strings.Contains(warnings, unlistedWarnings):
 			w.violate("persistence", nil, "the override %s ended unannounced", o)
 		}
 	}
@@ -144,7 +147,7 @@ func (w *world) getBudget(p *policy, key string) (status admin.BudgetStatus) {
 		key = ""
 	}
 	if key != "" && p.Template != "" {
-		status, err = w.operator().GetBudgetOf(w.t.Context(), p.Name, labels(key))
+		status, err = w.operator().GetBudgetOf(w.t.Context(), p.Name, labels(p.Budget, key))
 	} else {
 		status, err = w.operator().GetBudget(w.t.Context(), p.Name, key)
 	}
@@ -152,8 +155,9 @@ func (w *world) getBudget(p *policy, key string) (status admin.BudgetStatus) {
 	return status
 }
 
-// describe returns everything that a budget file says about b.
+// describe returns everything that the model's budget files say about b.
 func describe(b budget.Budget) string {
+	b.DefaultMetric = ""
 	text := fmt.Sprintf("%s keyed=%t key=%q parent=%q %+v weights=%v sharing=%v", b.Name, b.Keyed,
 		b.Template, b.Parent, b.Rules, b.Weights, b.Sharing)
 	text += fmt.Sprint(" plans=", b.Plans)
@@ -174,11 +178,12 @@ func (w *world) verifyConfiguration() {
 	var got, want []string
 	for _, status := range listed {
 		if !strings.HasPrefix(status.Budget.Name, inlineNamespace+"/") {
-			got = append(got, describe(status.Budget))
+			got = append(got, describe(status.Budget)+" default="+status.Budget.DefaultCostName())
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(w.policies)) {
-		want = append(want, describe(w.policies[name].Budget))
+		b := w.policies[name].Budget
+		want = append(want, describe(b)+" default="+defaultMetric(b))
 	}
 	if !slices.Equal(got, want) {
 		w.violate("persistence", nil, "got budgets %q, want %q", got, want)

@@ -34,7 +34,9 @@ func (l *limit) credited(key string, since time.Time, now instant) (sum int64) {
 }
 
 // carryCredits credits the new limits of p with the credits of their predecessors in old, which may
-// be nil. An edit may pass on less.
+// be nil.
+//
+// Exemption: the cluster may pass on less, in the cases that the dry run reports.
 func (p *policy) carryCredits(old *policy, now instant) {
 	if old == nil {
 		return
@@ -69,7 +71,7 @@ func (w *world) creditAccount(s step, amount budget.Credits) {
 	key, c := accountKey(p.Budget, s.get("key")), w.operators[s.get("as")].Admin()
 	target := admin.CreditTarget{Key: key, ID: fmt.Sprint("step-", len(w.Transcript))}
 	if p.Template != "" {
-		target.Key, target.Labels = "", labels(s.get("key"))
+		target.Key, target.Labels = "", labels(p.Budget, s.get("key"))
 	}
 	send := func(ctx context.Context) (admin.CreditResult, error) {
 		if amount == 0 {

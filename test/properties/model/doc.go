@@ -1,10 +1,12 @@
 // Package model is a model-based test across features. It plays random scripts of client calls and
 // operator actions against real nodes in virtual time, through the public APIs, the agent's
-// admission service and the planner of "leased budget apply", and compares the outcomes with exact
-// counters. It checks fourteen properties:
+// admission service, its file synchronization and the planner of "leased budget apply", and
+// compares the outcomes with exact counters. It checks sixteen properties:
 //
 //	limit        No more is admitted than the limit and its credits, or than a fallback limit.
 //	accuracy     Decide and Wait admit what an exact counter admits: see lowerbound_test.go.
+//	served       A caller within the old and the new limits is served: see served_test.go.
+//	source       Each source's text comes into force, and its processes start: see merge_test.go.
 //	quota        A decision reports the limit and the remaining credits of the exact counter.
 //	reset        Limits reset by the true clock, and reported reset and retry times are true.
 //	panic        No client or node panics.
@@ -23,7 +25,8 @@
 // each may cause.
 //
 // The properties hold under every goroutine schedule. Where the manual allows several outcomes, as
-// for a client that has not learned of a change yet, the model accepts all of them.
+// for a client that has not learned of a change yet, the model accepts all of them. What it does
+// not check after an edit is justified in comments that start with "Exemption:".
 //
 // A script has one operation per line. An omitted argument has its parameter's first value:
 //

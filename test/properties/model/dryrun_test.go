@@ -10,9 +10,14 @@ import (
 )
 
 // dryRun returns what "leased budget apply --dry-run" predicts for a file with one budget (see
-// outcome), and its warnings. To run the test against an earlier release, adapt this file only.
-func dryRun(ctx context.Context, c *client.Client, file *budget.Parsed) (change, warnings string) {
+// outcome), and its warnings. With asPatch, it is the dry run of "leased budget patch".
+func dryRun(
+	ctx context.Context, c *client.Client, file *budget.Parsed, asPatch bool,
+) (change, warnings string) {
 	p, err := plan.Options{}.Prepare(ctx, c.Admin(), file, func() {})
+	if asPatch {
+		p, err = plan.PreviewPut(ctx, c.Admin(), file.Budgets[0], func() {})
+	}
 	if err != nil {
 		return "refused", ""
 	}

@@ -148,6 +148,7 @@ type backup struct {
 	taken     instant
 	revoked   map[string]string
 	edits     int
+	records   map[string]map[string]record
 
 	virtualKeys map[string]access.VirtualKey
 }
@@ -168,9 +169,14 @@ func (w *world) backup(step) {
 	w.saved = &backup{file: taken.Encode(), budgets: map[string]budget.Budget{},
 		revoked: map[string]string{}, edits: w.edits(), taken: w.now(), ledger: ledger,
 		keys: map[string]map[string]keySettings{}, virtualKeys: maps.Clone(w.virtualKeys),
-		windows: map[string][]time.Time{}}
+		windows: map[string][]time.Time{}, records: map[string]map[string]record{}}
 	for name, p := range w.policies {
 		w.saved.budgets[name], w.saved.keys[name] = p.Budget, maps.Clone(p.keys)
+		w.saved.records[name] = map[string]record{}
+		for kind, r := range w.records[name] {
+			r.keys = maps.Clone(r.keys)
+			w.saved.records[name][kind] = r
+		}
 		for _, l := range p.limits {
 			w.saved.windows[name] = append(w.saved.windows[name], l.boundary)
 		}
@@ -189,7 +195,8 @@ func (w *world) restore(s step) {
 		w.backup(s)
 	}
 	saved := w.saved
-	w.saved = nil
+	w.saved, w.records = nil, nil
+	w.stopSources("")
 	for _, p := range w.processes {
 		if p.restores != w.restores { // a client accepts only the direct successor of its cluster
 			w.restartClient(p)
@@ -241,7 +248,7 @@ func (w *world) restore(s step) {
 	w.restoreWindows(saved)
 	w.restoreKeys(saved)
 	w.restoreLedger(saved)
-	w.virtualKeys = saved.virtualKeys
+	w.virtualKeys, w.records = saved.virtualKeys, saved.records
 	w.verifyVirtualKeys()
 	w.carryOver(saved.overrides, "")
 	if w.resumed {

@@ -39,7 +39,7 @@ func (w *world) judge(r *request) {
 	} else {
 		w.note("%s at %s: %s", r.step.op.name, r.end.Sub(w.clock.start), r.verdict)
 	}
-	r.judged, r.judgedAfter = true, w.begun
+	r.judged, r.judgedAfter = true, len(w.requests)
 	if r.step.get("want") == "admitted" && r.err != nil {
 		w.violate("accuracy", r, "the script expects an admission, but got: %v", r.err)
 	}
@@ -73,6 +73,7 @@ func (w *world) judge(r *request) {
 			r.process.restores = w.restores
 		}
 	}
+	w.judgeServed(r)
 	w.judgeLowerBound(r)
 }
 
@@ -81,7 +82,9 @@ func (w *world) judgeAllowed(r *request) {
 	h := w.hierarchy(r.budget)
 	if len(h) == 0 || !h[0].SameKeys(r.definition) ||
 		r.process.missedEdit && !w.inSync(r.process, r.end.Time) {
-		return // admitted on leases of an earlier definition
+		// Exemption: a client that is cut off keeps serving from the leases of the definition that it
+		// knows. A request that spans a change of the keys has no account in the new definition.
+		return
 	}
 	h.each(r, func(l *limit, key string, weight int64) {
 		if l.isUnaligned() && l.boundary.IsZero() && !w.down {
@@ -109,6 +112,8 @@ func (w *world) judgeAllowed(r *request) {
 }
 
 // mayApply reports whether a request may have been decided under a definition that matches.
+//
+// Exemption: a limiter without a session follows the last mode and outage policy that it has seen.
 func (w *world) mayApply(r *request, match func(budget.Budget) bool) bool {
 	if w.inSync(r.process, r.start) && !r.opening && r.refusal != unknownBudget {
 		return match(r.definition)
@@ -123,7 +128,7 @@ func (w *world) judgeShadowed(r *request) {
 }
 
 func (w *world) judgeFailedOpen(r *request) {
-	history, option := w.history[r.budget], r.step.get("policy")
+	option := r.step.get("policy")
 	degrades := func(b budget.Budget) bool { return b.Degraded != budget.DegradedClosed }
 	switch {
 	case option == "closed" && !w.mayApply(r, degrades):
@@ -132,11 +137,13 @@ func (w *world) judgeFailedOpen(r *request) {
 		w.violate("limit", r, "failed open while the cluster is available")
 	case option == "fallback":
 		w.judgeFallback(r, fallback)
-	case option == "closed" && len(history) == 1 && history[0].Degraded == budget.DegradedShare:
+	case option == "closed" && r.definition.Degraded == budget.DegradedShare &&
+		!r.process.missedEdit && w.policies[r.budget] != nil:
 		w.hierarchy(r.budget).each(r, func(l *limit, key string, _ int64) {
 			if _, rate := l.peak(key, time.Time{}); !l.Concurrent() && !l.Blocked &&
 				slices.Contains(w.policies[r.budget].limits, l) {
-				share := budget.Credits(math.Round(rate*l.Per.Seconds())) / budget.Credits(history[0].Share)
+				share := budget.Credits(math.Round(rate*l.Per.Seconds())) /
+					budget.Credits(r.definition.Share)
 				w.judgeFallback(r, budget.Limit{Metric: l.Metric, Amount: share, Per: l.Per})
 			}
 		})
@@ -149,6 +156,7 @@ func (w *world) judgeFallback(r *request, l budget.Limit) {
 	var sum int64
 	for _, q := range w.admitted {
 		if q.verdict == client.FailedOpen && !q.uncertain && r.sameLimiter(q) &&
+			describe(q.definition) == describe(r.definition) &&
 			q.cost[l.Metric] > 0 && r.end.Sub(q.end.Time) < l.Per {
 			sum += q.spent
 		}

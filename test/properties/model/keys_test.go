@@ -120,8 +120,8 @@ func (w *world) setKeys(
 		if fields&budget.KeyBlock != 0 {
 			own.blocked, own.ends = k.Blocked, w.endOf(k.BlockedFor)
 		}
+		w.setKey(p, k.Key, own, w.step.duration("for"))
 		for _, l := range p.limits {
-			l.resize(k.Key, w.now(), l.longestLease(), w.step.duration("for"))
 			if fields&budget.KeyOverrides == 0 {
 				continue
 			}
@@ -131,9 +131,16 @@ func (w *world) setKeys(
 				delete(l.overrides, k.Key)
 			}
 		}
-		p.keys[k.Key] = own
 	}
 	return true
+}
+
+// setKey puts a key's plan and block into the model. The change may end by itself after some time.
+func (w *world) setKey(p *policy, key string, k keySettings, lasts time.Duration) {
+	for _, l := range p.limits {
+		l.resize(key, w.now(), l.longestLease(), lasts)
+	}
+	p.keys[key] = k
 }
 
 func (l *limit) isNamedBy(o budget.KeyOverride) bool {
@@ -246,7 +253,6 @@ func (w *world) listAccounts(s step) {
 		}
 		a, found := accounts[key]
 		used := slices.ContainsFunc(status.Limits, func(u admin.LimitUsage) bool { return u.Used > 0 })
-		used = used && len(w.history[p.Name]) == 1 // otherwise it may be inherited from other keys
 		if !found && (!want.Empty() || used) || a.Plan != want.Plan || a.Blocked != want.Blocked {
 			w.violate("report", nil, "got the account %+v for %+v with %+v", a, want, status.Limits)
 		}

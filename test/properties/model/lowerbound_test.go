@@ -60,12 +60,43 @@ func (a *account) disturb(until time.Time) {
 	}
 }
 
-// disturbAll suspends the lower bound after an edit, a restore or a partition, which can strand any
-// lease. A failover or a restart does not suspend it.
+// disturbAll suspends the lower bound after a restore or a partition, which can strand any lease. A
+// failover or a restart does not suspend it.
 func (w *world) disturbAll() { w.disturbed, w.usageInexact = w.now().earliest(), true }
 
 // inexactUntil returns until when disturbAll has suspended the lower bound, as instant.earliest.
 func (w *world) inexactUntil() time.Time { return w.disturbed.Add(3 * w.longestPeriod()) }
+
+// disturbEdited precedes an edit from old, which may be nil, to b. A new amount is like an override.
+//
+// Exemption: after any other edit, a lease of a replaced limit counts in full against its successor
+// until it ends, so a caller close to a limit may be denied early. That concerns only the edited
+// budget's hierarchy, and judgeServed still applies to it.
+func (w *world) disturbEdited(old *policy, b budget.Budget) {
+	if old != nil && changesOnlyAmounts(old.Budget, b) {
+		for _, l := range old.limits {
+			l.disturbRefill("", w.now(), 0)
+		}
+		return
+	}
+	w.usageInexact = true
+	edited := slices.Concat(w.hierarchy(b.Name), w.hierarchy(b.Parent))
+	until := w.now().earliest().Add(3 * w.longestPeriod())
+	w.editedUntil[b.Name] = until
+	for _, p := range edited { // a request to a child also draws on one of these
+		w.editedUntil[p.Name] = until
+	}
+}
+
+// changesOnlyAmounts reports whether two definitions differ at most in amounts, plans and the
+// outage policy. The parts of a regional budget depend on its amounts.
+func changesOnlyAmounts(old, b budget.Budget) bool {
+	if !slices.EqualFunc(old.Limits, b.Limits, sameLimit) || b.Regional.Enabled() {
+		return false
+	}
+	old.Limits, old.Plans, old.Degraded, old.Share = b.Limits, b.Plans, b.Degraded, b.Share
+	return describe(old) == describe(b)
+}
 
 // interruptLimiters precedes an outage or a skip. The open limiters may not have confirmed their
 // latest admissions yet, and cannot return their spare credits before the leases end.
@@ -102,7 +133,9 @@ func (w *world) noteRequest(r *request) {
 	if r.is(records) || r.step.op.name == "Do" && r.isOverrun(r.step.number("used")) {
 		w.indebted = true
 	}
-	w.hierarchy(r.budget).each(r, func(l *limit, key string, _ int64) {
+	h := w.hierarchy(r.budget)
+	r.accounts, r.weight = h.accounts(r.step.get("key")), h.weight()
+	h.each(r, func(l *limit, key string, _ int64) {
 		a := l.accounts[key]
 		a.requests = append(a.requests, r)
 		calls := 0
@@ -124,7 +157,9 @@ func (w *world) isExact(r *request) bool {
 	h, start := w.hierarchy(r.budget), r.start.Add(-r.end.delay)
 	exact := r.isPlain() && r.refusal == "" && r.limiter != nil && !r.opening && !w.indebted &&
 		!w.wrongClocks && !start.Before(w.inexactUntil()) && !h.has(budget.Limit.Concurrent) &&
-		!slices.ContainsFunc(h, func(p *policy) bool { return p.Sharing != nil })
+		!slices.ContainsFunc(h, func(p *policy) bool {
+			return p.Sharing != nil || start.Before(w.editedUntil[p.Name])
+		})
 	for _, p := range w.processes {
 		exact = exact && w.inSync(p, r.start)
 	}
@@ -168,13 +203,21 @@ func (l *limit) left(key string, s setting, now instant, lag func(charge) time.D
 // heldSpares returns how many credits of an account idle limiters may hold, except one limiter.
 func (w *world) heldSpares(l *limit, key string, except limiter, now time.Time) (n int64) {
 	small := max(l.Bound(), l.setting(key).burst) <= smallLimit && !l.overridden
+	uses := func(c caller) bool {
+		return slices.Contains(w.hierarchy(c.budget).accounts(c.key), accountName{l.policy.Name, key})
+	}
 	for _, p := range w.processes {
 		for _, h := range p.limiters {
-			if h.only != nil && h.only != except && (!small || now.Sub(h.opened) <= 2*prompt) {
+			if h.only != nil && h.only != except && uses(h.caller) &&
+				(!small || now.Sub(h.opened) <= 2*prompt) {
 				n++
 			}
 		}
-		n += int64(len(p.served))
+		for c := range p.served {
+			if uses(c) {
+				n++
+			}
+		}
 	}
 	return n
 }

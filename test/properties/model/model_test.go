@@ -69,18 +69,24 @@ type setting struct {
 // charge is one admission. Its request knows what was refunded and released since.
 type charge struct {
 	request     *request
+	isSlot      bool // a default cost takes one credit of a concurrency limit's metric
 	weight      int64
 	windowEnd   time.Time // of a fixed window, as it was at the admission; zero if inherited
 	onLostLease bool      // it may have used a lease of the cluster before a restore
 	unmetered   bool      // the usage history may lack it
 }
 
-func (c charge) credits() int64 { return c.request.spent * c.weight }
+func (c charge) credits() int64 {
+	if c.isSlot {
+		return c.weight
+	}
+	return c.request.spent * c.weight
+}
 
 // accountKey returns the account that a caller's key selects in b.
 func accountKey(b budget.Budget, key string) string {
 	switch {
-	case b.Template != "":
+	case b.Template == templates["template"]:
 		return key + "/eu"
 	case b.Keyed:
 		return key
@@ -100,10 +106,10 @@ func edit(old *policy, b budget.Budget, removed []*limit, now instant) (*policy,
 	if old != nil && b.Keyed {
 		next.keys = old.keys
 	}
-	if old != nil && old.SameKeys(b) {
+	if old != nil {
 		for _, l := range old.limits {
 			i := slices.IndexFunc(b.Limits, func(m budget.Limit) bool { return sameLimit(l.Limit, m) })
-			if i < 0 {
+			if i < 0 || !old.SameKeys(b) {
 				removed = append(removed, l)
 				continue
 			}
@@ -129,11 +135,14 @@ func edit(old *policy, b budget.Budget, removed []*limit, now instant) (*policy,
 	return next, slices.DeleteFunc(removed, func(l *limit) bool { return replaced[l.Metric] })
 }
 
-// inherit takes over the usage that a removed limit still counts. Only a token bucket inherits from
-// a token bucket. Calendar-aligned windows may retain less than their period.
+// inherit takes over the usage that a removed limit still counts for each key of the same name.
+//
+// Exemption: a limit of another kind or period counts only the history that the old one has kept,
+// so a caller may get up to one more allowance. A token bucket keeps no history that a window can
+// use, and the other way round. A calendar-aligned window may keep less than its period.
 func (l *limit) inherit(from *limit, now instant) {
-	if l.Metric != from.Metric || l.Refills() != from.Refills() || l.Concurrent() ||
-		from.Concurrent() || l.Align != "" || from.Align != "" {
+	if !sameLimit(l.Limit, from.Limit) && (l.Metric != from.Metric || l.Refills() != from.Refills() ||
+		l.Concurrent() || from.Concurrent() || l.Align != "" || from.Align != "") {
 		return
 	}
 	for key, a := range l.accounts {
@@ -141,14 +150,18 @@ func (l *limit) inherit(from *limit, now instant) {
 		if old == nil {
 			continue
 		}
-		if l.Refills() {
+		if sameLimit(l.Limit, from.Limit) || l.Refills() {
 			a.former = append(a.former, old.former...)
+		}
+		if l.Refills() {
 			a.credits = append(a.credits, old.credits...)
 		}
 		for _, c := range old.charges {
 			known := func(d charge) bool { return d.request == c.request }
 			if from.counts(c, now) && !slices.ContainsFunc(a.charges, known) {
-				c.windowEnd = time.Time{}
+				if !sameLimit(l.Limit, from.Limit) {
+					c.windowEnd = time.Time{}
+				}
 				a.charges = append(a.charges, c)
 			}
 		}
@@ -184,14 +197,25 @@ func (l *limit) resize(key string, now instant, leasesLast, lasts time.Duration)
 		l.retire(now.Add(leasesLast))
 	}
 	l.overridden = true
+	l.disturbRefill(key, now, lasts)
+}
+
+// disturbRefill suspends the exact lower bound of a token bucket whose size changes.
+//
+// Exemption: credits that were leased before the change refill at either rate, so a caller who has
+// emptied the bucket cannot tell to the credit when it has room. judgeServed still applies.
+func (l *limit) disturbRefill(key string, now instant, lasts time.Duration) {
 	for other, a := range l.accounts {
-		if l.Refills() && (key == "" || key == other) { // its refill rate has changed
+		if l.Refills() && (key == "" || key == other) {
 			a.disturb(now.earliest().Add(lasts + 3*max(longestUsualPeriod, l.horizon())))
 		}
 	}
 }
 
 // retire precedes a change of the limit: leases of its present size stay valid until a time.
+//
+// Exemption: a lower limit holds for the whole fleet only from the time that the command prints,
+// because limiters may still spend what they have leased.
 func (l *limit) retire(until time.Time) {
 	for key, a := range l.accounts {
 		former := l.setting(key)
@@ -209,7 +233,7 @@ func (l *limit) peak(key string, since time.Time) (burst int64, rate float64) {
 		}
 	}
 	if l.Refills() && slices.ContainsFunc(settings, func(s setting) bool { return s.amount == 0 }) {
-		// A blocked bucket keeps refilling at an earlier rate.
+		// Exemption: a blocked bucket keeps refilling, so an unblocked caller starts with credits.
 		settings = append(settings, l.accounts[key].former...)
 	}
 	for _, s := range settings {
@@ -246,7 +270,8 @@ func (r *request) sharesPacer(q *request) bool {
 }
 
 func (l *limit) newCharge(r *request, weight int64) charge {
-	c := charge{request: r, weight: weight, onLostLease: r.end.Before(l.restoredUntil)}
+	c := charge{request: r, weight: weight, isSlot: r.cost[l.Metric] < r.n,
+		onLostLease: r.end.Before(l.restoredUntil)}
 	if l.Kind == budget.KindWindow {
 		c.windowEnd = l.windowEnd(r.end.Time)
 	}
@@ -315,7 +340,7 @@ func (h hierarchy) each(r *request, visit func(l *limit, key string, weight int6
 	}
 	for _, p := range h {
 		for _, l := range p.limits {
-			if r.cost[l.Metric] > 0 {
+			if r.cost[l.Metric] > 0 && (!l.Concurrent() || r.is(reserves|takesSlot)) {
 				visit(l, accountKey(p.Budget, r.step.get("key")), max(1, weights[l.Metric]))
 			}
 		}
@@ -335,19 +360,17 @@ const (
 
 // refusal returns why a request can never be admitted, or "" if it can.
 func (h hierarchy) refusal(r *request) (reason refusal) {
-	slots := h.has(budget.Limit.Concurrent)
 	switch {
 	case len(h) == 0:
 		return unknownBudget
-	case r.n < 0, r.is(byNumber) && h.hasMetric("tok"),
-		!r.is(reserves) && slots != r.is(takesSlot):
+	case h.isInvalid(r):
 		return invalidCost
 	}
 	h.each(r, func(l *limit, key string, weight int64) {
 		switch s := l.setting(key); {
 		case s.amount == 0:
 			reason = blocked
-		case r.n*weight > int64(s.burst) && reason == "":
+		case r.cost[l.Metric]*weight > int64(s.burst) && reason == "":
 			reason = tooLarge
 		}
 	})

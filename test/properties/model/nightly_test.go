@@ -20,14 +20,17 @@ import (
 var (
 	scripts      = flag.Uint64("scripts", 5000, "the number of scripts that TestNightly plays")
 	resetScripts = flag.Uint64("reset-scripts", 500, "likewise for TestNightlyResets")
+	editScripts  = flag.Uint64("edit-scripts", 2000, "likewise for TestNightlyEdits")
 )
 
 const (
 	// scriptEnv passes a script to a child process, which prints resultPrefix and the result.
 	scriptEnv    = "LEASED_MODEL_SCRIPT"
 	resultPrefix = "result: "
-	// childTimeout ends a script that hangs. Most take milliseconds.
-	childTimeout = 2 * time.Minute
+	// childTimeout ends a script that hangs. Most take less than a second.
+	childTimeout = time.Minute
+	// shrinkTimeout bounds the time that one failure may take from a search.
+	shrinkTimeout = time.Minute
 )
 
 var digits = regexp.MustCompile(`\d+[sm]?`)
@@ -57,31 +60,42 @@ func TestNightly(t *testing.T) {
 // TestNightlyResets is TestNightly for the scripts of TestResetsByRealTime.
 func TestNightlyResets(t *testing.T) { search(t, *resetScripts, generateTimed) }
 
+// TestNightlyEdits is TestNightly for the scripts of TestEdits.
+func TestNightlyEdits(t *testing.T) { search(t, *editScripts, generateEdits) }
+
 func search(t *testing.T, n uint64, generate func(seed uint64) script) {
 	reported := map[string]bool{}
 	var failed []uint64
-	exact := 0
+	exact, served := 0, 0
 	for seed := range testseed.Range(t, n) {
 		s := generate(seed)
 		r := playInChild(t, s)
-		if exact += r.Exact; r.Property == "" {
+		if exact, served = exact+r.Exact, served+r.Served; r.Property == "" {
 			continue
 		}
+		fmt.Printf("seed %d: %s: %.200s\n", seed, r.Property, r.Message) // survives a timeout
 		failed = append(failed, seed)
 		kind := fmt.Sprintf("%s %.30s", r.Property, digits.ReplaceAllString(r.Message, ""))
 		if !reported[kind] {
 			reported[kind] = true
-			t.Error(report(t, seed, s, r, playInChild))
+			deadline := time.Now().Add(shrinkTimeout)
+			t.Error(report(t, seed, s, r, func(t *testing.T, s script) result {
+				if r.Property == "hang" || time.Now().After(deadline) {
+					return result{}
+				}
+				return playInChild(t, s)
+			}))
 		}
 	}
-	t.Logf("%d of %d scripts failed: %v; the lower bound applied to %d requests",
-		len(failed), n, failed, exact)
+	t.Logf("%d of %d scripts failed: %v; the lower bound applied to %d requests, and "+
+		"%d had to be served after an edit", len(failed), n, failed, exact, served)
 }
 
 func playInChild(t *testing.T, s script) (r result) {
-	ctx, cancel := context.WithTimeout(t.Context(), childTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*childTimeout)
 	defer cancel()
-	child := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestNightly$")
+	child := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestNightly$",
+		"-test.timeout="+childTimeout.String()) // prints the goroutines
 	child.Env = append(os.Environ(), scriptEnv+"="+s.String())
 	out, err := child.CombinedOutput()
 	if _, encoded, ok := strings.Cut(string(out), resultPrefix); ok && err == nil {
@@ -93,6 +107,9 @@ func playInChild(t *testing.T, s script) (r result) {
 	r.Property, r.Message, r.Transcript = "crash", fmt.Sprintf("%v\n%.3000s", err, out), s.String()
 	if _, trace, ok := strings.Cut(string(out), "panic: "); ok {
 		r.Property, r.Message = "panic", fmt.Sprintf("%.3000s", trace)
+	}
+	if ctx.Err() != nil || strings.HasPrefix(r.Message, "test timed out") {
+		r.Property = "hang"
 	}
 	return r
 }

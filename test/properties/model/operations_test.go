@@ -13,7 +13,7 @@ var parameters = map[string][]string{
 	// parameters of a second limit.
 	"budget":   {"api", "team", "org"},
 	"parent":   {"no", "yes"},
-	"keys":     {"none", "plain", "plain", "template"},
+	"keys":     {"none", "plain", "renamed", "template"},
 	"kind":     {"window", "sliding", "sliding", "bucket", "bucket", "slots", "aligned"},
 	"amount":   {"5", "1", "3", "8", "20"},
 	"per":      {"10s", "2s", "1m"},
@@ -246,6 +246,7 @@ var withoutOperation = map[string]string{
 	"the tests of package client cover outage detection": `Client.Assume Client.Outage
 		Client.UntilOutage Client.HasCredentials Limiter.OutagePolicy Key.OutagePolicy`,
 	"admin.Resume calls it, for all budgets":                        `admin.ResumeBudget`,
+	"the operations of sources call it":                             `admin.KeyRecords`,
 	"ServiceInline calls it":                                        `admin.ClusterVersion`,
 	"the tests of package client cover the amounts of reservations": `Reservations.WithAmount`,
 	"deprecated forwarders": `KeyedLimiter.AllowKey KeyedLimiter.AllowCostKey KeyedLimiter.DecideKey

@@ -34,6 +34,8 @@ func (w *world) command(do func(context.Context) error) error {
 }
 
 // changed gives connected clients the time to learn of a change, and verifies the configuration.
+//
+// Exemption: a request within notifyTime of a change may be decided under either configuration.
 func (w *world) changed() {
 	w.unsyncAll(w.clock.now().Add(notifyTime))
 	w.sleep(notifyTime)
@@ -59,8 +61,11 @@ func budgetFile(s step) string {
 	}
 	file := fmt.Sprintf("name: %s, limits: [%s], mode: %s, degraded: %s", s.get("budget"), limits,
 		s.get("mode"), strings.Replace(s.get("degraded"), "share", "{share: 2}", 1))
-	file += map[string]string{
-		"plain": ", keyed: true", "template": `, key: "{key}/{region}"`}[s.get("keys")]
+	if template := templates[s.get("keys")]; template != "" {
+		file += fmt.Sprintf(", key: %q", template)
+	} else if s.get("keys") == "plain" {
+		file += ", keyed: true"
+	}
 	names := parameters["budget"]
 	if i := slices.Index(names, s.get("budget")) + 1; s.get("parent") == "yes" && i < len(names) {
 		file += ", parent: " + names[i]
@@ -74,7 +79,7 @@ func budgetFile(s step) string {
 	if s.get("survive") != "none" {
 		file += fmt.Sprintf(", regional: {survive: %s, percent: %s}", s.get("survive"), s.get("percent"))
 	}
-	return "budgets: [{" + file + plansField(s) + "}]"
+	return "budgets: [{" + file + plansField(s) + keysField(s) + "}]"
 }
 
 func (w *world) put(s step) {
@@ -106,7 +111,12 @@ func (w *world) apply(
 	}
 	w.startNodes()
 	b, c := file.Budgets[0], w.operators[s.get("as")]
-	predicted, warnings := dryRun(w.t.Context(), c, file)
+	// The dry run of a file would keep the settings of sources, and a patch cannot remove plans.
+	asPatch := len(w.records[b.Name]) > 0 && !w.policies[b.Name].hasKeyOutside(b)
+	predicted, warnings := dryRun(w.t.Context(), c, file, asPatch)
+	if len(w.records[b.Name]) > 0 && !asPatch {
+		predicted = "refused"
+	}
 	var result admin.PutResult
 	err = w.change(b.Name, s.get("as"), func(ctx context.Context) (_ bool, err error) {
 		result, err = write(ctx, c.Admin(), b)
@@ -117,12 +127,27 @@ func (w *world) apply(
 		w.violate("dry-run", nil, "predicted %s, but the budget was %s: %v", predicted, actual, err)
 	}
 	if err == nil {
-		overrides := w.retire(b.Name, w.clock.now().Add(result.Complies))
-		w.define(b)
-		w.checkWindowEnds(0)
-		w.carryOver(overrides, warnings)
+		w.redefine(b, result.Complies, warnings)
 	}
 	w.changed()
+}
+
+// hasKeyOutside reports whether a key has a plan that b lacks.
+func (p *policy) hasKeyOutside(b budget.Budget) bool {
+	for _, k := range p.keys {
+		if _, exists := b.Plan(k.plan); !exists && k.plan != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// redefine follows a write of a budget, whose earlier leases may last for some time.
+func (w *world) redefine(b budget.Budget, leasesLast time.Duration, warnings string) {
+	overrides := w.retire(b.Name, w.clock.now().Add(leasesLast))
+	w.define(b)
+	w.checkWindowEnds(0)
+	w.carryOver(overrides, warnings)
 }
 
 // outcome names what an apply does to a budget.
@@ -141,14 +166,27 @@ func outcome(created, changed bool, err error) string {
 // define puts a budget into the model.
 func (w *world) define(b budget.Budget) {
 	old := w.policies[b.Name]
-	if len(w.history[b.Name]) > 0 || w.hasLimiter(b.Name) {
-		w.disturbAll()
+	if old != nil && describe(old.Budget) == describe(b) {
+		return
 	}
-	if (old == nil || !old.SameKeys(b)) && w.hasLimiter(b.Name) {
-		w.unsyncAll(w.clock.now().Add(retryTime)) // the cluster has rejected the sessions until now
+	if old != nil {
+		b.DefaultMetric = defaultMetric(old.Budget)
+	}
+	if len(w.history[b.Name]) > 0 || w.hasLimiter(b.Name) {
+		w.disturbEdited(old, b)
+	}
+	// Exemption: a caller whose labels the cluster has been rejecting retries within retryTime.
+	if w.hasLimiter(b.Name) &&
+		(old == nil || !old.SameKeys(b) && slices.ContainsFunc(w.history[b.Name], b.SameKeys)) {
+		w.unsyncAll(w.clock.now().Add(retryTime))
 	}
 	if old != nil && !old.SameKeys(b) {
 		w.removed[b.Name] = nil
+	}
+	if !b.Keyed {
+		for _, r := range w.records[b.Name] {
+			clear(r.keys)
+		}
 	}
 	w.policies[b.Name], w.removed[b.Name] = edit(old, b, w.removed[b.Name], w.now())
 	if old != nil {
@@ -162,8 +200,10 @@ func (w *world) define(b budget.Budget) {
 
 func (w *world) hasLimiter(budgetName string) bool {
 	for _, p := range w.processes {
-		if p.served[budgetName] {
-			return true
+		for c := range p.served {
+			if c.budget == budgetName {
+				return true
+			}
 		}
 		for name := range p.limiters {
 			if strings.HasPrefix(name, budgetName+" ") {
@@ -178,6 +218,7 @@ func (w *world) deleteBudget(s step) {
 	clear(w.spend.queued)
 	w.startNodes()
 	name := s.get("budget")
+	w.stopSources(name) // a process would create the budget again
 	deletion := []admin.BudgetChange{{Budget: budget.Budget{Name: name}, Delete: true}}
 	_, predicted := w.operator().CheckChanges(w.t.Context(), deletion, nil)
 	err := w.change(name, "operator", func(ctx context.Context) (bool, error) {
@@ -191,6 +232,7 @@ func (w *world) deleteBudget(s step) {
 		w.retire(name, w.clock.now())
 		w.removed[name] = append(w.removed[name], p.limits...)
 		delete(w.policies, name)
+		delete(w.records, name)
 		for _, r := range w.admitted { // its sessions end with it
 			r.reportLost = r.reportLost || r.budget == name && r.mayBeUnreported()
 		}

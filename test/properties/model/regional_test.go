@@ -156,9 +156,10 @@ func (a *account) hasRegionalCalls() bool {
 func (w *world) mostParts(l *limit, key string) budget.Credits {
 	lease, edited := w.regionalLease(l.policy.Name), len(w.history[l.policy.Name]) > 1
 	switch {
-	case lease > 0 && (l.overridden || edited &&
-		w.now().earliest().Sub(w.inexactUntil()) < lease+l.recovery()):
-		return budget.MaxAmount // the parts of earlier settings count too
+	case lease > 0 && (l.overridden || edited && slices.ContainsFunc(
+		[]time.Time{w.inexactUntil(), w.editedUntil[l.policy.Name]},
+		func(t time.Time) bool { return w.now().earliest().Sub(t) < lease+l.recovery() })):
+		return budget.MaxAmount // Exemption: a remote region keeps its old share until it ends
 	case edited || l.accounts[key].hasRegionalCalls():
 		return l.policy.Regional.MaxParts(l.Limit)
 	}

@@ -45,12 +45,13 @@ type series struct{ budget, key, metric string }
 // noteUsage adds an admission to the usage that the history must have.
 func (w *world) noteUsage(r *request) {
 	if !w.inSync(r.process, r.start) || r.edits != w.edits() {
-		w.usageInexact = true // it may have used a lease of another cluster or definition
+		// Exemption: a request that spans an edit may be in the history of the old key or parent.
+		w.usageInexact = true
 		return
 	}
 	w.hierarchy(r.budget).each(r, func(l *limit, key string, weight int64) {
 		if s := (series{l.policy.Name, key, l.Metric}); l == l.policy.meteredLimit(l.Metric) {
-			w.usage[s] = append(w.usage[s], charge{request: r, weight: weight,
+			w.usage[s] = append(w.usage[s], charge{request: r, weight: weight, isSlot: r.cost[l.Metric] < r.n,
 				unmetered: !r.is(durable) && r.start.Before(l.unmeteredUntil[r.client])})
 		}
 	})
@@ -68,8 +69,10 @@ func (p *policy) meteredLimit(metric string) (metered *limit) {
 	return metered
 }
 
-// noteUnmeteredLeases records an edit. If it removes a metered limit and an existing limit takes
-// over, the history lacks the outstanding leases of that limit.
+// noteUnmeteredLeases records an edit.
+//
+// Exemption: if the edit removes the metered one of a metric's limits, the usage report may lack
+// what limiters had leased of the other. It never bills a customer twice.
 func (w *world) noteUnmeteredLeases(old, next *policy) {
 	for _, l := range old.limits {
 		if l == next.meteredLimit(l.Metric) && l != old.meteredLimit(l.Metric) {
@@ -92,8 +95,9 @@ func (w *world) noteShadowUsage(r *request) {
 	}
 }
 
-// noteLostShadowReports follows each step. A pending report may be lost if its client is cut off,
-// or if an edit replaces its limit or key.
+// noteLostShadowReports follows each step. A pending report may be lost if its client is cut off.
+//
+// Exemption: a trial's report may also lack its last seconds before an edit of the limits or keys.
 func (w *world) noteLostShadowReports() {
 	for _, r := range w.admitted {
 		if r.awaitsShadowReport() && (r.edits != w.edits() || !w.inSync(r.process, r.start)) {

@@ -32,8 +32,10 @@ func (s step) get(name string) string {
 
 // valuesOf returns the values of a parameter.
 func valuesOf(name string) []string {
-	if values, ok := hostParameters[name]; ok {
-		return values
+	for _, table := range []map[string][]string{hostParameters, sourceParameters} {
+		if values, ok := table[name]; ok {
+			return values
+		}
 	}
 	return parameters[name]
 }
@@ -103,7 +105,7 @@ func parse(text string) (s script, err error) {
 }
 
 func operationNamed(name string) *operation {
-	for _, table := range [][]operation{operations, hostOperations} {
+	for _, table := range [][]operation{operations, hostOperations, sourceOperations} {
 		for i := range table {
 			if table[i].name == name {
 				return &table[i]
@@ -209,7 +211,7 @@ func shrink(s script, fails func(script) bool) script {
 				}
 			}
 		}
-		for _, name := range slices.Concat(
+		for _, name := range slices.Concat(slices.Sorted(maps.Keys(sourceParameters)),
 			slices.Sorted(maps.Keys(hostParameters)), slices.Sorted(maps.Keys(parameters))) {
 			try(s.without(name, 0, len(s)))
 			for i := range s {

@@ -38,6 +38,7 @@ type result struct {
 	Known             map[string]bool // the known faults that occurred
 	Transcript        string
 	Exact             int   // the number of requests to which the lower bound applied
+	Served            int   // the number of requests after an edit to which the property served applied
 	Direct            int64 // the number of direct decisions in the trace, if there is one
 	Skipped           bool  // the true clock has skipped time
 	FromParts         int64 // the credits that were admitted from parts, likewise
@@ -78,6 +79,12 @@ type world struct {
 	saved    *backup
 	resumed  bool // the long limits were opened after the last restore
 
+	sources     map[string]*source           // by kind and budget
+	records     map[string]map[string]record // by budget and kind of source
+	latestTexts map[string]*text             // by budget
+	// editedUntil is when the exact counters of a budget apply again, as instant.earliest.
+	editedUntil map[string]time.Time
+
 	virtualKeys map[string]access.VirtualKey // by name
 	keyCopy     keyCopy
 
@@ -95,7 +102,7 @@ type world struct {
 	mu       sync.Mutex
 	finished []*request // guarded by mu: not judged yet
 	admitted []*request
-	begun    int // the number of requests
+	requests []*request // all that have begun
 }
 
 // process is a program with one client.
@@ -105,7 +112,7 @@ type process struct {
 	limiters map[string]*handle
 	service  *admission.Service
 	reporter *wallet.Reporter // of the client that paid last
-	served   map[string]bool  // the budgets for which the service may have a limiter
+	served   map[caller]bool  // for which the service may have a limiter
 	link     link
 	isolated bool
 	revoked  string    // "token", "permission" or ""
@@ -128,6 +135,8 @@ func playRecorded(t *testing.T, s script, rec *recording) result {
 			policies: map[string]*policy{}, removed: map[string][]*limit{},
 			history: map[string][]budget.Budget{}, inline: map[string]*policy{},
 			usage: map[series][]charge{}, virtualKeys: map[string]access.VirtualKey{}}
+		w.sources, w.records = map[string]*source{}, map[string]map[string]record{}
+		w.latestTexts, w.editedUntil = map[string]*text{}, map[string]time.Time{}
 		w.recording, w.spend, w.clock = rec, newSpendBooks(), newTrueClock()
 		w.nodes = []string{"n1"}
 		if len(s) > 0 && s[0].op.name == "cluster" {
@@ -298,7 +307,7 @@ func (w *world) newClient(p *process) {
 		client.WithDialOptions(grpc.WithContextDialer(p.link.dial)))...)
 	w.check(err)
 	p.limiters, p.restores = map[string]*handle{}, w.restores
-	p.service, p.served = newService(p.client), map[string]bool{}
+	p.service, p.served = newService(p.client), map[caller]bool{}
 }
 
 // close ignores the errors, which occur during an outage.
@@ -317,6 +326,7 @@ func (w *world) connect() {
 }
 
 func (w *world) close() {
+	w.stopSources("")
 	for _, p := range w.processes {
 		p.close(context.Background())
 	}

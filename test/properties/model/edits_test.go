@@ -1,0 +1,173 @@
+package model
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/internal/testing/tier"
+)
+
+// This file generates the scripts in which sources edit budgets under traffic.
+
+// sourceParameters are the parameters of sourceOperations.
+var sourceParameters = map[string][]string{
+	"source":    {"apply", "agent", "gateway", "code", "operator"},
+	"how":       {"reload", "restart", "rollout"}, // a rollout leaves the previous process running
+	"version":   {"older", "newer"},               // the process of a rollout, by its start
+	"prune":     {"no", "no", "no", "yes"},
+	"overwrite": {"no", "yes"}, // of a declaration in code
+	// The settings of two keys in the source's text.
+	"k1": {"unlisted", "pro", "pro", "free", "blocked", "timed"},
+	"k2": {"unlisted", "pro", "free", "blocked", "timed"},
+}
+
+// sourceOperations are the operations that only generateEdits draws. An edit keeps the source's
+// earlier value of each argument that it omits.
+var sourceOperations = []operation{
+	{"edit", 0, "source how prune overwrite k1 k2 " + ofBudget, (*world).edit, ""},
+	{"rollback", 0, "source budget how prune", (*world).rollBack, ""},
+	{"restart-source", 0, "source budget version", (*world).restartSource, ""},
+	serviceCall("ServiceCount", ofService, byNumber, (*request).serviceCheck),
+	{"end-rollout", 0, "source budget version", (*world).endRollout, ""},
+}
+
+// TestEdits plays scripts in which every source edits budgets under traffic.
+func TestEdits(t *testing.T) {
+	const scripts = 20
+	served := 0
+	for seed := range testseed.Range(t, tier.Sample[uint64](scripts)) {
+		fmt.Println("seed", seed)
+		r := play(t, generateEdits(seed))
+		if served += r.Served; r.Property != "" {
+			t.Fatal(report(t, seed, generateEdits(seed), r, play))
+		}
+	}
+	if t.Logf("%d requests had to be served after an edit", served); served == 0 {
+		t.Error("the scripts do not exercise the property served")
+	}
+}
+
+// editRounds is the number of changes in a script of generateEdits.
+const editRounds = 8
+
+// changes lists the arguments that one edit changes together.
+var changes = []string{"amount", "amount", "amount2", "kind", "per", "burst",
+	"kind2 metric2 per2", "kind2 metric2", "parent", "keys", "keys", "plans", "planned", "k1", "k1",
+	"k2", "mode", "degraded"}
+
+// editValues has the values that replace those of a parameter, so that more callers are within the
+// limits, and more budgets have plans and parents.
+var editValues = map[string][]string{
+	"amount": {"3", "5", "20", "50"}, "amount2": {"8", "20", "100"}, "planned": {"2", "20", "100"},
+	"per": {"10s", "10s", "2s", "1m"}, "mode": {"leased", "leased", "strict", "shadow", "shadow"},
+	"kind2": {"none", "none", "window", "sliding", "bucket", "slots"}, "metric2": {"req", "tok"},
+	"keys": {"none", "plain", "plain", "renamed", "template"}, "n": {"1", "1", "1", "2", "3"},
+	"burst": {"none", "none", "none", "2"},
+}
+
+// editor generates one script.
+type editor struct {
+	*rand.Rand
+	script
+	sources map[string][]string // by budget; the first has created it
+	callers []string            // lines of the script
+}
+
+// generateEdits returns a script of edits, rollbacks, restarts and commands. The same callers make
+// requests after each: one key uses up its limits, and the others seldom do.
+func generateEdits(seed uint64) script {
+	e := &editor{Rand: rand.New(rand.NewPCG(seed, 6)), sources: map[string][]string{}}
+	for _, name := range slices.Backward(parameters["budget"]) {
+		e.sources[name] = []string{e.value("source"), e.value("source"), "operator"}[:1+e.IntN(3)]
+		args := "amount=50 " + e.args("kind parent")
+		if name == "api" {
+			args = e.args("keys kind amount per plans planned parent k1 overwrite")
+		}
+		if e.sources[name][0] == "operator" {
+			e.add("put budget=%s amount=50", name)
+		}
+		e.add("edit source=%s budget=%s %s", e.sources[name][0], name, args)
+	}
+	for _, key := range []string{"k1 repeat=8", "k2", e.value("key")} {
+		op := pick(e.Rand, strings.Fields("Decide Decide DecideCost Wait DecideSlot DecideReserve "+
+			"ServiceCheck ServiceCount ServiceCount"))
+		if !strings.HasPrefix(op, "Service") {
+			op += " " + e.args("via")
+		}
+		e.callers = append(e.callers, fmt.Sprintf("%s key=%s deadline=250ms %s", op, key,
+			e.args("client n")))
+	}
+	e.addTraffic()
+	for range editRounds {
+		e.addChange()
+		e.addTraffic()
+	}
+	for _, name := range parameters["budget"] {
+		for _, kind := range e.sources[name] {
+			e.add("restart-source source=%s budget=%s", kind, name)
+		}
+	}
+	e.add("accounts\nusage")
+	return e.script
+}
+
+func (e *editor) add(format string, args ...any) {
+	e.script = append(e.script, must(parse(fmt.Sprintf(format, args...)))...)
+}
+
+func (e *editor) value(name string) string {
+	if values, ok := editValues[name]; ok {
+		return pick(e.Rand, values)
+	}
+	return pick(e.Rand, valuesOf(name))
+}
+
+// args returns a random argument for each name.
+func (e *editor) args(names string) (text string) {
+	for name := range strings.FieldsSeq(names) {
+		text += name + "=" + e.value(name) + " "
+	}
+	return text
+}
+
+func (e *editor) addTraffic() {
+	for _, caller := range e.callers {
+		if e.IntN(4) > 0 {
+			e.add("%s", caller)
+		}
+	}
+	e.add("%s", pick(e.Rand, []string{"", "", "", "sleep", "sleep time=3s", "sleep time=11s",
+		"DecideCost budget=team client=3", "WaitCost n=3 async=yes"})) // it waits during the next change
+}
+
+func (e *editor) addChange() {
+	name := pick(e.Rand, []string{"api", "api", "api", "api", "team", "org"})
+	target := fmt.Sprintf("source=%s budget=%s", pick(e.Rand, e.sources[name]), name)
+	switch n := e.IntN(20); {
+	case n < 13:
+		change, how := pick(e.Rand, changes), e.args("how prune")
+		if name != "api" && e.IntN(2) == 0 {
+			change = "mode"
+		}
+		e.add("edit %s %s %s", target, how, e.args(change))
+		e.addTraffic()
+		if strings.Contains(how, "rollout") {
+			e.add("%s %s %s", pick(e.Rand, []string{"end-rollout", "end-rollout", "restart-source"}),
+				target, e.args("version"))
+		} else if e.IntN(2) == 0 {
+			e.add("rollback %s %s", target, e.args("how"))
+		}
+	case n < 15:
+		e.add("restart-source %s %s", target, e.args("version"))
+	case n < 19:
+		e.add("%s", pick(e.Rand, []string{"assign", "assign " + e.args("key plan"),
+			"block-key " + e.args("key for"), "unblock-key " + e.args("key"), "clear-key",
+			"override " + e.args("limit scope amount for")}))
+	default:
+		e.add("%s", pick(e.Rand, []string{"restart", "exit", "restore", "delete"}))
+	}
+}

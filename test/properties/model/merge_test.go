@@ -1,0 +1,251 @@
+package model
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+	core "github.com/leased-io/leased/core/budget"
+)
+
+// This file is the model of sources. It keeps each source's text, and does not use package
+// ownership. Its rules come from docs/guides/change-a-limit.md:
+//
+//   - The latest edit of a setting wins. A restart is not an edit, but each apply is.
+//   - A source removes a setting that its text drops, unless somebody else has changed it or also
+//     has it. A plan stays while a key has it.
+//   - A gateway or a declaration leaves a budget alone that somebody else has created.
+//   - The first source of a budget replaces all of it.
+
+// clause is one setting of a budget: a limit, a plan or another field.
+type clause struct {
+	value string
+	addTo func(*budget.Budget)
+}
+
+// clausesOf returns the settings of a budget by name. In sorted order, plans follow keys and limits.
+func clausesOf(from budget.Budget) map[string]clause {
+	clauses := map[string]clause{}
+	for name, addTo := range map[string]func(*budget.Budget){
+		"key":      func(b *budget.Budget) { b.Keyed, b.Template = from.Keyed, from.Template },
+		"parent":   func(b *budget.Budget) { b.Parent = from.Parent },
+		"mode":     func(b *budget.Budget) { b.Mode = from.Mode },
+		"degraded": func(b *budget.Budget) { b.Degraded, b.Share = from.Degraded, from.Share },
+		"regional": func(b *budget.Budget) { b.Regional = from.Regional },
+		"sharing":  func(b *budget.Budget) { b.Sharing = from.Sharing },
+		"weights":  func(b *budget.Budget) { b.Weights = from.Weights },
+	} {
+		var only budget.Budget
+		if addTo(&only); name == "key" || describe(only) != describe(budget.Budget{}) {
+			clauses[name] = clause{describe(only), addTo}
+		}
+	}
+	for _, l := range from.Limits {
+		clauses[fmt.Sprint("limit ", l.Metric, " ", l.Kind, " ", l.Per)] = clause{
+			describe(budget.Budget{Limits: []budget.Limit{l}}),
+			func(b *budget.Budget) { b.Limits = append(b.Limits, l) }}
+	}
+	for i, p := range from.Plans {
+		clauses["plan "+p.Name] = clause{fmt.Sprint(p.Limits), func(b *budget.Budget) {
+			if b.Keyed {
+				b.Plans = append(b.Plans, core.CarryPlans(from, b.Canonical())[i])
+			}
+		}}
+	}
+	return clauses
+}
+
+func compose(name string, clauses map[string]clause) budget.Budget {
+	b := budget.Budget{Name: name}
+	for _, setting := range slices.Sorted(maps.Keys(clauses)) {
+		clauses[setting].addTo(&b)
+	}
+	return b.Canonical()
+}
+
+// written is what a source has last said about a setting, and what the cluster has stored for it.
+// The two differ for a plan that had to follow the limits of others.
+type written struct{ text, stored string }
+
+// keyField names the plan or the block of a key.
+type keyField struct {
+	key   string
+	field budget.KeyFields
+}
+
+// record is what one source has last written to a budget.
+type record struct {
+	text    string
+	clauses map[string]written
+	keys    map[keyField]string
+}
+
+// merge is one write of a source, and its expected result.
+type merge struct {
+	kind                string
+	force, prune, guest bool
+	yields              bool // a running process takes over from another version, which is not an edit
+	file                *budget.Parsed
+	others              []record
+	last, next          record
+
+	isForeign bool // the source must write nothing
+	isRefused bool // the write is not possible
+	budget    budget.Budget
+	keys      map[string]keySettings // of the keys that change
+}
+
+// merge predicts what becomes of a budget when a source writes a text. It changes nothing.
+func (w *world) merge(src *source, t *text, s step) *merge {
+	m := &merge{kind: src.kind, file: t.file, force: src.kind == "apply",
+		prune: src.kind == "apply" && s.get("prune") == "yes",
+		guest: src.kind == "gateway" || src.kind == "code" && !t.overwrites(),
+		next:  record{t.yaml, map[string]written{}, map[keyField]string{}},
+		keys:  map[string]keySettings{}, yields: s.op.name == "end-rollout"}
+	for kind, r := range w.records[src.budget] {
+		if kind == src.kind {
+			m.last = r
+		} else {
+			m.others = append(m.others, r)
+		}
+	}
+	p, wanted := w.policies[src.budget], t.file.Budgets[0]
+	if p == nil {
+		p = &policy{}
+	} else if m.guest && m.last.text == "" &&
+		(len(m.others) > 0 || describe(p.Budget) != describe(wanted)) {
+		m.isForeign, m.budget = true, p.Budget
+		return m
+	}
+	// Programs do not change the budgets of an agent's files.
+	m.isRefused = src.kind == "code" && w.records[src.budget]["agent"].text != ""
+	current := clausesOf(p.Budget)
+	clauses := m.mergeClauses(current, clausesOf(wanted))
+	if compose(wanted.Name, clauses).Validate() != nil {
+		clauses = clausesOf(wanted) // the edit takes effect even if others' settings no longer fit
+	}
+	if m.budget = compose(wanted.Name, clauses); m.budget.Keyed {
+		m.mergeKeys(p, w.endOf(timedBlock))
+		m.keepPlansInUse(p, clauses)
+	} else if len(p.Plans) > 0 {
+		m.leavePlans(p)
+	}
+	stored := clausesOf(m.budget)
+	for name, c := range clausesOf(wanted) {
+		entry := written{c.value, c.value}
+		if last := m.last.clauses[name]; stored[name].value != "" &&
+			(m.force || last.text != c.value && !m.yields || last.stored == current[name].value) {
+			entry.stored = stored[name].value
+		}
+		m.next.clauses[name] = entry
+	}
+	return m
+}
+
+func (m *merge) mergeClauses(current, wanted map[string]clause) map[string]clause {
+	if m.last.text == "" && len(m.others) == 0 || m.prune {
+		return wanted
+	}
+	merged := maps.Clone(current)
+	for name, c := range current {
+		has := func(r record) bool { return r.clauses[name].stored == c.value }
+		if _, stays := wanted[name]; !stays && has(m.last) && !slices.ContainsFunc(m.others, has) {
+			delete(merged, name)
+		}
+	}
+	for name, c := range wanted {
+		last := m.last.clauses[name]
+		if m.force || last.text != c.value && (!m.yields || last.stored == current[name].value) {
+			merged[name] = c
+		}
+	}
+	return merged
+}
+
+// keepPlansInUse adds the plans that keys still have after the write.
+func (m *merge) keepPlansInUse(p *policy, clauses map[string]clause) {
+	keys := map[string]keySettings{}
+	maps.Copy(keys, p.keys)
+	maps.Copy(keys, m.keys)
+	for _, k := range keys {
+		if name := "plan " + k.plan; k.plan != "" && clauses[name].addTo == nil {
+			if clauses[name] = clausesOf(p.Budget)[name]; clauses[name].addTo == nil {
+				clauses[name] = clausesOf(m.file.Budgets[0])[name]
+				continue
+			}
+			// Apply asks the operator to move the keys. A process removes the plan later.
+			m.isRefused = m.isRefused || m.kind == "apply"
+			m.next.clauses[name] = written{stored: clausesOf(compose(p.Name, clauses))[name].value}
+		}
+	}
+	m.budget = compose(m.budget.Name, clauses)
+}
+
+// leavePlans predicts whether a budget can lose its keys. Apply removes only its own assignments.
+func (m *merge) leavePlans(p *policy) {
+	for key, k := range p.keys {
+		if m.kind == "apply" && k.plan != "" &&
+			!m.writesKey(keyField{key, budget.KeyPlan}, k, keySettings{}, false) {
+			m.isRefused = true
+		}
+	}
+}
+
+// value returns the text of a key's plan or block, or "" if it has none.
+func (k keySettings) value(field budget.KeyFields) string {
+	switch {
+	case field == budget.KeyPlan:
+		return k.plan
+	case !k.blocked:
+		return ""
+	case k.ends.IsZero():
+		return "blocked"
+	}
+	return "timed"
+}
+
+// mergeKeys predicts the plans and blocks of keys. A timed block that starts now has an end.
+func (m *merge) mergeKeys(p *policy, end time.Time) {
+	wanted := map[string]keySettings{}
+	for key := range p.keys {
+		wanted[key] = keySettings{}
+	}
+	list, hasList := m.file.Keys[m.budget.Name]
+	for _, k := range list {
+		want := keySettings{plan: k.Plan, blocked: k.Blocked}
+		if k.BlockedFor > 0 {
+			want.ends = end
+		}
+		wanted[k.Key] = want
+	}
+	for key, want := range wanted {
+		next := p.keys[key]
+		if m.writesKey(keyField{key, budget.KeyPlan}, next, want, m.prune && hasList) {
+			next.plan = want.plan
+		}
+		if m.writesKey(keyField{key, budget.KeyBlock}, next, want, false) {
+			next.blocked, next.ends = want.blocked, want.ends
+		}
+		if next != p.keys[key] {
+			m.keys[key] = next
+		}
+	}
+}
+
+// writesKey records a key's plan or block, and reports whether it gets the source's value.
+func (m *merge) writesKey(f keyField, current, wanted keySettings, prune bool) bool {
+	have, want := current.value(f.field), wanted.value(f.field)
+	has := func(r record) bool { return r.keys[f] == have }
+	isOwn := has(m.last) && !slices.ContainsFunc(m.others, has)
+	if want == "" {
+		return isOwn || prune
+	}
+	m.next.keys[f] = want
+	isEdit := m.last.keys[f] != want && (!m.yields || has(m.last))
+	if want == "timed" { // it starts once, and does not shorten the block of somebody else
+		return isEdit && (have == "" || isOwn)
+	}
+	return isEdit || m.force
+}
