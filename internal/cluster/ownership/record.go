@@ -69,7 +69,9 @@ func (r record) find(kind Kind, name string) entry {
 // isDue reports whether w has to write a setting because its text has changed.
 func (r record) isDue(w Writer, id, text string, current setting) bool {
 	last := r.find(w.Kind, id)
-	return last.text != text && (!w.Yield || last.value == current.value)
+	// A stated default has its ID as the value, and the budget then lacks the setting.
+	isUntouched := last.value == current.value || last.value == id && current.value == ""
+	return last.text != text && (!w.Yield || isUntouched)
 }
 
 // owners returns the entries that match a setting's current value.
