@@ -57,6 +57,20 @@ func clausesOf(from budget.Budget) map[string]clause {
 	return clauses
 }
 
+// statedDefault is the value of a field that a file sets to its default, such as "mode: leased".
+const statedDefault = "default"
+
+// clauses returns the settings of a text. A declaration in code cannot state a default.
+func (t *text) clauses() map[string]clause {
+	clauses := clausesOf(t.file.Budgets[0])
+	for _, field := range statedFields(t.step) {
+		if clauses[field].addTo == nil && t.get("source") != "code" {
+			clauses[field] = clause{statedDefault, func(*budget.Budget) {}}
+		}
+	}
+	return clauses
+}
+
 func compose(name string, clauses map[string]clause) budget.Budget {
 	b := budget.Budget{Name: name}
 	for _, setting := range slices.Sorted(maps.Keys(clauses)) {
@@ -91,10 +105,12 @@ type merge struct {
 	others              []record
 	last, next          record
 
-	isForeign bool // the source must write nothing
-	isRefused bool // the write is not possible
-	budget    budget.Budget
-	keys      map[string]keySettings // of the keys that change
+	adopts        bool // a guest only records its text, which equals the budget
+	isUnspecified bool // the merged settings are invalid, and some of others must end
+	isForeign     bool // the source must write nothing
+	isRefused     bool // the write is not possible
+	budget        budget.Budget
+	keys          map[string]keySettings // of the keys that change
 }
 
 // merge predicts what becomes of a budget when a source writes a text. It changes nothing.
@@ -122,10 +138,9 @@ func (w *world) merge(src *source, t *text, s step) *merge {
 	// Programs do not change the budgets of an agent's files.
 	m.isRefused = src.kind == "code" && w.records[src.budget]["agent"].text != ""
 	current := clausesOf(p.Budget)
-	clauses := m.mergeClauses(current, clausesOf(wanted))
-	if compose(wanted.Name, clauses).Validate() != nil {
-		clauses = clausesOf(wanted) // the edit takes effect even if others' settings no longer fit
-	}
+	m.adopts = m.guest && m.last.text == "" && p.Name != ""
+	clauses := m.mergeClauses(current, t.clauses())
+	m.isUnspecified = compose(wanted.Name, clauses).Validate() != nil
 	if m.budget = compose(wanted.Name, clauses); m.budget.Keyed {
 		m.mergeKeys(p, w.endOf(timedBlock))
 		m.keepPlansInUse(p, clauses)
@@ -133,9 +148,9 @@ func (w *world) merge(src *source, t *text, s step) *merge {
 		m.leavePlans(p)
 	}
 	stored := clausesOf(m.budget)
-	for name, c := range clausesOf(wanted) {
+	for name, c := range t.clauses() {
 		entry := written{c.value, c.value}
-		if last := m.last.clauses[name]; stored[name].value != "" &&
+		if last := m.last.clauses[name]; (stored[name].value != "" || c.value == statedDefault) &&
 			(m.force || last.text != c.value && !m.yields || last.stored == current[name].value) {
 			entry.stored = stored[name].value
 		}
@@ -242,7 +257,9 @@ func (m *merge) writesKey(f keyField, current, wanted keySettings, prune bool) b
 	if want == "" {
 		return isOwn || prune
 	}
-	m.next.keys[f] = want
+	if m.next.keys[f] = want; m.adopts {
+		return false
+	}
 	isEdit := m.last.keys[f] != want && (!m.yields || has(m.last))
 	if want == "timed" { // it starts once, and does not shorten the block of somebody else
 		return isEdit && (have == "" || isOwn)

@@ -59,8 +59,10 @@ func budgetFile(s step) string {
 	if s.get("kind2") != "none" {
 		limits += ", " + limit(s.get("metric2"), s.get("kind2"), s.get("amount2"), s.get("per2"), "none")
 	}
-	file := fmt.Sprintf("name: %s, limits: [%s], mode: %s, degraded: %s", s.get("budget"), limits,
-		s.get("mode"), strings.Replace(s.get("degraded"), "share", "{share: 2}", 1))
+	file := fmt.Sprintf("name: %s, limits: [%s]", s.get("budget"), limits)
+	for _, field := range statedFields(s) {
+		file += ", " + field + ": " + strings.Replace(s.get(field), "share", "{share: 2}", 1)
+	}
 	if template := templates[s.get("keys")]; template != "" {
 		file += fmt.Sprintf(", key: %q", template)
 	} else if s.get("keys") == "plain" {
@@ -80,6 +82,11 @@ func budgetFile(s step) string {
 		file += fmt.Sprintf(", regional: {survive: %s, percent: %s}", s.get("survive"), s.get("percent"))
 	}
 	return "budgets: [{" + file + plansField(s) + keysField(s) + "}]"
+}
+
+// statedFields returns the fields with a default that a step's budget file does not omit.
+func statedFields(s step) []string {
+	return slices.DeleteFunc([]string{"mode", "degraded"}, func(f string) bool { return s.args[f] == "" })
 }
 
 func (w *world) put(s step) {

@@ -137,6 +137,9 @@ func (w *world) deploy(src *source, t *text, s step) bool {
 		return true
 	}
 	m := w.merge(src, t, s)
+	if m.isUnspecified {
+		return false
+	}
 	if m.isRefused || !w.fitsHierarchy(m.budget) {
 		w.startMisfit(src, t)
 		return false
@@ -337,7 +340,7 @@ func (w *world) endRollout(s step) {
 	stopped := slices.Index(sourceParameters["version"], s.get("version"))
 	remaining := src.running[1-stopped]
 	m := w.merge(src, remaining.text, s)
-	if m.isRefused || !w.fitsHierarchy(m.budget) || w.mayEndOverride(remaining.text) {
+	if m.isRefused || !w.fitsHierarchy(m.budget) || w.endsOverride(m.budget) {
 		return
 	}
 	w.calls.Wait()
@@ -355,17 +358,15 @@ func (w *world) endRollout(s step) {
 	w.commit(w.merge(src, remaining.text, s), w.readLog(remaining))
 }
 
-// mayEndOverride reports whether a text lacks an overridden limit, or a limit has an override for
-// all keys, which ends with a new amount.
+// endsOverride reports whether a definition would end an override for all keys.
 //
 // Exemption: the end of a rollout then waits. Nobody has edited anything, so an operator's
 // emergency override must stay in force.
-func (w *world) mayEndOverride(t *text) bool {
-	b := t.file.Budgets[0]
+func (w *world) endsOverride(b budget.Budget) bool {
 	p := w.policies[b.Name]
 	for i, next := range successors(p.Budget, b) {
-		_, isCommon := p.limits[i].overrides[""]
-		if isCommon || next < 0 && len(p.limits[i].overrides) > 0 {
+		o, exists := p.limits[i].overrides[""]
+		if exists && (next < 0 || !core.KeepsCommonOverride(p.Limits[i], b.Limits[next], o.amount)) {
 			return true
 		}
 	}
