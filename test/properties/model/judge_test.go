@@ -53,6 +53,9 @@ func (w *world) judge(r *request) {
 	w.checkQuota(r, r.quota)
 	if r.err == nil {
 		w.admitted = append(w.admitted, r)
+		if r.is(durable) && !r.is(served) && w.mayBeShadowed(r) {
+			r.verdict, r.uncertain = client.Shadowed, true // the client does not say
+		}
 		switch r.verdict {
 		case client.Allowed:
 			w.noteUsage(r)
@@ -77,7 +80,7 @@ func (w *world) judge(r *request) {
 	w.judgeLowerBound(r)
 }
 
-// judgeAllowed charges an admission to the exact counters.
+// judgeAllowed charges an admission to the exact counters. Shadow mode waives only shadow limits.
 func (w *world) judgeAllowed(r *request) {
 	h := w.hierarchy(r.budget)
 	if len(h) == 0 || !h[0].SameKeys(r.definition) ||
@@ -87,6 +90,9 @@ func (w *world) judgeAllowed(r *request) {
 		return
 	}
 	h.each(r, func(l *limit, key string, weight int64) {
+		if r.verdict == client.Shadowed && l.isShadow() {
+			return
+		}
 		if l.isUnaligned() && l.boundary.IsZero() && !w.down {
 			w.checkWindowEnds(0) // the request has created an inline limit
 		}
@@ -111,19 +117,41 @@ func (w *world) judgeAllowed(r *request) {
 	})
 }
 
-// mayApply reports whether a request may have been decided under a definition that matches.
+// knowsDefinition reports whether a request was decided under the definitions from when it began.
 //
-// Exemption: a limiter without a session follows the last mode and outage policy that it has seen.
-func (w *world) mayApply(r *request, match func(budget.Budget) bool) bool {
-	if w.inSync(r.process, r.start) && !r.opening && r.refusal != unknownBudget {
-		return match(r.definition)
+// Exemption: a limiter that is cut off or has no session follows the last mode and outage policy
+// that it has seen.
+func (w *world) knowsDefinition(r *request) bool {
+	return w.inSync(r.process, r.start) && !r.opening && r.refusal != unknownBudget
+}
+
+// hasHad reports whether a budget has had a matching definition. It also asks the parents of the
+// definitions that inherit.
+func (w *world) hasHad(name string, match, inherits func(budget.Budget) bool) bool {
+	return slices.ContainsFunc(w.history[name], func(b budget.Budget) bool {
+		return match(b) || inherits(b) && w.hasHad(b.Parent, match, inherits)
+	})
+}
+
+func isShadow(b budget.Budget) bool { return b.Mode == budget.ModeShadow }
+
+func (l *limit) isShadow() bool { return isShadow(l.policy.Budget) }
+
+// mayBeShadowed reports whether a level may have been in shadow mode for a request.
+func (w *world) mayBeShadowed(r *request) bool {
+	if w.knowsDefinition(r) {
+		return slices.ContainsFunc(w.hierarchy(r.budget), func(p *policy) bool {
+			return isShadow(p.Budget)
+		})
 	}
-	return slices.ContainsFunc(w.history[r.budget], match)
+	return w.hasHad(r.budget, isShadow, func(budget.Budget) bool { return true })
 }
 
 func (w *world) judgeShadowed(r *request) {
-	if !w.mayApply(r, func(b budget.Budget) bool { return b.Mode == budget.ModeShadow }) {
-		w.violate("limit", r, "admitted in shadow mode, but the budget is enforced")
+	if !w.mayBeShadowed(r) {
+		w.violate("limit", r, "admitted in shadow mode, but every level is enforced")
+	} else if w.inSync(r.process, r.start) {
+		w.judgeAllowed(r)
 	}
 }
 
@@ -131,14 +159,14 @@ func (w *world) judgeFailedOpen(r *request) {
 	option := r.step.get("policy")
 	degrades := func(b budget.Budget) bool { return b.Degraded != budget.DegradedClosed }
 	switch {
-	case option == "closed" && !w.mayApply(r, degrades):
+	case option == "closed" && !w.hasHad(r.budget, degrades, isShadow): // by the lowest enforced level
 		w.violate("limit", r, "failed open without such a policy")
 	case w.connected(r.process, r.start) && !r.opening:
 		w.violate("limit", r, "failed open while the cluster is available")
 	case option == "fallback":
 		w.judgeFallback(r, fallback)
 	case option == "closed" && r.definition.Degraded == budget.DegradedShare &&
-		!r.process.missedEdit && w.policies[r.budget] != nil:
+		!isShadow(r.definition) && !r.process.missedEdit && w.policies[r.budget] != nil:
 		w.hierarchy(r.budget).each(r, func(l *limit, key string, _ int64) {
 			if _, rate := l.peak(key, time.Time{}); !l.Concurrent() && !l.Blocked &&
 				slices.Contains(w.policies[r.budget].limits, l) {
@@ -179,7 +207,8 @@ func (w *world) judgeRefusal(r *request) {
 		if slices.ContainsFunc(permanentErrors, func(e error) bool { return errors.Is(r.err, e) }) {
 			w.violate(w.blame(r), r, "refused permanently without a reason: %v", r.err)
 		}
-	case r.err == nil && r.verdict == client.Allowed && r.refusal != unknownBudget:
+	case r.err == nil && r.verdict == client.Allowed && r.refusal != unknownBudget,
+		r.err == nil && r.verdict == client.Shadowed && (r.refusal == blocked || r.refusal == tooLarge):
 		w.violate("limit", r, "admitted although %s", r.refusal)
 	case took > patience && (r.refusal != blocked || !r.is(waits)):
 		w.violate("refusal", r, "%s, but the call took %s: %v", r.refusal, took, r.err)

@@ -67,7 +67,7 @@ func (w *world) disturbAll() { w.disturbed, w.usageInexact = w.now().earliest(),
 // inexactUntil returns until when disturbAll has suspended the lower bound, as instant.earliest.
 func (w *world) inexactUntil() time.Time { return w.disturbed.Add(3 * w.longestPeriod()) }
 
-// disturbEdited precedes an edit from old, which may be nil, to b. A new amount is like an override.
+// disturbEdited precedes an edit from old, which may be nil, to b.
 //
 // Exemption: after any other edit, a lease of a replaced limit counts in full against its successor
 // until it ends, so a caller close to a limit may be denied early. That concerns only the edited

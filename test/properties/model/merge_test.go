@@ -25,7 +25,7 @@ type clause struct {
 	addTo func(*budget.Budget)
 }
 
-// clausesOf returns the settings of a budget by name. In sorted order, plans follow keys and limits.
+// clausesOf returns the settings of a budget by name. Plans sort after keys and limits.
 func clausesOf(from budget.Budget) map[string]clause {
 	clauses := map[string]clause{}
 	for name, addTo := range map[string]func(*budget.Budget){

@@ -190,6 +190,12 @@ func (l *limit) setting(key string) setting {
 	return setting{amount: l.Amount, burst: l.Bound(), per: l.Per}
 }
 
+// blocksKey reports whether a key has a block or an override of 0, which holds in every mode.
+func (l *limit) blocksKey(key string) bool {
+	o, exists := l.overrides[key]
+	return key != "" && (l.policy.keys[key].blocked || exists && o.amount == 0)
+}
+
 // resize precedes a change of the limit's size for a key, or for all keys if it is empty. The
 // change may end by itself after some time.
 func (l *limit) resize(key string, now instant, leasesLast, lasts time.Duration) {
@@ -368,6 +374,7 @@ func (h hierarchy) refusal(r *request) (reason refusal) {
 	}
 	h.each(r, func(l *limit, key string, weight int64) {
 		switch s := l.setting(key); {
+		case l.isShadow() && !l.blocksKey(key):
 		case s.amount == 0:
 			reason = blocked
 		case r.cost[l.Metric]*weight > int64(s.burst) && reason == "":

@@ -86,7 +86,8 @@ func budgetFile(s step) string {
 
 // statedFields returns the fields with a default that a step's budget file does not omit.
 func statedFields(s step) []string {
-	return slices.DeleteFunc([]string{"mode", "degraded"}, func(f string) bool { return s.args[f] == "" })
+	isOmitted := func(field string) bool { return s.args[field] == "" }
+	return slices.DeleteFunc([]string{"mode", "degraded"}, isOmitted)
 }
 
 func (w *world) put(s step) {

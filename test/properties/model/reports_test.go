@@ -51,7 +51,8 @@ func (w *world) noteUsage(r *request) {
 	}
 	w.hierarchy(r.budget).each(r, func(l *limit, key string, weight int64) {
 		if s := (series{l.policy.Name, key, l.Metric}); l == l.policy.meteredLimit(l.Metric) {
-			w.usage[s] = append(w.usage[s], charge{request: r, weight: weight, isSlot: r.cost[l.Metric] < r.n,
+			w.usage[s] = append(w.usage[s], charge{request: r, weight: weight,
+				isSlot:    r.cost[l.Metric] < r.n,
 				unmetered: !r.is(durable) && r.start.Before(l.unmeteredUntil[r.client])})
 		}
 	})

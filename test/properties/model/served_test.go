@@ -35,19 +35,26 @@ func (w *world) judgeServed(r *request) {
 		errors.Is(r.err, client.ErrTooManyKeys) || errors.Is(r.err, client.ErrClosed) {
 		return
 	}
-	hasRoom := !r.queued // the fair queue serves earlier callers first
+	fitsEnforced, fitsShadow := !r.queued, true // the fair queue serves earlier callers first
 	h.each(r, func(l *limit, key string, _ int64) {
-		hasRoom = hasRoom && !w.isDivided(l.policy) &&
+		fits := !w.isDivided(l.policy) &&
 			w.recentDemand(l, key, r)+w.spares(l, key, r) <= int64(l.setting(key).burst)
+		if l.isShadow() {
+			fitsShadow = fitsShadow && fits
+		} else {
+			fitsEnforced = fitsEnforced && fits
+		}
 	})
-	if !hasRoom {
+	if !fitsEnforced {
 		return
 	}
 	if r.edits > len(w.history) {
 		w.Served++
 	}
-	if r.err != nil || r.verdict != client.Allowed && len(h) == 1 {
-		w.violate("served", r, "the caller is within all limits, but got %s: %v", r.verdict, r.err)
+	if r.err != nil {
+		w.violate("served", r, "the caller is within all enforced limits, but got: %v", r.err)
+	} else if fitsShadow && r.verdict != client.Allowed && !r.uncertain && !r.is(waits) {
+		w.violate("served", r, "the caller is within all limits, but got %s", r.verdict)
 	}
 }
 

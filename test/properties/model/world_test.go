@@ -38,7 +38,7 @@ type result struct {
 	Known             map[string]bool // the known faults that occurred
 	Transcript        string
 	Exact             int   // the number of requests to which the lower bound applied
-	Served            int   // the number of requests after an edit to which the property served applied
+	Served            int   // the number of requests that had to be served after an edit
 	Direct            int64 // the number of direct decisions in the trace, if there is one
 	Skipped           bool  // the true clock has skipped time
 	FromParts         int64 // the credits that were admitted from parts, likewise
