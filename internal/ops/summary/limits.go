@@ -134,6 +134,10 @@ func (r *reader) limitRows() (rows []impact.Limit) {
 				cmp.Compare(a.plan, b.plan))
 		}) {
 			row := *lv.rows[id]
+			if lv != r.levels[0] && lv.Budget.Mode != budget.ModeShadow && row.Smallest.Amount == 0 &&
+				row.Denied == 0 {
+				continue // limiters do not report the limits of an enforced parent
+			}
 			if row.Smallest.Amount > budget.MaxAmount {
 				row.Smallest = impact.Amount{}
 			}
