@@ -161,6 +161,9 @@ func valuesOf(path string, v reflect.Value) (values []string) {
 func TestSamplesSetEveryField(t *testing.T) {
 	values := valuesOf("Budget", reflect.ValueOf(samples()))
 	for _, path := range fieldsOf("Budget", reflect.TypeFor[budget.Budget]()) {
+		if path == "Budget.Limits.KeyBlocked" { // describes one key, and Canonical clears it
+			continue
+		}
 		if !slices.ContainsFunc(values, func(v string) bool { return strings.HasPrefix(v, path+"=") }) {
 			t.Errorf("%s is zero in all samples: set it in samples and in sampleFile", path)
 		}
