@@ -287,4 +287,18 @@ var takeOverMutants = []Mutant{
 		Test:  Test{"fsm", "TestRecordsAloneAreNeitherAuditedNorWatched"},
 		Edits: []Edit{{"fsm.State.storeSources", "return", "s.revise(p); $"}},
 	},
+	{
+		Name: "restart-is-an-edit", Rule: "Books", By: Tested,
+		Means: "a source writes its unchanged settings again, and reverts an operator's edit",
+		Test:  Test{"internal/cluster/ownership", "TestBudgetHistories"},
+		Edits: []Edit{{"internal/cluster/ownership.record.isDue", "return",
+			"return last != entry{id, id, id, id}"}},
+	},
+	{
+		Name: "source-removes-others-settings", Rule: "Books", By: Tested,
+		Means: "a source removes a setting that an operator has changed since",
+		Test:  Test{"internal/cluster/ownership", "TestKeyHistories"},
+		Edits: []Edit{{"internal/cluster/ownership.record.owners", "return 1 of 2",
+			"return slices.Clone(r)"}},
+	},
 }
