@@ -169,7 +169,7 @@ func TestSlowListsAreReused(t *testing.T) {
 	})
 }
 
-// A key in shadow mode was reported as throttled. Only the mode of the requested budget counts.
+// A key in shadow mode was reported as throttled. The mode of the denying level counts.
 func TestShadowModeIsNotThrottling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := startVirtual(t, 1, nil).leader("")
@@ -193,13 +193,12 @@ func TestShadowModeIsNotThrottling(t *testing.T) {
 				propose(t, leader, cmd)
 			}
 			k := overviewOf(t, leader, child+" ann").Keys[0]
-			if k.Throttled == shadow.child || k.WouldThrottle != shadow.child ||
-				strings.Contains(k.Explanation, "shadow mode") != shadow.child {
+			if k.Throttled == shadow.parent || k.WouldThrottle != shadow.parent ||
+				strings.Contains(k.Explanation, "shadow mode") != shadow.parent {
 				t.Errorf("%+v: got key %+v", shadow, k)
 			}
 			d := overviewOf(t, leader, parent)
-			if d.Denials[0].Shadow != shadow.child ||
-				d.Limits[0].Shadow != (shadow.child && shadow.parent) {
+			if d.Denials[0].Shadow != shadow.parent || d.Limits[0].Shadow != shadow.parent {
 				t.Errorf("%+v: got denials %+v and limits %+v", shadow, d.Denials, d.Limits)
 			}
 		}

@@ -135,7 +135,7 @@ type Limit struct {
 	Parts int64 `json:"parts,omitempty"`
 	// Blocked says that the limit grants nothing, whatever its amount.
 	Blocked bool `json:"blocked,omitempty"`
-	// Shadow says that the limit is not enforced: its budget and all below it are in shadow mode.
+	// Shadow says that the limit is not enforced, because its budget is in shadow mode.
 	Shadow bool `json:"shadow,omitempty"`
 	*Window
 }

@@ -33,7 +33,7 @@ type Key struct {
 	// Blocked says that the whole key is blocked, and Throttled that it gets no new credits.
 	Blocked   bool `json:"blocked,omitempty"`
 	Throttled bool `json:"throttled"`
-	// Shadow says that the budget is in shadow mode. WouldThrottle then replaces Throttled, and
+	// Shadow says that only shadow limits can deny the key. WouldThrottle replaces Throttled, and
 	// EnforcedBelow says that a child budget enforces these limits on its own requests.
 	Shadow        bool `json:"shadow,omitempty"`
 	WouldThrottle bool `json:"would_throttle,omitempty"`
@@ -59,6 +59,9 @@ type KeyLimit struct {
 	Debt int64 `json:"debt,omitempty"`
 	// Setting says where the amount comes from, such as "plan pro". Empty: from the budget.
 	Setting string `json:"setting,omitempty"`
+	// Shadow says that the limit denies nothing: its budget is in shadow mode, and the key is not
+	// blocked there.
+	Shadow bool `json:"-"`
 	// Shared says that the account is divided among tenants, so a tenant may get less than Left.
 	Shared bool `json:"shared,omitempty"`
 	// Reason is why the limit denies every request: used_up, opening or blocked. Empty: it does not.
@@ -88,12 +91,22 @@ type Change struct {
 
 // Explain sets Throttled, WouldThrottle and Explanation from the other fields.
 func (k *Key) Explain() {
-	if k.explainEnforced(); !k.Shadow || k.Blocked {
+	enforced, trial := *k, k.Budget
+	enforced.Limits = slices.DeleteFunc(slices.Clone(k.Limits),
+		func(l KeyLimit) bool { return l.Shadow })
+	if enforced.explainEnforced(); enforced.Throttled {
+		k.Shadow, k.Throttled, k.Explanation = false, true, enforced.Explanation
+		return
+	}
+	if i := slices.IndexFunc(k.Limits, func(l KeyLimit) bool { return l.Reason != "" }); i >= 0 {
+		k.Shadow, trial = true, k.Limits[i].Budget
+	}
+	if k.explainEnforced(); !k.Shadow {
 		return
 	}
 	k.Throttled, k.WouldThrottle = false, k.Throttled
 	k.Explanation = fmt.Sprintf("Budget %s is in shadow mode, so its limits deny nothing. %s",
-		k.Budget, k.Explanation)
+		trial, k.Explanation)
 	if k.EnforcedBelow {
 		k.Explanation += " Child budgets that are not in shadow mode do enforce these limits."
 	}

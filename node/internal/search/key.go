@@ -59,6 +59,7 @@ func (s *searcher) keyLimits(a fsm.AccountKey) (limits []overview.KeyLimit, ok b
 		use.Spent = money.WithDebt(use.Spent, use.Debt, use.Limit.Metric)
 		name := overview.Name(a.Budget, use.Limit, status.Budget.Limits...)
 		l := overview.KeyLimit{LimitName: name, Key: a.Key,
+			Shadow: status.Budget.Mode == budget.ModeShadow && !settings.Blocked,
 			Amount: int64(use.Amount), Spent: int64(use.Spent), Leased: int64(use.Leased),
 			Left: int64(use.Left), Debt: int64(throttles[i].Debt), Slots: use.Limit.Concurrent(),
 			Shared: status.Budget.Sharing != nil, Setting: settingOf(status, settings, i, s.now)}
