@@ -49,14 +49,9 @@ func (f *gatewayFlags) reload(ctx context.Context) error {
 		return errors.New("a change of listen, tls, metrics_listen, access_log or authentication " +
 			"requires a restart")
 	}
-	return f.applyFile(ctx, next)
-}
-
-// applyFile makes the running gateway use a version of the configuration file.
-func (f *gatewayFlags) applyFile(ctx context.Context, file *gatewayFile) error {
 	ctx, cancel := context.WithTimeout(ctx, activateTimeout)
 	defer cancel()
-	cfg, err := f.activateFile(ctx, file)
+	cfg, err := f.activateFile(ctx, next)
 	if err != nil {
 		return err
 	}
