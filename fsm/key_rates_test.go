@@ -110,7 +110,11 @@ func TestRandomKeyChanges(t *testing.T) {
 		in      budget.Limit
 		granted int
 	}
+	seeds := []uint64{176, 212} // the checker lost an excess when it raised the burst of an override
 	for seed := range uint64(sample(32)) {
+		seeds = append(seeds, seed)
+	}
+	for _, seed := range seeds {
 		random, replace := rand.New(rand.NewPCG(seed, 1)), seed%2 == 1
 		r, check := tracedReplicas(t, version8, nil)
 		r.mustApply(t, 0, putWithPro(600, perMinuteBucket(60)))
@@ -123,6 +127,8 @@ func TestRandomKeyChanges(t *testing.T) {
 			if random.IntN(4) > 0 {
 				key = "k"
 			}
+			r.at(t, now) // an override may expire, and the command may change the key again
+			steps["k"] = append(steps["k"], step{at: now, in: r.a.budgets["b"].states[0].ForKey("k")})
 			granted := 0
 			if random.IntN(2) == 0 {
 				r.at(t, now, randomKeyCommand(random, key, replace))

@@ -119,7 +119,11 @@ func (b *bucket) pour(l *bucketLimit, key string, old wide, t int64) (capped boo
 	if b.excess != (wide{}) {
 		defer b.refillExcess(l, key, b.tokens, old, t-b.at)
 	}
-	b.tokens = b.tokens.plus(product(t-b.at, max(0, l.amountOf(key)-l.partsLoad(b.at).amount)))
+	amount := l.amountOf(key)
+	if b.guessed {
+		amount = max(amount, b.rate)
+	}
+	b.tokens = b.tokens.plus(product(t-b.at, max(0, amount-l.partsLoad(b.at).amount)))
 	room := product(max(0, l.room(b, key)), l.pace())
 	b.at = t
 	if room.less(old) {

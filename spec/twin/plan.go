@@ -220,9 +220,11 @@ func (l *bucketLimit) afterChange(was map[string]keyAmount, oneKey bool) {
 		}
 		grown := int64(0)
 		if l.m.version >= resizesBuckets {
+			_, own := l.own[key]
+			b.guessed = own && !oneKey && (b.guessed || b.excess != wide{})
 			grown = l.resize(b, old, now)
 			l.addTokens(key, grown)
-			if _, own := l.own[key]; own && !oneKey || l.m.T == l.m.upgradedAt { // see growBursts
+			if own && !oneKey || l.m.T == l.m.upgradedAt { // see growBursts
 				b.due = 0
 			}
 		} else if b.out.sum == 0 && !b.tokens.less(product(old.burst, l.pace())) {

@@ -13,6 +13,9 @@ type resizing struct {
 	// the highest since the burst was lowered.
 	excess wide
 	rate   int64
+	// guessed says that the burst is an upper bound (growBursts). The nodes may then still have an
+	// excess, so the tokens refill at rate too.
+	guessed bool
 	// largest is the largest burst that the bucket has had. Its usage is never more, so due credits of
 	// a still larger burst are certain to be there, even if the model's tokens are an upper bound.
 	largest, due int64
