@@ -107,6 +107,7 @@ type merge struct {
 
 	adopts        bool // a guest only records its text, which equals the budget
 	isUnspecified bool // the merged settings are invalid, and some of others must end
+	keepsKeys     bool // the known fault code-keeps-keys-with-plans is why it is refused
 	isForeign     bool // the source must write nothing
 	isRefused     bool // the write is not possible
 	budget        budget.Budget
@@ -204,6 +205,9 @@ func (m *merge) leavePlans(p *policy) {
 		if m.kind == "apply" && k.plan != "" &&
 			!m.writesKey(keyField{key, budget.KeyPlan}, k, keySettings{}, false) {
 			m.isRefused = true
+		}
+		if m.kind == "code" && k.plan != "" && !m.isRefused {
+			m.isRefused, m.keepsKeys = true, true
 		}
 	}
 }

@@ -36,6 +36,7 @@ type limit struct {
 	// its windows ended at lostBoundary.
 	restoredUntil, lostBoundary time.Time
 	created                     time.Time
+	earlierDefinitions          int // of its budget, when it was created
 	// unmeteredUntil is how long a client may hold leases from before the limit became metered.
 	unmeteredUntil map[*client.Client]time.Time
 }

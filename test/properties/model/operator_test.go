@@ -138,6 +138,7 @@ func (w *world) apply(
 		w.redefine(b, result.Complies, warnings)
 	}
 	w.changed()
+	w.awaitAdoption(b.Name)
 }
 
 // hasKeyOutside reports whether a key has a plan that b lacks.
@@ -199,6 +200,11 @@ func (w *world) define(b budget.Budget) {
 	w.policies[b.Name], w.removed[b.Name] = edit(old, b, w.removed[b.Name], w.now())
 	if old != nil {
 		w.noteUnmeteredLeases(old, w.policies[b.Name])
+	}
+	for _, l := range w.policies[b.Name].limits {
+		if old == nil || !slices.Contains(old.limits, l) {
+			l.earlierDefinitions = len(w.history[b.Name])
+		}
 	}
 	w.history[b.Name] = append(w.history[b.Name], b)
 	for _, p := range w.processes {

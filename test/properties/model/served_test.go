@@ -2,9 +2,11 @@ package model
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 )
 
@@ -36,9 +38,11 @@ func (w *world) judgeServed(r *request) {
 		return
 	}
 	fitsEnforced, fitsShadow := !r.queued, true // the fair queue serves earlier callers first
+	countsTwice := false
 	h.each(r, func(l *limit, key string, _ int64) {
 		fits := !w.isDivided(l.policy) &&
 			w.recentDemand(l, key, r)+w.spares(l, key, r) <= int64(l.setting(key).burst)
+		countsTwice = countsTwice || w.mayCountTwice(l, key, r)
 		if l.isShadow() {
 			fitsShadow = fitsShadow && fits
 		} else {
@@ -51,11 +55,22 @@ func (w *world) judgeServed(r *request) {
 	if r.edits > len(w.history) {
 		w.Served++
 	}
-	if r.err != nil {
-		w.violate("served", r, "the caller is within all enforced limits, but got: %v", r.err)
-	} else if fitsShadow && r.verdict != client.Allowed && !r.uncertain && !r.is(waits) {
-		w.violate("served", r, "the caller is within all limits, but got %s", r.verdict)
+	if r.err != nil || fitsShadow && r.verdict != client.Allowed && !r.uncertain && !r.is(waits) {
+		w.reportViolation(violation{property: "served", request: r, countsTwice: countsTwice,
+			message: fmt.Sprintf("the caller is within its limits, but got %s: %v", r.verdict, r.err)})
 	}
+}
+
+// mayCountTwice reports whether a limit may have inherited the same usage from two limits that
+// earlier edits have removed, and lacks the room for that.
+func (w *world) mayCountTwice(l *limit, key string, r *request) bool {
+	earlier := w.history[l.policy.Name][:l.earlierDefinitions]
+	hadTwo := slices.ContainsFunc(earlier, func(b budget.Budget) bool {
+		return len(slices.DeleteFunc(slices.Clone(b.Limits), func(m budget.Limit) bool {
+			return m.Metric != l.Metric || m.Concurrent()
+		})) > 1
+	})
+	return hadTwo && 2*w.recentDemand(l, key, r)+w.spares(l, key, r) > int64(l.setting(key).burst)
 }
 
 // isDivided reports whether tenants or regional limiters may hold a share of a budget's account.

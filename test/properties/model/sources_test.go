@@ -38,6 +38,7 @@ type source struct {
 	kind, budget string
 	texts        []*text     // oldest first; a rollback removes the last
 	running      []*instance // oldest first; two during a rollout
+	stopped      time.Time   // when a process stopped last
 }
 
 // text is one version of a source's configuration.
@@ -136,12 +137,19 @@ func (w *world) deploy(src *source, t *text, s step) bool {
 		w.patch(t.step)
 		return true
 	}
+	if agent := w.sources["agent "+src.budget]; agent != nil && src.kind == "code" {
+		// Exemption: for a few seconds after an agent has stopped, programs still leave it its budgets.
+		w.sleep(max(0, agent.stopped.Add(claims.TTL+time.Second).Sub(w.clock.now())))
+	}
 	m := w.merge(src, t, s)
 	if m.isUnspecified {
 		return false
 	}
 	if m.isRefused || !w.fitsHierarchy(m.budget) {
-		w.startMisfit(src, t)
+		if w.startMisfit(src, t); m.keepsKeys {
+			w.reportViolation(violation{property: "source", keepsKeys: true,
+				message: "the budget still has keys"})
+		}
 		return false
 	}
 	w.note("%s", t.yaml)
@@ -297,6 +305,7 @@ func (w *world) readLog(in *instance) (log string) {
 func (w *world) stopInstance(src *source, i int) {
 	in := src.running[i]
 	src.running = slices.Delete(src.running, i, i+1)
+	src.stopped = w.clock.now()
 	in.cancel()
 	if in.running.Wait(); in.syncer != nil {
 		in.syncer.Close()
@@ -310,6 +319,18 @@ func (w *world) stopSources(budgetName string) {
 	for _, src := range w.sources {
 		for len(src.running) > 0 && (budgetName == "" || budgetName == src.budget) {
 			w.stopInstance(src, 0)
+		}
+	}
+}
+
+// awaitAdoption follows an operator's edit. A running gateway adopts a budget without sources once
+// that equals its text.
+func (w *world) awaitAdoption(name string) {
+	src := w.sources["gateway "+name]
+	for i := 0; src != nil && i < len(src.running); i++ {
+		if m := w.merge(src, src.running[i].text, w.step); m.adopts {
+			w.sleep(2 * claims.Interval)
+			w.commit(m, w.readLog(src.running[i]))
 		}
 	}
 }
