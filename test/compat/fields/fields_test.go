@@ -49,6 +49,7 @@ const sampleFile = `budgets:
       - {metric: d, amount: 0, per: 1s, kind: bucket, burst: 5}
       - {metric: e, amount: 0, per: 1s, kind: slots}
       - {metric: f, amount: 9007199254740992, per: 1s}
+    default_metric: f
   - {name: d-no-limits, unlimited: [hits]}
   - {name: e-no-portions, limits: [{metric: a, amount: 1, per: 1s}], sharing: {by: user}}
   - name: f-plans
@@ -91,7 +92,7 @@ func samples() []budget.Budget {
 				Guaranteed: []core.Portion{{Tenant: "web", N: 20}}, Reserved: 10},
 			Rules: core.Rules{Mode: core.ModeShadow, Degraded: core.DegradedShare, Share: 20,
 				Unlimited: []string{"hits"}}},
-		{Name: "c-zeros", Keyed: true, Limits: []budget.Limit{
+		{Name: "c-zeros", Keyed: true, Rules: core.Rules{DefaultMetric: "f"}, Limits: []budget.Limit{
 			{Metric: "a", Per: time.Second, Blocked: true},
 			{Metric: "b", Per: time.Second, Blocked: true, Kind: core.KindSliding},
 			{Metric: "c", Per: time.Second, Blocked: true, Kind: core.KindBucket},
