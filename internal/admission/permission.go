@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/admission/authz"
 	"github.com/leased-io/leased/internal/admission/errs"
 )
 
@@ -17,6 +18,13 @@ type permissionError struct {
 	budget string
 	err    error
 	at     time.Time
+}
+
+// IsServiceForbidden reports whether the request was rejected for the service's own credentials or
+// permissions, and not for those of its caller.
+func (d *Decision) IsServiceForbidden() bool {
+	return d.Outcome == Forbidden && !errors.Is(d.Err, authz.ErrUnauthenticated) &&
+		(!errs.IsLocal(d.Err) || errors.Is(d.Err, errs.ErrOwnCredentials))
 }
 
 // trackPermission records whether the cluster has let the service decide on a budget.

@@ -175,7 +175,7 @@ func (a *Agent) open(
 	}
 	a.client = c
 	if a.config.EnvoyDir != "" {
-		a.envoy = envoy.New(a.service, a.config.Envoy)
+		a.envoy = envoy.New(a.service, a.config.Envoy, a.config.Logger)
 	}
 	if a.config.ThrottleKitFile != "" {
 		a.throttleKit = throttlekit.New(a.service, a.config.ThrottleKit, a.config.Logger)

@@ -1,12 +1,15 @@
 package agent
 
 import (
+	"bytes"
 	"errors"
 	"io"
+	"log/slog"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
@@ -173,6 +176,39 @@ func TestTheAgentsOwnAccessErrorsAreNoOutage(t *testing.T) {
 		sleep(authz.PolicyInterval + time.Second)
 		f.want(200, "ok", "/readyz", "")
 		check(200, "")
+	})
+}
+
+// These were gRPC errors, after which Envoy admits a request by default.
+func TestEnvoyRulesRejectWhileTheAgentIsForbidden(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		web := access.Client{Name: "web", Operate: true}
+		f.putAccess(access.Client{Name: "agent", Operate: true}, web)
+		f.options = []client.Option{client.WithToken("agent"), client.TokenInPlainText()}
+		f.config.EnvoyDir = write(t, filepath.Join(t.TempDir(), "d.yaml"), `domain: d
+descriptors:
+  - {key: k, rate_limit: &limit {unit: day, requests_per_unit: 9}}
+  - {key: k, value: trial, shadow_mode: true, rate_limit: *limit}`)
+		var log bytes.Buffer
+		f.config.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		f.start()
+		service := rlsv3.NewRateLimitServiceClient(f.grpc())
+		ctx := metadata.AppendToOutgoingContext(t.Context(), "x-leased-token", "web")
+		noPermission := access.Client{Name: "agent", Read: []access.Scope{{Budget: "*"}}}
+		for _, clients := range [][]access.Client{{web, noPermission}, {web}} {
+			f.putAccess(clients...)
+			sleep(time.Minute)
+			for value, want := range map[string]string{"a": "OVER_LIMIT", "b": "OVER_LIMIT", "trial": "OK"} {
+				r, err := service.ShouldRateLimit(ctx, envoyRequest(value))
+				if r.GetOverallCode().String() != want {
+					t.Errorf("%d clients, value %s: got %v, %v, want %s", len(clients), value, r, err, want)
+				}
+			}
+		}
+		synctest.Wait()
+		if n := strings.Count(log.String(), "the cluster rejects the agent"); n != 2 {
+			t.Errorf("got %d records, want one for each cause:\n%s", n, &log)
+		}
 	})
 }
 

@@ -169,7 +169,7 @@ func (a *Authorizer) read(ctx context.Context, tokens map[access.TokenHash]bool)
 	}
 	switch cause := a.cfg.ClassifyError(a.cfg.Client, err); {
 	case isRejection(err):
-		return &policy{err: errs.Errorf(client.ErrNotAllowed,
+		return &policy{err: errs.Errorf(errs.ErrOwnCredentials,
 			"the agent's own credentials do not work: %v", err)}, err
 	case errors.Is(cause, errs.ErrOutage):
 		return &policy{err: ErrUnverified}, err

@@ -14,6 +14,9 @@ var (
 	ErrOutage = fmt.Errorf("%w: it does not respond", client.ErrUnavailable)
 	// ErrSlow is the error of a call that has timed out although the cluster responds.
 	ErrSlow = Errorf(client.ErrOverloaded, "the cluster responds, but has not decided in time")
+	// ErrOwnCredentials is matched by the error of a caller that cannot be authorized, because the
+	// cluster rejects the service's token or certificate.
+	ErrOwnCredentials = Errorf(client.ErrNotAllowed, "the agent's own credentials do not work")
 	// ErrClosed is returned after the service has been closed.
 	ErrClosed = Errorf(client.ErrClosed, "the admission service is closed")
 	// ErrNoClient is returned when a call needs the cluster and the service has no client.

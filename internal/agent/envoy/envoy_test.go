@@ -3,6 +3,7 @@ package envoy
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -59,7 +60,7 @@ func newWorld(t *testing.T, settings Settings, change ...func(*admission.Config)
 	for _, f := range change {
 		f(&c)
 	}
-	w := &world{New(admissiontest.NewService(t, c), settings), t, cluster}
+	w := &world{New(admissiontest.NewService(t, c), settings, slog.Default()), t, cluster}
 	w.load(rules)
 	return w
 }

@@ -11,8 +11,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
-
-	"github.com/leased-io/leased/internal/admission"
 )
 
 type descriptorStatus = rlsv3.RateLimitResponse_DescriptorStatus
@@ -93,7 +91,7 @@ func (c *check) status() *descriptorStatus {
 }
 
 func (c *check) retryAfter(status *descriptorStatus) int64 {
-	if c.decision.Outcome == admission.Overloaded {
+	if c.isFailClosed() {
 		return 1
 	}
 	return status.DurationUntilReset.Seconds

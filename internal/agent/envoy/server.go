@@ -5,6 +5,7 @@ package envoy
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,8 @@ const (
 	HealthService = "ratelimit"
 	// maxDescriptors bounds the work of one request.
 	maxDescriptors = 256
+	// logInterval is the least time between two log records of forbidden requests.
+	logInterval = 10 * time.Second
 )
 
 // Settings are the options that envoyproxy/ratelimit reads from the environment.
@@ -59,12 +62,14 @@ type Server struct {
 	config   atomic.Pointer[Config]
 	metrics  *metrics
 	late     *latecost.Queue
+	log      *slog.Logger
+	loggedAt atomic.Pointer[time.Time]
 }
 
 // New returns a server. SetConfig must be called before the first request.
-func New(s *admission.Service, settings Settings) *Server {
+func New(s *admission.Service, settings Settings, log *slog.Logger) *Server {
 	m := newMetrics()
-	return &Server{service: s, settings: settings, metrics: m, late: latecost.New(s.Take,
+	return &Server{service: s, settings: settings, metrics: m, log: log, late: latecost.New(s.Take,
 		func(hits int64) { m.lateCharged.Add(float64(hits)) },
 		func(hits int64) { m.lateDropped.Add(float64(hits)) })}
 }
@@ -118,8 +123,14 @@ func (c *check) setDecision(d admission.Decision) {
 	}
 }
 
-// isDenied reports whether the descriptor is rejected for its limit, and not for overload.
-func (c *check) isDenied() bool { return c.rejects() && c.decision.Outcome != admission.Overloaded }
+// isDenied reports whether the descriptor is rejected for its limit, and not for an error.
+func (c *check) isDenied() bool { return c.rejects() && !c.isFailClosed() }
+
+// isFailClosed reports whether there is no decision, for a reason that must not switch the limit
+// off: a flood of keys, or the agent's revoked token or missing permission.
+func (c *check) isFailClosed() bool {
+	return c.decision.Outcome == admission.Overloaded || c.decision.IsServiceForbidden()
+}
 
 // outlivesCall reports whether the hits count even if the call ends without a decision. A report
 // after the response looks like any other call, but it names its cost, or Envoy has stopped waiting
@@ -262,7 +273,20 @@ func (s *Server) charge(ctx context.Context, c *check, r admission.Request, refu
 	case admission.Overloaded: // a flood of keys must not switch the limit off
 		c.over = true
 	default:
-		c.err = d.Err
+		if c.err = d.Err; d.IsServiceForbidden() {
+			c.over = !c.rule.shadow
+			s.logForbidden(r.Budget, d.Err)
+		}
+	}
+}
+
+// logForbidden logs an error that Envoy does not see, at most once in logInterval.
+func (s *Server) logForbidden(name string, err error) {
+	last := s.loggedAt.Load()
+	due := last == nil || time.Since(*last) >= logInterval
+	if due && s.loggedAt.CompareAndSwap(last, new(time.Now())) {
+		s.log.Error("the cluster rejects the agent, so enforced Envoy rules respond with OVER_LIMIT",
+			"budget", name, "error", err)
 	}
 }
 

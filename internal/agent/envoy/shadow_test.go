@@ -65,7 +65,7 @@ func TestShadowModeCountsInItsOwnBudgets(t *testing.T) {
 			if err != nil || report.Budgets[0].Requests != 3 || report.Budgets[0].Denied != 1 {
 				t.Errorf("refund %t: got %+v, %v, want 1 of 3 denied", refund, report, err)
 			}
-			enforcing := &world{New(w.service, Settings{}), t, w.cluster}
+			enforcing := &world{New(w.service, Settings{}, w.log), t, w.cluster}
 			enforcing.load(rules)
 			enforcing.play("user=a,hits=2 > OK 0\n user=a > !OK !0")
 
