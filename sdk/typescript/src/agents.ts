@@ -86,15 +86,15 @@ export class Agents {
   /** Probes every endpoint at once, and resolves with undefined as soon as one responds. */
   probeAll(): Promise<UnavailableError | undefined> {
     return new Promise((resolve) => {
-      let failure: UnavailableError | undefined;
+      const failures: UnavailableError[] = [];
       const probes = this.endpoints.map(async (endpoint) => {
         const error = await this.probe(endpoint);
         if (error) {
-          failure = mildest(failure, error);
+          failures.push(error);
           this.demote(endpoint);
         } else resolve(undefined);
       });
-      void Promise.all(probes).then(() => resolve(failure));
+      void Promise.all(probes).then(() => resolve(mildest(failures)));
     });
   }
 

@@ -85,8 +85,15 @@ export function isAgentFull({ message }: UnavailableError): boolean {
   return message.includes("too many requests are");
 }
 
-/** Of the errors of two endpoints, returns the one that rules out more of an outage. */
-export function mildest(a: UnavailableError | undefined, b: UnavailableError): UnavailableError {
-  const order = [undefined, "cluster", "agent"];
-  return a && order.indexOf(a.outage) < order.indexOf(b.outage) ? a : b;
+/**
+ * Of the errors of several endpoints, returns the one that rules out most of an outage. An
+ * untrusted certificate counts only at a majority, because a minority must not hide an outage.
+ */
+export function mildest(errors: readonly UnavailableError[]): UnavailableError | undefined {
+  const untrusted = errors.filter((error) => isUntrusted(error.cause));
+  if (2 * untrusted.length > errors.length) return untrusted[0];
+  const others = errors.filter((error) => !untrusted.includes(error)).reverse();
+  const find = (outage?: string): UnavailableError | undefined =>
+    others.find((error) => error.outage === outage);
+  return find(undefined) ?? find("cluster") ?? find("agent");
 }

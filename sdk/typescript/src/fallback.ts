@@ -159,9 +159,11 @@ export class Fallback {
   #decide(charge: Charge, error: UnavailableError, debits: Debit[]): LocalBody | undefined {
     const { policy, limits = [] } = this.#policy(charge);
     const detail = error.message;
-    // Shadow mode denies nothing, so a denial or a block is from before that mode.
-    if (policy === "shadow") return { allowed: true, shadowed: true, detail };
     const denial = this.#knownDenial(charge);
+    // A block holds in every mode. Any other denial is from before shadow mode.
+    if (policy === "shadow" && denial?.code !== "blocked") {
+      return { allowed: true, shadowed: true, detail };
+    }
     if (denial) return denial;
     const open = { allowed: true, failed_open: true, detail };
     if (error.outage && charge.failOpen) return open;
@@ -185,7 +187,7 @@ export class Fallback {
       return { ...body, retry_after_ms: left(body.retry_after_ms), reset_ms: left(body.reset_ms) };
     }
     const { budget, declared } = charge;
-    if (this.#policy(charge) !== declared) return undefined;
+    if (this.#policy(charge) !== declared || declared.policy === "shadow") return undefined;
     const metric = declared.blocked.find((name) => creditsOf(charge, name));
     if (metric === undefined) return undefined;
     const detail = `budget "${budget}": the declared limit on ${metric} is 0`;

@@ -279,7 +279,7 @@ export class Transport {
   ): Promise<Result | UnavailableError> {
     const pinned = call.retry === "same-agent" ? progress.uncertain?.endpoint : undefined;
     const only = call.endpoint ?? pinned;
-    let failure: UnavailableError | undefined;
+    const failures: UnavailableError[] = [];
     for (const endpoint of only ? [only] : this.agents.inOrder()) {
       let result = await this.#attempt(call, endpoint, progress, signal);
       if (!(result instanceof UnavailableError)) return result;
@@ -295,12 +295,13 @@ export class Transport {
         if (!crashed) result = withoutOutage(result);
         else if (call.retry !== "any-agent") progress.uncertain = undefined;
       }
-      failure = mildest(failure, result);
+      failures.push(result);
       if (progress.uncertain && call.retry === "never") progress.final = true;
       if (progress.uncertain && call.retry !== "any-agent") return result;
     }
     // If the agent that had the call is gone, the others are still to be tried.
     if (only && !call.endpoint && this.agents.count > 1) return this.#round(call, progress, signal);
+    const failure = mildest(failures);
     if (failure && isUntrusted(failure.cause)) {
       throw new UnauthorizedError("unauthenticated", failure.message, { cause: failure.cause });
     }
@@ -351,6 +352,8 @@ export class Transport {
           if (!exchange.sent || isUnread(cause) || call.waitMs || call.retry !== "never") continue;
           throw withoutOutage(connectionError(endpoint.url, cause));
         }
+        // An agent that rejects the client's certificate has not read the request.
+        if (isUntrusted(cause)) return connectionError(endpoint.url, cause);
         if (exchange.sent) [progress.uncertain, progress.sent] = [exchange, true];
         else if (exchange.reused) continue;
         const error = connectionError(endpoint.url, cause);

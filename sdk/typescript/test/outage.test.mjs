@@ -312,13 +312,15 @@ describe("what an agent has said before an outage", { concurrency: true }, () =>
     assert.equal((await api.wait(1, { key: "brief" })).failedOpen, true);
   });
 
-  test("shadow mode admits a key that was blocked before it", async (t) => {
+  test("shadow mode keeps a known block, but no denial", async (t) => {
     const agent = await setUp(t, (_, r) => reply(r, 429, { code: "blocked" }));
     await outcomes(agent.api, "bad");
+    agent.handle = (_, r) => reply(r, 429, denial);
+    await outcomes(agent.api, "busy");
     agent.handle = (_, r) => reply(r, 200, { on_outage: { policy: "shadow" } });
     await outcomes(agent.api, "other");
     agent.stop();
-    assert.deepEqual(await outcomes(agent.api, "bad"), ["shadow"]);
+    assert.deepEqual(await outcomes(agent.api, "bad", "busy"), ["blocked", "shadow"]);
     const open = agent.client.budget("open", { failOpen: true });
     const all = await agent.client.decideAll([{ budget: open }, { budget: agent.api }]);
     assert.deepEqual([all.failedOpen, all.shadowed], [true, true]);

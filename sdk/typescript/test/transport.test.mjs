@@ -193,4 +193,14 @@ test("a real agent serves mutual TLS, and its certificate is verified", async (t
   await assert.rejects(decide(identity, true), untrusted);
   // The agent's alert races with the end of the connection.
   await assert.rejects(decide({ ca: readFileSync(ca) }), /UnauthorizedError|UnavailableError/);
+
+  // Only a majority of untrusted agents hides an outage of the others.
+  const noCluster = await fakeAgent(t, (_, r) => reply(r, 503, { code: "unavailable" }));
+  const budget = (...urls) => connect(t, urls, { failOpen: true, retries: 0 }).budget("api");
+  const bad = `https://${address}`;
+  for (const other of [noCluster.url, await deadEndpoint()]) {
+    const api = budget(bad, other);
+    for (let i = 0; i < 3; i++) assert.equal((await api.decide()).failedOpen, true);
+    await assert.rejects(budget(bad, other, bad).decide(), untrusted);
+  }
 });

@@ -166,13 +166,14 @@ class Fallback:
     ) -> Decision | None:
         policy = self._policy(ask)
         kind = policy.get("policy")
-        if kind == "shadow":
-            return Decision(True, detail=str(error), shadowed=True)
         account = account_of(ask.body)
-        for table in (self._blocks, self._too_large, self._denials):
+        denials = () if kind == "shadow" else (self._too_large, self._denials)
+        for table in (self._blocks, *denials):  # a block holds in every mode
             known = table.get(account)
             if known and now < known.until and _covers(known, ask.body):
                 return _repeat(known, now)
+        if kind == "shadow":
+            return Decision(True, detail=str(error), shadowed=True)
         for metric in filter(ask.credits, policy.get("blocked", ())):
             detail = f"budget {ask.body['budget']!r}: the declared limit on {metric} is 0"
             block = Decision(False, ask.body["budget"], metric, 0, 0, code="blocked", detail=detail)

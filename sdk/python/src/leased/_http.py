@@ -151,7 +151,18 @@ class Connection:
                 data = memoryview(data)[sent:]  # a prompt can have many megabytes
             except _WOULD_BLOCK:
                 pass
+            except (ConnectionError, ssl.SSLEOFError):
+                self._raise_alert()
+                raise
             await self.io.ready(self.sock, True, _remaining(deadline))
+
+    def _raise_alert(self) -> None:
+        """Raise an unread certificate alert. In TLS 1.3 it follows the client's handshake."""
+        try:
+            self.sock.recv(1)
+        except OSError as error:
+            if is_untrusted(error) or not is_network_error(error):
+                raise
 
     async def receive(
         self, deadline: float, watch: Callable[[], float] | None = None

@@ -24,6 +24,8 @@ MAX_WAIT = 600.0
 """The longest time for which a request is delayed, in seconds."""
 LOG_INTERVAL = 10.0
 """The seconds between two log records of requests that could not be decided."""
+MODE_TTL = 3.0
+"""The seconds for which requests without a key reuse the agent's answer about shadow mode."""
 
 _QUOTA_EXCEEDED = "https://iana.org/assignments/http-problem-types#quota-exceeded"
 _PARAMETER = re.compile(r"; *([rt])=([0-9]{1,15})")
@@ -145,6 +147,8 @@ class Middleware(Generic[App, B]):
         self.app = app
         self._max_wait, self._exempt = max_wait, exempt
         self._logged_at = -math.inf
+        self._modes: dict[str, tuple[bool, float]] = {}
+        """Whether each rule's budget is in shadow mode, and when that answer expires."""
 
     def _require_budget(self, budget: object) -> B:
         if not isinstance(budget, self._budget_type):
@@ -158,12 +162,32 @@ class Middleware(Generic[App, B]):
                 key = derive(rule.key, request) if rule.key else None
                 labels = {name: derive(f, request) for name, f in (rule.labels or {}).items()}
             except (NoKey, InvalidKey) as error:
-                if (rule.optional and isinstance(error, NoKey)) or await _is_shadow(rule.budget):
+                optional = rule.optional and isinstance(error, NoKey)
+                if optional or await self._is_shadow(rule.budget):
                     continue
                 raise
             cost = rule.cost(request) if rule.cost else None
             checks.append(Check(rule.budget, cost, key=key, labels=labels or None))
         return checks
+
+    async def _is_shadow(self, budget: Budget | AsyncBudget) -> bool:
+        """Report whether a budget is in shadow mode, and so admits a request without a key."""
+        s = session_of(budget)
+        shadow, expires_at = self._modes.get(s.name, (False, -math.inf))
+        if s.inline:
+            return False
+        if monotonic() < expires_at:
+            return shadow
+        body = {"budget": s.name, "labels": {"": ""}}  # they select no account, and charge nothing
+        try:
+            shadow = (await s.attempt(s.request("/v1/check", body, Retry.NOWHERE)))[0].shadowed
+        except Unavailable as error:
+            decisions = s.fallback.decide([s.ask(body)], error, charge=False)
+            return any(d.shadowed for d in decisions or ())
+        except LeasedError:
+            shadow = False
+        self._modes[s.name] = shadow, monotonic() + MODE_TTL
+        return shadow
 
     async def _admit(self, request: Request) -> Admission:
         if self._exempt and self._exempt(request):
@@ -225,20 +249,6 @@ class Middleware(Generic[App, B]):
                 self._has_slots = has_slots
                 return admission
         raise Invalid("; ".join(dict.fromkeys(errors)))
-
-
-async def _is_shadow(budget: Budget | AsyncBudget) -> bool:
-    """Report whether a budget is in shadow mode, and so admits a request without a valid key."""
-    s = session_of(budget)
-    if s.inline:
-        return False
-    body = {"budget": s.name, "labels": {"": ""}}  # which select no account, so nothing is charged
-    try:
-        return (await s.attempt(s.request("/v1/check", body, Retry.NOWHERE)))[0].shadowed
-    except Unavailable as error:
-        return any(d.shadowed for d in s.fallback.decide([s.ask(body)], error, charge=False) or ())
-    except LeasedError:
-        return False
 
 
 def _admission(decision: Decision, slot: AsyncSlot | None = None) -> Admission:

@@ -227,6 +227,8 @@ class Transport:
                 if not is_network_error(cause):
                     raise
                 request.close()
+                if is_untrusted(cause):  # the agent has not read the request
+                    request.endpoint = earlier
                 error = self._classify(request, endpoint, cause, started, errors.get(endpoint))
             else:
                 if body["allowed"]:
@@ -304,13 +306,16 @@ class Transport:
         return error.reason == "unreachable" and self.outage.error is not None
 
     def _give_up(self, errors: dict[Endpoint, Unavailable], started: float) -> LeasedError:
+        untrusted = [error for error in errors.values() if is_untrusted(error.__cause__)]
+        if 2 * len(untrusted) > len(errors):
+            return error_for("unauthenticated", str(untrusted[0]))
+        for error in untrusted:  # a minority must not hide an outage of the others
+            error.reason = "unreachable"
         for endpoint, error in errors.items():
             if error.reason == "unreachable":
                 timed_out = isinstance(error.__cause__, TimedOut)
                 self.outage.failed(endpoint, started, str(error), timed_out)
         error = min(errors.values(), key=lambda e: _PRECEDENCE.index(e.reason))
-        if is_untrusted(error.__cause__):
-            return error_for("unauthenticated", str(error))
         if error.reason == "cluster":
             self._cluster_failed_at = monotonic()
         return error
@@ -375,6 +380,7 @@ class Transport:
     def _probe(self) -> None:
         """Try each agent until one responds. It runs in a thread of its own."""
         io, count, first = BlockingIO(), len(self._endpoints), self._current
+        untrusted = 0
         for index in ((first + i) % count for i in range(count)):
             endpoint, started = self._endpoints[index], monotonic()
             timeout = min(self.timeout, self.outage.outage_after)
@@ -382,7 +388,8 @@ class Transport:
             if error is None:
                 self._current = index
                 return self.outage.responded(monotonic(), probe=True)
-            if not is_congestion(error):
+            untrusted += is_untrusted(error)
+            if not is_congestion(error) or (is_untrusted(error) and 2 * untrusted <= count):
                 if self.outage.heard_at < started:
                     detail = f"{endpoint.url}: {error}"
                     self.outage.failed(endpoint, started, detail, isinstance(error, TimedOut))

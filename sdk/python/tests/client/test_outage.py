@@ -14,6 +14,7 @@ import pytest
 from client_support import eventually, hourly, response, shut
 
 import leased
+from leased import keys, wsgi
 from leased import Check
 from leased._http import Endpoint
 from leased._io import AsyncIO
@@ -452,6 +453,27 @@ def test_a_share_follows_the_declared_weights(connect, serve):
     client = connect(serve(BAD_GATEWAY).url)
     api = client.budget("b", limits=limits, weights=weights, degraded={"share": 2})
     assert outcomes(api, 3, cost={"images": 1}) == ["failed open"] * 2 + ["unavailable"]
+
+
+def test_shadow_mode_keeps_a_known_block_but_no_denial(connect, serve):
+    blocked = response(429, code="blocked", on_outage=SHADOW)
+    api = connect(serve(denied(), blocked, BAD_GATEWAY).url).budget("b")
+    assert not api.decide(key="busy") and not api.decide(key="bad")
+    assert outcomes(api, 1, key="bad") + outcomes(api, 1, key="busy") == ["blocked", "shadowed"]
+
+
+def test_requests_without_a_key_reuse_the_mode(serve, monkeypatch):
+    server = serve(PROBED, response(shadowed=True))
+    client = leased.Client(server.url, timeout=60)
+    app = wsgi.RateLimitMiddleware(
+        lambda _, start: start("200 OK", []) or [], client.budget("b"), key=keys.header("Api-Key")
+    )
+    statuses = []
+    for now in (0, 1, 2, 10, 11):
+        monkeypatch.setattr("leased._middleware.monotonic", lambda now=now: now)
+        app({"REQUEST_METHOD": "GET"}, lambda status, *_: statuses.append(status[:3]))
+    client.close()
+    assert (statuses, len(server.requests)) == (["401"] * 3 + ["200"] * 2, 2)
 
 
 def test_only_shadow_mode_admits_during_overload(connect, serve):

@@ -11,7 +11,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from client_support import assert_remaining, eventually, hourly, refusing_url
+from client_support import assert_remaining, eventually, hourly, refusing_url, response
 
 import leased
 
@@ -72,11 +72,22 @@ def test_tls_verifies_both_sides(connect, tls_url, certs, monkeypatch):
     ]:
         with pytest.raises(leased.Unauthorized, match=message):
             client.budget("b", fail_open=True).decide()
-    # The agent's alert races with the end of the connection.
-    with pytest.raises((leased.Unauthorized, leased.Unavailable)):
-        connect(tls_url, ssl=context(certs, with_certificate=False)).budget("b").decide()
+    anonymous = connect(tls_url, ssl=context(certs, with_certificate=False), retries=0)
+    for key in ("a", "a" * 2**24):  # the agent resets the connection while the long one is written
+        with pytest.raises(leased.Unauthorized):
+            anonymous.budget("b", fail_open=True).decide(labels={"key": key})
     with refusing_url() as url, pytest.raises(leased.Invalid, match="https://"):
         connect(url, ssl=context(certs))
+
+
+def test_only_a_majority_of_untrusted_agents_hides_an_outage(connect, serve, tls_url):
+    no_cluster = serve(response(503, code="unavailable")).url
+    with refusing_url() as refusing:
+        for other in (no_cluster, refusing):
+            api = connect([tls_url, other], retries=0, fail_open=True).budget("b")
+            assert all(api.decide().failed_open for _ in range(3))
+            with pytest.raises(leased.Unauthorized):
+                connect([tls_url, other, tls_url], retries=0, fail_open=True).budget("b").decide()
 
 
 def test_each_address_of_a_host_is_tried(connect, agent, name, monkeypatch):
