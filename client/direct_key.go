@@ -210,7 +210,7 @@ func (k *KeyedLimiter) directResponded(id lease.SessionID, t *terms, outcome lea
 
 // forgetDirect drops what direct decisions have said about keys whose settings have changed. The
 // labels may also be part of other keys, so those lose their denials. It reads the new amounts of
-// keys that had their own.
+// up to maxRechecks keys that had their own. The others keep their last known amounts.
 func (k *KeyedLimiter) forgetDirect(keys []budget.Labels) {
 	p := k.direct.path.Load()
 	if p != nil {
@@ -225,12 +225,8 @@ func (k *KeyedLimiter) forgetDirect(keys []budget.Labels) {
 		if p != nil {
 			p.recent.Forget(id)
 		}
-		switch {
-		case k.limits.get(id) == nil:
-		case len(known) < maxRechecks:
+		if len(known) < maxRechecks && k.limits.get(id) != nil {
 			known = append(known, id)
-		default:
-			k.limits.put(id, nil)
 		}
 	}
 	k.recheck(known)

@@ -87,6 +87,31 @@ func TestAKeysOwnAmountHoldsInAnOutageAfterEdits(t *testing.T) {
 	}
 }
 
+// An edit of many keys made a client forget the amounts of all but maxRechecks of them.
+func TestABulkEditKeepsTheKnownAmounts(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.PutKeyed("llm", perHour(2))
+		f.SetRules("llm", budget.Rules{Degraded: budget.DegradedShare, Share: 2})
+		k := keyedOn(t, c, ForgetAfter(time.Second))
+		var edited []budget.Labels
+		for i := range maxRechecks + 1 {
+			key := strconv.Itoa(i)
+			override(t, c, key, 20)
+			decides(t, k.For(key), 1, Allowed)
+			edited = append(edited, budget.LabelsOf(map[string]string{"key": key}))
+		}
+		pass(time.Minute)
+		k.forgetDirect(edited)
+		pass(time.Minute)
+		goDown(t, f, c)
+		last := k.For(strconv.Itoa(maxRechecks))
+		for range 10 {
+			decides(t, last, 1, FailedOpen)
+		}
+		decides(t, last, 1, Unavailable)
+	})
+}
+
 func TestAnOutageKeepsAKeyWithItsOwnLimits(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.PutKeyed("llm", perHour(1000))
