@@ -71,29 +71,30 @@ func newApply(target *cli.Target) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			merge := func(current []access.Client) []access.Client {
-				managed, clients := readMarkers(current), mergeAccess(current, want, prune)
-				if pruneTokens {
-					managed.prune(clients, tokens)
-				}
-				return managed.addMarkers(setNewestTokens(clients, tokens))
-			}
 			var before, after []access.Client
+			merge := func(a *admin.Access) (err error) {
+				before = a.Clients
+				managed, clients := readMarkers(before), mergeAccess(before, want, prune)
+				if pruneTokens {
+					err = managed.prune(clients, tokens)
+				}
+				after = managed.addMarkers(setNewestTokens(clients, tokens))
+				a.Clients = after
+				return err
+			}
 			if dryRun {
 				err = target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 					current, err := c.Admin().GetAccess(ctx)
 					if err != nil {
 						return err
 					}
-					before, after = current.Clients, merge(current.Clients)
+					if err := merge(new(current)); err != nil {
+						return err
+					}
 					return c.Admin().CheckAccess(ctx, current, after)
 				})
 			} else {
-				err = updateAccess(cmd.Context(), target, false, func(a *admin.Access) error {
-					before, after = a.Clients, merge(a.Clients)
-					a.Clients = after
-					return nil
-				})
+				err = updateAccess(cmd.Context(), target, false, merge)
 			}
 			if err != nil {
 				return err

@@ -97,6 +97,13 @@ func testPruneTokens(t *testing.T, _ *testcluster.Cluster) {
 
 	apply(ops+web, "c", "--prune=false", "c") // an operator's token
 	apply(ops+web, "a", "--prune-tokens", "ac")
-	apply(ops+web, "b", "--prune-tokens", "bc")
+	for _, dryRun := range []string{"--dry-run", "--dry-run=false"} { // a and c may both be in use
+		leased(t, "clients: ["+ops+web+"]", "access", "apply", "-f", "-", auth, dryRun, "--prune-tokens",
+			"--client-token=web="+files["b"]).WantError(t, cli.ExitUsage, ".*'leased access revoke web'.*")
+	}
+	apply(ops+web, "a", "--prune-tokens", "ac")
 	apply(ops+web, "", "--prune-tokens", "c")
+	apply(ops+web, "a", "--prune-tokens", "ac")
+	leased(t, "", "access", "revoke", "web", auth).WantOut(t, ".*1 left\n")
+	apply(ops+web, "b", "--prune-tokens", "ab")
 }

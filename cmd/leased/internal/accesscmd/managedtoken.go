@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/core/access"
 )
 
@@ -47,20 +48,26 @@ func readMarkers(clients []access.Client) managedTokens {
 func (m managedTokens) has(token access.TokenHash) bool { return m[markerName(token)] }
 
 // prune makes the listed tokens managed, and revokes the managed tokens of all other clients. It
-// also revokes one if its successor would otherwise displace a token that an operator has created.
-func (m managedTokens) prune(clients []access.Client, listed map[string]access.TokenHash) {
+// fails if a new token would displace one that an operator has created. Revoking the managed
+// predecessor instead would lock out the processes that still use it.
+func (m managedTokens) prune(clients []access.Client, listed map[string]access.TokenHash) error {
 	for i := range clients {
 		c := &clients[i]
 		token, isListed := listed[c.Name]
-		displaces := len(c.Tokens) == access.MaxTokens && !slices.Contains(c.Tokens, token) &&
-			!m.has(c.Tokens[0])
-		if !isListed || displaces {
+		switch {
+		case !isListed:
 			c.Tokens = slices.DeleteFunc(slices.Clone(c.Tokens), m.has)
+		case len(c.Tokens) == access.MaxTokens && !slices.Contains(c.Tokens, token) &&
+			!m.has(c.Tokens[0]) && slices.ContainsFunc(c.Tokens, m.has):
+			return cli.UsageErrorf("--client-token: client %q already has %d tokens, and the older one "+
+				"was not registered with --prune-tokens: revoke it with 'leased access revoke %s', and "+
+				"apply again", c.Name, access.MaxTokens, c.Name)
 		}
 	}
 	for _, token := range listed {
 		m[markerName(token)] = true
 	}
+	return nil
 }
 
 // addMarkers returns the clients with a marker for each of their managed tokens.
