@@ -185,7 +185,11 @@ func TestShadowPermissions(t *testing.T) {
 		}
 		tenant := openTrial(t, c.Client(client.WithToken(ann), client.TokenInPlainText()))
 		admitTimes(t, tenant.For("ann"), 3)
-		admitTimes(t, tenant.For("bob"), 20) // shadow mode admits them without the permission
+		for range 20 { // shadow mode does not replace the permission, and the report omits these
+			if d, err := tenant.For("bob").Decide(t.Context(), 1); d.Verdict != client.NotAllowed {
+				t.Fatalf("got %v and %v, want %v", d.Verdict, err, client.NotAllowed)
+			}
+		}
 		admitTimes(t, openTrial(t, operator).For("bob"), 5)
 		for token, want := range map[string][2]int64{ops: {8, 5}, ann: {3, 3}} {
 			t.Setenv(cli.TokenEnv, token)
