@@ -75,7 +75,7 @@ data:
       operate: true
     - backup: true
       name: backup
-  tokens: '[]'
+  tokens: '["backup"]'
 ---
 apiVersion: v1
 kind: ConfigMap

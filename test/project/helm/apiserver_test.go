@@ -69,6 +69,7 @@ func testRelease(t *testing.T, c *controlPlane) {
 	_, err := c.try("helm", append(upgrade, "--set=replicas=5")...)
 	wantError(t, err, "kubectl delete pvc")
 	c.run("kubectl", "delete", "pvc", "data-prod-leased-3", "data-prod-leased-4")
+	secrets = "" // disabling the agent replaces its token
 	step(5, "b", append(upgrade, "--set=image.tag=b,replicas=5,agent.enabled=false")...)
 	step(3, "a", "rollback", "prod")
 
@@ -87,10 +88,11 @@ func testRotation(t *testing.T, c *controlPlane, upgrade []string) {
 	c.run("helm", upgrade...)
 	ca, key := c.get("secrets", cert, `data.ca\.crt`), c.get("secrets", cert, `data.tls\.key`)
 	admin, web := c.get("secrets", tokens, "data.admin"), c.get("secrets", tokens, "data.web")
+	agent := c.get("secrets", tokens, "data.agent")
 
-	t.Log("renew the node certificate, remove a token, and roll back")
+	t.Log("renew the node certificate, remove a token, disable the agent, and roll back")
 	c.run("kubectl", "delete", "secret", "prod-leased-node-tls")
-	c.run("helm", append(upgrade, "--set-json=access.tokens=[]")...)
+	c.run("helm", append(upgrade, "--set-json=access.tokens=[]", "--set=agent.enabled=false")...)
 	c.run("helm", "rollback", "prod")
 	c.want("secrets", cert, `data.ca\.crt`, ca)
 	c.want("secrets", tokens, "data.admin", admin)
@@ -99,6 +101,27 @@ func testRotation(t *testing.T, c *controlPlane, upgrade []string) {
 	}
 	if got := c.get("secrets", tokens, "data.web"); got == web || got == "" {
 		t.Error("the removed token is not replaced")
+	}
+	if got := c.get("secrets", tokens, "data.agent"); got == agent || got == "" {
+		t.Error("the token of the disabled agent is not replaced")
+	}
+
+	t.Log("revoke the agent's token with a rollback, and enable the agent again")
+	agent = c.get("secrets", tokens, "data.agent")
+	c.run("helm", "rollback", "prod")
+	c.run("helm", upgrade...)
+	if got := c.get("secrets", tokens, "data.agent"); got == agent || got == "" {
+		t.Error("the token that the rollback has revoked is not replaced")
+	}
+
+	t.Log("refuse to replace lost tokens, unless their Secret is created empty")
+	c.run("kubectl", "delete", "secret", "prod-leased-tokens")
+	_, err := c.try("helm", upgrade...)
+	wantError(t, err, "prod-leased-tokens is missing")
+	c.run("kubectl", "create", "secret", "generic", "prod-leased-tokens")
+	c.run("helm", upgrade...)
+	if got := c.get("secrets", tokens, "data.admin"); got == admin || got == "" {
+		t.Error("the admin token is not new")
 	}
 }
 

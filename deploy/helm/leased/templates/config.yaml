@@ -15,7 +15,7 @@
   {{- range $components }}
     {{- $clients = append $clients (merge (dict "name" .) (get $permissions .)) }}
   {{- end }}
-  {{- $_ := set $maps "access" (dict "access.yaml" (dict "clients" $clients | toYaml) "tokens" (toJson .Values.access.tokens)) }}
+  {{- $_ := set $maps "access" (dict "access.yaml" (dict "clients" $clients | toYaml) "tokens" (concat $components .Values.access.tokens | toJson)) }}
 {{- end }}
 {{- with .Values.budgets.definitions }}
   {{- $_ := set $maps "budgets" (dict "budgets.yaml" (dict "budgets" . | toYaml)) }}

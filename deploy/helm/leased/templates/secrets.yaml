@@ -38,16 +38,23 @@ for disabled components too, because a rollback may enable one.
 {{- end }}
 {{- if and .Values.access.enabled (not .Values.access.existingSecret) }}
   {{- $missing = append $missing "access.existingSecret" }}
-  {{- $stored := (lookup "v1" "Secret" $namespace (include "leased.tokenSecret" .)).data | default dict }}
+  {{- $name := include "leased.tokenSecret" . }}
+  {{- $secret := lookup "v1" "Secret" $namespace $name }}
+  {{- $config := lookup "v1" "ConfigMap" $namespace (include "leased.name" (list . "access")) }}
+  {{- /* Helm deletes a hook's Secret before it creates it, so an interrupted upgrade can lose it. */}}
+  {{- if and $config (not $secret) }}
+    {{- fail (printf "the Secret %s is missing, and new tokens would lock out all clients: restore it from the latest revision that has it in 'helm get hooks %s -n %s --revision N', or set access.existingSecret. To generate new tokens, run 'kubectl create secret generic %s -n %s'" $name .Release.Name $namespace $name $namespace) }}
+  {{- end }}
+  {{- $stored := $secret.data | default dict }}
   {{- $tokens := deepCopy $stored }}
-  {{- $listed := concat (list "admin" "agent" "gateway" "backup") .Values.access.tokens }}
+  {{- $listed := concat (list "admin") (include "leased.components" . | fromJsonArray) .Values.access.tokens }}
+  {{- $previous := append (dig "data" "tokens" (keys $stored | toJson) $config | fromJsonArray) "admin" }}
   {{- /*
-  The token of a removed name is replaced, so that it never becomes valid again. Its key stays,
-  because the setup Job of a rollback reads it.
+  A token is replaced when its name is removed or added, so that a revoked one does not become valid
+  again. Its key stays, because the setup Job of a rollback reads it.
   */}}
-  {{- $previous := lookup "v1" "ConfigMap" $namespace (include "leased.name" (list . "access")) | dig "data" "tokens" (keys $stored | toJson) }}
-  {{- range concat $listed (fromJsonArray $previous) }}
-    {{- if not (and (has . $listed) (get $stored .)) }}
+  {{- range concat (list "agent" "gateway" "backup") $listed $previous }}
+    {{- if or (ne (has . $listed) (has . $previous)) (not (get $stored .)) }}
       {{- $_ := set $tokens . (print "leased_" (randAlphaNum 43) | b64enc) }}
     {{- end }}
   {{- end }}
