@@ -57,7 +57,7 @@ func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision
 	}
 	held, err := s.storeReservation(ctx, id, r, 0)
 	if errors.Is(err, client.ErrDenied) && r.waitLeft() > 0 {
-		if u, _ := s.readUsage(ctx, r); !u.shadow {
+		if u, _ := s.readUsage(ctx, r); !s.appliesShadowMode(ctx, u, err) {
 			held, err = s.awaitReservation(ctx, id, r)
 		}
 	}
@@ -75,7 +75,7 @@ func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision
 	u, readErr := s.readUsage(ctx, r)
 	policy := s.learnOutagePolicy(ctx, r, u)
 	if err != nil {
-		d := u.refuseReservation(r, err)
+		d := u.refuseReservation(r, err, s.appliesShadowMode(ctx, u, err))
 		if d.OnOutage = policy; d.Shadowed {
 			s.recordShadow(ctx, r, u, err)
 		}
@@ -260,21 +260,20 @@ func (s *Service) closeDurably(
 	return Decision{Outcome: Allowed}
 }
 
-// refuseReservation returns the decision for a reservation that the cluster has not made.
-func (u usage) refuseReservation(r Request, err error) Decision {
-	if u.layout.HasSlots() {
+// refuseReservation returns the decision for a reservation that the cluster has not made. shadow
+// says that shadow mode applies to err.
+func (u usage) refuseReservation(r Request, err error, shadow bool) Decision {
+	if outcome, _ := Classify(err); outcome == Invalid && u.enforcesConcurrency() {
 		err = invalidf("budget %q has a concurrency limit, so its reservations must be local", u.budget)
 	}
 	d := rejection(err)
 	if denied, ok := errors.AsType[*client.DeniedError](err); ok {
 		for _, q := range u.quotas {
-			if q.Budget == cmp.Or(denied.LimitOf, denied.Budget) && q.LimitID() == denied.LimitID() {
+			if q.Budget == deniedBy(err) && q.LimitID() == denied.LimitID() {
 				d.Quota = q
 				d.Remaining, d.Reset = denied.Left, max(q.Reset, denied.RetryAfter)
 			}
 		}
 	}
-	// Before version 9, the cluster leaves a shadow child of an enforced parent to its caller too.
-	shadow := u.shadow || d.Quota.Budget == u.budget && u.layout.IsShadow(0)
 	return d.final(shadow, false).withHandle(shadowHandle, r)
 }

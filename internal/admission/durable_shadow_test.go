@@ -1,0 +1,81 @@
+package admission_test
+
+import (
+	"context"
+	"path"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/admission/authz"
+)
+
+func durableRequest(name string, requests int64) admission.Request {
+	return admission.Request{Caller: authz.Self(), Budget: name, TTL: time.Minute,
+		Cost: client.Cost{"requests": requests}}
+}
+
+func TestShadowConcurrencyLimitKeepsDurableVerdicts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		trial, child, jobs := perMinute("trial", 1), perMinute("child", 1), perMinute("jobs", 1)
+		concurrency := slots("", 5).Limits[0]
+		concurrency.Metric = "connections"
+		trial.Mode, trial.Limits = budget.ModeShadow, append(trial.Limits, concurrency)
+		jobs.Limits = append(jobs.Limits, concurrency)
+		child.Parent = "trial"
+		s := newService(t, admission.DefaultConfig(newCluster(t, trial, child, jobs).Client()))
+
+		want(t, s.Reserve(t.Context(), durableRequest("trial", 1)), admission.Allowed)
+		d := want(t, s.Reserve(t.Context(), durableRequest("trial", 1)), admission.Allowed)
+		if !d.Shadowed {
+			t.Error("the admission is not marked as shadowed")
+		}
+		want(t, s.Reserve(t.Context(), durableRequest("child", 1)), admission.Allowed)
+		want(t, s.Reserve(t.Context(), durableRequest("child", 1)), admission.Denied)
+		d = want(t, s.Reserve(t.Context(), durableRequest("jobs", 1)), admission.Invalid)
+		if !strings.Contains(d.Err.Error(), "must be local") {
+			t.Errorf("got %v for an enforced concurrency limit", d.Err)
+		}
+	})
+}
+
+// The child enters shadow mode between the cluster's denial and the service's read of the modes.
+// Admitting the reservation would not charge the parent, which only an older cluster requires.
+func TestOnlyOlderClustersLeaveAShadowChildToTheService(t *testing.T) {
+	for _, tc := range []struct {
+		oldCluster bool
+		cost       int64 // 2 is too large
+		want       admission.Outcome
+	}{
+		{false, 1, admission.Denied}, {false, 2, admission.Denied},
+		{true, 1, admission.Allowed}, {true, 2, admission.Allowed},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			child := perMinute("child", 1)
+			child.Parent = "parent"
+			cluster := newCluster(t, perMinute("parent", 5), child)
+			intercept := grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string,
+				in, out any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption,
+			) error {
+				if tc.oldCluster && path.Base(method) == "Status" {
+					return nil // an empty status has version 1
+				}
+				err := invoke(ctx, method, in, out, cc, o...)
+				if path.Base(method) == "Reserve" {
+					child.Mode = budget.ModeShadow
+					cluster.Put(child)
+				}
+				return err
+			})
+			cluster.Exhaust("child")
+			s := newService(t, admission.DefaultConfig(cluster.Client(client.WithDialOptions(intercept))))
+			want(t, s.Reserve(t.Context(), durableRequest("child", tc.cost)), tc.want)
+		})
+	}
+}
