@@ -23,9 +23,8 @@ type levelsCaller struct {
 	*client.Client
 	budget string
 	key    client.Key
+	cost   client.Cost
 }
-
-var oneUnit = client.Cost{spend.Cost: 1}
 
 // levelsPaths has each way to obtain credits. A request that is admitted keeps them.
 var levelsPaths = map[string]func(context.Context, levelsCaller) error{
@@ -45,7 +44,7 @@ var levelsPaths = map[string]func(context.Context, levelsCaller) error{
 	},
 	"wait": func(ctx context.Context, c levelsCaller) error { return c.key.Wait(ctx, 1) },
 	"reserve": func(ctx context.Context, c levelsCaller) error {
-		r, err := c.key.Reserve(ctx, oneUnit)
+		r, err := c.key.Reserve(ctx, c.cost)
 		if err != nil {
 			return err
 		}
@@ -61,7 +60,7 @@ var levelsPaths = map[string]func(context.Context, levelsCaller) error{
 	},
 	"durable": func(ctx context.Context, c levelsCaller) error {
 		id := client.NewReservationID()
-		_, err := c.Reservations().TryReserve(ctx, id, c.budget, oneUnit, client.WithKey("ann"))
+		_, err := c.Reservations().TryReserve(ctx, id, c.budget, c.cost, client.WithKey("ann"))
 		if err == nil {
 			_, err = c.Reservations().Settle(ctx, id, nil)
 		}
@@ -106,30 +105,53 @@ func TestShadowLevels(t *testing.T) {
 		{level{shadow, 0}, level{enforced, 4}, 4, 4},
 		{level{shadow, 2}, level{shadow, 4}, 6, 4},
 	}
-	inTracedCluster(t, func(t *testing.T, w *nodesWorld, c *client.Client) {
-		for path, request := range levelsPaths {
-			for i, tc := range cases {
-				child, parent := fmt.Sprint(path, "-child", i), fmt.Sprint(path, "-parent", i)
-				w.Cluster.Put(tc.parent.budget(parent, "", path), tc.child.budget(child, parent, path))
-				caller := newLevelsCaller(t, c, child)
-				if got := caller.admitted(t, request, 6); got != tc.admitted {
-					t.Errorf("%s, %+v: admitted %d", path, tc, got)
+	for _, regional := range []bool{false, true} {
+		inTracedCluster(t, func(t *testing.T, w *nodesWorld, c *client.Client) {
+			if regional {
+				c = w.NewLink(time.Millisecond).Client(append(w.Options(t), client.Regional())...)
+			}
+			for path, request := range levelsPaths {
+				if regional && (path == "slot" || path == "spend") {
+					continue // a regional budget limits neither concurrency nor money
 				}
-				trial := child
-				if tc.child.mode == enforced {
-					trial = parent
-				}
-				// Allow counts requests without a lease too, and the gateway reports spend.
-				if tc.child.mode+tc.parent.mode != enforced && path != "allow" && path != "spend" {
-					wantReport(t, c, trial, tc.admitted, tc.wouldDeny)
-				}
-				block(t, w, trial)
-				if got := caller.admitted(t, request, 2); got != 0 {
-					t.Errorf("%s, %+v: admitted %d of a blocked key", path, tc, got)
+				for i, tc := range cases {
+					parent := tc.parent.budget(fmt.Sprint(path, "-parent", i), "", path)
+					child := tc.child.budget(fmt.Sprint(path, "-child", i), parent.Name, path)
+					if regional {
+						makeRegional(&parent, &child)
+					}
+					w.Cluster.Put(parent, child)
+					caller := newLevelsCaller(t, c, child.Name)
+					caller.cost = client.Cost{child.Limits[0].Metric: 1}
+					if got := caller.admitted(t, request, 6); got != tc.admitted {
+						t.Errorf("%s, regional %t, %+v: admitted %d", path, regional, tc, got)
+					}
+					trial := child
+					if tc.child.mode == enforced {
+						trial = parent
+					}
+					// Allow counts requests without a lease too, and the gateway reports spend.
+					if tc.child.mode+tc.parent.mode != enforced && path != "allow" && path != "spend" {
+						wantReport(t, c, trial.Name, tc.admitted, tc.wouldDeny)
+					}
+					if !trial.Keyed {
+						trial = child
+					}
+					block(t, w, trial.Name)
+					if got := caller.admitted(t, request, 2); got != 0 {
+						t.Errorf("%s, regional %t, %+v: admitted %d of a blocked key", path, regional, tc, got)
+					}
 				}
 			}
-		}
-	})
+		})
+	}
+}
+
+// makeRegional makes the parent regional, which only the root of a hierarchy can be. A regional
+// budget has no keys, and does not count money.
+func makeRegional(parent, child *budget.Budget) {
+	parent.Keyed, parent.Regional = false, budget.Regional{Survive: time.Minute}
+	parent.Limits[0].Metric, child.Limits[0].Metric = "requests", "requests"
 }
 
 // TestShadowLevelEdits switches the mode of either level back and forth under an open limiter, and
@@ -185,7 +207,7 @@ func newLevelsCaller(t *testing.T, c *client.Client, name string) levelsCaller {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return levelsCaller{c, name, keys.For("ann")}
+	return levelsCaller{c, name, keys.For("ann"), client.Cost{spend.Cost: 1}}
 }
 
 // admitted makes n requests, and returns how many were admitted. The others must be denied.
