@@ -57,11 +57,16 @@ func (h hierarchy) isInvalid(r *request) bool {
 	if r.is(byNumber) {
 		named = client.Cost{defaultMetric(h[0].Budget): r.n}
 	}
+	if r.is(durable) { // it cannot hold slots, so only shadow mode lets it pass a concurrency limit
+		return r.n < 0 || slices.ContainsFunc(h, func(p *policy) bool {
+			return !isShadow(p.Budget) && slices.ContainsFunc(p.Limits, budget.Limit.Concurrent)
+		})
+	}
 	for metric := range named {
 		isRate := func(l budget.Limit) bool { return l.Metric == metric && !l.Concurrent() }
 		if !h.hasMetric(metric) || !r.is(reserves|takesSlot) && !h.has(isRate) {
 			return true
 		}
 	}
-	return r.n < 0 || r.is(takesSlot) && !slots || r.is(durable) && slots
+	return r.n < 0 || r.is(takesSlot) && !slots
 }

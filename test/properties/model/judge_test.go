@@ -24,6 +24,8 @@ type violation struct {
 	keepsKeys bool
 	// countsTwice is set for a denial that mayCountTwice explains.
 	countsTwice bool
+	// withinOneCredit is set if a bucket's reset time is late by less than one credit's refill.
+	withinOneCredit bool
 }
 
 func (w *world) hierarchy(name string) (h hierarchy) {
@@ -212,7 +214,9 @@ func (w *world) judgeRefusal(r *request) {
 			w.violate(w.blame(r), r, "refused permanently without a reason: %v", r.err)
 		}
 	case r.err == nil && r.verdict == client.Allowed && r.refusal != unknownBudget,
-		r.err == nil && r.verdict == client.Shadowed && (r.refusal == blocked || r.refusal == tooLarge):
+		// A call that does not wait may not know of its key's block yet.
+		r.err == nil && r.verdict == client.Shadowed && r.is(decides|waits|served|durable) &&
+			(r.refusal == blocked || r.refusal == tooLarge):
 		w.violate("limit", r, "admitted although %s", r.refusal)
 	case took > patience && (r.refusal != blocked || !r.is(waits)):
 		w.violate("refusal", r, "%s, but the call took %s: %v", r.refusal, took, r.err)

@@ -206,6 +206,10 @@ func (w *world) judgeResetTime(r *request, l *limit, key string) {
 	case l.mostLeft(key, reset) < full:
 		w.violate("reset", r, "the exact counter is not full at the reset time of %+v", r.quota)
 	case w.leastLeft(l, key, r, before) >= full:
-		w.violate("reset", r, "the exact counter is full before the reset time of %+v", r.quota)
+		s := l.setting(key)
+		before.Time = before.Add(-s.per / time.Duration(max(1, s.amount)))
+		w.reportViolation(violation{property: "reset", request: r,
+			withinOneCredit: l.Refills() && w.leastLeft(l, key, r, before) < full,
+			message:         fmt.Sprintf("the exact counter is full before the reset time of %+v", r.quota)})
 	}
 }
