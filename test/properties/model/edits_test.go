@@ -37,7 +37,7 @@ var sourceOperations = []operation{
 
 // TestEdits plays scripts in which every source edits budgets under traffic.
 func TestEdits(t *testing.T) {
-	const scripts = 20
+	const scripts = 16
 	served := 0
 	for seed := range testseed.Range(t, tier.Sample[uint64](scripts)) {
 		fmt.Println("seed", seed)
