@@ -169,6 +169,11 @@ func (s *Service) writeDeclaration(
 			return none, err
 		}
 	}
+	if e.isGuest && old.Budget.Keyed && !e.Budget.Keyed {
+		if err := checkNoKeySettings(ctx, ops, name); err != nil {
+			return none, err
+		}
+	}
 	// The claim precedes the write, or another process could find the new version unclaimed. It has
 	// its own agent ID, so that it replaces no other claims.
 	own := e.version.claim()

@@ -2,6 +2,8 @@ package admission
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,6 +19,7 @@ type edit struct {
 	old     admin.BudgetStatus // zero if the budget is missing
 	mode    DeclareMode
 	version codeVersion
+	isGuest bool
 	changes bool // the definition changes, not only its record
 }
 
@@ -34,6 +37,7 @@ func newEdit(old admin.BudgetStatus, b budget.Budget, o DeclareOptions) *edit {
 		e.Merged = w.Merge(stored, b, false)
 		e.Budget.Regional = cmp.Or(e.Budget.Regional, old.Budget.Regional)
 	}
+	e.isGuest = !o.Overwrite
 	e.changes = !e.Foreign && !isStored(e.Budget, old.Budget)
 	return e
 }
@@ -63,6 +67,25 @@ func withLimits(stored budget.Budget, limits []budget.Limit) budget.Budget {
 	b = b.Canonical()
 	b.Plans = budget.CarryPlans(stored, b)
 	return b.Canonical()
+}
+
+// checkNoKeySettings fails if a key of a budget has a permanent setting. Only an operator can have
+// written one, so a declaration that merely omits its keys must not erase it.
+func checkNoKeySettings(ctx context.Context, c *admin.Client, name string) error {
+	for k, err := range c.Keys(ctx, name) {
+		if errors.Is(err, admin.ErrUnsupported) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if k.Plan != "" || k.Blocked && k.BlockedFor == 0 ||
+			slices.ContainsFunc(k.Overrides, func(o budget.KeyOverride) bool { return o.For == 0 }) {
+			return invalidf("keyed: is false, must be true while keys have plans, blocks or overrides: " +
+				"remove those with 'leased key clear' and 'leased key unblock'")
+		}
+	}
+	return nil
 }
 
 // explain says why the budget that is stored after the edit differs from the declaration.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
@@ -240,5 +241,20 @@ func TestRolloutsOfDeclarationsConverge(t *testing.T) {
 		launch(3, admission.DeclareOptions{}) // a client that never claims
 		runFor(5*time.Minute, "3/1m", old)
 		runFor(15*time.Second, "1/1m", old)
+	})
+}
+
+func TestDeclarationWithoutKeysErasesNoBlock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t).Client()
+		s, keyed := newService(t, admission.DefaultConfig(c)), perMinute("api", 60)
+		keyed.Keyed = true
+		declareAs(t, s, start, keyed, "")
+		blocks := []budget.KeySettings{{Key: "evil", Blocked: true}}
+		if _, err := c.Admin().SetKeys(t.Context(), "api", blocks, admin.SetKeysOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		declareAs(t, s, start, perMinute("api", 60), "keys have plans, blocks or overrides")
+		declareAs(t, s, overwrite, perMinute("api", 60), "")
 	})
 }

@@ -79,7 +79,7 @@ type Config struct {
 	BudgetFiles     []string
 	EnvoyDir        string
 	ThrottleKitFile string
-	// Fleet tells apart the agents of different services whose files have the same paths.
+	// Fleet identifies the agents of one service. If it is empty, the paths of their files do.
 	Fleet string
 
 	Envoy       envoy.Settings

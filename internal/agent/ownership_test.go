@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -103,7 +104,7 @@ func TestHandoverToAPipeline(t *testing.T) {
 }
 
 func TestNamedFleetsWithOnePathKeepEachOthersSettings(t *testing.T) {
-	inBubble(t, func(_ *testing.T, f *fixture) {
+	inBubble(t, func(t *testing.T, f *fixture) {
 		f.config.Fleet = "shop"
 		f.launch(f.path(), budgetsOf("api=5 keys: {ann: {blocked: true}}", "shop=1")).stop()
 		f.config.Fleet = "blog"
@@ -111,6 +112,20 @@ func TestNamedFleetsWithOnePathKeepEachOthersSettings(t *testing.T) {
 		sleep(2 * settleTime)
 		f.wantBudgets("api=5 blog=1 shop=1")
 		g.want(429, "", "/v1/check", checkOf("api", "ann"))
+		if !strings.Contains(g.log.String(), "another path or name") {
+			t.Errorf("the log does not say why the block stays:\n%s", &g.log)
+		}
+		f.config.Fleet = "shop"
+		nextRelease := filepath.Join(t.TempDir(), filepath.Base(f.path()))
+		f.launch(nextRelease, budgetsOf("api=5")).want(200, "", "/v1/check", checkOf("api", "ann"))
+	})
+}
+
+func TestMissingParentDoesNotPreventARestart(t *testing.T) {
+	inBubble(t, func(_ *testing.T, f *fixture) {
+		f.launch(f.path(), budgetsOf("api=5")).stop()
+		g := f.launch(f.path(), budgetsOf("api=6 parent: later"))
+		g.want(200, `"limit":5,`, "/v1/check", checkOf("api", "ann"))
 	})
 }
 

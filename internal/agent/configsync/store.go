@@ -102,7 +102,7 @@ func (s *Syncer) serveStored(ctx context.Context, v *version, rejection error) e
 	}
 	_, err = plan.Validate(v.Files)
 	if err != nil || slices.ContainsFunc(v.Files.Budgets, func(b budget.Budget) bool {
-		return b.Parent != "" && !exists[b.Parent] && v.definitions[b.Parent] == nil
+		return !exists[b.Name] && b.Parent != "" && !exists[b.Parent] && v.definitions[b.Parent] == nil
 	}) {
 		return invalidError{rejection}
 	}

@@ -27,7 +27,7 @@ const (
 
 // Syncer synchronizes one source with the cluster. It is safe for concurrent use.
 type Syncer struct {
-	// Fleet, if it is set before the first Offer, qualifies the paths that identify the source.
+	// Fleet, if it is set before the first Offer, identifies the source instead of its directory.
 	Fleet string
 
 	name    string

@@ -92,7 +92,7 @@ func sourceOf(fleet, path string) string {
 		path = absolute
 	}
 	if fleet != "" {
-		path += " of " + fleet
+		path = filepath.Base(path) + " of " + fleet // so each release may have its own directory
 	}
 	return ownership.ValidName(path)
 }

@@ -95,7 +95,8 @@ func (w Writer) Merge(stored, text budget.Budget, hasKeys bool) Merged {
 	for _, s := range current {
 		owners := all.owners(s)
 		isDropped := lookup(wanted, s.id) == setting{} &&
-			(isWhole || w.Prune || len(owners) == 1 && owners[0].is(w.Kind))
+			(isWhole || w.Prune || len(owners) == 1 && owners[0].is(w.Kind) ||
+				len(owners) == 0 && w.replaces(s.id, all, stored, text))
 		fromStored[s.id] = !fromText[s.id] && !isDropped
 	}
 	m := Merged{Budget: text}
@@ -123,6 +124,18 @@ func (w Writer) Merge(stored, text budget.Budget, hasKeys bool) Merged {
 		m.describe(w.Kind, stored, wanted, next)
 	}
 	return m
+}
+
+// replaces reports whether text gives a limit of the source's previous text another period or kind.
+// That is an edit of the limit, so it also replaces an amount that an operator has set.
+func (w Writer) replaces(id string, all record, stored, text budget.Budget) bool {
+	i := slices.IndexFunc(stored.Limits, func(l budget.Limit) bool { return limitID(l) == id })
+	if w.Yield || i < 0 || all.find(w.Kind, id) == (entry{}) {
+		return false
+	}
+	return slices.ContainsFunc(text.Limits, func(l budget.Limit) bool {
+		return l.Metric == stored.Limits[i].Metric && all.find(w.Kind, limitID(l)) == entry{}
+	})
 }
 
 // KeepPlan returns Merged.Budget with a plan that the text has dropped, but keys still have. The

@@ -98,6 +98,16 @@ func TestBudgetHistories(t *testing.T) {
 	}
 }
 
+func TestNewPeriodReplacesAPatchedLimit(t *testing.T) {
+	b, _ := put(budget.Budget{}, "agent", "a=5 plan:a=50")
+	b, _ = put(b, "operator", "a=8 plan:a=50")
+	text := parse("a=10 plan:a=50")
+	text.Limits[0].Per, text.Plans[0].Limits[0].Per = 2*time.Hour, 2*time.Hour
+	if m := testWriters["agent"].Merge(b, text, false); !m.Budget.Equal(text) || len(m.Replaced) != 1 {
+		t.Errorf("got %+v, want %+v and a warning", m, text)
+	}
+}
+
 func TestOrigins(t *testing.T) {
 	b, _ := put(budget.Budget{}, "agent", "a=5 b=1 shadow")
 	b, _ = put(b, "operator", "a=7 b=1 shadow")
@@ -106,7 +116,7 @@ func TestOrigins(t *testing.T) {
 		fmt.Sprint(m.Replaced): "[limit b/1h (from agent /b.yaml)]",
 		fmt.Sprint(m.Kept):     "[limit a/1h (from a command or API call) mode (from agent /b.yaml)]",
 		fmt.Sprint(Origins(b)): "[limit a/1h (from a command or API call) limit b/1h (from apply b.yaml) " +
-			"key (from apply b.yaml and agent /b.yaml) mode (from agent /b.yaml)]",
+			"key template (from apply b.yaml and agent /b.yaml) mode (from agent /b.yaml)]",
 	} {
 		if got != want {
 			t.Errorf("got %s, want %s", got, want)

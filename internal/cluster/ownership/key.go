@@ -162,3 +162,15 @@ func KeyOrigins(b budget.Budget, k budget.KeySettings) (origins []Origin) {
 	}
 	return origins
 }
+
+// IsFromOtherFile reports whether another source of w's kind owns a setting of a key. It may be an
+// earlier path of w's file.
+func (w Writer) IsFromOtherFile(k budget.KeySettings) bool {
+	if k.Record == "" {
+		return false
+	}
+	r, own := parseRecord(k.Record), sourceID(w.Kind, w.Name)
+	return slices.ContainsFunc(r, func(e entry) bool {
+		return e.is(w.Kind) && e.source != own && lookup(settingsOfKey(k), e.name).value == e.value
+	})
+}

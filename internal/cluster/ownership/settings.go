@@ -14,6 +14,13 @@ type field struct {
 	copy  func(to *budget.Budget, from budget.Budget)
 }
 
+func (f field) title() string {
+	if f.name == "key" {
+		return "key template"
+	}
+	return f.name
+}
+
 // A budget always has some form of keys, so every source sets that.
 var fields = []field{
 	{"key", func(budget.Budget) bool { return true },
@@ -56,7 +63,7 @@ func settingsOf(b budget.Budget) (settings []setting) {
 		if f.isSet(b) {
 			var only budget.Budget
 			f.copy(&only, b)
-			settings = append(settings, setting{f.name, hash(f.name), hash(only)})
+			settings = append(settings, setting{f.title(), hash(f.name), hash(only)})
 		}
 	}
 	return settings

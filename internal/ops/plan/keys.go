@@ -41,6 +41,7 @@ type keyPlanner struct {
 	assigned         map[string]int // keys of each plan after the changes
 	lifted, kept     sample         // blocks
 	dropped          sample         // keys that lose a setting because the files have dropped it
+	otherFile        sample         // keys that keep a setting of another file of this kind of source
 	unlistedSettings int            // keys that keep a setting which prune would remove
 }
 
@@ -157,6 +158,9 @@ func (k *keyPlanner) compare(current, want budget.KeySettings, isListed bool, st
 	prune, unblock, quoted := k.writer.Prune, k.writer.Unblock, strconv.Quote(current.Key)
 	next := merge(prune, unblock)
 	k.assigned[next.Plan]++
+	if k.writer.Name != "" && k.writer.IsFromOtherFile(next) {
+		k.otherFile.add(quoted)
+	}
 	if blocksMore(current, next) {
 		k.lifted.add(quoted)
 	} else if (isListed || prune) && blocksMore(next, next.Merge(text.Settings, text.Fields)) {
@@ -257,6 +261,11 @@ func (k *keyPlanner) report(p *Plan, name string) {
 	if k.kept.total > 0 {
 		p.Notes = append(p.Notes, fmt.Sprintf("budget %s: these keys stay blocked although the files "+
 			"do not block them: %s; --unblock lifts permanent blocks", name, &k.kept))
+	}
+	if k.otherFile.total > 0 {
+		p.Notes = append(p.Notes, fmt.Sprintf("budget %s: these keys keep settings from a file with "+
+			"another path or name: %s; 'leased budget apply --prune --unblock' removes them", name,
+			&k.otherFile))
 	}
 	if k.unlistedSettings > 0 {
 		p.Notes = append(p.Notes, fmt.Sprintf("budget %s: the files omit settings of %s; they stay "+

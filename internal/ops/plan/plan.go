@@ -193,7 +193,6 @@ func (p *Plan) Log(log *slog.Logger) {
 		log.Warn("a budget change has a side effect", "effect", warning)
 	}
 	for _, note := range p.Notes {
-		log.Warn("the cluster has settings beyond the budget files: see 'leased budget get'",
-			"note", note)
+		log.Warn("a note about the configuration's budgets", "note", note)
 	}
 }

@@ -26,8 +26,8 @@ func (p *Plan) describeTemplate(r *reader, s *Step) {
 		add(&p.Notes, "the usage of the keys is not carried over: the budget starts with one empty "+
 			"account")
 	default:
-		add(&p.Notes, "keys whose names change start with empty accounts; a key that keeps its name "+
-			"keeps its usage and settings")
+		add(&p.Notes, "keys whose names change start with empty accounts, and without blocks or plans; "+
+			"a key that keeps its name keeps its usage and settings")
 	}
 	if !slices.Equal(slices.Sorted(slices.Values(old.Labels())),
 		slices.Sorted(slices.Values(next.Labels()))) {

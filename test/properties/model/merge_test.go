@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leased-io/leased/budget"
@@ -145,7 +146,7 @@ func (w *world) merge(src *source, t *text, s step) *merge {
 	if m.budget = compose(wanted.Name, clauses); m.budget.Keyed {
 		m.mergeKeys(p, w.endOf(timedBlock))
 		m.keepPlansInUse(p, clauses)
-	} else if len(p.Plans) > 0 {
+	} else {
 		m.leavePlans(p)
 	}
 	stored := clausesOf(m.budget)
@@ -167,7 +168,8 @@ func (m *merge) mergeClauses(current, wanted map[string]clause) map[string]claus
 	merged := maps.Clone(current)
 	for name, c := range current {
 		has := func(r record) bool { return r.clauses[name].stored == c.value }
-		if _, stays := wanted[name]; !stays && has(m.last) && !slices.ContainsFunc(m.others, has) {
+		if _, stays := wanted[name]; !stays && (has(m.last) || m.replacesLimit(name, wanted)) &&
+			!slices.ContainsFunc(m.others, has) {
 			delete(merged, name)
 		}
 	}
@@ -178,6 +180,20 @@ func (m *merge) mergeClauses(current, wanted map[string]clause) map[string]claus
 		}
 	}
 	return merged
+}
+
+// replacesLimit reports whether the text gives one of its previous limits another period or kind.
+func (m *merge) replacesLimit(name string, wanted map[string]clause) bool {
+	words := strings.Fields(name)
+	if m.yields || words[0] != "limit" || m.last.clauses[name].text == "" {
+		return false
+	}
+	for other := range wanted {
+		if strings.HasPrefix(other, "limit "+words[1]+" ") && m.last.clauses[other].text == "" {
+			return true
+		}
+	}
+	return false
 }
 
 // keepPlansInUse adds the plans that keys still have after the write.
@@ -208,6 +224,18 @@ func (m *merge) leavePlans(p *policy) {
 		}
 		if m.kind == "code" && k.plan != "" && !m.isRefused {
 			m.isRefused, m.keepsKeys = true, true
+		}
+	}
+	if m.kind != "code" || !m.guest {
+		return
+	}
+	// Without overwrite, code erases no operator's permanent block or override.
+	for _, k := range p.keys {
+		m.isRefused = m.isRefused || k.value(budget.KeyBlock) == "blocked"
+	}
+	for _, l := range p.limits {
+		for key, o := range l.overrides {
+			m.isRefused = m.isRefused || key != "" && o.ends.IsZero()
 		}
 	}
 }

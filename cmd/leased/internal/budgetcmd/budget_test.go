@@ -302,7 +302,7 @@ func testBudgetCommands(t *testing.T, _ *testcluster.Cluster) {
 		`tenants +requests +window +100 +1m +\(by key\) +\(by key\) +\S+\n`, "budget", "list")
 	mustRun(t, "", `BUDGET +METRIC +KIND +AMOUNT +PER +USED +LEFT +FULL IN\n`+
 		`tenants +requests +window +100 +1m +0 +100 +\S+\nrevision \d\n`+
-		`from apply budgets.yaml: limit requests/1m, key\n`,
+		`from apply budgets.yaml: limit requests/1m, key template\n`,
 		"budget", "get", "tenants", "--key", "acme")
 	mustRun(t, "", `BUDGET[^\n]*\ntenants +requests +window +100 +1m +\(by key\) +\(by key\) +\S+\n`+
 		`revision \d\nfrom apply .*\n`, "budget", "get", "tenants")

@@ -15,7 +15,7 @@ func originsOf(b budget.Budget, k *budget.KeySettings) []ownership.Origin {
 		return nil
 	}
 	origins := slices.DeleteFunc(ownership.Origins(b), func(o ownership.Origin) bool {
-		return o.Setting == "key" && !b.Keyed
+		return o.Setting == "key template" && !b.Keyed
 	})
 	if k != nil {
 		origins = append(origins, ownership.KeyOrigins(b, *k)...)

@@ -135,6 +135,9 @@ func (p *patch) change(b *budget.Budget) error {
 		if l.Blocked && l.Burst == budget.MaxAmount { // a placeholder: the bucket was created blocked
 			l.Burst = 0
 		}
+		if l.Burst == l.Amount && amount > 0 { // the default burst follows the amount
+			l.Burst = 0
+		}
 		l.Amount, l.Lease, l.Blocked = amount, 0, amount == 0
 		if burst > 0 {
 			l.Burst = burst

@@ -90,7 +90,7 @@ previous configuration if they are invalid.`,
 		"`directory` with the configuration of envoyproxy/ratelimit")
 	flags.StringVar(&f.cfg.ThrottleKitFile, "throttlekit-config", "", "ThrottleKit policy `file`")
 	flags.StringVar(&f.cfg.Fleet, "fleet", "",
-		"`name` that tells this service's files from another's with the same paths")
+		"`name` that identifies this service's files (default: their directories)")
 	flags.IntVar(&admission.MaxInlineLimits, "max-inline-limits", admission.MaxInlineLimits,
 		"allow `n` different limits in requests; 0 allows none")
 	flags.Int64Var(&admission.MaxInlineAmount, "max-inline-amount", admission.MaxInlineAmount,

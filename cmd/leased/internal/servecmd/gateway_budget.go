@@ -27,8 +27,10 @@ type gatewayBudget struct {
 
 func (b *gatewayBudget) addFlags(flags *pflag.FlagSet, fromEnv string) {
 	b.flags = flags
-	flags.Int64Var(&b.rpm, "rpm", 0, "`requests` per minute (default: the budget's existing limit)")
-	flags.Int64Var(&b.tpm, "tpm", 0, "`tokens` per minute (default: the budget's existing limit)")
+	flags.Int64Var(&b.rpm, "rpm", 0,
+		"`requests` per minute (without --rpm and --tpm: the existing limits)")
+	flags.Int64Var(&b.tpm, "tpm", 0,
+		"`tokens` per minute (without --rpm and --tpm: the existing limits)")
 	flags.StringVar(&b.name, "budget", "llm", "`name` of the budget")
 	b.addClusterFlags(flags, fromEnv, "leased-gateway")
 }
