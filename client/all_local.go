@@ -121,7 +121,8 @@ func (p *part) reserveOn(ctx context.Context, l *Limiter, wait WaitPolicy) (Deci
 			cost = p.defaultCost(lay)
 		}
 		r, c := &Reservation{limiter: l}, caller{uncounted: true}
-		r.cost, r.noSlots = lay.Copy(r.buf[:0], cost), p.Request.Hold == HoldNothing
+		r.cost, r.noSlots = lay.Copy(r.buf[:0], cost), p.Request.Hold.isNothing()
+		r.rejectsSlots = p.Request.Hold == rejectSlots
 		d, err := l.admitSlow(ctx, Request{Wait: wait, Hold: HoldReservation}, held{reservation: r},
 			nil, &c)
 		if c.waited {

@@ -74,6 +74,9 @@ func newLayout(limits []budget.Limit, levels budget.Levels, rules budget.Rules) 
 // matches ErrCost.
 func (lay *layout) resolve(dst lease.Cost, r Request, h held) (err error) {
 	switch {
+	case lay.HasSlots() &&
+		(r.Hold == rejectSlots || h.reservation != nil && h.reservation.rejectsSlots):
+		return errNeedsSlot()
 	case h.reservation != nil:
 		err = lay.ResolveUsage(dst, h.reservation.cost, nil)
 		if h.reservation.noSlots {
@@ -91,9 +94,13 @@ func (lay *layout) resolve(dst lease.Cost, r Request, h held) (err error) {
 		return err
 	}
 	if lay.NeedsSlot(r.Cost) {
-		return rpc.Errorf("%w: the budget has slots, which must be released: "+
-			"use AcquireSlot, or Admit with HoldSlot", ErrCost)
+		return errNeedsSlot()
 	}
 	lay.SkipSlots(dst)
 	return err
+}
+
+func errNeedsSlot() error {
+	return rpc.Errorf("%w: the budget has slots, which must be released: "+
+		"use AcquireSlot, or Admit with HoldSlot", ErrCost)
 }

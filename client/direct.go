@@ -334,7 +334,7 @@ func (s *setup) decisionDeadline(ctx context.Context, c *caller) int64 {
 }
 
 // mayGoDirect reports whether the kind of a request allows a direct decision.
-func (r Request) mayGoDirect() bool { return r.Hold == HoldNothing && r.Wait != NoWait }
+func (r Request) mayGoDirect() bool { return r.Hold.isNothing() && r.Wait != NoWait }
 
 // canBeBypassedLocked reports whether a direct decision would overtake no caller that waits for
 // credits, leave no held credits unused, and bypass no debt.

@@ -70,7 +70,7 @@ func (l *Limiter) allow(d *Decision, n int64) {
 
 // decide decides on a request if it can. It does not deny a caller that waits for credits.
 func (f *fastPath) decide(l *Limiter, r Request) (d Decision, decided bool) {
-	if f == nil || r.Hold != HoldNothing || f.verdict == Denied && r.Wait.waitsForCredits() {
+	if f == nil || !r.Hold.isNothing() || f.verdict == Denied && r.Wait.waitsForCredits() {
 		return Decision{}, false
 	}
 	var now lease.Reading

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/limiter/cost"
 )
 
 // Request is the argument of Admit. Exactly one of N and Cost must be set, so that a forgotten cost
@@ -86,7 +87,12 @@ const (
 	// HoldSlot acquires the slots in the cost and spends the rest, as AcquireSlotCost does. The budget
 	// must have slots.
 	HoldSlot
+
+	rejectSlots Hold = cost.RejectSlots
 )
+
+// isNothing reports whether an admitted caller holds nothing.
+func (h Hold) isNothing() bool { return h&^rejectSlots == HoldNothing }
 
 // String returns the name of the constant, such as "HoldSlot".
 func (h Hold) String() string {
@@ -178,7 +184,7 @@ func (r Request) validate() *budget.FieldError {
 	case r.Wait > WaitWhileAvailable:
 		return invalidField("Wait", int64(r.Wait),
 			"WaitForDecision, WaitForCredits, WaitWhileAvailable or NoWait")
-	case r.Hold > HoldSlot:
+	case r.Hold > HoldSlot && r.Hold != rejectSlots:
 		return invalidField("Hold", int64(r.Hold), "HoldNothing, HoldReservation or HoldSlot")
 	case r.Wait == NoWait && r.Hold == HoldReservation:
 		return &budget.FieldError{Field: "Request.Wait", Value: "NoWait",

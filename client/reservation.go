@@ -47,6 +47,8 @@ type Reservation struct {
 	balance balance
 	// noSlots marks a part of AdmitAll that holds nothing, so only rate limits apply to it.
 	noSlots bool
+	// rejectsSlots marks a part of AdmitAll whose Hold is rejectSlots.
+	rejectsSlots bool
 
 	// Guarded by the limiter's mu.
 	slot  *Slot    // nil if the budget has no slots

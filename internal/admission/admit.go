@@ -39,7 +39,11 @@ func (s *Service) charge(ctx context.Context, r Request) Decision {
 		}
 		return d
 	}
-	_, d := s.admit(ctx, l, r, client.HoldNothing)
+	hold := client.HoldNothing
+	if r.CanHoldSlots {
+		hold = cost.RejectSlots
+	}
+	_, d := s.admit(ctx, l, r, hold)
 	if needsSlot(l, r, d) {
 		return rejection(errSlots(r.Budget))
 	}
@@ -89,15 +93,16 @@ func (s *Service) admitWithSlots(ctx context.Context, l limiter, r Request) (res
 	return held, d
 }
 
-// slotHold returns HoldSlot if the budget has a concurrency limit, and HoldNothing otherwise.
+// slotHold returns HoldSlot if the budget has a concurrency limit, and RejectSlots otherwise. The
+// limiter rejects either if it does not fit the definition at the time of admission.
 func slotHold(l limiter) client.Hold {
 	if cost.Of(l).HasSlots() {
 		return client.HoldSlot
 	}
-	return client.HoldNothing
+	return cost.RejectSlots
 }
 
-// needsSlot reports whether a request that holds nothing failed because it asks for slots.
+// needsSlot reports whether a request that holds nothing failed because it needs slots.
 func needsSlot(l limiter, r Request, d Decision) bool {
 	if !errors.Is(d.Err, client.ErrCost) {
 		return false
@@ -105,7 +110,7 @@ func needsSlot(l limiter, r Request, d Decision) bool {
 	if _, unnamed := r.count(); unnamed {
 		r.Cost = nil
 	}
-	return cost.Of(l).NeedsSlot(r.Cost)
+	return r.CanHoldSlots && cost.Of(l).HasSlots() || cost.Of(l).NeedsSlot(r.Cost)
 }
 
 // prepare validates and authorizes a request. It returns the caller's name and the cache entry of

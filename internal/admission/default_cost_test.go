@@ -1,6 +1,7 @@
 package admission_test
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"testing"
@@ -141,5 +142,48 @@ func TestWorkHoldsASlotOfAnAddedConcurrencyLimit(t *testing.T) {
 				enter(admission.Allowed, own("other"))
 			})
 		}
+	}
+}
+
+// The hold is chosen before the wait, when the budget has no concurrency limit yet.
+func TestWaitingWorkHoldsASlotOfAnAddedConcurrencyLimit(t *testing.T) {
+	for _, others := range [][]admission.Request{nil, {own("other")}} {
+		synctest.Test(t, func(t *testing.T) {
+			b := perMinute("api", 1)
+			c := newCluster(t, b, perMinute("other", 100)).Client()
+			s, r := newService(t, admission.DefaultConfig(c)), own("api")
+			want(t, s.Check(t.Context(), r), admission.Allowed)
+			r.MaxWait = time.Hour
+			entered := make(chan admission.Decision, 3)
+			for range cap(entered) {
+				go func() {
+					d, _, exit := s.EnterAll(t.Context(), append(slices.Clip(others), r))
+					t.Cleanup(exit)
+					entered <- d
+				}()
+			}
+			sleep(time.Second)
+			b.Limits[0].Amount = 100
+			b.Limits = append(b.Limits, twoSlots("jobs"))
+			putBudget(t, c, b)
+			want(t, <-entered, admission.Allowed)
+			want(t, <-entered, admission.Allowed)
+			want(t, <-entered, admission.Denied)
+		})
+	}
+}
+
+func TestACallerThatCanHoldSlotsLearnsOfAConcurrencyLimit(t *testing.T) {
+	for _, keyed := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, budget.Budget{Name: "api", Keyed: keyed,
+				Limits: []budget.Limit{hourly("requests"), twoSlots("jobs")}}).Client()
+			s, r := newService(t, admission.DefaultConfig(c)), apiRequest(keyed, 0)
+			for _, r.CanHoldSlots = range []bool{true, false, false, true} {
+				if d := s.Check(t.Context(), r); errors.Is(d.Err, client.ErrCost) != r.CanHoldSlots {
+					t.Errorf("keyed %t, CanHoldSlots %t: got %v", keyed, r.CanHoldSlots, d.Err)
+				}
+			}
+		})
 	}
 }

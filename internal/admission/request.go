@@ -64,6 +64,9 @@ type Request struct {
 	// TransientSlots lets Check, Wait and CheckAll pass a concurrency limit: they take its slots, and
 	// release them at once.
 	TransientSlots bool
+	// CanHoldSlots has Check and Wait reject a budget with a concurrency limit, which they otherwise
+	// skip. The caller then calls Acquire. TransientSlots takes precedence.
+	CanHoldSlots bool
 	// addsSlots completes Cost with one slot of each concurrency limit that it omits.
 	addsSlots bool
 	// mayNotHold says that the service has no room for another held request.

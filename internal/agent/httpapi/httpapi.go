@@ -109,6 +109,9 @@ func readRequest[B accountBody](w http.ResponseWriter, r *http.Request) (admissi
 	if err == nil {
 		err = readSchemaHeaders(r, &request)
 	}
+	if err == nil {
+		request.CanHoldSlots, err = canHoldSlots(r)
+	}
 	if err != nil {
 		reject(w, http.StatusBadRequest, "invalid", err.Error())
 	}

@@ -18,6 +18,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/CompleteCost"
         - $ref: "#/components/parameters/TransientSlots"
+        - $ref: "#/components/parameters/CanHold"
       summary: Charge a cost if it is within the limit
       description: >-
         Decides within about one round trip to the cluster. It is not idempotent.
@@ -94,6 +95,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/CompleteCost"
         - $ref: "#/components/parameters/TransientSlots"
+        - $ref: "#/components/parameters/CanHold"
         - $ref: "#/components/parameters/OnOutage"
         - $ref: "#/components/parameters/Request"
       summary: Wait until a cost is within the limit
@@ -368,6 +370,13 @@ components:
       in: header
       description: Takes the slots of a concurrency limit, and releases them at once.
       schema: {enum: [transient]}
+    CanHold:
+      name: X-Leased-Can-Hold
+      in: header
+      description: >-
+        Rejects a budget with a concurrency limit, so that the caller can acquire a slot instead.
+        A request with neither User-Agent nor Accept implies it.
+      schema: {enum: [slots]}
     OnOutage:
       name: X-Leased-On-Outage
       in: header

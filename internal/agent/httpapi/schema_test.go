@@ -1,12 +1,39 @@
 package httpapi
 
 import (
+	"maps"
+	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/leased-io/leased/internal/admission/admissiontest"
 )
+
+func TestOnlyCallersThatCanHoldSlotsAreRejected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mux := usersMux(t)
+		admissiontest.Serve(mux, post(t.Context(), "declare", `{"budget": {"name": "api", "limits": [
+			{"metric": "requests", "amount": 9, "per": "1h"},
+			{"metric": "jobs", "kind": "slots", "amount": 1, "per": "30s"}]}}`))
+		for _, tt := range []struct {
+			header http.Header
+			want   string
+		}{
+			{http.Header{}, "concurrency limit"}, // the libraries of 0.4.0
+			{http.Header{"User-Agent": {"curl"}}, `"allowed":true`},
+			{http.Header{"Accept": {"*/*"}}, `"allowed":true`},
+			{http.Header{"User-Agent": {"x"}, "X-Leased-Can-Hold": {"slots"}}, "concurrency limit"},
+			{http.Header{"X-Leased-Can-Hold": {"all"}}, `must be \"slots\"`},
+		} {
+			r := post(t.Context(), "check", `{"budget": "api"}`)
+			maps.Copy(r.Header, tt.header)
+			if w := admissiontest.Serve(mux, r); !strings.Contains(w.Body.String(), tt.want) {
+				t.Errorf("%v: got %s, want %s", tt.header, w.Body, tt.want)
+			}
+		}
+	})
+}
 
 func TestCallerFollowsTheSchema(t *testing.T) {
 	const (

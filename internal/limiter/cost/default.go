@@ -14,6 +14,10 @@ import (
 // Requests is the metric that counts calls.
 const Requests = "requests"
 
+// RejectSlots is a client.Hold for callers inside this module. It is HoldNothing, except that a
+// budget with a concurrency limit fails with ErrCost, so that the caller can take a slot instead.
+const RejectSlots = 1 << 7
+
 // Of returns the current layout of a *client.Limiter or a client.Key. Package client sets it.
 var Of func(limiter any) *Layout
 

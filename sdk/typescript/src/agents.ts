@@ -16,7 +16,7 @@ import { setPeerTimeout } from "./timer.js";
 
 /** A longer `timeoutMs` does not delay the detection of an agent that hangs. */
 const MAX_PROBE_TIMEOUT_MS = 10_000;
-const JSON_HEADERS = { "content-type": "application/json" };
+const JSON_HEADERS = { "content-type": "application/json", "user-agent": "leased-typescript" };
 
 /** The endpoints of a client in order of preference, and the credentials for them. */
 export class Agents {

@@ -80,6 +80,7 @@ export class Budget {
     const waitMs = waitTime(options);
     const path = waitMs > 0 ? "/v1/wait" : "/v1/check";
     const call: Call = { path, body: {}, retry: "never", waitMs, canHold };
+    if (canHold) call.headers = { "x-leased-can-hold": "slots" };
     return requireAllowed(await this.#admit(call, cost, options)).decision;
   }
 

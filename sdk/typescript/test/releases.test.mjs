@@ -102,6 +102,15 @@ test("a waiting call follows an overwrite, and a refused one changes nothing", a
   assert.equal((await old.limit(() => old.decide())()).allowed, false);
 });
 
+test("only wrapped functions take slots without a declaration", async (t) => {
+  const [client, name] = [connect(t, url), uniqueName()];
+  await client.budget(name, { rpm: 9, concurrency: 1 }).status();
+  const plain = connect(t, url).budget(name);
+  const wrap = (work) => plain.limit(work, { timeoutMs: 0 });
+  assert.equal((await wrap(() => plain.decide())()).allowed, true);
+  await assert.rejects(wrap(wrap(() => {}))(), { code: "denied" });
+});
+
 test("an open client claims and renews its latest declaration", async (t) => {
   const agent = await support.fakeAgent(t, (_, response) =>
     support.reply(response, 200, { allowed: true, version: "v", renew: ["b"] }),

@@ -441,8 +441,10 @@ class Transport:
             body = _encode(request.body)  # ASCII, so its length is in bytes
         except (TypeError, ValueError) as error:
             raise Invalid(f"an argument is not a string or an integer: {error}") from None
+        can_hold = "X-Leased-Can-Hold: slots\r\n" if request.can_hold else ""
         return (
             f"POST {endpoint.prefix}{path} HTTP/1.1\r\nHost: {endpoint.authority}\r\n"
+            f"User-Agent: leased-python\r\n{can_hold}"
             f"{self._authorization}{request.headers}Content-Type: application/json\r\n"
             f"Content-Length: {len(body)}\r\n\r\n{body}"
         ).encode()

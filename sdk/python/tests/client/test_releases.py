@@ -104,6 +104,22 @@ def test_a_durable_reservation_charges_an_added_limit(client, observer, name):
         assert_remaining(old, {"tokens": 98, "requests": 1})
 
 
+def test_only_wrapped_functions_take_slots_without_a_declaration(client, observer, name):
+    observer.budget(name, rpm=9, concurrency=1).status()
+    plain, wrapped = client.budget(name), observer.budget(name).limit(timeout=0)
+    assert wrapped(plain.decide)()
+    with pytest.raises(leased.Denied):
+        wrapped(wrapped(len))("")
+
+
+def test_a_number_keeps_its_metric_when_others_add_tokens(client, observer, name):
+    old = client.budget(name, limits=hourly(requests=99))
+    assert old.decide(5)
+    observer.budget(name, limits=hourly(requests=99, tokens=99), overwrite=True).status()
+    assert old.decide(5)
+    assert_remaining(old, {"requests": 89, "tokens": 99})
+
+
 def test_an_undeclared_concurrency_limit_is_enforced(client, observer, name):
     new, old = observer.budget(name, concurrency=1), client.budget(name, rpm=9)
     observer.budget(name, rpm=9).status()
