@@ -46,11 +46,17 @@ func (b Budget) canonicalDefaultMetric() string {
 	return b.DefaultMetric
 }
 
-// adoptDefaultMetric returns the DefaultMetric of b when it replaces old. An edit sets the field
-// only if the default cost would otherwise change its meaning.
+// adoptDefaultMetric returns the DefaultMetric of b when it replaces old. It is empty if the limits
+// alone select the same name, so that stating that name removes a stored DefaultMetric.
 func (b Budget) adoptDefaultMetric(old Budget) string {
-	if was := old.DefaultCostName(); b.DefaultMetric == "" && was != b.DefaultCostName() {
-		b.DefaultMetric = was
+	name := b.DefaultMetric
+	if name == "" {
+		name = old.DefaultCostName()
 	}
+	b.DefaultMetric = ""
+	if name == b.DefaultCostName() {
+		return ""
+	}
+	b.DefaultMetric = name
 	return b.canonicalDefaultMetric()
 }

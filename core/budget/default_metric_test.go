@@ -35,7 +35,7 @@ func TestEditsKeepTheDefaultCostName(t *testing.T) {
 		{"tokens > requests tokens > bytes requests tokens", "tokens", "tokens"},
 		{"tokens > requests tokens > tokens", "tokens", ""},
 		{"tokens > requests tokens > requests", "requests", ""},
-		{"tokens > requests tokens > =requests tokens", "requests", "requests"},
+		{"tokens > requests tokens > =requests tokens", "requests", ""},
 		{"calls ~jobs > calls ~jobs tokens", "calls", "calls"},
 		{"~jobs > calls ~jobs", "jobs", "jobs"},
 		{"calls > bytes tokens", "", ""},

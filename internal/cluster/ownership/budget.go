@@ -103,6 +103,10 @@ func (w Writer) Merge(stored, text budget.Budget, hasKeys bool) Merged {
 	if !isWhole {
 		m.Budget = combineValid(text, stored, fromText, fromStored)
 	}
+	if w.resetsDefaultMetric(stored, text) { // Adopt would restore an omitted one
+		m.Budget.DefaultMetric = text.DefaultCostName()
+		m.Budget = m.Budget.Canonical()
+	}
 	next, own := settingsOf(m.Budget.Adopt(stored).FitBlocked()), record(nil)
 	for _, s := range wanted {
 		// A setting that the source neither writes nor owns gets its text as the value. So the source
@@ -136,6 +140,16 @@ func (w Writer) replaces(id string, all record, stored, text budget.Budget) bool
 	return slices.ContainsFunc(text.Limits, func(l budget.Limit) bool {
 		return l.Metric == stored.Limits[i].Metric && all.find(w.Kind, limitID(l)) == entry{}
 	})
+}
+
+// resetsDefaultMetric reports whether the default metric becomes the one that the text alone gives,
+// instead of the stored one. It does with Prune, or if its only owner has dropped it.
+func (w Writer) resetsDefaultMetric(stored, text budget.Budget) bool {
+	if text.DefaultMetric != "" || text.Adopt(stored).DefaultCostName() == text.DefaultCostName() {
+		return false
+	}
+	owners := recordOf(stored).owners(lookup(settingsOf(stored), defaultMetricID))
+	return w.Prune || len(owners) == 1 && owners[0].is(w.Kind)
 }
 
 // KeepPlan returns Merged.Budget with a plan that the text has dropped, but keys still have. The
@@ -174,6 +188,7 @@ func (m *Merged) describe(kind Kind, stored budget.Budget, wanted, next []settin
 		others := slices.DeleteFunc(all.owners(s), func(e entry) bool { return e.is(kind) })
 		switch origin := originOf(stored, s, others); {
 		case len(others) == 0 && ownsValue(all, kind, current, s.id):
+		case len(others) == 0 && s.id == defaultMetricID: // an edit may have implied it
 		case lookup(next, s.id).value != s.value:
 			m.Replaced = append(m.Replaced, origin)
 		case lookup(wanted, s.id).value != s.value:

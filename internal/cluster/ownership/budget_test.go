@@ -23,6 +23,8 @@ func parse(text string) budget.Budget {
 			b.Keyed = false
 		case strings.HasPrefix(word, "free:"):
 			b.Unlimited = []string{strings.TrimPrefix(word, "free:")}
+		case strings.HasPrefix(word, "default:"):
+			b.DefaultMetric = strings.TrimPrefix(word, "default:")
 		case !isAmount:
 			b.Mode = budget.Mode(word)
 		case isPlan:
@@ -105,6 +107,41 @@ func TestNewPeriodReplacesAPatchedLimit(t *testing.T) {
 	text.Limits[0].Per, text.Plans[0].Limits[0].Per = 2*time.Hour, 2*time.Hour
 	if m := testWriters["agent"].Merge(b, text, false); !m.Budget.Equal(text) || len(m.Replaced) != 1 {
 		t.Errorf("got %+v, want %+v and a warning", m, text)
+	}
+}
+
+func TestDefaultMetricHistories(t *testing.T) {
+	const both, stated = "requests=1 tokens=1", "requests=1 tokens=1 default:tokens"
+	for _, tt := range []struct{ steps, want, origin string }{
+		{"agent: " + stated, "tokens", "agent /b.yaml"},
+		{"agent: " + stated + "; agent: " + both, "requests", ""},
+		{"apply: " + stated + "; agent: " + stated + "; agent: " + both, "tokens", "apply b.yaml"},
+		{"agent: " + stated + "; operator: " + both + " default:requests; agent: " + stated,
+			"requests", ""},
+		{"agent: tokens=1; agent: " + both, "tokens", "a command or API call"},
+		{"apply: tokens=1; apply: " + both + "; prune: " + both, "requests", ""},
+		{"apply: tokens=1; prune: " + both, "requests", ""},
+		// Without the stored default, callers would fail.
+		{"agent: a=1 b=1 default:a; agent: a=1 b=1", "a", "a command or API call"},
+	} {
+		var stored budget.Budget
+		for step := range strings.SplitSeq(tt.steps, "; ") {
+			by, text, _ := strings.Cut(step, ": ")
+			stored, _ = put(stored, by, text)
+			if again, m := put(stored, by, text); !again.Equal(stored) || m.NewRecord || m.Kept != nil &&
+				tt.origin == "a command or API call" {
+				t.Errorf("%s: repeating %q gives %+v", tt.steps, step, m)
+			}
+		}
+		origin := ""
+		for _, o := range Origins(stored) {
+			if o.Setting == "default_metric" {
+				origin = o.From()
+			}
+		}
+		if got := stored.DefaultCostName(); got != tt.want || origin != tt.origin {
+			t.Errorf("%s: got %q from %q, want %q from %q", tt.steps, got, origin, tt.want, tt.origin)
+		}
 	}
 }
 

@@ -41,7 +41,11 @@ var fields = []field{
 		func(to *budget.Budget, b budget.Budget) { to.Sharing = b.Sharing }},
 	{"history", func(b budget.Budget) bool { return b.History != nil },
 		func(to *budget.Budget, b budget.Budget) { to.History = b.History }},
+	{"default_metric", func(b budget.Budget) bool { return b.DefaultMetric != "" },
+		func(to *budget.Budget, b budget.Budget) { to.DefaultMetric = b.DefaultMetric }},
 }
+
+var defaultMetricID = hash("default_metric")
 
 func limitID(l budget.Limit) string { return hash("limit", l.Metric, l.Kind, l.Per, l.Zone) }
 
@@ -102,7 +106,6 @@ func combineValid(text, stored budget.Budget, fromText, fromStored map[string]bo
 // Plans follow the limits of the result.
 func combine(text, stored budget.Budget, fromText, fromStored map[string]bool) budget.Budget {
 	b := budget.Budget{Name: text.Name, Owner: text.Owner}
-	b.DefaultMetric = text.DefaultMetric // no source owns it: without one, Adopt keeps the stored one
 	from, selected := [...]budget.Budget{text, stored}, [...]map[string]bool{fromText, fromStored}
 	for i, source := range from {
 		for _, l := range source.Limits {

@@ -17,6 +17,35 @@ import (
 // Warnings returns all warnings of the plan.
 func (p *Plan) Warnings() []string { return slices.Concat(p.OverrideWarnings, p.DenialWarnings) }
 
+// describeCallers adds the warnings about running callers. It also names each default metric that
+// differs from the one that its definition in texts would have on a new cluster.
+func (p *Plan) describeCallers(r *reader, texts []budget.Budget) {
+	alone := make(map[string]string, len(texts))
+	for _, b := range texts {
+		alone[b.Name] = b.DefaultCostName()
+	}
+	for i := range p.Steps {
+		s := &p.Steps[i]
+		kept := s.stored().DefaultMetric
+		s.dropsDefaultMetric = !r.hasSources // both came with cluster version 9
+		switch own, listed := alone[s.Desired.Name]; {
+		case kept == "":
+		case s.dropsDefaultMetric:
+			p.DenialWarnings = append(p.DenialWarnings, fmt.Sprintf("budget %s: the cluster cannot store "+
+				"'default_metric: %s' before version 9: upgrade it first, or name the metrics in every cost",
+				s.Desired.Name, kept))
+		case listed && own != kept:
+			effect := "would fail"
+			if own != "" {
+				effect = "would count " + own
+			}
+			p.Notes = append(p.Notes, fmt.Sprintf("budget %s: a default cost counts %s, but %s on a new "+
+				"cluster; write 'default_metric: %[2]s' in the file to keep it", s.Desired.Name, kept, effect))
+		}
+	}
+	p.DenialWarnings = append(p.DenialWarnings, p.callerWarnings(r.budgets)...)
+}
+
 // callerWarnings describes how the steps affect requests that are valid now.
 func (p *Plan) callerWarnings(existing []admin.BudgetStatus) (lines []string) {
 	before, after, edited := newHierarchy(existing), newHierarchy(existing), map[string]bool{}

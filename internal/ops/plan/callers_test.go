@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -45,6 +46,27 @@ func TestCallerWarnings(t *testing.T) {
 		got := strings.Join(p.callerWarnings(existing), "; ")
 		if !regexp.MustCompile(tt.want).MatchString(got) {
 			t.Errorf("%s to %s: got %q, want %s", tt.before, tt.after, got, tt.want)
+		}
+	}
+}
+
+func TestAnImpliedDefaultMetricIsDescribed(t *testing.T) {
+	const tokens = "budgets: [{name: api, limits: [{metric: tokens, amount: 9, per: 1m}"
+	existing := statusOf(parsed(t, tokens+"]}]").Budgets)
+	both := parsed(t, tokens+", {metric: requests, amount: 9, per: 1m}]}]")
+	for hasSources, want := range map[bool]string{
+		true: `^\[\] \[.*would count requests.*'default_metric: tokens'.*\] .*\+ default_metric: tokens`,
+		false: `^\[.*before version 9.*will count requests instead of tokens\] \[\] ` +
+			`\[\+ limit: [^+]*$`,
+	} {
+		p, err := newPlan(both, existing, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.describeCallers(&reader{budgets: existing, hasSources: hasSources}, both.Budgets)
+		got := fmt.Sprint(p.DenialWarnings, p.Notes, p.Preview()[0].Diff)
+		if !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("version 9 is %t: got %s, want %s", hasSources, got, want)
 		}
 	}
 }

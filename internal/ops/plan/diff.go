@@ -51,7 +51,9 @@ func (s Step) change(r admin.PutResult) Change {
 		c.Change = "deleted"
 	}
 	if !s.unchanged {
-		c.Diff = diff(s.current, s.Desired)
+		desired := s.Desired
+		desired.DefaultMetric = s.stored().DefaultMetric
+		c.Diff = diff(s.current, desired)
 	}
 	c.Diff, c.Keys = append(c.Diff, s.keys.diff...), s.keys.changed
 	return c
@@ -88,7 +90,6 @@ func WithDollars(line string) string {
 
 // diff returns the lines that differ between two budgets.
 func diff(current, desired budget.Budget) (lines []string) {
-	desired.DefaultMetric = desired.Adopt(current).DefaultMetric
 	old, now := fileLines(current), fileLines(desired)
 	for _, line := range old {
 		if !slices.Contains(now, line) {

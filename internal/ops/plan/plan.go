@@ -53,6 +53,8 @@ type Step struct {
 	keys      keyChanges
 	// namedAccounts says that keys keep their accounts by name: see template.go.
 	namedAccounts bool
+	// dropsDefaultMetric says that the cluster's version cannot store Budget.DefaultMetric.
+	dropsDefaultMetric bool
 	// interim is Desired with the plans that keys still have. If it is set, it is put first, and
 	// Desired after the keys have moved.
 	interim *budget.Budget
@@ -62,7 +64,13 @@ type Step struct {
 }
 
 // stored returns Desired as the cluster stores it in place of the current budget.
-func (s *Step) stored() budget.Budget { return s.Desired.Adopt(s.current).FitBlocked() }
+func (s *Step) stored() budget.Budget {
+	b := s.Desired.Adopt(s.current).FitBlocked()
+	if s.dropsDefaultMetric {
+		b.DefaultMetric = ""
+	}
+	return b
+}
 
 func (s *Step) isNoOp() bool { return s.unchanged && s.keys.changed == 0 }
 
@@ -117,12 +125,14 @@ func (o Options) Diff(
 		return nil, err
 	}
 	pruned, spared := o.prunable(r, files.Budgets)
+	texts := files
 	files, merges := o.merge(files, r)
 	p, err := newPlan(files, r.budgets, pruned)
 	if err != nil {
 		return nil, FileError{err}
 	}
 	p.options = o
+	p.describeCallers(r, texts.Budgets)
 	if len(spared) > 0 {
 		p.Notes = append(p.Notes, fmt.Sprintf("these budgets are not pruned, because another source has "+
 			"them: %s; 'leased budget delete' deletes one", &sample{spared[:min(len(spared), maxSampled)],
@@ -171,7 +181,6 @@ func newPlan(files *budget.Parsed, existing []admin.BudgetStatus, pruned []strin
 		}
 		p.OverrideWarnings = append(p.OverrideWarnings, s.regionalWarnings()...)
 	}
-	p.DenialWarnings = append(p.DenialWarnings, p.callerWarnings(existing)...)
 	return p, nil
 }
 

@@ -20,6 +20,7 @@ func PreviewPut(
 	if err != nil {
 		return nil, FileError{err}
 	}
+	p.describeCallers(r, nil)
 	p.describeTemplate(r, &p.Steps[0])
 	p.describeKeyDenials(ctx, r, &p.Steps[0])
 	if err := p.describeOverrides(ctx, r, &p.Steps[0]); err != nil {

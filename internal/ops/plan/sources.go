@@ -42,7 +42,7 @@ func (o Options) merge(
 	for i, b := range files.Budgets {
 		m := o.writer(files, b.Name).Merge(r.statuses[b.Name].Budget, b, len(files.Keys[b.Name]) > 0)
 		if !r.hasSources {
-			m.Budget.Sources, m.NewRecord = nil, false
+			m.Budget.Sources, m.NewRecord, m.Budget.DefaultMetric = nil, false, b.DefaultMetric
 		}
 		result.Budgets[i], merges[b.Name] = m.Budget, m
 	}

@@ -288,6 +288,12 @@ var takeOverMutants = []Mutant{
 		Edits: []Edit{{"fsm.State.storeSources", "return", "s.revise(p); $"}},
 	},
 	{
+		Name: "edit-changes-default-cost", Rule: "Books", By: Tested,
+		Means: "after a metric is added, a cost without a name counts another metric",
+		Test:  Test{"core/budget", "TestEditsKeepTheDefaultCostName"},
+		Edits: []Edit{{"core/budget.Budget.adoptDefaultMetric", Body, "old = Budget{}; $"}},
+	},
+	{
 		Name: "restart-is-an-edit", Rule: "Books", By: Tested,
 		Means: "a source writes its unchanged settings again, and reverts an operator's edit",
 		Test:  Test{"internal/cluster/ownership", "TestBudgetHistories"},
