@@ -211,6 +211,8 @@ func scanCommand(t *testing.T, words []string) Command {
 				c.Budget.Template = of
 			case "parent":
 				c.Budget.Parent = of
+			case "default":
+				c.Budget.DefaultMetric = of
 			case "source":
 				kind, record, _ := strings.Cut(of, ":")
 				c.Budget.Sources = append(c.Budget.Sources, budget.Source{Kind: kind, Record: record})
