@@ -1,6 +1,7 @@
 package budgetcmd
 
 import (
+	"io"
 	"path/filepath"
 	"testing"
 
@@ -74,5 +75,35 @@ func TestImportKeepsOmittedLimits(t *testing.T) {
 		expect(t, cli.ExitOK, "key,calls\nann,5\n", "key import api -", "0 of 1 key changed")
 		expect(t, cli.ExitOK, "key,calls\nann,\n", "key import api -", "1 of 1 key changed")
 		expect(t, cli.ExitOK, "", "key export api", `ann,pro,,8 for \w+,\n`)
+	})
+}
+
+// lateAnswer answers yes to a prompt, after it has called its function.
+type lateAnswer func()
+
+func (f lateAnswer) Read(p []byte) (int, error) { f(); return copy(p, "y\n"), nil }
+
+func TestImportKeepsAnEditDuringItsPrompt(t *testing.T) {
+	clitest.InCluster(t, func(t *testing.T, _ *testcluster.Cluster) {
+		setUpAPI(t)
+		isTerminal = func(any) bool { return true }
+		defer func() { isTerminal = display.IsTerminal }()
+		revoke := lateAnswer(func() {
+			expect(t, cli.ExitOK, "", "budget set-limit api bytes --key ann --clear --yes", "")
+		})
+		cli.Run(clitest.WithClientOptions(t.Context()), program,
+			[]string{"key", "import", "api", writeTemp(t, "key,calls\nann,\n")},
+			cli.Streams{In: revoke, Out: io.Discard, Err: io.Discard})
+		expect(t, cli.ExitOK, "", "key export api", "ann,pro,*\n")
+	})
+}
+
+func TestSetLimitDryRunChecksTheRevision(t *testing.T) {
+	clitest.InCluster(t, func(t *testing.T, _ *testcluster.Cluster) {
+		expect(t, cli.ExitOK, apiFile(""), "budget apply -f -", "")
+		const line = "budget set-limit api bytes 5 --dry-run --expect-revision "
+		expect(t, cli.ExitConflict, "", line+"999", "the current revision is 1")
+		expect(t, cli.ExitOK, "", line+"1", "would be changed")
+		expect(t, cli.ExitOK, "", line+"1", "would be changed")
 	})
 }

@@ -231,7 +231,8 @@ func TestKeyPermissions(t *testing.T) {
 		}
 		t.Setenv(cli.TokenEnv, support)
 		for _, line := range []string{"key import saas -", "key import saas - --dry-run",
-			"key export saas", "key get saas b", "key block saas b"} {
+			"key export saas", "key get saas b", "key block saas b",
+			"budget set-limit saas calls 5 --dry-run"} {
 			r := leased(t, "key,plan\na,pro\nb,pro\n", strings.Fields(line)...)
 			r.WantError(t, cli.ExitNotAllowed, ".*lacks the.*")
 		}

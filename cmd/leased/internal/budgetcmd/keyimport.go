@@ -99,7 +99,7 @@ func (im *keyImport) run(cmd *cobra.Command, target *cli.Target, name, path stri
 		return cli.UsageErrorf("nothing was imported: %w", err)
 	}
 	view := importView{Budget: name, Keys: len(file.Keys), DryRun: im.dryRun, Ignored: file.Ignored}
-	if err := im.mergeStored(cmd, target, status.Budget, &file); err != nil {
+	if err := im.confirmAndMerge(cmd, target, status.Budget, &file); err != nil {
 		return err
 	}
 	var samples []string
@@ -127,20 +127,39 @@ func (im *keyImport) run(cmd *cobra.Command, target *cli.Target, name, path stri
 	return cli.PrintLines(cmd.OutOrStdout(), view.lines(samples)...)
 }
 
-// mergeStored adds to the file's keys their stored overrides of the limits that have no column, and
-// confirms the settings that empty cells erase.
-func (im *keyImport) mergeStored(
+// confirmAndMerge confirms the settings that empty cells erase, and then completes the file's keys.
+// It reads the stored settings again after a prompt, because others may change them meanwhile.
+func (im *keyImport) confirmAndMerge(
 	cmd *cobra.Command, target *cli.Target, b budget.Budget, file *keycsv.File,
 ) error {
-	warns := im.dryRun || im.prompts(cmd)
-	if !warns && !file.OmitsLimits(b) {
+	if im.dryRun || im.prompts(cmd) {
+		preview := *file
+		preview.Keys = slices.Clone(file.Keys)
+		reduced, err := mergeStored(cmd, target, b, &preview)
+		if err == nil && reduced > 0 {
+			err = im.confirm(cmd, []string{display.Count(reduced, "key") + " will lose settings"})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !file.OmitsLimits(b) {
 		return nil
 	}
-	rows, unchanged, reduced := make(map[string]int, len(file.Keys)), map[string]bool{}, 0
+	_, err := mergeStored(cmd, target, b, file)
+	return err
+}
+
+// mergeStored adds to the file's keys their stored overrides of the limits that have no column. It
+// returns the number of keys that lose settings.
+func mergeStored(
+	cmd *cobra.Command, target *cli.Target, b budget.Budget, file *keycsv.File,
+) (reduced int, err error) {
+	rows, unchanged := make(map[string]int, len(file.Keys)), map[string]bool{}
 	for i, k := range file.Keys {
 		rows[k.Key] = i
 	}
-	err := target.CallBatch(cmd.Context(),
+	err = target.CallBatch(cmd.Context(),
 		func(ctx context.Context, c *client.Client, resetTimeout func()) error {
 			for stored, err := range c.Admin().Keys(ctx, b.Name) {
 				if err != nil {
@@ -162,10 +181,7 @@ func (im *keyImport) mergeStored(
 		return unchanged[k.Key] && slices.ContainsFunc(k.Overrides,
 			func(o budget.KeyOverride) bool { return o.For > 0 })
 	})
-	if err != nil || reduced == 0 || !warns {
-		return err
-	}
-	return im.confirm(cmd, []string{display.Count(reduced, "key") + " will lose settings"})
+	return reduced, err
 }
 
 // losesSettings reports whether after lacks a plan, a block or an override that before has.

@@ -2,8 +2,10 @@ package budgetcmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -75,7 +77,7 @@ func newSetLimit(target *cli.Target) *cobra.Command {
 				return err
 			}
 			if ask.dryRun {
-				return printDryRun(cmd, args[0], "changed")
+				return checkSetLimit(cmd, target, args[0], set, revision.revision)
 			}
 			return setLimit(cmd, target, args[0], set, limit, revision.conditions())
 		},
@@ -109,6 +111,21 @@ func setLimitPreview(name string, set admin.LimitSetting, limit budget.Selector)
 		return []string{fmt.Sprintf("budget %s: an amount of 0 blocks %s: it denies all requests", name,
 			limitname.Title(status.Budget.Limits[found[0]], status.Budget.Limits))}, nil
 	}
+}
+
+// checkSetLimit is the dry run of setLimit. A write that expects an impossible revision passes the
+// checks of validity and permission, and then fails with a conflict that has the current revision.
+func checkSetLimit(
+	cmd *cobra.Command, target *cli.Target, name string, set admin.LimitSetting, expect uint64,
+) error {
+	return target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
+		_, err := c.Admin().SetLimit(ctx, name, set, admin.IfRevision(math.MaxInt64))
+		conflict, ok := errors.AsType[*admin.ConflictError](err)
+		if !ok || expect != 0 && expect != conflict.Revision {
+			return err
+		}
+		return printDryRun(cmd, name, "changed")
+	})
 }
 
 func setLimit(
