@@ -68,6 +68,15 @@ func (r *exemptRun) endShadowMode() {
 	r.setMode("api", false)
 }
 
+// addShadowChild raises the cluster version to 9, and gives "api" the shadow child "team".
+func (r *exemptRun) addShadowChild() {
+	r.raises = 9
+	r.relate("api", "", "")
+	r.put("team", "requests", 10, 3600*second, 0)
+	r.relate("team", "", "api")
+	r.setMode("team", true)
+}
+
 func (r *exemptRun) failOpen(e trace.Event) {
 	e.Kind = trace.KindFailOpen
 	r.claim(e)
@@ -156,6 +165,29 @@ var shadowCases = []exemptCase{
 		r.setMode("team", true)
 		r.relate("team", "", "api")
 		r.shadow(0)
+	}, Valid, inShadowMode},
+	{"a child is, in version 9", func(r *exemptRun) { r.addShadowChild(); r.shadow(0) },
+		Unknown, notInShadow},
+	{"a child is, in version 9, for its session", func(r *exemptRun) {
+		r.addShadowChild()
+		r.shadow(r.open(r.client.file, "team", "").id)
+	}, Unknown, notInShadow},
+	{"a child is, for a client of an earlier release", func(r *exemptRun) {
+		r.addShadowChild()
+		r.client.file.header.Wall = 0
+		r.shadow(0)
+	}, Valid, inShadowMode},
+	{"a child has been since before version 9", func(r *exemptRun) {
+		r.setMode("team", true)
+		r.addShadowChild()
+		r.shadow(0)
+	}, Valid, inShadowMode},
+	{"a child has left its shadow parent", func(r *exemptRun) {
+		r.addShadowChild()
+		r.setMode("api", true)
+		team := r.open(r.client.file, "team", "")
+		r.relate("team", "", "")
+		r.shadow(team.id)
 	}, Valid, inShadowMode},
 	{"a child is, but not the session's budget", func(r *exemptRun) {
 		r.relate("api", "", "")

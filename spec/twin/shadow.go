@@ -20,11 +20,13 @@ import (
 // granted something under a later one. Its direct decision may have been in flight.
 const modeDelay = int64(10 * time.Second)
 
+// hasLevelModes is the cluster version from which each level of a hierarchy has its own mode.
+const hasLevelModes = 9
+
 // budgetModes are the budgets that are or were in shadow mode.
 type budgetModes struct {
 	byBudget map[string]budgetMode
-	// descendants has those below each budget. Before cluster version 9, and for clients of 0.4.0 and
-	// earlier, the mode of a request's own budget also exempts what it draws on the ancestors.
+	// descendants has those below each budget: see exemptsAncestor.
 	descendants map[string][]string
 }
 
@@ -34,6 +36,8 @@ type budgetMode struct {
 	shadow  bool
 	index   uint64
 	applied []reading // the first instant on each clock at which a node applied the entry
+	// beforeLevelModes says that the budget was in shadow mode before the version hasLevelModes.
+	beforeLevelModes bool
 }
 
 // knownMode says that a client knew, from a reading of its clock on, the mode that a log entry set.
@@ -58,7 +62,8 @@ func (m *model) setMode(e *trace.Event, clock int) {
 		m.changes[e.Budget]++
 	}
 	m.modes.byBudget[e.Budget] = budgetMode{e.OK, e.Index,
-		earliest(mode.applied, reading{clock, e.At})}
+		earliest(mode.applied, reading{clock, e.At}),
+		mode.beforeLevelModes || e.OK && m.version < hasLevelModes}
 	m.linkAncestors(e.Budget)
 }
 
@@ -116,7 +121,17 @@ func (m *model) hasShadowEvidence(p *process, e *trace.Event) bool {
 		return wasShadow && !m.knewEnforced(p, e, budget) &&
 			(s == nil || s.owner.budget == budget || budget == e.Budget && m.isAbove(budget, s))
 	}
-	return explains(e.Budget) || slices.ContainsFunc(m.modes.descendants[e.Budget], explains)
+	return explains(e.Budget) || slices.ContainsFunc(m.modes.descendants[e.Budget],
+		func(below string) bool { return explains(below) && m.exemptsAncestor(p, e, below) })
+}
+
+// exemptsAncestor reports whether a client could apply the shadow mode of a budget to its ancestor
+// e.Budget. Clients of 0.4.0 and earlier always do, and the others do until they learn of the
+// version hasLevelModes. After that, the ancestor must have been in shadow mode itself.
+func (m *model) exemptsAncestor(p *process, e *trace.Event, budget string) bool {
+	_, wasShadow := m.modes.byBudget[e.Budget]
+	return p.header.Wall == 0 || m.modes.byBudget[budget].beforeLevelModes ||
+		wasShadow && !m.knewEnforced(p, e, e.Budget)
 }
 
 // isAbove reports whether a budget is an ancestor of a session's budget.
@@ -177,7 +192,9 @@ func (m *model) settleShadow(p *process, before int64) {
 func (m *model) rejectShadow(p *process, at *Located) {
 	e := &at.Event
 	budget := e.Budget
-	if s := m.sessions[e.Session]; s != nil {
+	// For a session in shadow mode, only the mode of the limit's own budget is in doubt.
+	if s := m.sessions[e.Session]; s != nil &&
+		(!m.modes.byBudget[s.owner.budget].shadow || !m.isAbove(budget, s)) {
 		budget = s.owner.budget
 	}
 	_, recorded := m.modes.byBudget[budget]
