@@ -344,6 +344,14 @@ func (r *request) invoke(method func(*request) error) {
 	}
 }
 
+// reservedDurably takes the verdict from the result of a durable reservation.
+func (r *request) reservedDurably(held *client.HeldReservation, err error) error {
+	if err == nil && held.Shadowed {
+		r.verdict = client.Shadowed
+	}
+	return err
+}
+
 // counters returns the counters of the request's limiter. Only those of a keyed limiter include the
 // direct decisions of its keys.
 func (r *request) counters() client.Counters {

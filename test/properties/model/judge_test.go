@@ -59,9 +59,6 @@ func (w *world) judge(r *request) {
 	w.checkQuota(r, r.quota)
 	if r.err == nil {
 		w.admitted = append(w.admitted, r)
-		if r.is(durable) && !r.is(served) && w.mayBeShadowed(r) {
-			r.verdict, r.uncertain = client.Shadowed, true // the client does not say
-		}
 		switch r.verdict {
 		case client.Allowed:
 			w.noteUsage(r)

@@ -172,16 +172,16 @@ var operations = []operation{
 		call("", "", decides|lowers, (*request).decideWithAmount).run, "Key.WithAmount"},
 	call("DurableReserve", "Client.Reservations Reservations.Reserve", durable|waits,
 		func(r *request) error {
-			_, err := r.client.Reservations().Reserve(r.ctx, r.id, r.budget, r.cost, r.account...)
-			return err
+			return r.reservedDurably(
+				r.client.Reservations().Reserve(r.ctx, r.id, r.budget, r.cost, r.account...))
 		}),
 	call("DurableTryReserve", "Reservations.TryReserve", durable, func(r *request) error {
-		_, err := r.client.Reservations().TryReserve(r.ctx, r.id, r.budget, r.cost, r.account...)
-		return err
+		return r.reservedDurably(
+			r.client.Reservations().TryReserve(r.ctx, r.id, r.budget, r.cost, r.account...))
 	}),
 	call("Replace", "Reservations.Replace", durable|replaces, func(r *request) error {
-		_, err := r.client.Reservations().Replace(r.ctx, r.oldID, r.id, r.budget, r.cost, r.account...)
-		return err
+		return r.reservedDurably(
+			r.client.Reservations().Replace(r.ctx, r.oldID, r.id, r.budget, r.cost, r.account...))
 	}),
 	serviceCall("ServiceCheck", ofService, 0, (*request).serviceCheck),
 	serviceCall("ServiceReserve", ofService, durable, (*request).serviceReserve),
