@@ -132,7 +132,7 @@ func (h *Holder) acceptGrant(now Reading, a attempt, ask Ask, g Grant, driftPPM 
 		l.parked = l.concurrent && !h.request.forHead && l.expectsNonBlocking(now)
 		l.denial.granted(now, fresh)
 		h.noteQueued(false)
-		if fresh < ask.Want && l.balance.left == 0 && !l.denial.set {
+		if fresh < ask.Want && l.balance.left <= 0 && !l.denial.set {
 			l.pauseRefill(now)
 		}
 	}

@@ -14,7 +14,7 @@ type lastBalance struct {
 	// inferred says that the coordinator sends no balances, so left is only a guess.
 	inferred bool
 	holders  int32          // at least 1 if known
-	left     budget.Credits // with what the holder has returned since
+	left     budget.Credits // with what the holder has returned since; see resize if negative
 	// at is when the response arrived, and resetAt when the whole limit is available again, or 0.
 	// nextAt is when Balance.Next ends, or 0. Each is a Reading.Mono.
 	at, resetAt, nextAt int64
@@ -28,8 +28,13 @@ func (h *Holder) acceptBalances(now, sent Reading, answer Answer) {
 	}
 	for i, b := range answer.Balances {
 		l := &h.states[i]
+		left := min(max(0, b.Left), budget.MaxAmount)
+		// A response omits the usage beyond a lowered bound. That usage counts until the reset.
+		if left == 0 && now.Mono < l.balance.resetAt {
+			left = min(0, l.balance.left)
+		}
 		l.balance = lastBalance{known: true, holders: int32(min(max(1, b.Holders), math.MaxInt32)),
-			left: min(max(0, b.Left), budget.MaxAmount), at: now.Mono}
+			left: left, at: now.Mono}
 		if b.Reset > 0 {
 			l.balance.resetAt = after(sent.Mono, b.Reset)
 		}
@@ -67,7 +72,7 @@ func (l *limitState) unleased(now Reading) budget.Credits {
 	if !l.balance.known || l.hasReset(now) {
 		return l.bound()
 	}
-	return l.balance.left
+	return max(0, l.balance.left)
 }
 
 // hasReset reports whether a fixed window has ended since the last response.

@@ -4,8 +4,9 @@ import "github.com/leased-io/leased/core/budget"
 
 // resize follows a change of the limit's bound, after inherit. old is the limit before.
 //
-// The balance keeps the usage so far. Credits that were leased under a higher bound are given back,
-// since the account may have used up the new one. Slots stay until they are released.
+// The balance keeps the usage so far, so it is negative if that exceeds the new bound. Credits that
+// were leased under a higher bound are given back, since the account may have used up the new one.
+// Slots stay until they are released.
 func (l *limitState) resize(old *limitState, rec *recorder) {
 	l.balance = old.balance
 	growth := l.bound() - old.bound()
@@ -16,5 +17,5 @@ func (l *limitState) resize(old *limitState, rec *recorder) {
 		l.endSpent(rec)
 		l.refunded = min(l.refunded, l.live)
 	}
-	l.balance.left = min(max(0, l.balance.left+growth), budget.MaxAmount)
+	l.balance.left = min(max(-budget.MaxAmount, l.balance.left+growth), budget.MaxAmount)
 }

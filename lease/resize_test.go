@@ -26,3 +26,19 @@ func TestAResizedLimitKeepsItsUsage(t *testing.T) {
 		}
 	}
 }
+
+func TestLoweringAndRaisingALimitFreesNothing(t *testing.T) {
+	for _, responds := range []bool{false, true} {
+		r := newRig(t, perMinute(100)...)
+		exhausted := Answer{Balances: []Balance{{Reset: time.Minute}}}
+		r.h.acceptBalances(r.now, r.now, exhausted)
+		r.h.setLimits(perMinute(10), nil)
+		if responds {
+			r.h.acceptBalances(r.now, r.now, exhausted)
+		}
+		r.h.setLimits(perMinute(100), nil)
+		if got := r.h.QuotaOf(r.now, 0).Remaining; got != 0 {
+			t.Errorf("got %d remaining of an exhausted limit (response in between: %t)", got, responds)
+		}
+	}
+}
