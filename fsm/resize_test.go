@@ -144,3 +144,22 @@ func TestTheCheckerJudgesResizedBuckets(t *testing.T) {
 		}
 	}
 }
+
+// TestAResetOfAFullBucketCancelsItsExcess: the reset credited 0, and the excess stayed.
+func TestAResetOfAFullBucketCancelsItsExcess(t *testing.T) {
+	for name, move := range moves {
+		r, check := tracedReplicas(t, LatestVersion, nil)
+		r.mustApply(t, 0, move(budget.KindBucket, 100)...)
+		drain(t, r, "k", 0, 0)
+		r.mustApply(t, sec(7200), move(budget.KindBucket, 10)...)
+		r.mustApply(t, sec(7201), creditB("fill", "k", 10))
+		r.mustApply(t, sec(7202), creditB("reset", "k", 0))
+		r.mustApply(t, sec(7203), move(budget.KindBucket, 100)...)
+		if got := drain(t, r, "k", sec(7203), 0); got != 100 {
+			t.Errorf("%s: got %d after a reset, want 100", name, got)
+		}
+		if err := check(); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

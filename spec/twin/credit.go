@@ -72,7 +72,9 @@ func (m *model) credit(e *trace.Event) *Violation {
 	if l.name == KindWindow {
 		until = never
 	}
-	if e.Amount < 0 || e.N < 0 || max(e.Amount, e.N) > mostCredits || e.Amount+e.N == 0 ||
+	// The reset of a full bucket credits 0, and only cancels its excess.
+	zeroOK := l.name == KindBucket && m.version >= resizesBuckets && until == 0 && !isCorrection
+	if e.Amount < 0 || e.N < 0 || max(e.Amount, e.N) > mostCredits || e.Amount+e.N == 0 && !zeroOK ||
 		e.Amount > 0 && until <= m.T && (until != 0 || l.name != KindBucket) ||
 		e.N > 0 && (o == nil || e.N > o.total()) {
 		return refuse("Credit", "Amount", "key %q of limit %d cannot be credited %d until %d, with %d "+

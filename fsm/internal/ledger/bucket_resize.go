@@ -75,10 +75,20 @@ func (l *Limit) resizeForKey(key string, a *budget.Account, old budget.Limit) {
 	a.Peak = max(a.Peak, spec.Capacity(), a.Tokens)
 }
 
-// cancelExcess removes the usage from a larger burst that key's bucket remembers.
-func (l *Limit) cancelExcess(key string) {
-	if a := l.advanceBucket(key); a != nil && a.Size != nil {
+// cancelExcess removes the usage from a larger burst that key's bucket remembers. Unless the
+// reset has already reported a credit in the trace, it reports one of 0.
+func (l *Limit) cancelExcess(key string, reported bool) {
+	if reported {
+		l.advanceBucket(key) // in every cluster version
+	}
+	if s := l.accountAt(key, l.now()).Size; s == nil || s.Rate == 0 {
+		return
+	}
+	if a := l.ensureBucket(key); a.Size != nil {
 		a.Size = &budget.BucketSize{Burst: a.Size.Burst, Amount: a.Size.Amount}
+	}
+	if !reported {
+		l.emitCredit(key, budget.Out{})
 	}
 }
 

@@ -39,8 +39,8 @@ func (l *Limit) Credit(key string, amount budget.Credits, reset bool) LimitCredi
 		refilled := l.refillBucket(key, remainder)
 		result.Credited += refilled + l.cancelCharges(key, remainder-refilled)
 		l.raiseBaseline(key)
-		if reset && result.Credited > result.Debt {
-			l.cancelExcess(key)
+		if reset {
+			l.cancelExcess(key, result.Credited > result.Debt)
 		}
 	default:
 		result.Credited += l.cancelCharges(key, remainder)
