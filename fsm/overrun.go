@@ -35,6 +35,7 @@ func (s *State) settlementCharges(r *reservation, ss *session, used []Cost) []bu
 			level, owner = level+1, l.Budget()
 		}
 		key := s.accountKey(ss, l)
+		l = l.DebtHolder(key)
 		l.RepayDebt(key) // debt that can be repaid must not reduce the headroom
 		weights := slices.DeleteFunc(slices.Clone(r.draws(i, l)),
 			func(w budget.Weight) bool { return costOf(used, w.Cost) == nil })
@@ -86,6 +87,10 @@ func (s *State) checkDebtCapacity(sc *scope, limitReqs []lease.Ask) (res Result,
 func (s *State) recordDebt(ss *session, overrun ledger.Lease) {
 	if l := s.ledger.Limit(overrun.Limit); l != nil {
 		key := s.accountKey(ss, l)
+		if next := l.DebtHolder(key); next != l {
+			next.InheritDebt(l.Serial(), key, overrun.Amount, s.newDebtSession)
+			return
+		}
 		l.AddDebt(key, overrun.Amount,
 			func() lease.SessionID { return s.newDebtSession(l, key, ss.labels()) })
 	}

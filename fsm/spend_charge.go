@@ -53,10 +53,36 @@ func (s spendLedger) endLeases(h *holds.Hold) {
 	s.emitSessionEnd(ss, true)
 }
 
+// accountToCharge returns the account for a hold's further charges. If the hold's labels no longer
+// fit its budget, that is the lowest account of its hierarchy whose key name is still valid.
+func (s spendLedger) accountToCharge(h *holds.Hold) spend.Account {
+	exists := func(a spend.Account) bool {
+		a.Amount = 0
+		_, _, refused := s.newSession(openSessionOf(&a, 0))
+		return refused.Code == 0
+	}
+	// The key name of an unreserved hold with several labels may be a guess: see unreservedHold.
+	isGuess := h.Session == 0 && len(h.Account.Labels) > 1
+	if !s.version.has(featureNamedAccounts) || isGuess || exists(h.Account) {
+		return h.Account
+	}
+	for _, t := range h.Targets {
+		if p := s.budgets[t.Account.Budget]; p != nil {
+			labels, ok := p.template.Match(t.Account.Key)
+			a := spend.Account{Budget: p.Name, Labels: labels, Priority: h.Account.Priority}
+			if (ok || t.Account.Key == "") && exists(a) {
+				return a
+			}
+		}
+	}
+	return h.Account
+}
+
 // chargeOverrun charges n microdollars that no lease covers to the limits in whose current period
 // the hold's requests were admitted.
 func (s spendLedger) chargeOverrun(h *holds.Hold, n budget.Credits) {
-	s.forceCharge(h.Account, n, func(l *ledger.Limit) bool {
+	account := s.accountToCharge(h)
+	s.forceCharge(account, n, func(l *ledger.Limit) bool {
 		spec, age := l.Spec(), s.t.Sub(h.At)
 		i := slices.IndexFunc(h.Leases, func(o holds.Lease) bool { return o.Lease.Limit == l.Serial() })
 		switch {
@@ -69,7 +95,7 @@ func (s spendLedger) chargeOverrun(h *holds.Hold, n budget.Credits) {
 		}
 		start, end := l.CalendarBounds()
 		if h.Wall >= end {
-			s.holds.Postpone(holds.Charge{Account: h.Account, Limit: l.Serial(), Wall: h.Wall, Amount: n})
+			s.holds.Postpone(holds.Charge{Account: account, Limit: l.Serial(), Wall: h.Wall, Amount: n})
 		}
 		// Either clock suffices, so that a wrong wall clock makes nothing free.
 		return h.Wall >= start || s.calendar.TimeAt(s.t).Add(-age-time.Second) >= start

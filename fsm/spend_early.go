@@ -24,8 +24,11 @@ func (s spendLedger) isEarly(h *holds.Hold, l moneyLimit) bool {
 // chargeEarly charges n microdollars to the windows for which a hold was early.
 func (s spendLedger) chargeEarly(h *holds.Hold, n budget.Credits) {
 	for _, l := range h.Leases {
-		c := holds.Charge{Account: h.Account, Limit: l.Lease.Limit, Wall: h.Wall, Amount: n}
-		if l.Early && n > 0 && !s.chargePostponed(c) {
+		if !l.Early || n <= 0 {
+			continue
+		}
+		c := holds.Charge{Account: s.accountToCharge(h), Limit: l.Lease.Limit, Wall: h.Wall, Amount: n}
+		if !s.chargePostponed(c) {
 			s.holds.Postpone(c)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/spend"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -110,4 +111,58 @@ func TestARegionalBudgetGetsKeys(t *testing.T) {
 		}
 		w.want(UsageQuery{}, "14T00  5")
 	})
+}
+
+// TestAHoldIsChargedAfterALabelRename: spend beyond the hold was charged to no account.
+func TestAHoldIsChargedAfterALabelRename(t *testing.T) {
+	for name, limit := range moneyKinds {
+		for template, want := range map[string]budget.Credits{"{id}": 50, "{id}/{model}": 99} {
+			t.Run(name+template, func(t *testing.T) {
+				org := putMoney(limit, 1000)
+				org.PutBudget.Budget.Name, org.PutBudget.Budget.Keyed = "org", false
+				child := func(template string) Command {
+					c := under("org", putMoney(limit, 100))
+					c.PutBudget.Budget.Template = template
+					return c
+				}
+				r := newSpendRun(t, org, child("{user}"))
+				account := spend.Account{Budget: "b", Labels: budget.Labels{{Name: "user", Value: "k"}}}
+				r.must(Command{Spend: &spend.Report{Seq: 1,
+					Asks: []spend.Ask{{Account: account, Hold: 1, Amount: 1}}}})
+				r.must(child(template), Command{Spend: &spend.Report{Seq: 2,
+					Entries: []spend.Entry{{Account: account, Hold: 1, Spent: 50}}}})
+				if got := r.left("k"); got != want {
+					t.Errorf("the key has %d left, want %d", got, want)
+				}
+				if limits, _ := r.s.Use("org", "", r.s.T()); limits[0].Left != 950 {
+					t.Errorf("the parent has %d left, want 950", limits[0].Left)
+				}
+			})
+		}
+	}
+}
+
+// TestALabelRenameKeepsDebts: the edit forgave debts, and the overruns of open reservations.
+func TestALabelRenameKeepsDebts(t *testing.T) {
+	for _, kind := range spendingKinds {
+		r, check := tracedReplicas(t, LatestVersion, nil)
+		reserve := func(id byte, key string, n budget.Credits) Command {
+			c := reserveOf(id, "b", n)
+			c.Reserve.Whom.Labels = budget.Labels{{Name: "user", Value: key}}
+			return c
+		}
+		r.mustApply(t, 0, putKeyedBy("{user}", kind), reserve(1, "settled", 10), settleOf(1, 14),
+			reserve(2, "open", 2), reserve(3, "zero", 0))
+		r.mustApply(t, sec(1), putKeyedBy("{id}", kind))
+		r.mustApply(t, sec(2), settleOf(2, 12), settleOf(3, 7))
+		checkLeft(t, r, "a rename", map[string]budget.Credits{"settled": 0, "open": 0, "zero": 3})
+		for key, want := range map[string]budget.Credits{"settled": 4, "open": 2} {
+			if got := r.a.Debt("b", 0, key); got != want {
+				t.Errorf("%s: key %q owes %d, want %d", kind, key, got, want)
+			}
+		}
+		if err := check(); err != nil {
+			t.Errorf("%s: %v", kind, err)
+		}
+	}
 }

@@ -151,7 +151,7 @@ const (
 	KindKey Kind = "key"
 	// KindCarry: the new limit Limit inherits the overrides for single keys of the limit From. Their
 	// amounts are scaled by the ratio of the periods, rounded down, and at least 1. With an Amount,
-	// it inherits that much overspend of Key instead.
+	// it inherits that much overspend of Key instead, and with N that much debt.
 	KindCarry Kind = "carry"
 	// KindResume: an operator opened Limit, which started empty after a restore, at once or from
 	// Until on. Without a Limit: long limits that are created later do not start empty; or, with OK,

@@ -1,6 +1,10 @@
 package twin
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/leased-io/leased/trace"
+)
 
 // To the log, a reservation that it holds itself is a session with one request, which is charged in
 // the entry that opens it. Whoever reserved may be dead, and says nothing: so all that it was
@@ -92,19 +96,55 @@ func (m *model) useOf(s *session, at *Located) *Violation {
 				"%d came back", e.N, g.amount, g.id, g.returned)
 		}
 	}
-	if e.N <= p.n || l == nil {
+	if e.N <= p.n {
+		return nil
+	}
+	if l == nil {
+		m.releaseDebt(p.accountOf, e.N-p.n)
 		return nil
 	}
 	if m.isHold(s) {
 		m.addOverspend(l, p.key, e.N-p.n)
 		return nil
 	}
-	if o := m.owing[p.accountOf]; o != nil {
-		o.add(e.N-p.n, l.whole(p.key))
+	m.addDebt(l, p.key, e.N-p.n, at)
+	return nil
+}
+
+// addDebt adds to the debt of an account. If that has no debt, it must have one before the entry
+// ends.
+func (m *model) addDebt(l *limit, key string, n int64, at *Located) {
+	of := accountOf{l.serial, key}
+	if o := m.owing[of]; o != nil {
+		o.add(n, l.whole(key))
 		o.since = m.T
-		return nil
+		return
 	}
-	m.entry.unowed = append(m.entry.unowed, unowed{p.accountOf, e.N - p.n, *at, false})
+	m.entry.unowed = append(m.entry.unowed, unowed{of, n, *at, false})
+}
+
+// releaseDebt records up to n credits that an account no longer owes. If its limit is removed, a
+// successor may inherit them in this entry.
+func (m *model) releaseDebt(of accountOf, n int64) {
+	if m.entry.releasedDebts == nil {
+		m.entry.releasedDebts = map[accountOf]int64{}
+	}
+	m.entry.releasedDebts[of] += n
+}
+
+// carryDebt passes a debt or an overrun of a removed limit to its successor.
+func (m *model) carryDebt(e *trace.Event) *Violation {
+	l, from := m.limits[e.Limit], accountOf{e.From, e.Key}
+	if m.entry.releasedDebts[from] < e.N { // the trace has no key for a reservation of 0
+		from.key = ""
+	}
+	if m.version < namesAccounts || l == nil || m.limits[e.From] != nil || e.N < 0 ||
+		m.entry.releasedDebts[from] < e.N {
+		return refuse("Settle", "Owed", "key %q of limit %d inherits a debt of %d, which it did not "+
+			"owe to the removed limit %d", e.Key, e.Limit, e.N, e.From)
+	}
+	m.entry.releasedDebts[from] -= e.N
+	m.addDebt(l, e.Key, e.N, &m.entry.at)
 	return nil
 }
 
@@ -209,6 +249,9 @@ func (m *model) endsReservation(s *session, settled bool) *Violation {
 	}
 	if n := o.overspend.amount(); n > 0 {
 		m.entry.unowed = append(m.entry.unowed, unowed{s.owes, n, m.entry.at, true})
+	}
+	if settled && o.most > 0 {
+		m.releaseDebt(s.owes, o.most)
 	}
 	delete(m.owing, s.owes)
 	delete(m.successor.debts, s.owes)

@@ -208,9 +208,6 @@ func (m *model) take(at *Located) *Violation {
 	case trace.KindKey:
 		return m.setKey(e)
 	case trace.KindCarry:
-		if e.Amount != 0 {
-			return m.carryOverspend(e)
-		}
 		return m.carry(e)
 	case trace.KindResume:
 		return m.resume(e)

@@ -30,6 +30,8 @@ type entry struct {
 	moment   *moment   // made when first asked for
 
 	stalled, unverifiedUntil int64 // as in moment
+	// releasedDebts are the debts and overruns that the successor of a limit may inherit.
+	releasedDebts map[accountOf]int64
 }
 
 // moment says when a log entry was appended, as far as recorders' clocks tell.

@@ -124,8 +124,13 @@ func (m *model) setKey(e *trace.Event) *Violation {
 	return nil
 }
 
-// carry gives a new limit the overrides of the limit that it replaces.
+// carry gives a new limit the overrides of the limit that it replaces, or what a key owed to it.
 func (m *model) carry(e *trace.Event) *Violation {
+	if e.Amount != 0 {
+		return m.carryOverspend(e)
+	} else if e.N != 0 {
+		return m.carryDebt(e)
+	}
 	l, old := m.limits[e.Limit], m.limits[e.From]
 	if r := m.retired[e.From]; r != nil {
 		old = r.limit

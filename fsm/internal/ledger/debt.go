@@ -6,12 +6,13 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/trace"
 )
 
 // Usage that exceeds a reservation becomes a debt of the reserved accounts, capped at the limit's
 // amount. A debt is repaid as soon as credits are available, before any grant. A limit that is
-// replaced or removed forgives its debts, and those of idle accounts expire. Money has other rules:
-// see overspend.go.
+// replaced or removed forgives its debts, unless only its key template changes (passesDebtsTo).
+// The debts of idle accounts expire. Money has other rules: see overspend.go.
 
 // debt is what one account owes.
 type debt struct {
@@ -59,6 +60,36 @@ func (l *Limit) AddDebt(key string, n budget.Credits, openSession func() lease.S
 	}
 	l.setDebt(key, d)
 	l.RepayDebt(key)
+}
+
+// passesDebtsTo reports whether a successor with the given definition inherits the limit's debts.
+// It does if the two differ at most in amount and burst, as after an edit of the key template.
+func (l *Limit) passesDebtsTo(next budget.Limit) bool {
+	return l.ledger.rules.NamedAccounts && l.keyspec.keyed && l.spec.Same(next)
+}
+
+// DebtHolder returns the limit that takes the overruns of key's reservations on l. That is l,
+// unless an edit of the key template has replaced it and the key's name is still valid.
+func (l *Limit) DebtHolder(key string) *Limit {
+	if l.retirement == nil {
+		return l
+	}
+	for _, next := range l.ledger.byBudget[l.budget] {
+		if _, ok := next.keyspec.template.Match(key); ok && l.passesDebtsTo(next.Definition()) {
+			return next
+		}
+	}
+	return l
+}
+
+// InheritDebt is AddDebt for n credits that key owes to the retired limit with the serial number
+// from. The key must match the limit's template.
+func (l *Limit) InheritDebt(from uint64, key string, n budget.Credits, open SessionOpener) {
+	if emit := l.ledger.emit; emit != nil {
+		emit(trace.Event{Kind: trace.KindCarry, Limit: l.serial, From: from, Key: key, N: int64(n)})
+	}
+	labels, _ := l.keyspec.template.Match(key)
+	l.AddDebt(key, n, func() lease.SessionID { return open(l, key, labels) })
 }
 
 // RepayDebt charges the debt of key's account, if it has one, up to the available credits.

@@ -83,12 +83,14 @@ func (l *Limit) RepaymentTime(key string) time.Duration {
 	return min(periods, budget.MaxPer/spec.Per) * spec.Per
 }
 
-// CarriedOverspend is the overspend of an account just before its limit is replaced.
+// CarriedOverspend is the overspend of an account just before its limit is replaced, and the rest
+// of its debt if the successor inherits that too.
 type CarriedOverspend struct {
 	from uint64 // the serial number of that limit
 	to   int    // the index of its successor
 	key  string
 	n    budget.Credits
+	debt budget.Credits
 }
 
 // OverspendToCarry returns the overspend of the limits that Put will replace when old becomes b.
@@ -100,8 +102,13 @@ func (ld *Ledger) OverspendToCarry(old, b budget.Budget) (all []CarriedOverspend
 			continue
 		}
 		for _, key := range slices.Sorted(maps.Keys(l.debts)) {
-			if n := l.overspendOf(l.debts[key]); n > 0 {
-				all = append(all, CarriedOverspend{l.serial, to, key, n})
+			d := l.debts[key]
+			c := CarriedOverspend{from: l.serial, to: to, key: key, n: l.overspendOf(d)}
+			if l.passesDebtsTo(b.Limits[to]) && !l.debtExpired(d, ld.now) {
+				c.debt = d.N
+			}
+			if c.n+c.debt > 0 {
+				all = append(all, c)
 			}
 		}
 	}
@@ -116,11 +123,16 @@ func (ld *Ledger) CarryOverspend(limits []*Limit, all []CarriedOverspend, open S
 		if !ok && c.key != "" && ld.rules.NamedAccounts { // no request can have the key any more
 			continue
 		}
-		if ld.emit != nil {
-			ld.emit(trace.Event{Kind: trace.KindCarry, Limit: l.serial, From: c.from, Key: c.key,
-				Amount: int64(c.n)})
+		if c.n > 0 {
+			if ld.emit != nil {
+				ld.emit(trace.Event{Kind: trace.KindCarry, Limit: l.serial, From: c.from, Key: c.key,
+					Amount: int64(c.n)})
+			}
+			l.AddOverspend(c.key, c.n, func() lease.SessionID { return open(l, c.key, labels) })
 		}
-		l.AddOverspend(c.key, c.n, func() lease.SessionID { return open(l, c.key, labels) })
+		if c.debt > 0 {
+			l.InheritDebt(c.from, c.key, c.debt, open)
+		}
 	}
 }
 

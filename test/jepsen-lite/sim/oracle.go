@@ -137,7 +137,7 @@ func (o *oracle) step(e *trace.Event) {
 	case trace.KindLimit:
 		o.limit(e.Limit).learn(e, o.t, o.drift)
 	case trace.KindCarry:
-		if e.Amount == 0 { // with an amount, it carries overspend
+		if e.Key == "" && e.Amount == 0 { // otherwise it carries overspend or a debt
 			o.limit(e.Limit).own = maps.Clone(o.limit(e.From).own)
 		}
 	case trace.KindRoll:
