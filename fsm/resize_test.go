@@ -163,3 +163,37 @@ func TestAResetOfAFullBucketCancelsItsExcess(t *testing.T) {
 		}
 	}
 }
+
+// TestALabelRenameKeepsABucketsExcess: the key got 90 tokens when it moved back to the larger size.
+func TestALabelRenameKeepsABucketsExcess(t *testing.T) {
+	for name, move := range moves {
+		for _, pause := range []time.Duration{time.Second, 6 * time.Hour} {
+			var left [2][2]budget.Credits
+			for i, template := range []string{"{key}", "{id}"} {
+				r, check := tracedReplicas(t, LatestVersion, nil)
+				set := func(n budget.Credits, template string) {
+					commands := move(budget.KindBucket, n)
+					commands[0].PutBudget.Budget.Template = template
+					r.mustApply(t, r.a.T().Add(pause), commands...)
+				}
+				set(100, "{key}")
+				drain(t, r, "k", r.a.T(), 0)
+				set(10, "{key}")
+				for j, n := range []budget.Credits{10, 100} {
+					set(n, template)
+					limits, _ := r.a.Use("b", "k", r.a.T())
+					left[i][j] = limits[0].Left
+				}
+				if n := left[i][1]; n > 0 {
+					spendAs(t, r, strings.Trim(template, "{}"), "k", n)
+				}
+				if err := check(); err != nil {
+					t.Errorf("%s: %v", name, err)
+				}
+			}
+			if left[1][0] > left[0][0] || left[1][1] != left[0][1] {
+				t.Errorf("%s after %s: %d are left with a rename, want %d", name, pause, left[1], left[0])
+			}
+		}
+	}
+}

@@ -19,7 +19,10 @@ func (l *Limit) advanceBucketAt(
 	// The burst of an override follows that of the limit, and has no history.
 	keepSize := l.ledger.rules.ResizedBuckets && l.keyOverride(l.settings.Get(key)) != nil
 	if a == nil {
-		unused := unusedBucket(spec, rates, t)
+		unused, inherited := l.inheritedBucket(key, spec, history)
+		if !inherited {
+			unused = unusedBucket(spec, rates, t)
+		}
 		a, end = &unused, 0
 	}
 	if n := len(history); keepSize || a.Size != nil ||
