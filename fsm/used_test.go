@@ -28,7 +28,7 @@ func TestRaisedBurstIsNotUsage(t *testing.T) {
 		"edit of a plan":        {assign, withPlan(100, 1000)},
 		"another plan":          {withPlan(100, 1000), assign},
 	} {
-		r := replicasAt(t, LatestVersion)
+		r := replicasAt(t, version8) // later versions add the difference to the tokens
 		r.at(t, sec(1), withPlan(100, 100), withKey("busy", reserveOf(1, "b", 30)), settleOf(1, 30))
 		r.at(t, sec(2), raise...)
 		for _, now := range []budget.Instant{sec(2), sec(300), sec(7200)} {
