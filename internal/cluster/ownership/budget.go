@@ -143,13 +143,14 @@ func (w Writer) replaces(id string, all record, stored, text budget.Budget) bool
 }
 
 // resetsDefaultMetric reports whether the default metric becomes the one that the text alone gives,
-// instead of the stored one. It does with Prune, or if its only owner has dropped it.
+// instead of the stored one. It does if its only owner has dropped it, or Prune removes another
+// source's. A default that an edit has implied stays, because callers depend on it.
 func (w Writer) resetsDefaultMetric(stored, text budget.Budget) bool {
 	if text.DefaultMetric != "" || text.Adopt(stored).DefaultCostName() == text.DefaultCostName() {
 		return false
 	}
 	owners := recordOf(stored).owners(lookup(settingsOf(stored), defaultMetricID))
-	return w.Prune || len(owners) == 1 && owners[0].is(w.Kind)
+	return w.Prune && len(owners) > 0 || len(owners) == 1 && owners[0].is(w.Kind)
 }
 
 // KeepPlan returns Merged.Budget with a plan that the text has dropped, but keys still have. The

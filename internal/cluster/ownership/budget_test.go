@@ -119,8 +119,8 @@ func TestDefaultMetricHistories(t *testing.T) {
 		{"agent: " + stated + "; operator: " + both + " default:requests; agent: " + stated,
 			"requests", ""},
 		{"agent: tokens=1; agent: " + both, "tokens", "a command or API call"},
-		{"apply: tokens=1; apply: " + both + "; prune: " + both, "requests", ""},
-		{"apply: tokens=1; prune: " + both, "requests", ""},
+		{"agent: " + stated + "; prune: " + both, "requests", ""},
+		{"apply: tokens=1; prune: " + both, "tokens", "a command or API call"},
 		// Without the stored default, callers would fail.
 		{"agent: a=1 b=1 default:a; agent: a=1 b=1", "a", "a command or API call"},
 	} {

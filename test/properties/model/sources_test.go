@@ -409,9 +409,6 @@ func (w *world) commit(m *merge, warnings string) {
 		w.records[name][m.kind] = m.next
 		w.pruneOverrides(m)
 		w.redefine(m.budget, w.longestLease(name), warnings)
-		if own := defaultMetric(m.file.Budgets[0]); m.prune && own != "" {
-			w.policies[name].DefaultMetric = own
-		}
 		for key, k := range m.keys {
 			w.setKey(w.policies[name], key, k, timedBlock)
 		}
