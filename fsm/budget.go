@@ -96,6 +96,7 @@ func (s *State) storeBudget(old *policy, b budget.Budget) Result {
 func (s *State) mergeDefinition(old *policy, b budget.Budget) (budget.Budget, error) {
 	b.Sources = old.sourcesAfter(b.Sources)
 	if old == nil {
+		b.DefaultMetric = b.Adopt(budget.Budget{}).DefaultMetric // as a repeated put would store it
 		return b, nil
 	}
 	stored, put := old.definition(), b.Owner

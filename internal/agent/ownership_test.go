@@ -156,3 +156,15 @@ func TestRollbackConvergesBesideAnUnrelatedOverride(t *testing.T) {
 		f.wantBudgets("api=5")
 	})
 }
+
+func TestDroppedBudgetWithAnImpliedDefaultMetricIsDeleted(t *testing.T) {
+	inBubble(t, func(_ *testing.T, f *fixture) {
+		tokens := strings.Replace(budgetsOf("old=5", "api=1"), "requests", "tokens", 1)
+		f.launch(f.path(), tokens).stop()
+		f.launch(f.path(),
+			strings.Replace(tokens, "}]", "}, {metric: requests, amount: 9, per: 1d}]", 1)).stop()
+		f.launch(f.path(), budgetsOf("api=1"))
+		sleep(2 * settleTime)
+		f.wantBudgets("api=1")
+	})
+}

@@ -84,9 +84,11 @@ func hasCredits(st admin.BudgetStatus) bool {
 
 func isOtherKind(s budget.Source) bool { return s.Kind != string(ownership.Agent) }
 
-// isOthers reports whether anybody but the agents has written a setting.
+// isOthers reports whether anybody but the agents has written a setting. A default metric without a
+// source is one that an edit has implied.
 func isOthers(o ownership.Origin) bool {
-	return len(o.Sources) == 0 || slices.ContainsFunc(o.Sources, isOtherKind)
+	return len(o.Sources) == 0 && o.Setting != "default_metric" ||
+		slices.ContainsFunc(o.Sources, isOtherKind)
 }
 
 // hasSettings reports whether a dropped budget has an edit, an override, credits, or key settings

@@ -62,6 +62,9 @@ type definition struct {
 func newVersion(in Version, kind ownership.Kind, fleet string) *version {
 	v := &version{Version: in, definitions: map[string]*definition{}, sources: map[string]bool{}}
 	sources := map[string]string{}
+	if fleet != "" && in.Path != "" {
+		in.Name = sourceOf(fleet, "rules") // the name of a directory may change too
+	}
 	for _, b := range in.Files.Budgets {
 		path := in.Path
 		if path == "" {
@@ -79,7 +82,7 @@ func newVersion(in Version, kind ownership.Kind, fleet string) *version {
 		v.claims = append(v.claims, claim)
 	}
 	if in.Path != "" { // also without budgets
-		v.sources[sourceOf(fleet, in.Path)] = true
+		v.sources[cmp.Or(in.Name, sourceOf(fleet, in.Path))] = true
 	}
 	v.claims = v.claims[:min(len(v.claims), claims.MaxClaims)] // the cluster rejects a larger version
 	return v
