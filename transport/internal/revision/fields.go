@@ -64,6 +64,7 @@ var added = map[Revision]map[protoreflect.Name]string{
 		"Budget":       "sources",
 		"BudgetSource": "kind name version record",
 		"KeySettings":  "record",
+		"Limit":        "key_blocked",
 		"Rules":        "default_metric",
 	},
 }

@@ -47,7 +47,7 @@ func testBackupAndRestoreCommands(t *testing.T, c *testcluster.Cluster) {
 		`+CLOSED UNTIL +AFTER A RESUME\n(\w+ +\w+/1m +(1m|1m \d+s|2m) +\S+Z +no change\n){3}`)
 	leased(t, "", "budget", "delete", "tenants").WantOut(t, ".*")
 	leased(t, "budgets:\n- name: llm\n  limits:\n  - {metric: x, amount: 5, per: 1h}\n",
-		"budget", "apply", "-f", "-").WantOut(t, ".*changed\n.*")
+		"budget", "apply", "--yes", "-f", "-").WantOut(t, ".*changed\n.*")
 	leased(t, "", "cluster", "restore", file).WantOut(t,
 		`budget llm: changed since the first restore, left unchanged\nbudget tenants: `+
 			`restored\nbackup `+id+` was restored here before: 2 budgets, 1 of them restored now\n.*`)
