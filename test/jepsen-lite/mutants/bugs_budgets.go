@@ -297,8 +297,7 @@ var takeOverMutants = []Mutant{
 		Name: "restart-is-an-edit", Rule: "Books", By: Tested,
 		Means: "a source writes its unchanged settings again, and reverts an operator's edit",
 		Test:  Test{"internal/cluster/ownership", "TestBudgetHistories"},
-		Edits: []Edit{{"internal/cluster/ownership.record.isDue", "return",
-			"return last != entry{id, id, id, id}"}},
+		Edits: []Edit{{"internal/cluster/ownership.record.isDue", Body, "return true"}},
 	},
 	{
 		Name: "source-removes-others-settings", Rule: "Books", By: Tested,

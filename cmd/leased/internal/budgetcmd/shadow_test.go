@@ -185,7 +185,8 @@ func TestShadowPermissions(t *testing.T) {
 		}
 		tenant := openTrial(t, c.Client(client.WithToken(ann), client.TokenInPlainText()))
 		admitTimes(t, tenant.For("ann"), 3)
-		for range 20 { // shadow mode does not replace the permission, and the report omits these
+		tenant.For("bob").AllowN(20) // it precedes the cluster's response, and the report omits it
+		for range 20 {               // shadow mode does not replace the permission
 			if d, err := tenant.For("bob").Decide(t.Context(), 1); d.Verdict != client.NotAllowed {
 				t.Fatalf("got %v and %v, want %v", d.Verdict, err, client.NotAllowed)
 			}
