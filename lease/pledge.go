@@ -64,9 +64,16 @@ func (l *limitState) refundableUntil(d *heldLease) Reading {
 	return d.end.plus(cmp.Or(l.limit.Memory(), l.limit.Per))
 }
 
-// expirePledged ends the pledged leases that cannot be refunded any more.
+// expirePledged ends the pledged leases that cannot be refunded any more. Every admission calls
+// it, so it is small enough to be inlined.
 func (l *limitState) expirePledged(now Reading, rec *recorder) {
-	if len(l.pledged) > 0 && !now.before(l.pledgedEnd) {
+	if len(l.pledged) > 0 {
+		l.expireDuePledged(now, rec)
+	}
+}
+
+func (l *limitState) expireDuePledged(now Reading, rec *recorder) {
+	if !now.before(l.pledgedEnd) {
 		l.writeOff(now)
 		l.endPledged(rec, func(d *heldLease) bool { return !now.before(l.refundableUntil(d)) })
 	}
