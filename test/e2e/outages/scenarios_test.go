@@ -197,7 +197,11 @@ func (s scenario) run(w *world, rows []row, ready func()) {
 	inParallel(w.t, "fault", cells, func(t *testing.T, c cell) {
 		for _, r := range rows {
 			for _, key := range r.keys {
-				if want := r.want[c.column]; want == enforced {
+				want := r.want[c.column]
+				if key == blockedKey {
+					want = denied // in every mode
+				}
+				if want == enforced {
 					c.awaitEnforced(t, key)
 				} else if got := c.series(key); got != want {
 					t.Errorf("key %q: got %s, want %s", key, got, want)
@@ -221,7 +225,8 @@ func (w *world) reject(t *testing.T, c cell) {
 	for _, key := range rejected {
 		testcluster.Eventually(t, "a denial", func() bool {
 			got := c.series(key)
-			return got == denied || got == enforced || got == admitted && c.policy == "shadow"
+			return got == denied || got == enforced ||
+				got == admitted && c.policy == "shadow" && key != blockedKey
 		})
 	}
 }
