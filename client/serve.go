@@ -1,9 +1,10 @@
 package client
 
 import (
+	"slices"
+
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
-	"slices"
 )
 
 // Queued callers are served in FIFO order. A decider (a caller of Decide, DecideSlot or TryReserve)

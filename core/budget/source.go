@@ -72,7 +72,8 @@ func sourceProblems(sources []Source) (found []*FieldError) {
 
 // textProblems returns an error if text is too long, or is not printable UTF-8.
 func textProblems(field, text string, maxLen int) []*FieldError {
-	if len(text) <= maxLen && utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl) {
+	if len(text) <= maxLen && utf8.ValidString(text) &&
+		!strings.ContainsFunc(text, unicode.IsControl) {
 		return nil
 	}
 	return []*FieldError{{Field: field, Value: Quote(text),

@@ -137,7 +137,8 @@ func TestStatedDefaultReplacesAnAgentsMode(t *testing.T) {
 			want budget.Mode
 		}{{"api=5", budget.ModeShadow}, {"api=5 mode: leased", budget.ModeLeased}} {
 			f.apply(plan.Options{}, step.file)
-			if st, err := f.ops().GetBudget(t.Context(), "api", ""); err != nil || st.Budget.Mode != step.want {
+			st, err := f.ops().GetBudget(t.Context(), "api", "")
+			if err != nil || st.Budget.Mode != step.want {
 				t.Errorf("%s: got %+v, %v", step.file, st.Budget, err)
 			}
 		}

@@ -15,8 +15,8 @@ import (
 // virtual key, and fails unless a record would show the change.
 func TestEveryNestedFieldIsAudited(t *testing.T) {
 	// The names are in the record itself, and the cluster chooses Lease. Digest is a hash of the
-	// fields that are audited, and so are sources and records.
-	checkLeaves(t, definitionFields, ".Name", ".Limits.Lease", ".Owner.Digest",
+	// fields that are audited, and so are sources and records. No definition has KeyBlocked.
+	checkLeaves(t, definitionFields, ".Name", ".Limits.Lease", ".Limits.KeyBlocked", ".Owner.Digest",
 		".Sources.Kind", ".Sources.Name", ".Sources.Version", ".Sources.Record")
 	checkLeaves(t, keyFields, ".Key", ".Record")
 	checkLeaves(t, clientFields, ".Tokens") // TestAuditRecords in fsm covers tokens

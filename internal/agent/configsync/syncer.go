@@ -57,10 +57,10 @@ type Syncer struct {
 	created                   map[string]bool      // budgets that this process has created unmarked
 	creating                  map[string]*creation // in progress or failed, of the active version
 	interrupt                 func()               // cancels the current pass; may be nil
-	servesStored              bool                 // the first version was rejected, but its budgets exist
+	servesStored              bool                 // the budgets of a rejected first version exist
 	stopped                   bool                 // no further creation starts
 
-	// working is held, by sending to it, during a store or a repair. It guards the fields below. Size 1.
+	// working is held, by sending to it, during a store or a repair, and guards the fields below.
 	working chan struct{}
 	fleets  map[string]bool // that this agent has been part of
 	tried   *version        // whose rejection retryAt is about

@@ -23,8 +23,8 @@ type Writer struct {
 	Guest bool
 	// Force also writes the permanent settings whose text has not changed.
 	Force bool
-	// Yield replaces nothing that others have written or removed. It is for a running process that takes
-	// over from another version of its source, which is not an edit.
+	// Yield replaces nothing that others have written or removed. It is for a running process that
+	// takes over from another version of its source, which is not an edit.
 	Yield bool
 	// Prune also removes the permanent settings of others, except blocks.
 	Prune bool

@@ -70,7 +70,8 @@ func TestBudgetHistories(t *testing.T) {
 		"an edited limit stays":     "agent: a=5 b=1; operator: a=5 b=2; agent: a=5 > a=5 b=2",
 		"an undone edit is no edit": "agent: a=5 b=1; operator: a=5 b=2; agent: a=5 b=1 > a=5 b=2; " +
 			"operator: a=5 b=1; agent: a=5",
-		"a repair keeps an edit":      "agent: a=1 b=1; operator: a=7 b=1; repair: a=2 b=2 c=2 > a=7 b=2 c=2",
+		"a repair keeps an edit": "agent: a=1 b=1; operator: a=7 b=1; " +
+			"repair: a=2 b=2 c=2 > a=7 b=2 c=2",
 		"a blocked limit is removed":  "agent: a=5 b=1; agent: a=5 b=0; agent: a=5",
 		"apply repeats its values":    "apply: a=5; operator: a=7 b=1; apply: a=5 > a=5 b=1; prune: a=5",
 		"apply keeps an agent's":      "agent: a=5 shadow; apply: b=1 > a=5 b=1 shadow; prune: b=1",
@@ -80,7 +81,8 @@ func TestBudgetHistories(t *testing.T) {
 		"a guest adopts an equal":     "operator: a=5; code: a=2 > a=5; code: a=5; code: a=2",
 		"no records: all is its own":  "operator: a=5 b=1 shadow; agent: a=2",
 		"a plan ends with the keys":   "agent: a=5; operator: a=5 plan:a=9; agent: a=5 unkeyed",
-		"what does not fit ends":      "agent: a=5; operator: a=7 c=1 free:b; agent: a=5 b=1 > a=7 b=1 c=1",
+		"what does not fit ends": "agent: a=5; operator: a=7 c=1 free:b; " +
+			"agent: a=5 b=1 > a=7 b=1 c=1",
 	} {
 		var stored budget.Budget
 		for step := range strings.SplitSeq(steps, "; ") {
@@ -152,7 +154,8 @@ func TestOrigins(t *testing.T) {
 	for got, want := range map[string]string{
 		fmt.Sprint(m.Replaced): "[limit b/1h (from agent /b.yaml)]",
 		fmt.Sprint(m.Kept):     "[limit a/1h (from a command or API call) mode (from agent /b.yaml)]",
-		fmt.Sprint(Origins(b)): "[limit a/1h (from a command or API call) limit b/1h (from apply b.yaml) " +
+		fmt.Sprint(Origins(b)): "[limit a/1h (from a command or API call) " +
+			"limit b/1h (from apply b.yaml) " +
 			"key template (from apply b.yaml and agent /b.yaml) mode (from agent /b.yaml)]",
 	} {
 		if got != want {

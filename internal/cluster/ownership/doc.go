@@ -11,8 +11,8 @@
 //
 //   - A setting whose text has changed is written, except over another's value with Writer.Yield.
 //   - A setting whose text has not changed is written only with Writer.Force.
-//   - A setting that the text has dropped is removed if the source is its only owner, or if it is an
-//     operator's amount of a limit that the text replaces.
+//   - A setting that the text has dropped is removed if the source is its only owner, or if it is
+//     an operator's amount of a limit that the text replaces.
 //   - Any other setting is removed only with Writer.Prune.
 //
 // The package is pure: callers read the cluster, and write the result.

@@ -66,7 +66,8 @@ func TestKeyHistories(t *testing.T) {
 		by         string
 		text, want settings
 	}
-	writers := map[string]Writer{"agent": {Kind: Agent, Name: "/a"}, "other": {Kind: Agent, Name: "/b"},
+	writers := map[string]Writer{
+		"agent": {Kind: Agent, Name: "/a"}, "other": {Kind: Agent, Name: "/b"},
 		"apply": {Kind: Apply, Name: "a", Force: true}, "stdin": {Kind: Apply, Force: true},
 		"repair": {Kind: Agent, Name: "/a", Yield: true}}
 	longer := settings{Blocked: true, BlockedFor: time.Hour}

@@ -155,5 +155,6 @@ func settingsOfKey(k budget.KeySettings) (settings []setting) {
 }
 
 func overrideSetting(o budget.KeyOverride) setting {
-	return setting{"the key's override " + o.Selector().String(), overrideID(o), hash(o.Amount, o.For > 0)}
+	return setting{"the key's override " + o.Selector().String(), overrideID(o),
+		hash(o.Amount, o.For > 0)}
 }

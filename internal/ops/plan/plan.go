@@ -85,16 +85,16 @@ func (e FileError) Unwrap() error { return e.error }
 type Options struct {
 	// Writers has the source of each budget that a process writes. Other budgets are applied.
 	Writers map[string]ownership.Writer
-	// Prune deletes the budgets in Scope that the files omit and no other source has. In the others, it
-	// removes the settings that the files omit, and permanent plan assignments and overrides if the
+	// Prune deletes the budgets in Scope that the files omit and no other source has. In the others,
+	// it removes the settings that the files omit, and permanent plan assignments and overrides if the
 	// budget has a list of keys.
 	Prune bool
 	Scope Scope
 	// Unblock lifts the permanent blocks of listed keys that the files do not block. With Prune, it
 	// also lifts those of unlisted keys.
 	Unblock bool
-	// Reapplied names the budgets whose lists of keys have been applied before, but not recorded. Their
-	// temporary blocks and overrides do not start again.
+	// Reapplied names the budgets whose lists of keys have been applied before, but not recorded.
+	// Their temporary blocks and overrides do not start again.
 	Reapplied map[string]bool
 	// Conditions apply to the first change of each budget in the files.
 	Conditions []admin.Condition

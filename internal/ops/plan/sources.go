@@ -60,7 +60,8 @@ func (p *Plan) describeMerge(s *Step, m ownership.Merged) {
 	}
 	if len(m.Replaced) > 0 {
 		p.OverrideWarnings = append(p.OverrideWarnings, fmt.Sprintf(
-			"budget %s: these settings of others are changed or removed: %s", s.Desired.Name, list(m.Replaced)))
+			"budget %s: these settings of others are changed or removed: %s", s.Desired.Name,
+			list(m.Replaced)))
 	}
 	if len(m.Kept) > 0 {
 		p.Notes = append(p.Notes, fmt.Sprintf("budget %s: these settings of others stay: %s; "+

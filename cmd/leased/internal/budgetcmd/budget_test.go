@@ -104,7 +104,8 @@ func testApplyKeepsUsage(t *testing.T, c *testcluster.Cluster) {
 		"budget tenants: unchanged\n", "overrides end")
 	wantUsed(40, 500)
 	mustRun(t, "",
-		`BUDGET .*\nllm +requests +window +700 +1d +40 +660 .*\nllm +tokens .*\nrevision 7\nfrom apply.*\n`,
+		`BUDGET .*\nllm +requests +window +700 +1d +40 +660 .*\nllm +tokens .*\n`+
+			`revision 7\nfrom apply.*\n`,
 		"budget", "get", "llm")
 }
 

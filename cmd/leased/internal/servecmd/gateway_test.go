@@ -147,7 +147,8 @@ func testEachMustFitTheBudget(t *testing.T, c *testcluster.Cluster) {
 			t.Fatal(err)
 		}
 		st, err := c.Client().Admin().GetBudget(t.Context(), "llm", "")
-		if err != nil || st.Budget.Template != "{org}/{team}" || int64(st.Budget.Limits[0].Amount) != rpm {
+		if err != nil || st.Budget.Template != "{org}/{team}" ||
+			int64(st.Budget.Limits[0].Amount) != rpm {
 			t.Errorf("--rpm %d: got %+v, %v", rpm, st.Budget, err)
 		}
 	}

@@ -14,8 +14,7 @@ import pytest
 from client_support import eventually, hourly, response, shut
 
 import leased
-from leased import keys, wsgi
-from leased import Check
+from leased import Check, keys, wsgi
 from leased._http import Endpoint
 from leased._io import AsyncIO
 
