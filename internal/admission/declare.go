@@ -174,6 +174,9 @@ func (s *Service) writeDeclaration(
 			return none, err
 		}
 	}
+	if err := e.keepPlansInUse(ctx, ops); err != nil {
+		return none, err
+	}
 	// The claim precedes the write, or another process could find the new version unclaimed. It has
 	// its own agent ID, so that it replaces no other claims.
 	own := e.version.claim()

@@ -88,6 +88,24 @@ func checkNoKeySettings(ctx context.Context, c *admin.Client, name string) error
 	return nil
 }
 
+// keepPlansInUse keeps the plans that the edit would remove although keys have them.
+func (e *edit) keepPlansInUse(ctx context.Context, c *admin.Client) error {
+	removed := slices.DeleteFunc(budget.CarryPlans(e.old.Budget, e.Budget), func(p budget.Plan) bool {
+		_, stays := e.Budget.Plan(p.Name)
+		return stays
+	})
+	if len(removed) == 0 {
+		return nil
+	}
+	counts, err := c.KeyCounts(ctx, e.Budget.Name)
+	for _, p := range removed {
+		if counts.Plans[p.Name] > 0 {
+			e.Budget = ownership.KeepPlan(e.Budget, p)
+		}
+	}
+	return err
+}
+
 // explain says why the budget that is stored after the edit differs from the declaration.
 func (e *edit) explain(stored budget.Budget, refusal error) string {
 	switch {
