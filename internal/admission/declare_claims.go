@@ -49,7 +49,7 @@ func versionOf(b budget.Budget) codeVersion {
 func (v codeVersion) claim() uint64 { return claims.Of("code " + v.budget + " " + v.version) }
 
 // ClaimFor reports that a caller still runs with versions of its declarations, by budget name. It
-// returns the budgets whose stored version nobody runs any more, which the caller should declare
+// returns the budgets whose stored version no process runs, which the caller should declare
 // with DeclareRenew. It skips budgets that the caller may not read, and does not call the cluster.
 func (s *Service) ClaimFor(
 	ctx context.Context, caller authz.Caller, versions map[string]string,
@@ -80,7 +80,7 @@ type versionClaims struct {
 	closed  bool
 	cancel  context.CancelFunc // nil unless the goroutine runs
 	expires map[codeVersion]time.Time
-	// unclaimed has the stored versions that nobody runs, by budget. It may be out of date.
+	// unclaimed has the stored versions that no process runs, by budget. It may be out of date.
 	unclaimed map[string]string
 }
 

@@ -25,8 +25,8 @@ const recheckKeptAfter = time.Hour
 // yet.
 var ErrNoRoom = errors.New("the cluster has no room for the new budgets")
 
-// remove deletes dropped budgets that nobody claims. If the fleet has not created one, or another
-// source has it too, it only gives it up.
+// remove deletes dropped budgets that no agent claims. If the fleet has not created one, or another
+// source has it too, remove only releases the fleet's ownership.
 func (s *Syncer) remove(ctx context.Context, v *version, dropped []admin.BudgetStatus) error {
 	var mu sync.Mutex // guards removed, s.keptAt and v.dropped
 	var removed []string

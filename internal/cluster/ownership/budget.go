@@ -19,7 +19,7 @@ type Writer struct {
 	// Defaults names the fields that the text sets to their default, as in "mode: leased". Any other
 	// field with its default value counts as omitted.
 	Defaults []string
-	// Guest leaves a budget alone that another source, or a command, has created.
+	// Guest does not change a budget that another source, or a command, has created.
 	Guest bool
 	// Force also writes the permanent settings whose text has not changed.
 	Force bool
@@ -110,7 +110,7 @@ func (w Writer) Merge(stored, text budget.Budget, hasKeys bool) Merged {
 	next, own := settingsOf(m.Budget.Adopt(stored).FitBlocked()), record(nil)
 	for _, s := range wanted {
 		// A setting that the source neither writes nor owns gets its text as the value. So the source
-		// owns it again if somebody restores that value.
+		// owns it again if an operator restores that value.
 		e := entry{sourceID(w.Kind, ""), s.id, s.value, s.value}
 		if fromText[s.id] || ownsValue(all, w.Kind, current, s.id) {
 			e.value = cmp.Or(lookup(next, s.id).value, s.value)
