@@ -23,7 +23,8 @@ type Problem struct {
 	Text  string
 	Cause error // may be nil
 	// Untrusted says that a peer is running, and that one side does not accept the other's
-	// certificate or the lack of one. A peer whose own certificate has expired counts as down.
+	// certificate or the lack of one. A peer whose own certificate is outside its validity period
+	// counts as down: the caller's settings are right, and the peer can serve nobody.
 	Untrusted bool
 }
 
@@ -102,10 +103,10 @@ func (s *set) explainCert(err error, cert *x509.Certificate) error {
 	case ok && invalid.Reason == x509.Expired:
 		return problemf(err, "%s expired at %s", who, day(cert.NotAfter))
 	case ok && invalid.Reason == x509.IncompatibleUsage:
-		return problemf(err, "%s is not for this side of a connection: members need the extended key "+
-			"usages 'server auth' and 'client auth', clients the latter, and so do their CAs", who)
+		return untrustedf(err, "%s is not for this side of a connection: members need the extended "+
+			"key usages 'server auth' and 'client auth', clients the latter, and so do their CAs", who)
 	}
-	return problemf(err, "%s: %s", who, nameOf(err.Error()))
+	return untrustedf(err, "%s: %s", who, nameOf(err.Error()))
 }
 
 // badCertificate is the alert of most that refuse a certificate, of whatever reason, and

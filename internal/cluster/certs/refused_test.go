@@ -3,6 +3,7 @@ package certs
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"io"
 	"net"
 	"strings"
@@ -38,6 +39,18 @@ func TestExpiredMeanwhile(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestOnlyACertificateOutsideItsValidityCountsAsDown(t *testing.T) {
+	cert := &x509.Certificate{}
+	for reason, want := range map[x509.InvalidReason]bool{
+		x509.Expired: false, x509.IncompatibleUsage: true, x509.NotAuthorizedToSign: true,
+	} {
+		err := new(set).explainCert(x509.CertificateInvalidError{Cert: cert, Reason: reason}, cert)
+		if p, ok := errors.AsType[*Problem](err); !ok || p.Untrusted != want {
+			t.Errorf("%v: want Untrusted to be %t", err, want)
+		}
+	}
 }
 
 // TestAnotherName: a client takes a server that is no member only for the name that it called.

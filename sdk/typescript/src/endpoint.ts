@@ -1,12 +1,15 @@
 import http from "node:http";
 import https from "node:https";
-import type { ConnectionOptions } from "node:tls";
+import { isIP } from "node:net";
+import { connect, type ConnectionOptions } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 
 import type { ApiResponse } from "./decision.js";
 import { invalid } from "./errors.js";
+import { isUntrusted } from "./failure.js";
 import { MAX_CLEANUPS_IN_FLIGHT } from "./queue.js";
 import { MAX_CONNECTIONS, MAX_POLLS } from "./scheduler.js";
+import { afterIO, setPeerTimeout } from "./timer.js";
 
 /** Far below the idle timeouts of agents, load balancers and NAT gateways. */
 const MAX_IDLE_MS = 4_000;
@@ -15,6 +18,8 @@ const MAX_IDLE_CONNECTIONS = MAX_CONNECTIONS + MAX_POLLS + MAX_CLEANUPS_IN_FLIGH
 /** The largest `timeout_ms` of the API, and that of older agents. */
 const MAX_WAIT_MS = 86_400_000;
 const LEGACY_MAX_WAIT_MS = 600_000;
+/** How long a connection waits for a TLS alert, if the server sends no session ticket either. */
+const ALERT_TIMEOUT_MS = 1_000;
 
 /** The address of an agent, and its connection pool. Idle connections do not block an exit. */
 export class Endpoint {
@@ -31,11 +36,14 @@ export class Endpoint {
   readonly #pool: http.Agent;
   #address: http.RequestOptions = {};
   #basePath = "";
+  readonly #tls: ConnectionOptions | undefined;
+  #certificateCheck: Promise<Error | undefined> | undefined;
 
   constructor(text: string, tls: ConnectionOptions | undefined) {
     const url = parseUrl(text);
     const pooling = { keepAlive: true, timeout: MAX_IDLE_MS, maxFreeSockets: MAX_IDLE_CONNECTIONS };
     this.url = text;
+    this.#tls = tls;
     this.secure = url.protocol === "https:";
     this.#pool = this.secure ? new https.Agent({ ...tls, ...pooling }) : new http.Agent(pooling);
     this.#setAddress(url);
@@ -67,6 +75,27 @@ export class Endpoint {
       path: this.#basePath + path,
       headers,
     });
+  }
+
+  /**
+   * Resolves with the error if one side rejects the other's certificate. In TLS 1.3, the server's
+   * alert follows the client's handshake, and Node discards it if a write fails first. So this
+   * check writes nothing. Concurrent callers share one connection.
+   */
+  checkCertificate(): Promise<Error | undefined> {
+    return (this.#certificateCheck ??= new Promise<Error | undefined>((resolve) => {
+      const [host, port] = [this.#address.hostname ?? "", Number(this.#address.port ?? 443)];
+      const servername = isIP(host) ? undefined : host;
+      const socket = connect({ servername, ...this.#tls, host, port });
+      const timer = setPeerTimeout(ALERT_TIMEOUT_MS, () => end());
+      const end = (error?: Error): void => {
+        clearTimeout(timer);
+        socket.destroy();
+        resolve(isUntrusted(error) ? error : undefined);
+      };
+      socket.on("error", end).on("end", end).resume();
+      socket.on("session", () => afterIO(end)); // the socket is in use during this event
+    }).finally(() => (this.#certificateCheck = undefined)));
   }
 
   /** Reports whether a response is an older agent's rejection of a long wait, and adapts to it. */

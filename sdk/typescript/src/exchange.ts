@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 
 import type { ApiResponse, Body } from "./decision.js";
 import type { Endpoint } from "./endpoint.js";
-import { isRefused } from "./failure.js";
+import { isRefused, isUntrusted } from "./failure.js";
 import { afterIO, setPeerTimeout } from "./timer.js";
 
 /** Far above the API's largest response. */
@@ -48,8 +48,10 @@ export class Exchange {
     this.response = new Promise((resolve, reject) => {
       request.on("error", (error) => {
         if (isRefused(error)) endpoint.stoppedAt = performance.now();
+        const mayHideAlert = endpoint.secure && this.sent && !this.reused && !this.#cancelled;
         this.#cancel();
-        reject(error);
+        if (!mayHideAlert || isUntrusted(error)) reject(error);
+        else void endpoint.checkCertificate().then((alert) => reject(alert ?? error));
       });
       request.on("response", (message) => this.#read(message, resolve, reject));
     });

@@ -37,10 +37,14 @@ export function connectionError(url: string, cause: unknown): UnavailableError {
   return outageError(detail, { cause });
 }
 
-/** Reports whether one side has rejected the other's certificate, unless it has expired. */
+/**
+ * Reports whether one side has rejected the other's certificate. As in the Go client, a server
+ * whose certificate is outside its validity period counts as down.
+ */
 export function isUntrusted(error: unknown): boolean {
   const code = (error as NodeJS.ErrnoException | undefined)?.code ?? "";
-  return code !== "CERT_HAS_EXPIRED" && /CERT|UNKNOWN_CA|UNABLE_TO_VERIFY/.test(code);
+  if (code === "CERT_HAS_EXPIRED" || code === "CERT_NOT_YET_VALID") return false;
+  return /CERT|UNKNOWN_CA|UNABLE_TO_VERIFY|INVALID_(CA|PURPOSE)|PATH_LENGTH/.test(code);
 }
 
 /** Reports whether a connection failed because its port or Unix socket has no listener. */

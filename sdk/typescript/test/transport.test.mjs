@@ -191,8 +191,24 @@ test("a real agent serves mutual TLS, and its certificate is verified", async (t
   assert.equal((await decide({ ca: readFileSync(ca), ...identity })).allowed, true);
   const untrusted = { name: "UnauthorizedError", message: /certificate/ };
   await assert.rejects(decide(identity, true), untrusted);
-  // The agent's alert races with the end of the connection.
-  await assert.rejects(decide({ ca: readFileSync(ca) }), /UnauthorizedError|UnavailableError/);
+  // The agent closes the connection during the pause, so a long write fails before any read.
+  const pause = () => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
+  for (const key of ["a", "a".repeat(2 ** 24)]) {
+    const tls = { ca: readFileSync(ca), checkServerIdentity: pause };
+    const options = { tls, failOpen: true, retries: 0 };
+    const anonymous = connect(t, `https://${address}`, options).budget("api");
+    await assert.rejects(anonymous.decide(1, { key }), untrusted);
+  }
+
+  // Only a certificate outside its validity period is an outage.
+  const failWith = (code) => {
+    const checkServerIdentity = () => Object.assign(new Error("bad certificate"), { code });
+    return decide({ ca: readFileSync(ca), ...identity, checkServerIdentity }, true);
+  };
+  for (const code of ["CERT_HAS_EXPIRED", "CERT_NOT_YET_VALID"]) {
+    assert.equal((await failWith(code)).failedOpen, true);
+  }
+  await assert.rejects(failWith("INVALID_PURPOSE"), untrusted);
 
   // Only a majority of untrusted agents hides an outage of the others.
   const noCluster = await fakeAgent(t, (_, r) => reply(r, 503, { code: "unavailable" }));

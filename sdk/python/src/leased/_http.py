@@ -43,7 +43,7 @@ _LENGTH = re.compile(rb"\r\ncontent-length:[ \t]*(\d{1,9})[ \t]*\r\n")
 _CHUNKED = re.compile(rb"\r\ntransfer-encoding:[ \t]*chunked")
 _CLOSE = re.compile(rb"\r\nconnection:[ \t]*close")
 _CHUNK_SIZE = re.compile(rb"([0-9a-fA-F]{1,8})(;.*)?\r\n")
-_CERT_HAS_EXPIRED = 10  # of OpenSSL
+_CERT_OUTSIDE_VALIDITY = (9, 10)  # OpenSSL's codes for a certificate not yet valid, and expired
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 # The codes with which the agent rejects a request before it reaches an operation.
 _REJECTIONS = ("invalid", "unauthenticated", "forbidden", "overloaded", "unavailable")
@@ -424,9 +424,12 @@ def is_exhausted(error: OSError) -> bool:
 
 
 def is_untrusted(error: BaseException | None) -> bool:
-    """Report whether one side has rejected the other's certificate, unless it has expired."""
+    """Report whether one side has rejected the other's certificate.
+
+    As in the Go client, a server whose certificate is outside its validity period counts as down.
+    """
     if isinstance(error, ssl.SSLCertVerificationError):
-        return error.verify_code != _CERT_HAS_EXPIRED
+        return error.verify_code not in _CERT_OUTSIDE_VALIDITY
     reason = getattr(error, "reason", None) if isinstance(error, ssl.SSLError) else None
     return any(alert in (reason or "") for alert in ("CERTIFICATE", "UNKNOWN_CA"))
 

@@ -1,5 +1,6 @@
 """TLS, tokens and Unix sockets, against real agents."""
 
+import contextlib
 import http.client
 import json
 import os
@@ -78,6 +79,22 @@ def test_tls_verifies_both_sides(connect, tls_url, certs, monkeypatch):
             anonymous.budget("b", fail_open=True).decide(labels={"key": key})
     with refusing_url() as url, pytest.raises(leased.Invalid, match="https://"):
         connect(url, ssl=context(certs))
+
+
+@pytest.mark.parametrize(("verify_code", "outage"), [(9, True), (10, True), (26, False)])
+def test_only_a_certificate_outside_its_validity_is_an_outage(
+    connect, monkeypatch, verify_code, outage
+):
+    async def fail(*_):
+        error = ssl.SSLCertVerificationError(1, "certificate verify failed")
+        error.verify_code = verify_code  # not yet valid, expired, wrong purpose
+        raise error
+
+    monkeypatch.setattr("leased._http.Endpoint.connect", fail)
+    with refusing_url() as url:
+        api = connect(url, retries=0, fail_open=True).budget("b")
+        with contextlib.nullcontext() if outage else pytest.raises(leased.Unauthorized):
+            assert api.decide().failed_open
 
 
 def test_only_a_majority_of_untrusted_agents_hides_an_outage(connect, serve, tls_url):
