@@ -78,6 +78,7 @@ function translate(targets: readonly Target[], given: StartedCall, strict: boole
   const bodies = targets.map((target) => {
     const { registration, outputWeight } = target.session;
     if (!registration?.schema) {
+      if (registration?.declaration.hasSlots) addSlots(call);
       complete &&= typeof target.cost !== "object";
       return target.body;
     }
@@ -86,7 +87,7 @@ function translate(targets: readonly Target[], given: StartedCall, strict: boole
     const account = fitAccount(schema, own, target.body);
     if (call.estimate) call.estimate.restart(account);
     else if (target.given) target.cost = fitCost(schema, own, target.given, outputWeight);
-    if (schema.slots?.length && !own.hasSlots) addSlots(call);
+    if (schema.slots?.length) addSlots(call);
     if (!schema.slots?.length && own.hasSlots && call.path === "/v1/acquire") {
       call.path = call.waitMs ? "/v1/wait" : "/v1/check";
       delete call.body.hold;
@@ -98,7 +99,7 @@ function translate(targets: readonly Target[], given: StartedCall, strict: boole
   return call;
 }
 
-/** Adapts a call to a concurrency limit that its release does not declare. */
+/** Adapts a call to a concurrency limit, unless it holds slots already. */
 function addSlots(call: StartedCall & { headers: Record<string, string> }): void {
   if (!call.canHold) call.headers["x-leased-slots"] = "transient";
   if (call.path !== "/v1/reserve" || call.body.local) return;

@@ -17,15 +17,12 @@ mock.method(process, "emitWarning", () => undefined);
 
 async function exercise(client, budget, { budget: definition, cost, account }) {
   const wait = { ...account, timeoutMs: 20_000 };
-  if (definition.concurrency) {
-    await budget.slot(wait, (slot) => slot.check());
-  } else {
-    await budget.wait(cost, wait);
-    assert.ok((await budget.decide(cost, account)).allowed);
-    assert.ok((await client.decideAll([{ budget, cost, ...account }])).allowed);
-    assert.ok((await client.decideMany([{ budget, cost, ...account }]))[0].allowed);
-    assert.ok(await budget.reserve(cost, { ...wait, durable: true }, (r) => r.settle(cost)));
-  }
+  if (definition.concurrency) await budget.slot(wait, (slot) => slot.check());
+  await budget.wait(cost, wait);
+  assert.ok((await budget.decide(cost, account)).allowed);
+  assert.ok((await client.decideAll([{ budget, cost, ...account }])).allowed);
+  assert.ok((await client.decideMany([{ budget, cost, ...account }]))[0].allowed);
+  assert.ok(await budget.reserve(cost, { ...wait, durable: true }, (r) => r.settle(cost)));
   assert.ok(await budget.reserve(cost, wait, (r) => r.settle(cost)));
   const request = { model: "gpt-4o", messages: [{ role: "user", content: "hi" }], max_tokens: 5 };
   assert.ok(await budget.reserve({ request }, wait, (r) => r.settle()));
@@ -100,6 +97,12 @@ test("a waiting call follows an overwrite, and a refused one changes nothing", a
   await client.budget(name, { concurrency: 1, keyed: true, overwrite: true }).status({ key: "a" });
   await waiting;
   assert.equal((await old.limit(() => old.decide())()).allowed, false);
+});
+
+test("plain calls need a free slot of a declared concurrency limit", async (t) => {
+  const budget = connect(t, url).budget(uniqueName(), { rpm: 9, concurrency: 1 });
+  for (const call of ["decide", "wait"]) assert.ok((await budget[call]()).allowed, call);
+  assert.equal((await budget.slot(() => budget.decide())).allowed, false);
 });
 
 test("only wrapped functions take slots without a declaration", async (t) => {

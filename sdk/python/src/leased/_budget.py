@@ -86,7 +86,7 @@ class AsyncBudget(LimitDecorator):
 
         The estimate counts as used if it is not settled within `ttl` seconds, 900 by default. The
         cluster stores a `durable` reservation, which survives its agent but does not wait in FIFO
-        order and cannot hold slots.
+        order. On a declared budget with a concurrency limit, it becomes a local one.
 
         `request` has the arguments of an OpenAI or Anthropic call, from which the agent estimates
         the cost. The metrics that `cost` names replace the estimated ones.

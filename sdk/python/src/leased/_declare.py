@@ -108,7 +108,7 @@ class Registration(SingleFlight):
         schema = Schema.parse(response["schema"]) if "schema" in response else None
         self._matches, self.overwrite = response.get("matches", True), False
         self.schema, self.inferred_until = schema, 0.0
-        same = schema and self._matches and "parent" not in own.body
+        same = schema and self._matches and not (own.slots or "parent" in own.body)
         self.matching_costs = schema.costs if schema and same else None
         return response.get("reason")
 
@@ -239,19 +239,21 @@ def _translate(
     """Fit a request to the schemas. Events and queues keep the account that the caller gave."""
     bodies, transient = [], False
     for session, body in charges:
-        r = session.registration
-        if not (r and (schema := r.schema)):
+        if not (r := session.registration):
             bodies.append(body)
             continue
-        own = r.declaration
-        if "cost" in body:
-            body["cost"] = schema.fit_cost(own, body, session.output_weight)
-        if schema.slots and not own.slots:
+        own, schema = r.declaration, r.schema
+        if (schema or own).slots:
             transient = not request.can_hold
             if request.path == "/v1/reserve" and "local" not in body:
                 ttl = min(body.get("ttl_ms", math.inf), MAX_LOCAL_TTL_MS)
                 body.update(local=True, hold=True, ttl_ms=ttl)
                 request.retry = Retry.SAME_AGENT
+        if not schema:
+            bodies.append(body)
+            continue
+        if "cost" in body:
+            body["cost"] = schema.fit_cost(own, body, session.output_weight)
         bodies.append(schema.fit_account(own, body))
         if request.path == "/v1/acquire" and own.slots and not schema.slots:
             request.path = "/v1/wait" if request.wait_until else "/v1/check"

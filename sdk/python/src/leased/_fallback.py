@@ -198,8 +198,6 @@ class Fallback:
             per = math.inf if limit.get("slots") else limit["per_ms"] / 1000
             if (n := ask.credits(metric)) is None:
                 continue
-            if per == math.inf and n and "hold" not in body:  # nothing would release the slots
-                return None
             key = account, metric, per
             window = charges.get(key) or self._shares.get(key)
             if window is None or window.end <= now:
@@ -207,9 +205,10 @@ class Fallback:
             left = amount - window.used - n
             if n and left < 0:
                 return None
-            charges[key] = _Window(window.end, window.used + n)
-            if per == math.inf:
-                slots.append((key, n))
+            if per < math.inf or "hold" in body:  # other calls release their slots at once
+                charges[key] = _Window(window.end, window.used + n)
+                if per == math.inf:
+                    slots.append((key, n))
             decisions.append(Decision(True, body["budget"], metric, amount, max(0, left)))
         if not decisions:  # the cost reaches the limits through weights that are not declared here
             return None

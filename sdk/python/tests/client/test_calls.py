@@ -121,8 +121,7 @@ def test_slots_are_released_when_the_block_raises(client, name):
         slot.acquire()
     slot.release()
     slot.release()
-    with pytest.raises(leased.Invalid):
-        jobs.decide()
+    assert jobs.wait(timeout=60)
 
 
 def test_threads_wait_in_order_of_arrival(observer, name):

@@ -500,6 +500,13 @@ def test_a_share_of_slots_is_released(connect, serve):
             api.slot(timeout=0).acquire()
 
 
+def test_a_plain_call_needs_a_free_slot_of_a_share(connect, serve):
+    api = connect(serve(BAD_GATEWAY).url).budget("b", rpm=9, concurrency=1, degraded={"share": 1})
+    assert outcomes(api, 2) == ["failed open"] * 2
+    with api.slot(timeout=0):
+        assert outcomes(api, 1) == ["unavailable"]
+
+
 def test_a_waiting_call_waits_for_its_share(connect, serve):
     server = serve(response(on_outage=share(1, per_ms=20)), BAD_GATEWAY)
     api = connect(server.url, outage_after=0.005).budget("b")

@@ -39,13 +39,12 @@ def exercise(client, budget, release):
     if "concurrency" in release["budget"]:
         with budget.slot(**account, timeout=20) as slot:
             slot.check()
-    else:
-        assert budget.wait(cost, **account, timeout=20)
-        assert budget.decide(cost, **account)
-        assert client.decide_all([leased.Check(budget, cost, **account)])
-        assert all(client.decide_many([leased.Check(budget, cost, **account)] * 2))
-        with budget.reserve(cost, **account, timeout=20, durable=True) as r:
-            assert r.settle(cost)
+    assert budget.wait(cost, **account, timeout=20)
+    assert budget.decide(cost, **account)
+    assert client.decide_all([leased.Check(budget, cost, **account)])
+    assert all(client.decide_many([leased.Check(budget, cost, **account)] * 2))
+    with budget.reserve(cost, **account, timeout=20, durable=True) as r:
+        assert r.settle(cost)
     with budget.reserve(cost, **account, timeout=20) as r:
         assert r.settle(cost)
     request = {"model": "gpt-4o", "messages": [{"role": "user", "content": "hi"}], "max_tokens": 5}
@@ -118,6 +117,13 @@ def test_a_number_keeps_its_metric_when_others_add_tokens(client, observer, name
     observer.budget(name, limits=hourly(requests=99, tokens=99), overwrite=True).status()
     assert old.decide(5)
     assert_remaining(old, {"requests": 89, "tokens": 99})
+
+
+def test_plain_calls_need_a_free_slot_of_a_declared_concurrency_limit(client, name):
+    budget = client.budget(name, rpm=9, concurrency=1)
+    assert budget.decide() and budget.wait()
+    with budget.slot():
+        assert not budget.decide()
 
 
 def test_an_undeclared_concurrency_limit_is_enforced(client, observer, name):
