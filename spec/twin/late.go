@@ -33,6 +33,13 @@ func (s *session) mayLackAccept(id uint64) bool {
 	return s.partial && s.process != nil && s.process.late && (s.firstLease == 0 || id < s.firstLease)
 }
 
+// mayLackDebt reports whether the event that states a session's debt may be missing. A file that
+// has the session's first request may still lack it, because a holder can owe before it sends.
+func (s *session) mayLackDebt(of debtor) bool {
+	_, recorded := s.debts[of]
+	return s.process.gap || s.partial || s.process.late && !recorded
+}
+
 // precedesFile reports whether all that a holder did with a lease may precede its first file.
 func (g *lease) precedesFile() bool {
 	s := g.session

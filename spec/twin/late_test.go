@@ -74,3 +74,18 @@ func TestRepaymentFromPartsBeforeTheFile(t *testing.T) {
 		r.spend(1, 0)
 	})
 }
+
+// TestDebtBeforeTheFirstRequest: a session owes before its first request, and the client's file
+// begins with that request. The checker once took the repayment for one that was not owed.
+func TestDebtBeforeTheFirstRequest(t *testing.T) {
+	checkEdge(t, "Owe.Repaid", func(w *world, excess int64) {
+		p, app := w.put("team", "calls", 9, second, 0), w.process("app")
+		h := w.open(app, "team", "")
+		h.owe(p, 3)
+		dropFirst(app, len(app.events))
+		l := h.acquire(9, p)[0]
+		h.repay(l, 1)
+		h.owe(p, 4) // from here on, the file has the debt
+		h.repay(l, 4+excess)
+	})
+}
