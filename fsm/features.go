@@ -102,6 +102,7 @@ const (
 	featureResizedBuckets = feature(version9) // a larger burst adds tokens: ledger/bucket_resize.go
 	featureDefaultMetric  = feature(version9) // edits keep the meaning of a default cost
 	featureLevelModes     = feature(version9) // each level has its own mode: shadow_levels.go
+	featureReservedParts  = feature(version9) // reserved parts go to no other session: parts.Terms
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.

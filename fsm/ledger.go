@@ -91,6 +91,7 @@ func (s *State) setVersion(v Version) {
 		InheritedRates:   v.has(featureInheritedRates),
 		NamedAccounts:    v.has(featureNamedAccounts),
 		ResizedBuckets:   v.has(featureResizedBuckets),
+		ReservedParts:    v.has(featureReservedParts),
 	})
 }
 

@@ -93,7 +93,7 @@ type Rules struct {
 	Generations, DebtExpiry, StagedRestore, OverflowCheck, TimedLeases          bool
 	KeySettings, BoundedClosure, BucketBaselines, CarriedCredits, BucketRepairs bool
 	DeferredDrain, IdleCredits, InheritedRetries, UnkeyedCredits                bool
-	WindowPhases, NamedAccounts, ResizedBuckets                                 bool
+	WindowPhases, NamedAccounts, ResizedBuckets, ReservedParts                  bool
 	RekeyedCredits, InheritedRates, PacedBuckets                                bool
 }
 

@@ -91,7 +91,7 @@ func (l *Limit) maxParts() budget.Credits {
 // partsTerms returns the limit's terms, without Available.
 func (l *Limit) partsTerms() parts.Terms {
 	terms := parts.Terms{Max: l.maxParts(), Period: l.spec.Memory(), TTL: l.regional.LeaseTTL(),
-		Room: budget.MaxAmount}
+		Room: budget.MaxAmount, KeepsReserved: l.ledger.rules.ReservedParts}
 	if slowest := l.spec; slowest.Refills() {
 		slowest.Amount = min(slowest.Amount, l.Definition().Amount)
 		terms.Room = parts.RefillRoom(slowest, terms.Period, append(l.inheritedParts(), l.parts), l.now())

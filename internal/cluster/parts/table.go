@@ -72,6 +72,9 @@ type Terms struct {
 	// Room is how many more parts the limit's rate allows, and Available how many credits its account
 	// can grant, ignoring reservations for parts.
 	Room, Available budget.Credits
+	// KeepsReserved says that no session is granted the parts that are reserved for another. Without
+	// it, parts and reservations together can exceed Max.
+	KeepsReserved bool
 }
 
 // Outcome is the effect of an ask.
@@ -140,6 +143,9 @@ func (t *Table) Apply(session uint64, ask Ask, terms Terms, now budget.Instant) 
 // extend renews a row's lease, and grows it towards target.
 func (t *Table) extend(row *tableRow, target budget.Credits, terms Terms, now budget.Instant) {
 	allowed := max(0, min(target-row.Lease.Size, terms.Max-t.Counted(now), terms.Room))
+	if terms.KeepsReserved {
+		allowed = min(allowed, max(0, t.unreserved(terms, now)))
+	}
 	added := min(allowed, terms.Available) // P1 Charge: parts come only from available credits.
 	if lacking := min(allowed, t.unreserved(terms, now)) - added; lacking > 0 {
 		row.Reserved = budget.Out{Until: now.Add(reservationTTL), N: lacking}

@@ -19,7 +19,7 @@ type tableTest struct {
 
 func newTableTest(t *testing.T, maxParts budget.Credits) *tableTest {
 	return &tableTest{t: t, terms: Terms{Max: maxParts, Period: time.Second, TTL: time.Minute,
-		Room: budget.MaxAmount, Available: budget.MaxAmount}}
+		Room: budget.MaxAmount, Available: budget.MaxAmount, KeepsReserved: true}}
 }
 
 // ask applies an ask, and checks the grant's size and target.
@@ -93,6 +93,18 @@ func TestTableReservesEachPartOnce(t *testing.T) {
 	if got := tt.ask(2, Ask{Need: 8}, 0, 5).Reserved.N; got != 2 {
 		t.Errorf("got %d reserved, want the 2 that the first session left", got)
 	}
+}
+
+// A session was granted parts that were reserved for another. The reservation still withheld them
+// too, so ordinary leases got less than their share.
+func TestTableKeepsReservedParts(t *testing.T) {
+	tt := newTableTest(t, 10)
+	tt.terms.Available = 0
+	tt.ask(1, Ask{Need: 8}, 0, 8)
+	tt.terms.Available = 10
+	tt.ask(2, Ask{Need: 8}, 2, 5)
+	tt.ask(1, Ask{Need: 8}, 5, 5)
+	tt.ask(2, Ask{Keep: 2, Need: 8}, 5, 5)
 }
 
 func TestTableIsBounded(t *testing.T) {
