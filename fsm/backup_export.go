@@ -45,6 +45,8 @@ type LedgerPosition struct {
 	Category int
 	AuditID  uint64
 	CreditID backup.Hash
+	// Serial is that of a limit. Nodes of release 0.4.0 reject a cursor that has this field.
+	Serial uint64 `json:",omitempty"`
 }
 
 // LedgerStatus says how an export continues after a page.
@@ -68,7 +70,7 @@ type ledgerExport struct {
 // ledgerSections each fill a page from the cursor's position on, and advance that position.
 var ledgerSections = [...]func(*ledgerExport) LedgerStatus{
 	(*ledgerExport).start, (*ledgerExport).history, (*ledgerExport).debts, (*ledgerExport).credits,
-	(*ledgerExport).audit, (*ledgerExport).creditIDs,
+	(*ledgerExport).phases, (*ledgerExport).audit, (*ledgerExport).creditIDs,
 }
 
 // ExportLedger returns one page of the ledger at now, and advances the cursor. Commands may be
@@ -119,6 +121,15 @@ func (e *ledgerExport) credits() LedgerStatus {
 	pos := &e.Position
 	e.page.Ledger.Credits, pos.Row = e.s.ledger.ExportCredits(pos.Row, maxLedgerRecords, e.now)
 	return e.rowStatus()
+}
+
+func (e *ledgerExport) phases() LedgerStatus {
+	pos := &e.Position
+	e.page.Ledger.Phases, pos.Serial = e.s.ledger.ExportPhases(pos.Serial, maxLedgerRecords, e.now)
+	if pos.Serial > 0 {
+		return LedgerMore
+	}
+	return LedgerDone
 }
 
 // rowStatus returns the status of a section that is read from its last row to row 0.

@@ -48,6 +48,7 @@ func (s *State) importLedger(b *backup.Batch) Result {
 		}
 	}
 	o.HistoryUntil = cmp.Or(o.HistoryUntil, records.Until)
+	s.ledger.ImportPhases(records.Phases)
 	s.ledger.ImportBalances(records.Credits, records.Debts, s.newDebtSession)
 	return Result{Code: CodeDone}
 }

@@ -136,6 +136,9 @@ func gatedCommands() map[string]Command {
 		"Resume":              resumeUsage,
 		"Load.Batch":          importOf(backup.Batch{Ledger: backup.Ledger{Until: 1}}),
 
+		"Load.Batch.Ledger.Phases": importOf(backup.Batch{Ledger: backup.Ledger{
+			Phases: []backup.Phase{{Budget: "b", Metric: "m", Per: time.Hour}}}}),
+
 		"Calendar.Rewind": calendarCommand(SetCalendar{Revision: 1, Rewind: time.Hour}),
 
 		"Shadow": {Shadow: &shadow.Report{Seq: 1}},

@@ -67,6 +67,12 @@ func (w *world) loadBalances() {
 				For: pick(w, time.Second, limit.Limit.Per, budget.MaxPer)})
 		}
 	}
+	for _, limit := range b.Limits {
+		if limit.Per >= budget.LongPeriod {
+			l.Phases = append(l.Phases, backup.Phase{Budget: b.Name, Metric: limit.Metric, Per: limit.Per,
+				Elapsed: pick(w, 0, limit.Per/3, limit.Per-1)})
+		}
+	}
 	for batch := range l.BalanceBatches() {
 		w.loadBatch(batch)
 	}

@@ -292,3 +292,30 @@ func TestStoredDataIsGuarded(t *testing.T) {
 		}
 	}
 }
+
+// TestOlderClientGetsNoPhases: release 0.4.0 fails a backup whose ledger has unknown records.
+func TestOlderClientGetsNoPhases(t *testing.T) {
+	eachRoute(t, func(t *testing.T, leader *fakeNode, c api) {
+		id := strings.Repeat("b", fsm.BackupIDLen)
+		clients, _ := leader.state.Access()
+		commit(t, leader, fsm.Command{TakeOver: &fsm.TakeOver{Backup: id, Staged: true, Adopt: true,
+			Access: clients, WindowTime: time.Minute}})
+		commit(t, leader, fsm.Command{Load: &fsm.Load{Backup: id, Finish: true}})
+		commit(t, leader, fsm.Command{PutBudget: &fsm.PutBudget{Budget: budget.Budget{Name: "later",
+			Limits: []budget.Limit{{Metric: "requests", Amount: 9, Per: time.Hour}}}}})
+		for r, want := range map[revision.Revision]bool{phasesRevision - 1: false, phasesRevision: true} {
+			got := false
+			for req, more := (&leasedv1.ExportLedgerRequest{}), true; more; {
+				resp, err := leasedv1.NewLedgerClient(c).ExportLedger(ofRevision(t, r), req)
+				if err != nil {
+					t.Fatal(err)
+				}
+				got = got || strings.Contains(string(resp.GetPage()), `"phases"`)
+				req.Cursor, more = resp.GetNextCursor(), len(resp.GetNextCursor()) > 0
+			}
+			if got != want {
+				t.Errorf("revision %d gets phases: %t, want %t", r, got, want)
+			}
+		}
+	})
+}

@@ -11,6 +11,9 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
+// phasesRevision is the first API revision whose clients read backup.Ledger.Phases.
+const phasesRevision = 5
+
 // ledgerServer exports and imports the ledger of a backup.
 type ledgerServer struct {
 	leasedv1.UnimplementedLedgerServer
@@ -29,13 +32,17 @@ func (s *ledgerServer) ExportLedger(
 			cursor))
 	}
 	decide := func(ctx context.Context) (*leasedv1.ExportLedgerResponse, error) {
+		client, err := revisionOf(ctx)
+		if err != nil {
+			return nil, err
+		}
 		var (
 			next      fsm.LedgerCursor
 			page      backup.Page
 			status    fsm.LedgerStatus
 			supported bool
 		)
-		err := s.coordinator.Read(ctx, func(st *fsm.State, now budget.Instant) {
+		err = s.coordinator.Read(ctx, func(st *fsm.State, now budget.Instant) {
 			if next, supported = from, st.HasLedger(); supported {
 				page, status = st.ExportLedger(&next, now)
 			}
@@ -48,6 +55,9 @@ func (s *ledgerServer) ExportLedger(
 				Detail: "it needs cluster version 8: upgrade every member first"}, "export the ledger")
 		case status == fsm.LedgerStale:
 			return &leasedv1.ExportLedgerResponse{Stale: true}, nil
+		}
+		if client < phasesRevision { // it rejects unknown records, and a restore works without these
+			page.Ledger.Phases = nil
 		}
 		resp := &leasedv1.ExportLedgerResponse{Page: backup.Encode(page)}
 		if status == fsm.LedgerMore {

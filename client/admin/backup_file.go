@@ -38,7 +38,8 @@ const (
 	// ledgerVersion is the version with credits, debts, usage history and audit log, and with the
 	// permission to take backups.
 	ledgerVersion = 4
-	// sourcesVersion is the version with budgets' sources and default metrics, and keys' records.
+	// sourcesVersion is the version with budgets' sources and default metrics, keys' records, and
+	// windows' phases.
 	sourcesVersion = 5
 	// MaxBackupSize is the maximum size of a backup file before version 3, in bytes. It fits 10,000
 	// budgets of 16 limits.
@@ -90,7 +91,8 @@ func (b Backup) file() backupFile {
 		}) || slices.ContainsFunc(b.Budgets, needsLedgerVersion) {
 		f.Version, f.Taken, f.HistoryUntil = ledgerVersion, b.Taken, b.Ledger.Until
 	}
-	if b.hasSources() || slices.ContainsFunc(b.Budgets, hasDefaultMetric) {
+	if b.hasSources() || slices.ContainsFunc(b.Budgets, hasDefaultMetric) ||
+		len(b.Ledger.Phases) > 0 {
 		f.Version, f.Taken, f.HistoryUntil = sourcesVersion, b.Taken, b.Ledger.Until
 	}
 	return f

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/backup"
@@ -88,6 +89,7 @@ func (r *restorer) importLedger(ctx context.Context, batches iter.Seq[backup.Bat
 		records, age := batch.Ledger.Len(), r.age()
 		batch.Ledger.Credits = backup.Aged(batch.Ledger.Credits, age)
 		batch.Ledger.Debts = backup.Aged(batch.Ledger.Debts, age)
+		batch.Ledger.Phases = r.agedPhases(batch.Ledger.Phases, age)
 		req := &leasedv1.ImportLedgerRequest{Backup: r.result.ID, Batch: backup.Encode(batch)}
 		err := r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
 			_, err := leasedv1.NewLedgerClient(node).ImportLedger(ctx, req)
@@ -100,6 +102,18 @@ func (r *restorer) importLedger(ctx context.Context, batches iter.Seq[backup.Bat
 		r.report(r.done)
 	}
 	return nil
+}
+
+// agedPhases returns the phases after some time, or none if the cluster cannot import them.
+func (r *restorer) agedPhases(phases []backup.Phase, age time.Duration) (aged []backup.Phase) {
+	if r.version < phaseClusterVersion {
+		return nil
+	}
+	for _, p := range phases {
+		p.Elapsed = (p.Elapsed + age%p.Per) % p.Per
+		aged = append(aged, p)
+	}
+	return aged
 }
 
 // ledgerProblem returns the first problem of the backup's ledger, or nil.

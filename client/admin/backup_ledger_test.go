@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leased-io/leased/client/internal/machine"
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
@@ -67,6 +69,37 @@ func TestLedgerAndVersion7(t *testing.T) {
 			t.Errorf("got %v and %s", err, file)
 		}
 	})
+}
+
+// TestPhasesInBackups: a restore ages the phase of a window, and the next backup has it. A cluster
+// of version 8 is sent no phase, because it would reject it.
+func TestPhasesInBackups(t *testing.T) {
+	phase := backup.Phase{Budget: "a", Metric: "calls", Per: time.Hour, Elapsed: 50 * time.Minute}
+	for version, want := range map[uint32]string{
+		phaseClusterVersion: "[{a calls 1h0m0s 20m0s}]", ledgerClusterVersion: "[]",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := alteredCluster(t, func(response any) error {
+				if r, is := response.(*leasedv1.StatusResponse); is {
+					r.RulesVersion = version
+				}
+				return nil
+			})
+			b := Backup{DriftPPM: 5000, Budgets: []budget.Budget{hourlyBudget},
+				Taken: time.Now().Add(-90 * time.Minute), Ledger: backup.Ledger{Phases: []backup.Phase{phase}}}
+			b, err := ParseBackup(b.Encode())
+			if err != nil || b.file().Version != sourcesVersion {
+				t.Fatalf("got version %d and %v", b.file().Version, err)
+			}
+			if _, err := c.RestoreWith(t.Context(), b, RestoreOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			again, err := c.Backup(t.Context())
+			if got := fmt.Sprint(again.Ledger.Phases); err != nil || got != want {
+				t.Errorf("version %d: got the phases %s and %v, want %s", version, got, err, want)
+			}
+		})
+	}
 }
 
 // TestBackupHasAWholeLedgerOrFails: a backup starts again after a stale cursor, and does not drop

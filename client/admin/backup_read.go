@@ -112,6 +112,8 @@ func (r backupReader) ledgerList(name string, l *backup.Ledger) (err error) {
 		l.Credits, err = readList(r, recordValidator[backup.Balance](name))
 	case "debts":
 		l.Debts, err = readList(r, recordValidator[backup.Balance](name))
+	case "phases":
+		l.Phases, err = readList(r, recordValidator[backup.Phase](name))
 	case "credit_ids":
 		l.CreditIDs, err = readList(r, recordValidator[backup.CreditID](name))
 	case "history":

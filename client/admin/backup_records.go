@@ -14,7 +14,7 @@ import (
 
 // Version 3 of the file format adds plans, and four lists of records that may have millions of
 // elements. They follow the other fields, one record per line. Version 4 adds the lists of the
-// ledger in the same way, and version 5 the records of keys.
+// ledger in the same way, and version 5 the records of keys and the phases of windows.
 
 // MaxLargeBackupSize is the maximum size of a backup file with key settings or usage, in bytes. It
 // fits about ten million records.
@@ -147,6 +147,7 @@ func (b Backup) writeRecords(w io.Writer) {
 		fmt.Fprintf(w, ",\n  \"object_owners_since\": %d", since)
 	}
 	writeList(w, "object_owners", b.Objects.Owners)
+	writeList(w, "phases", b.Ledger.Phases)
 	writeList(w, "credits", b.Ledger.Credits)
 	writeList(w, "debts", b.Ledger.Debts)
 	writeList(w, "credit_ids", b.Ledger.CreditIDs)

@@ -15,6 +15,7 @@ const maxRequest = 256<<10 - 100
 
 func validLedger() Ledger {
 	return Ledger{Until: 5,
+		Phases:  []Phase{{Budget: "b", Metric: "m", Per: time.Hour, Elapsed: time.Minute}},
 		Credits: []Balance{{Budget: "b", Key: "k", Window: 3, N: 1, For: time.Hour}},
 		Debts:   []Balance{{Budget: "b", Limit: 1, N: 1, For: time.Hour}},
 		CreditIDs: []CreditID{{ID: Hash{1}, Limits: []LimitCredit{
@@ -31,6 +32,8 @@ func TestValidateNamesTheField(t *testing.T) {
 	}
 	for want, damage := range map[string]func(*Ledger){
 		"until":                        func(l *Ledger) { l.Until = -1 },
+		"phases[0]: per_ns":            func(l *Ledger) { l.Phases[0].Per = 0 },
+		"phases[0]: elapsed_ns":        func(l *Ledger) { l.Phases[0].Elapsed = time.Hour },
 		"credits[0]: n":                func(l *Ledger) { l.Credits[0].N = 0 },
 		"debts[0]: limit":              func(l *Ledger) { l.Debts[0].Limit = budget.MaxLimits },
 		"credit_ids[0]: len(limits)":   func(l *Ledger) { l.CreditIDs[0].Limits = nil },

@@ -66,11 +66,13 @@ func (l Ledger) HistoryBatches() iter.Seq[Batch] {
 	}
 }
 
-// BalanceBatches returns the credits and debts. A restore imports them after the budgets and key
-// settings, and applies Aged to each batch.
+// BalanceBatches returns the phases, credits and debts. A restore imports them after the budgets
+// and key settings, and adds the backup's age to each batch: see Aged.
 func (l Ledger) BalanceBatches() iter.Seq[Batch] {
 	return func(yield func(Batch) bool) {
-		_ = split(l.Credits, func(_ int, part []Balance) bool {
+		_ = split(l.Phases, func(_ int, part []Phase) bool {
+			return yield(Batch{Ledger: Ledger{Phases: part}})
+		}) && split(l.Credits, func(_ int, part []Balance) bool {
 			return yield(Batch{Ledger: Ledger{Credits: part}})
 		}) && split(l.Debts, func(_ int, part []Balance) bool {
 			return yield(Batch{Ledger: Ledger{Debts: part}})

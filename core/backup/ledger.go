@@ -34,6 +34,8 @@ type Ledger struct {
 	Gaps []Gap `json:"gaps,omitempty" cbor:"6,keyasint,omitempty"`
 	// Audit is in order of ID.
 	Audit []AuditRecord `json:"audit,omitempty" cbor:"7,keyasint,omitempty"`
+	// Phases has the fixed windows with their own phase. It requires cluster version 9.
+	Phases []Phase `json:"phases,omitempty" cbor:"8,keyasint,omitempty"`
 }
 
 // Page is one page of an export.
@@ -53,7 +55,7 @@ type Usage struct {
 // Len returns the number of records.
 func (l Ledger) Len() int {
 	return len(l.Credits) + len(l.Debts) + len(l.CreditIDs) + len(l.History) + len(l.Gaps) +
-		len(l.Audit)
+		len(l.Audit) + len(l.Phases)
 }
 
 // IsZero reports whether the ledger has nothing to restore.
@@ -68,6 +70,7 @@ func (l *Ledger) Append(page Ledger) {
 	l.History = append(l.History, page.History...)
 	l.Gaps = append(l.Gaps, page.Gaps...)
 	l.Audit = append(l.Audit, page.Audit...)
+	l.Phases = append(l.Phases, page.Phases...)
 }
 
 // Normalize sorts the records, keeps the last balance of each account, and drops balances of 0.
@@ -106,7 +109,7 @@ func (l Ledger) Validate() error {
 	return cmp.Or(l.Until.validate("until"),
 		validateAll("credits", l.Credits), validateAll("debts", l.Debts),
 		validateAll("credit_ids", l.CreditIDs), validateAll("history", l.History),
-		validateAll("gaps", l.Gaps), validateAll("audit", l.Audit))
+		validateAll("gaps", l.Gaps), validateAll("audit", l.Audit), validateAll("phases", l.Phases))
 }
 
 func validateAll[T interface{ Validate() error }](name string, list []T) error {

@@ -1,8 +1,11 @@
 package ledger
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/trace"
 )
@@ -55,8 +58,45 @@ func (ld *Ledger) initialPhase(name string, target budget.Limit) time.Duration {
 	return o.Phase + target.End(target.WindowAt(until-1)).Sub(until)
 }
 
-// moveWindowEnd makes the window of a closed limit end when the backup's usage does, before the
-// first of that usage is imported. The origin's phase is not enough if the old limit had its own,
+// ExportPhases returns the phases at now of at most n long limits whose phase is not the origin's.
+// It starts after a serial number, and returns the one for the next call, or 0 after the last page.
+func (ld *Ledger) ExportPhases(
+	after uint64, n int, now budget.Instant,
+) (page []backup.Phase, next uint64) {
+	o := ld.origin()
+	if o == nil {
+		return nil, 0
+	}
+	var limits []*Limit
+	for _, l := range ld.limits { // in any order, since they are sorted below
+		if l.serial > after && !l.Retired() && hasPhase(l.spec) && l.spec.Long() && l.phase != o.Phase {
+			limits = append(limits, l)
+		}
+	}
+	slices.SortFunc(limits, func(a, b *Limit) int { return cmp.Compare(a.serial, b.serial) })
+	if len(limits) > n {
+		limits, next = limits[:n], limits[n-1].serial
+	}
+	for _, l := range limits {
+		page = append(page, backup.Phase{Budget: l.budget, Metric: l.spec.Metric, Per: l.spec.Per,
+			Elapsed: l.spec.Per - l.endOf(l.windowAt(now)).Sub(now)})
+	}
+	return page, next
+}
+
+// ImportPhases gives the closed limits of a restore the phases of the backup.
+func (ld *Ledger) ImportPhases(phases []backup.Phase) {
+	for _, p := range phases {
+		for _, l := range ld.byBudget[p.Budget] {
+			if l.spec.Metric == p.Metric && l.spec.Per == p.Per {
+				l.moveWindowEnd(p.Per - p.Elapsed)
+			}
+		}
+	}
+}
+
+// moveWindowEnd makes the window of a closed limit end when the backup's usage or phase says,
+// unless usage was imported already. The origin's phase is not enough if the old limit had its own,
 // or if an earlier release took the backup or restores it.
 func (l *Limit) moveWindowEnd(remaining time.Duration) {
 	end := l.now().Add(min(remaining, l.spec.Per))
