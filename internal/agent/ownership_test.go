@@ -4,9 +4,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/cluster/claims"
 	"github.com/leased-io/leased/internal/ops/plan"
 )
 
@@ -167,5 +169,65 @@ func TestDroppedBudgetWithAnImpliedDefaultMetricIsDeleted(t *testing.T) {
 		f.launch(f.path(), budgetsOf("api=1"))
 		sleep(2 * settleTime)
 		f.wantBudgets("api=1")
+	})
+}
+
+// sharedBudget returns a budget file in which an agent may admit a key's whole amount in an outage.
+func sharedBudget(keys string) string {
+	return budgetsOf("api=5 degraded: {share: 1}, " + proPlan + ", keys: {" + keys + "}")
+}
+
+// An agent fell back to the key settings of its file, although an operator had removed them.
+func TestOutageKeepsAnOperatorsKeyEdits(t *testing.T) {
+	const keys = "ann: {blocked: true}, bob: {plan: pro}, spam: {blocked: true}, " +
+		"cat: {limits: [{metric: requests, amount: 1}]}, dan: {blocked: true, blocked_for: 5m}"
+	inBubble(t, func(t *testing.T, f *fixture) {
+		write(t, f.path(), sharedBudget(keys))
+		f.start()
+		for _, key := range []string{"ann", "bob", "cat"} {
+			f.setKey(budget.KeySettings{Key: key})
+		}
+		sleep(4 * time.Minute)
+		later := f.launch(f.path(), sharedBudget(keys))
+		f.cluster.Stop()
+		wantEdits := func(g *fixture) {
+			t.Helper()
+			g.want(200, "", "/v1/check", checkOf("api", "ann"))
+			g.want(200, "", "/v1/check", checkOf("api", "cat"))
+			g.want(200, "", "/v1/check", checkOf("api", "cat"))
+			g.want(429, "blocked", "/v1/check", checkOf("api", "spam"))
+		}
+		for _, g := range []*fixture{f, later} {
+			wantEdits(g)
+			g.want(429, "blocked", "/v1/check", checkOf("api", "dan"))
+			for range 5 {
+				g.want(200, "", "/v1/check", checkOf("api", "bob"))
+			}
+			g.want(503, "", "/v1/check", checkOf("api", "bob"))
+		}
+		sleep(time.Minute)
+		f.want(200, "", "/v1/check", checkOf("api", "dan"))
+		later.want(200, "", "/v1/check", checkOf("api", "dan"))
+
+		write(t, f.path(), sharedBudget(keys+", eve: {blocked: true}"))
+		sleep(settleTime)
+		wantEdits(f)
+		f.want(429, "blocked", "/v1/check", checkOf("api", "eve"))
+	})
+}
+
+// Reading the keys must not count as a reload, after which the file's amount would apply.
+func TestOutageRightAfterAKeyEditKeepsAPatch(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		g := f.launch(f.path(), sharedBudget("ann: {blocked: true}"))
+		f.put("api=7 degraded: {share: 1}, " + proPlan)
+		g.want(200, `"limit":7,`, "/v1/check", checkOf("api", "bob"))
+		f.setKey(budget.KeySettings{Key: "ann"})
+		sleep(claims.Interval)
+		f.cluster.Stop()
+		for range 7 {
+			g.want(200, "", "/v1/check", checkOf("api", "ann"))
+		}
+		g.want(503, "", "/v1/check", checkOf("api", "ann"))
 	})
 }

@@ -5,7 +5,8 @@
 //
 // A Syncer owns the version that is in use and the one that waits to be stored. It stores a version
 // once (store.go). After that it compares the cluster with it whenever a budget changes
-// (inspect.go), and repairs what it may (repair.go, remove.go, create.go).
+// (inspect.go), and repairs what it may (repair.go, remove.go, create.go). For an outage, it keeps
+// the cluster's settings of the keys that the version lists (outage.go).
 //
 // # Invariants
 //

@@ -22,6 +22,8 @@ type findings struct {
 	unmarked []string // have the version's definition, and no owner or record
 	drift    map[string]bool
 	inForce  map[string]budget.Budget // with drift or an override
+	// keyRevisions has the revisions of the keyed budgets for which the files list keys.
+	keyRevisions map[string]uint64
 	// outdated has the digests of the definitions that other versions have written.
 	outdated map[string]string
 	dropped  []admin.BudgetStatus // without children
@@ -30,7 +32,7 @@ type findings struct {
 // inspect compares the cluster's budgets with v.
 func (s *Syncer) inspect(v *version, all []admin.BudgetStatus, at admin.ClaimsStatus) findings {
 	f := findings{at: at, drift: map[string]bool{}, inForce: map[string]budget.Budget{},
-		outdated: map[string]string{}}
+		outdated: map[string]string{}, keyRevisions: map[string]uint64{}}
 	exists := make(map[string]bool, len(v.definitions))
 	for _, st := range all {
 		if d := v.definitions[st.Budget.Name]; d != nil {
@@ -51,6 +53,9 @@ func (s *Syncer) inspect(v *version, all []admin.BudgetStatus, at admin.ClaimsSt
 
 func (f *findings) compare(v *version, d *definition, w ownership.Writer, st admin.BudgetStatus) {
 	b, matches := st.Budget, d.matches(st.Budget)
+	if b.Keyed && len(v.Files.Keys[b.Name]) > 0 {
+		f.keyRevisions[b.Name] = st.Revision
+	}
 	// Another digest on the same definition means other key settings.
 	digest := ownership.VersionOf(b, w.Kind)
 	otherVersion := digest != "" && digest != d.digest && (!matches || !v.cannotMark)

@@ -85,6 +85,7 @@ func (s *Syncer) storePending(ctx context.Context) error {
 		return err
 	}
 	s.storeError, s.listAt, s.keptAt = "", time.Time{}, map[string]time.Time{}
+	s.readKeysAt = time.Time{}
 	s.log.Info("the configuration is in use")
 	return nil
 }

@@ -53,6 +53,7 @@ type Syncer struct {
 	cluster                   admin.ClaimsStatus   // of the latest report
 	reachable                 bool                 // that report has had a response
 	found                     findings             // about accepted
+	keyDrift                  map[string]keyDrift  // by budget; replaced, never modified
 	missing                   error                // why a budget cannot be created again
 	created                   map[string]bool      // budgets that this process has created unmarked
 	creating                  map[string]*creation // in progress or failed, of the active version
@@ -67,6 +68,8 @@ type Syncer struct {
 	retryAt time.Time
 	listAt  time.Time            // the earliest time of the next inspection
 	keptAt  map[string]time.Time // when a dropped budget was found to have settings of others
+	// readKeysAt is the earliest time of the next comparison of keys.
+	readKeysAt time.Time
 	// storeError and repairError are the latest errors, which were logged.
 	storeError, repairError string
 }
@@ -133,10 +136,7 @@ func (s *Syncer) activateLocked(v *version) {
 	}
 	s.active = v
 	clear(s.creating)
-	if s.service != nil {
-		s.service.SetConfigured(s.name,
-			admission.Configured{Budgets: v.Files.Budgets, Keys: v.Files.Keys, Keeper: keeper{s, v}})
-	}
+	s.assumeLocked()
 	if v.Activate != nil {
 		v.Activate()
 	}
