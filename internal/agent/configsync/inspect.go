@@ -17,16 +17,15 @@ const maxNamesInLog = 10
 type findings struct {
 	// at is the cluster's status just before the budgets were read. Its BudgetsVersion is 0 if they
 	// were not, or if the cluster has no such number.
-	at       admin.ClaimsStatus
-	missing  []string
-	unmarked []string // have the version's definition, and no owner or record
-	drift    map[string]bool
-	inForce  map[string]budget.Budget // with drift or an override
-	// keyRevisions has the revisions of the keyed budgets for which the files list keys.
-	keyRevisions map[string]uint64
+	at           admin.ClaimsStatus
+	missing      []string
+	unmarked     []string // have the version's definition, and no owner or record
+	drift        map[string]bool
+	inForce      map[string]budget.Budget // with drift or an override
+	keyRevisions map[string]uint64        // of the keyed budgets whose files list keys
 	// outdated has the digests of the definitions that other versions have written.
 	outdated map[string]string
-	dropped  []admin.BudgetStatus // without children
+	dropped  []admin.BudgetStatus // to release, or to delete and without children
 }
 
 // inspect compares the cluster's budgets with v.
@@ -38,6 +37,8 @@ func (s *Syncer) inspect(v *version, all []admin.BudgetStatus, at admin.ClaimsSt
 		if d := v.definitions[st.Budget.Name]; d != nil {
 			exists[st.Budget.Name] = true
 			f.compare(v, d, s.writer(d), st)
+		} else if b := st.Budget; v.dropped[b.Name] && s.isOwn(b) && !isDeletable(b) {
+			f.dropped = append(f.dropped, st)
 		}
 	}
 	for _, b := range v.Files.Budgets {
@@ -45,9 +46,9 @@ func (s *Syncer) inspect(v *version, all []admin.BudgetStatus, at admin.ClaimsSt
 			f.missing = append(f.missing, b.Name)
 		}
 	}
-	f.dropped = leaves(all, func(b budget.Budget) bool {
-		return v.dropped[b.Name] && s.isOwn(b)
-	})
+	f.dropped = append(f.dropped, leaves(all, func(b budget.Budget) bool {
+		return v.dropped[b.Name] && s.isOwn(b) && isDeletable(b)
+	})...)
 	return f
 }
 

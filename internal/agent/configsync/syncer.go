@@ -68,8 +68,7 @@ type Syncer struct {
 	retryAt time.Time
 	listAt  time.Time            // the earliest time of the next inspection
 	keptAt  map[string]time.Time // when a dropped budget was found to have settings of others
-	// readKeysAt is the earliest time of the next comparison of keys.
-	readKeysAt time.Time
+	readAt  time.Time            // the earliest time to read keys again
 	// storeError and repairError are the latest errors, which were logged.
 	storeError, repairError string
 }
