@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"testing"
 	"testing/synctest"
@@ -113,8 +114,14 @@ func TestTheShareOfAnOutageFollowsAKnownOverride(t *testing.T) {
 		override(t, c, "small", 4)
 		override(t, c, "large", 400)
 		k, shares := keyedOn(t, c), map[string]int64{"small": 2, "usual": 50, "large": 200}
-		for key := range shares {
+		for key, want := range shares {
 			decides(t, k.For(key), 1, Allowed)
+			p := k.For(key).OutagePolicy()
+			ofAll := p.Share[0].Amount
+			if got := *cmp.Or(p.shares[0].KeyAmount, &ofAll); int64(got) != want || ofAll != 50 {
+				t.Errorf("%s: got a share of %d, and %d for all keys; want %d and 50",
+					key, got, ofAll, want)
+			}
 		}
 		goDown(t, f, c)
 		for key, share := range shares {

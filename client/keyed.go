@@ -116,7 +116,7 @@ func newKeyedLimiter(c *Client, name string, o limiterOptions, s wire.Session) *
 	p := &k.parent
 	p.keys, p.id, p.refused, p.revision = k, s.ID, s.ID == 0, s.Revision
 	p.terms.Store(newTerms(s))
-	k.policy.Store(newOutagePolicy(s.Rules, s.Limits))
+	k.policy.Store(newOutagePolicy(s.Rules, s.Limits, s.Levels))
 	p.loop.signal, p.usedAt = make(chan struct{}, 1), k.clock.now().Mono
 	p.loop.retryAt = p.usedAt + int64(retryParentAfter)
 	return k

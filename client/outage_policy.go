@@ -1,7 +1,11 @@
 package client
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/limiter/cost"
 )
 
 // OutagePolicy is what the limiters of a budget admit without credits during an outage. A server
@@ -15,17 +19,30 @@ type OutagePolicy struct {
 	// Share is set with budget.DegradedShare. It has the limits of the budget and its ancestors, each
 	// with the Amount that one limiter may admit for one key.
 	Share []budget.Limit
+
+	rules  budget.Rules
+	shares []cost.Share // one for each element of Share
+}
+
+func init() {
+	cost.SharesOf = func(policy any) []cost.Share { return policy.(*OutagePolicy).shares }
 }
 
 // newOutagePolicy returns the policy of a budget, or nil if it fails closed.
-func newOutagePolicy(rules budget.Rules, limits []budget.Limit) *OutagePolicy {
+func newOutagePolicy(
+	rules budget.Rules, limits []budget.Limit, levels budget.Levels,
+) *OutagePolicy {
 	shadow := rules.Mode == budget.ModeShadow
 	if !shadow && rules.Degraded == budget.DegradedClosed {
 		return nil
 	}
-	p := &OutagePolicy{Shadow: shadow, Degraded: rules.Degraded}
-	for i := 0; rules.Degraded == budget.DegradedShare && i < len(limits); i++ {
-		share := limits[i]
+	p := &OutagePolicy{Shadow: shadow, Degraded: rules.Degraded, rules: rules}
+	if rules.Degraded != budget.DegradedShare {
+		return p
+	}
+	layout := cost.NewLayout(limits, levels, rules)
+	p.shares = layout.Shares()
+	for _, share := range limits {
 		if share.Amount, _ = rules.Extra(share); share.Blocked {
 			share.Amount = 0
 		}
@@ -50,20 +67,44 @@ func (k Key) OutagePolicy() *OutagePolicy {
 		return nil
 	}
 	p := k.of.currentPolicy()
-	if _, amount := k.split(); amount > 0 && p != nil && p.Share != nil {
+	if p == nil || p.Share == nil {
+		return p
+	}
+	if _, amount := k.split(); amount > 0 {
 		s := k.of.parent.terms.Load().Session
 		if b := k.of.reloaded(); b != nil {
 			s = b.Session()
 		}
 		s = account{amount: amount}.lower(s)
-		return newOutagePolicy(s.Rules, s.Limits)
+		p = newOutagePolicy(s.Rules, s.Limits, s.Levels)
 	}
-	return p
+	return p.withKeyAmounts(k.of.limits.get(k.id), k.of.budget)
+}
+
+// withKeyAmounts adds the shares of a key's plan or override in the named budget. p may be nil. The
+// exported fields stay those of all keys.
+func (p *OutagePolicy) withKeyAmounts(known []keyLimit, name string) *OutagePolicy {
+	if p == nil || len(known) == 0 {
+		return p
+	}
+	ofKey := *p
+	ofKey.shares = slices.Clone(p.shares)
+	for _, own := range known {
+		for i, l := range p.Share {
+			if l.ID() == own.id && cmp.Or(p.shares[i].Parent, name) == own.owner {
+				l.Amount = own.amount
+				amount, _ := p.rules.Extra(l)
+				ofKey.shares[i].KeyAmount = &amount
+			}
+		}
+	}
+	return &ofKey
 }
 
 func (s *setup) currentPolicy() *OutagePolicy {
 	if b := s.reloaded(); b != nil {
-		return newOutagePolicy(b.Rules(), b.Session().Limits)
+		session := b.Session()
+		return newOutagePolicy(b.Rules(), session.Limits, session.Levels)
 	}
 	return s.policy.Load()
 }

@@ -185,7 +185,7 @@ func (p *parent) learnLocked(s wire.Session) {
 	t := newTerms(s)
 	p.terms.Store(t)
 	p.keys.limits.dropDefaults(t.layout, p.keys.budget)
-	p.keys.policy.Store(newOutagePolicy(s.Rules, s.Limits))
+	p.keys.policy.Store(newOutagePolicy(s.Rules, s.Limits, s.Levels))
 	p.parked = true
 	p.keys.client.learn(p.keys.budget, s)
 }

@@ -122,7 +122,7 @@ func (l *Limiter) layOutLocked() {
 	l.layout = l.layoutOf(l.holder.Limits(), l.holder.Levels(), l.holder.Rules())
 	l.declared.Store(l.layout)
 	if l.keys == nil {
-		l.policy.Store(newOutagePolicy(l.holder.Rules(), l.layout.Limits()))
+		l.policy.Store(newOutagePolicy(l.holder.Rules(), l.layout.Limits(), l.layout.Levels()))
 	}
 	l.scratch = make(lease.Cost, len(l.layout.Limits()))
 	l.outside = l.outside.withLimits(old, l.layout.Limits())

@@ -98,7 +98,7 @@ func (c *Client) offlineTerms(
 	if terms = c.recall(name); of == nil || of.id() != "" {
 		terms = withoutBlocks(terms)
 	}
-	hasPolicy := newOutagePolicy(terms.Rules, nil) != nil
+	hasPolicy := newOutagePolicy(terms.Rules, nil, nil) != nil
 	return terms, hasPolicy && terms.Parent == (of == nil), nil
 }
 

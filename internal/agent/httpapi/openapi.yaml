@@ -721,6 +721,19 @@ components:
                   amount: {$ref: "#/components/schemas/Credits"}
                   per_ms: {type: integer}
                   slots: {type: boolean, description: The amount bounds the slots in use at a time.}
+                  parent: {type: string, description: The ancestor that defines the limit.}
+                  key_amount:
+                    $ref: "#/components/schemas/Credits"
+                    description: Replaces `amount` for this request's key, which has a plan or override.
+                  default_cost:
+                    type: object
+                    description: >-
+                      A plain number n above 0 draws n * per_unit + per_call credits. It is absent
+                      if costs must have names.
+                    required: [per_unit, per_call]
+                    properties:
+                      per_unit: {$ref: "#/components/schemas/Credits"}
+                      per_call: {$ref: "#/components/schemas/Credits"}
         id: {type: string, description: The reservation or the slot.}
         ttl_ms: {type: integer}
         begin_within_ms:

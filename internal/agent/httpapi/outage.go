@@ -6,6 +6,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/limiter/cost"
 )
 
 // onOutageHeader is the request header that sets admission.Request.EndOnOutage. It is not a member
@@ -36,6 +37,11 @@ type shareLimit struct {
 	Per    int64          `json:"per_ms"`
 	// Slots says that the amount bounds what is in use at a time, and not per period.
 	Slots bool `json:"slots,omitempty"`
+
+	Parent      string            `json:"parent,omitempty"`
+	DefaultCost *cost.DefaultDraw `json:"default_cost,omitempty"`
+	// KeyAmount is separate from Amount, which the libraries up to 0.4.0 apply to all keys.
+	KeyAmount *budget.Credits `json:"key_amount,omitempty"`
 }
 
 var (
@@ -53,9 +59,12 @@ func outagePolicyOf(p *client.OutagePolicy) *outagePolicy {
 	case p.Degraded == budget.DegradedOpen:
 		return policyOpen
 	}
-	share := &outagePolicy{Policy: "share", Limits: make([]shareLimit, len(p.Share))}
-	for i, l := range p.Share {
-		share.Limits[i] = shareLimit{l.Metric, l.Amount, l.Per.Milliseconds(), l.Kind == budget.KindSlots}
+	share := &outagePolicy{Policy: "share", Limits: make([]shareLimit, 0, len(p.Share))}
+	for i, s := range cost.SharesOf(p) {
+		if l := &p.Share[i]; !s.Shadow {
+			share.Limits = append(share.Limits, shareLimit{l.Metric, l.Amount, l.Per.Milliseconds(),
+				l.Kind == budget.KindSlots, s.Parent, s.Default, s.KeyAmount})
+		}
 	}
 	return share
 }

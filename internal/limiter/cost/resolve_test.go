@@ -32,6 +32,25 @@ func resolve(l cost.Layout, dst credits, c any) error {
 	return l.Resolve(dst, c.(named))
 }
 
+func TestSharesAgreeWithADefaultCost(t *testing.T) {
+	limits := []budget.Limit{perMinute("cents", 9), perMinute("images", 9), perMinute("requests", 9)}
+	levels := budget.Levels{
+		{Budget: "team", Limits: 2, Weights: []budget.Weight{{Metric: "cents", Cost: "a", Times: 5}}},
+		{Budget: "org", Limits: 1, Shadow: true},
+	}
+	layout := cost.NewLayout(limits, levels, budget.Rules{DefaultMetric: "a"})
+	want := make(credits, len(limits))
+	if err := layout.ResolveN(want, 7); err != nil {
+		t.Fatal(err)
+	}
+	for i, s := range layout.Shares() {
+		got, ofParent := 7*s.Default.PerUnit+s.Default.PerCall, i == 2
+		if got != want[i] || s.Shadow != ofParent || (s.Parent == "org") != ofParent {
+			t.Errorf("limit %d: got %d credits and %+v, want %d", i, got, s, want[i])
+		}
+	}
+}
+
 func TestCostVector(t *testing.T) {
 	a, b, b2 := perMinute("a", 10), perMinute("b", 10), perMinute("b", 20)
 	b2.Per *= 60

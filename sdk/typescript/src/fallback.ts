@@ -15,7 +15,20 @@ const SHADOW: Policy = { policy: "shadow" };
 export interface Policy {
   policy: "closed" | "open" | "shadow" | "share";
   /** One client's share of each limit, for each key. */
-  limits?: readonly { metric: string; amount: number; per_ms: number; slots?: boolean }[];
+  limits?: readonly ShareLimit[];
+}
+
+interface ShareLimit {
+  metric: string;
+  amount: number;
+  per_ms: number;
+  slots?: boolean;
+  /** The ancestor that defines the limit. */
+  parent?: string;
+  /** Replaces `amount` for the key of the response, which has a plan or override. */
+  key_amount?: number;
+  /** What a plain number draws. */
+  default_cost?: { per_unit: number; per_call: number };
 }
 
 /** The decisions on the charges of one call. */
@@ -56,6 +69,8 @@ export interface Charge {
   readonly amount: number;
   readonly failOpen: boolean;
   readonly declared: DeclaredPolicy | undefined;
+  /** The call is a slot or a local reservation. */
+  holds?: boolean;
 }
 
 type Demand = Pick<Charge, "cost" | "amount">;
@@ -78,6 +93,8 @@ interface Denial extends Demand {
  */
 export class Fallback {
   readonly #policies = new Table<Policy>();
+  /** By account and limit, the shares of the keys that have a plan or override. */
+  readonly #keyAmounts = new Table<Map<string, number | undefined>>();
   readonly #denials = new Map(
     ["blocked", "too_large", "denied"].map((code) => [code, new Table<Denial>()]),
   );
@@ -92,6 +109,13 @@ export class Fallback {
     const unread = durable && body.limit === undefined;
     if (body.on_outage || (!unread && (body.allowed || body.code === "denied"))) {
       this.#policies.set(budgetId, body.on_outage ?? (body.shadowed ? SHADOW : CLOSED));
+    }
+    const planned = body.on_outage?.limits?.filter((limit) => limit.key_amount !== undefined);
+    if (planned?.length) {
+      this.#keyAmounts.set(accountId, new Map(planned.map((x) => [limitId(x), x.key_amount])));
+    } else if (planned && !body.failed_open && !durable) {
+      // An agent may not know a plan in an outage, or for a durable reservation.
+      this.#keyAmounts.delete(accountId);
     }
     if (body.failed_open) return;
     for (const [code, table] of this.#denials) {
@@ -197,7 +221,10 @@ export class Fallback {
   /** Charges the share of each limit, and reports whether all had enough credits. */
   #chargeShare(charge: Charge, limits: Policy["limits"] = [], debits: Debit[]): boolean {
     const now = performance.now();
-    return limits.every(({ metric, amount, per_ms, slots }, i) => {
+    const keyAmounts = this.#keyAmounts.get(charge.accountId);
+    return limits.every((limit, i) => {
+      const { per_ms, slots } = limit;
+      const amount = keyAmounts?.get(limitId(limit)) ?? limit.amount;
       const id = `${i}${charge.accountId}`;
       let usage = this.#shares.get(id);
       if (!usage && !this.#makeRoom(now)) return false;
@@ -205,8 +232,8 @@ export class Fallback {
         usage = { used: 0, endsAt: slots ? Infinity : now + per_ms };
         this.#shares.set(id, usage);
       }
-      const credits = creditsOf(charge, metric) ?? 0;
-      if (usage.used + credits > amount) return false;
+      const credits = drawOf(charge, limit);
+      if (credits > 0 && usage.used + credits > amount) return false;
       usage.used += credits;
       debits.push({ usage, credits });
       return true;
@@ -248,6 +275,18 @@ function creditsOf({ cost = 1, declared }: Charge, metric: string): number | und
   const weights = declared?.weights[metric];
   if (!weights) return cost[metric];
   return Object.entries(weights).reduce((sum, [name, w]) => sum + w * (cost[name] ?? 0), 0);
+}
+
+/** Is `creditsOf` for a limit of a share, which may say what a plain number draws. */
+function drawOf(charge: Charge, { metric, slots, default_cost }: ShareLimit): number {
+  const { cost = 1, holds } = charge;
+  if (!default_cost || !cost || typeof cost !== "number") return creditsOf(charge, metric) ?? 0;
+  return cost * default_cost.per_unit + (slots && !holds ? 0 : default_cost.per_call);
+}
+
+/** Identifies a limit of a share across edits of its budget. */
+function limitId({ parent = "", metric, per_ms, slots }: ShareLimit): string {
+  return `${parent} ${metric} ${slots ? "slots" : per_ms}`;
 }
 
 /** Reports whether a denial applies to a request too. A smaller cost or larger amount may pass. */

@@ -124,6 +124,7 @@ export class Session {
   /** Asks for a decision. During an outage, the outage policy makes it. */
   async admit(call: Call, options: AccountOptions, cost?: Cost): Promise<Grant> {
     const part = this.part(cost, options, call.path === "/v1/acquire");
+    part.holds = call.body.hold === true;
     if (call.estimate) part.cost = part.body.cost = call.body.cost as Cost;
     const outcome = await admit(this.#context, [part], {
       ...call,

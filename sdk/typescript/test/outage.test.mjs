@@ -13,11 +13,14 @@ import {
   deadEndpoint,
   eventually,
   fakeAgent,
+  faultProxy,
   HOUR_MS,
   hourly,
+  leased,
   LONG_MS,
   reply,
   run,
+  startAgent,
   tempDir,
 } from "./support.mjs";
 
@@ -439,4 +442,80 @@ describe("a declared policy", { concurrency: true }, () => {
     await assert.rejects(decide("c", "a"), isOutage);
     assert.equal((await decide("c")).allowed, true);
   });
+});
+
+/** Returns how many of 12 decisions fail open. */
+async function admittedInOutage(budget, cost, key) {
+  let n = 0;
+  for (let i = 0; i < 12; i++) {
+    if ((await budget.decide(cost, { key }).catch((error) => error)).failedOpen) n++;
+  }
+  return n;
+}
+
+test("the shares that a real agent reports", async (t) => {
+  const limitsOf = (amounts) =>
+    Object.entries(amounts).map(([metric, amount]) => ({ metric, amount, per: "1h" }));
+  const halved = (name, amounts, fields) => ({
+    name,
+    limits: limitsOf(amounts),
+    degraded: { share: 2 },
+    ...fields,
+  });
+  const metrics = halved("metrics", { requests: 6, tokens: 1000, images: 2 });
+  metrics.limits.push({ metric: "concurrency", amount: 1, per: "30s", kind: "slots" });
+  const { url, node } = await startAgent([
+    { ...metrics, default_metric: "tokens" },
+    halved("weights", { cents: 40 }, { weights: { cents: { pages: 5 } } }),
+    halved("plans", { requests: 4 }, { keyed: true }),
+  ]);
+  const throughProxy = async (t, name) => {
+    const proxy = await faultProxy(t, url, {});
+    const stop = () => proxy.server.close().closeAllConnections();
+    return [connect(t, proxy.url, { retries: 0 }).budget(name), stop];
+  };
+
+  await t.test("a number draws on a share as at the agent", async (t) => {
+    for (const [name, cost, want] of [
+      ["metrics", 100, 3],
+      ["metrics", 200, 2],
+      ["weights", 2, 2],
+    ]) {
+      const [budget, stop] = await throughProxy(t, name);
+      await budget.decide();
+      stop();
+      assert.equal(await admittedInOutage(budget, cost), want, `${name}, ${cost}`);
+    }
+  });
+
+  await t.test("a share follows the last known amount of its key", async (t) => {
+    const edit = (verb, ...args) => leased("key", verb, "plans", ...args, "--endpoints", node);
+    for (const [key, amount] of Object.entries({ large: 20, small: 2, cleared: 20 })) {
+      await edit("set", key, "--limit", `requests=${amount}`);
+    }
+    const [budget, stop] = await throughProxy(t, "plans");
+    assert.equal((await budget.decide(1, { key: "cleared" })).limit, 20);
+    await edit("clear", "cleared");
+    await eventually(async () => (await budget.decide(1, { key: "cleared" })).limit, 4);
+    for (const key of ["plain", "small", "large"]) await budget.decide(1, { key });
+    stop();
+    const want = { large: 10, small: 1, cleared: 2, plain: 2, unseen: 2 };
+    for (const [key, n] of Object.entries(want)) {
+      assert.equal(await admittedInOutage(budget, 1, key), n, key);
+    }
+  });
+});
+
+test("a response that may not know the plan keeps it", async (t) => {
+  const share = (fields) => ({ policy: "share", limits: [{ ...limits[0], ...fields }] });
+  const bodies = [
+    { on_outage: share({ key_amount: 3 }) },
+    { on_outage: share(), failed_open: true },
+    { on_outage: share(), id: "x" },
+  ];
+  const { api, stop } = await setUp(t, (_, r) => reply(r, 200, bodies.shift()));
+  await outcomes(api, undefined, undefined);
+  await api.reserve(1, { durable: true });
+  stop();
+  assert.equal(await admittedInOutage(api), 3);
 });

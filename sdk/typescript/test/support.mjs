@@ -135,7 +135,8 @@ export function reply(response, status = 200, body = {}) {
 export function faultProxy(t, url, faults) {
   return fakeAgent(t, async (request, response) => {
     if ((await faults.request?.(request)) === "drop") return response.destroy();
-    const upstream = http.request(url + request.path, { method: "POST", agent: false });
+    const headers = { "user-agent": request.headers["user-agent"] };
+    const upstream = http.request(url + request.path, { method: "POST", agent: false, headers });
     response.on("close", () => upstream.destroy());
     upstream.on("error", () => response.destroy()).end(JSON.stringify(request.body));
     upstream.on("response", async (message) => {

@@ -5,7 +5,7 @@ var agentRows = []Row{
 		Purpose: "the [HTTP API](../reference/http-api.md) and its OpenAPI document",
 		Imports: "budget client client/llm/dialect core/budget internal/admission " +
 			"internal/admission/authz internal/admission/ratelimithttp " +
-			"internal/cluster/queuedepth internal/llm/metering",
+			"internal/cluster/queuedepth internal/limiter/cost internal/llm/metering",
 		Tests: "client/admin client/clienttest client/llm core/access " +
 			"internal/admission/admissiontest"},
 	{Package: "internal/agent/forwardauth",

@@ -12,7 +12,7 @@ from ._io import ForkSafeLock
 from ._results import Decision
 
 MAX_ENTRIES = 4096
-"""The size of each table. Those of policies, blocks and denials drop their oldest entry."""
+"""The size of each table. Those of policies, plans, blocks and denials drop their oldest entry."""
 MAX_SHARES = 16384
 """The accounts whose use of a share is counted. Further ones fail closed."""
 UNKNOWN_RETRY = 1.0
@@ -47,6 +47,14 @@ class Ask:
             return sum(weight * cost.get(name, 0) for name, weight in weights.items())
         return cost.get(metric)
 
+    def draw(self, limit: Policy) -> int | None:
+        """Return `credits` for a limit of a share, which may say what a plain number draws."""
+        cost, default = self.body.get("cost", 1), limit.get("default_cost")
+        if not (default and cost and isinstance(cost, int)):
+            return self.credits(limit["metric"])
+        skips_slots = limit.get("slots") and "hold" not in self.body
+        return int(cost * default["per_unit"] + (0 if skips_slots else default["per_call"]))
+
 
 @dataclass(frozen=True, slots=True)
 class _Denial:
@@ -79,6 +87,8 @@ class Fallback:
     def __init__(self) -> None:
         self._lock = ForkSafeLock()
         self._policies: OrderedDict[Hashable, Policy] = OrderedDict()
+        self._key_amounts: OrderedDict[Hashable, Mapping[Hashable, int]] = OrderedDict()
+        """By account and limit, the shares of the keys that have a plan or override."""
         self._blocks: OrderedDict[Hashable, _Denial] = OrderedDict()
         self._too_large: OrderedDict[Hashable, _Denial] = OrderedDict()
         self._denials: OrderedDict[Hashable, _Denial] = OrderedDict()
@@ -90,7 +100,18 @@ class Fallback:
         name = _budget_of(body) if "limit" in body else body["budget"]
         if self._policies.get(name) != (policy or _CLOSED):
             self._put(self._policies, name, policy or _CLOSED)
+        if policy and "limits" in policy:
+            self._record_key_amounts(body, policy["limits"], decision)
         self.record_outcome(body, decision, sent_at)
+
+    def _record_key_amounts(self, body: Body, limits: Sequence[Policy], decision: Decision) -> None:
+        account = account_of(body)
+        if amounts := {_limit_id(x): x["key_amount"] for x in limits if "key_amount" in x}:
+            if self._key_amounts.get(account) != amounts:
+                self._put(self._key_amounts, account, amounts)
+        # An agent may not know a plan in an outage, or for a durable reservation.
+        elif not (decision.failed_open or ("id" in body and "local" not in body)):
+            self._key_amounts.pop(account, None)
 
     def record_outcome(self, body: Body, decision: Decision, sent_at: float) -> None:
         """Learn from a response that tells no policy, such as that of a peek."""
@@ -124,7 +145,8 @@ class Fallback:
     def clear(self) -> None:
         """Drop all state."""
         with self._lock.held:
-            for table in self._policies, self._blocks, self._too_large, self._denials, self._shares:
+            denials = self._blocks, self._too_large, self._denials
+            for table in self._policies, self._key_amounts, self._shares, *denials:
                 table.clear()
 
     def release(self, decision: Decision) -> None:
@@ -193,12 +215,13 @@ class Fallback:
         """Admit a request that fits, in windows that start with their first use."""
         body, account, decisions = ask.body, account_of(ask.body), []
         slots: list[tuple[Hashable, int]] = []
+        key_amounts = self._key_amounts.get(account, {})
         for limit in limits:
-            metric, amount = limit["metric"], limit["amount"]
+            metric, amount = limit["metric"], key_amounts.get(_limit_id(limit), limit["amount"])
             per = math.inf if limit.get("slots") else limit["per_ms"] / 1000
-            if (n := ask.credits(metric)) is None:
+            if (n := ask.draw(limit)) is None:
                 continue
-            key = account, metric, per
+            key = account, _limit_id(limit)
             window = charges.get(key) or self._shares.get(key)
             if window is None or window.end <= now:
                 window = _Window(now + per)
@@ -247,6 +270,11 @@ def _budget_of(body: Body) -> Hashable:
     separate = limit["kind"] == "bucket" or not limit["amount"]  # as in the agent
     amount = limit["amount"] if separate else None
     return name, limit["kind"], limit["per"], limit.get("burst"), amount
+
+
+def _limit_id(limit: Policy) -> Hashable:
+    """Identify a limit of a share across edits of its budget."""
+    return limit.get("parent"), limit["metric"], None if limit.get("slots") else limit["per_ms"]
 
 
 def _amount(body: Body) -> int:

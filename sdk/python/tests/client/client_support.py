@@ -2,7 +2,10 @@
 
 import contextlib
 import json
+import os
+import re
 import socket
+import subprocess
 import threading
 import time
 
@@ -11,6 +14,16 @@ import pytest
 from leased import Invalid, Limit
 
 HOUR = 3600
+
+
+def cli(*args):
+    command = [os.environ.get("LEASED_BIN") or "leased", *map(str, args)]
+    env = {k: v for k, v in os.environ.items() if not k.startswith("LEASED_")}
+    return subprocess.run(command, env=env, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def cluster_of(agent):
+    return re.search(r"cluster (\S+:\d+)", agent.output)[1]
 
 
 def hourly(**amounts):

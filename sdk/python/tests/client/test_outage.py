@@ -1,6 +1,7 @@
 """Overload, interruptions and outages, against fake agents. See docs/operations/outages.md."""
 
 import asyncio
+import contextlib
 import errno
 import itertools
 import os
@@ -11,7 +12,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from client_support import eventually, hourly, response, shut
+from client_support import Proxy, cli, cluster_of, eventually, hourly, response, shut
 
 import leased
 from leased import Check, keys, wsgi
@@ -597,3 +598,67 @@ def test_invalid_policies(options):
         leased.Client().budget("b", rpm=1, **options)
     with pytest.raises(leased.Invalid, match="outage_after: is 0"):
         leased.Client(outage_after=0)
+
+
+@pytest.fixture(scope="module")
+def shares_agent(start_leased_agent):
+    def limits(**amounts):
+        return [
+            {"metric": metric, "amount": n, "per": "1h", "kind": "sliding"}
+            for metric, n in amounts.items()
+        ]
+
+    half = {"degraded": {"share": 2}}
+    slots = {"metric": "concurrency", "amount": 1, "per": "30s", "kind": "slots"}
+    metrics = [*limits(requests=6, tokens=1000, images=2), slots]
+    weights = {"cents": {"pages": 5}}
+    return start_leased_agent(
+        [
+            {"name": "metrics", "limits": metrics, "default_metric": "tokens", **half},
+            {"name": "weights", "limits": limits(cents=40), "weights": weights, **half},
+            {"name": "org", "limits": limits(requests=10), **half},
+            {"name": "team", "parent": "org", "limits": limits(requests=6), **half},
+            {"name": "trial", "limits": limits(requests=2), "mode": "shadow"},
+            {"name": "child", "parent": "trial", "limits": limits(requests=6), **half},
+            {"name": "plans", "keyed": True, "limits": limits(requests=4), **half},
+        ]
+    )
+
+
+def admitted_in_outage(budget, **options):
+    return outcomes(budget, 12, **options).count("failed open")
+
+
+@pytest.mark.parametrize(
+    ("name", "cost", "want"),
+    [("metrics", 100, 3), ("metrics", 200, 2), ("weights", 2, 2), ("team", 1, 3), ("child", 1, 3)],
+)
+def test_a_number_draws_on_a_share_as_at_the_agent(connect, shares_agent, name, cost, want):
+    with contextlib.closing(Proxy(shares_agent.url)) as proxy:
+        budget = connect(proxy.url, retries=0).budget(name)
+        budget.decide()
+    assert admitted_in_outage(budget, cost=cost) == want
+
+
+def test_a_share_follows_the_last_known_amount_of_its_key(connect, shares_agent, name):
+    def key(verb, suffix, *flags):
+        cli("key", verb, "plans", name + suffix, *flags, "--endpoints", cluster_of(shares_agent))
+
+    for suffix, amount in {"large": 20, "small": 2, "cleared": 20}.items():
+        key("set", suffix, "--limit", f"requests={amount}")
+    with contextlib.closing(Proxy(shares_agent.url)) as proxy:
+        budget = connect(proxy.url, retries=0).budget("plans")
+        assert budget.decide(key=name + "cleared").limit == 20
+        key("clear", "cleared")
+        eventually(lambda: budget.decide(key=name + "cleared").limit, 4)
+        assert all(budget.decide(key=name + suffix) for suffix in ("plain", "small", "large"))
+    want = {"large": 10, "small": 1, "cleared": 2, "plain": 2, "unseen": 2}
+    assert {suffix: admitted_in_outage(budget, key=name + suffix) for suffix in want} == want
+
+
+def test_a_response_that_may_not_know_the_plan_keeps_it(connect, serve):
+    unknown = response(on_outage=share(1), failed_open=True), response(on_outage=share(1), id="x")
+    server = serve(response(on_outage=share(1, key_amount=3)), *unknown, BAD_GATEWAY)
+    api = connect(server.url).budget("b")
+    assert api.decide() and api.decide() and api.reserve(durable=True).acquire()
+    assert admitted_in_outage(api) == 3

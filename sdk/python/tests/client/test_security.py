@@ -3,16 +3,21 @@
 import contextlib
 import http.client
 import json
-import os
-import re
 import socket
 import ssl
-import subprocess
 import tempfile
 from pathlib import Path
 
 import pytest
-from client_support import assert_remaining, eventually, hourly, refusing_url, response
+from client_support import (
+    assert_remaining,
+    cli,
+    cluster_of,
+    eventually,
+    hourly,
+    refusing_url,
+    response,
+)
 
 import leased
 
@@ -21,12 +26,6 @@ clients:
   - {name: ops, operate: true}
   - {name: "*", lease: ["*"], change: ["*"]}
 """
-
-
-def cli(*args):
-    command = [os.environ.get("LEASED_BIN") or "leased", *map(str, args)]
-    env = {k: v for k, v in os.environ.items() if not k.startswith("LEASED_")}
-    return subprocess.run(command, env=env, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
 @pytest.fixture(scope="module")
@@ -41,10 +40,6 @@ def tls_url(agent, start_leased_agent, certs):
     flags = ["--tls-cert", f"{certs}/localhost/tls.crt", "--tls-key", f"{certs}/localhost/tls.key"]
     flags += ["--tls-ca", f"{certs}/ca/ca.crt", "--endpoints", cluster_of(agent)]
     return start_leased_agent(None, *flags).url.replace("127.0.0.1", "localhost")
-
-
-def cluster_of(agent):
-    return re.search(r"cluster (\S+:\d+)", agent.output)[1]
 
 
 def context(certs, with_certificate=True):
