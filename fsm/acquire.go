@@ -13,13 +13,14 @@ func (s *State) acquire(r *lease.Request) Result {
 	if r.Open != nil {
 		return s.acquireForKey(r)
 	}
-	if ss := s.misfitSession(r.Session); ss != nil && r.Seq >= ss.Seq {
-		return s.drainMisfit(ss, r)
-	}
-	ss, sc := s.session(r.Session)
-	switch {
-	case ss == nil:
+	ss := s.liveSession(r.Session)
+	if ss == nil {
 		return Result{Code: CodeUnknownSession}
+	}
+	sc, fits := s.scopeOf(ss)
+	switch {
+	case !fits:
+		return s.drainMisfit(ss, r)
 	case ss.Family != nil:
 		return Result{Code: CodeInvalid, Detail: fmt.Sprintf(
 			"session: is %d, a parent session; must be named in open.parent", ss.ID)}

@@ -160,8 +160,8 @@ func (s *State) addSession(ss *session) {
 // budget, or one above it, ends here: its holder has to open another one, and learns then what is
 // wrong.
 func (s *State) session(id lease.SessionID) (*session, scope) {
-	ss := s.sessions[id]
-	if ss == nil || ss.expires() <= s.t {
+	ss := s.liveSession(id)
+	if ss == nil {
 		return nil, scope{}
 	}
 	at, fits := s.scopeOf(ss)
@@ -170,6 +170,14 @@ func (s *State) session(id lease.SessionID) (*session, scope) {
 		return nil, scope{}
 	}
 	return ss, at
+}
+
+// liveSession returns the session with an id, or nil if there is none or it has expired.
+func (s *State) liveSession(id lease.SessionID) *session {
+	if ss := s.sessions[id]; ss != nil && ss.expires() > s.t {
+		return ss
+	}
+	return nil
 }
 
 // scopeOf returns what a session draws on, and whether it still fits its budget. The scope of a

@@ -31,32 +31,29 @@ func (s *State) separateAccounts() {
 	}
 }
 
-// misfitSession returns the session with an id if its labels no longer fit its budget, and it may
-// still return its leases. Otherwise it returns nil.
-func (s *State) misfitSession(id lease.SessionID) *session {
-	ss := s.sessions[id]
-	if !s.version.has(featureNamedAccounts) || ss == nil || ss.Family != nil || ss.expires() <= s.t {
-		return nil
-	}
-	if _, fits := s.scopeOf(ss); fits {
-		return nil
-	}
-	return ss
+// mayDrain reports whether a session may still return its leases once its labels no longer fit its
+// budget.
+func (s *State) mayDrain(ss *session) bool {
+	return s.version.has(featureNamedAccounts) && ss.Family == nil
 }
 
 // returningSession returns the session for a command that only returns leases, or nil.
 func (s *State) returningSession(id lease.SessionID) *session {
-	ss := s.misfitSession(id)
-	if ss == nil {
+	ss := s.liveSession(id)
+	if ss != nil && !s.mayDrain(ss) {
 		ss, _ = s.session(id)
 	}
 	return ss
 }
 
-// drainMisfit answers a request of a misfitSession, and grants nothing. The session first learns
-// that its limits have changed. It ends with the request that returns its leases, so that its key
-// is not charged for unspent credits.
+// drainMisfit answers a request of a session whose labels no longer fit its budget, and grants
+// nothing. The session first learns that its limits have changed. It ends with the request that
+// returns its leases, so that its key is not charged for unspent credits.
 func (s *State) drainMisfit(ss *session, r *lease.Request) Result {
+	if !s.mayDrain(ss) || r.Seq < ss.Seq {
+		s.endSession(ss, false)
+		return Result{Code: CodeUnknownSession}
+	}
 	if r.Seq == ss.Seq {
 		return s.replay(ss, &scope{})
 	}
