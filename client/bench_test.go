@@ -169,15 +169,33 @@ func counted() func() lease.Reading {
 	}
 }
 
+// pauseScheduler stops a client's ticks until the benchmark ends. They follow real time, so a busy
+// machine has more of them, and each one makes the limiter's mutex contended for a time slice.
+func pauseScheduler(b *testing.B, c *Client) {
+	s := c.scheduler
+	s.close()
+	b.Cleanup(func() {
+		s.stop = make(chan struct{})
+		s.task.Go(s.run)
+	})
+}
+
+// countedLimiter returns a limiter with plenty of credits, whose work does not depend on real time.
+func countedLimiter(b *testing.B, limits ...budget.Limit) *Limiter {
+	b.Helper()
+	l := plentyWith(b, []Option{WithClock(counted())}, limits...)
+	pauseScheduler(b, l.client)
+	return l
+}
+
 // BenchmarkCountAllow is an admission on a lease that is held.
 func BenchmarkCountAllow(b *testing.B) {
-	allow(b, plentyWith(b, []Option{WithClock(counted())}, perMinute("requests", 1)))
+	allow(b, countedLimiter(b, perMinute("requests", 1)))
 }
 
 // BenchmarkCountCostThree is one of three limits.
 func BenchmarkCountCostThree(b *testing.B) {
-	l := plentyWith(b, []Option{WithClock(counted())},
-		perMinute("a", 1), perMinute("b", 1), perMinute("c", 1))
+	l := countedLimiter(b, perMinute("a", 1), perMinute("b", 1), perMinute("c", 1))
 	cost := Cost{"a": 1, "b": 20, "c": 300}
 	b.ReportAllocs()
 	for b.Loop() {
@@ -189,7 +207,7 @@ func BenchmarkCountCostThree(b *testing.B) {
 
 // BenchmarkCountReserve is a reservation that is there at once, and is settled with half of it.
 func BenchmarkCountReserve(b *testing.B) {
-	reserveAndSettle(b, plentyWith(b, []Option{WithClock(counted())}, perMinute("tokens", 1)))
+	reserveAndSettle(b, countedLimiter(b, perMinute("tokens", 1)))
 }
 
 // BenchmarkCountDenied is a denial that is cached.
@@ -210,6 +228,7 @@ func BenchmarkCountDenied(b *testing.B) {
 			break
 		}
 	}
+	pauseScheduler(b, l.client)
 	b.ReportAllocs()
 	for b.Loop() {
 		if d := l.Allow(); d.Verdict != Denied {
@@ -221,6 +240,7 @@ func BenchmarkCountDenied(b *testing.B) {
 // BenchmarkCountKey admits on each of 100 keys in turn.
 func BenchmarkCountKey(b *testing.B) {
 	k, keys := heldKeys(b, 100, counted(), aDay("requests"))
+	pauseScheduler(b, k.client)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		if d := k.For(keys[i%len(keys)]).AllowN(1); d.Verdict != Allowed {

@@ -127,6 +127,7 @@ const countAccounts = 2_000
 // BenchmarkCountSnapshot writes 2,000 accounts, sessions and leases.
 func BenchmarkCountSnapshot(b *testing.B) {
 	s := crowd(b, countAccounts)
+	snapshotOf(b, s) // the first snapshot fills the encoder's type cache
 	b.ReportAllocs()
 	for b.Loop() {
 		if err := s.Snapshot(io.Discard); err != nil {
