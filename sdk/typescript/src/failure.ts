@@ -38,11 +38,12 @@ export function connectionError(url: string, cause: unknown): UnavailableError {
 }
 
 /**
- * Reports whether one side has rejected the other's certificate. As in the Go client, a server
- * whose certificate is outside its validity period counts as down.
+ * Reports whether one side has rejected the other's certificate, or the server has no TLS. As in
+ * the Go client, a server whose certificate is outside its validity period counts as down.
  */
 export function isUntrusted(error: unknown): boolean {
-  const code = (error as NodeJS.ErrnoException | undefined)?.code ?? "";
+  const { code = "", message = "" } = (error ?? {}) as Partial<NodeJS.ErrnoException>;
+  if (message.includes("wrong version number")) return true;
   if (code === "CERT_HAS_EXPIRED" || code === "CERT_NOT_YET_VALID") return false;
   return /CERT|UNKNOWN_CA|UNABLE_TO_VERIFY|INVALID_(CA|PURPOSE)|PATH_LENGTH/.test(code);
 }

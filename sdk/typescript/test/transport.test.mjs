@@ -174,6 +174,12 @@ test("a real agent on a Unix socket rejects a caller without a token", async (t)
   await assert.rejects(api.decide(), { name: "UnauthorizedError", code: "unauthenticated" });
 });
 
+test("https to a plaintext agent is no outage", async (t) => {
+  const { url } = await fakeAgent(t);
+  const client = connect(t, url.replace("http:", "https:"), { failOpen: true, retries: 0 });
+  await assert.rejects(client.budget("api").decide(), UnauthorizedError);
+});
+
 test("a real agent serves mutual TLS, and its certificate is verified", async (t) => {
   const dir = tempDir();
   await leased("cert", "127.0.0.1", "--out", dir);

@@ -424,14 +424,14 @@ def is_exhausted(error: OSError) -> bool:
 
 
 def is_untrusted(error: BaseException | None) -> bool:
-    """Report whether one side has rejected the other's certificate.
+    """Report whether one side has rejected the other's certificate, or the server has no TLS.
 
     As in the Go client, a server whose certificate is outside its validity period counts as down.
     """
     if isinstance(error, ssl.SSLCertVerificationError):
         return error.verify_code not in _CERT_OUTSIDE_VALIDITY
     reason = getattr(error, "reason", None) if isinstance(error, ssl.SSLError) else None
-    return any(alert in (reason or "") for alert in ("CERTIFICATE", "UNKNOWN_CA"))
+    return any(x in (reason or "") for x in ("CERTIFICATE", "UNKNOWN_CA", "WRONG_VERSION_NUMBER"))
 
 
 def is_congestion(error: OSError) -> bool:

@@ -92,6 +92,12 @@ def test_only_a_certificate_outside_its_validity_is_an_outage(
             assert api.decide().failed_open
 
 
+def test_https_to_a_plaintext_agent_is_no_outage(connect, agent):
+    client = connect(agent.url.replace("http:", "https:"), fail_open=True, retries=0)
+    with pytest.raises(leased.Unauthorized):
+        client.budget("b").decide()
+
+
 def test_only_a_majority_of_untrusted_agents_hides_an_outage(connect, serve, tls_url):
     no_cluster = serve(response(503, code="unavailable")).url
     with refusing_url() as refusing:
