@@ -297,7 +297,9 @@ func (sc *scope) asks(cost []Cost) (asks []lease.Ask, draws [][]budget.Weight) {
 	for i, l := range sc.limits {
 		by := sc.levels.Draws(i, l.Metric)
 		n := drawn(cost, by)
-		if n == 0 && !namesZero(cost, by) || l.Concurrent() || sc.waived && sc.isWaivable(i) {
+		if l.Concurrent() && sc.isKeyBlocked(i) {
+			n = 1 // a reservation takes no slot, but the block must deny it
+		} else if n == 0 && !namesZero(cost, by) || l.Concurrent() || sc.waived && sc.isWaivable(i) {
 			continue
 		}
 		asks = append(asks, lease.Ask{Limit: i, Need: n, Want: n})

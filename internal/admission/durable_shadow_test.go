@@ -2,6 +2,7 @@ package admission_test
 
 import (
 	"context"
+	"errors"
 	"path"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/admission/authz"
@@ -43,6 +45,38 @@ func TestShadowConcurrencyLimitKeepsDurableVerdicts(t *testing.T) {
 			t.Errorf("got %v for an enforced concurrency limit", d.Err)
 		}
 	})
+}
+
+// A durable reservation takes no slots, so it ignored a block in a budget that has only slots.
+func TestBlockInAShadowConcurrencyBudgetDeniesDurableReservations(t *testing.T) {
+	for _, childMode := range []budget.Mode{budget.ModeLeased, budget.ModeShadow} {
+		synctest.Test(t, func(t *testing.T) {
+			trial, child := slots("trial", 5), perMinute("child", 5)
+			trial.Keyed, trial.Mode, trial.Limits[0].Metric = true, budget.ModeShadow, "connections"
+			child.Keyed, child.Mode, child.Parent = true, childMode, "trial"
+			cluster := newCluster(t, trial, child)
+			c := cluster.Client()
+			blocked := []budget.KeySettings{{Key: "ann", Blocked: true}}
+			_, err := c.Admin().SetKeys(t.Context(), "trial", blocked, admin.SetKeysOptions{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			s := newService(t, admission.DefaultConfig(c))
+			reserve := func(key string, outcome admission.Outcome) admission.Decision {
+				r := durableRequest("child", 1)
+				r.Labels = map[string]string{admission.KeyLabel: key}
+				return want(t, s.Reserve(t.Context(), r), outcome)
+			}
+			if d := reserve("ann", admission.Denied); !errors.Is(d.Err, client.ErrBlocked) {
+				t.Errorf("child mode %q: got %v, want a block", childMode, d.Err)
+			}
+			reserve("bob", admission.Allowed)
+
+			trial.Mode = budget.ModeLeased // an enforced concurrency limit needs a local reservation
+			cluster.Put(trial)
+			reserve("ann", admission.Invalid)
+		})
+	}
 }
 
 // The child enters shadow mode between the cluster's denial and the service's read of the modes.
