@@ -19,8 +19,19 @@ type Key struct {
 	labeled, hasAmount bool
 }
 
-// For returns the limiter for a key. It is cheap and does not open the key.
-func (k *KeyedLimiter) For(key string) Key { return Key{of: k, id: key} }
+// For returns the limiter for a key. It is cheap and does not open the key. An empty key is a
+// missing label: see ForLabels.
+func (k *KeyedLimiter) For(key string) Key {
+	if key == "" {
+		return k.forEmptyKey()
+	}
+	return Key{of: k, id: key}
+}
+
+// forEmptyKey is a separate function so that the compiler inlines For.
+//
+//go:noinline
+func (k *KeyedLimiter) forEmptyKey() Key { return k.ForLabels(map[string]string{keyLabel: ""}) }
 
 // Allow is AllowN(1).
 func (k Key) Allow() (d Decision) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/internal/cluster/shadow"
 )
 
 // keyLabel is the label that a plain key stands for.
@@ -15,9 +16,15 @@ const keyLabel = "key"
 // an organization and a team. The labels must be exactly those of the template, optionally plus
 // those by which one of the budgets is shared; otherwise the verdict is Invalid. The single label
 // "key" is equivalent to For. ForLabels does not open the key and does not retain labels.
+// Below an enforced budget, a missing label that only shadow levels need becomes "(missing)".
 func (k *KeyedLimiter) ForLabels(labels map[string]string) Key {
+	if k.opens() {
+		if completed := shadow.CompleteLabels(k.parent.terms.Load().Levels, labels); completed != nil {
+			labels = completed
+		}
+	}
 	if key, found := labels[keyLabel]; found && len(labels) == 1 {
-		return k.For(key)
+		return Key{of: k, id: key}
 	}
 	sorted := make(budget.Labels, 0, budget.MaxLabels)
 	for name, value := range labels {

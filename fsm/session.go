@@ -7,6 +7,7 @@ import (
 	"github.com/leased-io/leased/fsm/internal/calendar"
 	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/fsm/internal/usage"
+	"github.com/leased-io/leased/internal/cluster/shadow"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -46,17 +47,19 @@ type session struct {
 	Source *Source `cbor:"17,keyasint,omitempty"`
 	// Amount is that of OpenSession.
 	Amount budget.Credits `cbor:"18,keyasint,omitempty"`
+	// Completed says that the session has a placeholder label. It ends if that stops being allowed.
+	Completed bool `cbor:"19,keyasint,omitempty"`
 
+	// reserves is true if the session stands for a reservation: see reservation.session.
+	reserves  bool
+	listIndex int32 // in sessionLRU.list; it shares a word with Completed and reserves
 	// pruned is the ledger's Endings at the time when every lease in Leases could be returned. It is 0
 	// if some lease may have ended since then.
 	pruned uint64
-	// reserves is true if the session stands for a reservation: see reservation.session.
-	reserves bool
 
 	// The fields below belong to sessionLRU. Of these, a snapshot that is being written reads
 	// touchedSeq alone.
 
-	listIndex    int32 // in sessionLRU.list; it shares a word with reserves
 	older, newer *session
 	touchedSeq   uint64 // is larger the later the session was touched
 }
@@ -94,6 +97,9 @@ func (s *State) newSession(c *OpenSession) (ss *session, at scope, refused Resul
 		return ss, scope{}, g.rejection(s.version)
 	}
 	at, refused = s.resolve(ss)
+	if refused.Code == CodeKeyNotAllowed && ss.completeLabels(s.budgets[ss.Budget]) {
+		at, refused = s.resolve(ss)
+	}
 	return ss, at, refused
 }
 
@@ -191,7 +197,8 @@ func (s *State) scopeOf(ss *session) (at scope, fits bool) {
 		return scope{hierarchy: p.hierarchy}, p.Keyed && p.Template == ss.Family.Template
 	}
 	at, err := ss.scope(p)
-	return at, err == nil && ss.fits(p)
+	return at, err == nil && ss.fits(p) &&
+		(!ss.Completed || shadow.CompleteSorted(p.hierarchy.levels, ss.labels()) != nil)
 }
 
 // touch puts off the end of a session, and returns the session for writing.

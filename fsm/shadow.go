@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leased-io/leased/core/backup"
@@ -105,12 +106,14 @@ func (in shadowImport) addEntry(e *shadow.Entry) {
 }
 
 // reportCells returns where an entry is recorded for each level. A level without a report has no
-// Budget. The requested budget has a report unless only its ancestors are in shadow mode.
+// Budget. The requested budget has a report unless only its ancestors are in shadow mode. A key
+// with a placeholder is in no report, because it adds up the requests of many callers.
 func (in shadowImport) reportCells(e *shadow.Entry, sc *scope) []usage.Cell {
 	cells := make([]usage.Cell, len(sc.policies))
 	for i, p := range sc.policies {
 		cells[i].Hour = usageHour(in.origin.Add(e.At.Duration()))
-		if i == 0 && !sc.mixed || sc.levelModes && p.Mode == budget.ModeShadow {
+		hasPlaceholder := sc.mixed && strings.Contains(sc.keys[i], shadow.Placeholder)
+		if i == 0 && !sc.mixed || sc.levelModes && p.Mode == budget.ModeShadow && !hasPlaceholder {
 			cells[i].Budget, cells[i].Key = p.Name, sc.keys[i]
 		}
 	}

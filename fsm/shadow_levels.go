@@ -52,6 +52,16 @@ func (s *State) startLevelModes() {
 	}
 }
 
+// completeLabels adds placeholders to a new session's labels, and reports whether it added any.
+func (ss *session) completeLabels(p *policy) bool {
+	labels := shadow.CompleteSorted(p.hierarchy.levels, ss.labels())
+	if labels != nil && labels.Validate() == nil {
+		ss.setKey("", labels)
+		ss.Completed = true
+	}
+	return ss.Completed
+}
+
 // isShadow reports whether the requested budget itself is in shadow mode.
 func (h *hierarchy) isShadow() bool { return h.rules != nil && h.rules.Mode == budget.ModeShadow }
 
@@ -97,7 +107,11 @@ func (sc *scope) waivesFor(c *Reserve) bool {
 func (s *State) reserveByMode(c *Reserve) Result {
 	var sc scope
 	if p := s.budgets[c.Whom.Budget]; p != nil && (p.hierarchy.mixed || p.hierarchy.isShadow()) {
-		_, sc, _ = s.newSession(&c.Whom)
+		var ss *session
+		if ss, sc, _ = s.newSession(&c.Whom); ss.Completed { // the reservation stores its labels
+			c = new(*c)
+			c.Whom.Key, c.Whom.Labels = ss.Key, ss.Labels
+		}
 	}
 	if sc.hierarchy == nil || !sc.waivesFor(c) {
 		return c.markEnforced(s.reserve(c, false))

@@ -8,6 +8,7 @@ import (
 	"github.com/leased-io/leased/internal/cluster/direct"
 	"github.com/leased-io/leased/internal/cluster/shadow"
 	"github.com/leased-io/leased/internal/cluster/spend"
+	"github.com/leased-io/leased/lease"
 )
 
 func inShadow(c Command) Command {
@@ -66,6 +67,27 @@ func TestReservationWaivesAShadowParent(t *testing.T) {
 	}
 	w.want(UsageQuery{Shadow: true, Metric: shadow.Requests, By: ByHour}, "14T22 ann 2")
 	w.want(UsageQuery{Shadow: true, Metric: shadow.Denied, By: ByHour}, "14T22 ann 1")
+}
+
+// The reservation and the session must find their accounts again, also after a snapshot.
+func TestSessionWithoutTheLabelOfAShadowChild(t *testing.T) {
+	child := func() Command { return under("p", keyed(put("b", hourly(2)))) }
+	r := replicasAt(t, version8)
+	if got := r.at(t, 0, put("p", hourly(5)), inShadow(child()), sessionOn("b", ""))[2]; got.Code !=
+		CodeKeyNotAllowed {
+		t.Errorf("version 8: got %s", show(got))
+	}
+	got := r.at(t, 0, upgradeTo(version9), sessionOn("b", ""), reserveOf(1, "b", 2),
+		reserveOf(1, "b", 2), reserveOf(2, "b", 3), reserveOf(3, "b", 1))
+	for i, want := range []Code{CodeDone, CodeDone, CodeDone, CodeDone, CodeDenied} {
+		if got[i+1].Code != want {
+			t.Errorf("command %d: got %s, want %s", i+1, show(got[i+1]), want)
+		}
+	}
+	request := Command{Acquire: &lease.Request{Session: got[1].Session, Seq: 1, Revision: 4}}
+	if got := r.at(t, 0, child(), request)[1]; got.Code != CodeUnknownSession {
+		t.Errorf("under enforcement: got %s, want the end of the session", show(got))
+	}
 }
 
 // A limiter waives every shadow limit after a denial by one, so a block must be named first.

@@ -202,7 +202,8 @@ func appendSession(b []byte, ss *session) ([]byte, error) {
 	}
 	b = codec.AppendUintField(b, start, 14, uint64(ss.Parent))
 	b = appendSource(codec.AppendUintField(b, start, 15, ss.Serial), start, ss.Source)
-	return codec.AppendIntField(b, start, 18, int64(ss.Amount)), nil
+	b = codec.AppendIntField(b, start, 18, int64(ss.Amount))
+	return codec.AppendBoolField(b, start, 19, ss.Completed), nil
 }
 
 func appendLease(b []byte, held *ledger.Lease) []byte {

@@ -123,6 +123,9 @@ func (s spendLedger) unreservedHold(e *spend.Entry) *holds.Hold {
 		}
 	}
 	ss := sessionOfHold(h)
+	if p := s.budgets[ss.Budget]; p != nil && ss.completeLabels(p) {
+		h.Account.Key, h.Account.Labels = ss.Key, ss.Labels
+	}
 	if sc, _ := ss.scope(s.budgets[ss.Budget]); sc.hierarchy != nil {
 		h.Targets = targetsOf(&sc, moneyLimits(&sc))
 		return h

@@ -188,6 +188,9 @@ func (s spendLedger) grantHold(q *holdRequest) spend.Decision {
 	h := &holds.Hold{Reporter: q.claim.Reporter, Number: q.Hold, Account: q.Account, Amount: amount,
 		Client: q.ss.Client, At: s.t, Wall: s.wall(), Until: s.t.Add(budget.MaxAlignedLease),
 		Targets: targetsOf(&q.sc, moneyLimits(&q.sc)), Session: q.ss.ID}
+	if q.ss.Completed { // see sessionOfHold
+		h.Account.Key, h.Account.Labels = q.ss.Key, q.ss.Labels
+	}
 	s.emitSession(q.ss, &q.sc, holdDeadline, nil)
 	for i, g := range s.grant(q.ss, &q.sc, &lease.Request{Seq: 1, Asks: q.asks}) {
 		h.Until = min(h.Until, s.t.Add(g.TTL))

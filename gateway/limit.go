@@ -278,17 +278,26 @@ func (g *Gateway) account(
 ) (*admission.Account, *dialect.Denial) {
 	labels := g.labelsOf(l)
 	values := make(map[string]string, len(labels.required))
+	missing := ""
 	for _, name := range labels.required {
 		value := c.label(name, d, family)
 		switch {
 		case value == "" && l.MissingLabel == MissingLabelSkip:
 			return nil, nil
 		case value == "" && l.MissingLabel == MissingLabelReject:
+			missing = cmp.Or(missing, name)
+		default:
+			values[name] = cmp.Or(value, unknownValue)
+		}
+	}
+	if missing != "" {
+		r := admission.Request{Caller: authz.Self(), Budget: l.Budget, Labels: values}
+		if !g.admission.CompleteLabels(context.Background(), &r) {
 			return nil, &dialect.Denial{Reason: dialect.Forbidden, Message: fmt.Sprintf(
 				"budget %q needs the label %q, which the request's key or headers do not have",
-				l.Budget, name)}
+				l.Budget, missing)}
 		}
-		values[name] = cmp.Or(value, unknownValue)
+		values = r.Labels
 	}
 	if len(values) > 1 { // a single valid value is a valid key
 		if _, err := labels.template.Key(budget.LabelsOf(values)); err != nil {

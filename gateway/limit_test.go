@@ -85,6 +85,23 @@ func TestAShadowBudgetNeedsNoLabelAndSendsNoHeaders(t *testing.T) {
 	})
 }
 
+func TestEnforcedParentDecidesWithoutTheLabelOfAShadowChild(t *testing.T) {
+	for parentKey, want := range map[string][]int{"": {200, 200, 429}, "{team}": {403}} {
+		inSite(t, func(t *testing.T, s *site) {
+			s.deploy("a", "openai")
+			s.fleet.Put(budget.Budget{Name: "teams", Keyed: true, Template: "{team}",
+				Parent: s.put("site", parentKey, hourly("requests", 2)),
+				Rules:  budget.Rules{Mode: budget.ModeShadow}, Limits: []budget.Limit{hourly("requests", 1)}})
+			s.cfg.Limits, s.cfg.MaxWait = []gateway.Limit{{Budget: "teams"}}, 0
+			each("team=header:X-Team")(&s.cfg)
+			s.start()
+			for _, status := range want {
+				s.expect(status, map[int]string{200: "a"}[status], chat, ask("m"))
+			}
+		})
+	}
+}
+
 func TestKeyTemplateChangesWhileRunning(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		s.deploy("a", "openai")

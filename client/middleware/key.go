@@ -16,7 +16,7 @@ import (
 
 // ErrNoKey is returned when a request lacks what its key is made of. A server then responds with
 // 401 or UNAUTHENTICATED. After any other error of a key, it responds with 400 or INVALID_ARGUMENT.
-// A budget in shadow mode is skipped instead.
+// A budget in shadow mode is skipped instead, but its enforced ancestors still apply.
 var ErrNoKey = errors.New("the request has no rate limit key")
 
 // Request describes an HTTP or gRPC request. It must not be modified.
@@ -66,21 +66,17 @@ func KeyFunc(f func(*Request) (string, error)) Key {
 }
 
 // Labels derives a label from each key. If one key is missing and another is invalid, the error is
-// that of the invalid one.
+// that of the invalid one. With an error, labels has the values of the other keys.
 func Labels(keys map[string]Key, r *Request) (labels map[string]string, err error) {
 	labels = make(map[string]string, len(keys))
-	var missing error
 	for name, key := range keys {
-		if labels[name], err = key.of(r); errors.Is(err, ErrNoKey) {
-			missing = err
-		} else if err != nil {
-			return nil, err
+		if value, keyErr := key.of(r); keyErr == nil {
+			labels[name] = value
+		} else if err == nil || errors.Is(err, ErrNoKey) {
+			err = keyErr
 		}
 	}
-	if missing != nil {
-		return nil, missing
-	}
-	return labels, nil
+	return labels, err
 }
 
 // Header returns the key that is the value of a header. Keys are visible to the cluster's

@@ -99,7 +99,7 @@ func (l *Limiter) enter(
 		if rule.Optional && errors.Is(err, ErrNoKey) ||
 			err != nil && l.service.AdmitsWithoutKey(r.Context, each.Caller, rule.Budget) {
 			continue
-		} else if err != nil {
+		} else if err != nil && !l.service.CompleteLabels(r.Context, &each) {
 			return d, nil, err
 		}
 		if rule.Cost != nil {

@@ -81,6 +81,27 @@ func TestAShadowRuleNeedsNoKeyAndSendsNoHeaders(t *testing.T) {
 	}
 }
 
+func TestEnforcedParentDecidesWithoutTheKeyOfAShadowChild(t *testing.T) {
+	for side, admits := range sides {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := twoBudgets(t)
+			limits := func(n budget.Credits) []budget.Limit {
+				return []budget.Limit{{Metric: "requests", Amount: n, Per: time.Hour}}
+			}
+			cluster.Put(budget.Budget{Name: "parent", Limits: limits(2)})
+			cluster.Put(budget.Budget{Name: "trial", Parent: "parent", Keyed: true,
+				Rules: budget.Rules{Mode: budget.ModeShadow}, Limits: limits(1)})
+			l := newLimiter(t, cluster.Client(),
+				middleware.Config{Budget: "trial", Key: middleware.Header("Api-Key")})
+			for i, want := range []bool{true, true, false} {
+				if got := admits(t, l, nil); got != want {
+					t.Errorf("%s, request %d: got %t, want %t", side, i, got, want)
+				}
+			}
+		})
+	}
+}
+
 func requestWith(headers map[string]string) *http.Request {
 	r := httptest.NewRequest(http.MethodGet, healthv1.Health_Check_FullMethodName, nil)
 	for name, value := range headers {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/shadow"
+	"github.com/leased-io/leased/internal/limiter/cost"
 )
 
 // limiter has the methods that *client.Limiter and client.Key share.
@@ -71,6 +73,11 @@ func (c *limiterCache) openEntry(
 			options = append(options, client.WithoutPrefetch())
 		}
 		e.single, err = c.client.Limiter(ctx, id.budget, options...)
+		if err == nil && shadow.CompleteLabels(cost.Of(e.single).Levels(), labels) != nil {
+			// The caller retries with the budget's KeyedLimiter, which follows a change of mode at once.
+			_ = e.close(ctx) // unreturned credits expire
+			return nil, errNoAccount
+		}
 	}
 	return e, err
 }

@@ -76,6 +76,10 @@ func (s *Service) resolveAndCall(ctx context.Context, r Request, h handler) Deci
 	if d.Outcome == UnknownBudget {
 		d = s.createAndRetry(ctx, r, h, d)
 	}
+	if d.Outcome == Invalid && r.Limit == nil && !r.exactLabels && !errors.Is(d.Err, client.ErrCost) &&
+		s.CompleteLabels(ctx, &r) {
+		d = h(ctx, r)
+	}
 	if d.Outcome == Denied && errors.Is(d.Err, context.Canceled) {
 		// A shutdown has cut the wait short, so the caller should retry at another service.
 		d = rejection(

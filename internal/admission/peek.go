@@ -99,6 +99,9 @@ func (s *Service) readUsage(ctx context.Context, r Request) (usage, error) {
 		return usage{}, err
 	}
 	u, _, err := s.readAccount(ctx, r, labels)
+	if errors.Is(err, client.ErrInvalid) && s.CompleteLabels(ctx, &r) {
+		u, _, err = s.readAccount(ctx, r, budget.LabelsOf(r.Labels))
+	}
 	return u, err
 }
 

@@ -12,6 +12,7 @@ import (
 // Request.ID makes it idempotent. Both the caller and the service's client need the permission to
 // credit the account. The service's next decision sees the reset.
 func (s *Service) Reset(ctx context.Context, r Request) Decision {
+	r.exactLabels = true
 	return s.run(ctx, OpReset, r, s.reset)
 }
 

@@ -9,6 +9,8 @@ import (
 	"github.com/leased-io/leased/internal/admission/authz"
 	"github.com/leased-io/leased/internal/admission/errs"
 	"github.com/leased-io/leased/internal/admission/overload"
+	"github.com/leased-io/leased/internal/cluster/shadow"
+	"github.com/leased-io/leased/internal/limiter/cost"
 )
 
 // This file applies shadow mode to rejections that precede a limiter's decision.
@@ -24,29 +26,54 @@ func (s *Service) AdmitsWithoutKey(ctx context.Context, caller authz.Caller, nam
 }
 
 func (s *Service) decideWithoutKey(ctx context.Context, caller authz.Caller, name string) Decision {
+	entry, err := s.openBudget(ctx, caller, name)
+	if err != nil {
+		return rejection(err)
+	}
+	defer entry.release()
+	return s.finalFor(entry.limiterFor(Request{}), rejection(errNoAccount))
+}
+
+// CompleteLabels replaces the missing or invalid labels of a request with placeholders, if only
+// shadow levels below an enforced budget need them. It reports whether it has set r.Labels to a new
+// map, and blocks as AdmitsWithoutKey does.
+func (s *Service) CompleteLabels(ctx context.Context, r *Request) bool {
+	entry, err := s.openBudget(ctx, r.Caller, r.Budget)
+	if err != nil {
+		return false
+	}
+	defer entry.release()
+	completed := shadow.CompleteLabels(cost.Of(entry.limiterFor(Request{})).Levels(), r.Labels)
+	if completed != nil {
+		r.Labels = completed
+	}
+	return completed != nil
+}
+
+// openBudget returns a limiter that knows the definition of a budget, for an authenticated caller.
+// The caller must release it.
+func (s *Service) openBudget(
+	ctx context.Context, caller authz.Caller, name string,
+) (*cacheEntry, error) {
 	_, err := s.authorizer.Authenticate(ctx, caller)
 	cache := s.limiters
 	if s.servesOffline(err) {
 		cache = s.offline
 	} else if err != nil {
-		return rejection(err)
+		return nil, err
 	}
 	if _, err := validateAccount(name, nil); err != nil {
-		return rejection(err)
+		return nil, err
 	}
 	id := limiterID{budget: name, keyed: true}
-	entry := cache.find(id)
-	if entry == nil {
-		entry, err = cache.open(ctx, id, nil)
-		if errors.Is(err, client.ErrInvalid) { // the budget has no keys
-			entry, err = cache.open(ctx, limiterID{budget: name, idle: true}, nil)
-		}
-		if err != nil {
-			return rejection(err)
-		}
+	if entry := cache.find(id); entry != nil {
+		return entry, nil
 	}
-	defer entry.release()
-	return s.finalFor(entry.limiterFor(Request{}), rejection(errNoAccount))
+	entry, err := cache.open(ctx, id, nil)
+	if errors.Is(err, client.ErrInvalid) { // the budget has no keys
+		return cache.open(ctx, limiterID{budget: name, idle: true}, nil)
+	}
+	return entry, err
 }
 
 // admitIfShadow replaces the rejection of a request that no limiter has decided, if its budget is

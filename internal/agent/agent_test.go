@@ -237,6 +237,57 @@ func TestShadowModeAdmitsRequestsWithoutAKey(t *testing.T) {
 	})
 }
 
+// A label that only a shadow child needs was required, although its enforced parent could decide.
+func TestEnforcedParentDecidesWithoutTheLabelOfAShadowChild(t *testing.T) {
+	const file = `budgets:
+- {name: site, limits: [{metric: requests, amount: 3, per: 1h}]}
+- {name: orgs, key: '{org}', limits: [{metric: requests, amount: 3, per: 1h}]}
+- {name: users, keyed: true, parent: site, mode: shadow,
+   limits: [{metric: requests, amount: 1, per: 1h}]}
+- {name: teams, key: '{org}/{team}', parent: orgs, mode: shadow,
+   limits: [{metric: requests, amount: 1, per: 1h}]}
+`
+	requests := [][]string{ // the path, the body and headers
+		{"/v1/auth/users/key=bearer", ""},
+		{"/v1/auth/users/key=header:X-Key", "", "X_Key", "alias"},
+		{"/v1/auth/teams/org=header:X-Org/team=header:X-Team", "", "X-Org", "acme"},
+	}
+	for _, account := range []string{`"budget": "users"`, `"budget": "users", "key": ""`,
+		`"budget": "teams", "labels": {"org": "acme"}`,
+		`"budget": "teams", "labels": {"org": "acme", "team": ""}`} {
+		requests = append(requests, []string{"/v1/check", "{" + account + "}"},
+			[]string{"/v1/check-all", `{"checks": [{` + account + `}, {"budget": "orgs", "labels": ` +
+				`{"org": "b"}, "cost": 0}]}`},
+			[]string{"/v1/wait", "{" + account + `, "timeout_ms": 10}`},
+			[]string{"/v1/reserve", "{" + account + "}"},
+			[]string{"/v1/reserve", "{" + account + `, "cost": {"requests": 1}}`},
+			[]string{"/v1/reserve", "{" + account + `, "local": true}`})
+	}
+	inAgent := func(play func(*fixture)) {
+		inBubble(t, func(t *testing.T, f *fixture) {
+			write(t, f.config.BudgetFiles[0], file)
+			f.start()
+			play(f)
+		})
+	}
+	for _, r := range requests {
+		inAgent(func(f *fixture) {
+			for _, status := range []int{200, 200, 200, 429} {
+				f.want(status, "", r[0], r[1], r[2:]...)
+			}
+		})
+	}
+	inAgent(func(f *fixture) {
+		const auth = "/v1/auth/teams/org=header:X-Org/team=header:X-Team"
+		f.want(200, `"remaining":3`, "/v1/peek", `{"budget": "users"}`)
+		f.want(200, `"remaining":2`, "/v1/reserve", `{"budget": "users", "cost": {"requests": 1}}`)
+		f.want(400, "", "/v1/reset", `{"budget": "users"}`)
+		f.want(400, "labels.org", "/v1/check", `{"budget": "teams", "labels": {"team": "red"}}`)
+		f.want(401, "no_key", auth, "", "X-Team", "red")
+		f.want(400, "", auth, "", "X-Org", "acme", "X_Org", "alias")
+	})
+}
+
 func TestStartFailsWithoutThePermissionToWriteBudgets(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fixture) {
 		f.putAccess(access.Client{Name: "agent", Lease: []access.Scope{{Budget: "*"}}})

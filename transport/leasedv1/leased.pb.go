@@ -1015,7 +1015,10 @@ type Level struct {
 	// The budget is in shadow mode, and another level is not. If one of its limits denies a request,
 	// the client asks again with a cost of 0 for all shadow limits. It ignores the mode "shadow" in
 	// the rules. Needs cluster version 9.
-	Shadow        bool `protobuf:"varint,4,opt,name=shadow,proto3" json:"shadow,omitempty"`
+	Shadow bool `protobuf:"varint,4,opt,name=shadow,proto3" json:"shadow,omitempty"`
+	// The labels of the budget's key template, if the first level has shadow set. For a missing label
+	// that no enforced level has, the client sends the value "(missing)". Needs cluster version 9.
+	KeyLabels     []string `protobuf:"bytes,5,rep,name=key_labels,json=keyLabels,proto3" json:"key_labels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1076,6 +1079,13 @@ func (x *Level) GetShadow() bool {
 		return x.Shadow
 	}
 	return false
+}
+
+func (x *Level) GetKeyLabels() []string {
+	if x != nil {
+		return x.KeyLabels
+	}
+	return nil
 }
 
 // Rules define how the limiters of a budget decide.
@@ -7526,12 +7536,14 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06Weight\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x12\n" +
 	"\x04cost\x18\x02 \x01(\tR\x04cost\x12\x14\n" +
-	"\x05times\x18\x03 \x01(\x03R\x05times\"|\n" +
+	"\x05times\x18\x03 \x01(\x03R\x05times\"\x9b\x01\n" +
 	"\x05Level\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x16\n" +
 	"\x06limits\x18\x02 \x01(\rR\x06limits\x12+\n" +
 	"\aweights\x18\x03 \x03(\v2\x11.leased.v1.WeightR\aweights\x12\x16\n" +
-	"\x06shadow\x18\x04 \x01(\bR\x06shadow\"\xc3\x01\n" +
+	"\x06shadow\x18\x04 \x01(\bR\x06shadow\x12\x1d\n" +
+	"\n" +
+	"key_labels\x18\x05 \x03(\tR\tkeyLabels\"\xc3\x01\n" +
 	"\x05Rules\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\tR\x04mode\x12\x1a\n" +
 	"\bdegraded\x18\x02 \x01(\tR\bdegraded\x12\x14\n" +

@@ -252,7 +252,7 @@ func decodeWeights(field string, in []*leasedv1.Weight) (out []budget.Weight, er
 func encodeLevels(levels budget.Levels) (out []*leasedv1.Level) {
 	for _, l := range levels {
 		out = append(out, &leasedv1.Level{Budget: l.Budget, Limits: uint32(l.Limits),
-			Weights: encodeWeights(l.Weights), Shadow: l.Shadow})
+			Weights: encodeWeights(l.Weights), Shadow: l.Shadow, KeyLabels: l.KeyLabels})
 	}
 	return out
 }
@@ -263,7 +263,8 @@ func decodeLevels(in []*leasedv1.Level, limits []budget.Limit) (levels budget.Le
 		return nil, err
 	}
 	for i, l := range in {
-		level := budget.Level{Budget: l.GetBudget(), Limits: int(l.GetLimits()), Shadow: l.GetShadow()}
+		level := budget.Level{Budget: l.GetBudget(), Limits: int(l.GetLimits()), Shadow: l.GetShadow(),
+			KeyLabels: l.GetKeyLabels()}
 		level.Weights, err = decodeWeights(fmt.Sprintf("levels[%d].weights", i), l.GetWeights())
 		if err != nil {
 			return nil, err

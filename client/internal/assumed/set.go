@@ -108,6 +108,9 @@ func (b Budget) Session() wire.Session {
 // those by which a budget of the hierarchy is shared.
 func (b Budget) Fits(labels budget.Labels) error {
 	names := b[0].template.Labels()
+	if completed := shadow.CompleteSorted(b.Session().Levels, labels); completed != nil {
+		labels = completed
+	}
 	return b[0].template.Fits(slices.DeleteFunc(slices.Clone(labels), func(label budget.Label) bool {
 		return !slices.Contains(names, label.Name) && slices.ContainsFunc(b, func(l *level) bool {
 			return l.Sharing != nil && l.Sharing.By == label.Name

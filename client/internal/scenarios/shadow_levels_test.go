@@ -24,6 +24,8 @@ type levelsCaller struct {
 	budget string
 	key    client.Key
 	cost   client.Cost
+	// account selects the same account as key.
+	account client.LimiterOption
 }
 
 // levelsPaths has each way to obtain credits. A request that is admitted keeps them.
@@ -60,7 +62,7 @@ var levelsPaths = map[string]func(context.Context, levelsCaller) error{
 	},
 	"durable": func(ctx context.Context, c levelsCaller) error {
 		id := client.NewReservationID()
-		_, err := c.Reservations().TryReserve(ctx, id, c.budget, c.cost, client.WithKey("ann"))
+		_, err := c.Reservations().TryReserve(ctx, id, c.budget, c.cost, c.account)
 		if err == nil {
 			_, err = c.Reservations().Settle(ctx, id, nil)
 		}
@@ -207,7 +209,7 @@ func newLevelsCaller(t *testing.T, c *client.Client, name string) levelsCaller {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return levelsCaller{c, name, keys.For("ann"), client.Cost{spend.Cost: 1}}
+	return levelsCaller{c, name, keys.For("ann"), client.Cost{spend.Cost: 1}, client.WithKey("ann")}
 }
 
 // admitted makes n requests, and returns how many were admitted. The others must be denied.

@@ -1,7 +1,6 @@
 package forwardauth
 
 import (
-	"cmp"
 	"errors"
 	"net/http"
 	"net/url"
@@ -28,14 +27,17 @@ func (r *rule) requests(
 	original, caller := originalRequest(sub), authz.TokenCaller(sub.Header.Get(tokenHeader))
 	for _, l := range r.limits {
 		labels, err := middleware.Labels(l.keys, original)
-		err = cmp.Or(rejectAliases(sub.Header, l.headers), err)
+		if aliasErr := rejectAliases(sub.Header, l.headers); aliasErr != nil {
+			labels, err = nil, aliasErr
+		}
+		request := admission.Request{Caller: caller, Budget: l.budget, Labels: labels, Cost: l.cost}
 		if l.optional && errors.Is(err, middleware.ErrNoKey) ||
 			err != nil && s.AdmitsWithoutKey(sub.Context(), caller, l.budget) {
 			continue
-		} else if err != nil {
+		} else if err != nil && !s.CompleteLabels(sub.Context(), &request) {
 			return nil, err
 		}
-		to = append(to, admission.Request{Caller: caller, Budget: l.budget, Labels: labels, Cost: l.cost})
+		to = append(to, request)
 	}
 	return to, nil
 }

@@ -1,6 +1,7 @@
 package shadow
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/leased-io/leased/core/budget"
@@ -20,6 +21,46 @@ func Hierarchy(chain []*budget.Budget) (levels budget.Levels, rules budget.Rules
 	if rules = chain[0].Rules; enforced > 0 {
 		rules.Mode = budget.ModeLeased
 		rules.Degraded, rules.Share = chain[enforced].Degraded, chain[enforced].Share
+		for i, b := range chain {
+			levels[i].KeyLabels = b.KeyTemplate().Labels()
+		}
 	}
 	return levels, rules
+}
+
+// Placeholder is the value of a missing or invalid label that only shadow levels need.
+const Placeholder = "(missing)"
+
+// CompleteLabels returns a copy of labels in which each missing or invalid label of the key is
+// Placeholder. It returns nil if there is no such label, if an enforced level needs one of them, or
+// if no level is enforced. The key of a level has all labels of its ancestors' keys.
+func CompleteLabels(levels budget.Levels, labels map[string]string) (completed map[string]string) {
+	enforced := slices.IndexFunc(levels, func(l budget.Level) bool { return !l.Shadow })
+	if enforced <= 0 {
+		return nil
+	}
+	for _, name := range levels[0].KeyLabels {
+		switch {
+		case budget.ValidateKey(true, labels[name]) == nil:
+			continue
+		case slices.Contains(levels[enforced].KeyLabels, name):
+			return nil
+		case completed == nil:
+			completed = map[string]string{}
+			maps.Copy(completed, labels) // maps.Clone would move every caller's map to the heap
+		}
+		completed[name] = Placeholder
+	}
+	return completed
+}
+
+// CompleteSorted is CompleteLabels for sorted labels. It treats Placeholder as a missing value.
+func CompleteSorted(levels budget.Levels, labels budget.Labels) budget.Labels {
+	values := map[string]string{}
+	for _, l := range labels {
+		if l.Value != Placeholder {
+			values[l.Name] = l.Value
+		}
+	}
+	return budget.LabelsOf(CompleteLabels(levels, values))
 }

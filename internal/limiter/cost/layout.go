@@ -94,7 +94,7 @@ func (l *Layout) Matches(limits []budget.Limit, levels budget.Levels, rules budg
 		l.defaultMetric == rules.DefaultMetric &&
 		slices.EqualFunc(l.levels, levels, func(a, b budget.Level) bool {
 			return a.Budget == b.Budget && a.Limits == b.Limits && a.Shadow == b.Shadow &&
-				slices.Equal(a.Weights, b.Weights)
+				slices.Equal(a.Weights, b.Weights) && slices.Equal(a.KeyLabels, b.KeyLabels)
 		})
 }
 
