@@ -32,4 +32,16 @@ var shadowMutants = []Mutant{
 		Test:  Test{"fsm", "TestHoldWaivesAShadowParent"},
 		Edits: []Edit{{"fsm.scope.isKeyBlocked", Body, "return false"}},
 	},
+	{
+		Name: "shadow-child-requires-its-label", Rule: "Books", By: Tested,
+		Means: "a request is rejected for a missing label that only a shadow level needs",
+		Test:  Test{"fsm", "TestSessionWithoutTheLabelOfAShadowChild"},
+		Edits: []Edit{{"fsm.session.completeLabels", Body, "return false"}},
+	},
+	{
+		Name: "checker-shadow-child-exempts-parent", Rule: "Books", By: Tested,
+		Means: "the trace checker accepts a shadow child's mode as evidence for its enforced parent",
+		Test:  Test{"spec/twin", "TestExemptionsNeedEvidence"},
+		Edits: []Edit{{"spec/twin.model.exemptsAncestor", Body, "return true"}},
+	},
 }
