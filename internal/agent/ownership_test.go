@@ -2,14 +2,11 @@ package agent
 
 import (
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/cluster/claims"
 	"github.com/leased-io/leased/internal/ops/plan"
 )
 
@@ -170,134 +167,5 @@ func TestDroppedBudgetWithAnImpliedDefaultMetricIsDeleted(t *testing.T) {
 		f.launch(f.path(), budgetsOf("api=1"))
 		sleep(2 * settleTime)
 		f.wantBudgets("api=1")
-	})
-}
-
-// sharedBudget returns a budget file in which an agent may admit a key's whole amount in an outage.
-func sharedBudget(keys string) string {
-	return budgetsOf("api=5 degraded: {share: 1}, " + proPlan + ", keys: {" + keys + "}")
-}
-
-// An agent fell back to the key settings of its file, although an operator had removed them.
-func TestOutageKeepsAnOperatorsKeyEdits(t *testing.T) {
-	const keys = "ann: {blocked: true}, bob: {plan: pro}, spam: {blocked: true}, " +
-		"cat: {limits: [{metric: requests, amount: 1}]}, dan: {blocked: true, blocked_for: 5m}"
-	inBubble(t, func(t *testing.T, f *fixture) {
-		write(t, f.path(), sharedBudget(keys))
-		f.start()
-		for _, key := range []string{"ann", "bob", "cat"} {
-			f.setKey(budget.KeySettings{Key: key})
-		}
-		sleep(4 * time.Minute)
-		later := f.launch(f.path(), sharedBudget(keys))
-		f.cluster.Stop()
-		wantEdits := func(g *fixture) {
-			t.Helper()
-			g.want(200, "", "/v1/check", checkOf("api", "ann"))
-			g.want(200, "", "/v1/check", checkOf("api", "cat"))
-			g.want(200, "", "/v1/check", checkOf("api", "cat"))
-			g.want(429, "blocked", "/v1/check", checkOf("api", "spam"))
-		}
-		for _, g := range []*fixture{f, later} {
-			wantEdits(g)
-			g.want(429, "blocked", "/v1/check", checkOf("api", "dan"))
-			for range 5 {
-				g.want(200, "", "/v1/check", checkOf("api", "bob"))
-			}
-			g.want(503, "", "/v1/check", checkOf("api", "bob"))
-		}
-		sleep(time.Minute)
-		f.want(200, "", "/v1/check", checkOf("api", "dan"))
-		later.want(200, "", "/v1/check", checkOf("api", "dan"))
-
-		write(t, f.path(), sharedBudget(keys+", eve: {blocked: true}"))
-		sleep(settleTime)
-		wantEdits(f)
-		f.want(429, "blocked", "/v1/check", checkOf("api", "eve"))
-	})
-}
-
-// Reading the keys must not count as a reload, after which the file's amount would apply.
-func TestOutageRightAfterAKeyEditKeepsAPatch(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fixture) {
-		g := f.launch(f.path(), sharedBudget("ann: {blocked: true}"))
-		f.put("api=7 degraded: {share: 1}, " + proPlan)
-		g.want(200, `"limit":7,`, "/v1/check", checkOf("api", "bob"))
-		f.setKey(budget.KeySettings{Key: "ann"})
-		sleep(claims.Interval)
-		f.cluster.Stop()
-		for range 7 {
-			g.want(200, "", "/v1/check", checkOf("api", "ann"))
-		}
-		g.want(503, "", "/v1/check", checkOf("api", "ann"))
-	})
-}
-
-// An agent that dropped a budget of somebody else only gave up its ownership.
-func TestDroppedBudgetLosesTheAgentsAdditions(t *testing.T) {
-	const additions = "mode: strict, plans: {pro: [], gold: []}, " +
-		"keys: {spam: {blocked: true}, ann: {plan: pro}}"
-	for name, create := range map[string]func(*fixture){
-		"apply":    func(f *fixture) { f.apply(plan.Options{}, "api=5 degraded: open") },
-		"operator": func(f *fixture) { f.put("api=5 degraded: open") },
-	} {
-		inBubble(t, func(t *testing.T, f *fixture) {
-			create(f)
-			f.put("child=1 parent: api")
-			text := strings.Replace(budgetsOf("api=7 degraded: open, "+additions, "own=1"),
-				"}]", "}, {metric: tokens, amount: 9, per: 1d}]", 1)
-			f.launch(f.path(), text).stop()
-			f.launch(f.path(), text).stop()
-			others := []budget.KeySettings{{Key: "bob", Plan: "gold"}, {Key: "eve", Blocked: true}}
-			for _, k := range others {
-				f.setKey(k)
-			}
-			f.launch(f.path(), budgetsOf("own=1"))
-			sleep(2 * settleTime)
-			st, err := f.ops().GetBudget(t.Context(), "api", "")
-			must(t, err)
-			want, err := budget.Parse([]byte(budgetsOf("api=7 degraded: open, plans: {gold: []}")))
-			must(t, err)
-			got := st.Budget
-			if got.Owner.Source != "" || len(got.Sources) > 0 && got.Sources[0].Kind == "agent" {
-				t.Errorf("%s: the agent still owns %+v", name, got)
-			}
-			if got.Owner = (budget.Owner{}); !got.Equal(want[0].Adopt(got)) {
-				t.Errorf("%s: got %+v, want %+v", name, got, want[0])
-			}
-			var keys []budget.KeySettings
-			for k, err := range f.ops().Keys(t.Context(), "api") {
-				must(t, err)
-				keys = append(keys, k)
-			}
-			if !slices.EqualFunc(keys, others, budget.KeySettings.Equal) {
-				t.Errorf("%s: got the keys %+v, want %+v", name, keys, others)
-			}
-			f.wantCommands(0)
-		})
-	}
-}
-
-func TestDroppedBudgetKeepsAnAdditionThatAnOperatorHasChanged(t *testing.T) {
-	inBubble(t, func(_ *testing.T, f *fixture) {
-		f.apply(plan.Options{}, "api=5")
-		f.launch(f.path(), budgetsOf("api=5 mode: shadow, "+proPlan, "own=1")).stop()
-		f.put("api=5 mode: shadow, " + strings.Replace(proPlan, "50", "60", 1))
-		g := f.launch(f.path(), budgetsOf("own=1"))
-		sleep(2 * settleTime)
-		f.setKey(budget.KeySettings{Key: "ann", Plan: "pro"})
-		g.want(200, `"limit":60,`, "/v1/check", checkOf("api", "ann"))
-	})
-}
-
-// The agent's limit has replaced the operator's, and a budget needs a limit.
-func TestDroppedBudgetKeepsItsLastLimit(t *testing.T) {
-	inBubble(t, func(_ *testing.T, f *fixture) {
-		f.put("api=5")
-		text := budgetsOf("api=7 keys: {spam: {blocked: true}}", "own=1")
-		f.launch(f.path(), strings.Replace(text, "1d", "1h", 1)).stop()
-		g := f.launch(f.path(), budgetsOf("own=1"))
-		sleep(2 * settleTime)
-		g.want(200, `"limit":7,`, "/v1/check", checkOf("api", "spam"))
 	})
 }

@@ -5,8 +5,7 @@
 //
 // A Syncer owns the version that is in use and the one that waits to be stored. It stores a version
 // once (store.go). After that it compares the cluster with it whenever a budget changes
-// (inspect.go), and repairs what it may (repair.go, remove.go, create.go). For an outage, it keeps
-// the cluster's settings of the keys that the version lists (keys.go).
+// (inspect.go), and repairs what it may (repair.go, remove.go, create.go).
 //
 // # Invariants
 //
@@ -18,5 +17,5 @@
 //     while it would end an override.
 //   - A Syncer deletes only budgets that no running agent claims and that have no children and no
 //     settings of others. Its fleet has created them, or they are unused rules of its Envoy domains
-//     in a full cluster. From a dropped budget of others, it removes only the fleet's additions.
+//     in a full cluster.
 package configsync

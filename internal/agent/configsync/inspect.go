@@ -17,28 +17,25 @@ const maxNamesInLog = 10
 type findings struct {
 	// at is the cluster's status just before the budgets were read. Its BudgetsVersion is 0 if they
 	// were not, or if the cluster has no such number.
-	at           admin.ClaimsStatus
-	missing      []string
-	unmarked     []string // have the version's definition, and no owner or record
-	drift        map[string]bool
-	inForce      map[string]budget.Budget // with drift or an override
-	keyRevisions map[string]uint64        // of the keyed budgets whose files list keys
+	at       admin.ClaimsStatus
+	missing  []string
+	unmarked []string // have the version's definition, and no owner or record
+	drift    map[string]bool
+	inForce  map[string]budget.Budget // with drift or an override
 	// outdated has the digests of the definitions that other versions have written.
 	outdated map[string]string
-	dropped  []admin.BudgetStatus // to release, or to delete and without children
+	dropped  []admin.BudgetStatus // without children
 }
 
 // inspect compares the cluster's budgets with v.
 func (s *Syncer) inspect(v *version, all []admin.BudgetStatus, at admin.ClaimsStatus) findings {
 	f := findings{at: at, drift: map[string]bool{}, inForce: map[string]budget.Budget{},
-		outdated: map[string]string{}, keyRevisions: map[string]uint64{}}
+		outdated: map[string]string{}}
 	exists := make(map[string]bool, len(v.definitions))
 	for _, st := range all {
 		if d := v.definitions[st.Budget.Name]; d != nil {
 			exists[st.Budget.Name] = true
 			f.compare(v, d, s.writer(d), st)
-		} else if b := st.Budget; v.dropped[b.Name] && s.isOwn(b) && !isDeletable(b) {
-			f.dropped = append(f.dropped, st)
 		}
 	}
 	for _, b := range v.Files.Budgets {
@@ -46,17 +43,14 @@ func (s *Syncer) inspect(v *version, all []admin.BudgetStatus, at admin.ClaimsSt
 			f.missing = append(f.missing, b.Name)
 		}
 	}
-	f.dropped = append(f.dropped, leaves(all, func(b budget.Budget) bool {
-		return v.dropped[b.Name] && s.isOwn(b) && isDeletable(b)
-	})...)
+	f.dropped = leaves(all, func(b budget.Budget) bool {
+		return v.dropped[b.Name] && s.isOwn(b)
+	})
 	return f
 }
 
 func (f *findings) compare(v *version, d *definition, w ownership.Writer, st admin.BudgetStatus) {
 	b, matches := st.Budget, d.matches(st.Budget)
-	if b.Keyed && len(v.Files.Keys[b.Name]) > 0 {
-		f.keyRevisions[b.Name] = st.Revision
-	}
 	// Another digest on the same definition means other key settings.
 	digest := ownership.VersionOf(b, w.Kind)
 	otherVersion := digest != "" && digest != d.digest && (!matches || !v.cannotMark)

@@ -26,12 +26,13 @@ const recheckKeptAfter = time.Hour
 var ErrNoRoom = errors.New("the cluster has no room for the new budgets")
 
 // remove deletes dropped budgets that no agent claims. If the fleet has not created one, or another
-// source has it too, remove only removes the fleet's additions and releases its ownership.
+// source has it too, remove only releases the fleet's ownership.
 func (s *Syncer) remove(ctx context.Context, v *version, dropped []admin.BudgetStatus) error {
 	var mu sync.Mutex // guards removed, s.keptAt and v.dropped
 	var removed []string
 	err := forEach(ctx, dropped, func(ctx context.Context, st admin.BudgetStatus) (err error) {
-		b, keep, deletes := st.Budget, false, isDeletable(st.Budget)
+		b, keep := st.Budget, false
+		deletes := b.Owner.Created && !slices.ContainsFunc(b.Sources, isOtherKind)
 		if deletes {
 			keep, err = s.hasSettings(ctx, st)
 		}
@@ -44,10 +45,7 @@ func (s *Syncer) remove(ctx context.Context, v *version, dropped []admin.BudgetS
 			if len(b.Sources) > 0 {
 				b.Sources = []budget.Source{{Kind: string(ownership.Agent)}}
 			}
-			// After a removal, the revision conflicts, and the next pass releases the budget.
-			if err = s.removeAdditions(ctx, st); err == nil {
-				_, err = s.client.PutBudget(ctx, b, admin.IfRevision(st.Revision))
-			}
+			_, err = s.client.PutBudget(ctx, b, admin.IfRevision(st.Revision))
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -56,8 +54,7 @@ func (s *Syncer) remove(ctx context.Context, v *version, dropped []admin.BudgetS
 			s.keptAt[b.Name] = time.Now()
 			s.log.Info("a dropped budget stays while it has settings that are not from the files",
 				"budget", b.Name)
-		case errors.Is(err, admin.ErrMisfit), errors.Is(err, admin.ErrNotAllowed),
-			errors.As(err, new(plan.FileError)):
+		case errors.Is(err, admin.ErrMisfit), errors.Is(err, admin.ErrNotAllowed):
 			delete(v.dropped, b.Name)
 			s.log.Warn("a dropped budget stays", "budget", b.Name, "error", err)
 			return nil
@@ -69,28 +66,6 @@ func (s *Syncer) remove(ctx context.Context, v *version, dropped []admin.BudgetS
 	})
 	s.logRemoved(removed)
 	return err
-}
-
-func isDeletable(b budget.Budget) bool {
-	return b.Owner.Created && !slices.ContainsFunc(b.Sources, isOtherKind)
-}
-
-// removeAdditions writes a dropped budget without the fleet's settings, if its record is current.
-func (s *Syncer) removeAdditions(ctx context.Context, st admin.BudgetStatus) error {
-	b, source := st.Budget, ownership.SourceOf(st.Budget, s.kind)
-	if source.Record == "" || source.Version != b.Owner.Digest {
-		return nil
-	}
-	w := ownership.Writer{Kind: s.kind, Name: b.Owner.Source, Version: source.Version, Yield: true}
-	files := &budget.Parsed{Budgets: []budget.Budget{w.WithoutAdditions(b)}}
-	o := plan.Options{Writers: map[string]ownership.Writer{b.Name: w},
-		Conditions: []admin.Condition{admin.IfRevision(st.Revision)}}
-	p, err := o.Prepare(ctx, s.client, files, func() {})
-	if err != nil {
-		return err
-	}
-	p.Log(s.log)
-	return p.Apply(ctx, s.client, plan.ApplyOptions{})
 }
 
 func (s *Syncer) logRemoved(names []string) {

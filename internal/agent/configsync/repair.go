@@ -47,7 +47,7 @@ func (s *Syncer) check(ctx context.Context) {
 	if due {
 		err = s.repair(ctx, v, now)
 	}
-	if err = errors.Join(err, s.readKeyDrift(ctx, v)); err == nil {
+	if err == nil {
 		s.repairError = ""
 		return
 	}

@@ -84,7 +84,7 @@ func (s *Syncer) storePending(ctx context.Context) error {
 		s.warn(ctx, &s.storeError, "cannot write the configuration's budgets to the cluster", err)
 		return err
 	}
-	s.storeError, s.listAt, s.readAt, s.keptAt = "", time.Time{}, time.Time{}, map[string]time.Time{}
+	s.storeError, s.listAt, s.keptAt = "", time.Time{}, map[string]time.Time{}
 	s.log.Info("the configuration is in use")
 	return nil
 }

@@ -53,7 +53,6 @@ type Syncer struct {
 	cluster                   admin.ClaimsStatus   // of the latest report
 	reachable                 bool                 // that report has had a response
 	found                     findings             // about accepted
-	keyDrift                  map[string]keyDrift  // by budget; replaced, never modified
 	missing                   error                // why a budget cannot be created again
 	created                   map[string]bool      // budgets that this process has created unmarked
 	creating                  map[string]*creation // in progress or failed, of the active version
@@ -68,7 +67,6 @@ type Syncer struct {
 	retryAt time.Time
 	listAt  time.Time            // the earliest time of the next inspection
 	keptAt  map[string]time.Time // when a dropped budget was found to have settings of others
-	readAt  time.Time            // the earliest time to read keys again
 	// storeError and repairError are the latest errors, which were logged.
 	storeError, repairError string
 }
@@ -135,7 +133,10 @@ func (s *Syncer) activateLocked(v *version) {
 	}
 	s.active = v
 	clear(s.creating)
-	s.assumeLocked()
+	if s.service != nil {
+		s.service.SetConfigured(s.name,
+			admission.Configured{Budgets: v.Files.Budgets, Keys: v.Files.Keys, Keeper: keeper{s, v}})
+	}
 	if v.Activate != nil {
 		v.Activate()
 	}

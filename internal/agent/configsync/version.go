@@ -33,9 +33,6 @@ type Version struct {
 	// budgets are in the cluster. Both may be nil.
 	Activate   func()
 	AfterStore func(context.Context) error
-	// Assume gives a gateway's client the budgets with these key settings, for an outage. It must not
-	// block, and may be nil.
-	Assume func(keys map[string][]budget.KeySettings)
 }
 
 // version is a Version with what a Syncer derives from it.

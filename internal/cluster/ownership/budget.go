@@ -120,12 +120,6 @@ func (w Writer) Merge(stored, text budget.Budget, hasKeys bool) Merged {
 	if hasKeys || HasKeys(stored, w.Kind) {
 		own = append(own, entry{sourceID(w.Kind, ""), keysID, keysID, keysID})
 	}
-	for _, s := range wanted { // these entries come last, so that a full record drops them first
-		if id := adoptedID(s.id); exists && w.Kind == Agent &&
-			all.isAdopted(Agent, lookup(current, s.id)) {
-			own = append(own, entry{sourceID(w.Kind, ""), id, id, id})
-		}
-	}
 	put := budget.Source{Kind: string(w.Kind), Name: w.Name, Version: w.Version,
 		Record: own.encode(budget.MaxSourceRecordLen)}
 	m.Budget.Sources = []budget.Source{put}
@@ -157,21 +151,6 @@ func (w Writer) resetsDefaultMetric(stored, text budget.Budget) bool {
 	}
 	owners := recordOf(stored).owners(lookup(settingsOf(stored), defaultMetricID))
 	return w.Prune && len(owners) > 0 || len(owners) == 1 && owners[0].is(w.Kind)
-}
-
-// WithoutAdditions returns a stored budget without the settings that only w has added to it. It
-// returns the whole definition if the rest would be invalid, as it is without a limit.
-func (w Writer) WithoutAdditions(stored budget.Budget) budget.Budget {
-	all, stays := recordOf(stored), map[string]bool{}
-	for _, s := range settingsOf(stored) {
-		stays[s.id] = s.id == hash("key") || SourceOf(stored, w.Kind).Name != w.Name ||
-			all.isAdopted(w.Kind, s) ||
-			slices.ContainsFunc(all, func(e entry) bool { return e.name == s.id && !e.is(w.Kind) })
-	}
-	if b := combine(stored, stored, nil, stays); b.Adopt(stored).FitBlocked().Validate() == nil {
-		return b
-	}
-	return stored
 }
 
 // KeepPlan returns Merged.Budget with a plan that the text has dropped, but keys still have. The

@@ -109,6 +109,8 @@ func (m *keyMerge) choose(field budget.KeyFields, current, want version) choice 
 		return keep // it has started before the cluster kept records
 	case m.records.isDue(m.Writer, want.id, want.text, current.setting), m.Force && !want.isTemporary:
 		return write
+	case current.id == "" && field == budget.KeyOverrides && !want.isBlock && !want.isTemporary:
+		return write // an operator's override has replaced it, and has ended
 	}
 	return keep
 }

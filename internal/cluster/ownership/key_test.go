@@ -93,14 +93,9 @@ func TestKeyHistories(t *testing.T) {
 			{"agent", blocked, blocked}, {}, {"other", blocked, none}, {"other", pro, pro}},
 		"a shared plan stays until both drop it": {
 			{"agent", pro, pro}, {"apply", pro, pro}, {"agent", none, pro}, {"apply", none, none}},
-		"a cleared override stays cleared until an edit": {
-			{"agent", amount(5, 0), amount(5, 0)}, {}, {"agent", amount(5, 0), none},
-			{"repair", amount(5, 0), none}, {"agent", amount(6, 0), amount(6, 0)}},
-		"a restart changes nothing after an operator's override has expired": {
+		"an override returns after an operator's has expired": {
 			{"agent", amount(5, 0), amount(5, 0)}, {"", amount(9, 9), amount(9, 9)},
-			{"agent", amount(5, 0), amount(9, 9)}, {}, {"agent", amount(5, 0), none}},
-		"apply repeats an override": {
-			{"apply", amount(5, 0), amount(5, 0)}, {}, {"apply", amount(5, 0), amount(5, 0)}},
+			{"agent", amount(5, 0), amount(9, 9)}, {}, {"agent", amount(5, 0), amount(5, 0)}},
 	} {
 		var k settings
 		for i, s := range steps {

@@ -81,14 +81,6 @@ func (r record) owners(s setting) record {
 	})
 }
 
-// adoptedID names the entry that says that a source has found an operator's value in a setting.
-func adoptedID(id string) string { return hash("adopted", id) }
-
-// isAdopted reports whether a current setting is an operator's, or has been one.
-func (r record) isAdopted(kind Kind, s setting) bool {
-	return s.id != "" && (len(r.owners(s)) == 0 || r.find(kind, adoptedID(s.id)) != entry{})
-}
-
 func (e entry) is(kind Kind) bool { return e.source != "" && e.source[:1] == kindLetters[kind] }
 
 func sourceID(kind Kind, name string) string { return kindLetters[kind] + hash(name)[1:] }

@@ -24,8 +24,8 @@ var commandRows = []Row{
 			"internal/limiter/wallet internal/llm/gatewayconfig internal/llm/journal " +
 			"internal/llm/prices/importer internal/ops/daemon internal/ops/keycsv " +
 			"internal/ops/nodeproc internal/ops/plan node trace",
-		Tests: "client/admin client/tracing cmd/leased/internal/accesscmd " +
-			"cmd/leased/internal/budgetcmd cmd/leased/internal/clitest internal/agent/envoy " +
+		Tests: "client/tracing cmd/leased/internal/accesscmd cmd/leased/internal/budgetcmd " +
+			"cmd/leased/internal/clitest internal/agent/envoy " +
 			"internal/agent/throttlekit/throttlekitv1 internal/testing/testcluster " +
 			"test/provider transport/leasedv1"},
 	{Package: "cmd/leased/internal/budgetcmd",

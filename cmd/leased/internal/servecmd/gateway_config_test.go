@@ -11,13 +11,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/gateway"
@@ -163,43 +160,4 @@ func testGatewayReload(t *testing.T, c *testcluster.Cluster) {
 			t.Errorf("%+v: the cluster has %+v, %v", step, all, err)
 		}
 	}
-}
-
-func TestGatewayKeepsAnUnblockInAnOutage(t *testing.T) {
-	clitest.InCluster(t, func(t *testing.T, c *testcluster.Cluster) {
-		f := &gatewayFlags{cfg: gateway.DefaultConfig()}
-		f.addFlags(pflag.NewFlagSet("", pflag.ContinueOnError), strings.Join(c.Endpoints(), ","))
-		f.cfg.Logger = slog.New(slog.DiscardHandler)
-		f.configFile = writeGatewayFiles(t, t.TempDir(),
-			`deployments: [{name: a, upstream: "http://provider", budget: b}]`,
-			"{name: b, limits: [{metric: requests, amount: 9, per: 1h}]}\n"+
-				"- {name: k, keyed: true, degraded: open, limits: [{metric: requests, amount: 9, per: 1h}],"+
-				" keys: {ann: {blocked: true}, spam: {blocked: true}}}")
-		if err := f.parse(); err != nil {
-			t.Fatal(err)
-		}
-		own := c.Client()
-		t.Cleanup(func() { _ = f.closeGateway(context.Background()) })
-		if _, err := f.newServer(t.Context(), own); err != nil {
-			t.Fatal(err)
-		}
-		unblock := []budget.KeySettings{{Key: "ann"}}
-		if _, err := c.Admin().SetKeys(t.Context(), "k", unblock, admin.SetKeysOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		clitest.Sleep(5 * time.Second)
-		c.DisconnectClients()
-		defer c.Heal()
-		clitest.Sleep(10 * time.Second)
-		keyed, err := own.Keyed(t.Context(), "k")
-		if err != nil {
-			t.Fatal(err)
-		}
-		verdicts := map[string]client.Verdict{"ann": client.FailedOpen, "spam": client.Denied}
-		for key, want := range verdicts {
-			if got, err := keyed.For(key).Decide(t.Context(), 1); got.Verdict != want {
-				t.Errorf("%s: got %v, %v, want %v", key, got.Verdict, err, want)
-			}
-		}
-	})
 }

@@ -37,7 +37,7 @@ func (f *gatewayFlags) activateFile(
 		return cfg, err
 	}
 	cfg.Budgets = file.budgets.Budgets
-	return cfg, nil
+	return cfg, c.Assume(file.budgets.Budgets, file.budgets.Keys)
 }
 
 // cancelOnOutage calls cancel once an outage has lasted for longer than an election, unless ctx

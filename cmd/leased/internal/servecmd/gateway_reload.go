@@ -7,7 +7,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/gateway"
@@ -83,8 +82,5 @@ func (f *gatewayFlags) prepareFile(ctx context.Context, file *gatewayFile) (gate
 	if len(file.budgets.Budgets) == 0 && f.budgetSync == nil {
 		return cfg, nil
 	}
-	return cfg, f.storeBudgets(ctx, configsync.Version{Files: file.budgets,
-		Assume: func(keys map[string][]budget.KeySettings) {
-			_ = cfg.Client.Assume(file.budgets.Budgets, keys) // it fails only if a budget is invalid
-		}})
+	return cfg, f.storeBudgets(ctx, configsync.Version{Files: file.budgets})
 }
