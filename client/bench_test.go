@@ -240,7 +240,6 @@ func BenchmarkCountDenied(b *testing.B) {
 // BenchmarkCountKey admits on each of 100 keys in turn.
 func BenchmarkCountKey(b *testing.B) {
 	k, keys := heldKeys(b, 100, counted(), aDay("requests"))
-	pauseScheduler(b, k.client)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		if d := k.For(keys[i%len(keys)]).AllowN(1); d.Verdict != Allowed {
