@@ -158,16 +158,12 @@ func (j *joint) ask(ctx context.Context) (again bool, err error) {
 // failed returns the results of ask after an error of the pipeline.
 func (j *joint) failed(ctx context.Context, parts []*part, cause error) (again bool, err error) {
 	_, step, err := parts[0].path.failed(ctx, &parts[0].caller, cause)
+	if err != nil && applyKnownDenial(parts, err) {
+		return false, nil
+	}
 	enforced := slices.ContainsFunc(parts, func(p *part) bool { return !p.isShadowed() })
 	switch {
 	case err != nil && enforced:
-		for _, p := range parts {
-			if d, denied := p.path.denialIfShed(p.key(), p.cost, err); denied && !p.isShadowed() &&
-				!p.Request.Wait.waitsForCredits() {
-				p.result.Decision = d
-				return false, nil
-			}
-		}
 		_, err = parts[0].owner.canceled(err)
 		return false, err
 	case step == stepRetry:
@@ -180,6 +176,18 @@ func (j *joint) failed(ctx context.Context, parts []*part, cause error) (again b
 		}
 	}
 	return err == nil, nil
+}
+
+// applyKnownDenial rejects the first part with a denial that applies after err, if there is one.
+func applyKnownDenial(parts []*part, err error) bool {
+	for _, p := range parts {
+		d, denied := p.path.denialAfterError(p.key(), p.cost, err)
+		if denied && (p.isShadowed() || !p.Request.Wait.waitsForCredits()) {
+			p.result.Decision = d
+			return true
+		}
+	}
+	return false
 }
 
 // findRefusals follows an answer that refuses a decision, and does not say because of which part.

@@ -1,12 +1,15 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"testing"
 	"time"
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -61,6 +64,50 @@ func TestAShedPartInShadowModeRejectsNothing(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestAKnownBlockHoldsInShadowModeWithoutAResponse(t *testing.T) {
+	admits := map[string]func(ctx context.Context, a, b Part) error{
+		"direct": func(ctx context.Context, a, _ Part) error {
+			res, err := a.Key.Admit(ctx, a.Request)
+			return cmp.Or(err, res.Err())
+		},
+		"queued": func(ctx context.Context, a, _ Part) error {
+			_, err := a.Key.TryReserve(ctx, Cost{"requests": 1})
+			return err
+		},
+		"joint": func(ctx context.Context, a, b Part) error {
+			_, err := AdmitAll(ctx, a, b)
+			return err
+		},
+	}
+	for name, admit := range admits {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+				f.Upgrade()
+				a, b := daily("a", true, 9), daily("b", true, 9)
+				a.Mode, b.Mode = budget.ModeShadow, budget.ModeShadow
+				blocking, other := openLimited(t, f, c, a), openLimited(t, f, c, b)
+				if _, err := c.Admin().SetKeys(t.Context(), "a",
+					[]budget.KeySettings{{Key: "eve", Blocked: true}}, admin.SetKeysOptions{}); err != nil {
+					t.Fatal(err)
+				}
+				decides(t, blocking.keyed.For("eve"), 1, Denied)
+				pass(time.Minute)
+				slowResponses(f)
+				for key, want := range map[string]error{"eve": ErrBlocked, "bob": nil} {
+					for _, ctx := range []func() context.Context{
+						func() context.Context { return shedContext{within(t, time.Millisecond)} },
+						func() context.Context { return within(t, time.Millisecond) },
+					} {
+						if err := admit(ctx(), blocking.part(key), other.part(key)); !errors.Is(err, want) {
+							t.Errorf("%s: got %v, want %v", key, err, want)
+						}
+					}
+				}
+			})
+		})
+	}
 }
 
 // After a cold start, a key's session can tell it the budget before its KeyedLimiter knows it.

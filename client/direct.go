@@ -205,12 +205,14 @@ func (p *directPath) decide(
 	switch {
 	case step > stepPromote, d.Verdict == Denied && r.Wait.waitsForCredits() && !shadow:
 		return Decision{}, max(step, stepUseLimiter), nil
-	case err != nil && !shadow:
-		if d, denied := p.denialIfShed(key, cost, err); denied && !r.Wait.waitsForCredits() {
-			return p.report(key, cost, d, false), step, nil
-		}
-		return Decision{Decider: p.by}, step, rpc.Named("budget", p.budget, err)
 	case err != nil:
+		known, denied := p.denialAfterError(key, cost, err)
+		if denied && (shadow || !r.Wait.waitsForCredits()) {
+			return p.report(key, cost, known, shadow), step, nil
+		}
+		if !shadow {
+			return Decision{Decider: p.by}, step, rpc.Named("budget", p.budget, err)
+		}
 		d = Decision{Verdict: Pending, Decider: p.by}
 	}
 	return p.report(key, cost, d, shadow), step, nil

@@ -205,10 +205,12 @@ func (l *Limiter) knownDenialLocked(now lease.Reading, cost lease.Cost) (Decisio
 	return decisionOfKnown(known, now), true
 }
 
-// denialIfShed is knownDenialLocked for a direct decision that has failed with err. It reports
-// false unless the reason is overload.
-func (p *directPath) denialIfShed(key string, cost lease.Cost, err error) (Decision, bool) {
-	if !errors.Is(err, ErrOverloaded) {
+// denialAfterError is knownDenialLocked for a direct decision that has failed with err. Shadow mode
+// would admit the request after any error, so a key's block applies to all. Otherwise a denial
+// applies only to overload.
+func (p *directPath) denialAfterError(key string, cost lease.Cost, err error) (Decision, bool) {
+	shadow := p.terms.Rules.Mode == budget.ModeShadow
+	if !shadow && !errors.Is(err, ErrOverloaded) {
 		return Decision{}, false
 	}
 	now := p.clock.now()
@@ -223,7 +225,8 @@ func (p *directPath) denialIfShed(key string, cost lease.Cost, err error) (Decis
 	if !p.covers(known, p.terms.layout, ceiling, cost) {
 		return Decision{}, false
 	}
-	return decisionOfKnown(known, now), true
+	d := decisionOfKnown(known, now)
+	return d, !shadow || d.isKeyBlock()
 }
 
 func decisionOfKnown(known knownDenial, now lease.Reading) Decision {
