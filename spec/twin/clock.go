@@ -139,7 +139,7 @@ func (m *model) propose(in *input, at *Located) *Violation {
 // proposalOf finds the proposal that an entry comes from, by epoch and stamp, and forgets it with
 // those before: a leader's entries are in the order of its stamps, so that they will be none. It
 // returns the oldest of these too. Known: the entry may have been proposed, as far as files tell.
-func (m *model) proposalOf(e *trace.Event) (found Located, skipped string, clock int, known bool) {
+func (m *model) proposalOf(e *trace.Event) (found Located, skipped string, by *input, known bool) {
 	leads := m.leads[e.Epoch]
 	known = len(leads) == 0
 	for _, l := range leads {
@@ -147,16 +147,16 @@ func (m *model) proposalOf(e *trace.Event) (found Located, skipped string, clock
 			if l.proposed[i].Event.Stamp != e.Stamp {
 				continue
 			}
-			found, clock = l.proposed[i], l.file.clock
+			found, by = l.proposed[i], l.file
 			if i > 0 {
 				skipped = l.proposed[0].place()
 			}
 			l.proposed = slices.Delete(l.proposed, 0, i+1)
-			return found, skipped, clock, true
+			return found, skipped, by, true
 		}
 		known = known || !l.file.tellsAll() || l.more
 	}
-	return found, skipped, 0, known
+	return found, skipped, nil, known
 }
 
 // commit is an entry of the log: WindowLease!Commit as far as it is about time, and
@@ -290,7 +290,7 @@ func (m *model) neverFast(t int64) *Violation {
 	if p.Line == 0 {
 		return nil
 	}
-	now := extreme{clock: m.entry.proposer, baseAt: p.Event.First, baseT: t, at: m.entry.at,
+	now := extreme{clock: m.entry.proposer.clock, baseAt: p.Event.First, baseT: t, at: m.entry.at,
 		proposal: *p}
 	i := slices.IndexFunc(m.slowest, func(x extreme) bool { return x.clock == now.clock })
 	if i < 0 {

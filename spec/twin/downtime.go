@@ -100,7 +100,7 @@ func (m *model) checkRate(t int64) *Violation {
 	s := &m.epochStart
 	s.epoch, s.after = m.epoch, append(s.after[:0], m.entry.applied...)
 	if p := &m.entry.proposal; p.Line > 0 {
-		s.after = earliest(s.after, reading{m.entry.proposer, p.Event.First})
+		s.after = earliest(s.after, reading{m.entry.proposer.clock, p.Event.First})
 	}
 	return nil
 }
@@ -126,8 +126,11 @@ func (m *model) reportDowntime() *leadership {
 // not confirm. A node counts an entry's age from its receipt, but records only when it applied it.
 func (m *model) noteUnverifiedStart(t int64) {
 	p := &m.entry.proposal
-	since, known := on(m.epochStart.after, m.entry.proposer)
-	if m.oneClock() || m.T == 0 || p.Line == 0 || !known {
+	if m.oneClock() || m.T == 0 || p.Line == 0 {
+		return
+	}
+	since, known := on(m.epochStart.after, m.entry.proposer.clock)
+	if !known {
 		return
 	}
 	if excess := t - m.T - m.fastest(p.Event.At-since); excess > m.slack()+clockRounding {

@@ -26,6 +26,9 @@ type clientClock struct {
 	// base is the exchange since which cluster time has gained most on the clock, so that one
 	// comparison covers all pairs. latest is the exchange with the latest cluster time.
 	base, latest exchange
+	// firstResponse is the cluster time of the first response to a request that was sent after the
+	// process's first file began, or 0.
+	firstResponse int64
 }
 
 // clockLag is the first interval in which a client's clock fell further behind cluster time than
@@ -66,6 +69,9 @@ func (m *model) reportUnverified() {
 // ends its leases by the wall clock, which is not recorded.
 func (m *model) compareClocks(p *process, x exchange) {
 	c := &p.clientClock
+	if c.firstResponse == 0 && x.sent >= p.began {
+		c.firstResponse = x.t
+	}
 	if m.oneClock() {
 		return
 	}

@@ -35,9 +35,44 @@ func (s *session) mayLackAccept(id uint64) bool {
 
 // mayLackDebt reports whether the event that states a session's debt may be missing. A file that
 // has the session's first request may still lack it, because a holder can owe before it sends.
-func (s *session) mayLackDebt(of debtor) bool {
+func (m *model) mayLackDebt(s *session, of debtor) bool {
 	_, recorded := s.debts[of]
-	return s.process.gap || s.partial || s.process.late && !recorded
+	p := s.process
+	return p.gap || s.partial || p.late && !recorded && !m.openedAfterFileStart(s)
+}
+
+// openTime has lower bounds on when a session was opened. It is zero for a checkpoint's sessions.
+type openTime struct {
+	t int64 // cluster time
+	// proposed is the leader's reading before it appended the entry, if hasProposal. wall is that
+	// reading on the leader's wall clock, or 0.
+	proposed    reading
+	wall        int64
+	hasProposal bool
+}
+
+// openTime returns the openTime of a session that the current entry opens.
+func (m *model) openTime() openTime {
+	n := &m.entry
+	if n.proposal.Line == 0 {
+		return openTime{t: m.T}
+	}
+	at := n.proposal.Event.At
+	return openTime{m.T, reading{n.proposer.clock, at}, n.proposer.wallAt(at), true}
+}
+
+// openedAfterFileStart reports whether a session was provably opened after its process's first file
+// began: by a response that the file has, by a shared clock, or by the wall clocks.
+func (m *model) openedAfterFileStart(s *session) bool {
+	p, opened := s.process, s.openTime
+	if first := p.clientClock.firstResponse; first > 0 && opened.t > first {
+		return true
+	}
+	if opened.hasProposal && opened.proposed.clock == p.clock {
+		return opened.proposed.at-m.slack() > p.began
+	}
+	began := p.wallAt(p.began)
+	return began != 0 && opened.wall != 0 && opened.wall-maxSkew > began
 }
 
 // precedesFile reports whether all that a holder did with a lease may precede its first file.

@@ -89,3 +89,43 @@ func TestDebtBeforeTheFirstRequest(t *testing.T) {
 		h.repay(l, 4+excess)
 	})
 }
+
+// TestSessionOpenedAfterTheFileBegan: the file has every debt of such a session, so a repayment
+// needs one. Each case leaves the checker one way to tell when the session was opened.
+func TestSessionOpenedAfterTheFileBegan(t *testing.T) {
+	const hour = 3600 * second
+	for _, tt := range []struct {
+		name                            string
+		otherHost, dated, earlierAnswer bool
+		idle                            int64
+		want                            string
+	}{
+		{name: "shared clock", idle: ms, want: "Owe.Repaid"},
+		{name: "wall clocks", otherHost: true, dated: true, idle: hour, want: "Owe.Repaid"},
+		{name: "earlier answer", otherHost: true, earlierAnswer: true, idle: ms, want: "Owe.Repaid"},
+		{name: "within the skew", otherHost: true, dated: true, idle: second, want: string(Valid)},
+		{name: "no evidence", otherHost: true, idle: hour, want: string(Valid)},
+	} {
+		w := directWorld()
+		p, app := w.put("team", "calls", 9, 2*hour, 0), w.process("app")
+		first := w.open(app, "team", "")
+		first.acquire(1, p)
+		if dropFirst(app, len(app.events)); tt.earlierAnswer {
+			first.acquire(1, p)
+		}
+		w.sleep(tt.idle)
+		later := w.open(app, "team", "")
+		later.repay(later.acquire(5, p)[0], 5)
+		if tt.otherHost {
+			app.header.Clock = "another"
+		}
+		for _, f := range w.files {
+			if tt.dated {
+				f.header.Wall = wallOrigin + f.header.At
+			}
+		}
+		if got, v := recordingOf(t, w.files).outcome(); got != tt.want {
+			t.Errorf("%s: got %s (%v), want %s", tt.name, got, v, tt.want)
+		}
+	}
+}

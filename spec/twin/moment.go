@@ -25,7 +25,7 @@ type entry struct {
 	// recorded. skipped is the oldest proposal before it that became no entry.
 	proposal Located
 	skipped  string    // where that stands, if there is one
-	proposer int       // the clock of proposal
+	proposer *input    // the file of proposal
 	applied  []reading // the first of the replicas' applies, on each clock
 	moment   *moment   // made when first asked for
 
@@ -65,7 +65,7 @@ func (n *entry) now() *moment {
 	n.moment = &moment{entry: n.at, after: append([]reading(nil), n.applied...),
 		t: n.at.Event.T, stalled: n.stalled, unverifiedUntil: n.unverifiedUntil}
 	if n.proposal.Line > 0 {
-		proposed := reading{n.proposer, n.proposal.Event.At}
+		proposed := reading{n.proposer.clock, n.proposal.Event.At}
 		n.moment.before = []reading{proposed}
 		n.moment.after = earliest(n.moment.after, proposed)
 	}

@@ -227,7 +227,7 @@ func (m *model) reduceDebt(s *session, l *limit, n int64) *Violation {
 	of := debtor{l.budget, l.metric, l.per}
 	d := s.debts[of]
 	// The debt may have been read before the log had the second limit.
-	if n > d.n && !d.ambiguous && !m.isAmbiguous(of) && !s.mayLackDebt(of) {
+	if n > d.n && !d.ambiguous && !m.isAmbiguous(of) && !m.mayLackDebt(s, of) {
 		return refuse("Owe", "Repaid", "session %d repays %d credits, and owed %d", s.id, n, d.n)
 	}
 	if d.n > 0 {

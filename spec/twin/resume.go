@@ -44,7 +44,8 @@ func (l *limit) allowsPhase(phase int64) bool {
 	return l.name == KindWindow && l.align == "" && -maxPhase < phase && phase < maxPhase
 }
 
-// moveWindowEnd gives a closed limit the window end of the backup's usage. The limit stays closed.
+// moveWindowEnd gives a closed limit the window end of the backup's usage or phase. The limit stays
+// closed.
 func (m *model) moveWindowEnd(l *limit, e *trace.Event) *Violation {
 	if l == nil || !m.successor.restoring || !l.empty() || e.Expires <= m.T ||
 		e.Expires-m.T > l.span || !l.allowsPhase(l.phase+l.end()-e.Expires) {

@@ -63,6 +63,7 @@ type session struct {
 	// opening is then the first request that the file has, and firstLease the first acceptance.
 	partial    bool
 	firstLease uint64
+	openTime   openTime
 	// priorSeq and priorSerial are the last request and the last stale batch at the checkpoint.
 	// priorParts says that the holder has accepted parts from such a request.
 	priorSeq, priorSerial uint64
@@ -136,7 +137,7 @@ func (m *model) openSession(at *Located) *Violation {
 			e.Session, e.Budget, m.budgets[e.Budget], e.OK)
 	}
 	m.lastSession = e.Session
-	s := &session{id: e.Session, owner: o, until: e.Until, opened: m.index}
+	s := &session{id: e.Session, owner: o, until: e.Until, opened: m.index, openTime: m.openTime()}
 	var v *Violation
 	switch {
 	case e.ParentSession != 0:
