@@ -145,6 +145,26 @@ func TestSecondRestoreKeepsOwnPhases(t *testing.T) {
 	r.wantOpensIn(19*time.Hour + oneDay)
 }
 
+// TestRepeatedRestoreKeepsACreditsEnd: a restore is repeated after the window has ended by the
+// client's clock, but not yet in the cluster. The next window's phase extended the credit by a day.
+func TestRepeatedRestoreKeepsACreditsEnd(t *testing.T) {
+	phase := func(elapsed time.Duration) Command {
+		return importOf(backup.Batch{Ledger: backup.Ledger{Phases: []backup.Phase{{Budget: "b",
+			Metric: putDaily.PutBudget.Budget.Limits[0].Metric, Per: oneDay, Elapsed: elapsed}}}})
+	}
+	credit := importOf(backup.Batch{Ledger: backup.Ledger{
+		Credits: []backup.Balance{{Budget: "b", Key: "k", N: 50, For: time.Minute}}}})
+	r := tracedRecoveryRun(t)
+	r.must(beginStagedAt(time.Minute), putDaily, phase(oneDay-time.Minute), credit)
+	r.must(phase(time.Second), finishStaged, resumeUsage)
+	if end, left := r.endsIn(), r.left("k"); end != time.Minute || left != 150 {
+		t.Fatalf("the window ends in %s and has %d left, want 1m and 150", end, left)
+	}
+	if r.wait(time.Minute); r.left("k") != 100 {
+		t.Errorf("the next window has %d left, want 100", r.left("k"))
+	}
+}
+
 // TestCheckerVerifiesPhases changes one event in the trace of a valid restore.
 func TestCheckerVerifiesPhases(t *testing.T) {
 	for want, corrupt := range map[string]func(*trace.Event){

@@ -84,11 +84,13 @@ func (ld *Ledger) ExportPhases(
 	return page, next
 }
 
-// ImportPhases gives the closed limits of a restore the phases of the backup.
+// ImportPhases gives the closed limits of a restore the phases of the backup. It skips a limit that
+// has a credit. A credit lasts as long as its window, and a repeated restore may send the phase of
+// the next window, which would extend the credit by a period.
 func (ld *Ledger) ImportPhases(phases []backup.Phase) {
 	for _, p := range phases {
 		for _, l := range ld.byBudget[p.Budget] {
-			if l.spec.Metric == p.Metric && l.spec.Per == p.Per {
+			if l.spec.Metric == p.Metric && l.spec.Per == p.Per && ld.offsets.perLimit[l.serial] == 0 {
 				l.moveWindowEnd(p.Per - p.Elapsed)
 			}
 		}
