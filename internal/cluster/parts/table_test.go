@@ -96,15 +96,19 @@ func TestTableReservesEachPartOnce(t *testing.T) {
 }
 
 // A session was granted parts that were reserved for another. The reservation still withheld them
-// too, so ordinary leases got less than their share.
+// too, so ordinary leases got less than their share. Logs of cluster version 8 need that old rule.
 func TestTableKeepsReservedParts(t *testing.T) {
-	tt := newTableTest(t, 10)
-	tt.terms.Available = 0
-	tt.ask(1, Ask{Need: 8}, 0, 8)
-	tt.terms.Available = 10
-	tt.ask(2, Ask{Need: 8}, 2, 5)
-	tt.ask(1, Ask{Need: 8}, 5, 5)
-	tt.ask(2, Ask{Keep: 2, Need: 8}, 5, 5)
+	for keepsReserved, granted := range map[bool]budget.Credits{true: 2, false: 5} {
+		t.Run(fmt.Sprint("KeepsReserved=", keepsReserved), func(t *testing.T) {
+			tt := newTableTest(t, 10)
+			tt.terms.KeepsReserved, tt.terms.Available = keepsReserved, 0
+			tt.ask(1, Ask{Need: 8}, 0, 8)
+			tt.terms.Available = 10
+			tt.ask(2, Ask{Need: 8}, granted, 5)
+			tt.ask(1, Ask{Need: 8}, 5, 5)
+			tt.ask(2, Ask{Keep: granted, Need: 8}, 5, 5)
+		})
+	}
 }
 
 func TestTableIsBounded(t *testing.T) {
