@@ -45,7 +45,8 @@ type LedgerPosition struct {
 	Category int
 	AuditID  uint64
 	CreditID backup.Hash
-	// Serial is that of a limit. Nodes of release 0.4.0 reject a cursor that has this field.
+	// Serial is the serial number of the last exported limit. Nodes of release 0.4.0 reject a cursor
+	// that has this field.
 	Serial uint64 `json:",omitempty"`
 }
 

@@ -302,10 +302,6 @@ var gates = []gate{
 		isSet: func(c Command) bool { return c.Calendar != nil && c.Calendar.Rewind != 0 }},
 	{field: "TakeOver.WindowTime", feature: featureWindowPhases, subject: "take_over.window_time",
 		isSet: func(c Command) bool { return c.TakeOver != nil && c.TakeOver.WindowTime != 0 }},
-	{field: "Load.Batch.Ledger.Phases", feature: featureWindowPhases, subject: "a window's phase",
-		isSet: func(c Command) bool {
-			return c.Load != nil && c.Load.Batch != nil && len(c.Load.Batch.Ledger.Phases) > 0
-		}},
 	{field: "Resume.Budget", feature: featureBudgetResume, subject: "resuming one budget",
 		isSet: func(c Command) bool { return c.Resume != nil && c.Resume.Budget != "" }},
 	{field: "PutBudget.Budget.Sources", feature: featureSources, subject: "the sources of a budget",
@@ -321,6 +317,10 @@ var gates = []gate{
 		subject: "a default metric",
 		isSet: func(c Command) bool {
 			return c.PutBudget != nil && c.PutBudget.Budget.DefaultMetric != ""
+		}},
+	{field: "Load.Batch.Ledger.Phases", feature: featureWindowPhases, subject: "a window's phase",
+		isSet: func(c Command) bool {
+			return c.Load != nil && c.Load.Batch != nil && len(c.Load.Batch.Ledger.Phases) > 0
 		}},
 }
 

@@ -48,7 +48,8 @@ func (s *State) returningSession(id lease.SessionID) *session {
 
 // drainMisfit answers a request of a session whose labels no longer fit its budget, and grants
 // nothing. The session first learns that its limits have changed. It ends with the request that
-// returns its leases, so that its key is not charged for unspent credits.
+// returns its leases, so that its key is not charged for unspent credits. drainMisfit ends a parent
+// session, a session with a stale request, or any session below cluster version 9 at once.
 func (s *State) drainMisfit(ss *session, r *lease.Request) Result {
 	if !s.mayDrain(ss) || r.Seq < ss.Seq {
 		s.endSession(ss, false)

@@ -44,8 +44,8 @@ type Backup struct {
 	ObjectSecrets []access.ObjectSecret
 	// Objects has the owners of the objects that appear in providers' lists.
 	Objects access.ObjectIndex
-	// Ledger has the credits, debts, usage history and audit log. It is zero before cluster version 8.
-	// Its durations count from Taken.
+	// Ledger has the credits, debts, window phases, usage history and audit log. It is zero before
+	// cluster version 8. Its durations count from Taken.
 	Ledger backup.Ledger
 
 	// guessed is set if ParseBackup had to guess which limits were blocked: see AssumedBlocked.

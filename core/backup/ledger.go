@@ -1,6 +1,7 @@
-// Package backup defines the ledger of a backup: the credits, debts, usage history and audit log
-// that a cluster exports and a restored cluster imports. The state machine, the wire protocol and
-// the backup file share these types, and the last two share their JSON form. The package is pure.
+// Package backup defines the ledger of a backup: the credits, debts, window phases, usage history
+// and audit log that a cluster exports and a restored cluster imports. The state machine, the wire
+// protocol and the backup file share these types, and the last two share their JSON form. The
+// package is pure.
 package backup
 
 import (
