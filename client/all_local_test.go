@@ -67,43 +67,61 @@ func TestAShedPartInShadowModeRejectsNothing(t *testing.T) {
 }
 
 func TestAKnownBlockHoldsInShadowModeWithoutAResponse(t *testing.T) {
-	admits := map[string]func(ctx context.Context, a, b Part) error{
-		"direct": func(ctx context.Context, a, _ Part) error {
-			res, err := a.Key.Admit(ctx, a.Request)
-			return cmp.Or(err, res.Err())
-		},
-		"queued": func(ctx context.Context, a, _ Part) error {
-			_, err := a.Key.TryReserve(ctx, Cost{"requests": 1})
-			return err
-		},
-		"joint": func(ctx context.Context, a, b Part) error {
-			_, err := AdmitAll(ctx, a, b)
-			return err
-		},
-	}
-	for name, admit := range admits {
+	reservation := Request{Cost: Cost{"requests": 1}, Hold: HoldReservation}
+	for name, tt := range map[string]struct {
+		request     Request
+		joint, full bool
+	}{
+		"direct":             {request: Request{N: 1}},
+		"without waiting":    {request: Request{N: 1, Wait: NoWait}},
+		"queued":             {request: reservation},
+		"joint":              {request: Request{N: 1}, joint: true},
+		"joint without room": {request: reservation, joint: true, full: true},
+	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 				f.Upgrade()
 				a, b := daily("a", true, 9), daily("b", true, 9)
 				a.Mode, b.Mode = budget.ModeShadow, budget.ModeShadow
-				blocking, other := openLimited(t, f, c, a), openLimited(t, f, c, b)
-				if _, err := c.Admin().SetKeys(t.Context(), "a",
-					[]budget.KeySettings{{Key: "eve", Blocked: true}}, admin.SetKeysOptions{}); err != nil {
-					t.Fatal(err)
+				keys, other := openLimited(t, f, c, a, MaxKeys(2)).keyed, openLimited(t, f, c, b)
+				block := func(blocked bool) {
+					settings := []budget.KeySettings{{Key: "eve", Blocked: blocked}}
+					_, err := c.Admin().SetKeys(t.Context(), "a", settings, admin.SetKeysOptions{})
+					if err != nil {
+						t.Fatal(err)
+					}
 				}
-				decides(t, blocking.keyed.For("eve"), 1, Denied)
+				wantAdmit := func(ctx context.Context, key string, want error) {
+					t.Helper()
+					var err error
+					if tt.joint {
+						_, err = AdmitAll(ctx, Part{Key: keys.For(key), Request: tt.request}, other.part(key))
+					} else {
+						res, failure := keys.For(key).Admit(ctx, tt.request)
+						err = cmp.Or(failure, res.Err())
+					}
+					if !errors.Is(err, want) {
+						t.Errorf("%s: got %v, want %v", key, err, want)
+					}
+				}
+				block(true)
+				decides(t, keys.For("eve"), 1, Denied)
 				pass(time.Minute)
+				if tt.full {
+					wantAdmit(t.Context(), "ann", nil)
+					wantAdmit(t.Context(), "dan", nil)
+				}
 				slowResponses(f)
 				for key, want := range map[string]error{"eve": ErrBlocked, "bob": nil} {
-					for _, ctx := range []func() context.Context{
-						func() context.Context { return shedContext{within(t, time.Millisecond)} },
-						func() context.Context { return within(t, time.Millisecond) },
-					} {
-						if err := admit(ctx(), blocking.part(key), other.part(key)); !errors.Is(err, want) {
-							t.Errorf("%s: got %v, want %v", key, err, want)
-						}
-					}
+					wantAdmit(shedContext{within(t, time.Millisecond)}, key, want)
+					wantAdmit(within(t, time.Millisecond), key, want)
+				}
+				block(false)
+				pass(time.Minute)
+				if !tt.full {
+					keys.For("eve").Allow()
+					pass(time.Second)
+					wantAdmit(t.Context(), "eve", nil)
 				}
 			})
 		})

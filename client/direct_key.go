@@ -72,6 +72,9 @@ func (k Key) decideByLimiter(ctx context.Context, r Request, c *caller) (Decisio
 		return l.admitSlow(ctx, r, held{}, nil, c)
 	})
 	if d.Verdict == TooManyKeys && shadow {
+		if block, blocked := k.of.knownKeyBlock(k.id); blocked {
+			return block, nil
+		}
 		d = d.withShadowMode(true)
 		k.recordWithoutLimiter(r, d)
 	}

@@ -209,8 +209,10 @@ func (l *Limiter) knownDenialLocked(now lease.Reading, cost lease.Cost) (Decisio
 // would admit the request after any error, so a key's block applies to all. Otherwise a denial
 // applies only to overload.
 func (p *directPath) denialAfterError(key string, cost lease.Cost, err error) (Decision, bool) {
-	shadow := p.terms.Rules.Mode == budget.ModeShadow
-	if !shadow && !errors.Is(err, ErrOverloaded) {
+	if p.terms.Rules.Mode == budget.ModeShadow {
+		return p.knownKeyBlock(key)
+	}
+	if !errors.Is(err, ErrOverloaded) {
 		return Decision{}, false
 	}
 	now := p.clock.now()
@@ -225,8 +227,19 @@ func (p *directPath) denialAfterError(key string, cost lease.Cost, err error) (D
 	if !p.covers(known, p.terms.layout, ceiling, cost) {
 		return Decision{}, false
 	}
+	return decisionOfKnown(known, now), true
+}
+
+// knownKeyBlock returns the denial of a key that was blocked at the cluster's last response. It
+// applies to a request that shadow mode would admit without a decision.
+func (s *setup) knownKeyBlock(key string) (Decision, bool) {
+	now := s.clock.now()
+	known, found := s.client.denials.Get(s.accountOf(key), now.Mono)
+	if !found {
+		return Decision{}, false
+	}
 	d := decisionOfKnown(known, now)
-	return d, !shadow || d.isKeyBlock()
+	return d, d.isKeyBlock()
 }
 
 func decisionOfKnown(known knownDenial, now lease.Reading) Decision {

@@ -159,6 +159,12 @@ func (l *Limiter) applyShadowModeLocked(now lease.Reading, d Decision, cost leas
 	if block, blocked := l.keyBlockLocked(cost); blocked {
 		return block
 	}
+	if !l.hasSessionLocked() { // only a session's limits show that the key is blocked
+		if block, blocked := l.knownKeyBlock(l.key.id); blocked {
+			l.wakeLocked() // the session will show whether the block was lifted
+			return block
+		}
+	}
 	for i, n := range cost {
 		l.outsideLocked().shadowed[i].add(now, n)
 	}

@@ -197,12 +197,6 @@ func (l *Limiter) shadowModeLocked() bool { return l.rulesLocked().Mode == budge
 // resolveLocked removes w from the queue and gives its caller the decision.
 func (l *Limiter) resolveLocked(now lease.Reading, w *waiter, d Decision) {
 	l.queue.remove(w)
-	if (d.Verdict == Pending || d.Verdict == Unavailable) && l.shadowModeLocked() {
-		// Until a session opens, the limits do not show that the key is blocked.
-		if known, denied := l.knownDenialLocked(now, w.cost); denied && known.isKeyBlock() {
-			d = known
-		}
-	}
 	d = l.applyShadowModeLocked(now, d, w.cost)
 	if d.Allowed() && l.layout.Mixed() {
 		d = l.admitMixedLocked(now, w.request, w.held, w.cost, d, w.would)
