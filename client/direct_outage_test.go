@@ -117,10 +117,10 @@ func TestTheShareOfAnOutageFollowsAKnownOverride(t *testing.T) {
 		for key, want := range shares {
 			decides(t, k.For(key), 1, Allowed)
 			p := k.For(key).OutagePolicy()
-			ofAll := p.Share[0].Amount
-			if got := *cmp.Or(p.shares[0].KeyAmount, &ofAll); int64(got) != want || ofAll != 50 {
-				t.Errorf("%s: got a share of %d, and %d for all keys; want %d and 50",
-					key, got, ofAll, want)
+			got, ofAll := *cmp.Or(p.shares[0].KeyAmount, new(budget.Credits(100))), p.Share[0].Amount
+			if int64(got) != 2*want || ofAll != 50 {
+				t.Errorf("%s: got an amount of %d, and a share of %d for all keys; want %d and 50",
+					key, got, ofAll, 2*want)
 			}
 		}
 		goDown(t, f, c)

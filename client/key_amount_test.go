@@ -218,6 +218,9 @@ func TestAnAssumedDefinitionDoesNotRaiseTheAmount(t *testing.T) {
 		if p := key.OutagePolicy(); p == nil || p.Share[0].Amount != 2 {
 			t.Errorf("got the policy %+v, want a share of 2", p)
 		}
+		if n := testing.AllocsPerRun(100, func() { key.of.isShadow() }); n != 0 {
+			t.Errorf("isShadow made %v allocations with an assumed definition, want 0", n)
+		}
 		decides(t, key, 2, FailedOpen)
 		decides(t, key, 1, Unavailable)
 	})

@@ -25,7 +25,10 @@ type OutagePolicy struct {
 }
 
 func init() {
-	cost.SharesOf = func(policy any) []cost.Share { return policy.(*OutagePolicy).shares }
+	cost.SharesOf = func(policy any) ([]cost.Share, int64) {
+		p := policy.(*OutagePolicy)
+		return p.shares, max(1, int64(p.rules.Share))
+	}
 }
 
 // newOutagePolicy returns the policy of a budget, or nil if it fails closed.
@@ -81,8 +84,8 @@ func (k Key) OutagePolicy() *OutagePolicy {
 	return p.withKeyAmounts(k.of.limits.get(k.id), k.of.budget)
 }
 
-// withKeyAmounts adds the shares of a key's plan or override in the named budget. p may be nil. The
-// exported fields stay those of all keys.
+// withKeyAmounts adds the amounts of a key's plan or override in the named budget. p may be nil.
+// The exported fields stay those of all keys.
 func (p *OutagePolicy) withKeyAmounts(known []keyLimit, name string) *OutagePolicy {
 	if p == nil || len(known) == 0 {
 		return p
@@ -92,9 +95,7 @@ func (p *OutagePolicy) withKeyAmounts(known []keyLimit, name string) *OutagePoli
 	for _, own := range known {
 		for i, l := range p.Share {
 			if l.ID() == own.id && cmp.Or(p.shares[i].Parent, name) == own.owner {
-				l.Amount = own.amount
-				amount, _ := p.rules.Extra(l)
-				ofKey.shares[i].KeyAmount = &amount
+				ofKey.shares[i].KeyAmount = new(own.amount)
 			}
 		}
 	}
@@ -111,6 +112,9 @@ func (s *setup) currentPolicy() *OutagePolicy {
 
 // isShadow reports whether the budget is in shadow mode. It takes no lock.
 func (s *setup) isShadow() bool {
-	p := s.currentPolicy()
+	if b := s.reloaded(); b != nil {
+		return b.Rules().Mode == budget.ModeShadow
+	}
+	p := s.policy.Load()
 	return p != nil && p.Shadow
 }

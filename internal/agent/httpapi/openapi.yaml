@@ -710,6 +710,7 @@ components:
           required: [policy]
           properties:
             policy: {enum: [open, shadow, share]}
+            share: {type: integer, minimum: 1, description: The number of processes that share each limit.}
             limits:
               type: array
               description: With the policy share, what one process may admit for each key.
@@ -721,10 +722,13 @@ components:
                   amount: {$ref: "#/components/schemas/Credits"}
                   per_ms: {type: integer}
                   slots: {type: boolean, description: The amount bounds the slots in use at a time.}
+                  shadow: {type: boolean, description: 'The limit denies nothing. Its amount is 2^53 - 1.'}
                   parent: {type: string, description: The ancestor that defines the limit.}
                   key_amount:
                     $ref: "#/components/schemas/Credits"
-                    description: Replaces `amount` for this request's key, which has a plan or override.
+                    description: >-
+                      The amount of the plan or override of this request's key. Divided by `share`
+                      and rounded down, it replaces `amount` for that key.
                   default_cost:
                     type: object
                     description: >-

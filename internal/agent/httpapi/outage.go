@@ -25,9 +25,14 @@ func endsOnOutage(r *http.Request) (bool, error) {
 	}
 }
 
+// shadowAmount is the share of a shadow limit: JavaScript's largest safe integer. Such a limit is
+// listed because the libraries fail closed if a cost names no listed metric.
+const shadowAmount budget.Credits = 1<<53 - 1
+
 // outagePolicy tells a caller how to decide on a budget while it cannot reach the agent.
 type outagePolicy struct {
 	Policy string       `json:"policy"`
+	Share  int64        `json:"share,omitempty"`
 	Limits []shareLimit `json:"limits,omitempty"`
 }
 
@@ -37,10 +42,13 @@ type shareLimit struct {
 	Per    int64          `json:"per_ms"`
 	// Slots says that the amount bounds what is in use at a time, and not per period.
 	Slots bool `json:"slots,omitempty"`
+	// Shadow says that the limit denies nothing, whatever amount the caller remembers for the key.
+	Shadow bool `json:"shadow,omitempty"`
 
 	Parent      string            `json:"parent,omitempty"`
 	DefaultCost *cost.DefaultDraw `json:"default_cost,omitempty"`
-	// KeyAmount is separate from Amount, which the libraries up to 0.4.0 apply to all keys.
+	// KeyAmount is separate from Amount, which the libraries up to 0.4.0 apply to all keys. The
+	// caller divides it by Share, which may change while it remembers the amount.
 	KeyAmount *budget.Credits `json:"key_amount,omitempty"`
 }
 
@@ -59,12 +67,15 @@ func outagePolicyOf(p *client.OutagePolicy) *outagePolicy {
 	case p.Degraded == budget.DegradedOpen:
 		return policyOpen
 	}
-	share := &outagePolicy{Policy: "share", Limits: make([]shareLimit, 0, len(p.Share))}
-	for i, s := range cost.SharesOf(p) {
-		if l := &p.Share[i]; !s.Shadow {
-			share.Limits = append(share.Limits, shareLimit{l.Metric, l.Amount, l.Per.Milliseconds(),
-				l.Kind == budget.KindSlots, s.Parent, s.Default, s.KeyAmount})
+	shares, divisor := cost.SharesOf(p)
+	share := &outagePolicy{Policy: "share", Share: divisor, Limits: make([]shareLimit, len(shares))}
+	for i, s := range shares {
+		l := p.Share[i]
+		if s.Shadow {
+			l.Amount, s.KeyAmount = shadowAmount, nil
 		}
+		share.Limits[i] = shareLimit{l.Metric, l.Amount, l.Per.Milliseconds(),
+			l.Kind == budget.KindSlots, s.Shadow, s.Parent, s.Default, s.KeyAmount}
 	}
 	return share
 }

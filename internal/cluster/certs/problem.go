@@ -23,8 +23,8 @@ type Problem struct {
 	Text  string
 	Cause error // may be nil
 	// Untrusted says that a peer is running, and that one side does not accept the other's
-	// certificate or the lack of one. A peer whose own certificate is outside its validity period
-	// counts as down: the caller's settings are right, and the peer can serve nobody.
+	// certificate or the lack of one. A peer counts as down if its certificate chain is outside its
+	// validity period, although the cause may also be this side's clock or an expired CA file.
 	Untrusted bool
 }
 

@@ -11,7 +11,7 @@ type Share struct {
 	Shadow bool
 	// Default is nil if costs must have names.
 	Default *DefaultDraw
-	// KeyAmount is the share of the key's plan or override, or nil if none is known.
+	// KeyAmount is the undivided amount of the key's plan or override, or nil if none is known.
 	KeyAmount *budget.Credits
 }
 
@@ -21,9 +21,9 @@ type DefaultDraw struct {
 	PerCall budget.Credits `json:"per_call"`
 }
 
-// SharesOf returns a Share for each element of the field Share of a *client.OutagePolicy. The
-// caller must not modify them. Package client sets it.
-var SharesOf func(policy any) []Share
+// SharesOf returns a Share for each element of the field Share of a *client.OutagePolicy, and the
+// number by which amounts are divided. The caller must not modify them. Package client sets it.
+var SharesOf func(policy any) (shares []Share, divisor int64)
 
 // Shares returns a new Share for each limit, without KeyAmount.
 func (l *Layout) Shares() []Share {

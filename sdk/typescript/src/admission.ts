@@ -71,7 +71,7 @@ export async function admit(context: Context, parts: Part[], call: Call): Promis
     local ??= fallback.decide(parts, error);
     if (!local) throw error;
     // Only a slot or a reservation has a holder that releases it.
-    if (!call.body.hold) local.release();
+    if (!parts[0]?.holds) local.release();
     outcome = { ...local, decision: deciding(local.results), result: undefined };
   }
   const { decision } = outcome;

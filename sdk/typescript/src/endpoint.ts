@@ -1,6 +1,6 @@
 import http from "node:http";
 import https from "node:https";
-import { isIP } from "node:net";
+import { isIP, type Socket } from "node:net";
 import { connect, type ConnectionOptions } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 
@@ -21,6 +21,11 @@ const LEGACY_MAX_WAIT_MS = 600_000;
 /** How long a connection waits for a TLS alert, if the server sends no session ticket either. */
 const ALERT_TIMEOUT_MS = 1_000;
 
+interface CertificateCheck {
+  socket: Socket;
+  result: Promise<Error | undefined>;
+}
+
 /** The address of an agent, and its connection pool. Idle connections do not block an exit. */
 export class Endpoint {
   /** The name of the endpoint in errors. */
@@ -37,7 +42,8 @@ export class Endpoint {
   #address: http.RequestOptions = {};
   #basePath = "";
   readonly #tls: ConnectionOptions | undefined;
-  #certificateCheck: Promise<Error | undefined> | undefined;
+  #certificateCheck: CertificateCheck | undefined;
+  #closed = false;
 
   constructor(text: string, tls: ConnectionOptions | undefined) {
     const url = parseUrl(text);
@@ -80,14 +86,22 @@ export class Endpoint {
   /**
    * Resolves with the error if one side rejects the other's certificate. In TLS 1.3, the server's
    * alert follows the client's handshake, and Node discards it if a write fails first. So this
-   * check writes nothing. Concurrent callers share one connection.
+   * check writes nothing. Concurrent callers share one connection, which keeps the process alive
+   * unless they are all in the background.
    */
-  checkCertificate(): Promise<Error | undefined> {
-    return (this.#certificateCheck ??= new Promise<Error | undefined>((resolve) => {
-      const [host, port] = [this.#address.hostname ?? "", Number(this.#address.port ?? 443)];
-      const servername = isIP(host) ? undefined : host;
-      const socket = connect({ servername, ...this.#tls, host, port });
-      const timer = setPeerTimeout(ALERT_TIMEOUT_MS, () => end());
+  checkCertificate(background: boolean): Promise<Error | undefined> {
+    if (this.#closed) return Promise.resolve(undefined);
+    const { socket, result } = (this.#certificateCheck ??= this.#startCertificateCheck());
+    if (!background) socket.ref();
+    return result;
+  }
+
+  #startCertificateCheck(): CertificateCheck {
+    const [host, port] = [this.#address.hostname ?? "", Number(this.#address.port ?? 443)];
+    const servername = isIP(host) ? undefined : host;
+    const socket = connect({ servername, ...this.#tls, host, port }).unref();
+    const result = new Promise<Error | undefined>((resolve) => {
+      const timer = setPeerTimeout(ALERT_TIMEOUT_MS, () => end()).unref();
       const end = (error?: Error): void => {
         clearTimeout(timer);
         socket.destroy();
@@ -95,7 +109,8 @@ export class Endpoint {
       };
       socket.on("error", end).on("end", end).resume();
       socket.on("session", () => afterIO(end)); // the socket is in use during this event
-    }).finally(() => (this.#certificateCheck = undefined)));
+    }).finally(() => (this.#certificateCheck = undefined));
+    return { socket, result };
   }
 
   /** Reports whether a response is an older agent's rejection of a long wait, and adapts to it. */
@@ -113,6 +128,8 @@ export class Endpoint {
 
   /** Closes all connections. */
   close(): void {
+    this.#closed = true;
+    this.#certificateCheck?.socket.destroy(new Error("the client is closed"));
     this.#pool.destroy();
   }
 }

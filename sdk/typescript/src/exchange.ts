@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 
 import type { ApiResponse, Body } from "./decision.js";
 import type { Endpoint } from "./endpoint.js";
-import { isRefused, isUntrusted } from "./failure.js";
+import { handshakeError, isRefused, isUntrusted, SchemeError } from "./failure.js";
 import { afterIO, setPeerTimeout } from "./timer.js";
 
 /** Far above the API's largest response. */
@@ -12,6 +12,8 @@ const MAX_BODY_LENGTH = 1 << 20;
 const HEARTBEAT_TIMEOUT_MS = 15_000;
 /** TCP keepalive detects a dead host during a long wait, and keeps NAT mappings alive. */
 const KEEPALIVE_DELAY_MS = 15_000;
+/** The response of Go's net/http to a plaintext request on a TLS port. */
+const TLS_REQUIRED = "Client sent an HTTP request to an HTTPS server";
 const RATE_LIMIT_HEADERS = ["ratelimit", "ratelimit-policy", "retry-after"];
 /** The codes with which the agent rejects a request before it reaches an operation. */
 const REJECTIONS = ["invalid", "unauthenticated", "forbidden", "overloaded", "unavailable"];
@@ -50,8 +52,9 @@ export class Exchange {
         if (isRefused(error)) endpoint.stoppedAt = performance.now();
         const mayHideAlert = endpoint.secure && this.sent && !this.reused && !this.#cancelled;
         this.#cancel();
-        if (!mayHideAlert || isUntrusted(error)) reject(error);
-        else void endpoint.checkCertificate().then((alert) => reject(alert ?? error));
+        if (endpoint.secure && !this.sent && !this.reused) reject(handshakeError(error));
+        else if (!mayHideAlert || isUntrusted(error)) reject(error);
+        else void endpoint.checkCertificate(this.#background).then((e) => reject(e ?? error));
       });
       request.on("response", (message) => this.#read(message, resolve, reject));
     });
@@ -119,6 +122,9 @@ export class Exchange {
         message.off("data", onData).off("end", onEnd);
         this.ended = this.#watch(message, text.slice(newline).trim());
         finish(text.slice(0, newline));
+      } else if (message.statusCode === 400 && text.startsWith(TLS_REQUIRED)) {
+        reject(new SchemeError("the server uses TLS, so the endpoint must start with https://"));
+        this.close();
       } else if (text.length > MAX_BODY_LENGTH) {
         this.close(new Error(`the response exceeds ${MAX_BODY_LENGTH} bytes`));
       }

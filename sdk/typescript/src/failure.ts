@@ -7,6 +7,17 @@ import { OverloadedError, UnavailableError } from "./errors.js";
 /** The errors of a host that is out of descriptors, memory or ports, or has a full backlog. */
 const EXHAUSTED = ["EMFILE", "ENFILE", "ENOBUFS", "ENOMEM", "EAGAIN", "EADDRNOTAVAIL"];
 
+/** Only one side of a connection uses TLS. */
+export class SchemeError extends Error {}
+
+/** Returns the error of a TLS handshake, or a `SchemeError` if the response was not TLS. */
+export function handshakeError(cause: Error): Error {
+  // The text depends on the version of OpenSSL.
+  const pattern = /wrong version number|record layer failure|packet length too long/;
+  const text = pattern.exec(cause.message);
+  return text ? new SchemeError(`the server does not use TLS: ${text[0]}`, { cause }) : cause;
+}
+
 /** Returns the error for an agent that does not respond. */
 export function outageError(detail: string, options?: ErrorOptions): UnavailableError {
   const error = new UnavailableError("unavailable", detail, options);
@@ -38,12 +49,12 @@ export function connectionError(url: string, cause: unknown): UnavailableError {
 }
 
 /**
- * Reports whether one side has rejected the other's certificate, or the server has no TLS. As in
+ * Reports whether one side has rejected the other's certificate, or only one side uses TLS. As in
  * the Go client, a server whose certificate is outside its validity period counts as down.
  */
 export function isUntrusted(error: unknown): boolean {
-  const { code = "", message = "" } = (error ?? {}) as Partial<NodeJS.ErrnoException>;
-  if (message.includes("wrong version number")) return true;
+  if (error instanceof SchemeError) return true;
+  const { code = "" } = (error ?? {}) as Partial<NodeJS.ErrnoException>;
   if (code === "CERT_HAS_EXPIRED" || code === "CERT_NOT_YET_VALID") return false;
   return /CERT|UNKNOWN_CA|UNABLE_TO_VERIFY|INVALID_(CA|PURPOSE)|PATH_LENGTH/.test(code);
 }

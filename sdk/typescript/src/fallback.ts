@@ -14,6 +14,8 @@ const SHADOW: Policy = { policy: "shadow" };
 /** What a budget does in an outage, as in a response's `on_outage`. */
 export interface Policy {
   policy: "closed" | "open" | "shadow" | "share";
+  /** The number of processes that share each limit. */
+  share?: number;
   /** One client's share of each limit, for each key. */
   limits?: readonly ShareLimit[];
 }
@@ -23,9 +25,11 @@ interface ShareLimit {
   amount: number;
   per_ms: number;
   slots?: boolean;
+  /** The limit denies nothing. */
+  shadow?: boolean;
   /** The ancestor that defines the limit. */
   parent?: string;
-  /** Replaces `amount` for the key of the response, which has a plan or override. */
+  /** The undivided amount of the plan or override of the response's key. */
   key_amount?: number;
   /** What a plain number draws. */
   default_cost?: { per_unit: number; per_call: number };
@@ -69,7 +73,7 @@ export interface Charge {
   readonly amount: number;
   readonly failOpen: boolean;
   readonly declared: DeclaredPolicy | undefined;
-  /** The call is a slot or a local reservation. */
+  /** The call is a slot or a reservation, which its caller releases later. */
   holds?: boolean;
 }
 
@@ -93,7 +97,7 @@ interface Denial extends Demand {
  */
 export class Fallback {
   readonly #policies = new Table<Policy>();
-  /** By account and limit, the shares of the keys that have a plan or override. */
+  /** By account and limit, the undivided amounts of the keys' plans and overrides. */
   readonly #keyAmounts = new Table<Map<string, number | undefined>>();
   readonly #denials = new Map(
     ["blocked", "too_large", "denied"].map((code) => [code, new Table<Denial>()]),
@@ -153,6 +157,11 @@ export class Fallback {
     return charge.failOpen || this.#policy(charge).policy !== "closed";
   }
 
+  /** Reports whether the agent's last policy for a budget has a share of slots. */
+  hasSlots(budgetId: string): boolean {
+    return this.#policies.get(budgetId)?.limits?.some(({ slots }) => slots) ?? false;
+  }
+
   /**
    * Returns a decision for each charge, or undefined if the error stands. Shares are charged only
    * if every decision allows.
@@ -197,7 +206,7 @@ export class Fallback {
     // The weights of a budget that is not declared here are unknown, and so is such a cost.
     const measurable = limits.some(({ metric }) => creditsOf(charge, metric) !== undefined);
     if (policy !== "share" || !measurable) return undefined;
-    return this.#chargeShare(charge, limits, debits) ? open : undefined;
+    return this.#chargeShare(charge, this.#policy(charge), debits) ? open : undefined;
   }
 
   #knownDenial(charge: Charge): LocalBody | undefined {
@@ -219,13 +228,16 @@ export class Fallback {
   }
 
   /** Charges the share of each limit, and reports whether all had enough credits. */
-  #chargeShare(charge: Charge, limits: Policy["limits"] = [], debits: Debit[]): boolean {
+  #chargeShare(charge: Charge, { limits = [], share = 1 }: Policy, debits: Debit[]): boolean {
     const now = performance.now();
     const keyAmounts = this.#keyAmounts.get(charge.accountId);
-    return limits.every((limit, i) => {
-      const { per_ms, slots } = limit;
-      const amount = keyAmounts?.get(limitId(limit)) ?? limit.amount;
-      const id = `${i}${charge.accountId}`;
+    // An older agent names no parents, so that several limits can have one usage.
+    const charged = new Set<Usage>();
+    return limits.every((limit) => {
+      const { per_ms, slots, shadow } = limit;
+      const keyAmount = shadow ? undefined : keyAmounts?.get(limitId(limit));
+      const amount = keyAmount === undefined ? limit.amount : Math.floor(keyAmount / share);
+      const id = limitId(limit) + charge.accountId;
       let usage = this.#shares.get(id);
       if (!usage && !this.#makeRoom(now)) return false;
       if (!usage || usage.endsAt <= now) {
@@ -233,9 +245,11 @@ export class Fallback {
         this.#shares.set(id, usage);
       }
       const credits = drawOf(charge, limit);
-      if (credits > 0 && usage.used + credits > amount) return false;
-      usage.used += credits;
-      debits.push({ usage, credits });
+      const due = charged.has(usage) ? 0 : credits;
+      if (credits > 0 && usage.used + due > amount) return false;
+      usage.used += due;
+      charged.add(usage);
+      debits.push({ usage, credits: due });
       return true;
     });
   }
@@ -277,7 +291,7 @@ function creditsOf({ cost = 1, declared }: Charge, metric: string): number | und
   return Object.entries(weights).reduce((sum, [name, w]) => sum + w * (cost[name] ?? 0), 0);
 }
 
-/** Is `creditsOf` for a limit of a share, which may say what a plain number draws. */
+/** Returns the credits that a charge draws from a share's limit. */
 function drawOf(charge: Charge, { metric, slots, default_cost }: ShareLimit): number {
   const { cost = 1, holds } = charge;
   if (!default_cost || !cost || typeof cost !== "number") return creditsOf(charge, metric) ?? 0;

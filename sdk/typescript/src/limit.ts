@@ -119,7 +119,7 @@ class Limiter {
       return new AdmittedCall(this, await this.budget.reserve(estimated, wait), settle);
     }
     if (settle) return new AdmittedCall(this, await this.budget.reserve(cost, wait), settle);
-    const hasSlots = this.#hasSlots;
+    const hasSlots = this.#hasSlots || this.budget.session.hasSlotShare;
     try {
       return await this.#charge(hasSlots, cost, wait);
     } catch (error) {

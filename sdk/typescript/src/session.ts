@@ -101,6 +101,11 @@ export class Session {
     return this.registration?.declaration;
   }
 
+  /** Whether the agent's last outage policy has a concurrency limit. */
+  get hasSlotShare(): boolean {
+    return this.#context.fallback.hasSlots(this.#id);
+  }
+
   /** Validates a cost, and returns its charge. */
   part(given: Cost | undefined, account: AccountOptions, slot = false): Part {
     const checked = given === undefined ? undefined : checkCost("cost", given);
@@ -124,7 +129,7 @@ export class Session {
   /** Asks for a decision. During an outage, the outage policy makes it. */
   async admit(call: Call, options: AccountOptions, cost?: Cost): Promise<Grant> {
     const part = this.part(cost, options, call.path === "/v1/acquire");
-    part.holds = call.body.hold === true;
+    part.holds = call.body.hold === true || call.path === "/v1/reserve";
     if (call.estimate) part.cost = part.body.cost = call.body.cost as Cost;
     const outcome = await admit(this.#context, [part], {
       ...call,

@@ -433,6 +433,13 @@ describe("a declared policy", { concurrency: true }, () => {
     assert.equal((await next).decision.failedOpen, true);
   });
 
+  test("a durable reservation holds a slot of a share", async (t) => {
+    const jobs = offline(t).budget("jobs", { rpm: 9, concurrency: 1, degraded: { share: 1 } });
+    const decide = () => outcomes(jobs, undefined);
+    assert.deepEqual(await jobs.reserve(1, { durable: true }, decide), ["unavailable"]);
+    assert.deepEqual(await decide(), ["open"]);
+  });
+
   test("decideAll charges all shares or none", async (t) => {
     const client = offline(t);
     const budget = client.budget("a", { limits: [hourly(1)], degraded: { share: 1 } });
@@ -467,6 +474,8 @@ test("the shares that a real agent reports", async (t) => {
   const { url, node } = await startAgent([
     { ...metrics, default_metric: "tokens" },
     halved("weights", { cents: 40 }, { weights: { cents: { pages: 5 } } }),
+    halved("org", { requests: 10 }),
+    { name: "dry", parent: "org", limits: limitsOf({ tokens: 9 }), mode: "shadow" },
     halved("plans", { requests: 4 }, { keyed: true }),
   ]);
   const throughProxy = async (t, name) => {
@@ -488,6 +497,13 @@ test("the shares that a real agent reports", async (t) => {
     }
   });
 
+  await t.test("a cost may name only a shadow limit", async (t) => {
+    const [budget, stop] = await throughProxy(t, "dry");
+    await budget.decide({ tokens: 100 });
+    stop();
+    assert.equal(await admittedInOutage(budget, { tokens: 100 }), 12);
+  });
+
   await t.test("a share follows the last known amount of its key", async (t) => {
     const edit = (verb, ...args) => leased("key", verb, "plans", ...args, "--endpoints", node);
     for (const [key, amount] of Object.entries({ large: 20, small: 2, cleared: 20 })) {
@@ -496,7 +512,7 @@ test("the shares that a real agent reports", async (t) => {
     const [budget, stop] = await throughProxy(t, "plans");
     assert.equal((await budget.decide(1, { key: "cleared" })).limit, 20);
     await edit("clear", "cleared");
-    await eventually(async () => (await budget.decide(1, { key: "cleared" })).limit, 4);
+    await eventually(async () => (await budget.decide(0, { key: "cleared" })).limit, 4);
     for (const key of ["plain", "small", "large"]) await budget.decide(1, { key });
     stop();
     const want = { large: 10, small: 1, cleared: 2, plain: 2, unseen: 2 };
@@ -506,8 +522,61 @@ test("the shares that a real agent reports", async (t) => {
   });
 });
 
+const share = (fields, n = 1) => ({
+  policy: "share",
+  share: n,
+  limits: [{ ...limits[0], ...fields }],
+});
+const slotLimit = { metric: "concurrency", amount: 1, per_ms: 30_000, slots: true };
+
+/** Returns a budget whose agent has sent these policies, for the keys "0", "1"..., and stopped. */
+async function afterPolicies(t, ...policies) {
+  const handle = ({ body }, r) => reply(r, 200, { on_outage: policies[body.key] });
+  const { api, stop } = await setUp(t, handle, { outageAfterMs: 1 });
+  await outcomes(api, ...Object.keys(policies));
+  stop();
+  return api;
+}
+
+test("the share of an idle key follows an edit", async (t) => {
+  for (const [key_amount, edited, want] of [
+    [59, share({}, 20), 2],
+    [4, share({ amount: Number.MAX_SAFE_INTEGER, shadow: true }), 12],
+  ]) {
+    const api = await afterPolicies(t, share({ amount: 10, key_amount }, 2), edited);
+    assert.equal(await admittedInOutage(api, 1, "0"), want);
+  }
+});
+
+test("the usage of a share follows reordered limits", async (t) => {
+  const requests = { ...limits[0], amount: 3 };
+  const agent = await setUp(t, undefined, { outageAfterMs: 1 });
+  for (const order of [
+    [requests, slotLimit],
+    [slotLimit, requests],
+  ]) {
+    agent.handle = (_, r) => reply(r, 200, { on_outage: { policy: "share", limits: order } });
+    await eventually(async () => (await agent.api.decide(0)).failedOpen, false);
+    agent.stop();
+    if (order[0] === requests) assert.deepEqual(await outcomes(agent.api, "a"), ["open"]);
+    else assert.equal(await admittedInOutage(agent.api, 1, "a"), 2);
+    await agent.start();
+  }
+});
+
+test("limits of an agent that names no parents count a call once", async (t) => {
+  const both = [6, 4].map((amount) => ({ ...limits[0], amount }));
+  const api = await afterPolicies(t, { policy: "share", limits: both });
+  assert.equal(await admittedInOutage(api), 4);
+});
+
+test("a wrapped function takes the slots of a policy from another call", async (t) => {
+  const api = await afterPolicies(t, share(slotLimit));
+  assert.deepEqual(await api.limit(() => outcomes(api, undefined))(), ["unavailable"]);
+  assert.deepEqual(await outcomes(api, undefined), ["open"]);
+});
+
 test("a response that may not know the plan keeps it", async (t) => {
-  const share = (fields) => ({ policy: "share", limits: [{ ...limits[0], ...fields }] });
   const bodies = [
     { on_outage: share({ key_amount: 3 }) },
     { on_outage: share(), failed_open: true },

@@ -1,9 +1,12 @@
 // Connections, retries, deadlines and credentials.
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
+import { createServer as createTlsServer } from "node:tls";
 import { Worker } from "node:worker_threads";
 
 import { Client, SlotLostError, UnauthorizedError, UnavailableError } from "leased";
@@ -180,6 +183,39 @@ test("https to a plaintext agent is no outage", async (t) => {
   await assert.rejects(client.budget("api").decide(), UnauthorizedError);
 });
 
+test("an oversized record in the handshake is no outage, but a closed connection is", async (t) => {
+  let response = Buffer.from("160303ffff", "hex");
+  const server = createServer((socket) => socket.once("data", () => socket.end(response)));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  const url = `https://127.0.0.1:${server.address().port}`;
+  const decide = () => connect(t, url, { failOpen: true, retries: 0 }).budget("api").decide();
+  await assert.rejects(decide(), UnauthorizedError);
+  response = "";
+  assert.equal((await decide()).failedOpen, true);
+});
+
+test("closing a client ends its certificate check", async (t) => {
+  const dir = tempDir();
+  await leased("cert", "127.0.0.1", "--out", dir);
+  const read = (name) => readFileSync(join(dir, "127.0.0.1", name));
+  const [cert, key, ca] = ["tls.crt", "tls.key", "ca.crt"].map(read);
+  const secure = createTlsServer({ cert, key }, (s) => s.once("data", () => s.destroy()));
+  // The first connection fails after its request, and the check's handshake gets no response.
+  const server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  t.after(() => server.close());
+  t.mock.timers.enable({ apis: ["setInterval"] }); // the check cannot time out
+  const client = connect(t, `https://127.0.0.1:${server.address().port}`, { tls: { ca } });
+  const rejected = assert.rejects(client.budget("api").decide(), { code: "closed" });
+  secure.emit("connection", ...(await once(server, "connection")));
+  const [check] = await once(server, "connection");
+  t.after(() => check.destroy());
+  check.on("error", () => undefined).resume();
+  await Promise.all([rejected, client.close()]);
+  await eventually(() => check.destroyed, true);
+});
+
 test("a real agent serves mutual TLS, and its certificate is verified", async (t) => {
   const dir = tempDir();
   await leased("cert", "127.0.0.1", "--out", dir);
@@ -197,6 +233,8 @@ test("a real agent serves mutual TLS, and its certificate is verified", async (t
   assert.equal((await decide({ ca: readFileSync(ca), ...identity })).allowed, true);
   const untrusted = { name: "UnauthorizedError", message: /certificate/ };
   await assert.rejects(decide(identity, true), untrusted);
+  const plain = connect(t, `http://${address}`, { failOpen: true, retries: 0 }).budget("api");
+  await assert.rejects(plain.decide(), { name: "UnauthorizedError", message: /https:/ });
   // The agent closes the connection during the pause, so a long write fails before any read.
   const pause = () => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
   for (const key of ["a", "a".repeat(2 ** 24)]) {

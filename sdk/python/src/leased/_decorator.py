@@ -106,7 +106,7 @@ class _Limiter:
             options["request"] = self._request(*args, **kwargs)
         if self._request or self._settle:
             return _Call(self, await self._budget.reserve(**options).acquire(), self._settle)
-        has_slots = self._has_slots
+        has_slots = self._has_slots or self._budget._session.has_slot_share()
         try:
             return await self._charge(has_slots, options)
         except Invalid as error:  # only the agent knows the stored budget and its parents

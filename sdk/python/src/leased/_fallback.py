@@ -37,6 +37,11 @@ class Ask:
     declared: Policy
     """The policy until the agent tells one, with the declared `weights` and `blocked` metrics."""
 
+    @property
+    def holds(self) -> bool:
+        """Whether the caller gets a slot or a reservation, which it releases later."""
+        return "hold" in self.body or "id" in self.body
+
     def credits(self, metric: str) -> int | None:
         """Return what the request draws on a metric, or None if its cost does not say."""
         cost: int | Mapping[str, int] = self.body.get("cost", 1)
@@ -52,7 +57,7 @@ class Ask:
         cost, default = self.body.get("cost", 1), limit.get("default_cost")
         if not (default and cost and isinstance(cost, int)):
             return self.credits(limit["metric"])
-        skips_slots = limit.get("slots") and "hold" not in self.body
+        skips_slots = limit.get("slots") and not self.holds
         return int(cost * default["per_unit"] + (0 if skips_slots else default["per_call"]))
 
 
@@ -88,7 +93,7 @@ class Fallback:
         self._lock = ForkSafeLock()
         self._policies: OrderedDict[Hashable, Policy] = OrderedDict()
         self._key_amounts: OrderedDict[Hashable, Mapping[Hashable, int]] = OrderedDict()
-        """By account and limit, the shares of the keys that have a plan or override."""
+        """By account and limit, the undivided amounts of the keys' plans and overrides."""
         self._blocks: OrderedDict[Hashable, _Denial] = OrderedDict()
         self._too_large: OrderedDict[Hashable, _Denial] = OrderedDict()
         self._denials: OrderedDict[Hashable, _Denial] = OrderedDict()
@@ -163,6 +168,11 @@ class Fallback:
         """Report whether the policy is anything but failing closed."""
         return ask.fail_open or self._policy(ask).get("policy") in ("open", "share", "shadow")
 
+    def has_slots(self, body: Body) -> bool:
+        """Report whether the agent's last policy for a budget has a share of slots."""
+        limits = self._policies.get(_budget_of(body), _CLOSED).get("limits") or ()
+        return any(limit.get("slots") for limit in limits)
+
     def decide(
         self, asks: Sequence[Ask], error: Unavailable, charge: bool = True
     ) -> list[Decision] | None:
@@ -206,18 +216,21 @@ class Fallback:
         if (outage and ask.fail_open) or (unreachable and kind == "open"):
             return Decision(True, detail=str(error), failed_open=True)
         if unreachable and kind == "share":
-            return self._share(ask, policy.get("limits") or (), now, charges)
+            return self._share(ask, policy, now, charges)
         return None
 
     def _share(
-        self, ask: Ask, limits: Sequence[Policy], now: float, charges: dict[Hashable, _Window]
+        self, ask: Ask, policy: Policy, now: float, charges: dict[Hashable, _Window]
     ) -> Decision | None:
         """Admit a request that fits, in windows that start with their first use."""
         body, account, decisions = ask.body, account_of(ask.body), []
-        slots: list[tuple[Hashable, int]] = []
+        # By key, because an older agent names no parents, so that several limits can have one.
+        slots, windows = dict[Hashable, int](), dict[Hashable, _Window]()
         key_amounts = self._key_amounts.get(account, {})
-        for limit in limits:
-            metric, amount = limit["metric"], key_amounts.get(_limit_id(limit), limit["amount"])
+        for limit in policy.get("limits") or ():
+            metric, amount = limit["metric"], limit["amount"]
+            if _limit_id(limit) in key_amounts and not limit.get("shadow"):
+                amount = key_amounts[_limit_id(limit)] // policy.get("share", 1)
             per = math.inf if limit.get("slots") else limit["per_ms"] / 1000
             if (n := ask.draw(limit)) is None:
                 continue
@@ -228,14 +241,15 @@ class Fallback:
             left = amount - window.used - n
             if n and left < 0:
                 return None
-            if per < math.inf or "hold" in body:  # other calls release their slots at once
-                charges[key] = _Window(window.end, window.used + n)
+            if per < math.inf or ask.holds:  # other calls release their slots at once
+                windows[key] = _Window(window.end, window.used + n)
                 if per == math.inf:
-                    slots.append((key, n))
+                    slots[key] = n
             decisions.append(Decision(True, body["budget"], metric, amount, max(0, left)))
         if not decisions:  # the cost reaches the limits through weights that are not declared here
             return None
-        return replace(deciding(decisions), failed_open=True, _slots=tuple(slots))
+        charges.update(windows)
+        return replace(deciding(decisions), failed_open=True, _slots=tuple(slots.items()))
 
     def _charge(self, charges: dict[Hashable, _Window], now: float) -> bool:
         """Store the windows unless the table is full. Dropping a count would renew its share."""

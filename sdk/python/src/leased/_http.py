@@ -44,6 +44,9 @@ _CHUNKED = re.compile(rb"\r\ntransfer-encoding:[ \t]*chunked")
 _CLOSE = re.compile(rb"\r\nconnection:[ \t]*close")
 _CHUNK_SIZE = re.compile(rb"([0-9a-fA-F]{1,8})(;.*)?\r\n")
 _CERT_OUTSIDE_VALIDITY = (9, 10)  # OpenSSL's codes for a certificate not yet valid, and expired
+# What OpenSSL's versions report for a response that is not TLS. `SSLError.reason` can be None.
+_NOT_TLS = re.compile("wrong version number|record layer failure|packet length too long")
+_TLS_REQUIRED = b"Client sent an HTTP request to an HTTPS server"  # from Go's net/http
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 # The codes with which the agent rejects a request before it reaches an operation.
 _REJECTIONS = ("invalid", "unauthenticated", "forbidden", "overloaded", "unavailable")
@@ -66,6 +69,10 @@ class OutOfTime(TransportError):
 
 class Closed(TransportError):
     """The peer has closed the connection."""
+
+
+class WrongScheme(TransportError):
+    """Only one side uses TLS."""
 
 
 def _remaining(deadline: float, error: type[TransportError] = TimedOut) -> float:
@@ -133,6 +140,10 @@ class Connection:
                 return sock.do_handshake()
             except (ssl.SSLWantReadError, ssl.SSLWantWriteError) as error:
                 write = isinstance(error, ssl.SSLWantWriteError)
+            except ssl.SSLError as error:
+                if _NOT_TLS.search(str(error)):
+                    raise WrongScheme(f"the server does not use TLS: {error}") from error
+                raise
             await self._wait(write, deadline)
 
     async def _wait(self, write: bool, deadline: float) -> None:
@@ -210,6 +221,8 @@ class Connection:
         elif _CHUNKED.search(lower):
             self.streaming = status[1] == b"200" and b"application/x-ndjson" in lower
             body = await self._read_chunks(deadline)
+        elif status[1] == b"400" and self._buffer.startswith(_TLS_REQUIRED):
+            raise WrongScheme("the server uses TLS, so the endpoint must start with https://")
         else:
             raise TransportError(f"status {int(status[1])} without a content length")
         return status[1], head, body, not (self.streaming or self._buffer or _CLOSE.search(lower))
@@ -424,14 +437,16 @@ def is_exhausted(error: OSError) -> bool:
 
 
 def is_untrusted(error: BaseException | None) -> bool:
-    """Report whether one side has rejected the other's certificate, or the server has no TLS.
+    """Report whether one side has rejected the other's certificate, or only one side uses TLS.
 
     As in the Go client, a server whose certificate is outside its validity period counts as down.
     """
     if isinstance(error, ssl.SSLCertVerificationError):
         return error.verify_code not in _CERT_OUTSIDE_VALIDITY
+    if isinstance(error, WrongScheme):
+        return True
     reason = getattr(error, "reason", None) if isinstance(error, ssl.SSLError) else None
-    return any(x in (reason or "") for x in ("CERTIFICATE", "UNKNOWN_CA", "WRONG_VERSION_NUMBER"))
+    return any(x in (reason or "") for x in ("CERTIFICATE", "UNKNOWN_CA"))
 
 
 def is_congestion(error: OSError) -> bool:

@@ -229,7 +229,8 @@ class Middleware(Generic[App, B]):
         middleware remembers which call fits, and so also follows an edit of the budget.
         """
         s, timeout, errors = session_of(check.budget), self._max_wait, []
-        for has_slots in (self._has_slots, not self._has_slots):
+        expected = self._has_slots or s.has_slot_share()
+        for has_slots in (expected, not expected):
             try:
                 if has_slots:
                     account: dict[str, Any] = {"key": check.key, "labels": check.labels}

@@ -123,6 +123,10 @@ class Session:
         """Return a request in the form that the fallback decides."""
         return Ask(body, self.fail_open, self.declaration.policy if self.declaration else {})
 
+    def has_slot_share(self) -> bool:
+        """Report whether the agent's last outage policy has a concurrency limit."""
+        return self.fallback.has_slots(self.account(None, None))
+
     async def admit(self, request: Request) -> tuple[Decision, str | None]:
         """Return the decision on a request for credits, and the id of what it holds."""
         started, body, held = monotonic(), request.body, None

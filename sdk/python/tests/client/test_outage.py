@@ -27,7 +27,7 @@ OPEN, SHADOW = {"policy": "open"}, {"policy": "shadow"}
 
 def share(amount, **fields):
     limit = {"metric": "requests", "amount": amount, "per_ms": 3_600_000, **fields}
-    return {"policy": "share", "limits": [limit]}
+    return {"policy": "share", "share": 1, "limits": [limit]}
 
 
 def denied(retry_after_ms=3_600_000, **fields):
@@ -620,6 +620,7 @@ def shares_agent(start_leased_agent):
             {"name": "team", "parent": "org", "limits": limits(requests=6), **half},
             {"name": "trial", "limits": limits(requests=2), "mode": "shadow"},
             {"name": "child", "parent": "trial", "limits": limits(requests=6), **half},
+            {"name": "dry", "parent": "org", "limits": limits(tokens=9), "mode": "shadow"},
             {"name": "plans", "keyed": True, "limits": limits(requests=4), **half},
         ]
     )
@@ -640,6 +641,13 @@ def test_a_number_draws_on_a_share_as_at_the_agent(connect, shares_agent, name, 
     assert admitted_in_outage(budget, cost=cost) == want
 
 
+def test_a_cost_may_name_only_a_shadow_limit(connect, shares_agent):
+    with contextlib.closing(Proxy(shares_agent.url)) as proxy:
+        budget = connect(proxy.url, retries=0).budget("dry")
+        assert budget.decide({"tokens": 100})
+    assert admitted_in_outage(budget, cost={"tokens": 100}) == 12
+
+
 def test_a_share_follows_the_last_known_amount_of_its_key(connect, shares_agent, name):
     def key(verb, suffix, *flags):
         cli("key", verb, "plans", name + suffix, *flags, "--endpoints", cluster_of(shares_agent))
@@ -650,7 +658,7 @@ def test_a_share_follows_the_last_known_amount_of_its_key(connect, shares_agent,
         budget = connect(proxy.url, retries=0).budget("plans")
         assert budget.decide(key=name + "cleared").limit == 20
         key("clear", "cleared")
-        eventually(lambda: budget.decide(key=name + "cleared").limit, 4)
+        eventually(lambda: budget.decide(0, key=name + "cleared").limit, 4)
         assert all(budget.decide(key=name + suffix) for suffix in ("plain", "small", "large"))
     want = {"large": 10, "small": 1, "cleared": 2, "plain": 2, "unseen": 2}
     assert {suffix: admitted_in_outage(budget, key=name + suffix) for suffix in want} == want
@@ -662,3 +670,43 @@ def test_a_response_that_may_not_know_the_plan_keeps_it(connect, serve):
     api = connect(server.url).budget("b")
     assert api.decide() and api.decide() and api.reserve(durable=True).acquire()
     assert admitted_in_outage(api) == 3
+
+
+@pytest.mark.parametrize(
+    ("amount", "edited", "want"),
+    [(59, {**share(1), "share": 20}, 2), (4, share(2**53 - 1, shadow=True), 12)],
+)
+def test_the_share_of_an_idle_key_follows_an_edit(connect, serve, amount, edited, want):
+    before = {**share(10, key_amount=amount), "share": 2}
+    server = serve(response(on_outage=before), response(on_outage=edited), BAD_GATEWAY)
+    api = connect(server.url).budget("b")
+    assert api.decide(key="idle") and api.decide(key="busy")
+    assert admitted_in_outage(api, key="idle") == want
+
+
+def test_limits_of_an_agent_that_names_no_parents_count_a_call_once(connect, serve):
+    policy = {"policy": "share", "limits": share(6)["limits"] + share(4)["limits"]}
+    api = connect(serve(response(on_outage=policy), BAD_GATEWAY).url).budget("b")
+    assert api.decide() and admitted_in_outage(api) == 4
+
+
+def test_wrappers_take_the_slots_of_a_policy_from_another_call(serve):
+    policy = share(1, metric="concurrency", slots=True)
+    server = serve(response(on_outage=policy), BAD_GATEWAY)
+    client = leased.Client(server.url, timeout=60, outage_after=0.005)
+    api = client.budget("b")
+    assert api.decide()
+    assert api.limit(lambda: outcomes(api, 1))() == ["unavailable"]
+    app = wsgi.RateLimitMiddleware(lambda _, start: start("200 OK", []) or outcomes(api, 1), api)
+    body = app({"REQUEST_METHOD": "GET"}, lambda *_: None)
+    assert list(body) == ["unavailable"]
+    body.close()
+    assert outcomes(api, 1) == ["failed open"]
+    client.close()
+
+
+def test_a_durable_reservation_holds_a_slot_of_a_share(connect, serve):
+    api = connect(serve(BAD_GATEWAY).url).budget("b", rpm=9, concurrency=1, degraded={"share": 1})
+    with api.reserve(durable=True):
+        assert outcomes(api, 1) == ["unavailable"]
+    assert outcomes(api, 1) == ["failed open"]

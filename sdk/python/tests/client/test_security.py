@@ -98,6 +98,26 @@ def test_https_to_a_plaintext_agent_is_no_outage(connect, agent):
         client.budget("b").decide()
 
 
+def test_http_to_a_tls_agent_is_no_outage(connect, tls_url):
+    client = connect(tls_url.replace("https:", "http:"), fail_open=True, retries=0)
+    with pytest.raises(leased.Unauthorized, match="https://"):
+        client.budget("b").decide()
+
+
+@pytest.mark.parametrize("text", ["record layer failure", "packet length too long"])
+@pytest.mark.parametrize(("method", "outage"), [("do_handshake", False), ("recv", True)])
+def test_a_malformed_tls_record_is_an_outage_only_after_the_handshake(
+    connect, tls_url, certs, monkeypatch, text, method, outage
+):
+    def fail(*_):
+        raise ssl.SSLError(1, f"[SSL] {text}")
+
+    monkeypatch.setattr(ssl.SSLSocket, method, fail)
+    api = connect(tls_url, ssl=context(certs), fail_open=True, retries=0).budget("b")
+    with contextlib.nullcontext() if outage else pytest.raises(leased.Unauthorized):
+        assert api.decide().failed_open
+
+
 def test_only_a_majority_of_untrusted_agents_hides_an_outage(connect, serve, tls_url):
     no_cluster = serve(response(503, code="unavailable")).url
     with refusing_url() as refusing:
