@@ -93,9 +93,11 @@ func (r *reservation) Before(q *reservation) bool {
 func (r *reservation) SetHeapIndex(i int) { r.heapIndex = i }
 
 // same reports whether another command asks for the same reservation, perhaps later.
-func (c *Reserve) same(d *Reserve) bool {
-	return c.Whom.Budget == d.Whom.Budget && c.Whom.Key == d.Whom.Key &&
-		c.Whom.Priority == d.Whom.Priority && slices.Equal(c.Whom.Labels, d.Whom.Labels) &&
+// Whether a command gets placeholder labels depends on the modes, which may change before a retry.
+func (c *Reserve) same(d *Reserve, ignorePlaceholders bool) bool {
+	sameKey := c.Whom.Key == d.Whom.Key && slices.Equal(c.Whom.Labels, d.Whom.Labels) ||
+		ignorePlaceholders && slices.Equal(c.Whom.givenLabels(), d.Whom.givenLabels())
+	return sameKey && c.Whom.Budget == d.Whom.Budget && c.Whom.Priority == d.Whom.Priority &&
 		slices.Equal(c.Cost, d.Cost) && c.Lifetime == d.Lifetime
 }
 

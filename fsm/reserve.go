@@ -151,7 +151,7 @@ func (s *State) reserve(c *Reserve, waived bool) Result {
 	old := s.reservationToReplace(c)
 	late := s.reservation(c.ID) // beyond this check, a reservation that is charged anew
 	if r := late; r != nil {
-		if !r.Asked.same(c) {
+		if !r.Asked.same(c, s.version.has(featureLevelModes)) {
 			return Result{Code: CodeInvalid, Detail: "id: is that of another reservation, with another " +
 				"budget, key, cost or lifetime; draw a new one for each"}
 		}
@@ -297,7 +297,7 @@ func (sc *scope) asks(cost []Cost) (asks []lease.Ask, draws [][]budget.Weight) {
 	for i, l := range sc.limits {
 		by := sc.levels.Draws(i, l.Metric)
 		n := drawn(cost, by)
-		if l.Concurrent() && sc.isKeyBlocked(i) {
+		if l.Concurrent() && sc.isKeyBlocked(i) && hasPositive(cost) {
 			n = 1 // a reservation takes no slot, but the block must deny it
 		} else if n == 0 && !namesZero(cost, by) || l.Concurrent() || sc.waived && sc.isWaivable(i) {
 			continue

@@ -20,6 +20,11 @@ func firstZero(cost []Cost) int {
 	return slices.IndexFunc(cost, func(c Cost) bool { return c.N == 0 })
 }
 
+// hasPositive reports whether some part of a cost is above 0.
+func hasPositive(cost []Cost) bool {
+	return slices.ContainsFunc(cost, func(c Cost) bool { return c.N > 0 })
+}
+
 // refuseZero refuses a cost of 0 before version 7, with the result of the older releases.
 func (s *State) refuseZero(cost []Cost) (refused Result, is bool) {
 	i := firstZero(cost)

@@ -47,7 +47,8 @@ type session struct {
 	Source *Source `cbor:"17,keyasint,omitempty"`
 	// Amount is that of OpenSession.
 	Amount budget.Credits `cbor:"18,keyasint,omitempty"`
-	// Completed says that the session has a placeholder label. It ends if that stops being allowed.
+	// Completed says that the state machine has added a placeholder label. Such a session ends when
+	// the label is no longer optional. A placeholder that the client has sent is an ordinary value.
 	Completed bool `cbor:"19,keyasint,omitempty"`
 
 	// reserves is true if the session stands for a reservation: see reservation.session.

@@ -112,8 +112,8 @@ func (in shadowImport) reportCells(e *shadow.Entry, sc *scope) []usage.Cell {
 	cells := make([]usage.Cell, len(sc.policies))
 	for i, p := range sc.policies {
 		cells[i].Hour = usageHour(in.origin.Add(e.At.Duration()))
-		hasPlaceholder := sc.mixed && strings.Contains(sc.keys[i], shadow.Placeholder)
-		if i == 0 && !sc.mixed || sc.levelModes && p.Mode == budget.ModeShadow && !hasPlaceholder {
+		hasReport := i == 0 && !sc.mixed || sc.levelModes && p.Mode == budget.ModeShadow
+		if hasReport && (!sc.levelModes || !strings.Contains(sc.keys[i], shadow.Placeholder)) {
 			cells[i].Budget, cells[i].Key = p.Name, sc.keys[i]
 		}
 	}

@@ -62,6 +62,13 @@ func (ss *session) completeLabels(p *policy) bool {
 	return ss.Completed
 }
 
+// givenLabels returns a command's key or labels as labels, without the placeholders.
+func (c *OpenSession) givenLabels() budget.Labels {
+	labels := slices.Clone((&session{Key: c.Key, Labels: c.Labels}).labels())
+	return slices.DeleteFunc(labels,
+		func(l budget.Label) bool { return l.Value == shadow.Placeholder })
+}
+
 // isShadow reports whether the requested budget itself is in shadow mode.
 func (h *hierarchy) isShadow() bool { return h.rules != nil && h.rules.Mode == budget.ModeShadow }
 

@@ -90,6 +90,27 @@ func TestSessionWithoutTheLabelOfAShadowChild(t *testing.T) {
 	}
 }
 
+func TestRetryWithoutALabelFindsItsReservationAfterEnforcement(t *testing.T) {
+	child := func() Command { return under("p", keyed(put("b", hourly(2)))) }
+	w := newUsageWorld(t, put("p", hourly(5)), inShadow(child()), reserveOf(1, "b", 2), child())
+	w.do(reserveOf(1, "b", 2))
+	got := w.at(t, w.now, withKey("ann", reserveOf(1, "b", 2)), reserveOf(2, "b", 1))
+	if got[0].Code != CodeInvalid || got[1].Code != CodeKeyNotAllowed {
+		t.Errorf("got %s for another key, and %s for another ID", show(got[0]), show(got[1]))
+	}
+}
+
+func TestLateShadowReportOmitsThePlaceholder(t *testing.T) {
+	w := newUsageWorld(t, put("p", hourly(5)), under("p", keyed(put("b", hourly(2)))))
+	report := &shadow.Report{Reporter: 1, Seq: 1}
+	for _, key := range []string{shadow.Placeholder, "ann"} {
+		report.Entries = append(report.Entries,
+			shadow.Entry{Account: shadow.Account{Budget: "b", Key: key}, Requests: 1})
+	}
+	w.do(Command{Shadow: report})
+	w.want(UsageQuery{Shadow: true, Metric: shadow.Requests, By: ByHour}, "14T22 ann 1")
+}
+
 // A limiter waives every shadow limit after a denial by one, so a block must be named first.
 func TestDirectDenialNamesABlockBeforeAShadowLimit(t *testing.T) {
 	s := newState(upgradeTo(LatestVersion), inShadow(keyed(put("p", hourly(5)))),

@@ -71,6 +71,11 @@ func TestBlockInAShadowConcurrencyBudgetDeniesDurableReservations(t *testing.T) 
 				t.Errorf("child mode %q: got %v, want a block", childMode, d.Err)
 			}
 			reserve("bob", admission.Allowed)
+			_, err = c.Reservations().TryReserve(t.Context(), client.NewReservationID(), "child",
+				client.Cost{"requests": 0}, client.WithKey("ann"))
+			if err != nil {
+				t.Errorf("child mode %q: got %v for a cost of 0, which no limit denies", childMode, err)
+			}
 
 			trial.Mode = budget.ModeLeased // an enforced concurrency limit needs a local reservation
 			cluster.Put(trial)
