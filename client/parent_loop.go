@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -144,8 +145,19 @@ func (p *parent) open(ctx context.Context, changes uint64) {
 	if err == nil {
 		p.revision = s.Revision // which may be lower in a restored cluster
 		p.learnLocked(s)
+	} else if errors.Is(err, ErrInvalid) || errors.Is(err, ErrUnknownBudget) {
+		p.dropKeyLabelsLocked()
 	}
 	p.confirmLocked(changes)
+}
+
+// dropKeyLabelsLocked stops the use of placeholder labels, because the budget no longer has keys.
+func (p *parent) dropKeyLabelsLocked() {
+	if s := p.terms.Load().Session; len(s.Levels) > 0 && len(s.Levels[0].KeyLabels) > 0 {
+		s.Levels = slices.Clone(s.Levels)
+		s.Levels[0].KeyLabels = nil
+		p.learnLocked(s)
+	}
 }
 
 // refresh requests the budget's terms, which the cluster returns if they have changed for all keys.

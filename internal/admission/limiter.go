@@ -64,6 +64,9 @@ type cacheEntry struct {
 func (c *limiterCache) openEntry(
 	ctx context.Context, id limiterID, labels map[string]string,
 ) (e *cacheEntry, err error) {
+	if !id.keyed && c.keyedCompletes(id.budget, labels) {
+		return nil, errNoAccount // as below, but without opening a session
+	}
 	e = &cacheEntry{}
 	if id.keyed {
 		e.keyed, err = c.client.Keyed(ctx, id.budget, c.keyOptions...)
@@ -80,6 +83,16 @@ func (c *limiterCache) openEntry(
 		}
 	}
 	return e, err
+}
+
+// keyedCompletes reports whether a budget's cached KeyedLimiter adds a placeholder to labels.
+func (c *limiterCache) keyedCompletes(name string, labels map[string]string) bool {
+	e := c.find(limiterID{budget: name, keyed: true})
+	if e == nil {
+		return false
+	}
+	defer e.release()
+	return shadow.CompleteLabels(cost.Of(e.limiterFor(Request{})).Levels(), labels) != nil
 }
 
 // limiterFor returns the limiter for the request with which the entry was looked up.

@@ -47,3 +47,29 @@ func TestRequestWithoutAKeyFollowsTheModesAndTheOutagePolicy(t *testing.T) {
 		}
 	})
 }
+
+func TestRequestsWithoutAKeyReuseTheKeyedLimiter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		child := perMinute("child", 100)
+		child.Mode, child.Keyed, child.Parent = budget.ModeShadow, true, "parent"
+		cluster := newCluster(t, perMinute("parent", 100), child)
+		s := newService(t, admission.DefaultConfig(cluster.Client()))
+		commands := func(labels map[string]string) int64 {
+			before := cluster.Commands()
+			for range 10 {
+				r := admission.Request{Caller: authz.Self(), Budget: "child", Labels: labels}
+				want(t, s.Check(t.Context(), r), admission.Allowed)
+				time.Sleep(2 * time.Second) //nolint:forbidigo // virtual time
+			}
+			return cluster.Commands() - before
+		}
+		withKey := commands(map[string]string{admission.KeyLabel: "ann"})
+		if got := commands(nil); got > withKey {
+			t.Errorf("got %d commands without a key, and %d with one", got, withKey)
+		}
+		child.Mode, child.Keyed = budget.ModeLeased, false // the KeyedLimiter becomes obsolete
+		cluster.Put(child)
+		time.Sleep(2 * time.Second) //nolint:forbidigo // virtual time
+		commands(nil)
+	})
+}
