@@ -16,7 +16,8 @@ const keyLabel = "key"
 // an organization and a team. The labels must be exactly those of the template, optionally plus
 // those by which one of the budgets is shared; otherwise the verdict is Invalid. The single label
 // "key" is equivalent to For. ForLabels does not open the key and does not retain labels.
-// Below an enforced budget, a missing label that only shadow levels need becomes "(missing)".
+// Below an enforced budget, a missing label that only shadow levels need becomes "(missing)". A Key
+// keeps that value when those levels are enforced, so call ForLabels for each request.
 func (k *KeyedLimiter) ForLabels(labels map[string]string) Key {
 	if k.opens() {
 		if completed := shadow.CompleteLabels(k.parent.terms.Load().Levels, labels); completed != nil {

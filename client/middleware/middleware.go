@@ -96,10 +96,12 @@ func (l *Limiter) enter(
 	for _, rule := range l.rules {
 		each.Caller, each.Budget, each.Cost = authz.Self(), rule.Budget, nil
 		each.Labels, err = Labels(rule.Labels, r)
-		if rule.Optional && errors.Is(err, ErrNoKey) ||
+		absent := errors.Is(err, ErrNoKey)
+		if rule.Optional && absent ||
 			err != nil && l.service.AdmitsWithoutKey(r.Context, each.Caller, rule.Budget) {
 			continue
-		} else if err != nil && !l.service.CompleteLabels(r.Context, &each) {
+		}
+		if err != nil && (!absent || !admission.CompleteAll(r.Context, l.service, &each, rule.Labels)) {
 			return d, nil, err
 		}
 		if rule.Cost != nil {

@@ -102,6 +102,36 @@ func TestEnforcedParentDecidesWithoutTheKeyOfAShadowChild(t *testing.T) {
 	}
 }
 
+func TestPlaceholderHidesNoOtherKeyError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := twoBudgets(t)
+		limits := []budget.Limit{{Metric: "requests", Amount: 100, Per: time.Hour}}
+		sharing := &budget.Sharing{By: "tenant"}
+		cluster.Put(budget.Budget{Name: "parent", Limits: limits, Sharing: sharing})
+		cluster.Put(budget.Budget{Name: "trial", Parent: "parent", Keyed: true, Template: "{user}",
+			Rules: budget.Rules{Mode: budget.ModeShadow}, Limits: limits})
+		keys := map[string]middleware.Key{
+			"user": middleware.Header("User"), "tenant": middleware.Header("Tenant")}
+		l := newLimiter(t, cluster.Client(), middleware.Config{Budget: "trial", Labels: keys})
+		for _, tc := range []struct {
+			header http.Header
+			want   int
+		}{
+			{http.Header{"Tenant": {"acme"}}, http.StatusOK},
+			{http.Header{"User": {"ann"}}, http.StatusUnauthorized},
+			{http.Header{}, http.StatusUnauthorized},
+			{http.Header{"Tenant": {"acme"}, "User": {"ann", "ann"}}, http.StatusBadRequest},
+			{http.Header{"Tenant": {"acme", "acme"}}, http.StatusBadRequest},
+		} {
+			r := requestWith(nil)
+			r.Header = tc.header
+			if got := admissiontest.Serve(l.Handler(ok), r).Code; got != tc.want {
+				t.Errorf("headers %v: got %d, want %d", tc.header, got, tc.want)
+			}
+		}
+	})
+}
+
 func requestWith(headers map[string]string) *http.Request {
 	r := httptest.NewRequest(http.MethodGet, healthv1.Health_Check_FullMethodName, nil)
 	for name, value := range headers {

@@ -34,9 +34,9 @@ func (s *Service) decideWithoutKey(ctx context.Context, caller authz.Caller, nam
 	return s.finalFor(entry.limiterFor(Request{}), rejection(errNoAccount))
 }
 
-// CompleteLabels replaces the missing or invalid labels of a request with placeholders, if only
-// shadow levels below an enforced budget need them. It reports whether it has set r.Labels to a new
-// map, and blocks as AdmitsWithoutKey does.
+// CompleteLabels adds placeholders for the missing labels of a request, if only shadow levels below
+// an enforced budget need them. It reports whether it has set r.Labels to a new map, and blocks as
+// AdmitsWithoutKey does.
 func (s *Service) CompleteLabels(ctx context.Context, r *Request) bool {
 	entry, err := s.openBudget(ctx, r.Caller, r.Budget)
 	if err != nil {
@@ -48,6 +48,16 @@ func (s *Service) CompleteLabels(ctx context.Context, r *Request) bool {
 		r.Labels = completed
 	}
 	return completed != nil
+}
+
+// CompleteAll calls CompleteLabels, and reports whether r then has every configured label. That
+// includes a fair sharing label, which gets no placeholder.
+func CompleteAll[V any](ctx context.Context, s *Service, r *Request, configured map[string]V) bool {
+	ok := s.CompleteLabels(ctx, r)
+	for name := range configured {
+		ok = ok && r.Labels[name] != ""
+	}
+	return ok
 }
 
 // openBudget returns a limiter that knows the definition of a budget, for an authenticated caller.

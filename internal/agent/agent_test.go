@@ -249,7 +249,6 @@ func TestEnforcedParentDecidesWithoutTheLabelOfAShadowChild(t *testing.T) {
 `
 	requests := [][]string{ // the path, the body and headers
 		{"/v1/auth/users/key=bearer", ""},
-		{"/v1/auth/users/key=header:X-Key", "", "X_Key", "alias"},
 		{"/v1/auth/teams/org=header:X-Org/team=header:X-Team", "", "X-Org", "acme"},
 	}
 	for _, account := range []string{`"budget": "users"`, `"budget": "users", "key": ""`,
@@ -285,6 +284,10 @@ func TestEnforcedParentDecidesWithoutTheLabelOfAShadowChild(t *testing.T) {
 		f.want(400, "labels.org", "/v1/check", `{"budget": "teams", "labels": {"team": "red"}}`)
 		f.want(401, "no_key", auth, "", "X-Team", "red")
 		f.want(400, "", auth, "", "X-Org", "acme", "X_Org", "alias")
+		// Only an absent label gets the placeholder, or a blocked caller could evade its block.
+		f.want(400, "X-Key", "/v1/auth/users/key=header:X-Key", "", "X-Key", "ann", "X_Key", "alias")
+		f.want(400, "", "/v1/check", `{"budget": "users", "key": "ann\n"}`)
+		f.want(401, "no_key", "/v1/auth/users/key=bearer/tenant=header:X-Tenant", "")
 	})
 }
 

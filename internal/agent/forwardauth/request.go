@@ -1,6 +1,7 @@
 package forwardauth
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"net/url"
@@ -27,14 +28,13 @@ func (r *rule) requests(
 	original, caller := originalRequest(sub), authz.TokenCaller(sub.Header.Get(tokenHeader))
 	for _, l := range r.limits {
 		labels, err := middleware.Labels(l.keys, original)
-		if aliasErr := rejectAliases(sub.Header, l.headers); aliasErr != nil {
-			labels, err = nil, aliasErr
-		}
+		err = cmp.Or(rejectAliases(sub.Header, l.headers), err)
 		request := admission.Request{Caller: caller, Budget: l.budget, Labels: labels, Cost: l.cost}
-		if l.optional && errors.Is(err, middleware.ErrNoKey) ||
-			err != nil && s.AdmitsWithoutKey(sub.Context(), caller, l.budget) {
+		absent := errors.Is(err, middleware.ErrNoKey)
+		if l.optional && absent || err != nil && s.AdmitsWithoutKey(sub.Context(), caller, l.budget) {
 			continue
-		} else if err != nil && !s.CompleteLabels(sub.Context(), &request) {
+		}
+		if err != nil && (!absent || !admission.CompleteAll(sub.Context(), s, &request, l.keys)) {
 			return nil, err
 		}
 		to = append(to, request)

@@ -28,10 +28,10 @@ func Hierarchy(chain []*budget.Budget) (levels budget.Levels, rules budget.Rules
 	return levels, rules
 }
 
-// Placeholder is the value of a missing or invalid label that only shadow levels need.
+// Placeholder is the value of a missing label that only shadow levels need.
 const Placeholder = "(missing)"
 
-// CompleteLabels returns a copy of labels in which each missing or invalid label of the key is
+// CompleteLabels returns a copy of labels in which each missing or empty label of the key is
 // Placeholder. It returns nil if there is no such label, if an enforced level needs one of them, or
 // if no level is enforced. The key of a level has all labels of its ancestors' keys.
 func CompleteLabels(levels budget.Levels, labels map[string]string) (completed map[string]string) {
@@ -41,7 +41,7 @@ func CompleteLabels(levels budget.Levels, labels map[string]string) (completed m
 	}
 	for _, name := range levels[0].KeyLabels {
 		switch {
-		case budget.ValidateKey(true, labels[name]) == nil:
+		case labels[name] != "":
 			continue
 		case slices.Contains(levels[enforced].KeyLabels, name):
 			return nil
