@@ -24,9 +24,6 @@ func (j *joint) reserve(ctx context.Context) error {
 		err := p.reserve(ctx, WaitForDecision)
 		if v := p.result.Verdict; (err != nil || v == TooManyKeys) && p.isInShadowMode() {
 			undecided := Decision{Verdict: cmp.Or(v, Pending), Decider: p.owner.by}
-			if block, blocked := p.owner.knownKeyBlock(p.key()); blocked {
-				undecided = block
-			}
 			p.result.Decision = undecided.withShadowMode(true)
 		} else if err != nil {
 			return err

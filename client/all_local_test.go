@@ -69,21 +69,21 @@ func TestAShedPartInShadowModeRejectsNothing(t *testing.T) {
 func TestAKnownBlockHoldsInShadowModeWithoutAResponse(t *testing.T) {
 	reservation := Request{Cost: Cost{"requests": 1}, Hold: HoldReservation}
 	for name, tt := range map[string]struct {
-		request     Request
-		joint, full bool
+		request Request
+		joint   bool
 	}{
-		"direct":             {request: Request{N: 1}},
-		"without waiting":    {request: Request{N: 1, Wait: NoWait}},
-		"queued":             {request: reservation},
-		"joint":              {request: Request{N: 1}, joint: true},
-		"joint without room": {request: reservation, joint: true, full: true},
+		"direct":           {request: Request{N: 1}},
+		"without waiting":  {request: Request{N: 1, Wait: NoWait}},
+		"queued":           {request: reservation},
+		"joint":            {request: Request{N: 1}, joint: true},
+		"joint and queued": {request: reservation, joint: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 				f.Upgrade()
 				a, b := daily("a", true, 9), daily("b", true, 9)
 				a.Mode, b.Mode = budget.ModeShadow, budget.ModeShadow
-				keys, other := openLimited(t, f, c, a, MaxKeys(2)).keyed, openLimited(t, f, c, b)
+				keys, other := openLimited(t, f, c, a).keyed, openLimited(t, f, c, b)
 				block := func(blocked bool) {
 					settings := []budget.KeySettings{{Key: "eve", Blocked: blocked}}
 					_, err := c.Admin().SetKeys(t.Context(), "a", settings, admin.SetKeysOptions{})
@@ -107,10 +107,6 @@ func TestAKnownBlockHoldsInShadowModeWithoutAResponse(t *testing.T) {
 				block(true)
 				decides(t, keys.For("eve"), 1, Denied)
 				pass(time.Minute)
-				if tt.full {
-					wantAdmit(t.Context(), "ann", nil)
-					wantAdmit(t.Context(), "dan", nil)
-				}
 				slowResponses(f)
 				for key, want := range map[string]error{"eve": ErrBlocked, "bob": nil} {
 					wantAdmit(shedContext{within(t, time.Millisecond)}, key, want)
@@ -118,11 +114,7 @@ func TestAKnownBlockHoldsInShadowModeWithoutAResponse(t *testing.T) {
 				}
 				block(false)
 				pass(time.Minute)
-				if !tt.full {
-					keys.For("eve").Allow()
-					pass(time.Second)
-					wantAdmit(t.Context(), "eve", nil)
-				}
+				wantAdmit(t.Context(), "eve", nil)
 			})
 		})
 	}
