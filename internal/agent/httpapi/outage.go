@@ -26,7 +26,8 @@ func endsOnOutage(r *http.Request) (bool, error) {
 }
 
 // shadowAmount is the share of a shadow limit: JavaScript's largest safe integer. Such a limit is
-// listed because the libraries fail closed if a cost names no listed metric.
+// listed because the libraries fail closed if a cost names no listed metric. A redundant one is
+// omitted, or they would charge a weighted input to it alone, and admit every call.
 const shadowAmount budget.Credits = 1<<53 - 1
 
 // outagePolicy tells a caller how to decide on a budget while it cannot reach the agent.
@@ -68,14 +69,18 @@ func outagePolicyOf(p *client.OutagePolicy) *outagePolicy {
 		return policyOpen
 	}
 	shares, divisor := cost.SharesOf(p)
-	share := &outagePolicy{Policy: "share", Share: divisor, Limits: make([]shareLimit, len(shares))}
+	share := &outagePolicy{Policy: "share", Share: divisor,
+		Limits: make([]shareLimit, 0, len(shares))}
 	for i, s := range shares {
+		if s.Redundant {
+			continue
+		}
 		l := p.Share[i]
 		if s.Shadow {
 			l.Amount, s.KeyAmount = shadowAmount, nil
 		}
-		share.Limits[i] = shareLimit{l.Metric, l.Amount, l.Per.Milliseconds(),
-			l.Kind == budget.KindSlots, s.Shadow, s.Parent, s.Default, s.KeyAmount}
+		share.Limits = append(share.Limits, shareLimit{l.Metric, l.Amount, l.Per.Milliseconds(),
+			l.Kind == budget.KindSlots, s.Shadow, s.Parent, s.Default, s.KeyAmount})
 	}
 	return share
 }

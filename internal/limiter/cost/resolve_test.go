@@ -51,6 +51,21 @@ func TestSharesAgreeWithADefaultCost(t *testing.T) {
 	}
 }
 
+func TestAShadowShareIsRedundantIfAnEnforcedLimitCountsItsMetric(t *testing.T) {
+	limits := []budget.Limit{perMinute("cents", 9), perMinute("pages", 9), perMinute("tokens", 9),
+		perMinute("cents", 9)}
+	levels := budget.Levels{
+		{Budget: "team", Limits: 3, Shadow: true},
+		{Budget: "org", Limits: 1, Weights: []budget.Weight{{Metric: "cents", Cost: "pages", Times: 5}}},
+	}
+	layout := cost.NewLayout(limits, levels, budget.Rules{})
+	for i, want := range []bool{true, true, false, false} {
+		if got := layout.Shares()[i].Redundant; got != want {
+			t.Errorf("limit %d (%s): got %t, want %t", i, limits[i].Metric, got, want)
+		}
+	}
+}
+
 func TestCostVector(t *testing.T) {
 	a, b, b2 := perMinute("a", 10), perMinute("b", 10), perMinute("b", 20)
 	b2.Per *= 60

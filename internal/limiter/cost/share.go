@@ -1,6 +1,10 @@
 package cost
 
-import "github.com/leased-io/leased/core/budget"
+import (
+	"slices"
+
+	"github.com/leased-io/leased/core/budget"
+)
 
 // Share has what a caller in another process needs, besides the amount, to apply one limit of an
 // outage share.
@@ -9,6 +13,8 @@ type Share struct {
 	Parent string
 	// Shadow reports that the limit rejects no request.
 	Shadow bool
+	// Redundant reports a shadow limit whose metric an enforced limit has too, or draws from.
+	Redundant bool
 	// Default is nil if costs must have names.
 	Default *DefaultDraw
 	// KeyAmount is the undivided amount of the key's plan or override, or nil if none is known.
@@ -30,11 +36,24 @@ func (l *Layout) Shares() []Share {
 	shares := make([]Share, len(l.limits))
 	for i := range shares {
 		shares[i] = Share{Parent: l.Owner(i, ""), Shadow: l.IsShadow(i)}
+		shares[i].Redundant = shares[i].Shadow && l.isEnforced(l.limits[i].Metric)
 		if l.DefaultName() != "" {
 			shares[i].Default = l.defaultDraw(i)
 		}
 	}
 	return shares
+}
+
+// isEnforced reports whether a name is the metric or a weighted input of an enforced limit.
+func (l *Layout) isEnforced(name string) bool {
+	isInput := func(w budget.Weight) bool { return w.Cost == name }
+	for i, limit := range l.limits {
+		if !l.IsShadow(i) &&
+			(limit.Metric == name || slices.ContainsFunc(l.levels.Draws(i, limit.Metric), isInput)) {
+			return true
+		}
+	}
+	return false
 }
 
 func (l *Layout) defaultDraw(limit int) *DefaultDraw {

@@ -231,7 +231,7 @@ export class Fallback {
   #chargeShare(charge: Charge, { limits = [], share = 1 }: Policy, debits: Debit[]): boolean {
     const now = performance.now();
     const keyAmounts = this.#keyAmounts.get(charge.accountId);
-    // An older agent names no parents, so that several limits can have one usage.
+    // A 0.4.0 agent omits `parent`, so several limits can share one counter.
     const charged = new Set<Usage>();
     return limits.every((limit) => {
       const { per_ms, slots, shadow } = limit;
