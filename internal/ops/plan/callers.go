@@ -66,7 +66,7 @@ func (p *Plan) callerWarnings(existing []admin.BudgetStatus) (lines []string) {
 		}
 		old, next := before.levels(name), after.levels(name)
 		for _, text := range slices.Concat(costWarnings(cost.LayoutOf(old), cost.LayoutOf(next)),
-			tenantWarnings(old, next)) {
+			tenantWarnings(old, next), labelWarnings(old, next)) {
 			lines = append(lines, "budget "+name+": "+text)
 		}
 	}
@@ -131,4 +131,25 @@ func tenantWarnings(old, next []budget.Budget) (lines []string) {
 		}
 	}
 	return lines
+}
+
+// labelWarnings names the labels that an enforced level will need, and only shadow levels did.
+func labelWarnings(old, next []budget.Budget) (lines []string) {
+	required := enforcedLabels(old)
+	for _, name := range enforcedLabels(next) {
+		if slices.Contains(old[0].KeyTemplate().Labels(), name) && !slices.Contains(required, name) {
+			lines = append(lines, "requests without the label "+name+" will fail outside shadow mode")
+		}
+	}
+	return lines
+}
+
+// enforcedLabels returns the labels of the lowest enforced level, which include its ancestors'.
+func enforcedLabels(levels []budget.Budget) []string {
+	for _, b := range levels {
+		if b.Mode != budget.ModeShadow {
+			return b.KeyTemplate().Labels()
+		}
+	}
+	return nil
 }

@@ -22,6 +22,7 @@ func TestCallerWarnings(t *testing.T) {
 		return parsed
 	}
 	const tokens = "limits: [{metric: tokens, RATE}]"
+	const perUser = tokens + `, key: "{user}"`
 	const withSlots = "limits: [{metric: tokens, RATE}, {metric: jobs, SLOT}]"
 	for _, tt := range []struct{ before, after, want string }{
 		{tokens, "limits: [{metric: tokens, RATE}, {metric: requests, RATE}]", "^$"},
@@ -34,6 +35,10 @@ func TestCallerWarnings(t *testing.T) {
 		{withSlots, tokens, "calls that acquire a slot will fail"},
 		{tokens, "limits: [{metric: tokens, SLOT}]", "tokens will fail unless they acquire a slot"},
 		{tokens + ", sharing: {by: team}", tokens, "with the label team will fail"},
+		{perUser + ", mode: shadow", perUser, "^budget api: requests without the label user will fail"},
+		{perUser + ", mode: shadow, parent: org", perUser + ", parent: org", "without the label user"},
+		{perUser, perUser + ", mode: shadow", "^$"},
+		{tokens + ", mode: shadow", tokens, "^$"},
 	} {
 		var existing []admin.BudgetStatus
 		for _, b := range parse(tt.before).Budgets {
