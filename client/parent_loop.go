@@ -156,7 +156,7 @@ func (p *parent) dropKeyLabelsLocked() {
 	if s := p.terms.Load().Session; len(s.Levels) > 0 && len(s.Levels[0].KeyLabels) > 0 {
 		s.Levels = slices.Clone(s.Levels)
 		s.Levels[0].KeyLabels = nil
-		p.learnLocked(s)
+		p.terms.Store(newTerms(s))
 	}
 }
 

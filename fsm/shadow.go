@@ -110,10 +110,11 @@ func (in shadowImport) addEntry(e *shadow.Entry) {
 // with a placeholder is in no report, because it adds up the requests of many callers.
 func (in shadowImport) reportCells(e *shadow.Entry, sc *scope) []usage.Cell {
 	cells := make([]usage.Cell, len(sc.policies))
+	completed := sc.levelModes && e.Account.HasPlaceholder()
 	for i, p := range sc.policies {
 		cells[i].Hour = usageHour(in.origin.Add(e.At.Duration()))
 		hasReport := i == 0 && !sc.mixed || sc.levelModes && p.Mode == budget.ModeShadow
-		if hasReport && (!sc.levelModes || !strings.Contains(sc.keys[i], shadow.Placeholder)) {
+		if hasReport && (!completed || !strings.Contains(sc.keys[i], shadow.Placeholder)) {
 			cells[i].Budget, cells[i].Key = p.Name, sc.keys[i]
 		}
 	}

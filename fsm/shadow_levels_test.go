@@ -103,12 +103,12 @@ func TestRetryWithoutALabelFindsItsReservationAfterEnforcement(t *testing.T) {
 func TestLateShadowReportOmitsThePlaceholder(t *testing.T) {
 	w := newUsageWorld(t, put("p", hourly(5)), under("p", keyed(put("b", hourly(2)))))
 	report := &shadow.Report{Reporter: 1, Seq: 1}
-	for _, key := range []string{shadow.Placeholder, "ann"} {
+	for _, key := range []string{shadow.Placeholder, "ann" + shadow.Placeholder} {
 		report.Entries = append(report.Entries,
 			shadow.Entry{Account: shadow.Account{Budget: "b", Key: key}, Requests: 1})
 	}
 	w.do(Command{Shadow: report})
-	w.want(UsageQuery{Shadow: true, Metric: shadow.Requests, By: ByHour}, "14T22 ann 1")
+	w.want(UsageQuery{Shadow: true, Metric: shadow.Requests, By: ByHour}, "14T22 ann(missing) 1")
 }
 
 // A limiter waives every shadow limit after a denial by one, so a block must be named first.

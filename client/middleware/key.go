@@ -16,8 +16,8 @@ import (
 
 // ErrNoKey is returned when a request lacks what its key is made of. A server then responds with
 // 401 or UNAUTHENTICATED. After any other error of a key, it responds with 400 or INVALID_ARGUMENT.
-// A budget in shadow mode is skipped instead. If it has an enforced ancestor, that still applies,
-// and a request may only omit the labels that no enforced level uses.
+// A budget in shadow mode is skipped instead. If it has an enforced ancestor, the ancestor still
+// applies, and a request may only omit the labels that no enforced level uses.
 var ErrNoKey = errors.New("the request has no rate limit key")
 
 // Request describes an HTTP or gRPC request. It must not be modified.

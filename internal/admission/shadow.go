@@ -50,8 +50,8 @@ func (s *Service) CompleteLabels(ctx context.Context, r *Request) bool {
 	return completed != nil
 }
 
-// CompleteAll calls CompleteLabels, and reports whether r then has every configured label. That
-// includes a fair sharing label, which gets no placeholder.
+// CompleteAll calls CompleteLabels, and reports whether r then has every configured label. The
+// check includes a fair sharing label, which gets no placeholder.
 func CompleteAll[V any](ctx context.Context, s *Service, r *Request, configured map[string]V) bool {
 	ok := s.CompleteLabels(ctx, r)
 	for name := range configured {

@@ -23,6 +23,9 @@ func Hierarchy(chain []*budget.Budget) (levels budget.Levels, rules budget.Rules
 		rules.Degraded, rules.Share = chain[enforced].Degraded, chain[enforced].Share
 		for i, b := range chain {
 			levels[i].KeyLabels = b.KeyTemplate().Labels()
+			if i >= enforced && b.Sharing != nil { // a placeholder would be a tenant with its own share
+				levels[enforced].KeyLabels = append(slices.Clip(levels[enforced].KeyLabels), b.Sharing.By)
+			}
 		}
 	}
 	return levels, rules
@@ -30,6 +33,12 @@ func Hierarchy(chain []*budget.Budget) (levels budget.Levels, rules budget.Rules
 
 // Placeholder is the value of a missing label that only shadow levels need.
 const Placeholder = "(missing)"
+
+// HasPlaceholder reports whether the account's key, or the value of a label, is Placeholder.
+func (a Account) HasPlaceholder() bool {
+	return a.Key == Placeholder ||
+		slices.ContainsFunc(a.Labels, func(l budget.Label) bool { return l.Value == Placeholder })
+}
 
 // CompleteLabels returns a copy of labels in which each missing or empty label of the key is
 // Placeholder. It returns nil if there is no such label, if an enforced level needs one of them, or
