@@ -81,12 +81,12 @@ func TestAKnownBlockHoldsInShadowModeWithoutAResponse(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 				f.Upgrade()
-				a, b := daily("a", true, 9), daily("b", true, 9)
+				a, b := daily("z", true, 9), daily("b", true, 9)
 				a.Mode, b.Mode = budget.ModeShadow, budget.ModeShadow
 				keys, other := openLimited(t, f, c, a).keyed, openLimited(t, f, c, b)
 				block := func(blocked bool) {
 					settings := []budget.KeySettings{{Key: "eve", Blocked: blocked}}
-					_, err := c.Admin().SetKeys(t.Context(), "a", settings, admin.SetKeysOptions{})
+					_, err := c.Admin().SetKeys(t.Context(), a.Name, settings, admin.SetKeysOptions{})
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -95,7 +95,8 @@ func TestAKnownBlockHoldsInShadowModeWithoutAResponse(t *testing.T) {
 					t.Helper()
 					var err error
 					if tt.joint {
-						_, err = AdmitAll(ctx, Part{Key: keys.For(key), Request: tt.request}, other.part(key))
+						_, err = AdmitAll(ctx, Part{Key: other.keyed.For(key), Request: tt.request},
+							Part{Key: keys.For(key), Request: tt.request})
 					} else {
 						res, failure := keys.For(key).Admit(ctx, tt.request)
 						err = cmp.Or(failure, res.Err())
