@@ -64,11 +64,11 @@ func (in shadowImport) addEntry(e *shadow.Entry) {
 	if open.invalidReason() != "" {
 		return
 	}
-	_, sc, refused := in.newSession(open.OpenSession)
+	ss, sc, refused := in.newSession(open.OpenSession)
 	if refused.Code != 0 {
 		return
 	}
-	cells := in.reportCells(e, &sc)
+	cells := in.reportCells(e, &sc, ss.Completed || e.Account.HasPlaceholder())
 	denied, complete := e.Denied, true
 	for level, cell := range cells {
 		if cell.Budget != "" {
@@ -108,13 +108,13 @@ func (in shadowImport) addEntry(e *shadow.Entry) {
 // reportCells returns where an entry is recorded for each level. A level without a report has no
 // Budget. The requested budget has a report unless only its ancestors are in shadow mode. A key
 // with a placeholder is in no report, because it adds up the requests of many callers.
-func (in shadowImport) reportCells(e *shadow.Entry, sc *scope) []usage.Cell {
+func (in shadowImport) reportCells(e *shadow.Entry, sc *scope, completed bool) []usage.Cell {
 	cells := make([]usage.Cell, len(sc.policies))
-	completed := sc.levelModes && e.Account.HasPlaceholder()
 	for i, p := range sc.policies {
 		cells[i].Hour = usageHour(in.origin.Add(e.At.Duration()))
 		hasReport := i == 0 && !sc.mixed || sc.levelModes && p.Mode == budget.ModeShadow
-		if hasReport && (!completed || !strings.Contains(sc.keys[i], shadow.Placeholder)) {
+		pooled := completed && sc.levelModes && strings.Contains(sc.keys[i], shadow.Placeholder)
+		if hasReport && !pooled {
 			cells[i].Budget, cells[i].Key = p.Name, sc.keys[i]
 		}
 	}
