@@ -135,21 +135,28 @@ func tenantWarnings(old, next []budget.Budget) (lines []string) {
 
 // labelWarnings names the labels that an enforced level will need, and only shadow levels did.
 func labelWarnings(old, next []budget.Budget) (lines []string) {
-	required := enforcedLabels(old)
-	for _, name := range enforcedLabels(next) {
-		if slices.Contains(old[0].KeyTemplate().Labels(), name) && !slices.Contains(required, name) {
-			lines = append(lines, "requests without the label "+name+" will fail outside shadow mode")
+	was, now := enforcedLabels(old), enforcedLabels(next)
+	for _, name := range old[0].KeyTemplate().Labels() {
+		if slices.Contains(now, name) && !slices.Contains(was, name) &&
+			slices.Contains(next[0].KeyTemplate().Labels(), name) {
+			lines = append(lines, "requests without the label "+name+" will fail")
 		}
 	}
 	return lines
 }
 
-// enforcedLabels returns the labels of the lowest enforced level, which include its ancestors'.
-func enforcedLabels(levels []budget.Budget) []string {
-	for _, b := range levels {
-		if b.Mode != budget.ModeShadow {
-			return b.KeyTemplate().Labels()
+// enforcedLabels returns the key labels of the lowest enforced level, and the fair sharing labels
+// from there up.
+func enforcedLabels(levels []budget.Budget) (labels []string) {
+	i := slices.IndexFunc(levels, func(b budget.Budget) bool { return b.Mode != budget.ModeShadow })
+	if i < 0 {
+		return nil
+	}
+	labels = append(labels, levels[i].KeyTemplate().Labels()...)
+	for _, b := range levels[i:] {
+		if b.Sharing != nil {
+			labels = append(labels, b.Sharing.By)
 		}
 	}
-	return nil
+	return labels
 }

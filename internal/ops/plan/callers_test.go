@@ -15,7 +15,9 @@ func TestCallerWarnings(t *testing.T) {
 		"SLOT", "amount: 9, per: 1m, kind: slots")
 	parse := func(text string) *budget.Parsed {
 		parsed, err := budget.ParseFiles(budget.File{Name: "f", Data: []byte(expand.Replace(
-			"budgets: [{name: org, limits: [{metric: bytes, RATE}]}, {name: api, " + text + "}]"))})
+			"budgets: [{name: org, limits: [{metric: bytes, RATE}]}, " +
+				"{name: shared, limits: [{metric: bytes, RATE}], sharing: {by: user}}, " +
+				"{name: api, " + text + "}]"))})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -37,6 +39,9 @@ func TestCallerWarnings(t *testing.T) {
 		{tokens + ", sharing: {by: team}", tokens, "with the label team will fail"},
 		{perUser + ", mode: shadow", perUser, "^budget api: requests without the label user will fail"},
 		{perUser + ", mode: shadow, parent: org", perUser + ", parent: org", "without the label user"},
+		{perUser + ", mode: shadow, parent: org", perUser + ", mode: shadow, parent: shared",
+			"without the label user"},
+		{perUser + ", mode: shadow, parent: shared", perUser + ", parent: shared", "^$"},
 		{perUser, perUser + ", mode: shadow", "^$"},
 		{tokens + ", mode: shadow", tokens, "^$"},
 	} {
