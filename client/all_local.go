@@ -24,7 +24,7 @@ func (j *joint) reserve(ctx context.Context) error {
 		err := p.reserve(ctx, WaitForDecision)
 		if v := p.result.Verdict; (err != nil || v == TooManyKeys) && p.isInShadowMode() {
 			undecided := Decision{Verdict: cmp.Or(v, Pending), Decider: p.owner.by}
-			// Without room for the key, the client could not learn that a block was lifted.
+			// TooManyKeys ignores cached blocks, because the client cannot open a session to refresh them.
 			if block, blocked := p.owner.knownKeyBlock(p.key()); blocked && err != nil {
 				undecided = block
 			}
