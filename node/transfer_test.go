@@ -72,6 +72,7 @@ func TestStuckTransfer(t *testing.T) {
 			held.to = to.ID
 			held.mu.Unlock()
 			propose(t, leader, h.ask(1))
+			synctest.Wait() // replication must be blocked before the first transfer triggers it
 			transfer := func() {
 				t.Helper()
 				if leader.leadership.transfers.start(leader.raft, to).Error() == nil {
@@ -108,6 +109,7 @@ func TestStuckTransfer(t *testing.T) {
 			if err := leader.Err(); !errors.Is(err, errTransferStuck) {
 				t.Errorf("the node ended with %v", err)
 			}
+			synctest.Wait() // the node that handed over must have noticed that it no longer leads
 			propose(t, c.leader(leader.ID()), h.ask(1))
 		})
 	}
