@@ -128,8 +128,8 @@ func (h *Holder) acceptGrant(now Reading, a attempt, ask Ask, g Grant, driftPPM 
 		h.request.pause(now, min(max(minWake, wait), UnknownBudgetRetry))
 	}
 	if fresh := g.Amount - ask.Keep; fresh > 0 {
-		l.stocked = fresh > max(ask.Need, l.askedBacklog)
-		l.parked = l.concurrent && !h.request.forHead && l.expectsNonBlocking(now)
+		l.policy.stocked = fresh > max(ask.Need, l.policy.askedBacklog)
+		l.parked = l.concurrent && !h.request.forHead && l.policy.expectsNonBlocking(l.view(now))
 		l.denial.granted(now, fresh)
 		h.noteQueued(false)
 		if fresh < ask.Want && l.balance.left <= 0 && !l.denial.set {

@@ -80,6 +80,24 @@ func (l *limitState) hasReset(now Reading) bool {
 	return l.balance.resetAt != 0 && now.Mono >= l.balance.resetAt && l.limit.Independent()
 }
 
+// share returns how many credits the coordinator would lease to this holder beyond its need: see
+// budget.Account.GrantSize.
+func (l *limitState) share(now Reading) budget.Credits {
+	return max(l.unleased(now)/2, l.bound()/leastShares) / l.holders()
+}
+
+// isHalfUnused reports whether the account and the holder together have half of the limit left.
+func (l *limitState) isHalfUnused(now Reading) bool { return l.unleased(now)+l.live >= l.bound()/2 }
+
+// negligible returns how many credits the holder may waste in one period. A calendar window has
+// many leases in a period, so nothing is negligible there.
+func (l *limitState) negligible() budget.Credits {
+	if l.keepsCharge && !l.timed {
+		return 0
+	}
+	return l.bound() / negligibleShares / l.holders()
+}
+
 // Quota is the holder's estimate of one limit's account. It is exact if no other holder uses the
 // account, except that a sliding window may have freed credits since the last response.
 type Quota struct {

@@ -213,16 +213,16 @@ func (c *checkout) adapt(p *TokenPool, used int) {
 // The last one came at last, a Reading.Mono.
 func (h *Holder) recordSpent(p *TokenPool, i int, n budget.Credits, count, last int64) {
 	l := &h.states[i]
-	l.demand.recordMany(last, n, count)
-	l.bursts.record(last, n)
+	l.policy.demand.recordMany(last, n, count)
+	l.policy.bursts.record(last, n)
 	if l.stock != nil {
 		l.stock.demand.record(last, sampleOf(n, count))
 	}
-	if l.sizer != nil {
-		l.sizer.Offered(last, n)
+	if l.policy.sizer != nil {
+		l.policy.sizer.Offered(last, n)
 	}
 	if p.refuses {
-		h.deniedBy, h.deniedCost = i, l.demand.unit
+		h.deniedBy, h.deniedCost = i, l.policy.demand.unit
 		return
 	}
 	d := &l.leases[0]

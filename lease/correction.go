@@ -72,7 +72,7 @@ func (h *Holder) correctionsDue(now Reading) bool {
 	due := len(h.rec.corrections.pending) > 0
 	for i := range h.states {
 		l := &h.states[i]
-		if len(l.leases)+len(l.pledged) > 0 || l.busy(now) {
+		if len(l.leases)+len(l.pledged) > 0 || l.policy.busy(l.view(now)) {
 			return false
 		}
 		due = due || l.unsent != nil && len(l.unsent.late) > 0

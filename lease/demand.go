@@ -149,42 +149,46 @@ func (d *demand) mean() budget.Credits {
 }
 
 // idleAfter returns how long the limit must go without an offer to be idle.
-func (l *limitState) idleAfter() time.Duration {
-	if l.reserves {
-		return max(minIdle, min(RefundWithin, l.maxTTL/4))
+func (p *leasePolicy) idleAfter(v limitView) time.Duration {
+	if v.reserves() {
+		return max(minIdle, min(RefundWithin, v.maxTTL()/4))
 	}
-	most := gapsToIdle * l.demand.horizon / 2
-	if l.sawNonBlocking && !l.concurrent { // their standby credit would be leased again at once
-		most = max(most, min(l.maxTTL, maxStandby))
+	most := gapsToIdle * p.demand.horizon / 2
+	if p.sawNonBlocking && !v.concurrent() { // their standby credit would be leased again at once
+		most = max(most, min(v.maxTTL(), maxStandby))
 	}
-	usual := min(gapsToIdle*l.demand.gap, most)
-	return max(minIdle, min(IdleAfter, l.maxTTL/4), usual)
+	usual := min(gapsToIdle*p.demand.gap, most)
+	return max(minIdle, min(IdleAfter, v.maxTTL()/4), usual)
 }
 
 // idle reports whether no further callers are expected soon.
-func (l *limitState) idle(now Reading) bool {
-	since := elapsed(l.demand.last, now.Mono)
-	return l.unused || since >= minIdle && since >= l.idleAfter() // minIdle: a shortcut
+func (p *leasePolicy) idle(v limitView) bool {
+	return p.unused || p.mayBeIdle(v.now.Mono) && elapsed(p.demand.last, v.now.Mono) >= p.idleAfter(v)
+}
+
+// mayBeIdle is a cheap necessary condition of idle, at a monotonic reading.
+func (p *leasePolicy) mayBeIdle(now int64) bool {
+	return p.unused || uint64(now-p.demand.last) >= uint64(minIdle)
 }
 
 // busy reports whether several further callers are expected within the horizon.
-func (l *limitState) busy(now Reading) bool {
-	d, offers := &l.demand, uint64(busyOffers)
-	if !l.timed && !l.concurrent && l.share(now) >= 2*worthOffers*d.mean() {
+func (p *leasePolicy) busy(v limitView) bool {
+	d, offers := &p.demand, uint64(busyOffers)
+	if !v.timed() && !v.concurrent() && v.share() >= 2*worthOffers*d.mean() {
 		// A fixed window needs no report of when credits were spent, so leasing ahead pays sooner.
 		offers--
 	}
-	return d.offers >= offers*levelScale && d.gap <= min(d.horizon, l.idleAfter()) && !l.idle(now)
+	return d.offers >= offers*levelScale && d.gap <= min(d.horizon, p.idleAfter(v)) && !p.idle(v)
 }
 
 // lookahead returns for how long it is of use to hold credits: the horizon or several round trips,
 // but not past the end of the window that they are leased in.
-func (l *limitState) lookahead(now Reading, rtt time.Duration) time.Duration {
-	left := l.windowLeft(now)
+func (p *leasePolicy) lookahead(v limitView, rtt time.Duration) time.Duration {
+	left := v.windowLeft()
 	if left == 0 {
-		left = l.maxTTL
+		left = v.maxTTL()
 	}
-	return min(max(l.demand.horizon, min(8*rtt, l.maxTTL/2)), left)
+	return min(max(p.demand.horizon, min(8*rtt, v.maxTTL()/2)), left)
 }
 
 // mulDiv returns a*b/c, rounded down and saturated. c is positive.

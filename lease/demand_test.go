@@ -102,11 +102,11 @@ func TestIdleAfter(t *testing.T) {
 		{time.Minute, time.Hour, 22500 * time.Millisecond, ""},
 	} {
 		l := newLimitState(budget.Limit{Kind: c.kind, Amount: 9, Per: c.per}, budget.ModeLeased, true)
-		d := &l.demand
+		d := &l.policy.demand
 		for i := range int64(4) {
 			d.record(i*int64(c.gap), 1)
 		}
-		if got := l.idleAfter(); got != c.want {
+		if got := l.policy.idleAfter(l.view(Reading{})); got != c.want {
 			t.Errorf("per %v, an offer every %v: idle after %v, want %v", c.per, c.gap, got, c.want)
 		}
 	}
@@ -121,7 +121,7 @@ func TestAheadEndsWithTheWindow(t *testing.T) {
 		{time.Second, 7500 * time.Millisecond}, // over: the next one's length is not known
 	} {
 		r.tick(c.tick)
-		if got := r.h.states[0].lookahead(r.now, 0); got != c.want {
+		if got := r.h.states[0].policy.lookahead(r.h.states[0].view(r.now), 0); got != c.want {
 			t.Errorf("looks %v ahead, want %v", got, c.want)
 		}
 	}

@@ -268,15 +268,15 @@ func (h *Holder) trust(now Reading, l *limitState, d *denial, ask Ask) time.Dura
 	notified := h.rec.session != 0 && !h.transient && !d.guess && !l.reserves && !ask.Spare
 	switch {
 	case l.concurrent && !l.limit.Blocked && ask.Keep >= l.bound(): // no other process has a slot
-		return l.demand.horizon
+		return l.policy.demand.horizon
 	case l.concurrent && !l.limit.Blocked: // a slot may be released at any time
 		return 0
 	case notified && !l.timed:
 		return ProbeEvery
 	case notified: // others may take what comes back, which makes the retry time too early
-		return min(l.demand.horizon, max(time.Second/2, l.span/8))
+		return min(l.policy.demand.horizon, max(time.Second/2, l.span/8))
 	}
-	most := l.demand.horizon
+	most := l.policy.demand.horizon
 	if l.reserves { // other processes probably reserve too, and may refund at any time
 		most = min(most, refundPoll)
 	}

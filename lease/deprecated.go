@@ -74,6 +74,6 @@ func (h *Holder) Told(now Reading, revision uint64) bool {
 func (h *Holder) ExpectOne() {
 	for i := range h.states {
 		l := &h.states[i]
-		l.bursts, l.opened = bursts{}, true
+		l.policy.bursts, l.policy.opened = bursts{}, true
 	}
 }

@@ -8,8 +8,11 @@
 //
 // Safety rests on few places: Life and Reading (clock.go) decide how long a lease may be used,
 // Holder.StartAttempt and Holder.Accept (request.go) from when its life counts, and limitState
-// (limit.go) keeps what is left of each lease. Everything about demand is there to be served well.
-// It may be wrong without admitting too much.
+// (limit.go) keeps what is left of each lease. These implement the rules R6 to R10.
+//
+// How many credits to lease and to return is up to leasePolicy (policy.go), which cannot touch a
+// lease: it reads a limitView and returns amounts. A wrong policy costs requests or denies callers,
+// but never admits too much.
 //
 // To learn the package, read the files in this order:
 //
@@ -19,7 +22,8 @@
 //   - limit.go: the leases of one limit
 //   - request.go, answer.go, denial.go: requests, their attempts and their answers
 //   - plan.go, wake.go, waiters.go: what to ask for and to give back, and when
-//   - prefetch.go, demand.go, balance.go, size.go: how many credits to lease ahead of callers
+//   - policy.go, view.go, prefetch.go, demand.go, size.go: how many credits to lease ahead
+//   - balance.go: what the holder knows of the account, and the quota that it reports
 //   - renew.go, rtt.go, spent.go: how long a lease lasts, and reports of when it was spent
 //   - regional.go, parts.go, parts_renew.go: serving through a network partition
 //   - pacer.go: even spacing on token buckets with a small burst

@@ -204,13 +204,13 @@ func (h *Holder) admit(now Reading, cost Cost, c caller) Verdict {
 		l.expire(now, &h.rec)
 		short = short || l.live < n || l.turnIsOver(now)
 		if c == head {
-			l.unused = false
-			l.demand.touch(now.Mono)
+			l.policy.unused = false
+			l.policy.demand.touch(now.Mono)
 		} else {
 			l.recordDemand(now.Mono, n)
 		}
 		if c == nonBlocking {
-			l.sawNonBlocking, l.lastNonBlocking = true, now.Mono
+			l.policy.sawNonBlocking, l.policy.lastNonBlocking = true, now.Mono
 		}
 	}
 	if short = short || h.state == NoBudget; h.paced && !h.pace(now, cost, c, short) || short {
@@ -311,7 +311,7 @@ func (h *Holder) RecordDemand(now Reading, cost Cost) {
 func (h *Holder) BelowLowWater(now Reading) bool {
 	for i := range h.states {
 		l := &h.states[i]
-		if !l.denial.paused(now) && l.live < l.lowWater(now, h.request.rtt.Smoothed) ||
+		if !l.denial.paused(now) && l.live < l.policy.lowWater(l.view(now), h.request.rtt.Smoothed) ||
 			l.stock != nil && l.stockOrder(now, h.request.rtt.Smoothed) > 0 {
 			return true
 		}
@@ -483,7 +483,7 @@ func (h *Holder) setLimits(limits []budget.Limit, levels budget.Levels) {
 		l := &h.states[i]
 		*l = newLimitState(limit, h.rules.Mode, h.limitsKnown)
 		l.life = h.lifeOf(i)
-		l.readyFor, l.ofKey = h.readyFor, h.detaches
+		l.policy.readyFor, l.policy.ofKey = h.readyFor, h.detaches
 		if of, up := levels.Of(i); up > 0 {
 			l.parent = of.Budget
 		}
@@ -498,8 +498,8 @@ func (h *Holder) setLimits(limits []budget.Limit, levels budget.Levels) {
 				break
 			}
 		}
-		if l.sizer == nil {
-			l.sizer = h.sizing.sizer(limit)
+		if l.policy.sizer == nil {
+			l.policy.sizer = h.sizing.sizer(limit)
 		}
 	}
 	h.syncStocks(old)

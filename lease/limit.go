@@ -115,12 +115,10 @@ type limitState struct {
 	denial  denial
 	// answered is the largest cost for which the coordinator has said when there is enough of all.
 	answered budget.Credits
-	demand   demand
-	sizer    Sizer  // nil: demand alone decides how much to hold
 	stock    *stock // nil unless the holder is regional and the limit is long
 
 	settling
-	prefetch
+	policy leasePolicy
 }
 
 func newLimitState(l budget.Limit, mode budget.Mode, known bool) limitState {
@@ -136,7 +134,7 @@ func newLimitState(l budget.Limit, mode budget.Mode, known bool) limitState {
 		capacity:    max(0, min(l.Capacity(), budget.MaxAmount)),
 		paced:       l.Paced() && !l.Blocked,
 		ceiling:     ceilingOf(l, known),
-		demand:      demand{horizon: horizon(maxTTL)},
+		policy:      leasePolicy{demand: demand{horizon: horizon(maxTTL)}},
 	}
 }
 
@@ -172,14 +170,14 @@ func (l *limitState) inherit(old *limitState) {
 	l.leases, old.leases = old.leases, nil
 	l.live, old.live = old.live, 0
 	l.leased, old.leased = old.leased, false
-	l.window, l.windowEnd, l.demand = old.window, old.windowEnd, old.demand
+	l.window, l.windowEnd = old.window, old.windowEnd
 	l.parts, old.parts = old.parts, nil
 	l.pledged, old.pledged = old.pledged, nil
-	l.unsent, l.prefetch = old.unsent, old.prefetch
+	l.unsent, l.policy = old.unsent, old.policy
 	l.pacer, l.arrivals = old.pacer, old.arrivals
 	l.settling, old.settling = old.settling, settling{}
-	if l.bound() == old.bound() {
-		l.sizer = old.sizer
+	if l.bound() != old.bound() {
+		l.policy.sizer = nil
 	}
 }
 
@@ -204,17 +202,18 @@ func (l *limitState) windowLeft(now Reading) time.Duration {
 
 // recordDemand records an offer of n credits at a monotonic reading.
 func (l *limitState) recordDemand(now int64, n budget.Credits) {
-	if !l.demand.seen || l.idle(Reading{Mono: now}) {
-		l.activeSince = now
+	p := &l.policy
+	if !p.demand.seen || p.mayBeIdle(now) && p.idle(l.view(Reading{Mono: now})) {
+		p.activeSince = now
 	}
-	l.unused = false
-	l.demand.record(now, n)
-	l.bursts.record(now, n)
+	p.unused = false
+	p.demand.record(now, n)
+	p.bursts.record(now, n)
 	if l.stock != nil {
 		l.stock.demand.record(now, sampleOf(n, 1))
 	}
-	if l.sizer != nil {
-		l.sizer.Offered(now, n)
+	if p.sizer != nil {
+		p.sizer.Offered(now, n)
 	}
 }
 

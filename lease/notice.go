@@ -54,7 +54,7 @@ func (h *Holder) NotifyWanted(now Reading) bool {
 	for i := range h.states {
 		l := &h.states[i]
 		if !l.concurrent {
-			l.recalled = true
+			l.policy.recalled = true
 		} else if !l.wanted {
 			l.wanted, l.wantedSince = true, now.Mono
 			l.minTurn = min(max(SlotTurn, turnRoundTrips*h.request.rtt.Smoothed), IdleAfter)
@@ -72,8 +72,8 @@ func (l *limitState) turn() time.Duration {
 		return l.minTurn
 	}
 	most := min(l.span/8, IdleAfter)
-	if l.demand.gap > 0 {
-		most = min(most, 2*l.demand.gap)
+	if l.policy.demand.gap > 0 {
+		most = min(most, 2*l.policy.demand.gap)
 	}
 	return max(l.minTurn, most)
 }

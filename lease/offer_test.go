@@ -28,12 +28,12 @@ func TestOfferOfANonsense(t *testing.T) {
 	for _, cost := range []Cost{nil, {}, {0}, {-1}, {1, 1}, {11}} {
 		r.h.RecordDemand(r.now, cost)
 	}
-	if d := r.h.states[0].demand; d.seen {
+	if d := r.h.states[0].policy.demand; d.seen {
 		t.Errorf("demand is %+v, want none of what cannot be admitted", d)
 	}
 	r.h.Close(r.now)
 	r.h.RecordDemand(r.now, Cost{1})
-	if d := r.h.states[0].demand; d.seen {
+	if d := r.h.states[0].policy.demand; d.seen {
 		t.Errorf("demand is %+v, want none after the end", d)
 	}
 }

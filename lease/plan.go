@@ -121,17 +121,10 @@ func (h *Holder) surplus(now Reading, i int, live budget.Credits) budget.Credits
 	case l.refunded > 0 && elapsed(h.request.answeredAt, now.Mono) < refundEvery:
 		return 0
 	}
-	extra := live - max(l.ahead(now, h.request.rtt.Smoothed), l.idleSlots(now))
-	stocked := l.stocked && !l.denial.stands(now) && (!l.recalled || !l.inBurst(now))
-	active := !l.idle(now) || extra <= l.demand.unit && l.expectsNonBlocking(now)
-	if !l.concurrent && active && (stocked || l.expectsNonBlocking(now)) {
-		// What was leased ahead stays while callers come, so that a dip in demand costs no request.
-		if extra = min(extra, l.refunded); extra < l.demand.unit {
-			extra = 0
-		}
-		if l.wantsStock() {
-			extra = max(extra, l.excessStock(now, live, h.request.rtt.Smoothed))
-		}
+	rtt := h.request.rtt.Smoothed
+	extra, keepsAhead := l.policy.surplus(l.view(now), live, rtt)
+	if keepsAhead && l.wantsStock() {
+		extra = max(extra, l.excessStock(now, live, rtt))
 	}
 	return max(0, extra)
 }
@@ -166,9 +159,9 @@ func (h *Holder) planAsks(now Reading) {
 // takes back renewed credits that the request returns.
 func (h *Holder) planAsk(now Reading, i int, live, need, renewed budget.Credits) {
 	l, rtt := &h.states[i], h.request.rtt.Smoothed
-	ahead := l.ahead(now, rtt)
-	a := Ask{Limit: i, Need: min(need, l.ceiling), Spare: l.isRecallable(now, ahead)}
-	if renewed > 0 && l.sizer != nil {
+	ahead := l.policy.ahead(l.view(now), rtt)
+	a := Ask{Limit: i, Need: min(need, l.ceiling), Spare: l.policy.isRecallable(l.view(now), ahead)}
+	if renewed > 0 && l.policy.sizer != nil {
 		ahead = 0 // a sizer's order is not due yet
 	}
 	renewed = min(renewed, l.ceiling)
@@ -176,7 +169,8 @@ func (h *Holder) planAsk(now Reading, i int, live, need, renewed budget.Credits)
 	if l.concurrent {
 		h.keepSlots(l, &a)
 	}
-	if due := min(a.Want, max(renewed, h.due[i]-live, l.standby(now, rtt)-live)); due > a.Need {
+	standby := l.policy.standby(l.view(now), rtt)
+	if due := min(a.Want, max(renewed, h.due[i]-live, standby-live)); due > a.Need {
 		a.Due = due
 	}
 	a.TTL = h.leaseTTL(l, a.Need, ahead > 0 || a.Want > a.Need)
@@ -210,7 +204,7 @@ func (h *Holder) planRoom(i int) budget.Credits {
 // them: it has less than the queue wants, or less than the low-water mark.
 func (h *Holder) runsLow(now Reading, i int, live budget.Credits) bool {
 	l, rtt := &h.states[i], h.request.rtt.Smoothed
-	if l.limit.Blocked && !l.inGrace(now) || l.denial.paused(now) ||
+	if l.limit.Blocked && !l.policy.inGrace(l.view(now)) || l.denial.paused(now) ||
 		len(l.leases) >= MaxLeasesPerLimit || l.keepsCharge && h.deniesNow(now) {
 		return false
 	}
@@ -221,15 +215,8 @@ func (h *Holder) runsLow(now Reading, i int, live budget.Credits) bool {
 	if live < min(h.backlog[i], most) || l.limit.Blocked {
 		return true
 	}
-	if h.state == NoBudget || live >= l.lowWater(now, rtt) {
-		return false
-	}
-	// The rest of the window must be long enough for the credits to arrive and to find a caller.
-	left, gap := l.windowLeft(now), max(l.demand.gap, elapsed(l.demand.last, now.Mono))
-	if l.bursts.largest() > busyOffers*l.demand.unit { // a whole burst may come at any time
-		gap = 0
-	}
-	return left == 0 || left >= max(2*rtt, gap/16) && (!l.keepsCharge || left > 2*h.returnLead())
+	return h.state != NoBudget && live < l.policy.lowWater(l.view(now), rtt) &&
+		l.policy.refillPays(l.view(now), rtt, h.returnLead())
 }
 
 // covered reports whether the credits that the plan leaves suffice for cost.
@@ -256,7 +243,7 @@ func (h *Holder) missIsWaived(now Reading) bool {
 // missIsStale reports whether callers have stopped coming for the missed cost, which does not wait.
 func (h *Holder) missIsStale(now Reading) bool {
 	for i, n := range h.missed {
-		if n > 0 && !h.states[i].idle(now) {
+		if n > 0 && !h.states[i].policy.idle(h.states[i].view(now)) {
 			return false
 		}
 	}

@@ -192,7 +192,7 @@ func TestIdleCreditsAreReturned(t *testing.T) {
 	r := newRig(t, perMinute(100, 100)...)
 	r.holds(time.Minute, 10, 20)
 	r.blocks(Admitted, 1, 1)
-	r.h.states[0].stocked, r.h.states[1].stocked = true, true
+	r.h.states[0].policy.stocked, r.h.states[1].policy.stocked = true, true
 	r.tick(IdleAfter - 1)
 	r.asksNothing()
 	if d, _ := r.h.WakeAfter(r.now); d != minWake {

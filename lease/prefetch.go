@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/base/money"
 )
 
 // This file decides how many credits a holder leases ahead of its callers. A prefetched credit
@@ -52,250 +51,227 @@ const (
 	retryMargin = 16
 )
 
-// prefetch is what a limit knows of its callers, beside their demand.
-type prefetch struct {
-	readyFor time.Duration // see Config.ReadyFor
-	ofKey    bool          // the holder is for one key of many: see Config.Detaches
-	bursts   bursts
-	// activeSince is the Reading.Mono of the first caller after the limit was idle.
-	activeSince int64
-	// lastNonBlocking is the Reading.Mono of the last non-blocking caller, if sawNonBlocking.
-	lastNonBlocking int64
-	sawNonBlocking  bool
-	// opened says that Holder.Prefetch was called, and unused that no caller has come since. Until
-	// graceEnds, a Reading.Mono, an unused limit keeps one credit.
-	opened, unused bool
-	graceEnds      int64
-	// stocked says that the last grant exceeded askedBacklog: what callers waited for when the holder
-	// asked.
-	stocked      bool
-	askedBacklog budget.Credits
-	// recalled says that the leader has recalled spare credits since the last request.
-	recalled bool
-}
-
-// Prefetch makes a new holder lease one credit of each limit, so that its first non-blocking caller
-// is admitted. It reports false if the holder prefetches nothing: in strict mode, with slots, or
-// without Config.ReadyFor. It leases no money: one microdollar pays for no request, and would be
-// reported as spend.
-func (h *Holder) Prefetch(now Reading) (prefetches bool) {
-	now = h.observe(now)
-	if h.concurrent || h.rules.Mode == budget.ModeStrict || h.readyFor <= 0 || len(h.states) == 0 {
-		return false
-	}
-	for i := range h.states {
-		if l := &h.states[i]; l.limit.Metric != money.Metric {
-			l.opened, l.unused, l.graceEnds, prefetches = true, true, math.MaxInt64, true
-			l.demand.touch(now.Mono)
-		}
-	}
-	return prefetches
-}
-
-// startGrace starts the opening grace period with the first response.
-func (h *Holder) startGrace(now Reading) {
-	for i := range h.states {
-		if l := &h.states[i]; l.graceEnds == math.MaxInt64 {
-			l.graceEnds = after(now.Mono, openingGrace)
-		}
-	}
-}
-
 // ahead returns how many credits the limit should have beyond those that callers wait for.
-func (l *limitState) ahead(now Reading, rtt time.Duration) budget.Credits {
-	if l.limit.Blocked {
+func (p *leasePolicy) ahead(v limitView, rtt time.Duration) budget.Credits {
+	if v.blocked() {
 		return 0
 	}
-	if l.paced {
-		return l.pacedAhead(now, rtt)
+	if v.paced() {
+		return p.pacedAhead(v, rtt)
 	}
-	return min(l.ceiling, max(l.forecast(now, rtt), l.standby(now, rtt), l.spare(now)))
+	return min(v.ceiling(), max(p.forecast(v, rtt), p.standby(v, rtt), p.spare(v)))
 }
 
 // lowWater returns the low-water mark: with fewer live credits the holder asks for more, before
 // callers miss them. It is at most ahead.
-func (l *limitState) lowWater(now Reading, rtt time.Duration) budget.Credits {
-	if l.limit.Blocked || l.strict {
+func (p *leasePolicy) lowWater(v limitView, rtt time.Duration) budget.Credits {
+	if v.blocked() || v.strict() {
 		return 0
 	}
-	if l.paced {
-		return l.pacedAhead(now, rtt)
+	if v.paced() {
+		return p.pacedAhead(v, rtt)
 	}
-	n := l.standby(now, rtt)
+	n := p.standby(v, rtt)
 	switch {
-	case l.sizer == nil:
-		forecast, share := l.forecast(now, rtt), l.share(now)
+	case p.sizer == nil:
+		forecast, share := p.forecast(v, rtt), v.share()
 		n = max(n, min(forecast, share)/4)
-		if 8*rtt > l.maxTTL && forecast <= share && l.isHalfUnused(now) {
+		if 8*rtt > v.maxTTL() && forecast <= share && v.isHalfUnused() {
 			// The forecast covers half a lease, and a quarter of that runs out within the round trip.
-			n = max(n, min(forecast, l.demand.expected(2*rtt)))
+			n = max(n, min(forecast, p.demand.expected(2*rtt)))
 		}
-	case !l.idle(now):
-		n = max(n, l.sizerReserve(now, rtt))
+	case !p.idle(v):
+		n = max(n, p.sizerReserve(v, rtt))
 	}
-	if l.inGrace(now) || l.renewsSpare(now) {
-		n = max(n, l.spare(now))
+	if p.inGrace(v) || p.renewsSpare(v) {
+		n = max(n, p.spare(v))
 	}
-	return min(l.ceiling, n)
+	return min(v.ceiling(), n)
+}
+
+// refillPays reports whether the rest of the window is long enough for credits to arrive and to
+// find a caller. Returning them takes returnLead.
+func (p *leasePolicy) refillPays(v limitView, rtt, returnLead time.Duration) bool {
+	left, gap := v.windowLeft(), max(p.demand.gap, elapsed(p.demand.last, v.now.Mono))
+	if p.bursts.largest() > busyOffers*p.demand.unit { // a whole burst may come at any time
+		gap = 0
+	}
+	return left == 0 || left >= max(2*rtt, gap/16) && (!v.keepsCharge() || left > 2*returnLead)
+}
+
+// surplus returns how many of the live credits to give back, which may be negative. What was leased
+// ahead stays while callers come, so that a dip in demand costs no request: keepsAhead says so.
+func (p *leasePolicy) surplus(
+	v limitView, live budget.Credits, rtt time.Duration,
+) (extra budget.Credits, keepsAhead bool) {
+	extra = live - max(p.ahead(v, rtt), p.idleSlots(v))
+	stocked := p.stocked && !v.denied() && (!p.recalled || !p.inBurst(v))
+	active := !p.idle(v) || extra <= p.demand.unit && p.expectsNonBlocking(v)
+	if v.concurrent() || !active || !stocked && !p.expectsNonBlocking(v) {
+		return extra, false
+	}
+	if extra = min(extra, v.refunded()); extra < p.demand.unit {
+		extra = 0
+	}
+	return extra, true
 }
 
 // forecast returns how many credits the holder's callers will spend soon, or 0 if leasing them
 // ahead does not pay.
-func (l *limitState) forecast(now Reading, rtt time.Duration) budget.Credits {
-	switch d := &l.demand; {
-	case l.strict || l.concurrent || l.idle(now):
+func (p *leasePolicy) forecast(v limitView, rtt time.Duration) budget.Credits {
+	switch d := &p.demand; {
+	case v.strict() || v.concurrent() || p.idle(v):
 		return 0
-	case l.sizer != nil:
-		return l.sizerTarget(now, rtt)
-	case l.inBurst(now) && (l.recalled || l.bound()/burstMinOffers < d.mean() ||
-		!l.isHalfUnused(now) && l.unleased(now)/burstExactOffers < d.mean() ||
-		l.ofKey && l.unleased(now) <= l.bound()/spareShares):
+	case p.sizer != nil:
+		return p.sizerTarget(v, rtt)
+	case p.inBurst(v) && (p.recalled || v.bound()/burstMinOffers < d.mean() ||
+		!v.isHalfUnused() && v.unleased()/burstExactOffers < d.mean() ||
+		p.ofKey && v.unleased() <= v.bound()/spareShares):
 		return 0
-	case !l.timed && l.expectsNonBlocking(now): // in a fixed window, holding a credit costs nothing
-		return max(d.expected(l.lookahead(now, rtt)), l.sparseForecast(now))
-	case l.busy(now) && l.share(now) >= worthOffers*d.mean():
-		return d.expected(l.lookahead(now, rtt))
-	case l.expectsNonBlocking(now) && l.isHalfUnused(now):
-		return l.sparseForecast(now)
+	case !v.timed() && p.expectsNonBlocking(v): // in a fixed window, holding a credit costs nothing
+		return max(d.expected(p.lookahead(v, rtt)), p.sparseForecast(v))
+	case p.busy(v) && v.share() >= worthOffers*d.mean():
+		return d.expected(p.lookahead(v, rtt))
+	case p.expectsNonBlocking(v) && v.isHalfUnused():
+		return p.sparseForecast(v)
 	}
 	return 0
 }
 
+// pacedAhead is ahead for a paced limit: the credits for the callers of the next round trips.
+func (p *leasePolicy) pacedAhead(v limitView, rtt time.Duration) budget.Credits {
+	n := max(p.standby(v, rtt), min(p.spare(v), v.burst()))
+	d, horizon := &p.demand, 2*rtt+pacingSlack
+	gap := max(1, d.gap, v.refillTime(d.unit)) // callers are admitted no faster than the rate
+	if !v.strict() && v.spent() > d.unit && max(gap, elapsed(d.last, v.now.Mono)) <= horizon {
+		expected := mulDiv(uint64(d.unit), uint64(horizon+gap), uint64(gap))
+		n = max(n, budget.Credits(min(expected, uint64(v.bound()))))
+	}
+	return min(n, v.bound())
+}
+
 // inBurst reports whether blocking callers have come for too short a time to count as steady.
-func (l *limitState) inBurst(now Reading) bool {
-	return !l.concurrent && l.sizer == nil && !l.expectsNonBlocking(now) &&
-		elapsed(l.activeSince, now.Mono) < min(l.limit.Per/4, maxStandby)
+func (p *leasePolicy) inBurst(v limitView) bool {
+	return !v.concurrent() && p.sizer == nil && !p.expectsNonBlocking(v) &&
+		elapsed(p.activeSince, v.now.Mono) < min(v.period()/4, maxStandby)
 }
 
 // isRecallable reports whether the leader should recall what is leased ahead now, once the account
 // runs low.
-func (l *limitState) isRecallable(now Reading, ahead budget.Credits) bool {
-	return l.renewsSpare(now) && l.spare(now) > 0 ||
-		ahead > 0 && l.inBurst(now) && l.unleased(now) > l.bound()/spareShares
+func (p *leasePolicy) isRecallable(v limitView, ahead budget.Credits) bool {
+	return p.renewsSpare(v) && p.spare(v) > 0 ||
+		ahead > 0 && p.inBurst(v) && v.unleased() > v.bound()/spareShares
 }
 
 // sparseForecast returns the credits for a few callers that are expected before a lease ends. It
 // matters where they are too rare for the demand of a horizon to show them.
-func (l *limitState) sparseForecast(now Reading) budget.Credits {
-	if l.demand.gap == 0 {
+func (p *leasePolicy) sparseForecast(v limitView) budget.Credits {
+	if p.demand.gap == 0 {
 		return 0
 	}
-	callers := cmp.Or(l.windowLeft(now), l.maxTTL)/l.demand.gap + 1
-	return l.demand.unit * budget.Credits(min(callers, sparseOffers))
-}
-
-// share returns how many credits the coordinator would lease to this holder beyond its need: see
-// budget.Account.GrantSize.
-func (l *limitState) share(now Reading) budget.Credits {
-	return max(l.unleased(now)/2, l.bound()/leastShares) / l.holders()
+	callers := cmp.Or(v.windowLeft(), v.maxTTL())/p.demand.gap + 1
+	return p.demand.unit * budget.Credits(min(callers, sparseOffers))
 }
 
 // standby returns how many credits non-blocking callers need at hand: for the next one, and for
 // those that are likely to come before the replacement arrives.
-func (l *limitState) standby(now Reading, rtt time.Duration) budget.Credits {
-	if !l.expectsNonBlocking(now) {
+func (p *leasePolicy) standby(v limitView, rtt time.Duration) budget.Credits {
+	if !p.expectsNonBlocking(v) {
 		return 0
 	}
-	unit := max(1, l.demand.unit)
-	if l.strict || l.idle(now) || l.demand.gap == 0 || l.demand.gap > 32*rtt {
+	unit := max(1, p.demand.unit)
+	if v.strict() || p.idle(v) || p.demand.gap == 0 || p.demand.gap > 32*rtt {
 		return unit
 	}
-	return unit + l.demand.expected(2*rtt)
+	return unit + p.demand.expected(2*rtt)
 }
 
 // expectsNonBlocking reports whether further non-blocking callers are expected.
-func (l *limitState) expectsNonBlocking(now Reading) bool {
-	return l.sawNonBlocking && now.Mono < l.standbyEnds()
+func (p *leasePolicy) expectsNonBlocking(v limitView) bool {
+	return p.inStandby(v, v.now.Mono)
+}
+
+// inStandby reports whether non-blocking callers are expected at a monotonic reading.
+func (p *leasePolicy) inStandby(v limitView, at int64) bool {
+	// The standby lasts at least IdleAfter, so the first comparison is only a shortcut.
+	return p.sawNonBlocking && (at < p.lastNonBlocking+int64(IdleAfter) || at < p.standbyEnds(v))
 }
 
 // standbyEnds returns until when non-blocking callers are expected, as a Reading.Mono.
-func (l *limitState) standbyEnds() int64 {
-	least := min(max(l.maxTTL+l.maxTTL/retryMargin, IdleAfter), maxStandby+maxStandby/retryMargin)
-	if l.concurrent { // an idle slot is always missed by others
+func (p *leasePolicy) standbyEnds(v limitView) int64 {
+	least := min(max(v.maxTTL()+v.maxTTL()/retryMargin, IdleAfter), maxStandby+maxStandby/retryMargin)
+	if v.concurrent() { // an idle slot is always missed by others
 		least = IdleAfter
 	}
-	usual := gapsToIdle * l.demand.gap
-	if usual/standbyLeases > l.maxTTL {
-		usual = standbyLeases * l.maxTTL
+	usual := gapsToIdle * p.demand.gap
+	if usual/standbyLeases > v.maxTTL() {
+		usual = standbyLeases * v.maxTTL()
 	}
-	return after(l.lastNonBlocking, max(least, usual))
+	return after(p.lastNonBlocking, max(least, usual))
 }
 
 // spare returns how many credits the limit keeps for a burst of callers that it cannot predict.
-func (l *limitState) spare(now Reading) budget.Credits {
+func (p *leasePolicy) spare(v limitView) budget.Credits {
 	switch {
-	case l.strict || l.concurrent || l.limit.Blocked || l.reserves ||
-		elapsed(l.demand.last, now.Mono) >= l.readyFor:
+	case v.strict() || v.concurrent() || v.blocked() || v.reserves() ||
+		elapsed(p.demand.last, v.now.Mono) >= p.readyFor:
 		return 0
-	case l.inGrace(now):
+	case p.inGrace(v):
 		return 1
-	case l.sizer != nil || l.denial.stands(now):
+	case p.sizer != nil || v.denied():
 		return 0
 	}
 	allowed := budget.Credits(0)
-	if l.renewsSpare(now) {
-		allowed = l.plenty(now)
-	} else if l.opened {
-		allowed = l.negligible()
+	if p.renewsSpare(v) {
+		allowed = p.plenty(v)
+	} else if p.opened {
+		allowed = v.negligible()
 	}
-	unit := max(1, l.demand.unit)
+	unit := max(1, p.demand.unit)
 	if allowed < unit {
 		return 0
 	}
-	return min(max(unit, l.bursts.largest()), allowed)
+	return min(max(unit, p.bursts.largest()), allowed)
 }
 
-func (l *limitState) inGrace(now Reading) bool { return l.unused && now.Mono < l.graceEnds }
+func (p *leasePolicy) inGrace(v limitView) bool { return p.unused && v.now.Mono < p.graceEnds }
 
 // renewsSpare reports whether spare credits are worth requests of their own: the next caller may be
 // a non-blocking one. Otherwise they only come with credits that are needed.
-func (l *limitState) renewsSpare(now Reading) bool {
-	return (l.unused || l.sawNonBlocking && l.demand.last < l.standbyEnds()) &&
-		now.Mono < l.spareEnds()
+func (p *leasePolicy) renewsSpare(v limitView) bool {
+	return (p.unused || p.inStandby(v, p.demand.last)) && v.now.Mono < p.spareEnds(v)
 }
 
 // spareEnds returns until when a limit without callers renews spare credits, as a Reading.Mono.
-func (l *limitState) spareEnds() int64 {
-	if l.maxTTL >= spareTTL {
+func (p *leasePolicy) spareEnds(v limitView) int64 {
+	if v.maxTTL() >= spareTTL {
 		return math.MaxInt64
 	}
-	return after(l.demand.last, spareLeases*l.maxTTL)
+	return after(p.demand.last, spareLeases*v.maxTTL())
 }
 
 // plenty returns how many spare credits the holder may keep. The leader recalls them when a quarter
 // of the limit is left, before they are missed.
-func (l *limitState) plenty(now Reading) budget.Credits {
-	if l.recalled && !l.hasReset(now) || !l.isHalfUnused(now) {
+func (p *leasePolicy) plenty(v limitView) budget.Credits {
+	if p.recalled && !v.hasReset() || !v.isHalfUnused() {
 		return 0
 	}
 	// A spare credit that takes the account down to that quarter would be recalled at once, returned
 	// and leased again, without a pause.
-	quarter := l.bound() / spareShares
-	return max(0, min(quarter/l.holders(), l.unleased(now)+l.live-quarter-1))
-}
-
-// isHalfUnused reports whether the account and the holder together have half of the limit left.
-func (l *limitState) isHalfUnused(now Reading) bool { return l.unleased(now)+l.live >= l.bound()/2 }
-
-// negligible returns how many credits the holder may waste in one period. A calendar window has
-// many leases in a period, so nothing is negligible there.
-func (l *limitState) negligible() budget.Credits {
-	if l.keepsCharge && !l.timed {
-		return 0
-	}
-	return l.bound() / negligibleShares / l.holders()
+	quarter := v.bound() / spareShares
+	return max(0, min(quarter/v.holders(), v.unleased()+v.live()-quarter-1))
 }
 
 // idleSlots returns how many released slots a busy limit keeps for its next callers. Others must
 // always find a free slot without waiting for a recall.
-func (l *limitState) idleSlots(now Reading) budget.Credits {
-	if !l.concurrent || l.strict || !l.busy(now) {
+func (p *leasePolicy) idleSlots(v limitView) budget.Credits {
+	if !v.concurrent() || v.strict() || !p.busy(v) {
 		return 0
 	}
-	if l.holders() == 1 {
-		return max(0, l.unleased(now)+l.live-(l.bound()+spareShares-1)/spareShares)
+	if v.holders() == 1 {
+		return max(0, v.unleased()+v.live()-(v.bound()+spareShares-1)/spareShares)
 	}
-	if n := l.plenty(now); n >= worthOffers*l.demand.mean() {
+	if n := p.plenty(v); n >= worthOffers*p.demand.mean() {
 		return n
 	}
 	return 0

@@ -24,7 +24,7 @@ func (h *Holder) metricDemands() map[string]metricDemand {
 	demands, now := map[string]metricDemand{}, h.latest
 	for i := range h.states {
 		l := &h.states[i]
-		d := metricDemand{l.leasedRate(now), l.demand.unit}
+		d := metricDemand{l.leasedRate(now), l.policy.demand.unit}
 		if p := l.parts; p != nil {
 			d = metricDemand{h.partsDemand(now, l).Mean / l.limit.Memory().Seconds(), p.demand.LastCost()}
 		}
@@ -65,7 +65,7 @@ func (h *Holder) Autonomy(now Reading) (time.Duration, bool) {
 		switch {
 		case l.parts != nil && l.parts.demand.Seen():
 			shortest, used = min(shortest, h.partsAutonomy(now, l)), true
-		case l.demand.seen || l.wantsStock():
+		case l.policy.demand.seen || l.wantsStock():
 			shortest, used = min(shortest, l.leasedAutonomy(now)), true
 		}
 	}

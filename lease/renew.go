@@ -50,7 +50,7 @@ func (h *Holder) leaseTTL(l *limitState, need budget.Credits, held bool) time.Du
 	case l.reserves && l.limit.Refills():
 		// A refund needs a live lease. Meanwhile the rest of the bucket must have room to refill.
 		ttl = max(2*ttl, l.maxTTL/16, l.limit.RefillTime(max(0, l.bound()-need)))
-	case l.graceEnds == math.MaxInt64 && l.tick() >= openingGrace:
+	case l.policy.graceEnds == math.MaxInt64 && l.tick() >= openingGrace:
 		// The first lease is short, since the process may exit without reporting when it spent it.
 		ttl += min(l.tick(), time.Second)
 	case held:
@@ -76,7 +76,8 @@ func (h *Holder) planExpiring(now Reading, i int) (due bool) {
 			due = h.plan.giveBack(giveBack{limit: i, lease: j, n: d.left}) > l.negligible() || due
 		case d.renewalDue(now, rtt) && h.usesMargin(now, l, d):
 			if keep < 0 {
-				keep = max(l.demand.unit, l.demand.expected(2*rtt), l.spare(now))
+				p := &l.policy
+				keep = max(p.demand.unit, p.demand.expected(2*rtt), p.spare(l.view(now)))
 			}
 			kept := min(keep, d.left)
 			if keep -= kept; kept < d.left {
@@ -91,7 +92,7 @@ func (h *Holder) planExpiring(now Reading, i int) (due bool) {
 // usesMargin reports whether callers are likely to come in the drift margin of a lease.
 func (h *Holder) usesMargin(now Reading, l *limitState, d *heldLease) bool {
 	return !l.strict && !l.limit.Blocked &&
-		(h.hasBacklog || !l.idle(now) && l.demand.gap <= 2*(d.ttl-d.life))
+		(h.hasBacklog || !l.policy.idle(l.view(now)) && l.policy.demand.gap <= 2*(d.ttl-d.life))
 }
 
 // renewable reports whether the lease ends with its window, its margin is worth a renewal, and it

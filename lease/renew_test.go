@@ -155,7 +155,7 @@ func TestRenewalUnderALoweredCeiling(t *testing.T) {
 	r.h.states[0].ceiling = 50 // as after a response with TooLarge
 	r.tick(54 * time.Second)
 	r.admits(Admitted, 1)
-	r.h.states[0].demand.gap = time.Second // callers will come in the lease's margin
+	r.h.states[0].policy.demand.gap = time.Second // callers will come in the lease's margin
 	if got := r.asks(); got.Asks[0].Due != 50 || got.Returns[0].Amount != 97 {
 		t.Errorf("got %+v, want 97 returned and 50 asked for", got)
 	}
@@ -189,7 +189,7 @@ func TestRenewalOfWhatIsKeptGivesBackNothingElse(t *testing.T) {
 // a burst brought about a renewal near the end of a window, and the others found the credits gone.
 func TestRenewalKeepsABurst(t *testing.T) {
 	r := newRig(t, perMinute(100)...)
-	r.h.states[0].readyFor = time.Minute
+	r.h.states[0].policy.readyFor = time.Minute
 	r.holds(time.Minute, 60)
 	burst := func() {
 		for range 20 {

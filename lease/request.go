@@ -86,7 +86,7 @@ func (h *Holder) Poll(now Reading) (Request, bool) {
 	for i := range h.states {
 		l := &h.states[i]
 		// A recall may overtake a response, so only the response to a later request supersedes it.
-		l.askedBacklog, l.recalled = h.backlog[i], false
+		l.policy.askedBacklog, l.policy.recalled = h.backlog[i], false
 		if l.live == 0 {
 			l.wanted = false // the leader says so again while others wait
 		}

@@ -29,7 +29,8 @@ func (h *Holder) Detach(now Reading) (SessionID, bool) {
 	for i := range h.states {
 		l := &h.states[i]
 		l.expire(now, &h.rec)
-		if len(l.leases)+len(l.pledged) > 0 || l.debt > 0 || l.hasReports() || l.busy(now) {
+		if len(l.leases)+len(l.pledged) > 0 || l.debt > 0 || l.hasReports() ||
+			l.policy.busy(l.view(now)) {
 			return 0, false
 		}
 	}

@@ -33,13 +33,13 @@ func (s Sizing) sizer(limit budget.Limit) Sizer {
 
 // sizerTarget returns how many credits a sizer wants at hand. Its order comes on top of the reserve
 // that is left when the order is due.
-func (l *limitState) sizerTarget(now Reading, rtt time.Duration) budget.Credits {
-	size, _ := l.sizer.Size(now.Mono, l.windowLeft(now), 2*rtt)
-	return l.sizerReserve(now, rtt) + min(max(1, size), budget.MaxAmount)
+func (p *leasePolicy) sizerTarget(v limitView, rtt time.Duration) budget.Credits {
+	size, _ := p.sizer.Size(v.now.Mono, v.windowLeft(), 2*rtt)
+	return p.sizerReserve(v, rtt) + min(max(1, size), budget.MaxAmount)
 }
 
 // sizerReserve returns a sizer's low-water mark, which covers at least one more offer.
-func (l *limitState) sizerReserve(now Reading, rtt time.Duration) budget.Credits {
-	_, reserve := l.sizer.Size(now.Mono, l.windowLeft(now), 2*rtt)
-	return min(l.ceiling, max(l.demand.unit, reserve))
+func (p *leasePolicy) sizerReserve(v limitView, rtt time.Duration) budget.Credits {
+	_, reserve := p.sizer.Size(v.now.Mono, v.windowLeft(), 2*rtt)
+	return min(v.ceiling(), max(p.demand.unit, reserve))
 }

@@ -176,7 +176,7 @@ func (h *Holder) planSlots(now Reading) bool {
 // wait for the next heartbeat, or for the leader's recall.
 func (l *limitState) isOnlyUser(now Reading) bool {
 	return l.balance.known && !l.balance.inferred && l.holders() == 1 && !l.wanted && !l.strict &&
-		!l.limit.Blocked && l.busy(now)
+		!l.limit.Blocked && l.policy.busy(l.view(now))
 }
 
 // heartbeatLead returns how long before the end of its life the lease's heartbeat is sent.

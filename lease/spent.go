@@ -225,7 +225,7 @@ func (h *Holder) reportsDue(now Reading) bool {
 		}
 		if len(l.unsent.late) > 0 || len(l.unsent.spent) == MaxSpent ||
 			now.Mono >= l.reportBy() && !l.reportsWithRenewal(now) ||
-			l.limit.Refills() && len(l.leases) == 0 && !h.hasBacklog && !l.busy(now) {
+			l.limit.Refills() && len(l.leases) == 0 && !h.hasBacklog && !l.policy.busy(l.view(now)) {
 			return true
 		}
 	}
@@ -235,7 +235,7 @@ func (h *Holder) reportsDue(now Reading) bool {
 // reportsWithRenewal reports whether reports can wait for the request that replaces the standby
 // credits, which is due when their lease ends at the latest. A nearly empty bucket cannot wait.
 func (l *limitState) reportsWithRenewal(now Reading) bool {
-	return l.live > 0 && l.expectsNonBlocking(now) &&
+	return l.live > 0 && l.policy.expectsNonBlocking(l.view(now)) &&
 		(!l.limit.Refills() || l.unleased(now) >= l.bound()/spareShares)
 }
 

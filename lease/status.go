@@ -58,15 +58,16 @@ func (h *Holder) Status(now Reading) Status {
 	for i := range h.states {
 		l := &h.states[i]
 		l.expire(now, &h.rec)
-		l.demand.decay(now.Mono)
+		l.policy.demand.decay(now.Mono)
 		st := LimitStatus{
-			Limit: l.limit, Live: l.live, Leases: len(l.leases), Horizon: l.demand.horizon,
-			Demand: l.demand.expected(l.demand.horizon), Backlog: h.backlog[i], Sizer: l.sizer,
-			Owed: l.debt,
+			Limit: l.limit, Live: l.live, Leases: len(l.leases), Horizon: l.policy.demand.horizon,
+			Demand: l.policy.demand.expected(l.policy.demand.horizon), Backlog: h.backlog[i],
+			Sizer: l.policy.sizer,
+			Owed:  l.debt,
 		}
-		st.LowWater = l.lowWater(now, s.RTT)
+		st.LowWater = l.policy.lowWater(l.view(now), s.RTT)
 		st.Low = st.LowWater
-		st.Target = min(l.ceiling, h.backlog[i]+l.ahead(now, s.RTT))
+		st.Target = min(l.ceiling, h.backlog[i]+l.policy.ahead(l.view(now), s.RTT))
 		if l.denial.stands(now) {
 			st.RetryAfter, st.DeniedLeft = elapsed(now.Mono, l.denial.until), l.denial.left
 		}

@@ -212,7 +212,7 @@ func (l *limitState) excessStock(
 	now Reading, live budget.Credits, rtt time.Duration,
 ) budget.Credits {
 	expected := l.stock.demand.rate(now.Mono) * l.stock.horizon().Seconds()
-	keep := max(l.ahead(now, rtt), budget.Credits(min(expected, float64(live))))
+	keep := max(l.policy.ahead(l.view(now), rtt), budget.Credits(min(expected, float64(live))))
 	if live <= 2*keep {
 		return 0
 	}
@@ -224,7 +224,7 @@ func (h *Holder) balanceDueAt(now Reading, l *limitState) int64 {
 	switch {
 	case !l.wantsStock() || h.rec.session == 0:
 		return math.MaxInt64
-	case l.recalled && l.keepsStock(now):
+	case l.policy.recalled && l.keepsStock(now):
 		return now.Mono
 	case l.keepsStock(now) && l.unleased(now) > l.bound()/spareShares:
 		return math.MaxInt64
@@ -292,8 +292,8 @@ func (l *limitState) leasedRate(now Reading) float64 {
 	if l.stock != nil {
 		return l.stock.demand.rate(now.Mono)
 	}
-	l.demand.decay(now.Mono)
-	return float64(l.demand.expected(time.Minute)) / time.Minute.Seconds()
+	l.policy.demand.decay(now.Mono)
+	return float64(l.policy.demand.expected(time.Minute)) / time.Minute.Seconds()
 }
 
 // leasedAutonomy returns how long the limit's leases serve its current demand.

@@ -42,7 +42,8 @@ func (h *Holder) wakeFor(w *wake, now Reading, l *limitState) {
 	if l.stock != nil {
 		h.wakeForStock(w, now, l)
 	}
-	prefetches := l.ahead(now, h.request.rtt.Smoothed) > 0 || l.renewsSpare(now)
+	v := l.view(now)
+	prefetches := l.policy.ahead(v, h.request.rtt.Smoothed) > 0 || l.policy.renewsSpare(v)
 	if prefetches {
 		w.after(l.windowLeft(now))
 		w.at(l.balance.resetAt)
@@ -52,15 +53,15 @@ func (h *Holder) wakeFor(w *wake, now Reading, l *limitState) {
 		w.at(d.fresh)
 		w.at(d.retry)
 	}
-	if l.live > 0 || l.busy(now) {
-		w.at(after(l.demand.last, l.idleAfter()))
+	if l.live > 0 || l.policy.busy(l.view(now)) {
+		w.at(after(l.policy.demand.last, l.policy.idleAfter(l.view(now))))
 	}
 	if l.live > 0 {
-		w.at(l.graceEnds)
-		w.at(l.spareEnds())
-		w.at(after(l.demand.last, max(0, l.readyFor)))
-		if l.sawNonBlocking {
-			w.at(l.standbyEnds())
+		w.at(l.policy.graceEnds)
+		w.at(l.policy.spareEnds(l.view(now)))
+		w.at(after(l.policy.demand.last, max(0, l.policy.readyFor)))
+		if l.policy.sawNonBlocking {
+			w.at(l.policy.standbyEnds(l.view(now)))
 		}
 		if l.wanted {
 			w.at(after(l.wantedSince, l.turn()))

@@ -1,0 +1,64 @@
+package lease
+
+import (
+	"math"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/base/money"
+)
+
+// leasePolicy decides how many credits of one limit the holder leases ahead, and how many it
+// returns. It does not affect safety: the holder tells it about callers and grants, and it answers
+// with amounts and times. It has no access to leases, and reads the limit through a limitView.
+type leasePolicy struct {
+	demand demand
+	sizer  Sizer // nil: demand alone decides how much to hold
+
+	readyFor time.Duration // see Config.ReadyFor
+	ofKey    bool          // the holder is for one key of many: see Config.Detaches
+	bursts   bursts
+	// activeSince is the Reading.Mono of the first caller after the limit was idle.
+	activeSince int64
+	// lastNonBlocking is the Reading.Mono of the last non-blocking caller, if sawNonBlocking.
+	lastNonBlocking int64
+	sawNonBlocking  bool
+	// opened says that Holder.Prefetch was called, and unused that no caller has come since. Until
+	// graceEnds, a Reading.Mono, an unused limit keeps one credit.
+	opened, unused bool
+	graceEnds      int64
+	// stocked says that the last grant exceeded askedBacklog: what callers waited for when the holder
+	// asked.
+	stocked      bool
+	askedBacklog budget.Credits
+	// recalled says that the leader has recalled spare credits since the last request.
+	recalled bool
+}
+
+// Prefetch makes a new holder lease one credit of each limit, so that its first non-blocking caller
+// is admitted. It reports false if the holder prefetches nothing: in strict mode, with slots, or
+// without Config.ReadyFor. It leases no money: one microdollar pays for no request, and would be
+// reported as spend.
+func (h *Holder) Prefetch(now Reading) (prefetches bool) {
+	now = h.observe(now)
+	if h.concurrent || h.rules.Mode == budget.ModeStrict || h.readyFor <= 0 || len(h.states) == 0 {
+		return false
+	}
+	for i := range h.states {
+		if l := &h.states[i]; l.limit.Metric != money.Metric {
+			p := &l.policy
+			p.opened, p.unused, p.graceEnds, prefetches = true, true, math.MaxInt64, true
+			p.demand.touch(now.Mono)
+		}
+	}
+	return prefetches
+}
+
+// startGrace starts the opening grace period with the first response.
+func (h *Holder) startGrace(now Reading) {
+	for i := range h.states {
+		if l := &h.states[i]; l.policy.graceEnds == math.MaxInt64 {
+			l.policy.graceEnds = after(now.Mono, openingGrace)
+		}
+	}
+}
