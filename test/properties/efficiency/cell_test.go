@@ -27,6 +27,7 @@ type cell struct {
 	tenants                            []tenant
 	sharing                            string
 	move                               time.Duration
+	scenario
 }
 
 func must[T any](value T, err error) T {
@@ -71,9 +72,11 @@ func (c *cell) set(option string) (err error) {
 	words := map[string]*string{"mode": &c.mode, "life": &c.life, "shape": &c.shape,
 		"spread": &c.spread, "sharing": &c.sharing}
 	numbers := map[string]*int{"burst": &c.burst, "parent": &c.parent, "keys": &c.keys,
-		"idle": &c.idle, "cost": &c.cost, "maxcost": &c.maxCost, "seed": &c.seed, "slots": &c.slots}
+		"idle": &c.idle, "cost": &c.cost, "maxcost": &c.maxCost, "seed": &c.seed, "slots": &c.slots,
+		"large": &c.large, "second": &c.second, "joint": &c.joint, "regional": &c.regional}
 	times := map[string]*time.Duration{"rtt": &c.rtt, "run": &c.run, "patience": &c.patience,
-		"hold": &c.hold, "gap": &c.gap, "move": &c.move}
+		"hold": &c.hold, "gap": &c.gap, "move": &c.move, "retry": &c.retry, "at": &c.largeAt,
+		"every": &c.largeEvery, "pause": &c.pause, "restart": &c.restart}
 	switch name, value, _ := strings.Cut(option, "="); {
 	case words[name] != nil:
 		*words[name] = value
@@ -108,7 +111,8 @@ func (c cell) validate() error {
 	} else if n, _ := c.tenantTotals(); (n > 0 || c.sharing != "") && n != c.processes {
 		size = fmt.Errorf("the tenants have %d processes, want %d", n, c.processes)
 	}
-	return errors.Join(size, oneOf("kind", c.kind, "window", "sliding", "bucket", "slots"),
+	return errors.Join(size, c.validateScenario(most),
+		oneOf("kind", c.kind, "window", "sliding", "bucket", "slots"),
 		oneOf("method", c.method, methods...), oneOf("life", c.life, "", "close", "exit"),
 		oneOf("sharing", c.sharing, "", "fair"),
 		oneOf("shape", c.shape, "", "zipf", "paced", "visit"), oneOf("spread", c.spread, "", "random"))
@@ -116,7 +120,7 @@ func (c cell) validate() error {
 
 func (c cell) meanCost() float64 { return float64(c.cost+c.maxCost) / 2 }
 
-// budgets returns the cell's budget, after its parent if it has one.
+// budgets returns the cell's budget, after its parent or second budget if it has one.
 func (c cell) budgets(name string) ([]budget.Budget, error) {
 	limit := func(amount, burst int) string {
 		text := fmt.Sprintf("metric: n, kind: %s, amount: %d, per: %s", c.kind, amount, c.per)
@@ -128,13 +132,19 @@ func (c cell) budgets(name string) ([]budget.Budget, error) {
 		}
 		return "limits: [{" + text + "}]"
 	}
-	text, parent := "budgets:\n", ""
+	text, fields := "budgets:\n", c.sharingField()
 	if c.parent > 0 {
 		text += fmt.Sprintf("- {name: %s-all, %s}\n", name, limit(c.parent, 0))
-		parent = "parent: " + name + "-all, "
+		fields += "parent: " + name + "-all, "
+	}
+	if c.second > 0 {
+		text += fmt.Sprintf("- {name: %s, %s}\n", name+secondSuffix, limit(c.second, 0))
+	}
+	if c.regional > 0 {
+		fields += "regional: {survive: 2m}, "
 	}
 	text += fmt.Sprintf("- {name: %s, %skeyed: %t, mode: %s, %s}\n", name,
-		parent+c.sharingField(), c.keys > 0, cmp.Or(c.mode, "leased"), limit(c.amount, c.burst))
+		fields, c.keys > 0, cmp.Or(c.mode, "leased"), limit(c.amount, c.burst))
 	return budget.Parse([]byte(text))
 }
 
@@ -142,6 +152,7 @@ func (c cell) budgets(name string) ([]budget.Budget, error) {
 type arrival struct {
 	at, hold           time.Duration
 	key, cost, process int
+	kind               requestKind
 }
 
 // arrivals returns the requests in order of time. Costs and processes have their own random
@@ -154,11 +165,16 @@ func (c cell) arrivals() (all []arrival) {
 		} else {
 			all = c.appendSteady(all, key, random)
 		}
+		all = c.appendLarge(all, key)
 	}
+	all = c.addSecondLimit(all, random)
 	slices.SortStableFunc(all, func(a, b arrival) int { return cmp.Compare(a.at, b.at) })
 	random = rand.New(rand.NewPCG(uint64(c.seed), 8))
 	for i := range all {
 		all[i].cost, all[i].process = c.cost+random.IntN(c.maxCost-c.cost+1), i%c.processes
+		if all[i].kind == largeRequest {
+			all[i].cost = c.large
+		}
 		switch {
 		case c.move > 0:
 			all[i].process = int(all[i].at/c.move) * (c.processes/2 + 1) % c.processes
@@ -173,11 +189,21 @@ func (c cell) arrivals() (all []arrival) {
 
 func (c cell) appendVisit(all []arrival, key int, random *rand.Rand) []arrival {
 	n := int(c.load*float64(c.amount)/c.meanCost() + 0.5)
-	at := time.Duration(random.Int64N(max(1, int64(c.run-time.Duration(n)*c.gap))))
-	for i := range n {
-		all = append(all, arrival{at: at + time.Duration(i)*c.gap, key: key})
+	length := time.Duration(n) * c.gap
+	at := time.Duration(random.Int64N(max(1, int64(cmp.Or(c.pause, c.run-length)))))
+	for {
+		for i := range n {
+			all = append(all, arrival{at: at + time.Duration(i)*c.gap, key: key})
+		}
+		if c.pause == 0 {
+			return all
+		}
+		// Pauses vary, so that visits meet all phases of the windows and leases.
+		at += length + c.pause/2 + time.Duration(random.Int64N(int64(c.pause)))
+		if at+length > c.run {
+			return all
+		}
 	}
-	return all
 }
 
 func (c cell) appendSteady(all []arrival, key int, random *rand.Rand) []arrival {

@@ -13,7 +13,7 @@ type counter struct {
 	phase time.Duration   // of the window at time 0
 	taken []time.Duration // when each credit was spent; for slots, when each is released
 	full  time.Duration   // when the bucket is full again
-	last  time.Duration   // the latest admission
+	last  time.Duration   // no later request is admitted before this
 }
 
 // free returns the first instant from t on at which there are n credits.
@@ -51,33 +51,71 @@ type outcome struct {
 	At                time.Duration
 }
 
-// exact returns the outcomes at an exact central limiter.
+// attempt is the first try or a retry of the arrival with the given index.
+type attempt struct {
+	at    time.Duration
+	index int
+}
+
+// compareAttempts orders attempts by time, and simultaneous ones by arrival.
+func compareAttempts(a, b attempt) int {
+	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.index, b.index))
+}
+
+// exact returns the outcomes at an exact central limiter. Its callers retry by the same rule as
+// those of leased: a denial reserves nothing, so another request can take the credits first.
 func (c cell) exact(all []arrival, phase time.Duration) []outcome {
 	out, keys := make([]outcome, len(all)), make([]counter, max(1, c.keys))
 	for i := range keys {
 		keys[i] = counter{cell: c, phase: phase}
 	}
-	parent := counter{cell: c, phase: phase}
-	parent.amount, parent.burst = c.parent, 0
-	for i, a := range all {
-		t := keys[a.key].free(a.at, a.cost)
-		if c.parent > 0 {
-			t = parent.free(t, a.cost)
+	shared := &counter{cell: c, phase: phase} // the parent or the second budget
+	shared.amount, shared.burst = cmp.Or(c.parent, c.second), 0
+	var retries []attempt // sorted
+	for next := 0; next < len(all) || len(retries) > 0; {
+		var try attempt
+		if len(retries) > 0 && (next == len(all) || retries[0].at <= all[next].at) {
+			try, retries = retries[0], retries[1:]
+		} else {
+			try, next = attempt{all[next].at, next}, next+1
 		}
-		if t-a.at > c.patience {
-			continue
+		a := all[try.index]
+		counters := []*counter{&keys[a.key]}
+		if a.kind == secondRequest {
+			counters[0] = shared
+		} else if c.parent > 0 || a.kind == jointRequest {
+			counters = append(counters, shared)
 		}
-		keys[a.key].take(t, a)
-		if c.parent > 0 {
-			parent.take(t, a)
+		if t, ok := c.admit(counters, a, try.at); ok {
+			out[try.index] = outcome{Admitted: true, At: t}
+		} else if c.retries(a, t) {
+			retry := attempt{t, try.index}
+			i, _ := slices.BinarySearchFunc(retries, retry, compareAttempts)
+			retries = slices.Insert(retries, i, retry)
 		}
-		out[i] = outcome{Admitted: true, At: t}
 	}
 	return out
 }
 
+// admit returns the first instant from now on at which all counters have credits for a. It charges
+// them if the caller waits that long.
+func (c cell) admit(counters []*counter, a arrival, now time.Duration) (t time.Duration, ok bool) {
+	for _, k := range counters {
+		t = max(t, k.free(now, a.cost))
+	}
+	if t-now > c.patience {
+		return t, false
+	}
+	for _, k := range counters {
+		turn := k.free(now, a.cost)
+		if k.take(t, a); a.kind == jointRequest {
+			k.last = turn // later callers may use the other credits while a waits for its other limit
+		}
+	}
+	return t, true
+}
+
 func TestExactCounter(t *testing.T) {
-	const ms, denied = time.Millisecond, -1
 	requests := []arrival{{at: 600 * ms, cost: 3}, {at: 700 * ms, cost: 2}, {at: 800 * ms, cost: 1},
 		{at: 1100 * ms, cost: 2}}
 	for line, want := range map[string][]time.Duration{
@@ -87,16 +125,42 @@ func TestExactCounter(t *testing.T) {
 		"window 4/1s 1 1 Wait":    {600, 1000, 1000, 2000},
 		"sliding 4/1s 1 1 Wait":   {600, 1600, 1600, 2600},
 		"bucket 4/1s 1 1 Wait":    {600, 850, 1100, 1600},
+
+		"window 4/1s 1 1 Decide retry=2s":    {600, 1000, 800, 1100},
+		"window 4/1s 1 1 Decide retry=299ms": {600, denied, 800, 1100},
+		"sliding 4/1s 1 1 Decide retry=2s":   {600, 1600, 800, 1800},
+		// The third request takes a credit for which the second was told to retry at 850 ms.
+		"bucket 4/1s 1 1 Decide retry=2s": {600, 1100, 800, 1600},
 	} {
-		var got []time.Duration
-		for _, o := range must(parseCell(line)).exact(requests, 0) {
-			if got = append(got, o.At/ms); !o.Admitted {
-				got[len(got)-1] = denied
-			}
+		checkAdmissions(t, line, requests, want)
+	}
+}
+
+func TestExactCounterOfTwoLimits(t *testing.T) {
+	requests := []arrival{{at: 100 * ms, cost: 2, kind: secondRequest},
+		{at: 200 * ms, cost: 1, kind: jointRequest}, {at: 300 * ms, cost: 1}, {at: 400 * ms, cost: 1}}
+	for method, want := range map[string][]time.Duration{
+		"Decide":          {100, denied, 300, 400},
+		"Decide retry=2s": {100, 1300, 300, 400},
+		"Wait":            {100, 1100, 300, 1300},
+	} {
+		checkAdmissions(t, "sliding 2/1s 1 1 "+method+" second=2 joint=50", requests, want)
+	}
+}
+
+const ms, denied = time.Millisecond, -1
+
+// checkAdmissions compares the counter's admission times with want, which is in milliseconds.
+func checkAdmissions(t *testing.T, line string, requests []arrival, want []time.Duration) {
+	t.Helper()
+	var got []time.Duration
+	for _, o := range must(parseCell(line)).exact(requests, 0) {
+		if got = append(got, o.At/ms); !o.Admitted {
+			got[len(got)-1] = denied
 		}
-		if !slices.Equal(got, want) {
-			t.Errorf("%s: got admissions at %d ms, want %d", line, got, want)
-		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("%s: got admissions at %d ms, want %d", line, got, want)
 	}
 }
 
@@ -114,7 +178,7 @@ func TestArrivalsAreStable(t *testing.T) {
 	} {
 		c := must(parseCell(line))
 		all := c.arrivals()
-		admitted, _ := c.admitted(all, c.exact(all, 0))
+		admitted, _ := c.admitted(all, c.exact(all, 0), anyRequest)
 		if got := [2]int{len(all), admitted}; got != want {
 			t.Errorf("%s: got %v requests and admissions, want %v", line, got, want)
 		}

@@ -15,15 +15,23 @@ type figures struct {
 	requests, commands float64 // sent to the coordinator and written to its log, per decision
 	pending            float64 // the share of decisions that were Pending
 	p99, exactP99      time.Duration
+	// total is served for all requests, and special for the large or joint ones alone; it is +Inf if
+	// the cell has none. mean sets served to the lower of the two.
+	special, total float64
 }
 
 // admitted returns the credits admitted, and the 99th percentile of the time until an admission.
-// Callers of Wait count only until the run ends.
-func (c cell) admitted(all []arrival, outcomes []outcome) (credits int, p99 time.Duration) {
+// Callers of Wait count only until the run ends, and those that retry only within their deadline.
+func (c cell) admitted(
+	all []arrival, outcomes []outcome, counts func(arrival) bool,
+) (credits int, p99 time.Duration) {
 	var waits []time.Duration
 	for i, o := range outcomes {
-		if o.Admitted && (c.method != "Wait" || o.At < c.run) {
-			credits += all[i].cost
+		late := c.method == "Wait" && o.At >= c.run || c.retry > 0 && o.At > all[i].at+c.retry
+		if o.Admitted && !late && counts(all[i]) {
+			if credits += all[i].cost; all[i].kind == jointRequest {
+				credits += all[i].cost // of the second budget
+			}
 			waits = append(waits, o.At-all[i].at)
 		}
 	}
@@ -39,12 +47,19 @@ func (c cell) compare(
 	all []arrival, got []outcome, phase time.Duration, requests, commands int64,
 ) figures {
 	decisions := float64(max(1, len(all)))
-	f := figures{served: 1, requests: float64(requests) / decisions,
-		commands: float64(commands) / decisions}
-	var credits, exact int
-	credits, f.p99 = c.admitted(all, got)
-	if exact, f.exactP99 = c.admitted(all, c.exact(all, phase)); exact > 0 {
-		f.served = float64(credits) / float64(exact)
+	f := figures{requests: float64(requests) / decisions, commands: float64(commands) / decisions}
+	want := c.exact(all, phase)
+	served := func(counts func(arrival) bool) (share float64, p99, exactP99 time.Duration) {
+		credits, p99 := c.admitted(all, got, counts)
+		exact, exactP99 := c.admitted(all, want, counts)
+		if exact == 0 {
+			return 1, p99, 0
+		}
+		return float64(credits) / float64(exact), p99, exactP99
+	}
+	f.total, f.p99, f.exactP99 = served(anyRequest)
+	if f.special = math.Inf(1); c.large > 0 || c.second > 0 {
+		f.special, _, _ = served(arrival.isSpecial)
 	}
 	for _, o := range got {
 		if o.Pending {
@@ -57,13 +72,14 @@ func (c cell) compare(
 // mean returns the mean of runs, rounded as it is printed and judged.
 func mean(runs []figures) (m figures) {
 	for _, f := range runs {
-		m.served, m.pending = m.served+f.served, m.pending+f.pending
+		m.total, m.special, m.pending = m.total+f.total, m.special+f.special, m.pending+f.pending
 		m.requests, m.commands = m.requests+f.requests, m.commands+f.commands
 		m.p99, m.exactP99 = m.p99+f.p99, m.exactP99+f.exactP99
 	}
-	for _, sum := range []*float64{&m.served, &m.pending, &m.requests, &m.commands} {
+	for _, sum := range []*float64{&m.total, &m.special, &m.pending, &m.requests, &m.commands} {
 		*sum = math.Round(*sum/float64(len(runs))*1000) / 1000
 	}
+	m.served = min(m.total, m.special)
 	for _, sum := range []*time.Duration{&m.p99, &m.exactP99} {
 		*sum = (*sum / time.Duration(len(runs))).Round(time.Millisecond)
 	}
@@ -84,11 +100,12 @@ type targetClass struct {
 }
 
 var (
-	nearClass   = targetClass{"`Decide` and `Wait`, round trip up to 1 %", 0.99}
-	middleClass = targetClass{"`Decide` and `Wait`, round trip up to 3 %", 0.95}
-	farClass    = targetClass{"`Decide` and `Wait`, round trip up to 20 %", 0.75}
-	allowClass  = targetClass{"`Allow`, one account, 3 or more credits per process and period", 0.9}
-	otherClass  = targetClass{"other workloads", 0}
+	nearClass     = targetClass{"`Decide` and `Wait`, round trip up to 1 %", 0.99}
+	middleClass   = targetClass{"`Decide` and `Wait`, round trip up to 3 %", 0.95}
+	farClass      = targetClass{"`Decide` and `Wait`, round trip up to 20 %", 0.75}
+	allowClass    = targetClass{"`Allow`, one account, 3 or more credits per process and period", 0.9}
+	scenarioClass = targetClass{"large requests, bursts, two limits and restarts", 0.99}
+	otherClass    = targetClass{"other workloads", 0}
 )
 
 // class returns the cell's row of the targets. The round trip counts as a share of the period, or
@@ -99,6 +116,8 @@ func (c cell) class() targetClass {
 		span = c.hold
 	}
 	switch {
+	case c.hasScenario():
+		return scenarioClass
 	case c.method == "Allow" && c.steady() &&
 		float64(c.amount) >= 3*c.meanCost()*float64(c.processes):
 		return allowClass
@@ -117,7 +136,8 @@ func (c cell) class() targetClass {
 // known. That costs throughput only while the window is saturated.
 func (c cell) ceiling() float64 {
 	overloaded := c.load > 1 || c.load == 1 && c.method == "Wait"
-	if c.kind != "sliding" || !overloaded || c.shape == "visit" || c.shape == "zipf" {
+	if c.kind != "sliding" || !overloaded || c.shape == "visit" || c.shape == "zipf" ||
+		c.hasScenario() {
 		return 1
 	}
 	return 1 / (1.005 + float64(c.rtt)/float64(c.per))
@@ -160,7 +180,7 @@ func (c cell) busy() bool {
 // maxCommands returns the target for commands per decision.
 func (r result) maxCommands() float64 {
 	most := 1.2
-	if r.method == "Wait" && r.load >= 1 || r.kind == "slots" || r.life != "" {
+	if r.method == "Wait" && r.load >= 1 || r.kind == "slots" || r.life != "" || r.hasScenario() {
 		most = 3
 	}
 	if r.baseline != nil && r.busy() {
@@ -192,6 +212,9 @@ func (r result) misses() string {
 func (r result) String() string {
 	text := fmt.Sprintf("%-62s served=%.3f requests=%.3f commands=%.3f pending=%.1f%% p99=%s/%s",
 		r.line, r.served, r.requests, r.commands, 100*r.pending, r.p99, r.exactP99)
+	if r.large > 0 || r.second > 0 {
+		text += fmt.Sprintf(" total=%.3f special=%.3f", r.total, r.special)
+	}
 	if r.baseline != nil {
 		text += fmt.Sprintf(" was=%.3f/%.3f", r.baseline.served, r.baseline.commands)
 	}
@@ -224,6 +247,8 @@ func TestTargets(t *testing.T) {
 		{"bucket 10/1s 20 0.5 Allow", 0.1, 1, 2.4, ""},
 		{"slots 10/30s 20 0.5 Allow", 0, 3, 2, "served < 0.001"},
 		{"window 6000/1m 200 0.9 Decide", 1, 0.4, 0.311, "commands > 0.311"},
+		{"bucket 10/1s 3 0.5 Allow shape=visit pause=9s", 0.989, 3, 7, "served < 0.99"},
+		{"sliding 10/1s 3 2 Wait second=10 joint=50", 0.989, 3, 7, "served < 0.99"},
 		{"window 100/1m 20 0.5 Decide", 1, 1, 0.5, ""},
 		{"window 100/1m 1 0.9 Decide keys=4", 1, 1.201, 0.2, "commands > 1.2"},
 		{"window 6000/1m 1 0.9 Decide keys=4", 1, 1, 0.2, "commands > 0.2"},

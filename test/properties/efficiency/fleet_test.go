@@ -27,15 +27,19 @@ type fleet struct {
 	cell
 	budget   string
 	connect  func(process int, link client.Option) *client.Client
-	running  map[int]*process // by number; nil values if each request has its own process
-	requests atomic.Int64     // sent to the coordinator
+	requests atomic.Int64 // sent to the coordinator
+
+	mu      sync.Mutex       // needed while play runs
+	running map[int]*process // by number; nil values if each request has its own process
 }
 
-// process is one client with one limiter.
+// process is one client with a limiter for each budget.
 type process struct {
 	client *client.Client
 	link   *link
 	forKey func(key int) limiter
+	second *client.Limiter // nil without a second budget
+	calls  sync.WaitGroup  // the requests in progress
 }
 
 // start starts the processes with the numbers from..to-1.
@@ -69,6 +73,9 @@ func (f *fleet) newProcess(ctx context.Context, number int) *process {
 		only := must(p.client.Limiter(ctx, f.budget, opts...))
 		p.forKey = func(int) limiter { return only }
 	}
+	if f.second > 0 {
+		p.second = must(p.client.Limiter(ctx, f.budget+secondSuffix))
+	}
 	return p
 }
 
@@ -89,13 +96,15 @@ func (f *fleet) play(ctx context.Context, all []arrival, zero time.Time) ([]outc
 	var calls sync.WaitGroup
 	sleepUntil(zero)
 	before := f.requests.Load()
+	if f.restart > 0 {
+		calls.Go(func() { f.restartInTurn(ctx, zero) })
+	}
 	for i, a := range all {
-		p, ours := f.running[a.process]
-		if !ours {
+		if !f.runs(a.process) {
 			continue
 		}
 		sleepUntil(zero.Add(a.at))
-		if f.method == "Allow" && p != nil {
+		if p := f.route(a.process); f.method == "Allow" && f.retry == 0 && p != nil {
 			got[i] = f.serve(ctx, p, a, zero)
 		} else {
 			calls.Go(func() { got[i] = f.serve(ctx, p, a, zero) })
@@ -105,7 +114,43 @@ func (f *fleet) play(ctx context.Context, all []arrival, zero time.Time) ([]outc
 	return got, f.requests.Load() - before
 }
 
-// serve makes one request. If p is nil, it starts a process for this request alone.
+func (f *fleet) runs(number int) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	_, ours := f.running[number]
+	return ours
+}
+
+// route returns the process for a request, which the caller must pass to serve.
+func (f *fleet) route(number int) *process {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p := f.running[number]
+	if p != nil {
+		p.calls.Add(1)
+	}
+	return p
+}
+
+// restartInTurn restarts one process after another until the run ends. Each finishes its requests
+// and closes its client before its replacement starts. The next process gets its traffic meanwhile.
+func (f *fleet) restartInTurn(ctx context.Context, zero time.Time) {
+	for i, at := 0, f.restart; at < f.run; i, at = (i+1)%f.processes, at+f.restart {
+		sleepUntil(zero.Add(at))
+		f.mu.Lock()
+		old := f.running[i]
+		f.running[i] = f.running[(i+1)%f.processes]
+		f.mu.Unlock()
+		old.calls.Wait()
+		must(0, old.client.Close(ctx))
+		replacement := f.newProcess(ctx, i)
+		f.mu.Lock()
+		f.running[i] = replacement
+		f.mu.Unlock()
+	}
+}
+
+// serve makes one request, with its retries. If p is nil, it starts a process for it alone.
 func (f *fleet) serve(ctx context.Context, p *process, a arrival, zero time.Time) outcome {
 	if p == nil {
 		p = f.newProcess(ctx, a.process)
@@ -114,6 +159,8 @@ func (f *fleet) serve(ctx context.Context, p *process, a arrival, zero time.Time
 			p.link.dead.Store(f.life == "exit")
 			_ = p.client.Close(ctx) // fails if the link is dead
 		}()
+	} else {
+		defer p.calls.Done()
 	}
 	within := ctx
 	if f.method == "Wait" {
@@ -122,25 +169,57 @@ func (f *fleet) serve(ctx context.Context, p *process, a arrival, zero time.Time
 		defer cancel()
 	}
 	var verdict client.Verdict
-	if l := p.forKey(a.key); f.kind == "slots" {
-		verdict = f.takeSlot(within, l, a.hold)
+	if f.kind == "slots" {
+		verdict = f.takeSlot(within, p.forKey(a.key), a.hold)
 	} else {
-		verdict = f.spend(within, l, int64(a.cost))
+		d := f.spend(within, p, a)
+		for d.Verdict == client.Denied && d.RetryAfter > 0 &&
+			f.retries(a, time.Since(zero)+d.RetryAfter) {
+			sleepUntil(time.Now().Add(d.RetryAfter))
+			d = f.spend(within, p, a)
+		}
+		verdict = d.Verdict
 	}
 	usual := []client.Verdict{client.Allowed, client.Denied, client.Pending, client.Unavailable}
 	return outcome{Admitted: verdict == client.Allowed, Pending: verdict == client.Pending,
 		Failed: !slices.Contains(usual, verdict), At: time.Since(zero)}
 }
 
-func (f *fleet) spend(ctx context.Context, l limiter, n int64) client.Verdict {
+func (f *fleet) spend(ctx context.Context, p *process, a arrival) client.Decision {
+	l, n := p.forKey(a.key), int64(a.cost)
+	switch a.kind {
+	case secondRequest:
+		l = p.second
+	case jointRequest:
+		return f.spendBoth(ctx, l, p.second, n)
+	}
 	switch f.method {
 	case "Allow":
-		return l.AllowN(n).Verdict
+		return l.AllowN(n)
 	case "Decide":
 		d, _ := l.Decide(ctx, n) // an error counts as a rejection
-		return d.Verdict
+		return d
 	}
-	return verdictOf(l.Wait(ctx, n))
+	return client.Decision{Verdict: verdictOf(l.Wait(ctx, n))}
+}
+
+// spendBoth calls AdmitAll. A rejection has the longer retry time of the two limits.
+func (f *fleet) spendBoth(
+	ctx context.Context, first limiter, second *client.Limiter, n int64,
+) client.Decision {
+	request := client.Request{N: n}
+	if f.method == "Wait" {
+		request.Wait = client.WaitForCredits
+	}
+	part := client.Part{Request: request}
+	if key, keyed := first.(client.Key); keyed {
+		part.Key = key
+	} else {
+		part.Limiter = first.(*client.Limiter)
+	}
+	results, err := client.AdmitAll(ctx, part, client.Part{Limiter: second, Request: request})
+	return client.Decision{Verdict: verdictOf(err),
+		RetryAfter: max(results[0].RetryAfter, results[1].RetryAfter)}
 }
 
 func (f *fleet) takeSlot(ctx context.Context, l limiter, hold time.Duration) client.Verdict {

@@ -15,7 +15,6 @@ import (
 // TestServiceDuringOutage measures how long one process keeps admitting after the cluster stops.
 // docs/operations/outages.md states the results; the ranges below add a margin.
 func TestServiceDuringOutage(t *testing.T) {
-	const ms = time.Millisecond
 	for _, test := range []struct {
 		name, workload    string
 		shortest, longest time.Duration

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -61,7 +62,7 @@ func TestMain(m *testing.M) {
 	ctx, out := context.Background(), json.NewEncoder(os.Stdout)
 	f := &fleet{cell: must(parseCell(a.Cell)), budget: a.Budget}
 	f.connect = func(_ int, link client.Option) *client.Client {
-		return must(client.New(a.Endpoints, link))
+		return must(client.New(a.Endpoints, f.clientOptions(a.Process, link)...))
 	}
 	f.start(ctx, a.Process, a.Process+1)
 	report, all := childReport{Outcomes: map[int]outcome{}}, f.arrivals()
@@ -91,6 +92,9 @@ func TestEfficiencyOnProcesses(t *testing.T) {
 		cells = append(cells, must(parseCell(line)))
 	}
 	cells = selectCells(t, cells)
+	if i := slices.IndexFunc(cells, func(c cell) bool { return c.restart > 0 }); i >= 0 {
+		t.Fatalf("%s: restart is %s, want 0 with REAL=1", cells[i].line, cells[i].restart)
+	}
 	var metrics []string
 	cluster := testcluster.New(t, testcluster.Config{Mode: testcluster.Subprocess, Nodes: 3,
 		Command: func(string) []string {

@@ -50,7 +50,8 @@ func summary(results []result, seeds int) string {
 		"each the mean of %d seeds. In summary:\n\n", len(results), seeds) +
 		"| workloads | number | target | lowest served | median served | below target |\n" +
 		"| --- | ---: | ---: | ---: | ---: | ---: |\n"
-	for _, class := range []targetClass{nearClass, middleClass, farClass, allowClass, otherClass} {
+	classes := []targetClass{nearClass, middleClass, farClass, allowClass, scenarioClass, otherClass}
+	for _, class := range classes {
 		var served []float64
 		for _, r := range results {
 			if r.class() == class {

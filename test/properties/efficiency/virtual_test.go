@@ -24,7 +24,9 @@ func runVirtual(t *testing.T, c cell) (f figures) {
 		zero := time.Now().Add(c.per * ((10*time.Second + c.per - 1) / c.per))
 		coordinator := clienttest.NewCoordinator(budgets...)
 		fleet, all := &fleet{cell: c, budget: "b"}, c.arrivals()
-		fleet.connect = func(_ int, link client.Option) *client.Client { return coordinator.Client(link) }
+		fleet.connect = func(process int, link client.Option) *client.Client {
+			return coordinator.Client(c.clientOptions(process, link)...)
+		}
 		fleet.start(t.Context(), 0, c.processes+c.idle)
 		sleepUntil(zero)
 		before := coordinator.Commands()
@@ -89,15 +91,20 @@ func TestCellFile(t *testing.T) {
 
 func TestBadCells(t *testing.T) {
 	for line, want := range map[string]string{
-		"window 10/1s":                           "want KIND",
-		"leaky 10/1s 1 1 Allow":                  `kind is "leaky"`,
-		"window 0/1s 1 1 Allow":                  "must be positive",
-		"window 10/1s 1 1 DecideSlot":            `method is "DecideSlot"`,
-		"window 10/1s 1 1 Allow rtt=fast":        "invalid duration",
-		"window 10/1s 1 1 Allow cost=11":         "want 1..10",
-		"window 10/1s 1 1 Allow rate=3":          `unknown option "rate"`,
-		"window 10/1s 1 1 Allow tenants=1":       "want positive PROCESSES:DEMAND",
-		"window 10/1s 3 1 Allow tenants=1:1,1:2": "have 2 processes, want 3",
+		"window 10/1s":                            "want KIND",
+		"leaky 10/1s 1 1 Allow":                   `kind is "leaky"`,
+		"window 0/1s 1 1 Allow":                   "must be positive",
+		"window 10/1s 1 1 DecideSlot":             `method is "DecideSlot"`,
+		"window 10/1s 1 1 Allow rtt=fast":         "invalid duration",
+		"window 10/1s 1 1 Allow cost=11":          "want 1..10",
+		"window 10/1s 1 1 Allow rate=3":           `unknown option "rate"`,
+		"window 10/1s 1 1 Allow tenants=1":        "want positive PROCESSES:DEMAND",
+		"window 10/1s 1 1 Allow large=11":         "large is 11, want 0..10",
+		"window 10/1s 1 1 Wait retry=2s":          "retry needs",
+		"window 10/1s 1 1 Allow pause=2s":         "pause needs",
+		"window 10/1s 1 1 Wait second=5 joint=60": "second needs",
+		"window 10/1s 1 1 Allow restart=2s":       "restart needs",
+		"window 10/1s 3 1 Allow tenants=1:1,1:2":  "have 2 processes, want 3",
 	} {
 		if _, err := parseCell(line); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got error %v, want %q", line, err, want)
