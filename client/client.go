@@ -221,6 +221,7 @@ func (c *Client) setup(budget string, o limiterOptions) *setup {
 		maxInterruption:     max(o.unavailableAfter, o.maxInterruption),
 		reservationLifetime: o.reservationLifetime,
 		noPrefetch:          o.noPrefetch,
+		failFast:            o.failFast,
 	}
 }
 

@@ -108,7 +108,7 @@ type Decider struct {
 	shadow  bool          // the limit is a shadow limit of a mixed hierarchy
 	limit   *budget.Limit // the deciding limit; nil: there is none
 	next    time.Duration // Quota.Next, if the cluster has reported it
-	cause   error         // with Invalid, NotAllowed, and Unavailable without an outage
+	cause   error         // with Invalid, NotAllowed, FailFast, and Unavailable without an outage
 	refused *limitRecord  // with Denied and TooLarge: where that is counted
 }
 
@@ -136,10 +136,14 @@ func (d Decision) Err() error {
 	case Allowed, FailedOpen, Shadowed:
 		return nil
 	case Denied:
-		return &DeniedError{
+		denied := &DeniedError{
 			Budget: d.Budget, LimitOf: d.LimitOf, Metric: d.Metric, Kind: d.Kind, Per: d.Per, Zone: d.Zone,
 			Left: d.Left, RetryAfter: d.RetryAfter, Blocked: d.Blocked, KeyBlocked: d.isKeyBlock(),
 		}
+		if d.cause != nil {
+			return rpc.Errorf("%w: %w", denied, d.cause)
+		}
+		return denied
 	case TooLarge:
 		return &TooLargeError{
 			Budget: d.Budget, LimitOf: d.LimitOf, Metric: d.Metric, Kind: d.Kind, Per: d.Per, Zone: d.Zone,

@@ -113,6 +113,7 @@ type setup struct {
 	maxInterruption     time.Duration // unavailableAfter for callers that wait for credits
 	reservationLifetime time.Duration
 	noPrefetch          bool
+	failFast            bool
 }
 
 // newLimiter returns a limiter that the scheduler does not know yet.
@@ -197,10 +198,10 @@ func (l *Limiter) DecideCost(ctx context.Context, cost Cost) (Decision, error) {
 // served in FIFO order. A caller whose ctx is done leaves the queue immediately.
 //
 // If ctx is done first, the error matches ctx's error and, if the cause is known, ErrDenied (a
-// *DeniedError) or ErrUnavailable. Wait does not fail early if the deadline is before the end of
-// the window, because another holder may return credits sooner. If the cluster is unavailable, Wait
-// keeps waiting until ctx is done, or fails open after DefaultMaxInterruption if that is the
-// policy. In shadow mode, Wait blocks no longer than Decide does.
+// *DeniedError) or ErrUnavailable. Without the option FailFast, Wait does not fail before the
+// deadline, because another holder may return credits. If the cluster is unavailable, Wait keeps
+// waiting until ctx is done, or fails open after DefaultMaxInterruption if that is the policy. In
+// shadow mode, Wait blocks no longer than Decide does.
 //
 // Errors that occur immediately, or because the budget changed during the wait, match ErrTooLarge
 // (a *TooLargeError), ErrCost, ErrUnknownBudget, ErrClosed or ErrOverloaded.

@@ -197,6 +197,7 @@ type limiterOptions struct {
 	own              []budget.Limit // within which it fails open; none: within none
 	background       bool
 	noPrefetch       bool
+	failFast         bool
 	unavailableAfter time.Duration
 	maxInterruption  time.Duration
 	sizing           *sizing.Config // nil: the holder goes by the demand it has seen

@@ -44,6 +44,10 @@ func (l *Limiter) serveInOrderLocked() {
 		if !w.deciding && w.request.Wait.shouldWait(d.Verdict) {
 			w.denied = d.Verdict == Denied
 			l.trackQueueLocked(now, d.Verdict)
+			if l.rejectLateLocked(now, w, d); w.place.of == nil {
+				l.tellBacklogLocked(now)
+				continue
+			}
 			if l.answerDecidersLocked(now, d); l.queue.next() == w {
 				l.tellBacklogLocked(now)
 				return

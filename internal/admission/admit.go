@@ -163,7 +163,7 @@ func (s *Service) admit(
 	waiting, cancel := context.WithTimeout(ctx, r.waitLeft())
 	defer cancel()
 	held, d := decide(waiting, l, r, r.waitPolicy(), hold)
-	if errors.Is(d.Err, context.DeadlineExceeded) && ctx.Err() == nil {
+	if errors.Is(d.Err, context.DeadlineExceeded) && waiting.Err() != nil && ctx.Err() == nil {
 		// The wait may have ended while a request to the cluster was in flight. Only a decision can
 		// tell a denial from an outage, and it has the quota.
 		held, d = decide(ctx, l, r, client.WaitForDecision, hold)

@@ -75,6 +75,9 @@ func newLimiterCache(c Config) *limiterCache {
 	if c.FailOpen {
 		options = append(options, client.FailOpen())
 	}
+	if c.FailFast {
+		options = append(options, client.FailFast())
+	}
 	return &limiterCache{client: c.Client, capacity: c.MaxLimiters, options: options,
 		failOpen: c.FailOpen, changes: confirmed.Of(c.Client),
 		keyOptions: append([]client.LimiterOption{client.MaxKeys(c.MaxKeys),

@@ -43,6 +43,8 @@ type Config struct {
 	// FailOpen opens limiters with client.FailOpen, so that an outage admits requests whatever the
 	// budget's policy is.
 	FailOpen bool
+	// FailFast opens limiters with client.FailFast.
+	FailFast bool
 	// Logger may be nil.
 	Logger *slog.Logger
 	// Observe is called after each operation, and must not block. It may be nil.
