@@ -1,10 +1,12 @@
 package middleware
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/http"
 	"time"
 
 	"github.com/leased-io/leased/client"
@@ -24,8 +26,22 @@ type Config struct {
 	// MaxWait is how long a request waits for credits, at most 10 minutes. By default, a server does
 	// not wait, and a client waits for 10 minutes or until its context ends.
 	MaxWait time.Duration
-	// Logger gets the reason why a server could not decide a request, which its caller is not told.
-	// The default is slog.Default().
+	// FailFast rejects a request at once if its credits cannot arrive within MaxWait or before the
+	// deadline of its context. See client.FailFast.
+	FailFast bool
+	// Route returns the route of an HTTP request for the key Route, such as "/orders/{id}", or "" if
+	// none matches. It runs before the router does. See MuxRoute.
+	Route func(*http.Request) string
+	// Reject writes the status and body of each request that Handler rejects, in place of the
+	// default response. The RateLimit and Retry-After headers are already set.
+	Reject func(http.ResponseWriter, *http.Request, Rejection)
+	// RejectGRPC returns the error of each call that a server interceptor rejects. If it returns
+	// nil, the call fails with the default status.
+	RejectGRPC func(context.Context, Rejection) error
+	// OmitHeaders omits RateLimit and RateLimit-Policy from responses. Retry-After is still set.
+	OmitHeaders bool
+	// Logger gets the reason why a server could not decide a request, which its caller is not told,
+	// and the warning of the key Route. The default is slog.Default().
 	Logger *slog.Logger
 	// Rules are further limits. A request is charged to all limits or to none. There are at most 16,
 	// including that of Budget.

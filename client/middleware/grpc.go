@@ -51,23 +51,36 @@ func (l *Limiter) serveCall(
 		request.RemoteAddr = p.Addr.String()
 	}
 	d, exit, err := l.serve(request, method)
-	switch {
-	case errors.Is(err, ErrNoKey):
-		return status.Error(codes.Unauthenticated, err.Error())
-	case err != nil:
-		return status.Error(codes.InvalidArgument, err.Error())
+	if err == nil {
+		defer exit()
+		var outgoing *responseMetadata
+		ctx, outgoing = addMetadata(ctx, l.forHeaders(d))
+		defer outgoing.flush()
+		if d.Outcome == admission.Allowed {
+			return handle(ctx, outgoing)
+		}
 	}
-	defer exit()
-	ctx, outgoing := addMetadata(ctx, &d)
-	defer outgoing.flush()
-	switch d.Outcome {
-	case admission.Allowed:
-		return handle(ctx, outgoing)
-	case admission.Denied:
+	if l.config.RejectGRPC != nil {
+		rejection, _ := rejectionOf(&d, err)
+		if own := l.config.RejectGRPC(ctx, rejection); own != nil {
+			return own
+		}
+	}
+	return defaultStatus(d.Outcome, err)
+}
+
+// defaultStatus returns the error of a call that serve has not admitted.
+func defaultStatus(outcome admission.Outcome, keyErr error) error {
+	switch {
+	case errors.Is(keyErr, ErrNoKey):
+		return status.Error(codes.Unauthenticated, keyErr.Error())
+	case keyErr != nil:
+		return status.Error(codes.InvalidArgument, keyErr.Error())
+	case outcome == admission.Denied:
 		return status.Error(codes.ResourceExhausted, "rate limit exceeded")
-	case admission.Unavailable:
+	case outcome == admission.Unavailable:
 		return status.Error(codes.Unavailable, "the rate limiter is unavailable")
-	case admission.Overloaded:
+	case outcome == admission.Overloaded:
 		return status.Error(codes.Unavailable, "the rate limiter is overloaded")
 	}
 	return status.Error(codes.Internal, "the rate limiter is misconfigured")

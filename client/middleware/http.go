@@ -2,7 +2,6 @@ package middleware
 
 import (
 	"cmp"
-	"errors"
 	"io"
 	"net/http"
 
@@ -12,28 +11,26 @@ import (
 
 // Handler returns a handler that passes requests within the limit to next. It sets the headers
 // RateLimit, RateLimit-Policy and Retry-After, and writes rejections as application/problem+json.
+// Config.OmitHeaders and Config.Reject change that.
 func (l *Limiter) Handler(next http.Handler) http.Handler {
-	mux, _ := next.(*http.ServeMux)
+	route := l.config.Route
+	if mux, ok := next.(*http.ServeMux); ok && route == nil {
+		route = MuxRoute(mux)
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		request := httpRequest(r)
-		if mux != nil {
-			_, request.Route = mux.Handler(r)
+		d, exit, err := l.serve(l.routedRequest(r, route), r.URL.EscapedPath())
+		if err == nil {
+			defer exit()
+			if ratelimithttp.SetHeaders(w.Header(), l.forHeaders(d)); d.Outcome == admission.Allowed {
+				next.ServeHTTP(w, r)
+				return
+			}
 		}
-		d, exit, err := l.serve(request, r.URL.EscapedPath())
-		switch {
-		case errors.Is(err, ErrNoKey):
-			ratelimithttp.Reject(w, ratelimithttp.NewProblem(http.StatusUnauthorized, "no_key", err.Error()))
-			return
-		case err != nil:
-			ratelimithttp.Reject(w, ratelimithttp.NewProblem(http.StatusBadRequest, "invalid", err.Error()))
-			return
+		if rejection, problem := rejectionOf(&d, err); l.config.Reject != nil {
+			l.config.Reject(w, r, rejection)
+		} else {
+			ratelimithttp.Reject(w, problem)
 		}
-		defer exit()
-		if ratelimithttp.SetHeaders(w.Header(), &d); d.Outcome != admission.Allowed {
-			ratelimithttp.Reject(w, ratelimithttp.PublicProblemOf(&d))
-			return
-		}
-		next.ServeHTTP(w, r)
 	})
 }
 
@@ -60,7 +57,8 @@ type transport struct {
 
 // RoundTrip implements http.RoundTripper.
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	exit, err := t.limiter.send(httpRequest(r), r.URL.EscapedPath())
+	request := t.limiter.routedRequest(r, t.limiter.config.Route)
+	exit, err := t.limiter.send(request, r.URL.EscapedPath())
 	if err != nil {
 		if r.Body != nil {
 			_ = r.Body.Close() // as every RoundTripper must

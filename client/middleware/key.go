@@ -27,12 +27,15 @@ type Request struct {
 	Method  string          // POST for gRPC
 	Host    string
 	Path    string // the full method for gRPC
-	// Route is the pattern of the http.ServeMux that handles the request, and otherwise Path.
+	// Route is the request's route, or "" if none matches. If the limiter cannot see the route, the
+	// field equals Path, so build keys with the function Route.
 	Route string
 	// Header has the metadata for gRPC.
 	Header http.Header
 	// RemoteAddr is the peer of a server, as host:port.
 	RemoteAddr string
+
+	warnNoRoute func() // set if the limiter cannot see the route
 }
 
 // Key derives an account's key from a request. Text that is not a valid key is hashed. Spellings
@@ -152,9 +155,6 @@ func Hashed(key Key) Key {
 		return accountkey.Hash(text), err
 	})
 }
-
-// Route returns the key that is Request.Route.
-func Route() Key { return KeyFunc(func(r *Request) (string, error) { return r.Route, nil }) }
 
 // Method returns the key that is Request.Method.
 func Method() Key { return KeyFunc(func(r *Request) (string, error) { return r.Method, nil }) }

@@ -24,6 +24,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -42,12 +43,12 @@ const logEvery = 10 * time.Second
 
 // Limiter applies the limits of a Config. It is safe for concurrent use.
 type Limiter struct {
-	rules    []Rule
-	exempt   exemption.Set
-	maxWait  time.Duration
-	logger   *slog.Logger
-	service  *admission.Service
-	loggedAt atomic.Int64 // Unix nanoseconds
+	config      Config // rules and exempt replace its limits and exemptions
+	rules       []Rule
+	exempt      exemption.Set
+	service     *admission.Service
+	loggedAt    atomic.Int64 // Unix nanoseconds
+	warnNoRoute func()       // logs once
 }
 
 // New returns a limiter. It does not contact the cluster, so a server can start during an outage.
@@ -68,10 +69,16 @@ func New(c *client.Client, config Config) (*Limiter, error) {
 		return nil, fmt.Errorf("%w: middleware: %w", client.ErrInvalid, err)
 	}
 	serviceConfig := admission.DefaultConfig(c)
-	serviceConfig.FailOpen = config.FailOpen
-	service, err := admission.New(serviceConfig)
-	return &Limiter{rules: rules, exempt: exempt, maxWait: config.MaxWait, service: service,
-		logger: cmp.Or(config.Logger, slog.Default())}, err
+	serviceConfig.FailOpen, serviceConfig.FailFast = config.FailOpen, config.FailFast
+	config.Logger = cmp.Or(config.Logger, slog.Default())
+	l := &Limiter{config: config, rules: rules, exempt: exempt}
+	l.warnNoRoute = sync.OnceFunc(func() {
+		config.Logger.Warn("middleware.Route() cannot see the router, so all routes share one key: "+
+			"set Config.Route, such as to middleware.MuxRoute(mux), or use middleware.Path()",
+			"budget", l.budgets())
+	})
+	l.service, err = admission.New(serviceConfig)
+	return l, err
 }
 
 // Close returns the limiter's unused credits. Later requests are rejected as unavailable.
@@ -122,7 +129,8 @@ func (l *Limiter) enter(
 
 // serve is enter for a server, which does not queue its callers during an outage.
 func (l *Limiter) serve(r *Request, escapedPath string) (admission.Decision, func(), error) {
-	d, exit, err := l.enter(r, escapedPath, admission.Request{MaxWait: l.maxWait, EndOnOutage: true})
+	each := admission.Request{MaxWait: l.config.MaxWait, EndOnOutage: true}
+	d, exit, err := l.enter(r, escapedPath, each)
 	if d.Err != nil && d.Outcome != admission.Denied && !errors.Is(d.Err, context.Canceled) {
 		l.logUndecided(d.Err)
 	}
@@ -134,16 +142,21 @@ func (l *Limiter) logUndecided(err error) {
 	if now-last < int64(logEvery) || !l.loggedAt.CompareAndSwap(last, now) {
 		return
 	}
+	l.config.Logger.Error("cannot apply the rate limit", "budget", l.budgets(), "error", err)
+}
+
+// budgets returns the names of the limiter's budgets, for the log.
+func (l *Limiter) budgets() string {
 	budgets := make([]string, len(l.rules))
 	for i, rule := range l.rules {
 		budgets[i] = rule.Budget
 	}
-	l.logger.Error("cannot apply the rate limit", "budget", strings.Join(budgets, ","), "error", err)
+	return strings.Join(budgets, ",")
 }
 
 // send is enter for a client. exit is nil after an error.
 func (l *Limiter) send(r *Request, escapedPath string) (exit func(), err error) {
-	each := admission.Request{MaxWait: cmp.Or(l.maxWait, maxWait)}
+	each := admission.Request{MaxWait: cmp.Or(l.config.MaxWait, maxWait)}
 	d, exit, err := l.enter(r, escapedPath, each)
 	if err := cmp.Or(err, d.Err); err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package middleware_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -34,7 +35,7 @@ var ok = http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
 
 func newLimiter(t *testing.T, c *client.Client, config middleware.Config) *middleware.Limiter {
 	t.Helper()
-	config.Logger = slog.New(slog.DiscardHandler)
+	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	l, err := middleware.New(c, config)
 	if err != nil {
 		t.Fatal(err)

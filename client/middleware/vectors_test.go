@@ -73,7 +73,7 @@ func vectorKey(spec []any) Key {
 	case "hashed":
 		return Hashed(parts[0])
 	}
-	return map[any]Key{"bearer": Bearer(), "host": Host(), "path": Route(), "join": Join(parts...),
+	return map[any]Key{"bearer": Bearer(), "host": Host(), "path": Path(), "join": Join(parts...),
 		"first_of": FirstOf(parts...)}[spec[0]]
 }
 

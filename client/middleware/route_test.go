@@ -1,0 +1,96 @@
+package middleware_test
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/leased-io/leased/client/middleware"
+	"github.com/leased-io/leased/internal/admission/admissiontest"
+)
+
+func newMux(pattern string, h http.Handler) *http.ServeMux {
+	mux := http.NewServeMux()
+	mux.Handle(pattern, h)
+	return mux
+}
+
+// handlerTransport sends requests to a handler.
+type handlerTransport struct{ http.Handler }
+
+func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	return admissiontest.Serve(h, r).Result(), nil
+}
+
+// Behind any handler but a ServeMux, each path had its own account, and nothing was logged.
+func TestRouteNeverGivesEachPathAnAccount(t *testing.T) {
+	type limiter = *middleware.Limiter
+	mux := newMux("/api/orders/{id}", ok)
+	mux.Handle("/api/users/{id}", ok)
+	wrapped := func(l limiter) http.Handler { return l.Handler(http.MaxBytesHandler(mux, 1)) }
+	transport := func(l limiter) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			response, err := l.Transport(handlerTransport{mux}).RoundTrip(r)
+			if err != nil || response.Body.Close() != nil {
+				w.WriteHeader(http.StatusTooManyRequests)
+			}
+		})
+	}
+	route := middleware.Route()
+	for name, c := range map[string]struct {
+		config             middleware.Config
+		handler            func(limiter) http.Handler
+		accounts, warnings int
+	}{
+		"mux": {handler: func(l limiter) http.Handler { return l.Handler(mux) }, accounts: 3},
+		"nested muxes": {accounts: 3,
+			handler: func(l limiter) http.Handler { return l.Handler(newMux("/api/", mux)) }},
+		"StripPrefix in the mux": {accounts: 1, handler: func(l limiter) http.Handler {
+			return l.Handler(newMux("/api/", http.StripPrefix("/api", ok)))
+		}},
+		"StripPrefix before the limiter": {accounts: 2, handler: func(l limiter) http.Handler {
+			return http.StripPrefix("/api", l.Handler(newMux("/orders/{id}", ok)))
+		}},
+		"inside the mux": {accounts: 2, handler: func(l limiter) http.Handler {
+			outer := newMux("/api/orders/{id}", l.Handler(ok))
+			outer.Handle("/", l.Handler(ok))
+			return outer
+		}},
+		"wrapped mux": {handler: wrapped, accounts: 1, warnings: 1},
+		"wrapped mux with Config.Route": {handler: wrapped, accounts: 3,
+			config: middleware.Config{Route: middleware.MuxRoute(mux)}},
+		"combined key": {handler: wrapped, accounts: 1, warnings: 1, config: middleware.Config{
+			Key: middleware.Hashed(middleware.Join(middleware.Method(), middleware.FirstOf(route)))}},
+		"rule": {handler: wrapped, accounts: 1, warnings: 1, config: middleware.Config{
+			Key: middleware.Path(), Rules: []middleware.Rule{{Budget: "api", Key: route}}}},
+		"Path":      {handler: wrapped, accounts: 9, config: middleware.Config{Key: middleware.Path()}},
+		"Transport": {handler: transport, accounts: 1, warnings: 1},
+		"Transport with Config.Route": {handler: transport, accounts: 3,
+			config: middleware.Config{Route: middleware.MuxRoute(mux)}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var log bytes.Buffer
+			c.config.Logger, c.config.MaxWait = slog.New(slog.NewTextHandler(&log, nil)), 1
+			if name != "combined key" && name != "rule" && name != "Path" {
+				c.config.Key = route
+			}
+			h, admitted := c.handler(limited(t, onePerMinute, c.config, true)), 0
+			for i := range 9 {
+				path := fmt.Sprintf("/api/%s/%d", []string{"orders", "users", "other"}[i%3], i)
+				code := admissiontest.Serve(h, httptest.NewRequest(http.MethodGet, path, nil)).Code
+				if code == http.StatusOK || code == http.StatusNotFound {
+					admitted++
+				}
+			}
+			if n := strings.Count(log.String(), "Config.Route"); admitted != c.accounts || n != c.warnings {
+				t.Errorf("%s: got %d admissions and the log %q, want %d and %d warnings", name, admitted,
+					&log, c.accounts, c.warnings)
+			}
+		})
+	}
+}
