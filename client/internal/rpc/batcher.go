@@ -83,6 +83,7 @@ type Batcher struct {
 	queues  map[queueKey]*queue
 	counts  Counts
 	rtt     lease.RTT
+	minRTT  windowedMin
 	decides callRate
 }
 
@@ -116,6 +117,7 @@ func (b *Batcher) RecordRoundTrip(d time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.rtt.Record(d)
+	b.minRTT.record(time.Now(), d)
 }
 
 // Send sends r with the next batch. It does not block. Done is called when there is an outcome.
@@ -213,7 +215,7 @@ func (b *Batcher) gather(key queueKey) []*Request {
 	var batch []*Request
 	q := b.queues[key]
 	queue, size := q.requests, 0
-	maySend := q.senders == 1 || !q.throttled && b.overlapDelayLocked(key.method) == 0
+	maySend := q.senders == 1 || b.mayOverlapLocked(key.method, q)
 	for maySend && len(queue) > 0 && len(batch) < MaxBatch && !q.isFull() {
 		r := queue[0]
 		if !r.dropped {

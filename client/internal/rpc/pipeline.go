@@ -22,9 +22,11 @@ const (
 	// batchesPerRoundTrip paces the batches on a slow network. A request waits at most this fraction
 	// of a round trip for its batch.
 	batchesPerRoundTrip = 16
-	// minPace is the shortest time between two paced batches. With a round trip below it, as on a LAN,
-	// nothing is paced: waiting costs little there, and large batches save CPU time.
+	// minPace is the shortest time between two paced batches. With a network latency below it, as on
+	// a LAN, nothing is paced: waiting costs little there, and large batches save CPU time.
 	minPace = 5 * time.Millisecond
+	// minRTTWindow is how long a round-trip time counts toward the minimum, as in TCP BBR.
+	minRTTWindow = 10 * time.Second
 	// A backlog of pipelineAt requests is sent at once while fewer than maxPipelined batches are in
 	// flight, so that a busy client and the cluster work at the same time.
 	pipelineAt   = 64
@@ -50,6 +52,40 @@ func weightOf(m proto.Message) int {
 // isFull reports whether one more request in flight could exceed maxWeight.
 func (q *queue) isFull() bool { return q.weight+direct.FullWeight > maxWeight }
 
+// windowedMin is the shortest round-trip time of the current and the previous minRTTWindow. It
+// estimates the network's share of a round trip. The zero value has no sample.
+type windowedMin struct {
+	current, previous time.Duration
+	ends              time.Time // of the current window
+}
+
+func (m *windowedMin) record(now time.Time, d time.Duration) {
+	switch {
+	case now.Before(m.ends):
+		m.current = min(m.current, d)
+	case now.Before(m.ends.Add(minRTTWindow)):
+		*m = windowedMin{d, m.current, now.Add(minRTTWindow)}
+	default:
+		*m = windowedMin{d, d, now.Add(minRTTWindow)}
+	}
+}
+
+func (m *windowedMin) value() time.Duration { return min(m.current, m.previous) }
+
+// paceLocked returns the time between overlapping batches, or 0 if batches should not overlap.
+// Overlapping hides the latency of the network. It does not help a request that is queued at a busy
+// cluster, where more calls only add load, so the pace is never shorter than the queueing delay.
+func (b *Batcher) paceLocked(m Method) time.Duration {
+	least, network := minPace, b.minRTT.value()
+	if m == Decide { // its callers pace it, and callRate bounds it
+		least, network = minDecidePace, b.rtt.Smoothed
+	}
+	if network <= least {
+		return 0
+	}
+	return max(least, network/batchesPerRoundTrip, b.rtt.Smoothed-network)
+}
+
 // callRate is a leaky bucket of Decide calls. The zero value is empty.
 type callRate struct{ emptyAt time.Time }
 
@@ -66,6 +102,12 @@ func (b *Batcher) overlapDelayLocked(m Method) time.Duration {
 	return max(decideBurst, time.Until(b.decides.emptyAt)) - decideBurst
 }
 
+// mayOverlapLocked reports whether one of several senders of a queue may send another batch now.
+func (b *Batcher) mayOverlapLocked(m Method, q *queue) bool {
+	return !q.throttled && b.overlapDelayLocked(m) == 0 &&
+		(m == Decide || len(q.requests) >= pipelineAt || time.Since(q.sentAt) >= b.paceLocked(m))
+}
+
 // addSender is addSenderLocked for a queue that has a sender.
 func (b *Batcher) addSender(key queueKey) {
 	b.mu.Lock()
@@ -76,10 +118,7 @@ func (b *Batcher) addSender(key queueKey) {
 // addSenderLocked starts another sender, now or later, if requests wait that should not wait for
 // the batches in flight.
 func (b *Batcher) addSenderLocked(key queueKey, q *queue) {
-	least := minPace
-	if key.method == Decide {
-		least = minDecidePace
-	}
+	pace := b.paceLocked(key.method)
 	switch delay := b.overlapDelayLocked(key.method); {
 	case q.senders == 0 && len(q.requests) > 0:
 	case b.closed, len(q.requests) == 0, q.starting, q.throttled, q.senders >= maxInFlight, q.isFull():
@@ -91,10 +130,10 @@ func (b *Batcher) addSenderLocked(key queueKey, q *queue) {
 		return
 	case key.method == Decide && q.senders < maxUnpacedDecides:
 	case len(q.requests) >= pipelineAt && q.senders < maxPipelined:
-	case b.rtt.Smoothed <= least, q.paced:
+	case pace == 0, q.paced:
 		return
 	default:
-		if wait := max(least, b.rtt.Smoothed/batchesPerRoundTrip) - time.Since(q.sentAt); wait > 0 {
+		if wait := pace - time.Since(q.sentAt); wait > 0 {
 			b.addSenderAfterLocked(wait, key, q)
 			return
 		}

@@ -16,16 +16,18 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// offer makes n requests at a fixed interval over a link with the round trip rtt. It returns the
-// longest latency and the number of batches.
-func offer(t *testing.T, rtt, interval time.Duration, n int) (worst time.Duration, batches uint64) {
+// offer makes n requests at a fixed interval, each with the round trip rtt, after one whose round
+// trip was first. It returns the longest latency and the number of batches.
+func offer(
+	t *testing.T, first, rtt, interval time.Duration, n int,
+) (worst time.Duration, batches uint64) {
 	t.Helper()
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
 		f.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
 			pass(rtt)
 			return decide()
 		})
-		b.RecordRoundTrip(rtt)
+		b.RecordRoundTrip(first)
 		took := make([]time.Duration, n)
 		var callers sync.WaitGroup
 		for i := range n {
@@ -48,7 +50,7 @@ func offer(t *testing.T, rtt, interval time.Duration, n int) (worst time.Duratio
 func TestARequestTakesOneRoundTripOnASlowNetwork(t *testing.T) {
 	const rtt, n = 200 * time.Millisecond, 300
 	for _, interval := range []time.Duration{3 * time.Millisecond, 47 * time.Millisecond} {
-		worst, batches := offer(t, rtt, interval, n)
+		worst, batches := offer(t, rtt, rtt, interval, n)
 		if most := rtt + rtt/batchesPerRoundTrip; worst > most {
 			t.Errorf("a request every %v: one took %v, want at most %v", interval, worst, most)
 		}
@@ -60,9 +62,43 @@ func TestARequestTakesOneRoundTripOnASlowNetwork(t *testing.T) {
 
 func TestBatchesStayLargeOnALAN(t *testing.T) {
 	const rtt, perRoundTrip, roundTrips = 2 * time.Millisecond, 20, 10
-	_, batches := offer(t, rtt, rtt/perRoundTrip, perRoundTrip*roundTrips)
+	_, batches := offer(t, rtt, rtt, rtt/perRoundTrip, perRoundTrip*roundTrips)
 	if batches > roundTrips+2 {
 		t.Errorf("%d batches in %d round trips", batches, roundTrips)
+	}
+}
+
+// A busy cluster was taken for a slow network, and got a batch every 5 ms.
+func TestBatchesStayLargeWhenTheClusterIsBusy(t *testing.T) {
+	const rtt, perRoundTrip, roundTrips = 40 * time.Millisecond, 10, 20
+	for network, most := range map[time.Duration]uint64{
+		time.Millisecond:      roundTrips + 2,
+		10 * time.Millisecond: 2 * roundTrips,
+	} {
+		_, batches := offer(t, network, rtt, rtt/perRoundTrip, perRoundTrip*roundTrips)
+		if batches > most {
+			t.Errorf("network latency %v: %d batches, want at most %d", network, batches, most)
+		}
+	}
+}
+
+// The leader may move to another region.
+func TestMinRTTForgetsOldSamples(t *testing.T) {
+	const near, far = time.Millisecond, 200 * time.Millisecond
+	for _, gap := range []time.Duration{time.Second, 2 * minRTTWindow} {
+		var m windowedMin
+		now := time.Unix(1, 0)
+		m.record(now, near)
+		for age := gap; age <= 2*minRTTWindow; age += gap {
+			m.record(now.Add(age), far)
+			want := near
+			if age == 2*minRTTWindow {
+				want = far
+			}
+			if got := m.value(); got != want {
+				t.Errorf("a sample every %v: got %v after %v, want %v", gap, got, age, want)
+			}
+		}
 	}
 }
 
