@@ -39,6 +39,7 @@ type caller struct {
 	ticket uint64
 	// depthTicket receives the queue position. It may be nil.
 	depthTicket *queuedepth.Ticket
+	returning   *part // the part of AdmitAll, if its request has a place in the queues
 }
 
 // closedDecision is returned by a zero-value Limiter or Key.
@@ -153,7 +154,7 @@ func (l *Limiter) decideOrQueue(
 	now := l.clock.now()
 	sinceLast := time.Duration(now.Mono - l.usage.last)
 	d := l.decideLocked(now, r, h)
-	if r.Wait.shouldWait(d.Verdict) {
+	if r.Wait.shouldWait(d.Verdict) || c != nil && c.returning != nil && d.Verdict == Denied {
 		w, err := l.queueLocked(now, r, h, c)
 		if w != nil {
 			w.denied = d.Verdict == Denied

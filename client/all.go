@@ -19,8 +19,6 @@ import (
 //  2. The parts that need a Limiter are reserved there, and can be refunded (all_local.go).
 //  3. The other parts are one direct decision, which the cluster charges whole or not at all
 //     (all_direct.go). It comes last because an admitted grant cannot be refunded.
-//
-// No credits are reserved while the caller waits for others.
 
 // MaxParts is the maximum number of parts of AdmitAll.
 const MaxParts = direct.MaxParts
@@ -51,8 +49,8 @@ type Part struct {
 // admitted or that part has rejected it. A Shadowed part may have no reservation or slot.
 //
 // The parts that can be decided directly (see KeyedLimiter) take one round trip together. The
-// others are reserved from their limiters' leases first. A part that waits for credits does so in
-// its limiter's queue, while no other part is reserved.
+// others are reserved from their limiters' leases first. A request that waits for credits keeps its
+// place in the queues of all parts, so it is served in about FIFO order.
 func AdmitAll(ctx context.Context, parts ...Part) ([]Result, error) {
 	if n := len(parts); n < 1 || n > MaxParts {
 		return nil, rpc.Invalidf("parts: has %d entries, must have 1..%d", n, MaxParts)
@@ -115,10 +113,15 @@ type part struct {
 	// epoch is that of the path's table before the request, and denialsEpoch that of the client's.
 	epoch, denialsEpoch uint64
 
-	rank        int      // in the order of reservations
-	decidedBy   *Limiter // has made the decision of this attempt, and not counted it; may be nil
-	reservation *Reservation
-	ticket      *tentative.Ticket // of its account; parts of one account share it
+	rank            int      // in the order of reservations
+	decidedBy       *Limiter // has made the decision of this attempt, and not counted it; may be nil
+	reservation     *Reservation
+	ticket          *tentative.Ticket // of its account; parts of one account share it
+	since           int64             // Mono of the request's first wait, or 0
+	awaited, chosen bool              // it was waited for; it was chosen for a placeholder
+	lapses          int               // how often it was waited for after it was chosen
+	placeholder     *Reservation      // see all_wait.go; may be nil, or refunded already
+	expiry          *time.Timer       // refunds placeholder
 }
 
 // key returns the part's key in the tables of its owner.
@@ -156,30 +159,27 @@ func (j *joint) isRejected() bool {
 }
 
 // decide makes attempts until the request is admitted, or waiting cannot help. If the request is
-// not admitted, nothing is reserved afterwards.
+// not admitted, only placeholders are reserved afterwards.
 func (j *joint) decide(ctx context.Context) error {
 	var pace rpc.Backoff
-	for waited := false; ; {
+	for {
 		err := j.attempt(ctx)
 		if err == nil && !j.isRejected() {
 			return nil
 		}
-		if j.refund(); err != nil {
-			return err
-		}
 		p := j.slowest()
-		if j.isTransient(ctx, p) {
+		if err != nil || !j.mayWait() {
+			if j.refund(); err != nil || !j.isTransient(ctx, p) {
+				return err
+			}
 			j.reset()
 			continue
 		}
-		if !j.mayWait() {
-			return nil
-		}
 		// Parts that share an account may each find enough credits at once, but not together.
-		if waited && p.owner.client.cluster.Pause(ctx, pace.Next()) != nil {
+		if again := p.since != 0; (j.prepareWait(p) || p.result.Verdict != Denied) && again &&
+			p.owner.client.cluster.Pause(ctx, pace.Next()) != nil {
 			return errors.Join(p.result.Err(), ctx.Err())
 		}
-		waited = true
 		j.reset()
 		if err := p.await(ctx); err != nil || p.rejects() {
 			return err
@@ -255,12 +255,9 @@ func (j *joint) isTransient(ctx context.Context, p *part) bool {
 
 // mayWait reports whether every rejecting part is to be waited for.
 func (j *joint) mayWait() bool {
-	for i := range j.parts {
-		if p := &j.parts[i]; p.rejects() && !p.Request.Wait.shouldWait(p.result.Verdict) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(j.parts, func(p part) bool {
+		return p.rejects() && !p.Request.Wait.shouldWait(p.result.Verdict)
+	})
 }
 
 // reset prepares the next attempt, after refund.
@@ -282,6 +279,7 @@ func (j *joint) finish(err error) error {
 	for i := range j.parts {
 		p := &j.parts[i]
 		d, rejects := &p.result.Decision, p.rejects()
+		p.dropPlaceholder()
 		if rejects {
 			rejections = append(rejections, d.Err())
 		}

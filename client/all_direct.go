@@ -64,7 +64,7 @@ func (j *joint) route(ctx context.Context) {
 // directPath returns the path for the part, or nil if a Limiter must decide on it.
 func (p *part) directPath(ctx context.Context) (path *directPath) {
 	switch k := p.Key; {
-	case p.needsLimiter || !p.Request.mayGoDirect():
+	case p.needsLimiter || p.placeholder != nil || !p.Request.mayGoDirect():
 	case p.Limiter != nil:
 		if p.Limiter.goesDirect.Load() {
 			path = p.Limiter.strictPath()

@@ -22,6 +22,7 @@ func (j *joint) reserve(ctx context.Context) error {
 	for _, p := range local {
 		j.beginTicket(p)
 		err := p.reserve(ctx, WaitForDecision)
+		p.dropPlaceholder()
 		if v := p.result.Verdict; (err != nil || v == TooManyKeys) && p.isInShadowMode() {
 			undecided := Decision{Verdict: cmp.Or(v, Pending), Decider: p.owner.by}
 			// TooManyKeys ignores cached blocks, because the client cannot open a session to refresh them.
@@ -93,7 +94,7 @@ func (j *joint) beginTicket(p *part) {
 // await waits until p is reserved or finally rejected.
 func (p *part) await(ctx context.Context) error {
 	err := p.reserve(ctx, p.Request.Wait)
-	if p.reservation != nil {
+	if p.awaited = true; p.reservation != nil {
 		p.ticket = p.owner.joint.reserved.Begin(p.key())
 	}
 	return err
@@ -127,6 +128,10 @@ func (p *part) reserveOn(ctx context.Context, l *Limiter, wait WaitPolicy) (Deci
 		r, c := &Reservation{limiter: l}, caller{uncounted: true}
 		r.cost, r.noSlots = lay.Copy(r.buf[:0], cost), p.Request.Hold.isNothing()
 		r.rejectsSlots = p.Request.Hold == rejectSlots
+		if p.since != 0 {
+			c.returning = p
+			r.takeSlots(p.placeholder)
+		}
 		d, err := l.admitSlow(ctx, Request{Wait: wait, Hold: HoldReservation}, held{reservation: r},
 			nil, &c)
 		if c.waited {
@@ -134,6 +139,8 @@ func (p *part) reserveOn(ctx context.Context, l *Limiter, wait WaitPolicy) (Deci
 		}
 		if d.Allowed() {
 			r.by, r.balance, p.reservation = d.Decider, d.balance, r
+		} else {
+			r.slot.Release()
 		}
 		// Otherwise the budget's metrics have become known, or have changed.
 		if d.Verdict != Invalid || l.declared.Load() == lay {
@@ -241,9 +248,16 @@ func (j *joint) refund() {
 
 // refund cancels a reservation whose decision is d, and updates the quota of d.
 func (r *Reservation) refund(d *Decision) {
+	r.limiter.mu.Lock()
+	defer r.limiter.mu.Unlock()
+	r.refundLocked(d)
+}
+
+func (r *Reservation) refundLocked(d *Decision) {
+	if r.holds == nil { // a placeholder may be refunded twice
+		return
+	}
 	l := r.limiter
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	cost, current := r.holds.reserved(), r.holds.layout == l.layout
 	if d.Verdict == FailedOpen && current {
 		l.refundOutsideLocked(cost, r.Cost())

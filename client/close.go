@@ -108,8 +108,14 @@ func (l *Limiter) shutLocked() {
 	}
 	l.holder.Reclaim(l.clock.now()) // ends the fast path
 	l.failAllLocked(Decision{Verdict: Closed, Decider: l.by})
-	for h := l.reservations.first(); h != nil; h = h.place.after() {
-		l.recordUsageLocked(h, nil)
+	for h := l.reservations.first(); h != nil; {
+		open := h
+		if h = h.place.after(); open.of.placeholder {
+			l.holder.Settle(l.clock.now(), &open.taken, make(lease.Cost, len(open.layout.Limits())))
+			open.of.refundLocked(&Decision{}) // releases its slots
+		} else {
+			l.recordUsageLocked(open, nil)
+		}
 	}
 	// Nothing keeps the slots from now on. They are not given back, since the work may go on.
 	for s := range l.slots.inUse {

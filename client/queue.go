@@ -170,8 +170,10 @@ func (l *Limiter) queueLocked(now lease.Reading, r Request, h held, c *caller) (
 	if l.queue.length > 0 {
 		l.holder.RecordDemand(now, w.cost) // the holder was not asked to admit it
 	}
-	l.queue.push(w)
-	if l.queue.tracked > 0 {
+	if l.queue.push(w); c.returning != nil {
+		l.restorePlaceLocked(w, c.returning)
+	}
+	if l.queue.tracked > 0 && w.place.of != nil && !w.tracked {
 		l.trackLocked(w)
 	}
 	l.tellBacklogLocked(now)

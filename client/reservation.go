@@ -51,8 +51,9 @@ type Reservation struct {
 	rejectsSlots bool
 
 	// Guarded by the limiter's mu.
-	slot  *Slot    // nil if the budget has no slots
-	holds *holding // nil before admission and after settlement
+	placeholder bool     // see all_wait.go
+	slot        *Slot    // nil if the budget has no slots
+	holds       *holding // nil before admission and after settlement
 }
 
 // Reserve waits until all of cost is admitted, as WaitCost does, and returns a reservation, which

@@ -84,7 +84,7 @@ func (l *Limiter) holdLocked(now lease.Reading, dst held, cost lease.Cost, why V
 	if why == Allowed && isFree(cost) {
 		l.holder.Reserve(now, cost, &h.taken) // which may be settled with debt
 	}
-	if l.layout.HasSlots() {
+	if l.layout.HasSlots() && r.slot == nil { // it may have taken those of a placeholder
 		r.slot = l.newSlot()
 		l.holdSlotLocked(now, r.slot, cost, why)
 	}

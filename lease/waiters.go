@@ -51,6 +51,7 @@ func (h *Holder) SetBacklog(total Cost) {
 
 // SetWaiters describes the queue whose total SetBacklog has set. It does not retain w.Due.
 func (h *Holder) SetWaiters(w Waiters) {
+	h.queuedHead = h.queuedHead && w.Since >= h.since // an earlier caller has a better place
 	h.since, h.until = w.Since, w.Until
 	if clear(h.due); len(w.Due) == len(h.due) {
 		copyAmounts(h.due, w.Due)
@@ -103,7 +104,7 @@ func (h *Holder) addWait(now Reading, r *Request) {
 			}
 		}
 	}
-	if h.missedWaits && h.until > now.Mono {
+	if h.missedWaits && (h.until > now.Mono || h.until == 0) {
 		r.Waited = min(max(0, elapsed(h.since, now.Mono)), budget.MaxWait)
 	}
 	r.Wait = min(max(0, elapsed(now.Mono, until)), maxWait)

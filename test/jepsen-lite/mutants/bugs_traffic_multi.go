@@ -20,6 +20,18 @@ var jointMutants = []Mutant{
 		Test:  Test{"client", "TestAPartThatFailsClosedUsesNoShare"},
 		Edits: []Edit{{"client.Limiter.refundOutsideLocked", Body, "return"}},
 	},
+	{
+		Name: "waiting-request-loses-its-place", Rule: "Books", By: Tested,
+		Means: "a request goes to the end of a queue whenever another of its limits denies it",
+		Test:  Test{"client", "TestARequestKeepsItsPlaceBesideWaitersOfEachLimit"},
+		Edits: []Edit{{"client.Limiter.restorePlaceLocked", Body, "return"}},
+	},
+	{
+		Name: "waiting-request-keeps-no-placeholder", Rule: "Books", By: Tested,
+		Means: "a request starves between two limits that never have a credit at the same instant",
+		Test:  Test{"client", "TestLimitsOutOfPhaseAdmitARequestWithinBoth"},
+		Edits: []Edit{{"client.part.keepPlaceholder", Body, "return"}},
+	},
 }
 
 // confirmedMutants break what a limiter does after a change of its budget.
