@@ -141,6 +141,7 @@ func (l *Limiter) returnCallLocked(now lease.Reading) *call {
 		Message: &leasedv1.ReturnRequest{
 			Session: uint64(l.session), Returns: wire.EncodeReturns(returns), Close: true,
 			Corrections: wire.EncodeCorrections(corrections),
+			Parts:       wire.EncodePartsAsks(l.holder.ReleasedParts()),
 		},
 		Read: func(proto.Message) error { return nil }, // how much was taken is of no use here
 	}, func(err error) bool {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -80,6 +81,8 @@ type Return struct {
 	Close   bool            `cbor:"3,keyasint,omitempty"`
 	// Corrections count only with Close, so that a retry cannot repeat them.
 	Corrections []lease.Correction `cbor:"4,keyasint,omitempty"`
+	// Parts has the cooldowns of the parts that Close releases.
+	Parts []lease.PartsAsk `cbor:"5,keyasint,omitempty"`
 }
 
 // PutBudget creates a budget or replaces its definition. It changes nothing if the budget is
@@ -123,7 +126,7 @@ func (c Command) invalidReason() string {
 	case c.Acquire != nil:
 		return acquireProblem(c.Acquire)
 	case c.Return != nil:
-		return returnsProblem(c.Return.Returns)
+		return cmp.Or(returnsProblem(c.Return.Returns), partsProblem(c.Return.Parts, false))
 	case c.Shadow != nil:
 		return oneLine(c.Shadow.Validate())
 	case c.Spend != nil:
@@ -223,7 +226,7 @@ func acquireProblem(r *lease.Request) string {
 		seen[a.Limit] = true
 	}
 	if len(r.Parts) > 0 {
-		if p := partsProblem(r); p != "" {
+		if p := partsProblem(r.Parts, r.Open != nil); p != "" {
 			return p
 		}
 	}

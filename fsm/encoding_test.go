@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/codec"
 	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/internal/cluster/parts"
 	"github.com/leased-io/leased/internal/cluster/spend"
 	"github.com/leased-io/leased/lease"
 )
@@ -50,7 +51,8 @@ func anyEntry(r *rand.Rand, others bool) Entry {
 		for range r.IntN(3) * r.IntN(2) {
 			amount := func() budget.Credits { return budget.Credits(n() * int64(r.IntN(2))) }
 			req.Parts = append(req.Parts,
-				lease.PartsAsk{Limit: u(), Keep: amount(), Need: amount(), Want: amount(), Spent: amount()})
+				lease.PartsAsk{Limit: u(), Keep: amount(), Need: amount(), Want: amount(), Spent: amount(),
+					Cooldown: parts.Cooldown{0: amount(), parts.CooldownSteps - 1: amount()}})
 		}
 		if r.IntN(2) == 0 {
 			req.Open = &lease.Open{Parent: lease.SessionID(u()), Serial: u(),

@@ -185,6 +185,13 @@ func appendParts(b []byte, asks []lease.PartsAsk) []byte {
 		b = codec.AppendIntField(b, start, 3, int64(a.Need))
 		b = codec.AppendIntField(b, start, 4, int64(a.Want))
 		b = codec.AppendIntField(b, start, 5, int64(a.Spent))
+		if hasCooldown(a) {
+			b[start]++
+			b = codec.AppendHead(append(b, 6), codec.Array, uint64(len(a.Cooldown)))
+			for _, n := range a.Cooldown {
+				b = codec.AppendInt(b, int64(n))
+			}
+		}
 	}
 	return b
 }

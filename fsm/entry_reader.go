@@ -135,6 +135,13 @@ func (r *entryReader) partsAsk(dst *lease.PartsAsk) {
 			*field, remaining = budget.Credits(r.Int()), remaining-1
 		}
 	}
+	if remaining > 0 && r.Key(6) {
+		r.Require(r.ArrayLen() == len(dst.Cooldown))
+		for i := range dst.Cooldown {
+			dst.Cooldown[i] = budget.Credits(r.Int())
+		}
+		remaining--
+	}
 	r.Require(remaining == 0)
 }
 

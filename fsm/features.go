@@ -103,6 +103,7 @@ const (
 	featureDefaultMetric  = feature(version9) // edits keep the meaning of a default cost
 	featureLevelModes     = feature(version9) // each level has its own mode: shadow_levels.go
 	featureReservedParts  = feature(version9) // reserved parts go to no other session: parts.Terms
+	featurePartsCooldown  = feature(version9) // released parts count from their last use
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
@@ -322,6 +323,14 @@ var gates = []gate{
 		isSet: func(c Command) bool {
 			return c.Load != nil && c.Load.Batch != nil && len(c.Load.Batch.Ledger.Phases) > 0
 		}},
+	{field: "Acquire.Parts.Cooldown", feature: featurePartsCooldown, subject: "acquire.parts.cooldown",
+		isSet: func(c Command) bool {
+			return c.Acquire != nil && slices.ContainsFunc(c.Acquire.Parts, hasCooldown)
+		},
+		strip: stripCooldowns},
+	{field: "Return.Parts", feature: featurePartsCooldown, subject: "return.parts",
+		isSet: func(c Command) bool { return c.Return != nil && len(c.Return.Parts) > 0 },
+		strip: func(c Command) { c.Return.Parts = nil }},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

@@ -21,6 +21,7 @@ import (
 	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/internal/cluster/parts"
 	"github.com/leased-io/leased/internal/cluster/shadow"
 	"github.com/leased-io/leased/internal/cluster/spend"
 	"github.com/leased-io/leased/internal/testing/tier"
@@ -92,6 +93,10 @@ func gatedCommands() map[string]Command {
 		"Reserve.Cost.N=0": reserveOf(2, "b", 0),
 
 		"Reserve.HonorsShadowMode": honoring,
+
+		"Acquire.Parts.Cooldown": acquire(lease.Request{
+			Parts: []lease.PartsAsk{{Limit: 1, Cooldown: parts.Cooldown{1}}}}),
+		"Return.Parts": {Return: &Return{Session: 1, Parts: []lease.PartsAsk{{Limit: 1}}}},
 
 		"Acquire.Parts":       acquire(lease.Request{Parts: []lease.PartsAsk{{Limit: 1, Want: 1}}}),
 		"Acquire.Corrections": acquire(lease.Request{Corrections: []lease.Correction{{Life: 1}}}),

@@ -19,6 +19,9 @@ func (s *State) returnCredits(c *Return) Result {
 	taken := s.applyReturns(nil, ss, c.Returns)
 	if c.Close {
 		s.meterCorrections(ss, c.Corrections)
+		if len(c.Parts) > 0 {
+			s.ledger.ReleaseParts(ss.Budget, ss.ID, c.Parts)
+		}
 		s.closeSession(ss)
 	}
 	return Result{Code: CodeDone, Taken: taken}

@@ -77,27 +77,29 @@ func (s *State) meterParts(rec *limitRecord, l *ledger.Limit) {
 	}
 }
 
-// partsProblem says how a request's asks for parts are malformed, or returns "".
-func partsProblem(r *lease.Request) string {
-	if len(r.Parts) > parts.MaxAsks {
-		return fmt.Sprintf("parts: %d, at most %d", len(r.Parts), parts.MaxAsks)
+// partsProblem says how a command's asks for parts are malformed, or returns "".
+func partsProblem(asks []lease.PartsAsk, opens bool) string {
+	if len(asks) > parts.MaxAsks {
+		return fmt.Sprintf("parts: %d, at most %d", len(asks), parts.MaxAsks)
 	}
-	if r.Open != nil {
-		return fmt.Sprintf("parts: %d, must be none with open", len(r.Parts))
+	if opens {
+		return fmt.Sprintf("parts: %d, must be none with open", len(asks))
 	}
-	for i, a := range r.Parts {
-		if slices.ContainsFunc(r.Parts[:i], func(b lease.PartsAsk) bool { return a.Limit == b.Limit }) {
+	for i, a := range asks {
+		if slices.ContainsFunc(asks[:i], func(b lease.PartsAsk) bool { return a.Limit == b.Limit }) {
 			return fmt.Sprintf("parts[%d].limit: is %d again, must be asked once", i, a.Limit)
 		}
-		for _, f := range [...]struct {
-			name     string
-			n, least budget.Credits
-		}{{"keep", a.Keep, 0}, {"need", a.Need, 0}, {"want", a.Want, a.Need}, {"spent", a.Spent, 0}} {
-			if f.n < f.least || f.n > budget.MaxAmount {
-				return fmt.Sprintf("parts[%d].%s: is %d, must be in %d..%d",
-					i, f.name, f.n, f.least, budget.MaxAmount)
-			}
+		if err := a.Validate(); err != nil {
+			return fmt.Sprintf("parts[%d].%v", i, err)
 		}
 	}
 	return ""
+}
+
+func hasCooldown(a lease.PartsAsk) bool { return a.Cooldown != parts.Cooldown{} }
+
+func stripCooldowns(c Command) {
+	for i := range c.Acquire.Parts {
+		c.Acquire.Parts[i].Cooldown = parts.Cooldown{}
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/parts"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -308,11 +309,40 @@ func TestMalformedPartsAreRejected(t *testing.T) {
 		"parts: 33, at most 32": make([]lease.PartsAsk, 33),
 		"parts[1].limit":        {{Limit: 1}, {Limit: 1}},
 		"parts[0].keep":         {{Keep: -1}},
+		"parts[0].cooldown":     {{Cooldown: parts.Cooldown{3: -1}}},
 		"parts[0].want":         {{Need: 2, Want: 1}},
 		"parts[0].spent":        {{Spent: budget.MaxAmount + 1}},
 	} {
 		if res := w.send(1, &lease.Request{Parts: asks}); !strings.Contains(res.Detail, want) {
 			t.Errorf("got %v %q, want %q", res.Code, res.Detail, want)
 		}
+	}
+}
+
+// A released part used to count for a whole period, even if its holder had never spent it.
+func TestReleasedPartsCountFromTheirLastUse(t *testing.T) {
+	release := []lease.PartsAsk{{Limit: 1, Cooldown: parts.Cooldown{0: 30, 16: 15}}}
+	for name, send := range map[string]func(partsWorld){
+		"ask": func(w partsWorld) { w.send(1, &lease.Request{Parts: release}) },
+		"close": func(w partsWorld) {
+			w.at(w.t, w.now, Command{Return: &Return{Session: 1, Close: true, Parts: release}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			forShortLimits(t, func(t *testing.T, w partsWorld) {
+				w.ask(1, 0, 50, 50)
+				w.now = w.now.Add(time.Second)
+				send(w)
+				for _, c := range []struct {
+					after   time.Duration
+					counted budget.Credits
+				}{{0, 20}, {500 * time.Millisecond, 20}, {540 * time.Millisecond, 5}, {time.Second, 5}} {
+					if got := w.a.Parts("b", w.now.Add(c.after))[0].Counted; got != c.counted {
+						t.Errorf("%v after the release, %d parts count, want %d", c.after, got, c.counted)
+					}
+				}
+				w.wantLeft(80)
+			})
+		})
 	}
 }

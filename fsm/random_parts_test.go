@@ -5,6 +5,7 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/cluster/parts"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -38,7 +39,11 @@ func (w *world) askForParts() {
 	for _, serial := range h.lives {
 		need := w.amount(0, 5, 500)
 		h.last.Parts = append(h.last.Parts, lease.PartsAsk{Limit: serial, Keep: w.amount(0, 3, 600),
-			Need: need, Want: max(need, w.amount(0, 20)), Spent: w.amount(0, 10, 100)})
+			Need: need, Want: max(need, w.amount(0, 20)), Spent: w.amount(0, 10, 100),
+			Cooldown: parts.Cooldown{0: w.amount(0, 2, 600), 9: w.amount(0, 2), 31: w.amount(0, 2)}})
+	}
+	if w.oneIn(16) {
+		w.commit(fsm.Command{Return: &fsm.Return{Session: h.id, Close: true, Parts: h.last.Parts}})
 	}
 	res := w.commit(fsm.Command{Acquire: h.last})
 	if h.learn(res); res.Code == fsm.CodeUnknownSession {

@@ -241,7 +241,7 @@ func (s *State) expireSessions() {
 
 // closeSession ends a writable session whose holder spends nothing any more.
 func (s *State) closeSession(ss *session) {
-	s.ledger.ReleaseParts(ss.Budget, ss.ID)
+	s.ledger.ReleaseParts(ss.Budget, ss.ID, nil)
 	if s.version.has(featureRetiredLimits) {
 		s.settleAll(ss)
 	}

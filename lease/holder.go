@@ -384,7 +384,7 @@ func (h *Holder) Close(now Reading) []Return {
 		l := &h.states[i]
 		l.expire(now, &h.rec)
 		h.rec.corrections.add(l, l.debt-l.reported)
-		h.meterParts(l)
+		h.dropParts(l)
 		if u := l.unsent; u != nil { // first, since they keep what is returned below
 			returns = append(returns, u.late[:min(len(u.late), MaxReturns-len(returns))]...)
 		}
@@ -398,8 +398,8 @@ func (h *Holder) Close(now Reading) []Return {
 	for _, r := range h.reports {
 		returns = append(returns, r.returns[:min(len(r.returns), MaxReturns-len(returns))]...)
 	}
-	h.endAll()
 	h.state, h.request.outstanding, h.reports = Closed, false, nil
+	h.endAll()
 	return returns
 }
 
@@ -465,7 +465,7 @@ func (h *Holder) endAll() {
 		h.states[i].end(&h.rec)
 		h.endParts(&h.states[i])
 	}
-	if h.parts != nil {
+	if h.parts != nil && h.state != Closed {
 		h.parts.releases = nil
 	}
 }

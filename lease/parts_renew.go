@@ -65,7 +65,7 @@ func (h *Holder) releaseParts(p *heldParts, keep budget.Credits) {
 	if h.request.outstanding { // its response may still renew them
 		p.pool.Shrink(keep)
 	} else {
-		p.pool.Release(keep)
+		p.pool.Release(h.rec.at, keep)
 	}
 	p.urgent = true
 	h.rec.partsEvent(p, trace.Event{Kind: trace.KindPartsRelease, Kept: int64(keep)})
@@ -79,7 +79,16 @@ func (h *Holder) endParts(l *limitState) {
 	}
 }
 
-// dropParts gives up the parts of a limit that was removed or no longer uses any.
+// ReleasedParts describes the parts that Close has given up. The caller sends that with the
+// returns, so that the cluster does not count the parts for a whole period.
+func (h *Holder) ReleasedParts() []PartsAsk {
+	if h.parts == nil || h.state != Closed {
+		return nil
+	}
+	return h.parts.releases
+}
+
+// dropParts gives up the parts of a limit that was removed or no longer uses any, or at Close.
 func (h *Holder) dropParts(l *limitState) {
 	p := l.parts
 	if p == nil {
@@ -88,7 +97,8 @@ func (h *Holder) dropParts(l *limitState) {
 	h.releaseParts(p, 0)
 	h.meterParts(l)
 	if s := h.parts; p.seq > 0 && len(s.releases) < budget.MaxLimits { // otherwise they expire
-		s.releases = append(s.releases, parts.Ask{Limit: p.ask.Limit, Spent: p.spent})
+		s.releases = append(s.releases,
+			parts.Ask{Limit: p.ask.Limit, Spent: p.spent, Cooldown: p.pool.TakeCooldown()})
 	}
 	l.parts = nil
 }
@@ -167,7 +177,8 @@ func (h *Holder) partsAsks(now Reading) []parts.Ask {
 		e := h.partsDemand(now, l)
 		h.releaseParts(p, e.Want)
 		h.meterParts(l)
-		p.ask = parts.Ask{Limit: l.life, Keep: p.pool.Size(), Need: e.Need, Want: e.Want, Spent: p.spent}
+		p.ask = parts.Ask{Limit: l.life, Keep: p.pool.Size(), Need: e.Need, Want: e.Want, Spent: p.spent,
+			Cooldown: p.pool.TakeCooldown()}
 		p.seq, p.askedAt, p.urgent = h.request.seq, now.Mono, false
 		asks = append(asks, p.ask)
 	}

@@ -115,7 +115,7 @@ var kinds = func() map[string]known {
 		KindFailOpen, KindShadow,
 		KindBatch, KindUnused, KindConfirm, KindBatchReplay, KindDecision, KindCharge, KindReject,
 		KindBatchSend, KindBatchAdmit, KindBatchGiveUp,
-		KindParts, KindPartsAccept, KindPartsRelease, KindPartsAdmit, KindPartsRefund,
+		KindParts, KindPartsCooldown, KindPartsAccept, KindPartsRelease, KindPartsAdmit, KindPartsRefund,
 		KindCheckpoint, KindAccount, KindLease, KindCheckpointEnd,
 	} {
 		m[string(k)] = known{k, uint8(i)}

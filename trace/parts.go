@@ -9,6 +9,10 @@ const (
 	// if the session is being closed. An expiry has no event. With OK, Slots is how many parts all
 	// sessions together may hold; if it is 0, only the limit bounds them.
 	KindParts Kind = "parts"
+	// KindPartsCooldown is an event of the log, and follows KindParts. N of the parts that it released
+	// count against Limit for TTL instead of a period, because Session reports that it could have
+	// reused them by then. With a TTL of 0, a token bucket also gets their tokens back.
+	KindPartsCooldown Kind = "parts_cooldown"
 
 	// KindPartsAccept: Session took the answer to Attempt of Seq, and holds Amount parts of Limit with
 	// the period Per. TTL and Life are as in KindAccept. The lease replaces the earlier one.

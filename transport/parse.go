@@ -49,9 +49,13 @@ func parseReturn(req *leasedv1.ReturnRequest) (fsm.Return, error) {
 	if err != nil {
 		return fsm.Return{}, err
 	}
+	parts, err := wire.DecodePartsAsks(req.GetParts())
+	if err != nil {
+		return fsm.Return{}, err
+	}
 	corrections, err := wire.DecodeCorrections(req.GetCorrections())
 	return fsm.Return{Session: lease.SessionID(req.GetSession()), Returns: returns,
-		Close: req.GetClose(), Corrections: corrections}, err
+		Close: req.GetClose(), Corrections: corrections, Parts: parts}, err
 }
 
 // parsePutBudget returns the budget in canonical form.

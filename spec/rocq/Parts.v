@@ -35,6 +35,9 @@ Inductive Act (t T : Z) : Part -> Part -> Prop :=
 | Release P u w f s r n l x u' :                   (* at T + 1, or at any time after its last use *)
     s <= t -> u' <= u -> T < u' \/ l < u' ->
     Act t T (part P u w f s r n l x) (part P u' w true s r n l x)
+| Cooldown P u w f s r n l x u' :                  (* with the holder's report, even if T has stalled *)
+    s <= t -> u' <= u -> M <= P -> Cools t T r (u' + M) ->
+    Act t T (part P u w f s r n l x) (part P u' w true s r n l x)
 | Report P u w f s r n l x w' :                    (* of what was spent; 0 returns a credit *)
     s <= t -> n <= w' <= w ->
     Act t T (part P u w f s r n l x) (part P u w' true s r n l x).
@@ -77,7 +80,8 @@ Qed.
 
 Definition Valid (t T : Z) (p : Part) :=
   0 < period p /\ Stops t T (stop p) (until p) /\ 0 <= seen p <= uses p /\
-  (0 < seen p -> last p < until p /\ 0 <= T - last p <= t - a /\
+  (0 < seen p -> (last p < until p \/ stop p <= t /\ T - until p <= t - a) /\
+                 0 <= T - last p <= t - a /\
                  a + seen p * period p <= ready p /\ a + (seen p - 1) * period p <= t) /\
   (M <= weight p * period p \/ At_most (weight p) t p).
 
@@ -87,8 +91,9 @@ Proof. intros (P & _ & N & _ & [W|(_ & W & _)]); nia. Qed.
 Lemma valid_act t T p q : Act t T p q -> Valid t T p -> Valid t T q.
 Proof.
   intros A (Pp & S & N & I & W). pose proof (at_most_act (weight p) t T p q Pp A) as K.
-  destruct A; unfold Valid, Stops, Reuse in *; cbn in *.
-  2-4: do 4 (split; [clear W K; lia|]); tauto.
+  destruct A; unfold Valid, Stops, Reuse, Cools in *; cbn in *.
+  5: assert (0 < x -> P <= x * P) by (clear - Pp; nia).
+  2-5: do 4 (split; [clear W K; lia|]); tauto.
   - assert (x = 0 -> x * P = 0) by (intros ->; lia).
     do 4 (split; [clear W K; comparisons; lia|]). tauto.
   - clear W K. do 4 (split; [lia|]). right. split; [easy|]. cbn.
@@ -149,8 +154,8 @@ End Sliding.
 (** The model is not empty: while the cluster clock stalls, a part is reused and attains the bound. *)
 Example A_run : Reachable 10 10 (state 10 0 [part 10 30 1 false 30 20 2 0 1] 1).
 Proof.
-  eapply More; [|apply (Step _ _ 10 0 [] []), (Use 10 10 0 10 30 1 false 30 10 1 0 0); easy].
+  eapply More; [|apply (Step _ _ 10 0 [] []), (Use 10 10 10 0 10 30 1 false 30 10 1 0 0); easy].
   eapply More; [|apply (Tick _ _ 0 0 _ _ 10 0); easy].
-  eapply More; [|apply (Step _ _ 0 0 [] []), (Use 10 0 0 10 30 1 false 30 0 0 0 0); easy].
+  eapply More; [|apply (Step _ _ 0 0 [] []), (Use 10 10 0 0 10 30 1 false 30 0 0 0 0); easy].
   eapply More; [apply (Begin _ _ 0 0 []); constructor|]. apply Grant; [easy|now right|easy].
 Qed.

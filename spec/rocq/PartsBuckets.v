@@ -4,8 +4,8 @@
     since the run began, or what the inherited leases took at its beginning if that is more.  Every step
     of a bucket with smaller settings is a step here, so the settings may change at any time.
 
-    A lease counts only until its end.  The code counts parts for one more period (P4), which a bucket's
-    own bound does not need, because released parts return no tokens. *)
+    A lease counts only until its end.  The code counts parts for up to one more period (P4), which a
+    bucket's own bound does not need, because only unused parts return a token. *)
 Require Import PartsRules.
 
 (** A part has a period and takes [rate] from the refill.  An ordinary credit has rate 0. *)
@@ -39,6 +39,8 @@ Inductive Next : State -> State -> Prop :=
 | Grant t T ps k n p : Valid t T p -> Fits U k -> Rate_fits (total (drain T) (p :: ps)) R ->
     Next (state t T ps k n) (state t T (p :: ps) (k - U) n)
 | Return t T l r k n p : rate p = 0 -> spent p = false -> stop p <= t -> T < until p ->
+    Next (state t T (l ++ p :: r) k n) (state t T (l ++ r) (k + U) n)
+| Refund t T l r k n p : Unused t (ready p) -> spent p = false -> stop p <= t -> T < until p ->
     Next (state t T (l ++ p :: r) k n) (state t T (l ++ r) (k + U) n)
 | Step t T l r k n p q x : Act t T p q x ->
     Next (state t T (l ++ p :: r) k n) (state t T (l ++ q :: r) k (n + x)).
@@ -91,8 +93,9 @@ Qed.
 Lemma next s s' : Next s s' -> Sound s -> Sound s' /\ potential s' <= potential s.
 Proof.
   unfold Sound, potential. intros N (F & K & HB & HR).
-  destruct N as [t T ps k n d c k' D X C|t T ps k n p V G GR|t T l r k n p E X S L|t T l r k n p q x A];
-    unfold Refill, Capacity, Fits, Rate_fits in *; cbn in *.
+  destruct N as [t T ps k n d c k' D X C|t T ps k n p V G GR|t T l r k n p E X S L|
+                 t T l r k n p E X S L|t T l r k n p q x A];
+    unfold Unused, Refill, Capacity, Fits, Rate_fits in *; cbn in *.
   - pose proof (levels_tick t T d c ps D F).
     assert (total (held (T + c)) ps <= total (held T) ps /\
             total (drain (T + c)) ps <= total (drain T) ps).
@@ -104,6 +107,11 @@ Proof.
   - apply forall_mid in F as (_ & F). rewrite !total_mid in *.
     assert (held T p = U /\ drain T p = 0 /\ level t T p = U).
     { unfold held, drain, level. rewrite E, X. comparisons; lia. }
+    split; [split|]; [easy|lia..].
+  - apply forall_mid in F as ((V & _) & F). rewrite !total_mid in *.
+    assert (held T p = U /\ 0 <= drain T p /\ level t T p = U).
+    { unfold held, drain, level. rewrite X. replace (Z.max 0 (ready p - t)) with 0 by lia.
+      comparisons; lia. }
     split; [split|]; [easy|lia..].
   - apply forall_mid in F as (V & F). rewrite forall_mid. rewrite !total_mid in *.
     destruct (act _ _ _ _ _ A V) as (V' & ?). split; [split|]; [easy|lia..].

@@ -23,6 +23,11 @@ Definition Reuse (now period : Z) := now + period.
 Definition Stops (now T stop until : Z) := stop <= now \/ stop - now <= until - T.
 (** P4.  A sliding window of length M counts a lease for M after its end. *)
 Definition Counts (T until M : Z) := T <? until + M.
+(** P4.  A released part counts until its holder could have reused it.  The holder measures the wait
+    before it sends the release, so [ready - now] is at most what it reports. *)
+Definition Cools (now T ready counts_until : Z) := ready - now <= counts_until - T.
+(** P4.  A released part returns its token to a bucket only if its holder could reuse it. *)
+Definition Unused (now ready : Z) := ready <= now.
 (** P5.  How often a part can be spent after its limit is replaced, and what a sliding successor charges. *)
 Definition Uses (ttl period : Z) := 1 + ceil (Z.max 0 ttl) period.
 Definition Inherit (ttl period M : Z) := Z.min (Uses ttl period) (ceil M period).

@@ -53,9 +53,11 @@ reuse='P2|:= now + period.|:= now + period - 1.'
 charge='P1|:= charged <= amount.|:= charged <= amount + 1.'
 break_each PartsRules Parts "$charge" "$reuse" "$stop" \
 	'P4|:= T <? until + M.|:= T <? until.' \
+	'P4 (cooldown)|<= counts_until - T.|<= counts_until - T + 1.' \
 	'P5 (uses)|:= 1 + ceil (Z.max 0 ttl) period.|:= 1.' \
 	'P5 (longer period)|(ceil M period).|1.'
 break_each PartsRules PartsBuckets "$charge" "$reuse" "$stop" \
+	'P4 (unused)|:= ready <= now.|:= ready <= now + 1.' \
 	'P1 (capacity)|:= burst - held.|:= burst.' \
 	'P1 (refill)|:= refill - rates.|:= refill.' \
 	'P1 (rate)|:= rates <= refill.|:= True.'

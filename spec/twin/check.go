@@ -302,5 +302,5 @@ var kindsInOrder = [...]trace.Kind{
 	trace.KindCharge, trace.KindReject,
 	trace.KindBatchSend, trace.KindBatchAdmit, trace.KindBatchGiveUp,
 	trace.KindParts, trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit,
-	trace.KindPartsRefund,
+	trace.KindPartsRefund, trace.KindPartsCooldown,
 }

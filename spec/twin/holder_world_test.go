@@ -214,7 +214,7 @@ func TestTheWorldIsValid(t *testing.T) {
 			trace.KindBatchAdmit, trace.KindBatchGiveUp:
 			continue // see batch_world_test.go
 		case trace.KindParts, trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit,
-			trace.KindPartsRefund:
+			trace.KindPartsRefund, trace.KindPartsCooldown:
 			continue // see parts_world_test.go
 		case trace.KindCluster, trace.KindCheckpoint, trace.KindAccount, trace.KindLease,
 			trace.KindCheckpointEnd:

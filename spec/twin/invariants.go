@@ -134,7 +134,8 @@ var partsInvariants = []Invariant{
 	{PartsStop, "P3",
 		"A limiter stops using parts when their lease ends, and before the log releases them."},
 	{PartsWait, "P4",
-		"A released or expired part is not granted again for one period."},
+		"A part is not granted again for one period after its expiry, or after its last use if it " +
+			"is released."},
 	{PartsEdit, "P5",
 		"A lease of parts is extended only within the current settings of an open limit."},
 }

@@ -221,6 +221,8 @@ func (m *model) take(at *Located) *Violation {
 		return m.giveBack(at)
 	case trace.KindParts:
 		return m.askParts(at)
+	case trace.KindPartsCooldown:
+		return m.shortenCooldown(e)
 	default:
 		return m.takeBatch(at)
 	}

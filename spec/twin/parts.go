@@ -40,6 +40,8 @@ type sessionParts struct {
 	answer partsAnswer // the latest one
 	spent  int64       // as last reported while the limit was in force
 	holder partsHolder
+	// release is what the latest ask released.
+	release partsRelease
 	// partial says that the session's first events are missing.
 	partial bool
 }
@@ -125,6 +127,7 @@ func (m *model) askParts(at *Located) *Violation {
 		sent = s.firstSent
 	}
 	m.stallUntilSent(&sp.holder, sent, m.T)
+	sp.release = partsRelease{index: m.index, seq: e.Seq}
 	l := sp.limit
 	if l.gone {
 		m.releaseRetiredParts(sp, e)
@@ -134,7 +137,7 @@ func (m *model) askParts(at *Located) *Violation {
 		}
 		l.kind.touch(m)
 		m.trackParts(l)
-		m.releaseParts(sp, e.Kept)
+		sp.release.lease = m.releaseParts(sp, e.Kept)
 		l.parts.reserve(s.id, e.N, e.Until)
 		l.parts.merged = l.parts.merged || len(l.parts.own) >= exactParts
 		sp.spent = e.Count
@@ -177,16 +180,18 @@ func (m *model) mayKeepParts(s *session, sp *sessionParts, at *Located) *Violati
 	return nil
 }
 
-// releaseParts ends the lease of all parts but kept. They count for one more period (P4).
-func (m *model) releaseParts(sp *sessionParts, kept int64) {
+// releaseParts ends the lease of all parts but kept, and returns their lease or nil. They count for
+// one more period (P4).
+func (m *model) releaseParts(sp *sessionParts, kept int64) (ended *partsLease) {
 	switch g, live := sp.lease, sp.live(m.T); kept {
 	case live:
 	case 0:
-		g.until, sp.lease = m.T+1, &partsLease{until: m.T}
+		ended, g.until, sp.lease = g, m.T+1, &partsLease{until: m.T}
 	default:
-		ended := &partsLease{size: live - kept, period: g.period, until: m.T + 1}
+		ended = &partsLease{size: live - kept, period: g.period, until: m.T + 1}
 		g.size, sp.limit.parts.own = kept, append(sp.limit.parts.own, ended)
 	}
+	return ended
 }
 
 // releaseRetiredParts ends a lease of a retired limit if the ask releases all of it (P5).

@@ -11,6 +11,7 @@ type partsHolder struct {
 	start, life int64
 	answeredAt  int64 // the cluster time of that response, which may be a replay
 	read        int64 // the latest reading of its clock
+	releasedAt  int64 // the reading at its latest release
 	// awaitsReplay says that its acceptance has waited for the entry that answered a retry.
 	awaitsReplay bool
 	// axisOffset converts its readings to the time axis. placed says that a response has set it.
@@ -54,6 +55,7 @@ func (c *checker) happensToParts(p *process, at *Located) (blocked bool, err err
 			sp.holder.size)
 	default:
 		sp.holder.keep(e.Kept, e.At)
+		sp.holder.releasedAt = e.At
 	}
 	if v != nil {
 		return false, c.shown(v, at)

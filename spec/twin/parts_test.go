@@ -9,8 +9,8 @@ import (
 
 func TestPartsAreCounted(t *testing.T) {
 	r := checkValid(t, movingParts(), 138, Options{})
-	if f := r.FullestInterval; r.PartsGranted != 38 || r.PartsCredits != 98 || f.Admitted != 30 {
-		t.Errorf("got %d parts, %d credits from them and %+v; want 38, 98 and a full interval",
+	if f := r.FullestInterval; r.PartsGranted != 38 || r.PartsCredits != 94 || f.Admitted != 30 {
+		t.Errorf("got %d parts, %d credits from them and %+v; want 38, 94 and a full interval",
 			r.PartsGranted, r.PartsCredits, f)
 	}
 }
@@ -44,6 +44,11 @@ var partsFaults = []struct {
 	{"Grant.Parts", trace.KindParts, 1, func(e *trace.Event) { e.N = 1 }},
 	{"Deny.Left", trace.KindParts, 3, func(e *trace.Event) { e.N-- }},
 	{"Deny.Slides", trace.KindDeny, 1, func(e *trace.Event) { e.TTL-- }},
+	{"Cooldown.Released", trace.KindPartsCooldown, 1, func(e *trace.Event) { e.N = 19 }},
+	{"Cooldown.Released", trace.KindPartsCooldown, 1, func(e *trace.Event) { e.TTL = -1 }},
+	{"Cooldown.Unused", trace.KindPartsCooldown, 1, func(e *trace.Event) { e.N++ }},
+	{"Cooldown.Unused", trace.KindPartsCooldown, 2, func(e *trace.Event) { e.TTL -= 5 * ms }},
+	{"Grant.Charged", trace.KindPartsCooldown, 1, func(e *trace.Event) { e.N-- }},
 	{"HoldParts.Mine", trace.KindPartsRelease, 1, func(e *trace.Event) { e.Session = 2 }},
 	{"HoldParts.Kept", trace.KindPartsRelease, 1, func(e *trace.Event) { e.Kept = 21 }},
 	{"AcceptParts.Closes", trace.KindPartsAccept, 2, func(e *trace.Event) { e.Seq-- }},

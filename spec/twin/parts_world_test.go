@@ -105,14 +105,21 @@ func movingParts() *world {
 	west.ask(18, 0) // the lease ends for its holder before the answer renews it
 	west.record(trace.Event{Kind: trace.KindPartsRelease})
 	west.acceptParts()
+	w.until(19500 * ms)
+	west.spend(6, 0)
 	w.until(20 * second)
-	west.spend(18, 0)
+	west.spend(8, 0)
 	east.spend(12, 0)
 	west.record(trace.Event{Kind: trace.KindPartsRelease})
 	w.entry(func() {
 		w.emit(trace.Event{Kind: trace.KindParts, Session: west.id, Limit: s.serial})
+		cooldown := trace.Event{Kind: trace.KindPartsCooldown, Session: west.id, Limit: s.serial, N: 4}
+		w.emit(cooldown)
+		cooldown.N, cooldown.TTL = 6, 505*ms
+		w.emit(cooldown)
 		w.emit(trace.Event{Kind: trace.KindSessionEnd, Session: west.id, OK: true})
 	})
+	east.spendLease(4, s)
 	w.until(east.until + slidingPeriod)
 	east.spendLease(30, s)
 	return w

@@ -179,6 +179,7 @@ var rules = []rule{
 		{PartsCharge, "Kept Available Rate"}, {PartsStop, "Released"}, {PartsWait, "Wait"},
 		{PartsEdit, "Open Period Fits"}, {Behaviour, "Version Amount Sent"},
 	}},
+	{"Cooldown", "", []guards{{PartsWait, "Released Unused"}}},
 	{"HoldParts", "", []guards{{OneHolder, "Mine"}, {PartsStop, "Kept"}}},
 	{"AcceptParts", "", []guards{
 		{FirstAnswer, "Closes"}, {LeaseCover, "Sent Content Life Told"}, {PartsEdit, "Retired"},

@@ -112,7 +112,7 @@ func isLog(k trace.Kind) bool {
 		trace.KindLeap, trace.KindSlow, trace.KindZone,
 		trace.KindCredit, trace.KindPlan, trace.KindKey, trace.KindCarry, trace.KindResume,
 		trace.KindBatch, trace.KindUnused, trace.KindConfirm, trace.KindBatchReplay,
-		trace.KindDecision, trace.KindCharge, trace.KindReject, trace.KindParts:
+		trace.KindDecision, trace.KindCharge, trace.KindReject, trace.KindParts, trace.KindPartsCooldown:
 		return true
 	}
 	return false

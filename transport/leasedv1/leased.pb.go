@@ -1815,7 +1815,11 @@ type PartsAsk struct {
 	// How many parts a recent peak calls for, at least `need`.
 	Want int64 `protobuf:"varint,4,opt,name=want,proto3" json:"want,omitempty"`
 	// How many credits the session has ever spent from parts of the limit. 2^53 means unknown.
-	Spent         int64 `protobuf:"varint,5,opt,name=spent,proto3" json:"spent,omitempty"`
+	Spent int64 `protobuf:"varint,5,opt,name=spent,proto3" json:"spent,omitempty"`
+	// For at most 32 values of i, how many of the released parts the limiter could have reused within
+	// i/32 of their period. They count against the limit only that long, and all others for a whole
+	// period. Before cluster version 9 it is ignored.
+	Cooldown      []int64 `protobuf:"varint,6,rep,packed,name=cooldown,proto3" json:"cooldown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1883,6 +1887,13 @@ func (x *PartsAsk) GetSpent() int64 {
 		return x.Spent
 	}
 	return 0
+}
+
+func (x *PartsAsk) GetCooldown() []int64 {
+	if x != nil {
+		return x.Cooldown
+	}
+	return nil
 }
 
 // PartsGrant is the response to a PartsAsk.
@@ -2569,7 +2580,9 @@ type ReturnRequest struct {
 	// Also close the session.
 	Close bool `protobuf:"varint,3,opt,name=close,proto3" json:"close,omitempty"`
 	// Corrections of the usage history, at most 32. They are ignored without `close`.
-	Corrections   []*Correction `protobuf:"bytes,4,rep,name=corrections,proto3" json:"corrections,omitempty"`
+	Corrections []*Correction `protobuf:"bytes,4,rep,name=corrections,proto3" json:"corrections,omitempty"`
+	// The parts that `close` releases. Only `life` and `cooldown` count.
+	Parts         []*PartsAsk `protobuf:"bytes,5,rep,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2628,6 +2641,13 @@ func (x *ReturnRequest) GetClose() bool {
 func (x *ReturnRequest) GetCorrections() []*Correction {
 	if x != nil {
 		return x.Corrections
+	}
+	return nil
+}
+
+func (x *ReturnRequest) GetParts() []*PartsAsk {
+	if x != nil {
+		return x.Parts
 	}
 	return nil
 }
@@ -7605,13 +7625,14 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\fwaited_nanos\x18\n" +
 	" \x01(\x03R\vwaitedNanos\x127\n" +
 	"\vcorrections\x18\v \x03(\v2\x15.leased.v1.CorrectionR\vcorrections\x12)\n" +
-	"\x05parts\x18\f \x03(\v2\x13.leased.v1.PartsAskR\x05parts\"p\n" +
+	"\x05parts\x18\f \x03(\v2\x13.leased.v1.PartsAskR\x05parts\"\x8c\x01\n" +
 	"\bPartsAsk\x12\x12\n" +
 	"\x04life\x18\x01 \x01(\x04R\x04life\x12\x12\n" +
 	"\x04keep\x18\x02 \x01(\x03R\x04keep\x12\x12\n" +
 	"\x04need\x18\x03 \x01(\x03R\x04need\x12\x12\n" +
 	"\x04want\x18\x04 \x01(\x03R\x04want\x12\x14\n" +
-	"\x05spent\x18\x05 \x01(\x03R\x05spent\"\x8c\x01\n" +
+	"\x05spent\x18\x05 \x01(\x03R\x05spent\x12\x1a\n" +
+	"\bcooldown\x18\x06 \x03(\x03R\bcooldown\"\x8c\x01\n" +
 	"\n" +
 	"PartsGrant\x12\x12\n" +
 	"\x04life\x18\x01 \x01(\x04R\x04life\x12\x12\n" +
@@ -7672,12 +7693,13 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"turn_nanos\x18\x16 \x01(\x03R\tturnNanos\x12.\n" +
 	"\bbalances\x18\x17 \x03(\v2\x12.leased.v1.BalanceR\bbalances\x12\x18\n" +
 	"\asession\x18\x18 \x01(\x04R\asession\x12+\n" +
-	"\x05parts\x18\x19 \x03(\v2\x15.leased.v1.PartsGrantR\x05parts\"\xa5\x01\n" +
+	"\x05parts\x18\x19 \x03(\v2\x15.leased.v1.PartsGrantR\x05parts\"\xd0\x01\n" +
 	"\rReturnRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12+\n" +
 	"\areturns\x18\x02 \x03(\v2\x11.leased.v1.ReturnR\areturns\x12\x14\n" +
 	"\x05close\x18\x03 \x01(\bR\x05close\x127\n" +
-	"\vcorrections\x18\x04 \x03(\v2\x15.leased.v1.CorrectionR\vcorrections\"8\n" +
+	"\vcorrections\x18\x04 \x03(\v2\x15.leased.v1.CorrectionR\vcorrections\x12)\n" +
+	"\x05parts\x18\x05 \x03(\v2\x13.leased.v1.PartsAskR\x05parts\"8\n" +
 	"\n" +
 	"Correction\x12\x12\n" +
 	"\x04life\x18\x01 \x01(\x04R\x04life\x12\x16\n" +
@@ -8228,127 +8250,128 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	21,  // 31: leased.v1.AcquireResponse.parts:type_name -> leased.v1.PartsGrant
 	18,  // 32: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
 	29,  // 33: leased.v1.ReturnRequest.corrections:type_name -> leased.v1.Correction
-	19,  // 34: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
-	27,  // 35: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
-	31,  // 36: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
-	33,  // 37: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
-	15,  // 38: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
-	16,  // 39: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
-	31,  // 40: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
-	36,  // 41: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
-	28,  // 42: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
-	30,  // 43: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
-	31,  // 44: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
-	39,  // 45: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
-	42,  // 46: leased.v1.DecideRequest.sessions:type_name -> leased.v1.DecideSession
-	43,  // 47: leased.v1.DecideRequest.unused:type_name -> leased.v1.UnusedGrant
-	0,   // 48: leased.v1.DecideResponse.outcome:type_name -> leased.v1.Outcome
-	41,  // 49: leased.v1.DecideBatchRequest.requests:type_name -> leased.v1.DecideRequest
-	44,  // 50: leased.v1.DecideResult.response:type_name -> leased.v1.DecideResponse
-	31,  // 51: leased.v1.DecideResult.failure:type_name -> leased.v1.Failure
-	46,  // 52: leased.v1.DecideBatchResponse.results:type_name -> leased.v1.DecideResult
-	35,  // 53: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
-	32,  // 54: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
-	38,  // 55: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
-	45,  // 56: leased.v1.ExchangeRequest.decide:type_name -> leased.v1.DecideBatchRequest
-	37,  // 57: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
-	34,  // 58: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
-	40,  // 59: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
-	31,  // 60: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
-	50,  // 61: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
-	47,  // 62: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
-	97,  // 63: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
-	98,  // 64: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
-	1,   // 65: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
-	99,  // 66: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
-	100, // 67: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
-	52,  // 68: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
-	54,  // 69: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
-	54,  // 70: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
-	2,   // 71: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
-	101, // 72: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
-	52,  // 73: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
-	52,  // 74: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
-	3,   // 75: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
-	102, // 76: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
-	103, // 77: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
-	104, // 78: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
-	2,   // 79: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
-	3,   // 80: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
-	70,  // 81: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
-	65,  // 82: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
-	71,  // 83: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
-	75,  // 84: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
-	83,  // 85: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
-	3,   // 86: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
-	86,  // 87: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
-	90,  // 88: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
-	83,  // 89: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
-	86,  // 90: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
-	90,  // 91: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
-	105, // 92: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
-	89,  // 93: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
-	89,  // 94: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
-	89,  // 95: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
-	89,  // 96: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
-	90,  // 97: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
-	90,  // 98: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
-	67,  // 99: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
-	15,  // 100: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
-	19,  // 101: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
-	28,  // 102: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
-	35,  // 103: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
-	32,  // 104: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
-	38,  // 105: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
-	48,  // 106: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
-	66,  // 107: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
-	45,  // 108: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
-	59,  // 109: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
-	61,  // 110: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
-	63,  // 111: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
-	69,  // 112: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
-	72,  // 113: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
-	51,  // 114: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
-	55,  // 115: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
-	57,  // 116: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
-	74,  // 117: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
-	81,  // 118: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
-	84,  // 119: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
-	87,  // 120: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
-	77,  // 121: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
-	79,  // 122: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
-	91,  // 123: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
-	93,  // 124: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
-	16,  // 125: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
-	27,  // 126: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
-	30,  // 127: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
-	37,  // 128: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
-	34,  // 129: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
-	40,  // 130: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
-	49,  // 131: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
-	68,  // 132: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
-	47,  // 133: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
-	60,  // 134: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
-	62,  // 135: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
-	64,  // 136: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
-	71,  // 137: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
-	73,  // 138: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
-	53,  // 139: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
-	56,  // 140: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
-	58,  // 141: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
-	76,  // 142: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
-	82,  // 143: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
-	85,  // 144: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
-	88,  // 145: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
-	78,  // 146: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
-	80,  // 147: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
-	92,  // 148: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
-	94,  // 149: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
-	125, // [125:150] is the sub-list for method output_type
-	100, // [100:125] is the sub-list for method input_type
-	100, // [100:100] is the sub-list for extension type_name
-	100, // [100:100] is the sub-list for extension extendee
-	0,   // [0:100] is the sub-list for field type_name
+	20,  // 34: leased.v1.ReturnRequest.parts:type_name -> leased.v1.PartsAsk
+	19,  // 35: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
+	27,  // 36: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
+	31,  // 37: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
+	33,  // 38: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
+	15,  // 39: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
+	16,  // 40: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
+	31,  // 41: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
+	36,  // 42: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
+	28,  // 43: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
+	30,  // 44: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
+	31,  // 45: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
+	39,  // 46: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
+	42,  // 47: leased.v1.DecideRequest.sessions:type_name -> leased.v1.DecideSession
+	43,  // 48: leased.v1.DecideRequest.unused:type_name -> leased.v1.UnusedGrant
+	0,   // 49: leased.v1.DecideResponse.outcome:type_name -> leased.v1.Outcome
+	41,  // 50: leased.v1.DecideBatchRequest.requests:type_name -> leased.v1.DecideRequest
+	44,  // 51: leased.v1.DecideResult.response:type_name -> leased.v1.DecideResponse
+	31,  // 52: leased.v1.DecideResult.failure:type_name -> leased.v1.Failure
+	46,  // 53: leased.v1.DecideBatchResponse.results:type_name -> leased.v1.DecideResult
+	35,  // 54: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
+	32,  // 55: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
+	38,  // 56: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
+	45,  // 57: leased.v1.ExchangeRequest.decide:type_name -> leased.v1.DecideBatchRequest
+	37,  // 58: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
+	34,  // 59: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
+	40,  // 60: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
+	31,  // 61: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
+	50,  // 62: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
+	47,  // 63: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
+	97,  // 64: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
+	98,  // 65: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
+	1,   // 66: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
+	99,  // 67: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
+	100, // 68: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
+	52,  // 69: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
+	54,  // 70: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
+	54,  // 71: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
+	2,   // 72: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
+	101, // 73: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
+	52,  // 74: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
+	52,  // 75: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
+	3,   // 76: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
+	102, // 77: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
+	103, // 78: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
+	104, // 79: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
+	2,   // 80: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
+	3,   // 81: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
+	70,  // 82: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
+	65,  // 83: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
+	71,  // 84: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
+	75,  // 85: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
+	83,  // 86: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
+	3,   // 87: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
+	86,  // 88: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
+	90,  // 89: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
+	83,  // 90: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
+	86,  // 91: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
+	90,  // 92: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
+	105, // 93: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
+	89,  // 94: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
+	89,  // 95: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
+	89,  // 96: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
+	89,  // 97: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
+	90,  // 98: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
+	90,  // 99: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
+	67,  // 100: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
+	15,  // 101: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
+	19,  // 102: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
+	28,  // 103: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
+	35,  // 104: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
+	32,  // 105: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
+	38,  // 106: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
+	48,  // 107: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
+	66,  // 108: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
+	45,  // 109: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
+	59,  // 110: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
+	61,  // 111: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
+	63,  // 112: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
+	69,  // 113: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
+	72,  // 114: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
+	51,  // 115: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
+	55,  // 116: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
+	57,  // 117: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
+	74,  // 118: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
+	81,  // 119: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
+	84,  // 120: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
+	87,  // 121: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
+	77,  // 122: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
+	79,  // 123: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
+	91,  // 124: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
+	93,  // 125: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
+	16,  // 126: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
+	27,  // 127: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
+	30,  // 128: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
+	37,  // 129: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
+	34,  // 130: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
+	40,  // 131: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
+	49,  // 132: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
+	68,  // 133: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
+	47,  // 134: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
+	60,  // 135: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
+	62,  // 136: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
+	64,  // 137: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
+	71,  // 138: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
+	73,  // 139: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
+	53,  // 140: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
+	56,  // 141: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
+	58,  // 142: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
+	76,  // 143: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
+	82,  // 144: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
+	85,  // 145: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
+	88,  // 146: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
+	78,  // 147: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
+	80,  // 148: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
+	92,  // 149: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
+	94,  // 150: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
+	126, // [126:151] is the sub-list for method output_type
+	101, // [101:126] is the sub-list for method input_type
+	101, // [101:101] is the sub-list for extension type_name
+	101, // [101:101] is the sub-list for extension extendee
+	0,   // [0:101] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_leased_proto_init() }

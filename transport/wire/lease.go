@@ -98,7 +98,7 @@ func EncodeRequest(r lease.Request) *leasedv1.AcquireRequest {
 		Ended:    r.Ended,
 		Spent:    encodeSpent(r.Spent),
 		Open:     encodeOpen(r.Open),
-		Parts:    encodePartsAsks(r.Parts),
+		Parts:    EncodePartsAsks(r.Parts),
 
 		Corrections: EncodeCorrections(r.Corrections),
 		WaitNanos:   int64(r.Wait),
@@ -168,7 +168,7 @@ func DecodeRequest(in *leasedv1.AcquireRequest) (r lease.Request, err error) {
 		return r, err
 	}
 	if asks := in.GetParts(); len(asks) > 0 {
-		if r.Parts, err = decodePartsAsks(asks); err != nil {
+		if r.Parts, err = DecodePartsAsks(asks); err != nil {
 			return r, err
 		}
 	}

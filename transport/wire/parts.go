@@ -8,6 +8,7 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/parts"
+	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
@@ -31,15 +32,21 @@ func decodeRegional(in *leasedv1.Regional) budget.Regional {
 	return r
 }
 
-func encodePartsAsks(asks []parts.Ask) (out []*leasedv1.PartsAsk) {
+// EncodePartsAsks converts a holder's asks for parts.
+func EncodePartsAsks(asks []lease.PartsAsk) (out []*leasedv1.PartsAsk) {
 	for _, a := range asks {
-		out = append(out, &leasedv1.PartsAsk{Life: a.Limit, Keep: int64(a.Keep), Need: int64(a.Need),
-			Want: int64(a.Want), Spent: int64(a.Spent)})
+		w := &leasedv1.PartsAsk{Life: a.Limit, Keep: int64(a.Keep), Need: int64(a.Need),
+			Want: int64(a.Want), Spent: int64(a.Spent)}
+		for i := 0; i < len(a.Cooldown) && a.Cooldown != (parts.Cooldown{}); i++ {
+			w.Cooldown = append(w.Cooldown, int64(a.Cooldown[i]))
+		}
+		out = append(out, w)
 	}
 	return out
 }
 
-func decodePartsAsks(in []*leasedv1.PartsAsk) (out []parts.Ask, err error) {
+// DecodePartsAsks converts and validates a holder's asks for parts.
+func DecodePartsAsks(in []*leasedv1.PartsAsk) (out []lease.PartsAsk, err error) {
 	if err := checkLen("parts", len(in), parts.MaxAsks); err != nil {
 		return nil, err
 	}
@@ -50,12 +57,12 @@ func decodePartsAsks(in []*leasedv1.PartsAsk) (out []parts.Ask, err error) {
 		if asksForParts(out, a.Limit) {
 			return nil, fmt.Errorf("parts[%d].life: is %d again, must be unique", i, a.Limit)
 		}
-		if err := cmp.Or(
-			checkRange("keep", a.Keep, 0, budget.MaxAmount),
-			checkRange("need", a.Need, 0, budget.MaxAmount),
-			checkRange("want", a.Want, a.Need, budget.MaxAmount),
-			checkRange("spent", a.Spent, 0, budget.MaxAmount),
-		); err != nil {
+		cooldown := w.GetCooldown()
+		for j := range min(len(cooldown), len(a.Cooldown)) {
+			a.Cooldown[j] = budget.Credits(cooldown[j])
+		}
+		err := cmp.Or(checkLen("cooldown", len(cooldown), len(a.Cooldown)), a.Validate())
+		if err != nil {
 			return nil, fmt.Errorf("parts[%d].%w", i, err)
 		}
 		out = append(out, a)

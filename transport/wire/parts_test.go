@@ -14,7 +14,8 @@ import (
 
 func TestPartsRoundTrip(t *testing.T) {
 	r := lease.Request{Session: 1, Seq: 1, Asks: []lease.Ask{{Want: 1}},
-		Parts: []parts.Ask{{Limit: 7, Keep: 1, Need: 2, Want: 3, Spent: 4}, {Limit: 8}}}
+		Parts: []parts.Ask{{Limit: 7, Keep: 1, Need: 2, Want: 3, Spent: 4},
+			{Limit: 8, Cooldown: parts.Cooldown{0: 5, 31: 6}}}}
 	if got, err := DecodeRequest(EncodeRequest(r)); err != nil || !slices.Equal(got.Parts, r.Parts) {
 		t.Errorf("got %+v, %v", got, err)
 	}
@@ -37,12 +38,13 @@ func TestInvalidParts(t *testing.T) {
 		}
 	}
 	for want, asks := range map[string][]parts.Ask{
-		"parts: ":        make([]parts.Ask, parts.MaxAsks+1),
-		"parts[1].life":  {{Limit: 1}, {Limit: 1}},
-		"parts[0].keep":  {{Keep: -1}},
-		"parts[0].need":  {{Need: -1}},
-		"parts[0].want":  {{Need: 2, Want: 1}},
-		"parts[0].spent": {{Spent: budget.MaxAmount + 1}},
+		"parts: ":           make([]parts.Ask, parts.MaxAsks+1),
+		"parts[1].life":     {{Limit: 1}, {Limit: 1}},
+		"parts[0].keep":     {{Keep: -1}},
+		"parts[0].cooldown": {{Cooldown: parts.Cooldown{7: -1}}},
+		"parts[0].need":     {{Need: -1}},
+		"parts[0].want":     {{Need: 2, Want: 1}},
+		"parts[0].spent":    {{Spent: budget.MaxAmount + 1}},
 	} {
 		_, err := DecodeRequest(EncodeRequest(lease.Request{Session: 1, Seq: 1, Parts: asks}))
 		wantError(err, want)

@@ -23,11 +23,16 @@ func (l *Limit) AskParts(session lease.SessionID, seq uint64, ask parts.Ask) par
 	return out.Grant
 }
 
-// ReleaseParts releases all parts of a session that its holder has closed.
-func (ld *Ledger) ReleaseParts(name string, session lease.SessionID) {
+// ReleaseParts releases all parts of a session that its holder has closed. Of the holder's last
+// asks, only the cooldowns count.
+func (ld *Ledger) ReleaseParts(name string, session lease.SessionID, asks []parts.Ask) {
 	for _, l := range ld.withParts[name] {
 		if held, known := l.parts.Held(uint64(session), ld.now); known {
-			if out := l.applyParts(session, parts.Ask{Spent: budget.MaxAmount}); held > 0 {
+			release := parts.Ask{Spent: budget.MaxAmount}
+			if i := slices.IndexFunc(asks, func(a parts.Ask) bool { return a.Limit == l.serial }); i >= 0 {
+				release.Cooldown = asks[i].Cooldown
+			}
+			if out := l.applyParts(session, release); held > 0 {
 				l.emitParts(session, 0, out, 0)
 			}
 		}
@@ -52,11 +57,15 @@ func (l *Limit) applyParts(session lease.SessionID, ask parts.Ask) (out parts.Ou
 	a := l.accountAt("", l.now())
 	terms.Available = max(0, a.Left(l.spec, l.externalCharges(&a, "", l.now()))-l.debtAt("", l.now()))
 	out = l.parts.Apply(uint64(session), ask, terms, l.now())
-	if bucket := l.advanceBucket(""); bucket != nil {
-		bucket.Tokens -= out.Size - out.Kept // P1 Charge: new parts are usable at once.
-	}
+	bucket := l.advanceBucket("")
 	l.indexParts()
 	l.updateLoad()
+	if bucket != nil {
+		bucket.Tokens -= out.Size - out.Kept // P1 Charge: new parts are usable at once.
+		// An unused part still has that token. The burst may have been lowered since the grant.
+		room := l.spec.Capacity() - bucket.Charged() - l.externalCharges(bucket, "", l.now())
+		bucket.Tokens += max(0, min(out.Unused, room-bucket.Tokens))
+	}
 	l.ledger.freed(l.serial, "") // the waiters' retry times may have changed
 	return out
 }
@@ -162,6 +171,10 @@ func (l *Limit) emitParts(id lease.SessionID, seq uint64, out parts.Outcome, spe
 			Amount: int64(out.Size), Per: int64(out.Period), TTL: int64(out.TTL), Kept: int64(out.Kept),
 			OK: out.Extended, N: int64(out.Reserved.N), Until: int64(out.Reserved.Until),
 			Count: int64(spent), Slots: int64(l.maxParts())})
+		for _, o := range out.Early {
+			l.ledger.emit(trace.Event{Kind: trace.KindPartsCooldown, Session: uint64(id), Seq: seq,
+				Limit: l.serial, N: int64(o.N), TTL: int64(o.Until.Sub(l.now()))})
+		}
 	}
 }
 
@@ -170,7 +183,7 @@ type LimitParts struct {
 	Limit  budget.Limit
 	Serial uint64
 	// Max is how many parts all sessions together may hold. Counted is how many count against the
-	// limit, including those that were released or expired less than a period ago.
+	// limit, including those that were released or expired, and still count.
 	Max, Counted budget.Credits
 	Holders      []parts.Holder // by session id
 }

@@ -23,6 +23,8 @@ type Pool struct {
 	batches []batch        // the spent parts that are not free yet, oldest first
 	busy    budget.Credits // their sum, which may exceed size
 	last    Use            // the id of the latest batch
+
+	cooldown Cooldown // of the parts that were released since TakeCooldown
 }
 
 // Use identifies the batch in which parts were spent.
@@ -51,14 +53,25 @@ func (p *Pool) Accept(g Grant, driftPPM int64) {
 // the same parts.
 func (p *Pool) Shrink(keep budget.Credits) { p.size = min(p.size, keep) }
 
-// Release gives up all but keep parts, the most recently spent ones first: the cluster counts them
-// for another period anyway (P4). The next grant must answer an Ask that is made after this call.
-func (p *Pool) Release(keep budget.Credits) {
-	released := max(0, p.size-keep)
+// Release gives up all but keep parts, the most recently spent ones first. The next grant must
+// answer an Ask that is made after this call.
+func (p *Pool) Release(now int64, keep budget.Credits) {
+	released, step := max(0, p.size-keep), int64(cooldownStep(p.period))
 	p.size -= released
 	for i := len(p.batches) - 1; i >= 0 && released > 0; i-- {
-		released -= p.remove(&p.batches[i], released)
+		n := p.remove(&p.batches[i], released)
+		released -= n
+		if steps := (max(0, p.batches[i].freeAt-now) + step - 1) / step; steps < CooldownSteps {
+			p.cooldown[steps] += n // P4: freeAt includes the drift of this clock
+		}
 	}
+	p.cooldown[0] += released
+}
+
+// TakeCooldown returns the Cooldown for the next Ask, and forgets it.
+func (p *Pool) TakeCooldown() (c Cooldown) {
+	c, p.cooldown = p.cooldown, Cooldown{}
+	return c
 }
 
 // Advance frees the parts that were spent a period before now.

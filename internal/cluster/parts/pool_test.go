@@ -11,7 +11,7 @@ import (
 )
 
 // In every period of real time, a pool on the fastest clock admits no more than the cluster counts:
-// the parts that it holds, and those that it has released within that period.
+// the parts that it holds, and those that it has released, for their cooldown or a whole period.
 func TestPoolAdmitsWhatTheClusterCounts(t *testing.T) {
 	const period, driftPPM = time.Second, 200_000
 	type record struct {
@@ -44,7 +44,11 @@ func TestPoolAdmitsWhatTheClusterCounts(t *testing.T) {
 				held += upTo(5)
 				p.Accept(Grant{Size: held, Period: period}, driftPPM)
 			case 1:
-				p.Release(upTo(held))
+				p.Release(mono, upTo(held))
+				for i, n := range p.TakeCooldown() {
+					end := now + time.Duration(i)*cooldownStep(period)
+					released, held = append(released, record{at: end - period, n: n}), held-n
+				}
 				released, held = append(released, record{at: now, n: held - p.Size()}), p.Size()
 			case 2:
 				p.Shrink(upTo(held))
@@ -88,7 +92,8 @@ func TestPoolKeepsItsRateInBoundedMemory(t *testing.T) {
 // A limiter with a waiter then spun until the old period was over.
 func TestPoolAfterAShorterPeriod(t *testing.T) {
 	for want, giveUp := range map[time.Duration]func(*Pool, budget.Credits){
-		2 * time.Second: (*Pool).Release, time.Minute: (*Pool).Shrink,
+		2 * time.Second: func(p *Pool, keep budget.Credits) { p.Release(0, keep) },
+		time.Minute:     (*Pool).Shrink,
 	} {
 		var p Pool
 		p.Accept(Grant{Size: 1, Period: time.Minute}, 0)
@@ -100,5 +105,17 @@ func TestPoolAfterAShorterPeriod(t *testing.T) {
 		if p.Advance(at); p.Free() != 2 || at != int64(want)+1 {
 			t.Errorf("%d parts are free at %v, want 2 just after %v", p.Free(), time.Duration(at), want)
 		}
+	}
+}
+
+func TestPoolReportsTheCooldownOfReleasedParts(t *testing.T) {
+	var p Pool
+	p.Accept(Grant{Size: 20, Period: 32 * time.Second}, 5000)
+	p.Spend(0, 3)
+	p.Spend(int64(10*time.Second), 4)
+	p.Spend(int64(20*time.Second), 5) // these count for a whole period
+	p.Release(int64(20*time.Second), 1)
+	if got, want := p.TakeCooldown(), (Cooldown{0: 7, 13: 3, 23: 4}); got != want {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -1,6 +1,9 @@
 package parts
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -28,6 +31,33 @@ type Ask struct {
 	// Spent is how many credits the session has ever spent from parts of the limit, including those
 	// that were refunded. It saturates at budget.MaxAmount, which means unknown.
 	Spent budget.Credits `cbor:"5,keyasint,omitempty"`
+	// Cooldown describes the parts that this ask releases.
+	Cooldown Cooldown `cbor:"6,keyasint,omitzero"`
+}
+
+// CooldownSteps is the number of steps into which a Cooldown divides a period.
+const CooldownSteps = 32
+
+// Cooldown is a histogram of how long released parts must still count (P4). Element i is the number
+// of parts that their holder could have reused i steps after the release, so element 0 has those
+// that were not spent in the last period. Parts that it omits count for a whole period.
+type Cooldown [CooldownSteps]budget.Credits
+
+// cooldownStep returns the length of a step of a Cooldown.
+func cooldownStep(period time.Duration) time.Duration { return period/CooldownSteps + 1 }
+
+// Validate returns an error if an amount of the ask is out of range.
+func (a *Ask) Validate() error {
+	inRange := func(field string, n, least budget.Credits) error {
+		if n < least || n > budget.MaxAmount {
+			return fmt.Errorf("%s: is %d, must be in %d..%d", field, n, least, budget.MaxAmount)
+		}
+		return nil
+	}
+	return cmp.Or(inRange("keep", a.Keep, 0), inRange("need", a.Need, 0),
+		inRange("want", a.Want, a.Need), inRange("spent", a.Spent, 0),
+		inRange("cooldown", slices.Min(a.Cooldown[:]), 0),
+		inRange("cooldown", slices.Max(a.Cooldown[:]), 0))
 }
 
 // Grant answers an Ask.

@@ -86,6 +86,10 @@ type Outcome struct {
 	Extended bool
 	// Reserved is withheld from ordinary grants, so that the session's next ask finds it.
 	Reserved budget.Out
+	// Early has the released parts that count for less than a period, and until when. Unused is how
+	// many of them do not count at all.
+	Early  []budget.Out
+	Unused budget.Credits
 }
 
 // IsZero reports whether the table is empty.
@@ -120,7 +124,7 @@ func (t *Table) Apply(session uint64, ask Ask, terms Terms, now budget.Instant) 
 	}
 	row := &t.Sessions[i]
 	kept := min(ask.Keep, row.Lease.Size)
-	t.addEnded(tableLease{Size: row.Lease.Size - kept, Period: row.Lease.Period, Until: now + 1})
+	early, unused := t.release(row.Lease.Size-kept, row.Lease.Period, &ask.Cooldown, now)
 	if row.Lease.Size = kept; kept == 0 {
 		row.Lease = tableLease{}
 	}
@@ -133,11 +137,38 @@ func (t *Table) Apply(session uint64, ask Ask, terms Terms, now budget.Instant) 
 	}
 	out := Outcome{Grant: row.Lease.grant(ask.Limit, row.Lease.Size, now), Kept: kept,
 		Extended: kept <= target && row.Lease.Size > 0, Reserved: row.Reserved}
-	out.Target = target
+	out.Target, out.Early, out.Unused = target, early, unused
 	if out.Size == 0 && (ask.Want == 0 || terms.Max == 0) {
 		t.Sessions = slices.Delete(t.Sessions, i, i+1)
 	}
 	return out
+}
+
+// release ends the lease of size parts (P4 Wait), and returns Outcome.Early and Outcome.Unused.
+func (t *Table) release(
+	size budget.Credits, period time.Duration, cooldown *Cooldown, now budget.Instant,
+) (early []budget.Out, unused budget.Credits) {
+	step := budget.Instant(cooldownStep(period))
+	if unused = min(cooldown[0], size); unused > 0 {
+		early, size = append(early, budget.Out{Until: now, N: unused}), size-unused
+	}
+	for i := budget.Instant(1); i < CooldownSteps; i++ {
+		// All releases end on one grid, so that they share a few entries of Ended.
+		end := (now/step + 1 + i) * step
+		l := tableLease{Size: min(cooldown[i], size), Period: period, Until: end.Add(-period)}
+		if l.Size == 0 || l.Until < 1 || l.Until > now {
+			continue
+		}
+		early, size = append(early, budget.Out{Until: end, N: l.Size}), size-l.Size
+		if j := slices.IndexFunc(t.Ended,
+			func(e tableLease) bool { return e.Until == l.Until && e.Period == period }); j >= 0 {
+			t.Ended[j].Size = min(t.Ended[j].Size+l.Size, budget.MaxAmount)
+		} else {
+			t.addEnded(l)
+		}
+	}
+	t.addEnded(tableLease{Size: size, Period: period, Until: now + 1})
+	return early, unused
 }
 
 // extend renews a row's lease, and grows it towards target.

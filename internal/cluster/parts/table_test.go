@@ -140,3 +140,20 @@ func TestTableCopiesNeverChange(t *testing.T) {
 		}
 	}
 }
+
+// Without shared entries, a few restarts would fill Ended, and all further ones would count longer.
+func TestCooldownsShareEntries(t *testing.T) {
+	tt, release := newTableTest(t, 100_000), Ask{}
+	tt.now = budget.Instant(time.Hour)
+	for i := range CooldownSteps - 2 {
+		release.Cooldown[i] = 1
+	}
+	for session := range uint64(MaxSessions) {
+		tt.ask(session+1, Ask{Need: CooldownSteps - 2}, CooldownSteps-2, CooldownSteps-2)
+		tt.ask(session+1, release, 0, 0)
+		tt.now = tt.now.Add(time.Millisecond)
+	}
+	if len(tt.Ended) > CooldownSteps {
+		t.Errorf("the table has %d ended leases, want at most %d", len(tt.Ended), CooldownSteps)
+	}
+}

@@ -72,7 +72,7 @@ func ofLog(k trace.Kind) bool {
 		trace.KindReturn, trace.KindSettle,
 		trace.KindCredit, trace.KindPlan, trace.KindKey, trace.KindCarry, trace.KindResume,
 		trace.KindBatch, trace.KindUnused, trace.KindConfirm, trace.KindBatchReplay,
-		trace.KindDecision, trace.KindCharge, trace.KindReject, trace.KindParts:
+		trace.KindDecision, trace.KindCharge, trace.KindReject, trace.KindParts, trace.KindPartsCooldown:
 		return true
 	}
 	return false
@@ -91,7 +91,7 @@ func (b *builder) concerns(e *trace.Event) (*account, int64) {
 	switch e.Kind {
 	case trace.KindLimit, trace.KindDeny, trace.KindReject, trace.KindUnused, trace.KindConfirm,
 		trace.KindParts, trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit,
-		trace.KindPartsRefund:
+		trace.KindPartsRefund, trace.KindPartsCooldown:
 		// They have no window of their own.
 		return a, l.current()
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/cluster/parts"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/spec/twin"
 	"github.com/leased-io/leased/test/jepsen-lite/hosts"
@@ -111,12 +112,14 @@ func (p *partsLog) askParts(u *user) {
 		some := func() budget.Credits { return budget.Credits(p.r.IntN(3) * p.r.IntN(20)) }
 		need := some()
 		r.Parts = append(r.Parts, lease.PartsAsk{Limit: serial, Keep: some(), Need: need,
-			Want: need + some(), Spent: budget.Credits(u.seq)})
+			Want: need + some(), Spent: budget.Credits(u.seq),
+			Cooldown: parts.Cooldown{0: some(), 7: some(), 30: some()}})
 	}
 	p.do(min(p.wait(), p.wait()), fsm.Command{Acquire: r})
 }
 
-// serve has a region settle, exchange a request unless it is cut off, and admit all that it can.
+// serve has a region settle, exchange a request unless it is cut off, and admit one cost or
+// all that it can. Sometimes the region restarts instead.
 func (p *partsLog) serve(h *region) {
 	now := lease.Reading{Mono: p.now, Wall: p.now}
 	if h.Holder == nil {
@@ -131,8 +134,10 @@ func (p *partsLog) serve(h *region) {
 		h.Settle(now, h.reserved, h.used)
 		h.reserved = nil
 	}
-	if h.cut = h.cut != (p.r.IntN(15) == 0); !h.cut && !p.exchange(h, now) {
-		h.Close(now)
+	h.cut = h.cut != (p.r.IntN(15) == 0)
+	if !h.cut && (!p.exchange(h, now) || p.r.IntN(25) == 0) {
+		p.do(0, fsm.Command{Return: &fsm.Return{Session: h.Session(), Close: true,
+			Returns: h.Close(now), Parts: h.ReleasedParts()}})
 		*h = region{}
 		return
 	}
@@ -145,7 +150,7 @@ func (p *partsLog) serve(h *region) {
 	if r := new(lease.Reservation); h.Reserve(now, costs(2), r) == lease.Admitted {
 		h.reserved, h.used = r, costs(p.r.IntN(4))
 	}
-	for range 200 {
+	for range max(1, 200*p.r.IntN(2)) {
 		if h.Admit(now, costs(1)) != lease.Admitted {
 			break
 		}

@@ -27,6 +27,12 @@ var partsTraceMutants = []Mutant{
 		Edits: []Edit{{"internal/cluster/parts.tableLease.countsUntil", "return", "return l.Until"}},
 	},
 	{
+		Name: "traced-parts-released-early", Rule: "Books", By: Tested, Test: partsChecker,
+		Means: "a holder reports all released parts as unused (P4)",
+		Edits: []Edit{{"internal/cluster/parts.Pool.Release", Body,
+			"p.cooldown[0] += max(0, p.size-keep); p.Shrink(keep)"}},
+	},
+	{
 		Name: "traced-parts-not-inherited", Rule: "Books", By: Tested, Test: partsChecker,
 		Means: "a limit ignores the parts of the limit that it replaces (P5)",
 		Edits: []Edit{{"fsm/internal/ledger.Limit.inheritsParts", Body, "return false"}},

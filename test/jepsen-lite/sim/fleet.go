@@ -252,6 +252,7 @@ func (p *process) closing() {
 	returns := p.holder.Close(p.reading())
 	l := p.letter(fsm.Command{Return: &fsm.Return{
 		Session: session, Returns: returns, Close: p.w.rng.IntN(2) == 0,
+		Parts: p.holder.ReleasedParts(),
 	}})
 	for range 2 {
 		p.w.send(l)

@@ -1,6 +1,7 @@
 package regions
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -83,5 +84,40 @@ func TestQuotaCountsSpentParts(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// TestRestarts restarts all regional processes in turn, on a limit that is used to 70 %. Released
+// parts used to count for a whole period, so that every process was denied meanwhile.
+func TestRestarts(t *testing.T) {
+	for _, l := range sample(sliding1m, bucket1m, sliding1s, bucket1s) {
+		for _, processes := range sample(2, 1, 4) {
+			for _, pause := range sample(5*time.Second, time.Second, 40*time.Second) {
+				t.Run(fmt.Sprint(l.name, ",", processes, ",", pause), func(t *testing.T) {
+					simulate(t, 1, l.fields(2*time.Minute), func(w *world) {
+						restartInTurn(w, l, processes, pause)
+					})
+				})
+			}
+		}
+	}
+}
+
+func restartInTurn(w *world, l limits, processes int, pause time.Duration) {
+	home, remote := w.newSite(homeRTT), w.newSite(homeRTT)
+	home.offer(home.open("Decide"), traffic{rate: l.rate / 2})
+	first, rate := w.now()+l.period+15*time.Second, l.demand()/float64(processes)
+	for i := range processes {
+		remote.offer(remote.open("Decide", client.Regional()),
+			traffic{rate: rate, until: first + time.Duration(i)*pause - time.Second/2})
+	}
+	for i := range processes {
+		w.sleep(first + time.Duration(i)*pause - w.now())
+		check(w.t, remote.clients[i].Close(w.t.Context()))
+		remote.offer(remote.open("Decide", client.Regional()), traffic{rate: rate})
+	}
+	end := w.sleep(l.period + 5*time.Second)
+	for _, s := range w.sites {
+		servedInRestart.record(w.t, s.between(first, end).share(admitted))
 	}
 }

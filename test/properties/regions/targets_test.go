@@ -12,18 +12,19 @@ var full = flag.Bool("regions.full", false, "run all cases, and print a table of
 
 // The figures that the tests measure, in the order of the table.
 var (
-	servedInCut   = atLeast(0.98, "served during a cut, for all of `survive`")
-	servedTooLate = atMost(0, "served during a cut, after five minutes")
-	notLocal      = atMost(0.01, "decisions that wait or are rejected, while connected")
-	fewParts      = atMost(0.03, "the same when three limiters share 25 parts")
-	resumption    = atMost(3, "seconds until service resumes")
-	utilisation   = atLeast(0.9, "utilisation by three overloaded regions")
-	slowSliding   = atLeast(0.85, "the same for a sliding window of 1 s at 200 ms")
-	servedOnShift = atLeast(0.98, "served during a cut, three periods and 10 s after demand moved")
-	leastUsage    = atLeast(1, "usage per admitted credit, lower bound")
-	mostUsage     = atMost(1, "usage per admitted credit, upper bound")
-	roundTrips    = atMost(1.3, "round trips of a central decision, 99th percentile")
-	lateRefills   = atMost(0.05, "decisions of a busy limiter that wait, without `regional`")
+	servedInCut     = atLeast(0.98, "served during a cut, for all of `survive`")
+	servedTooLate   = atMost(0, "served during a cut, after five minutes")
+	notLocal        = atMost(0.01, "decisions that wait or are rejected, while connected")
+	fewParts        = atMost(0.03, "the same when three limiters share 25 parts")
+	resumption      = atMost(3, "seconds until service resumes")
+	utilisation     = atLeast(0.9, "utilisation by three overloaded regions")
+	slowSliding     = atLeast(0.85, "the same for a sliding window of 1 s at 200 ms")
+	servedOnShift   = atLeast(0.98, "served during a cut, three periods and 10 s after demand moved")
+	servedInRestart = atLeast(0.98, "served during a rolling restart, at a load of 70 %")
+	leastUsage      = atLeast(1, "usage per admitted credit, lower bound")
+	mostUsage       = atMost(1, "usage per admitted credit, upper bound")
+	roundTrips      = atMost(1.3, "round trips of a central decision, 99th percentile")
+	lateRefills     = atMost(0.05, "decisions of a busy limiter that wait, without `regional`")
 )
 
 var figures []*figure
