@@ -107,7 +107,7 @@ func TestEntryCodec(t *testing.T) {
 	}{
 		{reflect.TypeFor[Entry](), 5},
 		{reflect.TypeFor[lease.Request](), 12}, // Wait and Waited are not in the log
-		{reflect.TypeFor[lease.PartsAsk](), 5},
+		{reflect.TypeFor[lease.PartsAsk](), 6},
 		{reflect.TypeFor[lease.Open](), 7},
 		{reflect.TypeFor[budget.Label](), 2},
 		{reflect.TypeFor[lease.Spent](), 5},

@@ -112,6 +112,8 @@ func (h *Holder) acceptGrant(now Reading, a attempt, ask Ask, g Grant, driftPPM 
 	if l.stock != nil && !l.timed {
 		l.boundStockLease(&d, a.start, g.TTL, driftPPM)
 		ttl = max(ttl, d.ttl)
+	} else if l.stock != nil && l.limit.Refills() {
+		l.boundBucketLease(&d, a.start, ask, driftPPM)
 	}
 	l.startTicking(&d, a.start, driftPPM, h.request.rtt)
 	h.rec.accepted(a, g, d.life)

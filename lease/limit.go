@@ -37,9 +37,10 @@ type heldLease struct {
 	// reservations may refund more of it.
 	returned bool
 	// timed is Grant.Timed. refundsLate says that the limit takes back credits after the lease has
-	// ended: it is a sliding limit, or see boundStockLease.
-	timed, refundsLate bool
-	ticking            *ticking // nil unless the holder reports when the credits were spent
+	// ended: it is a sliding limit, or see boundStockLease. returnsLate says that it takes back what
+	// is left, but no later refund: see boundBucketLease.
+	timed, refundsLate, returnsLate bool
+	ticking                         *ticking // nil unless the holder reports when the credits were spent
 
 	unreported admissions
 }
@@ -322,7 +323,8 @@ func (l *limitState) expire(now Reading, rec *recorder) {
 // end ends every lease for good: nothing of it comes back late.
 func (l *limitState) end(rec *recorder) {
 	for i := range l.leases {
-		l.leases[i].ticking, l.leases[i].refundsLate = nil, false
+		d := &l.leases[i]
+		d.ticking, d.refundsLate, d.returnsLate = nil, false, false
 	}
 	l.endIf(rec, func(*heldLease) bool { return true })
 }
@@ -363,7 +365,7 @@ func (l *limitState) endLeases(rec *recorder, over func(*heldLease) bool) {
 
 // finish ends a lease that is counted in live, and that the caller drops.
 func (l *limitState) finish(d *heldLease, rec *recorder) {
-	if d.refundsLate {
+	if d.refundsLate || d.returnsLate {
 		l.returnLate(d, rec)
 	}
 	l.live -= d.left

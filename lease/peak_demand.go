@@ -2,6 +2,7 @@ package lease
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -19,6 +20,10 @@ const (
 	maxPause   = 30 * time.Second
 	// safetyFactor is the margin for random arrivals, in standard deviations.
 	safetyFactor = 2
+	// A forecast is credible up to volumeFactor times the demand of about peakMemory, or steadyFactor
+	// times the median rate of steady demand, which is a noisy estimate.
+	volumeFactor = 2
+	steadyFactor = 3
 )
 
 // sample sums up offers. With Poisson arrivals, squares estimates the variance of sum.
@@ -45,6 +50,9 @@ type peakDemand struct {
 	// peak covers the last peakAge, and previousPeak the peakMemory before that.
 	peak, previousPeak sample
 	peakAge            time.Duration
+	// volume is the sum of all offers, which decays with the time constant peakMemory. peakVolume
+	// and previousVolume are its largest values, over the same times as the peaks.
+	volume, peakVolume, previousVolume float64
 }
 
 // record adds a sample at the monotonic reading now. A settlement's sample may be negative.
@@ -55,13 +63,15 @@ func (p *peakDemand) record(now int64, s sample) {
 	p.advance(now)
 	p.buckets[0] = p.buckets[0].plus(s)
 	p.peak = p.peak.atLeast(p.window())
+	p.volume = max(0, p.volume+s.sum)
+	p.peakVolume = max(p.peakVolume, p.volume)
 }
 
 // seed gives a peakDemand that has seen no offer the peak of a steady demand.
 func (p *peakDemand) seed(now int64, d metricDemand) {
 	p.record(now, sample{})
 	sum := max(float64(d.cost), d.rate*sampleWindow.Seconds())
-	p.peak = sample{sum, sum * float64(d.cost)}
+	p.peak, p.peakVolume = sample{sum, sum * float64(d.cost)}, sum*float64(peakMemory/sampleWindow)
 }
 
 // advance makes the bucket that contains now the current one.
@@ -74,8 +84,10 @@ func (p *peakDemand) advance(now int64) {
 	copy(p.buckets[shift:], p.buckets[:])
 	clear(p.buckets[:shift])
 	p.start = after(p.start, passed)
+	p.volume *= math.Exp(-passed.Seconds() / peakMemory.Seconds())
 	if p.peakAge += min(passed, maxPause); p.peakAge >= peakMemory {
 		p.peak, p.previousPeak, p.peakAge = sample{}, p.peak, 0
+		p.peakVolume, p.previousVolume = 0, p.peakVolume
 	}
 }
 
@@ -91,6 +103,23 @@ func (p *peakDemand) window() (total sample) {
 func (p *peakDemand) forecast(d time.Duration) budget.Credits {
 	peak, k := p.peak.atLeast(p.previousPeak), max(1, float64(d)/float64(sampleWindow))
 	n := k*peak.sum + safetyFactor*math.Sqrt(peak.squares*k*(k+1))
+	return budget.Credits(min(math.Ceil(n), float64(budget.MaxAmount)))
+}
+
+// credible returns the largest forecast for d that the demand so far supports. A burst supports only
+// a multiple of its size. Demand that has lasted through a sampleWindow supports a multiple of its
+// rate, for as long as it goes on.
+func (p *peakDemand) credible(now int64, d time.Duration) budget.Credits {
+	current := *p
+	current.advance(now)
+	var sums [sampleBuckets]float64
+	for i, b := range current.buckets {
+		sums[i] = b.sum
+	}
+	n := volumeFactor * max(p.peakVolume, p.previousVolume)
+	if slices.Sort(sums[:]); sums[1] > 0 { // one bucket has only just begun
+		n = max(n, steadyFactor*sums[sampleBuckets/2]*d.Seconds()/sampleBucket.Seconds())
+	}
 	return budget.Credits(min(math.Ceil(n), float64(budget.MaxAmount)))
 }
 

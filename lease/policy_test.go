@@ -15,6 +15,7 @@ func TestPolicyCannotTouchLeases(t *testing.T) {
 		t.Fatal(err)
 	}
 	forbidden := map[string]bool{"state": true, "limitState": true, "heldLease": true, "Holder": true}
+	policies := map[string]bool{"leasePolicy": true, "stock": true, "peakDemand": true}
 	files, checked := token.NewFileSet(), 0
 	for _, name := range names {
 		file, err := parser.ParseFile(files, name, nil, parser.SkipObjectResolution)
@@ -23,7 +24,7 @@ func TestPolicyCannotTouchLeases(t *testing.T) {
 		}
 		for _, decl := range file.Decls {
 			used := identifiers(decl)
-			if len(used) < 2 || used[0].Name != "leasePolicy" && used[1].Name != "leasePolicy" {
+			if len(used) < 2 || !policies[used[0].Name] && !policies[used[1].Name] {
 				continue // neither the type nor one of its methods
 			}
 			checked++

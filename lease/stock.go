@@ -13,7 +13,7 @@ import (
 //
 //   - Only fresh leases count, which outlast Survive or their window. The others are stale.
 //   - A stale lease is returned only after its replacement has arrived.
-//   - The stock stays while the holder is idle.
+//   - The stock stays while the holder is idle, unless it was ordered for demand that did not last.
 //
 // While the account cannot afford the stock, the limit follows the rules of prefetch.go. No safety
 // depends on this file.
@@ -27,6 +27,12 @@ const (
 	maxFreshLeases = MaxLeasesPerLimit - 3
 	// reducedFraction: a stock is not reduced below that fraction of the limit, but given up.
 	reducedFraction = 32
+	// cheapFraction: a crash loses the stock, so one above that fraction of the limit needs a credible
+	// forecast.
+	cheapFraction = 256
+	// returnGrace is how long a token bucket's lease outlasts its use, so that the holder can return
+	// it after a partition. The cluster forgets a session after that time anyway.
+	returnGrace = 10 * time.Minute
 	// The leader sends one recall when an account runs low. After that the holder polls the balance:
 	// every balancePoll while it holds credits, and otherwise every emptyBalancePoll.
 	balancePoll      = 2 * time.Second
@@ -47,6 +53,25 @@ type stock struct {
 
 // horizon returns for how long the stock must last.
 func (s *stock) horizon() time.Duration { return s.regional.Survive + restockLead }
+
+// ceiling returns the largest stock that is worth its loss in a crash.
+func (s *stock) ceiling(v limitView) budget.Credits {
+	return max(v.bound()/cheapFraction, s.demand.credible(v.now.Mono, s.horizon()))
+}
+
+// levels returns the fresh credits below which the holder orders more, and up to which it orders. A
+// stock is at most the part of the limit at which the leader recalls it.
+func (s *stock) levels(v limitView) (minimum, target budget.Credits) {
+	minimum = s.demand.forecast(min(s.horizon(), v.untilReset()))
+	target = min(minimum+minimum/restockFraction, v.bound()/spareShares)
+	if target > v.bound()/cheapFraction {
+		target = min(target, s.ceiling(v))
+	}
+	if s.reduced > 0 && !v.hasReset() {
+		target = min(target, s.reduced)
+	}
+	return target - target/(restockFraction+1), target
+}
 
 // syncStocks gives a stock to each limit that needs one. The demand for a metric survives edits.
 func (h *Holder) syncStocks(old []limitState) {
@@ -95,15 +120,25 @@ func (l *limitState) untilReset(now Reading) time.Duration {
 	return elapsed(now.Mono, l.balance.resetAt)
 }
 
-// stockLevels returns the fresh credits below which the holder orders more, and up to which it
-// orders. A stock is at most the part of the limit at which the leader recalls it.
-func (l *limitState) stockLevels(now Reading) (minimum, target budget.Credits) {
-	minimum = l.stock.demand.forecast(min(l.stock.horizon(), l.untilReset(now)))
-	target = min(minimum+minimum/restockFraction, l.bound()/spareShares)
-	if l.stock.reduced > 0 && !l.hasReset(now) {
-		target = min(target, l.stock.reduced)
+// isOverstocked reports whether the fresh leases should be replaced by a smaller one, as of a
+// Reading that may be in the future.
+func (h *Holder) isOverstocked(now Reading, l *limitState, asOf Reading) bool {
+	rtt := h.request.rtt.Smoothed
+	fresh, _ := l.freshStock(now, rtt)
+	keep := max(l.stock.ceiling(l.view(asOf)), l.policy.ahead(l.view(now), rtt))
+	return fresh > keep+keep/4
+}
+
+// stockTTL returns for how long the holder uses a lease of its stock, and how long it asks for.
+func (l *limitState) stockTTL() (used, asked time.Duration) {
+	used = l.stock.regional.LeaseTTL()
+	if !l.limit.Refills() {
+		return used, used
 	}
-	return target - target/(restockFraction+1), target
+	if l.reserves { // a refund needs a live lease
+		used = budget.MaxRegionalLease
+	}
+	return used, used + returnGrace
 }
 
 // freshFor returns the time until a lease is stale.
@@ -138,7 +173,7 @@ func (l *limitState) stockOrder(now Reading, rtt time.Duration) budget.Credits {
 		l.untilReset(now) <= 2*rtt {
 		return 0
 	}
-	minimum, target := l.stockLevels(now)
+	minimum, target := l.stock.levels(l.view(now))
 	if fresh, _ := l.freshStock(now, rtt); fresh < minimum {
 		return target - fresh
 	}
@@ -165,10 +200,8 @@ func (h *Holder) planStocks(now Reading) (due bool) {
 		// The order is Due, because an equal share among all sessions of a long window may be tiny.
 		a := &h.plan.asks[at]
 		a.Want, a.Due = max(a.Want, order), max(a.Due, order)
-		a.TTL, a.Spare = l.stock.regional.LeaseTTL(), true
-		if l.reserves && l.limit.Refills() { // a refund needs a live lease
-			a.TTL = budget.MaxRegionalLease
-		}
+		_, a.TTL = l.stockTTL()
+		a.Spare = true
 	}
 	return due
 }
@@ -177,7 +210,7 @@ func (h *Holder) planStocks(now Reading) (due bool) {
 // whether there are any.
 func (h *Holder) planStockReturns(now Reading, i int) (due bool) {
 	l, rtt := &h.states[i], h.request.rtt.Smoothed
-	minimum, _ := l.stockLevels(now)
+	minimum, _ := l.stock.levels(l.view(now))
 	fresh, _ := l.freshStock(now, rtt)
 	replaced := fresh >= max(minimum, h.backlog[i])
 	evicted := -1
@@ -186,7 +219,7 @@ func (h *Holder) planStockReturns(now Reading, i int) (due bool) {
 	}
 	for j := range l.leases {
 		d := &l.leases[j]
-		expiring := l.limit.Refills() && d.remaining(now) <= h.returnLead() // it takes no late return
+		expiring := l.limit.Refills() && !d.returnsLate && d.remaining(now) <= h.returnLead()
 		if !d.returned && (expiring || j == evicted || replaced && l.freshFor(now, d, rtt) <= 0) {
 			due = h.plan.giveBack(giveBack{limit: i, lease: j, n: d.left}) > 0 || due
 		}
@@ -226,7 +259,8 @@ func (h *Holder) balanceDueAt(now Reading, l *limitState) int64 {
 		return math.MaxInt64
 	case l.policy.recalled && l.keepsStock(now):
 		return now.Mono
-	case l.keepsStock(now) && l.unleased(now) > l.bound()/spareShares:
+	case l.keepsStock(now) && l.unleased(now) > l.bound()/spareShares &&
+		!h.isOverstocked(now, l, now.plus(sampleWindow)): // if no further caller comes
 		return math.MaxInt64
 	case l.live > 0:
 		return after(h.request.answeredAt, balancePoll)
@@ -244,6 +278,15 @@ func (l *limitState) boundStockLease(d *heldLease, start Reading, ttl time.Durat
 	d.refundsLate = d.ttl < ttl || after(start.Mono, d.ttl) < l.balance.resetAt && l.keepsCharge
 }
 
+// boundBucketLease ends the life of a new lease of a token bucket early, if it was asked for with
+// returnGrace. Its unspent credits can be returned afterwards.
+func (l *limitState) boundBucketLease(d *heldLease, start Reading, ask Ask, drift int64) {
+	if used, asked := l.stockTTL(); ask.TTL == asked {
+		d.life, d.returnsLate = min(d.life, Life(used, drift)), true
+		d.end = start.plus(d.life)
+	}
+}
+
 // reviewStocks updates the stocks after a response. Only a response makes an account scarce, so a
 // partitioned holder keeps its stock.
 func (h *Holder) reviewStocks(now Reading) {
@@ -254,11 +297,12 @@ func (h *Holder) reviewStocks(now Reading) {
 		}
 		s, left := l.stock, l.unleased(now)+l.live
 		s.reduced, s.scarce = 0, false
-		if _, target := l.stockLevels(now); left < 2*target {
+		if _, target := l.stock.levels(l.view(now)); left < 2*target {
 			s.reduced = max(1, left/spareShares, l.bound()/reducedFraction)
 			s.scarce = left < 2*s.reduced || 2*l.unleased(now) < s.reduced
 		}
-		if _, leases := l.freshStock(now, h.request.rtt.Smoothed); leases >= maxFreshLeases {
+		_, leases := l.freshStock(now, h.request.rtt.Smoothed)
+		if leases >= maxFreshLeases || h.isOverstocked(now, l, now) {
 			l.markStale()
 		}
 	}

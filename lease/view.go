@@ -39,5 +39,6 @@ func (v limitView) isHalfUnused() bool         { return v.state.isHalfUnused(v.n
 func (v limitView) hasReset() bool             { return v.state.hasReset(v.now) }
 func (v limitView) denied() bool               { return v.state.denial.stands(v.now) }
 func (v limitView) windowLeft() time.Duration  { return v.state.windowLeft(v.now) }
+func (v limitView) untilReset() time.Duration  { return v.state.untilReset(v.now) }
 
 func (v limitView) refillTime(n budget.Credits) time.Duration { return v.state.limit.RefillTime(n) }

@@ -72,6 +72,6 @@ var holdMutants = []Mutant{
 		Name: "parts-granted-before-debt", Rule: "Books", By: Tested,
 		Means: "credits that must repay a debt are granted as parts",
 		Test:  Test{"fsm", "TestPartsAreNotGrantedAheadOfADebt"},
-		Edits: []Edit{{"fsm/internal/ledger.Limit.applyParts", "assign 4 of 7 > sum", left}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.applyParts", "assign 4 of 9 > sum", left}},
 	},
 }

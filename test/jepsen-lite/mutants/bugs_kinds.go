@@ -66,7 +66,7 @@ var slidingMutants = []Mutant{
 	{
 		Name: "told-a-tick-early", Rule: "R6", By: Pure, Ablation: "S_abl_anytime",
 		Means: "a holder tells that it has spent credits a tick earlier than it knows",
-		Edits: []Edit{{"lease.limitState.tickOn", "assign 6 of 7 > sum", "$ + l.tick()"}},
+		Edits: []Edit{{"lease.limitState.tickOn", "assign 6 of 8 > sum", "$ + l.tick()"}},
 	},
 	{
 		Name: "tick-counts-too-short", Rule: "Books", By: Pure,
