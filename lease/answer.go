@@ -127,7 +127,9 @@ func (h *Holder) acceptGrant(now Reading, a attempt, ask Ask, g Grant, driftPPM 
 		if timed && ask.TTL >= l.maxTTL {
 			wait = l.maxTTL / 4
 		}
-		h.request.pause(now, min(max(minWake, wait), UnknownBudgetRetry))
+		if timed || wait > 0 || ttl == 0 { // otherwise the next window has begun
+			h.request.pause(now, min(max(minWake, wait), UnknownBudgetRetry))
+		}
 	}
 	if fresh := g.Amount - ask.Keep; fresh > 0 {
 		l.policy.stocked = fresh > max(ask.Need, l.policy.askedBacklog)

@@ -92,7 +92,7 @@ func TestDeadOnArrival(t *testing.T) {
 	r := newRig(t, perMinute(100)...)
 	r.admits(Pending, 1)
 	r.asks()
-	r.answers(40*time.Millisecond, r.grants(40*time.Millisecond, 1))
+	r.answers(40*time.Millisecond, r.grants(40*time.Millisecond+1, 1))
 	got := r.took(trace.KindExpire)
 	if len(got) != 1 || got[0].N != 1 || got[0].Lease != 1 {
 		t.Errorf("expired %+v, want the grant", got)
@@ -100,6 +100,9 @@ func TestDeadOnArrival(t *testing.T) {
 	r.admits(Pending, 1)
 	r.asksNothing()
 	r.tick(minWake)
+	r.asks()
+	r.answers(40*time.Millisecond, r.grants(40*time.Millisecond, 1)) // the next window has begun
+	r.admits(Pending, 1)
 	r.asks()
 }
 

@@ -21,6 +21,9 @@ const (
 	worthOffers = 2
 	// sparseOffers is for how many rare non-blocking callers credits are leased at once.
 	sparseOffers = 4
+	// safetyParts: until a fixed window ends, the forecast for non-blocking callers covers at least a
+	// safetyParts-th of the horizon. The mean demand for the rest of the window often falls short.
+	safetyParts = 16
 	// leastShares: the coordinator leases a leastShares-th of a limit ahead, however little is left.
 	leastShares = 64
 	// spareShares: all holders together keep at most a spareShares-th of a limit as spare credits.
@@ -129,7 +132,7 @@ func (p *leasePolicy) forecast(v limitView, rtt time.Duration) budget.Credits {
 		p.ofKey && v.unleased() <= v.bound()/spareShares):
 		return 0
 	case !v.timed() && p.expectsNonBlocking(v): // in a fixed window, holding a credit costs nothing
-		return max(d.expected(p.lookahead(v, rtt)), p.sparseForecast(v))
+		return max(d.expected(max(p.lookahead(v, rtt), d.horizon/safetyParts)), p.sparseForecast(v))
 	case p.busy(v) && v.share() >= worthOffers*d.mean():
 		return d.expected(p.lookahead(v, rtt))
 	case p.expectsNonBlocking(v) && v.isHalfUnused():

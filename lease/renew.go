@@ -18,6 +18,10 @@ const (
 	// A margin is worth a renewal if it is longer than worthRTTs round trips and than worthLeast.
 	worthRTTs  = 4
 	worthLeast = time.Millisecond
+	// Non-blocking callers are rejected during the margin, whereas others are only delayed. So a margin
+	// counts rejectionWeight times for them, if with denseOffers per horizon a request costs little.
+	rejectionWeight = 32
+	denseOffers     = 32
 	// leastLead is the least time before its end at which a lease's remaining credits are returned.
 	leastLead = 2 * time.Millisecond
 	// soleCreditTTL is the shortest lease of a bucket's only credit. If that expired in a slow
@@ -74,10 +78,9 @@ func (h *Holder) planExpiring(now Reading, i int) (due bool) {
 			(l.paced || d.left <= h.missed[i]): // the credits are about to be spent
 		case l.keepsCharge && d.remaining(now) <= lead && (h.missedWaits || d.life > 2*lead):
 			due = h.plan.giveBack(giveBack{limit: i, lease: j, n: d.left}) > l.negligible() || due
-		case d.renewalDue(now, rtt) && h.usesMargin(now, l, d):
+		case l.renewalDue(now, d, rtt) && h.usesMargin(now, l, d):
 			if keep < 0 {
-				p := &l.policy
-				keep = max(p.demand.unit, p.demand.expected(2*rtt), p.spare(l.view(now)))
+				keep = l.policy.keptDuringRenewal(l.view(now), rtt, d.renewalLead(rtt))
 			}
 			kept := min(keep, d.left)
 			if keep -= kept; kept < d.left {
@@ -89,22 +92,40 @@ func (h *Holder) planExpiring(now Reading, i int) (due bool) {
 	return due
 }
 
+// keptDuringRenewal returns how many credits stay on leases that are renewed lead before their
+// end. Non-blocking callers get enough for a slow response.
+func (p *leasePolicy) keptDuringRenewal(v limitView, rtt, lead time.Duration) budget.Credits {
+	span := 2 * rtt
+	if p.expectsNonBlocking(v) {
+		span = max(span, lead/2)
+	}
+	return max(p.demand.unit, p.demand.expected(span), p.spare(v))
+}
+
+// weightedMargin returns the drift margin of a lease, weighted by its cost to callers.
+func (l *limitState) weightedMargin(now Reading, d *heldLease) time.Duration {
+	p := &l.policy
+	if p.demand.gap <= p.demand.horizon/denseOffers && p.expectsNonBlocking(l.view(now)) {
+		return min(d.ttl-d.life, maxGap) * rejectionWeight
+	}
+	return d.ttl - d.life
+}
+
 // usesMargin reports whether callers are likely to come in the drift margin of a lease.
 func (h *Holder) usesMargin(now Reading, l *limitState, d *heldLease) bool {
-	return !l.strict && !l.limit.Blocked &&
-		(h.hasBacklog || !l.policy.idle(l.view(now)) && l.policy.demand.gap <= 2*(d.ttl-d.life))
+	return !l.strict && !l.limit.Blocked && (h.hasBacklog ||
+		!l.policy.idle(l.view(now)) && l.policy.demand.gap <= 2*l.weightedMargin(now, d))
 }
 
 // renewable reports whether the lease ends with its window, its margin is worth a renewal, and it
 // was not returned yet.
-func (d *heldLease) renewable(rtt time.Duration) bool {
-	margin := d.ttl - d.life
-	return !d.timed && !d.returned && margin > worthRTTs*rtt && margin > worthLeast
+func (l *limitState) renewable(now Reading, d *heldLease, rtt time.Duration) bool {
+	return !d.timed && !d.returned && l.weightedMargin(now, d) > max(worthRTTs*rtt, worthLeast)
 }
 
 // renewalDue reports whether it is time to renew the lease.
-func (d *heldLease) renewalDue(now Reading, rtt time.Duration) bool {
-	return d.renewable(rtt) && d.remaining(now) <= d.renewalLead(rtt)
+func (l *limitState) renewalDue(now Reading, d *heldLease, rtt time.Duration) bool {
+	return d.remaining(now) <= d.renewalLead(rtt) && l.renewable(now, d, rtt)
 }
 
 // renewalLead returns how long before the end of its life the lease is renewed.

@@ -52,28 +52,28 @@ func TestRenewalOutlivesTheMargin(t *testing.T) {
 					t.Fatalf("%v after a renewal", v)
 				}
 			}
-			if last >= 50*time.Millisecond || renewals < 2 || renewals > 3 {
+			if last > time.Millisecond+rtt || renewals < 2 || renewals > 5 {
 				t.Errorf("admitted until %v before the end, with %d renewals", last, renewals)
 			}
 		})
 	}
 }
 
-// What the callers will spend during the round trip stays on the old lease.
+// What blocking callers will spend during the round trip stays on the old lease.
 func TestRenewalKeepsWhatIsSpentMeanwhile(t *testing.T) {
 	r := newRig(t, perMinute(10_000)...)
 	r.holds(time.Minute, 3000)
 	r.h.request.rtt.Smoothed = 10 * time.Millisecond
 	r.tick(44 * time.Second)
 	for range 1600 { // one credit every 5 ms
-		r.admits(Admitted, 1)
+		r.blocks(Admitted, 1)
 		r.tick(5 * time.Millisecond)
 		if _, ok := r.h.WakeAfter(r.now); !ok {
 			t.Fatal("not waiting for the renewal")
 		}
 	}
 	r.tick(1500 * time.Millisecond)
-	r.admits(Admitted, 1)
+	r.blocks(Admitted, 1)
 	got := r.asks()
 	keep := budget.Credits(3) // within 20 ms, at the rate that it has learned so far
 	want := []Return{{Lease: 1, Amount: 1399 - keep}}
@@ -81,7 +81,7 @@ func TestRenewalKeepsWhatIsSpentMeanwhile(t *testing.T) {
 		t.Errorf("got %+v, want %+v and as much asked", got, want)
 	}
 	r.live(keep)
-	r.admits(Admitted, 2)
+	r.blocks(Admitted, 2)
 
 	// The lease is returned once: when it is due again, nothing happens to the rest.
 	r.answers(10*time.Millisecond, Answer{Outcome: Stale})
@@ -102,27 +102,34 @@ func TestRenewalConditions(t *testing.T) {
 		rtt   time.Duration
 		tick  time.Duration
 		spend budget.Credits
-		want  bool
+		// want and wantNonBlocking say whether the lease is renewed for each kind of caller.
+		want, wantNonBlocking bool
 	}{
-		{"due", time.Minute, time.Millisecond, 54 * time.Second, 1, true},
-		{"not yet due", time.Minute, time.Millisecond, 53 * time.Second, 1, false},
+		{"due", time.Minute, time.Millisecond, 54 * time.Second, 1, true, true},
+		{"not yet due", time.Minute, time.Millisecond, 53 * time.Second, 1, false, false},
 		{"two round trips before the end", time.Minute, 140 * time.Millisecond,
-			54 * time.Second, 1, true},
+			54 * time.Second, 1, true, true},
 		{"margin of four round trips", time.Minute, 150 * time.Millisecond,
-			59 * time.Second, 1, false},
-		{"margin of a millisecond", 100 * time.Millisecond, 0, 99 * time.Millisecond, 1, false},
-		{"more than a millisecond", 101 * time.Millisecond, 0, 99 * time.Millisecond, 1, true},
-		{"nothing to give back", time.Minute, time.Millisecond, 54 * time.Second, 99, false},
+			59 * time.Second, 1, false, true},
+		{"margin of an eighth of a round trip", time.Minute, 4800 * time.Millisecond,
+			59 * time.Second, 1, false, false},
+		{"margin of a millisecond", 100 * time.Millisecond, 0, 99 * time.Millisecond, 1, false, true},
+		{"more than a millisecond", 101 * time.Millisecond, 0, 99 * time.Millisecond, 1, true, true},
+		{"nothing to give back", time.Minute, time.Millisecond, 54 * time.Second, 99, false, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := newRig(t, perMinute(100)...)
-			r.holds(c.ttl, 100)
-			r.h.request.rtt.Smoothed = c.rtt
-			r.tick(c.tick)
-			r.admits(Admitted, c.spend)
-			req, ok := r.h.Poll(r.now)
-			if got := ok && len(req.Returns) > 0; got != c.want {
-				t.Errorf("renewed: %v (%+v), want %v", got, req, c.want)
+			for by, want := range map[caller]bool{blocking: c.want, nonBlocking: c.wantNonBlocking} {
+				r := newRig(t, perMinute(100)...)
+				r.holds(c.ttl, 100)
+				r.h.request.rtt.Smoothed = c.rtt
+				r.tick(c.tick)
+				if v := r.h.admit(r.now, Cost{c.spend}, by); v != Admitted {
+					t.Fatalf("got %v, want an admission", v)
+				}
+				req, ok := r.h.Poll(r.now)
+				if got := ok && len(req.Returns) > 0; got != want {
+					t.Errorf("blocking: %v, renewed: %v (%+v), want %v", by == blocking, got, req, want)
+				}
 			}
 		})
 	}
@@ -173,9 +180,9 @@ func TestRenewalOfWhatIsKeptGivesBackNothingElse(t *testing.T) {
 	r.holds(time.Minute-53900*time.Millisecond, 50)
 	r.tick(110 * time.Millisecond)
 	first := &r.h.states[0].leases[0]
-	if first.id != 1 || first.left != 1 || !first.renewalDue(r.now, r.h.request.rtt.Smoothed) {
-		t.Fatalf("lease %d with %d left is due: %v; want lease 1 with 1", first.id, first.left,
-			first.renewalDue(r.now, r.h.request.rtt.Smoothed))
+	due := r.h.states[0].renewalDue(r.now, first, r.h.request.rtt.Smoothed)
+	if first.id != 1 || first.left != 1 || !due {
+		t.Fatalf("lease %d with %d left is due: %v; want lease 1 with 1", first.id, first.left, due)
 	}
 	for range 3 {
 		if req, ok := r.h.Poll(r.now); ok && len(req.Returns) > 0 {

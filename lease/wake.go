@@ -79,14 +79,19 @@ func (h *Holder) wakeFor(w *wake, now Reading, l *limitState) {
 	for j := range l.leases {
 		d := &l.leases[j]
 		left := d.remaining(now)
-		w.after(left)
+		// No refill pays in the last round trip of a window. A wake there would only delay the request
+		// for the next window, by up to minWake.
+		if rest := l.windowLeft(now) - left; d.timed || !prefetches || h.hasMissed ||
+			rest <= 0 || rest >= min(minWake, h.request.rtt.Smoothed) {
+			w.after(left)
+		}
 		switch {
 		case l.concurrent:
 			w.after(left - d.heartbeatLead())
 		case l.keepsCharge:
 			w.after(left - h.returnLead())
 		}
-		if rtt := h.request.rtt.Smoothed; !l.concurrent && d.renewable(rtt) {
+		if rtt := h.request.rtt.Smoothed; !l.concurrent && l.renewable(now, d, rtt) {
 			w.after(left - d.renewalLead(rtt))
 		}
 	}
