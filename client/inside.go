@@ -1,10 +1,13 @@
 package client
 
 import (
+	"context"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/client/internal/inside"
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -15,6 +18,9 @@ func init() {
 		}
 		for l := range c.(*Client).each() {
 			l.mu.Lock()
+			if l.phase == pausing && l.call == nil {
+				l.phase = resting
+			}
 			l.wakeLocked()
 			l.mu.Unlock()
 		}
@@ -51,10 +57,22 @@ func init() {
 		}
 		return next, true
 	}
-	inside.Totals = func(c any) map[string]*inside.Total { return c.(*Client).totals() }
-	inside.Spend = func(c any, budget, key string) (spent bool) {
+	inside.IdleFor, inside.Suspend = idleForAll, suspendAll
+	inside.Prefetch = func(c any, name string) {
+		isBlocked := func(limit budget.Limit) bool { return limit.Blocked }
 		for l := range c.(*Client).each() {
-			if l.budget == budget && (key == "" || l.account.key == key) {
+			l.notify(func(lease.Reading) bool {
+				blocked := slices.ContainsFunc(l.layout.Limits(), isBlocked)
+				wanted := name == "" || l.drawsOn(name) && (blocked || l.usage.counts.Denied > 0)
+				return l.keys == nil && wanted && l.wantOneLocked()
+			})
+		}
+	}
+	inside.Totals = func(c any) map[string]*inside.Total { return c.(*Client).totals() }
+	inside.Spend = func(c any, name, key string) (spent bool) {
+		keys := []budget.Labels{{{Name: keyLabel, Value: key}}}
+		for l := range c.(*Client).each() {
+			if l.drawsOn(name) && (key == "" || l.account.matches(keys)) {
 				spent = l.spendAll() || spent
 			}
 		}
@@ -124,6 +142,11 @@ func (l *Limiter) rests(outage bool) (wait time.Duration, rests bool) {
 		return maxTickInterval, true
 	case resting:
 		return l.waitLocked(l.client.scheduler.uptime(), l.clock.now()), true
+	case pausing: // a limiter whose budget is missing retries for ever
+		deleted := l.holder.Status(l.clock.now()).State == lease.NoBudget
+		if l.call == nil && (deleted || l.failure.refused) {
+			return maxTickInterval, true
+		}
 	}
 	return maxTickInterval, outage && l.lastErrorLocked(l.clock.now()) != nil
 }
@@ -146,4 +169,46 @@ func (l *Limiter) spendAll() (spent bool) {
 	l.wantOneLocked()
 	l.wakeLocked()
 	return spent
+}
+
+// idleForAll implements inside.IdleFor. A limiter with waiters or a debt needs its session a tick
+// before its retry time, so that the leader's queue is complete by then.
+func idleForAll(c any) time.Duration {
+	idle := noDeadline
+	for l := range c.(*Client).each() {
+		l.mu.Lock()
+		waits, retryAfter := l.queue.length > 0 || l.holder.Owed() != nil, time.Duration(0)
+		for _, limit := range l.holder.Status(l.clock.now()).Limits {
+			retryAfter = max(retryAfter, limit.RetryAfter)
+		}
+		if len(l.slots.inUse) > 0 || l.reservations.first() != nil {
+			idle = 0
+		} else if waits {
+			idle = min(idle, retryAfter-maxTickInterval)
+		}
+		l.mu.Unlock()
+	}
+	return idle
+}
+
+// suspendAll implements inside.Suspend.
+func suspendAll(c any) bool {
+	for l := range c.(*Client).each() {
+		l.mu.Lock()
+		if l.call != nil {
+			l.mu.Unlock()
+			return false
+		}
+		if l.closed || !l.hasSessionLocked() {
+			l.mu.Unlock()
+			continue
+		}
+		request := l.returnCallLocked(l.clock.now()).Request
+		l.holder.Reopen()
+		request.Done, l.returning = nil, 0 // the limiter is not closing
+		l.lost, l.phase, l.resume = true, pausing, noDeadline
+		l.mu.Unlock()
+		_ = l.client.batcher.Attempt(context.Background(), &request) // or else the session expires
+	}
+	return true
 }

@@ -103,3 +103,12 @@ func sameLimits(a, b []budget.Limit) bool {
 		return sameExceptSpan(l, m) && l.Validate() == nil
 	})
 }
+
+// Reopen follows Close if the holder is to continue under another session. It keeps its debts, and
+// every verdict is Lost until Reset.
+func (h *Holder) Reopen() {
+	h.state = Lost
+	for i := range h.states {
+		h.states[i].reported = h.states[i].debt // Close has reported the rest
+	}
+}

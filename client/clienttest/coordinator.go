@@ -14,6 +14,7 @@ import (
 	"github.com/leased-io/leased/client/internal/inside"
 	"github.com/leased-io/leased/client/internal/machine"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/limiter/confirmed"
 )
 
 // Coordinator is an in-process stand-in for a cluster. Its windows start when it is created, and
@@ -24,6 +25,7 @@ type Coordinator struct {
 	mu      sync.Mutex
 	clients []*client.Client
 	server  *machine.Server // nil while it is stopped
+	changed []string        // the budgets that were put while it is stopped
 }
 
 // endpoint is what clients call the coordinator. Nobody resolves it.
@@ -64,15 +66,41 @@ func (c *Coordinator) Put(b budget.Budget) {
 	if _, err := c.machine.Put(b); err != nil {
 		panic(fmt.Sprintf("clienttest: %v", err))
 	}
+	c.catchUp(b.Name)
 }
 
-// Advance moves the clock of the coordinator and its clients forward: windows end, leases expire
-// and are renewed, and heartbeats renew slots. It returns once all limiters have the credits that
-// they request.
+// catchUp blocks until all limiters know a budget's change. In an outage, it leaves that to Start.
+func (c *Coordinator) catchUp(name string) {
+	c.mu.Lock()
+	if c.server == nil {
+		c.changed = append(c.changed, name)
+		c.mu.Unlock()
+		return
+	}
+	c.mu.Unlock()
+	for _, each := range c.all() {
+		confirmed.Of(each).Report(context.Background(), confirmed.Change{Budget: name})
+		inside.Prefetch(each, name)
+	}
+	c.settle()
+}
+
+func (c *Coordinator) isStopped() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.server == nil
+}
+
+// Advance moves the clock of the coordinator and its clients forward: windows end, waiters are
+// served in their turn, and heartbeats renew slots. It returns once all limiters have the credits
+// that they request. It does not move the deadlines of contexts.
+//
+// Advance skips idle time, so a year costs a few commands per limiter. While a caller holds a slot
+// or a reservation, it steps through every renewal instead: release them before a long Advance.
 func (c *Coordinator) Advance(d time.Duration) {
 	next, due := c.settleAndNotify(0)
 	for d > 0 {
-		step := min(max(next, minStep), d)
+		step := min(max(next, minStep, c.suspend(d)), d)
 		c.step(step)
 		d -= step
 		next, due = c.settleAndNotify(due)
@@ -83,6 +111,10 @@ func (c *Coordinator) Advance(d time.Duration) {
 		c.step(minStep)
 		next, due = c.settleAndNotify(due)
 	}
+	for _, each := range c.all() {
+		inside.Prefetch(each, "")
+	}
+	c.settle()
 }
 
 const (
@@ -90,7 +122,29 @@ const (
 	minStep = time.Millisecond
 	// maxRetrySteps bounds the steps that Advance adds for retries.
 	maxRetrySteps = 2
+	// minSkip is the shortest time that Advance skips. Stepping through less is cheap.
+	minSkip = 10 * time.Minute
 )
+
+// suspend returns how much of d Advance can skip. It closes the limiters' sessions, which would
+// otherwise expire with credits that stay charged.
+func (c *Coordinator) suspend(d time.Duration) time.Duration {
+	if c.isStopped() {
+		return d - minSkip // in which the limiters detect the outage
+	}
+	for _, each := range c.all() {
+		if d <= minSkip || inside.IdleFor(each) <= minSkip {
+			return 0
+		}
+	}
+	<-time.After(minStep) // a caller that was just served may be about to wait again
+	for _, each := range c.all() {
+		if d = min(d, inside.IdleFor(each)); d <= minSkip || !inside.Suspend(each) {
+			return 0
+		}
+	}
+	return d
+}
 
 // step advances the clock and wakes all limiters.
 func (c *Coordinator) step(d time.Duration) {
@@ -166,9 +220,13 @@ func (c *Coordinator) Start() {
 		c.mu.Unlock()
 		return
 	}
-	c.server = c.machine.Serve(c.machine)
+	changed := c.changed
+	c.server, c.changed = c.machine.Serve(c.machine), nil
 	c.mu.Unlock()
 	c.settle()
+	for _, name := range changed {
+		c.catchUp(name)
+	}
 }
 
 // Close closes all clients, and then the coordinator.
@@ -210,9 +268,7 @@ const (
 func (c *Coordinator) settle() (next time.Duration) {
 	tick := time.NewTicker(settleEvery)
 	defer tick.Stop()
-	c.mu.Lock()
-	outage := c.server == nil
-	c.mu.Unlock()
+	outage := c.isStopped()
 	for began := time.Now(); time.Since(began) < settleMost; <-tick.C {
 		next = time.Hour
 		rest := true

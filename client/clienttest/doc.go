@@ -14,6 +14,9 @@
 // Limiters behave as in production, because the client, the protocol, the API server and the state
 // machine are the production code. Only Raft and the network are left out.
 //
+// Put, Exhaust, Advance and Start return when the next call of every limiter sees their effect.
+// As in production, Allow is Pending for a key that is new or has been idle.
+//
 // Time passes normally, and Advance adds to it. In a testing/synctest bubble the coordinator uses
 // the bubble's clock, so a program that sleeps until it can retry needs no Advance.
 package clienttest

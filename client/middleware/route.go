@@ -5,8 +5,7 @@ import (
 	"net/http"
 )
 
-// maxNestedMuxes bounds how deep MuxRoute looks.
-const maxNestedMuxes = 8
+const maxNestedMuxes = 8 // bounds how deep MuxRoute looks
 
 // Route returns the key that is the request's route: the result of Config.Route, the pattern of the
 // http.ServeMux that Handler wraps, http.Request.Pattern, or the full method of a gRPC call.

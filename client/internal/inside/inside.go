@@ -17,6 +17,12 @@ var (
 	// Rest reports whether every limiter is at rest: nothing is under way or due or, in an outage, it
 	// knows that nobody answers. Next is how long nothing will be due.
 	Rest func(client any, outage bool) (next time.Duration, atRest bool)
+	// IdleFor returns for how long no limiter needs a session.
+	IdleFor func(client any) time.Duration
+	// Suspend has limiters close their sessions and pause until Wake. It fails during a request.
+	Suspend func(client any) bool
+	// Prefetch has standalone limiters lease a credit: all, or a budget's denied or blocked ones.
+	Prefetch func(client any, budget string)
 	// Totals returns what the limiters of each budget did, closed ones included.
 	Totals func(client any) map[string]*Total
 	// Spend has the limiters of a budget spend all that they hold, and ask for more. With a key, only

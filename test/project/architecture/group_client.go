@@ -46,7 +46,8 @@ var clientRows = []Row{
 	{Package: "client/clienttest",
 		Purpose: "a coordinator for users' tests: the state machine behind the gRPC server, without " +
 			"Raft",
-		Imports: "client client/internal/inside client/internal/machine core/budget",
+		Imports: "client client/internal/inside client/internal/machine core/budget " +
+			"internal/limiter/confirmed",
 		Tests:   "budget client/admin client/internal/scenarios"},
 	{Package: "client/internal/rpc",
 		Purpose: "connections to the cluster: leader discovery, retries and streams",
