@@ -78,6 +78,20 @@ type Exempt struct {
 	Methods []string
 }
 
+// Rejection says why a server rejects a request.
+type Rejection struct {
+	// Status is the default HTTP status: 429 over the limit, 401 or 400 for a missing or invalid key,
+	// 503 in an outage or under overload, and 500 for a misconfiguration.
+	Status int
+	// RetryAfter is the time until the limit has enough credits, or 0 if that is unknown.
+	RetryAfter time.Duration
+	// Quota is that of the limit that has rejected the request, if it is known.
+	Quota client.Quota
+	// Err matches the errors of package client, or ErrNoKey. It can name keys and nodes, so it is
+	// not meant for end users.
+	Err error
+}
+
 // rules validates the limits of a configuration, and returns them with Labels in place of Key.
 func (c Config) rules() ([]Rule, error) {
 	var rules []Rule

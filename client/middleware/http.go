@@ -2,9 +2,11 @@ package middleware
 
 import (
 	"cmp"
+	"errors"
 	"io"
 	"net/http"
 
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/admission/ratelimithttp"
 )
@@ -32,6 +34,28 @@ func (l *Limiter) Handler(next http.Handler) http.Handler {
 			ratelimithttp.Reject(w, problem)
 		}
 	})
+}
+
+// rejectionOf describes a request that serve has not admitted, and returns its default response.
+func rejectionOf(d *admission.Decision, keyErr error) (Rejection, ratelimithttp.Problem) {
+	if keyErr == nil {
+		p := ratelimithttp.PublicProblemOf(d)
+		return Rejection{Status: p.Status, RetryAfter: d.RetryAfter, Quota: d.Quota, Err: d.Err}, p
+	}
+	status, code := http.StatusBadRequest, "invalid"
+	if errors.Is(keyErr, ErrNoKey) {
+		status, code = http.StatusUnauthorized, "no_key"
+	}
+	p := ratelimithttp.NewProblem(status, code, keyErr.Error())
+	return Rejection{Status: status, Err: keyErr}, p
+}
+
+// forHeaders returns the part of a decision that the response's headers show.
+func (l *Limiter) forHeaders(d admission.Decision) *admission.Decision {
+	if l.config.OmitHeaders {
+		d.Quota = client.Quota{}
+	}
+	return &d
 }
 
 func httpRequest(r *http.Request) *Request {

@@ -45,6 +45,7 @@ const logEvery = 10 * time.Second
 type Limiter struct {
 	config      Config // rules and exempt replace its limits and exemptions
 	rules       []Rule
+	budgets     string // of the rules, for the log
 	exempt      exemption.Set
 	service     *admission.Service
 	loggedAt    atomic.Int64 // Unix nanoseconds
@@ -71,11 +72,15 @@ func New(c *client.Client, config Config) (*Limiter, error) {
 	serviceConfig := admission.DefaultConfig(c)
 	serviceConfig.FailOpen, serviceConfig.FailFast = config.FailOpen, config.FailFast
 	config.Logger = cmp.Or(config.Logger, slog.Default())
-	l := &Limiter{config: config, rules: rules, exempt: exempt}
+	budgets := make([]string, len(rules))
+	for i, rule := range rules {
+		budgets[i] = rule.Budget
+	}
+	l := &Limiter{config: config, rules: rules, budgets: strings.Join(budgets, ","), exempt: exempt}
 	l.warnNoRoute = sync.OnceFunc(func() {
 		config.Logger.Warn("middleware.Route() cannot see the router, so all routes share one key: "+
 			"set Config.Route, such as to middleware.MuxRoute(mux), or use middleware.Path()",
-			"budget", l.budgets())
+			"budget", l.budgets)
 	})
 	l.service, err = admission.New(serviceConfig)
 	return l, err
@@ -142,16 +147,7 @@ func (l *Limiter) logUndecided(err error) {
 	if now-last < int64(logEvery) || !l.loggedAt.CompareAndSwap(last, now) {
 		return
 	}
-	l.config.Logger.Error("cannot apply the rate limit", "budget", l.budgets(), "error", err)
-}
-
-// budgets returns the names of the limiter's budgets, for the log.
-func (l *Limiter) budgets() string {
-	budgets := make([]string, len(l.rules))
-	for i, rule := range l.rules {
-		budgets[i] = rule.Budget
-	}
-	return strings.Join(budgets, ",")
+	l.config.Logger.Error("cannot apply the rate limit", "budget", l.budgets, "error", err)
 }
 
 // send is enter for a client. exit is nil after an error.

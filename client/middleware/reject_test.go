@@ -40,7 +40,8 @@ func TestRejectAndOmitHeaders(t *testing.T) {
 				r := httptest.NewRequest(http.MethodGet, "/", nil)
 				r.Header.Set("Key", c.key)
 				w := admissiontest.Serve(h, r)
-				if got := fmt.Sprintf("%d %q %s", w.Code, w.Header().Get("Retry-After"), w.Body); got != c.want {
+				got := fmt.Sprintf("%d %q %s", w.Code, w.Header().Get("Retry-After"), w.Body)
+				if got != c.want {
 					t.Errorf("got %q, want %q", got, c.want)
 				}
 				shown := w.Header().Get("RateLimit")+w.Header().Get("RateLimit-Policy") != ""
