@@ -9,85 +9,33 @@ import (
 
 // This file keeps the names of earlier releases. Each one forwards to its replacement.
 
-// PutResult is an alias.
+// These types have moved to package admin.
 //
-// Deprecated: use [admin.PutResult].
-type PutResult = admin.PutResult
+// Deprecated: use the type of the same name in package [admin].
+type (
+	PutResult      = admin.PutResult
+	BudgetStatus   = admin.BudgetStatus
+	LimitUsage     = admin.LimitUsage
+	LimitSetting   = admin.LimitSetting
+	Override       = admin.Override
+	Condition      = admin.Condition
+	ConflictError  = admin.ConflictError
+	NodeStatus     = admin.NodeStatus
+	Member         = admin.Member
+	CalendarStatus = admin.CalendarStatus
+	Backup         = admin.Backup
+	RemovedLimit   = admin.RemovedLimit
+	RestoredBudget = admin.RestoredBudget
+	Serials        = admin.Serials
+)
 
-// BudgetStatus is an alias.
+// These constants have moved to package admin.
 //
-// Deprecated: use [admin.BudgetStatus].
-type BudgetStatus = admin.BudgetStatus
-
-// LimitUsage is an alias.
-//
-// Deprecated: use [admin.LimitUsage].
-type LimitUsage = admin.LimitUsage
-
-// LimitSetting is an alias.
-//
-// Deprecated: use [admin.LimitSetting].
-type LimitSetting = admin.LimitSetting
-
-// Override is an alias.
-//
-// Deprecated: use [admin.Override].
-type Override = admin.Override
-
-// Condition is an alias.
-//
-// Deprecated: use [admin.Condition].
-type Condition = admin.Condition
-
-// ConflictError is an alias.
-//
-// Deprecated: use [admin.ConflictError].
-type ConflictError = admin.ConflictError
-
-// NodeStatus is an alias.
-//
-// Deprecated: use [admin.NodeStatus].
-type NodeStatus = admin.NodeStatus
-
-// Member is an alias.
-//
-// Deprecated: use [admin.Member].
-type Member = admin.Member
-
-// CalendarStatus is an alias.
-//
-// Deprecated: use [admin.CalendarStatus].
-type CalendarStatus = admin.CalendarStatus
-
-// Backup is an alias.
-//
-// Deprecated: use [admin.Backup].
-type Backup = admin.Backup
-
-// RemovedLimit is an alias.
-//
-// Deprecated: use [admin.RemovedLimit].
-type RemovedLimit = admin.RemovedLimit
-
-// RestoredBudget is an alias.
-//
-// Deprecated: use [admin.RestoredBudget].
-type RestoredBudget = admin.RestoredBudget
-
-// Serials is an alias.
-//
-// Deprecated: use [admin.Serials].
-type Serials = admin.Serials
-
-// BackupVersion is an alias.
-//
-// Deprecated: use [admin.BackupVersion].
-const BackupVersion = admin.BackupVersion
-
-// MaxBackupSize is an alias.
-//
-// Deprecated: use [admin.MaxBackupSize].
-const MaxBackupSize = admin.MaxBackupSize
+// Deprecated: use [admin.BackupVersion] and [admin.MaxBackupSize].
+const (
+	BackupVersion = admin.BackupVersion
+	MaxBackupSize = admin.MaxBackupSize
+)
 
 // IfRevision makes a change conditional on a budget's revision.
 //

@@ -6,9 +6,6 @@ import (
 )
 
 const (
-	// DefaultRisk is the default Risk of an Estimator. It reserves enough for nine out of ten
-	// requests.
-	DefaultRisk = 9
 	// estimateMemory is after how many calls those before count half.
 	estimateMemory = 512
 	// estimateParts is how many parts each doubling has: an estimate is at most an eighth too large.

@@ -31,8 +31,38 @@ func connect() (c *client.Client, done func()) {
 	return cluster.Client(), cluster.Close
 }
 
-// A process has one client, and one limiter for each budget that it draws on.
+// A process has one client, and one limiter for each budget. Here package clienttest supplies the
+// client, which a program gets from New.
 func Example() {
+	ctx := context.Background()
+	cluster := clienttest.NewCoordinator(budget.Budget{Name: "api", Limits: []budget.Limit{
+		{Metric: "requests", Amount: 100, Per: time.Minute}}})
+	defer cluster.Close()
+	c := cluster.Client() // client.New([]string{"10.0.0.1:7101", "10.0.0.2:7101"})
+	api, err := c.Limiter(ctx, "api")
+	if err != nil {
+		log.Fatal(err)
+	}
+	d, err := api.Decide(ctx, 1)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(d.Allowed(), d.Quota().Remaining)
+	// Output: true 99
+}
+
+// New does not block: the client connects when it is first used.
+func ExampleNew() {
+	c, err := client.New([]string{"127.0.0.1:7101"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(c.Close(context.Background()))
+	// Output: <nil>
+}
+
+// Decide admits or rejects a request now. The budget allows three requests a minute.
+func ExampleLimiter_Decide() {
 	ctx := context.Background()
 	c, done := connect()
 	defer done()
@@ -105,6 +135,46 @@ func ExampleLimiter_Wait() {
 	// Output:
 	// <nil>
 	// true
+}
+
+// Reserve charges an estimate, and Settle refunds what the work has not used.
+func ExampleLimiter_Reserve() {
+	ctx := context.Background()
+	c, done := connect()
+	defer done()
+	llm, err := c.Limiter(ctx, "llm") // 5,000 tokens a minute
+	if err != nil {
+		log.Fatal(err)
+	}
+	for range 2 {
+		r, err := llm.Reserve(ctx, client.Cost{"requests": 1, "tokens": 4000})
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println("settled:", r.Settle(client.Cost{"tokens": 500}))
+	}
+	// Output:
+	// settled: <nil>
+	// settled: <nil>
+}
+
+// With FailFast, Wait does not block until a deadline that it cannot meet.
+func ExampleFailFast() {
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	c, done := connect()
+	defer done()
+	api, err := c.Limiter(ctx, "api", client.FailFast())
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(api.Wait(ctx, 3))
+	if denied, ok := errors.AsType[*client.DeniedError](api.Wait(ctx, 1)); ok {
+		fmt.Println("retry after", denied.RetryAfter.Round(time.Minute))
+	}
+	// Output:
+	// <nil>
+	// retry after 1m0s
 }
 
 // A slot is held while the work is done. There is one here, so the second process gets none.

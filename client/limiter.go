@@ -17,25 +17,17 @@ import (
 // Limiter is a rate limiter that enforces a budget and all of its ancestors, using locally held
 // leases. Open it with Client.Limiter and close it with Close. It is safe for concurrent use.
 //
-// There are three ways to request credits. They differ in what happens when the limiter does not
-// hold enough:
+// Most programs need only Decide, Wait and Reserve. The other methods are their variants:
 //
-//   - Allow decides immediately, without network access. Use it when the caller cannot wait and can
-//     tolerate an occasional rejection: Pending means that credits are being requested.
-//   - Decide waits for the cluster's response, about one round trip. Use it when a request must be
-//     either served or rejected now, as in an HTTP server.
-//   - Wait blocks until credits are available or its context is done. Use it for work that must be
-//     done eventually, as in a queue consumer.
+//	              decides now     waits for credits   never waits for the network
+//	a number      Decide          Wait                Allow, AllowN
+//	a Cost        DecideCost      WaitCost            AllowCost
+//	an estimate   DecideReserve   Reserve             -
+//	a slot        DecideSlot      AcquireSlot         TrySlot
 //
-// AllowN, Decide and Wait take a number of credits of the budget's default metric. AllowCost,
-// DecideCost and WaitCost take a cost per metric. For concurrency limits (slots), AcquireSlot waits
-// for a slot, DecideSlot waits for the cluster's response, and TrySlot does not wait.
-//
-// If the cost is known only afterwards, Reserve takes an estimate and Reservation.Settle refunds
-// the unused part.
-//
-// Admit is the general form of all these methods. It takes the wait policy and what to hold as
-// arguments.
+// A number counts the budget's default metric, and a slot is a permit of a concurrency limit. Admit
+// takes the row and the column as arguments. A rejection has a Verdict, and Decision.Err returns it
+// as an error.
 //
 // The zero Limiter is closed.
 type Limiter struct {
@@ -171,10 +163,10 @@ func (l *Limiter) AllowCost(cost Cost) Decision {
 	return l.allowSlow(0, cost, fast)
 }
 
-// Decide is like Allow, but if the credits are not held locally it blocks until the cluster has
-// decided, so it never returns Pending. Unlike Wait, it does not wait for a limit to reset. Use
-// Decide in strict mode (budget.ModeStrict): no credits are prefetched there, so Allow succeeds
-// only if an earlier Allow returned Pending and requested them.
+// Decide admits or rejects n credits of the budget's default metric. If the limiter does not hold
+// them, it blocks until the cluster has decided, which takes one or a few round trips, so it never
+// returns Pending. Unlike Wait, it does not wait for a limit to reset. Unlike Allow, it works in
+// strict mode (budget.ModeStrict), where no credits are prefetched.
 //
 // Callers are served in FIFO order, including callers of Wait: if a caller of Wait is denied, so is
 // every caller of Decide queued behind it. The exception is a caller of Wait that needs the next
@@ -194,8 +186,8 @@ func (l *Limiter) DecideCost(ctx context.Context, cost Cost) (Decision, error) {
 	return l.admit(ctx, Request{Cost: cost.orEmpty()}, held{})
 }
 
-// Wait blocks until n credits are spent, as in AllowN, and returns nil. Callers are
-// served in FIFO order. A caller whose ctx is done leaves the queue immediately.
+// Wait blocks until n credits of the budget's default metric are spent, and returns nil. Callers
+// are served in FIFO order. A caller whose ctx is done leaves the queue immediately.
 //
 // If ctx is done first, the error matches ctx's error and, if the cause is known, ErrDenied (a
 // *DeniedError) or ErrUnavailable. Without the option FailFast, Wait does not fail before the

@@ -17,7 +17,7 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// Default values of the options.
+// Default values and limits of the options.
 const (
 	// DefaultCallTimeout is the timeout of one attempt of an RPC. It is longer than a leader
 	// election, so that a request that waits for one is not sent twice.
@@ -31,6 +31,24 @@ const (
 	// DefaultPatience is the timeout of Decide and related methods if their context has no deadline,
 	// which is common for request contexts. UnavailableAfter can extend it.
 	DefaultPatience = time.Second
+	// DefaultRisk is the default Risk of an Estimator. It reserves enough for nine out of ten
+	// requests.
+	DefaultRisk = 9
+	// DefaultReservationLifetime is how long a reservation may stay open by default. It exceeds the
+	// longest streaming response of LLM providers.
+	DefaultReservationLifetime = 15 * time.Minute
+	// MaxReservations is the maximum number of open and waiting reservations on one limiter. Beyond
+	// it, Reserve fails immediately with ErrOverloaded.
+	MaxReservations = 2 * MaxWaiters
+	// DefaultMaxKeys is the default maximum number of open keys in a KeyedLimiter. Each uses about
+	// 3 KB of memory.
+	DefaultMaxKeys = 100_000
+	// MaxMaxKeys is the largest value of MaxKeys. It equals the session capacity of a cluster.
+	MaxMaxKeys = 1_000_000
+	// DefaultForgetAfter is how long an idle key is kept. Reopening a key costs no extra request.
+	DefaultForgetAfter = time.Minute
+	// leastForgetAfter keeps a key that is used now and then from being opened anew each time.
+	leastForgetAfter = time.Second
 )
 
 // Option configures a Client.
@@ -172,19 +190,6 @@ func newOptions(opts []Option) (options, error) {
 	}
 	return o, joined(problems)
 }
-
-// Defaults and limits of the options of a KeyedLimiter.
-const (
-	// DefaultMaxKeys is the default maximum number of open keys in a KeyedLimiter. Each uses about
-	// 3 KB of memory.
-	DefaultMaxKeys = 100_000
-	// MaxMaxKeys is the largest value of MaxKeys. It equals the session capacity of a cluster.
-	MaxMaxKeys = 1_000_000
-	// DefaultForgetAfter is how long an idle key is kept. Reopening a key costs no extra request.
-	DefaultForgetAfter = time.Minute
-	// leastForgetAfter keeps a key that is used now and then from being opened anew each time.
-	leastForgetAfter = time.Second
-)
 
 // LimiterOption configures a Limiter or a KeyedLimiter.
 type LimiterOption func(*limiterOptions)

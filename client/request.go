@@ -29,7 +29,7 @@ type WaitPolicy uint8
 
 // The wait policies.
 const (
-	// WaitForDecision waits for the cluster's response, about one round trip, as Decide does.
+	// WaitForDecision waits for the cluster's decision, as Decide does.
 	WaitForDecision WaitPolicy = iota
 	// WaitForCredits waits until credits are available or the context is done, as Wait does.
 	WaitForCredits
@@ -117,10 +117,10 @@ type Result struct {
 	Slot *Slot
 }
 
-// Admit decides on all of a request's cost or none of it. It is the general form of Allow, Decide,
-// Wait, Reserve, AcquireSlot and their variants, for callers that choose at run time how to wait or
-// what to hold. ctx does not affect a reservation or slot after Admit has returned. If ctx is
-// already done, Admit returns its error, also with NoWait.
+// Admit decides on all of a request's cost or none of it. Prefer Decide, Wait and Reserve: Admit is
+// their general form, for callers that choose at run time how to wait or whether to hold a slot or
+// a reservation. ctx does not affect either after Admit has returned. If ctx is already done, Admit
+// returns its error, also with NoWait.
 //
 // The error is nil if a decision was made, which may be a rejection under every wait policy: check
 // Result.Allowed or Result.Err. A cost that is out of range or does not fit the budget has the

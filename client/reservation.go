@@ -3,21 +3,11 @@ package client
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/limiter/cost"
 	"github.com/leased-io/leased/internal/limiter/recorder"
 	"github.com/leased-io/leased/lease"
-)
-
-const (
-	// DefaultReservationLifetime is how long a reservation may stay open by default. It exceeds the
-	// longest streaming response of LLM providers.
-	DefaultReservationLifetime = 15 * time.Minute
-	// MaxReservations is the maximum number of open and waiting reservations on one limiter. Beyond
-	// it, Reserve fails immediately with ErrOverloaded.
-	MaxReservations = 2 * MaxWaiters
 )
 
 // Reservation is an admitted estimate of a cost that is known only later, such as the tokens of a
@@ -65,13 +55,13 @@ func (l *Limiter) Reserve(ctx context.Context, cost Cost) (*Reservation, error) 
 	return reservationOrError(l.Admit(ctx, r))
 }
 
-// TryReserve is like Reserve, but does not wait for credits: like DecideCost, it decides within
-// about one round trip. The error is that of the decision, such as a *DeniedError.
+// TryReserve is a variant of Reserve that does not wait for credits: like Decide, it waits only for
+// the cluster's decision. The error is that of the decision, such as a *DeniedError.
 func (l *Limiter) TryReserve(ctx context.Context, cost Cost) (*Reservation, error) {
 	return reservationOrError(l.Admit(ctx, Request{Cost: cost.orEmpty(), Hold: HoldReservation}))
 }
 
-// DecideReserve is like TryReserve, but returns the decision, as DecideCost does. The reservation
+// DecideReserve is a variant of Reserve that returns a decision, as Decide does. The reservation
 // is nil unless the decision allows the caller to proceed. Errors are those of Decide.
 func (l *Limiter) DecideReserve(ctx context.Context, cost Cost) (*Reservation, Decision, error) {
 	res, err := l.Admit(ctx, Request{Cost: cost.orEmpty(), Hold: HoldReservation})
@@ -161,9 +151,9 @@ func (r *Reservation) Lost() <-chan struct{} {
 	return r.slot.lost
 }
 
-// Do reserves cost, calls fn, and settles with the usage that fn returns. If fn returns no usage or
-// panics, the reservation counts as fully used. The error is that of Reserve, or else those of fn
-// and Settle.
+// Do is shorthand for Reserve, a call of fn, and Settle with the usage that fn returns. If fn
+// returns no usage or panics, the reservation counts as fully used. The error is that of Reserve,
+// or else those of fn and Settle.
 func (l *Limiter) Do(
 	ctx context.Context, cost Cost, fn func(context.Context) (actual Cost, err error),
 ) error {

@@ -31,7 +31,7 @@ func run(ctx context.Context) error {
 		return err
 	}
 	for range 3000 {
-		if err := llm.WaitCost(ctx, client.Cost{"requests": 1}); err != nil {
+		if err := llm.Wait(ctx, 1); err != nil {
 			return err
 		}
 	}
