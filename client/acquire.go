@@ -24,8 +24,13 @@ func (l *Limiter) acquireCallLocked(request lease.Request) *call {
 	var answer lease.Answer
 	epoch, expectsChange := l.client.denials.Epoch(), l.key.notified
 	l.key.notified = false
+	message := wire.EncodeRequest(request)
+	for _, h := range l.holder.Holdings() {
+		message.Holdings = append(message.Holdings, &leasedv1.Holding{
+			Unspent: int64(h.Unspent), Queued: int64(h.Queued), Standby: int64(h.Standby)})
+	}
 	return l.newCall(rpc.Request{
-		Method: rpc.Acquire, Message: wire.EncodeRequest(request), Timeout: l.callTimeoutLocked(),
+		Method: rpc.Acquire, Message: message, Timeout: l.callTimeoutLocked(),
 		Sending: func() { attempt = l.sending() },
 		Read: func(m proto.Message) (err error) {
 			answer, err = wire.DecodeAnswer(m.(*leasedv1.AcquireResponse), request)

@@ -26,6 +26,8 @@ const (
 	imminentRoundTrips = 3
 	imminentSlack      = 2 * time.Millisecond
 	imminentFraction   = 16
+	// recallPatience bounds how long a caller awaits the recall of unspent credits.
+	recallPatience = 500 * time.Millisecond
 )
 
 // directState is the state of the direct decisions of a KeyedLimiter or a standalone Limiter.
@@ -247,7 +249,12 @@ func (p *directPath) ask(
 	waiting := pipeline.Caller{Span: c.span, Deadline: p.decisionDeadline(ctx, c), Waited: waited}
 	epoch, denialsEpoch := p.recent.Epoch(), p.client.denials.Epoch()
 	var lowered [budget.MaxLimits]budget.Credits
-	res, err := p.pipeline.Decide(ctx, p.batchTerms, waiting, p.part(key, cost, &lowered))
+	part := p.part(key, cost, &lowered)
+	res, err := p.pipeline.Decide(ctx, p.batchTerms, waiting, part)
+	for err == nil && res.Recalling && wait == WaitForDecision && p.awaitRecall(ctx, c) {
+		epoch, denialsEpoch, waiting.Waited = p.recent.Epoch(), p.client.denials.Epoch(), true
+		res, err = p.pipeline.Decide(ctx, p.batchTerms, waiting, part)
+	}
 	if err != nil {
 		return p.failed(ctx, c, err)
 	}
@@ -268,6 +275,17 @@ func (p *directPath) ask(
 	d := p.answered(res.Answer, cost)
 	p.rememberAnswer(key, cost, res.Answer, d, res.At.Mono, denialsEpoch)
 	return d, step, nil
+}
+
+// awaitRecall pauses a caller while other processes return their unspent credits, and reports
+// whether it should ask again. The pauses double, and leave time for the next request.
+func (p *directPath) awaitRecall(ctx context.Context, c *caller) bool {
+	waited := time.Duration(p.clock.now().Mono - c.since)
+	pause, left := max(time.Millisecond, waited), min(recallPatience, p.decisionTimeout())-waited
+	if deadline, ok := ctx.Deadline(); ok {
+		left = min(left, time.Until(deadline))
+	}
+	return 2*pause < left && p.client.cluster.Pause(ctx, pause) == nil
 }
 
 // minSuspend is the shortest suspend after which cached denials are dropped.

@@ -266,10 +266,11 @@ func TestADenialIsRepeatedUntilSomethingChanges(t *testing.T) {
 				key := keyedOn(t, c).For("ann")
 				synctest.Wait()
 				first := decides(t, key, 1, Denied)
+				before := len(f.Decides()) // the first decision has awaited a recall
 				pass(10 * time.Millisecond)
 				second := decides(t, key, 1, Denied)
-				if n := len(f.Decides()); n != 1 || first.RetryAfter-second.RetryAfter != 10e6 {
-					t.Errorf("got %d batches, and retry times of %s and %s",
+				if n := len(f.Decides()) - before; n != 0 || first.RetryAfter-second.RetryAfter != 10e6 {
+					t.Errorf("got %d more batches, and retry times of %s and %s",
 						n, first.RetryAfter, second.RetryAfter)
 				}
 				change(t, other, r)

@@ -98,12 +98,13 @@ func (c *Client) resumed() {
 }
 
 // interrupted has the limiters with waiting callers ask again after a stream has ended, because the
-// leader has removed them from its queue.
+// leader has removed them from its queue. It has also forgotten their unspent credits.
 func (c *Client) interrupted() {
 	for _, l := range c.sessions.all() {
 		l.notify(func(now lease.Reading) bool {
 			return l.queue.length > 0 && l.holder.NotifyCredits(now)
 		})
+		l.notify(l.holder.NotifyHoldingsLost)
 	}
 }
 
@@ -112,9 +113,13 @@ func (c *Client) notified(n *leasedv1.Notice) {
 	c.sessions.dropDenials(n.GetAgain())
 	for _, l := range c.sessions.of(n.GetAgain()) {
 		l.notify(l.creditsReturnedLocked)
+		l.notify(l.holder.NotifyHoldingsLost) // a new leader sends this notice
 	}
 	for _, l := range c.sessions.of(n.GetWanted()) {
 		l.notify(l.holder.NotifyWanted)
+	}
+	for _, l := range c.sessions.of(n.GetRecalled()) {
+		l.notify(l.holder.NotifyRecalled)
 	}
 }
 

@@ -2,6 +2,7 @@ package client
 
 import (
 	"slices"
+	"time"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
@@ -141,15 +142,17 @@ func (l *Limiter) decideBehindQueueLocked(
 // bound. One response is not enough, because the next is usually a denial with an exact retry time.
 // denied is the response's denial or nil. The holder ignores one that a notice has overtaken.
 func (l *Limiter) denyUnservedLocked(balances []lease.Balance, denied *lease.Denial) {
-	if l.queue.deciding == 0 || len(balances) != len(l.layout.Limits()) {
+	if l.queue.deciding == 0 || len(balances) != len(l.layout.Limits()) ||
+		denied != nil && denied.Recalling {
 		return
 	}
 	now, before, head, waived := l.clock.now(), l.queue.length, l.queue.next(), false
 	for w := l.queue.deciders.first(); w != nil && w.since <= l.sentAt; {
 		next := w.deciderPlace.after()
 		if i := lackingLimit(l.layout.Limits(), balances, w.cost); i >= 0 {
-			if w.passedOver {
-				d := l.unservedLocked(now, i, balances[i].Left, w.cost[i])
+			d := l.unservedLocked(now, i, balances[i].Left, w.cost[i])
+			// A long retry time must come from the cluster, which first recalls unspent credits.
+			if w.passedOver && (d.RetryAfter <= time.Second || w == head && denied != nil) {
 				if d.RetryAfter > 0 && denied != nil && denied.Limit == i && w == head {
 					d.RetryAfter = max(d.RetryAfter, denied.RetryAfter, denied.Refilled)
 				}

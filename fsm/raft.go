@@ -179,6 +179,7 @@ type effects struct {
 	revised []string // the budgets that have changed
 	// freed has the accounts that credits were returned to, and low those that have run low.
 	freed, low []unreplicated.AccountID
+	surplus    []unreplicated.Surplus
 	// leapAnnounced and leapApplied are as in State.
 	leapAnnounced, leapApplied bool
 }
@@ -197,8 +198,9 @@ func (f *FSM) apply(log *raft.Log, e Entry) (Applied, effects) {
 	}
 	changed := effects{revised: f.state.revised, freed: f.state.freed,
 		leapAnnounced: f.state.leapAnnounced, leapApplied: f.state.leapApplied}
-	if f.waitlist.queues.HasSpares() {
-		changed.low = append(f.state.lowAccounts(e.Commands, results), f.state.low...)
+	if f.waitlist.queues.HasSpares() || f.waitlist.queues.HasHoldings() {
+		changed.low = append(changed.low, f.state.low...)
+		f.state.addGrantEffects(e.Commands, results, &changed)
 	}
 	return Applied{Results: results, T: f.state.T(), Epoch: f.state.Epoch(),
 		Index: f.state.Index(), Audit: f.state.audited}, changed

@@ -22,8 +22,10 @@ type (
 	Listener = unreplicated.Listener
 	// Reply summarises the response to a session's request.
 	Reply = unreplicated.Reply
-	// Notice lists the sessions of one client that should retry (Again) or return what is idle
-	// (Wanted).
+	// Unspent is what a session may have left unspent of one limit.
+	Unspent = unreplicated.Holding
+	// Notice lists the sessions of one client that should retry (Again), return what is idle (Wanted)
+	// or return all unspent credits (Recalled).
 	Notice = unreplicated.Notice
 )
 
@@ -108,6 +110,8 @@ func (v stateView) Slots(id lease.SessionID) (slots []unreplicated.AccountID, ex
 	return slots, true
 }
 
+func (v stateView) HasSession(id lease.SessionID) bool { return v.s.sessions[id] != nil }
+
 func (v stateView) Limit(id unreplicated.AccountID) (budget.Limit, bool) {
 	l := v.inForce(id)
 	if l == nil {
@@ -176,8 +180,9 @@ func (sc *scope) accounts(ss *session) []unreplicated.Account {
 	return accounts
 }
 
-// lowAccounts returns the accounts that an entry has granted credits of, and that have run low.
-func (s *State) lowAccounts(commands []Command, results []Result) (low []unreplicated.AccountID) {
+// addGrantEffects records which accounts the leases of an entry have left low, and what sessions
+// were granted beyond their needs.
+func (s *State) addGrantEffects(commands []Command, results []Result, to *effects) {
 	for i := range results {
 		res, r := &results[i], commands[i].Acquire
 		if r == nil || len(res.Grants) == 0 {
@@ -192,10 +197,16 @@ func (s *State) lowAccounts(commands []Command, results []Result) (low []unrepli
 				continue
 			}
 			l, key := at.view(g.Limit)
+			account := unreplicated.AccountID{Limit: l.Serial(), Key: key}
 			if unreplicated.IsLow(l.ForKey(key), res.Balances[g.Limit].Left) {
-				low = append(low, unreplicated.AccountID{Limit: l.Serial(), Key: key})
+				to.low = append(to.low, account)
+			}
+			for _, ask := range r.Asks {
+				if ask.Limit == g.Limit && g.Amount > ask.Need {
+					to.surplus = append(to.surplus,
+						unreplicated.Surplus{Session: r.Session, Account: account, Amount: g.Amount - ask.Need})
+				}
 			}
 		}
 	}
-	return low
 }

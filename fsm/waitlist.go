@@ -13,8 +13,8 @@ func (f *FSM) Waitlist() *Waitlist { return &f.waitlist }
 
 // Waitlist queues denied sessions in FIFO order, and tells them when to retry. It grants nothing
 // and is not replicated. A server passes each command through Screen before it proposes it, each
-// result of an Acquire through Turn or Queue, and each result of a Decide through RecordBatch. It
-// calls Tell when Changed is signalled.
+// result through Recall, each result of an Acquire through Turn or Queue, and each result of a
+// Decide through RecordBatch. It calls Tell when Changed is signalled.
 type Waitlist struct{ queues *unreplicated.Waitlist }
 
 // SetClock sets the function that returns the leader's cluster time and its open epoch, or an epoch
@@ -78,18 +78,20 @@ func isUncertain(d *lease.Denial, balances []lease.Balance) bool {
 // applied updates the queues after a log entry. The caller does not hold the state's lock.
 func (w *Waitlist) applied(e *Entry, results []Result, changed *effects) {
 	w.queues.Recall(changed.low)
+	w.queues.AddGranted(changed.surplus)
+	w.relayRecalls(e, results)
 	w.queues.Freed(changed.freed)
 	if changed.leapApplied {
 		w.queues.FreedAligned()
+	}
+	if e.Open && (w.queues.Waiting() || w.queues.HasHoldings()) {
+		w.queues.Wake()
 	}
 	if !w.queues.Waiting() {
 		return
 	}
 	if len(changed.revised) > 0 {
 		w.queues.FreedAll()
-	}
-	if e.Open {
-		w.queues.Wake()
 	}
 	for i := range results {
 		if c := e.Commands[i].Return; c != nil && c.Close && results[i].Code == CodeDone {

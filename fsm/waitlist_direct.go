@@ -17,16 +17,19 @@ func (w *Waitlist) RecordBatch(b *direct.Batch, res *Result) {
 	if denials[len(denials)-1].Item == len(denials)-1 && len(denials) == b.Len() {
 		w.queues.RecordDeniedBatch(b.Sessions[0].ID)
 	}
-	if !w.queues.HasSpares() {
-		return
+	if w.queues.HasSpares() {
+		w.queues.Recall(deniedAccounts(res))
 	}
-	var accounts []unreplicated.AccountID
-	for _, d := range denials {
+}
+
+// deniedAccounts returns the accounts that have denied items of a batch.
+func deniedAccounts(res *Result) (accounts []unreplicated.AccountID) {
+	for _, d := range res.Decided.Denials {
 		if d.Reason != ReasonTooLarge {
 			accounts = append(accounts, unreplicated.AccountID{Limit: d.Limit, Key: d.Key})
 		}
 	}
-	w.queues.Recall(accounts)
+	return accounts
 }
 
 // AnsweredBatch records that the answers to a batch were sent to a client. The session of a denied
@@ -52,7 +55,7 @@ func (s *State) directDenials(b *direct.Batch, answers []byte) (all []unreplicat
 	var items direct.ItemReader
 	items.Reset(string(b.Items))
 	var a direct.Answer
-	for r := direct.NewAnswerReader(answers); r.Next(&a); {
+	for r, item := direct.NewAnswerReader(answers), 0; r.Next(&a); item++ {
 		parts := items.Next()
 		if a.Verdict != direct.Denied {
 			continue
@@ -70,7 +73,7 @@ func (s *State) directDenials(b *direct.Batch, answers []byte) (all []unreplicat
 		if p, bs := &parts[0], &sessions[parts[0].Session]; bs.resolve(p) == "" {
 			account := bs.accountID(limit)
 			account.Key = strings.Clone(account.Key)
-			all = append(all, unreplicated.DirectDenial{Session: bs.ID, Account: account,
+			all = append(all, unreplicated.DirectDenial{Item: item, Session: bs.ID, Account: account,
 				Need: p.Cost[limit] + bs.scope.withheld(limit, bs.amountOf(p, limit)), RetryAfter: a.Duration})
 		}
 	}

@@ -35,6 +35,7 @@ func newLeaderTest(t *testing.T, budgets ...Command) *leaderTest {
 	l.client = l.Waitlist().Listen(func(n Notice) {
 		l.notices.Again = append(l.notices.Again, n.Again...)
 		l.notices.Wanted = append(l.notices.Wanted, n.Wanted...)
+		l.notices.Recalled = append(l.notices.Recalled, n.Recalled...)
 	})
 	return l
 }

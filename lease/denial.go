@@ -41,6 +41,8 @@ type denial struct {
 	guess bool
 	// repeated says that the denial answers the retry after an imminent one: see isImminent.
 	repeated bool
+	// unspent and recalling are as in Denial.
+	unspent, recalling bool
 }
 
 // stands reports whether the limit has no more than when it denied.
@@ -74,11 +76,12 @@ func (l *limitState) returned(n budget.Credits) {
 	l.balance.left += n
 }
 
-// lacks reports whether the cached denial covers a cost of n. Where credits come back bit by bit, a
-// smaller cost than the denied one may fit at any time.
+// lacks reports whether the cached denial covers a cost of n. Where credits come back bit by bit or
+// can be recalled, a smaller cost than the denied one may fit at any time.
 func (l *limitState) lacks(n budget.Credits) bool {
 	d, short := &l.denial, n+l.debt-l.live-l.freeParts() // shortfall would prevent inlining
-	return d.set && n > 0 && (l.limit.Blocked || short > d.left && (!l.timed || short >= d.need))
+	return d.set && n > 0 &&
+		(l.limit.Blocked || short > d.left && (short >= d.need || !l.timed && !d.unspent))
 }
 
 // caller is how an offer reacts if the holder has too few credits.
@@ -97,6 +100,8 @@ func (h *Holder) refuses(now Reading, l *limitState, n budget.Credits, c caller)
 		return false
 	case c == nonBlocking:
 		return now.Mono < d.until
+	case c == head && h.awaitsRecall(now, d):
+		return false
 	case c == head && h.denialUnseen && d.repeated:
 		return true
 	case h.isImminent(now, l) && (c != head || !h.waits(now)):
@@ -173,7 +178,7 @@ func (h *Holder) askPaused(now Reading, l *limitState) bool {
 		return d.paused(now)
 	case h.waits(now):
 		return h.headIsQueued(now) && d.paused(now)
-	case h.missedWaits && h.isImminent(now, l):
+	case h.missedWaits && h.isImminent(now, l), h.awaitsRecall(now, d):
 		return d.paused(now)
 	case h.missedWaits || h.hasMissed && now.Mono >= h.queuedUntil:
 		return now.Mono < d.fresh
@@ -236,7 +241,7 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 		since: now.Mono, until: after(now.Mono, wait),
 		partial:  l.limit.Refills() && d.Refilled == 0 && wait <= l.span,
 		guess:    d.Guess || l.concurrent && !l.limit.Blocked,
-		repeated: h.isImminent(now, l),
+		repeated: h.isImminent(now, l), unspent: d.Unspent, recalling: d.Recalling,
 	}
 	if l.denial.stands(now) {
 		next.since = l.denial.since
@@ -252,6 +257,12 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 	}
 	next.fresh = after(now.Mono, max(0, min(wait-lead, h.trust(now, l, &next, ask))))
 	next.retry = after(now.Mono, min(max(retry-lead, minWake), ProbeEvery))
+	if d.Recalling { // the denied cost has raised the forecast, which must not take the credits first
+		l.policy.yield(now.Mono)
+	}
+	if h.awaitsRecall(now, &next) { // the pauses double
+		next.retry = after(now.Mono, max(minWake, elapsed(h.since, now.Mono)))
+	}
 	l.denial = next
 	if h.request.outdated == h.request.seq {
 		l.denial = denial{}
@@ -267,6 +278,8 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 func (h *Holder) trust(now Reading, l *limitState, d *denial, ask Ask) time.Duration {
 	notified := h.rec.session != 0 && !h.transient && !d.guess && !l.reserves && !ask.Spare
 	switch {
+	case d.recalling:
+		return 0
 	case l.concurrent && !l.limit.Blocked && ask.Keep >= l.bound(): // no other process has a slot
 		return l.policy.demand.horizon
 	case l.concurrent && !l.limit.Blocked: // a slot may be released at any time

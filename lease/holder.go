@@ -102,6 +102,7 @@ type Holder struct {
 	transient, limitsKnown, keyChanged bool
 	unkeyed, detaches                  bool // see Config
 	optsIn                             bool // Config.Regional
+	recalls
 
 	// notified says that NotifyRevision told of notifiedRevision since the last request was planned.
 	notified         bool

@@ -81,8 +81,8 @@ func (h *Holder) planRequest(now Reading) bool {
 
 // needsContact reports whether the session needs a request even without asks and returns.
 func (h *Holder) needsContact(now Reading) bool {
-	return len(h.reports) > 0 || h.reportsDue(now) || h.leavesQueue(now) || h.keyChanged ||
-		h.notified && h.isNews(h.notifiedRevision) || h.correctionsDue(now) ||
+	return h.holdingsDue || len(h.reports) > 0 || h.reportsDue(now) || h.leavesQueue(now) ||
+		h.keyChanged || h.notified && h.isNews(h.notifiedRevision) || h.correctionsDue(now) ||
 		elapsed(h.request.answeredAt, now.Mono) >= KeepAlive || h.partsDueAt(now) <= now.Mono
 }
 
@@ -116,7 +116,7 @@ func (h *Holder) surplus(now Reading, i int, live budget.Credits) budget.Credits
 		return live // no caller can be served from them
 	case h.hasBacklog || h.missedWaits:
 		return 0
-	case l.wanted && !l.parked:
+	case l.wanted && !l.parked, h.returnsAll && !l.concurrent:
 		return live
 	case l.refunded > 0 && elapsed(h.request.answeredAt, now.Mono) < refundEvery:
 		return 0
@@ -161,6 +161,7 @@ func (h *Holder) planAsk(now Reading, i int, live, need, renewed budget.Credits)
 	l, rtt := &h.states[i], h.request.rtt.Smoothed
 	ahead := l.policy.ahead(l.view(now), rtt)
 	a := Ask{Limit: i, Need: min(need, l.ceiling), Spare: l.policy.isRecallable(l.view(now), ahead)}
+	a.Standby = need > 0 && !h.missedWaits
 	if renewed > 0 && l.policy.sizer != nil {
 		ahead = 0 // a sizer's order is not due yet
 	}

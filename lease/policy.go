@@ -29,10 +29,13 @@ type leasePolicy struct {
 	graceEnds      int64
 	// stocked says that the last grant exceeded askedBacklog: what callers waited for when the holder
 	// asked.
-	stocked      bool
 	askedBacklog budget.Credits
+	stocked      bool
 	// recalled says that the leader has recalled spare credits since the last request.
 	recalled bool
+	// yieldedAt is the Reading.Mono at which the leader last recalled all credits, if yielded.
+	yielded   bool
+	yieldedAt int64
 }
 
 // Prefetch makes a new holder lease one credit of each limit, so that its first non-blocking caller

@@ -59,6 +59,9 @@ func (p *leasePolicy) ahead(v limitView, rtt time.Duration) budget.Credits {
 	if v.blocked() {
 		return 0
 	}
+	if p.yields(v) {
+		return p.standbyAfterRecall(v, rtt)
+	}
 	if v.paced() {
 		return p.pacedAhead(v, rtt)
 	}
@@ -70,6 +73,9 @@ func (p *leasePolicy) ahead(v limitView, rtt time.Duration) budget.Credits {
 func (p *leasePolicy) lowWater(v limitView, rtt time.Duration) budget.Credits {
 	if v.blocked() || v.strict() {
 		return 0
+	}
+	if p.yields(v) {
+		return p.standbyAfterRecall(v, rtt)
 	}
 	if v.paced() {
 		return p.pacedAhead(v, rtt)

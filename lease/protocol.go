@@ -46,6 +46,20 @@ type Ask struct {
 	// Spare says that the holder keeps the credits although it expects no caller, so the leader
 	// recalls them when the account runs low. It is not in the log.
 	Spare bool `cbor:"-"`
+	// Standby says that Need is for a non-blocking caller, which has left. The leader recalls no other
+	// holder's standby credits for it. It is not in the log.
+	Standby bool `cbor:"-"`
+}
+
+// Holding is what a holder has of one limit when it sends a request. The leader recalls unspent
+// credits by it.
+type Holding struct {
+	// Unspent are the live credits that the holder can return.
+	Unspent budget.Credits
+	// Queued is what its queued callers will spend of those and of a grant.
+	Queued budget.Credits
+	// Standby is what it keeps for its next non-blocking callers.
+	Standby budget.Credits
 }
 
 // Return gives back credits of one lease. The holder has given them up for good before this is sent
@@ -172,6 +186,11 @@ type Denial struct {
 	RetryAfter time.Duration `cbor:"3,keyasint"`
 	// Guess says that nobody can know when there is enough: RetryAfter is when to ask again.
 	Guess bool `cbor:"4,keyasint,omitempty"`
+	// Unspent says that other sessions may have unspent credits, so a need above Left may fit after a
+	// recall. Recalling says that the leader has just recalled them for this request, which is worth
+	// repeating in a few round trips. The leader sets both; they are not in the log.
+	Unspent   bool `cbor:"-"`
+	Recalling bool `cbor:"-"`
 	// Refilled is how long it takes until each bucket that was asked has what was needed of it, if
 	// nobody else takes any. RetryAfter looks no further than to the end of its window. 0: not known.
 	Refilled time.Duration `cbor:"5,keyasint,omitempty"`

@@ -70,6 +70,7 @@ func (h *Holder) Poll(now Reading) (Request, bool) {
 	h.noteAsked()
 	partsAsks := h.partsAsks(now)
 	r.outstanding, r.paused, h.notified, h.keyChanged = true, false, false, false
+	h.returnsAll, h.holdingsDue = false, false
 	r.firstAttempt = r.lastAttempt + 1
 	r.asks = append([]Ask(nil), h.plan.asks...)
 	req := Request{Session: h.rec.session, Seq: r.seq, Revision: h.revision, Asks: r.asks,

@@ -140,7 +140,7 @@ func (r *rig) took(kind trace.Kind) []trace.Event {
 // sizes returns the asks with only their limit, their amounts and what they keep.
 func sizes(asks []Ask) (plain []Ask) {
 	for _, a := range asks {
-		a.TTL, a.Due, a.Spare = 0, 0, false
+		a.TTL, a.Due, a.Spare, a.Standby = 0, 0, false, false
 		plain = append(plain, a)
 	}
 	return plain

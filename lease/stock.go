@@ -108,7 +108,7 @@ func (l *limitState) wantsStock() bool {
 
 // keepsStock reports whether the rules of this file apply to the limit now.
 func (l *limitState) keepsStock(now Reading) bool {
-	return l.wantsStock() && (!l.stock.scarce || l.hasReset(now))
+	return l.wantsStock() && (!l.stock.scarce || l.hasReset(now)) && !l.policy.yields(l.view(now))
 }
 
 // untilReset returns the time until a fixed window ends, or the largest duration if that is unknown

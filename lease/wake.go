@@ -43,6 +43,9 @@ func (h *Holder) wakeFor(w *wake, now Reading, l *limitState) {
 		h.wakeForStock(w, now, l)
 	}
 	v := l.view(now)
+	if l.policy.yielded {
+		w.at(l.policy.yieldEnds(l.view(now)))
+	}
 	prefetches := l.policy.ahead(v, h.request.rtt.Smoothed) > 0 || l.policy.renewsSpare(v)
 	if prefetches {
 		w.after(l.windowLeft(now))

@@ -124,7 +124,8 @@ func (s *leasesServer) AcquireBatch(
 			return nil, err
 		}
 		resp := &leasedv1.AcquireBatchResponse{}
-		for _, d := range all {
+		for i, d := range all {
+			s.recordHoldings(ctx, req.GetRequests()[i], d.answer)
 			r := &leasedv1.AcquireResult{}
 			if f := d.failure(); f != nil {
 				r.Decision = &leasedv1.AcquireResult_Failure{Failure: f}

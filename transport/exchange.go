@@ -137,6 +137,7 @@ func (x *exchange) serve() {
 		req, began := next.req, time.Now()
 		answer := x.decide(req)
 		x.server.took(methodOf(req), began)
+		x.recordHoldings(req.GetAcquire(), answer.GetAcquire())
 		x.send(answer)
 		x.answered(req.GetAcquire(), answer.GetAcquire())
 		x.answeredBatches(req.GetDecide(), answer.GetDecide())

@@ -82,7 +82,9 @@ func (s *leasesServer) Acquire(
 		if err != nil {
 			return nil, toStatus(err)
 		}
-		return s.acquired(ctx, acquire, res)
+		answer, err := s.acquired(ctx, acquire, res)
+		s.recordHoldings(ctx, req, answer)
+		return answer, err
 	}
 	return call(ctx, s.Server, leasedv1.Leases_Acquire_FullMethodName, req, decide)
 }

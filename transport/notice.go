@@ -57,6 +57,7 @@ func (x *exchange) tell(n fsm.Notice) {
 	}
 	x.pending.Again = append(x.pending.Again, n.Again...)
 	x.pending.Wanted = append(x.pending.Wanted, n.Wanted...)
+	x.pending.Recalled = append(x.pending.Recalled, n.Recalled...)
 	if !x.telling && x.server.tasks.begin(x.sendNotices) {
 		x.telling = true
 		x.underWay++
@@ -69,14 +70,15 @@ func (x *exchange) sendNotices() {
 		x.mu.Lock()
 		n := x.pending
 		x.pending = fsm.Notice{}
-		x.telling = len(n.Again)+len(n.Wanted) > 0
+		x.telling = len(n.Again)+len(n.Wanted)+len(n.Recalled) > 0
 		telling := x.telling
 		x.mu.Unlock()
 		if !telling {
 			return
 		}
 		x.send(&leasedv1.ExchangeResponse{Answer: &leasedv1.ExchangeResponse_Notice{
-			Notice: &leasedv1.Notice{Again: numbers(n.Again), Wanted: numbers(n.Wanted)},
+			Notice: &leasedv1.Notice{Again: numbers(n.Again), Wanted: numbers(n.Wanted),
+				Recalled: numbers(n.Recalled)},
 		}})
 	}
 }
@@ -103,6 +105,20 @@ func (x *exchange) answered(req *leasedv1.AcquireBatchRequest, a *leasedv1.Acqui
 		}
 	}
 	x.listener.Answered(replies)
+}
+
+// recordHoldings records what sessions may have left unspent, before their responses are sent.
+// Either message may be nil.
+func (x *exchange) recordHoldings(
+	req *leasedv1.AcquireBatchRequest, a *leasedv1.AcquireBatchResponse,
+) {
+	var holdings []fsm.Unspent
+	for i, result := range a.GetResults() {
+		holdings = appendHoldings(holdings, req.GetRequests()[i], result.GetResponse())
+	}
+	if x.listener != nil {
+		x.server.waitlist.RecordHoldings(x.listener, holdings)
+	}
 }
 
 // answeredBatches notes which direct decisions were denied. Either message may be nil.
@@ -141,6 +157,32 @@ func replyTo(req *leasedv1.AcquireRequest, a *leasedv1.AcquireResponse) fsm.Repl
 		}
 	}
 	return r
+}
+
+// appendHoldings appends what a session may have left unspent after a response.
+func appendHoldings(
+	all []fsm.Unspent, req *leasedv1.AcquireRequest, a *leasedv1.AcquireResponse,
+) []fsm.Unspent {
+	granted := a.GetOutcome() == leasedv1.Outcome_OUTCOME_GRANTED
+	if !granted && a.GetOutcome() != leasedv1.Outcome_OUTCOME_DENIED {
+		return all
+	}
+	credits := func(n int64) budget.Credits { return min(max(0, budget.Credits(n)), budget.MaxAmount) }
+	for i, h := range req.GetHoldings() {
+		amount := credits(h.GetUnspent())
+		for _, g := range a.GetGrants() {
+			if int(g.GetLimit()) == i {
+				amount += credits(g.GetAmount())
+			}
+		}
+		if granted {
+			amount = max(0, amount-credits(h.GetQueued()))
+		}
+		all = append(all, fsm.Unspent{Session: lease.SessionID(cmp.Or(req.GetSession(), a.GetSession())),
+			Revision: max(req.GetRevision(), a.GetRevision()), Limit: i, Amount: amount,
+			Standby: credits(h.GetStandby())})
+	}
+	return all
 }
 
 // minDispatchDelay bounds how often a timer dispatches the queues, so that a cluster clock that

@@ -1489,7 +1489,10 @@ type Ask struct {
 	Due int64 `protobuf:"varint,7,opt,name=due,proto3" json:"due,omitempty"`
 	// The limiter keeps these credits although it expects no caller. The leader recalls them when the
 	// account runs low.
-	Spare         bool `protobuf:"varint,8,opt,name=spare,proto3" json:"spare,omitempty"`
+	Spare bool `protobuf:"varint,8,opt,name=spare,proto3" json:"spare,omitempty"`
+	// `need` is for a caller that does not wait. The leader recalls no other limiter's standby credits
+	// for it.
+	Standby       bool `protobuf:"varint,9,opt,name=standby,proto3" json:"standby,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1580,6 +1583,77 @@ func (x *Ask) GetSpare() bool {
 	return false
 }
 
+func (x *Ask) GetStandby() bool {
+	if x != nil {
+		return x.Standby
+	}
+	return false
+}
+
+// Holding is what a limiter has of one limit when it sends a request. All amounts are 0 to 2^53.
+type Holding struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The leased credits that the limiter has not spent and can return.
+	Unspent int64 `protobuf:"varint,1,opt,name=unspent,proto3" json:"unspent,omitempty"`
+	// The credits that its queued callers will spend if the request is granted.
+	Queued int64 `protobuf:"varint,2,opt,name=queued,proto3" json:"queued,omitempty"`
+	// The credits that it keeps for its next callers that do not wait.
+	Standby       int64 `protobuf:"varint,3,opt,name=standby,proto3" json:"standby,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Holding) Reset() {
+	*x = Holding{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Holding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Holding) ProtoMessage() {}
+
+func (x *Holding) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Holding.ProtoReflect.Descriptor instead.
+func (*Holding) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Holding) GetUnspent() int64 {
+	if x != nil {
+		return x.Unspent
+	}
+	return 0
+}
+
+func (x *Holding) GetQueued() int64 {
+	if x != nil {
+		return x.Queued
+	}
+	return 0
+}
+
+func (x *Holding) GetStandby() int64 {
+	if x != nil {
+		return x.Standby
+	}
+	return 0
+}
+
 // Return gives back unused credits of one lease.
 type Return struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1598,7 +1672,7 @@ type Return struct {
 
 func (x *Return) Reset() {
 	*x = Return{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1610,7 +1684,7 @@ func (x *Return) String() string {
 func (*Return) ProtoMessage() {}
 
 func (x *Return) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1623,7 +1697,7 @@ func (x *Return) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Return.ProtoReflect.Descriptor instead.
 func (*Return) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{16}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Return) GetLease() uint64 {
@@ -1683,14 +1757,17 @@ type AcquireRequest struct {
 	Corrections []*Correction `protobuf:"bytes,11,rep,name=corrections,proto3" json:"corrections,omitempty"`
 	// At most 32 requests for parts, one for each limit. They take effect after `asks`, under any
 	// `revision`. Requires cluster version 8.
-	Parts         []*PartsAsk `protobuf:"bytes,12,rep,name=parts,proto3" json:"parts,omitempty"`
+	Parts []*PartsAsk `protobuf:"bytes,12,rep,name=parts,proto3" json:"parts,omitempty"`
+	// One entry for each limit, or none if the limiter leases nothing ahead. The leader recalls unspent
+	// credits that a denied request needs: see `Notice.recalled`.
+	Holdings      []*Holding `protobuf:"bytes,13,rep,name=holdings,proto3" json:"holdings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AcquireRequest) Reset() {
 	*x = AcquireRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1702,7 +1779,7 @@ func (x *AcquireRequest) String() string {
 func (*AcquireRequest) ProtoMessage() {}
 
 func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1715,7 +1792,7 @@ func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireRequest.ProtoReflect.Descriptor instead.
 func (*AcquireRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{17}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AcquireRequest) GetSession() uint64 {
@@ -1802,6 +1879,13 @@ func (x *AcquireRequest) GetParts() []*PartsAsk {
 	return nil
 }
 
+func (x *AcquireRequest) GetHoldings() []*Holding {
+	if x != nil {
+		return x.Holdings
+	}
+	return nil
+}
+
 // PartsAsk acquires, renews or releases parts of a regional budget's limit. A part is a credit that
 // its holder may spend once per period. All amounts are 0 to 2^53.
 type PartsAsk struct {
@@ -1826,7 +1910,7 @@ type PartsAsk struct {
 
 func (x *PartsAsk) Reset() {
 	*x = PartsAsk{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1838,7 +1922,7 @@ func (x *PartsAsk) String() string {
 func (*PartsAsk) ProtoMessage() {}
 
 func (x *PartsAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1851,7 +1935,7 @@ func (x *PartsAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartsAsk.ProtoReflect.Descriptor instead.
 func (*PartsAsk) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{18}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PartsAsk) GetLife() uint64 {
@@ -1916,7 +2000,7 @@ type PartsGrant struct {
 
 func (x *PartsGrant) Reset() {
 	*x = PartsGrant{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1928,7 +2012,7 @@ func (x *PartsGrant) String() string {
 func (*PartsGrant) ProtoMessage() {}
 
 func (x *PartsGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1941,7 +2025,7 @@ func (x *PartsGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartsGrant.ProtoReflect.Descriptor instead.
 func (*PartsGrant) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{19}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PartsGrant) GetLife() uint64 {
@@ -2002,7 +2086,7 @@ type Open struct {
 
 func (x *Open) Reset() {
 	*x = Open{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2014,7 +2098,7 @@ func (x *Open) String() string {
 func (*Open) ProtoMessage() {}
 
 func (x *Open) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2027,7 +2111,7 @@ func (x *Open) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Open.ProtoReflect.Descriptor instead.
 func (*Open) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{20}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Open) GetParent() uint64 {
@@ -2093,7 +2177,7 @@ type Spent struct {
 
 func (x *Spent) Reset() {
 	*x = Spent{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2105,7 +2189,7 @@ func (x *Spent) String() string {
 func (*Spent) ProtoMessage() {}
 
 func (x *Spent) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2118,7 +2202,7 @@ func (x *Spent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spent.ProtoReflect.Descriptor instead.
 func (*Spent) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{21}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Spent) GetLease() uint64 {
@@ -2180,7 +2264,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2192,7 +2276,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2205,7 +2289,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{22}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Grant) GetLease() uint64 {
@@ -2264,13 +2348,18 @@ type Denial struct {
 	Guess bool `protobuf:"varint,4,opt,name=guess,proto3" json:"guess,omitempty"`
 	// The time until every requested token bucket has the credits that were needed. 0 means unknown.
 	RefilledNanos int64 `protobuf:"varint,5,opt,name=refilled_nanos,json=refilledNanos,proto3" json:"refilled_nanos,omitempty"`
+	// Other sessions may have unspent credits, so a need above `left` may fit after a recall.
+	Unspent bool `protobuf:"varint,6,opt,name=unspent,proto3" json:"unspent,omitempty"`
+	// The leader has just recalled unspent credits for this request, which is worth repeating in a few
+	// round trips.
+	Recalling     bool `protobuf:"varint,7,opt,name=recalling,proto3" json:"recalling,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Denial) Reset() {
 	*x = Denial{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2282,7 +2371,7 @@ func (x *Denial) String() string {
 func (*Denial) ProtoMessage() {}
 
 func (x *Denial) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2295,7 +2384,7 @@ func (x *Denial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denial.ProtoReflect.Descriptor instead.
 func (*Denial) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{23}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Denial) GetLimit() uint32 {
@@ -2333,6 +2422,20 @@ func (x *Denial) GetRefilledNanos() int64 {
 	return 0
 }
 
+func (x *Denial) GetUnspent() bool {
+	if x != nil {
+		return x.Unspent
+	}
+	return false
+}
+
+func (x *Denial) GetRecalling() bool {
+	if x != nil {
+		return x.Recalling
+	}
+	return false
+}
+
 // Balance describes an account just after a request was decided. It is an estimate.
 type Balance struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2350,7 +2453,7 @@ type Balance struct {
 
 func (x *Balance) Reset() {
 	*x = Balance{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2362,7 +2465,7 @@ func (x *Balance) String() string {
 func (*Balance) ProtoMessage() {}
 
 func (x *Balance) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2375,7 +2478,7 @@ func (x *Balance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balance.ProtoReflect.Descriptor instead.
 func (*Balance) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{24}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Balance) GetLeft() int64 {
@@ -2444,7 +2547,7 @@ type AcquireResponse struct {
 
 func (x *AcquireResponse) Reset() {
 	*x = AcquireResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2456,7 +2559,7 @@ func (x *AcquireResponse) String() string {
 func (*AcquireResponse) ProtoMessage() {}
 
 func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2469,7 +2572,7 @@ func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResponse.ProtoReflect.Descriptor instead.
 func (*AcquireResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{25}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AcquireResponse) GetOutcome() Outcome {
@@ -2589,7 +2692,7 @@ type ReturnRequest struct {
 
 func (x *ReturnRequest) Reset() {
 	*x = ReturnRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2601,7 +2704,7 @@ func (x *ReturnRequest) String() string {
 func (*ReturnRequest) ProtoMessage() {}
 
 func (x *ReturnRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2614,7 +2717,7 @@ func (x *ReturnRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnRequest.ProtoReflect.Descriptor instead.
 func (*ReturnRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{26}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReturnRequest) GetSession() uint64 {
@@ -2666,7 +2769,7 @@ type Correction struct {
 
 func (x *Correction) Reset() {
 	*x = Correction{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2678,7 +2781,7 @@ func (x *Correction) String() string {
 func (*Correction) ProtoMessage() {}
 
 func (x *Correction) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2691,7 +2794,7 @@ func (x *Correction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Correction.ProtoReflect.Descriptor instead.
 func (*Correction) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{27}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Correction) GetLife() uint64 {
@@ -2721,7 +2824,7 @@ type ReturnResponse struct {
 
 func (x *ReturnResponse) Reset() {
 	*x = ReturnResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2733,7 +2836,7 @@ func (x *ReturnResponse) String() string {
 func (*ReturnResponse) ProtoMessage() {}
 
 func (x *ReturnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2746,7 +2849,7 @@ func (x *ReturnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnResponse.ProtoReflect.Descriptor instead.
 func (*ReturnResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{28}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReturnResponse) GetTaken() []int64 {
@@ -2778,7 +2881,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2790,7 +2893,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2803,7 +2906,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{29}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Failure) GetCode() uint32 {
@@ -2838,7 +2941,7 @@ type AcquireBatchRequest struct {
 
 func (x *AcquireBatchRequest) Reset() {
 	*x = AcquireBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2850,7 +2953,7 @@ func (x *AcquireBatchRequest) String() string {
 func (*AcquireBatchRequest) ProtoMessage() {}
 
 func (x *AcquireBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2863,7 +2966,7 @@ func (x *AcquireBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireBatchRequest.ProtoReflect.Descriptor instead.
 func (*AcquireBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{30}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AcquireBatchRequest) GetRequests() []*AcquireRequest {
@@ -2887,7 +2990,7 @@ type AcquireResult struct {
 
 func (x *AcquireResult) Reset() {
 	*x = AcquireResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2899,7 +3002,7 @@ func (x *AcquireResult) String() string {
 func (*AcquireResult) ProtoMessage() {}
 
 func (x *AcquireResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2912,7 +3015,7 @@ func (x *AcquireResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResult.ProtoReflect.Descriptor instead.
 func (*AcquireResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{31}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AcquireResult) GetDecision() isAcquireResult_Decision {
@@ -2969,7 +3072,7 @@ type AcquireBatchResponse struct {
 
 func (x *AcquireBatchResponse) Reset() {
 	*x = AcquireBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2981,7 +3084,7 @@ func (x *AcquireBatchResponse) String() string {
 func (*AcquireBatchResponse) ProtoMessage() {}
 
 func (x *AcquireBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2994,7 +3097,7 @@ func (x *AcquireBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireBatchResponse.ProtoReflect.Descriptor instead.
 func (*AcquireBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{32}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AcquireBatchResponse) GetResults() []*AcquireResult {
@@ -3015,7 +3118,7 @@ type OpenSessionsRequest struct {
 
 func (x *OpenSessionsRequest) Reset() {
 	*x = OpenSessionsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3027,7 +3130,7 @@ func (x *OpenSessionsRequest) String() string {
 func (*OpenSessionsRequest) ProtoMessage() {}
 
 func (x *OpenSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3040,7 +3143,7 @@ func (x *OpenSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionsRequest.ProtoReflect.Descriptor instead.
 func (*OpenSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{33}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *OpenSessionsRequest) GetRequests() []*OpenSessionRequest {
@@ -3064,7 +3167,7 @@ type OpenSessionResult struct {
 
 func (x *OpenSessionResult) Reset() {
 	*x = OpenSessionResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3076,7 +3179,7 @@ func (x *OpenSessionResult) String() string {
 func (*OpenSessionResult) ProtoMessage() {}
 
 func (x *OpenSessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3089,7 +3192,7 @@ func (x *OpenSessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionResult.ProtoReflect.Descriptor instead.
 func (*OpenSessionResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{34}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *OpenSessionResult) GetDecision() isOpenSessionResult_Decision {
@@ -3146,7 +3249,7 @@ type OpenSessionsResponse struct {
 
 func (x *OpenSessionsResponse) Reset() {
 	*x = OpenSessionsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3158,7 +3261,7 @@ func (x *OpenSessionsResponse) String() string {
 func (*OpenSessionsResponse) ProtoMessage() {}
 
 func (x *OpenSessionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3171,7 +3274,7 @@ func (x *OpenSessionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionsResponse.ProtoReflect.Descriptor instead.
 func (*OpenSessionsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{35}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *OpenSessionsResponse) GetResults() []*OpenSessionResult {
@@ -3192,7 +3295,7 @@ type ReturnBatchRequest struct {
 
 func (x *ReturnBatchRequest) Reset() {
 	*x = ReturnBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3204,7 +3307,7 @@ func (x *ReturnBatchRequest) String() string {
 func (*ReturnBatchRequest) ProtoMessage() {}
 
 func (x *ReturnBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3217,7 +3320,7 @@ func (x *ReturnBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnBatchRequest.ProtoReflect.Descriptor instead.
 func (*ReturnBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{36}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReturnBatchRequest) GetRequests() []*ReturnRequest {
@@ -3241,7 +3344,7 @@ type ReturnResult struct {
 
 func (x *ReturnResult) Reset() {
 	*x = ReturnResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3253,7 +3356,7 @@ func (x *ReturnResult) String() string {
 func (*ReturnResult) ProtoMessage() {}
 
 func (x *ReturnResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3266,7 +3369,7 @@ func (x *ReturnResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnResult.ProtoReflect.Descriptor instead.
 func (*ReturnResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{37}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReturnResult) GetDecision() isReturnResult_Decision {
@@ -3323,7 +3426,7 @@ type ReturnBatchResponse struct {
 
 func (x *ReturnBatchResponse) Reset() {
 	*x = ReturnBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3335,7 +3438,7 @@ func (x *ReturnBatchResponse) String() string {
 func (*ReturnBatchResponse) ProtoMessage() {}
 
 func (x *ReturnBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3348,7 +3451,7 @@ func (x *ReturnBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnBatchResponse.ProtoReflect.Descriptor instead.
 func (*ReturnBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{38}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReturnBatchResponse) GetResults() []*ReturnResult {
@@ -3385,7 +3488,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3397,7 +3500,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3410,7 +3513,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{39}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *DecideRequest) GetSessions() []*DecideSession {
@@ -3468,7 +3571,7 @@ type DecideSession struct {
 
 func (x *DecideSession) Reset() {
 	*x = DecideSession{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3480,7 +3583,7 @@ func (x *DecideSession) String() string {
 func (*DecideSession) ProtoMessage() {}
 
 func (x *DecideSession) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3493,7 +3596,7 @@ func (x *DecideSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideSession.ProtoReflect.Descriptor instead.
 func (*DecideSession) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{40}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DecideSession) GetSession() uint64 {
@@ -3523,7 +3626,7 @@ type UnusedGrant struct {
 
 func (x *UnusedGrant) Reset() {
 	*x = UnusedGrant{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3535,7 +3638,7 @@ func (x *UnusedGrant) String() string {
 func (*UnusedGrant) ProtoMessage() {}
 
 func (x *UnusedGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3548,7 +3651,7 @@ func (x *UnusedGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnusedGrant.ProtoReflect.Descriptor instead.
 func (*UnusedGrant) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{41}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *UnusedGrant) GetSerial() uint64 {
@@ -3596,7 +3699,7 @@ type DecideResponse struct {
 
 func (x *DecideResponse) Reset() {
 	*x = DecideResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3608,7 +3711,7 @@ func (x *DecideResponse) String() string {
 func (*DecideResponse) ProtoMessage() {}
 
 func (x *DecideResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3621,7 +3724,7 @@ func (x *DecideResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideResponse.ProtoReflect.Descriptor instead.
 func (*DecideResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{42}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DecideResponse) GetOutcome() Outcome {
@@ -3684,7 +3787,7 @@ type DecideBatchRequest struct {
 
 func (x *DecideBatchRequest) Reset() {
 	*x = DecideBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3696,7 +3799,7 @@ func (x *DecideBatchRequest) String() string {
 func (*DecideBatchRequest) ProtoMessage() {}
 
 func (x *DecideBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3709,7 +3812,7 @@ func (x *DecideBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideBatchRequest.ProtoReflect.Descriptor instead.
 func (*DecideBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{43}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DecideBatchRequest) GetRequests() []*DecideRequest {
@@ -3733,7 +3836,7 @@ type DecideResult struct {
 
 func (x *DecideResult) Reset() {
 	*x = DecideResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3745,7 +3848,7 @@ func (x *DecideResult) String() string {
 func (*DecideResult) ProtoMessage() {}
 
 func (x *DecideResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3758,7 +3861,7 @@ func (x *DecideResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideResult.ProtoReflect.Descriptor instead.
 func (*DecideResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{44}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DecideResult) GetDecision() isDecideResult_Decision {
@@ -3815,7 +3918,7 @@ type DecideBatchResponse struct {
 
 func (x *DecideBatchResponse) Reset() {
 	*x = DecideBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3827,7 +3930,7 @@ func (x *DecideBatchResponse) String() string {
 func (*DecideBatchResponse) ProtoMessage() {}
 
 func (x *DecideBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3840,7 +3943,7 @@ func (x *DecideBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideBatchResponse.ProtoReflect.Descriptor instead.
 func (*DecideBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{45}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DecideBatchResponse) GetResults() []*DecideResult {
@@ -3870,7 +3973,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3882,7 +3985,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3895,7 +3998,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{46}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ExchangeRequest) GetId() uint64 {
@@ -4009,7 +4112,7 @@ type ExchangeResponse struct {
 
 func (x *ExchangeResponse) Reset() {
 	*x = ExchangeResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4021,7 +4124,7 @@ func (x *ExchangeResponse) String() string {
 func (*ExchangeResponse) ProtoMessage() {}
 
 func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4034,7 +4137,7 @@ func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{47}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ExchangeResponse) GetId() uint64 {
@@ -4166,14 +4269,17 @@ type Notice struct {
 	// parent session, this concerns the direct decisions of any of its keys.
 	Again []uint64 `protobuf:"varint,1,rep,packed,name=again,proto3" json:"again,omitempty"`
 	// Sessions that should return their idle slots and spare credits, because others need them.
-	Wanted        []uint64 `protobuf:"varint,2,rep,packed,name=wanted,proto3" json:"wanted,omitempty"`
+	Wanted []uint64 `protobuf:"varint,2,rep,packed,name=wanted,proto3" json:"wanted,omitempty"`
+	// Sessions that should return all unspent credits at once, because a denied request needs them, and
+	// report their `holdings`.
+	Recalled      []uint64 `protobuf:"varint,3,rep,packed,name=recalled,proto3" json:"recalled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4185,7 +4291,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4198,7 +4304,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{48}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Notice) GetAgain() []uint64 {
@@ -4211,6 +4317,13 @@ func (x *Notice) GetAgain() []uint64 {
 func (x *Notice) GetWanted() []uint64 {
 	if x != nil {
 		return x.Wanted
+	}
+	return nil
+}
+
+func (x *Notice) GetRecalled() []uint64 {
+	if x != nil {
+		return x.Recalled
 	}
 	return nil
 }
@@ -4252,7 +4365,7 @@ type ReserveRequest struct {
 
 func (x *ReserveRequest) Reset() {
 	*x = ReserveRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4264,7 +4377,7 @@ func (x *ReserveRequest) String() string {
 func (*ReserveRequest) ProtoMessage() {}
 
 func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4277,7 +4390,7 @@ func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveRequest.ProtoReflect.Descriptor instead.
 func (*ReserveRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{49}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ReserveRequest) GetId() []byte {
@@ -4393,7 +4506,7 @@ type Reservation struct {
 
 func (x *Reservation) Reset() {
 	*x = Reservation{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4405,7 +4518,7 @@ func (x *Reservation) String() string {
 func (*Reservation) ProtoMessage() {}
 
 func (x *Reservation) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4418,7 +4531,7 @@ func (x *Reservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reservation.ProtoReflect.Descriptor instead.
 func (*Reservation) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Reservation) GetState() ReservationState {
@@ -4499,7 +4612,7 @@ type ReserveResponse struct {
 
 func (x *ReserveResponse) Reset() {
 	*x = ReserveResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4511,7 +4624,7 @@ func (x *ReserveResponse) String() string {
 func (*ReserveResponse) ProtoMessage() {}
 
 func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4524,7 +4637,7 @@ func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveResponse.ProtoReflect.Descriptor instead.
 func (*ReserveResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ReserveResponse) GetReservation() *Reservation {
@@ -4569,7 +4682,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4581,7 +4694,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4594,7 +4707,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Refusal) GetBudget() string {
@@ -4654,7 +4767,7 @@ type SettleRequest struct {
 
 func (x *SettleRequest) Reset() {
 	*x = SettleRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4666,7 +4779,7 @@ func (x *SettleRequest) String() string {
 func (*SettleRequest) ProtoMessage() {}
 
 func (x *SettleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4679,7 +4792,7 @@ func (x *SettleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleRequest.ProtoReflect.Descriptor instead.
 func (*SettleRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SettleRequest) GetId() []byte {
@@ -4714,7 +4827,7 @@ type SettleResponse struct {
 
 func (x *SettleResponse) Reset() {
 	*x = SettleResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4726,7 +4839,7 @@ func (x *SettleResponse) String() string {
 func (*SettleResponse) ProtoMessage() {}
 
 func (x *SettleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4739,7 +4852,7 @@ func (x *SettleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResponse.ProtoReflect.Descriptor instead.
 func (*SettleResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SettleResponse) GetReservation() *Reservation {
@@ -4760,7 +4873,7 @@ type GetReservationRequest struct {
 
 func (x *GetReservationRequest) Reset() {
 	*x = GetReservationRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4772,7 +4885,7 @@ func (x *GetReservationRequest) String() string {
 func (*GetReservationRequest) ProtoMessage() {}
 
 func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4785,7 +4898,7 @@ func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationRequest.ProtoReflect.Descriptor instead.
 func (*GetReservationRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *GetReservationRequest) GetId() []byte {
@@ -4806,7 +4919,7 @@ type GetReservationResponse struct {
 
 func (x *GetReservationResponse) Reset() {
 	*x = GetReservationResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4818,7 +4931,7 @@ func (x *GetReservationResponse) String() string {
 func (*GetReservationResponse) ProtoMessage() {}
 
 func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4831,7 +4944,7 @@ func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationResponse.ProtoReflect.Descriptor instead.
 func (*GetReservationResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *GetReservationResponse) GetReservation() *Reservation {
@@ -4858,7 +4971,7 @@ type PutBudgetRequest struct {
 
 func (x *PutBudgetRequest) Reset() {
 	*x = PutBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4870,7 +4983,7 @@ func (x *PutBudgetRequest) String() string {
 func (*PutBudgetRequest) ProtoMessage() {}
 
 func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4883,7 +4996,7 @@ func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetRequest.ProtoReflect.Descriptor instead.
 func (*PutBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *PutBudgetRequest) GetBudget() *Budget {
@@ -4918,7 +5031,7 @@ type PutBudgetResponse struct {
 
 func (x *PutBudgetResponse) Reset() {
 	*x = PutBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4930,7 +5043,7 @@ func (x *PutBudgetResponse) String() string {
 func (*PutBudgetResponse) ProtoMessage() {}
 
 func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4943,7 +5056,7 @@ func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetResponse.ProtoReflect.Descriptor instead.
 func (*PutBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *PutBudgetResponse) GetRevision() uint64 {
@@ -4987,7 +5100,7 @@ type DeleteBudgetRequest struct {
 
 func (x *DeleteBudgetRequest) Reset() {
 	*x = DeleteBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4999,7 +5112,7 @@ func (x *DeleteBudgetRequest) String() string {
 func (*DeleteBudgetRequest) ProtoMessage() {}
 
 func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5012,7 +5125,7 @@ func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *DeleteBudgetRequest) GetName() string {
@@ -5040,7 +5153,7 @@ type DeleteBudgetResponse struct {
 
 func (x *DeleteBudgetResponse) Reset() {
 	*x = DeleteBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5052,7 +5165,7 @@ func (x *DeleteBudgetResponse) String() string {
 func (*DeleteBudgetResponse) ProtoMessage() {}
 
 func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5065,7 +5178,7 @@ func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetResponse.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *DeleteBudgetResponse) GetCompliesNanos() int64 {
@@ -5105,7 +5218,7 @@ type SetLimitRequest struct {
 
 func (x *SetLimitRequest) Reset() {
 	*x = SetLimitRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5117,7 +5230,7 @@ func (x *SetLimitRequest) String() string {
 func (*SetLimitRequest) ProtoMessage() {}
 
 func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5130,7 +5243,7 @@ func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SetLimitRequest) GetBudget() string {
@@ -5218,7 +5331,7 @@ type SetLimitResponse struct {
 
 func (x *SetLimitResponse) Reset() {
 	*x = SetLimitResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5230,7 +5343,7 @@ func (x *SetLimitResponse) String() string {
 func (*SetLimitResponse) ProtoMessage() {}
 
 func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5243,7 +5356,7 @@ func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SetLimitResponse) GetRevision() uint64 {
@@ -5288,7 +5401,7 @@ type Override struct {
 
 func (x *Override) Reset() {
 	*x = Override{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5300,7 +5413,7 @@ func (x *Override) String() string {
 func (*Override) ProtoMessage() {}
 
 func (x *Override) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5313,7 +5426,7 @@ func (x *Override) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Override.ProtoReflect.Descriptor instead.
 func (*Override) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Override) GetLimit() uint32 {
@@ -5371,7 +5484,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5383,7 +5496,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5396,7 +5509,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *WatchRequest) GetBudgets() []string {
@@ -5427,7 +5540,7 @@ type ChangedKey struct {
 
 func (x *ChangedKey) Reset() {
 	*x = ChangedKey{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5439,7 +5552,7 @@ func (x *ChangedKey) String() string {
 func (*ChangedKey) ProtoMessage() {}
 
 func (x *ChangedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5452,7 +5565,7 @@ func (x *ChangedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedKey.ProtoReflect.Descriptor instead.
 func (*ChangedKey) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ChangedKey) GetLabels() map[string]string {
@@ -5480,7 +5593,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5492,7 +5605,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5505,7 +5618,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *WatchResponse) GetRevisions() []*WatchResponse_Revision {
@@ -5530,7 +5643,7 @@ type GetBudgetRequest struct {
 
 func (x *GetBudgetRequest) Reset() {
 	*x = GetBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5542,7 +5655,7 @@ func (x *GetBudgetRequest) String() string {
 func (*GetBudgetRequest) ProtoMessage() {}
 
 func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5555,7 +5668,7 @@ func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetRequest.ProtoReflect.Descriptor instead.
 func (*GetBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *GetBudgetRequest) GetName() string {
@@ -5608,7 +5721,7 @@ type LimitStatus struct {
 
 func (x *LimitStatus) Reset() {
 	*x = LimitStatus{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5620,7 +5733,7 @@ func (x *LimitStatus) String() string {
 func (*LimitStatus) ProtoMessage() {}
 
 func (x *LimitStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5633,7 +5746,7 @@ func (x *LimitStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitStatus.ProtoReflect.Descriptor instead.
 func (*LimitStatus) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *LimitStatus) GetLimit() *Limit {
@@ -5721,7 +5834,7 @@ type GetBudgetResponse struct {
 
 func (x *GetBudgetResponse) Reset() {
 	*x = GetBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5733,7 +5846,7 @@ func (x *GetBudgetResponse) String() string {
 func (*GetBudgetResponse) ProtoMessage() {}
 
 func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5746,7 +5859,7 @@ func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetResponse.ProtoReflect.Descriptor instead.
 func (*GetBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *GetBudgetResponse) GetBudget() *Budget {
@@ -5800,7 +5913,7 @@ type ListBudgetsRequest struct {
 
 func (x *ListBudgetsRequest) Reset() {
 	*x = ListBudgetsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5812,7 +5925,7 @@ func (x *ListBudgetsRequest) String() string {
 func (*ListBudgetsRequest) ProtoMessage() {}
 
 func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5825,7 +5938,7 @@ func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsRequest.ProtoReflect.Descriptor instead.
 func (*ListBudgetsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
 }
 
 // ListBudgetsResponse is the result of ListBudgets.
@@ -5839,7 +5952,7 @@ type ListBudgetsResponse struct {
 
 func (x *ListBudgetsResponse) Reset() {
 	*x = ListBudgetsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5851,7 +5964,7 @@ func (x *ListBudgetsResponse) String() string {
 func (*ListBudgetsResponse) ProtoMessage() {}
 
 func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5864,7 +5977,7 @@ func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsResponse.ProtoReflect.Descriptor instead.
 func (*ListBudgetsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ListBudgetsResponse) GetBudgets() []*GetBudgetResponse {
@@ -5883,7 +5996,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5895,7 +6008,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5908,7 +6021,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
 }
 
 // Member is one node, as the called node sees it.
@@ -5934,7 +6047,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5946,7 +6059,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5959,7 +6072,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Member) GetId() string {
@@ -6072,7 +6185,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6084,7 +6197,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6097,7 +6210,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *StatusResponse) GetNode() string {
@@ -6290,7 +6403,7 @@ type ReadClockRequest struct {
 
 func (x *ReadClockRequest) Reset() {
 	*x = ReadClockRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6302,7 +6415,7 @@ func (x *ReadClockRequest) String() string {
 func (*ReadClockRequest) ProtoMessage() {}
 
 func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6315,7 +6428,7 @@ func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockRequest.ProtoReflect.Descriptor instead.
 func (*ReadClockRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ReadClockRequest) GetOnlyMono() bool {
@@ -6357,7 +6470,7 @@ type ReadClockResponse struct {
 
 func (x *ReadClockResponse) Reset() {
 	*x = ReadClockResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6369,7 +6482,7 @@ func (x *ReadClockResponse) String() string {
 func (*ReadClockResponse) ProtoMessage() {}
 
 func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6382,7 +6495,7 @@ func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockResponse.ProtoReflect.Descriptor instead.
 func (*ReadClockResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ReadClockResponse) GetWallNanos() int64 {
@@ -6424,7 +6537,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6436,7 +6549,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6449,7 +6562,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *OverviewRequest) GetFind() string {
@@ -6470,7 +6583,7 @@ type OverviewResponse struct {
 
 func (x *OverviewResponse) Reset() {
 	*x = OverviewResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6482,7 +6595,7 @@ func (x *OverviewResponse) String() string {
 func (*OverviewResponse) ProtoMessage() {}
 
 func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6495,7 +6608,7 @@ func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewResponse.ProtoReflect.Descriptor instead.
 func (*OverviewResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *OverviewResponse) GetJson() []byte {
@@ -6516,7 +6629,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6528,7 +6641,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6541,7 +6654,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RemoveMemberRequest) GetId() string {
@@ -6562,7 +6675,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6574,7 +6687,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6587,7 +6700,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{80}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RemoveMemberResponse) GetRemoved() bool {
@@ -6614,7 +6727,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6626,7 +6739,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6639,7 +6752,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{81}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Counters) GetSession() uint64 {
@@ -6679,7 +6792,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6691,7 +6804,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6704,7 +6817,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{82}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{83}
 }
 
 // BackupResponse is a backup of the cluster.
@@ -6732,7 +6845,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6744,7 +6857,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6757,7 +6870,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{83}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *BackupResponse) GetLast() *Counters {
@@ -6831,7 +6944,7 @@ type RemovedLimit struct {
 
 func (x *RemovedLimit) Reset() {
 	*x = RemovedLimit{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6843,7 +6956,7 @@ func (x *RemovedLimit) String() string {
 func (*RemovedLimit) ProtoMessage() {}
 
 func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6856,7 +6969,7 @@ func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedLimit.ProtoReflect.Descriptor instead.
 func (*RemovedLimit) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{84}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RemovedLimit) GetBudget() string {
@@ -6899,7 +7012,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6911,7 +7024,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6924,7 +7037,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{85}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RestoreRequest) GetBackup() string {
@@ -6973,7 +7086,7 @@ type RestoreResponse struct {
 
 func (x *RestoreResponse) Reset() {
 	*x = RestoreResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6985,7 +7098,7 @@ func (x *RestoreResponse) String() string {
 func (*RestoreResponse) ProtoMessage() {}
 
 func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6998,7 +7111,7 @@ func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResponse.ProtoReflect.Descriptor instead.
 func (*RestoreResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{86}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RestoreResponse) GetAlready() bool {
@@ -7021,7 +7134,7 @@ type AccessScope struct {
 
 func (x *AccessScope) Reset() {
 	*x = AccessScope{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7033,7 +7146,7 @@ func (x *AccessScope) String() string {
 func (*AccessScope) ProtoMessage() {}
 
 func (x *AccessScope) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7046,7 +7159,7 @@ func (x *AccessScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessScope.ProtoReflect.Descriptor instead.
 func (*AccessScope) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{87}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *AccessScope) GetBudget() string {
@@ -7089,7 +7202,7 @@ type AccessClient struct {
 
 func (x *AccessClient) Reset() {
 	*x = AccessClient{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7101,7 +7214,7 @@ func (x *AccessClient) String() string {
 func (*AccessClient) ProtoMessage() {}
 
 func (x *AccessClient) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7114,7 +7227,7 @@ func (x *AccessClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessClient.ProtoReflect.Descriptor instead.
 func (*AccessClient) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{88}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *AccessClient) GetName() string {
@@ -7187,7 +7300,7 @@ type GetAccessRequest struct {
 
 func (x *GetAccessRequest) Reset() {
 	*x = GetAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7199,7 +7312,7 @@ func (x *GetAccessRequest) String() string {
 func (*GetAccessRequest) ProtoMessage() {}
 
 func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7212,7 +7325,7 @@ func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessRequest.ProtoReflect.Descriptor instead.
 func (*GetAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{89}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *GetAccessRequest) GetByToken() bool {
@@ -7244,7 +7357,7 @@ type GetAccessResponse struct {
 
 func (x *GetAccessResponse) Reset() {
 	*x = GetAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7256,7 +7369,7 @@ func (x *GetAccessResponse) String() string {
 func (*GetAccessResponse) ProtoMessage() {}
 
 func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7269,7 +7382,7 @@ func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessResponse.ProtoReflect.Descriptor instead.
 func (*GetAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{90}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *GetAccessResponse) GetRevision() uint64 {
@@ -7308,7 +7421,7 @@ type PutAccessRequest struct {
 
 func (x *PutAccessRequest) Reset() {
 	*x = PutAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7320,7 +7433,7 @@ func (x *PutAccessRequest) String() string {
 func (*PutAccessRequest) ProtoMessage() {}
 
 func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7333,7 +7446,7 @@ func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessRequest.ProtoReflect.Descriptor instead.
 func (*PutAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{91}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PutAccessRequest) GetExpect() uint64 {
@@ -7370,7 +7483,7 @@ type PutAccessResponse struct {
 
 func (x *PutAccessResponse) Reset() {
 	*x = PutAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[92]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7382,7 +7495,7 @@ func (x *PutAccessResponse) String() string {
 func (*PutAccessResponse) ProtoMessage() {}
 
 func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[92]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7395,7 +7508,7 @@ func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessResponse.ProtoReflect.Descriptor instead.
 func (*PutAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{92}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *PutAccessResponse) GetRevision() uint64 {
@@ -7430,7 +7543,7 @@ type WatchResponse_Revision struct {
 
 func (x *WatchResponse_Revision) Reset() {
 	*x = WatchResponse_Revision{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[101]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7442,7 +7555,7 @@ func (x *WatchResponse_Revision) String() string {
 func (*WatchResponse_Revision) ProtoMessage() {}
 
 func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[101]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7455,7 +7568,7 @@ func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse_Revision.ProtoReflect.Descriptor instead.
 func (*WatchResponse_Revision) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66, 0}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67, 0}
 }
 
 func (x *WatchResponse_Revision) GetBudget() string {
@@ -7596,7 +7709,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x05lives\x18\x15 \x03(\x04R\x05lives\x12\x16\n" +
 	"\x06parent\x18\x16 \x01(\bR\x06parent\x12\x1a\n" +
 	"\btemplate\x18\x17 \x01(\tR\btemplate\x12\x16\n" +
-	"\x06direct\x18\x18 \x01(\bR\x06direct\"\xb2\x01\n" +
+	"\x06direct\x18\x18 \x01(\bR\x06direct\"\xcc\x01\n" +
 	"\x03Ask\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x12\n" +
 	"\x04need\x18\x02 \x01(\x03R\x04need\x12\x12\n" +
@@ -7605,12 +7718,17 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x04keep\x18\x05 \x01(\x03R\x04keep\x12\x1b\n" +
 	"\tttl_nanos\x18\x06 \x01(\x03R\bttlNanos\x12\x10\n" +
 	"\x03due\x18\a \x01(\x03R\x03due\x12\x14\n" +
-	"\x05spare\x18\b \x01(\bR\x05spare\"b\n" +
+	"\x05spare\x18\b \x01(\bR\x05spare\x12\x18\n" +
+	"\astandby\x18\t \x01(\bR\astandby\"U\n" +
+	"\aHolding\x12\x18\n" +
+	"\aunspent\x18\x01 \x01(\x03R\aunspent\x12\x16\n" +
+	"\x06queued\x18\x02 \x01(\x03R\x06queued\x12\x18\n" +
+	"\astandby\x18\x03 \x01(\x03R\astandby\"b\n" +
 	"\x06Return\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\x04R\x05lease\x12\x16\n" +
 	"\x06window\x18\x02 \x01(\x03R\x06window\x12\x16\n" +
 	"\x06amount\x18\x03 \x01(\x03R\x06amount\x12\x12\n" +
-	"\x04keep\x18\x04 \x01(\x03R\x04keep\"\xb2\x03\n" +
+	"\x04keep\x18\x04 \x01(\x03R\x04keep\"\xe2\x03\n" +
 	"\x0eAcquireRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1a\n" +
@@ -7625,7 +7743,8 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\fwaited_nanos\x18\n" +
 	" \x01(\x03R\vwaitedNanos\x127\n" +
 	"\vcorrections\x18\v \x03(\v2\x15.leased.v1.CorrectionR\vcorrections\x12)\n" +
-	"\x05parts\x18\f \x03(\v2\x13.leased.v1.PartsAskR\x05parts\"\x8c\x01\n" +
+	"\x05parts\x18\f \x03(\v2\x13.leased.v1.PartsAskR\x05parts\x12.\n" +
+	"\bholdings\x18\r \x03(\v2\x12.leased.v1.HoldingR\bholdings\"\x8c\x01\n" +
 	"\bPartsAsk\x12\x12\n" +
 	"\x04life\x18\x01 \x01(\x04R\x04life\x12\x12\n" +
 	"\x04keep\x18\x02 \x01(\x03R\x04keep\x12\x12\n" +
@@ -7663,13 +7782,15 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06window\x18\x03 \x01(\x03R\x06window\x12\x16\n" +
 	"\x06amount\x18\x04 \x01(\x03R\x06amount\x12\x1b\n" +
 	"\tttl_nanos\x18\x05 \x01(\x03R\bttlNanos\x12\x14\n" +
-	"\x05timed\x18\x06 \x01(\bR\x05timed\"\x9b\x01\n" +
+	"\x05timed\x18\x06 \x01(\bR\x05timed\"\xd3\x01\n" +
 	"\x06Denial\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x12\n" +
 	"\x04left\x18\x02 \x01(\x03R\x04left\x12*\n" +
 	"\x11retry_after_nanos\x18\x03 \x01(\x03R\x0fretryAfterNanos\x12\x14\n" +
 	"\x05guess\x18\x04 \x01(\bR\x05guess\x12%\n" +
-	"\x0erefilled_nanos\x18\x05 \x01(\x03R\rrefilledNanos\"w\n" +
+	"\x0erefilled_nanos\x18\x05 \x01(\x03R\rrefilledNanos\x12\x18\n" +
+	"\aunspent\x18\x06 \x01(\bR\aunspent\x12\x1c\n" +
+	"\trecalling\x18\a \x01(\bR\trecalling\"w\n" +
 	"\aBalance\x12\x12\n" +
 	"\x04left\x18\x01 \x01(\x03R\x04left\x12\x1f\n" +
 	"\vreset_nanos\x18\x02 \x01(\x03R\n" +
@@ -7785,10 +7906,11 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\afailure\x18\x06 \x01(\v2\x12.leased.v1.FailureH\x00R\afailure\x12+\n" +
 	"\x06notice\x18\a \x01(\v2\x11.leased.v1.NoticeH\x00R\x06notice\x128\n" +
 	"\x06decide\x18\b \x01(\v2\x1e.leased.v1.DecideBatchResponseH\x00R\x06decideB\b\n" +
-	"\x06answer\"6\n" +
+	"\x06answer\"R\n" +
 	"\x06Notice\x12\x14\n" +
 	"\x05again\x18\x01 \x03(\x04R\x05again\x12\x16\n" +
-	"\x06wanted\x18\x02 \x03(\x04R\x06wanted\"\x88\x04\n" +
+	"\x06wanted\x18\x02 \x03(\x04R\x06wanted\x12\x1a\n" +
+	"\brecalled\x18\x03 \x03(\x04R\brecalled\"\x88\x04\n" +
 	"\x0eReserveRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06budget\x18\x02 \x01(\tR\x06budget\x12\x10\n" +
@@ -8106,7 +8228,7 @@ func file_transport_leasedv1_leased_proto_rawDescGZIP() []byte {
 }
 
 var file_transport_leasedv1_leased_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 104)
+var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 105)
 var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(Outcome)(0),                   // 0: leased.v1.Outcome
 	(ReservationState)(0),          // 1: leased.v1.ReservationState
@@ -8126,94 +8248,95 @@ var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(*OpenSessionRequest)(nil),     // 15: leased.v1.OpenSessionRequest
 	(*OpenSessionResponse)(nil),    // 16: leased.v1.OpenSessionResponse
 	(*Ask)(nil),                    // 17: leased.v1.Ask
-	(*Return)(nil),                 // 18: leased.v1.Return
-	(*AcquireRequest)(nil),         // 19: leased.v1.AcquireRequest
-	(*PartsAsk)(nil),               // 20: leased.v1.PartsAsk
-	(*PartsGrant)(nil),             // 21: leased.v1.PartsGrant
-	(*Open)(nil),                   // 22: leased.v1.Open
-	(*Spent)(nil),                  // 23: leased.v1.Spent
-	(*Grant)(nil),                  // 24: leased.v1.Grant
-	(*Denial)(nil),                 // 25: leased.v1.Denial
-	(*Balance)(nil),                // 26: leased.v1.Balance
-	(*AcquireResponse)(nil),        // 27: leased.v1.AcquireResponse
-	(*ReturnRequest)(nil),          // 28: leased.v1.ReturnRequest
-	(*Correction)(nil),             // 29: leased.v1.Correction
-	(*ReturnResponse)(nil),         // 30: leased.v1.ReturnResponse
-	(*Failure)(nil),                // 31: leased.v1.Failure
-	(*AcquireBatchRequest)(nil),    // 32: leased.v1.AcquireBatchRequest
-	(*AcquireResult)(nil),          // 33: leased.v1.AcquireResult
-	(*AcquireBatchResponse)(nil),   // 34: leased.v1.AcquireBatchResponse
-	(*OpenSessionsRequest)(nil),    // 35: leased.v1.OpenSessionsRequest
-	(*OpenSessionResult)(nil),      // 36: leased.v1.OpenSessionResult
-	(*OpenSessionsResponse)(nil),   // 37: leased.v1.OpenSessionsResponse
-	(*ReturnBatchRequest)(nil),     // 38: leased.v1.ReturnBatchRequest
-	(*ReturnResult)(nil),           // 39: leased.v1.ReturnResult
-	(*ReturnBatchResponse)(nil),    // 40: leased.v1.ReturnBatchResponse
-	(*DecideRequest)(nil),          // 41: leased.v1.DecideRequest
-	(*DecideSession)(nil),          // 42: leased.v1.DecideSession
-	(*UnusedGrant)(nil),            // 43: leased.v1.UnusedGrant
-	(*DecideResponse)(nil),         // 44: leased.v1.DecideResponse
-	(*DecideBatchRequest)(nil),     // 45: leased.v1.DecideBatchRequest
-	(*DecideResult)(nil),           // 46: leased.v1.DecideResult
-	(*DecideBatchResponse)(nil),    // 47: leased.v1.DecideBatchResponse
-	(*ExchangeRequest)(nil),        // 48: leased.v1.ExchangeRequest
-	(*ExchangeResponse)(nil),       // 49: leased.v1.ExchangeResponse
-	(*Notice)(nil),                 // 50: leased.v1.Notice
-	(*ReserveRequest)(nil),         // 51: leased.v1.ReserveRequest
-	(*Reservation)(nil),            // 52: leased.v1.Reservation
-	(*ReserveResponse)(nil),        // 53: leased.v1.ReserveResponse
-	(*Refusal)(nil),                // 54: leased.v1.Refusal
-	(*SettleRequest)(nil),          // 55: leased.v1.SettleRequest
-	(*SettleResponse)(nil),         // 56: leased.v1.SettleResponse
-	(*GetReservationRequest)(nil),  // 57: leased.v1.GetReservationRequest
-	(*GetReservationResponse)(nil), // 58: leased.v1.GetReservationResponse
-	(*PutBudgetRequest)(nil),       // 59: leased.v1.PutBudgetRequest
-	(*PutBudgetResponse)(nil),      // 60: leased.v1.PutBudgetResponse
-	(*DeleteBudgetRequest)(nil),    // 61: leased.v1.DeleteBudgetRequest
-	(*DeleteBudgetResponse)(nil),   // 62: leased.v1.DeleteBudgetResponse
-	(*SetLimitRequest)(nil),        // 63: leased.v1.SetLimitRequest
-	(*SetLimitResponse)(nil),       // 64: leased.v1.SetLimitResponse
-	(*Override)(nil),               // 65: leased.v1.Override
-	(*WatchRequest)(nil),           // 66: leased.v1.WatchRequest
-	(*ChangedKey)(nil),             // 67: leased.v1.ChangedKey
-	(*WatchResponse)(nil),          // 68: leased.v1.WatchResponse
-	(*GetBudgetRequest)(nil),       // 69: leased.v1.GetBudgetRequest
-	(*LimitStatus)(nil),            // 70: leased.v1.LimitStatus
-	(*GetBudgetResponse)(nil),      // 71: leased.v1.GetBudgetResponse
-	(*ListBudgetsRequest)(nil),     // 72: leased.v1.ListBudgetsRequest
-	(*ListBudgetsResponse)(nil),    // 73: leased.v1.ListBudgetsResponse
-	(*StatusRequest)(nil),          // 74: leased.v1.StatusRequest
-	(*Member)(nil),                 // 75: leased.v1.Member
-	(*StatusResponse)(nil),         // 76: leased.v1.StatusResponse
-	(*ReadClockRequest)(nil),       // 77: leased.v1.ReadClockRequest
-	(*ReadClockResponse)(nil),      // 78: leased.v1.ReadClockResponse
-	(*OverviewRequest)(nil),        // 79: leased.v1.OverviewRequest
-	(*OverviewResponse)(nil),       // 80: leased.v1.OverviewResponse
-	(*RemoveMemberRequest)(nil),    // 81: leased.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),   // 82: leased.v1.RemoveMemberResponse
-	(*Counters)(nil),               // 83: leased.v1.Counters
-	(*BackupRequest)(nil),          // 84: leased.v1.BackupRequest
-	(*BackupResponse)(nil),         // 85: leased.v1.BackupResponse
-	(*RemovedLimit)(nil),           // 86: leased.v1.RemovedLimit
-	(*RestoreRequest)(nil),         // 87: leased.v1.RestoreRequest
-	(*RestoreResponse)(nil),        // 88: leased.v1.RestoreResponse
-	(*AccessScope)(nil),            // 89: leased.v1.AccessScope
-	(*AccessClient)(nil),           // 90: leased.v1.AccessClient
-	(*GetAccessRequest)(nil),       // 91: leased.v1.GetAccessRequest
-	(*GetAccessResponse)(nil),      // 92: leased.v1.GetAccessResponse
-	(*PutAccessRequest)(nil),       // 93: leased.v1.PutAccessRequest
-	(*PutAccessResponse)(nil),      // 94: leased.v1.PutAccessResponse
-	nil,                            // 95: leased.v1.OpenSessionRequest.LabelsEntry
-	nil,                            // 96: leased.v1.Open.LabelsEntry
-	nil,                            // 97: leased.v1.ReserveRequest.LabelsEntry
-	nil,                            // 98: leased.v1.ReserveRequest.CostEntry
-	nil,                            // 99: leased.v1.Reservation.CostEntry
-	nil,                            // 100: leased.v1.Reservation.UsedEntry
-	nil,                            // 101: leased.v1.SettleRequest.UsedEntry
-	nil,                            // 102: leased.v1.ChangedKey.LabelsEntry
-	(*WatchResponse_Revision)(nil), // 103: leased.v1.WatchResponse.Revision
-	nil,                            // 104: leased.v1.GetBudgetRequest.LabelsEntry
-	nil,                            // 105: leased.v1.AccessScope.LabelsEntry
+	(*Holding)(nil),                // 18: leased.v1.Holding
+	(*Return)(nil),                 // 19: leased.v1.Return
+	(*AcquireRequest)(nil),         // 20: leased.v1.AcquireRequest
+	(*PartsAsk)(nil),               // 21: leased.v1.PartsAsk
+	(*PartsGrant)(nil),             // 22: leased.v1.PartsGrant
+	(*Open)(nil),                   // 23: leased.v1.Open
+	(*Spent)(nil),                  // 24: leased.v1.Spent
+	(*Grant)(nil),                  // 25: leased.v1.Grant
+	(*Denial)(nil),                 // 26: leased.v1.Denial
+	(*Balance)(nil),                // 27: leased.v1.Balance
+	(*AcquireResponse)(nil),        // 28: leased.v1.AcquireResponse
+	(*ReturnRequest)(nil),          // 29: leased.v1.ReturnRequest
+	(*Correction)(nil),             // 30: leased.v1.Correction
+	(*ReturnResponse)(nil),         // 31: leased.v1.ReturnResponse
+	(*Failure)(nil),                // 32: leased.v1.Failure
+	(*AcquireBatchRequest)(nil),    // 33: leased.v1.AcquireBatchRequest
+	(*AcquireResult)(nil),          // 34: leased.v1.AcquireResult
+	(*AcquireBatchResponse)(nil),   // 35: leased.v1.AcquireBatchResponse
+	(*OpenSessionsRequest)(nil),    // 36: leased.v1.OpenSessionsRequest
+	(*OpenSessionResult)(nil),      // 37: leased.v1.OpenSessionResult
+	(*OpenSessionsResponse)(nil),   // 38: leased.v1.OpenSessionsResponse
+	(*ReturnBatchRequest)(nil),     // 39: leased.v1.ReturnBatchRequest
+	(*ReturnResult)(nil),           // 40: leased.v1.ReturnResult
+	(*ReturnBatchResponse)(nil),    // 41: leased.v1.ReturnBatchResponse
+	(*DecideRequest)(nil),          // 42: leased.v1.DecideRequest
+	(*DecideSession)(nil),          // 43: leased.v1.DecideSession
+	(*UnusedGrant)(nil),            // 44: leased.v1.UnusedGrant
+	(*DecideResponse)(nil),         // 45: leased.v1.DecideResponse
+	(*DecideBatchRequest)(nil),     // 46: leased.v1.DecideBatchRequest
+	(*DecideResult)(nil),           // 47: leased.v1.DecideResult
+	(*DecideBatchResponse)(nil),    // 48: leased.v1.DecideBatchResponse
+	(*ExchangeRequest)(nil),        // 49: leased.v1.ExchangeRequest
+	(*ExchangeResponse)(nil),       // 50: leased.v1.ExchangeResponse
+	(*Notice)(nil),                 // 51: leased.v1.Notice
+	(*ReserveRequest)(nil),         // 52: leased.v1.ReserveRequest
+	(*Reservation)(nil),            // 53: leased.v1.Reservation
+	(*ReserveResponse)(nil),        // 54: leased.v1.ReserveResponse
+	(*Refusal)(nil),                // 55: leased.v1.Refusal
+	(*SettleRequest)(nil),          // 56: leased.v1.SettleRequest
+	(*SettleResponse)(nil),         // 57: leased.v1.SettleResponse
+	(*GetReservationRequest)(nil),  // 58: leased.v1.GetReservationRequest
+	(*GetReservationResponse)(nil), // 59: leased.v1.GetReservationResponse
+	(*PutBudgetRequest)(nil),       // 60: leased.v1.PutBudgetRequest
+	(*PutBudgetResponse)(nil),      // 61: leased.v1.PutBudgetResponse
+	(*DeleteBudgetRequest)(nil),    // 62: leased.v1.DeleteBudgetRequest
+	(*DeleteBudgetResponse)(nil),   // 63: leased.v1.DeleteBudgetResponse
+	(*SetLimitRequest)(nil),        // 64: leased.v1.SetLimitRequest
+	(*SetLimitResponse)(nil),       // 65: leased.v1.SetLimitResponse
+	(*Override)(nil),               // 66: leased.v1.Override
+	(*WatchRequest)(nil),           // 67: leased.v1.WatchRequest
+	(*ChangedKey)(nil),             // 68: leased.v1.ChangedKey
+	(*WatchResponse)(nil),          // 69: leased.v1.WatchResponse
+	(*GetBudgetRequest)(nil),       // 70: leased.v1.GetBudgetRequest
+	(*LimitStatus)(nil),            // 71: leased.v1.LimitStatus
+	(*GetBudgetResponse)(nil),      // 72: leased.v1.GetBudgetResponse
+	(*ListBudgetsRequest)(nil),     // 73: leased.v1.ListBudgetsRequest
+	(*ListBudgetsResponse)(nil),    // 74: leased.v1.ListBudgetsResponse
+	(*StatusRequest)(nil),          // 75: leased.v1.StatusRequest
+	(*Member)(nil),                 // 76: leased.v1.Member
+	(*StatusResponse)(nil),         // 77: leased.v1.StatusResponse
+	(*ReadClockRequest)(nil),       // 78: leased.v1.ReadClockRequest
+	(*ReadClockResponse)(nil),      // 79: leased.v1.ReadClockResponse
+	(*OverviewRequest)(nil),        // 80: leased.v1.OverviewRequest
+	(*OverviewResponse)(nil),       // 81: leased.v1.OverviewResponse
+	(*RemoveMemberRequest)(nil),    // 82: leased.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),   // 83: leased.v1.RemoveMemberResponse
+	(*Counters)(nil),               // 84: leased.v1.Counters
+	(*BackupRequest)(nil),          // 85: leased.v1.BackupRequest
+	(*BackupResponse)(nil),         // 86: leased.v1.BackupResponse
+	(*RemovedLimit)(nil),           // 87: leased.v1.RemovedLimit
+	(*RestoreRequest)(nil),         // 88: leased.v1.RestoreRequest
+	(*RestoreResponse)(nil),        // 89: leased.v1.RestoreResponse
+	(*AccessScope)(nil),            // 90: leased.v1.AccessScope
+	(*AccessClient)(nil),           // 91: leased.v1.AccessClient
+	(*GetAccessRequest)(nil),       // 92: leased.v1.GetAccessRequest
+	(*GetAccessResponse)(nil),      // 93: leased.v1.GetAccessResponse
+	(*PutAccessRequest)(nil),       // 94: leased.v1.PutAccessRequest
+	(*PutAccessResponse)(nil),      // 95: leased.v1.PutAccessResponse
+	nil,                            // 96: leased.v1.OpenSessionRequest.LabelsEntry
+	nil,                            // 97: leased.v1.Open.LabelsEntry
+	nil,                            // 98: leased.v1.ReserveRequest.LabelsEntry
+	nil,                            // 99: leased.v1.ReserveRequest.CostEntry
+	nil,                            // 100: leased.v1.Reservation.CostEntry
+	nil,                            // 101: leased.v1.Reservation.UsedEntry
+	nil,                            // 102: leased.v1.SettleRequest.UsedEntry
+	nil,                            // 103: leased.v1.ChangedKey.LabelsEntry
+	(*WatchResponse_Revision)(nil), // 104: leased.v1.WatchResponse.Revision
+	nil,                            // 105: leased.v1.GetBudgetRequest.LabelsEntry
+	nil,                            // 106: leased.v1.AccessScope.LabelsEntry
 }
 var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	2,   // 0: leased.v1.Budget.limits:type_name -> leased.v1.Limit
@@ -8229,149 +8352,150 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	10,  // 10: leased.v1.Sharing.guaranteed:type_name -> leased.v1.Portion
 	11,  // 11: leased.v1.Level.weights:type_name -> leased.v1.Weight
 	14,  // 12: leased.v1.Rules.regional:type_name -> leased.v1.Regional
-	95,  // 13: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
+	96,  // 13: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
 	2,   // 14: leased.v1.OpenSessionResponse.limits:type_name -> leased.v1.Limit
 	12,  // 15: leased.v1.OpenSessionResponse.levels:type_name -> leased.v1.Level
 	13,  // 16: leased.v1.OpenSessionResponse.rules:type_name -> leased.v1.Rules
 	17,  // 17: leased.v1.AcquireRequest.asks:type_name -> leased.v1.Ask
-	18,  // 18: leased.v1.AcquireRequest.returns:type_name -> leased.v1.Return
-	23,  // 19: leased.v1.AcquireRequest.spent:type_name -> leased.v1.Spent
-	22,  // 20: leased.v1.AcquireRequest.open:type_name -> leased.v1.Open
-	29,  // 21: leased.v1.AcquireRequest.corrections:type_name -> leased.v1.Correction
-	20,  // 22: leased.v1.AcquireRequest.parts:type_name -> leased.v1.PartsAsk
-	96,  // 23: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
-	0,   // 24: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
-	24,  // 25: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
-	25,  // 26: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
-	2,   // 27: leased.v1.AcquireResponse.limits:type_name -> leased.v1.Limit
-	12,  // 28: leased.v1.AcquireResponse.levels:type_name -> leased.v1.Level
-	13,  // 29: leased.v1.AcquireResponse.rules:type_name -> leased.v1.Rules
-	26,  // 30: leased.v1.AcquireResponse.balances:type_name -> leased.v1.Balance
-	21,  // 31: leased.v1.AcquireResponse.parts:type_name -> leased.v1.PartsGrant
-	18,  // 32: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
-	29,  // 33: leased.v1.ReturnRequest.corrections:type_name -> leased.v1.Correction
-	20,  // 34: leased.v1.ReturnRequest.parts:type_name -> leased.v1.PartsAsk
-	19,  // 35: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
-	27,  // 36: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
-	31,  // 37: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
-	33,  // 38: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
-	15,  // 39: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
-	16,  // 40: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
-	31,  // 41: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
-	36,  // 42: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
-	28,  // 43: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
-	30,  // 44: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
-	31,  // 45: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
-	39,  // 46: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
-	42,  // 47: leased.v1.DecideRequest.sessions:type_name -> leased.v1.DecideSession
-	43,  // 48: leased.v1.DecideRequest.unused:type_name -> leased.v1.UnusedGrant
-	0,   // 49: leased.v1.DecideResponse.outcome:type_name -> leased.v1.Outcome
-	41,  // 50: leased.v1.DecideBatchRequest.requests:type_name -> leased.v1.DecideRequest
-	44,  // 51: leased.v1.DecideResult.response:type_name -> leased.v1.DecideResponse
-	31,  // 52: leased.v1.DecideResult.failure:type_name -> leased.v1.Failure
-	46,  // 53: leased.v1.DecideBatchResponse.results:type_name -> leased.v1.DecideResult
-	35,  // 54: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
-	32,  // 55: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
-	38,  // 56: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
-	45,  // 57: leased.v1.ExchangeRequest.decide:type_name -> leased.v1.DecideBatchRequest
-	37,  // 58: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
-	34,  // 59: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
-	40,  // 60: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
-	31,  // 61: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
-	50,  // 62: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
-	47,  // 63: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
-	97,  // 64: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
-	98,  // 65: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
-	1,   // 66: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
-	99,  // 67: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
-	100, // 68: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
-	52,  // 69: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
-	54,  // 70: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
-	54,  // 71: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
-	2,   // 72: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
-	101, // 73: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
-	52,  // 74: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
-	52,  // 75: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
-	3,   // 76: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
-	102, // 77: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
-	103, // 78: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
-	104, // 79: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
-	2,   // 80: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
-	3,   // 81: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
-	70,  // 82: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
-	65,  // 83: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
-	71,  // 84: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
-	75,  // 85: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
-	83,  // 86: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
-	3,   // 87: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
-	86,  // 88: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
-	90,  // 89: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
-	83,  // 90: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
-	86,  // 91: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
-	90,  // 92: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
-	105, // 93: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
-	89,  // 94: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
-	89,  // 95: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
-	89,  // 96: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
-	89,  // 97: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
-	90,  // 98: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
-	90,  // 99: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
-	67,  // 100: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
-	15,  // 101: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
-	19,  // 102: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
-	28,  // 103: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
-	35,  // 104: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
-	32,  // 105: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
-	38,  // 106: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
-	48,  // 107: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
-	66,  // 108: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
-	45,  // 109: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
-	59,  // 110: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
-	61,  // 111: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
-	63,  // 112: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
-	69,  // 113: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
-	72,  // 114: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
-	51,  // 115: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
-	55,  // 116: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
-	57,  // 117: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
-	74,  // 118: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
-	81,  // 119: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
-	84,  // 120: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
-	87,  // 121: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
-	77,  // 122: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
-	79,  // 123: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
-	91,  // 124: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
-	93,  // 125: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
-	16,  // 126: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
-	27,  // 127: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
-	30,  // 128: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
-	37,  // 129: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
-	34,  // 130: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
-	40,  // 131: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
-	49,  // 132: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
-	68,  // 133: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
-	47,  // 134: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
-	60,  // 135: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
-	62,  // 136: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
-	64,  // 137: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
-	71,  // 138: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
-	73,  // 139: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
-	53,  // 140: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
-	56,  // 141: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
-	58,  // 142: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
-	76,  // 143: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
-	82,  // 144: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
-	85,  // 145: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
-	88,  // 146: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
-	78,  // 147: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
-	80,  // 148: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
-	92,  // 149: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
-	94,  // 150: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
-	126, // [126:151] is the sub-list for method output_type
-	101, // [101:126] is the sub-list for method input_type
-	101, // [101:101] is the sub-list for extension type_name
-	101, // [101:101] is the sub-list for extension extendee
-	0,   // [0:101] is the sub-list for field type_name
+	19,  // 18: leased.v1.AcquireRequest.returns:type_name -> leased.v1.Return
+	24,  // 19: leased.v1.AcquireRequest.spent:type_name -> leased.v1.Spent
+	23,  // 20: leased.v1.AcquireRequest.open:type_name -> leased.v1.Open
+	30,  // 21: leased.v1.AcquireRequest.corrections:type_name -> leased.v1.Correction
+	21,  // 22: leased.v1.AcquireRequest.parts:type_name -> leased.v1.PartsAsk
+	18,  // 23: leased.v1.AcquireRequest.holdings:type_name -> leased.v1.Holding
+	97,  // 24: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
+	0,   // 25: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
+	25,  // 26: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
+	26,  // 27: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
+	2,   // 28: leased.v1.AcquireResponse.limits:type_name -> leased.v1.Limit
+	12,  // 29: leased.v1.AcquireResponse.levels:type_name -> leased.v1.Level
+	13,  // 30: leased.v1.AcquireResponse.rules:type_name -> leased.v1.Rules
+	27,  // 31: leased.v1.AcquireResponse.balances:type_name -> leased.v1.Balance
+	22,  // 32: leased.v1.AcquireResponse.parts:type_name -> leased.v1.PartsGrant
+	19,  // 33: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
+	30,  // 34: leased.v1.ReturnRequest.corrections:type_name -> leased.v1.Correction
+	21,  // 35: leased.v1.ReturnRequest.parts:type_name -> leased.v1.PartsAsk
+	20,  // 36: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
+	28,  // 37: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
+	32,  // 38: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
+	34,  // 39: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
+	15,  // 40: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
+	16,  // 41: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
+	32,  // 42: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
+	37,  // 43: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
+	29,  // 44: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
+	31,  // 45: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
+	32,  // 46: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
+	40,  // 47: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
+	43,  // 48: leased.v1.DecideRequest.sessions:type_name -> leased.v1.DecideSession
+	44,  // 49: leased.v1.DecideRequest.unused:type_name -> leased.v1.UnusedGrant
+	0,   // 50: leased.v1.DecideResponse.outcome:type_name -> leased.v1.Outcome
+	42,  // 51: leased.v1.DecideBatchRequest.requests:type_name -> leased.v1.DecideRequest
+	45,  // 52: leased.v1.DecideResult.response:type_name -> leased.v1.DecideResponse
+	32,  // 53: leased.v1.DecideResult.failure:type_name -> leased.v1.Failure
+	47,  // 54: leased.v1.DecideBatchResponse.results:type_name -> leased.v1.DecideResult
+	36,  // 55: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
+	33,  // 56: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
+	39,  // 57: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
+	46,  // 58: leased.v1.ExchangeRequest.decide:type_name -> leased.v1.DecideBatchRequest
+	38,  // 59: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
+	35,  // 60: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
+	41,  // 61: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
+	32,  // 62: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
+	51,  // 63: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
+	48,  // 64: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
+	98,  // 65: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
+	99,  // 66: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
+	1,   // 67: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
+	100, // 68: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
+	101, // 69: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
+	53,  // 70: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
+	55,  // 71: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
+	55,  // 72: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
+	2,   // 73: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
+	102, // 74: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
+	53,  // 75: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
+	53,  // 76: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
+	3,   // 77: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
+	103, // 78: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
+	104, // 79: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
+	105, // 80: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
+	2,   // 81: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
+	3,   // 82: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
+	71,  // 83: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
+	66,  // 84: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
+	72,  // 85: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
+	76,  // 86: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
+	84,  // 87: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
+	3,   // 88: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
+	87,  // 89: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
+	91,  // 90: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
+	84,  // 91: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
+	87,  // 92: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
+	91,  // 93: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
+	106, // 94: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
+	90,  // 95: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
+	90,  // 96: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
+	90,  // 97: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
+	90,  // 98: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
+	91,  // 99: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
+	91,  // 100: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
+	68,  // 101: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
+	15,  // 102: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
+	20,  // 103: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
+	29,  // 104: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
+	36,  // 105: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
+	33,  // 106: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
+	39,  // 107: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
+	49,  // 108: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
+	67,  // 109: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
+	46,  // 110: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
+	60,  // 111: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
+	62,  // 112: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
+	64,  // 113: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
+	70,  // 114: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
+	73,  // 115: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
+	52,  // 116: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
+	56,  // 117: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
+	58,  // 118: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
+	75,  // 119: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
+	82,  // 120: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
+	85,  // 121: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
+	88,  // 122: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
+	78,  // 123: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
+	80,  // 124: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
+	92,  // 125: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
+	94,  // 126: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
+	16,  // 127: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
+	28,  // 128: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
+	31,  // 129: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
+	38,  // 130: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
+	35,  // 131: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
+	41,  // 132: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
+	50,  // 133: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
+	69,  // 134: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
+	48,  // 135: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
+	61,  // 136: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
+	63,  // 137: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
+	65,  // 138: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
+	72,  // 139: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
+	74,  // 140: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
+	54,  // 141: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
+	57,  // 142: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
+	59,  // 143: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
+	77,  // 144: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
+	83,  // 145: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
+	86,  // 146: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
+	89,  // 147: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
+	79,  // 148: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
+	81,  // 149: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
+	93,  // 150: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
+	95,  // 151: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
+	127, // [127:152] is the sub-list for method output_type
+	102, // [102:127] is the sub-list for method input_type
+	102, // [102:102] is the sub-list for extension type_name
+	102, // [102:102] is the sub-list for extension extendee
+	0,   // [0:102] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_leased_proto_init() }
@@ -8379,29 +8503,29 @@ func file_transport_leasedv1_leased_proto_init() {
 	if File_transport_leasedv1_leased_proto != nil {
 		return
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[31].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[32].OneofWrappers = []any{
 		(*AcquireResult_Response)(nil),
 		(*AcquireResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[34].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[35].OneofWrappers = []any{
 		(*OpenSessionResult_Response)(nil),
 		(*OpenSessionResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[37].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[38].OneofWrappers = []any{
 		(*ReturnResult_Response)(nil),
 		(*ReturnResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[44].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[45].OneofWrappers = []any{
 		(*DecideResult_Response)(nil),
 		(*DecideResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[46].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[47].OneofWrappers = []any{
 		(*ExchangeRequest_OpenSessions)(nil),
 		(*ExchangeRequest_Acquire)(nil),
 		(*ExchangeRequest_GiveBack)(nil),
 		(*ExchangeRequest_Decide)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[47].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[48].OneofWrappers = []any{
 		(*ExchangeResponse_OpenSessions)(nil),
 		(*ExchangeResponse_Acquire)(nil),
 		(*ExchangeResponse_GiveBack)(nil),
@@ -8415,7 +8539,7 @@ func file_transport_leasedv1_leased_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_leased_proto_rawDesc), len(file_transport_leasedv1_leased_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   104,
+			NumMessages:   105,
 			NumExtensions: 0,
 			NumServices:   5,
 		},

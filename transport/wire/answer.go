@@ -59,7 +59,8 @@ func EncodeAnswer(a lease.Answer) *leasedv1.AcquireResponse {
 	}
 	if d := a.Denial; d != nil {
 		out.Denial = &leasedv1.Denial{Limit: uint32(d.Limit), Left: int64(d.Left),
-			RetryAfterNanos: int64(d.RetryAfter), Guess: d.Guess, RefilledNanos: int64(d.Refilled)}
+			RetryAfterNanos: int64(d.RetryAfter), Guess: d.Guess, RefilledNanos: int64(d.Refilled),
+			Unspent: d.Unspent, Recalling: d.Recalling}
 	}
 	return out
 }
@@ -174,6 +175,8 @@ func decodeDenial(in *leasedv1.Denial, asks []lease.Ask) (*lease.Denial, error) 
 		// A denial that is repeated after its limit has rolled has nothing left to wait for.
 		RetryAfter: time.Duration(max(0, in.GetRetryAfterNanos())),
 		Guess:      in.GetGuess(),
+		Unspent:    in.GetUnspent(),
+		Recalling:  in.GetRecalling(),
 		Refilled:   min(max(0, time.Duration(in.GetRefilledNanos())), budget.MaxWait),
 	}
 	switch {

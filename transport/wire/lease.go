@@ -108,7 +108,7 @@ func EncodeRequest(r lease.Request) *leasedv1.AcquireRequest {
 		out.Asks = append(out.Asks, &leasedv1.Ask{
 			Limit: uint32(a.Limit), Need: int64(a.Need), Want: int64(a.Want),
 			Lease: uint64(a.Lease), Keep: int64(a.Keep),
-			TtlNanos: int64(a.TTL), Due: int64(a.Due), Spare: a.Spare,
+			TtlNanos: int64(a.TTL), Due: int64(a.Due), Spare: a.Spare, Standby: a.Standby,
 		})
 	}
 	return out
@@ -141,6 +141,9 @@ func DecodeRequest(in *leasedv1.AcquireRequest) (r lease.Request, err error) {
 	if err = checkLen("asks", len(in.GetAsks()), budget.MaxLimits); err != nil {
 		return r, err
 	}
+	if err = checkLen("holdings", len(in.GetHoldings()), budget.MaxLimits); err != nil {
+		return r, err
+	}
 	var seen [budget.MaxLimits]bool
 	for i, w := range in.GetAsks() {
 		if w.GetLimit() >= budget.MaxLimits { // before it becomes an int
@@ -150,7 +153,7 @@ func DecodeRequest(in *leasedv1.AcquireRequest) (r lease.Request, err error) {
 		a := lease.Ask{Limit: int(w.GetLimit()), Need: budget.Credits(w.GetNeed()),
 			Want: budget.Credits(w.GetWant()), Lease: lease.ID(w.GetLease()),
 			Keep: budget.Credits(w.GetKeep()), TTL: time.Duration(w.GetTtlNanos()),
-			Due: budget.Credits(w.GetDue()), Spare: w.GetSpare()}
+			Due: budget.Credits(w.GetDue()), Spare: w.GetSpare(), Standby: w.GetStandby()}
 		if seen[a.Limit] {
 			return r, fmt.Errorf("asks[%d].limit: a second ask of limit %d", i, a.Limit)
 		}

@@ -14,6 +14,7 @@ const maxFresh = time.Second
 // denial is a key's latest answer if that was a denial. The zero value is none.
 type denial struct {
 	set, guess bool
+	unspent    bool // see direct.Answer
 	limit      int32
 	epoch      uint64
 	until      int64 // when the limit has enough, or when to ask again if that is a guess
@@ -45,7 +46,7 @@ func (t *Table) denialOf(o Observation, cost []budget.Credits) denial {
 	limit, balance := &t.limits[a.Limit], &a.Balances[a.Limit]
 	fresh := min(a.Duration, budget.MaxPer)
 	switch {
-	case o.Refunding:
+	case o.Refunding, a.Recalling:
 		fresh = 0
 	case balance.Blocked:
 	case a.Guess:
@@ -54,7 +55,8 @@ func (t *Table) denialOf(o Observation, cost []budget.Credits) denial {
 		fresh = min(fresh, Apply(*limit, balance).RefillTime(max(0, cost[a.Limit]-balance.Left)))
 	}
 	// The cluster decided after the send, so freshUntil is not too late, and until is not too early.
-	return denial{set: true, guess: a.Guess, limit: int32(a.Limit), epoch: o.Epoch,
+	return denial{set: true, guess: a.Guess, unspent: a.Unspent, limit: int32(a.Limit),
+		epoch:      o.Epoch,
 		until:      o.At + int64(min(a.Duration, budget.MaxPer)),
 		freshUntil: o.Sent + int64(min(fresh, maxFresh)), extendTo: o.Sent + int64(fresh)}
 }
@@ -95,7 +97,7 @@ func (t *Table) Extend(key string, now int64, d time.Duration) {
 }
 
 // deny returns an entry's denial, and reports whether it covers a cost. Where credits come back
-// gradually, a smaller cost than the denied one may fit at any time.
+// gradually or can be recalled, a smaller cost than the denied one may fit at any time.
 func (t *Table) deny(
 	e *entry, accounts []account, cost []budget.Credits, now int64,
 ) (Denial, bool) {
@@ -106,7 +108,8 @@ func (t *Table) deny(
 	if !e.denial.guess {
 		d.RetryAfter = time.Duration(e.denial.until - now)
 	}
-	return d, n > 0 && (a.Blocked || n >= a.cost || !t.limits[i].Timed() && n > a.Left)
+	return d, n > 0 && (a.Blocked || n >= a.cost ||
+		!t.limits[i].Timed() && !e.denial.unspent && n > a.Left)
 }
 
 // Apply returns a limit as it applies to the key of a balance.

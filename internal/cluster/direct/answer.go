@@ -69,8 +69,9 @@ type Answer struct {
 	// Duration is in cluster time from the decision. With Granted, it is how long the request may be
 	// admitted (R5). With Denied, it is lease.Denial.RetryAfter, or Refilled if that is later.
 	Duration time.Duration
-	// Guess is lease.Denial.Guess.
-	Guess bool
+	// Guess, Unspent and Recalling are as in lease.Denial. The last two are encoded as the Next of the
+	// denying limit's balance, where older clients ignore them.
+	Guess, Unspent, Recalling bool
 	// Balances has one entry for each cost, with Granted, Denied and TooLarge.
 	Balances []Balance
 	// Detail gives the reason for Invalid and Full.
@@ -115,9 +116,30 @@ func AppendAnswer(b []byte, a *Answer) []byte {
 	b = binary.AppendUvarint(b, uint64(max(0, a.Duration)))
 	b = binary.AppendUvarint(b, uint64(len(a.Balances)))
 	for i := range a.Balances {
-		b = appendBalance(b, &a.Balances[i])
+		balance := &a.Balances[i]
+		if (a.Unspent || a.Recalling) && i == a.Limit {
+			balance = a.markedBalance()
+		}
+		b = appendBalance(b, balance)
 	}
 	return b
+}
+
+// Flags in the Next of the balance that has denied.
+const (
+	isUnspent time.Duration = 1 << iota
+	isRecalling
+)
+
+func (a *Answer) markedBalance() *Balance {
+	b := a.Balances[a.Limit]
+	if b.Next = 0; a.Unspent {
+		b.Next |= isUnspent
+	}
+	if a.Recalling {
+		b.Next |= isRecalling
+	}
+	return &b
 }
 
 func appendBalance(b []byte, balance *Balance) []byte {
@@ -179,6 +201,9 @@ func (r *AnswerReader) Next(a *Answer) bool {
 	}
 	if a.Verdict == 0 || a.Verdict != Granted && a.Limit >= len(a.Balances) {
 		in.fail()
+	} else if a.Verdict == Denied {
+		b := &a.Balances[a.Limit]
+		a.Unspent, a.Recalling, b.Next = b.Next&isUnspent != 0, b.Next&isRecalling != 0, 0
 	}
 	return !in.failed
 }

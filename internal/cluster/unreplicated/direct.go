@@ -19,6 +19,7 @@ const (
 
 // DirectDenial is the denial of a direct decision.
 type DirectDenial struct {
+	Item       int // its index in the batch
 	Session    lease.SessionID
 	Account    AccountID
 	Need       budget.Credits // positive; includes what Class.Withheld describes

@@ -26,6 +26,9 @@ type Notice struct {
 	Again []lease.SessionID
 	// Wanted hold slots or spare credits that others need: they should return the idle ones.
 	Wanted []lease.SessionID
+	// Recalled hold credits that a denied request needs: they should return all that are unspent, and
+	// report what they have left.
+	Recalled []lease.SessionID
 }
 
 // Reply summarises the response to a session's request.

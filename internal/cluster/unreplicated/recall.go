@@ -42,8 +42,7 @@ func holdsSlots(view View, account AccountID, r registration) bool {
 }
 
 func sessionExists(view View, _ AccountID, r registration) bool {
-	_, exists := view.Slots(r.session)
-	return exists
+	return view.HasSession(r.session)
 }
 
 // registerHolder records what a session holds after a response, or recalls it at once if others

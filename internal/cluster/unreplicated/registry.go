@@ -26,7 +26,13 @@ type registration struct {
 	// need and until are set for a direct denial: its cost, and when the client stops relying on it.
 	need  budget.Credits
 	until budget.Instant
+	// amount, standby and until are set for a Holding. If it was recalled, at says when. Its listener
+	// may be nil.
+	amount, standby budget.Credits
+	recalled        bool
 }
+
+func (r *registration) isClosed() bool { return r.listener != nil && r.listener.closed }
 
 const (
 	// maxRegistered bounds a registry. Further sessions rely on their own timers.
@@ -91,7 +97,7 @@ func (g *registry) take(
 func (g *registry) sweep(view View) {
 	for account, all := range g.byAccount {
 		for id, r := range all {
-			if r.listener.closed || !g.valid(view, account, r) {
+			if r.isClosed() || !g.valid(view, account, r) {
 				g.remove(account, id)
 			}
 		}

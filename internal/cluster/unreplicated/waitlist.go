@@ -47,6 +47,8 @@ type Waitlist struct {
 	// slotHolders and spareHolders are recalled when others need what they hold. The sessions in
 	// denied and directDenials are told when credits are returned.
 	slotHolders, spareHolders, denied, directDenials registry
+	// holdings has the sessions that may have unspent credits: see unspent.go.
+	holdings registry
 	// demoted has the earliest arrival time of the sessions that reserved credits and did not claim
 	// them, for at most maxDemoted sessions.
 	demoted map[lease.SessionID]budget.Instant
@@ -78,7 +80,7 @@ func NewWaitlist(state State) *Waitlist {
 		waiters: map[lease.SessionID]*waiter{}, queues: map[AccountID]*queue{},
 		slotHolders: registry{valid: holdsSlots}, spareHolders: registry{valid: sessionExists},
 		denied: registry{valid: cachesDenial}, directDenials: registry{valid: cachesDirectDenial},
-		demoted: map[lease.SessionID]budget.Instant{}}
+		holdings: registry{valid: holdsCredits}, demoted: map[lease.SessionID]budget.Instant{}}
 }
 
 // SetClock sets the cluster clock. Call it before any other method. A wait list without a clock
@@ -167,6 +169,7 @@ func (w *Waitlist) begin() Tx {
 		for _, r := range w.waiters {
 			tx.dismiss(r)
 		}
+		tx.requestHoldings()
 	}
 	if w.leading {
 		w.now = max(w.now, now)

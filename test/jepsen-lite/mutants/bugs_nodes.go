@@ -70,7 +70,7 @@ var nodeMutants = []Mutant{
 	{
 		Name: "client-timed-from-receipt", Rule: "R7", By: Cluster, Ablation: "W_abl_ii_receipt",
 		Means: "a limiter records the start of an attempt when the answer arrives",
-		Edits: []Edit{{"client.Limiter.acquireCallLocked", "assign 4 of 4",
+		Edits: []Edit{{"client.Limiter.acquireCallLocked", "assign 6 of 6",
 			before("attempt = l.sending()")}},
 	},
 	{
@@ -145,6 +145,18 @@ var streamMutants = []Mutant{
 		Means: "those who were refused are not told when credits come back",
 		Test:  Test{"test/properties/efficiency", "TestCreditsThatComeBack"},
 		Edits: []Edit{{"internal/cluster/unreplicated.Waitlist.Freed", "if 1 of 2 > condition", always}},
+	},
+	{
+		Name: "unspent-not-recalled", Rule: "Books", By: Tested,
+		Means: "a request that would fit is denied for long, because others hold unspent leases",
+		Test:  Test{"client", "TestUnspentLeasesAreRecalled"},
+		Edits: []Edit{{"internal/cluster/unreplicated.registration.offers", Body, "return 0"}},
+	},
+	{
+		Name: "standby-passed-round", Rule: "Books", By: Tested,
+		Means: "non-blocking callers recall each other's last credits, which nobody then spends",
+		Test:  Test{"client", "TestAllowSpendsTheLastCredits"},
+		Edits: []Edit{{"internal/cluster/unreplicated.registration.offers", Body, "return r.amount"}},
 	},
 	{
 		Name: "votes-asked-for-once", Rule: "Books", By: Tested,

@@ -1,0 +1,84 @@
+package fsm
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
+)
+
+// holdAhead leases 4 credits to a new session, which reports them as unspent.
+func (l *leaderTest) holdAhead(client *Listener) lease.SessionID {
+	id := l.open("")
+	res := l.want(CodeDone, l.next(id, 0, 4))
+	l.Waitlist().RecordHoldings(client, []Unspent{{Session: id, Revision: res.Revision, Amount: 4}})
+	return id
+}
+
+// recall serves a request for n credits that does not wait.
+func (l *leaderTest) recall(id lease.SessionID, n budget.Credits) (d lease.Denial, needsLog bool) {
+	c := Command{Acquire: l.next(id, 0, n)}
+	res := l.propose(c)
+	needsLog = l.Waitlist().Recall(c, &res)
+	return *res.Denial, needsLog
+}
+
+func TestOnlyARequestThatWouldFitRecalls(t *testing.T) {
+	l := newLeaderTest(t, put("b", hourly(12)))
+	holder, other := l.holdAhead(l.client), l.open("")
+	l.want(CodeDone, l.next(other, 0, 2))
+	if d, _ := l.recall(other, 11); d.RetryAfter != time.Hour || !d.Unspent || d.Recalling ||
+		len(l.notices.Recalled) > 0 {
+		t.Errorf("too many: got %+v, and recalled %v", d, l.notices.Recalled)
+	}
+	for range 2 {
+		if d, _ := l.recall(other, 10); d.RetryAfter != time.Second || !d.Recalling ||
+			!slices.Equal(l.notices.Recalled, []lease.SessionID{holder}) {
+			t.Errorf("got %+v, and recalled %v, want session %d once", d, l.notices.Recalled, holder)
+		}
+	}
+	l.client.Close()
+	if d, _ := l.recall(other, 10); d.RetryAfter != time.Hour {
+		t.Errorf("after the holder's crash: got %+v", d)
+	}
+}
+
+// The leader cannot notify a follower's client, so the denial must reach the follower by the log.
+func TestFollowersRelayRecalls(t *testing.T) {
+	leader := newLeaderTest(t, put("b", hourly(10)))
+	leader.holdAhead(nil)
+	other := leader.open("")
+	for _, want := range []bool{true, false} {
+		if d, needsLog := leader.recall(other, 10); needsLog != want || d.RetryAfter != time.Second {
+			t.Errorf("got %+v, needsLog %v, want %v", d, needsLog, want)
+		}
+	}
+
+	follower := newLeaderTest(t, put("b", hourly(10)))
+	follower.epoch = 0
+	holder := follower.holdAhead(follower.client)
+	follower.commit(Command{Acquire: follower.next(follower.open(""), 0, 10)})
+	if !slices.Equal(follower.notices.Recalled, []lease.SessionID{holder}) {
+		t.Errorf("recalled %v, want session %d", follower.notices.Recalled, holder)
+	}
+}
+
+func TestHoldersReportToANewLeader(t *testing.T) {
+	l := newLeaderTest(t, put("b", hourly(10)))
+	holder := l.holdAhead(l.client)
+	l.epoch = 0
+	l.await(0, holder)
+}
+
+// A denial may follow a grant in the log before the grant's response is recorded.
+func TestAGrantCountsBeforeItsResponse(t *testing.T) {
+	l := newLeaderTest(t, put("b", hourly(100)))
+	more := l.next(l.holdAhead(l.client), 0, 1)
+	more.Asks[0].Want = 20
+	l.commit(Command{Acquire: more})
+	if d, _ := l.recall(l.open(""), 99); !d.Recalling {
+		t.Errorf("got %+v, want a recall", d)
+	}
+}

@@ -1,0 +1,228 @@
+package unreplicated
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
+)
+
+// This file keeps unspent leases from causing long denials. Holders report what they have leased
+// ahead. If that would let a denied request in, or much sooner, the leader recalls it, and shortens
+// the retry time until the holders have responded.
+
+const (
+	// RecallRetry is the longest retry time of a denial during a recall. A recall must save more than
+	// that, unless the need is at least a largeShares-th of the limit: new leases would deny that
+	// again at each retry.
+	RecallRetry = time.Second
+	largeShares = 8
+	// recallWait is for how long clients await a recall instead of reporting the denial.
+	recallWait = 100 * time.Millisecond
+	// recallTimeout is after how long the credits of a holder that does not respond count as spent.
+	recallTimeout = 5 * time.Second
+)
+
+// Holding is what a session may have left unspent of one limit, after a response.
+type Holding struct {
+	Session  lease.SessionID
+	Revision uint64
+	Limit    int
+	// Standby is the part of Amount that the session keeps for its next non-blocking callers.
+	Amount, Standby budget.Credits
+}
+
+// Shortfall is a denied need of an account.
+type Shortfall struct {
+	Session    lease.SessionID
+	Account    AccountID
+	Need       budget.Credits // includes what Class.Withheld describes
+	RetryAfter time.Duration
+	// Standby is lease.Ask.Standby. Prefetch says that no caller needs the credits yet.
+	Standby, Prefetch bool
+}
+
+// Surplus is what a session was granted of an account beyond its need.
+type Surplus struct {
+	Session lease.SessionID
+	Account AccountID
+	Amount  budget.Credits
+}
+
+// RecallState says what unspent leases mean for a denial.
+type RecallState struct {
+	// Unspent says that other sessions may have unspent credits, so a smaller need may fit.
+	Unspent bool
+	// Pending says that those were recalled, and Fresh that this was less than recallWait ago.
+	Pending, Fresh bool
+	// Remote says that this call has recalled a holder that has no stream to this node. A follower
+	// notifies it when the denial is in the log.
+	Remote bool
+}
+
+// Leads reports whether this node has an open epoch. It takes no lock.
+func (w *Waitlist) Leads() bool {
+	_, epoch := w.clock()
+	return epoch != 0
+}
+
+// HasHoldings reports whether any session may have unspent credits. It takes no lock.
+func (w *Waitlist) HasHoldings() bool { return !w.holdings.empty() }
+
+// HasHoldingsOf reports whether any session may have unspent credits of one of the accounts.
+func (w *Waitlist) HasHoldingsOf(accounts []AccountID) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, account := range accounts {
+		if len(w.holdings.byAccount[account]) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// RecordHoldings replaces the earlier reports of some sessions. The listener is nil if their client
+// has no stream to this node.
+func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
+	if len(holdings) == 0 {
+		return
+	}
+	tx := w.begin()
+	defer tx.end()
+	var accounts []Account
+	for i, h := range holdings {
+		if i == 0 || h.Session != holdings[i-1].Session {
+			accounts = tx.view.Accounts(h.Session, h.Revision)
+		}
+		if h.Limit >= len(accounts) {
+			continue
+		}
+		a := &accounts[h.Limit]
+		r := registration{session: h.Session, listener: l, amount: h.Amount, standby: h.Standby,
+			until: tx.now.Add(a.Limit.MaxTTL())}
+		switch old := w.holdings.byAccount[a.ID][h.Session]; {
+		case h.Amount > 0:
+			w.holdings.add(tx.view, a.ID, r)
+		case old.recalled: // it stays for the denials that its return has overtaken
+			old.amount, old.standby, old.until = 0, 0, tx.now.Add(recallWait)
+			w.holdings.add(tx.view, a.ID, old)
+		default:
+			w.holdings.remove(a.ID, h.Session)
+		}
+	}
+}
+
+// requestHoldings has this node's clients report their holdings to a new leader.
+func (tx *Tx) requestHoldings() {
+	for _, holders := range tx.list.holdings.byAccount {
+		for id, r := range holders {
+			if r.listener != nil && !r.listener.closed && r.amount > 0 && tx.view.Now() < r.until {
+				tx.again(r.listener, id)
+			}
+		}
+	}
+}
+
+// AddGranted raises the holdings of known holders by grants that were just applied. A denial may
+// follow those before their responses are recorded.
+func (w *Waitlist) AddGranted(grants []Surplus) {
+	if len(grants) == 0 {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, g := range grants {
+		if r, known := w.holdings.byAccount[g.Account][g.Session]; known {
+			r.amount = min(r.amount+g.Amount, budget.MaxAmount)
+			w.holdings.byAccount[g.Account][g.Session] = r
+		}
+	}
+}
+
+// RecallFor recalls the unspent credits that would end some denials early, and returns the state of
+// each. Find returns the denials, and must not keep the view.
+//
+// A follower knows only its own clients, so it recalls all that they have beyond their standby
+// credits.
+func (w *Waitlist) RecallFor(find func(View) []Shortfall) (states []RecallState) {
+	tx := w.begin()
+	defer tx.end()
+	for _, s := range find(tx.view) {
+		s.Standby = s.Standby || !w.leading
+		states = append(states, tx.recallFor(s))
+	}
+	return states
+}
+
+func (tx *Tx) recallFor(s Shortfall) (state RecallState) {
+	limit, exists := tx.view.Limit(s.Account)
+	worth := RecallRetry
+	if s.Need*largeShares >= limit.Capacity() {
+		worth = 0
+	}
+	if !exists || limit.Blocked || s.RetryAfter <= worth {
+		return state
+	}
+	unspent, responded := tx.unspentFor(s)
+	if state.Unspent = unspent > 0; s.Prefetch || !state.Unspent && !responded {
+		return state
+	}
+	with, without := tx.now, tx.view.ReadyAt(s.Account, s.Need, tx.now)
+	if s.Need > unspent {
+		with = tx.view.ReadyAt(s.Account, s.Need-unspent, tx.now)
+	}
+	switch {
+	case without <= tx.now: // credits were returned since the denial, or it has another cause
+		state.Pending, state.Fresh = responded, responded
+		return state
+	case tx.list.leading && without <= with.Add(worth):
+		return state
+	}
+	holders := tx.list.holdings.byAccount[s.Account]
+	for _, id := range slices.Sorted(maps.Keys(holders)) {
+		r := holders[id]
+		if id == s.Session || r.offers(s) == 0 {
+			continue
+		}
+		if !r.recalled {
+			r.recalled, r.at, r.until = true, tx.now, tx.now.Add(recallTimeout)
+			holders[id] = r
+			if state.Remote = state.Remote || r.listener == nil; r.listener != nil {
+				notice := tx.noticeTo(r.listener)
+				notice.Recalled = append(notice.Recalled, id)
+			}
+		}
+		state.Pending, state.Fresh = true, state.Fresh || tx.now.Sub(r.at) < recallWait
+	}
+	return state
+}
+
+// unspentFor returns how many credits the other holders of an account may return, and whether one
+// has just responded to a recall. It removes outdated reports.
+func (tx *Tx) unspentFor(s Shortfall) (unspent budget.Credits, responded bool) {
+	for id, r := range tx.list.holdings.byAccount[s.Account] {
+		switch {
+		case tx.now >= r.until || r.isClosed() || !tx.view.HasSession(id):
+			tx.list.holdings.remove(s.Account, id)
+		case id != s.Session:
+			unspent = min(unspent+r.offers(s), budget.MaxAmount)
+			responded = responded || r.amount == 0
+		}
+	}
+	return unspent, responded
+}
+
+// offers returns how many of a holder's credits a shortfall may count on. Non-blocking callers do
+// not take each other's standby credits, which would pass from process to process unused.
+func (r *registration) offers(s Shortfall) budget.Credits {
+	if s.Standby {
+		return max(0, r.amount-r.standby)
+	}
+	return r.amount
+}
+
+func holdsCredits(view View, _ AccountID, r registration) bool {
+	return view.Now() < r.until && view.HasSession(r.session)
+}

@@ -1,0 +1,101 @@
+package lease
+
+import (
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// This file keeps unspent leases from denying other processes' requests. A holder reports what it
+// has leased ahead, and returns all of it when the leader recalls it. A denied holder waits briefly
+// for the others to do so. No safety depends on this file.
+
+const (
+	// recallHold is how long a holder leases nothing ahead after a recall, so that the credits are
+	// still there when the denied caller retries. It is at most half of the longest lease.
+	recallHold = 2 * time.Second
+	// recallPatience bounds how long a caller that only waits for a decision awaits a recall.
+	recallPatience = 250 * time.Millisecond
+)
+
+// recalls is the holder's part in recalls.
+type recalls struct {
+	// returnsAll says that the next request answers a recall, and holdingsDue that the leader needs it
+	// even if it has no asks or returns. hasHoldings says that the last one reported unspent credits.
+	returnsAll, holdingsDue, hasHoldings bool
+}
+
+// Holdings returns what to report with the request that Poll has just returned: an entry for each
+// limit, or nil if the holder leases nothing ahead.
+func (h *Holder) Holdings() []Holding {
+	var all [budget.MaxLimits]Holding
+	had := h.hasHoldings
+	h.hasHoldings = false
+	for i := range h.states {
+		l := &h.states[i]
+		if l.concurrent {
+			continue
+		}
+		all[i].Queued = h.backlog[i]
+		all[i].Standby = l.policy.standby(l.view(h.latest), h.request.rtt.Smoothed)
+		for j := range l.leases {
+			if !l.leases[j].returned {
+				all[i].Unspent += l.leases[j].left
+			}
+		}
+		ask, _ := h.request.askOf(i)
+		h.hasHoldings = h.hasHoldings || all[i].Unspent > 0 || ask.Want > all[i].Queued
+	}
+	if !had && !h.hasHoldings {
+		return nil
+	}
+	return append([]Holding(nil), all[:len(h.states)]...)
+}
+
+// NotifyRecalled says that a denied request of another session needs the holder's unspent credits.
+// The next request is due at once, and returns them all.
+func (h *Holder) NotifyRecalled(now Reading) bool {
+	now = h.observe(now)
+	for i := range h.states {
+		h.states[i].policy.yield(now.Mono)
+	}
+	h.returnsAll, h.holdingsDue = true, true
+	return true
+}
+
+// NotifyHoldingsLost says that the leader may not know the holder's unspent credits, since it or
+// the connection has changed. It reports whether there are any, which the next request reports.
+func (h *Holder) NotifyHoldingsLost(now Reading) bool {
+	now = h.observe(now)
+	for i := range h.states {
+		h.states[i].expire(now, &h.rec)
+		h.holdingsDue = h.holdingsDue || h.hasHoldings && h.states[i].live > 0
+	}
+	return h.holdingsDue
+}
+
+// awaitsRecall reports whether the head of the queue waits for a recall instead of being denied.
+func (h *Holder) awaitsRecall(now Reading, d *denial) bool {
+	return d.recalling && h.missedWaits && !h.waits(now) && elapsed(h.since, now.Mono) < recallPatience
+}
+
+// yield notes a recall at a monotonic reading.
+func (p *leasePolicy) yield(now int64) { p.yielded, p.yieldedAt = true, now }
+
+// yields reports whether a recent recall keeps the limit from leasing ahead.
+func (p *leasePolicy) yields(v limitView) bool {
+	return p.yielded && v.now.Mono < p.yieldEnds(v)
+}
+
+// yieldEnds returns until when the limit yields after the last recall, as a Reading.Mono.
+func (p *leasePolicy) yieldEnds(v limitView) int64 {
+	return after(p.yieldedAt, min(recallHold, v.maxTTL()/2))
+}
+
+// standbyAfterRecall is standby while the limit yields: only a later caller is a reason for it.
+func (p *leasePolicy) standbyAfterRecall(v limitView, rtt time.Duration) budget.Credits {
+	if p.lastNonBlocking <= p.yieldedAt {
+		return 0
+	}
+	return min(v.ceiling(), p.standby(v, rtt))
+}
