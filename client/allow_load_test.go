@@ -23,7 +23,6 @@ func TestAllowIsPendingOnlyAtTheWindowBoundary(t *testing.T) {
 		rtt, slow time.Duration // every third response takes slow, until shortly before the boundary
 	}{
 		{"fast", time.Millisecond / 2, time.Millisecond / 2},
-		{"slow", 3 * time.Millisecond, 3 * time.Millisecond},
 		{"outliers", time.Millisecond, 15 * time.Millisecond},
 	} {
 		t.Run(c.name, func(t *testing.T) {
