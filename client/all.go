@@ -113,15 +113,15 @@ type part struct {
 	// epoch is that of the path's table before the request, and denialsEpoch that of the client's.
 	epoch, denialsEpoch uint64
 
-	rank            int      // in the order of reservations
-	decidedBy       *Limiter // has made the decision of this attempt, and not counted it; may be nil
-	reservation     *Reservation
-	ticket          *tentative.Ticket // of its account; parts of one account share it
-	since           int64             // Mono of the request's first wait, or 0
-	awaited, chosen bool              // it was waited for; it was chosen for a placeholder
-	lapses          int               // how often it was waited for after it was chosen
-	placeholder     *Reservation      // see all_wait.go; may be nil, or refunded already
-	expiry          *time.Timer       // refunds placeholder
+	rank               int      // in the order of reservations
+	decidedBy          *Limiter // has made this attempt's decision, and not counted it; may be nil
+	reservation        *Reservation
+	ticket             *tentative.Ticket // of its account; parts of one account share it
+	since              int64             // Mono of the request's place in the queues; 0 until it waits
+	awaited            bool              // the request has waited for this part
+	lapses, nextLapses int               // failed placeholders: so far, and after one more wait
+	placeholder        *Reservation      // see all_wait.go; may be nil, or refunded already
+	expiry             *time.Timer       // refunds placeholder
 }
 
 // key returns the part's key in the tables of its owner.

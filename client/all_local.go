@@ -257,8 +257,7 @@ func (r *Reservation) refundLocked(d *Decision) {
 	if r.holds == nil { // a placeholder may be refunded twice
 		return
 	}
-	l := r.limiter
-	cost, current := r.holds.reserved(), r.holds.layout == l.layout
+	l, cost, current := r.limiter, r.holds.reserved(), r.holds.layout == r.limiter.layout
 	if d.Verdict == FailedOpen && current {
 		l.refundOutsideLocked(cost, r.Cost())
 	}

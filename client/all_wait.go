@@ -16,14 +16,15 @@ import (
 // prepareWait refunds the reservations of a request that is about to wait for p, except for its
 // placeholders. It reports whether those reservations may have caused the rejection.
 func (j *joint) prepareWait(p *part) (selfDenied bool) {
-	if p.chosen {
-		p.chosen, p.lapses = false, p.lapses+1
-	}
+	// Under overload, waiters reach the front just before their deadlines. Several parts need several
+	// turns, so they get a head start of four credits, and at most 0.2 s.
+	headStart := int64(min(len(j.parts)-1, 1)) * int64(min(4/p.rate(), 0.2)*float64(time.Second))
+	p.lapses = p.nextLapses
 	returns := p.awaited && p.result.Verdict == Denied && p.isNearFront()
 	isDenier := func(level budget.Level) bool { return level.Budget == p.result.LimitOf }
 	for i := range j.parts {
 		q := &j.parts[i]
-		q.since = cmp.Or(q.since, q.owner.clock.now().Mono, 1)
+		q.since = cmp.Or(q.since, q.owner.clock.now().Mono-headStart, 1)
 		shared := q.reservation != nil && (q.owner.budget == p.result.LimitOf && q.key() == p.key() ||
 			slices.ContainsFunc(q.layout().Levels(), isDenier))
 		selfDenied = selfDenied || shared
@@ -94,7 +95,7 @@ func (p *part) keepPlaceholder(wait time.Duration) {
 			lifetime = min(lifetime, limit.MaxTTL()*5/4)
 		}
 	}
-	if p.chosen = true; wait <= lifetime {
+	if p.nextLapses = p.lapses + 1; wait <= lifetime {
 		r.placeholder, p.placeholder, p.reservation = true, r, nil
 		p.expiry = time.AfterFunc(lifetime, func() { r.refund(&Decision{}) })
 	}
