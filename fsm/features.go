@@ -327,7 +327,11 @@ var gates = []gate{
 		isSet: func(c Command) bool {
 			return c.Acquire != nil && slices.ContainsFunc(c.Acquire.Parts, hasCooldown)
 		},
-		strip: stripCooldowns},
+		strip: func(c Command) {
+			for i := range c.Acquire.Parts {
+				clear(c.Acquire.Parts[i].Cooldown[:])
+			}
+		}},
 	{field: "Return.Parts", feature: featurePartsCooldown, subject: "return.parts",
 		isSet: func(c Command) bool { return c.Return != nil && len(c.Return.Parts) > 0 },
 		strip: func(c Command) { c.Return.Parts = nil }},

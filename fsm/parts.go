@@ -97,9 +97,3 @@ func partsProblem(asks []lease.PartsAsk, opens bool) string {
 }
 
 func hasCooldown(a lease.PartsAsk) bool { return a.Cooldown != parts.Cooldown{} }
-
-func stripCooldowns(c Command) {
-	for i := range c.Acquire.Parts {
-		c.Acquire.Parts[i].Cooldown = parts.Cooldown{}
-	}
-}

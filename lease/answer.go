@@ -109,11 +109,9 @@ func (h *Holder) acceptGrant(now Reading, a attempt, ask Ask, g Grant, driftPPM 
 		id: g.Lease, window: g.Window, left: g.Amount, ttl: ttl, life: life, end: a.start.plus(life),
 		timed: timed, refundsLate: l.limit.TrailingWindows() > 0,
 	}
-	if l.stock != nil && !l.timed {
+	if l.stock != nil && (!l.timed || l.limit.Refills()) {
 		l.boundStockLease(&d, a.start, g.TTL, driftPPM)
 		ttl = max(ttl, d.ttl)
-	} else if l.stock != nil && l.limit.Refills() {
-		l.boundBucketLease(&d, a.start, ask, driftPPM)
 	}
 	l.startTicking(&d, a.start, driftPPM, h.request.rtt)
 	h.rec.accepted(a, g, d.life)
@@ -141,6 +139,20 @@ func (h *Holder) acceptGrant(now Reading, a attempt, ask Ask, g Grant, driftPPM 
 		}
 	}
 	l.refuseOwing(now)
+}
+
+// boundStockLease sets the life of a new lease of a fixed window or a token bucket, which was
+// granted for ttl from start (R6, R7). A partitioned holder stops using it after stockLife.
+// The cluster takes back the rest for as long as the window, or the bucket's lease, lasts.
+func (l *limitState) boundStockLease(d *heldLease, start Reading, ttl time.Duration, drift int64) {
+	if l.timed {
+		d.returnsLate = d.ttl > l.stockLife()
+	} else {
+		d.ttl = min(max(0, ttl), l.stockLife())
+		d.refundsLate = d.ttl < ttl || after(start.Mono, d.ttl) < l.balance.resetAt && l.keepsCharge
+	}
+	d.life = Life(min(d.ttl, l.stockLife()), drift)
+	d.end = start.plus(d.life)
 }
 
 // grantFor returns the first grant of a limit. It returns false if there is none, or if the grant

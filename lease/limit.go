@@ -37,10 +37,10 @@ type heldLease struct {
 	// reservations may refund more of it.
 	returned bool
 	// timed is Grant.Timed. refundsLate says that the limit takes back credits after the lease has
-	// ended: it is a sliding limit, or see boundStockLease. returnsLate says that it takes back what
-	// is left, but no later refund: see boundBucketLease.
+	// ended: it is a sliding limit, or see boundStockLease. returnsLate is the same without refunds.
 	timed, refundsLate, returnsLate bool
-	ticking                         *ticking // nil unless the holder reports when the credits were spent
+
+	ticking *ticking // nil unless the holder reports when the credits were spent
 
 	unreported admissions
 }
@@ -323,8 +323,7 @@ func (l *limitState) expire(now Reading, rec *recorder) {
 // end ends every lease for good: nothing of it comes back late.
 func (l *limitState) end(rec *recorder) {
 	for i := range l.leases {
-		d := &l.leases[i]
-		d.ticking, d.refundsLate, d.returnsLate = nil, false, false
+		l.leases[i].ticking, l.leases[i].refundsLate, l.leases[i].returnsLate = nil, false, false
 	}
 	l.endIf(rec, func(*heldLease) bool { return true })
 }

@@ -79,8 +79,7 @@ func (h *Holder) endParts(l *limitState) {
 	}
 }
 
-// ReleasedParts describes the parts that Close has given up. The caller sends that with the
-// returns, so that the cluster does not count the parts for a whole period.
+// ReleasedParts describes the parts that Close has given up. The caller sends it with the returns.
 func (h *Holder) ReleasedParts() []PartsAsk {
 	if h.parts == nil || h.state != Closed {
 		return nil

@@ -48,11 +48,16 @@ type peakDemand struct {
 	first, start int64
 	seen         bool
 	// peak covers the last peakAge, and previousPeak the peakMemory before that.
-	peak, previousPeak sample
+	peak, previousPeak peak
 	peakAge            time.Duration
-	// volume is the sum of all offers, which decays with the time constant peakMemory. peakVolume
-	// and previousVolume are its largest values, over the same times as the peaks.
-	volume, peakVolume, previousVolume float64
+	volume             float64 // the sum of all offers, which decays with the time constant peakMemory
+}
+
+// peak has the largest values of three measures of demand.
+type peak struct {
+	window sample
+	volume float64
+	steady float64 // the median bucket of a window in which at most one bucket was empty
 }
 
 // record adds a sample at the monotonic reading now. A settlement's sample may be negative.
@@ -62,16 +67,16 @@ func (p *peakDemand) record(now int64, s sample) {
 	}
 	p.advance(now)
 	p.buckets[0] = p.buckets[0].plus(s)
-	p.peak = p.peak.atLeast(p.window())
+	p.peak.window = p.peak.window.atLeast(p.window())
 	p.volume = max(0, p.volume+s.sum)
-	p.peakVolume = max(p.peakVolume, p.volume)
+	p.peak.volume = max(p.peak.volume, p.volume)
 }
 
 // seed gives a peakDemand that has seen no offer the peak of a steady demand.
 func (p *peakDemand) seed(now int64, d metricDemand) {
 	p.record(now, sample{})
 	sum := max(float64(d.cost), d.rate*sampleWindow.Seconds())
-	p.peak, p.peakVolume = sample{sum, sum * float64(d.cost)}, sum*float64(peakMemory/sampleWindow)
+	p.peak = peak{window: sample{sum, sum * float64(d.cost)}, steady: sum / sampleBuckets}
 }
 
 // advance makes the bucket that contains now the current one.
@@ -80,14 +85,20 @@ func (p *peakDemand) advance(now int64) {
 	if passed <= 0 {
 		return
 	}
+	var sums [sampleBuckets]float64
+	for i, b := range p.buckets {
+		sums[i] = b.sum
+	}
+	if slices.Sort(sums[:]); sums[1] > 0 {
+		p.peak.steady = max(p.peak.steady, sums[sampleBuckets/2])
+	}
 	shift := min(passed/sampleBucket, sampleBuckets)
 	copy(p.buckets[shift:], p.buckets[:])
 	clear(p.buckets[:shift])
 	p.start = after(p.start, passed)
 	p.volume *= math.Exp(-passed.Seconds() / peakMemory.Seconds())
 	if p.peakAge += min(passed, maxPause); p.peakAge >= peakMemory {
-		p.peak, p.previousPeak, p.peakAge = sample{}, p.peak, 0
-		p.peakVolume, p.previousVolume = 0, p.peakVolume
+		p.peak, p.previousPeak, p.peakAge = peak{}, p.peak, 0
 	}
 }
 
@@ -101,25 +112,17 @@ func (p *peakDemand) window() (total sample) {
 // forecast returns an amount that the demand of the next d is unlikely to exceed. The margin covers
 // both the error of the sample and the variance of the future arrivals.
 func (p *peakDemand) forecast(d time.Duration) budget.Credits {
-	peak, k := p.peak.atLeast(p.previousPeak), max(1, float64(d)/float64(sampleWindow))
-	n := k*peak.sum + safetyFactor*math.Sqrt(peak.squares*k*(k+1))
+	busiest := p.peak.window.atLeast(p.previousPeak.window)
+	k := max(1, float64(d)/float64(sampleWindow))
+	n := k*busiest.sum + safetyFactor*math.Sqrt(busiest.squares*k*(k+1))
 	return budget.Credits(min(math.Ceil(n), float64(budget.MaxAmount)))
 }
 
-// credible returns the largest forecast for d that the demand so far supports. A burst supports only
-// a multiple of its size. Demand that has lasted through a sampleWindow supports a multiple of its
-// rate, for as long as it goes on.
-func (p *peakDemand) credible(now int64, d time.Duration) budget.Credits {
-	current := *p
-	current.advance(now)
-	var sums [sampleBuckets]float64
-	for i, b := range current.buckets {
-		sums[i] = b.sum
-	}
-	n := volumeFactor * max(p.peakVolume, p.previousVolume)
-	if slices.Sort(sums[:]); sums[1] > 0 { // one bucket has only just begun
-		n = max(n, steadyFactor*sums[sampleBuckets/2]*d.Seconds()/sampleBucket.Seconds())
-	}
+// credible returns the largest forecast for d that the demand so far supports. Only steady demand
+// is extrapolated: a burst supports a multiple of its size.
+func (p *peakDemand) credible(d time.Duration) budget.Credits {
+	n := max(volumeFactor*max(p.peak.volume, p.previousPeak.volume),
+		steadyFactor*max(p.peak.steady, p.previousPeak.steady)*float64(d)/float64(sampleBucket))
 	return budget.Credits(min(math.Ceil(n), float64(budget.MaxAmount)))
 }
 

@@ -118,7 +118,7 @@ func (l *limitState) tickOn(d *heldLease, now Reading) {
 	t.end, t.early = t.start.plus(Life(ttl, t.driftPPM)), d.ttl-ttl
 	if !now.before(t.end) {
 		t.end, t.early = d.end, 0
-	} else if t.end.Mono > d.end.Mono { // see boundBucketLease
+	} else if t.end.Mono > d.end.Mono { // see boundStockLease
 		t.end = d.end
 	}
 }

@@ -13,7 +13,7 @@ import (
 //
 //   - Only fresh leases count, which outlast Survive or their window. The others are stale.
 //   - A stale lease is returned only after its replacement has arrived.
-//   - The stock stays while the holder is idle, unless it was ordered for demand that did not last.
+//   - The stock stays while the holder is idle.
 //
 // While the account cannot afford the stock, the limit follows the rules of prefetch.go. No safety
 // depends on this file.
@@ -27,8 +27,7 @@ const (
 	maxFreshLeases = MaxLeasesPerLimit - 3
 	// reducedFraction: a stock is not reduced below that fraction of the limit, but given up.
 	reducedFraction = 32
-	// cheapFraction: a crash loses the stock, so one above that fraction of the limit needs a credible
-	// forecast.
+	// cheapFraction: a stock above that fraction of the limit needs a credible forecast.
 	cheapFraction = 256
 	// returnGrace is how long a token bucket's lease outlasts its use, so that the holder can return
 	// it after a partition. The cluster forgets a session after that time anyway.
@@ -54,19 +53,12 @@ type stock struct {
 // horizon returns for how long the stock must last.
 func (s *stock) horizon() time.Duration { return s.regional.Survive + restockLead }
 
-// ceiling returns the largest stock that is worth its loss in a crash.
-func (s *stock) ceiling(v limitView) budget.Credits {
-	return max(v.bound()/cheapFraction, s.demand.credible(v.now.Mono, s.horizon()))
-}
-
 // levels returns the fresh credits below which the holder orders more, and up to which it orders. A
 // stock is at most the part of the limit at which the leader recalls it.
 func (s *stock) levels(v limitView) (minimum, target budget.Credits) {
 	minimum = s.demand.forecast(min(s.horizon(), v.untilReset()))
-	target = min(minimum+minimum/restockFraction, v.bound()/spareShares)
-	if target > v.bound()/cheapFraction {
-		target = min(target, s.ceiling(v))
-	}
+	worthLosing := max(v.bound()/cheapFraction, s.demand.credible(s.horizon())) // in a crash
+	target = min(minimum+minimum/restockFraction, v.bound()/spareShares, worthLosing)
 	if s.reduced > 0 && !v.hasReset() {
 		target = min(target, s.reduced)
 	}
@@ -120,25 +112,12 @@ func (l *limitState) untilReset(now Reading) time.Duration {
 	return elapsed(now.Mono, l.balance.resetAt)
 }
 
-// isOverstocked reports whether the fresh leases should be replaced by a smaller one, as of a
-// Reading that may be in the future.
-func (h *Holder) isOverstocked(now Reading, l *limitState, asOf Reading) bool {
-	rtt := h.request.rtt.Smoothed
-	fresh, _ := l.freshStock(now, rtt)
-	keep := max(l.stock.ceiling(l.view(asOf)), l.policy.ahead(l.view(now), rtt))
-	return fresh > keep+keep/4
-}
-
-// stockTTL returns for how long the holder uses a lease of its stock, and how long it asks for.
-func (l *limitState) stockTTL() (used, asked time.Duration) {
-	used = l.stock.regional.LeaseTTL()
-	if !l.limit.Refills() {
-		return used, used
+// stockLife returns for how long the holder uses a lease of its stock at most.
+func (l *limitState) stockLife() time.Duration {
+	if l.reserves && l.limit.Refills() { // a refund needs a live lease
+		return budget.MaxRegionalLease
 	}
-	if l.reserves { // a refund needs a live lease
-		used = budget.MaxRegionalLease
-	}
-	return used, used + returnGrace
+	return l.stock.regional.LeaseTTL()
 }
 
 // freshFor returns the time until a lease is stale.
@@ -200,8 +179,10 @@ func (h *Holder) planStocks(now Reading) (due bool) {
 		// The order is Due, because an equal share among all sessions of a long window may be tiny.
 		a := &h.plan.asks[at]
 		a.Want, a.Due = max(a.Want, order), max(a.Due, order)
-		_, a.TTL = l.stockTTL()
-		a.Spare = true
+		a.TTL, a.Spare = l.stockLife(), true
+		if l.limit.Refills() {
+			a.TTL += returnGrace
+		}
 	}
 	return due
 }
@@ -259,32 +240,12 @@ func (h *Holder) balanceDueAt(now Reading, l *limitState) int64 {
 		return math.MaxInt64
 	case l.policy.recalled && l.keepsStock(now):
 		return now.Mono
-	case l.keepsStock(now) && l.unleased(now) > l.bound()/spareShares &&
-		!h.isOverstocked(now, l, now.plus(sampleWindow)): // if no further caller comes
+	case l.keepsStock(now) && l.unleased(now) > l.bound()/spareShares:
 		return math.MaxInt64
 	case l.live > 0:
 		return after(h.request.answeredAt, balancePoll)
 	}
 	return after(h.request.answeredAt, emptyBalancePoll)
-}
-
-// boundStockLease sets the life of a new lease of a fixed window, which was granted for ttl from
-// start. A partitioned holder stops using it after Regional.LeaseTTL, like a timed lease. If the
-// window lasts longer than the lease, the cluster still takes back the rest afterwards.
-func (l *limitState) boundStockLease(d *heldLease, start Reading, ttl time.Duration, drift int64) {
-	d.ttl = min(max(0, ttl), l.stock.regional.LeaseTTL())
-	d.life = Life(d.ttl, drift)
-	d.end = start.plus(d.life)
-	d.refundsLate = d.ttl < ttl || after(start.Mono, d.ttl) < l.balance.resetAt && l.keepsCharge
-}
-
-// boundBucketLease ends the life of a new lease of a token bucket early, if it was asked for with
-// returnGrace. Its unspent credits can be returned afterwards.
-func (l *limitState) boundBucketLease(d *heldLease, start Reading, ask Ask, drift int64) {
-	if used, asked := l.stockTTL(); ask.TTL == asked {
-		d.life, d.returnsLate = min(d.life, Life(used, drift)), true
-		d.end = start.plus(d.life)
-	}
 }
 
 // reviewStocks updates the stocks after a response. Only a response makes an account scarce, so a
@@ -301,8 +262,7 @@ func (h *Holder) reviewStocks(now Reading) {
 			s.reduced = max(1, left/spareShares, l.bound()/reducedFraction)
 			s.scarce = left < 2*s.reduced || 2*l.unleased(now) < s.reduced
 		}
-		_, leases := l.freshStock(now, h.request.rtt.Smoothed)
-		if leases >= maxFreshLeases || h.isOverstocked(now, l, now) {
+		if _, leases := l.freshStock(now, h.request.rtt.Smoothed); leases >= maxFreshLeases {
 			l.markStale()
 		}
 	}

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -49,13 +50,10 @@ func parseReturn(req *leasedv1.ReturnRequest) (fsm.Return, error) {
 	if err != nil {
 		return fsm.Return{}, err
 	}
-	parts, err := wire.DecodePartsAsks(req.GetParts())
-	if err != nil {
-		return fsm.Return{}, err
-	}
+	parts, partsErr := wire.DecodePartsAsks(req.GetParts())
 	corrections, err := wire.DecodeCorrections(req.GetCorrections())
 	return fsm.Return{Session: lease.SessionID(req.GetSession()), Returns: returns,
-		Close: req.GetClose(), Corrections: corrections, Parts: parts}, err
+		Close: req.GetClose(), Corrections: corrections, Parts: parts}, cmp.Or(err, partsErr)
 }
 
 // parsePutBudget returns the budget in canonical form.

@@ -40,8 +40,9 @@ type sessionParts struct {
 	answer partsAnswer // the latest one
 	spent  int64       // as last reported while the limit was in force
 	holder partsHolder
-	// release is what the latest ask released.
-	release partsRelease
+	// released has the parts that the latest ask released, if any, less early ones with a cooldown.
+	released *partsLease
+	early    int64
 	// partial says that the session's first events are missing.
 	partial bool
 }
@@ -127,7 +128,7 @@ func (m *model) askParts(at *Located) *Violation {
 		sent = s.firstSent
 	}
 	m.stallUntilSent(&sp.holder, sent, m.T)
-	sp.release = partsRelease{index: m.index, seq: e.Seq}
+	sp.released, sp.early = nil, 0
 	l := sp.limit
 	if l.gone {
 		m.releaseRetiredParts(sp, e)
@@ -137,7 +138,7 @@ func (m *model) askParts(at *Located) *Violation {
 		}
 		l.kind.touch(m)
 		m.trackParts(l)
-		sp.release.lease = m.releaseParts(sp, e.Kept)
+		sp.released = m.releaseParts(sp, e.Kept)
 		l.parts.reserve(s.id, e.N, e.Until)
 		l.parts.merged = l.parts.merged || len(l.parts.own) >= exactParts
 		sp.spent = e.Count

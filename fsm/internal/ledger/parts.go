@@ -23,8 +23,8 @@ func (l *Limit) AskParts(session lease.SessionID, seq uint64, ask parts.Ask) par
 	return out.Grant
 }
 
-// ReleaseParts releases all parts of a session that its holder has closed. Of the holder's last
-// asks, only the cooldowns count.
+// ReleaseParts releases all parts of a session that its holder has closed. Of asks, only the
+// cooldowns count.
 func (ld *Ledger) ReleaseParts(name string, session lease.SessionID, asks []parts.Ask) {
 	for _, l := range ld.withParts[name] {
 		if held, known := l.parts.Held(uint64(session), ld.now); known {

@@ -9,9 +9,8 @@
 //   - P2 Reuse. A limiter spends a part again only after a period, extended by the clock drift.
 //   - P3 Stop. A limiter stops using parts when their lease ends (R6, R7), and before it reports
 //     their release (R8).
-//   - P4 Wait. A released part counts until its holder could have reused it, by the holder's report.
-//     Without a report, and after an expiry, it counts for a whole period. So two holders never
-//     spend it within one period.
+//   - P4 Wait. A released part counts until its holder could have reused it. Without a report of
+//     that, or after an expiry, it counts for a period. So two holders never spend it within one.
 //   - P5 Edit. An edit of the budget frees no part, and a limit that replaces another counts all
 //     that the other's parts can admit. A lease is extended only within the current settings.
 //

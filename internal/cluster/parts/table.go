@@ -86,10 +86,10 @@ type Outcome struct {
 	Extended bool
 	// Reserved is withheld from ordinary grants, so that the session's next ask finds it.
 	Reserved budget.Out
-	// Early has the released parts that count for less than a period, and until when. Unused is how
-	// many of them do not count at all.
-	Early  []budget.Out
+	// Unused is how many released parts stop counting at once. Early has those, and all others that
+	// count for less than a period.
 	Unused budget.Credits
+	Early  []budget.Out
 }
 
 // IsZero reports whether the table is empty.

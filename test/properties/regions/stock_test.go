@@ -61,7 +61,7 @@ func TestCrashLoop(t *testing.T) {
 		{burst{100, 1, time.Second}, 12 * time.Second}, {burst{100, 1, 0}, 0},
 		{burst{500, 1, time.Second}, time.Second}, {burst{1, 300, 0}, time.Second},
 		{burst{5, 1, 0}, time.Second}, {burst{100, 1, 6 * time.Second}, 0},
-		{burst{100, 1, 15 * time.Second}, 10 * time.Second}, {burst{100, 1, 0}, 10 * time.Minute},
+		{burst{100, 1, 7 * time.Second}, time.Minute}, {burst{100, 1, 0}, 10 * time.Minute},
 	}...) {
 		simulateQuotas(t, fmt.Sprint(c), func(w *world) {
 			for range crashes {
@@ -73,7 +73,7 @@ func TestCrashLoop(t *testing.T) {
 				_ = s.clients[0].Close(ended) // like a killed process, it returns nothing
 			}
 			used := c.requests * c.cost
-			most := crashes * (used + max(2*used, cheapStock)*5/4)
+			most := crashes * (used + max(2*used, cheapStock))
 			if got := w.charged(); got > most {
 				w.t.Errorf("%d credits are charged for %d, want at most %d", got, crashes*used, most)
 			}
