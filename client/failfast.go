@@ -21,7 +21,8 @@ func FailFast() LimiterOption { return func(o *limiterOptions) { o.failFast = tr
 // rejectLateLocked implements FailFast. denied is the decision on the head of the queue, which
 // keeps waiting. If the head is rejected, the others stay, because the next cost may fit sooner.
 func (l *Limiter) rejectLateLocked(now lease.Reading, head *waiter, denied Decision) {
-	if !l.failFast || denied.Verdict != Denied || denied.RetryAfter <= 0 {
+	if !l.failFast || denied.Verdict != Denied || denied.RetryAfter <= 0 ||
+		l.holder.Denial(now).Recalling { // the recalled credits may arrive before the retry time
 		return
 	}
 	i, uptime := l.layout.indexOf(denied.Decider, l.budget), l.client.scheduler.uptime()

@@ -131,3 +131,24 @@ func TestFailFastWaitsIfTheRetryTimeIsUnknown(t *testing.T) {
 		}
 	})
 }
+
+// During a recall, the retry time is only an upper bound.
+func TestFailFastAwaitsARecall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newRecallFleet(t, budget.Limit{Per: time.Hour})
+		f.spend(600, time.Millisecond, true)
+		keys, err := f.cluster.Client().Keyed(t.Context(), "api", client.FailFast())
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+		defer cancel()
+		r, err := keys.For("ann").Reserve(ctx, client.Cost{"items": f.left - 10})
+		if err != nil || r.Settle(nil) != nil {
+			t.Fatal(err)
+		}
+		wantFailsFast(t, "after the recall", func(ctx context.Context) error {
+			return keys.For("ann").Wait(ctx, 100)
+		}, 500*time.Millisecond)
+	})
+}

@@ -323,7 +323,7 @@ func (h *Holder) Denial(now Reading) Denial {
 			RetryAfter: max(0, l.pacer.delay(&l.limit, now.Mono, h.deniedCost))}
 	}
 	d := Denial{
-		Limit: h.deniedBy, Left: l.denial.left,
+		Limit: h.deniedBy, Left: l.denial.left, Recalling: l.denial.recalling,
 		Guess: l.denial.guess || !l.limit.Blocked && !h.knowsWhen(now, h.deniedFor),
 	}
 	if l.denial.set {
