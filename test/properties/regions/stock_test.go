@@ -116,3 +116,18 @@ func TestSurvivorReturnsItsStock(t *testing.T) {
 		}
 	}
 }
+
+// TestRecallOfAStock asks for all that a limit has left, including another process's stock.
+func TestRecallOfAStock(t *testing.T) {
+	for _, b := range sample(burst{100, 1, 15 * time.Second}, burst{100, 1, time.Second}) {
+		simulateQuotas(t, fmt.Sprint(b), func(w *world) {
+			b.play(w)
+			w.sleep(5 * time.Second)
+			home := w.newSite(homeRTT)
+			decide := home.open("Decide")
+			if home.call(decide, client.Cost{"requests": 9900}); !home.calls[0].admitted {
+				w.t.Errorf("a request that fits was denied, while %d credits are charged", w.charged())
+			}
+		})
+	}
+}
