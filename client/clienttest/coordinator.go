@@ -183,13 +183,13 @@ func (c *Coordinator) Exhaust(name string, key ...string) {
 	if len(key) > 0 {
 		of = key[0]
 	}
-	// A limiter may get or give back a lease meanwhile, so one pass has to find nothing.
+	// A limiter may get or give back a lease meanwhile, so a later pass has to find nothing.
 	for spent, pass := true, 0; spent && pass < exhaustPasses; pass++ {
 		if err := c.machine.Exhaust(name, of); err != nil {
 			panic(fmt.Sprintf("clienttest: exhaust budget %q: %v", name, err))
 		}
 		c.settle()
-		spent = false
+		spent = pass == 0
 		for _, each := range c.all() {
 			spent = inside.Spend(each, name, of) || spent
 		}
