@@ -102,10 +102,6 @@ func (l *Limiter) acceptLocked(attempt uint64, a lease.Answer) {
 	l.serveLocked()
 	l.denyUnservedLocked(a.Balances, a.Denial)
 	l.trackShortfallLocked(a.Balances)
-	if l.first != nil {
-		close(l.first)
-		l.first = nil
-	}
 }
 
 // resetBackoffLocked keeps changes of the budget from counting as repeated faults. Otherwise each

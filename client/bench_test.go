@@ -41,7 +41,7 @@ func stocked(tb testing.TB, f *fake.Cluster, c *Client, opts ...LimiterOption) *
 		}
 		return left / 2
 	}
-	l, cost := open(tb, c, "llm", opts...), Cost{}
+	l, cost := open(tb, c, "llm", append(opts, WithoutPrefetch())...), Cost{}
 	for _, name := range l.Status().Names {
 		cost[name] = stockingCost
 	}

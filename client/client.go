@@ -161,9 +161,9 @@ var (
 
 // Limiter opens a rate limiter for a budget, or for one account of a keyed budget. It blocks until
 // the cluster has opened a session, retrying until ctx is done. It then waits up to one call
-// timeout for the first request for credits, so that the first Allow succeeds if the budget has
-// credits left. ctx does not affect the limiter after Limiter returns. With InBackground, Limiter
-// does not block.
+// timeout for the first credits, so that the first calls of Allow succeed if the budget has credits
+// left. ctx does not affect the limiter after Limiter returns. With InBackground, Limiter does not
+// block.
 //
 // Each limiter is a session with its own leases. Two limiters for the same budget and key in one
 // process are correct but share nothing, so a process should open one and share it.
@@ -194,6 +194,7 @@ func (c *Client) Limiter(
 	with := c.setup(budget, o)
 	with.log, with.standalone, with.standaloneID = with.log.With(keyKey, of.String()), of, of.id()
 	with.starting.Store(o.startsOpen(opened))
+	with.idleRenewals = c.idleRenewals(&o)
 	l := newLimiter(with, of, opened.Session, o.sizer(uint64(opened.ID)))
 	l.ended = make(chan struct{})
 	if !c.add(l) {

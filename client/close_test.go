@@ -17,7 +17,7 @@ func TestCloseGivesEverythingBack(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Put("llm", perMinute("requests", 100), perMinute("tokens", 1000))
 		f.Grant = func(_, left budget.Credits) budget.Credits { return left / 2 }
-		l := open(t, c, "llm")
+		l := open(t, c, "llm", WithoutPrefetch())
 		cost := Cost{"requests": 2, "tokens": 30}
 		for range 10 {
 			if err := l.WaitCost(t.Context(), cost); err != nil {

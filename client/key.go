@@ -40,7 +40,7 @@ func (k Key) Allow() (d Decision) {
 }
 
 // AllowN decides immediately on n credits, as Limiter.AllowN does. It does not wait for a key to
-// open: the verdict is Pending until the first credits arrive.
+// open: the verdict is Pending until the first credits arrive. Use Decide unless the key is busy.
 func (k Key) AllowN(n int64) (d Decision) {
 	k.allow(&d, n)
 	return d

@@ -97,7 +97,8 @@ type setup struct {
 	// policy follows the budget's definition.
 	policy atomic.Pointer[OutagePolicy]
 	// starting says that the limiter acts as in an outage until its first response: see startsOpen.
-	starting atomic.Bool
+	starting      atomic.Bool
+	warnedPending atomic.Bool // the log has advised Decide
 
 	failOpen            bool
 	own                 []budget.Limit // the limits of FailOpenWithin
@@ -105,6 +106,7 @@ type setup struct {
 	maxInterruption     time.Duration // unavailableAfter for callers that wait for credits
 	reservationLifetime time.Duration
 	noPrefetch          bool
+	idleRenewals        uint16 // see lease.Config
 	failFast            bool
 }
 
@@ -118,27 +120,30 @@ func newLimiter(with *setup, of account, s wire.Session, sizing lease.Sizing) *L
 		readyFor = readyKey
 	}
 	l.holder = lease.NewHolder(lease.Config{
-		Session:  s.ID,
-		Revision: s.Revision,
-		Limits:   s.Limits,
-		Lives:    s.Lives,
-		Corrects: true,
-		Regional: with.client.regional,
-		Rules:    s.Rules,
-		Levels:   s.Levels,
-		DriftPPM: max(s.DriftPPM, with.client.driftPPM),
-		Sink:     with.sink,
-		Sizing:   sizing,
-		ReadyFor: readyFor,
-		Detaches: with.keys != nil,
-		Unkeyed:  with.keys == nil && of.key == "" && of.labels == nil,
+		Session:      s.ID,
+		Revision:     s.Revision,
+		Limits:       s.Limits,
+		Lives:        s.Lives,
+		Corrects:     true,
+		Regional:     with.client.regional,
+		Rules:        s.Rules,
+		Levels:       s.Levels,
+		DriftPPM:     max(s.DriftPPM, with.client.driftPPM),
+		Sink:         with.sink,
+		Sizing:       sizing,
+		ReadyFor:     readyFor,
+		IdleRenewals: with.idleRenewals,
+		Detaches:     with.keys != nil,
+		Unkeyed:      with.keys == nil && of.key == "" && of.labels == nil,
 	})
 	l.holder.SetRTT(with.client.batcher.RoundTrip())
 	l.layOutLocked()
 	return l
 }
 
-// Allow is AllowN(1).
+// Allow is AllowN(1). It admits only from credits that the limiter has leased ahead, which cover a
+// burst if the limit is large and at least half unused. Otherwise the verdict can be Pending: in
+// strict mode, on a scarce limit, or for a burst above about 1/64 of the limit. Use Decide there.
 func (l *Limiter) Allow() (d Decision) {
 	l.allow(&d, 1)
 	return d

@@ -266,7 +266,7 @@ func FailOpenWithin(limits ...budget.Limit) LimiterOption {
 func InBackground() LimiterOption { return func(o *limiterOptions) { o.background = true } }
 
 // WithoutPrefetch makes a limiter lease nothing before its first request, so that an unused one
-// takes no credit from others. Its first Allow is then Pending.
+// takes no credit from others. It keeps no burst reserve, and its first Allow is Pending.
 func WithoutPrefetch() LimiterOption { return func(o *limiterOptions) { o.noPrefetch = true } }
 
 // UnavailableAfter sets how long the cluster may respond to no request of the client before the

@@ -295,6 +295,7 @@ func TestAChangeOfOneKeyCausesNoRequestsOfOthers(t *testing.T) {
 				}
 				k := openKeyed(t, f, c, 1000)
 				open(t, c, "llm", WithKey("single"))
+				pass(time.Second) // it leases its burst reserve
 				for i := range 20 {
 					k.For(fmt.Sprint(i)).Allow()
 				}

@@ -11,9 +11,14 @@ import (
 // Quota is the state of one limit, as reported in RateLimit headers. The zero Quota is unknown.
 //
 // Remaining and Reset are computed from the cluster's latest response and from what the limiter has
-// spent since. They are exact if one process uses the account. Otherwise they are estimates: they
-// count credits that other processes hold as used, and miss what those processes have taken or
-// returned since the response. No admission depends on them.
+// spent since. They are exact if one process uses the account. No admission depends on them. With
+// several processes, Remaining is off in two ways:
+//
+//   - It is too low by the others' unspent leases: at most an eighth of the limit once each process
+//     has heard of the others, plus up to 10 s of any steady traffic. Processes that call Allow
+//     also hold credits for their bursts.
+//   - It is too high by at most what the others have admitted since the latest response, which is
+//     at most four minutes old.
 type Quota struct {
 	// Limit is the most that the limit allows at once: its amount, or the burst of a token bucket. It
 	// is 0 if the limit is blocked.

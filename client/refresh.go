@@ -43,7 +43,7 @@ type refresh struct {
 	lastTick      int64         // Mono of the latest tick
 	reported      int64         // Mono of the latest report to the trace
 	sentAt        int64         // Mono of the latest attempt of a request for credits
-	first         chan struct{} // closed with the first decision; nil if no caller waits
+	first         chan struct{} // closed once the first credits are leased; nil if no caller waits
 	catchingUp    *catchingUp   // the changes that wait for the limiter; nil if none does
 
 	// Guarded by the scheduler's mu.
@@ -109,6 +109,10 @@ func (l *Limiter) tick() {
 	if l.phase == resting {
 		next = l.nextCallLocked(now)
 	}
+	if l.first != nil && (l.lost || l.phase == resting) {
+		close(l.first)
+		l.first = nil
+	}
 	l.noteLostSlotsLocked()
 	l.lastTick, l.nextTick = now.Mono, tickUnscheduled
 	if l.phase == over {
@@ -121,10 +125,14 @@ func (l *Limiter) tick() {
 	l.schedulePacingLocked(now)
 	forget := l.keys != nil && !l.closed && l.idleLocked(now, l.keys.options.forgetAfter) &&
 		l.holder.Owed() == nil
-	slow := l.checkLatencyLocked()
+	slow, pending := l.checkLatencyLocked(), l.usage.counts.Pending
+	oftenPending := pending > 0 && 10*pending > l.countersLocked().Admitted
 	l.mu.Unlock()
 	l.warnOverdue(overdue)
 	l.warnSlow(slow)
+	if oftenPending && !l.warnedPending.Swap(true) {
+		l.log.Warn("Allow often finds no leased credits and returns Pending: use Decide")
+	}
 	if next != nil {
 		l.client.batcher.Send(&next.Request)
 	}

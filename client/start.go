@@ -19,6 +19,23 @@ import (
 // errNotYet is why a limiter that has started without the cluster has no session.
 var errNotYet = rpc.Errorf("%w: the limiter is not open yet", ErrUnavailable)
 
+// The first readyLimiters limiters of a client renew the spare credits of short limits up to
+// readyRenewals times without a caller. Further ones stop sooner, which bounds the idle traffic.
+const readyLimiters, readyRenewals = 8, 8192
+
+// idleRenewals returns lease.Config.IdleRenewals for a new limiter.
+func (c *Client) idleRenewals(o *limiterOptions) uint16 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case o.noPrefetch:
+		return 0
+	case len(c.limiters) < readyLimiters:
+		return readyRenewals
+	}
+	return 1
+}
+
 // opening is the result of open.
 type opening struct {
 	wire.Session

@@ -43,7 +43,7 @@ func admissions(t *testing.T, path string) (n int64, complete bool) {
 func TestTraceDirHasAdmissionsWithinASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, dir := fake.New(t, 1), filepath.Join(t.TempDir(), "new", "trace")
-		f.Put("llm", perMinute("requests", 1_000_000))
+		f.Put("llm", perMinute("requests", 400_000)) // the outage uses up the burst reserve
 		c := newClient(t, f, WithTraceDir(dir), WithCallTimeout(5*time.Second))
 		l := open(t, c, "llm", FailOpen(), UnavailableAfter(50*time.Millisecond))
 		var want int64

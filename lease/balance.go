@@ -13,8 +13,10 @@ type lastBalance struct {
 	known bool
 	// inferred says that the coordinator sends no balances, so left is only a guess.
 	inferred bool
-	holders  int32          // at least 1 if known
-	left     budget.Credits // with what the holder has returned since; see resize if negative
+	// peak is a slowly decaying maximum of holders, which omits idle ones. It counts sixteenths.
+	peak    uint16
+	holders int32          // at least 1 if known
+	left    budget.Credits // with what the holder has returned since; see resize if negative
 	// at is when the response arrived, and resetAt when the whole limit is available again, or 0.
 	// nextAt is when Balance.Next ends, or 0. Each is a Reading.Mono.
 	at, resetAt, nextAt int64
@@ -34,7 +36,8 @@ func (h *Holder) acceptBalances(now, sent Reading, answer Answer) {
 			left = min(0, l.balance.left)
 		}
 		l.balance = lastBalance{known: true, holders: int32(min(max(1, b.Holders), math.MaxInt32)),
-			left: left, at: now.Mono}
+			left: left, at: now.Mono,
+			peak: max(16*uint16(min(max(1, b.Holders), 4095)), l.balance.peak-l.balance.peak/16)}
 		if b.Reset > 0 {
 			l.balance.resetAt = after(sent.Mono, b.Reset)
 		}
@@ -77,8 +80,11 @@ func (l *limitState) unleased(now Reading) budget.Credits {
 
 // hasReset reports whether a fixed window has ended since the last response.
 func (l *limitState) hasReset(now Reading) bool {
-	return l.balance.resetAt != 0 && now.Mono >= l.balance.resetAt && l.limit.Independent()
+	return l.balance.isFull(now) && l.limit.Independent()
 }
+
+// isFull reports whether the whole limit is available again, unless others have used it since.
+func (b *lastBalance) isFull(now Reading) bool { return b.resetAt != 0 && now.Mono >= b.resetAt }
 
 // share returns how many credits the coordinator would lease to this holder beyond its need: see
 // budget.Account.GrantSize.

@@ -32,6 +32,9 @@ type Config struct {
 	// ReadyFor is how long after the last offer the holder may keep spare credits for the next
 	// callers: see prefetch.go. With 0 it keeps none.
 	ReadyFor time.Duration
+	// IdleRenewals is how often a holder without callers may renew the spare credits of a limit with
+	// short leases. With 0 it keeps no burst reserve: see burst_reserve.go.
+	IdleRenewals uint16
 	// Unkeyed says that no override of a key can apply, so Limits are known even without a session.
 	Unkeyed bool
 	// Detaches says that the caller ends each session with Detach, also one that was given to Reset.
@@ -100,8 +103,9 @@ type Holder struct {
 	// set. limitsKnown is LimitsKnown, and keyChanged says that NotifyKeyChanged was called since the
 	// last request was planned.
 	transient, limitsKnown, keyChanged bool
-	unkeyed, detaches                  bool // see Config
-	optsIn                             bool // Config.Regional
+	unkeyed, detaches                  bool   // see Config
+	optsIn                             bool   // Config.Regional
+	idleRenewals                       uint16 // see Config
 	recalls
 
 	// notified says that NotifyRevision told of notifiedRevision since the last request was planned.
@@ -139,12 +143,13 @@ func NewHolder(cfg Config) *Holder {
 		readyFor: cfg.ReadyFor,
 		rec:      recorder{sink: cfg.Sink, session: cfg.Session},
 
-		limitsKnown: cfg.Session != 0 || cfg.Unkeyed,
-		unkeyed:     cfg.Unkeyed,
-		optsIn:      cfg.Regional,
-		detaches:    cfg.Detaches,
-		transient:   cfg.Detaches,
-		waiting:     waiting{since: math.MaxInt64, until: math.MaxInt64, queuedUntil: math.MinInt64},
+		limitsKnown:  cfg.Session != 0 || cfg.Unkeyed,
+		unkeyed:      cfg.Unkeyed,
+		optsIn:       cfg.Regional,
+		idleRenewals: cfg.IdleRenewals,
+		detaches:     cfg.Detaches,
+		transient:    cfg.Detaches,
+		waiting:      waiting{since: math.MaxInt64, until: math.MaxInt64, queuedUntil: math.MinInt64},
 	}
 	h.rec.corrections.enabled = cfg.Corrects
 	h.setLimits(cfg.Limits, cfg.Levels)
@@ -484,7 +489,7 @@ func (h *Holder) setLimits(limits []budget.Limit, levels budget.Levels) {
 		l := &h.states[i]
 		*l = newLimitState(limit, h.rules.Mode, h.limitsKnown)
 		l.life = h.lifeOf(i)
-		l.policy.readyFor, l.policy.ofKey = h.readyFor, h.detaches
+		l.policy.readyFor, l.policy.ofKey, l.policy.idleRenewals = h.readyFor, h.detaches, h.idleRenewals
 		if of, up := levels.Of(i); up > 0 {
 			l.parent = of.Budget
 		}

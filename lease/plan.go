@@ -171,6 +171,9 @@ func (h *Holder) planAsk(now Reading, i int, live, need, renewed budget.Credits)
 		h.keepSlots(l, &a)
 	}
 	standby := l.policy.standby(l.view(now), rtt)
+	if l.live > l.bound()/3 && l.policy.reserveLowWater(l.view(now)) > l.bound()/2 {
+		standby = ahead // only a sole holder gets that much, and a prefetch would get at most half
+	}
 	if due := min(a.Want, max(renewed, h.due[i]-live, standby-live)); due > a.Need {
 		a.Due = due
 	}

@@ -17,7 +17,9 @@ type leasePolicy struct {
 
 	readyFor time.Duration // see Config.ReadyFor
 	ofKey    bool          // the holder is for one key of many: see Config.Detaches
-	bursts   bursts
+	// idleRenewals is Config.IdleRenewals.
+	idleRenewals uint16
+	bursts       bursts
 	// activeSince is the Reading.Mono of the first caller after the limit was idle.
 	activeSince int64
 	// lastNonBlocking is the Reading.Mono of the last non-blocking caller, if sawNonBlocking.

@@ -37,6 +37,8 @@ const (
 	// not lease ahead from the last spareShares-th, which the leader could not recall in time.
 	burstMinOffers   = 64
 	burstExactOffers = 1024
+	// Several holders together lease at most a burstShares-th of a limit ahead of such bursts.
+	burstShares = 8
 
 	// A holder without callers renews its spare credits for spareLeases leases, or for ever if each
 	// lasts spareTTL, so that it causes next to no traffic.
@@ -65,7 +67,8 @@ func (p *leasePolicy) ahead(v limitView, rtt time.Duration) budget.Credits {
 	if v.paced() {
 		return p.pacedAhead(v, rtt)
 	}
-	return min(v.ceiling(), max(p.forecast(v, rtt), p.standby(v, rtt), p.spare(v)))
+	n := max(p.forecast(v, rtt), p.standby(v, rtt), p.spare(v), p.burstReserve(v))
+	return min(v.ceiling(), n)
 }
 
 // lowWater returns the low-water mark: with fewer live credits the holder asks for more, before
@@ -95,7 +98,7 @@ func (p *leasePolicy) lowWater(v limitView, rtt time.Duration) budget.Credits {
 	if p.inGrace(v) || p.renewsSpare(v) {
 		n = max(n, p.spare(v))
 	}
-	return min(v.ceiling(), n)
+	return min(v.ceiling(), max(n, p.reserveLowWater(v)))
 }
 
 // refillPays reports whether the rest of the window is long enough for credits to arrive and to
@@ -104,6 +107,8 @@ func (p *leasePolicy) refillPays(v limitView, rtt, returnLead time.Duration) boo
 	left, gap := v.windowLeft(), max(p.demand.gap, elapsed(p.demand.last, v.now.Mono))
 	if p.bursts.largest() > busyOffers*p.demand.unit { // a whole burst may come at any time
 		gap = 0
+	} else if p.burstReserve(v) > 0 {
+		gap = min(gap, time.Second)
 	}
 	return left == 0 || left >= max(2*rtt, gap/16) && (!v.keepsCharge() || left > 2*returnLead)
 }
@@ -137,6 +142,8 @@ func (p *leasePolicy) forecast(v limitView, rtt time.Duration) budget.Credits {
 		!v.isHalfUnused() && v.unleased()/burstExactOffers < d.mean() ||
 		p.ofKey && v.unleased() <= v.bound()/spareShares):
 		return 0
+	case v.peakHolders() > 1 && p.inBurst(v) && p.busy(v) && v.share() >= worthOffers*d.mean():
+		return min(d.expected(p.lookahead(v, rtt)), v.bound()/burstShares/v.peakHolders())
 	case !v.timed() && p.expectsNonBlocking(v): // in a fixed window, holding a credit costs nothing
 		return max(d.expected(max(p.lookahead(v, rtt), d.horizon/safetyParts)), p.sparseForecast(v))
 	case p.busy(v) && v.share() >= worthOffers*d.mean():
@@ -149,7 +156,7 @@ func (p *leasePolicy) forecast(v limitView, rtt time.Duration) budget.Credits {
 
 // pacedAhead is ahead for a paced limit: the credits for the callers of the next round trips.
 func (p *leasePolicy) pacedAhead(v limitView, rtt time.Duration) budget.Credits {
-	n := max(p.standby(v, rtt), min(p.spare(v), v.burst()))
+	n := max(p.standby(v, rtt), min(max(p.spare(v), p.burstReserve(v)), v.burst()))
 	d, horizon := &p.demand, 2*rtt+pacingSlack
 	gap := max(1, d.gap, v.refillTime(d.unit)) // callers are admitted no faster than the rate
 	if !v.strict() && v.spent() > d.unit && max(gap, elapsed(d.last, v.now.Mono)) <= horizon {
@@ -168,7 +175,7 @@ func (p *leasePolicy) inBurst(v limitView) bool {
 // isRecallable reports whether the leader should recall what is leased ahead now, once the account
 // runs low.
 func (p *leasePolicy) isRecallable(v limitView, ahead budget.Credits) bool {
-	return p.renewsSpare(v) && p.spare(v) > 0 ||
+	return p.renewsSpare(v) && p.spare(v) > 0 || p.burstReserve(v) > 0 ||
 		ahead > 0 && p.inBurst(v) && v.unleased() > v.bound()/spareShares
 }
 
@@ -256,7 +263,11 @@ func (p *leasePolicy) spareEnds(v limitView) int64 {
 	if v.maxTTL() >= spareTTL {
 		return math.MaxInt64
 	}
-	return after(p.demand.last, spareLeases*v.maxTTL())
+	leases := time.Duration(spareLeases)
+	if n := v.peakHolders(); v.maxTTL()/idleGap >= time.Duration(n) && v.bound()/n >= 2*spareShares {
+		leases = max(leases, time.Duration(p.idleRenewals))
+	}
+	return after(p.demand.last, leases*v.maxTTL())
 }
 
 // plenty returns how many spare credits the holder may keep. The leader recalls them when a quarter

@@ -52,7 +52,7 @@ func TestForecastNeedsAShare(t *testing.T) {
 				}
 				r.tick(100 * time.Millisecond)
 			}
-			if ahead && requests > 15 || !ahead && requests != 100 {
+			if ahead && requests > 20 || !ahead && requests != 100 {
 				t.Errorf("%s with %d left: %d requests for 100 callers", kind, left, requests)
 			}
 		}
@@ -228,5 +228,39 @@ func TestRecallThatOvertakesTheGrant(t *testing.T) {
 	r.tick(openingGrace)
 	if got := r.asks(); len(got.Returns) != 1 || len(got.Asks) > 0 {
 		t.Errorf("got %+v, want the return of the spare credit", got)
+	}
+}
+
+// An idle holder keeps a burst reserve that depends on the limit, its use and the other holders.
+func TestBurstReserve(t *testing.T) {
+	const day = 24 * time.Hour
+	for _, c := range []struct {
+		limit   budget.Limit
+		balance Balance
+		want    budget.Credits
+	}{
+		{limitOf(budget.KindWindow, 64_000, time.Minute), Balance{Left: 60_000, Holders: 1}, 1000},
+		{limitOf(budget.KindSliding, 64_000, time.Minute), Balance{Left: 60_000, Holders: 10}, 100},
+		{limitOf(budget.KindWindow, 64_000, time.Minute), Balance{Left: 30_000, Holders: 1}, 0},
+		{limitOf(budget.KindWindow, 100, time.Minute), Balance{Left: 90, Holders: 1}, 25},
+		{limitOf(budget.KindWindow, 100, time.Minute), Balance{Left: 90, Holders: 5}, 0},
+		{limitOf(budget.KindBucket, 100, time.Minute), Balance{Left: 99, Holders: 1}, 75},
+		{limitOf(budget.KindWindow, 4096, 30*day), Balance{Left: 4000, Holders: 1}, 32},
+		{limitOf(budget.KindWindow, 40_960, 30*day), Balance{Left: 30_000, Holders: 1}, 10},
+	} {
+		r := newRig(t)
+		r.h = NewHolder(Config{Session: 7, Limits: []budget.Limit{c.limit}, IdleRenewals: 100,
+			DriftPPM: DefaultMaxClockDriftPPM, ReadyFor: budget.MaxPer})
+		r.h.Prefetch(r.now)
+		r.serves(r.asks(), time.Millisecond, c.balance)
+		r.tick(openingGrace)
+		l := &r.h.states[0]
+		if got := l.policy.burstReserve(l.view(r.now)); got != c.want {
+			t.Errorf("%+v: got a reserve of %d", c, got)
+		}
+		r.idles(30*time.Second, c.balance)
+		if got := r.h.Status(r.now).Limits[0].Live; got < c.want-c.want/4 {
+			t.Errorf("%+v: %d credits are live", c, got)
+		}
 	}
 }

@@ -66,17 +66,31 @@ func (h *Holder) leaseTTL(l *limitState, need budget.Credits, held bool) time.Du
 // returnLead returns how long before the end of a lease a return must be sent to arrive in time.
 func (h *Holder) returnLead() time.Duration { return max(leastLead, 2*h.request.rtt.Smoothed) }
 
+// returnLeadOf returns how long before its end a lease is returned, or 0 for never. A burst
+// reserve goes back early enough for a late timer, and is leased again for a long drift margin.
+func (h *Holder) returnLeadOf(now Reading, l *limitState, d *heldLease) time.Duration {
+	if v := l.view(now); l.policy.idleRenewals > 0 && (l.keepsCharge || d.ttl-d.life > idleGap) &&
+		!l.policy.busy(v) && l.policy.burstReserve(v) > 0 {
+		return max(h.returnLead(), min(d.life/16, idleGap))
+	}
+	if l.keepsCharge {
+		return h.returnLead()
+	}
+	return 0
+}
+
 // planExpiring plans to return or renew the leases of limit i that are about to end, and reports
 // whether that is worth a request of its own.
 func (h *Holder) planExpiring(now Reading, i int) (due bool) {
-	l, rtt, lead := &h.states[i], h.request.rtt.Smoothed, h.returnLead()
+	l, rtt := &h.states[i], h.request.rtt.Smoothed
 	keep := budget.Credits(-1) // what callers will spend until the renewal has arrived
 	for j := range l.leases {
-		switch d := &l.leases[j]; {
+		d := &l.leases[j]
+		switch lead := h.returnLeadOf(now, l, d); {
 		case d.returned || d.left == 0:
 		case h.onTimer && h.missedWaits && d.remaining(now) > h.PacingDelay(now) &&
 			(l.paced || d.left <= h.missed[i]): // the credits are about to be spent
-		case l.keepsCharge && d.remaining(now) <= lead && (h.missedWaits || d.life > 2*lead):
+		case lead > 0 && d.remaining(now) <= lead && (h.missedWaits || d.life > 2*lead):
 			due = h.plan.giveBack(giveBack{limit: i, lease: j, n: d.left}) > l.negligible() || due
 		case l.renewalDue(now, d, rtt) && h.usesMargin(now, l, d):
 			if keep < 0 {

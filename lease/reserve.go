@@ -88,7 +88,8 @@ func (h *Holder) reserve(now Reading, cost Cost, r *Reservation, c caller) Verdi
 	}
 	for i := range h.states {
 		l := &h.states[i]
-		l.reserves = true
+		l.policy.stocked = l.policy.stocked && (l.reserves || l.policy.idleRenewals == 0)
+		l.reserves = true // which ends the burst reserve
 		if l.timed && i < len(cost) && cost[i] > 0 {
 			l.returnAged(h.observe(now), &h.rec)
 		}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/base/money"
 )
 
 // limitView is the read-only view that a leasePolicy has of its limit at one instant. Each method
@@ -40,5 +41,23 @@ func (v limitView) hasReset() bool             { return v.state.hasReset(v.now) 
 func (v limitView) denied() bool               { return v.state.denial.stands(v.now) }
 func (v limitView) windowLeft() time.Duration  { return v.state.windowLeft(v.now) }
 func (v limitView) untilReset() time.Duration  { return v.state.untilReset(v.now) }
+func (v limitView) isFull() bool               { return v.state.balance.isFull(v.now) }
+
+func (v limitView) peakHolders() budget.Credits {
+	return max(v.holders(), (budget.Credits(v.state.balance.peak)+15)/16)
+}
+
+// accrues returns how many credits the limit allows in d, on average.
+func (v limitView) accrues(d time.Duration) budget.Credits {
+	n := mulDiv(uint64(v.state.limit.Amount), uint64(d), uint64(max(1, v.period())))
+	return budget.Credits(min(n, uint64(v.bound())))
+}
+
+// mayReserve reports whether the limit and its account are of a kind that has a burst reserve.
+func (v limitView) mayReserve() bool {
+	l := v.state
+	return l.balance.known && !l.strict && !l.concurrent && !l.limit.Blocked && !l.reserves &&
+		l.stock == nil && l.parts == nil && !v.denied() && l.limit.Metric != money.Metric
+}
 
 func (v limitView) refillTime(n budget.Credits) time.Duration { return v.state.limit.RefillTime(n) }

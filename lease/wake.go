@@ -47,7 +47,7 @@ func (h *Holder) wakeFor(w *wake, now Reading, l *limitState) {
 		w.at(l.policy.yieldEnds(l.view(now)))
 	}
 	prefetches := l.policy.ahead(v, h.request.rtt.Smoothed) > 0 || l.policy.renewsSpare(v)
-	if prefetches {
+	if prefetches || l.policy.idleRenewals > 0 {
 		w.after(l.windowLeft(now))
 		w.at(l.balance.resetAt)
 	}
@@ -91,8 +91,8 @@ func (h *Holder) wakeFor(w *wake, now Reading, l *limitState) {
 		switch {
 		case l.concurrent:
 			w.after(left - d.heartbeatLead())
-		case l.keepsCharge:
-			w.after(left - h.returnLead())
+		case l.keepsCharge || l.policy.idleRenewals > 0:
+			w.after(left - h.returnLeadOf(now, l, d))
 		}
 		if rtt := h.request.rtt.Smoothed; !l.concurrent && l.renewable(now, d, rtt) {
 			w.after(left - d.renewalLead(rtt))
