@@ -6,6 +6,7 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/codec"
+	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -91,7 +92,10 @@ func (s *State) advance(stamp budget.Instant) {
 	s.expireSessions()
 	s.batches.Expire(s.t, s.bounds.expired)
 	s.expireReservations()
-	s.ledger.Expire(s.bounds.expired)
+	if deleted := s.ledger.Expire(s.bounds.expired); len(deleted) > 0 {
+		s.markSessions(&s.usage, MaxSessions, MaxSessions,
+			func(n uint64) *ledger.Limit { return deleted[n] })
+	}
 	s.expireReceipts()
 	s.expireOverrides()
 	s.ledger.RepayOverspend()

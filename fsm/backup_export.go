@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/leased-io/leased/core/backup"
@@ -70,8 +71,9 @@ type ledgerExport struct {
 
 // ledgerSections each fill a page from the cursor's position on, and advance that position.
 var ledgerSections = [...]func(*ledgerExport) LedgerStatus{
-	(*ledgerExport).start, (*ledgerExport).history, (*ledgerExport).debts, (*ledgerExport).credits,
-	(*ledgerExport).phases, (*ledgerExport).audit, (*ledgerExport).creditIDs,
+	(*ledgerExport).start, (*ledgerExport).history, (*ledgerExport).uncertain,
+	(*ledgerExport).debts, (*ledgerExport).credits, (*ledgerExport).phases, (*ledgerExport).audit,
+	(*ledgerExport).creditIDs,
 }
 
 // ExportLedger returns one page of the ledger at now, and advances the cursor. Commands may be
@@ -110,6 +112,17 @@ func (e *ledgerExport) history() LedgerStatus {
 		return LedgerMore
 	}
 	return LedgerDone
+}
+
+// uncertain exports the unconfirmed credits of the open sessions, since a restore ends them.
+func (e *ledgerExport) uncertain() LedgerStatus {
+	overlay, pos := e.s.usage.NewOverlay(""), &e.Position
+	pos.Row = e.s.markSessions(overlay, cmp.Or(pos.Row, MaxSessions), sessionStep, e.s.ledger.Limit)
+	for at, more := (usage.Position{}), true; more; {
+		records, next, _ := overlay.Export(&at) // an overlay evicts nothing
+		e.page.Ledger.History, more = append(e.page.Ledger.History, records...), next
+	}
+	return e.rowStatus()
 }
 
 func (e *ledgerExport) debts() LedgerStatus {

@@ -120,10 +120,14 @@ func (s *State) StoredUsageRows(name string) []string {
 	return s.UsageRows(name)
 }
 
+func (s *State) withUncertain(q UsageQuery) UsageQuery {
+	return ScanUncertain(func(read func(*State)) { read(s) }, q)
+}
+
 // UsageRows returns all rows of a usage history, in an order that does not depend on its storage.
 func (s *State) UsageRows(name string) (all []string) {
 	for _, by := range []UsagePeriod{ByDay, ByHour} {
-		for q := (UsageQuery{Budget: name, By: by}); ; {
+		for q := s.withUncertain(UsageQuery{Budget: name, By: by}); ; {
 			var rows []UsageRow
 			rows, q.Cursor = s.Usage(q)
 			for _, row := range rows {

@@ -31,6 +31,7 @@ func anyEntry(r *rand.Rand, others bool) Entry {
 			a.TTL = time.Duration(n() * int64(r.IntN(2)))
 			a.Due = budget.Credits(n() * int64(r.IntN(2)))
 			a.Reserved = budget.Credits(n() * int64(r.IntN(2)))
+			a.HeldBelow = budget.Credits(n() * int64(r.IntN(2)))
 			req.Asks = append(req.Asks, a)
 		}
 		for range r.IntN(30) * r.IntN(2) {
@@ -111,7 +112,7 @@ func TestEntryCodec(t *testing.T) {
 		{reflect.TypeFor[lease.Open](), 7},
 		{reflect.TypeFor[budget.Label](), 2},
 		{reflect.TypeFor[lease.Spent](), 5},
-		{reflect.TypeFor[lease.Ask](), 9}, // nor is Spare
+		{reflect.TypeFor[lease.Ask](), 11}, // nor is Spare
 		{reflect.TypeFor[lease.Return](), 4},
 		{reflect.TypeFor[direct.Batch](), 8},
 		{reflect.TypeFor[direct.Session](), 2},

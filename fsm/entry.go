@@ -251,7 +251,8 @@ func appendLimitRequest(b []byte, lr *lease.Ask) []byte {
 	b = codec.AppendIntField(b, start, 5, int64(lr.Keep))
 	b = codec.AppendIntField(b, start, 6, int64(lr.TTL))
 	b = codec.AppendIntField(b, start, 7, int64(lr.Due))
-	return codec.AppendIntField(b, start, 8, int64(lr.Reserved))
+	b = codec.AppendIntField(b, start, 8, int64(lr.Reserved))
+	return codec.AppendIntField(b, start, 9, int64(lr.HeldBelow))
 }
 
 func appendCorrections(b []byte, corrections []lease.Correction) []byte {

@@ -229,6 +229,9 @@ func (r *entryReader) limitRequest(dst *lease.Ask) {
 	if remaining > 0 && r.Key(8) {
 		dst.Reserved, remaining = budget.Credits(r.Int()), remaining-1
 	}
+	if remaining > 0 && r.Key(9) {
+		dst.HeldBelow, remaining = budget.Credits(r.Int()), remaining-1
+	}
 	r.Require(remaining == 0 && int64(dst.Limit) == limit)
 }
 

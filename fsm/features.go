@@ -102,6 +102,7 @@ const (
 	featureResizedBuckets = feature(version9) // a larger burst adds tokens: ledger/bucket_resize.go
 	featureDefaultMetric  = feature(version9) // edits keep the meaning of a default cost
 	featureLevelModes     = feature(version9) // each level has its own mode: shadow_levels.go
+	featureUncertainty    = feature(version9) // unconfirmed credits are marked: usage_meter.go
 	featureReservedParts  = feature(version9) // reserved parts go to no other session: parts.Terms
 	featurePartsCooldown  = feature(version9) // released parts count from their last use
 )
@@ -335,6 +336,8 @@ var gates = []gate{
 	{field: "Return.Parts", feature: featurePartsCooldown, subject: "return.parts",
 		isSet: func(c Command) bool { return c.Return != nil && len(c.Return.Parts) > 0 },
 		strip: func(c Command) { c.Return.Parts = nil }},
+	askGate("HeldBelow", featureUncertainty,
+		func(a *lease.Ask) *budget.Credits { return &a.HeldBelow }),
 }
 
 // askGate returns the gate that strips a numeric field of asks.

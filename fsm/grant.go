@@ -32,7 +32,9 @@ func (s *State) prepareAccounts(
 	}
 	for _, lr := range limitReqs {
 		l, key := sc.limit(lr.Limit)
-		s.countHolder(ss, sc, l, key)
+		if s.countHolder(ss, sc, l, key); lr.HeldBelow > 0 {
+			ss.limitRecord(l.Serial()).HeldBelow = min(lr.HeldBelow, budget.MaxAmount)
+		}
 		l.RepayDebt(key)
 	}
 	return Result{}, false
@@ -184,7 +186,7 @@ func (s *State) grant(ss *session, sc *scope, r *lease.Request) []lease.Grant {
 			held.Hour = s.meterGrant(sc.policies[sc.policyIndex[lr.Limit]], l, key, amount)
 		}
 		if held.Hour != 0 {
-			ss.addMetered(l, held.Hour, amount)
+			ss.addMetered(l, held.Hour, amount, lr.HeldBelow > 0 && amount == lr.Need)
 		}
 		s.countLease(ss, l, &held, g.TTL)
 		grants = append(grants, g)

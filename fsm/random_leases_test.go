@@ -118,6 +118,9 @@ func (w *world) asks(limits []budget.Limit) (asks []lease.Ask) {
 			a.TTL = pick(w, 0, time.Second, 10*time.Second, 2*time.Minute)
 			a.Due, a.Reserved = pick(w, 0, need, a.Want), pick[budget.Credits](w, 0, 0, 0, 5)
 		}
+		if w.state.Version() == fsm.LatestVersion {
+			a.HeldBelow = (a.Want + budget.Credits(i)) % 4 * a.Want
+		}
 		if !w.oneIn(8) {
 			asks = append(asks, a)
 		}

@@ -55,7 +55,7 @@ import (
 //	access REVISION [open] CLIENT[:operate | :lease=BUDGET ...] ...
 //	                              replaces who may do what
 //	acquire sN #SEQ rREVISION LIMIT:NEED..WANT [keep=LEASE:SLOTS] [ttl=1s] [due=N] [reserved=N] ...
-//	    [ended=SERIAL ...] [back LEASE@WINDOW:AMOUNT[+KEEP] ...]
+//	    [below=N] [ended=SERIAL ...] [back LEASE@WINDOW:AMOUNT[+KEEP] ...]
 //	    [spent LEASE@WINDOW/TICK:AMOUNT [early=1s] ...]
 //	decide sNrREVISION ... [#SERIAL] [floor=N] [ttl=250ms] [unused=SERIAL.ITEM ...]
 //	    [reserved=ITEM.LIMIT:N ...] [forbidden=ITEM ...] [PART[+PART...] ...]
@@ -371,6 +371,8 @@ func scanAcquire(t *testing.T, words []string) Command {
 			scanf(t, w, "due=%d", &r.Asks[len(r.Asks)-1].Due)
 		case strings.HasPrefix(w, "reserved="):
 			scanf(t, w, "reserved=%d", &r.Asks[len(r.Asks)-1].Reserved)
+		case strings.HasPrefix(w, "below="):
+			scanf(t, w, "below=%d", &r.Asks[len(r.Asks)-1].HeldBelow)
 		case strings.HasPrefix(w, "early="):
 			r.Spent[len(r.Spent)-1].Early = scan(t, w[len("early="):], budget.ParsePer)
 		case strings.HasPrefix(w, "ended="):

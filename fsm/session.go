@@ -80,6 +80,8 @@ type limitRecord struct {
 	Parts bool `cbor:"6,keyasint,omitempty"`
 	// Deadline is until when calendar leaps wait for the session's leases, or 0: see countLease.
 	Deadline calendar.Deadline `cbor:"7,keyasint,omitempty"`
+	// HeldBelow is the last lease.Ask.HeldBelow, adjusted for later grants and returns, or 0.
+	HeldBelow budget.Credits `cbor:"8,keyasint,omitempty"`
 	// row is where the session's account was in the limit's table: see ledger.Limit.Hint.
 	row int32
 }
@@ -268,6 +270,9 @@ func (s *State) uncountHolder(ss *session) {
 
 // endSession forgets a session. What its leases still hold counts as spent.
 func (s *State) endSession(ss *session, closed bool) {
+	if !closed { // no confirmation can follow
+		s.markUncertain(&s.usage, ss, s.ledger.Limit)
+	}
 	for _, h := range ss.Leases {
 		s.ledger.WriteOff(h)
 	}

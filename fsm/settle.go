@@ -93,6 +93,9 @@ func (s *State) settle(ss *session, l *ledger.Limit, closed bool, used budget.Cr
 	s.emitSettle(ss, l, closed, used, moved)
 	rec := ss.limitRecord(l.Serial())
 	s.releaseLeases(rec)
+	if rec != nil {
+		rec.HeldBelow = 0
+	}
 	if rec != nil && rec.Charged > 0 && rec.Window == l.Window() &&
 		l.Settle(s.accountKey(ss, l), rec.Charged) {
 		rec.Charged = 0

@@ -186,6 +186,7 @@ func appendSession(b []byte, ss *session) ([]byte, error) {
 			b = codec.AppendIntField(b, start, 5, int64(rec.Hour))
 			b = codec.AppendBoolField(b, start, 6, rec.Parts)
 			b = codec.AppendUintField(b, start, 7, uint64(rec.Deadline))
+			b = codec.AppendIntField(b, start, 8, int64(rec.HeldBelow))
 		}
 	}
 	if len(ss.Leases) > 0 {

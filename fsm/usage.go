@@ -36,6 +36,7 @@ const (
 	MaxUsageRows = usage.MaxRows
 	// maxHistories bounds the usage histories, including those of deleted budgets.
 	maxHistories = 2 * MaxBudgets
+	sessionStep  = 512 // the sessions that a report or backup reads under the state's lock
 )
 
 // UsageInfo describes the usage history of a budget.
@@ -189,4 +190,17 @@ func checkUsage(s *State) error {
 		}
 	}
 	return nil
+}
+
+// ScanUncertain returns q with the unconfirmed credits of the open sessions, which State.Usage
+// otherwise leaves out of UsageRow.Uncertain. It reads the sessions in steps, each a call of view.
+func ScanUncertain(view func(func(*State)), q UsageQuery) UsageQuery {
+	var overlay *usage.Store
+	for end := MaxSessions; end > 0; {
+		view(func(s *State) {
+			overlay = cmp.Or(overlay, s.usage.NewOverlay(q.Budget))
+			end = s.markSessions(overlay, end, sessionStep, s.ledger.Limit)
+		})
+	}
+	return overlay.Attach(q)
 }

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/ledger"
@@ -42,7 +43,7 @@ func (s *State) meterReturn(
 	ss *session, l *ledger.Limit, key string, held ledger.Lease, n budget.Credits,
 ) {
 	if held.Hour != 0 {
-		ss.addMetered(l, 0, -n)
+		ss.addMetered(l, 0, -n, false)
 		cell := usage.Cell{Budget: l.Budget(), Key: key, Metric: l.Spec().Metric, Hour: held.Hour}
 		s.usage.Return(&l.Meter, &cell, n)
 	}
@@ -76,7 +77,9 @@ func (s *State) meterCorrections(ss *session, corrections []lease.Correction) {
 			continue
 		}
 		n := min(max(c.Amount, -rec.Metered), budget.MaxAmount)
-		ss.addMetered(l, 0, n)
+		if ss.addMetered(l, 0, n, n > 0); c.Amount == 0 {
+			rec.HeldBelow = min(rec.HeldBelow, 1)
+		}
 		// A correction names no lease, so it applies to the hour of the session's last grant.
 		cell := usage.Cell{Budget: l.Budget(), Key: key, Metric: l.Spec().Metric, Hour: rec.Hour}
 		s.usage.Correct(cell, n)
@@ -84,12 +87,13 @@ func (s *State) meterCorrections(ss *session, corrections []lease.Correction) {
 }
 
 // addMetered adds n to the session's recorded usage of a limit. The hour is that of a grant, or 0
-// for a return or a correction.
-func (ss *session) addMetered(l *ledger.Limit, hour usage.Hour, n budget.Credits) {
+// for a return or a correction. Unless n is known to be spent, it also changes what may be held.
+func (ss *session) addMetered(l *ledger.Limit, hour usage.Hour, n budget.Credits, spent bool) {
 	if rec := ss.limitRecord(l.Serial()); rec != nil {
 		rec.Metered = min(max(0, rec.Metered+n), budget.MaxAmount)
-		if hour != 0 {
-			rec.Hour = hour
+		rec.Hour = cmp.Or(hour, rec.Hour)
+		if rec.HeldBelow > 0 && !spent {
+			rec.HeldBelow = min(max(1, rec.HeldBelow+n), budget.MaxAmount)
 		}
 	}
 }
@@ -126,4 +130,36 @@ func (r *reservation) meterSettlement(history *usage.Store, used []Cost) {
 		history.Adjust(usage.Cell{Budget: m.Budget, Key: m.Key, Metric: m.Metric, Hour: m.Hour},
 			drawn(used, weights)-r.Leases[m.Lease].Amount)
 	}
+}
+
+// markUncertain adds a session's unconfirmed credits to a store, for the limits that find returns.
+// They belong to its newest leases. If the holder reports nothing, they are all its leases.
+func (s *State) markUncertain(to *usage.Store, ss *session, find func(uint64) *ledger.Limit) {
+	for _, rec := range ss.Asked {
+		l, n := find(rec.Limit), min(rec.Metered, cmp.Or(rec.HeldBelow, budget.MaxAmount)-1)
+		mark := func(hour usage.Hour, part budget.Credits) {
+			if key, err := ss.KeyFor(l); err == nil && s.version.has(featureUncertainty) {
+				to.MarkUncertain(usage.Cell{Budget: l.Budget(), Key: key, Metric: l.Spec().Metric,
+					Hour: hour}, part, s.usageConfig)
+			}
+			n -= part
+		}
+		for _, held := range slices.Backward(ss.Leases) {
+			if n > 0 && l != nil && held.Limit == rec.Limit && held.Hour != 0 {
+				mark(held.Hour, min(n, held.Amount+held.Unreturned))
+			}
+		}
+		if n > 0 && l != nil && rec.HeldBelow > 0 { // the leases can no longer be returned
+			mark(rec.Hour, n)
+		}
+	}
+}
+
+// markSessions calls markUncertain for at most n sessions before the position end, and returns the
+// position of the first. Like accountScan.descend, repeated calls miss no session.
+func (s *State) markSessions(to *usage.Store, end, n int, find func(uint64) *ledger.Limit) int {
+	for end = min(end, s.lru.list.Len()); end > 0 && n > 0; end, n = end-1, n-1 {
+		s.markUncertain(to, *s.lru.list.Get(end - 1), find)
+	}
+	return end
 }

@@ -15,7 +15,7 @@ type Correction struct {
 	// Life names the limit: see Config.Lives.
 	Life uint64 `cbor:"1,keyasint"`
 	// Amount is negative for credits that were neither used nor returned, and positive for use that
-	// no lease covered. Its magnitude is at most budget.MaxAmount.
+	// no lease covered. Its magnitude is at most budget.MaxAmount. 0 says that none are held.
 	Amount budget.Credits `cbor:"2,keyasint"`
 }
 
@@ -78,4 +78,30 @@ func (h *Holder) correctionsDue(now Reading) bool {
 		due = due || l.unsent != nil && len(l.unsent.late) > 0
 	}
 	return due
+}
+
+// reportUnspent completes a request with what the usage history needs to mark uncertain credits. It
+// adds a correction only to a request that is written to the log anyway.
+func (h *Holder) reportUnspent(now Reading, r *Request) {
+	r.Corrections = slices.DeleteFunc(r.Corrections, func(c Correction) bool { return c.Amount == 0 })
+	logged := len(r.Returns)+len(r.Spent)+len(r.Corrections) > 0 ||
+		elapsed(h.request.answeredAt, now.Mono) >= KeepAlive
+	for i := range h.states {
+		l, n := &h.states[i], h.states[i].live
+		for _, leases := range [...][]heldLease{l.leases, l.pledged} {
+			for j := range leases {
+				n += leases[j].reserved
+			}
+		}
+		switch j := slices.IndexFunc(r.Asks, func(a Ask) bool { return a.Limit == i }); {
+		case !h.rec.corrections.enabled || l.life == 0 || l.concurrent:
+		case len(h.rec.corrections.pending) > 0 || l.unsent != nil && len(l.unsent.late) > 0: // not in n
+		case j >= 0 && h.missedWaits && !l.reserves:
+			r.Asks[j].HeldBelow = n + 1
+		case j >= 0:
+			r.Asks[j].HeldBelow = n + 1 + r.Asks[j].Need
+		case n == 0 && logged && l.leased && len(r.Corrections) < MaxCorrections:
+			r.Corrections = append(r.Corrections, Correction{Life: l.life})
+		}
+	}
 }

@@ -2,6 +2,7 @@ package lease
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -499,7 +500,11 @@ func (h *Holder) setLimits(limits []budget.Limit, levels budget.Levels) {
 		for j := range old {
 			if old[j].same(l) {
 				l.inherit(&old[j])
-				l.resize(&old[j], &h.rec)
+				// The usage history has not counted the leases of l if it counted a limit that is gone.
+				l.resize(&old[j], slices.ContainsFunc(old, func(o limitState) bool {
+					return min(l.life, o.life) > 0 && o.limit.Metric == limit.Metric &&
+						!slices.Contains(h.lives, o.life)
+				}), &h.rec)
 				l.capDebt(&h.rec)
 				break
 			}

@@ -43,6 +43,9 @@ type Ask struct {
 	// Reserved is what the leader's queue keeps for earlier waiters, 0..budget.MaxAmount: the ask is
 	// decided as if the account had that much less. The leader sets it; it is not on the wire.
 	Reserved budget.Credits `cbor:"8,keyasint,omitempty"`
+	// HeldBelow is one more than the credits that may be unspent after this request, or 0 if they
+	// are not reported. It includes Need, unless a waiting caller will spend that.
+	HeldBelow budget.Credits `cbor:"9,keyasint,omitempty"`
 	// Spare says that the holder keeps the credits although it expects no caller, so the leader
 	// recalls them when the account runs low. It is not in the log.
 	Spare bool `cbor:"-"`

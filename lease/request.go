@@ -99,6 +99,7 @@ func (h *Holder) Poll(now Reading) (Request, bool) {
 		h.addSpent(&req)
 		req.Corrections = h.TakeCorrections()
 	}
+	h.reportUnspent(now, &req)
 	return req, true
 }
 

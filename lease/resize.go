@@ -6,11 +6,11 @@ import "github.com/leased-io/leased/core/budget"
 //
 // The balance keeps the usage so far, so it is negative if that exceeds the new bound. Credits that
 // were leased under a higher bound are given back, since the account may have used up the new one.
-// Slots stay until they are released.
-func (l *limitState) resize(old *limitState, rec *recorder) {
+// So are all credits if returnAll is set. Slots stay until they are released.
+func (l *limitState) resize(old *limitState, returnAll bool, rec *recorder) {
 	l.balance = old.balance
 	growth := l.bound() - old.bound()
-	if growth < 0 && !l.concurrent {
+	if (growth < 0 || returnAll) && !l.concurrent {
 		for i := range l.leases {
 			l.returnLate(&l.leases[i], rec)
 		}

@@ -73,6 +73,8 @@ type UsageRow struct {
 	Other bool
 	// Estimated is the part of Used for which an LLM provider has not reported the usage.
 	Estimated budget.Credits
+	// Uncertain is the part of Used that a process has leased and may not have spent.
+	Uncertain budget.Credits
 }
 
 // Usage returns one page of a budget's usage history. The error matches ErrUnsupported before
@@ -114,7 +116,8 @@ func (c *Client) Usage(ctx context.Context, name string, q UsageQuery) (UsagePag
 	for _, r := range resp.GetRows() {
 		page.Rows = append(page.Rows, UsageRow{Start: time.Unix(r.GetStartUnix(), 0).UTC(),
 			Key: r.GetKey(), Metric: r.GetMetric(), Used: budget.Credits(r.GetUsed()),
-			Other: r.GetOther(), Estimated: budget.Credits(r.GetEstimated())})
+			Other: r.GetOther(), Estimated: budget.Credits(r.GetEstimated()),
+			Uncertain: budget.Credits(r.GetUncertain())})
 	}
 	return page, nil
 }

@@ -1492,7 +1492,9 @@ type Ask struct {
 	Spare bool `protobuf:"varint,8,opt,name=spare,proto3" json:"spare,omitempty"`
 	// `need` is for a caller that does not wait. The leader recalls no other limiter's standby credits
 	// for it.
-	Standby       bool `protobuf:"varint,9,opt,name=standby,proto3" json:"standby,omitempty"`
+	Standby bool `protobuf:"varint,9,opt,name=standby,proto3" json:"standby,omitempty"`
+	// One more than the credits that may be unspent after this request. 0 reports nothing.
+	HeldBelow     int64 `protobuf:"varint,10,opt,name=held_below,json=heldBelow,proto3" json:"held_below,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1588,6 +1590,13 @@ func (x *Ask) GetStandby() bool {
 		return x.Standby
 	}
 	return false
+}
+
+func (x *Ask) GetHeldBelow() int64 {
+	if x != nil {
+		return x.HeldBelow
+	}
+	return 0
 }
 
 // Holding is what a limiter has of one limit when it sends a request. All amounts are 0 to 2^53.
@@ -2761,7 +2770,7 @@ type Correction struct {
 	// The limit, as an element of `lives`.
 	Life uint64 `protobuf:"varint,1,opt,name=life,proto3" json:"life,omitempty"`
 	// Negative for credits that were neither used nor returned, and positive for use that no lease
-	// covered.
+	// covered. 0 says that the limiter holds no credits of the limit.
 	Amount        int64 `protobuf:"varint,2,opt,name=amount,proto3" json:"amount,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7709,7 +7718,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x05lives\x18\x15 \x03(\x04R\x05lives\x12\x16\n" +
 	"\x06parent\x18\x16 \x01(\bR\x06parent\x12\x1a\n" +
 	"\btemplate\x18\x17 \x01(\tR\btemplate\x12\x16\n" +
-	"\x06direct\x18\x18 \x01(\bR\x06direct\"\xcc\x01\n" +
+	"\x06direct\x18\x18 \x01(\bR\x06direct\"\xeb\x01\n" +
 	"\x03Ask\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x12\n" +
 	"\x04need\x18\x02 \x01(\x03R\x04need\x12\x12\n" +
@@ -7719,7 +7728,10 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\tttl_nanos\x18\x06 \x01(\x03R\bttlNanos\x12\x10\n" +
 	"\x03due\x18\a \x01(\x03R\x03due\x12\x14\n" +
 	"\x05spare\x18\b \x01(\bR\x05spare\x12\x18\n" +
-	"\astandby\x18\t \x01(\bR\astandby\"U\n" +
+	"\astandby\x18\t \x01(\bR\astandby\x12\x1d\n" +
+	"\n" +
+	"held_below\x18\n" +
+	" \x01(\x03R\theldBelow\"U\n" +
 	"\aHolding\x12\x18\n" +
 	"\aunspent\x18\x01 \x01(\x03R\aunspent\x12\x16\n" +
 	"\x06queued\x18\x02 \x01(\x03R\x06queued\x12\x18\n" +

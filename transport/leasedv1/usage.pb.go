@@ -775,7 +775,9 @@ type UsageRow struct {
 	// Whether the row is the sum of the keys that the history had no room for.
 	Other bool `protobuf:"varint,5,opt,name=other,proto3" json:"other,omitempty"`
 	// The part of `used` that is an estimate, because the provider has not reported the usage.
-	Estimated     int64 `protobuf:"varint,6,opt,name=estimated,proto3" json:"estimated,omitempty"`
+	Estimated int64 `protobuf:"varint,6,opt,name=estimated,proto3" json:"estimated,omitempty"`
+	// The part of `used` that a process has leased, and has not confirmed as spent or returned.
+	Uncertain     int64 `protobuf:"varint,7,opt,name=uncertain,proto3" json:"uncertain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -848,6 +850,13 @@ func (x *UsageRow) GetOther() bool {
 func (x *UsageRow) GetEstimated() int64 {
 	if x != nil {
 		return x.Estimated
+	}
+	return 0
+}
+
+func (x *UsageRow) GetUncertain() int64 {
+	if x != nil {
+		return x.Uncertain
 	}
 	return 0
 }
@@ -1299,7 +1308,7 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\bUsageGap\x12(\n" +
 	"\x10from_unix_millis\x18\x01 \x01(\x03R\x0efromUnixMillis\x12$\n" +
 	"\x0eto_unix_millis\x18\x02 \x01(\x03R\ftoUnixMillis\x12\x14\n" +
-	"\x05cause\x18\x03 \x01(\tR\x05cause\"\x9b\x01\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\"\xb9\x01\n" +
 	"\bUsageRow\x12\x1d\n" +
 	"\n" +
 	"start_unix\x18\x01 \x01(\x03R\tstartUnix\x12\x10\n" +
@@ -1307,7 +1316,8 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\x06metric\x18\x03 \x01(\tR\x06metric\x12\x12\n" +
 	"\x04used\x18\x04 \x01(\x03R\x04used\x12\x14\n" +
 	"\x05other\x18\x05 \x01(\bR\x05other\x12\x1c\n" +
-	"\testimated\x18\x06 \x01(\x03R\testimated\"\x96\x01\n" +
+	"\testimated\x18\x06 \x01(\x03R\testimated\x12\x1c\n" +
+	"\tuncertain\x18\a \x01(\x03R\tuncertain\"\x96\x01\n" +
 	"\x13ReportShadowRequest\x12\x1a\n" +
 	"\breporter\x18\x01 \x01(\x06R\breporter\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1f\n" +

@@ -157,15 +157,15 @@ func (ld *Ledger) Roll(now budget.Instant) {
 	ld.rollAligned()
 }
 
-// Expire removes the debts, credit offsets, tombstones and retired limits that have expired. It
-// visits at most batch debts and batch offsets, and leaves the rest to later calls.
-func (ld *Ledger) Expire(batch int) {
+// Expire removes the debts, credit offsets, tombstones and retired limits that have expired, and
+// returns those limits. It leaves debts and offsets beyond the first batch of each to later calls.
+func (ld *Ledger) Expire(batch int) map[uint64]*Limit {
 	ld.expireDebts(batch)
 	ld.expireOffsets(batch)
 	if ld.purgeAt <= ld.now {
 		ld.purgeTombstones()
 	}
-	ld.gcRetired()
+	return ld.gcRetired()
 }
 
 // Limit returns the limit with a serial number, which may have retired, or nil.

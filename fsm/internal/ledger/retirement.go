@@ -112,8 +112,8 @@ func (ld *Ledger) GCDue(t budget.Instant) bool {
 	return len(ld.retired) > 0 && ld.retired[0].nextGC <= t
 }
 
-// gcRetired deletes the retired limits whose charges no longer count.
-func (ld *Ledger) gcRetired() {
+// gcRetired deletes the retired limits whose charges no longer count, and returns them.
+func (ld *Ledger) gcRetired() (deleted map[uint64]*Limit) {
 	for ld.GCDue(ld.now) {
 		r := ld.retired[0]
 		if r.leaseExpiry <= ld.now {
@@ -123,8 +123,13 @@ func (ld *Ledger) gcRetired() {
 			ld.retired.Fix(0)
 		} else {
 			ld.deleteRetired(r)
+			if deleted == nil {
+				deleted = map[uint64]*Limit{}
+			}
+			deleted[r.limit.serial] = r.limit
 		}
 	}
+	return deleted
 }
 
 // retainUntil returns the time until which the current limits need a retired limit.

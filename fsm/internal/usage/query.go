@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -46,6 +47,9 @@ type Query struct {
 	From, To time.Time
 	Cursor   string // from the previous page
 	N        int    // the page size; a page may exceed it by the other metrics of its last key
+
+	uncertain bool                   // selects the series of uncertain usage, with Shadow
+	overlay   map[Row]budget.Credits // see Store.Attach
 }
 
 // Row is the net usage of one key and metric in one period.
@@ -54,6 +58,7 @@ type Row struct {
 	Start       time.Time
 	Used        budget.Credits // at least 1
 	Estimated   budget.Credits // the part of Used that is an estimate
+	Uncertain   budget.Credits // the part of Used that was leased, and not confirmed as spent
 	// Other marks the sum of the keys that the history had no room for. Key is empty then. Only a
 	// query without Key, Prefix, Match and Sum returns such rows.
 	Other bool
@@ -170,12 +175,23 @@ func (q Query) Validate() error {
 // of their first use that day. Next is the cursor of the next page, and empty after the last one.
 // A call reads at most maxScan keys, so a page before the last one may be short or empty.
 func (s *Store) Rows(q Query, maxScan int) (rows []Row, next string) {
+	if q.N <= 0 || q.N > MaxRows {
+		q.N = MaxRows
+	}
+	rows, next = s.usedRows(q, maxScan)
+	stored := s.uncertainRows(q, maxScan)
+	for i, r := range rows {
+		id := Row{Key: r.Key, Metric: uncertainMetric(r.Metric), Start: r.Start, Other: r.Other}
+		rows[i].Uncertain = min(r.Used, stored[id]+q.overlay[id])
+	}
+	return rows, next
+}
+
+// usedRows is Rows without Row.Uncertain.
+func (s *Store) usedRows(q Query, maxScan int) (rows []Row, next string) {
 	h := s.histories[q.Budget]
 	if h == nil {
 		return nil, ""
-	}
-	if q.N <= 0 || q.N > MaxRows {
-		q.N = MaxRows
 	}
 	if q.byLocalDay() {
 		return s.localRows(h, q, maxScan)
@@ -274,9 +290,32 @@ func (s *Store) selects(q Query, h *history, d *day, r *series) bool {
 	}
 	return (r.hour == wholeDay) == (q.By == ByDay) && (q.Metric == "" || q.Metric == r.metric) &&
 		shadow.IsSeries(r.metric) == q.Shadow && !r.isSplit() && !s.expired(h, d, r) &&
+		strings.HasPrefix(r.metric, uncertainPrefix) == q.uncertain &&
 		q.overlaps(first.start(), (first+hours).start())
 }
 
 func (q Query) overlaps(start, end time.Time) bool {
 	return end.After(q.From) && (q.To.IsZero() || start.Before(q.To))
+}
+
+// Attach returns a query whose rows include the uncertain usage of the overlay s. The overlay does
+// not know which keys lack a row in its base, so a row marked Other gets the sum of all.
+func (s *Store) Attach(q Query) Query {
+	all := Query{Budget: q.Budget, Sum: q.Sum, By: q.By, Zone: q.Zone}
+	q.overlay = s.uncertainRows(all, math.MaxInt)
+	return q
+}
+
+// uncertainRows returns the uncertain usage of at least the page that a query selects.
+func (s *Store) uncertainRows(q Query, maxScan int) map[Row]budget.Credits {
+	q.Shadow, q.uncertain, q.Metric, q.N = true, true, "", math.MaxInt
+	rows, _ := s.usedRows(q, maxScan)
+	sums := map[Row]budget.Credits{}
+	for _, r := range rows {
+		sums[Row{Key: r.Key, Metric: r.Metric, Start: r.Start, Other: r.Other}] += r.Used
+		if s.base != nil {
+			sums[Row{Metric: r.Metric, Start: r.Start, Other: true}] += r.Used
+		}
+	}
+	return sums
 }

@@ -1,6 +1,8 @@
 package usage
 
 import (
+	"cmp"
+	"math"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -100,5 +102,31 @@ func (s *Store) admit(r *series, age, retention int) bool {
 func (s *Store) addToColumn(h *history, d *day, r *column, row int32, n budget.Credits) {
 	if n = max(n, -r.at(row)); n != 0 { // adding 0 would allocate a page
 		s.grow(h, d, r.add(row, n, s.freezes))
+	}
+}
+
+const uncertainPrefix = "shadow:uncertain:"
+
+// uncertainMetric names the series of a metric's uncertain part, which exist only in periods that
+// have any. It truncates a long name, so that the name of the split series fits a backup.
+func uncertainMetric(metric string) string {
+	return uncertainPrefix + metric[:min(len(metric), budget.MaxNameLen-2*len(uncertainPrefix))]
+}
+
+// NewOverlay returns an empty store for more uncertain usage of a budget, or of all if name is "".
+func (s *Store) NewOverlay(name string) *Store {
+	return &Store{base: s, only: name, hour: s.hour, hourStart: s.hourStart, rules: s.rules,
+		histories: map[string]*history{}, maxHistories: math.MaxInt}
+}
+
+// MarkUncertain marks n credits of a cell's usage as uncertain. An overlay reads its base.
+func (s *Store) MarkUncertain(c Cell, n budget.Credits, budgets Lookup) {
+	config, ok := cmp.Or(s.base, s).config(c.Budget, budgets)
+	if s.base != nil { // every key and period of the base needs a place here
+		config.Retention = budget.History{Hours: budget.MaxHistoryHours, Days: budget.MaxHistoryDays,
+			Keys: budget.MaxHistoryKeys}
+	}
+	if c.Metric = uncertainMetric(c.Metric); s.only == "" || s.only == c.Budget {
+		s.Record(c, n, 0, func(string) (Config, bool) { return config, ok })
 	}
 }

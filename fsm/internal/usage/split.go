@@ -52,7 +52,8 @@ func (s *Store) openDaily(h *history, d *day, r series, zone *budget.Zone, creat
 		s.openSeries(h, d, r, false)
 		return
 	}
-	if !isNew || zone == nil || shadow.IsSeries(r.metric) {
+	if !isNew || zone == nil ||
+		shadow.IsSeries(r.metric) && !strings.HasPrefix(r.metric, uncertainPrefix) {
 		return
 	}
 	quarter := zone.End(budget.AlignDay, d.start()).Sub(d.start()) / quarterHour

@@ -34,6 +34,8 @@ type Store struct {
 	freezes uint32
 
 	maxBytes, maxHistories int
+	base                   *Store // nil unless this is an overlay
+	only                   string // the budget of an overlay
 }
 
 // Rules selects the behavior that depends on the cluster version.

@@ -74,10 +74,11 @@ type KeyLimit struct {
 
 // Series is a key's usage of one metric in consecutive UTC hours or days, up to the current one.
 type Series struct {
-	Metric  string  `json:"metric"`
-	By      string  `json:"by"`       // hour or day
-	StartMS int64   `json:"start_ms"` // of Used[0], since 1970 in UTC
-	Used    []int64 `json:"used"`
+	Metric    string  `json:"metric"`
+	By        string  `json:"by"`       // hour or day
+	StartMS   int64   `json:"start_ms"` // of Used[0], since 1970 in UTC
+	Used      []int64 `json:"used"`
+	Uncertain int64   `json:"uncertain,omitempty"` // the part of all Used that may be unspent
 	// Incomplete says that the history had no room for the key on some days.
 	Incomplete bool `json:"incomplete,omitempty"`
 }

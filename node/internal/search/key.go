@@ -24,9 +24,11 @@ func (s *searcher) report(k fsm.AccountKey) (overview.Key, bool) {
 		settings, _ := st.KeySettings(k.Budget, k.Key, s.now)
 		report.Plan, report.Blocked = settings.Plan, settings.Blocked
 		report.Shadow, report.EnforcedBelow = st.InShadowMode(k.Budget)
-		report.Usage = slices.Concat(usageSeries(st, k, fsm.ByHour, s.now),
-			usageSeries(st, k, fsm.ByDay, s.now))
 	})
+	for _, by := range []fsm.UsagePeriod{fsm.ByHour, fsm.ByDay} {
+		q := fsm.ScanUncertain(s.view, fsm.UsageQuery{Budget: k.Budget, Key: k.Key, By: by})
+		s.view(func(st *fsm.State) { report.Usage = append(report.Usage, usageSeries(st, q, s.now)...) })
+	}
 	for _, a := range accounts {
 		limits, ok := s.keyLimits(a)
 		if !ok {
@@ -106,13 +108,10 @@ func settingOf(status fsm.BudgetStatus, key budget.KeySettings, i int, now budge
 }
 
 // usageSeries returns one series for each metric that a key has used, within the retention.
-func usageSeries(
-	st *fsm.State, k fsm.AccountKey, by fsm.UsagePeriod, now budget.Instant,
-) (all []overview.Series) {
-	q := fsm.UsageQuery{Budget: k.Budget, Key: k.Key, By: by}
+func usageSeries(st *fsm.State, q fsm.UsageQuery, now budget.Instant) (all []overview.Series) {
 	info, _ := st.UsageInfo(q, now)
 	name, step, n := "hour", time.Hour, min(info.Retention.Hours, overview.MaxHours)
-	if by == fsm.ByDay {
+	if q.By == fsm.ByDay {
 		name, step, n = "day", 24*time.Hour, min(info.Retention.Days, overview.MaxDays)
 	}
 	if n == 0 || info.Now.IsZero() {
@@ -130,6 +129,7 @@ func usageSeries(
 		}
 		if at := int(r.Start.Sub(q.From) / step); at >= 0 && at < n {
 			all[i].Used[at] = int64(r.Used)
+			all[i].Uncertain += int64(r.Uncertain)
 		}
 	}
 	slices.SortFunc(all, func(a, b overview.Series) int { return cmp.Compare(a.Metric, b.Metric) })

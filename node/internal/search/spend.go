@@ -81,6 +81,7 @@ func (s *searcher) spendOf(q fsm.UsageQuery) overview.Spend {
 	readsAll := s.all || s.grants.MayRead(q.Budget, nil)
 	var total overview.SpendSum
 	byKey := map[string]overview.SpendSum{}
+	q = fsm.ScanUncertain(s.view, q)
 	for range maxSpendPages {
 		var rows []fsm.UsageRow
 		s.view(func(st *fsm.State) { rows, q.Cursor = st.Usage(q) })
@@ -89,6 +90,7 @@ func (s *searcher) spendOf(q fsm.UsageQuery) overview.Spend {
 			if !readable || !s.matches(fsm.AccountKey{Budget: q.Budget, Key: row.Key}) {
 				continue
 			}
+			report.Uncertain += min(int64(row.Uncertain), int64(budget.MaxAmount)-report.Uncertain)
 			sum := overview.SpendSum{Used: row.Used, Estimated: row.Estimated}
 			if total = overview.AddSpend(total, sum); row.Key != "" {
 				byKey[row.Key] = overview.AddSpend(byKey[row.Key], sum)

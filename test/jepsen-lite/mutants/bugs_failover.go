@@ -9,7 +9,7 @@ var readBeforeLock = []Edit{
 // timedByStamp has a lease's duration count from its entry's stamp, not from its effect.
 var timedByStamp = []Edit{
 	{"fsm.State", Body, before("stamp budget.Instant")},
-	{"fsm.State.advance", "assign 2 of 2", "$1, s.stamp = $2, stamp"},
+	{"fsm.State.advance", "assign 2 of 3", "$1, s.stamp = $2, stamp"},
 	{"fsm.State.grant", "var 2 of 2", before("if !g.Timed {\ng.TTL += s.t.Sub(s.stamp)\n}")},
 }
 

@@ -8,7 +8,7 @@ var harmlessMutants = []Mutant{
 		Means: "cluster time is set to the stamp of each entry that has an effect",
 		Harmless: "R3 lets only entries of the open epoch take effect. Their stamps are in order and " +
 			"of one clock, which started at T. Without R3 as well: time-goes-back.",
-		Edits: []Edit{{"fsm.State.advance", "assign 2 of 2 > call", "$3"}},
+		Edits: []Edit{{"fsm.State.advance", "assign 2 of 3 > call", "$3"}},
 	},
 	{
 		Name: "timed-by-stamp", Rule: "R5", By: Pure,

@@ -22,6 +22,12 @@ var historyMutants = []Mutant{
 		Edits: []Edit{{"fsm/internal/usage.Store.Elapse", "if > condition", "true"}},
 	},
 	{
+		Name: "uncertain-usage-ends-with-session", Rule: "Books", By: Tested,
+		Means: "the unconfirmed credits of a session that expires lose their mark",
+		Test:  Test{"fsm", "TestUncertainUsageOutlastsItsSession"},
+		Edits: []Edit{{"fsm.State.endSession", "if 1 of 2 > condition", "closed"}},
+	},
+	{
 		Name: "audit-id-ahead", Rule: "Books", By: Tested,
 		Means: "an audit record gets an id that the history has not given out yet",
 		Test:  Test{"fsm", "TestAuditRecords"},

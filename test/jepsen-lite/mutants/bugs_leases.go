@@ -76,12 +76,12 @@ var leaseMutants = []Mutant{
 	{
 		Name: "session-end-forgets-nothing", Rule: "Books", By: Pure,
 		Means: "the leases of an ended session are neither returnable nor counted as spent",
-		Edits: []Edit{{"fsm.State.endSession", "call 1 of 7", "_ = h"}},
+		Edits: []Edit{{"fsm.State.endSession", "call 2 of 8", "_ = h"}},
 	},
 	{
 		Name: "session-end-frees-leases", Rule: "Books", By: Pure,
 		Means: "the leases of an ended session are returned, though its holder may still spend them",
-		Edits: []Edit{{"fsm.State.endSession", "call 1 of 7", `
+		Edits: []Edit{{"fsm.State.endSession", "call 2 of 8", `
 				if s.ledger.Returnable(h) {
 					new(ledger.DryRun).Return(s.ledger.Limit(h.Limit), ss.Key, ss, h)
 				}`}},

@@ -71,7 +71,7 @@ var timeMutants = []Mutant{
 		Means: "cluster time is set to the stamp of each entry, also of another epoch, so it may go back",
 		Edits: []Edit{
 			{"fsm.State.Apply", "assign 2 of 11 > and", right},
-			{"fsm.State.advance", "assign 2 of 2 > call", "$3"},
+			{"fsm.State.advance", "assign 2 of 3 > call", "$3"},
 		},
 	},
 	{

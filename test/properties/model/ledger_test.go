@@ -54,7 +54,7 @@ func (w *world) saveLedger() savedLedger {
 		for _, c := range charges {
 			// A limiter may not have reported its overrun yet, and the new cluster takes no settlement.
 			c.request = &request{n: c.request.n, spent: min(c.request.spent, c.request.n),
-				reportLost: c.request.reportLost || c.unmetered || c.request.mayBeUnreported() ||
+				reportLost: c.request.reportLost || c.request.mayBeUnreported() ||
 					c.request.awaitsShadowReport()}
 			saved.usage[s] = append(saved.usage[s], c)
 		}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client"
 )
 
 // This file is the model: the operator's configuration, and an exact counter for each account. Its
@@ -37,8 +36,6 @@ type limit struct {
 	restoredUntil, lostBoundary time.Time
 	created                     time.Time
 	earlierDefinitions          int // of its budget, when it was created
-	// unmeteredUntil is how long a client may hold leases from before the limit became metered.
-	unmeteredUntil map[*client.Client]time.Time
 }
 
 type override struct {
@@ -74,7 +71,6 @@ type charge struct {
 	weight      int64
 	windowEnd   time.Time // of a fixed window, as it was at the admission; zero if inherited
 	onLostLease bool      // it may have used a lease of the cluster before a restore
-	unmetered   bool      // the usage history may lack it
 }
 
 func (c charge) credits() int64 {

@@ -198,9 +198,6 @@ func (w *world) define(b budget.Budget) {
 		}
 	}
 	w.policies[b.Name], w.removed[b.Name] = edit(old, b, w.removed[b.Name], w.now())
-	if old != nil {
-		w.noteUnmeteredLeases(old, w.policies[b.Name])
-	}
 	for _, l := range w.policies[b.Name].limits {
 		if old == nil || !slices.Contains(old.limits, l) {
 			l.earlierDefinitions = len(w.history[b.Name])

@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
@@ -52,8 +51,7 @@ func (w *world) noteUsage(r *request) {
 	w.hierarchy(r.budget).each(r, func(l *limit, key string, weight int64) {
 		if s := (series{l.policy.Name, key, l.Metric}); l == l.policy.meteredLimit(l.Metric) {
 			w.usage[s] = append(w.usage[s], charge{request: r, weight: weight,
-				isSlot:    r.cost[l.Metric] < r.n,
-				unmetered: !r.is(durable) && r.start.Before(l.unmeteredUntil[r.client])})
+				isSlot: r.cost[l.Metric] < r.n})
 		}
 	})
 }
@@ -68,23 +66,6 @@ func (p *policy) meteredLimit(metric string) (metered *limit) {
 		}
 	}
 	return metered
-}
-
-// noteUnmeteredLeases records an edit.
-//
-// Exemption: if the edit removes the metered one of a metric's limits, the usage report may lack
-// what limiters had leased of the other. It never bills a customer twice.
-func (w *world) noteUnmeteredLeases(old, next *policy) {
-	for _, l := range old.limits {
-		if l == next.meteredLimit(l.Metric) && l != old.meteredLimit(l.Metric) {
-			l.unmeteredUntil = map[*client.Client]time.Time{}
-			for _, p := range w.processes {
-				if len(p.limiters)+len(p.served) > 0 {
-					l.unmeteredUntil[p.client] = w.clock.now().Add(l.Per)
-				}
-			}
-		}
-	}
 }
 
 // noteShadowUsage is noteUsage for a request that only shadow mode has admitted.
@@ -156,7 +137,7 @@ func (w *world) checkUsage(step) {
 func (w *world) judgeUsage(s series, got int64) {
 	var least, most int64
 	for _, c := range w.usage[s] {
-		if !c.request.reportLost && !c.unmetered {
+		if !c.request.reportLost {
 			least += c.credits()
 		}
 		if most += c.credits(); c.request.refundLost {

@@ -36,12 +36,12 @@ type usageFlags struct {
 	groupBy  []string
 	output   cli.ReportFormat
 	dollars  bool
-	// estimates adds the column ESTIMATED to a table. It is set before the first row is written.
-	estimates bool
+	// estimates and uncertain add their columns to a table. They are set before the first row.
+	estimates, uncertain bool
 }
 
 const usageHelp = `Report a budget's net usage: grants minus returns, and settled reservations.
-Credits in live leases count as used until they are returned.
+Leased credits count as used. UNCERTAIN is the part that their process may not have spent.
 Money is shown in dollars. ESTIMATED is the part for which the provider has not reported usage.
 
 Days and months are in UTC. With --zone quota they are in the time zone of the budget's limits, and
@@ -134,6 +134,8 @@ func (u *usageFlags) run(
 			if u.estimates, err = u.mayHaveEstimates(ctx, c, name, page); err != nil {
 				return err
 			}
+			u.uncertain = page.Next != "" ||
+				slices.ContainsFunc(page.Rows, func(r admin.UsageRow) bool { return r.Uncertain > 0 })
 			table, err = newUsageTable(cmd.OutOrStdout(), u, page.Template, page.Gaps...)
 			if err != nil {
 				return err

@@ -141,8 +141,8 @@ func TestUsageReports(t *testing.T) {
 				"--label", "team="+team, "--label", "model="+model).WantOut(t, ".+")
 		}
 		r := leased(t, "", "usage", "llm", "--group-by", "team", "--by", "month", "-o", "csv")
-		want := "period,team,metric,used,other\n2000-01,'=1+1,usd,20,false\n" +
-			"2000-01,red,usd,50,false\n2000-01,,usd,80,true\n"
+		want := "period,team,metric,used,other,uncertain\n2000-01,'=1+1,usd,20,false,0\n" +
+			"2000-01,red,usd,50,false,0\n2000-01,,usd,80,true,0\n"
 		if strings.ReplaceAll(r.Out, "\r", "") != want || !strings.Contains(r.Err, "history.keys") {
 			t.Errorf("got %+v, want %q and a warning", r, want)
 		}

@@ -31,8 +31,8 @@ type usageTable struct {
 	estimated budget.Credits          // of the whole report
 }
 
-// usageSum is the usage of one row, and its estimated part.
-type usageSum struct{ used, estimated budget.Credits }
+// usageSum is the usage of one row, and its estimated and uncertain parts.
+type usageSum struct{ used, estimated, uncertain budget.Credits }
 
 // usageGroup identifies a row within a period.
 type usageGroup struct {
@@ -69,6 +69,9 @@ func newUsageTable(
 	} else if u.output != cli.FormatCSV && u.estimates {
 		columns = append(columns, "estimated")
 	}
+	if u.output == cli.FormatCSV || u.uncertain {
+		columns = append(columns, "uncertain")
+	}
 	if t.hasNotes() {
 		columns = append(columns, "note")
 	}
@@ -89,6 +92,7 @@ func (t *usageTable) add(rows []admin.UsageRow) error {
 		sum := t.sums[g]
 		sum.used += min(row.Used, math.MaxInt64-sum.used)
 		sum.estimated += min(row.Estimated, math.MaxInt64-sum.estimated)
+		sum.uncertain += min(row.Uncertain, math.MaxInt64-sum.uncertain)
 		t.estimated += min(row.Estimated, math.MaxInt64-t.estimated)
 		if t.sums[g] = sum; len(t.sums) > maxUsageGroups {
 			return cli.Errorf(cli.ExitFailed, "one period has more than %d rows: use --by day or a filter",
@@ -156,17 +160,18 @@ type usageRowJSON struct {
 	Other  bool              `json:"other,omitempty"`
 	// Gap is set if the period overlaps a gap in the history, so Used may be too low.
 	Gap bool `json:"gap,omitempty"`
-	// Estimated is a part of Used. Only rows of money have the amounts in dollars.
+	// Estimated and Uncertain are parts of Used. Only rows of money have the amounts in dollars.
 	Estimated        budget.Credits `json:"estimated,omitempty"`
 	UsedDollars      json.Number    `json:"used_dollars,omitempty"`
 	EstimatedDollars json.Number    `json:"estimated_dollars,omitempty"`
+	Uncertain        budget.Credits `json:"uncertain,omitempty"`
 }
 
 func (t *usageTable) write(g usageGroup) error {
 	sum := t.sums[g]
 	row := usageRowJSON{Period: t.period, Metric: g.metric, Used: sum.used, Other: g.other,
 		Gap: t.gap, Estimated: sum.estimated, UsedDollars: money.JSON(sum.used, g.metric),
-		EstimatedDollars: money.JSON(sum.estimated, g.metric)}
+		EstimatedDollars: money.JSON(sum.estimated, g.metric), Uncertain: sum.uncertain}
 	names := make([]string, max(1, len(t.groupBy)))
 	copy(names, strings.Split(g.name, labelSeparator))
 	if len(t.groupBy) == 0 {
@@ -208,16 +213,18 @@ func (t *usageTable) amountCells(row usageRowJSON) []any {
 		if t.dollars {
 			cells = append(cells, row.UsedDollars, row.EstimatedDollars)
 		}
-		return cells
+		return append(cells, row.Uncertain)
 	}
 	cells := []any{cli.UserText(money.Unit(row.Metric)), money.Amount(row.Used, row.Metric)}
-	switch {
-	case !t.estimates:
-		return cells
-	case row.Estimated == 0:
-		return append(cells, "-")
+	shown := [...]bool{t.estimates, t.uncertain}
+	for i, n := range [...]budget.Credits{row.Estimated, row.Uncertain} {
+		if shown[i] && n == 0 {
+			cells = append(cells, "-")
+		} else if shown[i] {
+			cells = append(cells, money.Amount(n, row.Metric))
+		}
 	}
-	return append(cells, money.Amount(row.Estimated, row.Metric))
+	return cells
 }
 
 func (t *usageTable) close() error {

@@ -36,3 +36,26 @@ func TestUsageInDollars(t *testing.T) {
 		}
 	}
 }
+
+func TestUsageShowsUncertainCredits(t *testing.T) {
+	for output, want := range map[cli.ReportFormat]string{
+		cli.ReportFormat(cli.FormatText): "USED UNCERTAIN total blue calls 7 - total red calls 30 9",
+		cli.ReportFormat(cli.FormatJSON): `"used":30,"uncertain":9}`,
+		cli.FormatCSV:                    "7,false,0 total,red,calls,30,false,9",
+	} {
+		var out strings.Builder
+		flags := &usageFlags{by: byTotal, groupBy: []string{"team"}, output: output, uncertain: true}
+		table, err := newUsageTable(&out, flags, "{team}/{model}")
+		if err == nil {
+			err = table.add([]admin.UsageRow{{Key: "red/a", Metric: "calls", Used: 10, Uncertain: 4},
+				{Key: "red/b", Metric: "calls", Used: 20, Uncertain: 5},
+				{Key: "blue/a", Metric: "calls", Used: 7}})
+		}
+		if err != nil || table.close() != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
+			t.Errorf("%s: got\n%s\nwant %s", output, &out, want)
+		}
+	}
+}

@@ -36,9 +36,10 @@ function breakdown(b) {
 
 // exactDollars returns an element with the amount of a report or row and its estimated part. Its
 // tooltip is the unrounded amount.
-function exactDollars({ microdollars, estimated_microdollars: estimated }) {
+function exactDollars({ microdollars, estimated_microdollars: estimated, uncertain }) {
   const e = make("span", "right", dollars(microdollars));
   e.title = "$" + (microdollars / 1e6).toFixed(6);
   if (estimated) e.append(make("span", "soft small", " (" + dollars(estimated) + " estimated)"));
+  if (uncertain) e.append(make("span", "soft small", " (" + dollars(uncertain) + " uncertain)"));
   return e;
 }

@@ -1,0 +1,143 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
+)
+
+// holdOf opens a session of budget b, which needs 1 credit and leases n.
+func (w *usageWorld) holdOf(key string, n budget.Credits) (*lease.Request, []lease.Grant) {
+	w.t.Helper()
+	ss := w.do(sessionOn("b", key))
+	r := &lease.Request{Session: ss.Session, Revision: ss.Revision}
+	return r, w.next(r, lease.Request{Asks: []lease.Ask{{Need: 1, Want: n, Due: n, HeldBelow: 1}}})
+}
+
+// next sends the next request of the session of r.
+func (w *usageWorld) next(r *lease.Request, next lease.Request) []lease.Grant {
+	w.t.Helper()
+	r.Seq++
+	next.Session, next.Seq, next.Revision = r.Session, r.Seq, r.Revision
+	return w.do(Command{Acquire: &next}).Grants
+}
+
+// wantUncertain compares all pages of a query of budget b with rows such as "14T22 alice 3/5", of
+// which the first number is uncertain.
+func (w *usageWorld) wantUncertain(q UsageQuery, want ...string) {
+	w.t.Helper()
+	q.Budget = "b"
+	var got []string
+	for q, more := w.a.withUncertain(q), true; more; more = q.Cursor != "" {
+		var rows []UsageRow
+		rows, q.Cursor = w.a.Usage(q)
+		for _, r := range rows {
+			got = append(got, fmt.Sprint(r.Start.Format("02T15 "), r.Key, " ", r.Uncertain, "/", r.Used))
+		}
+	}
+	if !slices.Equal(got, want) {
+		w.t.Errorf("%+v: got %q, want %q", q, got, want)
+	}
+}
+
+func TestUncertainUsageFollowsTheHolder(t *testing.T) {
+	w := newUsageWorld(t, usageBudget(nil, 48*time.Hour))
+	want := func(row string) {
+		t.Helper()
+		w.wantUncertain(UsageQuery{}, "14T00 alice "+row)
+	}
+	r, _ := w.holdOf("alice", 1)
+	want("0/1") // an exact grant
+	w.next(r, lease.Request{Asks: []lease.Ask{{Want: 100, Due: 100, HeldBelow: 1}}})
+	want("100/101")
+	g := w.next(r, lease.Request{Asks: []lease.Ask{{Want: 50, Due: 50, HeldBelow: 21}}})[0]
+	want("70/151")
+	w.next(r, lease.Request{Returns: []lease.Return{{Lease: g.Lease, Window: g.Window, Amount: 40}}})
+	want("30/111")
+	w.next(r, lease.Request{Corrections: []lease.Correction{{Life: w.a.last.Limit}}})
+	want("0/111")
+	bytes := w.a.usage.Bytes()
+	w.pass(SessionTTL)
+	if want("0/111"); w.a.usage.Bytes() != bytes {
+		t.Errorf("the history grew from %d to %d bytes without a mark", bytes, w.a.usage.Bytes())
+	}
+
+	r, _ = w.holdOf("alice", 9)
+	w.do(Command{Return: &Return{Session: r.Session, Close: true}})
+	want("0/120")
+	w.take("alice", 5) // an older client reports nothing
+	want("5/125")
+}
+
+// TestUncertainUsageOutlastsItsSession: the unspent credits of a crashed process were reported as
+// usage, without a mark.
+func TestUncertainUsageOutlastsItsSession(t *testing.T) {
+	for name, change := range map[string]Command{
+		"none":    usageBudget(nil, time.Minute),
+		"edit":    usageBudget(nil, time.Hour),
+		"deleted": {DeleteBudget: &DeleteBudget{Name: "b"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newUsageWorld(t, usageBudget(nil, time.Minute))
+			w.holdOf("alice", 1)
+			w.holdOf("bob", 7)
+			w.holdOf("carol", 9)
+			w.do(change)
+			for _, d := range []time.Duration{0, 3 * time.Minute, SessionTTL, time.Hour} {
+				w.pass(d)
+				w.wantUncertain(UsageQuery{N: 1}, "14T00 alice 0/1", "14T00 bob 7/7", "14T00 carol 9/9")
+				w.wantUncertain(UsageQuery{By: ByHour, Key: "carol"}, "14T22 carol 9/9")
+				w.wantUncertain(UsageQuery{Sum: true, Metric: "m"}, "14T00  16/17")
+				w.wantUncertain(UsageQuery{Shadow: true})
+			}
+		})
+	}
+}
+
+// TestUncertainUsageIsInThePeriodOfItsLease has a zone whose midnight is at 22:45 UTC, a key beyond
+// the history's bound, and a metric with the longest name.
+func TestUncertainUsageIsInThePeriodOfItsLease(t *testing.T) {
+	w := newUsageWorld(t, zoneCommand("Toy", "1", shifted(75*60)))
+	w.do(correct(w.replicas, SetCalendar{Leap: time.Duration(usageStart.UnixNano())}))
+	b := usageBudget(&budget.History{Hours: 3, Days: 3, Keys: 1})
+	b.PutBudget.Budget.Limits = []budget.Limit{aligned(budget.AlignMonth, "Toy", 1000)}
+	b.PutBudget.Budget.Limits[0].Metric = strings.Repeat("m", budget.MaxNameLen-16)
+	w.do(b)
+	w.pass(14 * time.Minute)
+	r, _ := w.holdOf("alice", 10)
+	w.pass(time.Minute)
+	w.next(r, lease.Request{Asks: []lease.Ask{{Want: 5, Due: 5, HeldBelow: 4}}})
+	w.holdOf("bob", 6)
+	info, _ := w.a.UsageInfo(UsageQuery{Budget: "b"}, 0)
+	for range 2 {
+		w.wantUncertain(UsageQuery{Zone: info.Zone}, "13T22 alice 3/10", "14T22 alice 5/5", "14T22  6/6")
+		w.wantUncertain(UsageQuery{}, "14T00 alice 8/15", "14T00  6/6")
+		if l, _ := exportLedger(t, w.a, nil); l.Validate() != nil {
+			t.Errorf("the backup is invalid: %v", l.Validate())
+		}
+		w.pass(SessionTTL)
+	}
+}
+
+// TestUncertainUsageOfManySessions has more sessions than one step of a report or backup reads.
+func TestUncertainUsageOfManySessions(t *testing.T) {
+	const sessions = 2*sessionStep + 1
+	old := newLedgerRun(t, usageStart, nil)
+	old.must(putKeyedB(budget.Limit{Per: time.Hour}))
+	for i := range sessions {
+		leaseKey(old.s, "b", fmt.Sprint(i), 1)
+	}
+	restored := newLedgerRun(t, usageStart, nil)
+	restored.restoreFrom(old, 0)
+	for _, s := range []*State{old.s, restored.s} {
+		rows, _ := s.Usage(s.withUncertain(UsageQuery{Budget: "b", Sum: true}))
+		if len(rows) != 1 || rows[0].Used != sessions || rows[0].Uncertain != sessions {
+			t.Errorf("got %+v, want %d uncertain credits", rows, sessions)
+		}
+	}
+}
