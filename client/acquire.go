@@ -99,8 +99,9 @@ func (l *Limiter) acceptLocked(attempt uint64, a lease.Answer) {
 		// Stale means that another holder speaks for this session, as in a cloned process.
 		l.lost = true
 	}
+	head := l.queue.next()
 	l.serveLocked()
-	l.denyUnservedLocked(a.Balances, a.Denial)
+	l.denyUnservedLocked(a.Balances, a.Denial, head)
 	l.trackShortfallLocked(a.Balances)
 }
 

@@ -100,26 +100,39 @@ func (c *Client) resumed() {
 // interrupted has the limiters with waiting callers ask again after a stream has ended, because the
 // leader has removed them from its queue. It has also forgotten their unspent credits.
 func (c *Client) interrupted() {
-	for _, l := range c.sessions.all() {
+	all := c.sessions.all()
+	for _, l := range all {
 		l.notify(func(now lease.Reading) bool {
 			return l.queue.length > 0 && l.holder.NotifyCredits(now)
 		})
-		l.notify(l.holder.NotifyHoldingsLost)
+	}
+	reportHoldings(all)
+}
+
+// reportHoldings has those of some limiters that have unspent credits report them, one by one.
+func reportHoldings(limiters []*Limiter) {
+	for i, l := range limiters {
+		l.notify(func(now lease.Reading) bool {
+			return l.holder.NotifyHoldingsLost(now, time.Duration(i)*askEach)
+		})
 	}
 }
 
 // notified passes on a notice.
 func (c *Client) notified(n *leasedv1.Notice) {
 	c.sessions.dropDenials(n.GetAgain())
-	for _, l := range c.sessions.of(n.GetAgain()) {
+	again := c.sessions.of(n.GetAgain())
+	for _, l := range again {
 		l.notify(l.creditsReturnedLocked)
-		l.notify(l.holder.NotifyHoldingsLost) // a new leader sends this notice
 	}
+	reportHoldings(again) // a new leader causes this notice
 	for _, l := range c.sessions.of(n.GetWanted()) {
 		l.notify(l.holder.NotifyWanted)
 	}
-	for _, l := range c.sessions.of(n.GetRecalled()) {
-		l.notify(l.holder.NotifyRecalled)
+	for _, r := range n.GetRecalled() {
+		for _, l := range c.sessions.of([]uint64{r.GetSession()}) {
+			l.notify(func(now lease.Reading) bool { return l.holder.NotifyRecalled(now, int(r.GetLimit())) })
+		}
 	}
 }
 

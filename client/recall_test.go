@@ -175,15 +175,56 @@ func TestDenialsAfterARecall(t *testing.T) {
 }
 
 func TestAllowRecallsForALargeCost(t *testing.T) {
+	for _, kind := range []budget.Kind{budget.KindWindow, budget.KindSliding, budget.KindBucket} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newRecallFleet(t, budget.Limit{Kind: kind, Per: 24 * time.Hour})
+			f.spend(2000, 0, false)
+			for attempt := 0; ; attempt++ {
+				d := f.keys[0].AllowN(f.left)
+				if d.Allowed() {
+					return
+				}
+				if pause(100 * time.Millisecond); attempt == 3 || d.RetryAfter > 2*time.Second {
+					t.Fatalf("%v: %v", kind, d.Err())
+				}
+			}
+		})
+	}
+}
+
+// The cached denials of Allow and of its prefetches have not recalled standby credits.
+func TestDecideRecallsAfterAllowWasDenied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newRecallFleet(t, budget.Limit{Per: 24 * time.Hour})
-		f.spend(2000, 0, false)
-		for attempt := 0; !f.keys[0].AllowN(f.left).Allowed(); attempt++ {
-			if pause(100 * time.Millisecond); attempt == 3 {
-				t.Fatal(f.keys[0].AllowN(f.left).Err())
-			}
+		f.decide(f.keys[2], recallLimit-1)
+		for _, k := range f.keys[:2] { // the first gets the last credit
+			k.Allow()
+			pause(time.Millisecond)
+		}
+		if d := f.decide(f.keys[1], 1); !d.Allowed() {
+			t.Error(d.Err())
 		}
 	})
+}
+
+// A request recalls the credits of every level, also of a limit with fair sharing.
+func TestRecallOfAParent(t *testing.T) {
+	for _, sharing := range []*budget.Sharing{nil, {By: "key"}} {
+		synctest.Test(t, func(t *testing.T) {
+			daily := []budget.Limit{{Metric: "items", Amount: recallLimit, Per: 24 * time.Hour}}
+			f := &recallFleet{T: t, left: recallLimit, cluster: clienttest.NewCoordinator(
+				budget.Budget{Name: "all", Limits: daily, Sharing: sharing},
+				budget.Budget{Name: "api", Keyed: true, Parent: "all", Limits: daily})}
+			defer f.cluster.Close()
+			for range 3 {
+				f.keys = append(f.keys, f.key(f.cluster.Client(), "api"))
+			}
+			f.spend(2000, 0, false)
+			if d := f.decide(f.keys[0], f.left); !d.Allowed() {
+				t.Errorf("sharing %v: %v", sharing, d.Err())
+			}
+		})
+	}
 }
 
 // If non-blocking callers recalled each other's standby credits, none would spend the last one.
@@ -207,15 +248,16 @@ func TestAllowSpendsTheLastCredits(t *testing.T) {
 // A holder that gets no notices delays no decision for long, and its credits count as spent soon.
 func TestRecallOfAnUnreachableHolder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newRecallFleet(t, budget.Limit{Per: 24 * time.Hour}, client.WithUnaryCalls())
+		f := newRecallFleet(t, budget.Limit{Kind: budget.KindBucket, Per: 24 * time.Hour},
+			client.WithUnaryCalls())
 		f.spend(100, 10*time.Millisecond, true)
-		k, start := f.key(f.cluster.Client(), "api"), time.Now()
-		if d := f.decide(k, f.left); d.Allowed() || d.RetryAfter != time.Second ||
-			time.Since(start) > 250*time.Millisecond {
+		k, start := f.keys[0], time.Now()
+		if d := f.decide(k, f.left); d.Allowed() || d.RetryAfter.Round(time.Second) != time.Second ||
+			time.Since(start) > 300*time.Millisecond {
 			t.Errorf("got %v for %v after %v, want a denial for 1s", d.Verdict, d.RetryAfter,
 				time.Since(start))
 		}
-		for f.decide(k, f.left).RetryAfter == time.Second {
+		for f.decide(k, f.left).RetryAfter.Round(time.Second) == time.Second {
 			if pause(time.Second); time.Since(start) > 15*time.Second {
 				t.Fatal("the retry time stays short")
 			}

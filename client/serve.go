@@ -140,13 +140,14 @@ func (l *Limiter) decideBehindQueueLocked(
 // responses. An overloaded token bucket or sliding window can free enough for the head of the queue
 // during each round trip. The cluster then never denies a request, and the queue would grow without
 // bound. One response is not enough, because the next is usually a denial with an exact retry time.
-// denied is the response's denial or nil. The holder ignores one that a notice has overtaken.
-func (l *Limiter) denyUnservedLocked(balances []lease.Balance, denied *lease.Denial) {
+// denied is the response's denial of head, or nil. The holder ignores one that a notice has
+// overtaken.
+func (l *Limiter) denyUnservedLocked(balances []lease.Balance, denied *lease.Denial, head *waiter) {
 	if l.queue.deciding == 0 || len(balances) != len(l.layout.Limits()) ||
 		denied != nil && denied.Recalling {
 		return
 	}
-	now, before, head, waived := l.clock.now(), l.queue.length, l.queue.next(), false
+	now, before, waived := l.clock.now(), l.queue.length, false
 	for w := l.queue.deciders.first(); w != nil && w.since <= l.sentAt; {
 		next := w.deciderPlace.after()
 		if i := lackingLimit(l.layout.Limits(), balances, w.cost); i >= 0 {

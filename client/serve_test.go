@@ -276,8 +276,8 @@ func TestAnUnservedDeciderGetsTheRetryTimeOfTheDenial(t *testing.T) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.sentAt = w.since
-		l.denyUnservedLocked([]lease.Balance{{}}, nil)
-		l.denyUnservedLocked([]lease.Balance{{}}, &lease.Denial{RetryAfter: exact})
+		l.denyUnservedLocked([]lease.Balance{{}}, nil, w)
+		l.denyUnservedLocked([]lease.Balance{{}}, &lease.Denial{RetryAfter: exact}, w)
 		if d := w.decision; d.Verdict != Denied || d.RetryAfter != exact {
 			t.Errorf("got %v, retry after %v, want a denial for %v", d.Verdict, d.RetryAfter, exact)
 		}

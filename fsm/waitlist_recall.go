@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/direct"
 	"github.com/leased-io/leased/internal/cluster/unreplicated"
 )
@@ -59,6 +60,9 @@ func (w *Waitlist) relayRecalls(e *Entry, results []Result) {
 		if w.mayRecall(&results[i]) {
 			w.queues.RecallFor(func(v unreplicated.View) []unreplicated.Shortfall {
 				all, _ := v.(stateView).s.shortfalls(e.Commands[i], &results[i])
+				for j := range all { // the log does not have Ask.Standby
+					all[j].Standby = e.Commands[i].Acquire != nil
+				}
 				return all
 			})
 		}
@@ -74,7 +78,7 @@ func (w *Waitlist) mayRecall(res *Result) bool {
 	if res.Decided != nil {
 		return len(res.Decided.Denials) > 0 && w.queues.HasHoldingsOf(deniedAccounts(res))
 	}
-	return res.Denial != nil && !res.Denial.Guess
+	return res.Denial != nil
 }
 
 // shortfalls returns the needs that a command was denied. For a batch of direct decisions,
@@ -116,7 +120,9 @@ func (s *State) shortfalls(c Command, res *Result) (all []unreplicated.Shortfall
 		}
 	}
 	for i := range all {
-		all[i].RetryAfter = max(res.Denial.RetryAfter, res.Denial.Refilled)
+		if all[i].RetryAfter = max(res.Denial.RetryAfter, res.Denial.Refilled); res.Denial.Guess {
+			all[i].RetryAfter = budget.MaxWait // the account decides, not the polling interval
+		}
 	}
 	return all, nil
 }

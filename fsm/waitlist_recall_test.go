@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/unreplicated"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -35,7 +36,7 @@ func TestOnlyARequestThatWouldFitRecalls(t *testing.T) {
 	}
 	for range 2 {
 		if d, _ := l.recall(other, 10); d.RetryAfter != time.Second || !d.Recalling ||
-			!slices.Equal(l.notices.Recalled, []lease.SessionID{holder}) {
+			!slices.Equal(l.notices.Recalled, []unreplicated.Recall{{Session: holder}}) {
 			t.Errorf("got %+v, and recalled %v, want session %d once", d, l.notices.Recalled, holder)
 		}
 	}
@@ -60,7 +61,7 @@ func TestFollowersRelayRecalls(t *testing.T) {
 	follower.epoch = 0
 	holder := follower.holdAhead(follower.client)
 	follower.commit(Command{Acquire: follower.next(follower.open(""), 0, 10)})
-	if !slices.Equal(follower.notices.Recalled, []lease.SessionID{holder}) {
+	if !slices.Equal(follower.notices.Recalled, []unreplicated.Recall{{Session: holder}}) {
 		t.Errorf("recalled %v, want session %d", follower.notices.Recalled, holder)
 	}
 }

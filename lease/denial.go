@@ -41,8 +41,8 @@ type denial struct {
 	guess bool
 	// repeated says that the denial answers the retry after an imminent one: see isImminent.
 	repeated bool
-	// unspent and recalling are as in Denial.
-	unspent, recalling bool
+	// unspent and recalling are as in Denial. shortened says that until may be the end of a recall.
+	unspent, recalling, shortened bool
 }
 
 // stands reports whether the limit has no more than when it denied.
@@ -207,7 +207,7 @@ func (l *limitState) opensAt(n budget.Credits) int64 {
 func (l *limitState) accountOpensAt(n budget.Credits) int64 {
 	d := &l.denial
 	switch {
-	case !l.limit.Refills() || l.limit.Blocked:
+	case !l.limit.Refills() || l.limit.Blocked || d.shortened:
 		return d.until
 	case !d.partial:
 		return after(d.until, l.limit.RefillTime(max(0, n-d.need)))
@@ -242,6 +242,10 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 		partial:  l.limit.Refills() && d.Refilled == 0 && wait <= l.span,
 		guess:    d.Guess || l.concurrent && !l.limit.Blocked,
 		repeated: h.isImminent(now, l), unspent: d.Unspent, recalling: d.Recalling,
+		shortened: (d.Unspent || d.Recalling) && ask.Need > 0 && wait <= recallRetry,
+	}
+	if d.Unspent && ask.Need == 0 { // a prefetch has recalled nothing, so its denial covers no caller
+		next.need = budget.MaxAmount
 	}
 	if l.denial.stands(now) {
 		next.since = l.denial.since
@@ -278,7 +282,7 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 func (h *Holder) trust(now Reading, l *limitState, d *denial, ask Ask) time.Duration {
 	notified := h.rec.session != 0 && !h.transient && !d.guess && !l.reserves && !ask.Spare
 	switch {
-	case d.recalling:
+	case d.recalling, d.unspent && ask.Standby: // a blocking caller may recall more
 		return 0
 	case l.concurrent && !l.limit.Blocked && ask.Keep >= l.bound(): // no other process has a slot
 		return l.policy.demand.horizon
@@ -324,7 +328,8 @@ func (h *Holder) Denial(now Reading) Denial {
 	}
 	d := Denial{
 		Limit: h.deniedBy, Left: l.denial.left, Recalling: l.denial.recalling,
-		Guess: l.denial.guess || !l.limit.Blocked && !h.knowsWhen(now, h.deniedFor),
+		Guess: l.denial.guess ||
+			!l.limit.Blocked && !l.denial.shortened && !h.knowsWhen(now, h.deniedFor),
 	}
 	if l.denial.set {
 		opens := max(l.opensAt(h.deniedCost), h.refilledFor(h.deniedFor))

@@ -81,7 +81,7 @@ func (h *Holder) planRequest(now Reading) bool {
 
 // needsContact reports whether the session needs a request even without asks and returns.
 func (h *Holder) needsContact(now Reading) bool {
-	return h.holdingsDue || len(h.reports) > 0 || h.reportsDue(now) || h.leavesQueue(now) ||
+	return h.holdingsAreDue(now) || len(h.reports) > 0 || h.reportsDue(now) || h.leavesQueue(now) ||
 		h.keyChanged || h.notified && h.isNews(h.notifiedRevision) || h.correctionsDue(now) ||
 		elapsed(h.request.answeredAt, now.Mono) >= KeepAlive || h.partsDueAt(now) <= now.Mono
 }
@@ -116,7 +116,7 @@ func (h *Holder) surplus(now Reading, i int, live budget.Credits) budget.Credits
 		return live // no caller can be served from them
 	case h.hasBacklog || h.missedWaits:
 		return 0
-	case l.wanted && !l.parked, h.returnsAll && !l.concurrent:
+	case l.wanted && !l.parked, l.policy.returnsAll && !l.concurrent:
 		return live
 	case l.refunded > 0 && elapsed(h.request.answeredAt, now.Mono) < refundEvery:
 		return 0

@@ -36,8 +36,9 @@ type leasePolicy struct {
 	// recalled says that the leader has recalled spare credits since the last request.
 	recalled bool
 	// yieldedAt is the Reading.Mono at which the leader last recalled all credits, if yielded.
-	yielded   bool
-	yieldedAt int64
+	// returnsAll says that no request has answered that recall yet.
+	yielded, returnsAll bool
+	yieldedAt           int64
 }
 
 // Prefetch makes a new holder lease one credit of each limit, so that its first non-blocking caller

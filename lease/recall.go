@@ -16,13 +16,19 @@ const (
 	recallHold = 2 * time.Second
 	// recallPatience bounds how long a caller that only waits for a decision awaits a recall.
 	recallPatience = 250 * time.Millisecond
+	// recallRetry is the longest retry time that the leader gives during a recall.
+	recallRetry = time.Second
+	// reportedRefunds: refunds of over a reportedRefunds-th of a limit are worth a report.
+	reportedRefunds = 16
 )
 
 // recalls is the holder's part in recalls.
 type recalls struct {
-	// returnsAll says that the next request answers a recall, and holdingsDue that the leader needs it
-	// even if it has no asks or returns. hasHoldings says that the last one reported unspent credits.
-	returnsAll, holdingsDue, hasHoldings bool
+	// holdingsAt is the Reading.Mono at which the leader needs a request even without asks or returns,
+	// if holdingsDue. hasHoldings says that the last request reported unspent credits.
+	holdingsAt               int64
+	holdingsDue, hasHoldings bool
+	hasSettled               bool // since the last request
 }
 
 // Holdings returns what to report with the request that Poll has just returned: an entry for each
@@ -52,26 +58,41 @@ func (h *Holder) Holdings() []Holding {
 	return append([]Holding(nil), all[:len(h.states)]...)
 }
 
-// NotifyRecalled says that a denied request of another session needs the holder's unspent credits.
-// The next request is due at once, and returns them all.
-func (h *Holder) NotifyRecalled(now Reading) bool {
+// NotifyRecalled says that a denied request of another session needs the unspent credits of a
+// limit. The next request is due at once, and returns them all.
+func (h *Holder) NotifyRecalled(now Reading, limit int) bool {
 	now = h.observe(now)
-	for i := range h.states {
-		h.states[i].policy.yield(now.Mono)
+	if limit >= 0 && limit < len(h.states) {
+		p := &h.states[limit].policy
+		p.yield(now.Mono)
+		p.returnsAll = true
 	}
-	h.returnsAll, h.holdingsDue = true, true
+	h.holdingsDue, h.holdingsAt = true, now.Mono
 	return true
 }
 
 // NotifyHoldingsLost says that the leader may not know the holder's unspent credits, since it or
-// the connection has changed. It reports whether there are any, which the next request reports.
-func (h *Holder) NotifyHoldingsLost(now Reading) bool {
+// the connection has changed. It reports whether there are any. A request reports them after delay.
+func (h *Holder) NotifyHoldingsLost(now Reading, delay time.Duration) bool {
 	now = h.observe(now)
 	for i := range h.states {
-		h.states[i].expire(now, &h.rec)
-		h.holdingsDue = h.holdingsDue || h.hasHoldings && h.states[i].live > 0
+		if h.states[i].expire(now, &h.rec); h.hasHoldings && h.states[i].live > 0 && !h.holdingsDue {
+			h.holdingsDue, h.holdingsAt = true, after(now.Mono, delay)
+		}
 	}
 	return h.holdingsDue
+}
+
+// holdingsAreDue reports whether the leader needs a report of the holder's unspent credits. It also
+// does if refunds have added much to them.
+func (h *Holder) holdingsAreDue(now Reading) bool {
+	for i := range h.states {
+		if l := &h.states[i]; h.hasSettled && min(l.refunded, l.live) > l.bound()/reportedRefunds &&
+			elapsed(h.request.answeredAt, now.Mono) >= refundEvery {
+			return true
+		}
+	}
+	return h.holdingsDue && now.Mono >= h.holdingsAt
 }
 
 // awaitsRecall reports whether the head of the queue waits for a recall instead of being denied.

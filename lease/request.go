@@ -70,7 +70,7 @@ func (h *Holder) Poll(now Reading) (Request, bool) {
 	h.noteAsked()
 	partsAsks := h.partsAsks(now)
 	r.outstanding, r.paused, h.notified, h.keyChanged = true, false, false, false
-	h.returnsAll, h.holdingsDue = false, false
+	h.holdingsDue, h.hasSettled = false, false
 	r.firstAttempt = r.lastAttempt + 1
 	r.asks = append([]Ask(nil), h.plan.asks...)
 	req := Request{Session: h.rec.session, Seq: r.seq, Revision: h.revision, Asks: r.asks,
@@ -87,7 +87,7 @@ func (h *Holder) Poll(now Reading) (Request, bool) {
 	for i := range h.states {
 		l := &h.states[i]
 		// A recall may overtake a response, so only the response to a later request supersedes it.
-		l.policy.askedBacklog, l.policy.recalled = h.backlog[i], false
+		l.policy.askedBacklog, l.policy.recalled, l.policy.returnsAll = h.backlog[i], false, false
 		if l.live == 0 {
 			l.wanted = false // the leader says so again while others wait
 		}

@@ -160,7 +160,7 @@ func (h *Holder) Settle(now Reading, r *Reservation, used Cost) {
 		}
 		h.refund(now, r, i, max(0, -n))
 	}
-	r.taken = nil
+	r.taken, h.hasSettled = nil, true
 	if h.parts != nil {
 		h.advanceParts(now)
 	}

@@ -26,6 +26,9 @@ func (h *Holder) WakeAfter(now Reading) (time.Duration, bool) {
 	w := wake{now: now.Mono, in: KeepAlive}
 	w.at(after(r.answeredAt, KeepAlive))
 	w.at(h.queuedUntil)
+	if h.holdingsDue {
+		w.at(h.holdingsAt)
+	}
 	w.at(h.partsDueAt(now))
 	w.after(h.PacingDelay(now) - h.pacingHorizon())
 	if h.rec.unreported {

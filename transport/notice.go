@@ -76,10 +76,12 @@ func (x *exchange) sendNotices() {
 		if !telling {
 			return
 		}
-		x.send(&leasedv1.ExchangeResponse{Answer: &leasedv1.ExchangeResponse_Notice{
-			Notice: &leasedv1.Notice{Again: numbers(n.Again), Wanted: numbers(n.Wanted),
-				Recalled: numbers(n.Recalled)},
-		}})
+		notice := &leasedv1.Notice{Again: numbers(n.Again), Wanted: numbers(n.Wanted)}
+		for _, r := range n.Recalled {
+			notice.Recalled = append(notice.Recalled,
+				&leasedv1.Recall{Session: uint64(r.Session), Limit: uint32(r.Limit)})
+		}
+		x.send(&leasedv1.ExchangeResponse{Answer: &leasedv1.ExchangeResponse_Notice{Notice: notice}})
 	}
 }
 

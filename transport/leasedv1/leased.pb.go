@@ -1767,8 +1767,8 @@ type AcquireRequest struct {
 	// At most 32 requests for parts, one for each limit. They take effect after `asks`, under any
 	// `revision`. Requires cluster version 8.
 	Parts []*PartsAsk `protobuf:"bytes,12,rep,name=parts,proto3" json:"parts,omitempty"`
-	// One entry for each limit, or none if the limiter leases nothing ahead. The leader recalls unspent
-	// credits that a denied request needs: see `Notice.recalled`.
+	// One entry for each limit, or none if the limiter leases nothing ahead. The leader recalls
+	// unspent credits that a denied request needs: see `Notice.recalled`.
 	Holdings      []*Holding `protobuf:"bytes,13,rep,name=holdings,proto3" json:"holdings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4279,9 +4279,8 @@ type Notice struct {
 	Again []uint64 `protobuf:"varint,1,rep,packed,name=again,proto3" json:"again,omitempty"`
 	// Sessions that should return their idle slots and spare credits, because others need them.
 	Wanted []uint64 `protobuf:"varint,2,rep,packed,name=wanted,proto3" json:"wanted,omitempty"`
-	// Sessions that should return all unspent credits at once, because a denied request needs them, and
-	// report their `holdings`.
-	Recalled      []uint64 `protobuf:"varint,3,rep,packed,name=recalled,proto3" json:"recalled,omitempty"`
+	// The unspent credits that a denied request needs.
+	Recalled      []*Recall `protobuf:"bytes,3,rep,name=recalled,proto3" json:"recalled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4330,11 +4329,66 @@ func (x *Notice) GetWanted() []uint64 {
 	return nil
 }
 
-func (x *Notice) GetRecalled() []uint64 {
+func (x *Notice) GetRecalled() []*Recall {
 	if x != nil {
 		return x.Recalled
 	}
 	return nil
+}
+
+// Recall asks a session to return all unspent credits of one limit, and to report its `holdings`.
+type Recall struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The session ID.
+	Session uint64 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
+	// The index of the limit.
+	Limit         uint32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Recall) Reset() {
+	*x = Recall{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Recall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Recall) ProtoMessage() {}
+
+func (x *Recall) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Recall.ProtoReflect.Descriptor instead.
+func (*Recall) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *Recall) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
+func (x *Recall) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
 }
 
 // ReserveRequest reserves credits for an operation.
@@ -4374,7 +4428,7 @@ type ReserveRequest struct {
 
 func (x *ReserveRequest) Reset() {
 	*x = ReserveRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4386,7 +4440,7 @@ func (x *ReserveRequest) String() string {
 func (*ReserveRequest) ProtoMessage() {}
 
 func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4399,7 +4453,7 @@ func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveRequest.ProtoReflect.Descriptor instead.
 func (*ReserveRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ReserveRequest) GetId() []byte {
@@ -4515,7 +4569,7 @@ type Reservation struct {
 
 func (x *Reservation) Reset() {
 	*x = Reservation{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4527,7 +4581,7 @@ func (x *Reservation) String() string {
 func (*Reservation) ProtoMessage() {}
 
 func (x *Reservation) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4540,7 +4594,7 @@ func (x *Reservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reservation.ProtoReflect.Descriptor instead.
 func (*Reservation) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Reservation) GetState() ReservationState {
@@ -4621,7 +4675,7 @@ type ReserveResponse struct {
 
 func (x *ReserveResponse) Reset() {
 	*x = ReserveResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4633,7 +4687,7 @@ func (x *ReserveResponse) String() string {
 func (*ReserveResponse) ProtoMessage() {}
 
 func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4646,7 +4700,7 @@ func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveResponse.ProtoReflect.Descriptor instead.
 func (*ReserveResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReserveResponse) GetReservation() *Reservation {
@@ -4691,7 +4745,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4703,7 +4757,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4716,7 +4770,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Refusal) GetBudget() string {
@@ -4776,7 +4830,7 @@ type SettleRequest struct {
 
 func (x *SettleRequest) Reset() {
 	*x = SettleRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4788,7 +4842,7 @@ func (x *SettleRequest) String() string {
 func (*SettleRequest) ProtoMessage() {}
 
 func (x *SettleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4801,7 +4855,7 @@ func (x *SettleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleRequest.ProtoReflect.Descriptor instead.
 func (*SettleRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SettleRequest) GetId() []byte {
@@ -4836,7 +4890,7 @@ type SettleResponse struct {
 
 func (x *SettleResponse) Reset() {
 	*x = SettleResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4848,7 +4902,7 @@ func (x *SettleResponse) String() string {
 func (*SettleResponse) ProtoMessage() {}
 
 func (x *SettleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4861,7 +4915,7 @@ func (x *SettleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResponse.ProtoReflect.Descriptor instead.
 func (*SettleResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SettleResponse) GetReservation() *Reservation {
@@ -4882,7 +4936,7 @@ type GetReservationRequest struct {
 
 func (x *GetReservationRequest) Reset() {
 	*x = GetReservationRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4894,7 +4948,7 @@ func (x *GetReservationRequest) String() string {
 func (*GetReservationRequest) ProtoMessage() {}
 
 func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4907,7 +4961,7 @@ func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationRequest.ProtoReflect.Descriptor instead.
 func (*GetReservationRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *GetReservationRequest) GetId() []byte {
@@ -4928,7 +4982,7 @@ type GetReservationResponse struct {
 
 func (x *GetReservationResponse) Reset() {
 	*x = GetReservationResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4940,7 +4994,7 @@ func (x *GetReservationResponse) String() string {
 func (*GetReservationResponse) ProtoMessage() {}
 
 func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4953,7 +5007,7 @@ func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationResponse.ProtoReflect.Descriptor instead.
 func (*GetReservationResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *GetReservationResponse) GetReservation() *Reservation {
@@ -4980,7 +5034,7 @@ type PutBudgetRequest struct {
 
 func (x *PutBudgetRequest) Reset() {
 	*x = PutBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4992,7 +5046,7 @@ func (x *PutBudgetRequest) String() string {
 func (*PutBudgetRequest) ProtoMessage() {}
 
 func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5005,7 +5059,7 @@ func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetRequest.ProtoReflect.Descriptor instead.
 func (*PutBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *PutBudgetRequest) GetBudget() *Budget {
@@ -5040,7 +5094,7 @@ type PutBudgetResponse struct {
 
 func (x *PutBudgetResponse) Reset() {
 	*x = PutBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5052,7 +5106,7 @@ func (x *PutBudgetResponse) String() string {
 func (*PutBudgetResponse) ProtoMessage() {}
 
 func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5065,7 +5119,7 @@ func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetResponse.ProtoReflect.Descriptor instead.
 func (*PutBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *PutBudgetResponse) GetRevision() uint64 {
@@ -5109,7 +5163,7 @@ type DeleteBudgetRequest struct {
 
 func (x *DeleteBudgetRequest) Reset() {
 	*x = DeleteBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5121,7 +5175,7 @@ func (x *DeleteBudgetRequest) String() string {
 func (*DeleteBudgetRequest) ProtoMessage() {}
 
 func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5134,7 +5188,7 @@ func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *DeleteBudgetRequest) GetName() string {
@@ -5162,7 +5216,7 @@ type DeleteBudgetResponse struct {
 
 func (x *DeleteBudgetResponse) Reset() {
 	*x = DeleteBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5174,7 +5228,7 @@ func (x *DeleteBudgetResponse) String() string {
 func (*DeleteBudgetResponse) ProtoMessage() {}
 
 func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5187,7 +5241,7 @@ func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetResponse.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *DeleteBudgetResponse) GetCompliesNanos() int64 {
@@ -5227,7 +5281,7 @@ type SetLimitRequest struct {
 
 func (x *SetLimitRequest) Reset() {
 	*x = SetLimitRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5239,7 +5293,7 @@ func (x *SetLimitRequest) String() string {
 func (*SetLimitRequest) ProtoMessage() {}
 
 func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5252,7 +5306,7 @@ func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SetLimitRequest) GetBudget() string {
@@ -5340,7 +5394,7 @@ type SetLimitResponse struct {
 
 func (x *SetLimitResponse) Reset() {
 	*x = SetLimitResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5352,7 +5406,7 @@ func (x *SetLimitResponse) String() string {
 func (*SetLimitResponse) ProtoMessage() {}
 
 func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5365,7 +5419,7 @@ func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SetLimitResponse) GetRevision() uint64 {
@@ -5410,7 +5464,7 @@ type Override struct {
 
 func (x *Override) Reset() {
 	*x = Override{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5422,7 +5476,7 @@ func (x *Override) String() string {
 func (*Override) ProtoMessage() {}
 
 func (x *Override) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5435,7 +5489,7 @@ func (x *Override) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Override.ProtoReflect.Descriptor instead.
 func (*Override) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Override) GetLimit() uint32 {
@@ -5493,7 +5547,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5505,7 +5559,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5518,7 +5572,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *WatchRequest) GetBudgets() []string {
@@ -5549,7 +5603,7 @@ type ChangedKey struct {
 
 func (x *ChangedKey) Reset() {
 	*x = ChangedKey{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5561,7 +5615,7 @@ func (x *ChangedKey) String() string {
 func (*ChangedKey) ProtoMessage() {}
 
 func (x *ChangedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5574,7 +5628,7 @@ func (x *ChangedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedKey.ProtoReflect.Descriptor instead.
 func (*ChangedKey) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ChangedKey) GetLabels() map[string]string {
@@ -5602,7 +5656,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5614,7 +5668,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5627,7 +5681,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *WatchResponse) GetRevisions() []*WatchResponse_Revision {
@@ -5652,7 +5706,7 @@ type GetBudgetRequest struct {
 
 func (x *GetBudgetRequest) Reset() {
 	*x = GetBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5664,7 +5718,7 @@ func (x *GetBudgetRequest) String() string {
 func (*GetBudgetRequest) ProtoMessage() {}
 
 func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5677,7 +5731,7 @@ func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetRequest.ProtoReflect.Descriptor instead.
 func (*GetBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *GetBudgetRequest) GetName() string {
@@ -5730,7 +5784,7 @@ type LimitStatus struct {
 
 func (x *LimitStatus) Reset() {
 	*x = LimitStatus{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5742,7 +5796,7 @@ func (x *LimitStatus) String() string {
 func (*LimitStatus) ProtoMessage() {}
 
 func (x *LimitStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5755,7 +5809,7 @@ func (x *LimitStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitStatus.ProtoReflect.Descriptor instead.
 func (*LimitStatus) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *LimitStatus) GetLimit() *Limit {
@@ -5843,7 +5897,7 @@ type GetBudgetResponse struct {
 
 func (x *GetBudgetResponse) Reset() {
 	*x = GetBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5855,7 +5909,7 @@ func (x *GetBudgetResponse) String() string {
 func (*GetBudgetResponse) ProtoMessage() {}
 
 func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5868,7 +5922,7 @@ func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetResponse.ProtoReflect.Descriptor instead.
 func (*GetBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *GetBudgetResponse) GetBudget() *Budget {
@@ -5922,7 +5976,7 @@ type ListBudgetsRequest struct {
 
 func (x *ListBudgetsRequest) Reset() {
 	*x = ListBudgetsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5934,7 +5988,7 @@ func (x *ListBudgetsRequest) String() string {
 func (*ListBudgetsRequest) ProtoMessage() {}
 
 func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5947,7 +6001,7 @@ func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsRequest.ProtoReflect.Descriptor instead.
 func (*ListBudgetsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
 }
 
 // ListBudgetsResponse is the result of ListBudgets.
@@ -5961,7 +6015,7 @@ type ListBudgetsResponse struct {
 
 func (x *ListBudgetsResponse) Reset() {
 	*x = ListBudgetsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5973,7 +6027,7 @@ func (x *ListBudgetsResponse) String() string {
 func (*ListBudgetsResponse) ProtoMessage() {}
 
 func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5986,7 +6040,7 @@ func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsResponse.ProtoReflect.Descriptor instead.
 func (*ListBudgetsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ListBudgetsResponse) GetBudgets() []*GetBudgetResponse {
@@ -6005,7 +6059,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6017,7 +6071,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6030,7 +6084,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
 }
 
 // Member is one node, as the called node sees it.
@@ -6056,7 +6110,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6068,7 +6122,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6081,7 +6135,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Member) GetId() string {
@@ -6194,7 +6248,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6206,7 +6260,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6219,7 +6273,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *StatusResponse) GetNode() string {
@@ -6412,7 +6466,7 @@ type ReadClockRequest struct {
 
 func (x *ReadClockRequest) Reset() {
 	*x = ReadClockRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6424,7 +6478,7 @@ func (x *ReadClockRequest) String() string {
 func (*ReadClockRequest) ProtoMessage() {}
 
 func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6437,7 +6491,7 @@ func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockRequest.ProtoReflect.Descriptor instead.
 func (*ReadClockRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ReadClockRequest) GetOnlyMono() bool {
@@ -6479,7 +6533,7 @@ type ReadClockResponse struct {
 
 func (x *ReadClockResponse) Reset() {
 	*x = ReadClockResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6491,7 +6545,7 @@ func (x *ReadClockResponse) String() string {
 func (*ReadClockResponse) ProtoMessage() {}
 
 func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6504,7 +6558,7 @@ func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockResponse.ProtoReflect.Descriptor instead.
 func (*ReadClockResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ReadClockResponse) GetWallNanos() int64 {
@@ -6546,7 +6600,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6558,7 +6612,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6571,7 +6625,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *OverviewRequest) GetFind() string {
@@ -6592,7 +6646,7 @@ type OverviewResponse struct {
 
 func (x *OverviewResponse) Reset() {
 	*x = OverviewResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6604,7 +6658,7 @@ func (x *OverviewResponse) String() string {
 func (*OverviewResponse) ProtoMessage() {}
 
 func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6617,7 +6671,7 @@ func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewResponse.ProtoReflect.Descriptor instead.
 func (*OverviewResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *OverviewResponse) GetJson() []byte {
@@ -6638,7 +6692,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6650,7 +6704,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6663,7 +6717,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{80}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RemoveMemberRequest) GetId() string {
@@ -6684,7 +6738,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6696,7 +6750,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6709,7 +6763,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{81}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RemoveMemberResponse) GetRemoved() bool {
@@ -6736,7 +6790,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6748,7 +6802,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6761,7 +6815,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{82}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Counters) GetSession() uint64 {
@@ -6801,7 +6855,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6813,7 +6867,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6826,7 +6880,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{83}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{84}
 }
 
 // BackupResponse is a backup of the cluster.
@@ -6854,7 +6908,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6866,7 +6920,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6879,7 +6933,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{84}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *BackupResponse) GetLast() *Counters {
@@ -6953,7 +7007,7 @@ type RemovedLimit struct {
 
 func (x *RemovedLimit) Reset() {
 	*x = RemovedLimit{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6965,7 +7019,7 @@ func (x *RemovedLimit) String() string {
 func (*RemovedLimit) ProtoMessage() {}
 
 func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6978,7 +7032,7 @@ func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedLimit.ProtoReflect.Descriptor instead.
 func (*RemovedLimit) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{85}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RemovedLimit) GetBudget() string {
@@ -7021,7 +7075,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7033,7 +7087,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7046,7 +7100,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{86}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RestoreRequest) GetBackup() string {
@@ -7095,7 +7149,7 @@ type RestoreResponse struct {
 
 func (x *RestoreResponse) Reset() {
 	*x = RestoreResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7107,7 +7161,7 @@ func (x *RestoreResponse) String() string {
 func (*RestoreResponse) ProtoMessage() {}
 
 func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7120,7 +7174,7 @@ func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResponse.ProtoReflect.Descriptor instead.
 func (*RestoreResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{87}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RestoreResponse) GetAlready() bool {
@@ -7143,7 +7197,7 @@ type AccessScope struct {
 
 func (x *AccessScope) Reset() {
 	*x = AccessScope{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7155,7 +7209,7 @@ func (x *AccessScope) String() string {
 func (*AccessScope) ProtoMessage() {}
 
 func (x *AccessScope) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7168,7 +7222,7 @@ func (x *AccessScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessScope.ProtoReflect.Descriptor instead.
 func (*AccessScope) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{88}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *AccessScope) GetBudget() string {
@@ -7211,7 +7265,7 @@ type AccessClient struct {
 
 func (x *AccessClient) Reset() {
 	*x = AccessClient{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7223,7 +7277,7 @@ func (x *AccessClient) String() string {
 func (*AccessClient) ProtoMessage() {}
 
 func (x *AccessClient) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7236,7 +7290,7 @@ func (x *AccessClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessClient.ProtoReflect.Descriptor instead.
 func (*AccessClient) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{89}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *AccessClient) GetName() string {
@@ -7309,7 +7363,7 @@ type GetAccessRequest struct {
 
 func (x *GetAccessRequest) Reset() {
 	*x = GetAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7321,7 +7375,7 @@ func (x *GetAccessRequest) String() string {
 func (*GetAccessRequest) ProtoMessage() {}
 
 func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7334,7 +7388,7 @@ func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessRequest.ProtoReflect.Descriptor instead.
 func (*GetAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{90}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *GetAccessRequest) GetByToken() bool {
@@ -7366,7 +7420,7 @@ type GetAccessResponse struct {
 
 func (x *GetAccessResponse) Reset() {
 	*x = GetAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7378,7 +7432,7 @@ func (x *GetAccessResponse) String() string {
 func (*GetAccessResponse) ProtoMessage() {}
 
 func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7391,7 +7445,7 @@ func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessResponse.ProtoReflect.Descriptor instead.
 func (*GetAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{91}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *GetAccessResponse) GetRevision() uint64 {
@@ -7430,7 +7484,7 @@ type PutAccessRequest struct {
 
 func (x *PutAccessRequest) Reset() {
 	*x = PutAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[92]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7442,7 +7496,7 @@ func (x *PutAccessRequest) String() string {
 func (*PutAccessRequest) ProtoMessage() {}
 
 func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[92]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7455,7 +7509,7 @@ func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessRequest.ProtoReflect.Descriptor instead.
 func (*PutAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{92}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *PutAccessRequest) GetExpect() uint64 {
@@ -7492,7 +7546,7 @@ type PutAccessResponse struct {
 
 func (x *PutAccessResponse) Reset() {
 	*x = PutAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[93]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7504,7 +7558,7 @@ func (x *PutAccessResponse) String() string {
 func (*PutAccessResponse) ProtoMessage() {}
 
 func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[93]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7517,7 +7571,7 @@ func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessResponse.ProtoReflect.Descriptor instead.
 func (*PutAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{93}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *PutAccessResponse) GetRevision() uint64 {
@@ -7552,7 +7606,7 @@ type WatchResponse_Revision struct {
 
 func (x *WatchResponse_Revision) Reset() {
 	*x = WatchResponse_Revision{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[102]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7564,7 +7618,7 @@ func (x *WatchResponse_Revision) String() string {
 func (*WatchResponse_Revision) ProtoMessage() {}
 
 func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[102]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7577,7 +7631,7 @@ func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse_Revision.ProtoReflect.Descriptor instead.
 func (*WatchResponse_Revision) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67, 0}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68, 0}
 }
 
 func (x *WatchResponse_Revision) GetBudget() string {
@@ -7918,11 +7972,14 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\afailure\x18\x06 \x01(\v2\x12.leased.v1.FailureH\x00R\afailure\x12+\n" +
 	"\x06notice\x18\a \x01(\v2\x11.leased.v1.NoticeH\x00R\x06notice\x128\n" +
 	"\x06decide\x18\b \x01(\v2\x1e.leased.v1.DecideBatchResponseH\x00R\x06decideB\b\n" +
-	"\x06answer\"R\n" +
+	"\x06answer\"e\n" +
 	"\x06Notice\x12\x14\n" +
 	"\x05again\x18\x01 \x03(\x04R\x05again\x12\x16\n" +
-	"\x06wanted\x18\x02 \x03(\x04R\x06wanted\x12\x1a\n" +
-	"\brecalled\x18\x03 \x03(\x04R\brecalled\"\x88\x04\n" +
+	"\x06wanted\x18\x02 \x03(\x04R\x06wanted\x12-\n" +
+	"\brecalled\x18\x03 \x03(\v2\x11.leased.v1.RecallR\brecalled\"8\n" +
+	"\x06Recall\x12\x18\n" +
+	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\"\x88\x04\n" +
 	"\x0eReserveRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06budget\x18\x02 \x01(\tR\x06budget\x12\x10\n" +
@@ -8240,7 +8297,7 @@ func file_transport_leasedv1_leased_proto_rawDescGZIP() []byte {
 }
 
 var file_transport_leasedv1_leased_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 105)
+var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 106)
 var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(Outcome)(0),                   // 0: leased.v1.Outcome
 	(ReservationState)(0),          // 1: leased.v1.ReservationState
@@ -8294,61 +8351,62 @@ var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(*ExchangeRequest)(nil),        // 49: leased.v1.ExchangeRequest
 	(*ExchangeResponse)(nil),       // 50: leased.v1.ExchangeResponse
 	(*Notice)(nil),                 // 51: leased.v1.Notice
-	(*ReserveRequest)(nil),         // 52: leased.v1.ReserveRequest
-	(*Reservation)(nil),            // 53: leased.v1.Reservation
-	(*ReserveResponse)(nil),        // 54: leased.v1.ReserveResponse
-	(*Refusal)(nil),                // 55: leased.v1.Refusal
-	(*SettleRequest)(nil),          // 56: leased.v1.SettleRequest
-	(*SettleResponse)(nil),         // 57: leased.v1.SettleResponse
-	(*GetReservationRequest)(nil),  // 58: leased.v1.GetReservationRequest
-	(*GetReservationResponse)(nil), // 59: leased.v1.GetReservationResponse
-	(*PutBudgetRequest)(nil),       // 60: leased.v1.PutBudgetRequest
-	(*PutBudgetResponse)(nil),      // 61: leased.v1.PutBudgetResponse
-	(*DeleteBudgetRequest)(nil),    // 62: leased.v1.DeleteBudgetRequest
-	(*DeleteBudgetResponse)(nil),   // 63: leased.v1.DeleteBudgetResponse
-	(*SetLimitRequest)(nil),        // 64: leased.v1.SetLimitRequest
-	(*SetLimitResponse)(nil),       // 65: leased.v1.SetLimitResponse
-	(*Override)(nil),               // 66: leased.v1.Override
-	(*WatchRequest)(nil),           // 67: leased.v1.WatchRequest
-	(*ChangedKey)(nil),             // 68: leased.v1.ChangedKey
-	(*WatchResponse)(nil),          // 69: leased.v1.WatchResponse
-	(*GetBudgetRequest)(nil),       // 70: leased.v1.GetBudgetRequest
-	(*LimitStatus)(nil),            // 71: leased.v1.LimitStatus
-	(*GetBudgetResponse)(nil),      // 72: leased.v1.GetBudgetResponse
-	(*ListBudgetsRequest)(nil),     // 73: leased.v1.ListBudgetsRequest
-	(*ListBudgetsResponse)(nil),    // 74: leased.v1.ListBudgetsResponse
-	(*StatusRequest)(nil),          // 75: leased.v1.StatusRequest
-	(*Member)(nil),                 // 76: leased.v1.Member
-	(*StatusResponse)(nil),         // 77: leased.v1.StatusResponse
-	(*ReadClockRequest)(nil),       // 78: leased.v1.ReadClockRequest
-	(*ReadClockResponse)(nil),      // 79: leased.v1.ReadClockResponse
-	(*OverviewRequest)(nil),        // 80: leased.v1.OverviewRequest
-	(*OverviewResponse)(nil),       // 81: leased.v1.OverviewResponse
-	(*RemoveMemberRequest)(nil),    // 82: leased.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),   // 83: leased.v1.RemoveMemberResponse
-	(*Counters)(nil),               // 84: leased.v1.Counters
-	(*BackupRequest)(nil),          // 85: leased.v1.BackupRequest
-	(*BackupResponse)(nil),         // 86: leased.v1.BackupResponse
-	(*RemovedLimit)(nil),           // 87: leased.v1.RemovedLimit
-	(*RestoreRequest)(nil),         // 88: leased.v1.RestoreRequest
-	(*RestoreResponse)(nil),        // 89: leased.v1.RestoreResponse
-	(*AccessScope)(nil),            // 90: leased.v1.AccessScope
-	(*AccessClient)(nil),           // 91: leased.v1.AccessClient
-	(*GetAccessRequest)(nil),       // 92: leased.v1.GetAccessRequest
-	(*GetAccessResponse)(nil),      // 93: leased.v1.GetAccessResponse
-	(*PutAccessRequest)(nil),       // 94: leased.v1.PutAccessRequest
-	(*PutAccessResponse)(nil),      // 95: leased.v1.PutAccessResponse
-	nil,                            // 96: leased.v1.OpenSessionRequest.LabelsEntry
-	nil,                            // 97: leased.v1.Open.LabelsEntry
-	nil,                            // 98: leased.v1.ReserveRequest.LabelsEntry
-	nil,                            // 99: leased.v1.ReserveRequest.CostEntry
-	nil,                            // 100: leased.v1.Reservation.CostEntry
-	nil,                            // 101: leased.v1.Reservation.UsedEntry
-	nil,                            // 102: leased.v1.SettleRequest.UsedEntry
-	nil,                            // 103: leased.v1.ChangedKey.LabelsEntry
-	(*WatchResponse_Revision)(nil), // 104: leased.v1.WatchResponse.Revision
-	nil,                            // 105: leased.v1.GetBudgetRequest.LabelsEntry
-	nil,                            // 106: leased.v1.AccessScope.LabelsEntry
+	(*Recall)(nil),                 // 52: leased.v1.Recall
+	(*ReserveRequest)(nil),         // 53: leased.v1.ReserveRequest
+	(*Reservation)(nil),            // 54: leased.v1.Reservation
+	(*ReserveResponse)(nil),        // 55: leased.v1.ReserveResponse
+	(*Refusal)(nil),                // 56: leased.v1.Refusal
+	(*SettleRequest)(nil),          // 57: leased.v1.SettleRequest
+	(*SettleResponse)(nil),         // 58: leased.v1.SettleResponse
+	(*GetReservationRequest)(nil),  // 59: leased.v1.GetReservationRequest
+	(*GetReservationResponse)(nil), // 60: leased.v1.GetReservationResponse
+	(*PutBudgetRequest)(nil),       // 61: leased.v1.PutBudgetRequest
+	(*PutBudgetResponse)(nil),      // 62: leased.v1.PutBudgetResponse
+	(*DeleteBudgetRequest)(nil),    // 63: leased.v1.DeleteBudgetRequest
+	(*DeleteBudgetResponse)(nil),   // 64: leased.v1.DeleteBudgetResponse
+	(*SetLimitRequest)(nil),        // 65: leased.v1.SetLimitRequest
+	(*SetLimitResponse)(nil),       // 66: leased.v1.SetLimitResponse
+	(*Override)(nil),               // 67: leased.v1.Override
+	(*WatchRequest)(nil),           // 68: leased.v1.WatchRequest
+	(*ChangedKey)(nil),             // 69: leased.v1.ChangedKey
+	(*WatchResponse)(nil),          // 70: leased.v1.WatchResponse
+	(*GetBudgetRequest)(nil),       // 71: leased.v1.GetBudgetRequest
+	(*LimitStatus)(nil),            // 72: leased.v1.LimitStatus
+	(*GetBudgetResponse)(nil),      // 73: leased.v1.GetBudgetResponse
+	(*ListBudgetsRequest)(nil),     // 74: leased.v1.ListBudgetsRequest
+	(*ListBudgetsResponse)(nil),    // 75: leased.v1.ListBudgetsResponse
+	(*StatusRequest)(nil),          // 76: leased.v1.StatusRequest
+	(*Member)(nil),                 // 77: leased.v1.Member
+	(*StatusResponse)(nil),         // 78: leased.v1.StatusResponse
+	(*ReadClockRequest)(nil),       // 79: leased.v1.ReadClockRequest
+	(*ReadClockResponse)(nil),      // 80: leased.v1.ReadClockResponse
+	(*OverviewRequest)(nil),        // 81: leased.v1.OverviewRequest
+	(*OverviewResponse)(nil),       // 82: leased.v1.OverviewResponse
+	(*RemoveMemberRequest)(nil),    // 83: leased.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),   // 84: leased.v1.RemoveMemberResponse
+	(*Counters)(nil),               // 85: leased.v1.Counters
+	(*BackupRequest)(nil),          // 86: leased.v1.BackupRequest
+	(*BackupResponse)(nil),         // 87: leased.v1.BackupResponse
+	(*RemovedLimit)(nil),           // 88: leased.v1.RemovedLimit
+	(*RestoreRequest)(nil),         // 89: leased.v1.RestoreRequest
+	(*RestoreResponse)(nil),        // 90: leased.v1.RestoreResponse
+	(*AccessScope)(nil),            // 91: leased.v1.AccessScope
+	(*AccessClient)(nil),           // 92: leased.v1.AccessClient
+	(*GetAccessRequest)(nil),       // 93: leased.v1.GetAccessRequest
+	(*GetAccessResponse)(nil),      // 94: leased.v1.GetAccessResponse
+	(*PutAccessRequest)(nil),       // 95: leased.v1.PutAccessRequest
+	(*PutAccessResponse)(nil),      // 96: leased.v1.PutAccessResponse
+	nil,                            // 97: leased.v1.OpenSessionRequest.LabelsEntry
+	nil,                            // 98: leased.v1.Open.LabelsEntry
+	nil,                            // 99: leased.v1.ReserveRequest.LabelsEntry
+	nil,                            // 100: leased.v1.ReserveRequest.CostEntry
+	nil,                            // 101: leased.v1.Reservation.CostEntry
+	nil,                            // 102: leased.v1.Reservation.UsedEntry
+	nil,                            // 103: leased.v1.SettleRequest.UsedEntry
+	nil,                            // 104: leased.v1.ChangedKey.LabelsEntry
+	(*WatchResponse_Revision)(nil), // 105: leased.v1.WatchResponse.Revision
+	nil,                            // 106: leased.v1.GetBudgetRequest.LabelsEntry
+	nil,                            // 107: leased.v1.AccessScope.LabelsEntry
 }
 var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	2,   // 0: leased.v1.Budget.limits:type_name -> leased.v1.Limit
@@ -8364,7 +8422,7 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	10,  // 10: leased.v1.Sharing.guaranteed:type_name -> leased.v1.Portion
 	11,  // 11: leased.v1.Level.weights:type_name -> leased.v1.Weight
 	14,  // 12: leased.v1.Rules.regional:type_name -> leased.v1.Regional
-	96,  // 13: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
+	97,  // 13: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
 	2,   // 14: leased.v1.OpenSessionResponse.limits:type_name -> leased.v1.Limit
 	12,  // 15: leased.v1.OpenSessionResponse.levels:type_name -> leased.v1.Level
 	13,  // 16: leased.v1.OpenSessionResponse.rules:type_name -> leased.v1.Rules
@@ -8375,7 +8433,7 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	30,  // 21: leased.v1.AcquireRequest.corrections:type_name -> leased.v1.Correction
 	21,  // 22: leased.v1.AcquireRequest.parts:type_name -> leased.v1.PartsAsk
 	18,  // 23: leased.v1.AcquireRequest.holdings:type_name -> leased.v1.Holding
-	97,  // 24: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
+	98,  // 24: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
 	0,   // 25: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
 	25,  // 26: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
 	26,  // 27: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
@@ -8416,98 +8474,99 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	32,  // 62: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
 	51,  // 63: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
 	48,  // 64: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
-	98,  // 65: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
-	99,  // 66: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
-	1,   // 67: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
-	100, // 68: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
-	101, // 69: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
-	53,  // 70: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
-	55,  // 71: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
-	55,  // 72: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
-	2,   // 73: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
-	102, // 74: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
-	53,  // 75: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
-	53,  // 76: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
-	3,   // 77: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
-	103, // 78: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
-	104, // 79: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
-	105, // 80: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
-	2,   // 81: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
-	3,   // 82: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
-	71,  // 83: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
-	66,  // 84: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
-	72,  // 85: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
-	76,  // 86: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
-	84,  // 87: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
-	3,   // 88: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
-	87,  // 89: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
-	91,  // 90: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
-	84,  // 91: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
-	87,  // 92: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
-	91,  // 93: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
-	106, // 94: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
-	90,  // 95: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
-	90,  // 96: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
-	90,  // 97: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
-	90,  // 98: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
-	91,  // 99: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
-	91,  // 100: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
-	68,  // 101: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
-	15,  // 102: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
-	20,  // 103: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
-	29,  // 104: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
-	36,  // 105: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
-	33,  // 106: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
-	39,  // 107: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
-	49,  // 108: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
-	67,  // 109: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
-	46,  // 110: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
-	60,  // 111: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
-	62,  // 112: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
-	64,  // 113: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
-	70,  // 114: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
-	73,  // 115: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
-	52,  // 116: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
-	56,  // 117: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
-	58,  // 118: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
-	75,  // 119: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
-	82,  // 120: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
-	85,  // 121: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
-	88,  // 122: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
-	78,  // 123: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
-	80,  // 124: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
-	92,  // 125: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
-	94,  // 126: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
-	16,  // 127: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
-	28,  // 128: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
-	31,  // 129: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
-	38,  // 130: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
-	35,  // 131: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
-	41,  // 132: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
-	50,  // 133: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
-	69,  // 134: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
-	48,  // 135: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
-	61,  // 136: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
-	63,  // 137: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
-	65,  // 138: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
-	72,  // 139: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
-	74,  // 140: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
-	54,  // 141: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
-	57,  // 142: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
-	59,  // 143: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
-	77,  // 144: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
-	83,  // 145: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
-	86,  // 146: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
-	89,  // 147: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
-	79,  // 148: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
-	81,  // 149: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
-	93,  // 150: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
-	95,  // 151: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
-	127, // [127:152] is the sub-list for method output_type
-	102, // [102:127] is the sub-list for method input_type
-	102, // [102:102] is the sub-list for extension type_name
-	102, // [102:102] is the sub-list for extension extendee
-	0,   // [0:102] is the sub-list for field type_name
+	52,  // 65: leased.v1.Notice.recalled:type_name -> leased.v1.Recall
+	99,  // 66: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
+	100, // 67: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
+	1,   // 68: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
+	101, // 69: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
+	102, // 70: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
+	54,  // 71: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
+	56,  // 72: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
+	56,  // 73: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
+	2,   // 74: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
+	103, // 75: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
+	54,  // 76: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
+	54,  // 77: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
+	3,   // 78: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
+	104, // 79: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
+	105, // 80: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
+	106, // 81: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
+	2,   // 82: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
+	3,   // 83: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
+	72,  // 84: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
+	67,  // 85: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
+	73,  // 86: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
+	77,  // 87: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
+	85,  // 88: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
+	3,   // 89: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
+	88,  // 90: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
+	92,  // 91: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
+	85,  // 92: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
+	88,  // 93: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
+	92,  // 94: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
+	107, // 95: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
+	91,  // 96: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
+	91,  // 97: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
+	91,  // 98: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
+	91,  // 99: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
+	92,  // 100: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
+	92,  // 101: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
+	69,  // 102: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
+	15,  // 103: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
+	20,  // 104: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
+	29,  // 105: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
+	36,  // 106: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
+	33,  // 107: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
+	39,  // 108: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
+	49,  // 109: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
+	68,  // 110: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
+	46,  // 111: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
+	61,  // 112: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
+	63,  // 113: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
+	65,  // 114: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
+	71,  // 115: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
+	74,  // 116: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
+	53,  // 117: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
+	57,  // 118: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
+	59,  // 119: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
+	76,  // 120: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
+	83,  // 121: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
+	86,  // 122: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
+	89,  // 123: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
+	79,  // 124: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
+	81,  // 125: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
+	93,  // 126: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
+	95,  // 127: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
+	16,  // 128: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
+	28,  // 129: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
+	31,  // 130: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
+	38,  // 131: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
+	35,  // 132: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
+	41,  // 133: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
+	50,  // 134: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
+	70,  // 135: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
+	48,  // 136: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
+	62,  // 137: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
+	64,  // 138: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
+	66,  // 139: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
+	73,  // 140: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
+	75,  // 141: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
+	55,  // 142: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
+	58,  // 143: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
+	60,  // 144: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
+	78,  // 145: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
+	84,  // 146: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
+	87,  // 147: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
+	90,  // 148: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
+	80,  // 149: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
+	82,  // 150: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
+	94,  // 151: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
+	96,  // 152: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
+	128, // [128:153] is the sub-list for method output_type
+	103, // [103:128] is the sub-list for method input_type
+	103, // [103:103] is the sub-list for extension type_name
+	103, // [103:103] is the sub-list for extension extendee
+	0,   // [0:103] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_leased_proto_init() }
@@ -8551,7 +8610,7 @@ func file_transport_leasedv1_leased_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_leased_proto_rawDesc), len(file_transport_leasedv1_leased_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   105,
+			NumMessages:   106,
 			NumExtensions: 0,
 			NumServices:   5,
 		},

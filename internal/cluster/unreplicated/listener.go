@@ -28,7 +28,7 @@ type Notice struct {
 	Wanted []lease.SessionID
 	// Recalled hold credits that a denied request needs: they should return all that are unspent, and
 	// report what they have left.
-	Recalled []lease.SessionID
+	Recalled []Recall
 }
 
 // Reply summarises the response to a session's request.

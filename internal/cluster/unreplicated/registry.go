@@ -26,8 +26,9 @@ type registration struct {
 	// need and until are set for a direct denial: its cost, and when the client stops relying on it.
 	need  budget.Credits
 	until budget.Instant
-	// amount, standby and until are set for a Holding. If it was recalled, at says when. Its listener
-	// may be nil.
+	// The rest, and until, is set for a Holding. If it was recalled, at says when. Its listener may be
+	// nil.
+	limit           int
 	amount, standby budget.Credits
 	recalled        bool
 }

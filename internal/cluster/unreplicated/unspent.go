@@ -51,6 +51,12 @@ type Surplus struct {
 	Amount  budget.Credits
 }
 
+// Recall names a limit of a session, by its index.
+type Recall struct {
+	Session lease.SessionID
+	Limit   int
+}
+
 // RecallState says what unspent leases mean for a denial.
 type RecallState struct {
 	// Unspent says that other sessions may have unspent credits, so a smaller need may fit.
@@ -100,8 +106,8 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 			continue
 		}
 		a := &accounts[h.Limit]
-		r := registration{session: h.Session, listener: l, amount: h.Amount, standby: h.Standby,
-			until: tx.now.Add(a.Limit.MaxTTL())}
+		r := registration{session: h.Session, listener: l, limit: h.Limit, amount: h.Amount,
+			standby: h.Standby, until: tx.now.Add(a.Limit.MaxTTL())}
 		switch old := w.holdings.byAccount[a.ID][h.Session]; {
 		case h.Amount > 0:
 			w.holdings.add(tx.view, a.ID, r)
@@ -144,13 +150,11 @@ func (w *Waitlist) AddGranted(grants []Surplus) {
 // RecallFor recalls the unspent credits that would end some denials early, and returns the state of
 // each. Find returns the denials, and must not keep the view.
 //
-// A follower knows only its own clients, so it recalls all that they have beyond their standby
-// credits.
+// A follower knows only its own clients, so it recalls their credits whether or not those suffice.
 func (w *Waitlist) RecallFor(find func(View) []Shortfall) (states []RecallState) {
 	tx := w.begin()
 	defer tx.end()
 	for _, s := range find(tx.view) {
-		s.Standby = s.Standby || !w.leading
 		states = append(states, tx.recallFor(s))
 	}
 	return states
@@ -165,8 +169,8 @@ func (tx *Tx) recallFor(s Shortfall) (state RecallState) {
 	if !exists || limit.Blocked || s.RetryAfter <= worth {
 		return state
 	}
-	unspent, responded := tx.unspentFor(s)
-	if state.Unspent = unspent > 0; s.Prefetch || !state.Unspent && !responded {
+	unspent, responded := tx.unspentFor(s, &state)
+	if s.Prefetch || unspent == 0 && !responded {
 		return state
 	}
 	with, without := tx.now, tx.view.ReadyAt(s.Account, s.Need, tx.now)
@@ -191,7 +195,7 @@ func (tx *Tx) recallFor(s Shortfall) (state RecallState) {
 			holders[id] = r
 			if state.Remote = state.Remote || r.listener == nil; r.listener != nil {
 				notice := tx.noticeTo(r.listener)
-				notice.Recalled = append(notice.Recalled, id)
+				notice.Recalled = append(notice.Recalled, Recall{id, r.limit})
 			}
 		}
 		state.Pending, state.Fresh = true, state.Fresh || tx.now.Sub(r.at) < recallWait
@@ -200,15 +204,15 @@ func (tx *Tx) recallFor(s Shortfall) (state RecallState) {
 }
 
 // unspentFor returns how many credits the other holders of an account may return, and whether one
-// has just responded to a recall. It removes outdated reports.
-func (tx *Tx) unspentFor(s Shortfall) (unspent budget.Credits, responded bool) {
+// has just responded to a recall. It sets state.Unspent, and removes outdated reports.
+func (tx *Tx) unspentFor(s Shortfall, state *RecallState) (unspent budget.Credits, responded bool) {
 	for id, r := range tx.list.holdings.byAccount[s.Account] {
 		switch {
 		case tx.now >= r.until || r.isClosed() || !tx.view.HasSession(id):
 			tx.list.holdings.remove(s.Account, id)
 		case id != s.Session:
 			unspent = min(unspent+r.offers(s), budget.MaxAmount)
-			responded = responded || r.amount == 0
+			responded, state.Unspent = responded || r.amount == 0, state.Unspent || r.amount > 0
 		}
 	}
 	return unspent, responded
