@@ -109,7 +109,7 @@ func TestRetryAfterIsFresh(t *testing.T) {
 					return d
 				}
 				open := func() *client.Limiter {
-					l, err := c.Client().Limiter(t.Context(), "b", client.WithoutPrefetch())
+					l, err := c.Client().Limiter(t.Context(), "b")
 					if err != nil {
 						t.Fatal(err)
 					}

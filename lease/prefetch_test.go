@@ -264,3 +264,27 @@ func TestBurstReserve(t *testing.T) {
 		}
 	}
 }
+
+// The leader knows of a burst reserve and can recall it. The holder leases it again after a pause.
+func TestBurstReserveIsRecallable(t *testing.T) {
+	r, b := newRig(t), Balance{Left: 63_000, Holders: 1}
+	r.h = NewHolder(Config{Session: 7, Limits: perMinute(64_000), IdleRenewals: 100,
+		DriftPPM: DefaultMaxClockDriftPPM, ReadyFor: budget.MaxPer})
+	r.h.Prefetch(r.now)
+	for unspent := range budget.Credits(2) { // the first credit, and then the rest of the reserve
+		req := r.asks()
+		if got := r.h.Holdings(); len(got) != 1 || got[0].Unspent != unspent {
+			t.Fatalf("got the holdings %+v, want %d unspent", got, unspent)
+		}
+		r.serves(req, time.Millisecond, b)
+	}
+	r.live(1000)
+	if !r.h.NotifyHoldingsLost(r.now, 0) {
+		t.Error("a new leader does not learn of the reserve")
+	}
+	r.h.NotifyRecalled(r.now, 0)
+	r.idles(recallHold/2, b)
+	r.live(0)
+	r.idles(recallHold, b)
+	r.live(1000)
+}
