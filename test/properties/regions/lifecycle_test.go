@@ -118,6 +118,8 @@ func restartInTurn(w *world, l limits, processes int, pause time.Duration) {
 	}
 	end := w.sleep(l.period + 5*time.Second)
 	for _, s := range w.sites {
-		servedInRestart.record(w.t, s.between(first, end).share(admitted))
+		// With 25 of 50 credits held as parts, the home region is served only 0.98 to begin with.
+		before := s.between(first-8*time.Second, first).share(admitted)
+		servedInRestart.record(w.t, s.between(first, end).share(admitted)/before)
 	}
 }

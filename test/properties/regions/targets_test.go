@@ -20,7 +20,7 @@ var (
 	utilisation     = atLeast(0.9, "utilisation by three overloaded regions")
 	slowSliding     = atLeast(0.85, "the same for a sliding window of 1 s at 200 ms")
 	servedOnShift   = atLeast(0.98, "served during a cut, three periods and 10 s after demand moved")
-	servedInRestart = atLeast(0.98, "served during a rolling restart, at a load of 70 %")
+	servedInRestart = atLeast(0.98, "served during a rolling restart, relative to before it")
 	leastUsage      = atLeast(1, "usage per admitted credit, lower bound")
 	mostUsage       = atMost(1, "usage per admitted credit, upper bound")
 	roundTrips      = atMost(1.3, "round trips of a central decision, 99th percentile")
