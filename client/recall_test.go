@@ -201,8 +201,35 @@ func TestDecideRecallsAfterAllowWasDenied(t *testing.T) {
 			k.Allow()
 			pause(time.Millisecond)
 		}
+		before := f.keys[1].Status().Counters.Calls
+		for range 100 {
+			f.keys[1].Allow()
+			pause(time.Millisecond)
+		}
+		if n := f.keys[1].Status().Counters.Calls - before; n > 2 {
+			t.Errorf("100 denied calls of Allow made %d requests", n)
+		}
 		if d := f.decide(f.keys[1], 1); !d.Allowed() {
 			t.Error(d.Err())
+		}
+	})
+}
+
+// FailFast needs the true retry time, also if the recall has not freed enough.
+func TestFailFastAfterAFruitlessRecall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newRecallFleet(t, budget.Limit{Per: 24 * time.Hour})
+		f.spend(2000, 0, false)
+		l, err := f.cluster.Client().Limiter(f.Context(), "api", client.WithKey("ann"), client.FailFast())
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
+		defer cancel()
+		start := time.Now()
+		if _, retry := outcomeOf(l.Wait(ctx, f.left+1)); retry < time.Hour ||
+			time.Since(start) > 100*time.Millisecond {
+			t.Errorf("got a retry time of %v after %v", retry, time.Since(start))
 		}
 	})
 }

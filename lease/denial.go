@@ -41,8 +41,9 @@ type denial struct {
 	guess bool
 	// repeated says that the denial answers the retry after an imminent one: see isImminent.
 	repeated bool
-	// unspent and recalling are as in Denial. shortened says that until may be the end of a recall.
-	unspent, recalling, shortened bool
+	// unspent and recalling are as in Denial. shortened says that a recall has shortened until, and
+	// standby that a blocking caller could recall more than the non-blocking one that was denied.
+	unspent, recalling, shortened, standby bool
 }
 
 // stands reports whether the limit has no more than when it denied.
@@ -109,7 +110,7 @@ func (h *Holder) refuses(now Reading, l *limitState, n budget.Credits, c caller)
 	case c == head && (h.denialUnseen || h.headIsQueued(now) && d.paused(now)):
 		return true
 	default:
-		return now.Mono < d.fresh
+		return now.Mono < d.fresh && !d.standby
 	}
 }
 
@@ -181,7 +182,7 @@ func (h *Holder) askPaused(now Reading, l *limitState) bool {
 	case h.missedWaits && h.isImminent(now, l), h.awaitsRecall(now, d):
 		return d.paused(now)
 	case h.missedWaits || h.hasMissed && now.Mono >= h.queuedUntil:
-		return now.Mono < d.fresh
+		return now.Mono < d.fresh && (!d.standby || !h.missedWaits)
 	default:
 		return d.paused(now)
 	}
@@ -242,7 +243,8 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 		partial:  l.limit.Refills() && d.Refilled == 0 && wait <= l.span,
 		guess:    d.Guess || l.concurrent && !l.limit.Blocked,
 		repeated: h.isImminent(now, l), unspent: d.Unspent, recalling: d.Recalling,
-		shortened: (d.Unspent || d.Recalling) && ask.Need > 0 && wait <= recallRetry,
+		shortened: (d.Unspent || d.Recalling) && ask.Need > 0 && wait == recallRetry,
+		standby:   d.Unspent && ask.Standby,
 	}
 	if d.Unspent && ask.Need == 0 { // a prefetch has recalled nothing, so its denial covers no caller
 		next.need = budget.MaxAmount
@@ -264,8 +266,8 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 	if d.Recalling { // the denied cost has raised the forecast, which must not take the credits first
 		l.policy.yield(now.Mono)
 	}
-	if h.awaitsRecall(now, &next) { // the pauses double
-		next.retry = after(now.Mono, max(minWake, elapsed(h.since, now.Mono)))
+	if h.missedWaits && (next.recalling || next.shortened) { // the pauses double
+		next.retry = after(now.Mono, min(wait, max(minWake, elapsed(h.since, now.Mono))))
 	}
 	l.denial = next
 	if h.request.outdated == h.request.seq {
@@ -282,7 +284,7 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 func (h *Holder) trust(now Reading, l *limitState, d *denial, ask Ask) time.Duration {
 	notified := h.rec.session != 0 && !h.transient && !d.guess && !l.reserves && !ask.Spare
 	switch {
-	case d.recalling, d.unspent && ask.Standby: // a blocking caller may recall more
+	case d.recalling:
 		return 0
 	case l.concurrent && !l.limit.Blocked && ask.Keep >= l.bound(): // no other process has a slot
 		return l.policy.demand.horizon
@@ -327,7 +329,7 @@ func (h *Holder) Denial(now Reading) Denial {
 			RetryAfter: max(0, l.pacer.delay(&l.limit, now.Mono, h.deniedCost))}
 	}
 	d := Denial{
-		Limit: h.deniedBy, Left: l.denial.left, Recalling: l.denial.recalling,
+		Limit: h.deniedBy, Left: l.denial.left, Recalling: l.denial.recalling || l.denial.shortened,
 		Guess: l.denial.guess ||
 			!l.limit.Blocked && !l.denial.shortened && !h.knowsWhen(now, h.deniedFor),
 	}
