@@ -6,7 +6,6 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/codec"
-	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -93,8 +92,7 @@ func (s *State) advance(stamp budget.Instant) {
 	s.batches.Expire(s.t, s.bounds.expired)
 	s.expireReservations()
 	if deleted := s.ledger.Expire(s.bounds.expired); len(deleted) > 0 {
-		s.markSessions(&s.usage, MaxSessions, MaxSessions,
-			func(n uint64) *ledger.Limit { return deleted[n] })
+		s.markDeleted(deleted)
 	}
 	s.expireReceipts()
 	s.expireOverrides()

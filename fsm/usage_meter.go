@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/leased-io/leased/core/budget"
@@ -155,11 +156,29 @@ func (s *State) markUncertain(to *usage.Store, ss *session, find func(uint64) *l
 	}
 }
 
-// markSessions calls markUncertain for at most n sessions before the position end, and returns the
-// position of the first. Like accountScan.descend, repeated calls miss no session.
-func (s *State) markSessions(to *usage.Store, end, n int, find func(uint64) *ledger.Limit) int {
-	for end = min(end, s.lru.list.Len()); end > 0 && n > 0; end, n = end-1, n-1 {
-		s.markUncertain(to, *s.lru.list.Get(end - 1), find)
+// mayHaveUncertain reports whether a report of a budget can show uncertain credits.
+func (s *State) mayHaveUncertain(name string) bool {
+	return s.version.has(featureUncertainty) && s.usage.HasHistory(name)
+}
+
+// markDeleted stores the unconfirmed credits of limits that the ledger has just deleted. The order
+// of the marks is visible in snapshots, so it follows the LRU links, which all replicas share.
+func (s *State) markDeleted(limits map[uint64]*ledger.Limit) {
+	maps.DeleteFunc(limits, func(_ uint64, l *ledger.Limit) bool {
+		return l.Spec().Concurrent() || !s.mayHaveUncertain(l.Budget())
+	})
+	for ss := s.lru.oldest; ss != nil && len(limits) > 0; ss = ss.newer {
+		s.markUncertain(&s.usage, ss, func(n uint64) *ledger.Limit { return limits[n] })
+	}
+}
+
+// scanSessions visits at most sessionStep sessions before the position end, and returns the
+// position of the first. Repeated calls miss no session, but may visit one twice. The order differs
+// between replicas, so visit must not change the state.
+func (s *State) scanSessions(end int, visit func(*session)) int {
+	end = min(end, s.lru.list.Len())
+	for first := max(0, end-sessionStep); end > first; end-- {
+		visit(*s.lru.list.Get(end - 1))
 	}
 	return end
 }

@@ -116,6 +116,8 @@ func TestUncertainUsageIsInThePeriodOfItsLease(t *testing.T) {
 	info, _ := w.a.UsageInfo(UsageQuery{Budget: "b"}, 0)
 	for range 2 {
 		w.wantUncertain(UsageQuery{Zone: info.Zone}, "13T22 alice 3/10", "14T22 alice 5/5", "14T22  6/6")
+		w.wantUncertain(UsageQuery{Zone: info.Zone, Prefix: "a",
+			Metric: b.PutBudget.Budget.Limits[0].Metric}, "13T22 alice 3/10", "14T22 alice 5/5")
 		w.wantUncertain(UsageQuery{}, "14T00 alice 8/15", "14T00  6/6")
 		if l, _ := exportLedger(t, w.a, nil); l.Validate() != nil {
 			t.Errorf("the backup is invalid: %v", l.Validate())
@@ -139,5 +141,63 @@ func TestUncertainUsageOfManySessions(t *testing.T) {
 		if len(rows) != 1 || rows[0].Used != sessions || rows[0].Uncertain != sessions {
 			t.Errorf("got %+v, want %d uncertain credits", rows, sessions)
 		}
+	}
+}
+
+// TestReplicasMarkDeletedLimitsAlike: a replica that had restored a snapshot visited the sessions
+// in another order, and so created the series of their hours in another order. The harness restores
+// one replica before each entry, and compares the hashes.
+func TestReplicasMarkDeletedLimitsAlike(t *testing.T) {
+	w := newUsageWorld(t, usageBudget(nil, time.Minute))
+	w.pass(29 * time.Minute)
+	alice, _ := w.holdOf("alice", 7)
+	w.pass(time.Minute)
+	w.holdOf("bob", 9)
+	w.next(alice, lease.Request{})
+	w.do(Command{DeleteBudget: &DeleteBudget{Name: "b"}})
+	w.pass(3 * time.Minute)
+	w.wantUncertain(UsageQuery{By: ByHour}, "14T22 alice 7/7", "14T23 bob 9/9")
+}
+
+// TestUncertainUsageOfOneMetric: the marks of another metric used up the scan limit of a page.
+func TestUncertainUsageOfOneMetric(t *testing.T) {
+	b := usageBudget(nil, time.Hour)
+	b.PutBudget.Budget.Limits = append(b.PutBudget.Budget.Limits,
+		budget.Limit{Metric: "n", Amount: 1000, Per: time.Hour})
+	w := newUsageWorld(t, b)
+	w.holdOf("alice", 7)
+	w.pass(time.Hour)
+	w.take("alice", 5)
+	w.pass(SessionTTL)
+	rows, _ := w.a.usage.Rows(UsageQuery{Budget: "b", By: ByHour, Metric: "n"}, 2)
+	if len(rows) != 1 || rows[0].Uncertain != 5 {
+		t.Errorf("got %+v, want 5 uncertain credits", rows)
+	}
+}
+
+// TestScanUncertainReadsEachSessionOnce closes a session between two steps, which moves a session
+// that the scan has read. A report that cannot have marks takes one step.
+func TestScanUncertainReadsEachSessionOnce(t *testing.T) {
+	run := newLedgerRun(t, usageStart, nil)
+	run.must(putKeyedB(budget.Limit{Per: time.Hour}))
+	for i := range sessionStep + 2 {
+		leaseKey(run.s, "b", fmt.Sprint(i), 1)
+	}
+	for _, q := range []UsageQuery{{Budget: "b", Shadow: true}, {Budget: "unused"}} {
+		steps := 0
+		if ScanUncertain(func(read func(*State)) { steps++; read(run.s) }, q); steps != 1 {
+			t.Errorf("%+v: the scan took %d steps, want 1", q, steps)
+		}
+	}
+	closing := []Command{{Return: &Return{Session: run.s.lru.oldest.ID, Close: true}}}
+	rows, _ := run.s.Usage(ScanUncertain(func(read func(*State)) {
+		read(run.s)
+		for _, c := range closing {
+			run.must(c)
+		}
+		closing = nil
+	}, UsageQuery{Budget: "b", Sum: true}))
+	if len(rows) != 1 || rows[0].Uncertain != sessionStep+1 {
+		t.Errorf("got %+v, want %d uncertain credits", rows, sessionStep+1)
 	}
 }

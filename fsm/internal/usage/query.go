@@ -308,7 +308,10 @@ func (s *Store) Attach(q Query) Query {
 
 // uncertainRows returns the uncertain usage of at least the page that a query selects.
 func (s *Store) uncertainRows(q Query, maxScan int) map[Row]budget.Credits {
-	q.Shadow, q.uncertain, q.Metric, q.N = true, true, "", math.MaxInt
+	q.Shadow, q.uncertain, q.N = true, true, math.MaxInt
+	if q.Metric != "" { // the periods of other metrics would count against maxScan
+		q.Metric = uncertainMetric(q.Metric)
+	}
 	rows, _ := s.usedRows(q, maxScan)
 	sums := map[Row]budget.Credits{}
 	for _, r := range rows {

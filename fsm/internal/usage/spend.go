@@ -3,6 +3,7 @@ package usage
 import (
 	"cmp"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -113,20 +114,25 @@ func uncertainMetric(metric string) string {
 	return uncertainPrefix + metric[:min(len(metric), budget.MaxNameLen-2*len(uncertainPrefix))]
 }
 
-// NewOverlay returns an empty store for more uncertain usage of a budget, or of all if name is "".
-func (s *Store) NewOverlay(name string) *Store {
-	return &Store{base: s, only: name, hour: s.hour, hourStart: s.hourStart, rules: s.rules,
-		histories: map[string]*history{}, maxHistories: math.MaxInt}
+// HasHistory reports whether the store has a history of a budget.
+func (s *Store) HasHistory(name string) bool { return s.histories[name] != nil }
+
+// NewOverlay returns an empty store for more uncertain usage of the key or prefix of a query.
+func (s *Store) NewOverlay(q Query) *Store {
+	return &Store{base: s, key: q.Key, prefix: q.Prefix, hour: s.hour, hourStart: s.hourStart,
+		rules: s.rules, histories: map[string]*history{}, maxHistories: math.MaxInt}
 }
 
 // MarkUncertain marks n credits of a cell's usage as uncertain. An overlay reads its base.
 func (s *Store) MarkUncertain(c Cell, n budget.Credits, budgets Lookup) {
+	if s.key != "" && s.key != c.Key || !strings.HasPrefix(c.Key, s.prefix) {
+		return
+	}
 	config, ok := cmp.Or(s.base, s).config(c.Budget, budgets)
 	if s.base != nil { // every key and period of the base needs a place here
 		config.Retention = budget.History{Hours: budget.MaxHistoryHours, Days: budget.MaxHistoryDays,
 			Keys: budget.MaxHistoryKeys}
 	}
-	if c.Metric = uncertainMetric(c.Metric); s.only == "" || s.only == c.Budget {
-		s.Record(c, n, 0, func(string) (Config, bool) { return config, ok })
-	}
+	c.Metric = uncertainMetric(c.Metric)
+	s.Record(c, n, 0, func(string) (Config, bool) { return config, ok })
 }

@@ -35,7 +35,7 @@ type Store struct {
 
 	maxBytes, maxHistories int
 	base                   *Store // nil unless this is an overlay
-	only                   string // the budget of an overlay
+	key, prefix            string // an overlay ignores the keys that these do not select
 }
 
 // Rules selects the behavior that depends on the cluster version.
