@@ -110,6 +110,9 @@ func (m *Machine) apply(e fsm.Entry) []fsm.Result {
 func (m *Machine) Commit(commands ...fsm.Command) []fsm.Result {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	for _, c := range commands {
+		m.fsm.Gate(c) // clears optional fields as a node does; Apply repeats a rejection
+	}
 	e := fsm.Entry{Epoch: epoch, Stamp: m.Now(), Commands: commands}
 	if !m.sentWall && m.fsm.RecordsUsage() {
 		e.Wall, m.sentWall = budget.CalendarOf(m.born.Add(time.Duration(e.Stamp))), true
