@@ -26,8 +26,8 @@ func TestTablesShowDollarsAndMachineFormatsKeepIntegers(t *testing.T) {
 			{"key list b", ` dollars/1d +\$5.00 +\$0.00 +\$1.25 +\$3.75 `},
 			{"key list b -o csv", `microdollars/1d/window,5000000,0,1250000,3750000,false\r?\n`},
 			{"usage b", `red +dollars +\$1.25\n`},
-			{"usage b --sum -o csv", `microdollars,1250000,0\r?\n`}, // scripts read the last column
-			{"usage b --sum -o csv --dollars", `microdollars,1250000,1.25,0.00,0\r?\n`},
+			{"usage b --sum -o csv", `microdollars,1250000\r?\n`}, // scripts read the last column
+			{"usage b --sum -o csv --dollars", `microdollars,1250000,1.25,0.00\r?\n`},
 			{"key credit b red 500000", `\ndollars/1d +\$0.50 +\$3.75 +\$4.25 `},
 			{"budget set-limit b microdollars 9000000 --key red", "changed"},
 			{"key get b red", ` dollars/1d=\$9.00`},
@@ -68,7 +68,7 @@ func TestUsageMarksEstimates(t *testing.T) {
 	for output, want := range map[cli.ReportFormat]string{
 		cli.ReportFormat(cli.FormatText): "ESTIMATED total red dollars $4.00 $1.50 total red tokens 5 -",
 		cli.ReportFormat(cli.FormatJSON): `:1500000,"used_dollars":4.00,"estimated_dollars":1.50}`,
-		cli.FormatCSV:                    "4000000,false,4.00,1.50,0 total,red,tokens,5,false,,",
+		cli.FormatCSV:                    "4000000,false,4.00,1.50 total,red,tokens,5,false,,",
 	} {
 		var out strings.Builder
 		flags := &usageFlags{by: byTotal, groupBy: []string{"team"}, output: output, dollars: true}

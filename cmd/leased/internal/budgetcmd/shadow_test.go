@@ -118,7 +118,7 @@ func compareWithCounter(t *testing.T, kind budget.Kind, seed uint64) {
 			t.Errorf("%s: got %+v, want %+v and a peak of %d", kind, k, want[k.Key], peaks[k.Key])
 		}
 	}
-	leased(t, "", "usage", "trial", "--sum", "-o", "csv").WantOut(t, `.*\n.*,calls,2520,\d+\s+`)
+	leased(t, "", "usage", "trial", "--sum", "-o", "csv").WantOut(t, `.*\n.*,calls,2520\s+`)
 }
 
 // The usage report counted only the requests within the limit.

@@ -36,7 +36,8 @@ type usageFlags struct {
 	groupBy  []string
 	output   cli.ReportFormat
 	dollars  bool
-	// estimates and uncertain add their columns to a table. They are set before the first row.
+	// estimates and uncertain add their columns to a table. They are set before the first row. CSV
+	// has only the columns that flags ask for, because scripts read its last column.
 	estimates, uncertain bool
 }
 
@@ -96,6 +97,7 @@ func NewUsage(endpoints string) *cobra.Command {
 	flags.BoolVar(&u.query.Sum, "sum", false, "add up all keys")
 	flags.BoolVar(&u.dollars, "dollars", false,
 		"add the columns used_dollars and estimated_dollars to CSV")
+	flags.BoolVar(&u.uncertain, "uncertain", false, "add the column uncertain to CSV")
 	u.output.AddFlag(cmd)
 	return cmd
 }
@@ -134,8 +136,8 @@ func (u *usageFlags) run(
 			if u.estimates, err = u.mayHaveEstimates(ctx, c, name, page); err != nil {
 				return err
 			}
-			u.uncertain = page.Next != "" ||
-				slices.ContainsFunc(page.Rows, func(r admin.UsageRow) bool { return r.Uncertain > 0 })
+			u.uncertain = u.uncertain || u.output != cli.FormatCSV && (page.Next != "" ||
+				slices.ContainsFunc(page.Rows, func(r admin.UsageRow) bool { return r.Uncertain > 0 }))
 			table, err = newUsageTable(cmd.OutOrStdout(), u, page.Template, page.Gaps...)
 			if err != nil {
 				return err
@@ -157,6 +159,10 @@ func (u *usageFlags) run(
 	if table.estimated > 0 && u.output == cli.FormatCSV && !u.dollars {
 		notes = append(notes, "warning: "+money.Format(int64(table.estimated))+
 			" of this usage is estimated: --dollars shows it for each row")
+	}
+	if table.hasUncertain && !u.uncertain {
+		notes = append(notes, "warning: this usage includes leased credits that may be unspent: "+
+			"--uncertain shows them for each row")
 	}
 	if incomplete {
 		notes = append(notes, "warning: the history had no room for some keys: their usage is in the "+

@@ -141,8 +141,8 @@ func TestUsageReports(t *testing.T) {
 				"--label", "team="+team, "--label", "model="+model).WantOut(t, ".+")
 		}
 		r := leased(t, "", "usage", "llm", "--group-by", "team", "--by", "month", "-o", "csv")
-		want := "period,team,metric,used,other,uncertain\n2000-01,'=1+1,usd,20,false,0\n" +
-			"2000-01,red,usd,50,false,0\n2000-01,,usd,80,true,0\n"
+		want := "period,team,metric,used,other\n2000-01,'=1+1,usd,20,false\n" +
+			"2000-01,red,usd,50,false\n2000-01,,usd,80,true\n"
 		if strings.ReplaceAll(r.Out, "\r", "") != want || !strings.Contains(r.Err, "history.keys") {
 			t.Errorf("got %+v, want %q and a warning", r, want)
 		}
@@ -175,6 +175,29 @@ func TestUsageReports(t *testing.T) {
 		for _, args := range []string{"usage llm --key late/big", "usage llm --sum", "usage other",
 			"key list llm --key late/big"} {
 			leased(t, "", strings.Fields(args)...).WantError(t, cli.ExitNotAllowed, ".*lacks the.*")
+		}
+	})
+}
+
+// Scripts read the last column of CSV, so a report adds the uncertain credits only on request.
+func TestUsageCSVWarnsOfUncertainCredits(t *testing.T) {
+	clitest.InCluster(t, func(t *testing.T, c *testcluster.Cluster) {
+		c.Put(budget.Budget{Name: "b",
+			Limits: []budget.Limit{{Metric: "calls", Amount: 1e6, Per: time.Hour}}})
+		l, err := c.Client().Limiter(t.Context(), "b")
+		for i := 0; i < 50 && err == nil; i++ {
+			err = l.Wait(t.Context(), 1)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		for flag, header := range map[string]string{"false": "used", "true": "used,uncertain"} {
+			r := leased(t, "", "usage", "b", "--sum", "-o", "csv", "--uncertain="+flag)
+			if lines := strings.Fields(r.Out); len(lines) != 2 || lines[0] != "period,metric,"+header ||
+				strings.Contains(r.Err, "--uncertain") != (flag == "false") {
+				t.Errorf("--uncertain=%s: got %+v, want %s last, and a warning without the flag",
+					flag, r, header)
+			}
 		}
 	})
 }

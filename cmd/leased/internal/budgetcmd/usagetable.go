@@ -29,6 +29,8 @@ type usageTable struct {
 	gap       bool                    // period overlaps a gap
 	sums      map[usageGroup]usageSum // of period
 	estimated budget.Credits          // of the whole report
+
+	hasUncertain bool // some row has uncertain credits
 }
 
 // usageSum is the usage of one row, and its estimated and uncertain parts.
@@ -69,7 +71,7 @@ func newUsageTable(
 	} else if u.output != cli.FormatCSV && u.estimates {
 		columns = append(columns, "estimated")
 	}
-	if u.output == cli.FormatCSV || u.uncertain {
+	if u.uncertain {
 		columns = append(columns, "uncertain")
 	}
 	if t.hasNotes() {
@@ -93,6 +95,7 @@ func (t *usageTable) add(rows []admin.UsageRow) error {
 		sum.used += min(row.Used, math.MaxInt64-sum.used)
 		sum.estimated += min(row.Estimated, math.MaxInt64-sum.estimated)
 		sum.uncertain += min(row.Uncertain, math.MaxInt64-sum.uncertain)
+		t.hasUncertain = t.hasUncertain || row.Uncertain > 0
 		t.estimated += min(row.Estimated, math.MaxInt64-t.estimated)
 		if t.sums[g] = sum; len(t.sums) > maxUsageGroups {
 			return cli.Errorf(cli.ExitFailed, "one period has more than %d rows: use --by day or a filter",
@@ -213,7 +216,10 @@ func (t *usageTable) amountCells(row usageRowJSON) []any {
 		if t.dollars {
 			cells = append(cells, row.UsedDollars, row.EstimatedDollars)
 		}
-		return append(cells, row.Uncertain)
+		if t.uncertain {
+			cells = append(cells, row.Uncertain)
+		}
+		return cells
 	}
 	cells := []any{cli.UserText(money.Unit(row.Metric)), money.Amount(row.Used, row.Metric)}
 	shown := [...]bool{t.estimates, t.uncertain}

@@ -72,8 +72,8 @@ func TestRestoreKeepsCreditsAndHistory(t *testing.T) {
 		reserveCalls(t, "api", "acme", 7)
 		wantUsageReport(t, `PERIOD .* NOTE\n2000-01-01 .* 105 +gap\n2000-01-02 .* 7 +-\n`, gap)
 		wantUsageReport(t, `.*"used":105,"gap":true},.*"used":7}.*`, gap, "-o", "json")
-		wantUsageReport(t, "period,key,metric,used,other,uncertain\n2000-01,acme,calls,112,false,0\n",
-			gap, "--by", "month", "-o", "csv")
+		wantUsageReport(t, "period,key,metric,used,other\n2000-01,acme,calls,112,false\n", gap,
+			"--by", "month", "-o", "csv")
 		wantUsageReport(t, `PERIOD .* USED\n2000-01-02 .* 7\n`, "", "--from", "2000-01-02")
 		leased(t, leased(t, "", "cluster", "backup", "-").Out, "cluster", "verify", "-").WantOut(t,
 			".*"+gap)
