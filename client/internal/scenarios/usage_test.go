@@ -74,7 +74,8 @@ func TestRandomUncertainUsage(t *testing.T) {
 				w, way := startNodes(t, t.TempDir()), int((seed+seed/3)%3)
 				o := usageOracle{t: t, admin: start(t, w).Admin(), random: rand.New(rand.NewPCG(seed, 0))}
 				per := []time.Duration{time.Second, time.Minute, time.Hour}[o.random.IntN(3)]
-				w.Put(t, "llm", budget.Limit{Metric: "tokens", Kind: kinds[seed%3], Amount: 1e6, Per: per})
+				// The burst reserve of this amount is a small part of what the second process spends.
+				w.Put(t, "llm", budget.Limit{Metric: "tokens", Kind: kinds[seed%3], Amount: 5e4, Per: per})
 
 				l := start(t, w).limiter(t)
 				o.spend(l, way, 100)
@@ -119,8 +120,8 @@ func TestUsageIsExactAcrossEdits(t *testing.T) {
 		}
 		o.spend(l, 1, 250)
 		pass(lease.KeepAlive + 30*time.Second)
-		if !o.isExact("while it is idle") {
-			t.Error("the report is not exact")
+		if least, _ := o.check("while it is idle"); least != o.spent { // it keeps a burst reserve
+			t.Errorf("%d credits are certain, want %d", least, o.spent)
 		}
 	})
 	w.Judge(t)
