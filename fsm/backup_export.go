@@ -117,8 +117,7 @@ func (e *ledgerExport) history() LedgerStatus {
 // uncertain exports the unconfirmed credits of the open sessions, since a restore ends them.
 func (e *ledgerExport) uncertain() LedgerStatus {
 	overlay, pos := e.s.usage.NewOverlay(usage.Query{}), &e.Position
-	pos.Row = e.s.scanSessions(cmp.Or(pos.Row, MaxSessions),
-		func(ss *session) { e.s.markUncertain(overlay, ss, e.s.ledger.Limit) })
+	pos.Row = e.s.markSessions(overlay, cmp.Or(pos.Row, MaxSessions), e.s.ledger.Limit)
 	for at, more := (usage.Position{}), true; more; {
 		records, next, _ := overlay.Export(&at) // an overlay evicts nothing
 		e.page.Ledger.History, more = append(e.page.Ledger.History, records...), next

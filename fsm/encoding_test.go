@@ -31,7 +31,7 @@ func anyEntry(r *rand.Rand, others bool) Entry {
 			a.TTL = time.Duration(n() * int64(r.IntN(2)))
 			a.Due = budget.Credits(n() * int64(r.IntN(2)))
 			a.Reserved = budget.Credits(n() * int64(r.IntN(2)))
-			a.HeldBelow = budget.Credits(n() * int64(r.IntN(2)))
+			a.HeldBelow = uint32(n() * int64(r.IntN(2)))
 			req.Asks = append(req.Asks, a)
 		}
 		for range r.IntN(30) * r.IntN(2) {

@@ -230,7 +230,9 @@ func (r *entryReader) limitRequest(dst *lease.Ask) {
 		dst.Reserved, remaining = budget.Credits(r.Int()), remaining-1
 	}
 	if remaining > 0 && r.Key(9) {
-		dst.HeldBelow, remaining = budget.Credits(r.Int()), remaining-1
+		n := r.Uint()
+		dst.HeldBelow, remaining = uint32(n), remaining-1
+		r.Require(uint64(dst.HeldBelow) == n)
 	}
 	r.Require(remaining == 0 && int64(dst.Limit) == limit)
 }

@@ -336,12 +336,11 @@ var gates = []gate{
 	{field: "Return.Parts", feature: featurePartsCooldown, subject: "return.parts",
 		isSet: func(c Command) bool { return c.Return != nil && len(c.Return.Parts) > 0 },
 		strip: func(c Command) { c.Return.Parts = nil }},
-	askGate("HeldBelow", featureUncertainty,
-		func(a *lease.Ask) *budget.Credits { return &a.HeldBelow }),
+	askGate("HeldBelow", featureUncertainty, func(a *lease.Ask) *uint32 { return &a.HeldBelow }),
 }
 
 // askGate returns the gate that strips a numeric field of asks.
-func askGate[T ~int64](name string, f feature, field func(*lease.Ask) *T) gate {
+func askGate[T ~int64 | uint32](name string, f feature, field func(*lease.Ask) *T) gate {
 	return gate{field: "Acquire.Asks." + name, feature: f,
 		subject: "acquire.asks." + strings.ToLower(name),
 		isSet: func(c Command) bool {

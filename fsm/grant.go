@@ -33,7 +33,7 @@ func (s *State) prepareAccounts(
 	for _, lr := range limitReqs {
 		l, key := sc.limit(lr.Limit)
 		if s.countHolder(ss, sc, l, key); lr.HeldBelow > 0 {
-			ss.limitRecord(l.Serial()).HeldBelow = min(lr.HeldBelow, budget.MaxAmount)
+			ss.limitRecord(l.Serial()).HeldBelow = budget.Credits(lr.HeldBelow)
 		}
 		l.RepayDebt(key)
 	}

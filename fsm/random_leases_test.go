@@ -119,7 +119,7 @@ func (w *world) asks(limits []budget.Limit) (asks []lease.Ask) {
 			a.Due, a.Reserved = pick(w, 0, need, a.Want), pick[budget.Credits](w, 0, 0, 0, 5)
 		}
 		if w.state.Version() == fsm.LatestVersion {
-			a.HeldBelow = (a.Want + budget.Credits(i)) % 4 * a.Want
+			a.HeldBelow = uint32((a.Want + budget.Credits(i)) % 4 * a.Want)
 		}
 		if !w.oneIn(8) {
 			asks = append(asks, a)

@@ -9,7 +9,6 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/fsm/internal/usage"
-	"github.com/leased-io/leased/lease"
 )
 
 // This file connects the usage history (package usage) to the state's clock, budgets and version,
@@ -198,22 +197,17 @@ func checkUsage(s *State) error {
 // otherwise leaves out of UsageRow.Uncertain. It reads the sessions in steps, each a call of view.
 func ScanUncertain(view func(func(*State)), q UsageQuery) UsageQuery {
 	var overlay *usage.Store
-	marked := map[lease.SessionID]bool{} // at most the sessions that exist during the scan
 	for end := MaxSessions; end > 0; {
 		view(func(s *State) {
 			overlay = cmp.Or(overlay, s.usage.NewOverlay(q))
 			if q.Shadow || !s.mayHaveUncertain(q.Budget) {
 				end = 0
 			}
-			end = s.scanSessions(end, func(ss *session) {
-				seen := marked[ss.ID]
-				s.markUncertain(overlay, ss, func(n uint64) *ledger.Limit {
-					if l := s.ledger.Limit(n); !seen && l != nil && l.Budget() == q.Budget {
-						marked[ss.ID] = true
-						return l
-					}
-					return nil
-				})
+			end = s.markSessions(overlay, end, func(n uint64) *ledger.Limit {
+				if l := s.ledger.Limit(n); l != nil && l.Budget() == q.Budget {
+					return l
+				}
+				return nil
 			})
 		})
 	}

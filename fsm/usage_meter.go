@@ -78,7 +78,8 @@ func (s *State) meterCorrections(ss *session, corrections []lease.Correction) {
 			continue
 		}
 		n := min(max(c.Amount, -rec.Metered), budget.MaxAmount)
-		if ss.addMetered(l, 0, n, n > 0); c.Amount == 0 {
+		// HeldBelow stays, since it omits the refunds of reservations whose leases have ended.
+		if ss.addMetered(l, 0, n, true); c.Amount == 0 {
 			rec.HeldBelow = min(rec.HeldBelow, 1)
 		}
 		// A correction names no lease, so it applies to the hour of the session's last grant.
@@ -88,12 +89,12 @@ func (s *State) meterCorrections(ss *session, corrections []lease.Correction) {
 }
 
 // addMetered adds n to the session's recorded usage of a limit. The hour is that of a grant, or 0
-// for a return or a correction. Unless n is known to be spent, it also changes what may be held.
-func (ss *session) addMetered(l *ledger.Limit, hour usage.Hour, n budget.Credits, spent bool) {
+// for a return or a correction. Unless keepHeld is set, it also changes what may be held.
+func (ss *session) addMetered(l *ledger.Limit, hour usage.Hour, n budget.Credits, keepHeld bool) {
 	if rec := ss.limitRecord(l.Serial()); rec != nil {
 		rec.Metered = min(max(0, rec.Metered+n), budget.MaxAmount)
 		rec.Hour = cmp.Or(hour, rec.Hour)
-		if rec.HeldBelow > 0 && !spent {
+		if rec.HeldBelow > 0 && !keepHeld {
 			rec.HeldBelow = min(max(1, rec.HeldBelow+n), budget.MaxAmount)
 		}
 	}
@@ -172,13 +173,12 @@ func (s *State) markDeleted(limits map[uint64]*ledger.Limit) {
 	}
 }
 
-// scanSessions visits at most sessionStep sessions before the position end, and returns the
-// position of the first. Repeated calls miss no session, but may visit one twice. The order differs
-// between replicas, so visit must not change the state.
-func (s *State) scanSessions(end int, visit func(*session)) int {
+// markSessions marks at most sessionStep sessions before the position end, and returns the position
+// of the first. Repeated calls miss no session. The order is not replicated.
+func (s *State) markSessions(overlay *usage.Store, end int, find func(uint64) *ledger.Limit) int {
 	end = min(end, s.lru.list.Len())
 	for first := max(0, end-sessionStep); end > first; end-- {
-		visit(*s.lru.list.Get(end - 1))
+		s.markUncertain(overlay, *s.lru.list.Get(end - 1), find)
 	}
 	return end
 }

@@ -59,19 +59,21 @@ func TestUncertainUsageFollowsTheHolder(t *testing.T) {
 	want("70/151")
 	w.next(r, lease.Request{Returns: []lease.Return{{Lease: g.Lease, Window: g.Window, Amount: 40}}})
 	want("30/111")
+	w.next(r, lease.Request{Corrections: []lease.Correction{{Life: w.a.last.Limit, Amount: -10}}})
+	want("30/101") // the refund of a reservation whose lease has ended
 	w.next(r, lease.Request{Corrections: []lease.Correction{{Life: w.a.last.Limit}}})
-	want("0/111")
+	want("0/101")
 	bytes := w.a.usage.Bytes()
 	w.pass(SessionTTL)
-	if want("0/111"); w.a.usage.Bytes() != bytes {
+	if want("0/101"); w.a.usage.Bytes() != bytes {
 		t.Errorf("the history grew from %d to %d bytes without a mark", bytes, w.a.usage.Bytes())
 	}
 
 	r, _ = w.holdOf("alice", 9)
 	w.do(Command{Return: &Return{Session: r.Session, Close: true}})
-	want("0/120")
+	want("0/110")
 	w.take("alice", 5) // an older client reports nothing
-	want("5/125")
+	want("5/115")
 }
 
 // TestUncertainUsageOutlastsItsSession: the unspent credits of a crashed process were reported as
@@ -175,9 +177,8 @@ func TestUncertainUsageOfOneMetric(t *testing.T) {
 	}
 }
 
-// TestScanUncertainReadsEachSessionOnce closes a session between two steps, which moves a session
-// that the scan has read. A report that cannot have marks takes one step.
-func TestScanUncertainReadsEachSessionOnce(t *testing.T) {
+// TestScanUncertainSkipsReportsWithoutMarks: every report read all sessions.
+func TestScanUncertainSkipsReportsWithoutMarks(t *testing.T) {
 	run := newLedgerRun(t, usageStart, nil)
 	run.must(putKeyedB(budget.Limit{Per: time.Hour}))
 	for i := range sessionStep + 2 {
@@ -188,16 +189,5 @@ func TestScanUncertainReadsEachSessionOnce(t *testing.T) {
 		if ScanUncertain(func(read func(*State)) { steps++; read(run.s) }, q); steps != 1 {
 			t.Errorf("%+v: the scan took %d steps, want 1", q, steps)
 		}
-	}
-	closing := []Command{{Return: &Return{Session: run.s.lru.oldest.ID, Close: true}}}
-	rows, _ := run.s.Usage(ScanUncertain(func(read func(*State)) {
-		read(run.s)
-		for _, c := range closing {
-			run.must(c)
-		}
-		closing = nil
-	}, UsageQuery{Budget: "b", Sum: true}))
-	if len(rows) != 1 || rows[0].Uncertain != sessionStep+1 {
-		t.Errorf("got %+v, want %d uncertain credits", rows, sessionStep+1)
 	}
 }

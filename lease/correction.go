@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"math"
 	"slices"
 
 	"github.com/leased-io/leased/core/budget"
@@ -96,10 +97,11 @@ func (h *Holder) reportUnspent(now Reading, r *Request) {
 		switch j := slices.IndexFunc(r.Asks, func(a Ask) bool { return a.Limit == i }); {
 		case !h.rec.corrections.enabled || l.life == 0 || l.concurrent:
 		case len(h.rec.corrections.pending) > 0 || l.unsent != nil && len(l.unsent.late) > 0: // not in n
+		case j >= 0 && n+r.Asks[j].Need >= math.MaxUint32: // the cluster's upper bound stays
 		case j >= 0 && h.missedWaits && !l.reserves:
-			r.Asks[j].HeldBelow = n + 1
+			r.Asks[j].HeldBelow = uint32(n + 1)
 		case j >= 0:
-			r.Asks[j].HeldBelow = n + 1 + r.Asks[j].Need
+			r.Asks[j].HeldBelow = uint32(n + 1 + r.Asks[j].Need)
 		case n == 0 && logged && l.leased && len(r.Corrections) < MaxCorrections:
 			r.Corrections = append(r.Corrections, Correction{Life: l.life})
 		}

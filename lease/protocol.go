@@ -44,8 +44,8 @@ type Ask struct {
 	// decided as if the account had that much less. The leader sets it; it is not on the wire.
 	Reserved budget.Credits `cbor:"8,keyasint,omitempty"`
 	// HeldBelow is one more than the credits that may be unspent after this request, or 0 if they
-	// are not reported. It includes Need, unless a waiting caller will spend that.
-	HeldBelow budget.Credits `cbor:"9,keyasint,omitempty"`
+	// are not reported or do not fit. It includes Need, unless a waiting caller will spend that.
+	HeldBelow uint32 `cbor:"9,keyasint,omitempty"`
 	// Spare says that the holder keeps the credits although it expects no caller, so the leader
 	// recalls them when the account runs low. It is not in the log.
 	Spare bool `cbor:"-"`

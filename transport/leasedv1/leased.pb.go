@@ -1494,7 +1494,7 @@ type Ask struct {
 	// for it.
 	Standby bool `protobuf:"varint,9,opt,name=standby,proto3" json:"standby,omitempty"`
 	// One more than the credits that may be unspent after this request. 0 reports nothing.
-	HeldBelow     int64 `protobuf:"varint,10,opt,name=held_below,json=heldBelow,proto3" json:"held_below,omitempty"`
+	HeldBelow     uint32 `protobuf:"varint,10,opt,name=held_below,json=heldBelow,proto3" json:"held_below,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1592,7 +1592,7 @@ func (x *Ask) GetStandby() bool {
 	return false
 }
 
-func (x *Ask) GetHeldBelow() int64 {
+func (x *Ask) GetHeldBelow() uint32 {
 	if x != nil {
 		return x.HeldBelow
 	}
@@ -7785,7 +7785,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\astandby\x18\t \x01(\bR\astandby\x12\x1d\n" +
 	"\n" +
 	"held_below\x18\n" +
-	" \x01(\x03R\theldBelow\"U\n" +
+	" \x01(\rR\theldBelow\"U\n" +
 	"\aHolding\x12\x18\n" +
 	"\aunspent\x18\x01 \x01(\x03R\aunspent\x12\x16\n" +
 	"\x06queued\x18\x02 \x01(\x03R\x06queued\x12\x18\n" +

@@ -107,7 +107,7 @@ func EncodeRequest(r lease.Request) *leasedv1.AcquireRequest {
 	for _, a := range r.Asks {
 		out.Asks = append(out.Asks, &leasedv1.Ask{
 			Limit: uint32(a.Limit), Need: int64(a.Need), Want: int64(a.Want),
-			Lease: uint64(a.Lease), Keep: int64(a.Keep), HeldBelow: int64(a.HeldBelow),
+			Lease: uint64(a.Lease), Keep: int64(a.Keep), HeldBelow: a.HeldBelow,
 			TtlNanos: int64(a.TTL), Due: int64(a.Due), Spare: a.Spare, Standby: a.Standby,
 		})
 	}
@@ -153,7 +153,7 @@ func DecodeRequest(in *leasedv1.AcquireRequest) (r lease.Request, err error) {
 		a := lease.Ask{Limit: int(w.GetLimit()), Need: budget.Credits(w.GetNeed()),
 			Want: budget.Credits(w.GetWant()), Lease: lease.ID(w.GetLease()),
 			Keep: budget.Credits(w.GetKeep()), TTL: time.Duration(w.GetTtlNanos()),
-			HeldBelow: budget.Credits(w.GetHeldBelow()), Due: budget.Credits(w.GetDue()),
+			HeldBelow: w.GetHeldBelow(), Due: budget.Credits(w.GetDue()),
 			Spare: w.GetSpare(), Standby: w.GetStandby()}
 		if seen[a.Limit] {
 			return r, fmt.Errorf("asks[%d].limit: a second ask of limit %d", i, a.Limit)

@@ -36,8 +36,7 @@ type usageFlags struct {
 	groupBy  []string
 	output   cli.ReportFormat
 	dollars  bool
-	// estimates and uncertain add their columns to a table. They are set before the first row. CSV
-	// has only the columns that flags ask for, because scripts read its last column.
+	// estimates and uncertain add their columns to a table. They are set before the first row.
 	estimates, uncertain bool
 }
 
