@@ -108,6 +108,9 @@ func (h *Holder) acceptGrant(now Reading, a attempt, ask Ask, g Grant, driftPPM 
 	d := heldLease{
 		id: g.Lease, window: g.Window, left: g.Amount, ttl: ttl, life: life, end: a.start.plus(life),
 		timed: timed, refundsLate: l.limit.TrailingWindows() > 0,
+		// An aligned window outlasts its leases, and takes back a burst reserve after a stall.
+		returnsLate: l.keepsCharge && !l.timed && !l.concurrent && l.policy.idleRenewals > 0 &&
+			l.stock == nil,
 	}
 	if l.stock != nil && (!l.timed || l.limit.Refills()) {
 		l.boundStockLease(&d, a.start, g.TTL, driftPPM)
