@@ -51,6 +51,7 @@ type layout struct {
 }
 
 func init() {
+	cost.WithoutBurstReserve = LimiterOption(func(o *limiterOptions) { o.noBurstReserve = true })
 	cost.Of = func(limiter any) *cost.Layout {
 		l, single := limiter.(*Limiter)
 		if !single {

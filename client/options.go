@@ -202,6 +202,7 @@ type limiterOptions struct {
 	own              []budget.Limit // within which it fails open; none: within none
 	background       bool
 	noPrefetch       bool
+	noBurstReserve   bool
 	failFast         bool
 	unavailableAfter time.Duration
 	maxInterruption  time.Duration

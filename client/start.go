@@ -28,7 +28,7 @@ func (c *Client) idleRenewals(o *limiterOptions) uint16 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case o.noPrefetch:
+	case o.noPrefetch || o.noBurstReserve:
 		return 0
 	case len(c.limiters) < readyLimiters:
 		return readyRenewals

@@ -60,6 +60,11 @@ type cacheEntry struct {
 	lastUsed atomic.Uint64
 }
 
+// WithoutBurstReserve returns the option for a service's limiters, which never call Allow.
+func WithoutBurstReserve() client.LimiterOption {
+	return cost.WithoutBurstReserve.(client.LimiterOption)
+}
+
 // openEntry opens the limiter for id. It retries until ctx ends.
 func (c *limiterCache) openEntry(
 	ctx context.Context, id limiterID, labels map[string]string,
@@ -71,7 +76,8 @@ func (c *limiterCache) openEntry(
 	if id.keyed {
 		e.keyed, err = c.client.Keyed(ctx, id.budget, c.keyOptions...)
 	} else {
-		options := append([]client.LimiterOption{client.WithLabels(labels)}, c.options...)
+		options := append([]client.LimiterOption{client.WithLabels(labels), WithoutBurstReserve()},
+			c.options...)
 		if id.idle {
 			options = append(options, client.WithoutPrefetch())
 		}

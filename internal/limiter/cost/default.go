@@ -21,6 +21,10 @@ const RejectSlots = 1 << 7
 // Of returns the current layout of a *client.Limiter or a client.Key. Package client sets it.
 var Of func(limiter any) *Layout
 
+// WithoutBurstReserve is a client.LimiterOption for callers that never use Allow. Package client
+// sets it.
+var WithoutBurstReserve any
+
 // findDefault returns the index of the default metric's input, or -1.
 func (l *Layout) findDefault() int {
 	if len(l.inputs) == 1 {

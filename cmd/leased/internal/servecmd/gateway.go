@@ -21,6 +21,7 @@ import (
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/gateway"
+	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/base/browserguard"
 	"github.com/leased-io/leased/internal/limiter/wallet"
 	"github.com/leased-io/leased/internal/llm/gatewayconfig"
@@ -310,7 +311,7 @@ func (f *gatewayFlags) openShortForm(ctx context.Context) (*gateway.Gateway, err
 	if keyed {
 		f.cfg.Keyed, err = c.Keyed(ctx, f.budget.name)
 	} else {
-		f.cfg.Limiter, err = c.Limiter(ctx, f.budget.name)
+		f.cfg.Limiter, err = c.Limiter(ctx, f.budget.name, admission.WithoutBurstReserve())
 	}
 	if errors.Is(err, client.ErrUnknownBudget) {
 		return nil, cli.Errorf(cli.ExitNotFound,
