@@ -166,6 +166,9 @@ func (l *Limiter) decideOrQueue(
 		// A caller that does not wait for the next attempt to open a session gets the last refusal.
 		d, _ = l.sessionRefusal(l.failure.err)
 	}
+	if d.Verdict == Pending && r.Wait == NoWait {
+		l.noWaitPending.Add(1)
+	}
 	if c == nil || !c.uncounted {
 		l.countLocked(d)
 	}

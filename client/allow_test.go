@@ -261,3 +261,54 @@ func TestLogPointsToDecideOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestOnePendingLogsNoAdvice(t *testing.T) {
+	strict := api(limitOf(budget.KindWindow, 1e6, time.Minute))
+	strict.Mode = budget.ModeStrict
+	budgets := []budget.Budget{strict}
+	withCoordinator(t, "strict", budgets, func(t *testing.T, c *clienttest.Coordinator) {
+		var log adviceCounter
+		l := openAPI(t, c.Client(client.WithLogger(slog.New(slog.NewTextHandler(&log, nil)))))
+		d := l.Allow()
+		if pass(time.Minute); d.Verdict != client.Pending || log.Load() > 0 {
+			t.Errorf("got %v and %d lines that point to Decide", d.Verdict, log.Load())
+		}
+	})
+}
+
+// The mean cost of a past request kept the burst reserve at 0 through the pause.
+func TestAllowAdmitsABurstAfterALargeCost(t *testing.T) {
+	for _, kind := range []budget.Kind{budget.KindWindow, budget.KindSliding, budget.KindBucket} {
+		withCoordinator(t, string(kind), []budget.Budget{api(limitOf(kind, 1e6, time.Minute))},
+			func(t *testing.T, c *clienttest.Coordinator) {
+				l := openAPI(t, c.Client())
+				for range 2 { // the second request finds too few credits in the reserve
+					if err := l.Wait(t.Context(), 10_000); err != nil {
+						t.Fatal(err)
+					}
+				}
+				pass(5 * time.Second)
+				if got := admitted(l, 100, 1); got != 100 {
+					t.Errorf("%d of 100 admitted", got)
+				}
+			})
+	}
+}
+
+// Closed sessions count as holders, and a partly used quota has a small reserve.
+func TestEachRunOfAProgramAdmitsABurst(t *testing.T) {
+	for _, kind := range []budget.Kind{budget.KindWindow, budget.KindSliding, budget.KindBucket} {
+		withCoordinator(t, string(kind), []budget.Budget{api(limitOf(kind, 10_000, day))},
+			func(t *testing.T, c *clienttest.Coordinator) {
+				for run := range 100 {
+					process := c.Client()
+					if got := admitted(openAPI(t, process), 10, 1); got != 10 {
+						t.Fatalf("run %d: %d of 10 admitted", run, got)
+					}
+					if err := process.Close(t.Context()); err != nil {
+						t.Fatal(err)
+					}
+				}
+			})
+	}
+}

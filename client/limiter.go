@@ -98,7 +98,8 @@ type setup struct {
 	policy atomic.Pointer[OutagePolicy]
 	// starting says that the limiter acts as in an outage until its first response: see startsOpen.
 	starting      atomic.Bool
-	warnedPending atomic.Bool // the log has advised Decide
+	warnedPending atomic.Bool   // the log has advised Decide
+	noWaitPending atomic.Uint64 // the NoWait decisions that were Pending
 
 	failOpen            bool
 	own                 []budget.Limit // the limits of FailOpenWithin
@@ -141,9 +142,11 @@ func newLimiter(with *setup, of account, s wire.Session, sizing lease.Sizing) *L
 	return l
 }
 
-// Allow is AllowN(1). It admits only from credits that the limiter has leased ahead, which cover a
-// burst if the limit is large and at least half unused. Otherwise the verdict can be Pending: in
-// strict mode, on a scarce limit, or for a burst above about 1/64 of the limit. Use Decide there.
+// Allow is AllowN(1). It admits only from credits that the limiter has leased ahead. While half of
+// a limit is left, all processes together keep up to 1/64 of it for bursts, but less of a daily or
+// longer quota. With 4,096 credits left, each of up to 32 processes has enough for 10 calls. The
+// verdict can be Pending for a larger burst, between two leases, on a scarce limit, in strict mode,
+// or if the limiter also makes reservations. Use Decide there.
 func (l *Limiter) Allow() (d Decision) {
 	l.allow(&d, 1)
 	return d

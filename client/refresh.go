@@ -25,6 +25,8 @@ const (
 	// faultMax is the longest pause after a response that made no progress, such as a lost session.
 	// A new leader would not help, so it is longer than the backoff between the attempts of one call.
 	faultMax = 2 * time.Second
+	// warnAfterPending is the least number of Pending verdicts after which the log advises Decide.
+	warnAfterPending = 4
 )
 
 // refresh is the state of a limiter's requests for credits. The scheduler calls tick when the
@@ -125,8 +127,9 @@ func (l *Limiter) tick() {
 	l.schedulePacingLocked(now)
 	forget := l.keys != nil && !l.closed && l.idleLocked(now, l.keys.options.forgetAfter) &&
 		l.holder.Owed() == nil
-	slow, pending := l.checkLatencyLocked(), l.usage.counts.Pending
-	oftenPending := pending > 0 && 10*pending > l.countersLocked().Admitted
+	slow, pending := l.checkLatencyLocked(), l.noWaitPending.Load() // of all keys
+	oftenPending := pending >= warnAfterPending &&
+		10*min(pending, l.usage.counts.Pending) > l.countersLocked().Admitted
 	l.mu.Unlock()
 	l.warnOverdue(overdue)
 	l.warnSlow(slow)

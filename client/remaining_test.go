@@ -20,7 +20,9 @@ func TestRemainingIsWithinItsBounds(t *testing.T) {
 		for _, traffic := range []struct {
 			burst int // consecutive requests of one process
 			gap   time.Duration
-		}{{1, time.Millisecond}, {1, time.Second}, {70, 0}} {
+			// steady is the number of first requests, which each process makes 5 s apart.
+			steady budget.Credits
+		}{{1, time.Millisecond, 0}, {1, time.Second, 0}, {70, 0, 0}, {70, 0, 210}} {
 			withCoordinator(t, fmt.Sprint(kind, traffic), []budget.Budget{api(limitOf(kind, amount, day))},
 				func(t *testing.T, c *clienttest.Coordinator) {
 					var fleet [processes]observedLimiter
@@ -30,6 +32,10 @@ func TestRemainingIsWithinItsBounds(t *testing.T) {
 					start, lowest := time.Now(), budget.Credits(0)
 					for used := budget.Credits(1); used <= amount*3/4; used++ {
 						l := &fleet[int(used)/traffic.burst%processes]
+						if used < traffic.steady {
+							l = &fleet[used%processes]
+							pass(5 * time.Second / processes)
+						}
 						if d, err := l.Decide(t.Context(), 1); err != nil || !d.Allowed() {
 							t.Fatalf("request %d: got %v, %v", used, d.Err(), err)
 						}

@@ -16,6 +16,8 @@ const (
 	// Until an unusedShares-th of the limit is used, a new holder may reserve smallBurst credits or a
 	// freshShares-th. So a crash loop soon stops wasting that much.
 	unusedShares, smallBurst, freshShares = 16, 32, 256
+	// minReserve is the floor of a reserve while it is at most a freshShares-th of what is left.
+	minReserve = 16
 	// Where non-blocking callers are likely, a small limit reserves up to largeBurst credits.
 	largeBurst = 128
 	// idleGap is the least time between two renewals of an account's idle holders: see spareEnds.
@@ -42,6 +44,10 @@ func (p *leasePolicy) burstReserve(v limitView) budget.Credits {
 	}
 	holders, most := v.peakHolders(), bound/spareShares
 	n = min(n, bound/reserveShares) / holders
+	// The holders include closed sessions, so the usage also bounds what the others can hold.
+	if left/freshShares >= minReserve && min(holders*minReserve, bound-left) <= bound/burstShares {
+		n = max(n, minReserve)
+	}
 	if holders == 1 && v.burst() > 0 { // a token bucket soon refills what a crash loses
 		most = bound
 	}
@@ -49,7 +55,8 @@ func (p *leasePolicy) burstReserve(v limitView) budget.Credits {
 		n = max(n, min(most, largeBurst, v.accrues(time.Minute))/max(1, holders*holders/2))
 	}
 	// The leader recalls spare credits when less than a quarter of the limit is left.
-	if n = min(n, left-(bound+spareShares-1)/spareShares); n < 2*p.demand.mean() {
+	n = min(n, left-(bound+spareShares-1)/spareShares)
+	if n < 2 || n < 2*p.demand.mean() && !p.idle(v) { // after a pause, the next cost is unknown
 		return 0
 	}
 	return n

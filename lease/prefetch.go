@@ -37,7 +37,7 @@ const (
 	// not lease ahead from the last spareShares-th, which the leader could not recall in time.
 	burstMinOffers   = 64
 	burstExactOffers = 1024
-	// Several holders together lease at most a burstShares-th of a limit ahead of such bursts.
+	// Several holders together lease at most a burstShares-th of a limit ahead of blocking callers.
 	burstShares = 8
 
 	// A holder without callers renews its spare credits for spareLeases leases, or for ever if each
@@ -142,8 +142,13 @@ func (p *leasePolicy) forecast(v limitView, rtt time.Duration) budget.Credits {
 		!v.isHalfUnused() && v.unleased()/burstExactOffers < d.mean() ||
 		p.ofKey && v.unleased() <= v.bound()/spareShares):
 		return 0
-	case v.peakHolders() > 1 && p.inBurst(v) && p.busy(v) && v.share() >= worthOffers*d.mean():
-		return min(d.expected(p.lookahead(v, rtt)), v.bound()/burstShares/v.peakHolders())
+	case v.peakHolders() > 1 && !p.expectsNonBlocking(v) && p.busy(v) &&
+		v.share() >= worthOffers*d.mean():
+		most := v.bound() / burstShares / v.peakHolders()
+		if !p.inBurst(v) { // steady traffic may need more of a short limit
+			most = max(most, v.accrues(time.Minute))
+		}
+		return min(d.expected(p.lookahead(v, rtt)), most)
 	case !v.timed() && p.expectsNonBlocking(v): // in a fixed window, holding a credit costs nothing
 		return max(d.expected(max(p.lookahead(v, rtt), d.horizon/safetyParts)), p.sparseForecast(v))
 	case p.busy(v) && v.share() >= worthOffers*d.mean():

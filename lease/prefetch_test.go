@@ -246,7 +246,7 @@ func TestBurstReserve(t *testing.T) {
 		{limitOf(budget.KindWindow, 100, time.Minute), Balance{Left: 90, Holders: 5}, 0},
 		{limitOf(budget.KindBucket, 100, time.Minute), Balance{Left: 99, Holders: 1}, 75},
 		{limitOf(budget.KindWindow, 4096, 30*day), Balance{Left: 4000, Holders: 1}, 32},
-		{limitOf(budget.KindWindow, 40_960, 30*day), Balance{Left: 30_000, Holders: 1}, 10},
+		{limitOf(budget.KindWindow, 40_960, 30*day), Balance{Left: 30_000, Holders: 1}, 16},
 	} {
 		r := newRig(t)
 		r.h = NewHolder(Config{Session: 7, Limits: []budget.Limit{c.limit}, IdleRenewals: 100,

@@ -59,7 +59,7 @@ func (h *Holder) wakeFor(w *wake, now Reading, l *limitState) {
 		w.at(d.fresh)
 		w.at(d.retry)
 	}
-	if l.live > 0 || l.policy.busy(l.view(now)) {
+	if l.live > 0 || l.policy.idleRenewals > 0 || l.policy.busy(l.view(now)) {
 		w.at(after(l.policy.demand.last, l.policy.idleAfter(l.view(now))))
 	}
 	if l.live > 0 {
