@@ -153,11 +153,16 @@ func (l *Limiter) decideOrQueue(
 	// loads the grant, which cannot change while the lock is held.
 	now := l.clock.now()
 	sinceLast := time.Duration(now.Mono - l.usage.last)
+	if c != nil && c.returning.exchangesLocked(l) && l.layout.resolve(l.scratch, r, h) == nil &&
+		!isFree(l.scratch) { // the queue decides, after the placeholder's refund
+		l.usage.last = now.Mono
+		w, err := l.queueLocked(now, r, h, c, Pending)
+		return l.undecided(), w, err
+	}
 	d := l.decideLocked(now, r, h)
 	if r.Wait.shouldWait(d.Verdict) || c != nil && c.returning != nil && d.Verdict == Denied {
-		w, err := l.queueLocked(now, r, h, c)
+		w, err := l.queueLocked(now, r, h, c, d.Verdict)
 		if w != nil {
-			w.denied = d.Verdict == Denied
 			l.trackQueueLocked(now, d.Verdict)
 		}
 		return l.undecided(), w, err

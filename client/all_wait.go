@@ -16,17 +16,15 @@ import (
 // prepareWait refunds the reservations of a request that is about to wait for p, except for its
 // placeholders. It reports whether those reservations may have caused the rejection.
 func (j *joint) prepareWait(p *part) (selfDenied bool) {
-	// Under overload, waiters reach the front just before their deadlines. Several parts need several
-	// turns, so they get a head start of four credits, and at most 0.2 s.
-	headStart := int64(min(len(j.parts)-1, 1)) * int64(min(4/p.rate(), 0.2)*float64(time.Second))
 	p.lapses = p.nextLapses
 	returns := p.awaited && p.result.Verdict == Denied && p.isNearFront()
-	isDenier := func(level budget.Level) bool { return level.Budget == p.result.LimitOf }
 	for i := range j.parts {
 		q := &j.parts[i]
+		// Under overload, waiters reach the front just before their deadlines. Several parts need
+		// several turns, so each gets a head start of four of its own credits, and at most 0.2 s.
+		headStart := int64(min(len(j.parts)-1, 1)) * int64(min(4/q.rate(), 0.2)*float64(time.Second))
 		q.since = cmp.Or(q.since, q.owner.clock.now().Mono-headStart, 1)
-		shared := q.reservation != nil && (q.owner.budget == p.result.LimitOf && q.key() == p.key() ||
-			slices.ContainsFunc(q.layout().Levels(), isDenier))
+		shared := q.reservation != nil && q.mayShareAccount(p)
 		selfDenied = selfDenied || shared
 		if !returns || !q.awaited || shared || q.rejects() || !q.isKeptFor(p) {
 			q.dropPlaceholder()
@@ -36,6 +34,17 @@ func (j *joint) prepareWait(p *part) (selfDenied bool) {
 	}
 	j.refund()
 	return selfDenied
+}
+
+// mayShareAccount reports whether p may draw on the account that has rejected denier. The client
+// does not know the key templates of ancestors, so any account of one may be shared.
+func (p *part) mayShareAccount(denier *part) bool {
+	name, keys := denier.result.LimitOf, p.Limiter == nil && denier.Limiter == nil
+	if keys && p.owner.budget == name && denier.owner.budget == name {
+		return p.account().String() == denier.account().String()
+	}
+	return p.owner.budget == name ||
+		slices.ContainsFunc(p.layout().Levels(), func(l budget.Level) bool { return l.Budget == name })
 }
 
 // isNearFront reports whether the earlier waiters in the part's queue need at most one period. This
@@ -58,7 +67,7 @@ func (p *part) isNearFront() bool {
 // whose placeholders have failed less often may, and otherwise the one that fewer requests share:
 // a key, or the lower rate. Slots are always kept in the same order, which prevents deadlock.
 func (p *part) isKeptFor(other *part) bool {
-	if p.lapses != other.lapses && (other.result.Kind != budget.KindSlots || !p.layout().HasSlots()) {
+	if p.lapses != other.lapses && (!other.layout().HasSlots() || !p.layout().HasSlots()) {
 		return p.lapses < other.lapses
 	}
 	a, b := p.account().String(), other.account().String()
@@ -95,10 +104,23 @@ func (p *part) keepPlaceholder(wait time.Duration) {
 			lifetime = min(lifetime, limit.MaxTTL()*5/4)
 		}
 	}
-	if p.nextLapses = p.lapses + 1; wait <= lifetime {
+	if p.nextLapses = p.lapses + 1; wait <= lifetime && r.fitsPlaceholdersLocked() {
 		r.placeholder, p.placeholder, p.reservation = true, r, nil
 		p.expiry = time.AfterFunc(lifetime, func() { r.refund(&Decision{}) })
 	}
+}
+
+// fitsPlaceholdersLocked reports whether r would be its limiter's only placeholder, or all of them
+// would take at most half of each limit. The rest serves requests that wait for no other limit.
+func (r *Reservation) fitsPlaceholdersLocked() bool {
+	l, twice, count := r.limiter, make([]budget.Credits, len(r.limiter.layout.Limits())), 0
+	for h := l.reservations.first(); h != nil; h = h.place.after() {
+		if (h.of == r || h.of.placeholder) && h.layout == l.layout {
+			addCost(twice, h.reserved(), 2)
+			count++
+		}
+	}
+	return count <= 1 || l.exceededLocked(twice) < 0
 }
 
 func (p *part) dropPlaceholder() {
@@ -119,15 +141,21 @@ func (r *Reservation) takeSlots(old *Reservation) {
 	}
 }
 
+// exchangesLocked reports whether p, which may be nil, has a placeholder of l.
+func (p *part) exchangesLocked(l *Limiter) bool {
+	return p != nil && p.placeholder != nil && p.placeholder.limiter == l && p.placeholder.holds != nil
+}
+
 // restorePlaceLocked moves w, which was just queued for p, ahead of the waiters that arrived after
 // its request. With a placeholder, w becomes the head and gets the refund.
 func (l *Limiter) restorePlaceLocked(w *waiter, p *part) {
-	exchanges := p.placeholder != nil && p.placeholder.limiter == l && p.placeholder.holds != nil
-	l.queue.list.remove(&w.place)
-	after := l.queue.tail
-	if w.since = p.since; exchanges || after != nil && after.of.since > w.since {
+	if l.queue.list.remove(&w.place); p.Request.Wait.waitsForCredits() {
+		w.since = p.since // any other part awaits a recall for a time that counts from its arrival
+	}
+	after, exchanges := l.queue.tail, p.exchangesLocked(l)
+	if exchanges || after != nil && after.of.since > p.since {
 		after = nil
-		for at := l.queue.head; !exchanges && at.of.since <= w.since; at = at.next {
+		for at := l.queue.head; !exchanges && at.of.since <= p.since; at = at.next {
 			after = at
 		}
 	}

@@ -151,8 +151,10 @@ func (q *queue) next() *waiter {
 	return q.first()
 }
 
-// queueLocked queues a request that was not decided. Its cost is in scratch.
-func (l *Limiter) queueLocked(now lease.Reading, r Request, h held, c *caller) (*waiter, error) {
+// queueLocked queues a request whose verdict so far is v. Its cost is in scratch.
+func (l *Limiter) queueLocked(
+	now lease.Reading, r Request, h held, c *caller, v Verdict,
+) (*waiter, error) {
 	if l.queue.length >= MaxWaiters {
 		return nil, rpc.Named("budget", l.budget, ErrOverloaded)
 	}
@@ -163,7 +165,8 @@ func (l *Limiter) queueLocked(now lease.Reading, r Request, h held, c *caller) (
 	own := Request{N: r.N, Cost: r.Cost.clone(), Wait: r.Wait, Hold: r.Hold} // r must not escape
 	w := &waiter{request: own, held: h, since: c.since, ticket: c.ticket, deadline: noDeadline,
 		done: make(chan struct{}), cost: append(lease.Cost(nil), l.scratch...), span: c.span,
-		deciding: l.decidesOnlyLocked(r.Wait), uncounted: c.uncounted, depthTicket: c.depthTicket}
+		deciding: l.decidesOnlyLocked(r.Wait), uncounted: c.uncounted, depthTicket: c.depthTicket,
+		denied: v == Denied}
 	if !c.deadline.IsZero() {
 		w.deadline = l.client.scheduler.uptime() + min(time.Until(c.deadline), budget.MaxPer)
 	}

@@ -174,6 +174,25 @@ func TestDenialsAfterARecall(t *testing.T) {
 	}
 }
 
+// The wait for another part does not count towards the time for which a part awaits a recall.
+func TestAPartAwaitsARecallAfterAWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newRecallFleet(t, budget.Limit{Per: 24 * time.Hour})
+		f.spend(100, 10*time.Millisecond, true)
+		other := f.key(f.cluster.Client(), "other")
+		all, err := other.Reserve(t.Context(), client.Cost{"items": 1 << 30})
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.AfterFunc(500*time.Millisecond, all.Cancel)
+		if _, err := client.AdmitAll(t.Context(),
+			client.Part{Key: other, Request: client.Request{N: 1, Wait: client.WaitForCredits}},
+			client.Part{Key: f.keys[0], Request: client.Request{N: f.left}}); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestAllowRecallsForALargeCost(t *testing.T) {
 	for _, kind := range []budget.Kind{budget.KindWindow, budget.KindSliding, budget.KindBucket} {
 		synctest.Test(t, func(t *testing.T) {

@@ -135,6 +135,10 @@ func (l *Limiter) settleLocked(r *Reservation, used lease.Cost) error {
 // and returns how many these are.
 func (l *Limiter) endOverdueLocked(now lease.Reading) (overdue int) {
 	for h := l.reservations.first(); h != nil && now.Mono >= h.overAt; h = l.reservations.first() {
+		if h.of.placeholder { // its timer does not follow a clock given to WithClock
+			h.of.refundLocked(&Decision{})
+			continue
+		}
 		l.recordUsageLocked(h, nil)
 		l.endReservationLocked(h)
 		if !h.outside {
