@@ -8,7 +8,7 @@
 // [Limiter.Decide] admits or rejects a request now, as in an HTTP handler:
 //
 //	d, err := api.Decide(ctx, 1)
-//	if err == nil && !d.Allowed() {
+//	if err != nil || !d.Allowed() {
 //		reject(d.RetryAfter) // d.Err() has the reason, d.Quota() the remaining credits
 //	}
 //
