@@ -20,7 +20,7 @@ func (l *Limiter) Handler(next http.Handler) http.Handler {
 		route = MuxRoute(mux)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		d, exit, err := l.serve(l.routedRequest(r, route), r.URL.EscapedPath())
+		d, exit, err := l.serve(l.routedRequest(r, route, r.Pattern), r.URL.EscapedPath())
 		if err == nil {
 			defer exit()
 			if ratelimithttp.SetHeaders(w.Header(), l.forHeaders(d)); d.Outcome == admission.Allowed {
@@ -59,9 +59,8 @@ func (l *Limiter) forHeaders(d admission.Decision) *admission.Decision {
 }
 
 func httpRequest(r *http.Request) *Request {
-	path := cleanPath(r.URL.Path)
 	return &Request{Context: r.Context(), Method: r.Method, Host: cmp.Or(r.Host, r.URL.Host),
-		Path: path, Route: cmp.Or(r.Pattern, path), Header: r.Header, RemoteAddr: r.RemoteAddr}
+		Path: cleanPath(r.URL.Path), Header: r.Header, RemoteAddr: r.RemoteAddr}
 }
 
 // Transport returns a RoundTripper that waits until a request is within the limit, and then sends
@@ -81,7 +80,7 @@ type transport struct {
 
 // RoundTrip implements http.RoundTripper.
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	request := t.limiter.routedRequest(r, t.limiter.config.Route)
+	request := t.limiter.routedRequest(r, t.limiter.config.Route, "") // r.Pattern is inbound
 	exit, err := t.limiter.send(request, r.URL.EscapedPath())
 	if err != nil {
 		if r.Body != nil {

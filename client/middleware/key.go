@@ -36,6 +36,7 @@ type Request struct {
 	RemoteAddr string
 
 	warnNoRoute func() // set if the limiter cannot see the route
+	subtree     string // the pattern that hides the route, if there is one
 }
 
 // Key derives an account's key from a request. Text that is not a valid key is hashed. Spellings

@@ -3,21 +3,22 @@ package middleware
 import (
 	"cmp"
 	"net/http"
+	"reflect"
+	"strings"
 )
 
 const maxNestedMuxes = 8 // bounds how deep MuxRoute looks
 
 // Route returns the key that is the request's route: the result of Config.Route, the pattern of the
 // http.ServeMux that Handler wraps, http.Request.Pattern, or the full method of a gRPC call.
-// Requests that match no route share the key "unmatched".
-//
-// If none of these is available, as with a wrapped ServeMux, another router or Transport, all
-// requests share the key "unknown", and the limiter logs one warning. Set Config.Route then.
+// Requests that match no route share the key "unmatched". With a wrapped ServeMux, another router
+// or Transport, all requests share the key "unknown", and the limiter logs one warning, as it does
+// if Request.Pattern is a subtree such as "/". Set Config.Route then.
 func Route() Key {
 	return KeyFunc(func(r *Request) (string, error) {
 		if r.warnNoRoute != nil {
 			r.warnNoRoute()
-			return "unknown", nil
+			return cmp.Or(r.subtree, "unknown"), nil
 		}
 		return cmp.Or(r.Route, "unmatched"), nil
 	})
@@ -29,25 +30,35 @@ func Path() Key { return KeyFunc(func(r *Request) (string, error) { return r.Pat
 
 // MuxRoute returns a Config.Route that finds a request's pattern in mux and in the muxes that are
 // registered directly in it. The routes behind any other handler, such as http.StripPrefix, share
-// that handler's pattern.
+// that handler's pattern. An inner pattern without a host gets the host of the outer pattern.
 func MuxRoute(mux *http.ServeMux) func(*http.Request) string {
-	return func(r *http.Request) (pattern string) {
-		for depth, inner := 0, mux; inner != nil && depth < maxNestedMuxes; depth++ {
-			var handler http.Handler
-			handler, pattern = inner.Handler(r)
+	redirect := reflect.TypeOf(http.RedirectHandler("/", http.StatusFound))
+	return func(r *http.Request) (route string) {
+		for depth, inner, host := 0, mux, ""; inner != nil && depth < maxNestedMuxes; depth++ {
+			handler, pattern := inner.Handler(r)
+			if pattern == "" || r.Method == http.MethodConnect && reflect.TypeOf(handler) == redirect {
+				return "" // ServeMux reports the path of a redirected CONNECT as its pattern
+			}
+			prefix, path, _ := strings.Cut(pattern, "/") // the syntax is "[METHOD ][HOST]/[PATH]"
+			ownHost := prefix[strings.LastIndexAny(prefix, " \t")+1:]
+			if route, host = pattern, cmp.Or(ownHost, host); host != ownHost {
+				route = prefix + host + "/" + path
+			}
 			inner, _ = handler.(*http.ServeMux)
 		}
-		return pattern
+		return route
 	}
 }
 
-// routedRequest is httpRequest with the result of route, which may be nil.
-func (l *Limiter) routedRequest(r *http.Request, route func(*http.Request) string) *Request {
+// routedRequest is httpRequest with the result of route or, if route is nil, with pattern.
+func (l *Limiter) routedRequest(r *http.Request, route func(*http.Request) string,
+	pattern string) *Request {
 	request := httpRequest(r)
+	request.Route = cmp.Or(pattern, request.Path)
 	if route != nil {
 		request.Route = route(r)
-	} else if r.Pattern == "" {
-		request.warnNoRoute = l.warnNoRoute
+	} else if pattern == "" || strings.HasSuffix(pattern, "/") || strings.HasSuffix(pattern, "...}") {
+		request.warnNoRoute, request.subtree = l.warnNoRoute, pattern
 	}
 	return request
 }

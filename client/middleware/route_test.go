@@ -58,9 +58,18 @@ func TestRouteNeverGivesEachPathAnAccount(t *testing.T) {
 		}},
 		"inside the mux": {accounts: 2, handler: func(l limiter) http.Handler {
 			outer := newMux("/api/orders/{id}", l.Handler(ok))
-			outer.Handle("/", l.Handler(ok))
+			outer.Handle("/api/{kind}/{id}", l.Handler(ok))
 			return outer
 		}},
+		"routers under subtrees": {accounts: 2, warnings: 1, handler: func(l limiter) http.Handler {
+			outer := newMux("/api/orders/", wrapped(l))
+			outer.Handle("/", wrapped(l))
+			return outer
+		}},
+		"router under a wildcard": {accounts: 1, warnings: 1,
+			handler: func(l limiter) http.Handler { return newMux("/{rest...}", wrapped(l)) }},
+		"Transport in a proxy": {accounts: 1, warnings: 1,
+			handler: func(l limiter) http.Handler { return newMux("/api/{kind}/{id}", transport(l)) }},
 		"wrapped mux": {handler: wrapped, accounts: 1, warnings: 1},
 		"wrapped mux with Config.Route": {handler: wrapped, accounts: 3,
 			config: middleware.Config{Route: middleware.MuxRoute(mux)}},
@@ -92,5 +101,26 @@ func TestRouteNeverGivesEachPathAnAccount(t *testing.T) {
 					&log, c.accounts, c.warnings)
 			}
 		})
+	}
+}
+
+func TestMuxRouteKeepsHostsAndIgnoresRedirectPaths(t *testing.T) {
+	inner := newMux("GET /orders", ok)
+	inner.Handle("b.example/own", ok)
+	root := newMux("a.example/", inner)
+	root.Handle("GET b.example/", newMux("/", inner))
+	root.Handle("/users/{id}/", ok)
+	for _, c := range []struct{ method, url, want string }{
+		{http.MethodGet, "http://a.example/orders", "GET a.example/orders"},
+		{http.MethodGet, "http://b.example/orders", "GET b.example/orders"},
+		{http.MethodGet, "http://b.example/own", "b.example/own"},
+		{http.MethodGet, "http://a.example/other", ""},
+		{http.MethodGet, "/users/1", "/users/{id}/"},
+		{http.MethodConnect, "/users/1/", "/users/{id}/"},
+		{http.MethodConnect, "/users/1", ""},
+	} {
+		if got := middleware.MuxRoute(root)(httptest.NewRequest(c.method, c.url, nil)); got != c.want {
+			t.Errorf("%s %s: got the route %q, want %q", c.method, c.url, got, c.want)
+		}
 	}
 }
