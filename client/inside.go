@@ -73,7 +73,7 @@ func init() {
 		keys := []budget.Labels{{{Name: keyLabel, Value: key}}}
 		for l := range c.(*Client).each() {
 			if l.drawsOn(name) && (key == "" || l.account.matches(keys)) {
-				spent = l.spendAll() || spent
+				spent = l.spendAll(name) || spent
 			}
 		}
 		return spent
@@ -151,24 +151,29 @@ func (l *Limiter) rests(outage bool) (wait time.Duration, rests bool) {
 	return maxTickInterval, outage && l.lastErrorLocked(l.clock.now()) != nil
 }
 
-// spendAll spends what the limiter holds, has it ask for more, and reports whether it held
-// anything. Slots are not spent.
-func (l *Limiter) spendAll() (spent bool) {
+// spendAll spends what the limiter holds of a budget and its ancestors, has it ask for more, and
+// reports whether it held anything or has no denial yet. Slots are not spent.
+func (l *Limiter) spendAll(name string) (spent bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.layout.HasSlots() || l.closed {
 		return false
 	}
-	now := l.clock.now()
-	held := make(lease.Cost, len(l.layout.Limits()))
+	now, levels := l.clock.now(), l.layout.Levels()
+	first := slices.IndexFunc(levels, func(level budget.Level) bool { return level.Budget == name })
+	held, one := make(lease.Cost, len(l.layout.Limits())), make(lease.Cost, len(l.layout.Limits()))
 	for i, limit := range l.holder.Status(now).Limits {
-		held[i] = limit.Live
-		spent = spent || limit.Live > 0
+		if _, up := levels.Of(i); up >= first {
+			held[i], one[i], spent = limit.Live, 1, spent || limit.Live > 0
+		}
 	}
 	l.holder.Admit(now, held)
-	l.wantOneLocked()
+	pending := !spent && l.holder.Admit(now, one) == lease.Pending // a denied prefetch may not apply
+	if !pending {
+		l.wantOneLocked() // a prefetch would cancel the pending request
+	}
 	l.wakeLocked()
-	return spent
+	return spent || pending
 }
 
 // idleForAll implements inside.IdleFor. A limiter with waiters or a debt needs its session a tick

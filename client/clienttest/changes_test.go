@@ -228,17 +228,55 @@ func TestAdvanceSkipsReleasedSlotsDebtsAndOutages(t *testing.T) {
 
 // Between two calls of Wait, a worker's limiter is idle, and Advance must not skip the rest.
 func TestAdvanceKeepsServingAWorker(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := NewCoordinator(requests("api", 1))
-		defer c.Close()
-		l := open(t, c.Client(), "api")
-		go func() {
-			for l.Wait(t.Context(), 1) == nil {
+	for _, work := range []time.Duration{0, 5 * time.Millisecond, 90 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			c := NewCoordinator(requests("api", 1))
+			defer c.Close()
+			l := open(t, c.Client(), "api")
+			go func() {
+				for l.Wait(t.Context(), 1) == nil {
+					pass(work)
+				}
+			}()
+			c.Advance(time.Hour + 10*time.Second)
+			c.Advance(5 * time.Minute)
+			if n := l.Status().Counters.Admitted; n != 66 {
+				t.Errorf("%s of work: got %d admissions, want one in each of 66 windows", work, n)
 			}
-		}()
-		c.Advance(30*time.Minute + 30*time.Second)
-		if n := l.Status().Counters.Admitted; n != 31 {
-			t.Errorf("got %d admissions, want one in each of 31 windows", n)
+			c.Close()
+			pass(work)
+		})
+	}
+}
+
+func TestExhaustDeniesAllowInEveryClient(t *testing.T) {
+	everywhere(t, func(t *testing.T) {
+		for _, kind := range rateKinds {
+			c := NewCoordinator(monthly(kind, 100_000))
+			defer c.Close()
+			limiters := []*client.Limiter{open(t, c.Client(), "api"), open(t, c.Client(), "api"),
+				open(t, c.Client(), "api")}
+			want(t, limiters[0].Allow(), client.Allowed)
+			c.Exhaust("api")
+			for _, l := range limiters {
+				if d := l.Allow(); d.Verdict != client.Denied || d.RetryAfter < 20*time.Second {
+					t.Errorf("%s: got %v, want a denial until the limit has credits", kind, d.Err())
+				}
+			}
 		}
+	})
+}
+
+func TestExhaustKeepsAChildsOwnCredits(t *testing.T) {
+	everywhere(t, func(t *testing.T) {
+		child := monthly(budget.KindWindow, 1000)
+		child.Name, child.Parent = "child", "api"
+		c := NewCoordinator(requests("api", 100_000), child)
+		defer c.Close()
+		l := open(t, c.Client(), "child")
+		c.Exhaust("api")
+		want(t, l.Allow(), client.Denied)
+		c.Advance(time.Minute)
+		want(t, decide(t, l, 1000), client.Allowed)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -21,6 +22,8 @@ import (
 // again after each period. It is safe for concurrent use.
 type Coordinator struct {
 	machine *machine.Machine
+	waiters atomic.Int64 // the callers that waited before Advance's last step
+	probed  atomic.Bool  // a long Advance has waited for a worker
 
 	mu      sync.Mutex
 	clients []*client.Client
@@ -95,14 +98,25 @@ func (c *Coordinator) isStopped() bool {
 // served in their turn, and heartbeats renew slots. It returns once all limiters have the credits
 // that they request. It does not move the deadlines of contexts.
 //
-// Advance skips idle time, so a year costs a few commands per limiter. While a caller holds a slot
-// or a reservation, it steps through every renewal instead: release them before a long Advance.
+// Advance skips idle time, so a year costs a few commands per limiter. A waiter that it has served
+// gets 100 ms of real time, which count towards d, to wait again before the clock moves on.
 func (c *Coordinator) Advance(d time.Duration) {
+	if d > minSkip && !c.probed.Swap(true) {
+		c.waiters.CompareAndSwap(0, 1) // a worker may be between two calls of Wait
+	}
+	known := c.countWaiters() // next does not cover a caller that begins to wait later
 	next, due := c.settleAndNotify(0)
-	for d > 0 {
-		step := min(max(next, minStep, c.suspend(d)), d)
-		c.step(step)
-		d -= step
+	for paused := time.Duration(0); d > 0; {
+		step, waiting := min(minStep, d), c.countWaiters()
+		if (waiting < c.waiters.Load() || waiting > known) && paused < maxWorkerPause {
+			paused += step
+			<-time.After(step)
+		} else {
+			c.waiters.Store(waiting)
+			step, paused = min(max(next, minStep, c.suspend(d)), d), 0
+			c.step(step)
+		}
+		d, known = d-step, c.countWaiters()
 		next, due = c.settleAndNotify(due)
 	}
 	// Outside a synctest bubble, real time passes too. A limiter may then have sent its request just
@@ -123,8 +137,18 @@ const (
 	// maxRetrySteps bounds the steps that Advance adds for retries.
 	maxRetrySteps = 2
 	// minSkip is the shortest time that Advance skips. Stepping through less is cheap.
-	minSkip = 10 * time.Minute
+	minSkip        = 10 * time.Minute
+	maxWorkerPause = 100 * time.Millisecond // for a served caller to wait again
 )
+
+func (c *Coordinator) countWaiters() (n int64) {
+	for _, each := range c.all() {
+		for _, total := range inside.Totals(each) {
+			n += int64(total.Waiting)
+		}
+	}
+	return n
+}
 
 // suspend returns how much of d Advance can skip. It closes the limiters' sessions, which would
 // otherwise expire with credits that stay charged.
@@ -137,7 +161,7 @@ func (c *Coordinator) suspend(d time.Duration) time.Duration {
 			return 0
 		}
 	}
-	<-time.After(minStep) // a caller that was just served may be about to wait again
+	<-time.After(minStep) // a goroutine that was just started may be about to wait
 	for _, each := range c.all() {
 		if d = min(d, inside.IdleFor(each)); d <= minSkip || !inside.Suspend(each) {
 			return 0

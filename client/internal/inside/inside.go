@@ -26,7 +26,7 @@ var (
 	// Totals returns what the limiters of each budget did, closed ones included.
 	Totals func(client any) map[string]*Total
 	// Spend has the limiters of a budget spend all that they hold, and ask for more. With a key, only
-	// that key's do. It reports whether they held anything.
+	// that key's do. It reports whether they held anything, or have not been denied yet.
 	Spend func(client any, budget, key string) (spent bool)
 )
 
