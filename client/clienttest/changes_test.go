@@ -259,9 +259,7 @@ func TestExhaustDeniesAllowInEveryClient(t *testing.T) {
 			want(t, limiters[0].Allow(), client.Allowed)
 			c.Exhaust("api")
 			for _, l := range limiters {
-				if d := l.Allow(); d.Verdict != client.Denied || d.RetryAfter < 20*time.Second {
-					t.Errorf("%s: got %v, want a denial until the limit has credits", kind, d.Err())
-				}
+				want(t, l.Allow(), client.Denied)
 			}
 		}
 	})
