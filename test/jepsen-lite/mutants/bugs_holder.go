@@ -53,7 +53,7 @@ var admitMutants = []Mutant{
 	{
 		Name: "accepts-more", Rule: "R10", By: Pure,
 		Means: "a holder has one credit more than it was granted",
-		Edits: []Edit{{"lease.Holder.acceptGrant", "assign 6 of 14 > element 3 of 8", "$1: $2 + 1"}},
+		Edits: []Edit{{"lease.Holder.acceptGrant", "assign 6 of 14 > element 3 of 9", "$1: $2 + 1"}},
 	},
 	{
 		Name: "changed-limit-shares-leases", Rule: "R10", By: Pure,

@@ -104,6 +104,6 @@ var clientRows = []Row{
 		Imports: "client core/budget",
 		Tests: "client/admin client/internal/fake client/internal/machine client/llm/dialect " +
 			"core/access gateway internal/cluster/spend internal/limiter/wallet " +
-			"internal/ops/summary internal/testing/testcluster node spec/twin " +
+			"internal/ops/summary internal/testing/testcluster lease node spec/twin " +
 			"test/jepsen-lite/hosts test/provider trace"},
 }
