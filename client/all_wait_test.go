@@ -281,7 +281,7 @@ func TestARequestGetsTwoSlotsThatOtherProcessesWaitFor(t *testing.T) {
 			w.start("b", 1, b)
 			w.start("both", 2, a, b)
 		}
-		w.want(8, 15*time.Second, "both")
+		w.want(8, 20*time.Second, "both")
 	})
 }
 

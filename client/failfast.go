@@ -48,7 +48,9 @@ func queueDelay(limit budget.Limit, first, total budget.Credits) time.Duration {
 	case limit.Blocked || total <= first:
 		return 0
 	case limit.Refills():
-		return limit.RefillTime(total - first)
+		// RefillTime is for at most one burst.
+		return time.Duration(min(float64(limit.Per)*float64(total-first)/float64(limit.Amount),
+			float64(budget.MaxPer)))
 	}
 	return min(time.Duration((total-1)/limit.Amount), budget.MaxPer/limit.Per) * limit.Per
 }

@@ -152,3 +152,27 @@ func TestFailFastAwaitsARecall(t *testing.T) {
 		}, 500*time.Millisecond)
 	})
 }
+
+// A queue of several bursts was taken for one that the bucket could never serve.
+func TestFailFastWithAQueueLongerThanTheBurst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := clienttest.NewCoordinator(budget.Budget{Name: "api", Limits: []budget.Limit{
+			{Metric: "requests", Kind: budget.KindBucket, Amount: 10, Per: time.Second, Burst: 5}}})
+		defer cluster.Close()
+		l, err := cluster.Client().Limiter(t.Context(), "api", client.FailFast())
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		served := make(chan error)
+		for range 40 {
+			go func() { served <- l.Wait(ctx, 1) }()
+		}
+		for range 40 {
+			if err := <-served; err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}

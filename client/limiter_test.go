@@ -330,3 +330,24 @@ func TestErrorsNameCalendarUnit(t *testing.T) {
 		}
 	}
 }
+
+// An idle limiter returned its whole lease to trim it, and rejected a burst in that round trip.
+func TestBurstsOfAllowWhenTheLimiterTurnsIdle(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.Put("llm", perHour(1000))
+		l := open(t, c, "llm")
+		slowResponses(f)
+		for burst := range 6 {
+			admitted := 0
+			for range 50 {
+				if l.Allow().Allowed() {
+					admitted++
+				}
+			}
+			if burst > 0 && admitted < 50 {
+				t.Errorf("burst %d: admitted %d of 50", burst, admitted)
+			}
+			pass(2*time.Second + time.Millisecond)
+		}
+	})
+}

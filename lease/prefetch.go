@@ -119,6 +119,10 @@ func (p *leasePolicy) surplus(
 	v limitView, live budget.Credits, rtt time.Duration,
 ) (extra budget.Credits, keepsAhead bool) {
 	extra = live - max(p.ahead(v, rtt), p.idleSlots(v))
+	// A lease goes back whole, so trimming spare credits would leave none for a round trip.
+	if extra > 0 && p.expectsNonBlocking(v) && p.spare(v) > p.demand.unit && live <= p.plenty(v) {
+		extra = 0
+	}
 	stocked := p.stocked && !v.denied() && (!p.recalled || !p.inBurst(v))
 	active := !p.idle(v) || extra <= p.demand.unit && p.expectsNonBlocking(v)
 	if v.concurrent() || !active || !stocked && !p.expectsNonBlocking(v) {

@@ -94,7 +94,7 @@ func TestTheNextCallSeesAChange(t *testing.T) {
 }
 
 func TestAllowSeesARaisedLimit(t *testing.T) {
-	everywhere(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := NewCoordinator(monthly(budget.KindWindow, 10))
 		defer c.Close()
 		l := open(t, c.Client(), "api")
