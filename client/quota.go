@@ -14,10 +14,10 @@ import (
 // spent since. They are exact if one process uses the account. No admission depends on them. With
 // several processes, Remaining is off in two ways:
 //
-//   - It is too low by the others' unspent leases: at most an eighth of the limit once each process
-//     has heard of the others. A process with steady traffic can also hold its demand of the last
-//     10 s, up to what the limit allows per minute. Processes that call Allow also hold credits for
-//     their bursts.
+//   - It is too low by the others' unspent leases: once each process has heard of the others, at
+//     most an eighth of the limit, or 12 credits per process if that is more. A process with steady
+//     traffic can also hold its demand of the last 10 s, up to what the limit allows per minute.
+//     Processes that call Allow also hold credits for their bursts.
 //   - It is too high by at most what the others have admitted since the latest response, which is
 //     at most four minutes old.
 type Quota struct {

@@ -37,8 +37,9 @@ const (
 	// not lease ahead from the last spareShares-th, which the leader could not recall in time.
 	burstMinOffers   = 64
 	burstExactOffers = 1024
-	// Several holders together lease at most a burstShares-th of a limit ahead of blocking callers.
-	burstShares = 8
+	// Several holders together lease at most a burstShares-th of a limit ahead of blocking callers,
+	// or minBurstCap credits each: smaller leases cost too many requests.
+	burstShares, minBurstCap = 8, 12
 
 	// A holder without callers renews its spare credits for spareLeases leases, or for ever if each
 	// lasts spareTTL, so that it causes next to no traffic.
@@ -148,7 +149,7 @@ func (p *leasePolicy) forecast(v limitView, rtt time.Duration) budget.Credits {
 		return 0
 	case v.peakHolders() > 1 && !p.expectsNonBlocking(v) && p.busy(v) &&
 		v.share() >= worthOffers*d.mean():
-		most := v.bound() / burstShares / v.peakHolders()
+		most := max(minBurstCap, v.bound()/burstShares/v.peakHolders())
 		if !p.inBurst(v) { // steady traffic may need more of a short limit
 			most = max(most, v.accrues(time.Minute))
 		}
