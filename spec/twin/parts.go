@@ -42,7 +42,6 @@ type sessionParts struct {
 	holder partsHolder
 	// released has the parts that the latest ask released, if any, less early ones with a cooldown.
 	released *partsLease
-	early    int64
 	// partial says that the session's first events are missing.
 	partial bool
 }
@@ -128,7 +127,7 @@ func (m *model) askParts(at *Located) *Violation {
 		sent = s.firstSent
 	}
 	m.stallUntilSent(&sp.holder, sent, m.T)
-	sp.released, sp.early = nil, 0
+	sp.released = nil
 	l := sp.limit
 	if l.gone {
 		m.releaseRetiredParts(sp, e)

@@ -1,6 +1,10 @@
 package twin
 
-import "github.com/leased-io/leased/trace"
+import (
+	"slices"
+
+	"github.com/leased-io/leased/trace"
+)
 
 // shortenCooldown lets released parts count for less than a period (P4).
 func (m *model) shortenCooldown(e *trace.Event) *Violation {
@@ -13,10 +17,14 @@ func (m *model) shortenCooldown(e *trace.Event) *Violation {
 		return refuse("Cooldown", "Released", "%d parts of session %d count for %d ns more; the entry "+
 			"has not released as many, or their period is shorter", e.N, e.Session, e.TTL)
 	}
-	g.size, sp.early = g.size-e.N, sp.early+e.N
+	g.size -= e.N
 	if e.TTL > 0 {
-		l.parts.own = append(l.parts.own,
-			&partsLease{size: e.N, period: g.period, until: m.T + e.TTL - g.period})
+		own, until := &l.parts.own, m.T+e.TTL-g.period
+		same := func(o *partsLease) bool { return o.until == until && o.period == g.period }
+		if !slices.ContainsFunc(*own, same) { // as on the nodes, equal cooldowns share an entry
+			*own = append(*own, &partsLease{period: g.period, until: until})
+		}
+		(*own)[slices.IndexFunc(*own, same)].size += e.N
 		l.parts.merged = l.parts.merged || len(l.parts.own) >= exactParts
 	} else if k, is := l.kind.(*bucketLimit); is {
 		b, n := k.bucket(""), e.N
@@ -28,8 +36,8 @@ func (m *model) shortenCooldown(e *trace.Event) *Violation {
 	return m.wereUnused(s, sp, e)
 }
 
-// wereUnused checks that the holder's other parts cover all that it spent in the period which ends
-// with the cooldown. The cooldown began no earlier than the holder's report.
+// wereUnused checks that the holder's other parts cover all that it spent since the last use of
+// the released ones. The cooldown began no earlier than the holder's report.
 func (m *model) wereUnused(s *session, sp *sessionParts, e *trace.Event) *Violation {
 	h, reported := &sp.holder, s.firstSent
 	if e.Seq == 0 {
@@ -39,16 +47,25 @@ func (m *model) wereUnused(s *session, sp *sessionParts, e *trace.Event) *Violat
 		return nil // the holder's side of the release is not recorded
 	}
 	m.stallUntilSent(h, reported, m.T)
-	spent, from := int64(0), reported+e.TTL-sp.released.period+clockRounding
+	// The parts count as released at their reported last use, so they cover no later admission.
+	n, lastUse := e.N, reported+e.TTL-sp.released.period
+	for _, r := range slices.Backward(slices.Clone(h.released.list)) {
+		if moved := min(n, r.n); lastUse < r.at && r.at <= reported {
+			h.released.add(r.at, -moved)
+			h.released.add(lastUse, moved)
+			n -= moved
+		}
+	}
+	spent, later, from := int64(0), h.released, max(lastUse, h.read-sp.released.period)+clockRounding
 	for _, spend := range h.recent {
-		if from < spend.reading && spend.reading <= reported {
+		if from < spend.reading { // also after the report: the holder's record may be ahead
 			spent += spend.n
 		}
 	}
-	// The holder's record may be a period further, and have forgotten the release.
-	if others := max(sp.live(m.T), h.size+h.released.sum-sp.early); spent > others {
+	later.drop(from)
+	if others := max(sp.live(m.T), h.size+later.sum); spent > others {
 		return refuse("Cooldown", "Unused", "%d parts of session %d count for only %d ns more; it "+
-			"spent %d in the period until then, and had %d others", e.N, s.id, e.TTL, spent, others)
+			"spent %d within a period, and had %d others", e.N, s.id, e.TTL, spent, others)
 	}
 	return nil
 }
