@@ -2,7 +2,6 @@ package lease
 
 import (
 	"math"
-	"slices"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -24,6 +23,7 @@ const (
 	// times the median rate of steady demand, which is a noisy estimate.
 	volumeFactor = 2
 	steadyFactor = 3
+	established  = 30 * time.Second // shorter steady demand is not extrapolated once it stops
 )
 
 // sample sums up offers. With Poisson arrivals, squares estimates the variance of sum.
@@ -57,7 +57,7 @@ type peakDemand struct {
 type peak struct {
 	window sample
 	volume float64
-	steady float64 // the median bucket of a window in which at most one bucket was empty
+	steady float64 // the median demand per bucket, of a window with demand in each third
 }
 
 // record adds a sample at the monotonic reading now. A settlement's sample may be negative.
@@ -65,18 +65,22 @@ func (p *peakDemand) record(now int64, s sample) {
 	if !p.seen {
 		p.seen, p.first, p.start = true, now, now
 	}
+	previous := p.start
 	p.advance(now)
 	p.buckets[0] = p.buckets[0].plus(s)
+	if a, b, c := p.thirds(); p.start != previous && min(a, b, c) > 0 {
+		p.peak.steady = max(p.peak.steady, max(min(a, b), min(max(a, b), c))/2)
+	}
 	p.peak.window = p.peak.window.atLeast(p.window())
 	p.volume = max(0, p.volume+s.sum)
 	p.peak.volume = max(p.peak.volume, p.volume)
 }
 
-// seed gives a peakDemand that has seen no offer the peak of a steady demand.
+// seed gives a peakDemand that has seen no offer the peak of 3 windows of steady demand.
 func (p *peakDemand) seed(now int64, d metricDemand) {
 	p.record(now, sample{})
 	sum := max(float64(d.cost), d.rate*sampleWindow.Seconds())
-	p.peak = peak{window: sample{sum, sum * float64(d.cost)}, steady: sum / sampleBuckets}
+	p.peak = peak{sample{sum, sum * float64(d.cost)}, 3 * sum, sum / sampleBuckets}
 }
 
 // advance makes the bucket that contains now the current one.
@@ -84,13 +88,6 @@ func (p *peakDemand) advance(now int64) {
 	passed := elapsed(p.start, now).Truncate(sampleBucket)
 	if passed <= 0 {
 		return
-	}
-	var sums [sampleBuckets]float64
-	for i, b := range p.buckets {
-		sums[i] = b.sum
-	}
-	if slices.Sort(sums[:]); sums[1] > 0 {
-		p.peak.steady = max(p.peak.steady, sums[sampleBuckets/2])
 	}
 	shift := min(passed/sampleBucket, sampleBuckets)
 	copy(p.buckets[shift:], p.buckets[:])
@@ -109,6 +106,21 @@ func (p *peakDemand) window() (total sample) {
 	return total
 }
 
+// thirds returns the demand in each third of the window, the current one first.
+func (p *peakDemand) thirds() (a, b, c float64) {
+	s := &p.buckets
+	return s[0].sum + s[1].sum, s[2].sum + s[3].sum, s[4].sum + s[5].sum
+}
+
+// hasStopped reports whether steady demand has ended by now, before it was established.
+func (p *peakDemand) hasStopped(now int64) bool {
+	steady, current := max(p.peak.steady, p.previousPeak.steady), *p
+	current.advance(now)
+	a, b, _ := current.thirds()
+	return a+b < steady/2 &&
+		max(p.peak.volume, p.previousPeak.volume) < steady*float64(established/sampleBucket)
+}
+
 // forecast returns an amount that the demand of the next d is unlikely to exceed. The margin covers
 // both the error of the sample and the variance of the future arrivals.
 func (p *peakDemand) forecast(d time.Duration) budget.Credits {
@@ -119,10 +131,12 @@ func (p *peakDemand) forecast(d time.Duration) budget.Credits {
 }
 
 // credible returns the largest forecast for d that the demand so far supports. Only steady demand
-// is extrapolated: a burst supports a multiple of its size.
-func (p *peakDemand) credible(d time.Duration) budget.Credits {
-	n := max(volumeFactor*max(p.peak.volume, p.previousPeak.volume),
-		steadyFactor*max(p.peak.steady, p.previousPeak.steady)*float64(d)/float64(sampleBucket))
+// is extrapolated: a burst supports a multiple of its size, and so does demand that stopped early.
+func (p *peakDemand) credible(now int64, d time.Duration) budget.Credits {
+	n := volumeFactor * max(p.peak.volume, p.previousPeak.volume)
+	if !p.hasStopped(now) {
+		n = max(n, steadyFactor*max(p.peak.steady, p.previousPeak.steady)*float64(d/sampleBucket))
+	}
 	return budget.Credits(min(math.Ceil(n), float64(budget.MaxAmount)))
 }
 

@@ -13,7 +13,7 @@ import (
 //
 //   - Only fresh leases count, which outlast Survive or their window. The others are stale.
 //   - A stale lease is returned only after its replacement has arrived.
-//   - The stock stays while the holder is idle.
+//   - The stock stays while the holder is idle, unless its demand lasted only briefly.
 //
 // While the account cannot afford the stock, the limit follows the rules of prefetch.go. No safety
 // depends on this file.
@@ -57,7 +57,7 @@ func (s *stock) horizon() time.Duration { return s.regional.Survive + restockLea
 // stock is at most the part of the limit at which the leader recalls it.
 func (s *stock) levels(v limitView) (minimum, target budget.Credits) {
 	minimum = s.demand.forecast(min(s.horizon(), v.untilReset()))
-	worthLosing := max(v.bound()/cheapFraction, s.demand.credible(s.horizon())) // in a crash
+	worthLosing := max(v.bound()/cheapFraction, s.demand.credible(v.now.Mono, s.horizon()))
 	target = min(minimum+minimum/restockFraction, v.bound()/spareShares, worthLosing)
 	if s.reduced > 0 && !v.hasReset() {
 		target = min(target, s.reduced)
@@ -144,6 +144,14 @@ func (l *limitState) freshStock(now Reading, rtt time.Duration) (n budget.Credit
 		}
 	}
 	return n, leases
+}
+
+// isOverstocked reports whether the fresh leases are too large if no offer arrives until asOf.
+func (l *limitState) isOverstocked(now, asOf Reading, rtt time.Duration) bool {
+	fresh, _ := l.freshStock(now, rtt)
+	_, target := l.stock.levels(l.view(asOf))
+	return l.stock.demand.hasStopped(asOf.Mono) &&
+		fresh-fresh/5 > max(target, l.policy.ahead(l.view(now), rtt))
 }
 
 // stockOrder returns how many credits the limit should request for its stock now.
@@ -240,7 +248,8 @@ func (h *Holder) balanceDueAt(now Reading, l *limitState) int64 {
 		return math.MaxInt64
 	case l.policy.recalled && l.keepsStock(now):
 		return now.Mono
-	case l.keepsStock(now) && l.unleased(now) > l.bound()/spareShares:
+	case l.keepsStock(now) && l.unleased(now) > l.bound()/spareShares &&
+		!l.isOverstocked(now, now.plus(sampleWindow), h.request.rtt.Smoothed):
 		return math.MaxInt64
 	case l.live > 0:
 		return after(h.request.answeredAt, balancePoll)
@@ -262,7 +271,8 @@ func (h *Holder) reviewStocks(now Reading) {
 			s.reduced = max(1, left/spareShares, l.bound()/reducedFraction)
 			s.scarce = left < 2*s.reduced || 2*l.unleased(now) < s.reduced
 		}
-		if _, leases := l.freshStock(now, h.request.rtt.Smoothed); leases >= maxFreshLeases {
+		_, leases := l.freshStock(now, h.request.rtt.Smoothed)
+		if leases >= maxFreshLeases || l.isOverstocked(now, now, h.request.rtt.Smoothed) {
 			l.markStale()
 		}
 	}

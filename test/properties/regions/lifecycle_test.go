@@ -120,6 +120,9 @@ func restartInTurn(w *world, l limits, processes int, pause time.Duration) {
 	for _, s := range w.sites {
 		// With 25 of 50 credits held as parts, the home region is served only 0.98 to begin with.
 		before := s.between(first-8*time.Second, first).share(admitted)
+		if before < 0.97 {
+			w.t.Errorf("served %.3f before the restarts, want at least 0.97", before)
+		}
 		servedInRestart.record(w.t, s.between(first, end).share(admitted)/before)
 	}
 }

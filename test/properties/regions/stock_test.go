@@ -58,6 +58,9 @@ func TestCrashLoop(t *testing.T) {
 		burst
 		idle time.Duration
 	}{
+		{burst{100, 1, 10 * time.Second}, 12 * time.Second},
+		{burst{100, 1, 15 * time.Second}, 10 * time.Second},
+		{burst{220, 1, 11 * time.Second}, 10 * time.Second},
 		{burst{100, 1, time.Second}, 12 * time.Second}, {burst{100, 1, 0}, 0},
 		{burst{500, 1, time.Second}, time.Second}, {burst{1, 300, 0}, time.Second},
 		{burst{5, 1, 0}, time.Second}, {burst{100, 1, 6 * time.Second}, 0},
@@ -94,6 +97,41 @@ func TestCutAfterSteadyDemand(t *testing.T) {
 			servedInCut.record(w.t, s.between(down, down+2*time.Minute).share(admitted))
 		})
 	}
+}
+
+// TestCutAfterSparseDemand sends one large request every 3.3 s, which is also steady demand.
+func TestCutAfterSparseDemand(t *testing.T) {
+	const interval, survive = time.Second * 10 / 3, 2 * time.Minute
+	l := limits{yaml: "{metric: requests, amount: 1000000, per: 1d}"}
+	simulate(t, 1, l.fields(survive), func(w *world) {
+		s := w.newSite(nearRTT)
+		decide, down := s.open("Decide", client.Regional()), time.Duration(0)
+		for i := range 4 + survive/interval {
+			if i == 4 {
+				down = w.now()
+				s.Cut(testcluster.Drop)
+			}
+			s.call(decide, client.Cost{"requests": 2000})
+			w.sleep(interval)
+		}
+		s.Heal()
+		servedInCut.record(w.t, s.between(down, down+survive).share(admitted))
+	})
+}
+
+// TestCutAfterAPause resumes established demand when the cut begins.
+func TestCutAfterAPause(t *testing.T) {
+	simulateQuotas(t, "45s", func(w *world) {
+		s := w.newSite(nearRTT)
+		decide := s.open("Decide", client.Regional())
+		s.offer(decide, traffic{rate: 2, until: w.now() + 45*time.Second})
+		down := w.sleep(2 * time.Minute)
+		s.Cut(testcluster.Drop)
+		s.offer(decide, traffic{rate: 2})
+		w.sleep(2*time.Minute + waitTimeout)
+		s.Heal()
+		servedInCut.record(w.t, s.between(down, down+2*time.Minute).share(admitted))
+	})
 }
 
 // TestSurvivorReturnsItsStock cuts an idle process off, also for longer than its leases last.
