@@ -39,21 +39,21 @@ func (m *model) shortenCooldown(e *trace.Event) *Violation {
 // wereUnused checks that the holder's other parts cover all that it spent since the last use of
 // the released ones. The cooldown began no earlier than the holder's report.
 func (m *model) wereUnused(s *session, sp *sessionParts, e *trace.Event) *Violation {
-	h, reported := &sp.holder, s.firstSent
+	h, since, reported := &sp.holder, sp.holder.start, s.firstSent // the report covers this interval
 	if e.Seq == 0 {
-		reported = h.releasedAt
+		since, reported = s.firstSent, h.releasedAt
 	}
 	if !s.tells() || sp.partial || e.Seq > s.sent || e.Seq == 0 && h.size > 0 {
 		return nil // the holder's side of the release is not recorded
 	}
 	m.stallUntilSent(h, reported, m.T)
-	// The parts count as released at their reported last use, so they cover no later admission.
-	n, lastUse := e.N, reported+e.TTL-sp.released.period
+	// Backdate the release to the last use. The rest of the report counts as its latest releases.
+	n, rest, lastUse := e.N, sp.released.size, reported+e.TTL-sp.released.period
 	for _, r := range slices.Backward(slices.Clone(h.released.list)) {
-		if moved := min(n, r.n); lastUse < r.at && r.at <= reported {
+		if moved := min(n, max(0, r.n-rest)); since < r.at && r.at <= reported {
 			h.released.add(r.at, -moved)
-			h.released.add(lastUse, moved)
-			n -= moved
+			h.released.add(min(r.at, lastUse), moved)
+			n, rest = n-moved, max(0, rest-r.n)
 		}
 	}
 	spent, later, from := int64(0), h.released, max(lastUse, h.read-sp.released.period)+clockRounding

@@ -6,8 +6,8 @@ import (
 	"github.com/leased-io/leased/trace"
 )
 
-// releaseWithCooldowns keeps n parts, and calls inFlight before the log applies the release.
-func (r *region) releaseWithCooldowns(n int64, inFlight func(), cooldowns ...expiry) {
+// releaseUnused keeps n parts, and calls inFlight before the log applies the release.
+func (r *region) releaseUnused(n int64, inFlight func(), unused int64) {
 	r.record(trace.Event{Kind: trace.KindPartsRelease, Kept: n})
 	r.seq++
 	r.send()
@@ -15,10 +15,8 @@ func (r *region) releaseWithCooldowns(n int64, inFlight func(), cooldowns ...exp
 	r.w.entry(func() {
 		r.w.emit(trace.Event{Kind: trace.KindParts, Session: r.id, Seq: r.seq, Limit: r.limit.serial,
 			Amount: n, Kept: n, Count: r.spent, Per: r.period, TTL: partsTTL, OK: true})
-		for _, c := range cooldowns {
-			r.w.emit(trace.Event{Kind: trace.KindPartsCooldown, Session: r.id, Seq: r.seq,
-				Limit: r.limit.serial, N: c.n, TTL: max(0, c.at-r.w.t)})
-		}
+		r.w.emit(trace.Event{Kind: trace.KindPartsCooldown, Session: r.id, Seq: r.seq,
+			Limit: r.limit.serial, N: unused})
 	})
 	r.size, r.until = n, r.w.t+partsTTL
 	r.acceptParts()
@@ -28,16 +26,16 @@ func (r *region) releaseWithCooldowns(n int64, inFlight func(), cooldowns ...exp
 func TestPartsReleasedAsUnusedCoverNoAdmission(t *testing.T) {
 	for name, spend := range map[string]func(r *region, n int64){
 		"in flight": func(r *region, n int64) {
-			r.releaseWithCooldowns(10, func() { r.w.until(r.w.t + ms); r.spend(n, 0) }, expiry{n: 10})
+			r.releaseUnused(10, func() { r.w.until(r.w.t + ms); r.spend(n, 0) }, 10)
 		},
 		"afterwards": func(r *region, n int64) {
-			r.releaseWithCooldowns(10, func() {}, expiry{n: 10})
+			r.releaseUnused(10, func() {}, 10)
 			r.spend(n, 0)
 		},
 		"between two releases": func(r *region, n int64) {
-			r.releaseWithCooldowns(15, func() {}, expiry{n: 5})
+			r.releaseUnused(15, func() {}, 5)
 			r.spend(n, 0)
-			r.releaseWithCooldowns(10, func() {}, expiry{n: 5})
+			r.releaseUnused(10, func() {}, 5)
 		},
 	} {
 		for n, valid := range map[int64]bool{5: true, 6: false} {
@@ -52,6 +50,21 @@ func TestPartsReleasedAsUnusedCoverNoAdmission(t *testing.T) {
 				t.Errorf("%s, %d more parts: got %s, %+v; want valid: %t", name, n, got, v, valid)
 			}
 		}
+	}
+}
+
+// One report covers two releases, and the first is over a period old.
+func TestCooldownOfAnOldReleaseLeavesALaterOne(t *testing.T) {
+	w := directWorld()
+	east := w.region("east", w.sliding(30, 0), slidingPeriod)
+	east.hold(20)
+	east.record(trace.Event{Kind: trace.KindPartsRelease, Kept: 15})
+	w.until(w.t + 2*second)
+	east.spend(5, 0)
+	east.releaseUnused(10, func() {}, 5) // the parts of the first release were unused
+	east.spend(10, 0)
+	if got, v := recordingOf(t, w.files).outcome(); v != nil {
+		t.Errorf("got %s, %+v; want no violation", got, v)
 	}
 }
 
