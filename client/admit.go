@@ -154,7 +154,7 @@ func (l *Limiter) decideOrQueue(
 	now := l.clock.now()
 	sinceLast := time.Duration(now.Mono - l.usage.last)
 	if c != nil && c.returning.exchangesLocked(l) && l.layout.resolve(l.scratch, r, h) == nil &&
-		!isFree(l.scratch) { // the queue decides, after the placeholder's refund
+		!isFree(l.scratch) && !l.closed { // the queue decides, after the placeholder's refund
 		l.usage.last = now.Mono
 		w, err := l.queueLocked(now, r, h, c, Pending)
 		return l.undecided(), w, err

@@ -143,10 +143,10 @@ func newLimiter(with *setup, of account, s wire.Session, sizing lease.Sizing) *L
 }
 
 // Allow is AllowN(1). It admits only from credits that the limiter has leased ahead. While half of
-// a limit is left, all processes together keep up to 1/64 of it for bursts, but less of a daily or
-// longer quota. With 4,096 credits left, each of up to 32 processes has enough for 10 calls. The
-// verdict can be Pending for a larger burst, between two leases, on a scarce limit, in strict mode,
-// or if the limiter also makes reservations. Use Decide there.
+// a limit is left, all processes together keep about 1/64 of it for bursts, but less of a daily or
+// longer quota. If 4,096 credits are left too, each of up to 32 processes has enough for 10
+// calls. The verdict can be Pending for a larger burst, between two leases, on a scarce limit, in
+// strict mode, or if the limiter also makes reservations. Use Decide there.
 func (l *Limiter) Allow() (d Decision) {
 	l.allow(&d, 1)
 	return d

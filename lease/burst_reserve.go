@@ -45,7 +45,11 @@ func (p *leasePolicy) burstReserve(v limitView) budget.Credits {
 	holders, most := v.peakHolders(), bound/spareShares
 	n = min(n, bound/reserveShares) / holders
 	// The holders include closed sessions, so the usage also bounds what the others can hold.
-	if left/freshShares >= minReserve && min(holders*minReserve, bound-left) <= bound/burstShares {
+	held := holders * minReserve
+	if !v.isFull() {
+		held = min(held, bound-left)
+	}
+	if left/freshShares >= minReserve && held <= bound/burstShares {
 		n = max(n, minReserve)
 	}
 	if holders == 1 && v.burst() > 0 { // a token bucket soon refills what a crash loses

@@ -109,8 +109,10 @@ func (c *Coordinator) Advance(d time.Duration) {
 	for paused := time.Duration(0); d > 0; {
 		step, waiting := min(minStep, d), c.countWaiters()
 		if (waiting < c.waiters.Load() || waiting > known) && paused < maxWorkerPause {
-			paused += step
+			start := time.Now()
 			<-time.After(step)
+			step = time.Since(start) // the clock has moved by that much
+			paused += step
 		} else {
 			c.waiters.Store(waiting)
 			step, paused = min(max(next, minStep, c.suspend(d)), d), 0
