@@ -2,6 +2,7 @@ package lease
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -69,7 +70,14 @@ func (p *peakDemand) record(now int64, s sample) {
 	p.advance(now)
 	p.buckets[0] = p.buckets[0].plus(s)
 	if a, b, c := p.thirds(); p.start != previous && min(a, b, c) > 0 {
-		p.peak.steady = max(p.peak.steady, max(min(a, b), min(max(a, b), c))/2)
+		// A burst across a bucket boundary can fill two thirds, but not three buckets.
+		var sums [sampleBuckets]float64
+		for i := range sums {
+			sums[i] = p.buckets[i].sum
+		}
+		slices.Sort(sums[:])
+		median := max(min(a, b), min(max(a, b), c)) / 2
+		p.peak.steady = max(p.peak.steady, min(median, sums[sampleBuckets-3]))
 	}
 	p.peak.window = p.peak.window.atLeast(p.window())
 	p.volume = max(0, p.volume+s.sum)

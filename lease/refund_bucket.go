@@ -26,6 +26,21 @@ func (l *limitState) isAged(d *heldLease, now Reading) bool {
 	return d.ticking != nil && elapsed(d.ticking.start.Mono, now.Mono) > l.bucketStep()
 }
 
+// beginReserving notes the first reservation, which ends the burst reserve. A bucket returns that
+// at once, since its lease may end before the reservation is refunded.
+func (l *limitState) beginReserving(now Reading, rec *recorder) {
+	if l.reserves = true; l.policy.idleRenewals == 0 {
+		return
+	}
+	if l.policy.stocked = false; l.limit.Refills() && !l.paced && l.stock == nil && l.live > 1 {
+		l.expire(now, rec)
+		for i := range l.leases {
+			l.returnLate(&l.leases[i], rec)
+		}
+		l.endSpent(rec)
+	}
+}
+
 // returnAged gives up what the aged leases of a bucket have left, if credits are scarce. The next
 // request returns that, and asks for a new lease if callers need one.
 func (l *limitState) returnAged(now Reading, rec *recorder) {

@@ -88,8 +88,9 @@ func (h *Holder) reserve(now Reading, cost Cost, r *Reservation, c caller) Verdi
 	}
 	for i := range h.states {
 		l := &h.states[i]
-		l.policy.stocked = l.policy.stocked && (l.reserves || l.policy.idleRenewals == 0)
-		l.reserves = true // which ends the burst reserve
+		if !l.reserves {
+			l.beginReserving(h.observe(now), &h.rec)
+		}
 		if l.timed && i < len(cost) && cost[i] > 0 {
 			l.returnAged(h.observe(now), &h.rec)
 		}

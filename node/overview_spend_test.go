@@ -45,12 +45,12 @@ func TestSpendReport(t *testing.T) {
 			by         access.Grants
 			find, want string
 		}{
-			{all, "", "[{llm 2000-01 820 0 false [{team [{red 720 0} {blue 100 0}] 0} " +
+			{all, "", "[{llm 2000-01 820 0 820 false [{team [{red 720 0} {blue 100 0}] 0} " +
 				"{model [{large 800 0} {small 20 0}] 0} " +
 				"{{team}/{model} [{red/large 700 0} {blue/large 100 0} {red/small 20 0}] 0}] <nil> }]"},
-			{all, "small", "[{llm 2000-01 20 0 false [{team [{red 20 0}] 0} {model [{small 20 0}] 0} " +
+			{all, "small", "[{llm 2000-01 20 0 20 false [{team [{red 20 0}] 0} {model [{small 20 0}] 0} " +
 				"{{team}/{model} [{red/small 20 0}] 0}] <nil> }]"},
-			{blue, "", "[{llm 2000-01 100 0 false [{team [{blue 100 0}] 0} {model [{large 100 0}] 0} " +
+			{blue, "", "[{llm 2000-01 100 0 100 false [{team [{blue 100 0}] 0} {model [{large 100 0}] 0} " +
 				"{{team}/{model} [{blue/large 100 0}] 0}] <nil> }]"},
 			{blue, "red", "[]"},
 			{outsider, "", "[]"},

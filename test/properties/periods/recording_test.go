@@ -81,7 +81,7 @@ func recordCluster(
 			trace.WithMaxBytes(800_000))
 		check(t, err)
 		c := cluster.Client(client.WithTrace(w))
-		api, err := c.Limiter(t.Context(), "api")
+		api, err := c.Limiter(t.Context(), "api", client.WithoutPrefetch())
 		check(t, err)
 		users, err := c.Keyed(t.Context(), "users")
 		check(t, err)

@@ -16,6 +16,7 @@ import (
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/llm/metering/deferred"
 	"github.com/leased-io/leased/test/provider"
 )
@@ -67,7 +68,8 @@ func (e *env) process() *process {
 	e.t.Helper()
 	p := &process{env: e, client: e.coordinator.Client()}
 	var err error
-	if p.limiter, err = p.client.Limiter(e.t.Context(), "jobs"); err != nil {
+	if p.limiter, err = p.client.Limiter(e.t.Context(), "jobs",
+		admission.WithoutBurstReserve()); err != nil {
 		e.t.Fatal(err)
 	}
 	return p
