@@ -102,7 +102,7 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 		if i == 0 || h.Session != holdings[i-1].Session {
 			accounts = tx.view.Accounts(h.Session, h.Revision)
 		}
-		if h.Limit >= len(accounts) {
+		if h.Limit >= len(accounts) || accounts[h.Limit].Limit.Concurrent() { // see slotHolders
 			continue
 		}
 		a := &accounts[h.Limit]
