@@ -12,6 +12,8 @@ import (
 // These types have moved to package admin.
 //
 // Deprecated: use the type of the same name in package [admin].
+//
+//nolint:revive // one comment covers the group
 type (
 	PutResult      = admin.PutResult
 	BudgetStatus   = admin.BudgetStatus

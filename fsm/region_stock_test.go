@@ -117,7 +117,7 @@ func TestStockYieldsOnlyWhenOthersNeedIt(t *testing.T) {
 	eachLongLimit(t, func(t *testing.T, l budget.Limit) {
 		l.Amount = 20_000
 		w := newRegionWorld(t, 2*time.Minute, l)
-		w.run(15 * time.Second)
+		w.run(40 * time.Second) // shorter traffic is not extrapolated once it stops
 		taken := w.take(17_000)
 		w.holder.NotifyWanted(w.reading())
 		w.poll()

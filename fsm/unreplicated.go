@@ -110,8 +110,6 @@ func (v stateView) Slots(id lease.SessionID) (slots []unreplicated.AccountID, ex
 	return slots, true
 }
 
-func (v stateView) HasSession(id lease.SessionID) bool { return v.s.sessions[id] != nil }
-
 func (v stateView) Limit(id unreplicated.AccountID) (budget.Limit, bool) {
 	l := v.inForce(id)
 	if l == nil {

@@ -18,8 +18,8 @@ const (
 	// A margin is worth a renewal if it is longer than worthRTTs round trips and than worthLeast.
 	worthRTTs  = 4
 	worthLeast = time.Millisecond
-	// Non-blocking callers are rejected during the margin, whereas others are only delayed. So a margin
-	// counts rejectionWeight times for them, if with denseOffers per horizon a request costs little.
+	// Non-blocking callers are rejected during the margin, whereas others are only delayed. So a
+	// margin counts rejectionWeight times for them, if there are denseOffers per horizon.
 	rejectionWeight = 32
 	denseOffers     = 32
 	// leastLead is the least time before its end at which a lease's remaining credits are returned.

@@ -42,7 +42,8 @@ func holdsSlots(view View, account AccountID, r registration) bool {
 }
 
 func sessionExists(view View, _ AccountID, r registration) bool {
-	return view.HasSession(r.session)
+	_, exists := view.Slots(r.session)
+	return exists
 }
 
 // registerHolder records what a session holds after a response, or recalls it at once if others

@@ -208,7 +208,7 @@ func (tx *Tx) recallFor(s Shortfall) (state RecallState) {
 func (tx *Tx) unspentFor(s Shortfall, state *RecallState) (unspent budget.Credits, responded bool) {
 	for id, r := range tx.list.holdings.byAccount[s.Account] {
 		switch {
-		case tx.now >= r.until || r.isClosed() || !tx.view.HasSession(id):
+		case tx.now >= r.until || r.isClosed() || !sessionExists(tx.view, s.Account, r):
 			tx.list.holdings.remove(s.Account, id)
 		case id != s.Session:
 			unspent = min(unspent+r.offers(s), budget.MaxAmount)
@@ -227,6 +227,6 @@ func (r *registration) offers(s Shortfall) budget.Credits {
 	return r.amount
 }
 
-func holdsCredits(view View, _ AccountID, r registration) bool {
-	return view.Now() < r.until && view.HasSession(r.session)
+func holdsCredits(view View, account AccountID, r registration) bool {
+	return view.Now() < r.until && sessionExists(view, account, r)
 }

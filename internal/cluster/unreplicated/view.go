@@ -33,8 +33,6 @@ type View interface {
 	KeyAccounts(*lease.Open) []Account
 	// Slots returns the accounts of which a session holds slots, and whether the session exists.
 	Slots(id lease.SessionID) ([]AccountID, bool)
-	// HasSession reports whether a session exists.
-	HasSession(lease.SessionID) bool
 	// Limit returns the limit in force for an account, or false if it was removed.
 	Limit(AccountID) (budget.Limit, bool)
 	// Left returns what an account can grant at t, if nothing is granted or returned until then.

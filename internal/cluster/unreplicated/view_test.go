@@ -35,11 +35,6 @@ func (s *fakeState) ReadyAt(AccountID, budget.Credits, budget.Instant) budget.In
 	return never
 }
 
-func (s *fakeState) HasSession(id lease.SessionID) bool {
-	_, exists := s.Slots(id)
-	return exists
-}
-
 func (s *fakeState) Slots(id lease.SessionID) ([]AccountID, bool) {
 	if s.holding[id] {
 		return []AccountID{onlyAccount.ID}, true

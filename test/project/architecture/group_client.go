@@ -48,7 +48,7 @@ var clientRows = []Row{
 			"Raft",
 		Imports: "client client/internal/inside client/internal/machine core/budget " +
 			"internal/limiter/confirmed",
-		Tests:   "budget client/admin client/internal/scenarios"},
+		Tests: "budget client/admin client/internal/scenarios"},
 	{Package: "client/internal/rpc",
 		Purpose: "connections to the cluster: leader discovery, retries and streams",
 		Imports: "client/internal/inside client/internal/outage core/budget internal/cluster/certs " +

@@ -34,7 +34,7 @@ func totalCalls(limiters ...*client.Limiter) (n uint64) {
 	return n
 }
 
-// returnCredits lets one process lease a whole budget and then return it. The waiting processes
+// returnCredits lets one process reserve a whole budget and then return it. The waiting processes
 // want one credit each, and the cancelled ones queued before them and then timed out. It returns
 // the sorted times from the return to each admission, and the calls made meanwhile.
 func returnCredits(t *testing.T, seed uint64, waiting, cancelled int) ([]time.Duration, uint64) {
@@ -44,7 +44,8 @@ func returnCredits(t *testing.T, seed uint64, waiting, cancelled int) ([]time.Du
 	run := cluster.Healthy{Seed: seed, Budget: b, Length: time.Minute}
 	run.Run(t, func(ctx context.Context, connect cluster.Connect) {
 		holder := openLimiters(ctx, connect, 0, 1)[0]
-		holder.AllowN(int64(waiting)) // the verdict is Pending, so the lease stays unspent
+		// An unspent lease would be recalled at once.
+		reserved := must(holder.Reserve(ctx, client.Cost{"requests": int64(waiting)}))
 		sleepUntil(time.Now().Add(50 * time.Millisecond))
 		others := openLimiters(ctx, connect, 1, 1+waiting+cancelled)
 		var waits sync.WaitGroup
@@ -65,6 +66,7 @@ func returnCredits(t *testing.T, seed uint64, waiting, cancelled int) ([]time.Du
 		}
 		sleepUntil(returnAt)
 		before := totalCalls(holder) + totalCalls(others...)
+		reserved.Cancel()
 		if err := holder.Close(ctx); err != nil {
 			t.Error(err)
 		}
