@@ -277,6 +277,7 @@ func (l *limitState) returnLate(d *heldLease, rec *recorder) {
 	if d.left == 0 || d.returned {
 		return
 	}
+	l.tellSpent(d) // a report after the return would wait for the next request
 	if u := l.toSend(); len(u.late) < MaxReturns {
 		u.late = append(u.late, l.giveUp(d, d.left, rec))
 	}
