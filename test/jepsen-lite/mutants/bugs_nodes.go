@@ -153,7 +153,7 @@ var streamMutants = []Mutant{
 		Edits: []Edit{{"internal/cluster/unreplicated.registration.offers", Body, "return 0"}},
 	},
 	{
-		Name: "standby-passed-round", Rule: "Books", By: Tested,
+		Name: "standby-credits-recalled", Rule: "Books", By: Tested,
 		Means: "non-blocking callers recall each other's last credits, which nobody then spends",
 		Test:  Test{"client", "TestAllowSpendsTheLastCredits"},
 		Edits: []Edit{{"internal/cluster/unreplicated.registration.offers", Body, "return r.amount"}},
