@@ -184,7 +184,7 @@ func TestDigestRecord(t *testing.T) {
 		{reflect.TypeFor[Result](), 25},
 		{reflect.TypeFor[Decided](), 4},
 		{reflect.TypeFor[lease.Grant](), 6},
-		{reflect.TypeFor[lease.Denial](), 7}, // Unspent and Recalling are not encoded
+		{reflect.TypeFor[lease.Denial](), 8}, // the recall flags are not encoded
 	} {
 		if n := c.of.NumField(); n != c.known {
 			t.Errorf("%v has %d fields, and apply.go knows of %d", c.of, n, c.known)

@@ -26,7 +26,7 @@ func (w *Waitlist) Recall(c Command, res *Result) (needsLog bool) {
 	}
 	var items []int
 	states := w.queues.RecallFor(func(v unreplicated.View) (all []unreplicated.Shortfall) {
-		all, items = v.(stateView).s.shortfalls(c, res)
+		all, items = v.(stateView).s.shortfalls(c, res, false)
 		return all
 	})
 	var sum unreplicated.RecallState
@@ -43,6 +43,7 @@ func (w *Waitlist) Recall(c Command, res *Result) (needsLog bool) {
 		d := *res.Denial
 		d.Unspent, d.Recalling = sum.Unspent, sum.Fresh
 		if sum.Pending {
+			d.Shortened = max(d.RetryAfter, d.Refilled) > unreplicated.RecallRetry
 			d.RetryAfter = min(d.RetryAfter, unreplicated.RecallRetry)
 			d.Refilled = min(d.Refilled, unreplicated.RecallRetry)
 		}
@@ -59,10 +60,7 @@ func (w *Waitlist) relayRecalls(e *Entry, results []Result) {
 	for i := range results {
 		if w.mayRecall(&results[i]) {
 			w.queues.RecallFor(func(v unreplicated.View) []unreplicated.Shortfall {
-				all, _ := v.(stateView).s.shortfalls(e.Commands[i], &results[i])
-				for j := range all { // the log does not have Ask.Standby
-					all[j].Standby = e.Commands[i].Acquire != nil
-				}
+				all, _ := v.(stateView).s.shortfalls(e.Commands[i], &results[i], true)
 				return all
 			})
 		}
@@ -82,8 +80,11 @@ func (w *Waitlist) mayRecall(res *Result) bool {
 }
 
 // shortfalls returns the needs that a command was denied. For a batch of direct decisions,
-// it also returns the item of each.
-func (s *State) shortfalls(c Command, res *Result) (all []unreplicated.Shortfall, items []int) {
+// it also returns the item of each. The log does not have Ask.Standby, so any ask from the log that
+// may have had it counts as one for standby credits.
+func (s *State) shortfalls(
+	c Command, res *Result, fromLog bool,
+) (all []unreplicated.Shortfall, items []int) {
 	switch {
 	case c.Decide != nil:
 		for _, d := range s.directDenials(c.Decide, res.Decided.Answers) {
@@ -101,9 +102,11 @@ func (s *State) shortfalls(c Command, res *Result) (all []unreplicated.Shortfall
 		for _, ask := range c.Acquire.Asks {
 			if ask.Limit == res.Denial.Limit && ask.Limit < len(accounts) {
 				a := &accounts[ask.Limit]
-				// A prefetch has no need. It recalls nothing, but its denial must not be cached as final.
+				standby := ask.Standby || fromLog && max(ask.Need, ask.Due) > 0
+				// Another prefetch recalls nothing, but its denial must not be cached as final.
 				all = append(all, unreplicated.Shortfall{Session: id, Account: a.ID,
-					Need: ask.Need + a.Class.Withheld, Standby: ask.Standby, Prefetch: ask.Need == 0})
+					Need: max(1, ask.Need) + a.Class.Withheld, Standby: standby,
+					Prefetch: ask.Need == 0 && !standby})
 			}
 		}
 	case c.Reserve != nil:

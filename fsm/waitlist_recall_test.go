@@ -35,7 +35,7 @@ func TestOnlyARequestThatWouldFitRecalls(t *testing.T) {
 		t.Errorf("too many: got %+v, and recalled %v", d, l.notices.Recalled)
 	}
 	for range 2 {
-		if d, _ := l.recall(other, 10); d.RetryAfter != time.Second || !d.Recalling ||
+		if d, _ := l.recall(other, 10); d.RetryAfter != time.Second || !d.Recalling || !d.Shortened ||
 			!slices.Equal(l.notices.Recalled, []unreplicated.Recall{{Session: holder}}) {
 			t.Errorf("got %+v, and recalled %v, want session %d once", d, l.notices.Recalled, holder)
 		}
@@ -81,5 +81,29 @@ func TestAGrantCountsBeforeItsResponse(t *testing.T) {
 	l.commit(Command{Acquire: more})
 	if d, _ := l.recall(l.open(""), 99); !d.Recalling {
 		t.Errorf("got %+v, want a recall", d)
+	}
+}
+
+// A prefetch for the next non-blocking caller recalls as that caller would. A follower must relay
+// that, although the log does not have Ask.Standby.
+func TestOnlyAStandbyPrefetchRecalls(t *testing.T) {
+	for _, leads := range []bool{true, false} {
+		for due := range budget.Credits(2) {
+			l := newLeaderTest(t, put("b", hourly(4)))
+			if !leads {
+				l.epoch = 0
+			}
+			l.holdAhead(l.client)
+			c := Command{Acquire: l.next(l.open(""), 0, 1)}
+			c.Acquire.Asks[0] = lease.Ask{Want: 2, TTL: time.Hour, Due: due, Standby: leads && due > 0}
+			if leads {
+				l.Waitlist().Recall(c, new(l.propose(c)))
+			} else {
+				l.commit(c)
+			}
+			if len(l.notices.Recalled) != int(due) {
+				t.Errorf("leader %v, due %d: recalled %v", leads, due, l.notices.Recalled)
+			}
+		}
 	}
 }

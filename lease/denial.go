@@ -41,8 +41,8 @@ type denial struct {
 	guess bool
 	// repeated says that the denial answers the retry after an imminent one: see isImminent.
 	repeated bool
-	// unspent and recalling are as in Denial. shortened says that a recall has shortened until, and
-	// standby that a blocking caller could recall more than the non-blocking one that was denied.
+	// unspent, recalling and shortened are as in Denial. standby says that a blocking caller could
+	// recall more than the non-blocking one that was denied.
 	unspent, recalling, shortened, standby bool
 }
 
@@ -243,11 +243,10 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 		partial:  l.limit.Refills() && d.Refilled == 0 && wait <= l.span,
 		guess:    d.Guess || l.concurrent && !l.limit.Blocked,
 		repeated: h.isImminent(now, l), unspent: d.Unspent, recalling: d.Recalling,
-		shortened: (d.Unspent || d.Recalling) && ask.Need > 0 && wait == recallRetry,
-		standby:   d.Unspent && ask.Standby,
+		shortened: d.Shortened, standby: d.Unspent && ask.Standby,
 	}
-	if d.Unspent && ask.Need == 0 { // a prefetch has recalled nothing, so its denial covers no caller
-		next.need = budget.MaxAmount
+	if d.Unspent && ask.Need == 0 && !ask.Standby {
+		next.need = budget.MaxAmount // the prefetch has recalled nothing, so its denial covers no caller
 	}
 	if l.denial.stands(now) {
 		next.since = l.denial.since

@@ -161,7 +161,9 @@ func (h *Holder) planAsk(now Reading, i int, live, need, renewed budget.Credits)
 	l, rtt := &h.states[i], h.request.rtt.Smoothed
 	ahead := l.policy.ahead(l.view(now), rtt)
 	a := Ask{Limit: i, Need: min(need, l.ceiling), Spare: l.policy.isRecallable(l.view(now), ahead)}
-	a.Standby = need > 0 && !h.missedWaits
+	standby := l.policy.standby(l.view(now), rtt)
+	a.Standby = !h.missedWaits &&
+		(need > 0 || live == 0 && standby > 0 && !l.policy.idle(l.view(now)))
 	if renewed > 0 && l.policy.sizer != nil {
 		ahead = 0 // a sizer's order is not due yet
 	}
@@ -170,7 +172,6 @@ func (h *Holder) planAsk(now Reading, i int, live, need, renewed budget.Credits)
 	if l.concurrent {
 		h.keepSlots(l, &a)
 	}
-	standby := l.policy.standby(l.view(now), rtt)
 	if l.live > l.bound()/3 && l.policy.reserveLowWater(l.view(now)) > l.bound()/2 {
 		standby = ahead // only a sole holder gets that much, and a prefetch would get at most half
 	}

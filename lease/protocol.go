@@ -49,8 +49,8 @@ type Ask struct {
 	// Spare says that the holder keeps the credits although it expects no caller, so the leader
 	// recalls them when the account runs low. It is not in the log.
 	Spare bool `cbor:"-"`
-	// Standby says that Need is for a non-blocking caller, which has left. The leader recalls no other
-	// holder's standby credits for it. It is not in the log.
+	// Standby says that the ask is for the next non-blocking caller, who needs at least one credit.
+	// The leader recalls no other holder's standby credits for it. It is not in the log.
 	Standby bool `cbor:"-"`
 }
 
@@ -191,9 +191,11 @@ type Denial struct {
 	Guess bool `cbor:"4,keyasint,omitempty"`
 	// Unspent says that other sessions may have unspent credits, so a need above Left may fit after a
 	// recall. Recalling says that the leader has just recalled them for this request, which is worth
-	// repeating in a few round trips. The leader sets both; they are not in the log.
+	// repeating in a few round trips. Shortened says that a pending recall has shortened RetryAfter.
+	// The leader sets all three; they are not in the log.
 	Unspent   bool `cbor:"-"`
 	Recalling bool `cbor:"-"`
+	Shortened bool `cbor:"-"`
 	// Refilled is how long it takes until each bucket that was asked has what was needed of it, if
 	// nobody else takes any. RetryAfter looks no further than to the end of its window. 0: not known.
 	Refilled time.Duration `cbor:"5,keyasint,omitempty"`

@@ -16,8 +16,6 @@ const (
 	recallHold = 2 * time.Second
 	// recallPatience bounds how long a caller that only waits for a decision awaits a recall.
 	recallPatience = 250 * time.Millisecond
-	// recallRetry is the longest retry time that the leader gives during a recall.
-	recallRetry = time.Second
 	// reportedRefunds: refunds of over a reportedRefunds-th of a limit are worth a report.
 	reportedRefunds = 16
 )

@@ -33,12 +33,28 @@ func TestARecallReturnsOneLimitAndIsAnswered(t *testing.T) {
 // The reserve's lease may end before a reservation is refunded, so reservations do not draw on it.
 func TestAFirstReservationReturnsABucketsReserve(t *testing.T) {
 	r := newRig(t, limitOf(budget.KindBucket, 1000, 10*time.Second))
-	r.holds(time.Second, 100)
+	r.holdsTimed(0, 5*time.Second, 100)
 	r.h.states[0].policy.idleRenewals = spareLeases
+	r.admits(Admitted, 10)
 	if v := r.h.ReserveBlocking(r.now, Cost{60}, &Reservation{}); v != Pending {
 		t.Errorf("got %v, want Pending", v)
 	}
-	if req := r.asks(); len(req.Returns) != 1 || req.Returns[0].Amount != 100 {
-		t.Errorf("got %+v, want a return of 100", req)
+	if req := r.asks(); len(req.Returns) != 1 || req.Returns[0].Amount != 90 ||
+		len(req.Spent) != 1 || req.Spent[0].Amount != 10 {
+		t.Errorf("got %+v, want a return of 90 and a report of 10", req)
 	}
+}
+
+// The denial of a standby prefetch covers the next non-blocking caller, which needs no request.
+func TestADeniedStandbyPrefetchDeniesTheNextCaller(t *testing.T) {
+	r := newRig(t, perMinute(1000)...)
+	r.holds(time.Minute, 1)
+	r.admits(Admitted, 1)
+	if a := r.asks().Asks[0]; a.Need != 0 || !a.Standby {
+		t.Fatalf("got %+v, want a standby prefetch", a)
+	}
+	r.answers(time.Millisecond,
+		Answer{Outcome: Denied, Denial: &Denial{RetryAfter: 30 * time.Second, Unspent: true}})
+	r.admits(Refused, 1)
+	r.asksNothing()
 }

@@ -1490,8 +1490,8 @@ type Ask struct {
 	// The limiter keeps these credits although it expects no caller. The leader recalls them when the
 	// account runs low.
 	Spare bool `protobuf:"varint,8,opt,name=spare,proto3" json:"spare,omitempty"`
-	// `need` is for a caller that does not wait. The leader recalls no other limiter's standby credits
-	// for it.
+	// The ask is for the next caller that does not wait, who needs at least one credit. The leader
+	// recalls no other limiter's standby credits for it.
 	Standby bool `protobuf:"varint,9,opt,name=standby,proto3" json:"standby,omitempty"`
 	// One more than the credits that may be unspent after this request. 0 reports nothing.
 	HeldBelow     uint32 `protobuf:"varint,10,opt,name=held_below,json=heldBelow,proto3" json:"held_below,omitempty"`
@@ -2361,7 +2361,9 @@ type Denial struct {
 	Unspent bool `protobuf:"varint,6,opt,name=unspent,proto3" json:"unspent,omitempty"`
 	// The leader has just recalled unspent credits for this request, which is worth repeating in a few
 	// round trips.
-	Recalling     bool `protobuf:"varint,7,opt,name=recalling,proto3" json:"recalling,omitempty"`
+	Recalling bool `protobuf:"varint,7,opt,name=recalling,proto3" json:"recalling,omitempty"`
+	// A recall is pending, so `retry_after_nanos` and `refilled_nanos` are only polling intervals.
+	Shortened     bool `protobuf:"varint,8,opt,name=shortened,proto3" json:"shortened,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2441,6 +2443,13 @@ func (x *Denial) GetUnspent() bool {
 func (x *Denial) GetRecalling() bool {
 	if x != nil {
 		return x.Recalling
+	}
+	return false
+}
+
+func (x *Denial) GetShortened() bool {
+	if x != nil {
+		return x.Shortened
 	}
 	return false
 }
@@ -7848,7 +7857,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06window\x18\x03 \x01(\x03R\x06window\x12\x16\n" +
 	"\x06amount\x18\x04 \x01(\x03R\x06amount\x12\x1b\n" +
 	"\tttl_nanos\x18\x05 \x01(\x03R\bttlNanos\x12\x14\n" +
-	"\x05timed\x18\x06 \x01(\bR\x05timed\"\xd3\x01\n" +
+	"\x05timed\x18\x06 \x01(\bR\x05timed\"\xf1\x01\n" +
 	"\x06Denial\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x12\n" +
 	"\x04left\x18\x02 \x01(\x03R\x04left\x12*\n" +
@@ -7856,7 +7865,8 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x05guess\x18\x04 \x01(\bR\x05guess\x12%\n" +
 	"\x0erefilled_nanos\x18\x05 \x01(\x03R\rrefilledNanos\x12\x18\n" +
 	"\aunspent\x18\x06 \x01(\bR\aunspent\x12\x1c\n" +
-	"\trecalling\x18\a \x01(\bR\trecalling\"w\n" +
+	"\trecalling\x18\a \x01(\bR\trecalling\x12\x1c\n" +
+	"\tshortened\x18\b \x01(\bR\tshortened\"w\n" +
 	"\aBalance\x12\x12\n" +
 	"\x04left\x18\x01 \x01(\x03R\x04left\x12\x1f\n" +
 	"\vreset_nanos\x18\x02 \x01(\x03R\n" +

@@ -60,7 +60,7 @@ func EncodeAnswer(a lease.Answer) *leasedv1.AcquireResponse {
 	if d := a.Denial; d != nil {
 		out.Denial = &leasedv1.Denial{Limit: uint32(d.Limit), Left: int64(d.Left),
 			RetryAfterNanos: int64(d.RetryAfter), Guess: d.Guess, RefilledNanos: int64(d.Refilled),
-			Unspent: d.Unspent, Recalling: d.Recalling}
+			Unspent: d.Unspent, Recalling: d.Recalling, Shortened: d.Shortened}
 	}
 	return out
 }
@@ -177,6 +177,7 @@ func decodeDenial(in *leasedv1.Denial, asks []lease.Ask) (*lease.Denial, error) 
 		Guess:      in.GetGuess(),
 		Unspent:    in.GetUnspent(),
 		Recalling:  in.GetRecalling(),
+		Shortened:  in.GetShortened(),
 		Refilled:   min(max(0, time.Duration(in.GetRefilledNanos())), budget.MaxWait),
 	}
 	switch {

@@ -74,6 +74,7 @@ func TestWhatIsEncodedIsDecoded(t *testing.T) {
 		{Outcome: lease.Granted, Grants: []lease.Grant{
 			{Lease: 1, Limit: 0, Window: 2, Amount: 3, TTL: 4}, {Lease: 5, Limit: 1, Amount: 7}}},
 		{Outcome: lease.Denied, Denial: &lease.Denial{Limit: 1, Left: 2, RetryAfter: 3}, DriftPPM: 4},
+		{Outcome: lease.Denied, Denial: &lease.Denial{Unspent: true, Recalling: true, Shortened: true}},
 		{Outcome: lease.Changed, Revision: 9, Limits: b.Limits, Levels: levels, Rules: b.Rules},
 		{Outcome: lease.TooLarge, Limit: 1},
 		{Outcome: lease.UnknownBudget}, {Outcome: lease.UnknownSession}, {Outcome: lease.Stale},
