@@ -426,6 +426,7 @@ func (m *model) removeLimit(l *limit, e *trace.Event) *Violation {
 		m.retire(l)
 	}
 	m.graves[g] = max(m.graves[g], until)
+	m.markAmbiguousDebts(l)
 	delete(m.limits, l.serial)
 	l.gone, m.entry.removed = true, append(m.entry.removed, l)
 	m.inForce = slices.DeleteFunc(m.inForce, func(other *limit) bool { return other == l })

@@ -32,8 +32,8 @@ func (d debtor) names(l *limit) bool {
 type debt struct {
 	n, since int64
 	serial   uint64 // of the limit that had the debtor's name at that time; 0: none
-	// ambiguous says that limits of several kinds have the debtor's name. A holder does not record
-	// which of them it owes, so the debt is not checked.
+	// ambiguous says that limits of several kinds have had the debtor's name at once, during the
+	// session. A holder does not record which of them it owes, so the debt is not checked.
 	ambiguous bool
 	// removed says that its limit was removed, so that n is only an upper bound.
 	removed bool
@@ -152,7 +152,8 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 	}
 	before := s.debts[of]
 	// After an edit, the event may be about another limit with the same name.
-	known := !p.gap && !before.removed && !m.isAmbiguous(of)
+	ambiguous := before.ambiguous || m.isAmbiguous(of)
+	known := !p.gap && !before.removed && !ambiguous
 	if known && e.N < before.n && (limit == 0 || e.N < limit) {
 		return true, refuse("Owe", "Forgotten", "session %d owes %d %s of budget %s, and owed %d",
 			s.id, e.N, of.metric, of.budget, before.n)
@@ -160,7 +161,7 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 	if s.debts == nil {
 		s.debts = make(map[debtor]debt)
 	}
-	if s.debts[of] = (debt{n: e.N, since: e.At, serial: serial}); m.isAmbiguous(of) {
+	if s.debts[of] = (debt{n: e.N, since: e.At, serial: serial}); ambiguous {
 		s.debts[of] = debt{ambiguous: true}
 	}
 	s.line = nil // what is owed of one level may be held of another
@@ -177,6 +178,23 @@ func (m *model) isAmbiguous(of debtor) bool {
 		}
 	}
 	return n > 1
+}
+
+// markAmbiguousDebts is called before a limit is removed. If its name is ambiguous, it stays so for
+// the open sessions: the trace does not say when their holders learn of the removal.
+func (m *model) markAmbiguousDebts(l *limit) {
+	of := debtor{l.budget, l.metric, l.per}
+	if !of.names(l) || !m.isAmbiguous(of) {
+		return
+	}
+	for _, s := range m.sessions {
+		if _, uses := m.families.key(s.owner, l.budget); uses || s.owner.budget == l.budget {
+			if s.debts == nil {
+				s.debts = make(map[debtor]debt)
+			}
+			s.debts[of] = debt{ambiguous: true}
+		}
+	}
 }
 
 // markRemovedDebts marks a session's debts on removed limits, when it uses the limit l.

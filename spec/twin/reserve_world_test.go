@@ -240,6 +240,29 @@ func TestDebtOnTwoKindsOfOnePeriod(t *testing.T) {
 	checkValid(t, w, 2, Options{})
 }
 
+// TestDebtOnRemovedKindsOfOnePeriod: a disconnected holder still owes both limits separately. The
+// checker once took that for one debt, because only the limits in force made a name ambiguous.
+func TestDebtOnRemovedKindsOfOnePeriod(t *testing.T) {
+	for removed := range 2 {
+		w := directWorld()
+		limits := []*policy{w.sliding(30, 0), w.put("team", "calls", 100, second, 0)}
+		r := w.region("east", limits[0], slidingPeriod)
+		r.hold(10)
+		l := r.acquire(1, limits[1])[0]
+		for _, p := range limits[:removed+1] {
+			w.remove(p)
+		}
+		// This lease makes the checker read the removal before the debts.
+		other := w.put("other", "calls", 100, second, 0)
+		w.open(r.file, "other", "").acquire(1, other)
+		r.owe(limits[0], 2)
+		r.owe(limits[1], 1)
+		r.record(trace.Event{Kind: trace.KindPartsAdmit, N: 2, First: w.now, Last: w.now, OK: true})
+		r.repay(l, 1)
+		checkValid(t, w, 3, Options{})
+	}
+}
+
 // TestDebtAfterALateGrant: a debt ends with its limit, even if a limit of that name exists again
 // when the holder accepts an earlier grant. It stays if the limit was never removed.
 func TestDebtAfterALateGrant(t *testing.T) {
