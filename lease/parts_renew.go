@@ -18,7 +18,7 @@ import (
 const (
 	partsRenewInterval = 2 * time.Second
 	partsIdleInterval  = 8 * time.Second        // without recent demand
-	partsPollInterval  = time.Second            // while it has less than its fair share
+	partsPollInterval  = time.Second            // while it has too few parts, or too many
 	partsRiseInterval  = 100 * time.Millisecond // after its demand has outgrown its last ask
 )
 
@@ -110,11 +110,13 @@ func (h *Holder) meterParts(l *limitState) {
 	}
 }
 
-// partsDemand returns the limit's demand, capped at what can be granted.
+// partsDemand returns the limit's demand, capped at what can be granted. Unused parts serve no
+// other process, so headroom above the minimum must leave a spareShares-th of the limit available.
 func (h *Holder) partsDemand(now Reading, l *limitState) parts.Estimate {
 	e := l.parts.demand.Estimate(now.Mono, h.rules.Regional.Survive)
 	most := h.rules.Regional.MaxParts(l.limit)
-	e.Need, e.Want = min(e.Need, most), min(e.Want, most)
+	affordable := max(e.Minimum, l.parts.pool.Size()+l.unleased(now)-l.bound()/spareShares)
+	e.Need, e.Want = min(e.Need, most, affordable), min(e.Want, most, affordable)
 	if e.Need == most && most > 1 && 3*e.Mean < 2*float64(most) {
 		e.Need-- // mostly headroom, so the limiter is not saturated: see parts.Ask
 	}
@@ -151,7 +153,7 @@ func (h *Holder) askDueAt(now Reading, l *limitState) int64 {
 		return now.Mono
 	case e.Need > size && e.Need > p.ask.Need+p.ask.Need/4:
 		interval = partsRiseInterval
-	case size < p.target:
+	case size < p.target, size > e.Want+e.Want/8:
 		interval = partsPollInterval
 	case e.Idle:
 		interval = max(interval, partsIdleInterval)

@@ -80,6 +80,34 @@ func TestPartsAboveTheTargetAreReleased(t *testing.T) {
 	r.keepsParts(4)
 }
 
+// Unused parts once denied other processes, although the account had nothing else left.
+func TestHeadroomIsReleasedWhenTheAccountRunsLow(t *testing.T) {
+	r := newPartsRig(t)
+	renew := func(left budget.Credits) PartsAsk {
+		for range 40 {
+			r.tick(partsRenewInterval / 40)
+			r.h.RecordDemand(r.now, Cost{1})
+		}
+		ask := r.asks().Parts[0]
+		a := grantsParts(ask.Want, ask.Want)
+		a.Balances = []Balance{{Left: left}}
+		r.answers(0, a)
+		return ask
+	}
+	for range 25 { // until the rig's first request is no recent peak
+		renew(50)
+	}
+	if ask := renew(0); ask.Keep != 50 {
+		t.Errorf("with 50 credits left: got %+v, want to keep 50 parts", ask)
+	}
+	if ask := renew(50); ask.Keep < 35 || ask.Keep > 40 || ask.Cooldown[0] != 50-ask.Keep {
+		t.Errorf("with no credits left: got %+v, want to release 10 to 15 unused parts", ask)
+	}
+	if ask := renew(50); ask.Want != 50 {
+		t.Errorf("with 50 credits left again: got %+v, want 50 parts", ask)
+	}
+}
+
 func TestCostTakesPartsAndLeases(t *testing.T) {
 	r := newPartsRig(t)
 	r.h.AdmitWaiting(r.now, Cost{13})

@@ -16,6 +16,12 @@ const (
 	recentSteps     = 4
 	// minCallers is for how many callers a limiter keeps parts, however rarely they come.
 	minCallers = 3
+	// minimumDeviations is the margin of Estimate.Minimum, in standard deviations. It covers both
+	// random arrivals and the error of the mean.
+	minimumDeviations = 4
+	// warmUp is how long Estimate.Minimum covers only the demand so far. After a restart, the
+	// credits that the previous process spent still count, so a whole period's would count twice.
+	warmUp = 10 * time.Second
 )
 
 // Demand estimates how many parts a limiter needs, from the costs of its callers, admitted or not.
@@ -26,10 +32,12 @@ type Demand struct {
 	whole, recent window
 	last          budget.Credits // the latest cost; 0 before the first
 
-	// peaks has the largest Need since peakSince, and that of the interval before.
-	peaks     [2]budget.Credits
+	// peaks has the largest estimates since peakSince, and those of the interval before.
+	peaks     [2]peak
 	peakSince int64
 }
+
+type peak struct{ need, minimum budget.Credits }
 
 // Estimate is a result of Demand.Estimate.
 type Estimate struct {
@@ -37,6 +45,8 @@ type Estimate struct {
 	Mean float64
 	// Need and Want are as in Ask.
 	Need, Want budget.Credits
+	// Minimum is how many parts serve the recent peak demand, without headroom for a rise.
+	Minimum budget.Credits
 	// Idle says that there was no demand recently.
 	Idle bool
 }
@@ -101,14 +111,28 @@ func (d *Demand) Estimate(now int64, survive time.Duration) Estimate {
 	steady := 2*mean + 3*math.Sqrt(mean*largest)
 	e := Estimate{Mean: mean, Need: roundUp(max(steady, rise, minCallers*largest))}
 	noise := 3 * math.Sqrt(recent*largest*float64(d.period)/float64(d.recent.length()))
-	if d.age(now) < d.whole.length() || recent > mean+noise {
+	confirmed := mean
+	if d.age(now) < d.whole.length() { // this estimate is too noisy to be remembered as a peak
 		e.Mean = max(mean, recent)
+	} else if recent > mean+noise {
+		e.Mean, confirmed = recent, recent
 	}
 	if now-d.peakSince >= int64(survive) {
-		d.peaks, d.peakSince = [2]budget.Credits{0, d.peaks[0]}, now
+		d.peaks, d.peakSince = [2]peak{1: d.peaks[0]}, now
 	}
-	d.peaks[0] = max(d.peaks[0], e.Need)
-	peak := max(d.peaks[0], d.peaks[1])
-	e.Want, e.Idle = max(peak, min(minCallers*d.last, budget.MaxAmount)), peak == 0
+	current, previous := &d.peaks[0], d.peaks[1]
+	current.need = max(current.need, e.Need)
+	current.minimum = max(current.minimum, minimumFor(confirmed, largest))
+	need, floor := max(current.need, previous.need), min(minCallers*d.last, budget.MaxAmount)
+	e.Want, e.Idle = max(need, floor), need == 0
+	e.Minimum = max(current.minimum, previous.minimum, floor)
+	if d.age(now) >= warmUp {
+		e.Minimum = max(e.Minimum, minimumFor(e.Mean, largest))
+	}
 	return e
+}
+
+// minimumFor returns how many parts serve a mean demand per period, in costs up to largest.
+func minimumFor(mean, largest float64) budget.Credits {
+	return roundUp(max(mean+minimumDeviations*math.Sqrt(mean*largest), minCallers*largest))
 }

@@ -32,6 +32,34 @@ func TestNeedServesPoissonArrivals(t *testing.T) {
 	}
 }
 
+// The pool follows Minimum until a partition begins, at a random time after the warm-up.
+func TestMinimumServesPoissonArrivals(t *testing.T) {
+	for _, period := range []time.Duration{time.Second, 15 * time.Second, time.Minute} {
+		for _, rate := range []float64{0.5, 3, 20} {
+			rng, arrivals, missed := rand.New(rand.NewPCG(1, 2)), 0, 0
+			for range 100 {
+				var d Demand
+				var p Pool
+				d.SetPeriod(period)
+				cut := int64(15*time.Second) + rng.Int64N(int64(period))
+				for now := int64(0); now < cut+int64(2*time.Minute); {
+					if p.Advance(now); now < cut {
+						d.Record(now, 1)
+						p.Accept(Grant{Size: d.Estimate(now, time.Minute).Minimum, Period: period}, 5000)
+					} else if arrivals++; p.Free() == 0 {
+						missed++
+					}
+					p.Spend(now, min(1, p.Free()))
+					now += int64(rng.ExpFloat64() * 1e9 / rate)
+				}
+			}
+			if missed > arrivals/50 {
+				t.Errorf("%v/s, period %v: missed %d of %d arrivals", rate, period, missed, arrivals)
+			}
+		}
+	}
+}
+
 func TestWantOutlastsNeed(t *testing.T) {
 	var d Demand
 	d.SetPeriod(time.Second)

@@ -53,11 +53,12 @@ func (p *Pool) Accept(g Grant, driftPPM int64) {
 // the same parts.
 func (p *Pool) Shrink(keep budget.Credits) { p.size = min(p.size, keep) }
 
-// Release gives up all but keep parts, the most recently spent ones first. The next grant must
-// answer an Ask that is made after this call.
+// Release gives up all but keep parts: first the free ones, which others can use at once, and then
+// the most recently spent ones. The next grant must answer an Ask that is made after this call.
 func (p *Pool) Release(now int64, keep budget.Credits) {
 	released, step := max(0, p.size-keep), int64(cooldownStep(p.period))
-	p.size -= released
+	unused := min(released, p.Free())
+	p.size, released = p.size-released, released-unused
 	for i := len(p.batches) - 1; i >= 0 && released > 0; i-- {
 		n := p.remove(&p.batches[i], released)
 		released -= n
@@ -65,7 +66,7 @@ func (p *Pool) Release(now int64, keep budget.Credits) {
 			p.cooldown[steps] += n // P4: freeAt includes the drift of this clock
 		}
 	}
-	p.cooldown[0] += released
+	p.cooldown[0] += unused
 }
 
 // TakeCooldown returns the Cooldown for the next Ask, and forgets it.

@@ -115,7 +115,7 @@ func TestPoolReportsTheCooldownOfReleasedParts(t *testing.T) {
 	p.Spend(int64(10*time.Second), 4)
 	p.Spend(int64(20*time.Second), 5) // these count for a whole period
 	p.Release(int64(20*time.Second), 1)
-	if got, want := p.TakeCooldown(), (Cooldown{0: 7, 13: 3, 23: 4}); got != want {
+	if got, want := p.TakeCooldown(), (Cooldown{0: 8, 13: 2, 23: 4}); got != want {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -131,6 +131,7 @@ func TestSample(t *testing.T) {
 			"retry=2s",
 		"bucket 20/1s 1 0.5 Allow burst=50 shape=visit gap=0s pause=5s run=2m retry=2s",
 		"bucket 300/15s 4 0.7 Decide regional=1 restart=8s run=2m retry=2s",
+		"sliding 300/15s 4 0.7 Decide regional=1 restart=8s run=2m retry=2s seed=3",
 	} {
 		t.Run(line, func(t *testing.T) {
 			if r := measure(t, must(parseCell(line)), 1); r.misses() != "" {
