@@ -80,8 +80,8 @@ func (w *Waitlist) mayRecall(res *Result) bool {
 }
 
 // shortfalls returns the needs that a command was denied. For a batch of direct decisions,
-// it also returns the item of each. The log does not have Ask.Standby, so any ask from the log that
-// may have had it counts as one for standby credits.
+// it also returns the item of each. The log omits Ask.Standby, so a logged ask with a Need or a Due
+// counts as a standby ask.
 func (s *State) shortfalls(
 	c Command, res *Result, fromLog bool,
 ) (all []unreplicated.Shortfall, items []int) {
@@ -103,7 +103,7 @@ func (s *State) shortfalls(
 			if ask.Limit == res.Denial.Limit && ask.Limit < len(accounts) {
 				a := &accounts[ask.Limit]
 				standby := ask.Standby || fromLog && max(ask.Need, ask.Due) > 0
-				// Another prefetch recalls nothing, but its denial must not be cached as final.
+				// A non-standby prefetch recalls nothing, but its denial must not be cached as final.
 				all = append(all, unreplicated.Shortfall{Session: id, Account: a.ID,
 					Need: max(1, ask.Need) + a.Class.Withheld, Standby: standby,
 					Prefetch: ask.Need == 0 && !standby})

@@ -58,3 +58,16 @@ func TestADeniedStandbyPrefetchDeniesTheNextCaller(t *testing.T) {
 	r.admits(Refused, 1)
 	r.asksNothing()
 }
+
+func TestAStandbyPrefetchLeasesWhatItRecalled(t *testing.T) {
+	r := newRig(t, perMinute(1000)...)
+	r.holds(time.Minute, 1)
+	r.admits(Admitted, 1)
+	r.asks()
+	r.answers(time.Millisecond, Answer{Outcome: Denied,
+		Denial: &Denial{RetryAfter: time.Second, Unspent: true, Recalling: true, Shortened: true}})
+	r.tick(time.Second)
+	if req := r.asks(); len(req.Asks) != 1 {
+		t.Errorf("got %+v, want another prefetch", req)
+	}
+}

@@ -2362,7 +2362,7 @@ type Denial struct {
 	// The leader has just recalled unspent credits for this request, which is worth repeating in a few
 	// round trips.
 	Recalling bool `protobuf:"varint,7,opt,name=recalling,proto3" json:"recalling,omitempty"`
-	// A recall is pending, so `retry_after_nanos` and `refilled_nanos` are only polling intervals.
+	// A pending recall has shortened `retry_after_nanos` or `refilled_nanos` to a polling interval.
 	Shortened     bool `protobuf:"varint,8,opt,name=shortened,proto3" json:"shortened,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
