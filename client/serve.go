@@ -154,7 +154,7 @@ func (l *Limiter) denyUnservedLocked(balances []lease.Balance, denied *lease.Den
 			d := l.unservedLocked(now, i, balances[i].Left, w.cost[i])
 			// A long retry time must come from the cluster, which first recalls unspent credits.
 			if w.passedOver && (d.RetryAfter <= time.Second || w == head && denied != nil) {
-				if d.RetryAfter > 0 && denied != nil && denied.Limit == i && w == head {
+				if denied != nil && denied.Limit == i && w == head && (d.RetryAfter > 0 || !denied.Guess) {
 					d.RetryAfter = max(d.RetryAfter, denied.RetryAfter, denied.Refilled)
 				}
 				if l.waiveLocked(now, w, d) {

@@ -263,12 +263,20 @@ func TestOneSlowResponseIsNotTooSlow(t *testing.T) {
 }
 
 // A decider whose denial was overtaken by a notice got an estimated retry time that was shorter
-// than the cluster's, so it was denied again after waiting for it.
+// than the cluster's, so it was denied again after waiting for it. On a sliding window it got none.
 func TestAnUnservedDeciderGetsTheRetryTimeOfTheDenial(t *testing.T) {
+	for _, limit := range []budget.Limit{
+		{Metric: "requests", Kind: budget.KindBucket, Amount: 1, Burst: 1, Per: 4 * time.Second},
+		{Metric: "requests", Kind: budget.KindSliding, Amount: 1, Slots: 10, Per: 4 * time.Second},
+	} {
+		checkUnservedDecider(t, limit)
+	}
+}
+
+func checkUnservedDecider(t *testing.T, limit budget.Limit) {
 	bubble(t, 1, func(t *testing.T, _ *fake.Cluster, c *Client) {
 		const exact = 4100 * time.Millisecond
-		l := unattended(c, "b", []budget.Limit{
-			{Metric: "requests", Kind: budget.KindBucket, Amount: 1, Burst: 1, Per: 4 * time.Second}})
+		l := unattended(c, "b", []budget.Limit{limit})
 		_, w, err := l.decideOrQueue(Request{N: 1}, held{}, nil, &caller{})
 		if w == nil {
 			t.Fatal(err)
