@@ -39,6 +39,9 @@ const (
 // shortLife is the lifetime of reservations and idle keys with option=expiring.
 const shortLife = 2 * time.Second
 
+// meterChunk is how many credits a Meter reserves at a time.
+const meterChunk = 2
+
 // fallback is the local limit of policy=fallback.
 var fallback = budget.Limit{Metric: "req", Amount: 3, Per: time.Minute}
 
@@ -127,6 +130,7 @@ type request struct {
 	interrupted time.Time // the first outage or skip that its client has lived through since
 	refundLost  bool      // the cluster may not have learned of its refund
 	reportLost  bool      // the cluster may never count it in the usage history
+	unnoted     bool      // it was admitted, but world.usage does not have it
 	reservation *client.Reservation
 	slot        *client.Slot
 	handle      admission.Handle
@@ -410,6 +414,7 @@ func limiterOptions(s step, keyed bool) []client.LimiterOption {
 		"open":       {client.FailOpen()},
 		"fallback":   {client.FailOpenWithin(fallback)},
 		"background": {client.InBackground()},
+		"failfast":   {client.FailFast()},
 		"expiring":   {client.ReservationLifetime(shortLife)},
 		"sizing":     {client.WithSizing(sizing.DefaultConfig())},
 		"priority":   {client.WithPriority(budget.PriorityHigh)},
@@ -445,6 +450,9 @@ func (w *world) withHeld(s step, use func(context.Context, *request) error) {
 		settled := r.settled
 		err := use(ctx, r)
 		w.note("of %s: error %v", r.step.op.name, err)
+		if r.spent < r.n {
+			w.noteRefund(r)
+		}
 		if !settled && (err != nil || r.reservation != nil &&
 			(r.closes != w.closes || r.step.get("option") == "expiring")) {
 			r.refundLost = true
@@ -530,6 +538,7 @@ func (w *world) restartClient(p *process) {
 		w.losePartsReports(p)
 		if len(p.limiters)+len(p.served) > 0 {
 			w.disturbAll() // it cannot return its leases
+			w.sessionsLost = true
 		}
 	}
 	w.closes++

@@ -1,10 +1,12 @@
 // Package model is a model-based test across features. It plays random scripts of client calls and
 // operator actions against real nodes in virtual time, through the public APIs, the agent's
 // admission service, its file synchronization and the planner of "leased budget apply", and
-// compares the outcomes with exact counters. It checks sixteen properties:
+// compares the outcomes with exact counters. It checks eighteen properties:
 //
 //	limit        No more is admitted than the limit and its credits, or than a fallback limit.
 //	accuracy     Decide and Wait admit what an exact counter admits: see lowerbound_test.go.
+//	recall       Unspent leases cause no long denial: see recall_test.go.
+//	fail-fast    FailFast fails exactly the waits that would miss their deadline.
 //	served       A caller within the old and the new limits is served: see served_test.go.
 //	source       Each source's text comes into force, and its processes start: see merge_test.go.
 //	quota        A decision reports the limit and the remaining credits of the exact counter.
@@ -16,7 +18,7 @@
 //	refusal      A permanent refusal is immediate, and no other request gets one.
 //	idempotency  Any service instance can repeat a reservation without a charge, and can close it.
 //	audit        Each accepted change has an audit record that names its client, and no other has.
-//	usage        The usage history has what was admitted: see reports_test.go.
+//	usage        The usage history has what was admitted, and marks the rest: see reports_test.go.
 //	report       All ways to read and list a budget's keys agree.
 //	trace        The trace checker finds no violation. See trace_test.go.
 //

@@ -35,7 +35,7 @@ func (w *world) longestPeriod() time.Duration {
 // beginOutage precedes the loss of the leader.
 func (w *world) beginOutage() {
 	if !w.down {
-		w.down, w.usageInexact = true, true
+		w.down, w.leasesStranded = true, true
 		w.interruptLimiters()
 		w.lastEntry = w.clock.at(time.Now().Add(-idleEntryInterval))
 	}
@@ -106,7 +106,7 @@ func (w *world) restart(s step) {
 
 func (w *world) partition(s step) {
 	p := w.processes[s.get("client")]
-	p.isolated, w.usageInexact = true, true
+	p.isolated, w.leasesStranded = true, true
 	p.link.cut()
 }
 
@@ -133,6 +133,7 @@ func (w *world) expireSessions(s step) {
 		p.link.cut()
 	}
 	w.sleep(sessionLifetime)
+	w.sessionsLost = true
 	w.recoverAll(s)
 }
 
@@ -212,7 +213,7 @@ func (w *world) restore(s step) {
 	w.newCluster()
 	w.sleep(0)
 	w.restores++
-	w.down = false
+	w.down, w.sessionsLost = false, true
 	file, err := admin.ParseBackup(saved.file)
 	w.check(err)
 	if !file.Taken.IsZero() { // the admin client measures the age in virtual time

@@ -151,7 +151,8 @@ func (w *world) skip(length time.Duration, suspendsClients bool) {
 	w.interruptLimiters()
 	w.clock.skip(length, suspendsClients)
 	w.Skipped = true
-	w.usageInexact = true // clients cannot return their leases in time
+	w.leasesStranded = true // clients cannot return their leases in time
+	w.sessionsLost = w.sessionsLost || length > sessionLifetime/2
 	w.spend.stranded = w.spend.stranded || len(w.spend.all) > 0
 	w.sleep(0)
 }

@@ -26,6 +26,9 @@ type violation struct {
 	countsTwice bool
 	// withinOneCredit is set if a bucket's reset time is late by less than one credit's refill.
 	withinOneCredit bool
+	// withinExpired is set if a denied request needs the last expiringShares-th of a sliding window
+	// or a token bucket.
+	withinExpired bool
 }
 
 func (w *world) hierarchy(name string) (h hierarchy) {
@@ -81,6 +84,8 @@ func (w *world) judge(r *request) {
 	}
 	w.judgeServed(r)
 	w.judgeLowerBound(r)
+	w.judgeRecall(r)
+	w.judgeEarlyFailure(r)
 }
 
 // judgeAllowed charges an admission to the exact counters. Shadow mode waives only shadow limits.

@@ -9,4 +9,5 @@ var knownFaults = map[string]func(violation) bool{
 	"replaced-limits-count-twice":  func(v violation) bool { return v.countsTwice },
 	"reset-ignores-partial-credit": func(v violation) bool { return v.withinOneCredit },
 	"lagging-host-loses-downtime":  func(v violation) bool { return v.onlyLaggingHosts },
+	"small-leases-expire-unspent":  func(v violation) bool { return v.withinExpired },
 }

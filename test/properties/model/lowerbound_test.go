@@ -54,7 +54,15 @@ func (l *limit) lag() time.Duration {
 // for one horizon after its last call, hold them for another, and they count for a third.
 func (l *limit) recovery() time.Duration { return 3 * l.horizon() }
 
+// disturb suspends both lower bounds of an account: this file's, and that of judgeRecall.
 func (a *account) disturb(until time.Time) {
+	if a.leaseAhead(until); until.After(a.unrecallableUntil) {
+		a.unrecallableUntil = until
+	}
+}
+
+// leaseAhead suspends only this file's lower bound.
+func (a *account) leaseAhead(until time.Time) {
 	if until.After(a.inexactUntil) {
 		a.inexactUntil = until
 	}
@@ -62,7 +70,7 @@ func (a *account) disturb(until time.Time) {
 
 // disturbAll suspends the lower bound after a restore or a partition, which can strand any lease. A
 // failover or a restart does not suspend it.
-func (w *world) disturbAll() { w.disturbed, w.usageInexact = w.now().earliest(), true }
+func (w *world) disturbAll() { w.disturbed, w.leasesStranded = w.now().earliest(), true }
 
 // inexactUntil returns until when disturbAll has suspended the lower bound, as instant.earliest.
 func (w *world) inexactUntil() time.Time { return w.disturbed.Add(3 * w.longestPeriod()) }
@@ -109,6 +117,7 @@ func (w *world) interruptLimiters() {
 	}
 	for _, l := range w.activeLimits() {
 		for key, a := range l.accounts {
+			a.disturb(a.inexactUntil) // likewise the credits that they have leased ahead
 			held := w.heldSpares(l, key, nil, now.Time)
 			for _, r := range a.requests {
 				if r.judged && r.is(waits) && r.err != nil && r.client == r.process.client &&
@@ -144,18 +153,29 @@ func (w *world) noteRequest(r *request) {
 				calls++
 			}
 		}
-		if !r.isPlain() || calls >= busyCalls || !w.inSync(r.process, r.start) {
-			a.disturb(w.now().earliest().Add(r.step.duration("deadline") + l.recovery()))
+		until := w.now().earliest().Add(r.step.duration("deadline") + l.recovery())
+		switch {
+		case !w.inSync(r.process, r.start), r.mayLoseCredits():
+			a.disturb(until)
+		case !r.isPlain(), calls >= busyCalls:
+			a.leaseAhead(until)
 		}
 	})
 }
 
-// isExact reports whether the exact counters know all usage of a request's accounts. They do not
-// after disturbAll or a debt, beside a concurrent call, which the fair queue may serve
-// first, or after a call that lets a limiter lease ahead or may lose its response.
+// isExact reports whether this file's lower bound applies to a request. It does not after a call
+// that lets a limiter lease ahead.
 func (w *world) isExact(r *request) bool {
+	return r.isPlain() && r.limiter != nil && !r.opening &&
+		w.knowsUsage(r, func(a *account) time.Time { return a.inexactUntil })
+}
+
+// knowsUsage reports whether the exact counters know all usage of a request's accounts. They do not
+// after disturbAll or a debt, beside a concurrent call, which the fair queue may serve first, or
+// while an account is suspended.
+func (w *world) knowsUsage(r *request, suspendedUntil func(*account) time.Time) bool {
 	h, start := w.hierarchy(r.budget), r.start.Add(-r.end.delay)
-	exact := r.isPlain() && r.refusal == "" && r.limiter != nil && !r.opening && !w.indebted &&
+	exact := r.refusal == "" && !w.indebted &&
 		!w.wrongClocks && !start.Before(w.inexactUntil()) && !h.has(budget.Limit.Concurrent) &&
 		!slices.ContainsFunc(h, func(p *policy) bool {
 			return p.Sharing != nil || start.Before(w.editedUntil[p.Name])
@@ -165,7 +185,7 @@ func (w *world) isExact(r *request) bool {
 	}
 	h.each(r, func(l *limit, key string, _ int64) {
 		a := l.accounts[key]
-		exact = exact && !start.Before(a.inexactUntil) && w.knowsRegionalShare(l, key) &&
+		exact = exact && !start.Before(suspendedUntil(a)) && w.knowsRegionalShare(l, key) &&
 			!slices.ContainsFunc(a.requests, func(q *request) bool {
 				return q != r && (!q.judged || q.judgedAfter >= r.number)
 			})
@@ -224,7 +244,11 @@ func (w *world) heldSpares(l *limit, key string, except limiter, now time.Time) 
 
 // spares returns how many spare credits of an account a request may be unable to get.
 func (w *world) spares(l *limit, key string, r *request) int64 {
-	n := w.heldSpares(l, key, r.limiter, r.end.Time)
+	return w.heldSpares(l, key, r.limiter, r.end.Time) + w.strandedSpares(l, key, r)
+}
+
+// strandedSpares returns how many spare credits still count because a failure kept them unreturned.
+func (w *world) strandedSpares(l *limit, key string, r *request) (n int64) {
 	for _, s := range l.accounts[key].stranded {
 		if r.end.earliest().Sub(s.at.earliest()) < l.horizon()+l.horizon()/leasesPerPeriod+l.lag() {
 			n += s.amount
@@ -268,6 +292,7 @@ func (w *world) judgeLowerBound(r *request) {
 		w.violate("accuracy", r, "an exact counter admits the request, but got %s: %v", r.verdict, r.err)
 	}
 	w.judgeRetryTime(r)
+	w.judgeLateFailure(r)
 }
 
 // fits reports whether the exact counters have credits for a request, within the tolerances.

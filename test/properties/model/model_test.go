@@ -55,6 +55,8 @@ type account struct {
 	requests  []*request // admitted or not
 	// inexactUntil is when the charges are all of its usage again, as instant.earliest.
 	inexactUntil time.Time
+	// unrecallableUntil is when the rest of its usage is unspent leases that can be recalled.
+	unrecallableUntil time.Time
 }
 
 // setting is the size of a limit for one key. A former one covers admissions until its leases end.

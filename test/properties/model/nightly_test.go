@@ -18,9 +18,10 @@ import (
 )
 
 var (
-	scripts      = flag.Uint64("scripts", 5000, "the number of scripts that TestNightly plays")
-	resetScripts = flag.Uint64("reset-scripts", 500, "likewise for TestNightlyResets")
-	editScripts  = flag.Uint64("edit-scripts", 2000, "likewise for TestNightlyEdits")
+	scripts       = flag.Uint64("scripts", 5000, "the number of scripts that TestNightly plays")
+	resetScripts  = flag.Uint64("reset-scripts", 500, "likewise for TestNightlyResets")
+	editScripts   = flag.Uint64("edit-scripts", 2000, "likewise for TestNightlyEdits")
+	recallScripts = flag.Uint64("recall-scripts", 500, "likewise for TestNightlyRecalls")
 )
 
 const (
@@ -62,6 +63,9 @@ func TestNightlyResets(t *testing.T) { search(t, *resetScripts, generateTimed) }
 
 // TestNightlyEdits is TestNightly for the scripts of TestEdits.
 func TestNightlyEdits(t *testing.T) { search(t, *editScripts, generateEdits) }
+
+// TestNightlyRecalls is TestNightly for the scripts of TestRecalls.
+func TestNightlyRecalls(t *testing.T) { search(t, *recallScripts, generateRecalls) }
 
 func search(t *testing.T, n uint64, generate func(seed uint64) script) {
 	reported := map[string]bool{}

@@ -133,12 +133,12 @@ var operations = []operation{
 	}),
 	call("Spend", "Limiter.Meter Key.Meter Meter.Spend Meter.Close", reserves|metered,
 		func(r *request) error {
-			meter := r.limiter.Meter("req", 2)
+			meter := r.limiter.Meter("req", meterChunk)
 			defer meter.Close()
 			return meter.Spend(r.ctx, r.n)
 		}),
 	call("Debit", "Meter.Debit", records|metered, func(r *request) error {
-		meter := r.limiter.Meter("req", 2)
+		meter := r.limiter.Meter("req", meterChunk)
 		defer meter.Close()
 		return meter.Debit(r.ctx, r.n)
 	}),

@@ -379,7 +379,7 @@ func (w *world) lockOut(s step) {
 func (w *world) revoke(s step) {
 	clear(w.spend.queued)
 	w.startNodes()
-	w.usageInexact = true
+	w.leasesStranded, w.sessionsLost = true, true
 	p := w.processes[s.get("client")]
 	p.revoked = s.get("what")
 	w.losePartsReports(p)

@@ -3,6 +3,7 @@ package model
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -45,7 +46,8 @@ type series struct{ budget, key, metric string }
 func (w *world) noteUsage(r *request) {
 	if !w.inSync(r.process, r.start) || r.edits != w.edits() {
 		// Exemption: a request that spans an edit may be in the history of the old key or parent.
-		w.usageInexact = true
+		w.usageInexact = w.usageInexact || r.edits != w.edits() || r.process.missedEdit
+		r.unnoted, w.leasesStranded = true, true
 		return
 	}
 	w.hierarchy(r.budget).each(r, func(l *limit, key string, weight int64) {
@@ -94,8 +96,8 @@ func (r *request) awaitsShadowReport() bool {
 		(r.is(reserves) || r.end.After(r.process.reportedUntil))
 }
 
-// checkUsage settles all local reservations, closes all limiters and reads the usage history. It
-// has at least what was admitted, and exactly that unless a lease was stranded or a debt was made.
+// checkUsage settles all local reservations, and reads the usage history before and after it closes
+// all limiters.
 func (w *world) checkUsage(step) {
 	w.startNodes()
 	w.calls.Wait()
@@ -106,45 +108,92 @@ func (w *world) checkUsage(step) {
 			_ = r.reservation.Settle(r.settle(r.n)) // fails if it has expired, at the same cost
 		}
 	}
+	w.readUsage(true)
 	w.restartClients()
+	w.readUsage(false)
+}
+
+// readUsage checks the usage history of each budget. Limiters may be open if running is set.
+func (w *world) readUsage(running bool) {
 	if w.sleep(0); w.wrongClocks {
 		return // the history follows the wall clocks
 	}
 	for _, name := range slices.Sorted(maps.Keys(w.policies)) {
 		page, err := w.operator().Usage(w.t.Context(), name, admin.UsageQuery{})
 		w.check(err)
-		got := map[series]int64{}
+		used, uncertain := map[series]int64{}, map[series]int64{}
 		for s := range w.usage {
 			if s.budget == name {
-				got[s] = 0
+				used[s] = 0
 			}
 		}
 		money := int64(0)
 		for _, row := range page.Rows {
-			if row.Metric == spend.Cost {
+			if row.Uncertain < 0 || row.Uncertain > row.Used {
+				w.violate("usage", nil, "the uncertain credits of %+v are out of range", row)
+			}
+			if s := (series{name, row.Key, row.Metric}); row.Metric == spend.Cost {
 				money += int64(row.Used)
 			} else {
-				got[series{name, row.Key, row.Metric}] += int64(row.Used)
+				used[s] += int64(row.Used)
+				uncertain[s] += int64(row.Uncertain)
 			}
 		}
-		w.judgeSpend(name, money)
-		for s, used := range got {
-			w.judgeUsage(s, used)
+		if !running {
+			w.judgeSpend(name, money)
+		}
+		for s := range used {
+			w.judgeUsage(s, used[s], uncertain[s], running)
 		}
 	}
 }
 
-func (w *world) judgeUsage(s series, got int64) {
+// judgeUsage checks that true usage is between used-uncertain and used. Once all limiters have
+// closed, it equals used unless a lease was stranded, and nothing is uncertain unless a session was
+// lost. A debt ends the upper bounds.
+func (w *world) judgeUsage(s series, used, uncertain int64, running bool) {
 	var least, most int64
 	for _, c := range w.usage[s] {
-		if !c.request.reportLost {
+		r := c.request
+		if !r.reportLost && !(running && (r.mayBeUnreported() || r.awaitsShadowReport())) {
 			least += c.credits()
 		}
-		if most += c.credits(); c.request.refundLost {
-			most += c.request.n*c.weight - c.credits()
+		if most += c.credits(); r.refundLost {
+			most += r.n*c.weight - c.credits()
 		}
 	}
-	if got < least || got > most && !w.usageInexact && !w.indebted {
-		w.violate("usage", nil, "the history of %+v has %d, want %d to %d", s, got, least, most)
+	if running || w.leasesStranded {
+		most += w.unconfirmedUsage(s)
 	}
+	w.Uncertain += uncertain
+	switch {
+	case used < least:
+		w.violate("usage", nil, "the history of %+v has %d, want at least %d", s, used, least)
+	case w.usageInexact || w.indebted:
+	case used-uncertain > most, used > most && !running && !w.leasesStranded:
+		w.violate("usage", nil, "the history of %+v has %d with %d uncertain, want %d to %d",
+			s, used, uncertain, least, most)
+	case uncertain > 0 && !running && !w.sessionsLost:
+		w.violate("usage", nil, "all limiters have closed, but %+v has %d uncertain", s, uncertain)
+	}
+}
+
+// unconfirmedUsage returns how much the history may count as certain beyond world.usage, until the
+// limiters have reported: refunds, admissions of a process that was cut off, and exact grants whose
+// callers did not get them.
+func (w *world) unconfirmedUsage(s series) (sum int64) {
+	for _, r := range w.requests {
+		rejected := !r.is(waits|joined) &&
+			(errors.Is(r.err, client.ErrDenied) || errors.Is(r.err, client.ErrPending))
+		switch {
+		case !slices.Contains(r.accounts, accountName{s.budget, s.key}), rejected:
+		case r.is(metered):
+			sum += (max(0, r.n) + meterChunk) * r.weight
+		case r.err != nil, r.unnoted:
+			sum += max(0, r.n) * r.weight
+		default:
+			sum += (r.n - r.spent) * r.weight
+		}
+	}
+	return sum
 }

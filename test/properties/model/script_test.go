@@ -32,7 +32,8 @@ func (s step) get(name string) string {
 
 // valuesOf returns the values of a parameter.
 func valuesOf(name string) []string {
-	for _, table := range []map[string][]string{hostParameters, sourceParameters} {
+	for _, table := range []map[string][]string{hostParameters, sourceParameters,
+		recallParameters} {
 		if values, ok := table[name]; ok {
 			return values
 		}
@@ -105,7 +106,8 @@ func parse(text string) (s script, err error) {
 }
 
 func operationNamed(name string) *operation {
-	for _, table := range [][]operation{operations, hostOperations, sourceOperations} {
+	for _, table := range [][]operation{operations, hostOperations, sourceOperations,
+		recallOperations} {
 		for i := range table {
 			if table[i].name == name {
 				return &table[i]
@@ -161,7 +163,7 @@ func generate(seed uint64) (s script) {
 	for range scriptLength {
 		s = append(s, draw(pick(random, enabled)))
 	}
-	return append(s, draw(operationNamed("usage")))
+	return withFailFast(append(s, draw(operationNamed("usage"))), seed)
 }
 
 // generateExact returns the script of a seed, changed so that the lower bound applies to most of
@@ -212,6 +214,7 @@ func shrink(s script, fails func(script) bool) script {
 			}
 		}
 		for _, name := range slices.Concat(slices.Sorted(maps.Keys(sourceParameters)),
+			slices.Sorted(maps.Keys(recallParameters)),
 			slices.Sorted(maps.Keys(hostParameters)), slices.Sorted(maps.Keys(parameters))) {
 			try(s.without(name, 0, len(s)))
 			for i := range s {

@@ -39,6 +39,8 @@ type result struct {
 	Transcript        string
 	Exact             int   // the number of requests to which the lower bound applied
 	Served            int   // the number of requests that had to be served after an edit
+	Recalls           int   // the number of requests that took an account's last credits beside leases
+	Uncertain         int64 // the uncertain credits in the usage reports
 	Direct            int64 // the number of direct decisions in the trace, if there is one
 	Skipped           bool  // the true clock has skipped time
 	FromParts         int64 // the credits that were admitted from parts, likewise
@@ -88,9 +90,11 @@ type world struct {
 	virtualKeys map[string]access.VirtualKey // by name
 	keyCopy     keyCopy
 
-	usage        map[series][]charge // what the usage history must have
-	usageInexact bool                // the history may also have stranded leases
-	spend        spendBooks
+	usage          map[series][]charge // what the usage history must have
+	usageInexact   bool                // the history may have more, and not mark it as uncertain
+	leasesStranded bool                // the history may also have uncertain credits
+	sessionsLost   bool                // a limiter has ended without a last report, so its marks stay
+	spend          spendBooks
 
 	creditRequests []creditRequest
 	closes         int // how often a limiter or client was closed
