@@ -39,7 +39,7 @@ import (
 // Commands:
 //
 //	put NAME [keyed | key=TEMPLATE] [parent=NAME] [weigh=METRIC:COST:TIMES] [expect=REVISION|absent]
-//	    [source=KIND:RECORD ...] METRIC=AMOUNT/PER[/KIND[:BURST]] ...
+//	    [regional=SURVIVE] [source=KIND:RECORD ...] METRIC=AMOUNT/PER[/KIND[:BURST]] ...
 //	                              where the amount "blocked" blocks
 //	record NAME [block] KEY=RECORD ...
 //	                              sets the records of keys, and may block the keys too
@@ -56,11 +56,12 @@ import (
 //	                              replaces who may do what
 //	acquire sN #SEQ rREVISION LIMIT:NEED..WANT [keep=LEASE:SLOTS] [ttl=1s] [due=N] [reserved=N] ...
 //	    [below=N] [ended=SERIAL ...] [back LEASE@WINDOW:AMOUNT[+KEEP] ...]
-//	    [spent LEASE@WINDOW/TICK:AMOUNT [early=1s] ...]
+//	    [spent LEASE@WINDOW/TICK:AMOUNT [early=1s] ...] [PARTS ...]
+//	                              where PARTS is parts=SERIAL:KEEP/NEED..WANT[,STEP:COOLDOWN ...]
 //	decide sNrREVISION ... [#SERIAL] [floor=N] [ttl=250ms] [unused=SERIAL.ITEM ...]
 //	    [reserved=ITEM.LIMIT:N ...] [forbidden=ITEM ...] [PART[+PART...] ...]
 //	                              where a part is [INDEX@][KEY | LABEL=VALUE,...]:COSTS[/AMOUNTS]
-//	return sN LEASE@WINDOW:AMOUNT[+KEEP] ... [close]
+//	return sN LEASE@WINDOW:AMOUNT[+KEEP] ... [close] [PARTS ...]
 //	takeover DIGIT last=SESSION,LEASE,LIMIT,REVISION [cluster=DIGIT] [operator=CLIENT]
 //	                              of the backup whose name is all DIGIT
 //	reserve ID NAME[/KEY | /LABEL=VALUE,...] COST=N ... [for=10m] [seq=N] [instead=ID] [ttl=1s]
@@ -211,6 +212,8 @@ func scanCommand(t *testing.T, words []string) Command {
 				c.Budget.Template = of
 			case "parent":
 				c.Budget.Parent = of
+			case "regional":
+				c.Budget.Regional.Survive = scan(t, of, budget.ParsePer)
 			case "default":
 				c.Budget.DefaultMetric = of
 			case "source":
@@ -280,19 +283,39 @@ func scanCommand(t *testing.T, words []string) Command {
 	case "acquire":
 		return scanAcquire(t, words)
 	case "return":
-		c := Return{}
-		scanf(t, words[1], "s%d", &c.Session)
-		for _, w := range words[2:] {
-			if w == "close" {
-				c.Close = true
-				continue
-			}
-			c.Returns = append(c.Returns, scanReturn(t, w))
-		}
-		return Command{Return: &c}
+		return scanReturnCommand(t, words)
 	}
 	t.Fatalf("unknown command %q", words)
 	return Command{}
+}
+
+func scanReturnCommand(t *testing.T, words []string) Command {
+	t.Helper()
+	c := Return{}
+	scanf(t, words[1], "s%d", &c.Session)
+	for _, w := range words[2:] {
+		switch {
+		case w == "close":
+			c.Close = true
+		case strings.HasPrefix(w, "parts="):
+			c.Parts = append(c.Parts, scanPartsAsk(t, w))
+		default:
+			c.Returns = append(c.Returns, scanReturn(t, w))
+		}
+	}
+	return Command{Return: &c}
+}
+
+func scanPartsAsk(t *testing.T, s string) (a lease.PartsAsk) {
+	t.Helper()
+	fields := strings.Split(s, ",")
+	scanf(t, fields[0], "parts=%d:%d/%d..%d", &a.Limit, &a.Keep, &a.Need, &a.Want)
+	for _, f := range fields[1:] {
+		step, n := 0, budget.Credits(0)
+		scanf(t, f, "%d:%d", &step, &n)
+		a.Cooldown[step] = n
+	}
+	return a
 }
 
 func scanAccess(t *testing.T, words []string) Command {
@@ -377,6 +400,8 @@ func scanAcquire(t *testing.T, words []string) Command {
 			r.Spent[len(r.Spent)-1].Early = scan(t, w[len("early="):], budget.ParsePer)
 		case strings.HasPrefix(w, "ended="):
 			r.Ended = append(r.Ended, uint64(scan(t, w[len("ended="):], strconv.Atoi)))
+		case strings.HasPrefix(w, "parts="):
+			r.Parts = append(r.Parts, scanPartsAsk(t, w))
 		case w == "back":
 			back = true
 		case w == "spent":
@@ -468,6 +493,9 @@ func show(r Result) string {
 		if g.Timed {
 			add("timed")
 		}
+	}
+	for _, g := range r.Parts {
+		add("%d parts of limit %d for %s", g.Size, g.Limit, budget.FormatPer(g.TTL))
 	}
 	if d := r.Denial; d != nil && r.Code == CodeDone {
 		add("nothing of limit %d for %s", d.Limit, budget.FormatPer(d.RetryAfter))
