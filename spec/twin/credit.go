@@ -190,5 +190,9 @@ type boost struct{ from, until, n int64 }
 func (j *bucketJudge) boost(m *model, n, lasts int64) {
 	from, to := m.stampedBetween()
 	drift := scale(min(lasts, never), min(2*m.report.DriftPPM, million), million)
-	j.boosts = append(j.boosts, boost{from, to + j.slack + min(lasts, never) + drift, n})
+	b := boost{from, to + j.slack + min(lasts, never) + drift, n}
+	j.boosts = append(j.boosts, b)
+	if j.any && b.from <= j.last && j.start <= b.until { // it may precede what was judged already
+		j.over = j.over.minus(product(n, j.per))
+	}
 }

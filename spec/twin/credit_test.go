@@ -106,6 +106,29 @@ func TestBoundsOfCreditsAndPlans(t *testing.T) {
 	}
 }
 
+// TestCreditWithASlowProposal: the credit may precede admissions that are judged already. The
+// checker once ignored it in the intervals that began with those, and reported AnyInterval.
+func TestCreditWithASlowProposal(t *testing.T) {
+	for more, want := range []string{"", "Grant.Refill"} {
+		r := newCreditRun(KindBucket)
+		began := r.now
+		r.spend(100)
+		r.until(r.t + 400*ms)
+		stamp := r.clock()
+		r.record(r.nodes[r.leader],
+			trace.Event{Kind: trace.KindPropose, First: began, Epoch: r.epoch, Stamp: stamp})
+		r.sleep(ms)
+		r.land(r.epoch, stamp, func() {
+			r.emit(trace.Event{Kind: trace.KindCredit, Budget: "team", Key: "acme", Limit: r.p.serial,
+				Amount: 100})
+		})
+		r.spend(100 + 100*int64(more))
+		if got := r.refusal(t); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 // TestCarriedCreditIsCountedOnce: an edit repeats a credit on the new limit, and the report once
 // added both.
 func TestCarriedCreditIsCountedOnce(t *testing.T) {
