@@ -21,6 +21,7 @@ type bucketLimit struct {
 	changedOften           bool
 	edits                  int  // counts the changes that may concern all keys
 	startedLate            bool // it may have begun with less than it must
+	resumed                bool // it was loaded from a checkpoint
 	// perKey: plans or keys have had rates of their own. The model's buckets are upper bounds then.
 	perKey bool
 	// outUntil is when the timed leases expire that were granted before the latest change.

@@ -79,7 +79,7 @@ func (c *loader) activate(l *limit) {
 // resumeBuckets completes the buckets of a checkpoint. One may hold more than its burst, after a
 // credit or while the leases of a larger burst are outstanding.
 func (l *bucketLimit) resumeBuckets() {
-	l.startedLate = true // the rates before the checkpoint are unknown
+	l.startedLate, l.resumed = true, true // the rates before the checkpoint are unknown
 	for key := range l.offsets {
 		l.bucket(key)
 	}

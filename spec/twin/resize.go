@@ -35,7 +35,9 @@ func (l *bucketLimit) resize(b *bucket, from, to keyAmount) int64 {
 		l.m.used.resized++
 		return gain.ceil(l.pace())
 	}
-	if l.m.T == l.m.upgradedAt { // the nodes may have followed the earlier rule
+	// At the upgrade, the nodes may have followed the earlier rule. After a checkpoint, they may
+	// refill the excess at a higher rate from before it.
+	if l.m.T == l.m.upgradedAt || l.resumed {
 		b.excess = wide{}
 	}
 	return 0
