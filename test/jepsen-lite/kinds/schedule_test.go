@@ -47,7 +47,9 @@ func TestRestoreAndUpgradeInOneEntry(t *testing.T) { checkSchedule(t, leasesOnly
 
 // TestLostEventsOfASlotHolder: the trace checker reported a violation when a client had lost the
 // events that took slots into use.
-func TestLostEventsOfASlotHolder(t *testing.T) { checkSchedule(t, DrawSlots, 1001) }
+func TestLostEventsOfASlotHolder(t *testing.T) {
+	checkSchedule(t, withoutRecalls(DrawSlots), 1001)
+}
 
 // TestClientFileEndsBeforeItsRenewals: the trace checker kept counting the slots of a client's last
 // recorded lease, after the log had taken some of them back.
@@ -55,7 +57,9 @@ func TestClientFileEndsBeforeItsRenewals(t *testing.T) { checkSchedule(t, DrawSl
 
 // TestSeveralLimitsReplacedAtOnce: the trace checker charged a new bucket with the admissions of a
 // replaced limit of another period, on which the simulated callers have other costs.
-func TestSeveralLimitsReplacedAtOnce(t *testing.T) { checkSchedule(t, Draw, 3155) }
+func TestSeveralLimitsReplacedAtOnce(t *testing.T) {
+	checkSchedule(t, withoutRecalls(Draw), 3155)
+}
 
 // TestCheckpointAtAReleaseOfParts: the trace checker charged the released parts of a replaced limit
 // as if they could still be spent.
@@ -69,11 +73,24 @@ func TestOverrideOfAReplacedLimit(t *testing.T) { checkSchedule(t, DrawSlots, 17
 // version 3, without serial numbers, so it could not tell the recreated limit from the old one.
 func TestHeartbeatOnARecreatedLimit(t *testing.T) { checkSchedule(t, DrawSlots, 55400021) }
 
-// leasesOnly returns the schedules of draw without direct decisions.
+// TestBurstLoweredAfterACheckpoint: the trace checker refilled the usage above a lowered burst more
+// slowly than the nodes, which remembered a higher rate from before the checkpoint.
+func TestBurstLoweredAfterACheckpoint(t *testing.T) { checkSchedule(t, Draw, 7) }
+
+// withoutRecalls returns the schedules of draw without recalls.
+func withoutRecalls(draw func(uint64) sim.Options) func(uint64) sim.Options {
+	return func(seed uint64) sim.Options {
+		o := draw(seed)
+		o.Recall = 0
+		return o
+	}
+}
+
+// leasesOnly returns the schedules of draw without direct decisions and recalls.
 func leasesOnly(draw func(uint64) sim.Options) func(uint64) sim.Options {
 	return func(seed uint64) sim.Options {
 		o := draw(seed)
-		o.Direct = 0
+		o.Direct, o.Recall = 0, 0
 		return o
 	}
 }

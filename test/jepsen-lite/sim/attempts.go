@@ -17,6 +17,7 @@ func (p *process) ask(now lease.Reading) {
 		p.holder.SetWaiters(lease.Waiters{Since: p.since, Until: math.MaxInt64})
 	}
 	if req, ok := p.holder.Poll(now); ok {
+		p.holder.Holdings() // the simulated leader ignores the report, and recalls at random
 		if p.legacy {
 			req = withoutTimedLeases(req)
 		}
@@ -61,6 +62,21 @@ func (p *process) resize(req lease.Request) lease.Request {
 		}
 	}
 	return req
+}
+
+// recall tells the holder that the leader recalls a limit, which may not exist, or that it has lost
+// the holder's report. No bound depends on when either notice arrives.
+func (p *process) recall() {
+	if p.holder == nil || p.asleep > p.w.now {
+		return
+	}
+	p.w.strike(Recalled, p.name, 0)
+	if p.w.rng.IntN(4) == 0 {
+		p.holder.NotifyHoldingsLost(p.reading(), p.w.hop())
+	} else {
+		p.holder.NotifyRecalled(p.reading(), p.w.rng.IntN(len(p.holder.Limits())+1))
+	}
+	p.step()
 }
 
 // ring is what a process does when its alarm goes off.

@@ -18,13 +18,22 @@ const (
 // Draw returns the options that belong to seed. Every schedule is of 20 windows at least, and of
 // 3 to 50 holders, but for the crowds.
 func Draw(seed uint64) Options {
+	draw := drawLarge
 	switch {
 	case seed%large != 0:
-		return withDirect(withRules(withErrands(withReservations(withKinds(drawLean(seed))))))
+		draw = drawLean
 	case seed/large%crowded == crowded-1:
 		return drawCrowd(seed, seed/large/crowded%2 == 0)
 	}
-	return withDirect(withRules(withErrands(withReservations(withKinds(drawLarge(seed))))))
+	return withRecalls(withDirect(withRules(withErrands(withReservations(withKinds(draw(seed)))))))
+}
+
+// withRecalls adds recalls to a third of the schedules.
+func withRecalls(o Options) Options {
+	if r := rand.New(rand.NewPCG(o.Seed, 0x4eca11)); r.IntN(3) == 0 {
+		o.Recall = o.Limits[0].Per / time.Duration(1+r.IntN(6))
+	}
+	return o
 }
 
 // drawLean draws a schedule of few holders that want little, over many windows, with some of the

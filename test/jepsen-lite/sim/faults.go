@@ -30,6 +30,7 @@ func startFaults(w *world, c *cluster, fleet []*process) {
 		w.every(o.Errands, jobs.begin)
 	}
 	w.every(o.Direct, func() { someone().decideDirectly() })
+	w.every(o.Recall, func() { someone().recall() })
 	w.every(o.Suspend, func() {
 		if p := someone(); p.sleepy {
 			p.suspend(w.outage(2 * per))

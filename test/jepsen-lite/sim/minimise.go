@@ -43,6 +43,7 @@ var reductions = []func(o *Options) bool{
 	func(o *Options) bool { return zero(&o.Strange) },
 	func(o *Options) bool { return zero(&o.Errands) },
 	func(o *Options) bool { return zero(&o.Direct) },
+	func(o *Options) bool { return zero(&o.Recall) },
 	func(o *Options) bool { return zero(&o.Reshape) },
 	func(o *Options) bool { return zero(&o.Upgrade) },
 	func(o *Options) bool { return zero(&o.Override) },

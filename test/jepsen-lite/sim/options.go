@@ -59,6 +59,7 @@ type Options struct {
 	Strange         time.Duration // mean time between a stranger's commands; 0: no stranger
 	Errands         time.Duration // mean time between reservations in the log; 0: none
 	Direct          time.Duration // mean time between batches of direct decisions; 0: none
+	Recall          time.Duration // mean time between recalls of unspent credits; 0: none
 
 	// Regional is the budget's setting. If it is enabled, all processes but the third opt in.
 	Regional budget.Regional

@@ -33,6 +33,7 @@ const (
 	Inherit  // another cluster's place
 	Queued   // a request that the leader's queue denies, or withholds credits from
 	WANCut   // of a process
+	Recalled // a holder's unspent credits
 	faults
 )
 
@@ -44,7 +45,7 @@ var faultNames = [faults]string{
 	"log suffix committed late", "proposal pause", "proposal under a later term",
 	"snapshot restore", "limits changed", "limits reshaped", "budget deleted", "budget created",
 	"limit overridden", "cluster restored from a backup", "request held back by the queue",
-	"WAN cut",
+	"WAN cut", "credits recalled",
 }
 
 // String returns the fault's name in reports.

@@ -73,7 +73,7 @@ func flags(o *Options) *flag.FlagSet {
 		"failover": &o.Failover, "crash": &o.Crash, "suspend": &o.Suspend, "change": &o.Change,
 		"insist": &o.Insist, "delete": &o.Delete, "restore": &o.Restore, "close": &o.Close,
 		"reshape": &o.Reshape, "strange": &o.Strange, "override": &o.Override,
-		"upgrade": &o.Upgrade, "errands": &o.Errands, "direct": &o.Direct,
+		"upgrade": &o.Upgrade, "errands": &o.Errands, "direct": &o.Direct, "recall": &o.Recall,
 		"survive": &o.Regional.Survive, "cut": &o.Cut, "shift": &o.Shift, "edit": &o.Edit,
 	} {
 		set.DurationVar(p, name, *p, "")
