@@ -29,6 +29,8 @@ type violation struct {
 	// withinExpired is set if a denied request needs the last expiringShares-th of a sliding window
 	// or a token bucket.
 	withinExpired bool
+	// staleBalance is set if a sliding window's quota omits only credits freed within the last period.
+	staleBalance bool
 }
 
 func (w *world) hierarchy(name string) (h hierarchy) {

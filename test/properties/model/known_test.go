@@ -10,4 +10,5 @@ var knownFaults = map[string]func(violation) bool{
 	"reset-ignores-partial-credit": func(v violation) bool { return v.withinOneCredit },
 	"lagging-host-loses-downtime":  func(v violation) bool { return v.onlyLaggingHosts },
 	"small-leases-expire-unspent":  func(v violation) bool { return v.withinExpired },
+	"remaining-omits-freed-credit": func(v violation) bool { return v.staleBalance },
 }

@@ -2,6 +2,7 @@ package model
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -329,8 +330,13 @@ func (w *world) judgeQuota(r *request) {
 			w.judgeResetTime(r, l, key)
 		}
 		if got := int64(q.Remaining); q.Limit != l.setting(key).burst || got < least || got > most {
-			w.violate("quota", r, "got %+v, want %d to %d remaining of %d",
-				q, least, most, l.setting(key).burst)
+			// The limiter's latest response can be as old as its lease, which lasts up to a period.
+			earlier := instant{r.end.Add(-l.Per), r.end.delay}
+			w.reportViolation(violation{property: "quota", request: r,
+				staleBalance: l.Kind == budget.KindSliding && q.Limit == l.setting(key).burst &&
+					got < least && got >= w.leastLeft(l, key, r, earlier),
+				message: fmt.Sprintf("got %+v, want %d to %d remaining of %d",
+					q, least, most, l.setting(key).burst)})
 		}
 	})
 	if !named {
