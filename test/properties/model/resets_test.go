@@ -174,7 +174,8 @@ func (w *world) calendarDelay(now instant) time.Duration {
 // counters must admit the request then, and not much earlier.
 func (w *world) judgeRetryTime(r *request) {
 	denied, ok := errors.AsType[*client.DeniedError](r.err)
-	if !ok || !r.is(decides) && !r.failsFast() || r.is(joined) || denied.RetryAfter == 0 {
+	failedFast := r.failsFast() && r.end.Sub(r.start) <= prompt
+	if !ok || !r.is(decides) && !failedFast || r.is(joined) || denied.RetryAfter == 0 {
 		return
 	}
 	retry := instant{r.end.Add(denied.RetryAfter), r.end.delay}
