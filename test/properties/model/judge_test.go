@@ -31,6 +31,8 @@ type violation struct {
 	withinExpired bool
 	// staleBalance is set if a sliding window's quota omits only credits freed within the last period.
 	staleBalance bool
+	// cachedDenial is set for a denial that followsDenial explains.
+	cachedDenial bool
 }
 
 func (w *world) hierarchy(name string) (h hierarchy) {

@@ -11,4 +11,5 @@ var knownFaults = map[string]func(violation) bool{
 	"lagging-host-loses-downtime":  func(v violation) bool { return v.onlyLaggingHosts },
 	"small-leases-expire-unspent":  func(v violation) bool { return v.withinExpired },
 	"remaining-omits-freed-credit": func(v violation) bool { return v.staleBalance },
+	"cached-denial-skips-recall":   func(v violation) bool { return v.cachedDenial },
 }
