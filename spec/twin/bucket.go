@@ -238,8 +238,10 @@ func (l *bucketLimit) charge(m *model, g, _ *lease) step {
 func (l *bucketLimit) takeBack(g *lease, n int64) {
 	b := l.buckets[g.key]
 	b.out.add(g.ends, -n)
-	if g.timed != nil && !l.loose() { // the burst may have been lowered since the grant
-		n = max(0, min(n, l.room(b, g.key)-b.tokens.floor(l.pace())))
+	// The burst may have been lowered since the grant. As on the nodes, parts do not reduce the
+	// refund: the next refill caps the tokens, and deducts the difference from the excess.
+	if g.timed != nil && !l.loose() {
+		n = max(0, min(n, l.room(b, g.key)+l.partsLoad(b.at).burst-b.tokens.floor(l.pace())))
 	}
 	b.tokens = b.tokens.plus(product(n, l.pace()))
 }

@@ -83,6 +83,16 @@ func TestTraceOfDebitWithSlotsAndParent(t *testing.T) {
 	}
 }
 
+// A lease was returned while an override had lowered a token bucket below its parts. The trace
+// checker dropped the refund, and rejected a grant of parts after the override.
+func TestTraceOfReturnToABucketBelowItsParts(t *testing.T) {
+	s := must(parse("put kind=bucket survive=1m\ntraffic client=2 time=11s\n" +
+		"Spend option=sizing n=5\noverride amount=1 for=3s\ntraffic time=3s"))
+	if r := playTraced(t, s); r.Property != "" {
+		t.Error(r.Message)
+	}
+}
+
 // generateDirect returns the script of a seed, changed so that most calls are direct decisions. The
 // operator's actions, the failures and every fourth call stay as they are.
 func generateDirect(seed uint64) script {
