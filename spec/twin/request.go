@@ -176,6 +176,7 @@ func (m *model) accept(p *process, at *Located) (early bool, _ *Violation) {
 		m.noteGrant(p, s, g.born, g.start, e.At)
 	}
 	s.held, s.firstLease = append(s.held, g), cmp.Or(s.firstLease, g.id)
+	s.lastLease = max(s.lastLease, g.id)
 	m.markRemovedDebts(s, g.limit, g.lastLimit)
 	if g.slots == nil && g.timed == nil {
 		s.hasTaken(g)

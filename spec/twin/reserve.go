@@ -32,9 +32,12 @@ func (d debtor) names(l *limit) bool {
 type debt struct {
 	n, since int64
 	serial   uint64 // of the limit that had the debtor's name at that time; 0: none
-	// ambiguous says that limits of several kinds have had the debtor's name at once, during the
-	// session. A holder does not record which of them it owes, so the debt is not checked.
+	// ambiguous says that the holder may know of several limits with the debtor's name. It does not
+	// record which of them it owes, so the debt is not checked.
 	ambiguous bool
+	// lastLease is the newest lease at the latest removal of one of those limits. A holder that
+	// accepts a later lease has learned of the removal.
+	lastLease uint64
 	// removed says that its limit was removed, so that n is only an upper bound.
 	removed bool
 }
@@ -152,8 +155,8 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 	}
 	before := s.debts[of]
 	// After an edit, the event may be about another limit with the same name.
-	ambiguous := before.ambiguous || m.isAmbiguous(of)
-	known := !p.gap && !before.removed && !ambiguous
+	ambiguous := before.ambiguous && s.lastLease <= before.lastLease || m.isAmbiguous(of)
+	known := !p.gap && !before.removed && !before.ambiguous && !ambiguous
 	if known && e.N < before.n && (limit == 0 || e.N < limit) {
 		return true, refuse("Owe", "Forgotten", "session %d owes %d %s of budget %s, and owed %d",
 			s.id, e.N, of.metric, of.budget, before.n)
@@ -162,7 +165,7 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 		s.debts = make(map[debtor]debt)
 	}
 	if s.debts[of] = (debt{n: e.N, since: e.At, serial: serial}); ambiguous {
-		s.debts[of] = debt{ambiguous: true}
+		s.debts[of] = debt{ambiguous: true, lastLease: before.lastLease}
 	}
 	s.line = nil // what is owed of one level may be held of another
 	m.counts.step(owes)
@@ -181,7 +184,7 @@ func (m *model) isAmbiguous(of debtor) bool {
 }
 
 // markAmbiguousDebts is called before a limit is removed. If its name is ambiguous, it stays so for
-// the open sessions: the trace does not say when their holders learn of the removal.
+// each open session, until the holder accepts a later lease and then records a debt.
 func (m *model) markAmbiguousDebts(l *limit) {
 	of := debtor{l.budget, l.metric, l.per}
 	if !of.names(l) || !m.isAmbiguous(of) {
@@ -192,7 +195,7 @@ func (m *model) markAmbiguousDebts(l *limit) {
 			if s.debts == nil {
 				s.debts = make(map[debtor]debt)
 			}
-			s.debts[of] = debt{ambiguous: true}
+			s.debts[of] = debt{ambiguous: true, lastLease: m.lastLease}
 		}
 	}
 }

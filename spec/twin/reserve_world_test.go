@@ -263,6 +263,26 @@ func TestDebtOnRemovedKindsOfOnePeriod(t *testing.T) {
 	}
 }
 
+// TestDebtAfterAnAmbiguousNameEnds: the checker once skipped a name's debts for the rest of the
+// session, even after the holder had learned that only one limit has the name.
+func TestDebtAfterAnAmbiguousNameEnds(t *testing.T) {
+	checkEdge(t, "Admit.Owing", func(w *world, learned int64) {
+		removed, p := w.bucket(500, 0), w.put("team", "tokens", 100, second, 0)
+		h := w.open(w.process("app"), "team", "")
+		l := h.acquire(1, p)[0]
+		w.remove(removed)
+		// This lease makes the checker read the removal before the debts.
+		w.open(h.file, "team", "").acquire(1, p)
+		if learned > 0 {
+			l = h.acquire(1, p)[0]
+		}
+		h.owe(p, 2)
+		h.owe(p, 3)
+		w.sleep(ms)
+		h.admit(l, 1)
+	})
+}
+
 // TestDebtAfterALateGrant: a debt ends with its limit, even if a limit of that name exists again
 // when the holder accepts an earlier grant. It stays if the limit was never removed.
 func TestDebtAfterALateGrant(t *testing.T) {

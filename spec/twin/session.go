@@ -64,6 +64,8 @@ type session struct {
 	partial    bool
 	firstLease uint64
 	openTime   openTime
+	// lastLease is the newest lease that the holder has accepted.
+	lastLease uint64
 	// priorSeq and priorSerial are the last request and the last stale batch at the checkpoint.
 	// priorParts says that the holder has accepted parts from such a request.
 	priorSeq, priorSerial uint64
