@@ -129,6 +129,31 @@ func TestCreditWithASlowProposal(t *testing.T) {
 	}
 }
 
+// TestBoundOfACreditWithASlowProposal: such a credit raises the running interval's bound by
+// exactly its amount.
+func TestBoundOfACreditWithASlowProposal(t *testing.T) {
+	checkBound(t, AnyInterval, "of a token bucket's burst", func(w *world, excess int64) {
+		w.raises = hasPlans
+		w.entry(func() {})
+		w.raises = 0
+		p := perBucket(100)
+		p.amount = 1 // it refills less than a credit meanwhile
+		w.putPolicy(p, 0)
+		began := w.now
+		w.spendAll(p, 100)
+		w.until(w.t + 400*ms)
+		stamp := w.clock()
+		w.record(w.nodes[w.leader],
+			trace.Event{Kind: trace.KindPropose, First: began, Epoch: w.epoch, Stamp: stamp})
+		w.sleep(ms)
+		w.land(w.epoch, stamp, func() {
+			w.emit(trace.Event{Kind: trace.KindCredit, Budget: "team", Limit: p.serial, Amount: 50})
+		})
+		w.overspender(p, 20, excess)()
+		w.spendAll(p, 30)
+	})
+}
+
 // TestCarriedCreditIsCountedOnce: an edit repeats a credit on the new limit, and the report once
 // added both.
 func TestCarriedCreditIsCountedOnce(t *testing.T) {
