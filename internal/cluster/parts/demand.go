@@ -112,8 +112,11 @@ func (d *Demand) Estimate(now int64, survive time.Duration) Estimate {
 	e := Estimate{Mean: mean, Need: roundUp(max(steady, rise, minCallers*largest))}
 	noise := 3 * math.Sqrt(recent*largest*float64(d.period)/float64(d.recent.length()))
 	confirmed := mean
-	if d.age(now) < d.whole.length() { // this estimate is too noisy to be remembered as a peak
+	if age := d.age(now); age < d.whole.length() {
 		e.Mean = max(mean, recent)
+		if age >= warmUp { // the recent rate is too noisy for a peak, so this is the lifetime mean
+			confirmed = mean * float64(d.whole.span(age)) / float64(age)
+		}
 	} else if recent > mean+noise {
 		e.Mean, confirmed = recent, recent
 	}

@@ -60,6 +60,19 @@ func TestMinimumServesPoissonArrivals(t *testing.T) {
 	}
 }
 
+// A process that was younger than its period once forgot its peak in a short pause.
+func TestMinimumOutlastsAPauseInTheFirstPeriod(t *testing.T) {
+	var d Demand
+	d.SetPeriod(5 * time.Minute)
+	for now := time.Duration(0); now < 30*time.Second; now += 100 * time.Millisecond {
+		d.Record(int64(now), 1)
+		d.Estimate(int64(now), time.Minute)
+	}
+	if got := d.Estimate(int64(40*time.Second), time.Minute).Minimum; got < 3000 || got > 3300 {
+		t.Errorf("got a minimum of %d after the pause, want 3000 to 3300", got)
+	}
+}
+
 func TestWantOutlastsNeed(t *testing.T) {
 	var d Demand
 	d.SetPeriod(time.Second)

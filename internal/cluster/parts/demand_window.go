@@ -54,8 +54,11 @@ func (w *window) perPeriod(now, period time.Duration) (mean, largest float64) {
 	for _, s := range w.steps {
 		mean, largest = mean+float64(s.sum), max(largest, float64(s.largest))
 	}
-	return mean * float64(period) / float64(w.length()+now%w.step), largest
+	return mean * float64(period) / float64(w.span(now)), largest
 }
+
+// span returns the time that the steps cover at now, including any before the first cost.
+func (w *window) span(now time.Duration) time.Duration { return w.length() + now%w.step }
 
 func (w *window) advance(now time.Duration) {
 	to := int64(now / w.step)
