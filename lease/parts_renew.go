@@ -115,7 +115,9 @@ func (h *Holder) meterParts(l *limitState) {
 func (h *Holder) partsDemand(now Reading, l *limitState) parts.Estimate {
 	e := l.parts.demand.Estimate(now.Mono, h.rules.Regional.Survive)
 	most := h.rules.Regional.MaxParts(l.limit)
-	affordable := max(e.Minimum, l.parts.pool.Size()+l.unleased(now)-l.bound()/spareShares)
+	// All holders see the same balance, so each takes only its share of a surplus or deficit.
+	share := (l.unleased(now) - l.bound()/spareShares) / l.holders()
+	affordable := max(e.Minimum, l.parts.pool.Size()+share)
 	e.Need, e.Want = min(e.Need, most, affordable), min(e.Want, most, affordable)
 	if e.Need == most && most > 1 && 3*e.Mean < 2*float64(most) {
 		e.Need-- // mostly headroom, so the limiter is not saturated: see parts.Ask

@@ -108,6 +108,27 @@ func TestHeadroomIsReleasedWhenTheAccountRunsLow(t *testing.T) {
 	}
 }
 
+// Each holder once claimed the whole surplus of the account, and released its whole deficit.
+func TestHoldersShareTheSurplusAndTheDeficit(t *testing.T) {
+	for left, change := range map[budget.Credits]budget.Credits{45: 4, 0: -5} {
+		r := newPartsRig(t)
+		for range 26 { // until the rig's first request is no recent peak
+			for range 40 {
+				r.tick(partsRenewInterval / 40)
+				r.h.RecordDemand(r.now, Cost{1})
+			}
+			ask := r.asks().Parts[0]
+			a := grantsParts(min(45, ask.Want), 45)
+			a.Balances = []Balance{{Left: 100}}
+			r.answers(0, a)
+		}
+		r.h.states[0].balance.left, r.h.states[0].balance.holders = left, 5
+		if got := r.h.partsDemand(r.now, &r.h.states[0]).Want; got != 45+change {
+			t.Errorf("with %d credits left: wants %d parts, want %d", left, got, 45+change)
+		}
+	}
+}
+
 func TestCostTakesPartsAndLeases(t *testing.T) {
 	r := newPartsRig(t)
 	r.h.AdmitWaiting(r.now, Cost{13})
