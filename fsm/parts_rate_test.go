@@ -26,3 +26,23 @@ func TestPartsOfTwoPeriodsFitTheRate(t *testing.T) {
 		}
 	}
 }
+
+// While an override was below the rate of the parts, the bucket's excess was refilled as if the
+// parts took only the override's rate. Lowering and raising the limit then added tokens.
+func TestALoweredBucketDoesNotRefillWhatPartsTake(t *testing.T) {
+	left := func(override bool) budget.Credits {
+		w := newPartsWorld(t, perSecond(budget.KindBucket, 100))
+		w.ask(1, 0, 50, 50)
+		w.acquire(50)
+		w.pass(100 * time.Millisecond)
+		if override {
+			w.do(Command{SetLimit: &SetLimit{Budget: "b", Metric: "m", Amount: 10, For: time.Second / 2}})
+		}
+		w.pass(time.Second / 2)
+		st, _ := w.a.Budget("b", "")
+		return st.Limits[0].Left
+	}
+	if got, want := left(true), left(false); got != want {
+		t.Errorf("got %d left after the override, want %d as without it", got, want)
+	}
+}

@@ -32,7 +32,8 @@ const (
 	minFill = usualSpans * MinPer
 )
 
-// Pace is the refill rate and Capacity that a token bucket had until its limit was changed.
+// Pace is the refill rate and Capacity that a token bucket had until its limit was changed. Amount
+// is negative if the parts of a regional budget take more than the whole rate.
 type Pace struct {
 	Until  Instant `cbor:"1,keyasint"`
 	Amount Credits `cbor:"2,keyasint"`
@@ -114,7 +115,7 @@ func (bucketKind) advance(l *Limit, a *Account, was []Pace, end, t Instant) {
 			was = was[1:]
 		}
 		if len(was) > 0 {
-			to, pace.Amount, pace.Burst = min(to, was[0].Until), was[0].Amount, was[0].Burst
+			to, pace.Amount, pace.Burst = min(to, was[0].Until), max(0, was[0].Amount), was[0].Burst
 		}
 		if a.At < end {
 			to = min(to, end)
@@ -123,7 +124,7 @@ func (bucketKind) advance(l *Limit, a *Account, was []Pace, end, t Instant) {
 			to = min(to, max(a.At, a.Timed.List[0].Until))
 		}
 		if a.Size != nil && a.Size.Rate > 0 {
-			a.refillWithExcess(&pace, to)
+			a.refillWithExcess(&pace, was, to)
 		} else {
 			a.refill(&pace, to)
 		}

@@ -33,12 +33,16 @@ func (a *Account) Resize(burst, amount Credits) {
 	}
 }
 
-// refillWithExcess is refill for a bucket that has an excess.
-func (a *Account) refillWithExcess(l *Limit, t Instant) {
+// refillWithExcess is refill for a bucket that has an excess. If was is not empty, its first pace
+// is in force.
+func (a *Account) refillWithExcess(l *Limit, was []Pace, t Instant) {
 	s, faster := *a.Size, *l
+	if len(was) > 0 { // parts that exceed the lowered rate take the rest from the higher one
+		faster.Amount = was[0].Amount
+	}
 	level, gained := a.Tokens-s.Excess, Account{At: a.At, Parts: s.Parts}
 	room := l.Burst - a.Charged() // negative while the leases of a larger burst are outstanding
-	faster.Amount, faster.Burst = l.Amount+s.Rate-s.Amount, room-level
+	faster.Amount, faster.Burst = max(0, faster.Amount+s.Rate-s.Amount), room-level
 	gained.refill(&faster, t)
 	a.refill(l, t)
 	s.Excess, s.Parts = a.Tokens-min(room, level+gained.Tokens), gained.Parts

@@ -61,7 +61,7 @@ func (l *bucketLimit) resizeAll(from, to keyAmount) {
 // refillExcess updates the excess after pour has refilled the bucket for d, from the given tokens.
 func (b *bucket) refillExcess(l *bucketLimit, key string, tokens, old wide, d int64) {
 	load, amount := l.partsLoad(b.at-d), l.amountOf(key)
-	level := tokens.minus(b.excess).plus(product(d, max(0, amount-load.amount)+max(0, b.rate-amount)))
+	level := tokens.minus(b.excess).plus(product(d, max(0, max(amount, b.rate)-load.amount)))
 	room := product(max(0, l.burstOf(key)+l.creditedAfter(key, b.at-d)-load.burst), l.pace())
 	if room.less(old) {
 		room = old

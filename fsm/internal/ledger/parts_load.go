@@ -166,7 +166,7 @@ func (l *Limit) refilledAtWithParts(
 			rate.Until = min(rate.Until, windowEnd)
 		}
 		slowed := spec
-		slowed.Amount = rate.Amount
+		slowed.Amount = max(0, rate.Amount)
 		at := slowed.ReadyAtCapacity(a, rate.Burst, need+l.load.At(a.At).Reserved, rate.Until)
 		if at < rate.Until || rate.Until == never {
 			return at

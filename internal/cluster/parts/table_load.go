@@ -125,6 +125,7 @@ func (l *Load) Uncertain(now, at budget.Instant) bool {
 }
 
 // Rates subtracts the load from the rates of a token bucket: those in history, and then its own.
+// A resulting Amount may be negative: see budget.Pace.
 func (l *Load) Rates(bucket budget.Limit, history []budget.Pace) []budget.Pace {
 	rates := make([]budget.Pace, 0, len(l.steps)+len(history))
 	current := budget.Pace{Until: math.MaxInt64, Amount: bucket.Amount, Burst: bucket.Capacity()}
@@ -139,7 +140,7 @@ func (l *Load) Rates(bucket budget.Limit, history []budget.Pace) []budget.Pace {
 			steps = steps[1:]
 		}
 		rates = append(rates, budget.Pace{Until: min(rate.Until, step.Until),
-			Amount: max(0, rate.Amount-step.Refill), Burst: max(0, rate.Burst-step.Charged)})
+			Amount: rate.Amount - step.Refill, Burst: max(0, rate.Burst-step.Charged)})
 	}
 	return append(rates, history...)
 }
