@@ -38,7 +38,8 @@ func (h *Holder) acceptBalances(now, sent Reading, answer Answer) {
 		l.balance = lastBalance{known: true, holders: int32(min(max(1, b.Holders), math.MaxInt32)),
 			left: left, at: now.Mono,
 			peak: max(16*uint16(min(max(1, b.Holders), 4095)), l.balance.peak-l.balance.peak/16)}
-		if b.Reset > 0 {
+		// A reset that is due now frees nothing more: regional parts hold the rest of the limit.
+		if b.Reset > 1 || b.Reset > 0 && (left >= l.bound() || !l.timed) {
 			l.balance.resetAt = after(sent.Mono, b.Reset)
 		}
 		if b.Next > 0 {

@@ -263,7 +263,7 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 	next.fresh = after(now.Mono, max(0, min(wait-lead, h.trust(now, l, &next, ask))))
 	next.retry = after(now.Mono, min(max(retry-lead, minWake), ProbeEvery))
 	if d.Recalling && ask.Need > 0 {
-		l.policy.yield(now.Mono) // the denied cost has raised the forecast, which must not take its place
+		l.policy.yield(now.Mono) // or a forecast, which the denied cost has raised, takes the credits
 	}
 	if h.missedWaits && (next.recalling || next.shortened) { // the pauses double
 		next.retry = after(now.Mono, min(wait, max(minWake, elapsed(h.since, now.Mono))))

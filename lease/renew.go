@@ -91,7 +91,7 @@ func (h *Holder) planExpiring(now Reading, i int) (due bool) {
 		case h.onTimer && h.missedWaits && d.remaining(now) > h.PacingDelay(now) &&
 			(l.paced || d.left <= h.missed[i]): // the credits are about to be spent
 		case lead > 0 && d.remaining(now) <= lead && (h.missedWaits || d.life > 2*lead):
-			due = h.plan.giveBack(giveBack{limit: i, lease: j, n: d.left}) > l.negligible() || due
+			due = h.plan.giveBack(giveBack{limit: i, lease: j, n: d.left}) > 0 || due
 		case l.renewalDue(now, d, rtt) && h.usesMargin(now, l, d):
 			if keep < 0 {
 				keep = l.policy.keptDuringRenewal(l.view(now), rtt, d.renewalLead(rtt))

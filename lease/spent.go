@@ -243,17 +243,10 @@ func (l *limitState) reportsWithRenewal(now Reading) bool {
 		(!l.limit.Refills() || l.unleased(now) >= l.bound()/spareShares)
 }
 
-// hasReports reports whether more than a negligible amount waits to be reported or returned.
+// hasReports reports whether a return, or reports of more than a negligible amount, are unsent.
 func (l *limitState) hasReports() bool {
 	u := l.unsent
-	if u == nil {
-		return false
-	}
-	n := u.pending
-	for _, r := range u.late {
-		n += r.Amount
-	}
-	return n > l.negligible() || l.reserves && len(u.late) > 0
+	return u != nil && (len(u.late) > 0 || u.pending > l.negligible())
 }
 
 // reportBy returns when the pending reports are due, as a Reading.Mono. A sliding window needs them

@@ -41,13 +41,7 @@ func (v limitView) hasReset() bool             { return v.state.hasReset(v.now) 
 func (v limitView) denied() bool               { return v.state.denial.stands(v.now) }
 func (v limitView) windowLeft() time.Duration  { return v.state.windowLeft(v.now) }
 func (v limitView) untilReset() time.Duration  { return v.state.untilReset(v.now) }
-
-// isFull reports whether the whole limit is probably available again. It is not if the last
-// response had less left and no reset to wait for, as when regional parts hold the rest.
-func (v limitView) isFull() bool {
-	b := &v.state.balance
-	return b.isFull(v.now) && (b.resetAt-b.at > 1 || b.left >= v.bound())
-}
+func (v limitView) isFull() bool               { return v.state.balance.isFull(v.now) }
 
 func (v limitView) peakHolders() budget.Credits {
 	return max(v.holders(), (budget.Credits(v.state.balance.peak)+15)/16)

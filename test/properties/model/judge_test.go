@@ -26,9 +26,6 @@ type violation struct {
 	countsTwice bool
 	// withinOneCredit is set if a bucket's reset time is late by less than one credit's refill.
 	withinOneCredit bool
-	// withinExpired is set if a denied request needs the last expiringShares-th of a sliding window
-	// or a token bucket.
-	withinExpired bool
 	// staleBalance is set if a sliding window's quota omits only credits freed within the last period.
 	staleBalance bool
 	// cachedDenial is set for a denial that followsDenial explains.

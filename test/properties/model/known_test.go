@@ -9,7 +9,6 @@ var knownFaults = map[string]func(violation) bool{
 	"replaced-limits-count-twice":  func(v violation) bool { return v.countsTwice },
 	"reset-ignores-partial-credit": func(v violation) bool { return v.withinOneCredit },
 	"lagging-host-loses-downtime":  func(v violation) bool { return v.onlyLaggingHosts },
-	"small-leases-expire-unspent":  func(v violation) bool { return v.withinExpired },
 	"remaining-omits-freed-credit": func(v violation) bool { return v.staleBalance },
 	"cached-denial-skips-recall":   func(v violation) bool { return v.cachedDenial },
 }

@@ -55,7 +55,7 @@ type account struct {
 	requests  []*request // admitted or not
 	// inexactUntil is when the charges are all of its usage again, as instant.earliest.
 	inexactUntil time.Time
-	// unrecallableUntil is when the rest of its usage is unspent leases that can be recalled.
+	// From unrecallableUntil on, any usage beyond the charges is unspent leases that can be recalled.
 	unrecallableUntil time.Time
 }
 

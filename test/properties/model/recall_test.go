@@ -21,12 +21,8 @@ import (
 // blocking request that fits the exact counters is admitted, or gets a retry time of at most
 // recallRetry. See docs/concepts/how-it-works.md.
 
-const (
-	// recallRetry is the longest retry time of a denial that unspent leases have caused.
-	recallRetry = time.Second
-	// expiringShares: limiters let an expiringShares-th of a limit expire without returning it.
-	expiringShares = 128
-)
+// recallRetry is the longest retry time of a denial that unspent leases have caused.
+const recallRetry = time.Second
 
 // recallOperations are the operations that only generateRecalls draws.
 var recallOperations = []operation{
@@ -146,12 +142,10 @@ func (w *world) judgeRecall(r *request) {
 		!w.knowsUsage(r, func(a *account) time.Time { return a.unrecallableUntil }) {
 		return
 	}
-	fits, leased, withinExpired := true, false, false
+	fits, leased := true, false
 	w.hierarchy(r.budget).each(r, func(l *limit, key string, weight int64) {
 		left := w.leftAfterRecall(l, key, r) // after an admission, without its cost
 		fits = fits && (r.err == nil || left >= r.n*weight)
-		withinExpired = withinExpired ||
-			l.Timed() && left-r.n*weight < int64(l.setting(key).burst)/expiringShares
 		leased = leased || r.err == nil && left < weight && r.start.Before(l.accounts[key].inexactUntil)
 	})
 	if leased {
@@ -166,7 +160,7 @@ func (w *world) judgeRecall(r *request) {
 	shortWait := r.is(waits) && r.step.duration("deadline") <= recallRetry+prompt
 	if ok && denied.RetryAfter > recallRetry+prompt || r.is(waits) && !shortWait ||
 		!ok && (!shortWait || !errors.Is(r.err, context.DeadlineExceeded)) {
-		w.reportViolation(violation{property: "recall", request: r, withinExpired: withinExpired,
+		w.reportViolation(violation{property: "recall", request: r,
 			cachedDenial: w.followsDenial(r),
 			message:      fmt.Sprintf("the request fits after a recall, but got: %v", r.err)})
 	}
