@@ -84,6 +84,23 @@ func TestAGrantCountsBeforeItsResponse(t *testing.T) {
 	}
 }
 
+// A holder without credits may prefetch those that were recalled for another request.
+func TestAStandbyHoldersGrantCountsBeforeItsResponse(t *testing.T) {
+	l := newLeaderTest(t, put("b", hourly(100)))
+	id := l.open("")
+	res := l.want(CodeDone, l.next(id, 0, 1))
+	l.Waitlist().RecordHoldings(l.client, []Unspent{{Session: id, Revision: res.Revision, Standby: 1}})
+	if d, _ := l.recall(l.open(""), 100); d.Unspent || d.Recalling {
+		t.Errorf("got %+v, want no recall", d)
+	}
+	more := l.next(id, 0, 1)
+	more.Asks[0].Want = 20
+	l.commit(Command{Acquire: more})
+	if d, _ := l.recall(l.open(""), 98); !d.Recalling {
+		t.Errorf("got %+v, want a recall", d)
+	}
+}
+
 // A prefetch for the next non-blocking caller recalls as that caller would. A follower must relay
 // that, although the log does not have Ask.Standby.
 func TestOnlyAStandbyPrefetchRecalls(t *testing.T) {

@@ -114,6 +114,8 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 		case old.recalled: // it stays for the denials that its return has overtaken
 			old.amount, old.standby, old.until = 0, 0, tx.now.Add(recallWait)
 			w.holdings.add(tx.view, a.ID, old)
+		case h.Standby > 0: // it will prefetch, and AddGranted must know it by then
+			w.holdings.add(tx.view, a.ID, r)
 		default:
 			w.holdings.remove(a.ID, h.Session)
 		}
@@ -212,7 +214,8 @@ func (tx *Tx) unspentFor(s Shortfall, state *RecallState) (unspent budget.Credit
 			tx.list.holdings.remove(s.Account, id)
 		case id != s.Session:
 			unspent = min(unspent+r.offers(s), budget.MaxAmount)
-			responded, state.Unspent = responded || r.amount == 0, state.Unspent || r.amount > 0
+			responded = responded || r.recalled && r.amount == 0
+			state.Unspent = state.Unspent || r.amount > 0
 		}
 	}
 	return unspent, responded

@@ -28,8 +28,6 @@ type violation struct {
 	withinOneCredit bool
 	// staleBalance is set if a sliding window's quota omits only credits freed within the last period.
 	staleBalance bool
-	// cachedDenial is set for a denial that followsDenial explains.
-	cachedDenial bool
 }
 
 func (w *world) hierarchy(name string) (h hierarchy) {

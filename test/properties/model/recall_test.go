@@ -160,23 +160,8 @@ func (w *world) judgeRecall(r *request) {
 	shortWait := r.is(waits) && r.step.duration("deadline") <= recallRetry+prompt
 	if ok && denied.RetryAfter > recallRetry+prompt || r.is(waits) && !shortWait ||
 		!ok && (!shortWait || !errors.Is(r.err, context.DeadlineExceeded)) {
-		w.reportViolation(violation{property: "recall", request: r,
-			cachedDenial: w.followsDenial(r),
-			message:      fmt.Sprintf("the request fits after a recall, but got: %v", r.err)})
+		w.violate("recall", r, "the request fits after a recall, but got: %v", r.err)
 	}
-}
-
-// followsDenial reports whether a request's client may have repeated a denial that still stands:
-// that of another limiter, or a short one of a smaller cost.
-func (w *world) followsDenial(r *request) bool {
-	return slices.ContainsFunc(w.requests, func(q *request) bool {
-		if q == r || !q.judged || q.client != r.client || !slices.Equal(q.accounts, r.accounts) {
-			return false
-		}
-		denied, ok := errors.AsType[*client.DeniedError](q.err)
-		return ok && r.start.Sub(q.end.Time) < denied.RetryAfter &&
-			(q.limiter != r.limiter && q.n > r.n || q.n < r.n && denied.RetryAfter <= recallRetry)
-	})
 }
 
 // mayLoseCredits reports whether a request may leave credits charged that the exact counters do not
