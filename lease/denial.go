@@ -85,12 +85,12 @@ func (l *limitState) lacks(n budget.Credits) bool {
 		(l.limit.Blocked || short > d.left && (short >= d.need || !l.timed && !d.unspent))
 }
 
-// needsRecall reports whether a cost of n would wait much longer for a bucket than the denied one.
-// The leader recalls nothing for a short wait, so the larger cost needs a request of its own.
-func (l *limitState) needsRecall(n budget.Credits) bool {
-	d := &l.denial
-	return d.unspent && l.limit.Refills() && !l.limit.Blocked &&
-		l.limit.RefillTime(max(0, n+l.debt-l.live-l.freeParts()-d.need)) > time.Second
+// needsRecall reports whether a cost of n would wait over a second, and the denied one less.
+// The leader recalls nothing for so short a wait, so the larger cost needs a request of its own.
+func (l *limitState) needsRecall(now Reading, n budget.Credits) bool {
+	d, soon := &l.denial, after(now.Mono, time.Second)
+	return l.holders() > 1 && d.until <= soon && n+l.debt-l.live-l.freeParts() > d.need &&
+		l.opensAt(n) > soon
 }
 
 // caller is how an offer reacts if the holder has too few credits.
@@ -105,7 +105,7 @@ const (
 // refuses reports whether a caller who wants n credits of a limit is refused without asking.
 func (h *Holder) refuses(now Reading, l *limitState, n budget.Credits, c caller) bool {
 	switch d := &l.denial; {
-	case !l.lacks(n) || l.needsRecall(n):
+	case !l.lacks(n) || l.needsRecall(now, n):
 		return false
 	case c == nonBlocking:
 		return now.Mono < d.until
@@ -172,7 +172,7 @@ func (h *Holder) findDenial(now Reading, cost Cost, c caller) bool {
 // askSuppressed reports whether a cached denial covers cost, and it is too early to ask again.
 func (h *Holder) askSuppressed(now Reading, cost Cost) bool {
 	for i, n := range cost {
-		if l := &h.states[i]; l.lacks(n) && !l.needsRecall(n) && h.askPaused(now, l) {
+		if l := &h.states[i]; l.lacks(n) && !l.needsRecall(now, n) && h.askPaused(now, l) {
 			return true
 		}
 	}

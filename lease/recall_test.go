@@ -74,14 +74,14 @@ func TestAStandbyPrefetchLeasesWhatItRecalled(t *testing.T) {
 
 // The leader recalls nothing for a short wait, which says nothing about a much larger cost.
 func TestAShortDenialDoesNotCoverALongWait(t *testing.T) {
-	for unspent, want := range map[bool]Verdict{false: Refused, true: Pending} {
+	for holders, want := range map[int]Verdict{1: Refused, 2: Pending} {
 		r := newRig(t, limitOf(budget.KindBucket, 100, 50*time.Second))
 		r.admits(Pending, 1)
 		r.asks()
-		r.answers(time.Millisecond, Answer{Outcome: Denied, Denial: &Denial{
-			RetryAfter: time.Second / 2, Refilled: time.Second / 2, Unspent: unspent}})
-		r.admits(Refused, 2)
-		if r.admits(want, 50); unspent && r.asks().Asks[0].Need != 50 {
+		r.answers(time.Millisecond, Answer{Outcome: Denied, Balances: []Balance{{Holders: holders}},
+			Denial: &Denial{RetryAfter: time.Second / 2, Refilled: time.Second / 2}})
+		r.admits(Refused, 1)
+		if r.admits(want, 50); want == Pending && r.asks().Asks[0].Need != 50 {
 			t.Error("the holder does not ask for the larger cost")
 		}
 	}
