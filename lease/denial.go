@@ -44,6 +44,8 @@ type denial struct {
 	// unspent, recalling and shortened are as in Denial. standby says that a blocking caller could
 	// recall more than the non-blocking one that was denied.
 	unspent, recalling, shortened, standby bool
+	// followsLarger says that the denial has replaced one of a larger need, which still stood.
+	followsLarger bool
 }
 
 // stands reports whether the limit has no more than when it denied.
@@ -89,8 +91,8 @@ func (l *limitState) lacks(n budget.Credits) bool {
 // The leader recalls nothing for so short a wait, so the larger cost needs a request of its own.
 func (l *limitState) needsRecall(now Reading, n budget.Credits) bool {
 	d, soon := &l.denial, after(now.Mono, time.Second)
-	return l.holders() > 1 && d.until <= soon && n+l.debt-l.live-l.freeParts() > d.need &&
-		l.opensAt(n) > soon
+	return l.holders() > 1 && l.debt == 0 && !d.followsLarger && d.until <= soon &&
+		n-l.live-l.freeParts() > d.need && l.opensAt(n) > soon
 }
 
 // caller is how an offer reacts if the holder has too few credits.
@@ -257,7 +259,7 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 		next.need = budget.MaxAmount // the prefetch has recalled nothing, so its denial covers no caller
 	}
 	if l.denial.stands(now) {
-		next.since = l.denial.since
+		next.since, next.followsLarger = l.denial.since, l.denial.need > next.need
 	}
 	if l.limit.TrailingWindows() > 0 { // who asks a little too early has to ask twice
 		next.until = after(next.until, min(wait/lateFraction, maxLate))
@@ -270,8 +272,8 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 	}
 	next.fresh = after(now.Mono, max(0, min(wait-lead, h.trust(now, l, &next, ask))))
 	next.retry = after(now.Mono, min(max(retry-lead, minWake), ProbeEvery))
-	if d.Recalling && ask.Need > 0 {
-		l.policy.yield(now.Mono) // or a forecast, which the denied cost has raised, takes the credits
+	if d.Recalling && ask.Need > 0 { // otherwise a prefetch would take the recalled credits
+		l.policy.yield(now.Mono)
 	}
 	if h.missedWaits && (next.recalling || next.shortened) { // the pauses double
 		next.retry = after(now.Mono, min(wait, max(minWake, elapsed(h.since, now.Mono))))

@@ -57,13 +57,15 @@ func (h *Holder) Holdings() []Holding {
 }
 
 // NotifyRecalled says that a denied request of another session needs the unspent credits of a
-// limit. The next request is due at once, and returns them all.
+// limit. The next request is due at once, and returns them all. The other limits yield too, since
+// that request may need them as well.
 func (h *Holder) NotifyRecalled(now Reading, limit int) bool {
 	now = h.observe(now)
-	if limit >= 0 && limit < len(h.states) {
-		p := &h.states[limit].policy
-		p.yield(now.Mono)
-		p.returnsAll = true
+	for i := range h.states {
+		if l := &h.states[i]; !l.concurrent {
+			l.policy.yield(now.Mono)
+			l.policy.returnsAll = l.policy.returnsAll || i == limit
+		}
 	}
 	h.holdingsDue, h.holdingsAt = true, now.Mono
 	return true

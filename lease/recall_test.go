@@ -86,3 +86,27 @@ func TestAShortDenialDoesNotCoverALongWait(t *testing.T) {
 		}
 	}
 }
+
+func TestAlternatingCostsUseTheCachedDenial(t *testing.T) {
+	r := newRig(t, limitOf(budget.KindBucket, 100, 50*time.Second))
+	for _, n := range []budget.Credits{1, 10, 1} {
+		wait := time.Duration(n) * time.Second / 2
+		r.admits(Pending, n)
+		r.asks()
+		r.answers(time.Millisecond, Answer{Outcome: Denied, Balances: []Balance{{Holders: 2}},
+			Denial: &Denial{RetryAfter: wait, Refilled: wait}})
+	}
+	r.admits(Refused, 10)
+	r.admits(Refused, 1)
+}
+
+// A request that has recalled one limit may need the others too.
+func TestARecallStopsThePrefetchOfEveryLimit(t *testing.T) {
+	r := newRig(t, perMinute(1000, 1000)...)
+	r.holds(time.Minute, 1, 1)
+	r.admits(Admitted, 1, 1)
+	r.h.NotifyRecalled(r.now, 0)
+	if req := r.asks(); len(req.Asks) > 0 {
+		t.Errorf("got the asks %+v, want none", req.Asks)
+	}
+}
