@@ -273,8 +273,9 @@ func (r *Report) unknown(format string, args ...any) {
 
 // unchecked says what the verdict does not cover.
 func (r *Report) unchecked(format string, args ...any) {
-	if len(r.Unchecked) < maxNotes {
-		r.Unchecked = append(r.Unchecked, fmt.Sprintf(format, args...))
+	if s := fmt.Sprintf(format, args...); len(r.Unchecked) < maxNotes &&
+		!slices.Contains(r.Unchecked, s) {
+		r.Unchecked = append(r.Unchecked, s)
 	}
 }
 

@@ -37,6 +37,9 @@ func (l *bucketLimit) resize(b *bucket, from, to keyAmount) int64 {
 	}
 	// At the upgrade, the nodes may have followed the earlier rule. After a checkpoint, they may
 	// refill the excess at a higher rate from before it.
+	if l.resumed && b.excess != (wide{}) {
+		l.m.report.unchecked("the usage above a burst that was lowered after a checkpoint")
+	}
 	if l.m.T == l.m.upgradedAt || l.resumed {
 		b.excess = wide{}
 	}
