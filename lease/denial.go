@@ -44,7 +44,7 @@ type denial struct {
 	// unspent, recalling and shortened are as in Denial. standby says that a blocking caller could
 	// recall more than the non-blocking one that was denied.
 	unspent, recalling, shortened, standby bool
-	// followsLarger says that the denial has replaced one of a larger need, which still stood.
+	// followsLarger says that the denial has replaced a long one of a larger need: see needsRecall.
 	followsLarger bool
 }
 
@@ -259,7 +259,10 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 		next.need = budget.MaxAmount // the prefetch has recalled nothing, so its denial covers no caller
 	}
 	if l.denial.stands(now) {
-		next.since, next.followsLarger = l.denial.since, l.denial.need > next.need
+		old := &l.denial
+		next.since = old.since
+		next.followsLarger = next.need < old.need && old.need < budget.MaxAmount &&
+			elapsed(now.Mono, old.until) > time.Second
 	}
 	if l.limit.TrailingWindows() > 0 { // who asks a little too early has to ask twice
 		next.until = after(next.until, min(wait/lateFraction, maxLate))

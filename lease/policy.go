@@ -35,8 +35,8 @@ type leasePolicy struct {
 	stocked      bool
 	// recalled says that the leader has recalled spare credits since the last request.
 	recalled bool
-	// yieldedAt is the Reading.Mono at which the leader last recalled all credits, if yielded.
-	// returnsAll says that no request has answered that recall yet.
+	// yieldedAt is the Reading.Mono of the last recall of any limit, if yielded.
+	// returnsAll says that no request has answered a recall of this limit yet.
 	yielded, returnsAll bool
 	yieldedAt           int64
 }

@@ -57,12 +57,12 @@ func (h *Holder) Holdings() []Holding {
 }
 
 // NotifyRecalled says that a denied request of another session needs the unspent credits of a
-// limit. The next request is due at once, and returns them all. The other limits yield too, since
-// that request may need them as well.
+// limit. The next request is due at once, and returns them all. The other limits also stop
+// prefetching, since the denied request may need them too. Their regional stocks stay.
 func (h *Holder) NotifyRecalled(now Reading, limit int) bool {
 	now = h.observe(now)
 	for i := range h.states {
-		if l := &h.states[i]; !l.concurrent {
+		if l := &h.states[i]; !l.concurrent && (i == limit || l.stock == nil) {
 			l.policy.yield(now.Mono)
 			l.policy.returnsAll = l.policy.returnsAll || i == limit
 		}
