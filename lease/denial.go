@@ -107,7 +107,7 @@ const (
 // refuses reports whether a caller who wants n credits of a limit is refused without asking.
 func (h *Holder) refuses(now Reading, l *limitState, n budget.Credits, c caller) bool {
 	switch d := &l.denial; {
-	case !l.lacks(n) || l.needsRecall(now, n):
+	case !l.lacks(n) || n > d.need && l.needsRecall(now, n): // the comparison saves most calls
 		return false
 	case c == nonBlocking:
 		return now.Mono < d.until
