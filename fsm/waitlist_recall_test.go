@@ -124,3 +124,23 @@ func TestOnlyAStandbyPrefetchRecalls(t *testing.T) {
 		}
 	}
 }
+
+// A holder that has returned its spare credits on request may lease them again at once, before the
+// leader has its next report.
+func TestReturnedSpareCreditsCountALittleLonger(t *testing.T) {
+	l := newLeaderTest(t, put("b", hourly(100)))
+	spare := l.next(l.open(""), 0, 4)
+	spare.Asks[0].Spare = true
+	held := Unspent{Session: spare.Session, Revision: l.want(CodeDone, spare).Revision, Amount: 4}
+	l.Waitlist().RecordHoldings(l.client, []Unspent{held})
+	l.want(CodeDone, l.next(l.open(""), 0, 80))
+	held.Amount = 0
+	l.Waitlist().RecordHoldings(l.client, []Unspent{held})
+	if d, _ := l.recall(l.open(""), 20); !d.Recalling {
+		t.Errorf("got %+v, want a recall", d)
+	}
+	l.Waitlist().RecordHoldings(l.client, []Unspent{held})
+	if d, _ := l.recall(l.open(""), 20); d.Recalling || d.RetryAfter != time.Hour {
+		t.Errorf("after the holder's response, got %+v, want a denial for 1h", d)
+	}
+}

@@ -32,6 +32,10 @@ func (tx *Tx) recall(account AccountID, except lease.SessionID) {
 	for _, holders := range [...]*registry{&tx.list.slotHolders, &tx.list.spareHolders} {
 		for _, h := range holders.take(tx.view, account, keep) {
 			tx.wanted(h.listener, h.session)
+			if r, known := tx.list.holdings.byAccount[account][h.session]; known {
+				r.returnsSpare = true
+				tx.list.holdings.byAccount[account][h.session] = r
+			}
 		}
 	}
 }

@@ -31,6 +31,8 @@ type registration struct {
 	limit           int
 	amount, standby budget.Credits
 	recalled        bool
+	// returnsSpare says that the session was asked for its spare credits since it reported amount.
+	returnsSpare bool
 }
 
 func (r *registration) isClosed() bool { return r.listener != nil && r.listener.closed }

@@ -116,6 +116,9 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 			w.holdings.add(tx.view, a.ID, old)
 		case h.Standby > 0: // it will prefetch, and AddGranted must know it by then
 			w.holdings.add(tx.view, a.ID, r)
+		case old.returnsSpare: // it may lease them again at once, so they count a little longer
+			old.until = min(old.until, tx.now.Add(recallWait))
+			w.holdings.add(tx.view, a.ID, old)
 		default:
 			w.holdings.remove(a.ID, h.Session)
 		}
@@ -179,14 +182,15 @@ func (tx *Tx) recallFor(s Shortfall) (state RecallState) {
 	if s.Need > unspent {
 		with = tx.view.ReadyAt(s.Account, s.Need-unspent, tx.now)
 	}
+	holders := tx.list.holdings.byAccount[s.Account]
 	switch {
 	case without <= tx.now: // credits were returned since the denial, or it has another cause
-		state.Pending, state.Fresh = responded, responded
-		return state
+		if state.Pending, state.Fresh = responded, responded; !anyReturnsSpare(holders) {
+			return state
+		}
 	case tx.list.leading && without <= with.Add(worth):
 		return state
 	}
-	holders := tx.list.holdings.byAccount[s.Account]
 	for _, id := range slices.Sorted(maps.Keys(holders)) {
 		r := holders[id]
 		if id == s.Session || r.offers(s) == 0 {
@@ -203,6 +207,15 @@ func (tx *Tx) recallFor(s Shortfall) (state RecallState) {
 		state.Pending, state.Fresh = true, state.Fresh || tx.now.Sub(r.at) < recallWait
 	}
 	return state
+}
+
+func anyReturnsSpare(holders map[lease.SessionID]registration) bool {
+	for _, r := range holders {
+		if r.returnsSpare {
+			return true
+		}
+	}
+	return false
 }
 
 // unspentFor returns how many credits the other holders of an account may return, and whether one
