@@ -68,6 +68,7 @@ func (h *Holder) NotifyRecalled(now Reading, limit int) bool {
 		}
 	}
 	h.holdingsDue, h.holdingsAt = true, now.Mono
+	h.hasHoldings = true // the leader awaits a report, even of nothing
 	return true
 }
 

@@ -109,4 +109,7 @@ func TestARecallStopsThePrefetchOfEveryLimit(t *testing.T) {
 	if req := r.asks(); len(req.Asks) > 0 {
 		t.Errorf("got the asks %+v, want none", req.Asks)
 	}
+	if r.h.Holdings() == nil {
+		t.Error("a holder without credits does not respond to the recall")
+	}
 }

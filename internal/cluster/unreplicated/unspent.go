@@ -116,7 +116,7 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 			w.holdings.add(tx.view, a.ID, old)
 		case h.Standby > 0: // it will prefetch, and AddGranted must know it by then
 			w.holdings.add(tx.view, a.ID, r)
-		case old.returnsSpare: // it may lease them again at once, so they count a little longer
+		case old.returnsSpare: // the holder may lease its spare credits again at once
 			old.until = min(old.until, tx.now.Add(recallWait))
 			w.holdings.add(tx.view, a.ID, old)
 		default:
@@ -185,7 +185,7 @@ func (tx *Tx) recallFor(s Shortfall) (state RecallState) {
 	holders := tx.list.holdings.byAccount[s.Account]
 	switch {
 	case without <= tx.now: // credits were returned since the denial, or it has another cause
-		if state.Pending, state.Fresh = responded, responded; !anyReturnsSpare(holders) {
+		if state.Pending, state.Fresh = responded, responded; !anyReturnsSpare(holders, s) {
 			return state
 		}
 	case tx.list.leading && without <= with.Add(worth):
@@ -209,9 +209,9 @@ func (tx *Tx) recallFor(s Shortfall) (state RecallState) {
 	return state
 }
 
-func anyReturnsSpare(holders map[lease.SessionID]registration) bool {
-	for _, r := range holders {
-		if r.returnsSpare {
+func anyReturnsSpare(holders map[lease.SessionID]registration, s Shortfall) bool {
+	for id, r := range holders {
+		if r.returnsSpare && id != s.Session {
 			return true
 		}
 	}
