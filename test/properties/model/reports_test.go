@@ -155,7 +155,8 @@ func (w *world) judgeUsage(s series, used, uncertain int64, running bool) {
 	var least, most int64
 	for _, c := range w.usage[s] {
 		r := c.request
-		if !r.reportLost && !(running && (r.mayBeUnreported() || r.awaitsShadowReport())) {
+		pending := running && (r.mayBeUnreported() || r.awaitsShadowReport())
+		if !r.reportLost && !pending {
 			least += c.credits()
 		}
 		if most += c.credits(); r.refundLost {
