@@ -25,6 +25,8 @@ const (
 // from the send, but these here only decide when to ask, never what to admit.
 type denial struct {
 	set bool
+	// followsLarger says that the denial has replaced a long one of a larger need: see needsRecall.
+	followsLarger bool
 	// left is what was left and need what was denied, each with what the holder has returned since.
 	left, need budget.Credits
 	// until is when the limit has enough. Non-blocking callers are refused until then. Blocking ones
@@ -44,8 +46,6 @@ type denial struct {
 	// unspent, recalling and shortened are as in Denial. standby says that a blocking caller could
 	// recall more than the non-blocking one that was denied.
 	unspent, recalling, shortened, standby bool
-	// followsLarger says that the denial has replaced a long one of a larger need: see needsRecall.
-	followsLarger bool
 }
 
 // stands reports whether the limit has no more than when it denied.
