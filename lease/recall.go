@@ -23,14 +23,15 @@ const (
 // recalls is the holder's part in recalls.
 type recalls struct {
 	// holdingsAt is the Reading.Mono at which the leader needs a request even without asks or returns,
-	// if holdingsDue. hasHoldings says that the last request reported unspent credits.
+	// if holdingsDue. hasHoldings says that the leader awaits another report: the last request
+	// reported unspent credits, or a recall has arrived since.
 	holdingsAt               int64
 	holdingsDue, hasHoldings bool
 	hasSettled               bool // since the last request
 }
 
 // Holdings returns what to report with the request that Poll has just returned: an entry for each
-// limit, or nil if the holder leases nothing ahead.
+// limit, or nil if the holder leases nothing ahead and the leader awaits no report.
 func (h *Holder) Holdings() []Holding {
 	var all [budget.MaxLimits]Holding
 	had := h.hasHoldings
@@ -68,7 +69,7 @@ func (h *Holder) NotifyRecalled(now Reading, limit int) bool {
 		}
 	}
 	h.holdingsDue, h.holdingsAt = true, now.Mono
-	h.hasHoldings = true // the leader awaits a report, even of nothing
+	h.hasHoldings = true // the leader awaits a report, even an empty one
 	return true
 }
 
