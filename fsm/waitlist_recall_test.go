@@ -144,3 +144,32 @@ func TestReturnedSpareCreditsCountALittleLonger(t *testing.T) {
 		t.Errorf("after the holder's response, got %+v, want a denial for 1h", d)
 	}
 }
+
+// Credits that were returned after a denial are a reason for a recall only if another session may
+// lease them again as spare credits.
+func TestADenialThatAReturnOvertakes(t *testing.T) {
+	for _, fromSpareHolder := range []bool{false, true} {
+		l := newLeaderTest(t, put("b", hourly(100)))
+		spare := l.next(l.open(""), 0, 4)
+		spare.Asks[0].Spare = true
+		held := Unspent{Session: spare.Session, Revision: l.want(CodeDone, spare).Revision, Amount: 4}
+		l.Waitlist().RecordHoldings(l.client, []Unspent{held})
+		l.holdAhead(l.client)
+		large := l.open("")
+		grant := l.want(CodeDone, l.next(large, 0, 80)).Grants[0]
+
+		requester := spare.Session
+		if !fromSpareHolder {
+			requester = l.open("")
+		}
+		c := Command{Acquire: l.next(requester, 0, 20)}
+		res := l.propose(c)
+		back := l.next(large, 0)
+		back.Returns = []lease.Return{{Lease: grant.Lease, Window: grant.Window, Amount: 40}}
+		l.want(CodeDone, back)
+		l.Waitlist().Recall(c, &res)
+		if got := len(l.notices.Recalled) > 0; got == fromSpareHolder {
+			t.Errorf("denial of the spare holder: %v; recalled %v", fromSpareHolder, l.notices.Recalled)
+		}
+	}
+}
