@@ -162,7 +162,7 @@ func TestADenialThatAReturnOvertakes(t *testing.T) {
 		if !fromSpareHolder {
 			requester = l.open("")
 		}
-		c := Command{Acquire: l.next(requester, 0, 20)}
+		c := Command{Acquire: l.next(requester, 0, 21)} // more than is free or unspent
 		res := l.propose(c)
 		back := l.next(large, 0)
 		back.Returns = []lease.Return{{Lease: grant.Lease, Window: grant.Window, Amount: 40}}

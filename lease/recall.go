@@ -24,7 +24,7 @@ const (
 type recalls struct {
 	// holdingsAt is the Reading.Mono at which the leader needs a request even without asks or returns,
 	// if holdingsDue. hasHoldings says that the leader awaits another report: the last request
-	// reported unspent credits, or a recall has arrived since.
+	// reported unspent credits or prefetched, or a recall has arrived since.
 	holdingsAt               int64
 	holdingsDue, hasHoldings bool
 	hasSettled               bool // since the last request
