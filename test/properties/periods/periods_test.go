@@ -21,6 +21,7 @@ func TestPeriods(t *testing.T) {
 		"client begins later":              clientBeginsLater,
 		"selected period":                  selectedPeriod,
 		"period without files":             periodWithoutFiles,
+		"period within an outage":          periodWithinAnOutage,
 		"hole":                             hole,
 		"incomplete checkpoint":            incompleteCheckpoint,
 		"running cluster":                  runningCluster,
@@ -109,6 +110,24 @@ func periodWithoutFiles(t *testing.T, rec recording) {
 	if !mentions(r.Unchecked, "until the nodes' files begin") ||
 		!mentions(r.Unchecked, "from the end") {
 		t.Errorf("got %q unchecked, want both ends of the period", r.Unchecked)
+	}
+}
+
+// periodWithinAnOutage: the log pauses for longer than cluster time advances, and then continues.
+func periodWithinAnOutage(t *testing.T, rec recording) {
+	rec.node, rec.client = rec.node[:1], nil
+	f := rec.node[0]
+	resumes := len(f) / 2
+	resumes += slices.IndexFunc(f[resumes:], func(e trace.Event) bool {
+		return e.Kind == trace.KindEntry
+	})
+	for i := resumes; i < len(f); i++ {
+		f[i].At += int64(time.Hour)
+	}
+	from := rec.began.Add(30 * time.Minute)
+	r := rec.want(t, twin.Unknown, twin.Options{From: from, To: from.Add(time.Minute)})
+	if !mentions(r.Reasons, "no log entry is provably") || mentions(r.Reasons, "files end") {
+		t.Errorf("got the reasons %q, want the pause of the log", r.Reasons)
 	}
 }
 
