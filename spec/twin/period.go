@@ -308,9 +308,9 @@ func (c *checker) reportPeriod() {
 	case !to.IsZero() && r.From.After(to):
 		r.unknown("the nodes' files begin at %s, after the selected period",
 			formatWall(r.From.UnixNano()))
-	case c.period.truncated && time.Unix(0, c.period.end).Before(from): // see stopsBefore
-		r.unknown("no log entry is provably in the selected period; the log pauses at %s",
-			formatWall(c.period.end))
+	case r.To.Before(from) && c.period.truncated:
+		r.unknown("no log entry is provably in the selected period: the nodes' files pause at %s, "+
+			"and continue after the period", formatWall(r.To.UnixNano()))
 	case r.To.Before(from):
 		r.unknown("the nodes' files end at %s, before the selected period", formatWall(r.To.UnixNano()))
 	default:

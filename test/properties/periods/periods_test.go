@@ -103,7 +103,12 @@ func selectedPeriod(t *testing.T, rec recording) {
 
 func periodWithoutFiles(t *testing.T, rec recording) {
 	rec.node = rec.node[4:]
-	rec.want(t, twin.Unknown, twin.Options{From: rec.began.Add(time.Hour)})
+	late := rec.began.Add(time.Hour)
+	for _, opts := range []twin.Options{{From: late}, {From: late, To: late.Add(time.Hour)}} {
+		if r := rec.want(t, twin.Unknown, opts); !mentions(r.Reasons, "files end") {
+			t.Errorf("got the reasons %q, want the end of the files", r.Reasons)
+		}
+	}
 	rec.want(t, twin.Valid, twin.Options{To: rec.began.AddDate(7000, 0, 0)})
 	rec.want(t, twin.Unknown, twin.Options{From: rec.began, To: rec.began.Add(time.Second)})
 	r := rec.want(t, twin.Valid, twin.Options{From: rec.began, To: rec.began.Add(time.Hour)})
@@ -113,9 +118,22 @@ func periodWithoutFiles(t *testing.T, rec recording) {
 	}
 }
 
-// periodWithinAnOutage: the log pauses for longer than cluster time advances, and then continues.
+// periodWithinAnOutage: the log pauses before the period, and continues after it in the same file
+// or in a later one. The report must not say that the files end.
 func periodWithinAnOutage(t *testing.T, rec recording) {
-	rec.node, rec.client = rec.node[:1], nil
+	rec.node, rec.client = rec.node[:2], nil
+	wantPause := func() {
+		t.Helper()
+		from := rec.began.Add(30 * time.Minute)
+		r := rec.want(t, twin.Unknown, twin.Options{From: from, To: from.Add(time.Minute)})
+		if !mentions(r.Reasons, "no log entry is provably") || mentions(r.Reasons, "files end") {
+			t.Errorf("%d files: got the reasons %q, want the pause", len(rec.node), r.Reasons)
+		}
+	}
+	rec.node[1][0].Wall += int64(time.Hour)
+	wantPause()
+
+	rec.node = rec.node[:1]
 	f := rec.node[0]
 	resumes := len(f) / 2
 	resumes += slices.IndexFunc(f[resumes:], func(e trace.Event) bool {
@@ -124,11 +142,7 @@ func periodWithinAnOutage(t *testing.T, rec recording) {
 	for i := resumes; i < len(f); i++ {
 		f[i].At += int64(time.Hour)
 	}
-	from := rec.began.Add(30 * time.Minute)
-	r := rec.want(t, twin.Unknown, twin.Options{From: from, To: from.Add(time.Minute)})
-	if !mentions(r.Reasons, "no log entry is provably") || mentions(r.Reasons, "files end") {
-		t.Errorf("got the reasons %q, want the pause of the log", r.Reasons)
-	}
+	wantPause()
 }
 
 func hole(t *testing.T, rec recording) {
