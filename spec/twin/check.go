@@ -120,7 +120,7 @@ func check(sources []source, feeds []feed, selected selection, opts Options) (*R
 	}
 	err := c.run()
 	if v, ok := errors.AsType[*Violation](err); ok {
-		if !c.excuseByGap(v) {
+		if c.period.aborted = c.excuseByGap(v); !c.period.aborted {
 			c.report.Violation = v
 		}
 	} else if err != nil && !errors.Is(err, errHole) {

@@ -23,6 +23,8 @@ type period struct {
 	stopped  int64
 	// firstT is the cluster time at which the model began.
 	firstT int64
+	// aborted says that the check has stopped at a violation that lost events may explain.
+	aborted bool
 }
 
 // noteEntry dates the entry that is next in r, and with it the beginning of the check.
@@ -308,9 +310,10 @@ func (c *checker) reportPeriod() {
 	case !to.IsZero() && r.From.After(to):
 		r.unknown("the nodes' files begin at %s, after the selected period",
 			formatWall(r.From.UnixNano()))
+	case r.To.Before(from) && c.period.aborted: // the report already has that reason
 	case r.To.Before(from) && c.period.truncated:
 		r.unknown("no log entry is provably in the selected period: the nodes' files pause at %s, "+
-			"and continue after the period", formatWall(r.To.UnixNano()))
+			"and continue after the period", formatWall(max(r.From.UnixNano(), r.To.UnixNano())))
 	case r.To.Before(from):
 		r.unknown("the nodes' files end at %s, before the selected period", formatWall(r.To.UnixNano()))
 	default:

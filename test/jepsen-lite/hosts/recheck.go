@@ -57,8 +57,8 @@ func randomPeriod(of *twin.Report, seed uint64) (from, to time.Time) {
 }
 
 // Disputed returns the first report of CheckSuffix that a valid trace must not get, or nil. A
-// suffix may be unknown only because it has no entry or no admission, no file has some of its
-// entries, or a client has lost events.
+// suffix may be unknown only because it or its selected period has no entry or no admission, no
+// file has some of its entries, or a client has lost events.
 func Disputed(reports []*twin.Report) *twin.Report {
 	unexpected := func(reason string) bool {
 		return !strings.HasPrefix(reason, "no ") &&

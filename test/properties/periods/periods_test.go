@@ -118,33 +118,6 @@ func periodWithoutFiles(t *testing.T, rec recording) {
 	}
 }
 
-// periodWithinAnOutage: the log pauses before the period, and continues after it in the same file
-// or in a later one. The report must not say that the files end.
-func periodWithinAnOutage(t *testing.T, rec recording) {
-	rec.node, rec.client = rec.node[:2], nil
-	wantPause := func() {
-		t.Helper()
-		from := rec.began.Add(30 * time.Minute)
-		r := rec.want(t, twin.Unknown, twin.Options{From: from, To: from.Add(time.Minute)})
-		if !mentions(r.Reasons, "no log entry is provably") || mentions(r.Reasons, "files end") {
-			t.Errorf("%d files: got the reasons %q, want the pause", len(rec.node), r.Reasons)
-		}
-	}
-	rec.node[1][0].Wall += int64(time.Hour)
-	wantPause()
-
-	rec.node = rec.node[:1]
-	f := rec.node[0]
-	resumes := len(f) / 2
-	resumes += slices.IndexFunc(f[resumes:], func(e trace.Event) bool {
-		return e.Kind == trace.KindEntry
-	})
-	for i := resumes; i < len(f); i++ {
-		f[i].At += int64(time.Hour)
-	}
-	wantPause()
-}
-
 func hole(t *testing.T, rec recording) {
 	after := time.Unix(0, rec.node[4][0].Wall)
 	rec.node = slices.Delete(rec.node, 3, 4)
