@@ -303,6 +303,10 @@ func (c *checker) reportPeriod() {
 	if n := c.undecided.tail; n > 0 {
 		r.unchecked("%s admitted after the nodes' files end", count(n, "credit"))
 	}
+	endsEarly := r.To.Before(from)
+	if r.To.Before(r.From) { // the check has followed no entry after its checkpoint
+		r.To = r.From
+	}
 	switch {
 	case from.IsZero() && to.IsZero():
 	case r.From.IsZero():
@@ -310,11 +314,11 @@ func (c *checker) reportPeriod() {
 	case !to.IsZero() && r.From.After(to):
 		r.unknown("the nodes' files begin at %s, after the selected period",
 			formatWall(r.From.UnixNano()))
-	case r.To.Before(from) && c.period.aborted: // the report already has that reason
-	case r.To.Before(from) && c.period.truncated:
+	case endsEarly && c.period.aborted: // the report already has that reason
+	case endsEarly && c.period.truncated:
 		r.unknown("no log entry is provably in the selected period: the nodes' files pause at %s, "+
-			"and continue after the period", formatWall(max(r.From.UnixNano(), r.To.UnixNano())))
-	case r.To.Before(from):
+			"and continue after the period", formatWall(r.To.UnixNano()))
+	case endsEarly:
 		r.unknown("the nodes' files end at %s, before the selected period", formatWall(r.To.UnixNano()))
 	default:
 		if !from.IsZero() && from.Before(r.From) {

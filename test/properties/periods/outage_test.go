@@ -25,6 +25,9 @@ func periodWithinAnOutage(t *testing.T, rec recording) {
 			pause && !mentions(r.Reasons, "pause at "+r.From.Format(time.DateOnly)) {
 			t.Errorf("%s: got the reasons %q, want a pause: %v", name, r.Reasons, pause)
 		}
+		if r.To.Before(r.From) {
+			t.Errorf("%s: the report is from %v to %v", name, r.From, r.To)
+		}
 	}
 	// pausing returns a copy of f that pauses before the first entry from i on, and its index.
 	pausing := func(f file, i int) (file, int) {
