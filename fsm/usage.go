@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"time"
 
 	"github.com/leased-io/leased/core/backup"
@@ -93,6 +94,14 @@ func (s *State) UsageInfo(q UsageQuery, now budget.Instant) (info UsageInfo, ok 
 	}
 	return info, ok
 }
+
+// UsageBytes returns the estimated memory of all usage histories, and its bound. It takes constant
+// time.
+func (s *State) UsageBytes() (used, capacity int) { return s.usage.Bytes(), s.usage.Capacity() }
+
+// UsageBytesByBudget yields each budget that has a usage history, including deleted ones, with its
+// part of UsageBytes. The order is not defined. The caller must iterate under the state's lock.
+func (s *State) UsageBytesByBudget() iter.Seq2[string, int] { return s.usage.Sizes() }
 
 // UsageGaps returns the gaps that overlap a period which a query selects, and which the budget
 // still keeps at now.

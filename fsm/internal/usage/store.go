@@ -2,6 +2,7 @@ package usage
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 
@@ -83,6 +84,20 @@ func (s *Store) Names() []string { return slices.Sorted(maps.Keys(s.histories)) 
 
 // Bytes returns the estimated memory of all histories.
 func (s *Store) Bytes() int { return s.bytes }
+
+// Capacity returns the bound of Bytes.
+func (s *Store) Capacity() int { return s.maxBytes }
+
+// Sizes yields the budget name and the estimated memory of each history, in any order.
+func (s *Store) Sizes() iter.Seq2[string, int] {
+	return func(yield func(string, int) bool) {
+		for name, h := range s.histories {
+			if !yield(name, h.bytes) {
+				return
+			}
+		}
+	}
+}
 
 // SetMaxBytes lowers the memory bound from MaxBytes, so that tests can reach it. Snapshots do not
 // record the bound.
