@@ -57,6 +57,7 @@ func (s *State) Apply(index, term uint64, e Entry) []Result {
 				s.advance(s.t)
 			}
 		}
+		s.usage.Compact()
 		s.usage.Evict()
 	}
 	s.entries++

@@ -115,7 +115,7 @@ func (s *State) HistoryNames() []string { return s.usage.Names() }
 
 // StoredUsageRows is UsageRows including the expired rows that are not deleted yet.
 func (s *State) StoredUsageRows(name string) []string {
-	s.usage.SetRules(usage.Rules{})
+	s.usage.SetRules(usage.Rules{Compaction: s.version.has(featureCompactUsage)})
 	defer s.setVersion(s.version)
 	return s.UsageRows(name)
 }

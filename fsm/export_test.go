@@ -25,6 +25,7 @@ func (s *State) ShrinkTables() {
 	b.expired, b.sampled, b.debts = 1, 1, 4
 	b.batches = batches.Bounds{SessionBatches: 3, SessionBytes: 900, Bytes: 1200}
 	s.usage.SetMaxBytes(2000)
+	s.usage.SetStepCost(2)
 }
 
 // ExcessTombstones returns by how much the records of removed limits exceed their bound.

@@ -103,6 +103,7 @@ const (
 	featureDefaultMetric  = feature(version9) // edits keep the meaning of a default cost
 	featureLevelModes     = feature(version9) // each level has its own mode: shadow_levels.go
 	featureUncertainty    = feature(version9) // unconfirmed credits are marked: usage_meter.go
+	featureCompactUsage   = feature(version9) // finished usage is packed: usage/compact.go
 	featureReservedParts  = feature(version9) // reserved parts go to no other session: parts.Terms
 	featurePartsCooldown  = feature(version9) // released parts count from their last use
 )

@@ -64,7 +64,8 @@ func (s *State) setVersion(v Version) {
 		s.calendar.TrackLeases()
 	}
 	s.usage.SetRules(usage.Rules{
-		DeferredExpiry: v.has(featureDeferredExpiry), SplitDays: v.has(featureSplitDays)})
+		DeferredExpiry: v.has(featureDeferredExpiry), SplitDays: v.has(featureSplitDays),
+		Compaction: v.has(featureCompactUsage)})
 	s.ledger.SetRules(ledger.Rules{
 		RetiredLimits:    v.has(featureRetiredLimits),
 		RetryGuess:       v.has(featureRetryGuess),

@@ -38,7 +38,7 @@ func (s *Store) Export(at *Position) (records []backup.History, more bool, err e
 			if d.date != at.Day {
 				at.Day, at.Row = d.date, 0
 			}
-			if at.Row > d.keys.Len() {
+			if at.Row > d.keys.len() {
 				return records, false, ErrEvicted
 			}
 			base := backup.History{Budget: name, Retention: h.Retention, Template: h.Template, Day: d.date}
@@ -46,7 +46,7 @@ func (s *Store) Export(at *Position) (records []backup.History, more bool, err e
 				if cells >= maxExportCells {
 					return records, true, nil
 				}
-				keys := d.keyRange(at.Row, backup.MaxHistoryKeys)
+				keys := d.keys.slice(at.Row, backup.MaxHistoryKeys)
 				records = d.export(records, base, at.Row, keys)
 				at.Row, cells = at.Row+len(keys), cells+(len(keys)+1)*(len(d.series)+1)
 				if len(keys) == 0 {
@@ -108,6 +108,9 @@ func (s *Store) Import(record backup.History, now budget.Instant, budgets Lookup
 	if h == nil {
 		config := Config{Retention: record.Retention, Template: record.Template}
 		h = s.addHistory(record.Budget, config, budgets)
+	}
+	if _, found := h.findDay(record.Day); !found {
+		s.compactNow(h) // the day before is complete, and Compact would not keep up with an import
 	}
 	d := s.openDay(h, record.Day)
 	rows := make([]int32, 0, max(1, len(record.Keys)))

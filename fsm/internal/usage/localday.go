@@ -137,10 +137,10 @@ func (s *Store) localRows(h *history, q Query, maxScan int) (rows []Row, next st
 				if read++; len(rows) >= q.N || read > maxScan {
 					return rows, at.String()
 				}
-				if q.Sum || q.Key != "" || int(at.row) >= d.keys.Len() {
+				if q.Sum || q.Key != "" || int(at.row) >= d.keys.len() {
 					break
 				}
-				key := d.keys.Get(int(at.row))
+				key := d.keys.get(int(at.row))
 				wasRead := func(earlier *day) bool { return earlier.row(key) != noRow }
 				if q.matches(key) && !slices.ContainsFunc(l.days[:i], wasRead) {
 					rows = l.appendKey(rows, key)

@@ -11,7 +11,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-func findZone(t *testing.T, name string) *budget.Zone {
+func findZone(t testing.TB, name string) *budget.Zone {
 	t.Helper()
 	data, err := zones.Find(name)
 	if err != nil {

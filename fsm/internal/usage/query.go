@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/fsm/internal/cow"
 	"github.com/leased-io/leased/internal/cluster/shadow"
 )
 
@@ -72,6 +71,8 @@ type Info struct {
 	Now time.Time
 	// Incomplete reports that usage which the query selects may be in rows marked Other.
 	Incomplete bool
+	// Evicted reports that MaxBytes is a cause of Incomplete. Otherwise the cause is Retention.Keys.
+	Evicted bool
 	// ExactFrom is the end of the last selected day of Query.Zone that the history cannot give
 	// exactly, or the zero time if there is none.
 	ExactFrom time.Time
@@ -89,12 +90,14 @@ func (s *Store) Info(q Query, now budget.Instant, budgets Lookup) (info Info, ok
 		return info, ok
 	}
 	q = q.widened()
-	info.Incomplete = !q.Sum && slices.ContainsFunc(h.days, func(d *day) bool {
-		return d.full && (q.Key == "" || d.row(q.Key) == noRow) &&
-			slices.ContainsFunc(d.series, func(r series) bool {
-				return r.other > 0 && s.selects(q, h, d, &r)
-			})
-	})
+	for _, d := range h.days {
+		hasOther := func(r series) bool { return r.other > 0 && s.selects(q, h, d, &r) }
+		if !q.Sum && d.full && slices.ContainsFunc(d.series, hasOther) &&
+			(q.Key == "" || d.row(q.Key) == noRow) {
+			info.Incomplete = true
+			info.Evicted = info.Evicted || d.keys.len() == 0 && !d.totalsOnly && h.Retention.Keys > 0
+		}
+	}
 	if q.byLocalDay() {
 		for l := range s.localDays(h, q, 0) {
 			if l.inexact {
@@ -119,15 +122,15 @@ func (s *Store) config(name string, budgets Lookup) (Config, bool) {
 // KeysToday yields the keys of a budget that have a row in the current day at the time of the call.
 // The caller may iterate after releasing the state's lock.
 func (s *Store) KeysToday(name string) iter.Seq[string] {
-	var keys cow.Keys
+	var keys rowKeys
 	if h := s.histories[name]; h != nil {
 		if i, found := h.findDay(s.hour.date()); found {
-			keys = h.days[i].keys.Fork()
+			keys = h.days[i].keys.fork()
 		}
 	}
 	return func(yield func(string) bool) {
-		for i := range keys.Len() {
-			if !yield(keys.Get(i)) {
+		for i := range keys.len() {
+			if !yield(keys.get(i)) {
 				return
 			}
 		}
@@ -212,10 +215,10 @@ func (s *Store) usedRows(q Query, maxScan int) (rows []Row, next string) {
 				if read++; len(rows) >= q.N || read > maxScan {
 					return rows, at.String()
 				}
-				if q.Sum || q.Key != "" || int(at.row) >= d.keys.Len() {
+				if q.Sum || q.Key != "" || int(at.row) >= d.keys.len() {
 					break
 				}
-				if key := d.keys.Get(int(at.row)); q.matches(key) {
+				if key := d.keys.get(int(at.row)); q.matches(key) {
 					rows = appendRows(rows, Row{Key: key}, at, period)
 				}
 			}

@@ -87,7 +87,7 @@ func (s *Store) Grant(m *Meter, key string, n budget.Credits) Hour {
 // Prefetch loads what Grant will read for some keys into the CPU's cache. The meter may be stale.
 func (s *Store) Prefetch(m *Meter, keys *cow.Prefetcher) {
 	if m.generation == s.generation && m.day != nil { // an old copy of a day has no valid index
-		keys.Load(&m.day.keys, !m.day.full)
+		keys.Load(&m.day.keys.recent, !m.day.full)
 	}
 }
 
@@ -148,7 +148,7 @@ func (s *Store) used(c Cell) budget.Credits {
 
 // record adds n to a row of the series of a cell in a writable day.
 func (s *Store) record(h *history, d *day, c cellSeries, row int32, n budget.Credits) {
-	d.lastRow = max(row, 0)
+	d.keys.lastRecent = max(row-d.keys.base, 0)
 	for _, i := range c.indexes() {
 		if i < 0 {
 			continue
@@ -165,11 +165,12 @@ func (s *Store) record(h *history, d *day, c cellSeries, row int32, n budget.Cre
 // addRow gives a new key a row in a writable day that is not full. If the day already has maxKeys
 // keys, addRow marks it as full and returns noRow.
 func (s *Store) addRow(h *history, d *day, key string, maxKeys int) int32 {
-	if d.full = d.keys.Len() >= maxKeys; d.full {
+	if d.full = d.keys.len() >= maxKeys; d.full {
+		d.totalsOnly = maxKeys == 0 && d.keys.len() == 0 && s.rules.Compaction
 		return noRow
 	}
 	s.grow(h, d, keyBytes+len(key))
-	return d.addKey(key)
+	return d.keys.add(key)
 }
 
 // openSeries returns the index of the series of a writable day with the metric and hour of r. If

@@ -52,8 +52,8 @@ func (s *Store) expired(h *history, d *day, r *series) bool {
 		(wallAge < 0 || wallAge >= retention)
 }
 
-// Expire deletes the hours and days whose retention has certainly ended at now. The history of a
-// deleted budget keeps its last retention.
+// Expire deletes the hours and days whose retention has certainly ended at now, and schedules the
+// compaction of the finished ones. The history of a deleted budget keeps its last retention.
 func (s *Store) Expire(now budget.Instant, budgets Lookup) {
 	for name, h := range s.histories { // in any order, since histories are independent
 		if c, ok := budgets(name); ok {
@@ -84,12 +84,18 @@ func (s *Store) Expire(now budget.Instant, budgets Lookup) {
 			}
 		}
 	}
+	s.enqueueAll()
 }
 
-// Evict frees memory until the store is within its bound. In each step, the largest history loses
-// the keys of its oldest day and keeps that day's totals. If it has no keys left, it loses the day.
+// Evict frees memory until the store is within its bound. It first does the pending compaction.
+// Then, in each step, the largest history loses the keys of its oldest day and keeps that day's
+// totals. If it has no keys left, it loses the day.
 func (s *Store) Evict() {
 	for s.bytes > s.maxBytes {
+		if len(s.queue) > 0 {
+			s.Compact()
+			continue
+		}
 		var name string
 		var largest *history
 		for n, h := range s.histories { // in any order, since names break ties
@@ -99,16 +105,17 @@ func (s *Store) Evict() {
 		}
 		d := slices.MinFunc(largest.days, func(a, b *day) int {
 			// A day that has keys comes first.
-			return cmp.Or(cmp.Compare(min(1, b.keys.Len()), min(1, a.keys.Len())),
+			return cmp.Or(cmp.Compare(min(1, b.keys.len()), min(1, a.keys.len())),
 				cmp.Compare(s.recency(a), s.recency(b)))
 		})
 		i, _ := largest.findDay(d.date)
-		if d.keys.Len() == 0 {
+		if d.keys.len() == 0 {
 			s.dropDay(name, i)
 			continue
 		}
 		d = s.writableDay(largest, i)
-		d.dropKeys()
+		s.dropKeys(name, d)
+		d.dropRows()
 		s.grow(largest, d, d.size()-d.bytes)
 		s.generation++
 	}

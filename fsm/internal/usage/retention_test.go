@@ -11,9 +11,11 @@ import (
 
 const oneDay = 24 * time.Hour
 
-func newLatestFixture(t *testing.T, retention budget.History) *fixture {
+var latestRules = Rules{DeferredExpiry: true, SplitDays: true, Compaction: true}
+
+func newLatestFixture(t testing.TB, retention budget.History) *fixture {
 	f := newFixture(t, retention)
-	f.SetRules(Rules{DeferredExpiry: true, SplitDays: true})
+	f.SetRules(latestRules)
 	return f
 }
 

@@ -11,8 +11,10 @@ import (
 	"github.com/leased-io/leased/fsm/internal/codec"
 )
 
-// A snapshot has one historyItem for each budget name, in order. Each is followed by its days, and
-// a day is one dayItem, its keys in chunks, and the pages of each series in chunks.
+// A snapshot has one historyItem for each budget name, in order. Each is followed by the keys of
+// its dictionary, the references of its dropped days, and its days. A day is one dayItem, the
+// references of its interned keys, its other keys, and the pages and packed values of each series.
+// Every list is written in chunks.
 
 // chunkLen bounds the keys or pages in one snapshot item.
 const chunkLen = 1024
@@ -29,6 +31,10 @@ type historyItem struct {
 	Retention budget.History `cbor:"2,keyasint"`
 	Template  string         `cbor:"3,keyasint,omitempty"`
 	Days      int            `cbor:"4,keyasint"`
+	// The other fields exist from cluster version 9.
+	Keys    int   `cbor:"5,keyasint,omitempty"` // of the dictionary
+	Dropped []int `cbor:"6,keyasint,omitempty"` // the lengths of the lists of references
+	Queued  bool  `cbor:"7,keyasint,omitempty"`
 }
 
 type dayItem struct {
@@ -36,6 +42,9 @@ type dayItem struct {
 	Keys   int          `cbor:"2,keyasint,omitempty"`
 	Full   bool         `cbor:"3,keyasint,omitempty"`
 	Series []seriesItem `cbor:"4,keyasint"`
+	// The other fields exist from cluster version 9. Keys does not count the interned keys.
+	Interned   int  `cbor:"5,keyasint,omitempty"`
+	TotalsOnly bool `cbor:"6,keyasint,omitempty"`
 }
 
 type seriesItem struct {
@@ -49,8 +58,10 @@ type seriesItem struct {
 	EstimatedTotal budget.Credits `cbor:"7,keyasint,omitempty"`
 	EstimatedOther budget.Credits `cbor:"8,keyasint,omitempty"`
 	EstimatedPages int            `cbor:"9,keyasint,omitempty"`
-	// Downtime exists from cluster version 9.
-	Downtime time.Duration `cbor:"10,keyasint,omitempty"`
+	// The other fields exist from cluster version 9.
+	Downtime        time.Duration `cbor:"10,keyasint,omitempty"`
+	Blocks          int           `cbor:"11,keyasint,omitempty"`
+	EstimatedBlocks int           `cbor:"12,keyasint,omitempty"`
 }
 
 // Snapshot holds the histories of a store for writing.
@@ -61,6 +72,7 @@ type Snapshot struct {
 type namedHistory struct {
 	name string
 	history
+	texts keyTexts // replaces history.dict, which is not frozen
 }
 
 // Snapshot returns the store's header, which is nil until the clock is set, and its histories. If
@@ -71,7 +83,14 @@ func (s *Store) Snapshot(frozen bool) (header *Header, snap Snapshot) {
 		return nil, snap
 	}
 	for name, h := range s.histories {
-		snap.histories = append(snap.histories, namedHistory{name, *h})
+		named := namedHistory{name: name, history: *h}
+		if h.dict != nil {
+			named.texts = h.dict.texts
+		}
+		if frozen {
+			named.texts, named.dropped = slices.Clone(named.texts), slices.Clone(h.dropped)
+		}
+		snap.histories = append(snap.histories, named)
 	}
 	if frozen {
 		s.freezes++
@@ -84,35 +103,69 @@ func (s *Store) Snapshot(frozen bool) (header *Header, snap Snapshot) {
 func (snap Snapshot) Write(w *codec.Writer) error {
 	byName := func(a, b namedHistory) int { return cmp.Compare(a.name, b.name) }
 	for _, h := range slices.SortedFunc(slices.Values(snap.histories), byName) {
-		if err := w.Encode(historyItem{h.name, h.Retention, h.Template, len(h.days)}); err != nil {
+		if err := h.write(w); err != nil {
 			return err
-		}
-		for _, d := range h.days {
-			if err := d.write(w); err != nil {
-				return err
-			}
 		}
 	}
 	return nil
 }
 
-func (d *day) write(w *codec.Writer) error {
-	item := dayItem{Day: d.date, Keys: d.keys.Len(), Full: d.full}
-	for _, r := range d.series {
-		item.Series = append(item.Series,
-			seriesItem{r.metric, r.hour, r.start, r.total, r.other, len(r.pages),
-				r.estimated.total, r.estimated.other, len(r.estimated.pages), r.downtime})
+func (h *namedHistory) write(w *codec.Writer) error {
+	numbers := newNumbering(h.texts, h.references())
+	item := historyItem{Budget: h.name, Retention: h.Retention, Template: h.Template,
+		Days: len(h.days), Keys: len(numbers.ids), Queued: h.queued}
+	for _, l := range h.dropped {
+		item.Dropped = append(item.Dropped, l.n)
 	}
 	if err := w.Encode(item); err != nil {
 		return err
 	}
-	if err := writeChunks(w, d.keys.Len(), d.keys.Get, codec.AppendText); err != nil {
+	keyAt := func(i int) string { return h.texts.get(numbers.ids[i]) }
+	if err := writeChunks(w, item.Keys, keyAt, codec.AppendText); err != nil {
+		return err
+	}
+	for i := range h.dropped {
+		if err := numbers.write(w, &h.dropped[i]); err != nil {
+			return err
+		}
+	}
+	for _, d := range h.days {
+		if err := d.write(w, numbers); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *day) write(w *codec.Writer, numbers numbering) error {
+	interned := d.keys.internedLen()
+	item := dayItem{Day: d.date, Keys: d.keys.len() - interned, Full: d.full, Interned: interned,
+		TotalsOnly: d.totalsOnly}
+	for _, r := range d.series {
+		item.Series = append(item.Series,
+			seriesItem{r.metric, r.hour, r.start, r.total, r.other, len(r.pages),
+				r.estimated.total, r.estimated.other, len(r.estimated.pages), r.downtime,
+				r.packed.blocks(), r.estimated.packed.blocks()})
+	}
+	if err := w.Encode(item); err != nil {
+		return err
+	}
+	if interned > 0 {
+		if err := numbers.write(w, &d.keys.interned.idList); err != nil {
+			return err
+		}
+	}
+	keyAt := func(i int) string { return d.keys.get(interned + i) }
+	if err := writeChunks(w, item.Keys, keyAt, codec.AppendText); err != nil {
 		return err
 	}
 	for _, r := range d.series {
-		for _, pages := range [][]*page{r.pages, r.estimated.pages} {
-			pageAt := func(i int) *page { return pages[i] }
-			if err := writeChunks(w, len(pages), pageAt, appendPage); err != nil {
+		for _, c := range []*column{&r.column, &r.estimated} {
+			pageAt := func(i int) *page { return c.pages[i] }
+			if err := writeChunks(w, len(c.pages), pageAt, appendPage); err != nil {
+				return err
+			}
+			if err := c.packed.write(w); err != nil {
 				return err
 			}
 		}
@@ -143,7 +196,7 @@ func appendPage(b []byte, p *page) []byte {
 	}
 	b = codec.AppendHead(b, codec.Array, pageLen)
 	for _, n := range &p.used {
-		b = codec.AppendInt(b, int64(n))
+		b = codec.AppendInt(b, n)
 	}
 	return b
 }
@@ -161,37 +214,65 @@ func (s *Store) Restore(in *codec.Reader, header *Header, now budget.Instant) er
 		if err := in.Decode(&item); err != nil {
 			return fmt.Errorf("usage history %d: %w", i, err)
 		}
-		h := &history{Config: Config{Retention: item.Retention, Template: item.Template}}
-		s.histories[item.Budget] = h
-		for range item.Days {
-			d, err := readDay(in)
-			if err != nil {
-				return fmt.Errorf("usage history of %.40q: %w", item.Budget, err)
-			}
-			h.days = append(h.days, d)
-			s.grow(h, d, d.size())
+		if err := s.readHistory(in, item); err != nil {
+			return fmt.Errorf("usage history of %.40q: %w", item.Budget, err)
 		}
 	}
 	return nil
 }
 
-func readDay(in *codec.Reader) (*day, error) {
+func (s *Store) readHistory(in *codec.Reader, item historyItem) (err error) {
+	h := &history{Config: Config{Retention: item.Retention, Template: item.Template}}
+	if s.histories[item.Budget] = h; item.Queued {
+		s.enqueue(item.Budget)
+	}
+	if h.dict, err = readDictionary(in, item.Keys); err != nil {
+		return err
+	}
+	for _, n := range item.Dropped {
+		l, err := readReferences(in, h.dict, n)
+		if err != nil {
+			return err
+		}
+		h.dropped = append(h.dropped, l)
+	}
+	for range item.Days {
+		d, err := readDay(in, h.dict)
+		if err != nil {
+			return err
+		}
+		h.days = append(h.days, d)
+		s.grow(h, d, d.size())
+	}
+	h.dict.finishRestore()
+	s.growShared(h, h.sharedSize())
+	return nil
+}
+
+func readDay(in *codec.Reader, dict *dictionary) (*day, error) {
 	var item dayItem
 	if err := in.Decode(&item); err != nil {
 		return nil, err
 	}
-	d := &day{date: item.Day, full: item.Full}
-	if err := readChunks(in, item.Keys, func(key string) { d.addKey(key) }); err != nil {
+	d := &day{date: item.Day, full: item.Full, totalsOnly: item.TotalsOnly}
+	if item.Interned != 0 {
+		l, err := readReferences(in, dict, item.Interned)
+		if err != nil {
+			return nil, err
+		}
+		d.keys = indexRows(internedRows{dict: dict, idList: l})
+	}
+	if err := readChunks(in, item.Keys, func(key string) { d.keys.add(key) }); err != nil {
 		return nil, err
 	}
 	for _, it := range item.Series {
 		r := series{metric: it.Metric, hour: it.Hour, start: it.Start, downtime: it.Downtime,
 			column:    column{total: it.Total, other: it.Other},
 			estimated: column{total: it.EstimatedTotal, other: it.EstimatedOther}}
-		if err := r.readPages(in, it.Pages); err != nil {
+		if err := r.read(in, it.Pages, it.Blocks); err != nil {
 			return nil, err
 		}
-		if err := r.estimated.readPages(in, it.EstimatedPages); err != nil {
+		if err := r.estimated.read(in, it.EstimatedPages, it.EstimatedBlocks); err != nil {
 			return nil, err
 		}
 		d.series = append(d.series, r)
@@ -199,13 +280,17 @@ func readDay(in *codec.Reader) (*day, error) {
 	return d, nil
 }
 
-func (r *column) readPages(in *codec.Reader, n int) error {
-	return readChunks(in, n, func(used *[pageLen]budget.Credits) {
+func (r *column) read(in *codec.Reader, pages, blocks int) error {
+	err := readChunks(in, pages, func(used *block) {
 		r.pages = append(r.pages, nil)
 		if used != nil {
 			r.pages[len(r.pages)-1] = &page{used: *used}
 		}
 	})
+	if err == nil {
+		r.packed, err = readPacked(in, blocks)
+	}
+	return err
 }
 
 // readChunks reads the n elements that writeChunks wrote, and passes each to add.

@@ -26,6 +26,8 @@ type Store struct {
 
 	histories map[string]*history // by budget name
 	bytes     int                 // the sum of history.bytes
+	// queue has the sorted names of the histories that wait for compaction.
+	queue []string
 	// gaps is sorted by start. Snapshots share the slice, so a change replaces it.
 	gaps []backup.Gap
 	// generation is incremented to invalidate every Meter.
@@ -35,6 +37,7 @@ type Store struct {
 	freezes uint32
 
 	maxBytes, maxHistories int
+	stepCost               int    // the work of one call of Compact
 	base                   *Store // nil unless this is an overlay
 	key, prefix            string // an overlay ignores the keys that these do not select
 }
@@ -45,11 +48,16 @@ type Rules struct {
 	DeferredExpiry bool
 	// SplitDays records the usage before local midnight: see split.go.
 	SplitDays bool
+	// Compaction shrinks finished hours and days: see compact.go.
+	Compaction bool
 }
 
 // SetRules sets the rules for all later calls. Snapshots do not record them.
 func (s *Store) SetRules(r Rules) {
-	s.rules = r
+	enabled := r.Compaction && !s.rules.Compaction
+	if s.rules = r; enabled {
+		s.enqueueAll()
+	}
 	s.generation++
 }
 
@@ -58,8 +66,22 @@ type history struct {
 	// Config is that of the budget when its usage was last recorded. Expire updates the retention.
 	Config
 	// days is sorted, and never empty. Snapshots share the slice, so a change replaces it.
-	days  []*day
-	bytes int // the sum of day.bytes
+	days []*day
+	// dict has the interned keys of all days, and is nil if there are none.
+	dict *dictionary
+	// dropped has the references to dict that dropped days have left, and compaction releases.
+	dropped []idList
+	queued  bool // whether Store.queue has the history
+	bytes   int  // the sum of day.bytes and sharedSize
+}
+
+// sharedSize computes the estimated memory that belongs to no single day.
+func (h *history) sharedSize() int {
+	n := h.dict.size()
+	for i := range h.dropped {
+		n += h.dropped[i].size()
+	}
+	return n
 }
 
 // Config is the part of a budget's definition that its history depends on.
@@ -76,7 +98,8 @@ type Lookup func(name string) (Config, bool)
 // NewStore returns an empty store for at most maxHistories histories. That bound must exceed the
 // number of budgets, because only the history of a deleted budget is dropped to make room.
 func NewStore(maxHistories int) Store {
-	return Store{histories: map[string]*history{}, maxBytes: MaxBytes, maxHistories: maxHistories}
+	return Store{histories: map[string]*history{}, maxBytes: MaxBytes, maxHistories: maxHistories,
+		stepCost: defaultStepCost}
 }
 
 // Names returns the sorted names of the budgets that have a history.
@@ -118,12 +141,19 @@ func (s *Store) addHistory(name string, c Config, budgets Lookup) *history {
 		oldest := slices.MinFunc(deleted, func(a, b string) int {
 			return cmp.Or(cmp.Compare(lastUse(a), lastUse(b)), cmp.Compare(a, b))
 		})
-		s.bytes -= s.histories[oldest].bytes
-		delete(s.histories, oldest)
+		s.dropHistory(oldest)
 	}
 	h := &history{Config: c}
 	s.histories[name] = h
 	return h
+}
+
+func (s *Store) dropHistory(name string) {
+	s.bytes -= s.histories[name].bytes
+	delete(s.histories, name)
+	if i, queued := slices.BinarySearch(s.queue, name); queued {
+		s.queue = slices.Delete(s.queue, i, i+1)
+	}
 }
 
 // findDay returns the index at which the day of a date is, or would be inserted.
@@ -136,7 +166,7 @@ func (h *history) findDay(date int32) (int, bool) {
 func (s *Store) writableDay(h *history, i int) *day {
 	if h.days[i].freezes != s.freezes {
 		d := *h.days[i]
-		d.keys, d.series, d.freezes = d.keys.Fork(), slices.Clone(d.series), s.freezes
+		d.keys.recent, d.series, d.freezes = d.keys.recent.Fork(), slices.Clone(d.series), s.freezes
 		h.days = slices.Clone(h.days)
 		h.days[i] = &d
 	}
@@ -157,9 +187,10 @@ func (s *Store) openDay(h *history, date int32) *day {
 // dropDay removes day i of a history, and the history with its last day.
 func (s *Store) dropDay(name string, i int) {
 	h := s.histories[name]
-	h.bytes, s.bytes = h.bytes-h.days[i].bytes, s.bytes-h.days[i].bytes
+	s.dropKeys(name, h.days[i])
+	s.growShared(h, -h.days[i].bytes)
 	if h.days = slices.Concat(h.days[:i], h.days[i+1:]); len(h.days) == 0 {
-		delete(s.histories, name)
+		s.dropHistory(name)
 	}
 	s.generation++
 }
@@ -168,3 +199,6 @@ func (s *Store) dropDay(name string, i int) {
 func (s *Store) grow(h *history, d *day, n int) {
 	d.bytes, h.bytes, s.bytes = d.bytes+n, h.bytes+n, s.bytes+n
 }
+
+// growShared accounts for n more bytes of a history that belong to none of its days.
+func (s *Store) growShared(h *history, n int) { h.bytes, s.bytes = h.bytes+n, s.bytes+n }

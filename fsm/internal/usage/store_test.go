@@ -21,13 +21,13 @@ var start = time.Date(2026, 3, 14, 22, 30, 0, 0, time.UTC)
 // fixture drives a store as fsm does. Each of its budgets has one limit, of metric "m".
 type fixture struct {
 	Store
-	t       *testing.T
+	t       testing.TB
 	now     budget.Instant
 	budgets map[string]*Meter
 	config  Config
 }
 
-func newFixture(t *testing.T, retention budget.History) *fixture {
+func newFixture(t testing.TB, retention budget.History) *fixture {
 	f := &fixture{Store: NewStore(2), t: t, budgets: map[string]*Meter{},
 		config: Config{Retention: retention}}
 	f.SetClock(0, budget.CalendarOf(start))
@@ -41,6 +41,7 @@ func (f *fixture) wait(d time.Duration) {
 	if f.now = f.now.Add(d); f.Advance(f.now) {
 		f.Expire(f.now, f.lookup)
 	}
+	f.Compact()
 }
 
 // meter returns the bound meter of a budget, and creates the budget if necessary.
@@ -90,7 +91,7 @@ func (f *fixture) want(q Query, want ...string) {
 	}
 }
 
-func encode(t *testing.T, snap Snapshot) []byte {
+func encode(t testing.TB, snap Snapshot) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	w := codec.NewWriter(&b)
@@ -165,6 +166,27 @@ func TestFrozenSnapshotsDoNotChange(t *testing.T) {
 	}
 }
 
+func TestInfoNamesTheCauseOfMissingKeys(t *testing.T) {
+	for _, keys := range []int{0, 1} {
+		f := newLatestFixture(t, budget.History{Days: 9, Keys: keys})
+		f.grant("b", "alice", 1)
+		f.grant("b", "bob", 1)
+		f.run(oneDay)
+		f.config.Retention.Keys = 9
+		f.budgets["b"] = nil
+		f.grant("b", "alice", 1)
+		f = f.restored()
+		for _, evicted := range []bool{false, true} {
+			if info, _ := f.Info(Query{Budget: "b"}, f.now, f.lookup); !info.Incomplete ||
+				info.Evicted != evicted {
+				t.Errorf("%d keys: got %+v, want evicted %t", keys, info, evicted)
+			}
+			f.SetMaxBytes(f.Bytes() - 1)
+			f.Evict()
+		}
+	}
+}
+
 func TestExportAndImport(t *testing.T) {
 	retention := budget.History{Hours: 3, Days: 2, Keys: 1}
 	f, g := newFixture(t, retention), newFixture(t, retention)
@@ -219,6 +241,24 @@ func TestCheckFindsCorruption(t *testing.T) {
 	}
 }
 
+func TestCheckFindsCorruptionAfterCompaction(t *testing.T) {
+	for name, corrupt := range map[string]func(*Store, *history){
+		"a reference count":      func(_ *Store, h *history) { *h.dict.refs(0)++ },
+		"the dictionary's index": func(_ *Store, h *history) { clear(h.dict.byHash) },
+		"a packed value":         func(_ *Store, h *history) { h.days[0].series[0].packed.words[0]++ },
+		"a key with two rows":    func(s *Store, h *history) { s.addRow(h, h.days[0], "k1", 9) },
+		"the queue":              func(s *Store, _ *history) { s.queue = []string{"gone"} },
+	} {
+		f := newLatestFixture(t, budget.Budget{}.Retention())
+		f.grant("b", "k1", 1)
+		f.grant("b", "k2", 1)
+		f.run(oneDay)
+		if corrupt(&f.Store, f.histories["b"]); f.Check() == nil {
+			t.Errorf("Check accepts a fault in %s", name)
+		}
+	}
+}
+
 // TestEveryFieldIsBackedUpOrLeftOut fails for a new snapshot field until its author decides whether
 // backups have it.
 func TestEveryFieldIsBackedUpOrLeftOut(t *testing.T) {
@@ -226,8 +266,11 @@ func TestEveryFieldIsBackedUpOrLeftOut(t *testing.T) {
 		historyItem.Budget historyItem.Retention historyItem.Template historyItem.Days
 		dayItem.Day dayItem.Keys dayItem.Full dayItem.Series
 		seriesItem.Metric seriesItem.Hour seriesItem.Total seriesItem.Other seriesItem.Pages
-		seriesItem.EstimatedTotal seriesItem.EstimatedOther seriesItem.EstimatedPages`
-	const leftOut = `Header.Offset seriesItem.Start seriesItem.Downtime` // clocks of the old cluster
+		seriesItem.EstimatedTotal seriesItem.EstimatedOther seriesItem.EstimatedPages
+		historyItem.Keys dayItem.Interned seriesItem.Blocks seriesItem.EstimatedBlocks`
+	// The clocks of the old cluster, the progress of its compaction, and a hint for a warning.
+	const leftOut = `Header.Offset seriesItem.Start seriesItem.Downtime
+		historyItem.Dropped historyItem.Queued dayItem.TotalsOnly`
 
 	var fields []string
 	for _, item := range []any{Header{}, historyItem{}, dayItem{}, seriesItem{}} {
