@@ -25,6 +25,7 @@ type directLoad struct {
 	step time.Duration
 	// user returns the number of the next key.
 	user func() int
+	cost budget.Credits
 }
 
 // newDirectLoad returns a load of perMinute decisions a minute, each with a new key.
@@ -33,7 +34,7 @@ func newDirectLoad(kind budget.Kind, perMinute int) *directLoad {
 	return &directLoad{
 		State: meteredState(keyed(put("b", limitOfKind(kind, 100, time.Minute))), parentOn("b")),
 		batch: batchOf(0, 1), step: time.Minute * loadBatchItems / time.Duration(perMinute),
-		user: func() int { users++; return users },
+		user: func() int { users++; return users }, cost: 1,
 	}
 }
 
@@ -56,7 +57,8 @@ func (l *directLoad) next() Entry {
 	b.Serial, b.Floor, b.Items = b.Serial+1, b.Serial+1, b.Items[:0]
 	for range loadBatchItems {
 		key = strconv.AppendInt(append(key[:0], "user-"...), int64(l.user()), 10)
-		b.Items = direct.AppendItem(b.Items, direct.Part{Key: string(key), Cost: []budget.Credits{1}})
+		b.Items = direct.AppendItem(b.Items,
+			direct.Part{Key: string(key), Cost: []budget.Credits{l.cost}})
 	}
 	return Entry{Epoch: 1, Stamp: l.t.Add(l.step), Commands: []Command{{Decide: b}}}
 }
@@ -90,6 +92,32 @@ func BenchmarkDecide(b *testing.B) {
 				b.ReportMetric(float64(b.Elapsed())/float64(b.N*loadBatchItems), "ns/decision")
 			})
 		}
+	}
+}
+
+// agedLoad returns a load in which each of some users makes 720 requests an hour, each with a cost,
+// under a sliding window that admits 1,000 of them. It has run for more than an hour.
+func agedLoad(tb testing.TB, users int, cost budget.Credits) *directLoad {
+	const perHour = 720
+	load, user := newDirectLoad(budget.KindSliding, users*perHour/60), 0
+	load.State = meteredState(keyed(put("b", limitOfKind(budget.KindSliding, 1000*cost, time.Hour))),
+		parentOn("b"))
+	load.cost, load.user = cost, func() int { user++; return user % users }
+	load.run(tb, users*perHour*5/4)
+	return load
+}
+
+// BenchmarkDecideAged is BenchmarkDecide for 5,000 accounts that have a full period of charges.
+func BenchmarkDecideAged(b *testing.B) {
+	for _, cost := range []budget.Credits{1, 5000} {
+		b.Run("cost="+strconv.Itoa(int(cost)), func(b *testing.B) {
+			load := agedLoad(b, 5000, cost)
+			b.ReportAllocs()
+			for b.Loop() {
+				load.run(b, loadBatchItems)
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(b.N*loadBatchItems), "ns/decision")
+		})
 	}
 }
 

@@ -3,7 +3,10 @@ package fsm
 import (
 	"time"
 
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/batches"
+	"github.com/leased-io/leased/internal/cluster/compaction"
+	"github.com/leased-io/leased/trace"
 )
 
 // This file gives the tests of package fsm_test access to internals.
@@ -26,6 +29,17 @@ func (s *State) ShrinkTables() {
 	b.batches = batches.Bounds{SessionBatches: 3, SessionBytes: 900, Bytes: 1200}
 	s.usage.SetMaxBytes(2000)
 	s.usage.SetStepCost(2)
+}
+
+// CompactEarly makes the state pack and coarsen accounts with a few charges.
+func (s *State) CompactEarly() {
+	s.compaction = compaction.Bounds{Listed: 2, PackedSize: 27, GridSteps: budget.MaxGridSteps}
+}
+
+// HasRoundedCharges reports whether the charges of an account are rounded.
+func (s *State) HasRoundedCharges() (found bool) {
+	s.ledger.DescribeAccounts(func(e trace.Event) { found = found || e.Kind == trace.KindRound })
+	return found
 }
 
 // ExcessTombstones returns by how much the records of removed limits exceed their bound.

@@ -105,6 +105,7 @@ const (
 	featureUncertainty    = feature(version9) // unconfirmed credits are marked: usage_meter.go
 	featureCompactUsage   = feature(version9) // finished usage is packed: usage/compact.go
 	featureReservedParts  = feature(version9) // reserved parts go to no other session: parts.Terms
+	featureCompactCharges = feature(version9) // accounts have a bounded size: ledger/compact.go
 	featurePartsCooldown  = feature(version9) // released parts count from their last use
 )
 

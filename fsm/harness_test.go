@@ -136,7 +136,7 @@ func restored(t fataler, s *State, sink trace.Sink) *State {
 	if err != nil {
 		t.Fatalf("restore: %v", err)
 	}
-	back.bounds = s.bounds
+	back.bounds, back.compaction = s.bounds, s.compaction
 	if err := Check(back); err != nil {
 		t.Fatalf("restore: %v", err)
 	}

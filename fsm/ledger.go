@@ -38,6 +38,7 @@ func (s *State) newLedger() *ledger.Ledger {
 	c := ledger.Config{
 		Calendar: &s.calendar, Keys: &s.keys,
 		LastLimit: &s.last.Limit, LastLease: &s.last.Lease, MaxAccounts: s.maxAccounts,
+		Compaction: &s.compaction,
 		Origin: func() *ledger.Origin {
 			if s.origin == nil {
 				return nil
@@ -91,6 +92,7 @@ func (s *State) setVersion(v Version) {
 		WindowPhases:     v.has(featureWindowPhases),
 		InheritedRates:   v.has(featureInheritedRates),
 		NamedAccounts:    v.has(featureNamedAccounts),
+		CompactCharges:   v.has(featureCompactCharges),
 		ResizedBuckets:   v.has(featureResizedBuckets),
 		ReservedParts:    v.has(featureReservedParts),
 	})

@@ -17,6 +17,8 @@ type coverage struct {
 	unset map[string]bool
 	// ineffective has the commands that have never changed anything.
 	ineffective map[string]bool
+	// rounded says that the charges of an account have been rounded.
+	rounded bool
 }
 
 func newCoverage() *coverage {
@@ -114,6 +116,9 @@ func (c *coverage) visit(path string, v reflect.Value) {
 
 // missing describes what is not covered.
 func (c *coverage) missing() (lines []string) {
+	if !c.rounded {
+		lines = append(lines, "the charges of no account were rounded")
+	}
 	for _, path := range slices.Sorted(maps.Keys(c.unset)) {
 		lines = append(lines, path+" was never set in a successful command")
 	}

@@ -70,6 +70,8 @@ type replicas struct {
 
 func newReplicas(t *testing.T, small bool) *replicas {
 	r := &replicas{t: t, leader: fsm.New(nil), follower: fsm.New(nil), small: small}
+	r.leader.CompactEarly()
+	r.follower.CompactEarly()
 	if small {
 		r.leader.ShrinkTables()
 		r.follower.ShrinkTables()
@@ -142,6 +144,7 @@ func (r *replicas) restore(snapshot []byte) *fsm.State {
 }
 
 func (r *replicas) restart(restored *fsm.State) {
+	restored.CompactEarly()
 	if r.follower = restored; r.small {
 		restored.ShrinkTables()
 	}

@@ -183,6 +183,7 @@ func runSpendSeed(t *testing.T, seed uint64) {
 		memories: map[reflect.Type]any{}, replicas: newReplicas(t, false)}
 	sink, checkTrace := fsm.CheckedTrace(t)
 	w.state, w.moneyWeight = fsm.New(sink), pick[int64](w, 1, 3)
+	w.state.CompactEarly()
 	w.replicas.leader = w.state
 	problem := catch(w.runSpend)
 	if err := checkTrace(); problem != "" || err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/leased-io/leased/fsm/internal/objectowners"
 	"github.com/leased-io/leased/fsm/internal/usage"
 	"github.com/leased-io/leased/fsm/internal/virtualkeys"
+	"github.com/leased-io/leased/internal/cluster/compaction"
 	"github.com/leased-io/leased/internal/cluster/unreplicated"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
@@ -102,7 +103,8 @@ type State struct {
 	// leapAnnounced and leapApplied say that the entry has announced or applied a calendar leap.
 	leapAnnounced, leapApplied bool
 
-	bounds bounds
+	bounds     bounds
+	compaction compaction.Bounds
 }
 
 // Bounds of the replicated tables. A command that would exceed one of them is refused with
@@ -157,6 +159,7 @@ func New(sink trace.Sink) *State {
 		usage:    usage.NewStore(maxHistories),
 		bounds: bounds{MaxBudgets, MaxSessions, MaxClientAccounts, MaxTombstones, maxExpired, maxHashed,
 			MaxReservations, sampledKeys, maxDebts, MaxCreditedAccounts, batches.DefaultBounds()},
+		compaction:    compaction.Default,
 		reservations:  newReservations(),
 		childSessions: map[lease.SessionID]map[uint64]lease.SessionID{},
 	}

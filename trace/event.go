@@ -141,8 +141,13 @@ const (
 	// Until. A bucket gains Amount tokens, and holds that many more until Until, if that is set. With
 	// Lease, the event corrects an earlier credit that had cancelled that lease's charge: Amount of
 	// the credit for Until is withdrawn or, with Lapse, ends at that earlier instant. Direct takes
-	// the place of Lease if the charge is that of a direct decision.
+	// the place of Lease if the charge is that of a direct decision. After a KindRound, an event with
+	// Direct and a later Lapse postpones the credit together with its charge.
 	KindCredit Kind = "credit"
+	// KindRound: the timed charges of the account (Limit, Key) that expire before Until now expire at
+	// the next multiple of Span, or at Until if that is earlier. The same holds for later charges,
+	// until the account has no timed charges.
+	KindRound Kind = "round"
 	// KindPlan: keys on Plan have Amount of Limit, and Burst of a bucket, or are Blocked. With
 	// neither an Amount nor Blocked, the plan no longer names the limit.
 	KindPlan Kind = "plan"

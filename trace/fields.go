@@ -117,6 +117,7 @@ var kinds = func() map[string]known {
 		KindBatchSend, KindBatchAdmit, KindBatchGiveUp,
 		KindParts, KindPartsCooldown, KindPartsAccept, KindPartsRelease, KindPartsAdmit, KindPartsRefund,
 		KindCheckpoint, KindAccount, KindLease, KindCheckpointEnd,
+		KindRound,
 	} {
 		m[string(k)] = known{k, uint8(i)}
 	}

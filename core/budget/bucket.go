@@ -121,7 +121,7 @@ func (bucketKind) advance(l *Limit, a *Account, was []Pace, end, t Instant) {
 			to = min(to, end)
 		}
 		if len(a.Timed.List) > 0 {
-			to = min(to, max(a.At, a.Timed.List[0].Until))
+			to = min(to, max(a.At, a.Timed.First().Until))
 		}
 		if a.Size != nil && a.Size.Rate > 0 {
 			a.refillWithExcess(&pace, was, to)

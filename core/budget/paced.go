@@ -42,8 +42,8 @@ func (l *Limit) capacity() Credits {
 func (l Limit) ReadyAtCapacity(a Account, capacity, need Credits, end Instant) Instant {
 	l.Burst = capacity
 	// Once the bucket has room for need, later expiries do not speed up the refill.
-	for need > l.Burst-a.Charged() && len(a.Timed.List) > 0 && a.Timed.List[0].Until < end {
-		a.refill(&l, max(a.At, a.Timed.List[0].Until))
+	for need > l.Burst-a.Charged() && len(a.Timed.List) > 0 && a.Timed.First().Until < end {
+		a.refill(&l, max(a.At, a.Timed.First().Until))
 		a.Timed.Expire(a.At)
 	}
 	return min(end, a.refilledAt(&l, need))

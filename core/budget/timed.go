@@ -1,9 +1,6 @@
 package budget
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // A timed lease has its own expiry instead of ending with its window. Sliding windows and token
 // buckets grant them. Its credits are in Account.Timed, not in Account.Used: a sliding window
@@ -11,7 +8,7 @@ import (
 // (Charges.v, BucketLease.tla).
 
 // expirySteps is the number of distinct expiries within the longest lease of a sliding window or a
-// new bucket. It bounds the charges of an account, and lengthens a lease by at most 0.1 % of that.
+// new bucket. It lengthens a lease by at most 0.1 % of that.
 const expirySteps = 1024
 
 // MaxTimedWindows bounds how many windows after that of its grant a timed lease ends.
@@ -87,109 +84,3 @@ func (a *Account) ReturnTimed(l Limit, until Instant, n Credits) bool {
 
 // Charged returns the credits of window leases and timed leases together.
 func (a *Account) Charged() Credits { return a.Used + a.Timed.Sum }
-
-// Charges is a set of charges by expiry. The zero value is empty. A copy shares the list, and of
-// the methods that change a set only Expire may be called on a copy.
-type Charges struct {
-	// Sum is the sum of List.
-	Sum Credits `cbor:"1,keyasint"`
-	// List has one positive charge for each expiry, earliest first. It is nil if there are none.
-	List []Out `cbor:"2,keyasint"`
-}
-
-// Add adds n credits that expire at until. N must be positive.
-func (c *Charges) Add(until Instant, n Credits) {
-	c.Sum += n
-	if i, found := c.search(until); found {
-		c.List[i].N += n
-	} else if i == len(c.List) {
-		c.List = append(c.List, Out{until, n})
-	} else {
-		c.List = slices.Insert(c.List, i, Out{until, n})
-	}
-}
-
-// Remove removes n credits that expire at until, and reports whether there were that many.
-func (c *Charges) Remove(until Instant, n Credits) bool {
-	i, found := c.search(until)
-	if !found || n < 1 || n > c.List[i].N {
-		return false
-	}
-	c.Sum -= n
-	if c.List[i].N -= n; c.List[i].N == 0 {
-		c.List = slices.Delete(c.List, i, i+1)
-	}
-	if len(c.List) == 0 {
-		c.List = nil
-	}
-	return true
-}
-
-// Move changes the expiry of n credits, and reports whether there were that many.
-func (c *Charges) Move(from, to Instant, n Credits) bool {
-	list := c.List
-	if !c.Remove(from, n) {
-		return false
-	}
-	if c.List == nil {
-		c.List = list[:0] // saves an allocation
-	}
-	c.Add(to, n)
-	return true
-}
-
-// Expire removes the charges that expire at t or earlier, and returns their sum.
-func (c *Charges) Expire(t Instant) (n Credits) {
-	for len(c.List) > 0 && c.List[0].Until <= t {
-		n, c.List = n+c.List[0].N, c.List[1:]
-	}
-	if len(c.List) == 0 {
-		c.List = nil
-	}
-	c.Sum -= n
-	return n
-}
-
-// At returns the credits that expire exactly at until.
-func (c Charges) At(until Instant) Credits {
-	if i, found := c.search(until); found {
-		return c.List[i].N
-	}
-	return 0
-}
-
-// After returns the credits that expire later than t. It adds up the shorter part of the list.
-func (c Charges) After(t Instant) (n Credits) {
-	i, _ := c.search(t + 1)
-	if i < len(c.List)/2 {
-		c.Expire(t)
-		return c.Sum
-	}
-	for _, o := range c.List[i:] {
-		n += o.N
-	}
-	return n
-}
-
-// Last returns the latest expiry, or 0 if there are no charges.
-func (c Charges) Last() Instant {
-	if len(c.List) == 0 {
-		return 0
-	}
-	return c.List[len(c.List)-1].Until
-}
-
-// Clone returns a copy that shares no memory with c.
-func (c Charges) Clone() Charges { return Charges{c.Sum, slices.Clone(c.List)} }
-
-// search is a binary search. Unlike slices.BinarySearchFunc, it makes no call for each step.
-func (c Charges) search(until Instant) (i int, found bool) {
-	for end := len(c.List); i < end; {
-		if mid := (i + end) >> 1; c.List[mid].Until < until {
-			i = mid + 1
-		} else {
-			end = mid
-		}
-	}
-	return i, i < len(c.List) && c.List[i].Until == until
-}

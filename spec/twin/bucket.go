@@ -35,6 +35,8 @@ type bucket struct {
 	tokens wide // in parts, with what it is charged for limits before: that may come back
 	at     int64
 	out    expiries // granted, and neither taken back nor expired
+	// untimed is the part of out that ends with its window, or was when that window ended.
+	untimed expiry
 	resizing
 }
 
@@ -206,9 +208,9 @@ func (l *bucketLimit) maxTTL(amount int64) int64 { return l.fill(amount, l.burst
 func (l *bucketLimit) move(key string, from, to, n int64) {
 	b := l.bucket(key)
 	b.refill(l, key, l.m.T)
-	b.out.add(from, -n)
+	b.out.addTimed(from, -n)
 	if to > b.at {
-		b.out.add(to, n)
+		b.out.addTimed(to, n)
 	}
 }
 
@@ -230,14 +232,14 @@ func (l *bucketLimit) charge(m *model, g, _ *lease) step {
 	m.watch(g, &l.watches)
 	b := l.buckets[g.key]
 	b.tokens = b.tokens.minus(product(g.amount, l.pace()))
-	b.out.add(g.ends, g.amount)
+	b.addOut(g.ends, g.amount, g.timed != nil)
 	b.due = max(0, b.due-g.amount)
 	return grants
 }
 
 func (l *bucketLimit) takeBack(g *lease, n int64) {
 	b := l.buckets[g.key]
-	b.out.add(g.ends, -n)
+	b.addOut(g.ends, -n, g.timed != nil)
 	// The burst may have been lowered since the grant. As on the nodes, parts do not reduce the
 	// refund: the next refill caps the tokens, and deducts the difference from the excess.
 	if g.timed != nil && !l.loose() {

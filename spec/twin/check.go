@@ -296,6 +296,7 @@ var kindsInOrder = [...]trace.Kind{
 	trace.KindDeny, trace.KindReturn, trace.KindSpent, trace.KindSettle, trace.KindTakeOver,
 	trace.KindLeap, trace.KindSlow, trace.KindZone,
 	trace.KindCredit, trace.KindPlan, trace.KindKey, trace.KindCarry, trace.KindResume,
+	trace.KindRound,
 	trace.KindSend, trace.KindDenied, trace.KindAccept, trace.KindDrop, trace.KindAdmit,
 	trace.KindGiveUp, trace.KindRelease, trace.KindExpire, trace.KindRefund, trace.KindOwe,
 	trace.KindRepay, trace.KindFailOpen, trace.KindShadow,

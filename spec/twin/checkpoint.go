@@ -113,6 +113,8 @@ func (c *loader) addToLimit(l *limit, s *session, e *trace.Event) bool {
 		c.addCharge(l, e)
 	case trace.KindCredit:
 		l.offset(e.Key).add(cmp.Or(e.Until, never), e.Amount)
+	case trace.KindRound:
+		return l.round(e)
 	case trace.KindParts:
 		c.addParts(l, s, e)
 	default:
@@ -271,7 +273,7 @@ func (c *loader) addCharge(l *limit, e *trace.Event) {
 		if b := k.bucket(e.Key); e.OK {
 			b.tokens, b.at = product(e.Amount, l.pace()).plus(product(e.N, 1)), c.T
 		} else {
-			b.out.add(cmp.Or(e.Until, l.end()), e.Amount)
+			b.addOut(cmp.Or(e.Until, l.end()), e.Amount, e.Until != 0)
 		}
 	case *slotLimit:
 		c.charged[k] += e.Amount

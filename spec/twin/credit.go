@@ -113,10 +113,11 @@ func (m *model) isReplacement(l *limit) bool {
 }
 
 // correctCredit withdraws or shortens a credit, because the charge that it cancelled was returned
-// or shortened.
+// or shortened. It postpones the credit if that charge was rounded.
 func (m *model) correctCredit(l *limit, e *trace.Event, until int64) *Violation {
 	has := l.creditedAfter(e.Key, until-1) - l.creditedAfter(e.Key, until)
-	if e.Amount > has || e.N != 0 || e.Lapse < 0 || e.Lapse >= until {
+	rounded := e.Lapse > until && e.Lapse == l.roundedEnd(e.Key, until)
+	if e.Amount > has || e.N != 0 || e.Lapse < 0 || e.Lapse >= until && !rounded {
 		return refuse("Credit", "Corrected", "%d credits of key %q move from %d to %d; limit %d has "+
 			"credited %d until then", e.Amount, e.Key, e.Until, e.Lapse, l.serial, has)
 	}

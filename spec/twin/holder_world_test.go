@@ -205,6 +205,8 @@ func TestTheWorldIsValid(t *testing.T) {
 			continue
 		case trace.KindCredit, trace.KindPlan, trace.KindKey, trace.KindCarry, trace.KindResume:
 			continue // see credit_test.go
+		case trace.KindRound:
+			continue // see fsm/compact_test.go
 		case trace.KindDowntime:
 			continue // see downtime_test.go
 		case trace.KindMode, trace.KindShadow:

@@ -179,7 +179,9 @@ func (m *model) take(at *Located) *Violation {
 	if e.Kind == trace.KindGrant {
 		return m.grant(at)
 	}
-	m.entry.granting = nil
+	if !isRounding(e) { // a request's next grant may follow
+		m.entry.granting = nil
+	}
 	switch e.Kind {
 	case trace.KindEpoch: // commit has seen it, if it stands where it may
 		if m.epoch != e.Epoch || m.entry.at.Event.Stamp != 0 {
@@ -203,6 +205,8 @@ func (m *model) take(at *Located) *Violation {
 		return m.takeOver(at)
 	case trace.KindCredit:
 		return m.credit(e)
+	case trace.KindRound:
+		return m.roundCharges(e)
 	case trace.KindPlan:
 		return m.setPlan(e)
 	case trace.KindKey:

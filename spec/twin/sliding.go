@@ -88,13 +88,13 @@ func (l *slidingLimit) maxTTL(int64) int64 { return l.per }
 
 func (l *slidingLimit) move(key string, from, to, n int64) {
 	x := l.timedOf(key)
-	x.add(from, -n)
-	x.add(to, n)
+	x.addTimed(from, -n)
+	x.addTimed(to, n)
 }
 
 func (l *slidingLimit) takeBack(g *lease, n int64) {
 	if g.timed != nil {
-		l.timedOf(g.key).add(g.ends, -n)
+		l.timedOf(g.key).addTimed(g.ends, -n)
 	}
 }
 
@@ -141,9 +141,9 @@ func (l *slidingLimit) chargeTimed(key string, until, n int64) {
 	}
 	x := l.timedOf(key)
 	if len(x.list) == 0 {
-		l.timed[key] = x
+		l.timed[key], x.rounding = x, rounding{}
 	}
-	x.add(until, n)
+	x.addTimed(until, n)
 }
 
 // leaves returns the first instant at which what is charged to a tick of window number counts no

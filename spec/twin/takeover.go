@@ -111,6 +111,7 @@ func isLog(k trace.Kind) bool {
 		trace.KindReturn, trace.KindSpent, trace.KindSettle, trace.KindTakeOver,
 		trace.KindLeap, trace.KindSlow, trace.KindZone,
 		trace.KindCredit, trace.KindPlan, trace.KindKey, trace.KindCarry, trace.KindResume,
+		trace.KindRound,
 		trace.KindBatch, trace.KindUnused, trace.KindConfirm, trace.KindBatchReplay,
 		trace.KindDecision, trace.KindCharge, trace.KindReject, trace.KindParts, trace.KindPartsCooldown:
 		return true

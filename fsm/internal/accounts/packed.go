@@ -62,7 +62,7 @@ func (p *packed) setFullIndex(i int) {
 // returns false.
 func (f *format) pack(p *packed, a *budget.Account) bool {
 	if len(a.Out) > maxOut || len(a.Timed.List) > maxCharges || a.Tenants != nil || a.Ticked != nil ||
-		a.Size != nil {
+		a.Size != nil || a.Timed.Packed != "" {
 		return false
 	}
 	var buf [(8 + 2*maxOut) * binary.MaxVarintLen64]byte

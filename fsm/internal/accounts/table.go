@@ -199,7 +199,9 @@ func (t *Table) Put(key string, a *budget.Account) *budget.Account {
 	t.openRow, t.openKey, t.hintRow = row+1, t.Key(row), -1
 	t.open = *a
 	t.open.Out, t.open.Timed.List = slices.Clone(a.Out), nil
-	if len(a.Timed.List) > 0 {
+	if a.Timed.Packed != "" {
+		t.open.Timed = a.Timed.Clone()
+	} else if len(a.Timed.List) > 0 {
 		t.Reserve(true)
 		t.open.Timed.List = append(t.open.Timed.List, a.Timed.List...)
 	}

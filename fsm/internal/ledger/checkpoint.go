@@ -81,7 +81,7 @@ func (l *Limit) describeAccount(emit trace.Sink, key string, a *budget.Account, 
 		emit(trace.Event{Kind: trace.KindAccount, Limit: l.serial, Key: key, OK: true,
 			Amount: int64(a.Tokens), N: int64(a.Parts)})
 	}
-	expiring := a.Timed.List
+	expiring := a.Timed.Unpacked()
 	switch {
 	case l.spec.Concurrent():
 		expiring = a.Out
@@ -102,6 +102,9 @@ func (l *Limit) describeAccount(emit trace.Sink, key string, a *budget.Account, 
 			charge.Until, charge.Amount = int64(out.Until), int64(out.N)
 			emit(charge)
 		}
+	}
+	if r := a.Timed.Rounding(); r.Until > 0 && l.retirement == nil {
+		emit(l.roundingEvent(key, r))
 	}
 }
 

@@ -160,7 +160,7 @@ func (l *Limit) activeCharges(key string, t budget.Instant) (charges budget.Char
 		add(never, a.Used+l.inheritedTotal(&a, key))
 		return charges
 	case l.spec.Refills():
-		charges = a.Timed.Clone()
+		charges = budget.Charges{Sum: a.Timed.Sum, List: slices.Clone(a.Timed.Unpacked())}
 		add(l.windowEnd(), a.Used)
 	default:
 		for until, n := range l.chargeExpiries(a, key) {

@@ -162,7 +162,7 @@ func (d *Direct) Denial(w *Draw) (retry time.Duration, guess bool, reason Reason
 	ask := lease.Ask{Need: w.Need + w.withheld(&c.spec), Reserved: w.Reserved, TTL: d.TTL}
 	own := d.afterConfirmation(&c.account, d.Terms.Expires)
 	at := d.retryAt(own, w.Key, ask, now)
-	if own.Timed.After(d.confirmed) > 0 && d.confirmed > 0 {
+	if d.confirmed > 0 && own.Timed.Last() > own.Timed.Round(d.confirmed) {
 		all := d.afterConfirmation(&c.account, 0)
 		if early := d.retryAt(all, w.Key, ask, now); early < at {
 			at, guess = early, true
@@ -184,19 +184,9 @@ func (d *Direct) afterConfirmation(a *budget.Account, from budget.Instant) *budg
 	if d.confirmed == 0 || a.Timed.Last() <= d.confirmed {
 		return a
 	}
-	list, unchanged := a.Timed.List, len(a.Timed.List)
-	for unchanged > 0 && list[unchanged-1].Until > d.confirmed {
-		unchanged--
-	}
-	timed := budget.Charges{List: append(d.timed[:0], list[:unchanged]...)}
-	for _, c := range list[unchanged:] {
-		if from <= c.Until && c.Until <= d.Terms.Expires {
-			c.Until = min(c.Until, d.confirmed)
-		}
-		timed.Add(c.Until, c.N)
-	}
-	d.scratch, d.timed = *a, timed.List
-	d.scratch.Timed.List = timed.List
+	d.scratch = *a
+	d.scratch.Timed = a.Timed.Shortened(from, d.Terms.Expires, d.confirmed, d.timed)
+	d.timed = d.scratch.Timed.List
 	return &d.scratch
 }
 
@@ -261,8 +251,7 @@ func (l *Limit) ConfirmedUntil(ls Lease, t budget.Instant) budget.Instant {
 // ConfirmDirect ends a timed direct charge at until, a positive result of ConfirmedUntil, because
 // its client admits no more requests on it.
 func (l *Limit) ConfirmDirect(key string, ls Lease, until budget.Instant) {
-	affected := l.creditedAccounts(key)
-	l.moveTimedCharge(key, ls, ls.Amount, until)
+	affected := l.moveTimedCharge(key, ls, ls.Amount, until)
 	l.ledger.adjustOffsetsOfDirect(affected, ls.ID)
 	l.notifyFreed(key)
 }

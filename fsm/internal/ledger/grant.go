@@ -127,6 +127,9 @@ func (l *Limit) charge(key string, a *budget.Account, n budget.Credits, expires 
 	if n == 0 {
 		return
 	}
+	if expires > 0 {
+		l.compact(key, a)
+	}
 	var ok bool
 	if spec, external := l.ForKey(key), l.externalCharges(a, key, l.now()); expires > 0 {
 		ok = a.ChargeUntil(spec, external, n, expires)

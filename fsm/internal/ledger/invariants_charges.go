@@ -62,6 +62,16 @@ type chargeKey struct {
 	until budget.Instant
 }
 
+// chargeKeyOf returns where key's account keeps the charge of a lease. The instant is 0 unless the
+// lease is timed.
+func (l *Limit) chargeKeyOf(key string, ls Lease) chargeKey {
+	c := chargeKey{accountID{l.serial, key}, ls.Expires}
+	if a, _ := l.findAccount(key); a != nil {
+		c.until = a.Timed.Round(ls.Expires)
+	}
+	return c
+}
+
 // checkCharges verifies that every charge of a limit's window is either returnable or written off,
 // and that no account is charged less than what is returnable or known to be spent.
 func (ld *Ledger) checkCharges(leases iter.Seq2[Holder, Lease]) error {
@@ -211,7 +221,10 @@ func (l *Limit) checkTimedAccount(
 	key string, a *budget.Account, age int, until budget.Instant,
 ) error {
 	sum, prev := budget.Credits(0), max(0, a.At)
-	for _, out := range a.Timed.List {
+	if err := l.checkCompacted(a.Timed, until); err != nil {
+		return err
+	}
+	for _, out := range a.Timed.Unpacked() {
 		if out.Until <= prev || out.Until > until || out.N < 1 || out.N > budget.MaxAmount-sum {
 			return fmt.Errorf("%+v is charged after %d, and none may be after %d", out, prev, until)
 		}
@@ -262,9 +275,9 @@ func (ld *Ledger) checkTimedLeases(leases iter.Seq2[Holder, Lease]) error {
 		if err != nil {
 			return fmt.Errorf("session %d holds %+v: %w", id, ls, err)
 		}
-		charge := chargeKey{accountID{ls.Limit, key}, ls.Expires}
+		charge := l.chargeKeyOf(key, ls)
 		held[charge] += ls.Amount + ls.Unreturned
-		if a, _ := l.findAccount(key); a == nil || a.Timed.At(ls.Expires) < held[charge] {
+		if a, _ := l.findAccount(key); a == nil || a.Timed.At(charge.until) < held[charge] {
 			return fmt.Errorf("session %d holds %+v, which key %q is not charged: %+v", id, ls, key, a)
 		}
 	}

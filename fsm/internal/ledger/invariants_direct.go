@@ -19,7 +19,7 @@ func (ld *Ledger) CheckDirect(
 			return fmt.Errorf("key %q has the direct charge %+v", key, ls)
 		}
 		if ld.Returnable(ls) {
-			returnable[chargeKey{accountID{ls.Limit, key}, ls.Expires}] += ls.Amount
+			returnable[ld.limits[ls.Limit].chargeKeyOf(key, ls)] += ls.Amount
 		}
 	}
 	if len(returnable) == 0 {
@@ -35,7 +35,7 @@ func (ld *Ledger) CheckDirect(
 	for holder, ls := range leases {
 		if l := ld.limits[ls.Limit]; ld.Returnable(ls) && (ls.Timed() || ls.Window == l.window) {
 			key, _ := holder.KeyFor(l) // Books reports the error
-			if c := (chargeKey{accountID{ls.Limit, key}, ls.Expires}); returnable[c] > 0 {
+			if c := l.chargeKeyOf(key, ls); returnable[c] > 0 {
 				returnable[c] += ls.Amount + ls.Unreturned
 			}
 		}

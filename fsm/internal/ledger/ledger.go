@@ -1,12 +1,14 @@
 package ledger
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/calendar"
 	"github.com/leased-io/leased/fsm/internal/cow"
 	"github.com/leased-io/leased/fsm/internal/keys"
+	"github.com/leased-io/leased/internal/cluster/compaction"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
 )
@@ -25,6 +27,7 @@ type Ledger struct {
 	lastLease   *lease.ID
 	origin      func() *Origin
 	maxAccounts func() int
+	compaction  *compaction.Bounds
 	emit        func(trace.Event)
 	freed       func(limit uint64, key string)
 	violation   func(invariant, detail string) string
@@ -63,7 +66,7 @@ type Ledger struct {
 	leaseSizes   map[string]*LeaseSizes // by metric; not replicated
 }
 
-// Config connects a Ledger to the state machine that contains it. Only Emit may be nil.
+// Config connects a Ledger to the state machine that contains it. Emit may be nil.
 type Config struct {
 	// Calendar defines the windows of aligned limits.
 	Calendar *calendar.Calendar
@@ -76,6 +79,8 @@ type Config struct {
 	Origin func() *Origin
 	// MaxAccounts returns the capacity for accounts.
 	MaxAccounts func() int
+	// Compaction bounds the timed charges of an account. Nil means compaction.Default.
+	Compaction *compaction.Bounds
 	// Emit records a trace event.
 	Emit func(trace.Event)
 	// Freed reports that an account may have more credits than before.
@@ -94,7 +99,7 @@ type Rules struct {
 	KeySettings, BoundedClosure, BucketBaselines, CarriedCredits, BucketRepairs bool
 	DeferredDrain, IdleCredits, InheritedRetries, UnkeyedCredits                bool
 	WindowPhases, NamedAccounts, ResizedBuckets, ReservedParts                  bool
-	RekeyedCredits, InheritedRates, PacedBuckets                                bool
+	RekeyedCredits, InheritedRates, PacedBuckets, CompactCharges                bool
 }
 
 // never is an instant after all others.
@@ -105,7 +110,7 @@ func New(c Config) *Ledger {
 	return &Ledger{
 		calendar: c.Calendar, keys: c.Keys, lastLimit: c.LastLimit, lastLease: c.LastLease,
 		origin: c.Origin, maxAccounts: c.MaxAccounts, emit: c.Emit, freed: c.Freed,
-		violation: c.Violation,
+		violation: c.Violation, compaction: cmp.Or(c.Compaction, &compaction.Default),
 
 		limits:          map[uint64]*Limit{},
 		byBudget:        map[string][]*Limit{},

@@ -92,7 +92,7 @@ func (p predecessor) timedCharges(key string) []budget.Out {
 		return p.total.Timed.List
 	}
 	if a, _ := p.limit.findAccount(key); a != nil {
-		return a.Timed.List
+		return a.Timed.Unpacked()
 	}
 	return nil
 }

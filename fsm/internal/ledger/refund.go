@@ -43,7 +43,11 @@ func (l *Limit) refund(key string, holder Holder, ls Lease, n budget.Credits) bo
 	default:
 		account = l.writableAccount(key, l.now())
 	}
-	if account == nil || !l.uncharge(key, account, ls, n) {
+	if account == nil {
+		return false
+	}
+	chargedUntil := account.Timed.Round(ls.Expires)
+	if !l.uncharge(key, account, ls, n) {
 		return false
 	}
 	// Tenants count the grants of one window. The budget's sharing may have changed since.
@@ -53,7 +57,7 @@ func (l *Limit) refund(key string, holder Holder, ls Lease, n budget.Credits) bo
 	switch {
 	case l.retirement == nil || l.retirement.total == nil:
 	case ls.Timed():
-		l.retirement.total.Timed.Remove(ls.Expires, n)
+		l.retirement.total.Timed.Remove(chargedUntil, n)
 	default:
 		l.retirement.total.Used -= n
 	}

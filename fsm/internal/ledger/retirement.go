@@ -181,7 +181,7 @@ func (r *retirement) sumAccounts() *budget.Account {
 	for i, tbl := range r.limit.tables() {
 		for _, a := range tbl.all() {
 			total.Used += a.Used
-			for _, out := range a.Timed.List {
+			for _, out := range a.Timed.Unpacked() {
 				total.Timed.Add(out.Until, out.N)
 			}
 			switch {

@@ -250,13 +250,15 @@ func appendAccount(b []byte, key string, a *budget.Account, creator uint64) ([]b
 }
 
 func appendCharges(b []byte, c budget.Charges) []byte {
+	start := len(b)
 	b = codec.AppendInt(append(b, codec.Map+2, 1), int64(c.Sum))
 	b = codec.AppendHead(append(b, 2), codec.Array, uint64(len(c.List)))
 	for _, out := range c.List {
 		b = codec.AppendInt(append(b, codec.Map+2, 1), int64(out.Until))
 		b = codec.AppendInt(append(b, 2), int64(out.N))
 	}
-	return b
+	b = codec.AppendBytesField(b, start, 3, []byte(c.Packed))
+	return codec.AppendIntField(b, start, 4, int64(c.Base))
 }
 
 // Snapshot is a point-in-time copy of the ledger's tombstones, retired limits and credit offsets.

@@ -266,13 +266,18 @@ func parseAccount(r *codec.Parser) (key string, a budget.Account) {
 }
 
 func parseCharges(r *codec.Parser) (c budget.Charges) {
-	r.Require(r.Head(codec.Map) == 2)
+	fields := r.Head(codec.Map)
+	r.Require(fields == 2 || fields == 4)
 	c.Sum = budget.Credits(r.IntField(1))
 	r.Require(r.Key(2))
 	c.List = make([]budget.Out, r.ArrayLen())
 	for i := range c.List {
 		r.Require(r.Head(codec.Map) == 2)
 		c.List[i] = budget.Out{Until: budget.Instant(r.IntField(1)), N: budget.Credits(r.IntField(2))}
+	}
+	if fields == 4 {
+		r.Require(r.Key(3) && c.Packed.UnmarshalBinary(r.Bytes()) == nil && r.Key(4))
+		c.Base = budget.Instant(r.Int())
 	}
 	return c
 }

@@ -26,6 +26,11 @@ func TestAccountEncoding(t *testing.T) {
 			a.Timed = budget.Charges{Sum: budget.Credits(n()),
 				List: append(a.Timed.List, budget.Out{Until: budget.Instant(n()), N: budget.Credits(n())})}
 		}
+		if r.IntN(4) == 0 {
+			a.Timed = budget.Charges{Sum: 3, List: []budget.Out{{Until: 2 << r.IntN(3), N: 1},
+				{Until: 20, N: 1}, {Until: 22, N: 1}}}
+			a.Timed.Pack(2, 1)
+		}
 		creator := uint64(0)
 		switch r.IntN(8) {
 		case 0:

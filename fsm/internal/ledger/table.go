@@ -100,7 +100,7 @@ func (t *table) writable(key string) *budget.Account {
 // put adds the account of a key that has none. The table copies the key and the account's slices,
 // and takes ownership of its pointers.
 func (t *table) put(key string, a budget.Account) *budget.Account {
-	t.timedUntil = max(t.timedUntil, a.Timed.Last())
+	t.timedUntil = max(t.timedUntil, a.Timed.Last(), a.Timed.Rounding().Until)
 	return t.rows.Put(key, &a)
 }
 

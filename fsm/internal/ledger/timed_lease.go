@@ -98,21 +98,33 @@ func (l *Limit) shortenCharge(key string, ls Lease, n budget.Credits, until budg
 	if until >= ls.Expires {
 		return
 	}
-	affected := l.creditedAccounts(key)
-	l.moveTimedCharge(key, ls, n, until)
+	affected := l.moveTimedCharge(key, ls, n, until)
 	l.ledger.adjustOffsets(affected, ls.ID)
 	l.notifyFreed(key)
 }
 
-// moveTimedCharge is shortenCharge without its effects on credit offsets and waiters.
-func (l *Limit) moveTimedCharge(key string, ls Lease, n budget.Credits, until budget.Instant) {
+// moveTimedCharge is shortenCharge without its effects on credit offsets and waiters. It returns
+// the accounts whose offsets the caller must adjust.
+func (l *Limit) moveTimedCharge(
+	key string, ls Lease, n budget.Credits, until budget.Instant,
+) []creditedAccount {
+	var affected []creditedAccount
 	if l.retirement != nil {
+		affected = l.creditedAccounts(key)
 		l.advanceSuccessors(key)
-		if l.retirement.total != nil {
-			l.retirement.total.Timed.Move(ls.Expires, until, n)
-		}
 	}
-	if a := l.timedAccount(key, l.now()); a == nil || !a.Timed.Move(ls.Expires, until, n) {
+	a := l.timedAccount(key, l.now())
+	if a == nil {
 		panic(l.missingChargeMessage(ls.ID, n))
 	}
+	if l.retirement == nil {
+		l.compact(key, a)
+		affected = l.creditedAccounts(key)
+	} else if total := l.retirement.total; total != nil {
+		total.Timed.Move(a.Timed.Round(ls.Expires), a.Timed.Round(until), n)
+	}
+	if !a.Timed.Move(ls.Expires, until, n) {
+		panic(l.missingChargeMessage(ls.ID, n))
+	}
+	return affected
 }

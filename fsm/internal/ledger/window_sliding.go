@@ -56,12 +56,13 @@ func (l *Limit) chargeExpiries(
 	a budget.Account, key string,
 ) iter.Seq2[budget.Instant, budget.Credits] {
 	return func(yield func(budget.Instant, budget.Credits) bool) {
-		timed, memory := a.Timed.List, l.spec.Memory()
+		timed, memory := a.Timed, l.spec.Memory()
 		yieldTimed := func(until budget.Instant) bool {
-			for ; len(timed) > 0 && timed[0].Until.Add(memory) <= until; timed = timed[1:] {
-				if !yield(timed[0].Until.Add(memory), timed[0].N) {
+			for c := timed.First(); c.N > 0 && c.Until.Add(memory) <= until; c = timed.First() {
+				if !yield(c.Until.Add(memory), c.N) {
 					return false
 				}
+				timed.Expire(c.Until)
 			}
 			return true
 		}

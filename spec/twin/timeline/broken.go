@@ -71,6 +71,7 @@ func ofLog(k trace.Kind) bool {
 		trace.KindSessionEnd, trace.KindGrant, trace.KindReplay, trace.KindDeny,
 		trace.KindReturn, trace.KindSettle,
 		trace.KindCredit, trace.KindPlan, trace.KindKey, trace.KindCarry, trace.KindResume,
+		trace.KindRound,
 		trace.KindBatch, trace.KindUnused, trace.KindConfirm, trace.KindBatchReplay,
 		trace.KindDecision, trace.KindCharge, trace.KindReject, trace.KindParts, trace.KindPartsCooldown:
 		return true

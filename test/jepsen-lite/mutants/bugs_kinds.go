@@ -77,7 +77,7 @@ var slidingMutants = []Mutant{
 	{
 		Name: "late-return-to-this-window", Rule: "R8", By: Pure,
 		Means: "what comes back after its window is taken from the charge of the present one",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.refund", "assign 4 of 6",
+		Edits: []Edit{{"fsm/internal/ledger.Limit.refund", "assign 4 of 7",
 			"account = l.writableAccount(key, l.now())"}},
 	},
 	{

@@ -34,6 +34,9 @@ var clusterRows = []Row{
 	{Package: "internal/cluster/shadow",
 		Purpose: "the messages and stored series of shadow mode",
 		Imports: "core/budget"},
+	{Package: "internal/cluster/compaction",
+		Purpose: "the bounds at which the charges of an account are packed and rounded",
+		Imports: "core/budget"},
 	{Package: "internal/cluster/impact",
 		Purpose: "the report of a replay or of shadow mode, and the smallest amount that denies " +
 			"nothing",
@@ -45,6 +48,7 @@ var clusterRows = []Row{
 		Purpose: "the replicated state machine: commands, results, sessions, version gates, " +
 			"snapshots and the Raft adapter",
 		Imports: "core/access core/backup core/budget fsm/internal/... internal/cluster/direct " +
+			"internal/cluster/compaction " +
 			"internal/cluster/parts internal/cluster/shadow internal/cluster/spend " +
 			"internal/cluster/unreplicated lease trace",
 		Tests: "budget/zones client/admin internal/cluster/impact internal/testing/fakenode " +
@@ -53,7 +57,7 @@ var clusterRows = []Row{
 		Purpose: "limits and their accounts: grants, refunds, debts, credits and retired limits",
 		Imports: "core/backup core/budget fsm/internal/accounts fsm/internal/calendar " +
 			"fsm/internal/codec fsm/internal/cow fsm/internal/keys fsm/internal/usage " +
-			"internal/cluster/direct internal/cluster/parts lease trace"},
+			"internal/cluster/compaction internal/cluster/direct internal/cluster/parts lease trace"},
 	{Package: "fsm/internal/holds",
 		Purpose: "the spend ledger's reporters, holds and waiting requests",
 		Imports: "core/budget fsm/internal/codec fsm/internal/cow fsm/internal/ledger " +

@@ -1,0 +1,223 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/compaction"
+	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/trace"
+)
+
+// slidingLog is an exact sliding window: it lists every admission of the last period.
+type slidingLog struct {
+	limit       budget.Limit
+	admitted    []budget.Out
+	used, total budget.Credits
+}
+
+func (l *slidingLog) admit(at budget.Instant, n budget.Credits) bool {
+	for len(l.admitted) > 0 && at.Sub(l.admitted[0].Until) >= l.limit.Per {
+		l.used, l.admitted = l.used-l.admitted[0].N, l.admitted[1:]
+	}
+	if l.used+n > l.limit.Amount {
+		return false
+	}
+	l.used, l.total, l.admitted = l.used+n, l.total+n, append(l.admitted, budget.Out{Until: at, N: n})
+	return true
+}
+
+// arrivalPatterns return the time before request i, in units of the time for which the limit admits
+// one request.
+var arrivalPatterns = map[string]func(r *rand.Rand, i int) float64{
+	"steady at the limit": func(*rand.Rand, int) float64 { return 1 },
+	"steady above it":     func(*rand.Rand, int) float64 { return 0.98 },
+	"Poisson":             func(r *rand.Rand, _ int) float64 { return r.ExpFloat64() / 1.05 },
+	"bursts": func(r *rand.Rand, _ int) float64 {
+		if r.IntN(4) > 0 {
+			return 0
+		}
+		return 3 * r.ExpFloat64()
+	},
+	// The first period spreads the charges over every step. Afterwards each credit is taken as soon as
+	// it is free, so that every delay is lost for good.
+	"saturated": func(_ *rand.Rand, i int) float64 {
+		if i < requestsPerPeriod {
+			return 1
+		}
+		return 0.25
+	},
+}
+
+const requestsPerPeriod = 1500
+
+// TestRoundedAccountsServeLikeAnExactLog sends the same requests to a sliding window and to an exact
+// log. The window must never exceed its amount, and must admit 0.99 of what the log admits.
+func TestRoundedAccountsServeLikeAnExactLog(t *testing.T) {
+	tier.Long(t)
+	seed := testseed.Get(t)
+	for name, gap := range arrivalPatterns {
+		for _, cost := range []budget.Credits{1, 1000, 1_000_000_000} {
+			l := limitOfKind(budget.KindSliding, requestsPerPeriod*cost, time.Hour)
+			s := newState(upgradeTo(LatestVersion), keyed(put("b", l)), parentOn("b"))
+			r := rand.New(rand.NewPCG(seed, 0))
+			exact, served, now := slidingLog{limit: l}, slidingLog{limit: l}, budget.Instant(0)
+			for i := 0; now.Sub(0) < 12*l.Per; i++ {
+				now = now.Add(time.Duration(gap(r, i) * float64(l.Per) / requestsPerPeriod))
+				n := cost - cost/2 + budget.Credits(r.Int64N(int64(cost)))
+				b := batchOf(uint64(i+1), n, "k")
+				b.Floor = b.Serial
+				exact.admit(now, n)
+				if s.decideAt(t, now, b)[0].Verdict == direct.Granted && !served.admit(now, n) {
+					t.Fatalf("seed %d, %s, cost %d: the limit is exceeded at %v", seed, name, cost, now)
+				}
+			}
+			ratio := float64(served.total) / float64(exact.total)
+			t.Logf("%s, cost %d: %.4f", name, cost, ratio)
+			if rounded := s.HasRoundedCharges(); ratio < 0.99 || cost == 1 && rounded ||
+				cost > 1000 && name != "bursts" && !rounded {
+				t.Errorf("seed %d, %s, cost %d: admitted %.4f of the exact log, want 0.99; rounded: %t",
+					seed, name, cost, ratio, rounded)
+			}
+		}
+	}
+}
+
+// mixedTraffic sends every command that adds, moves or cancels timed charges to one account.
+type mixedTraffic struct {
+	*rand.Rand
+	t      *testing.T
+	r      *replicas
+	limit  budget.Limit
+	now    budget.Instant
+	serial uint64 // of requests, batches and credits
+	held   []lease.Grant
+}
+
+func (m *mixedTraffic) command() Command {
+	m.serial++
+	n, revision := budget.Credits(1+m.IntN(5)), m.r.a.budgets["b"].revision
+	switch op := m.IntN(60); {
+	case op == 0:
+		m.limit.Per += time.Second
+		return put("b", m.limit)
+	case op < 4:
+		return Command{Credit: &Credit{ID: fmt.Sprint(m.serial), Budget: "b", Amount: 3 * n}}
+	case op < 20:
+		b := batchOf(m.serial, n, "", "")
+		b.Sessions, b.Floor = []direct.Session{{ID: 2, Revision: revision}}, m.serial-uint64(m.IntN(2))
+		return Command{Decide: b}
+	}
+	c := askTimed(1, m.serial, n, time.Duration(m.IntN(4))*time.Duration(m.Int64N(int64(time.Second))))
+	if c.Acquire.Revision = revision; len(m.held) == 0 {
+		return c
+	}
+	switch g := m.held[len(m.held)-1-m.IntN(min(8, len(m.held)))]; m.IntN(3) {
+	case 0:
+		c.Acquire.Returns = []lease.Return{{Lease: g.Lease, Window: g.Window, Amount: g.Amount}}
+	case 1:
+		c.Acquire.Spent = []lease.Spent{{Lease: g.Lease, Window: g.Window, Amount: 1,
+			Early: 1 + time.Duration(m.Int64N(int64(g.TTL)))}}
+	}
+	return c
+}
+
+// runMixedTraffic returns the trace of a random log in which accounts are compacted early.
+func runMixedTraffic(t *testing.T, seed uint64) (events []trace.Event) {
+	m := &mixedTraffic{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, r: newReplicas()}
+	m.r.a.compaction = compaction.Bounds{Listed: 2 + m.IntN(4), PackedSize: 26 + m.IntN(8),
+		GridSteps: budget.MaxGridSteps}
+	m.limit = limitOfKind(rateKinds[1+seed%2], 60, 4*time.Second)
+	m.r.open(t)
+	events = append(events, m.r.events...)
+	m.r.at(t, 0, upgradeTo(LatestVersion), put("b", m.limit), sessionOn("b", ""), sessionOn("b", ""))
+	for range 150 {
+		events = append(events, m.r.events...)
+		m.now = m.now.Add(time.Duration(m.Int64N(int64(150 * time.Millisecond))))
+		if m.IntN(60) == 0 {
+			m.now = m.now.Add(m.limit.Per)
+		}
+		m.held = append(m.held, m.r.at(t, m.now, m.command())[0].Grants...)
+	}
+	return events
+}
+
+func checkEvents(t *testing.T, events []trace.Event, forge func(*trace.Event) (keep bool)) error {
+	sink, check := checkedTrace(t)
+	for _, e := range events {
+		if forge(&e) {
+			sink(e)
+		}
+	}
+	return check()
+}
+
+// TestTheCheckerFollowsRoundedCharges: every invariant holds, and the checker finds each grant,
+// denial and retry time exact. It rejects a trace that hides the rounding or has too coarse a grid.
+func TestTheCheckerFollowsRoundedCharges(t *testing.T) {
+	var hidden, coarse error
+	postponedCredits := 0
+	for seed := range testseed.Range(t, uint64(tier.Sample(sample(64)))) {
+		events := runMixedTraffic(t, seed)
+		if err := checkEvents(t, events, func(e *trace.Event) bool {
+			if e.Kind == trace.KindCredit && e.Lapse > e.Until {
+				postponedCredits++
+			}
+			return true
+		}); err != nil {
+			t.Fatalf("%s=%d: %v", testseed.Env, seed, err)
+		}
+		if hidden == nil || coarse == nil {
+			hidden = cmp.Or(hidden, checkEvents(t, events, func(e *trace.Event) bool {
+				return e.Kind != trace.KindRound
+			}))
+			coarse = cmp.Or(coarse, checkEvents(t, events, func(e *trace.Event) bool {
+				if e.Kind == trace.KindRound {
+					e.Span *= 2 * budget.MaxGridSteps
+				}
+				return true
+			}))
+		}
+	}
+	if hidden == nil || coarse == nil || !strings.Contains(coarse.Error(), "too coarse") ||
+		postponedCredits == 0 {
+		t.Errorf("without the rounding: %v\nwith a coarse grid: %v\n%d credits were postponed",
+			hidden, coarse, postponedCredits)
+	}
+}
+
+// TestLargeAccountsShrinkAfterTheUpgrade: version 8 lists every charge. The first write of version
+// 9 compacts the account, and the old leases can still be returned.
+func TestLargeAccountsShrinkAfterTheUpgrade(t *testing.T) {
+	const leases, cost = 1000, 1_000_000
+	l := limitOfKind(budget.KindSliding, 2*leases*cost, time.Hour)
+	s := newState(upgradeTo(version8), put("b", l), sessionOn("b", ""))
+	var grants []lease.Grant
+	for i := range leases {
+		at := budget.Instant(0).Add(time.Duration(i) * l.Per / leases)
+		grants = append(grants, s.applyAt(at, askTimed(1, uint64(i+1), cost, time.Second))[0].Grants...)
+	}
+	before := len(snapshotOf(t, s))
+	s.applyAt(s.t, upgradeTo(LatestVersion), askTimed(1, leases+1, cost, time.Second))
+	if saved := before - len(snapshotOf(t, s)); saved < 15*leases || !s.HasRoundedCharges() {
+		t.Errorf("the snapshot has shrunk by %d bytes, want 15 for each of %d charges", saved, leases)
+	}
+	s = restored(t, s, nil)
+	const returned = 40
+	for _, g := range grants[leases-returned:] {
+		s.applyAt(s.t, Command{Return: &Return{Session: 1,
+			Returns: []lease.Return{{Lease: g.Lease, Window: g.Window, Amount: cost}}}})
+	}
+	got, want := s.ledger.Limit(1).Available("", s.t), budget.Credits((leases-1+returned)*cost)
+	if err := Check(s); err != nil || got != want {
+		t.Errorf("%d credits are left, want %d: %v", got, want, err)
+	}
+}

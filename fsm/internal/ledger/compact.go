@@ -1,0 +1,79 @@
+package ledger
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/trace"
+)
+
+// With Rules.CompactCharges, the size of an account does not grow with its traffic. An active limit
+// compacts an account before it adds or moves a timed charge: see budget.Charges.Pack and Coarsen.
+// A retired limit adds no charges, and leaves its accounts as they are.
+
+// coarsenMargin: coarsening frees this part of the packed size, so that it is not repeated for
+// every charge.
+const coarsenMargin = 24
+
+// compact packs and coarsens the timed charges of key's account as far as they exceed their bounds.
+// What the account can grant now does not change. A token bucket must be advanced to the present.
+func (l *Limit) compact(key string, a *budget.Account) {
+	listed, size := l.ledger.compaction.Listed, l.ledger.compaction.PackedSize
+	if len(a.Timed.List) < listed && len(a.Timed.Packed) <= size || !l.ledger.rules.CompactCharges {
+		return
+	}
+	// Rounding must not revive a charge that no longer counts.
+	l.counters.dropped += a.Timed.Expire(l.now().Add(-l.spec.CountsAfterExpiry()))
+	if len(a.Timed.List) >= listed {
+		a.Timed.Pack(l.spec.RoundExpiry(1), listed/2)
+	}
+	if len(a.Timed.Packed) <= size {
+		return
+	}
+	exact := a.Timed
+	a.Timed = exact.Coarsen(size-size/coarsenMargin, l.ledger.compaction.GridSteps)
+	if l.ledger.emit != nil {
+		l.ledger.emit(l.roundingEvent(key, a.Timed.Rounding()))
+	}
+	if l.offsetOf(key) != nil {
+		l.roundOffset(strings.Clone(key), exact, a.Timed.Rounding()) // key may be part of a batch
+	}
+}
+
+// roundOffset makes key's offset follow the charges that r has postponed. The parts of the offset
+// that cancel other charges, such as those of window leases, stay.
+func (l *Limit) roundOffset(key string, exact budget.Charges, r budget.Rounding) {
+	o, memory := l.cloneOffset(key), l.spec.CountsAfterExpiry()
+	for _, c := range exact.Unpacked() {
+		from, to := c.Until.Add(memory), r.Round(c.Until).Add(memory)
+		if from == to {
+			continue
+		}
+		cancelled := min(c.N, o.Cancelled.At(from))
+		moveCharge(&o.Cancelled, from, to, cancelled)
+		moveCharge(&o.Uncancelled, from, to, min(c.N-cancelled, o.Uncancelled.At(from)))
+		if cancelled > 0 {
+			l.emitCreditCorrected(key, 0, budget.Out{Until: from, N: cancelled}, to)
+		}
+	}
+	l.storeOffset(o)
+}
+
+func (l *Limit) roundingEvent(key string, r budget.Rounding) trace.Event {
+	return trace.Event{Kind: trace.KindRound, Limit: l.serial, Key: key, Until: int64(r.Until),
+		Span: int64(r.Grid)}
+}
+
+// checkCompacted verifies the form of an account's packed charges, which end by until.
+func (l *Limit) checkCompacted(c budget.Charges, until budget.Instant) error {
+	switch {
+	case c.Packed == "" && c.Base == 0:
+		return nil
+	case !l.ledger.rules.CompactCharges || !l.spec.Timed() || l.spec.Span() < budget.MinPer/2 ||
+		c.Rounding().Until > until:
+		return fmt.Errorf("charges are packed, and rounded by %+v; none may be after %d",
+			c.Rounding(), until)
+	}
+	return c.Check(l.spec.RoundExpiry(1))
+}
