@@ -50,6 +50,10 @@ type Backup struct {
 
 	// guessed is set if ParseBackup had to guess which limits were blocked: see AssumedBlocked.
 	guessed bool
+	// keyTable is set if the file lists each key of the usage history once: see CompactHistory.
+	keyTable bool
+	// seenKeys has the keys of the usage history, from AddLedger until Seal.
+	seenKeys map[string]string
 }
 
 // RemovedLimit records how long leases may stay valid for a limit that is not in the backup.

@@ -77,6 +77,7 @@ func (r collector) collect(ctx context.Context) error {
 		err = r.checkUnedited(ctx, read, backedUp)
 	}
 	r.backup.Seal(time.Now())
+	r.backup.CompactHistory(r.version)
 	return err
 }
 
@@ -183,6 +184,7 @@ func (b *Backup) AddOverrides(of budget.Budget, overrides []Override) {
 // Seal completes a backup whose records were added in any order, and were all read by now. It sorts
 // them, keeps the last usage and balances of each account, and sets Taken.
 func (b *Backup) Seal(now time.Time) {
+	b.seenKeys = nil
 	slices.SortFunc(b.VirtualKeys, compareVirtualKeys)
 	if !b.hasRecords() {
 		return

@@ -38,8 +38,8 @@ const (
 	// ledgerVersion is the version with credits, debts, usage history and audit log, and with the
 	// permission to take backups.
 	ledgerVersion = 4
-	// sourcesVersion is the version with budgets' sources and default metrics, keys' records, and
-	// windows' phases.
+	// sourcesVersion is the version with budgets' sources and default metrics, keys' records,
+	// windows' phases, and the key table of the usage history.
 	sourcesVersion = 5
 	// MaxBackupSize is the maximum size of a backup file before version 3, in bytes. It fits 10,000
 	// budgets of 16 limits.
@@ -92,7 +92,7 @@ func (b Backup) file() backupFile {
 		f.Version, f.Taken, f.HistoryUntil = ledgerVersion, b.Taken, b.Ledger.Until
 	}
 	if b.hasSources() || slices.ContainsFunc(b.Budgets, hasDefaultMetric) ||
-		len(b.Ledger.Phases) > 0 {
+		len(b.Ledger.Phases) > 0 || b.hasKeyTable() {
 		f.Version, f.Taken, f.HistoryUntil = sourcesVersion, b.Taken, b.Ledger.Until
 	}
 	return f
@@ -171,7 +171,8 @@ func parseBackup(data []byte) (Backup, error) {
 		Digest: f.Digest, DriftPPM: f.DriftPPM, Cluster: f.Cluster, Last: f.Last,
 		Budgets: f.Budgets, Removed: f.Removed, Access: f.Access,
 		Overrides: b.Overrides, Keys: b.Keys, Usage: b.Usage, Taken: f.Taken, VirtualKeys: b.VirtualKeys,
-		Ledger: b.Ledger, ObjectSecrets: b.ObjectSecrets, Objects: b.Objects, KeyRecords: b.KeyRecords}
+		Ledger: b.Ledger, ObjectSecrets: b.ObjectSecrets, Objects: b.Objects, KeyRecords: b.KeyRecords,
+		keyTable: b.keyTable}
 	b.Ledger.Until = f.HistoryUntil
 	if f.Version == BackupVersion {
 		b.guessBlocks()

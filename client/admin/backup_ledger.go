@@ -28,6 +28,7 @@ func (b *Backup) AddLedger(page backup.Page) {
 	isNew := func(c backup.Balance) bool { return !b.hasBudget(c.Budget) }
 	page.Ledger.Credits = slices.DeleteFunc(page.Ledger.Credits, isNew)
 	page.Ledger.Debts = slices.DeleteFunc(page.Ledger.Debts, isNew)
+	b.shareKeys(page.Ledger.History)
 	b.Ledger.Append(page.Ledger)
 	for _, u := range page.Usage {
 		if b.hasBudget(u.Budget) {

@@ -53,6 +53,8 @@ func readBackup(data []byte, b *Backup) (f backupFile, err error) {
 		"cluster_time_ns": &f.ClusterTimeNS, "applied_index": &f.AppliedIndex,
 		"max_clock_drift_ppm": &f.DriftPPM, "cluster_id": &f.Cluster, "last": &f.Last,
 		"checksum": &f.Checksum, "taken": &f.Taken, "history_until_unix_ms": &f.HistoryUntil}
+	var history []historyRecord
+	var historyKeys []string
 	seen := map[string]bool{}
 	for r.dec.More() {
 		token, err := r.dec.Token()
@@ -87,6 +89,10 @@ func readBackup(data []byte, b *Backup) (f backupFile, err error) {
 			err = r.value(&b.Objects.SinceUnix)
 		case name == "object_owners":
 			b.Objects.Owners, err = readList(r, objectOwnersProblem)
+		case name == "history":
+			history, err = readList(r, recordValidator[historyRecord](name))
+		case name == "history_keys":
+			historyKeys, err = readList(r, func([]string) error { return nil })
 		case known:
 			err = r.value(value)
 		default:
@@ -102,7 +108,7 @@ func readBackup(data []byte, b *Backup) (f backupFile, err error) {
 			return f, err
 		}
 	}
-	return f, nil
+	return f, b.setHistory(history, historyKeys)
 }
 
 // ledgerList reads the list of a ledger that a field has.
@@ -116,8 +122,6 @@ func (r backupReader) ledgerList(name string, l *backup.Ledger) (err error) {
 		l.Phases, err = readList(r, recordValidator[backup.Phase](name))
 	case "credit_ids":
 		l.CreditIDs, err = readList(r, recordValidator[backup.CreditID](name))
-	case "history":
-		l.History, err = readList(r, recordValidator[backup.History](name))
 	case "gaps":
 		l.Gaps, err = readList(r, recordValidator[backup.Gap](name))
 	case "audit":

@@ -151,7 +151,7 @@ func (b Backup) writeRecords(w io.Writer) {
 	writeList(w, "credits", b.Ledger.Credits)
 	writeList(w, "debts", b.Ledger.Debts)
 	writeList(w, "credit_ids", b.Ledger.CreditIDs)
-	writeList(w, "history", b.Ledger.History)
+	b.writeHistory(w)
 	writeList(w, "gaps", b.Ledger.Gaps)
 	writeList(w, "audit", b.Ledger.Audit)
 }

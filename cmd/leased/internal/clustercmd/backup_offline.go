@@ -30,9 +30,9 @@ func backupFromDataDir(dir string, driftPPM int64, stderr io.Writer) (admin.Back
 		fmt.Fprintln(stderr, "warning:", warning)
 	}
 	b := admin.Backup{DriftPPM: driftPPM}
-	restoring, lastWritten := false, time.Time{}
+	restoring, lastWritten, version := false, time.Time{}, fsm.Version(0)
 	state.View(func(s *fsm.State) {
-		restoring, lastWritten = s.Restoring(), s.WallTime()
+		restoring, lastWritten, version = s.Restoring(), s.WallTime(), s.Version()
 		last := s.Last()
 		b.ClusterTime, b.AppliedIndex, b.Digest = s.WindowTime(s.T()), s.Index(), s.Digest()
 		b.Cluster = s.ClusterID()
@@ -74,6 +74,7 @@ func backupFromDataDir(dir string, driftPPM int64, stderr io.Writer) (admin.Back
 		taken = lastWritten
 	}
 	b.Seal(taken)
+	b.CompactHistory(uint32(version))
 	return b, nil
 }
 

@@ -1,0 +1,72 @@
+package admin
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/backup"
+	"github.com/leased-io/leased/core/budget"
+)
+
+// historyBackup returns a backup in which the same keys use two metrics on each day.
+func historyBackup(days int32, clusterVersion uint32) (b Backup) {
+	for day := range days {
+		page := backup.Page{Ledger: backup.Ledger{Until: 1}}
+		for _, metric := range []string{"requests", "tokens"} {
+			h := backup.History{Budget: "b", Day: day, Metric: metric, Series: []backup.Series{{
+				Hour: backup.WholeDay, Used: slices.Repeat([]budget.Credits{7}, backup.MaxHistoryKeys)}}}
+			for i := range int32(backup.MaxHistoryKeys) {
+				h.Keys = append(h.Keys, fmt.Sprintf("%036d", (i+day)%200))
+			}
+			page.Ledger.History = append(page.Ledger.History, h)
+		}
+		page.Ledger.History = append(page.Ledger.History, backup.History{Budget: "b", Day: day,
+			Metric: "tokens", Series: []backup.Series{{Used: []budget.Credits{1}}}})
+		b.AddLedger(page)
+	}
+	b.Seal(time.Unix(1, 0))
+	b.CompactHistory(clusterVersion)
+	return b
+}
+
+func TestLargeHistoryHasAKeyTable(t *testing.T) {
+	sizes := map[uint32]int{}
+	for _, tt := range []struct {
+		days           int32
+		clusterVersion uint32
+		want           int
+	}{{2, 9, ledgerVersion}, {200, 8, ledgerVersion}, {200, 9, sourcesVersion}} {
+		b := historyBackup(tt.days, tt.clusterVersion)
+		data := b.Encode()
+		got, err := ParseBackup(data)
+		if err != nil || !reflect.DeepEqual(got.Ledger, b.Ledger) || got.ID() != b.ID() {
+			t.Errorf("%+v: the parsed backup differs: %v", tt, err)
+		}
+		if sizes[tt.clusterVersion] = len(data); b.file().Version != tt.want {
+			t.Errorf("%+v: got file format %d", tt, b.file().Version)
+		}
+	}
+	if sizes[9] > sizes[8]/5 {
+		t.Errorf("got %d bytes with a key table, and %d without", sizes[9], sizes[8])
+	}
+}
+
+func TestWrongKeyReferencesAreRejected(t *testing.T) {
+	data := historyBackup(200, 9).Encode()
+	for _, edit := range [][2]string{
+		{`"key_indexes":[0,`, `"key_indexes":[200,`},
+		{`"key_indexes":[0,`, `"key_indexes":[1,`},
+		{`"key_indexes":[0,`, `"same_keys":true,"key_indexes":[0,`},
+		{`"same_keys":true`, `"keys":["k"],"same_keys":true`},
+	} {
+		edited := bytes.Replace(data, []byte(edit[0]), []byte(edit[1]), 1)
+		if _, err := ParseBackup(edited); !errors.Is(err, ErrInvalid) {
+			t.Errorf("with %s: got %v, want ErrInvalid", edit[1], err)
+		}
+	}
+}
