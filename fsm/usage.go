@@ -50,6 +50,8 @@ type UsageInfo struct {
 	Now time.Time
 	// Incomplete reports that usage which the query selects may be in rows marked Other.
 	Incomplete bool
+	// Evicted reports that MaxUsageBytes is a cause of Incomplete. Otherwise it is Retention.Keys.
+	Evicted bool
 	// Zone is the time zone of the budget's quota or UTC, and nil if the budget was deleted.
 	Zone *budget.Zone
 	// ExactFrom is the end of the last selected day of UsageQuery.Zone that the history cannot give
@@ -84,7 +86,7 @@ func (s *State) Usage(q UsageQuery) (rows []UsageRow, next string) {
 func (s *State) UsageInfo(q UsageQuery, now budget.Instant) (info UsageInfo, ok bool) {
 	i, ok := s.usage.Info(q, max(now, s.t), s.usageConfig)
 	info = UsageInfo{Template: i.Template, Retention: i.Retention, Now: i.Now,
-		Incomplete: i.Incomplete, Zone: i.Zone, ExactFrom: i.ExactFrom}
+		Incomplete: i.Incomplete, Evicted: i.Evicted, Zone: i.Zone, ExactFrom: i.ExactFrom}
 	g := gate{feature: featureUsageHistory, subject: "usage history"}
 	if q.Shadow {
 		g = gate{feature: featureShadowReports, subject: "a shadow report"}

@@ -131,7 +131,7 @@ func (s *usageServer) GetUsage(
 		}
 		resp := &leasedv1.GetUsageResponse{KeyTemplate: info.Template, Incomplete: info.Incomplete,
 			KeptHours: uint32(info.Retention.Hours), KeptDays: uint32(info.Retention.Days),
-			Shadow: q.Shadow, Zone: req.GetZone()}
+			Shadow: q.Shadow, Zone: req.GetZone(), Evicted: info.Evicted}
 		if info.Zone != nil {
 			resp.QuotaZone = info.Zone.Name()
 		}

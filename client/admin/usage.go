@@ -47,6 +47,10 @@ type UsagePage struct {
 	KeptHours, KeptDays int
 	// Incomplete reports that usage which the query selects may be in rows marked Other.
 	Incomplete bool
+	// Evicted reports that a selected day has lost its keys, because the histories of all budgets
+	// reached their memory bound. Otherwise the cause of Incomplete is the budget's History.Keys. A
+	// leader that runs a release before 0.5.0 does not set it.
+	Evicted bool
 	// Gaps has the gaps of the history that overlap a period which the query selects.
 	Gaps []UsageGap
 	// QuotaZone is the time zone of the daily, weekly or monthly limits of the budget or its parents,
@@ -108,7 +112,7 @@ func (c *Client) Usage(ctx context.Context, name string, q UsageQuery) (UsagePag
 	}
 	page := UsagePage{Next: resp.GetNextCursor(), Template: resp.GetKeyTemplate(),
 		KeptHours: int(resp.GetKeptHours()), KeptDays: int(resp.GetKeptDays()),
-		Incomplete: resp.GetIncomplete(), QuotaZone: resp.GetQuotaZone()}
+		Incomplete: resp.GetIncomplete(), Evicted: resp.GetEvicted(), QuotaZone: resp.GetQuotaZone()}
 	for _, g := range resp.GetGaps() {
 		page.Gaps = append(page.Gaps, UsageGap{From: backup.UnixMillis(g.GetFromUnixMillis()).Time(),
 			To: backup.UnixMillis(g.GetToUnixMillis()).Time(), Cause: g.GetCause()})

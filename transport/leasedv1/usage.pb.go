@@ -592,7 +592,10 @@ type GetUsageResponse struct {
 	// The request's `zone`. A node of an older release leaves it empty, and reports UTC days.
 	Zone string `protobuf:"bytes,9,opt,name=zone,proto3" json:"zone,omitempty"`
 	// The time zone of the budget's quota, or "UTC". It is empty if the budget was deleted.
-	QuotaZone     string `protobuf:"bytes,10,opt,name=quota_zone,json=quotaZone,proto3" json:"quota_zone,omitempty"`
+	QuotaZone string `protobuf:"bytes,10,opt,name=quota_zone,json=quotaZone,proto3" json:"quota_zone,omitempty"`
+	// Whether `incomplete` is set because all histories together reached their memory bound, so that
+	// a day lost its keys. Otherwise a day had more keys than the budget's `history.keys`.
+	Evicted       bool `protobuf:"varint,11,opt,name=evicted,proto3" json:"evicted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -695,6 +698,13 @@ func (x *GetUsageResponse) GetQuotaZone() string {
 		return x.QuotaZone
 	}
 	return ""
+}
+
+func (x *GetUsageResponse) GetEvicted() bool {
+	if x != nil {
+		return x.Evicted
+	}
+	return false
 }
 
 // UsageGap is a time of which the history may lack usage.
@@ -1287,7 +1297,7 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\x06cursor\x18\t \x01(\tR\x06cursor\x12\x16\n" +
 	"\x06shadow\x18\n" +
 	" \x01(\bR\x06shadow\x12\x12\n" +
-	"\x04zone\x18\v \x01(\tR\x04zone\"\xcf\x02\n" +
+	"\x04zone\x18\v \x01(\tR\x04zone\"\xe9\x02\n" +
 	"\x10GetUsageResponse\x12'\n" +
 	"\x04rows\x18\x01 \x03(\v2\x13.leased.v1.UsageRowR\x04rows\x12\x1f\n" +
 	"\vnext_cursor\x18\x02 \x01(\tR\n" +
@@ -1304,7 +1314,8 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\x04zone\x18\t \x01(\tR\x04zone\x12\x1d\n" +
 	"\n" +
 	"quota_zone\x18\n" +
-	" \x01(\tR\tquotaZone\"p\n" +
+	" \x01(\tR\tquotaZone\x12\x18\n" +
+	"\aevicted\x18\v \x01(\bR\aevicted\"p\n" +
 	"\bUsageGap\x12(\n" +
 	"\x10from_unix_millis\x18\x01 \x01(\x03R\x0efromUnixMillis\x12$\n" +
 	"\x0eto_unix_millis\x18\x02 \x01(\x03R\ftoUnixMillis\x12\x14\n" +

@@ -38,8 +38,10 @@ func (r *reader) notes() (n notes) {
 		"Earlier requests may have expired, because history.%s is %d.", field, kept)
 	n.addIf(r.step == day, "The report covers whole UTC days, because history.hours is %d.",
 		r.page.KeptHours)
-	n.addIf(r.page.Incomplete, "The history had no room for some keys, so they are not listed. "+
-		"Raise history.keys.")
+	n.addIf(r.page.Incomplete && !r.page.Evicted,
+		"The history had no room for some keys, so they are not listed. Raise history.keys.")
+	n.addIf(r.page.Evicted, "The usage histories reached their memory bound, so the keys of the "+
+		"oldest days are not listed. Lower history.keys or history.hours, or shorten other histories.")
 	for _, c := range []struct{ series, text string }{
 		{shadow.Undecided, "Requests that count as denied because the cluster had not decided them"},
 		{shadow.Dropped, "Requests that clients could not report, so that all figures may be too low"},

@@ -124,7 +124,7 @@ func (u *usageFlags) run(
 	}
 	var table *usageTable
 	var page admin.UsagePage
-	incomplete := false
+	incomplete, evicted := false, false
 	for more := true; more; more = u.query.Cursor != "" {
 		var err error
 		if page, err = c.Usage(ctx, name, u.query); err != nil {
@@ -146,6 +146,7 @@ func (u *usageFlags) run(
 			return err
 		}
 		u.query.Cursor, incomplete = page.Next, incomplete || page.Incomplete
+		evicted = evicted || page.Evicted
 	}
 	if err := table.close(); err != nil {
 		return err
@@ -164,10 +165,21 @@ func (u *usageFlags) run(
 			"--uncertain shows them for each row")
 	}
 	if incomplete {
-		notes = append(notes, "warning: the history had no room for some keys: their usage is in the "+
-			`"other" rows of an unfiltered report. Raise history.keys of budget `+name)
+		notes = append(notes, missingKeysWarning(name, evicted))
 	}
 	return cli.PrintLines(cmd.ErrOrStderr(), notes...)
+}
+
+// missingKeysWarning gives the cause and the remedy for a report that lacks keys.
+func missingKeysWarning(name string, evicted bool) string {
+	const where = `their usage is in the "other" rows of an unfiltered report. `
+	if evicted {
+		return "warning: the usage histories of all budgets reached their memory bound, so the oldest " +
+			"days of budget " + name + " lost their keys: " + where + "To keep more days, lower " +
+			"history.keys or history.hours of this budget, or shorten the history of other large ones"
+	}
+	return "warning: the history had no room for some keys: " + where +
+		"Raise history.keys of budget " + name
 }
 
 // mayHaveEstimates reports whether a report needs the column ESTIMATED, given its first page. Later

@@ -130,6 +130,13 @@ func TestUsageHintsAtTheZoneOnATerminal(t *testing.T) {
 	}
 }
 
+func TestEvictionWarningDoesNotAskForMoreKeys(t *testing.T) {
+	got := missingKeysWarning("b", true)
+	if !strings.Contains(got, "memory bound") || strings.Contains(got, "Raise") {
+		t.Errorf("got %q, want the memory bound as the cause", got)
+	}
+}
+
 func TestUsageReports(t *testing.T) {
 	clitest.InCluster(t, func(t *testing.T, c *testcluster.Cluster) {
 		c.Put(budget.Budget{Name: "llm", Keyed: true, Template: "{team}/{model}",
