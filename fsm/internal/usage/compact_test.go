@@ -213,7 +213,7 @@ func TestPackedKeepsEveryWidth(t *testing.T) {
 		p.extend(n, len(want), func(i int) int64 { return want[i] })
 	}
 	for i, v := range want {
-		if got := p.at(int32(i)); got != v {
+		if got := p.at(int32(i)); got != v || p.block(i / pageLen)[i%pageLen] != v {
 			t.Fatalf("value %d: got %d, want %d", i, got, v)
 		}
 	}

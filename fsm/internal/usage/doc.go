@@ -14,12 +14,16 @@
 // Days in a time zone are computed from the UTC series (localday.go). For the zone of a budget's
 // quota, one more series divides each day at local midnight (split.go).
 //
+// The current hour and day are stored for fast writes. Compaction then bit-packs their values, and
+// moves the keys into one dictionary for each budget (compact.go).
+//
 // # Invariants
 //
-// [Store.Check] verifies the first three.
+// [Store.Check] verifies the first four.
 //
 //   - No value is negative, and the total of a series is the sum of its keys.
 //   - Every history has at least one day, and its days are in order.
+//   - A dictionary has exactly the keys that its history refers to.
 //   - The byte counts match the data. After [Store.Evict], their sum is at most [MaxBytes].
 //   - A frozen [Snapshot] never changes: days and pages are copied on write.
 //   - The same calls produce the same snapshot on every replica and platform.
@@ -27,8 +31,8 @@
 // # Callers
 //
 // Only package fsm calls the store, under the state's lock. For each log entry it advances the
-// clock, reports grants, returns and corrections, and then calls Evict. It also chooses which limit
-// of a budget is metered, and remembers the [Hour] in which each lease was recorded.
+// clock, reports grants, returns and corrections, and then calls Compact and Evict. It also chooses
+// which limit of a budget is metered, and remembers the [Hour] in which each lease was recorded.
 //
 // # Adding a counter
 //

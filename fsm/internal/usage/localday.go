@@ -127,7 +127,7 @@ func (s *Store) localRows(h *history, q Query, maxScan int) (rows []Row, next st
 	for l := range s.localDays(h, q, resume) {
 		first := Hour(time.Duration(l.end)/time.Hour) - maxUTCDays
 		for i, d := range l.days {
-			at := cursor{hour: first + Hour(i)}
+			at, keys := cursor{hour: first + Hour(i)}, keyScanner{rowKeys: &d.keys}
 			if l.inexact || q.Cursor != "" && at.hour < from.hour {
 				continue
 			} else if at.hour == from.hour {
@@ -140,10 +140,10 @@ func (s *Store) localRows(h *history, q Query, maxScan int) (rows []Row, next st
 				if q.Sum || q.Key != "" || int(at.row) >= d.keys.len() {
 					break
 				}
-				key := d.keys.get(int(at.row))
+				key := keys.get(int(at.row))
 				wasRead := func(earlier *day) bool { return earlier.row(key) != noRow }
 				if q.matches(key) && !slices.ContainsFunc(l.days[:i], wasRead) {
-					rows = l.appendKey(rows, key)
+					rows = l.appendKey(rows, key, i, at.row)
 				}
 			}
 			if i == len(l.days)-1 {
@@ -160,7 +160,7 @@ func (l *localDay) appendUnscanned(rows []Row, q Query) []Row {
 	case q.Sum:
 		return l.appendRows(rows, Row{}, func(_ int, c *column) budget.Credits { return c.total })
 	case q.Key != "" && q.matches(q.Key):
-		return l.appendKey(rows, q.Key)
+		return l.appendKey(rows, q.Key, 0, l.days[0].row(q.Key))
 	case q.Key+q.Prefix == "" && q.Match == nil:
 		return l.appendRows(rows, Row{Other: true},
 			func(_ int, c *column) budget.Credits { return c.other })
@@ -168,10 +168,18 @@ func (l *localDay) appendUnscanned(rows []Row, q Query) []Row {
 	return rows
 }
 
-func (l *localDay) appendKey(rows []Row, key string) []Row {
+// appendKey appends the rows of a key that has a row in days[first], or noRow, and none before.
+func (l *localDay) appendKey(rows []Row, key string, first int, row int32) []Row {
 	keyRows := make([]int32, len(l.days))
 	for i, d := range l.days {
-		keyRows[i] = d.row(key)
+		switch {
+		case i < first:
+			keyRows[i] = noRow
+		case i == first:
+			keyRows[i] = row
+		default:
+			keyRows[i] = d.row(key)
+		}
 	}
 	return l.appendRows(rows, Row{Key: key}, func(day int, c *column) budget.Credits {
 		if keyRows[day] == noRow {

@@ -65,12 +65,29 @@ func extract(words []uint32, i uint) int64 {
 // block returns block b, or zeros if the list is shorter. P may be nil.
 func (p *packed) block(b int) (values block) {
 	if b < p.blocks() {
-		words := p.wordsOf(uint(b))
+		unpack(p.wordsOf(uint(b)), &values)
+	}
+	return values
+}
+
+// unpack is extract for all values, with a fast path for narrow ones.
+func unpack(words []uint32, values *block) {
+	width := uint(len(words))
+	if width == 0 || width > wordBits {
 		for i := range values {
 			values[i] = extract(words, uint(i))
 		}
+		return
 	}
-	return values
+	var buffer uint64
+	var buffered uint
+	for i := range values {
+		if buffered < width {
+			buffer, buffered, words = buffer|uint64(words[0])<<buffered, buffered+wordBits, words[1:]
+		}
+		values[i] = int64(buffer & (1<<width - 1))
+		buffer, buffered = buffer>>width, buffered-width
+	}
 }
 
 // push appends a block.

@@ -203,6 +203,7 @@ func (s *Store) usedRows(q Query, maxScan int) (rows []Row, next string) {
 	first, _ := h.findDay(from.hour.date())
 	read := 0
 	for _, d := range h.days[first:] {
+		keys := keyScanner{rowKeys: &d.keys}
 		for _, period := range s.periods(q, h, d) {
 			at := cursor{hour: d.firstHour(period[0])}
 			if at.hour < from.hour {
@@ -218,7 +219,7 @@ func (s *Store) usedRows(q Query, maxScan int) (rows []Row, next string) {
 				if q.Sum || q.Key != "" || int(at.row) >= d.keys.len() {
 					break
 				}
-				if key := d.keys.get(int(at.row)); q.matches(key) {
+				if key := keys.get(int(at.row)); q.matches(key) {
 					rows = appendRows(rows, Row{Key: key}, at, period)
 				}
 			}

@@ -69,6 +69,40 @@ func (k *rowKeys) get(row int) string {
 	return k.interned.dict.texts.get(k.interned.id(int32(row)))
 }
 
+// keyScanner reads the keys of consecutive rows. Interned keys are scattered in memory, so it loads
+// those of a whole block at once, which lets their cache misses overlap.
+type keyScanner struct {
+	*rowKeys
+	first, end int // the rows that keys has
+	keys       [pageLen]string
+}
+
+// get returns the key of a row.
+func (s *keyScanner) get(row int) string {
+	if row >= int(s.base) {
+		return s.recent.Get(row - int(s.base))
+	}
+	if row < s.first || row >= s.end {
+		s.load(row / pageLen)
+	}
+	return s.keys[row-s.first]
+}
+
+func (s *keyScanner) load(b int) {
+	s.first, s.end = b*pageLen, min((b+1)*pageLen, int(s.base))
+	ids, texts, sum := s.interned.ids.block(b), s.interned.dict.texts, int32(0)
+	keys := s.keys[:s.end-s.first]
+	for i := range keys {
+		keys[i] = texts.get(int32(ids[i]))
+	}
+	for _, key := range keys {
+		if key != "" {
+			sum += int32(key[0])
+		}
+	}
+	cow.KeepLoads(sum)
+}
+
 // fork returns a copy whose len and get any goroutine may call. It does not modify k.
 func (k *rowKeys) fork() rowKeys {
 	fork := *k
@@ -81,9 +115,9 @@ func (k *rowKeys) fork() rowKeys {
 
 // slice returns the keys in at most n rows, starting at a row.
 func (k *rowKeys) slice(row, n int) []string {
-	keys := make([]string, min(n, k.len()-row))
+	keys, scanner := make([]string, min(n, k.len()-row)), keyScanner{rowKeys: k}
 	for i := range keys {
-		keys[i] = k.get(row + i)
+		keys[i] = scanner.get(row + i)
 	}
 	return keys
 }
