@@ -124,7 +124,7 @@ func (s *Store) releaseKeys(h *history, n int) int {
 		last.n--
 		h.dict.release(last.id(int32(last.n)))
 	}
-	if h.dict.keys == 0 {
+	if h.dict.flush(); h.dict.keys == 0 {
 		h.dict = nil
 	}
 	after := h.dict.size()

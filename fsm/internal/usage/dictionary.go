@@ -22,6 +22,14 @@ type dictionary struct {
 	// textBytes is the total length of the keys.
 	textBytes int
 	firstFree int32 // no lower ID is free
+	// edit is the group that retain and release are changing, or nil. Their callers must call flush.
+	edit *groupEdit
+}
+
+// groupEdit collects the changes of a group, so that consecutive IDs share one copy of its text.
+type groupEdit struct {
+	index int32
+	keys  [groupLen]string
 }
 
 // keyTexts is indexed by ID / groupLen, and is nil where no ID is in use.
@@ -60,7 +68,7 @@ func (k *dictionary) size() int {
 
 // find returns the ID of a key.
 func (k *dictionary) find(key string) (id int32, ok bool) {
-	if id, ok = k.byHash[cow.HashOf(key)]; !ok || k.texts.get(id) != key {
+	if id, ok = k.byHash[cow.HashOf(key)]; !ok || k.text(id) != key {
 		id, ok = k.overflow[key]
 	}
 	return id, ok
@@ -89,19 +97,15 @@ func (k *dictionary) release(id int32) {
 	if *refs--; *refs > 0 {
 		return
 	}
-	key := k.texts.get(id)
+	key := k.text(id)
 	if _, ok := k.overflow[key]; ok {
 		delete(k.overflow, key)
 	} else {
 		delete(k.byHash, cow.HashOf(key))
 	}
 	k.keys, k.textBytes, k.firstFree = k.keys-1, k.textBytes-len(key), min(k.firstFree, id)
-	if k.texts[id/groupLen].refs == [groupLen]uint32{} {
-		k.texts[id/groupLen] = nil
-	} else {
-		k.setText(id, "")
-	}
-	if k.keys < k.peakKeys/4 {
+	if k.setText(id, ""); k.keys < k.peakKeys/4 {
+		k.flush()
 		k.shrink()
 	}
 }
@@ -117,19 +121,44 @@ func (k *dictionary) allocate() int32 {
 	return k.firstFree
 }
 
-// setText replaces the group of an ID by a copy in which the ID has another key.
+// text returns the key of an ID that is in use, also before flush.
+func (k *dictionary) text(id int32) string {
+	if k.edit != nil && k.edit.index == id/groupLen {
+		return k.edit.keys[id%groupLen]
+	}
+	return k.texts.get(id)
+}
+
+// setText changes the key of an ID, in a copy of its group.
 func (k *dictionary) setText(id int32, key string) {
-	g, i := &keyGroup{}, uint32(id)%groupLen
-	if old := k.texts[id/groupLen]; old != nil {
-		*g = *old
+	if index := id / groupLen; k.edit == nil || k.edit.index != index {
+		k.flush()
+		g := &keyGroup{}
+		if k.texts[index] != nil {
+			*g = *k.texts[index]
+		}
+		k.texts[index], k.edit = g, &groupEdit{index: index}
+		for i := range int32(groupLen) {
+			k.edit.keys[i] = k.texts.get(index*groupLen + i)
+		}
 	}
-	start, end := g.start(i), g.ends[i]
-	// Join copies, whereas + may return an operand and so keep a larger string alive.
-	g.text = strings.Join([]string{g.text[:start], key, g.text[end:]}, "")
-	for ; i < groupLen; i++ {
-		g.ends[i] += uint32(len(key)) - (end - start)
+	k.edit.keys[id%groupLen] = key
+}
+
+// flush stores the pending changes in texts.
+func (k *dictionary) flush() {
+	if k.edit == nil {
+		return
 	}
-	k.texts[id/groupLen] = g
+	g, end := k.texts[k.edit.index], uint32(0)
+	for i, key := range k.edit.keys {
+		end += uint32(len(key))
+		g.ends[i] = end
+	}
+	if g.text = strings.Join(k.edit.keys[:], ""); g.refs == [groupLen]uint32{} {
+		k.texts[k.edit.index] = nil
+	}
+	k.edit = nil
 }
 
 func (k *dictionary) index(key string, id int32) {

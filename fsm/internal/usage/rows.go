@@ -176,6 +176,7 @@ func (k *rowKeys) intern(dict *dictionary, n int) {
 		k.textBytes -= len(key)
 		return int64(dict.retain(key))
 	})
+	dict.flush()
 	if in.n, k.interned = in.n+n, &in; in.n == k.len() {
 		*k = indexRows(in)
 	}

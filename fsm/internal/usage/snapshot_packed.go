@@ -85,7 +85,7 @@ type numbering struct {
 }
 
 func newNumbering(texts keyTexts, lists []*idList) numbering {
-	n := numbering{numbers: make([]int32, len(texts)*groupLen)}
+	n := numbering{make([]int32, 0, len(texts)*groupLen), make([]int32, len(texts)*groupLen)}
 	for _, l := range lists {
 		for i := range int32(l.n) {
 			if id := l.id(i); n.numbers[id] == 0 {
@@ -112,14 +112,18 @@ func (n numbering) write(w *codec.Writer, l *idList) error {
 
 // readDictionary reads n keys, whose IDs become their numbers. Each has one reference too many,
 // which finishRestore removes. It returns nil if there are none.
-func readDictionary(in *codec.Reader, n int) (dict *dictionary, err error) {
-	if n > 0 {
-		dict = &dictionary{}
-		if err = readChunks(in, n, func(key string) { dict.retain(key) }); err == nil && dict.keys != n {
-			err = fmt.Errorf("the dictionary has %d distinct keys, and %d are counted", dict.keys, n)
-		}
+func readDictionary(in *codec.Reader, n int) (*dictionary, error) {
+	if n <= 0 {
+		return nil, nil //nolint:nilnil // nil is the empty dictionary
 	}
-	return dict, err
+	dict := &dictionary{}
+	if err := readChunks(in, n, func(key string) { dict.retain(key) }); err != nil {
+		return nil, err
+	}
+	if dict.flush(); dict.keys != n {
+		return nil, fmt.Errorf("the dictionary has %d distinct keys, and %d are counted", dict.keys, n)
+	}
+	return dict, nil
 }
 
 // finishRestore ends the restore of a dictionary, which may be nil.
