@@ -16,6 +16,18 @@ var historyMutants = []Mutant{
 		Edits: []Edit{{"fsm/internal/usage.Store.record", "if 2 of 3 > condition", "grown < 0"}},
 	},
 	{
+		Name: "usage-keys-never-released", Rule: "Books", By: Tested,
+		Means: "the usage history's dictionary keeps the keys of an expired day",
+		Test:  Test{"fsm/internal/usage", "TestCompactionChangesNoReport"},
+		Edits: []Edit{{"fsm/internal/usage.Store.dropKeys", "if > condition", "false"}},
+	},
+	{
+		Name: "usage-compaction-not-restored", Rule: "Books", By: Tested,
+		Means: "a restored replica forgets a pending compaction, and so estimates other sizes",
+		Test:  Test{"fsm/internal/usage", "TestCompactionChangesNoReport"},
+		Edits: []Edit{{"fsm/internal/usage.Store.readHistory", "if 1 of 4 > condition", "false"}},
+	},
+	{
 		Name: "usage-deleted-by-a-step", Rule: "Books", By: Tested,
 		Means: "a step of cluster time by a wrong wall clock deletes the usage history",
 		Test:  Test{"fsm", "TestUsageSurvivesAWrongStep"},
