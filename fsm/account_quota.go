@@ -3,20 +3,22 @@ package fsm
 import (
 	"fmt"
 	"hash/fnv"
+	"math"
 )
 
-// Account quotas keep a client that generates arbitrary keys from filling the account table, which
-// would deny the new keys of all other clients until windows end. A client may have at most four
-// times as many accounts as are free. A single client stops at MaxClientAccounts, which leaves a
-// fifth of the table. If n clients grow at the same time, each gets 4/(4n+1) of it. No client is
-// rejected while the total is at most MaxClientAccounts, the size of the table before version 6.
+// Before version 9, the capacity for accounts is a number, and is divided among clients. A client
+// may have at most four times as many accounts as are free. A single client stops at
+// MaxClientAccounts, which leaves a fifth of the table. No client is rejected while the total is at
+// most MaxClientAccounts, the size of the table before version 6. For later versions, see
+// capacity.go.
 //
 // The ledger records the creator of an account for a sample of the keys, so a client's count is an
 // estimate, within a percent at millions of accounts. An account has no creator if it dates from
 // before version 6, was created to repay a debt, or belongs to a session of an unknown client.
 
 const (
-	// MaxClientAccounts is a client's account quota if no other client has accounts.
+	// MaxClientAccounts is a client's account quota if no other client has accounts. It
+	// applies before version 9.
 	MaxClientAccounts = 4_000_000
 	// quotaFactor is the maximum ratio of a client's accounts to the free entries of the table.
 	quotaFactor = 4
@@ -25,8 +27,11 @@ const (
 	sampledKeys = 64
 )
 
-// maxAccounts returns the capacity of the account table.
+// maxAccounts returns the maximum number of accounts.
 func (s *State) maxAccounts() int {
+	if s.version.has(featureAccountMemory) {
+		return math.MaxInt
+	}
 	if !s.version.has(featureAccountQuotas) {
 		return s.bounds.accounts
 	}
@@ -35,7 +40,7 @@ func (s *State) maxAccounts() int {
 
 // checkAccountQuota rejects n new accounts that would exceed the table or the client's quota.
 func (s *State) checkAccountQuota(client uint64, n int) (res Result, rejected bool) {
-	if n == 0 {
+	if n == 0 || s.version.has(featureAccountMemory) {
 		return Result{}, false
 	}
 	capacity, accounts := s.maxAccounts(), s.ledger.Counts().Accounts

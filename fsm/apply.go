@@ -59,6 +59,7 @@ func (s *State) Apply(index, term uint64, e Entry) []Result {
 		}
 		s.usage.Compact()
 		s.usage.Evict()
+		s.ledger.Recount()
 	}
 	s.entries++
 	s.updateDigest(results)
@@ -95,6 +96,7 @@ func (s *State) advance(stamp budget.Instant) {
 	if deleted := s.ledger.Expire(s.bounds.expired); len(deleted) > 0 {
 		s.markDeleted(deleted)
 	}
+	s.ledger.Reclaim(before, max(1, s.bounds.expired/4))
 	s.expireReceipts()
 	s.expireOverrides()
 	s.ledger.RepayOverspend()
@@ -150,6 +152,8 @@ func (s *State) applyCommand(c Command) Result {
 		return s.addObjectSecret(c.AddObjectSecret)
 	case c.Calendar != nil:
 		return s.setCalendar(c.Calendar)
+	case c.Capacity != nil:
+		return s.setCapacity(c.Capacity)
 	case c.Upgrade != nil:
 		return s.upgrade(c.Upgrade)
 	case c.Reserve != nil:

@@ -20,7 +20,7 @@ type Audited struct {
 func (c *Command) Administrative() bool {
 	return c.Acquire == nil && c.Return == nil && c.OpenSession == nil && c.Reserve == nil &&
 		c.Settle == nil && c.Decide == nil && c.Spend == nil && c.Calendar == nil && c.Upgrade == nil &&
-		c.AddObjectSecret == nil && c.SetObjectOwners == nil && c.Shadow == nil
+		c.Capacity == nil && c.AddObjectSecret == nil && c.SetObjectOwners == nil && c.Shadow == nil
 }
 
 // applyAndAudit applies command i of an entry and records what it changed. Before version 7 the

@@ -27,7 +27,7 @@ var auditedFields = map[string]string{
 
 // exemptCommands are limiters' traffic and housekeeping. A RecordCluster follows each Upgrade.
 var exemptCommands = strings.Fields(`OpenSession Acquire Return Reserve Settle Decide Spend
-	Calendar Upgrade AddObjectSecret SetObjectOwners Shadow`)
+	Calendar Upgrade AddObjectSecret SetObjectOwners Shadow Capacity`)
 
 // TestEveryCommandIsAudited fails for a new command or field until it is audited or exempt.
 func TestEveryCommandIsAudited(t *testing.T) {

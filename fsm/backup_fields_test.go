@@ -59,6 +59,8 @@ var leftOut = map[string]string{
 	"a backup has each account as it is now, without its earlier rates and bounds": `
 		LimitItem.RateHistory LimitItem.Keys Account.Peak TableItem.SweepCursor accountItem.Baseline
 		Account.Size LimitItem.SharesUsage`,
+	"the new cluster has its own memory, and only the accounts of active limits": `
+		header.AccountMemory header.Sweep LimitItem.DroppedUntil`,
 	"demand only sizes and shares leases": `Account.Askers Account.PrevAskers Account.Tenants`,
 	"a restore closes every limit anew, and has its own progress": `header.Origin origin.Backup
 		Origin.At origin.Floor origin.Cluster Origin.Timed Origin.Staged Origin.Restoring

@@ -45,6 +45,9 @@ type Command struct {
 	// Shadow reports requests in shadow mode: see shadow.go.
 	Shadow *shadow.Report `cbor:"42,keyasint,omitempty"`
 
+	// Capacity sets the memory for accounts: see capacity.go.
+	Capacity *SetCapacity `cbor:"43,keyasint,omitempty"`
+
 	// Actor is who sent an administrative command, for the audit history.
 	Actor         *Actor         `cbor:"16,keyasint,omitempty"`
 	RecordCluster *RecordCluster `cbor:"17,keyasint,omitempty"`
@@ -106,7 +109,7 @@ type DeleteBudget struct {
 // CodeInvalid.
 func (c Command) invalidReason() string {
 	set := 0
-	for _, is := range [...]bool{c.RecordCluster != nil, c.AddObjectSecret != nil,
+	for _, is := range [...]bool{c.RecordCluster != nil, c.AddObjectSecret != nil, c.Capacity != nil,
 		c.OpenSession != nil, c.Acquire != nil, c.Return != nil, c.SetObjectOwners != nil,
 		c.PutBudget != nil, c.DeleteBudget != nil, c.TakeOver != nil, c.SetLimit != nil,
 		c.Credit != nil, c.SetKeys != nil, c.Decide != nil, c.Spend != nil, c.Shadow != nil,
@@ -157,6 +160,8 @@ func (c Command) invalidReason() string {
 		return oneLine(c.RevokeVirtualKeys.Validate())
 	case c.Calendar != nil:
 		return c.Calendar.invalidReason()
+	case c.Capacity != nil:
+		return oneLine(c.Capacity.Validate())
 	case c.Upgrade != nil:
 		return c.Upgrade.invalidReason()
 	case c.Reserve != nil:

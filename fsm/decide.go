@@ -121,7 +121,7 @@ func (s *State) replayBatch(b *direct.Batch, stored *batches.Batch) Result {
 // usage history in any case, because no request was admitted.
 func (s *State) refundCharge(id lease.SessionID, b *batches.Batch, c batches.Charge) {
 	held := b.Lease(c)
-	l, ok := s.ledger.Limit(held.Limit), s.ledger.Returnable(held)
+	l, ok := s.ledger.Limit(held.Limit), s.ledger.Refundable(c.Key, held)
 	s.emitUnused(id, b, c, ok)
 	if ok {
 		l.RefundDirect(c.Key, held)

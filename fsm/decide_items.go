@@ -257,6 +257,14 @@ func (d *decider) check() (enough bool, newAccounts int) {
 
 // quotaProblem returns why there is no room for the item's new accounts, or "".
 func (d *decider) quotaProblem(newAccounts int) string {
+	for i := 0; newAccounts > 0 && i < len(d.draws); i++ {
+		if w := &d.draws[i]; w.NeedsAccount {
+			client := d.sessions[d.parts[w.part].Session].Client
+			if res, rejected := d.s.checkRoom(w.limit.Limit, w.Key, client); rejected {
+				return res.Detail
+			}
+		}
+	}
 	for i := 0; newAccounts > 0 && i < len(d.parts); i++ {
 		if d.s.ledger.Counts().Accounts+newAccounts <= d.s.bounds.accounts {
 			break // no client is rejected yet: see account_quota.go

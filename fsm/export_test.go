@@ -29,6 +29,8 @@ func (s *State) ShrinkTables() {
 	b.batches = batches.Bounds{SessionBatches: 3, SessionBytes: 900, Bytes: 1200}
 	s.usage.SetMaxBytes(2000)
 	s.usage.SetStepCost(2)
+	b.memoryShift = 21 // 512 bytes by default
+	s.ledger.SetCapacity(s.AccountMemory())
 }
 
 // CompactEarly makes the state pack and coarsen accounts with a few charges.

@@ -107,6 +107,7 @@ const (
 	featureReservedParts  = feature(version9) // reserved parts go to no other session: parts.Terms
 	featureCompactCharges = feature(version9) // accounts have a bounded size: ledger/compact.go
 	featurePartsCooldown  = feature(version9) // released parts count from their last use
+	featureAccountMemory  = feature(version9) // capacity is in bytes, by budget: capacity.go
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
@@ -339,6 +340,8 @@ var gates = []gate{
 		isSet: func(c Command) bool { return c.Return != nil && len(c.Return.Parts) > 0 },
 		strip: func(c Command) { c.Return.Parts = nil }},
 	askGate("HeldBelow", featureUncertainty, func(a *lease.Ask) *uint32 { return &a.HeldBelow }),
+	{field: "Capacity", feature: featureAccountMemory, subject: "the memory for accounts",
+		isSet: func(c Command) bool { return c.Capacity != nil }},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

@@ -97,6 +97,7 @@ func gatedCommands() map[string]Command {
 
 		"Acquire.Parts.Cooldown": acquire(lease.Request{
 			Parts: []lease.PartsAsk{{Limit: 1, Cooldown: parts.Cooldown{1}}}}),
+		"Capacity":     withMemory(MinAccountMemory),
 		"Return.Parts": {Return: &Return{Session: 1, Parts: []lease.PartsAsk{{Limit: 1}}}},
 
 		"Acquire.Parts":       acquire(lease.Request{Parts: []lease.PartsAsk{{Limit: 1, Want: 1}}}),

@@ -21,10 +21,9 @@ func (s *State) prepareAccounts(
 				Refusal: Refusal{l.Serial(), ReasonTooLarge, sc.isWaivable(lr.Limit)}}, true
 		}
 	}
-	if n := s.countNewAccounts(sc, limitReqs); n > 0 {
-		if res, rejected := s.checkAccountQuota(ss.Client, n); rejected {
-			return res, true
-		}
+	if n, res := s.checkNewAccounts(ss, sc, limitReqs); res.Code != 0 {
+		return res, true
+	} else if n > 0 {
 		for _, lr := range limitReqs {
 			l, key := sc.limit(lr.Limit)
 			l.AddAccount(key, s.creatorToRecord(ss, key))
@@ -40,17 +39,29 @@ func (s *State) prepareAccounts(
 	return Result{}, false
 }
 
-// countNewAccounts returns how many accounts the limit requests would create.
-func (s *State) countNewAccounts(sc *scope, limitReqs []lease.Ask) (n int) {
+// checkNewAccounts returns how many accounts the limit requests would create. The result has a code
+// if there is no room for them. It names a limit in shadow mode if only such limits lack room.
+func (s *State) checkNewAccounts(
+	ss *session, sc *scope, limitReqs []lease.Ask,
+) (n int, rejection Result) {
 	for _, lr := range limitReqs {
 		if lr.Limit >= len(sc.states) { // the request has an outdated revision
 			continue
 		}
 		if l, key := sc.limit(lr.Limit); l.NeedsAccount(key) {
-			n++
+			res, rejected := s.checkRoom(l, key, ss.Client)
+			if n++; rejected && !sc.isWaivable(lr.Limit) {
+				return 0, res
+			} else if rejected {
+				res.Limit, res.Refusal = lr.Limit, Refusal{l.Serial(), ReasonUsedUp, true}
+				rejection = res
+			}
 		}
 	}
-	return n
+	if rejection.Code == 0 {
+		rejection, _ = s.checkAccountQuota(ss.Client, n)
+	}
+	return n, rejection
 }
 
 // hintAccounts passes the session's cached account rows to the limits, to speed up lookups.

@@ -56,6 +56,7 @@ var Invariants = []Invariant{
 	{"ChildSessions", childSessionsOK},
 	{"DirectBatches", checkBatches},
 	{"KeyChanges", keyChangesOK},
+	withLedger("Memory", nil),
 }
 
 // withLedger returns an invariant that runs check, if it is not nil, and then the ledger's check of

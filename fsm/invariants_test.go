@@ -167,6 +167,7 @@ func TestInvariantsCanBreak(t *testing.T) {
 			field[parts.Table](s.budgets["chat"].states[0], "parts").
 				AssumeLeased(parts.Terms{Max: 1, Period: 1, TTL: 1}, s.t)
 		}},
+		{"Memory", func(s *State) { *field[int64](s.ledger, "bytes")++ }},
 		{"Makers", func(s *State) { sampledAccounts(s)[7]++ }},
 		{"CalendarOK", func(s *State) { // more in package calendar
 			_ = s.calendar.Restore(&calendar.Item{Off: 1})

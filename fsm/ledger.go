@@ -64,6 +64,7 @@ func (s *State) setVersion(v Version) {
 	if v.has(featureCountedLeases) {
 		s.calendar.TrackLeases()
 	}
+	s.ledger.SetCapacity(s.AccountMemory())
 	s.usage.SetRules(usage.Rules{
 		DeferredExpiry: v.has(featureDeferredExpiry), SplitDays: v.has(featureSplitDays),
 		Compaction: v.has(featureCompactUsage)})

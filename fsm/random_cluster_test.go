@@ -18,6 +18,10 @@ func init() {
 		generator{"upgrade", 3, (*world).upgradeFurther},
 		generator{"calendar", 2, (*world).correctCalendar},
 		generator{"record cluster", 1, (*world).recordCluster},
+		generator{"capacity", 1, func(w *world) {
+			w.batch(fsm.Command{Capacity: &fsm.SetCapacity{AccountMemory: pick[int64](w,
+				fsm.MinAccountMemory, 256<<20, fsm.DefaultAccountMemory, 4<<30)}})
+		}},
 		generator{"restore", 1, (*world).restoreBackup},
 		generator{"resume", 1, func(w *world) {
 			w.batch(fsm.Command{Resume: &fsm.Resume{Budget: pick(w, "", "", childBudget)}})

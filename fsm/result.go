@@ -152,7 +152,8 @@ type Result struct {
 	// Balances has one entry for each limit, after an Acquire with CodeDone or CodeDenied. It follows
 	// from the state, too.
 	Balances []lease.Balance `cbor:"-"`
-	// Refusal is set with CodeDenied and CodeTooLarge. Retries after a restart do without it.
+	// Refusal is set with CodeDenied and CodeTooLarge, and with CodeFull for a limit in shadow mode.
+	// Retries after a restart do without it.
 	Refusal Refusal `cbor:"-"`
 }
 

@@ -74,6 +74,9 @@ type header struct {
 	Recovered     *RecoveryPoint        `cbor:"60,keyasint,omitempty"`
 	Batches       int                   `cbor:"61,keyasint,omitempty"` // the number of sessions
 	Holds         holds.Header          `cbor:"70,keyasint,omitzero"`
+	// AccountMemory and Sweep exist since version 9.
+	AccountMemory int64        `cbor:"80,keyasint,omitempty"`
+	Sweep         ledger.Sweep `cbor:"81,keyasint,omitzero"`
 }
 
 type budgetItem struct {
@@ -110,6 +113,7 @@ func (s *State) image(frozen bool) *Image {
 		Origin: s.origin, Calendar: s.calendar.Snapshot(), Cluster: s.cluster, Retired: n.Retired,
 		Reserved: s.reservations.list.Len(), Audit: s.audit.Snapshot(), Recovered: s.recovered,
 		Offsets: n.Offsets, Receipts: len(s.receipts.queue),
+		AccountMemory: s.accountMemory, Sweep: s.ledger.Sweep(),
 	}}
 	if s.version.has(featureVersioning) {
 		img.head.Rules = s.version

@@ -60,7 +60,10 @@ func (s *State) readItems(in *codec.Reader) error {
 	}
 	s.t, s.epoch, s.index, s.term = h.T, h.Epoch, h.Index, h.Term
 	s.entries, s.digest, s.last, s.origin = h.Entries, h.Digest, h.Last, h.Origin
-	s.cluster, s.recovered = h.Cluster, h.Recovered
+	s.cluster, s.recovered, s.accountMemory = h.Cluster, h.Recovered, h.AccountMemory
+	if err := (SetCapacity{h.AccountMemory}).Validate(); err != nil && h.AccountMemory != 0 {
+		return fmt.Errorf("header: %w", err)
+	}
 	s.setVersion(max(h.Rules, version1))
 	s.ledger.Roll(h.T)
 	s.audit = audit.Restore(h.Audit)
@@ -80,6 +83,9 @@ func (s *State) readItems(in *codec.Reader) error {
 	}
 	counts := ledger.Counts{Tombstones: h.Tombstones, Retired: h.Retired, Offsets: h.Offsets}
 	if err := s.ledger.ReadSnapshot(in, counts); err != nil {
+		return err
+	}
+	if err := s.ledger.RestoreSweep(h.Sweep); err != nil {
 		return err
 	}
 	if err := s.readReceipts(in, h.Receipts); err != nil {

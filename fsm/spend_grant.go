@@ -151,7 +151,9 @@ func (s spendLedger) decideHold(q *holdRequest, answer *spend.Answer) spend.Deci
 	if !rejected {
 		res, rejected = s.prepareAccounts(ss, &q.sc, q.asks)
 	}
-	if rejected {
+	if res.Refusal.Shadow && res.Code == CodeFull && q.countDenial(answer, res.Limit, ReasonUsedUp) {
+		return s.waive(q, res.Limit, answer)
+	} else if rejected {
 		return spend.Decision{Outcome: spend.Full, Detail: res.Detail}
 	}
 	s.recordDemand(ss, &q.sc, q.asks)

@@ -58,6 +58,8 @@ type State struct {
 
 	// ledger holds the limits of all budgets, and their accounts.
 	ledger *ledger.Ledger
+	// accountMemory is the value of the last SetCapacity, or 0.
+	accountMemory int64
 	// keys holds the state that the key tables of all budgets share, and the timers of all overrides.
 	keys keys.Store
 
@@ -112,7 +114,8 @@ type State struct {
 const (
 	MaxBudgets  = 10_000
 	MaxSessions = 1_000_000
-	// MaxAccounts bounds the accounts that still count against a limit: see Counts.
+	// MaxAccounts bounds the accounts that still count against a limit, before version 9. Later
+	// versions bound their memory: see SetCapacity.
 	MaxAccounts = MaxClientAccounts + MaxClientAccounts/quotaFactor
 	// MaxTombstones bounds the records of removed limits that may have outstanding leases.
 	MaxTombstones = 160_000
@@ -133,6 +136,8 @@ type bounds struct {
 	offsets                                                                                int
 
 	batches batches.Bounds
+	// memoryShift divides the memory for accounts by a power of two.
+	memoryShift int
 }
 
 // Counters are the serial numbers that a cluster issued last. They only increase.
@@ -158,7 +163,7 @@ func New(sink trace.Sink) *State {
 		clients:  map[uint64]int{},
 		usage:    usage.NewStore(maxHistories),
 		bounds: bounds{MaxBudgets, MaxSessions, MaxClientAccounts, MaxTombstones, maxExpired, maxHashed,
-			MaxReservations, sampledKeys, maxDebts, MaxCreditedAccounts, batches.DefaultBounds()},
+			MaxReservations, sampledKeys, maxDebts, MaxCreditedAccounts, batches.DefaultBounds(), 0},
 		compaction:    compaction.Default,
 		reservations:  newReservations(),
 		childSessions: map[lease.SessionID]map[uint64]lease.SessionID{},

@@ -49,6 +49,7 @@ func (t *Table) Load(key string, a *budget.Account) bool {
 	}
 	t.sorted.push(key, bytes.TrimRight(p[:], "\x00"))
 	t.usedSum, t.timedSum = t.usedSum+a.Used, t.timedSum+a.Timed.Sum
+	t.bytes += NewAccountBytes(key) + extraBytes(a)
 	t.hadHolders = t.hadHolders || a.Askers > 0
 	return true
 }

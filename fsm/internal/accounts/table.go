@@ -38,7 +38,8 @@ type Table struct {
 	// usedSum and timedSum add up the window charges and the timed charges of all accounts except the
 	// open one.
 	usedSum, timedSum budget.Credits
-	hadHolders        bool // an account was closed or loaded with Account.Askers above 0
+	hadHolders        bool  // an account was closed or loaded with Account.Askers above 0
+	bytes             int64 // see Bytes; without the extraBytes of the open account
 }
 
 // NewTable returns an empty table. It can pack the timed charges whose expiry is a multiple of
@@ -100,6 +101,11 @@ func (t *Table) Prefetch(keys *cow.Prefetcher, adding bool) {
 	cow.KeepLoads(sum)
 }
 
+// AppendRange appends the keys whose hash is in from..to-1, in any order.
+func (t *Table) AppendRange(keys []string, from, to uint64) []string {
+	return t.keys.AppendRange(keys, from, to)
+}
+
 // Key returns the key of a row. A caller that stores it for long must clone it.
 func (t *Table) Key(row int32) string {
 	if t.sorted != nil {
@@ -153,6 +159,7 @@ func (t *Table) load(row int32) {
 	}
 	t.openRow, t.openKey, t.hintRow = row+1, t.Key(row), -1
 	t.usedSum, t.timedSum = t.usedSum-t.open.Used, t.timedSum-t.open.Timed.Sum
+	t.bytes -= extraBytes(&t.open)
 }
 
 // close stores the open account in its row, packed if possible.
@@ -178,7 +185,7 @@ func (t *Table) close() {
 		t.full.Push(fullAccount{t.open, row})
 	}
 	t.usedSum, t.timedSum = t.Totals()
-	t.hadHolders = t.HasHolders()
+	t.hadHolders, t.bytes = t.HasHolders(), t.Bytes()
 	t.open, t.openRow = budget.Account{}, 0
 }
 
@@ -196,6 +203,7 @@ func (t *Table) Put(key string, a *budget.Account) *budget.Account {
 	t.close()
 	row := t.keys.Add(key, cow.HashOf(key))
 	t.rows.Push(packed{})
+	t.bytes += NewAccountBytes(key)
 	t.openRow, t.openKey, t.hintRow = row+1, t.Key(row), -1
 	t.open = *a
 	t.open.Out, t.open.Timed.List = slices.Clone(a.Out), nil
@@ -226,6 +234,7 @@ func (t *Table) Reserve(timed bool) {
 // Remove removes the account in a row by moving the last account there.
 func (t *Table) Remove(row int32) {
 	t.Writable(row)
+	t.bytes -= NewAccountBytes(t.openKey)
 	t.open, t.openRow, t.openKey = budget.Account{}, 0, ""
 	if i, ok := t.rows.Get(int(row)).fullIndex(); ok {
 		t.removeFull(i)

@@ -21,6 +21,7 @@ func (l *Limit) AddAccount(key string, creator uint64) {
 // countAccount is AddAccount for a key that needs an account.
 func (l *Limit) countAccount(key string, creator uint64) {
 	l.ledger.accounts++
+	l.countNewBytes(key)
 	if creator != 0 {
 		l.recordCreator(key, creator)
 	}
@@ -31,7 +32,21 @@ func (ld *Ledger) AccountsCreatedBy(client uint64) int { return ld.sampledAccoun
 
 func (l *Limit) recordCreator(key string, client uint64) {
 	l.currentTable().setCreator(key, client)
-	l.ledger.sampledAccounts[client]++
+	l.countCreator(client, 1)
+}
+
+// countCreator adds n to the accounts that a client has created.
+func (l *Limit) countCreator(client uint64, n int) {
+	m := l.budgetMemory
+	if m.creators == nil {
+		m.creators = map[uint64]int{}
+	}
+	for _, counts := range [...]map[uint64]int{l.ledger.sampledAccounts, m.creators} {
+		if counts[client] += n; counts[client] == 0 {
+			delete(counts, client)
+		}
+	}
+	m.sampled += n
 }
 
 // setCreator records the client that created key's account.
@@ -51,31 +66,42 @@ func (t *table) copyCreator(key string, from *table) {
 
 // registerAccounts adds the accounts of a limit that was read from a snapshot to the counts.
 func (l *Limit) registerAccounts() {
+	l.trackMemory()
+	l.recount()
 	for _, t := range l.activeTables() {
 		l.ledger.accounts += t.len()
 		for _, client := range t.creators {
-			l.ledger.sampledAccounts[client]++
+			l.countCreator(client, 1)
 		}
 	}
 }
 
 // releaseAccounts subtracts the accounts of tables that are no longer active from the counts.
-func (ld *Ledger) releaseAccounts(tables []*table) {
+func (l *Limit) releaseAccounts(tables []*table) {
 	for _, t := range tables {
-		ld.accounts -= t.len()
+		l.ledger.accounts -= t.len()
 		for _, client := range t.creators { // in any order
-			if ld.sampledAccounts[client]--; ld.sampledAccounts[client] == 0 {
-				delete(ld.sampledAccounts, client)
-			}
+			l.countCreator(client, -1)
 		}
 		t.creators = nil
 	}
 }
 
+// releaseAccount is releaseAccounts for one account of an active table. Creator may be 0.
+func (l *Limit) releaseAccount(creator uint64) {
+	l.ledger.accounts--
+	if creator != 0 {
+		l.countCreator(creator, -1)
+	}
+}
+
 // checkCreators verifies the counts by client, and that only active accounts have a creator.
 func (ld *Ledger) checkCreators() error {
-	created := map[uint64]int{}
+	created, byBudget := map[uint64]int{}, map[*budgetMemory]map[uint64]int{}
 	for _, l := range ld.limits {
+		if byBudget[l.budgetMemory] == nil {
+			byBudget[l.budgetMemory] = map[uint64]int{}
+		}
 		for _, t := range l.tables() {
 			if t == nil {
 				continue
@@ -87,12 +113,18 @@ func (ld *Ledger) checkCreators() error {
 						client, l.serial, key)
 				}
 				created[client]++
+				byBudget[l.budgetMemory][client]++
 			}
 		}
 	}
 	if !maps.Equal(created, ld.sampledAccounts) {
 		return fmt.Errorf("%d clients created accounts, and %d are counted",
 			len(created), len(ld.sampledAccounts))
+	}
+	for name, m := range ld.memory {
+		if !maps.Equal(byBudget[m], m.creators) {
+			return fmt.Errorf("the creators of budget %q are counted wrongly", name)
+		}
 	}
 	return nil
 }

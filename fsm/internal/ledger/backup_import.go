@@ -102,6 +102,7 @@ func (l *Limit) tableAtAge(age int) *table {
 	}
 	if l.past[age-1] == nil {
 		l.past[age-1] = l.newTable()
+		l.markChanged()
 	}
 	return l.past[age-1]
 }

@@ -111,6 +111,7 @@ func (ld *Ledger) createLimit(b budget.Budget, target budget.Limit) *Limit {
 		phase:       phase,
 		closedUntil: ld.initialClosedUntil(b.Name, target, phase),
 	}
+	l.trackMemory()
 	if ld.rules.RetiredLimits {
 		l.created, l.predecessors = ld.now, l.findPredecessors()
 	}

@@ -121,11 +121,11 @@ func (l *Limit) removeLegacy() {
 	name := limitName{l.budget, l.spec.Metric}
 	l.ledger.tombstones[name] = max(l.ledger.tombstones[name], l.chargesExpireAt(), l.closedUntil)
 	l.ledger.purgeAt = min(l.ledger.purgeAt, l.ledger.tombstones[name])
-	l.ledger.releaseAccounts(l.activeTables())
 	delete(l.ledger.limits, l.serial)
 	l.ledger.expiryEpoch++
 	l.rollHeap().Remove(l.heapIndex)
 	l.emitRemoved()
+	l.releaseMemory()
 }
 
 // purgeTombstones removes the tombstones that have expired.

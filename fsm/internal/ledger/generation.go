@@ -68,6 +68,9 @@ func (l *Limit) coverageStart(other *Limit, t budget.Instant) budget.Instant {
 	from := l.windowStart()
 	if l.spec.Align == "" && !l.spec.Refills() {
 		from = l.endOf(l.window - budget.Window(l.spec.Past()) - 1)
+		if l.droppedUntil > 0 {
+			from = max(from, l.droppedUntil)
+		}
 	}
 	// Timed charges and parts are dropped as soon as they stop counting.
 	if l.timedUntil > from || !l.parts.IsZero() {

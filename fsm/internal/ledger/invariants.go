@@ -55,6 +55,8 @@ func (ld *Ledger) Check(
 		return ld.checkParts()
 	case "Makers": // the account counts per client are right
 		return ld.checkCreators()
+	case "Memory": // the counts of bytes are right, after Recount
+		return errors.Join(ld.checkMemory(), ld.checkSweep())
 	}
 	panic("ledger: unknown invariant " + invariant)
 }

@@ -45,6 +45,12 @@ type Ledger struct {
 	// recorded creator, by client.
 	accounts        int
 	sampledAccounts map[uint64]int
+	// bytes is the estimated memory of all accounts, and memory divides it by budget name. changed
+	// lists the limits to recount. See capacity.go.
+	capacity, bytes int64
+	memory          map[string]*budgetMemory
+	changed         []*Limit
+	sweep           Sweep
 
 	// retired orders the retired limits by their next GC time. retiredByName lists them oldest first.
 	retired       cow.Heap[*retirement]
@@ -77,7 +83,7 @@ type Config struct {
 	LastLease *lease.ID
 	// Origin describes the cluster that this one was restored from, or returns nil.
 	Origin func() *Origin
-	// MaxAccounts returns the capacity for accounts.
+	// MaxAccounts returns the maximum number of accounts. SetCapacity limits their memory.
 	MaxAccounts func() int
 	// Compaction bounds the timed charges of an account. Nil means compaction.Default.
 	Compaction *compaction.Bounds
@@ -116,6 +122,7 @@ func New(c Config) *Ledger {
 		byBudget:        map[string][]*Limit{},
 		expiryEpoch:     1,
 		sampledAccounts: map[uint64]int{},
+		memory:          map[string]*budgetMemory{},
 		retiredByName:   map[limitName][]*Limit{},
 		tombstones:      map[limitName]budget.Instant{},
 		withParts:       map[string][]*Limit{},
@@ -152,8 +159,9 @@ func (ld *Ledger) Roll(now budget.Instant) {
 	for len(ld.unaligned) > 0 && ld.unaligned[0].windowEnd() <= now {
 		l := ld.unaligned[0]
 		l.keepClosedDuringRestore()
-		ld.releaseAccounts(l.roll(now))
+		l.releaseAccounts(l.roll(now))
 		ld.accounts += l.accounts.len() // see unfilledBuckets
+		l.reclaimAfterRoll()
 		l.expireParts()
 		ld.expiryEpoch++
 		ld.unaligned.Fix(0)

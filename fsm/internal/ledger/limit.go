@@ -34,6 +34,8 @@ type Limit struct {
 	// accounts are in the table of each window with a request.
 	accounts *table
 	past     []*table
+	// droppedUntil is the end of the last window whose accounts were reclaimed, or 0.
+	droppedUntil budget.Instant
 	// writtenOff is the part of the window's leased credits that can no longer be returned, and so
 	// counts as spent.
 	writtenOff budget.Credits
@@ -91,6 +93,7 @@ type Limit struct {
 	heapIndex    int    // in Ledger.aligned or Ledger.unaligned
 	counters     counters
 	alignment
+	limitMemory
 }
 
 // keySpec says how a budget builds its keys. It is fixed for the life of a limit.

@@ -65,6 +65,9 @@ func (p predecessor) chargedAfter(key string, t budget.Instant) (n budget.Credit
 	if p.templateChanged {
 		return p.total.ChargedAfter(t, p.leaseExpiry)
 	}
+	if c := p.residualFor(key); c.N > 0 && c.Until > t {
+		return c.N
+	}
 	l := p.limit
 	if a := l.accounts.get(key); a != nil {
 		n = a.ChargedAfter(t, p.leaseExpiry)
@@ -115,6 +118,9 @@ func (p predecessor) windowCharges(key string) (list []budget.Out) {
 	if p.templateChanged {
 		add(p.total, p.leaseExpiry)
 		return list
+	}
+	if c := p.residualFor(key); c.N > 0 {
+		return []budget.Out{{Until: min(c.Until, last), N: c.N}}
 	}
 	l := p.limit
 	if a := l.accounts.get(key); a != nil {

@@ -134,9 +134,10 @@ func (m *machine) leases(yield func(ledger.Holder, ledger.Lease) bool) {
 }
 
 func (m *machine) checkInvariants() {
+	m.Recount()
 	for _, name := range strings.Fields(`TypeOK OneWindow Credits TimedCharges NoOverGrant Books
 		TimedBooks Audited TenantsWhole StartsEmpty GravesInFuture Retired TakenOver CalendarOK Owing
-		DebtsExpire Makers`) {
+		DebtsExpire Makers Memory`) {
 		err := m.Check(name, m.leases, m.LastSession)
 		require(err == nil, "%s is broken: %v", name, err)
 	}

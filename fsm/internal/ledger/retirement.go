@@ -34,6 +34,10 @@ type retirement struct {
 	// They are computed once a successor has another key template.
 	total        *budget.Account
 	totalDeficit budget.Out
+	// residual bounds the usage of each key whose account a sweep has dropped. No sweep starts before
+	// nextSweep. See reclaim.go.
+	residual  budget.Out
+	nextSweep budget.Instant
 	// nextGC is the next instant at which the limit may be deleted. It orders Ledger.retired.
 	nextGC    budget.Instant
 	heapIndex int
@@ -96,7 +100,8 @@ func (l *Limit) retire(keepPast bool) {
 		l.past = nil // no successor counts them
 	}
 	l.endDrop()
-	l.ledger.releaseAccounts(l.deactivatedTables(wasActive))
+	l.releaseAccounts(l.deactivatedTables(wasActive))
+	l.recount()
 	l.closedUntil, l.sharesUsage = 0, false
 	l.sharing, l.predecessors = nil, nil
 	if !l.ledger.rules.ResizedBuckets || l.rates.Fill > 0 { // see burstOfAccount
@@ -151,7 +156,6 @@ func (ld *Ledger) retainUntil(r *retirement) budget.Instant {
 func (ld *Ledger) deleteRetired(r *retirement) {
 	l := r.limit
 	ld.retired.Remove(r.heapIndex)
-	ld.releaseAccounts(l.activeTables())
 	delete(ld.limits, l.serial)
 	l.parts = parts.Table{}
 	l.indexParts()
@@ -171,6 +175,10 @@ func (ld *Ledger) deleteRetired(r *retirement) {
 		if len(other.predecessors) == 0 {
 			other.predecessors = nil
 		}
+	}
+	l.releaseMemory()
+	if ld.sweep.Limit == l.serial {
+		ld.sweep = Sweep{}
 	}
 }
 

@@ -44,6 +44,7 @@ type LimitItem struct {
 	Rebase        rebase         `cbor:"50,keyasint,omitzero"`
 	Phase         time.Duration  `cbor:"51,keyasint,omitempty"`
 	SharesUsage   bool           `cbor:"52,keyasint,omitempty"`
+	DroppedUntil  budget.Instant `cbor:"60,keyasint,omitempty"`
 }
 
 type accountItem struct {
@@ -95,6 +96,8 @@ type retiredItem struct {
 
 	Generation  uint64         `cbor:"12,keyasint,omitempty"`
 	CoveredFrom budget.Instant `cbor:"13,keyasint,omitempty"`
+	Residual    budget.Out     `cbor:"14,keyasint,omitzero"`
+	NextSweep   budget.Instant `cbor:"15,keyasint,omitempty"`
 }
 
 // LimitSnapshot is a point-in-time copy of a limit.
@@ -121,7 +124,7 @@ func (l *Limit) Snapshot(frozen bool) LimitSnapshot {
 		item: LimitItem{Serial: l.serial, Window: l.window, ClosedUntil: l.closedUntil,
 			Created: l.created, WrittenOff: l.writtenOff, Accounts: l.accounts.len(),
 			RateHistory: slices.Clone(l.rateHistory), LostLeasesEnd: l.lostLeasesEnd,
-			SharesUsage: l.sharesUsage}}
+			SharesUsage: l.sharesUsage, DroppedUntil: l.droppedUntil}}
 	snap.item.Overrides, snap.item.Keys = l.defaultOverrideItems(), l.keysItem()
 	snap.item.ExtendedUntil, snap.item.Rebase = l.extendedUntil, l.rebase
 	snap.item.Parts, snap.item.Phase = l.parts, l.phase
@@ -316,7 +319,8 @@ func (r *retirement) snapshot(frozen bool) retiredSnapshot {
 	return retiredSnapshot{l.Snapshot(frozen), retiredItem{Budget: l.budget, Keyed: l.keyspec.keyed,
 		Template: l.keyspec.text, RetiredAt: r.retiredAt, LeaseExpiry: r.leaseExpiry,
 		LastSerial: r.lastSerial, KeepUntil: r.keepUntil, NextGC: r.nextGC,
-		FullyCovered: r.fullyCovered, Generation: r.generation, CoveredFrom: r.coveredFrom}}
+		FullyCovered: r.fullyCovered, Generation: r.generation, CoveredFrom: r.coveredFrom,
+		Residual: r.residual, NextSweep: r.nextSweep}}
 }
 
 func (r retiredSnapshot) compare(q retiredSnapshot) int {

@@ -61,7 +61,7 @@ func (ld *Ledger) newLimit(item LimitItem, l budget.Limit, name string, spec key
 		rateHistory: item.RateHistory, lineage: cmp.Or(extra.Lineage, item.Serial), rates: extra.Rates,
 		created: item.Created, timedUntil: item.TimedUntil, lostLeasesEnd: item.LostLeasesEnd,
 		extendedUntil: item.ExtendedUntil, phase: item.Phase, alignment: alignment{rebase: item.Rebase},
-		sharesUsage: item.SharesUsage}
+		sharesUsage: item.SharesUsage, droppedUntil: item.DroppedUntil}
 }
 
 // restoreOverrides restores the rate histories of the plans, and the override for all keys.
@@ -144,7 +144,8 @@ func (ld *Ledger) readRetired(in *codec.Reader) error {
 	l := ld.newLimit(item.State, item.Limit, item.Budget, spec)
 	l.retirement = &retirement{limit: l, retiredAt: item.RetiredAt, leaseExpiry: item.LeaseExpiry,
 		lastSerial: item.LastSerial, keepUntil: item.KeepUntil, fullyCovered: item.FullyCovered,
-		nextGC: item.NextGC, generation: item.Generation, coveredFrom: item.CoveredFrom}
+		nextGC: item.NextGC, generation: item.Generation, coveredFrom: item.CoveredFrom,
+		residual: item.Residual, nextSweep: item.NextSweep}
 	if err := l.readTables(in, item.State); err != nil {
 		return err
 	}

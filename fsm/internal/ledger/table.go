@@ -14,6 +14,8 @@ import (
 // that is returned for reading may be a copy, which does not show later writes.
 type table struct {
 	rows accounts.Table
+	// owner is the limit that counts the table's memory. It is nil until that limit's next recount.
+	owner *Limit
 	// creators has the clients that created the accounts, for a sample of the keys.
 	creators map[string]uint64
 	// baselines has the baselines of token buckets whose keys' settings changed recently. The values
@@ -92,6 +94,7 @@ func (t *table) read(key string, buf *budget.Account) *budget.Account {
 // writable returns key's account for writing, or nil.
 func (t *table) writable(key string) *budget.Account {
 	if row, ok := t.findRow(key); ok {
+		t.owner.markChanged()
 		return t.rows.Writable(row)
 	}
 	return nil
@@ -100,6 +103,7 @@ func (t *table) writable(key string) *budget.Account {
 // put adds the account of a key that has none. The table copies the key and the account's slices,
 // and takes ownership of its pointers.
 func (t *table) put(key string, a budget.Account) *budget.Account {
+	t.owner.markChanged()
 	t.timedUntil = max(t.timedUntil, a.Timed.Last(), a.Timed.Rounding().Until)
 	return t.rows.Put(key, &a)
 }

@@ -125,6 +125,7 @@ func (l *Limit) activeAccounts() (n int) {
 func (l *Limit) currentTable() *table {
 	if l.accounts == nil {
 		l.accounts = l.newTable()
+		l.markChanged()
 	}
 	return l.accounts
 }

@@ -78,7 +78,8 @@ func (ld *Ledger) rollAligned() {
 	for len(ld.aligned) > 0 && ld.aligned[0].windowEnd() <= ld.now {
 		l := ld.aligned[0]
 		l.keepClosedDuringRestore()
-		ld.releaseAccounts(l.rollAligned(ld.now))
+		l.releaseAccounts(l.rollAligned(ld.now))
+		l.reclaimAfterRoll()
 		ld.expiryEpoch++
 		ld.aligned.Fix(0)
 		l.emitRoll()

@@ -78,7 +78,31 @@ var accountMutants = []Mutant{
 	{
 		Name: "ended-accounts-counted", Rule: "Books", By: Pure,
 		Means: "accounts that bind nothing any more still count for the clients that made them",
-		Edits: []Edit{{"fsm/internal/ledger.Ledger.releaseAccounts", "for 2 of 2", drop}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.releaseAccounts", "for 2 of 2", drop}},
+	},
+	{
+		Name: "full-budget-forgets-keys", Rule: "Books", By: Tested,
+		Means: "a full budget rejects a known key that needs an account in another limit",
+		Test:  Test{"fsm", "TestFullBudgetStopsOnlyItsNewKeys"},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.budgetKnows", Body, "return l.stores(key)"}},
+	},
+	{
+		Name: "account-growth-not-counted", Rule: "Books", By: Tested,
+		Means: "the memory of a budget omits what its accounts have grown by",
+		Test:  Test{"fsm", "TestEveryBudgetHasRoom"},
+		Edits: []Edit{{"fsm/internal/ledger.table.adopt", "assign", drop}},
+	},
+	{
+		Name: "sweep-drops-counted-accounts", Rule: "Books", By: Tested,
+		Means: "reclaiming memory drops accounts that an active limit still counts",
+		Test:  Test{"fsm", "TestReclaimingChangesNoLiveLimit"},
+		Edits: []Edit{{"fsm/internal/ledger.retirement.isCounted", Body, "return false"}},
+	},
+	{
+		Name: "sweep-forgets-usage", Rule: "Books", By: Tested,
+		Means: "a limit that is created again ignores the usage of reclaimed accounts",
+		Test:  Test{"fsm", "TestReclaimingChangesNoLiveLimit"},
+		Edits: []Edit{{"fsm/internal/ledger.predecessor.residualFor", Body, "return budget.Out{}"}},
 	},
 }
 

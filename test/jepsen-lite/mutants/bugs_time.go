@@ -105,7 +105,7 @@ var timeMutants = []Mutant{
 		Means: "every entry that moves time empties the accounts of all limits",
 		Edits: []Edit{{"fsm/internal/ledger.Ledger.Expire", "if", before(`
 				for _, l := range ld.limits {
-					ld.releaseAccounts(l.roll(ld.now))
+					l.releaseAccounts(l.roll(ld.now))
 				}`)}},
 	},
 	{

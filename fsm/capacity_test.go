@@ -1,0 +1,303 @@
+package fsm
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/internal/testing/testseed"
+)
+
+// smallCluster is a state with the least memory for accounts, and clients that decide directly.
+type smallCluster struct {
+	*State
+	t       *testing.T
+	newKeys int
+}
+
+func newSmallCluster(t *testing.T, budgets ...Command) *smallCluster {
+	c := &smallCluster{State: newState(upgradeTo(LatestVersion)), t: t}
+	c.must(append(budgets, withMemory(MinAccountMemory))...)
+	return c
+}
+
+func withMemory(n int64) Command { return Command{Capacity: &SetCapacity{AccountMemory: n}} }
+
+func deletion(name string) Command { return Command{DeleteBudget: &DeleteBudget{Name: name}} }
+
+func perKey(name string, kind budget.Kind, per ...time.Duration) Command {
+	var limits []budget.Limit
+	for _, p := range per {
+		limits = append(limits, budget.Limit{Metric: "m", Kind: kind, Amount: 100, Per: p})
+	}
+	return keyed(put(name, limits...))
+}
+
+func (c *smallCluster) must(commands ...Command) (last Result) {
+	c.t.Helper()
+	for _, last = range c.applyAt(c.T(), commands...) {
+		if last.Code != CodeDone {
+			c.t.Fatalf("got %s, want done", show(last))
+		}
+	}
+	return last
+}
+
+// decide has a client spend n credits of each key, in a session that it closes.
+func (c *smallCluster) decide(
+	client uint64, name string, n budget.Credits, keys ...string,
+) []direct.Answer {
+	c.t.Helper()
+	opened := c.must(Command{OpenSession: &OpenSession{Budget: name, Parent: true, Client: client}})
+	b := &direct.Batch{Sessions: []direct.Session{{ID: opened.Session, Revision: opened.Revision}},
+		Serial: 1, TTL: time.Second}
+	cost := make([]budget.Credits, len(opened.Limits))
+	for i := range cost {
+		cost[i] = n
+	}
+	for _, key := range keys {
+		b.Items = direct.AppendItem(b.Items, direct.Part{Key: key, Cost: cost})
+	}
+	answers := c.decideAt(c.t, c.T(), b)
+	c.must(Command{Return: &Return{Session: opened.Session, Close: true}})
+	return answers
+}
+
+func visitor(i int) string { return fmt.Sprintf("visitor-%0100d", i) }
+
+// flood sends new keys until one is rejected. It returns how many were not, and the reason.
+func (c *smallCluster) flood(client uint64, name string) (n int, reason string) {
+	c.t.Helper()
+	for n < 100_000 {
+		keys := make([]string, 50)
+		for i := range keys {
+			keys[i], c.newKeys = visitor(c.newKeys), c.newKeys+1
+		}
+		for _, a := range c.decide(client, name, 1, keys...) {
+			if a.Verdict != direct.Granted {
+				return n, a.Detail
+			}
+			n++
+		}
+	}
+	c.t.Fatalf("budget %s takes %d bytes, and is not full", name, c.AccountBytes())
+	return 0, ""
+}
+
+// pass lets time pass, and appends the entries that a leader would.
+func (c *smallCluster) pass(d time.Duration) {
+	for c.applyAt(c.T().Add(d)); c.Reclaiming(); {
+		c.applyAt(c.T())
+	}
+}
+
+func (c *smallCluster) wantVerdict(name, key string, want direct.Verdict) {
+	c.t.Helper()
+	if got := c.decide(1, name, 1, key)[0]; got.Verdict != want {
+		c.t.Errorf("budget %s, key %.20s: got %s, want %v", name, key, showAnswer(got), want)
+	}
+}
+
+func (c *smallCluster) wantUsed(lowPercent, highPercent int64) {
+	c.t.Helper()
+	if got := c.AccountBytes() * 100 / MinAccountMemory; got < lowPercent || got > highPercent {
+		c.t.Errorf("accounts take %d %% of the memory, want %d to %d", got, lowPercent, highPercent)
+	}
+	if err := Check(c.State); err != nil {
+		c.t.Error(err)
+	}
+}
+
+// TestFullBudgetStopsOnlyItsNewKeys: a budget with many keys once filled the table, and every other
+// budget of the same agent was rejected.
+func TestFullBudgetStopsOnlyItsNewKeys(t *testing.T) {
+	for _, kind := range spendingKinds {
+		long := strings.Repeat("v", budget.MaxNameLen)
+		c := newSmallCluster(t, perKey(long, kind, time.Minute, 30*oneDay),
+			perKey("login", kind, time.Minute), put("total", hourly(5)))
+		_, reason := c.flood(1, long)
+		if !strings.Contains(reason, long+`" has no room for new keys of this client; raise `+
+			"--account-memory") || !strings.HasSuffix(reason, "delete the largest budget") {
+			t.Errorf("%s: the reason is %q", kind, reason)
+		}
+		c.wantUsed(71, 73)
+		c.flood(2, long)
+		if n, reason := c.flood(0, long); n > 100 || strings.Contains(reason, "client") {
+			t.Errorf("%s: a third client adds %d keys: %s", kind, n, reason)
+		}
+		c.wantUsed(79, 81)
+		c.wantVerdict("login", "new", direct.Granted)
+		opened := c.must(sessionOn("total", ""))
+		c.must(askFor(opened.Session, 1, opened.Revision, 1, 1))
+		opened = c.must(sessionOn(long, "leased"))
+		if res := c.applyAt(c.T(), askFor(opened.Session, 1, opened.Revision, 1, 1))[0]; res.Code !=
+			CodeFull || !strings.Contains(res.Detail, long) {
+			t.Errorf("%s: a lease for a new key: got %s", kind, show(res))
+		}
+
+		c.pass(time.Hour) // the limit per minute has forgotten every key
+		c.flood(0, long)
+		c.wantVerdict(long, "new", direct.Full)
+		c.wantVerdict(long, visitor(0), direct.Granted)
+		c.must(perKey(long, kind, 60*oneDay))
+		c.wantVerdict(long, visitor(1), direct.Granted)
+		c.must(Command{SetLimit: &SetLimit{Budget: long, Metric: "m", Key: "customer", Amount: 200}})
+		c.wantVerdict(long, "customer", direct.Granted)
+		c.must(withMemory(2 * MinAccountMemory))
+		c.State = restored(t, c.State, nil)
+		c.wantVerdict(long, "new", direct.Granted)
+	}
+}
+
+func TestEveryBudgetHasRoom(t *testing.T) {
+	const budgets = 10
+	c := newSmallCluster(t)
+	for i := range budgets {
+		c.must(perKey(fmt.Sprint("b", i), budget.KindSliding, 30*oneDay))
+	}
+	c.flood(0, "b0")
+	for range 12 { // its accounts outgrow the whole memory
+		c.pass(time.Hour)
+		for i := 0; i < 2000; i += 2 {
+			c.wantVerdict("b0", visitor(i), direct.Granted)
+		}
+	}
+	c.wantUsed(101, 200)
+	for i := 1; i < budgets; i++ {
+		const want = MinAccountMemory / 10 / budgets / 160
+		if n, _ := c.flood(0, fmt.Sprint("b", i)); n < want || n > want+1 {
+			t.Errorf("budget %d takes %d keys, want %d", i, n, want)
+		}
+	}
+}
+
+func TestFullBudgetIsEmptyInItsNextWindow(t *testing.T) {
+	c := newSmallCluster(t, perKey("b", budget.KindWindow, time.Second/2))
+	first, _ := c.flood(0, "b")
+	c.applyAt(c.T().Add(time.Second / 2))
+	if second, _ := c.flood(0, "b"); second != first {
+		t.Errorf("the next window takes %d keys, want %d", second, first)
+	}
+	c.wantUsed(79, 81)
+}
+
+func TestDeletedBudgetFreesItsMemory(t *testing.T) {
+	for _, kind := range spendingKinds {
+		create := perKey("b", kind, 30*oneDay, 40*oneDay)
+		c := newSmallCluster(t, create)
+		c.decide(1, "b", 100, "exhausted")
+		c.flood(0, "b")
+		c.pass(time.Hour)
+		c.must(deletion("b"))
+		for range 2 {
+			c.pass(time.Second)
+		}
+		c.wantUsed(0, 41) // half of the memory is free, so one limit may keep its accounts
+		c.must(create)
+		c.wantVerdict("b", "exhausted", direct.Denied)
+		for _, key := range []string{visitor(0), "new"} {
+			if got := c.decide(1, "b", 1, key)[0]; got.Verdict != direct.Granted ||
+				got.Balances[0].Left < 98 {
+				t.Errorf("%s, key %.10s: got %s, want 98 left", kind, key, showAnswer(got))
+			}
+		}
+	}
+}
+
+func TestDeletedBudgetKeepsItsAccountsIfThereIsRoom(t *testing.T) {
+	c := newSmallCluster(t, perKey("b", budget.KindWindow, 30*oneDay))
+	c.flood(0, "b")
+	c.must(withMemory(2*MinAccountMemory), deletion("b"))
+	c.pass(time.Hour)
+	c.wantUsed(79, 81)
+}
+
+// TestReclaimingChangesNoLiveLimit compares a cluster that reclaims memory with one that has room for
+// everything. After an edit, both must admit the same. After the edit is reverted, the first must
+// never admit more than a cluster without the edit, and may admit less than the second only by what
+// the keys that it dropped had used.
+func TestReclaimingChangesNoLiveLimit(t *testing.T) {
+	const keys = 3600 // over half of the memory
+	for seed := range testseed.Range(t, uint64(sample(48))) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		original := perKey("b", spendingKinds[seed%3], 30*oneDay)
+		edit := []Command{deletion("b"), perKey("b", spendingKinds[r.IntN(3)], time.Hour),
+			perKey("b", spendingKinds[r.IntN(3)], 2*oneDay),
+			perKey("b", spendingKinds[r.IntN(3)], 90*oneDay)}[seed/3%4]
+		small, large := newSmallCluster(t, original), newSmallCluster(t, original)
+		unedited := newSmallCluster(t, original)
+		small.bounds.expired = 400
+		large.must(withMemory(MaxAccountMemory))
+		all := func(do func(c *smallCluster)) {
+			do(small)
+			do(large)
+			do(unedited)
+		}
+		for i := 0; i < keys; i += 20 {
+			var some []string
+			for j := range 20 {
+				some = append(some, visitor(i+j))
+			}
+			n, heavy, gap := 1+r.Int64N(3), r.IntN(20) == 0, time.Duration(r.Int64N(int64(time.Hour)))
+			all(func(c *smallCluster) {
+				c.decide(1, "b", budget.Credits(n), some...)
+				if heavy {
+					c.decide(1, "b", 90, some[0])
+				}
+				c.pass(gap)
+			})
+		}
+		all(func(c *smallCluster) { // this holder may spend its lease until the window ends
+			opened := c.must(sessionOn("b", visitor(0)))
+			c.must(askFor(opened.Session, 1, opened.Revision, 2, 2))
+		})
+		small.must(edit)
+		large.must(edit)
+		compare := func(upper *smallCluster, tolerance budget.Credits) {
+			t.Helper()
+			for i := 0; i <= keys && small.budgets["b"] != nil; i++ {
+				left := func(c *smallCluster) budget.Credits {
+					return c.budgets["b"].states[0].Available(visitor(i), c.T())
+				}
+				if got, low, high := left(small), left(large)-tolerance, left(upper); got < low || got > high {
+					t.Fatalf("seed %d: key %d has %d credits, want %d to %d", seed, i, got, low, high)
+				}
+			}
+		}
+		for _, d := range []time.Duration{time.Second, time.Hour, 3 * time.Hour} {
+			all(func(c *smallCluster) { c.applyAt(c.T().Add(d)) })
+			replica := &smallCluster{State: restored(t, small.State, nil)} // its rows have another order
+			small.pass(0)
+			if replica.pass(0); replica.Hash() != small.Hash() {
+				t.Fatalf("seed %d: the replicas differ", seed)
+			}
+			compare(large, 0)
+		}
+		if seed/3%4 < 2 {
+			small.wantUsed(0, 49)
+		}
+		all(func(c *smallCluster) { c.must(original) })
+		for range 3 {
+			compare(unedited, 5)
+			all(func(c *smallCluster) { c.pass(time.Hour) })
+		}
+	}
+}
+
+// TestRefundOfADroppedAccount: a batch may be given up after a sweep has dropped its accounts.
+func TestRefundOfADroppedAccount(t *testing.T) {
+	c := newSmallCluster(t, perKey("b", budget.KindWindow, 30*oneDay), parentOn("b"))
+	c.decideAt(t, 0, batchOf(1, 1, "late"))
+	c.flood(0, "b")
+	c.must(perKey("b", budget.KindWindow, time.Second))
+	c.pass(10 * time.Second)
+	c.wantUsed(0, 0)
+	giveUp := batchOf(0, 0)
+	giveUp.Floor, giveUp.Unused = 2, []direct.ItemID{{Serial: 1}}
+	c.applyAt(c.T(), Command{Decide: giveUp})
+	c.wantUsed(0, 0)
+}

@@ -1,0 +1,206 @@
+package ledger
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/leased-io/leased/fsm/internal/accounts"
+)
+
+// The ledger counts the estimated memory of all stored accounts, by budget name. That includes the
+// previous window of a fixed window, and retired limits. A new account counts at once. Any other
+// change counts from the next Recount, so the counts are exact between entries.
+
+// budgetMemory is the memory of the limits with one budget name, which may all have retired.
+type budgetMemory struct {
+	bytes  int64
+	limits int
+	// creators counts the active accounts with a recorded creator by client, and sampled is their sum.
+	creators map[uint64]int
+	sampled  int
+}
+
+// limitMemory is the part of a limit that counts its memory.
+type limitMemory struct {
+	budgetMemory *budgetMemory
+	bytes        int64
+	changed      bool // the limit is in Ledger.changed
+}
+
+const (
+	// A budget may use budgetShare percent of the capacity that the other budgets leave, so that there
+	// is always room for one more.
+	budgetShare = 80
+	// reservedShare percent of the capacity, divided equally among the budgets, is available to each
+	// of them even if the others have outgrown the capacity.
+	reservedShare = 10
+	// A client may use clientShare percent of the budget's capacity that the other clients leave.
+	clientShare = 90
+)
+
+// SetCapacity sets the memory for all accounts, in bytes. With 0, nothing is ever reclaimed.
+func (ld *Ledger) SetCapacity(bytes int64) { ld.capacity = bytes }
+
+// Bytes returns the estimated memory of all accounts.
+func (ld *Ledger) Bytes() int64 { return ld.bytes }
+
+// BudgetMemory is the estimated memory of a budget's accounts, and the size at which it is full.
+type BudgetMemory struct {
+	Budget          string
+	Bytes, Capacity int64
+}
+
+// Budgets yields the memory of each budget that has not been deleted, in any order.
+func (ld *Ledger) Budgets() iter.Seq[BudgetMemory] {
+	return func(yield func(BudgetMemory) bool) {
+		for name := range ld.byBudget {
+			if m := ld.memory[name]; m != nil && !yield(BudgetMemory{name, m.bytes, ld.capacityOf(m)}) {
+				return
+			}
+		}
+	}
+}
+
+func (ld *Ledger) capacityOf(m *budgetMemory) int64 {
+	return max((ld.capacity-(ld.bytes-m.bytes))*budgetShare/100,
+		ld.capacity*reservedShare/100/int64(max(1, len(ld.byBudget))))
+}
+
+// Shortage says why a budget takes no new key.
+type Shortage struct {
+	BudgetMemory
+	// OfClient is true if the budget still takes new keys from other clients.
+	OfClient bool
+}
+
+// CheckRoom reports whether a client may add key's account to the limit. A full budget takes no new
+// keys, but a key that it knows gets an account in each of its limits.
+func (l *Limit) CheckRoom(key string, client uint64) (s Shortage, full bool) {
+	ld, m := l.ledger, l.budgetMemory
+	if ld.bytes < ld.capacity/2 || !l.keyspec.keyed {
+		return s, false // the shares are at most 63 % used
+	}
+	s.BudgetMemory = BudgetMemory{l.budget, m.bytes, ld.capacityOf(m)}
+	if free := s.Capacity - s.Bytes; free > 0 {
+		own := m.bytes * int64(m.creators[client]) / int64(max(1, m.sampled))
+		s.OfClient = own*100 >= (own+free)*clientShare
+		if !s.OfClient {
+			return s, false
+		}
+	}
+	return s, !l.budgetKnows(key)
+}
+
+// budgetKnows reports whether key has settings in the limit's budget, or an account in any of its
+// limits or their predecessors.
+func (l *Limit) budgetKnows(key string) bool {
+	return l.settings.Get(key) != nil ||
+		slices.ContainsFunc(l.ledger.byBudget[l.budget], func(other *Limit) bool {
+			return other.stores(key) || slices.ContainsFunc(other.predecessors,
+				func(p predecessor) bool { return p.limit.stores(key) })
+		})
+}
+
+// stores reports whether any window of the limit has an account of key.
+func (l *Limit) stores(key string) bool {
+	has := func(t *table) bool {
+		_, ok := t.findRow(key)
+		return ok
+	}
+	return has(l.accounts) || slices.ContainsFunc(l.past, has)
+}
+
+// trackMemory starts to count the memory of a limit that was created or restored.
+func (l *Limit) trackMemory() {
+	if l.ledger.memory[l.budget] == nil {
+		l.ledger.memory[l.budget] = &budgetMemory{}
+	}
+	l.budgetMemory = l.ledger.memory[l.budget]
+	l.budgetMemory.limits++
+}
+
+// releaseMemory drops the accounts of a limit that is deleted.
+func (l *Limit) releaseMemory() {
+	l.releaseAccounts(l.activeTables())
+	l.accounts, l.past = nil, nil
+	l.addBytes(-l.bytes)
+	if l.budgetMemory.limits--; l.budgetMemory.limits == 0 {
+		delete(l.ledger.memory, l.budget)
+	}
+}
+
+func (l *Limit) addBytes(n int64) {
+	l.bytes += n
+	l.budgetMemory.bytes += n
+	l.ledger.bytes += n
+}
+
+// countNewBytes counts the account that key is about to get.
+func (l *Limit) countNewBytes(key string) {
+	l.addBytes(accounts.NewAccountBytes(key))
+	l.markChanged()
+}
+
+// markChanged makes the next Recount visit the limit, which may be nil.
+func (l *Limit) markChanged() {
+	if l != nil && !l.changed {
+		l.changed, l.ledger.changed = true, append(l.ledger.changed, l)
+	}
+}
+
+// Recount updates the memory of the limits that have changed. Call it at the end of each entry.
+func (ld *Ledger) Recount() {
+	for _, l := range ld.changed {
+		l.recount()
+		l.changed = false
+	}
+	clear(ld.changed)
+	ld.changed = ld.changed[:0]
+}
+
+func (l *Limit) recount() {
+	n := l.accounts.adopt(l)
+	for _, t := range l.past {
+		n += t.adopt(l)
+	}
+	l.addBytes(n - l.bytes)
+}
+
+// adopt makes writes to the table mark a limit as changed, and returns the table's memory.
+func (t *table) adopt(owner *Limit) int64 {
+	if t == nil {
+		return 0
+	}
+	t.owner = owner
+	return t.rows.Bytes()
+}
+
+// checkMemory verifies the counts of memory against the accounts.
+func (ld *Ledger) checkMemory() error {
+	byBudget, limits, total := map[string]int64{}, map[string]int{}, int64(0)
+	for _, l := range ld.limits {
+		n := int64(0)
+		for _, t := range l.tables() {
+			for row := range int32(t.len()) {
+				n += t.rows.RowBytes(row)
+			}
+		}
+		if n != l.bytes || l.budgetMemory != ld.memory[l.budget] {
+			return fmt.Errorf("the accounts of limit %d take %d bytes, and %d are counted",
+				l.serial, n, l.bytes)
+		}
+		byBudget[l.budget], total = byBudget[l.budget]+n, total+n
+		limits[l.budget]++
+	}
+	for name, m := range ld.memory {
+		if m.bytes != byBudget[name] || m.limits != limits[name] || m.limits == 0 {
+			return fmt.Errorf("budget %q takes %d bytes in %d limits, and %d in %d are counted",
+				name, byBudget[name], limits[name], m.bytes, m.limits)
+		}
+	}
+	if total != ld.bytes {
+		return fmt.Errorf("accounts take %d bytes, and %d are counted", total, ld.bytes)
+	}
+	return nil
+}
