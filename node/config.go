@@ -151,6 +151,9 @@ type Config struct {
 	// CountDowntime makes limits count the time while every host was off, which only wall clocks know.
 	// The bound then assumes that the wall clocks are correct before and after such a time.
 	CountDowntime bool
+	// AccountMemory is the estimated memory that all accounts may take, in bytes. The leader's value
+	// applies to the cluster. 0 means fsm.DefaultAccountMemory.
+	AccountMemory int64
 
 	Seams
 }
@@ -239,6 +242,10 @@ func (c Config) validateIdentity() (problems []error) {
 	if c.TraceMaxBytes != 0 && c.TraceMaxBytes < trace.MinMaxBytes {
 		problems = append(problems, bad("TraceMaxBytes", c.TraceMaxBytes,
 			fmt.Sprintf("must be 0 or at least %d", trace.MinMaxBytes)))
+	}
+	if c.AccountMemory != 0 && (fsm.SetCapacity{AccountMemory: c.AccountMemory}).Validate() != nil {
+		problems = append(problems, bad("AccountMemory", c.AccountMemory, fmt.Sprintf(
+			"must be 0 or %d..%d", fsm.MinAccountMemory, int64(fsm.MaxAccountMemory))))
 	}
 	return problems
 }

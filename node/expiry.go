@@ -11,8 +11,9 @@ import (
 )
 
 // expirer appends an entry when something is due and no request does, while this node leads. That
-// ends overrides, applies calendar leaps, and records the holds of a silent process as estimated
-// spend. It also records idle time in the log, where it survives the reboot of every host.
+// ends overrides, applies calendar leaps, reclaims memory, and records the holds of a silent process
+// as estimated spend. It also records idle time in the log, where it survives the reboot of every
+// host.
 type expirer struct {
 	n   *Node
 	log *slog.Logger
@@ -23,6 +24,8 @@ const (
 	expiryRetry = time.Second
 	// idleInterval is the longest time between two entries.
 	idleInterval = 10 * time.Second
+	// reclaimInterval is the longest time between two entries while the state reclaims memory.
+	reclaimInterval = 5 * time.Millisecond
 	// finalTickTimeout bounds how long a stopping leader waits for its last entry.
 	finalTickTimeout = 250 * time.Millisecond
 )
@@ -63,6 +66,9 @@ func (e *expirer) expire(ctx context.Context) time.Duration {
 			if due != 0 {
 				next = min(next, due)
 			}
+		}
+		if s.Reclaiming() {
+			next = s.T().Add(reclaimInterval)
 		}
 	})
 	if wait := next.Sub(clock.now()); wait > 0 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leased-io/leased/internal/cluster/certs"
 	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/node/internal/metrics"
 	"github.com/leased-io/leased/transport"
 )
 
@@ -27,7 +28,8 @@ const (
 type healthState struct {
 	freeBytes atomic.Int64 // for the data directory; negative: unknown
 	notReady  atomic.Bool  // a condition took the node out of service at the last look
-	serving   sync.Mutex   // orders the updates of the gRPC health service
+	memory    atomic.Pointer[metrics.Memory]
+	serving   sync.Mutex // orders the updates of the gRPC health service
 }
 
 // conditions returns what is wrong with this node, the most severe first; never nil. It does no I/O
@@ -37,6 +39,7 @@ func (n *Node) conditions() []overview.Condition {
 	all = append(all, n.stateCheck.conditions()...)
 	all = append(all, n.fence.conditions()...)
 	all = append(all, diskConditions(n.diskStall(), n.health.freeBytes.Load())...)
+	all = append(all, memoryConditions(n.health.memory.Load())...)
 	all = append(all, n.wallWatch.conditions()...)
 	if n.certs != nil {
 		all = append(all, certificateConditions(n.certs.Status(), time.Now())...)
@@ -155,6 +158,12 @@ func (n *Node) startHealth(ctx context.Context) {
 		n.stateCheck.record(0, violation)
 	}
 	n.looking.Go(func() { n.stateCheck.run(ctx, n.fsm, n.cfg.SnapshotInterval) })
+	n.looking.Go(func() {
+		every(ctx, healthInterval, func() {
+			n.applyAccountMemory(ctx)
+			n.measureMemory()
+		})
+	})
 	n.looking.Go(func() { n.watchHealth(ctx) })
 	n.looking.Go(func() { n.replicas.run(ctx) })
 	n.looking.Go(func() { n.replicas.avoidLeadership(ctx) })

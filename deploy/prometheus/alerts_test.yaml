@@ -18,6 +18,8 @@ tests:
       - {series: 'leased_disk_free_bytes{instance="n2"}', values: 5e8x60}
       - {series: 'leased_raft_commit_index{instance="n3"}', values: 1000x60}
       - {series: 'leased_raft_applied_index{instance="n2"}', values: 5x60}
+      - {series: 'leased_budget_store_bytes{budget="visitors", store="accounts"}', values: 750x60}
+      - {series: 'leased_budget_store_max_bytes{budget="visitors", store="accounts"}', values: 1000x60}
       - {series: 'leased_table_entries{table="sessions"}', values: 900x60}
       - {series: 'leased_table_entries_max{table="sessions"}', values: 1000x60}
       - {series: 'leased_disk_write_duration_seconds_bucket{instance="n2", le="0.1024"}', values: 0x60}
@@ -38,6 +40,7 @@ tests:
           - {labels: '{alertname="LeasedDiskFull"}', value: 1}
           - {labels: '{alertname="LeasedCreditsUnaccounted"}', value: 1}
           - {labels: '{alertname="LeasedTableFull"}', value: 1}
+          - {labels: '{alertname="LeasedBudgetNearlyFull"}', value: 1}
 
   - name: a replica diverges, a disk stalls, and a rejected renewal lets a certificate expire
     interval: 30s

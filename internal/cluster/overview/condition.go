@@ -32,6 +32,8 @@ const (
 	ElectionsSuspended      ConditionType = "elections_suspended"
 	DiskStalled             ConditionType = "disk_stalled"
 	DiskSpaceLow            ConditionType = "disk_space_low"
+	AccountsNearlyFull      ConditionType = "accounts_nearly_full"
+	HistoryNearlyFull       ConditionType = "history_nearly_full"
 	ClockJumped             ConditionType = "clock_jumped"
 	CalendarAhead           ConditionType = "calendar_ahead"
 	CertificateExpired      ConditionType = "certificate_expired"
@@ -54,6 +56,8 @@ var conditionTypes = []struct {
 	{ElectionsSuspended, "quorum", "this node starts no election, because of a recovered cluster"},
 	{DiskStalled, "disk", "this node's disk is stalled"},
 	{DiskSpaceLow, "space", ""},
+	{AccountsNearlyFull, "capacity", ""},
+	{HistoryNearlyFull, "capacity", ""},
 	{ClockJumped, "clocks", ""},
 	{CalendarAhead, "clocks", ""},
 	{CertificateExpired, "tls", "this node's certificate has expired"},

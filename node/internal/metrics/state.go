@@ -43,6 +43,7 @@ type Look struct {
 	Refused map[string]uint64
 	// TraceLost counts the events that are missing from the node's trace.
 	TraceLost int64
+	Memory    Memory
 }
 
 // state collects a Look. It does not describe its series beforehand, since those of limits come and
@@ -93,6 +94,8 @@ func (s state) Collect(to chan<- prometheus.Metric) {
 			ppm, "member", member)
 	}
 	tellHealth(tell, l)
+	l.Memory.Accounts.tell(tell, "accounts")
+	l.Memory.History.tell(tell, "history")
 	voters, alive := 0, 0
 	for _, m := range l.Members {
 		if m.Voter {
@@ -108,7 +111,7 @@ func (s state) Collect(to chan<- prometheus.Metric) {
 	}{
 		{"budgets", l.Counts.Budgets, fsm.MaxBudgets},
 		{"sessions", l.Counts.Sessions, fsm.MaxSessions},
-		{"accounts", l.Counts.Accounts, fsm.MaxAccounts},
+		{"accounts", l.Counts.Accounts, l.maxAccounts()},
 		{"graves", l.Counts.Graves, fsm.MaxTombstones},
 		{"reservations", l.Counts.Reservations, fsm.MaxReservations},
 	} {

@@ -47,7 +47,8 @@ func nodeRegistry() *prometheus.Registry {
 	return metrics.New(func() metrics.Look {
 		return metrics.Look{Limits: []metrics.Limit{regional}, Denials: []overview.Denial{{Shadow: true}},
 			CertificateExpiry: time.Unix(1, 0), Sizes: map[string]fsm.LeaseSizes{"requests": {}},
-			Drifts: map[string]float64{"n2": 0}, Refused: map[string]uint64{"rate": 0}}
+			Drifts: map[string]float64{"n2": 0}, Refused: map[string]uint64{"rate": 0},
+			Memory: metrics.Memory{Accounts: metrics.Store{Capacity: 1, Budgets: []fsm.BudgetMemory{{}}}}}
 	}).Registry()
 }
 

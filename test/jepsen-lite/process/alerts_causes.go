@@ -45,6 +45,7 @@ var steadyCauses = []cause{
 // singleCauses are of the cluster with a single node, where they take little.
 var singleCauses = []cause{
 	{"backups-fail", []string{"LeasedBackupTooOld"}, always, false, (*stage).blockBackups},
+	{"many-keys", []string{"LeasedBudgetNearlyFull"}, always, false, (*stage).fillBudget},
 	{"many-budgets", []string{"LeasedTableFull"}, always, false, (*stage).fillTable},
 	{"bad-renewal", []string{"LeasedCertificateExpiring", "LeasedCertificateReloadFailed",
 		"LeasedCertificateExpired"}, always, false, (*stage).spoilRenewal},
@@ -211,6 +212,36 @@ func (s *stage) fillTable(*member) (func(), error) {
 		})
 	}
 	return nil, errors.Join(putting.Wait(), c.Close(s.ctx))
+}
+
+// fillBudget sends new keys to the single node until their budget is full.
+func (s *stage) fillBudget(*member) (func(), error) {
+	c, err := client.New([]string{s.single.api()})
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close(s.ctx) //nolint:errcheck // it holds no leases
+	b := budget.Budget{Name: "visitors", Keyed: true,
+		Limits: []budget.Limit{{Metric: Requests, Amount: 1, Per: budget.MaxPer}}}
+	if _, err := c.Admin().PutBudget(s.ctx, b); err != nil {
+		return nil, err
+	}
+	visitors, err := c.Keyed(s.ctx, b.Name)
+	if err != nil {
+		return nil, err
+	}
+	deciding, ctx := errgroup.WithContext(s.ctx)
+	deciding.SetLimit(putsAtATime)
+	for i := 0; ctx.Err() == nil; i++ {
+		deciding.Go(func() error {
+			_, err := visitors.DecideKey(ctx, fmt.Sprintf("%0*d", budget.MaxKeyLen, i), 1)
+			return err
+		})
+	}
+	if err := deciding.Wait(); !errors.Is(err, client.ErrNoRoom) {
+		return nil, err
+	}
+	return nil, nil
 }
 
 // maxElections bounds how many leaders are killed until somebody notices.

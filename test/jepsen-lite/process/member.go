@@ -86,6 +86,9 @@ func (m *member) argv(o Options) ([]string, error) {
 	if s.LogStore != "" {
 		argv = append(argv, "--log-store", s.LogStore)
 	}
+	if m.id == singleCluster { // see fillBudget
+		argv = append(argv, "--account-memory", "1MiB")
+	}
 	if m.name != "" {
 		argv = append(argv, "--advertise-host", m.name)
 	}

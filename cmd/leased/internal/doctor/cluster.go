@@ -86,8 +86,8 @@ func CheckCluster(
 func checkReports(reports []report, tlsDir string) []Check {
 	return slices.Concat(checkNodes(reports), checkQuorum(reports), checkLogs(reports),
 		checkReplicas(reports), checkState(reports), checkVersions(reports), checkClocks(reports),
-		checkDisks(reports), checkFreeSpace(reports), checkAccounting(reports), checkTLS(reports, tlsDir),
-		reported(reports, "access"))
+		checkDisks(reports), checkFreeSpace(reports), checkCapacity(reports), checkAccounting(reports),
+		checkTLS(reports, tlsDir), reported(reports, "access"))
 }
 
 // otherClusterFix is the advice for a node of another cluster, which may be the old or the new one.

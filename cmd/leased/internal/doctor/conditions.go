@@ -73,6 +73,20 @@ func checkFreeSpace(reports []report) []Check {
 	return orPassed(reported(reports, "space"), "space", "no node reports a nearly full disk")
 }
 
+// checkCapacity reports the budgets that are nearly full. All nodes have the same state, so it
+// reports each condition once, and for the cluster.
+func checkCapacity(reports []report) (checks []Check) {
+	var seen []overview.Condition
+	for _, r := range reports {
+		for _, c := range r.conditions() {
+			if c.Check == "capacity" && !overview.Has(seen, c.Type) {
+				seen, checks = append(seen, c), append(checks, finding(c.Check, "", c.Message, c.Action))
+			}
+		}
+	}
+	return orPassed(checks, "capacity", "no node reports a nearly full budget")
+}
+
 // checkTLS reports the nodes' conditions, and checks the client's own certificates.
 func checkTLS(reports []report, dir string) []Check {
 	checks := reported(reports, "tls")

@@ -28,6 +28,7 @@ type clusterFlags struct {
 	dataDir       string
 	nodeListen    string
 	countDowntime bool
+	accountMemory int64
 	trace         traceFlags
 	version       string // of the embedded node; set when the command runs
 }
@@ -45,6 +46,7 @@ func (c *clusterFlags) addClusterFlags(flags *pflag.FlagSet, fromEnv, dataDir st
 	flags.StringVar(&c.dataDir, "data-dir", dataDir, "data `directory` of the embedded node")
 	flags.StringVar(&c.nodeListen, "node-listen", "127.0.0.1:0", "API `address` of the embedded node")
 	flags.BoolVar(&c.countDowntime, countDowntimeFlag, true, countDowntimeUsage)
+	addAccountMemoryFlag(flags, &c.accountMemory, " in the embedded node")
 	c.trace.addFlags(flags)
 }
 
@@ -72,7 +74,7 @@ func (c *clusterFlags) daemonConfig(
 		n := node.DefaultConfig()
 		n.DataDir, n.ListenAPI, n.ListenRaft = c.dataDir, c.nodeListen, "127.0.0.1:0"
 		n.BootstrapExpect, n.Version, n.TLSDir = 1, c.version, c.TLSDir
-		n.CountDowntime = c.countDowntime
+		n.CountDowntime, n.AccountMemory = c.countDowntime, c.accountMemory
 		c.trace.configure(&n)
 		cfg.Node = &n
 	}

@@ -1,6 +1,7 @@
 package servecmd
 
 import (
+	"math"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -42,9 +43,9 @@ func TestTraceMaxSize(t *testing.T) {
 		"500MB": 500e6, "2GiB": 2 << 30, "1.5 gb": 15e8, "10Gi": 10 << 30, "65536": 1 << 16,
 		"": 0, "0": 0, "500": 0, "-1GB": 0, "big": 0, "9EiB": 0, "99EiB": 0,
 	} {
-		var size traceSize
-		if err := size.Set(text); size.bytes != want || (err != nil) != (want == 0) {
-			t.Errorf("%q: got %d, %v; want %d", text, size.bytes, err, want)
+		size := byteSize{new(int64), trace.MinMaxBytes, math.MaxInt64}
+		if err := size.Set(text); *size.bytes != want || (err != nil) != (want == 0) {
+			t.Errorf("%q: got %d, %v; want %d", text, *size.bytes, err, want)
 		}
 	}
 }

@@ -153,6 +153,13 @@ groups:
         annotations:
           summary: "The table of {{ $labels.table }} is nearly full: new entries will be rejected"
           action: See docs/reference/system-limits.md.
+      - alert: LeasedBudgetNearlyFull
+        expr: max by (cluster, budget, store) (leased_budget_store_bytes / leased_budget_store_max_bytes) > 0.7
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Budget {{ $labels.budget }} uses over 70 % of the memory for its {{ $labels.store }}"
+          action: A full budget rejects new keys, and a full history loses the keys of old days. leased doctor gives the remedy.
       - alert: LeasedReleasesDiffer
         expr: count by (cluster) (count by (cluster, version) (leased_build_info)) > 1
         for: 1d

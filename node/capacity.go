@@ -1,0 +1,97 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/node/internal/metrics"
+)
+
+const (
+	// nearlyFullPercent is the use of its capacity from which a budget is reported. The alert
+	// LeasedBudgetNearlyFull has the same threshold.
+	nearlyFullPercent = 70
+	// measuredBudgets bounds the budgets in the metrics, and namedBudgets those in a condition.
+	measuredBudgets, namedBudgets = 20, 3
+)
+
+// measureMemory stores the memory of the largest budgets, so that probes need not wait for the state.
+func (n *Node) measureMemory() {
+	var m metrics.Memory
+	n.fsm.View(func(s *fsm.State) {
+		m.Accounts = metrics.Store{Bytes: s.AccountBytes(), Capacity: s.AccountMemory(),
+			Budgets: s.LargestBudgets(measuredBudgets)}
+		m.History = historyMemory(s)
+	})
+	n.health.memory.Store(&m)
+}
+
+// historyMemory lists only the largest history, because a full store evicts from that one. Its
+// capacity is its size at that time, if all histories grow alike.
+func historyMemory(s *fsm.State) metrics.Store {
+	used, capacity := s.UsageBytes()
+	store := metrics.Store{Bytes: int64(used), Capacity: int64(capacity)}
+	var largest fsm.BudgetMemory
+	for name, n := range s.UsageBytesByBudget() {
+		if cmp.Or(cmp.Compare(int64(n), largest.Bytes), cmp.Compare(largest.Budget, name)) > 0 {
+			largest.Budget, largest.Bytes = name, int64(n)
+		}
+	}
+	if largest.Bytes > 0 {
+		largest.Capacity = largest.Bytes * store.Capacity / store.Bytes
+		store.Budgets = []fsm.BudgetMemory{largest}
+	}
+	return store
+}
+
+func memoryConditions(m *metrics.Memory) (all []overview.Condition) {
+	if m == nil {
+		return nil
+	}
+	if text := describeNearlyFull(m.Accounts); text != "" {
+		all = append(all, overview.NewCondition(overview.AccountsNearlyFull,
+			"the memory for accounts is running out, and a full budget rejects new keys ("+text+")",
+			"raise --account-memory on every node, or shorten or delete the budget"))
+	}
+	if text := describeNearlyFull(m.History); text != "" {
+		all = append(all, overview.NewCondition(overview.HistoryNearlyFull,
+			"the memory for usage history is running out, and the oldest days of the largest history "+
+				"then keep only their totals ("+text+")",
+			"lower the budget's history.days, history.hours or history.keys"))
+	}
+	return all
+}
+
+// describeNearlyFull names the budgets that are nearly full, or returns "".
+func describeNearlyFull(s metrics.Store) string {
+	var names []string
+	for _, b := range s.Budgets {
+		if b.Bytes*100 > b.Capacity*nearlyFullPercent && len(names) < namedBudgets {
+			names = append(names, fmt.Sprintf("budget %q uses %s of %s", b.Budget,
+				humanize.IBytes(uint64(b.Bytes)), humanize.IBytes(uint64(b.Capacity))))
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// applyAccountMemory commits this node's setting if it leads, and the cluster has another value.
+func (n *Node) applyAccountMemory(ctx context.Context) {
+	want := cmp.Or(n.cfg.AccountMemory, fsm.DefaultAccountMemory)
+	var have int64
+	if n.leadership.current.Load() != nil {
+		n.fsm.View(func(s *fsm.State) { have = s.AccountMemory() })
+	}
+	if have == 0 || have == want {
+		return
+	}
+	res, err := n.committer.propose(ctx, fsm.Command{Capacity: &fsm.SetCapacity{AccountMemory: want}})
+	if err == nil && res.Changed { // otherwise the next call tries again
+		n.log.Info("account memory changed", "from_bytes", have, "to_bytes", want)
+	}
+}
