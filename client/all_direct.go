@@ -148,11 +148,22 @@ func (j *joint) ask(ctx context.Context) (again bool, err error) {
 	switch {
 	case err != nil:
 		return j.failed(ctx, parts, err)
+	case res.Verdict == direct.Full && !slices.ContainsFunc(parts, (*part).outlastsFullBudget):
+		for _, p := range parts {
+			p.result.Decision = p.path.noRoom(res.Answer)
+		}
+		return false, nil
 	case res.Verdict > direct.TooLarge:
 		return true, findRefusals(ctx, parts)
 	}
 	j.answered(parts, res)
 	return res.Verdict != direct.Granted && !j.isRejected(), nil
+}
+
+// outlastsFullBudget reports whether the part may be admitted although a budget has no room for a
+// key, because it waits or has limits in shadow mode. Its Limiter finds out.
+func (p *part) outlastsFullBudget() bool {
+	return p.Request.Wait.waitsForCredits() || p.isShadowed() || p.path.terms.layout.Mixed()
 }
 
 // failed returns the results of ask after an error of the pipeline.

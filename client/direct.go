@@ -205,7 +205,8 @@ func (p *directPath) decide(
 	}
 	shadow := p.terms.Rules.Mode == budget.ModeShadow
 	switch {
-	case step > stepPromote, d.Verdict == Denied && r.Wait.waitsForCredits() && !shadow:
+	case step > stepPromote,
+		(d.Verdict == Denied || d.Verdict == Unavailable) && r.Wait.waitsForCredits() && !shadow:
 		return Decision{}, max(step, stepUseLimiter), nil
 	case err != nil:
 		known, denied := p.denialAfterError(key, cost, err)
@@ -261,9 +262,9 @@ func (p *directPath) ask(
 	switch res.Verdict {
 	case direct.NeedsLease:
 		p.needsLease.Store(true)
-		fallthrough
-	case direct.Full: // a Limiter retries, and reports overload meanwhile
 		return Decision{}, stepUseLimiter, nil
+	case direct.Full:
+		return p.noRoom(res.Answer), stepDone, nil
 	case direct.Invalid, direct.Forbidden:
 		return p.refusal(res.Answer), stepDone, nil
 	}

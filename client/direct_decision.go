@@ -82,6 +82,11 @@ func (p *directPath) refusal(a *direct.Answer) Decision {
 		Message: cmp.Or(a.Detail, "the client lacks the lease permission on this key")})
 }
 
+// noRoom returns the decision for a new key of a full budget.
+func (p *directPath) noRoom(a *direct.Answer) Decision {
+	return p.overloaded(&rpc.Refusal{Err: rpc.ErrFull, Message: a.Detail})
+}
+
 // deciderOf returns the Decider of limit i for the key of a balance. It allocates only if the key
 // has its own amount.
 func (p *directPath) deciderOf(i int, b *direct.Balance) *Decider {

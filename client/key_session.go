@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -19,6 +20,17 @@ import (
 // keySessionIdle is how long an idle key that holds nothing keeps its session. A key that is used
 // less often pays a second round trip for each request that needs its Limiter.
 const keySessionIdle = lease.IdleAfter
+
+// rejectedKeyIdle is how long an idle key repeats a request for which its budget has no room.
+const rejectedKeyIdle = time.Second
+
+// forgetAfterLocked returns after how long without use the key is evicted.
+func (l *Limiter) forgetAfterLocked() time.Duration {
+	if l.failure.err != nil && l.isFullLocked() {
+		return min(rejectedKeyIdle, l.keys.options.forgetAfter)
+	}
+	return l.keys.options.forgetAfter
+}
 
 // keyState is the part of a Limiter that only the keys of a KeyedLimiter use.
 type keyState struct {

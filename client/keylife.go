@@ -185,7 +185,9 @@ func idleFor(d time.Duration) func(*Limiter, lease.Reading) bool {
 
 // forget evicts a key that has been idle for ForgetAfter.
 func (k *KeyedLimiter) forget(l *Limiter) {
-	k.giveUp(l, idleFor(k.options.forgetAfter), &k.forgotten)
+	k.giveUp(l, func(l *Limiter, now lease.Reading) bool {
+		return l.isUnusedLocked(now, l.forgetAfterLocked())
+	}, &k.forgotten)
 }
 
 // giveUp evicts a key if evictable, which is called with the key's mu held, agrees. The key then

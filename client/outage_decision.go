@@ -20,11 +20,18 @@ type failure struct {
 }
 
 // isRejectedLocked reports whether the cluster has had no capacity for the limiter's call for so
-// long that callers without credits are shed.
+// long that callers without credits are shed. A full budget sheds them at once, so that they do not
+// fill queues that other budgets share.
 func (l *Limiter) isRejectedLocked(now lease.Reading) bool {
 	undecided, failed := errors.AsType[*rpc.Undecided](l.failure.err)
 	return failed && undecided.Busy && l.call != nil &&
-		time.Duration(now.Mono-l.call.since) >= l.unavailableAfter
+		(undecided.Full || time.Duration(now.Mono-l.call.since) >= l.unavailableAfter)
+}
+
+// isFullLocked reports whether the cluster has rejected the limiter's call, because it is full.
+func (l *Limiter) isFullLocked() bool {
+	undecided, failed := errors.AsType[*rpc.Undecided](l.failure.err)
+	return failed && undecided.Full
 }
 
 // outlastsLocked reports whether a caller that waits for credits ignores the cluster's silence,

@@ -125,7 +125,7 @@ func (l *Limiter) tick() {
 	}
 	wait := max(l.waitLocked(uptime, now), minTickInterval)
 	l.schedulePacingLocked(now)
-	forget := l.keys != nil && !l.closed && l.idleLocked(now, l.keys.options.forgetAfter) &&
+	forget := l.keys != nil && !l.closed && l.idleLocked(now, l.forgetAfterLocked()) &&
 		l.holder.Owed() == nil
 	slow, pending := l.checkLatencyLocked(), l.noWaitPending.Load() // of all keys
 	oftenPending := pending >= warnAfterPending &&
@@ -251,8 +251,9 @@ func (l *Limiter) wakeAfterLocked(now lease.Reading, v Verdict) {
 
 // nextCallLocked returns the call to send now, or nil if there is nothing to ask for.
 func (l *Limiter) nextCallLocked(now lease.Reading) *call {
-	if l.closed && l.call != nil && l.call.Method == rpc.OpenSession {
-		l.call = nil // the session is no longer needed
+	if l.closed && l.call != nil &&
+		(l.call.Method == rpc.OpenSession || l.call.Method == rpc.Acquire && l.isFullLocked()) {
+		l.call = nil // it is no longer needed, and has leased nothing
 	}
 	if l.call == nil {
 		switch {

@@ -160,6 +160,9 @@ type Undecided struct {
 	// NoRoom says that a table is full, or that this program has as much as it may: it will be so for
 	// a while, whichever endpoint is asked.
 	NoRoom bool
+	// Full says that the log has rejected the call, because a table or the budget is full. It implies
+	// NoRoom.
+	Full bool
 	// TooFast says that this program makes more calls a second than it may.
 	TooFast bool
 	// Untrusted says that TLS fails with most endpoints, as certs.ErrUntrusted. It implies Busy.
@@ -211,6 +214,7 @@ func outcome(endpoint string, err error) error {
 	switch info.GetReason() {
 	case wire.ReasonFull, wire.ReasonNoRoom:
 		undecided.Harmless, undecided.NoRoom = true, true
+		undecided.Full = info.GetReason() == wire.ReasonFull
 	case wire.ReasonTooFast:
 		undecided.Harmless, undecided.TooFast = true, true
 	case wire.ReasonNotLeader, wire.ReasonOverloaded, wire.ReasonOtherCluster:

@@ -14,7 +14,7 @@
 //	panic        No client or node panics.
 //	persistence  Nothing that the operator configured disappears unannounced.
 //	dry-run      A dry run predicts its apply.
-//	isolation    The settings of one key never affect another key.
+//	isolation    The settings of one key never affect another key, nor a full budget another one.
 //	refusal      A permanent refusal is immediate, and no other request gets one.
 //	idempotency  Any service instance can repeat a reservation without a charge, and can close it.
 //	audit        Each accepted change has an audit record that names its client, and no other has.

@@ -41,7 +41,8 @@ var parameters = map[string][]string{
 	"what":   {"token", "permission"},
 	"stop":   {"crash", "graceful"},
 	"time":   {"1s", "100ms", "3s", "11s", "31s", "61s"},
-	"resync": {"yes", "no"}, // wait until clients have reconnected
+	"resync": {"yes", "no"},      // wait until clients have reconnected
+	"then":   {"keep", "delete"}, // what becomes of a flooded budget
 	// Client calls.
 	"client":   {"1", "2", "3"},
 	"key":      {"k1", "k2", "k3"},
@@ -187,6 +188,7 @@ var operations = []operation{
 	serviceCall("ServiceReserve", ofService, durable, (*request).serviceReserve),
 	inlineCall("ServiceInline"),
 	{"traffic", rare, "client budget time want", (*world).traffic, ""},
+	{"flood", rare, "client kind then", (*world).flood, ""},
 	{"Pay", 3, ofLimiter + " used", (*world).pay, ""},
 	{"Settle", 3, "ref used", (*world).settle, "Reservation.Settle Reservations.Settle Slot.Release"},
 	{"Cancel", 2, "ref", (*world).cancel, "Reservation.Cancel Reservations.Cancel"},

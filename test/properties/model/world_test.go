@@ -16,6 +16,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/cluster/parts"
 	"github.com/leased-io/leased/internal/limiter/wallet"
@@ -273,7 +274,7 @@ func (w *world) newCluster() {
 		cfg.CommitTimeout = notifyTime / 3 // a follower learns of a commit within twice this
 		// Frequent snapshots make a restart read both a snapshot and the log.
 		cfg.SnapshotInterval, cfg.SnapshotThreshold = 5*time.Second, 16
-		cfg.CountDowntime = w.countsDowntime
+		cfg.CountDowntime, cfg.AccountMemory = w.countsDowntime, fsm.MinAccountMemory
 		id, uptime := cfg.ID, cfg.Clock
 		cfg.Wall = func() time.Time { return w.clock.nodeWall(id) }
 		cfg.Clock = func() time.Duration {
