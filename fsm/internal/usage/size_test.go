@@ -131,7 +131,7 @@ func TestSparseDayIsSmall(t *testing.T) {
 }
 
 // BenchmarkAgedHistory reports the size of the default history with all its keys, the longest steps
-// of its compaction, and the time of its queries. Run it with -benchtime 300ms.
+// of its compaction, and the time of its queries.
 func BenchmarkAgedHistory(b *testing.B) {
 	for _, w := range workloads {
 		for _, rules := range []Rules{{DeferredExpiry: true, SplitDays: true}, latestRules} {
