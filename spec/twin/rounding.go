@@ -74,7 +74,7 @@ func (m *model) roundCharges(e *trace.Event) *Violation {
 	}
 	if !l.round(e) {
 		return refuse("Round", "Grid", "the charges of key %q until %d are rounded to %d ns; that is "+
-			"too coarse for limit %d, or after its last lease", e.Key, e.Until, e.Span, l.serial)
+			"too coarse for limit %d, or after its longest lease", e.Key, e.Until, e.Span, l.serial)
 	}
 	return nil
 }
@@ -82,7 +82,8 @@ func (m *model) roundCharges(e *trace.Event) *Violation {
 // round rounds the timed charges of an account, unless the event is out of range.
 func (l *limit) round(e *trace.Event) bool {
 	r := rounding{e.Until, e.Span}
-	if r.grid < 1 || r.until > l.lastExpiry {
+	// The charges of a batch follow its rounding in the trace.
+	if r.grid < 1 || r.until > max(l.lastExpiry, l.m.T+l.m.longestTimed(l)) {
 		return false
 	}
 	switch k := l.kind.(type) {

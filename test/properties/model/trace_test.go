@@ -139,6 +139,11 @@ func playTraced(t *testing.T, s script) result {
 		checked := must(twin.Check(files, twin.Options{}))
 		r.Direct += checked.DirectGrants + checked.DirectDenials
 		r.FromParts += checked.PartsCredits
+		for _, k := range checked.Kinds {
+			if k.Kind == trace.KindRound {
+				r.Rounded += k.Count
+			}
+		}
 		if v := checked.Violation; v != nil && r.Property == "" {
 			r.Property, r.Message = "trace", fmt.Sprintf("%v: %+v", v, v.Events[0].Event)
 		}

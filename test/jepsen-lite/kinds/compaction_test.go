@@ -1,0 +1,12 @@
+package kinds
+
+import (
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/compaction"
+)
+
+// The runs are too short to fill an account. With these bounds, a few charges are packed and
+// rounded.
+func init() {
+	compaction.Default = compaction.Bounds{Listed: 3, PackedSize: 29, GridSteps: budget.MaxGridSteps}
+}
