@@ -134,7 +134,7 @@ func (m *mixedTraffic) command() Command {
 func runMixedTraffic(t *testing.T, seed uint64) (events []trace.Event) {
 	m := &mixedTraffic{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, r: newReplicas()}
 	m.r.a.compaction = compaction.Bounds{Listed: 2 + m.IntN(4), PackedSize: 26 + m.IntN(8),
-		GridSteps: budget.MaxGridSteps}
+		GridSteps: budget.MaxGridSteps, BusiestShare: m.IntN(4) / 3}
 	m.limit = limitOfKind(rateKinds[1+seed%2], 60, 4*time.Second)
 	m.r.open(t)
 	events = append(events, m.r.events...)

@@ -155,11 +155,19 @@ func (c Charges) Last() Instant {
 
 // Unpacked returns all charges for reading, earliest first. The result may be List.
 func (c Charges) Unpacked() []Out {
-	size := len(c.Packed.entries())
-	if size == 0 {
+	if c.Packed.entries() == "" {
 		return c.List
 	}
-	return append(c.Packed.appendTo(make([]Out, 0, size+len(c.List)), 0, c.Base), c.List...)
+	return c.unpack()
+}
+
+// unpack returns all charges of a packed set in a new list.
+func (c Charges) unpack() []Out {
+	most := len(c.List)
+	for _, b := range []byte(c.Packed.entries()) {
+		most += int(^b >> 7) // the last byte of a varint
+	}
+	return append(c.Packed.appendTo(make([]Out, 0, most), 0, c.Base), c.List...)
 }
 
 // Clone returns a copy that shares no mutable memory with c.

@@ -55,7 +55,7 @@ func (c *Charges) Pack(step Instant, keep int) {
 	var buf [MaxListed * maxEntrySize / 2]byte
 	b, last := appendEntries(buf[:0], moved, step, prev)
 	c.Packed = entries + PackedCharges(appendTrailer(b, step, last, c.Rounding()))
-	if cap(c.List) == MaxListed {
+	if size := cap(c.List); size == MaxListed || keep > MaxListed && size <= 4*keep {
 		c.List = slices.Delete(c.List, 0, len(moved))
 	} else {
 		c.List = newList(c.List[len(moved):])
@@ -69,12 +69,12 @@ func newList(list []Out) []Out { return append(make([]Out, 0, MaxListed), list..
 // Coarsen returns a packed set with all expiries rounded up to the finest grid with which Packed
 // takes at most size bytes, or else to gridSteps steps. The grid never becomes finer.
 func (c Charges) Coarsen(size, gridSteps int) Charges {
-	step, all := c.Packed.step(), c.Unpacked()
+	step, merged := c.Packed.step(), c.unpack()
 	r := Rounding{Until: max(c.Rounding().Until, c.Last()), Grid: max(2*step, c.Rounding().Grid)}
-	merged := make([]Out, 0, len(all))
 	for ; ; r.Grid *= 2 {
+		finer := merged
 		merged = merged[:0]
-		for _, o := range all {
+		for _, o := range finer {
 			if until, last := r.Round(o.Until), len(merged)-1; last >= 0 && merged[last].Until == until {
 				merged[last].N += o.N
 			} else {

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"fmt"
+	"sort"
 	"strings"
 
 	"github.com/leased-io/leased/core/budget"
@@ -25,8 +26,8 @@ func (l *Limit) compact(key string, a *budget.Account) {
 	}
 	// Rounding must not revive a charge that no longer counts.
 	l.counters.dropped += a.Timed.Expire(l.now().Add(-l.spec.CountsAfterExpiry()))
-	if len(a.Timed.List) >= listed {
-		a.Timed.Pack(l.spec.RoundExpiry(1), listed/2)
+	if keep := l.keptUnpacked(a); len(a.Timed.List) >= keep+(listed+1)/2 {
+		a.Timed.Pack(l.spec.RoundExpiry(1), keep)
 	}
 	if len(a.Timed.Packed) <= size {
 		return
@@ -39,6 +40,19 @@ func (l *Limit) compact(key string, a *budget.Account) {
 	if l.offsetOf(key) != nil {
 		l.roundOffset(strings.Clone(key), exact, a.Timed.Rounding()) // key may be part of a batch
 	}
+}
+
+// keptUnpacked returns how many of its latest charges an account does not pack. A change of a packed
+// charge takes about as long as a whole request. So the few busiest accounts of a limit keep the
+// charges of outstanding leases, and as many earlier ones, to which reports move them.
+func (l *Limit) keptUnpacked(a *budget.Account) int {
+	list, now, bounds := a.Timed.List, l.now(), l.ledger.compaction
+	outstanding := len(list) - sort.Search(len(list), func(i int) bool { return list[i].Until > now })
+	if outstanding > bounds.Listed/2 && bounds.BusiestShare > 0 &&
+		a.Timed.Sum >= l.totalCharged()/budget.Credits(bounds.BusiestShare) {
+		return 2 * outstanding
+	}
+	return bounds.Listed / 2
 }
 
 // roundOffset makes key's offset follow the charges that r has postponed. The parts of the offset
