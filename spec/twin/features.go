@@ -48,6 +48,8 @@ var features = []feature{
 		func(c *checker) int64 { return c.used.keyRates }},
 	{"resized token buckets", 0, "The tokens that a larger burst adds to a token bucket",
 		func(c *checker) int64 { return c.used.resized }},
+	{"rounded charges", 0, "The rounding that bounds the size of an account",
+		func(c *checker) int64 { return c.kinds[trace.KindRound] }},
 	{"messages of regional budgets", 0, "The messages that carry parts, and [other details]" +
 		"(../../spec/proof-details.md#parts-of-regional-budgets) of regional budgets",
 		func(c *checker) int64 { return c.kinds[trace.KindParts] }},
