@@ -228,7 +228,7 @@ func writeTable(out *codec.Writer, t *tableSnapshot) error {
 
 // appendAccount appends an account as an accountItem.
 func appendAccount(b []byte, key string, a *budget.Account, creator uint64) ([]byte, error) {
-	if len(a.Out) > 0 || a.Tenants != nil || a.Ticked != nil || a.Size != nil || creator != 0 {
+	if a.Tenants != nil || a.Ticked != nil || a.Size != nil || creator != 0 {
 		return codec.AppendValue(b, accountItem{Key: key, Account: *a, Creator: creator})
 	}
 	if key == "" {
@@ -245,6 +245,10 @@ func appendAccount(b []byte, key string, a *budget.Account, creator uint64) ([]b
 	b = codec.AppendIntField(b, start, 5, int64(a.Tokens))
 	b = codec.AppendUintField(b, start, 6, a.Parts)
 	b = codec.AppendIntField(b, start, 7, int64(a.At))
+	if len(a.Out) > 0 {
+		b[start]++
+		b = appendOuts(append(b, 8), a.Out)
+	}
 	if len(a.Timed.List) > 0 {
 		b[start]++
 		b = appendCharges(append(b, 13), a.Timed)
@@ -255,13 +259,18 @@ func appendAccount(b []byte, key string, a *budget.Account, creator uint64) ([]b
 func appendCharges(b []byte, c budget.Charges) []byte {
 	start := len(b)
 	b = codec.AppendInt(append(b, codec.Map+2, 1), int64(c.Sum))
-	b = codec.AppendHead(append(b, 2), codec.Array, uint64(len(c.List)))
-	for _, out := range c.List {
+	b = appendOuts(append(b, 2), c.List)
+	b = codec.AppendBytesField(b, start, 3, []byte(c.Packed))
+	return codec.AppendIntField(b, start, 4, int64(c.Base))
+}
+
+func appendOuts(b []byte, list []budget.Out) []byte {
+	b = codec.AppendHead(b, codec.Array, uint64(len(list)))
+	for _, out := range list {
 		b = codec.AppendInt(append(b, codec.Map+2, 1), int64(out.Until))
 		b = codec.AppendInt(append(b, 2), int64(out.N))
 	}
-	b = codec.AppendBytesField(b, start, 3, []byte(c.Packed))
-	return codec.AppendIntField(b, start, 4, int64(c.Base))
+	return b
 }
 
 // Snapshot is a point-in-time copy of the ledger's tombstones, retired limits and credit offsets.

@@ -199,9 +199,10 @@ func (l *Limit) readTable(in *codec.Reader, n int) (*table, error) {
 		return nil, nil
 	}
 	accounts := l.newTable()
+	var item accountItem // it escapes, so one serves all accounts
 	for i := range n {
-		item, err := readAccount(in)
-		if err != nil {
+		var err error
+		if item, err = readAccount(in); err != nil {
 			return nil, fmt.Errorf("account %d of %d: %w", i, n, err)
 		}
 		if !accounts.rows.Load(item.Key, &item.Account) {
@@ -257,6 +258,8 @@ func parseAccount(r *codec.Parser) (key string, a budget.Account) {
 			a.Parts = r.Uint()
 		case 7:
 			a.At = budget.Instant(r.Int())
+		case 8:
+			a.Out = parseOuts(r)
 		case 13:
 			a.Timed = parseCharges(r)
 		default:
@@ -271,16 +274,21 @@ func parseCharges(r *codec.Parser) (c budget.Charges) {
 	r.Require(fields == 2 || fields == 4)
 	c.Sum = budget.Credits(r.IntField(1))
 	r.Require(r.Key(2))
-	c.List = make([]budget.Out, r.ArrayLen())
-	for i := range c.List {
-		r.Require(r.Head(codec.Map) == 2)
-		c.List[i] = budget.Out{Until: budget.Instant(r.IntField(1)), N: budget.Credits(r.IntField(2))}
-	}
+	c.List = parseOuts(r)
 	if fields == 4 {
 		r.Require(r.Key(3) && c.Packed.UnmarshalBinary(r.Bytes()) == nil && r.Key(4))
 		c.Base = budget.Instant(r.Int())
 	}
 	return c
+}
+
+func parseOuts(r *codec.Parser) []budget.Out {
+	list := make([]budget.Out, r.ArrayLen())
+	for i := range list {
+		r.Require(r.Head(codec.Map) == 2)
+		list[i] = budget.Out{Until: budget.Instant(r.IntField(1)), N: budget.Credits(r.IntField(2))}
+	}
+	return list
 }
 
 // validateRestored rejects a key template or limits that a ledger cannot be built from: a field is
