@@ -41,8 +41,9 @@ const (
 	shardCount    = 256
 	minShardSlots = 2
 	maxUnsharded  = 4096
-	// maxShardSlots allows for 12 million keys that are spread evenly.
-	maxShardSlots = 1 << 16
+	// maxShardSlots allows for 200 million keys that are spread evenly, and bounds the time to resize
+	// a shard that has keys which were chosen to collide.
+	maxShardSlots = 1 << 20
 	// maxProbes bounds the slots that a lookup reads, and maxEqualHashes the keys that it compares.
 	// Keys that were not chosen to collide almost never reach them.
 	maxProbes      = 256

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -187,5 +188,22 @@ func TestFork(t *testing.T) {
 		if err := checkStrings(&f.list, f.want); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// Keys beyond twelve million went into the overflow map, which a sweep reads whole in each step.
+func TestKeysFitAShardOfALargeTable(t *testing.T) {
+	const total = 50_000_000
+	var k Keys
+	for i := range total / shardCount {
+		key := strconv.Itoa(i)
+		h := HashOf(key)
+		if len(k.shards) == shardCount {
+			h >>= 8 // into the first shard
+		}
+		k.Add(key, h)
+	}
+	if len(k.overflow) > k.Len()/1000 {
+		t.Errorf("%d of %d keys have overflowed", len(k.overflow), k.Len())
 	}
 }
