@@ -23,6 +23,9 @@ const (
 	warnAnew = time.Minute
 	// maxWarnings bounds the messages that are remembered: a few dozen constants, for each member.
 	maxWarnings = 1024
+	// installedSnapshot is raft's message when a follower has restored the leader's snapshot. It is
+	// logged as Info, because it is rare and can take long.
+	installedSnapshot = "Installed remote snapshot"
 )
 
 // logger passes raft's messages to slog. Raft warns of every vote and calls every missed heartbeat
@@ -88,6 +91,8 @@ func (l logger) Log(level hclog.Level, msg string, args ...any) {
 	to := slog.LevelDebug
 	if level == hclog.Error && !slices.ContainsFunc(args, isBenign) && l.warned.Due(about(msg, args)) {
 		to = slog.LevelWarn
+	} else if msg == installedSnapshot {
+		to = slog.LevelInfo
 	}
 	if !l.log.Enabled(context.Background(), to) {
 		return

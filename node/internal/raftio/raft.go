@@ -43,7 +43,9 @@ func NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStore, stable raft.
 	restored.NoSnapshotRestoreOnStart = true
 	restored.NoLegacyTelemetry = true // which repeats the metrics of every request
 	reload := &reloader{}
-	logs = &sizedLog{LogStore: logs, config: reload,
+	stopped := make(chan struct{})
+	observed := observeSnapshots(snapshots, stopped)
+	logs = &sizedLog{LogStore: logs, config: reload, snapshots: observed,
 		threshold: config.SnapshotThreshold, trailing: config.TrailingLogs}
 	defer func() { started, err = readable(started, err, recover()) }()
 	in := &inbox{out: make(chan raft.RPC), timeout: config.HeartbeatTimeout, stable: stable}
@@ -51,14 +53,13 @@ func NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStore, stable raft.
 		Transport: network, inbox: in, started: make(chan struct{}),
 		election: &electionTimeout{base: config.ElectionTimeout, config: reload},
 	}
-	r, err := raft.NewRaft(&restored, fsm, haltingLog{logs}, stable, snapshots, guarded)
+	r, err := raft.NewRaft(&restored, fsm, haltingLog{logs}, stable, observed, guarded)
 	if err != nil {
 		return nil, err
 	}
 	in.state = r
 	reload.raft.Store(r)
 	close(guarded.started)
-	stopped := make(chan struct{})
 	in.tasks.Go(func() { in.run(network.Consumer(), stopped) })
 	return &Raft{Raft: r, id: config.LocalID, transport: guarded, stopped: stopped}, nil
 }

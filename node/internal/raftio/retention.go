@@ -17,6 +17,11 @@ const (
 	nominalEntrySize = 4 << 10
 	// sampledEntries is over how many entries their mean size is taken.
 	sampledEntries = 256
+	// largeSnapshot is the size from which the log may grow in proportion to the newest snapshot.
+	largeSnapshot = 4 << 20
+	// entryOverhead is added to each entry's size for that comparison. It stands for the entry's
+	// framing and for the fixed cost of replaying it.
+	entryOverhead = 256
 )
 
 // reloader changes the configuration of a running Raft. Raft replaces all reloadable settings at
@@ -42,10 +47,15 @@ func (r *reloader) reload(change func(*raft.ReloadableConfig)) {
 // sizedLog bounds a log in bytes, where Raft counts only entries. While entries are larger than
 // nominalEntrySize, it lowers the snapshot threshold and the number of trailing entries in
 // proportion. That bounds the log's files, and how much a restart has to replay.
+//
+// With a large state it raises both until the entries take half as many bytes as the newest
+// snapshot. Snapshots then cost time in proportion to the log's growth, and a restart takes time in
+// proportion to the state.
 type sizedLog struct {
 	raft.LogStore
 	config              *reloader
 	threshold, trailing uint64 // as configured
+	snapshots           *observedSnapshots
 
 	// The current sample. Only Raft's main loop appends.
 	entries, bytes uint64
@@ -65,12 +75,29 @@ func (l *sizedLog) StoreLogs(entries []*raft.Log) error {
 	if l.entries >= sampledEntries {
 		mean := l.bytes / l.entries
 		l.entries, l.bytes = 0, 0
+		var proportional uint64
+		if size := l.snapshots.newestSize.Load(); size >= largeSnapshot {
+			proportional = uint64(size) / 2 / (mean + entryOverhead)
+		}
 		l.config.reload(func(c *raft.ReloadableConfig) {
-			c.SnapshotThreshold = scaleToSize(l.threshold, mean)
-			c.TrailingLogs = scaleToSize(l.trailing, mean)
+			c.SnapshotThreshold = max(proportional, scaleToSize(l.threshold, mean))
+			c.TrailingLogs = max(proportional, scaleToSize(l.trailing, mean))
 		})
 	}
 	return l.LogStore.StoreLogs(entries)
+}
+
+// DeleteRange deletes entries. When a leader compacts its log, it keeps those that a follower needs
+// after the snapshot that it is being sent. Otherwise that follower would need another snapshot.
+func (l *sizedLog) DeleteRange(from, to uint64) error {
+	if r := l.config.raft.Load(); r != nil && r.State() == raft.Leader {
+		keep := l.snapshots.retainFrom()
+		if keep <= from {
+			return nil
+		}
+		to = min(to, keep-1)
+	}
+	return l.LogStore.DeleteRange(from, to)
 }
 
 // scaleToSize returns how many entries of a size take the space of n nominal ones. It returns at

@@ -3,10 +3,135 @@ package raftio
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
+
+// startLeader starts a cluster of one server with a small threshold.
+func startLeader(t *testing.T, fsm raft.FSM) (*Raft, *raft.InmemStore) {
+	config := raft.DefaultConfig()
+	config.LocalID, config.Logger = "a", hclog.NewNullLogger()
+	config.SnapshotThreshold, config.TrailingLogs = 1000, MinTrailingLogs
+	address, network := raft.NewInmemTransport("")
+	store := raft.NewInmemStore()
+	r, err := NewRaft(config, fsm, store, store, raft.NewInmemSnapshotStore(), network)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = r.Shutdown().Error() })
+	r.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: "a", Address: address}}})
+	<-r.LeaderCh()
+	return r, store
+}
+
+// sizedFSM has snapshots of a given size.
+type sizedFSM struct {
+	recordingFSM
+	size int
+}
+
+func (*sizedFSM) Apply(*raft.Log) any                   { return nil }
+func (f *sizedFSM) Snapshot() (raft.FSMSnapshot, error) { return f, nil }
+func (*sizedFSM) Release()                              {}
+
+func (f *sizedFSM) Persist(sink raft.SnapshotSink) error {
+	_, err := sink.Write(make([]byte, f.size))
+	return err
+}
+
+// appendEntries appends enough entries of entryOverhead bytes to complete a sample of only them.
+func appendEntries(t *testing.T, r *Raft) {
+	for range 2 * sampledEntries {
+		if err := r.Apply(make([]byte, entryOverhead), 0).Error(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func appendAndSnapshot(t *testing.T, r *Raft) raft.SnapshotFuture {
+	appendEntries(t, r)
+	snapshot := r.Snapshot()
+	if err := snapshot.Error(); err != nil {
+		t.Fatal(err)
+	}
+	return snapshot
+}
+
+// A state of any size was written and verified after the same number of entries.
+func TestSnapshotThresholdFollowsSnapshotSize(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsm := &sizedFSM{}
+		r, _ := startLeader(t, fsm)
+		for _, test := range []struct{ size, threshold, trailing uint64 }{
+			{largeSnapshot, 4096, 4096},
+			{4 * largeSnapshot, 16384, 16384},
+			{largeSnapshot - 1, 1000, MinTrailingLogs},
+		} {
+			fsm.size = int(test.size)
+			appendAndSnapshot(t, r)
+			appendEntries(t, r)
+			got := r.ReloadableConfig()
+			if got.SnapshotThreshold != test.threshold || got.TrailingLogs != test.trailing {
+				t.Errorf("got %+v, want %+v", got, test)
+			}
+		}
+	})
+}
+
+// A leader deleted the entries after a snapshot while a follower was restoring that snapshot.
+func TestCompactionKeepsEntriesAfterATransfer(t *testing.T) {
+	for _, test := range []struct{ closedAfter, wantDeferred int }{
+		{0, 1}, {2, 3}, {100, maxDeferredCompactions},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r, store := startLeader(t, &sizedFSM{size: 1})
+			sent, transfer, err := appendAndSnapshot(t, r).Open()
+			if err != nil {
+				t.Fatal(err)
+			}
+			for n := range maxDeferredCompactions + 1 {
+				if n == test.closedAfter {
+					_ = transfer.Close()
+				}
+				appendAndSnapshot(t, r)
+				want := r.LastIndex() - MinTrailingLogs + 1
+				if n < test.wantDeferred {
+					want = sent.Index
+				}
+				if first, _ := store.FirstIndex(); first != want {
+					t.Errorf("%+v, compaction %d: the log begins at %d, want %d", test, n, first, want)
+				}
+			}
+		})
+	}
+}
+
+// endlessFSM has a snapshot that ends only with an error.
+type endlessFSM struct{ sizedFSM }
+
+func (f *endlessFSM) Snapshot() (raft.FSMSnapshot, error) { return f, nil }
+
+func (*endlessFSM) Persist(sink raft.SnapshotSink) (err error) {
+	for ; err == nil; pass(time.Second) {
+		_, err = sink.Write([]byte{0})
+	}
+	return err
+}
+
+// A node did not stop until it had written the snapshot in progress.
+func TestShutdownCancelsASnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := startLeader(t, &endlessFSM{})
+		appendEntries(t, r)
+		snapshot := r.Snapshot()
+		synctest.Wait()
+		if err := r.Shutdown().Error(); err != nil || snapshot.Error() == nil {
+			t.Errorf("got %v from the shutdown and %v from the snapshot", err, snapshot.Error())
+		}
+	})
+}
 
 // TestLogIsBoundedInBytes: the log keeps fewer entries while they are large, and the configured
 // number again afterwards.
