@@ -15,7 +15,7 @@ const scanBatchSize = 1024
 // ScanUse calls visit with the usage and the positive bound of each account of a budget that is in
 // use and whose key matches. Each step of the scan is one call of view, so entries are applied in
 // between, and an account that changes meanwhile may be missed or visited twice. Neither callback
-// may block.
+// may block. A view that stops calling its argument ends the scan.
 func ScanUse(
 	view func(func(*State)), name string, now budget.Instant,
 	match func(key string) bool, visit func(key string, used, bound budget.Credits),
@@ -30,13 +30,14 @@ func ScanUse(
 	})
 	for _, t := range tables {
 		for end := math.MaxInt; end > 0; { // from the last row to the first, to miss none
+			start := 0
 			view(func(s *State) {
 				if end = min(end, t.Len()); end > 0 {
-					start := max(0, end-scanBatchSize)
+					start = max(0, end-scanBatchSize)
 					t.Visit(start, end, max(now, s.t), match, visit)
-					end = start
 				}
 			})
+			end = start
 		}
 	}
 }

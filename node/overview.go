@@ -33,7 +33,8 @@ const (
 // overviews makes the node's overviews, one at a time. After each it rests for as long as that
 // took, so that all viewers together take half a processor at most.
 type overviews struct {
-	waiting atomic.Int64
+	waiting  atomic.Int64
+	rankings *rankings
 
 	making sync.Mutex
 	rested time.Time   // when the next one may be made
@@ -142,9 +143,10 @@ func (n *Node) document(by access.Grants, of overviewKey) *overview.Document {
 		d = d.ForSome(by.Name)
 	}
 	lists := n.overviews.cachedLists(of, func() *overview.Document {
-		return search.Run(n.fsm.View,
-			search.Query{Grants: by, Text: of.find, Now: now, Sessions: st.Counts.Sessions})
+		q := search.Query{Grants: by, Text: of.find, Now: now, Sessions: st.Counts.Sessions}
+		return n.overviews.rankings.search(n.fsm.View, of, q, st.Counts.Accounts)
 	})
+	d.Scanning = lists.Scanning
 	d.Limits, d.Holders, d.Keys, d.Total = lists.Limits, lists.Holders, lists.Keys, lists.Total
 	d.Spend, d.ListsAgeMS = lists.Spend, time.Since(lists.at).Milliseconds()
 	return d

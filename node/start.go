@@ -64,6 +64,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		hard:       make(chan struct{}),
 		done:       make(chan struct{}),
 	}
+	n.overviews.rankings = newRankings()
 	n.log = cmp.Or(cfg.Logger, slog.Default())
 	// Each step needs what the steps before it have made.
 	for _, step := range []func(context.Context) error{
@@ -301,6 +302,7 @@ func (n *Node) startMembership(context.Context) error {
 	n.looking.Go(func() { n.upgrader.run(ctx) })
 	n.looking.Go(func() { (&expirer{n, n.log}).run(ctx) })
 	n.looking.Go(func() { n.drift.run(ctx) })
+	n.looking.Go(func() { n.overviews.rankings.run(ctx, n.fsm.View) })
 	n.startHealth(ctx)
 	if n.certs != nil {
 		n.looking.Go(func() { n.certs.Run(ctx) })

@@ -46,15 +46,16 @@ func (s *searcher) visibleSessions(
 }
 
 // limitRows returns the fullest matching limits, and the number of matches. Of budgets with
-// keys, these are the accounts of keys, or one without a key if there are none. InUse counts the
-// matching accounts of all keys that are in use.
-func (s *searcher) limitRows(keys map[fsm.AccountKey]bool, inUse int) ([]overview.Limit, int) {
-	used := map[string]bool{}
+// keys, these are the accounts of keys, or one without a key if there are none.
+func (s *searcher) limitRows(
+	keys map[fsm.AccountKey]bool, ranked *Ranking,
+) ([]overview.Limit, int) {
+	used, inUse := map[string]bool{}, ranked.accounts
 	for k := range keys {
 		used[k.Budget] = true
 	}
 	for name := range s.names {
-		if _, keyed := s.templates[name]; !keyed || !used[name] && !s.inUse[name] {
+		if _, keyed := s.templates[name]; !keyed || !used[name] && !ranked.inUse[name] {
 			keys[fsm.AccountKey{Budget: name}] = true
 		}
 	}

@@ -43,12 +43,33 @@ type Query struct {
 	Now budget.Instant
 	// Sessions is the number of sessions in the state.
 	Sessions int
+	// Ranking, if set, replaces the scan of all accounts. It is the result of Rank for the same
+	// grants and text, or the zero value, with which a search finds only the keys that the text names
+	// and those of lease holders.
+	Ranking *Ranking
+}
+
+// Ranking is the part of a search that takes time in proportion to the number of accounts. It is
+// immutable.
+type Ranking struct {
+	keys     map[fsm.AccountKey]bool // the matching keys with the fullest accounts
+	accounts int                     // the number of matching accounts in use
+	inUse    map[string]bool         // the budgets that have such an account
+}
+
+// Rank scans every account of the budgets that the caller may see.
+func Rank(view View, q Query) *Ranking {
+	return newSearcher(view, newViewer(view, q.Grants), q.Text, q.Now).rank()
 }
 
 // Run returns a document with only the limits, holders, key reports and spend that match q, and
-// their totals. It scans every account of the budgets that the caller may see.
+// their totals. Without q.Ranking, it scans the accounts as Rank does.
 func Run(view View, q Query) *overview.Document {
-	return newSearcher(view, newViewer(view, q.Grants), q.Text, q.Now).lists(q.Sessions)
+	s := newSearcher(view, newViewer(view, q.Grants), q.Text, q.Now)
+	if q.Ranking == nil {
+		q.Ranking = s.rank()
+	}
+	return s.lists(q.Ranking, q.Sessions)
 }
 
 // searcher is the state of one search.
@@ -65,14 +86,11 @@ type searcher struct {
 	keyed     []string
 	// callers has what the text names in each keyed budget. It is empty without a text.
 	callers map[string]keyname.Name
-	// inUse has the budgets in which findKeys has found an account.
-	inUse map[string]bool
 }
 
 func newSearcher(view View, v *viewer, text string, now budget.Instant) *searcher {
 	s := &searcher{viewer: v, view: view, now: now, text: overview.Search(text),
-		templates: map[string]budget.Template{}, inUse: map[string]bool{},
-		callers: map[string]keyname.Name{}}
+		templates: map[string]budget.Template{}, callers: map[string]keyname.Name{}}
 	for chunk := range slices.Chunk(slices.Collect(maps.Keys(v.names)), batchSize) {
 		s.view(func(st *fsm.State) {
 			for _, name := range chunk {
@@ -128,9 +146,10 @@ func (a rankedAccount) compare(b rankedAccount) int {
 	return cmp.Or(cmp.Compare(a.Budget, b.Budget), cmp.Compare(a.Key, b.Key))
 }
 
-// findKeys returns the matching keys with the fullest accounts, and the number of matching accounts
-// in use. While there is room, it adds idle keys that begin with the text.
-func (s *searcher) findKeys() (keys map[fsm.AccountKey]bool, inUse int) {
+// rank finds the matching keys with the fullest accounts. While there is room, it adds idle keys
+// that begin with the text.
+func (s *searcher) rank() *Ranking {
+	keys, inUse := map[fsm.AccountKey]bool{}, map[string]bool{}
 	top := overview.NewTop(overview.MaxLimits, rankedAccount.compare)
 	for _, name := range s.keyed {
 		wholeBudget, readsAll := s.text.In(name), s.grants.MayRead(name, nil)
@@ -145,10 +164,9 @@ func (s *searcher) findKeys() (keys map[fsm.AccountKey]bool, inUse int) {
 			top.Add(rankedAccount{fsm.AccountKey{Budget: name, Key: key}, fraction})
 			used = true
 		})
-		s.inUse[name] = used
+		inUse[name] = used
 	}
-	fullest, inUse := top.Items()
-	keys = map[fsm.AccountKey]bool{}
+	fullest, accounts := top.Items()
 	for _, a := range fullest {
 		keys[a.AccountKey] = true
 	}
@@ -163,7 +181,7 @@ func (s *searcher) findKeys() (keys map[fsm.AccountKey]bool, inUse int) {
 			}
 		}
 	}
-	return keys, inUse
+	return &Ranking{keys: keys, accounts: accounts, inUse: inUse}
 }
 
 // namedKeys returns the keys of the caller that the text names, if the viewer may read them. Known
@@ -223,9 +241,10 @@ func (s *searcher) onlyKey(found map[fsm.AccountKey]bool) (only []fsm.AccountKey
 }
 
 // lists returns a document with the limits, holders and key reports that the search finds.
-func (s *searcher) lists(sessions int) *overview.Document {
+func (s *searcher) lists(ranked *Ranking, sessions int) *overview.Document {
 	d := &overview.Document{}
-	keys, inUse := s.findKeys()
+	keys := map[fsm.AccountKey]bool{}
+	maps.Copy(keys, ranked.keys)
 	known, unknown := s.namedKeys(keys)
 	if len(known) == 0 && s.budget == "" {
 		known = s.onlyKey(keys)
@@ -238,7 +257,7 @@ func (s *searcher) lists(sessions int) *overview.Document {
 	d.Total = overview.Total{Budgets: len(s.names), Sessions: sessions,
 		Unseen: max(0, sessions-MaxSessions)}
 	d.Holders, d.Total.Holders = s.holderRows(ids, keys)
-	d.Limits, d.Total.Limits = s.limitRows(keys, inUse)
+	d.Limits, d.Total.Limits = s.limitRows(keys, ranked)
 	d.Spend, d.Total.Spend = s.spend()
 	// A key that was never seen can still be denied, for example by a parent budget.
 	if len(known) > 0 || s.budget == "" && len(d.Limits)+len(d.Holders) > 0 {

@@ -50,8 +50,10 @@ Press q or Ctrl-C to quit. If the output is not a terminal, the view is printed 
 			if output == cli.FormatText && display.IsTerminal(out) {
 				return watchTop(cmd.Context(), target, query, interval, cmd.InOrStdin(), out.(*os.File))
 			}
-			return target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-				d, raw, err := top.Fetch(ctx, c.Admin(), target.Endpoints, query)
+			return target.CallBatch(cmd.Context(), func(
+				ctx context.Context, c *client.Client, resetTimeout func(),
+			) error {
+				d, raw, err := top.FetchComplete(ctx, c.Admin(), target.Endpoints, query, resetTimeout)
 				switch {
 				case err != nil:
 					return err

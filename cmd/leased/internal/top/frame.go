@@ -58,6 +58,9 @@ func frame(d *overview.Document, width, height int) []line {
 	if d.ListsAgeMS > 2000 {
 		lines[1].text += ", " + formatMillis(d.ListsAgeMS) + " ago"
 	}
+	if d.Scanning {
+		lines[1].text += "; scanning keys"
+	}
 	denials, holders := min(len(d.Denials), 3), min(len(d.Holders), 4)
 	if height < 16 {
 		denials, holders = min(denials, 1), 0

@@ -51,6 +51,28 @@ func Fetch(
 	return d, raw, nil
 }
 
+// scanPoll is the pause before FetchComplete asks a node again that is scanning its keys.
+const scanPoll = 250 * time.Millisecond
+
+// FetchComplete is like Fetch, but waits while the node is scanning its keys. It calls responded
+// after each response.
+func FetchComplete(
+	ctx context.Context, c *admin.Client, endpoints []string, filter string, responded func(),
+) (*overview.Document, json.RawMessage, error) {
+	for {
+		d, raw, err := Fetch(ctx, c, endpoints, filter)
+		if err != nil || !d.Scanning {
+			return d, raw, err
+		}
+		responded()
+		select {
+		case <-ctx.Done():
+			return nil, nil, ctx.Err()
+		case <-time.After(scanPoll):
+		}
+	}
+}
+
 // Watch fetches and draws a document at each interval. It returns nil when the user quits, and the
 // error of the last fetch when ctx ends.
 func (s *Screen) Watch(

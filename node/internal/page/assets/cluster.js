@@ -17,6 +17,7 @@ function drawHead() {
     count(D.total.budgets, "budget") + ", " + count(D.total.sessions, "limiter") +
     " in the last 10 minutes." + (D.partial ? " This view shows what " +
     (D.client ? "client " + D.client : "any client") + " has permission to read." : "") +
+    (D.scanning ? " The node is still scanning its keys." : "") +
     (D.lists_age_ms > 2000 ? " Usage was read " + span(D.lists_age_ms) + " ago." : ""));
   $("sign-in").hidden = !D.partial || Boolean(D.client);
   $("sign-in").href = HERE + "sign-in";
