@@ -74,6 +74,9 @@ func (c *Client) Accounts(ctx context.Context, name string, q AccountQuery) (Acc
 	req := &leasedv1.ListAccountsRequest{Budget: name, Keys: q.encode(), Top: q.Top,
 		Metric: q.Metric, PerNanos: int64(q.Per), PageSize: usagePageSize(q.PageSize), Cursor: q.Cursor}
 	var resp *leasedv1.ListAccountsResponse
+	if q.Key == "" {
+		ctx = rpc.ForScan(ctx)
+	}
 	err := c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 		resp, err = leasedv1.NewUsageClient(node).ListAccounts(ctx, req)
 		return err

@@ -73,13 +73,26 @@ func unsendable(request any, err error) error {
 		proto.Size(message), wire.MaxRequest)}
 }
 
+// scanTimeout bounds an attempt of a call that reads all accounts of a budget. A leader that hangs
+// is noticed earlier: see watchSilence.
+const scanTimeout = time.Minute
+
+type scanKey struct{}
+
+// ForScan marks the context of a call whose attempts may take scanTimeout.
+func ForScan(ctx context.Context) context.Context { return context.WithValue(ctx, scanKey{}, true) }
+
 // attempt is Attempt without the Detector.
 func (c *Cluster) attempt(ctx context.Context, call func(context.Context, *Node) error) error {
 	addr, cc, err := c.choose()
 	if err != nil {
 		return err
 	}
-	timed, stop := context.WithTimeout(ctx, c.callTimeout)
+	timeout := c.callTimeout
+	if ctx.Value(scanKey{}) != nil {
+		timeout = max(timeout, scanTimeout)
+	}
+	timed, stop := context.WithTimeout(ctx, timeout)
 	defer stop()
 	callCtx, cancel := context.WithCancelCause(timed)
 	to := c.connect(callCtx, conn{addr, cc})
