@@ -94,6 +94,10 @@ func (c *Client) BackupWithProgress(
 		if err == nil {
 			err = r.collectVirtualKeys(ctx)
 		}
+		if err == nil { // after the last call, since sorting millions of records may outlast ctx
+			b.Seal(time.Now())
+			b.CompactHistory(r.version)
+		}
 		if !errors.Is(err, ErrConflict) {
 			break
 		}

@@ -76,8 +76,6 @@ func (r collector) collect(ctx context.Context) error {
 	if len(read) > 0 {
 		err = r.checkUnedited(ctx, read, backedUp)
 	}
-	r.backup.Seal(time.Now())
-	r.backup.CompactHistory(r.version)
 	return err
 }
 

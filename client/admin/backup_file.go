@@ -3,11 +3,10 @@ package admin
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"reflect"
 	"slices"
 	"strconv"
@@ -120,24 +119,8 @@ func (f backupFile) compact() []byte {
 // ID returns the backup's identifier: a checksum of its content, as 64 hex digits. A restored
 // cluster recognizes the backup by this ID.
 func (b Backup) ID() string {
-	sum := sha256.New()
-	_, _ = sum.Write(b.file().compact()) // a hash never fails
-	b.writeRecords(sum)
-	return hex.EncodeToString(sum.Sum(nil))
-}
-
-// Encode serializes the backup in the file format that ParseBackup reads.
-func (b Backup) Encode() []byte {
-	f := b.file()
-	f.Checksum = b.ID()
-	var out bytes.Buffer
-	if err := json.Indent(&out, f.compact(), "", "  "); err != nil {
-		panic(fmt.Sprintf("client: backup is not valid JSON: %v", err))
-	}
-	out.Truncate(out.Len() - len("\n}"))
-	b.writeRecords(&out)
-	out.WriteString("\n}\n")
-	return out.Bytes()
+	id, _ := b.checksum(func() {})
+	return id
 }
 
 // ParseBackup parses the output of Encode. It rejects a file that is modified, truncated or
@@ -162,10 +145,29 @@ func parseBackup(data []byte) (Backup, error) {
 	if err := checkKind(data); err != nil {
 		return Backup{}, err
 	}
-	var b Backup
-	f, err := readBackup(data, &b)
+	b, f, err := decodeBackup(bytes.NewReader(data))
 	if err != nil {
 		return Backup{}, err
+	}
+	again := b.file()
+	if f.Version >= recordsVersion && again.Version == f.Version {
+		return b, b.problems() // too large to compare; the checksum covers all that was read
+	}
+	var compact bytes.Buffer
+	if err := json.Compact(&compact, data); err != nil {
+		return Backup{}, damaged(err)
+	}
+	again.Checksum = f.Checksum
+	if !sameFields(compact.Bytes(), again.compact()) {
+		return Backup{}, errForeignField
+	}
+	return b, b.problems()
+}
+
+// decodeBackup reads a file, and verifies its checksum.
+func decodeBackup(r io.Reader) (b Backup, f backupFile, err error) {
+	if f, err = readBackup(r, &b); err != nil {
+		return b, f, err
 	}
 	b = Backup{ClusterTime: time.Duration(f.ClusterTimeNS), AppliedIndex: f.AppliedIndex,
 		Digest: f.Digest, DriftPPM: f.DriftPPM, Cluster: f.Cluster, Last: f.Last,
@@ -178,23 +180,10 @@ func parseBackup(data []byte) (Backup, error) {
 		b.guessBlocks()
 	}
 	if id := b.ID(); f.Checksum != id {
-		return Backup{}, fmt.Errorf("checksum: is %.70q, but the content has checksum %s: the file was "+
+		return b, f, fmt.Errorf("checksum: is %.70q, but the content has checksum %s: the file was "+
 			"modified or corrupted", f.Checksum, id)
 	}
-	again := b.file()
-	if f.Version >= recordsVersion && again.Version == f.Version {
-		return b, b.problems() // too large to compare; the checksum covers all that was read
-	}
-	var compact bytes.Buffer
-	if err := json.Compact(&compact, data); err != nil {
-		return Backup{}, damaged(err)
-	}
-	again.Checksum = f.Checksum
-	if !sameFields(compact.Bytes(), again.compact()) {
-		return Backup{}, errors.New("the file has a duplicate or unknown field: it was not " +
-			"written by a backup")
-	}
-	return b, b.problems()
+	return b, f, nil
 }
 
 // sameFields reports whether two compact JSON texts have the same fields, in any order: some

@@ -1,7 +1,7 @@
 package admin
 
 import (
-	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,6 +18,10 @@ const maxBackupValue = 1 << 20
 // errBackupValue is returned for a value that is too long.
 var errBackupValue = fmt.Errorf("a value exceeds the maximum of %d bytes",
 	maxBackupValue)
+
+// errForeignField is returned for a file with a field that Encode would not write.
+var errForeignField = errors.New(
+	"the file has a duplicate or unknown field: it was not written by a backup")
 
 // ration ends the reading of a value that is too long.
 type ration struct {
@@ -42,8 +46,8 @@ type backupReader struct {
 }
 
 // readBackup returns the fields of a file, and puts its records into b.
-func readBackup(data []byte, b *Backup) (f backupFile, err error) {
-	in := &ration{Reader: bytes.NewReader(data), left: maxBackupValue}
+func readBackup(file io.Reader, b *Backup) (f backupFile, err error) {
+	in := &ration{Reader: file, left: maxBackupValue}
 	r := backupReader{in, json.NewDecoder(in)}
 	r.dec.DisallowUnknownFields()
 	if _, err := r.dec.Token(); err != nil {
@@ -63,7 +67,7 @@ func readBackup(data []byte, b *Backup) (f backupFile, err error) {
 		}
 		name, _ := token.(string)
 		if seen[name] {
-			return f, errors.New("the file has a duplicate or unknown field: it was not written by a backup")
+			return f, errForeignField
 		}
 		seen[name] = true
 		switch value, known := values[name]; {
@@ -108,7 +112,18 @@ func readBackup(data []byte, b *Backup) (f backupFile, err error) {
 			return f, err
 		}
 	}
-	return f, b.setHistory(history, historyKeys)
+	return f, cmp.Or(r.end(), b.setHistory(history, historyKeys))
+}
+
+// end reads the closing brace, which must be the last token.
+func (r backupReader) end() error {
+	if _, err := r.dec.Token(); err != nil {
+		return damaged(err)
+	}
+	if _, err := r.dec.Token(); !errors.Is(err, io.EOF) {
+		return damaged(cmp.Or(err, errors.New("there is more after its end")))
+	}
+	return nil
 }
 
 // ledgerList reads the list of a ledger that a field has.

@@ -1,13 +1,13 @@
 package admin
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
-	"io/fs"
 	"regexp"
+	"strconv"
+	"strings"
 
 	"github.com/leased-io/leased/core/budget"
 )
@@ -16,8 +16,8 @@ import (
 // elements. They follow the other fields, one record per line. Version 4 adds the lists of the
 // ledger in the same way, and version 5 the records of keys and the phases of windows.
 
-// MaxLargeBackupSize is the maximum size of a backup file with key settings or usage, in bytes. It
-// fits about ten million records.
+// MaxLargeBackupSize is the maximum size of a backup with key settings or usage that ParseBackup
+// accepts, in bytes. It fits about ten million records. ReadBackup reads larger files.
 const MaxLargeBackupSize = 1 << 30
 
 // BackupOverride is an override for all keys of a budget.
@@ -48,8 +48,10 @@ func (k BackupKey) compare(m BackupKey) int {
 }
 
 func (u BackupUsage) compare(v BackupUsage) int {
-	return cmp.Or(cmp.Compare(u.Budget, v.Budget), cmp.Compare(u.Limit, v.Limit),
-		cmp.Compare(u.Key, v.Key))
+	if u.Limit == v.Limit && u.Budget == v.Budget {
+		return strings.Compare(u.Key, v.Key)
+	}
+	return cmp.Or(cmp.Compare(u.Budget, v.Budget), cmp.Compare(u.Limit, v.Limit))
 }
 
 func (o BackupOverride) budgetName() string { return o.Budget }
@@ -161,16 +163,48 @@ func writeList[T any](w io.Writer, name string, list []T) {
 		return
 	}
 	separator := fmt.Sprintf(",\n  %q: [\n    ", name)
+	var line []byte
 	for i := range list {
-		data, err := json.Marshal(&list[i])
-		if err != nil {
-			panic(fmt.Sprintf("client: cannot encode backup: %v", err)) // it has no such types
-		}
-		_, _ = io.WriteString(w, separator)
-		_, _ = w.Write(data)
+		line = appendRecord(append(line[:0], separator...), &list[i])
+		_, _ = w.Write(line)
 		separator = ",\n    "
 	}
 	_, _ = io.WriteString(w, "\n  ]")
+}
+
+// appendRecord appends the JSON of a record. The usual usage record needs no reflection.
+func appendRecord(b []byte, record any) []byte {
+	u, ok := record.(*BackupUsage)
+	if !ok || len(u.Charges) == 0 || !isPlain(u.Budget) || !isPlain(u.Key) {
+		data, err := json.Marshal(record)
+		if err != nil {
+			panic(fmt.Sprintf("client: cannot encode backup: %v", err)) // it has no such types
+		}
+		return append(b, data...)
+	}
+	b = append(append(b, `{"budget":"`...), u.Budget...)
+	b = strconv.AppendInt(append(b, `","limit":`...), int64(u.Limit), 10)
+	b = append(append(append(b, `,"key":"`...), u.Key...), '"')
+	if u.Window != 0 {
+		b = strconv.AppendInt(append(b, `,"window":`...), int64(u.Window), 10)
+	}
+	b = append(b, `,"charges":[`...)
+	for _, c := range u.Charges {
+		b = strconv.AppendInt(append(b, `{"n":`...), int64(c.N), 10)
+		b = strconv.AppendInt(append(b, `,"for_ns":`...), int64(c.For), 10)
+		b = append(b, "},"...)
+	}
+	return append(b[:len(b)-1], "]}"...)
+}
+
+// isPlain reports whether a text is not empty, and encoding/json would escape none of it.
+func isPlain(text string) bool {
+	for _, c := range []byte(text) {
+		if c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
+			return false
+		}
+	}
+	return text != ""
 }
 
 // largeHeader matches the beginning of a file that may exceed MaxBackupSize.
@@ -186,42 +220,6 @@ func maxSizeOf(data []byte) int {
 		return MaxLargeBackupSize
 	}
 	return MaxBackupSize
-}
-
-// ReadBackup reads a backup file and parses it like ParseBackup. It stops reading at the maximum
-// size for the file's version. Errors of r are returned as they are.
-func ReadBackup(r io.Reader) (Backup, error) {
-	head, err := io.ReadAll(io.LimitReader(r, headerSize))
-	if err != nil {
-		return Backup{}, err
-	}
-	limit := int64(maxSizeOf(head)) + 1
-	data, err := readAll(io.LimitReader(io.MultiReader(bytes.NewReader(head), r), limit),
-		min(fileSize(r), limit))
-	if err != nil {
-		return Backup{}, err
-	}
-	return ParseBackup(data)
-}
-
-// fileSize returns the size of r if it is a regular file, and otherwise 0.
-func fileSize(r io.Reader) int64 {
-	if f, ok := r.(fs.File); ok {
-		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-			return info.Size()
-		}
-	}
-	return 0
-}
-
-// readAll is io.ReadAll, but allocates only once if the expected size is right.
-func readAll(r io.Reader, expected int64) ([]byte, error) {
-	if expected == 0 {
-		return io.ReadAll(r)
-	}
-	data := bytes.NewBuffer(make([]byte, 0, expected+bytes.MinRead))
-	_, err := data.ReadFrom(r)
-	return data.Bytes(), err
 }
 
 func tooLarge(data []byte) error {

@@ -37,7 +37,8 @@ type RestoreOptions struct {
 	Automatic func(budget.Budget) bool
 	// Each, if set, is called for every budget: parents first, and otherwise by name.
 	Each func(RestoredBudget)
-	// Progress, if set, is called after responses with the number of records that are restored.
+	// Progress, if set, is called after responses with the number of records that are restored. It is
+	// called with 0 while the checksum of a large backup is computed.
 	Progress func(done, total int)
 }
 
@@ -102,7 +103,8 @@ func (c *Client) RestoreWith(
 		return RestoreResult{}, ErrClosed
 	}
 	c.cluster.ForgetCluster()
-	r := &restorer{client: c, backup: b, options: o, result: RestoreResult{ID: b.ID()}}
+	r := &restorer{client: c, backup: b, options: o}
+	r.result.ID, _ = b.checksum(func() { r.report(0) })
 	r.result.Age = r.age()
 	r.result.Gap = UsageGap{From: b.Ledger.Until.Time(), To: time.Now().UTC(),
 		Cause: string(backup.CauseRestore)}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/leased-io/leased/core/access"
 )
@@ -29,9 +28,6 @@ func (r collector) collectVirtualKeys(ctx context.Context) (err error) {
 	})
 	if err == nil && r.version >= ledgerClusterVersion {
 		err = r.collectObjectOwners(ctx)
-	}
-	if r.backup.Taken.IsZero() {
-		r.backup.Seal(time.Now())
 	}
 	return err
 }

@@ -78,24 +78,22 @@ running node's directory works too: the command warns about the log entries that
 // writeBackup writes a backup to a file, and prints a summary followed by note. If file is "-", it
 // writes only the backup to out.
 func writeBackup(out io.Writer, file string, b admin.Backup, force bool, note string) error {
-	data := b.Encode()
-	if len(data) > admin.MaxLargeBackupSize {
-		return cli.Errorf(cli.ExitFailed,
-			"nothing was backed up: the backup has %d bytes, the maximum is %d",
-			len(data), admin.MaxLargeBackupSize)
-	}
-	if file == "-" {
-		_, err := out.Write(data)
+	var id string
+	write := func(w io.Writer) (err error) {
+		id, err = b.Write(w)
 		return err
 	}
-	if err := writeFileAtomic(file, data, force); err != nil {
+	if file == "-" {
+		return write(out)
+	}
+	if err := streamFileAtomic(file, write, force); err != nil {
 		return err
 	}
 	if b.Ledger.IsZero() {
 		note += noLedgerWarning + "\n"
 	}
 	_, err := fmt.Fprintf(out, "backup %s: %s as of cluster time %s, id %.*s\n%s", file,
-		describeBackup(b), timetext.Format(b.ClusterTime), shortIDLength, b.ID(), note)
+		describeBackup(b), timetext.Format(b.ClusterTime), shortIDLength, id, note)
 	return err
 }
 

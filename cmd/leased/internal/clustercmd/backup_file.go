@@ -27,7 +27,15 @@ func checkOverwrite(file string, force bool) error {
 
 // writeFileAtomic writes and syncs a temporary file and renames it, so that a crash leaves either
 // the old file or the new one.
-func writeFileAtomic(file string, data []byte, force bool) (err error) {
+func writeFileAtomic(file string, data []byte, force bool) error {
+	return streamFileAtomic(file, func(w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	}, force)
+}
+
+// streamFileAtomic is writeFileAtomic for the content that write produces.
+func streamFileAtomic(file string, write func(io.Writer) error, force bool) (err error) {
 	defer func() {
 		if err != nil && cli.ExitCodeOf(err) == cli.ExitFailed {
 			err = cli.Errorf(cli.ExitFailed, "write backup: %w", err)
@@ -39,8 +47,7 @@ func writeFileAtomic(file string, data []byte, force bool) (err error) {
 		return err
 	}
 	defer func() { _ = os.Remove(tmp.Name()) }() // fails after the rename, which is harmless
-	_, err = tmp.Write(data)
-	if err = errors.Join(err, tmp.Sync(), tmp.Close()); err != nil {
+	if err = errors.Join(write(tmp), tmp.Sync(), tmp.Close()); err != nil {
 		return err
 	}
 	if err := checkOverwrite(file, force); err != nil { // the file may have been created meanwhile

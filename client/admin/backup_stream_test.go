@@ -1,0 +1,83 @@
+package admin
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+func backupOfUsers(n int) Backup {
+	b := Backup{Budgets: []budget.Budget{budget.Budget{Name: "users", Keyed: true,
+		Limits: []budget.Limit{{Metric: "requests", Amount: 100, Per: 24 * time.Hour}}}.Canonical()}}
+	for i := range n {
+		b.Usage = append(b.Usage, BackupUsage{"users", budget.CarriedUsage{Key: fmt.Sprint("user-", i),
+			Charges: []budget.CarriedCharge{{N: 1, For: time.Hour}}}})
+	}
+	b.Seal(time.Now())
+	return b
+}
+
+// A backup's checksum covers these bytes, so they must stay those of encoding/json.
+func TestUsageRecordsEncodeAsJSON(t *testing.T) {
+	charges := []budget.CarriedCharge{{N: 7, For: time.Hour}, {N: -1}}
+	keys := []string{"", "é", "\u2028"}
+	for c := range 256 {
+		keys = append(keys, string([]byte{'k', byte(c)}))
+	}
+	for i, key := range keys {
+		for n := range len(charges) + 1 {
+			u := BackupUsage{"users", budget.CarriedUsage{Limit: i % 3, Key: key,
+				Window: budget.Window(i%3 - 1), Charges: charges[:n]}}
+			if want, _ := json.Marshal(&u); !bytes.Equal(appendRecord(nil, &u), want) {
+				t.Errorf("got %s, want %s", appendRecord(nil, &u), want)
+			}
+		}
+	}
+}
+
+func TestLargeBackupIsStreamed(t *testing.T) {
+	const buffered = 300
+	b, file := backupOfUsers(20), &bytes.Buffer{}
+	if id, err := b.Write(file); err != nil || id != b.ID() || !bytes.Equal(file.Bytes(), b.Encode()) {
+		t.Fatalf("wrote %s with ID %s and %v, want %s", file, id, err, b.Encode())
+	}
+	text := file.String()
+	for _, valid := range []string{text, "\ufeff" + text, strings.ReplaceAll(text, "\n", "\r\n")} {
+		if got, err := readBackupStream(strings.NewReader(valid), buffered); err != nil ||
+			got.ID() != b.ID() {
+			t.Errorf("got %+v and %v, want %+v", got, err, b)
+		}
+	}
+	damaged := []string{text + "{}", text + "x", strings.Replace(text, "user-7", "user-77", 1),
+		strings.Replace(text, `"version": 3`, `"version": 4`, 1)}
+	for end := range len(text) - 1 {
+		damaged = append(damaged, text[:end])
+	}
+	for _, text := range damaged {
+		if _, err := readBackupStream(strings.NewReader(text), buffered); !errors.Is(err, ErrInvalid) {
+			t.Fatalf("got %v, want ErrInvalid for %s", err, text)
+		}
+	}
+	failing := io.MultiReader(strings.NewReader(text[:2*buffered]), iotest.ErrReader(io.ErrClosedPipe))
+	if _, err := readBackupStream(failing, buffered); !errors.Is(err, io.ErrClosedPipe) ||
+		errors.Is(err, ErrInvalid) {
+		t.Errorf("got %v, want the reader's error", err)
+	}
+}
+
+// A restore's timeout expired while it computed the checksum of a large backup.
+func TestChecksumReportsProgress(t *testing.T) {
+	b, calls := backupOfUsers(1), 0
+	b.Usage[0].Key = strings.Repeat("k", bytesPerProgress)
+	if b.checksum(func() { calls++ }); calls != 1 {
+		t.Errorf("got %d reports for %d bytes, want 1", calls, bytesPerProgress)
+	}
+}
