@@ -59,8 +59,8 @@ var arrivalPatterns = map[string]func(r *rand.Rand, i int) float64{
 
 const requestsPerPeriod = 1500
 
-// TestRoundedAccountsServeLikeAnExactLog sends the same requests to a sliding window and to an exact
-// log. The window must never exceed its amount, and must admit 0.99 of what the log admits.
+// TestRoundedAccountsServeLikeAnExactLog sends the same requests to a sliding window and to an
+// exact log. The window must never exceed its amount, and must admit 0.99 of what the log admits.
 func TestRoundedAccountsServeLikeAnExactLog(t *testing.T) {
 	tier.Long(t)
 	seed := testseed.Get(t)
@@ -192,6 +192,28 @@ func TestTheCheckerFollowsRoundedCharges(t *testing.T) {
 		t.Errorf("without the rounding: %v\nwith a coarse grid: %v\n%d credits were postponed",
 			hidden, coarse, postponedCredits)
 	}
+}
+
+// TestResetFollowsRoundedCharges: a cancelled charge that is rounded is not refunded as well, and
+// does not count again before its later expiry.
+func TestResetFollowsRoundedCharges(t *testing.T) {
+	l := limitOfKind(budget.KindSliding, 100, 1024*time.Second)
+	f := newCreditFixture(t, l)
+	f.r.a.compaction = compaction.Bounds{Listed: 4, PackedSize: 26, GridSteps: budget.MaxGridSteps}
+	var grants []lease.Grant
+	for i := range 6 {
+		if f.now = budget.Instant(0).Add(time.Duration(70+2*i) * time.Second); i == 2 {
+			f.credit(0)
+		}
+		grants = append(grants, f.acquire(1, 1))
+	}
+	if !f.r.a.HasRoundedCharges() {
+		t.Fatal("the charges are not rounded")
+	}
+	f.giveBack(grants[0], 1)
+	f.wantLeft("after the return of a cancelled lease", 96)
+	f.now = budget.Instant(0).Add(74*time.Second + f.r.a.ledger.Limit(1).Spec().Memory())
+	f.wantLeft("after the exact expiry of the cancelled charges", 96)
 }
 
 // TestLargeAccountsShrinkAfterTheUpgrade: version 8 lists every charge. The first write of version

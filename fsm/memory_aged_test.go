@@ -18,8 +18,8 @@ import (
 // maxAgedBytes bounds the memory of a key's accounts in one limit, whatever its traffic.
 const maxAgedBytes = 2000
 
-// agedTraffic is the traffic of each key during more than a period. It is sent to the ledger, so that no
-// session or lease takes memory.
+// agedTraffic is the traffic of each key during more than a period. It is sent to the ledger, so
+// that no session or lease takes memory.
 type agedTraffic struct {
 	name string
 	kind budget.Kind

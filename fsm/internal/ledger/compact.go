@@ -42,9 +42,9 @@ func (l *Limit) compact(key string, a *budget.Account) {
 	}
 }
 
-// keptUnpacked returns how many of its latest charges an account does not pack. A change of a packed
-// charge takes about as long as a whole request. So the few busiest accounts of a limit keep the
-// charges of outstanding leases, and as many earlier ones, to which reports move them.
+// keptUnpacked returns how many of its latest charges an account does not pack. A change of a
+// packed charge takes about as long as a whole request. So the few busiest accounts of a limit keep
+// the charges of outstanding leases, and as many earlier ones, to which reports move them.
 func (l *Limit) keptUnpacked(a *budget.Account) int {
 	list, now, bounds := a.Timed.List, l.now(), l.ledger.compaction
 	outstanding := len(list) - sort.Search(len(list), func(i int) bool { return list[i].Until > now })
