@@ -65,6 +65,19 @@ var timedMutants = []Mutant{
 		Edits: []Edit{{"fsm/internal/ledger.Origin.chargesExpireAt", "if 2 of 2", drop}},
 	},
 	{
+		Name: "charges-rounded-down", Rule: "Books", By: Tested,
+		Means: "the charges of a large account are rounded to an earlier expiry",
+		Test:  Test{"fsm", "TestResetFollowsRoundedCharges"},
+		Edits: []Edit{{"core/budget.Rounding.Round", "return 2 of 2",
+			"return max(r.Grid, t/r.Grid*r.Grid)"}},
+	},
+	{
+		Name: "rounding-leaves-credit", Rule: "Books", By: Tested,
+		Means: "a credit stays at the exact expiry of a charge that is rounded",
+		Test:  Test{"fsm", "TestResetFollowsRoundedCharges"},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.roundOffset", Body, "return"}},
+	},
+	{
 		Name: "pool-outlives-tick", Rule: "R6", By: Pure, Ablation: "S_abl_anytime",
 		Means: "credits from the local token pool are reported as spent when the pool was filled",
 		Edits: []Edit{{"lease.limitState.poolEnd", "return 2 of 2", "return d.end"}},
