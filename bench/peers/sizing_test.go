@@ -45,25 +45,41 @@ func BenchmarkSizing(b *testing.B) {
 	} {
 		b.Run("nodes/"+limit.name, func(b *testing.B) {
 			cluster := l.cluster(b, leasedWAL, limit.policy)
-			clients := make([]decideFunc, sizingClients)
-			for i := range clients {
-				var err error
-				if clients[i], err = openLeased(b.Context(), cluster.Client(), limit.policy); err != nil {
-					b.Fatal(err)
-				}
-			}
-			reportResources(b, cluster.Process(cluster.Leader()).PID(), sizingPerSec, clients...)
+			reportResources(b, cluster.Process(cluster.Leader()).PID(),
+				offeredLoad{sizingPerSec, sizingLength, sizingKey, openClients(b, cluster, limit.policy)})
 		})
 		b.Run("agent/"+limit.name, func(b *testing.B) {
 			pid, decide := startAgent(b, l, limit.policy)
-			reportResources(b, pid, agentPerSec, decide)
+			reportResources(b, pid, offeredLoad{agentPerSec, sizingLength, sizingKey, []decideFunc{decide}})
 		})
 	}
+	b.Run("nodes/aged", func(b *testing.B) { reportAgedNodes(b, l) })
 	for _, streams := range []int{1000, 4000} {
 		b.Run(fmt.Sprint("gateway/streams=", streams), func(b *testing.B) {
 			reportGatewayMemory(b, l, streams)
 		})
 	}
+}
+
+// offeredLoad is requests at a fixed rate, which go to the clients in turn.
+type offeredLoad struct {
+	perSec  int
+	length  time.Duration
+	key     func(request int) string
+	clients []decideFunc
+}
+
+func sizingKey(request int) string { return newUsers.key(int64(request % sizingUsers)) }
+
+func openClients(b *testing.B, cluster *testcluster.Cluster, policy budget.Budget) []decideFunc {
+	clients := make([]decideFunc, sizingClients)
+	for i := range clients {
+		var err error
+		if clients[i], err = openLeased(b.Context(), cluster.Client(), policy); err != nil {
+			b.Fatal(err)
+		}
+	}
+	return clients
 }
 
 // startAgent starts a cluster and an agent, and returns a client of the agent's HTTP API.
@@ -103,12 +119,12 @@ func startAgent(b *testing.B, l launcher, policy budget.Budget) (pid int, decide
 }
 
 // reportResources reports the achieved rate, and what one process uses at that rate.
-func reportResources(b *testing.B, pid, perSec int, clients ...decideFunc) {
-	pace(b, perSec, sizingWarmUp, clients)
+func reportResources(b *testing.B, pid int, load offeredLoad) {
+	load.pace(b, sizingWarmUp)
 	cpuBefore, writtenBefore := resourceUsage(b, pid)
 	requests := 0
 	for b.Loop() {
-		requests += pace(b, perSec, sizingLength, clients)
+		requests += load.pace(b, load.length)
 	}
 	cpu, written := resourceUsage(b, pid)
 	peak, err := peakMegabytes(pid)
@@ -123,15 +139,15 @@ func reportResources(b *testing.B, pid, perSec int, clients ...decideFunc) {
 	b.ReportMetric(0, "ns/op") // the length of a run is fixed
 }
 
-// pace sends the requests that are due every millisecond, to the clients and users in turn. It
-// returns their number, and fails unless all were admitted.
-func pace(b *testing.B, perSec int, length time.Duration, clients []decideFunc) (sent int) {
+// pace sends the requests that are due every millisecond. It returns their number, and fails
+// unless all were admitted.
+func (l offeredLoad) pace(b *testing.B, length time.Duration) (sent int) {
 	due, errs := make(chan int), make([]error, maxInFlight)
 	var callers sync.WaitGroup
 	for i := range errs {
 		callers.Go(func() {
 			for n := range due {
-				admitted, err := clients[n%len(clients)](b.Context(), newUsers.key(int64(n%sizingUsers)))
+				admitted, err := l.clients[n%len(l.clients)](b.Context(), l.key(n))
 				if !admitted {
 					errs[i] = errors.Join(errRefused, err)
 				}
@@ -141,7 +157,7 @@ func pace(b *testing.B, perSec int, length time.Duration, clients []decideFunc) 
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for begin := time.Now(); time.Since(begin) < length; {
-		if sent >= int(time.Since(begin).Seconds()*float64(perSec)) {
+		if sent >= int(time.Since(begin).Seconds()*float64(l.perSec)) {
 			<-tick.C
 			continue
 		}

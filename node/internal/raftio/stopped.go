@@ -10,7 +10,16 @@ import (
 // OpenStores does, locks it meanwhile, and changes nothing in it. After an error the state machine
 // must be discarded.
 func ReplayStopped(dir string, fsm raft.FSM, log hclog.Logger) error {
-	return (&verifier{dir: dir, fsm: fsm}).run(log)
+	_, err := ReplayToEnd(dir, fsm, log)
+	return err
+}
+
+// ReplayToEnd is ReplayStopped, and also returns the end of the log: the zero value if it is empty.
+func ReplayToEnd(dir string, fsm raft.FSM, log hclog.Logger) (LogEnd, error) {
+	v := &verifier{dir: dir, fsm: fsm}
+	err := v.run(log)
+	v.end.Stored = max(v.found.LastIndex, v.found.Snapshot.Index)
+	return v.end, err
 }
 
 // VerifyStopped returns the error with which OpenStores would refuse a data directory, and changes

@@ -1,0 +1,73 @@
+package peers
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testing/testcluster"
+)
+
+const (
+	// agedKey formats a user's number like a UUID.
+	agedKey = "%08x-0000-4000-8000-000000000000"
+	// agedLength is long enough for every node to write and verify a snapshot.
+	agedLength = 3 * time.Minute
+)
+
+var agedUsers = flag.Int("aged.users", sizingUsers, "the users of BenchmarkSizing/nodes/aged")
+
+// reportAgedNodes is the per-user workload on the state that it leaves after two months: a full
+// sliding window for every user, and the default usage history.
+func reportAgedNodes(b *testing.B, l launcher) {
+	policy := budget.Budget{Name: "users", Keyed: true, Limits: []budget.Limit{
+		{Metric: "requests", Kind: budget.KindSliding, Amount: 1000, Per: time.Hour}}}
+	cluster := l.cluster(b, leasedWAL, policy)
+	cluster.WaitConverged()
+	nodes := cluster.Running()
+	age := exec.CommandContext(b.Context(), testcluster.Build(b, "../..", "./node/internal/age"),
+		"-key", agedKey, "-users", strconv.Itoa(*agedUsers))
+	for _, id := range nodes {
+		cluster.Stop(id)
+		age.Args = append(age.Args, cluster.DataDir(id))
+	}
+	if out, err := age.CombinedOutput(); err != nil {
+		b.Fatalf("%v: %s", err, out)
+	}
+	snapshots := func(id string) []string {
+		files, _ := filepath.Glob(filepath.Join(cluster.DataDir(id), "snapshots", "*[0-9]", "state.bin"))
+		return files
+	}
+	aged := map[string][]string{}
+	for _, id := range nodes {
+		aged[id] = snapshots(id)
+		cluster.Start(id)
+	}
+	cluster.WaitReady()
+	reportResources(b, cluster.Process(cluster.Leader()).PID(), offeredLoad{
+		perSec: sizingPerSec * *agedUsers / sizingUsers, length: agedLength,
+		key:     func(n int) string { return fmt.Sprintf(agedKey, n%*agedUsers) },
+		clients: openClients(b, cluster, policy)})
+	var largest, size float64
+	for _, id := range nodes {
+		files := snapshots(id)
+		if slices.Equal(files, aged[id]) {
+			b.Fatalf("node %s has written no snapshot in %s", id, agedLength)
+		}
+		info, statErr := os.Stat(files[len(files)-1])
+		peak, err := peakMegabytes(cluster.Process(id).PID())
+		if err != nil || statErr != nil {
+			b.Fatal(err, statErr)
+		}
+		largest, size = max(largest, peak), max(size, float64(info.Size())/1e6)
+	}
+	b.ReportMetric(largest, "peak-MB") // of any node
+	b.ReportMetric(size, "snapshot-MB")
+}
