@@ -160,7 +160,7 @@ func (l *Limiter) decideOrQueue(
 		return l.undecided(), w, err
 	}
 	d := l.decideLocked(now, r, h)
-	if r.Wait.shouldWait(d.Verdict) || c != nil && c.returning != nil && d.Verdict == Denied {
+	if r.Wait.shouldWait(d) || c != nil && c.returning != nil && d.Verdict == Denied {
 		w, err := l.queueLocked(now, r, h, c, d.Verdict)
 		if w != nil {
 			l.trackQueueLocked(now, d.Verdict)

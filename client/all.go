@@ -256,7 +256,7 @@ func (j *joint) isTransient(ctx context.Context, p *part) bool {
 // mayWait reports whether every rejecting part is to be waited for.
 func (j *joint) mayWait() bool {
 	return !slices.ContainsFunc(j.parts, func(p part) bool {
-		return p.rejects() && !p.Request.Wait.shouldWait(p.result.Verdict)
+		return p.rejects() && !p.Request.Wait.shouldWait(p.result.Decision)
 	})
 }
 

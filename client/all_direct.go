@@ -148,7 +148,7 @@ func (j *joint) ask(ctx context.Context) (again bool, err error) {
 	switch {
 	case err != nil:
 		return j.failed(ctx, parts, err)
-	case res.Verdict == direct.Full && !slices.ContainsFunc(parts, (*part).outlastsFullBudget):
+	case res.Verdict == direct.Full && !slices.ContainsFunc(parts, (*part).hasShadowLimits):
 		for _, p := range parts {
 			p.result.Decision = p.path.noRoom(res.Answer)
 		}
@@ -160,11 +160,8 @@ func (j *joint) ask(ctx context.Context) (again bool, err error) {
 	return res.Verdict != direct.Granted && !j.isRejected(), nil
 }
 
-// outlastsFullBudget reports whether the part may be admitted although a budget has no room for a
-// key, because it waits or has limits in shadow mode. Its Limiter finds out.
-func (p *part) outlastsFullBudget() bool {
-	return p.Request.Wait.waitsForCredits() || p.isShadowed() || p.path.terms.layout.Mixed()
-}
+// hasShadowLimits reports whether any limit of a direct part is in shadow mode.
+func (p *part) hasShadowLimits() bool { return p.isShadowed() || p.path.terms.layout.Mixed() }
 
 // failed returns the results of ask after an error of the pipeline.
 func (j *joint) failed(ctx context.Context, parts []*part, cause error) (again bool, err error) {

@@ -205,8 +205,7 @@ func (p *directPath) decide(
 	}
 	shadow := p.terms.Rules.Mode == budget.ModeShadow
 	switch {
-	case step > stepPromote,
-		(d.Verdict == Denied || d.Verdict == Unavailable) && r.Wait.waitsForCredits() && !shadow:
+	case step > stepPromote, d.Verdict == Denied && r.Wait.waitsForCredits() && !shadow:
 		return Decision{}, max(step, stepUseLimiter), nil
 	case err != nil:
 		known, denied := p.denialAfterError(key, cost, err)

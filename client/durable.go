@@ -177,7 +177,7 @@ func (r Reservations) reserve(
 	var waiting *queuedepth.Waiter
 	defer func() { waiting.Leave() }()
 	for {
-		got, refused, err := r.ask(ctx, req, p)
+		got, refused, err := r.ask(ctx, req)
 		wait := leastAskAgain
 		switch {
 		case refused != nil:
@@ -234,7 +234,7 @@ func (r Reservations) Replace(
 	if err != nil {
 		return nil, rpc.Named("reserve from budget", budget, err)
 	}
-	got, _, err := r.ask(ctx, req, WaitForDecision)
+	got, _, err := r.ask(ctx, req)
 	return got, err
 }
 
@@ -286,7 +286,7 @@ func (r *refusal) error(name string) error {
 
 // ask makes one request until it is decided. The error is nil if the reservation is open.
 func (r Reservations) ask(
-	ctx context.Context, req *leasedv1.ReserveRequest, p WaitPolicy,
+	ctx context.Context, req *leasedv1.ReserveRequest,
 ) (got *HeldReservation, refused *refusal, err error) {
 	if err := r.checkAmountsSupported(ctx); err != nil {
 		return nil, nil, rpc.Named("reserve from budget", req.GetBudget(), err)
@@ -298,7 +298,7 @@ func (r Reservations) ask(
 			int64(r.client.batcher.RoundTrip().Timeout()+minBeginWithin))
 		from := r.client.clock.now() // R7
 		resp, err := node.Reservations().Reserve(ctx, req)
-		if err != nil && !p.waitsForCredits() {
+		if rpc.IsBudgetFull(err) {
 			return rpc.RefuseFull(err)
 		} else if err != nil {
 			return err

@@ -28,7 +28,8 @@ func (l *Limiter) isRejectedLocked(now lease.Reading) bool {
 		(undecided.Full || time.Duration(now.Mono-l.call.since) >= l.unavailableAfter)
 }
 
-// isFullLocked reports whether the cluster has rejected the limiter's call, because it is full.
+// isFullLocked reports whether the cluster has rejected the limiter's call, because its budget has
+// no room for the key.
 func (l *Limiter) isFullLocked() bool {
 	undecided, failed := errors.AsType[*rpc.Undecided](l.failure.err)
 	return failed && undecided.Full
@@ -44,7 +45,8 @@ func (l *Limiter) outlastsLocked(now lease.Reading, p WaitPolicy) bool {
 func (l *Limiter) explainForLocked(
 	now lease.Reading, v lease.Verdict, cost lease.Cost, p WaitPolicy,
 ) Decision {
-	if (v == lease.Pending || v == lease.Lost) && !l.notAllowedLocked() && l.outlastsLocked(now, p) {
+	if (v == lease.Pending || v == lease.Lost) && !l.notAllowedLocked() && !l.isFullLocked() &&
+		l.outlastsLocked(now, p) {
 		return Decision{Verdict: Pending, Decider: l.by}
 	}
 	return l.explainLocked(now, v, cost)

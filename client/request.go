@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"strconv"
 
 	"github.com/leased-io/leased/client/internal/rpc"
@@ -58,14 +59,14 @@ func (p WaitPolicy) String() string {
 }
 
 // shouldWait reports whether a caller keeps waiting after a verdict.
-func (p WaitPolicy) shouldWait(v Verdict) bool {
-	switch v {
+func (p WaitPolicy) shouldWait(d Decision) bool {
+	switch d.Verdict {
 	case Pending:
 		return p != NoWait
 	case Denied:
 		return p.waitsForCredits()
 	case Unavailable:
-		return p == WaitForCredits
+		return p == WaitForCredits && !errors.Is(d.cause, rpc.ErrFull)
 	}
 	return false
 }

@@ -42,7 +42,7 @@ func (l *Limiter) serveInOrderLocked() {
 			l.trackQueueLocked(now, Pending)
 			return
 		}
-		if !w.deciding && w.request.Wait.shouldWait(d.Verdict) {
+		if !w.deciding && w.request.Wait.shouldWait(d) {
 			w.denied = d.Verdict == Denied
 			l.trackQueueLocked(now, d.Verdict)
 			if l.rejectLateLocked(now, w, d); w.place.of == nil {

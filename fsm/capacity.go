@@ -84,13 +84,13 @@ func (s *State) checkRoom(l *ledger.Limit, key string, client uint64) (res Resul
 	if !full {
 		return res, false
 	}
-	whose := ""
+	qualifier := ""
 	if shortage.OfClient {
-		whose = " of this client"
+		qualifier = " of this client"
 	}
 	return Result{Code: CodeFull, Detail: fmt.Sprintf("accounts: budget %q has no room for new keys%s; "+
 		"raise --account-memory, or shorten or delete the largest budget",
-		shortage.Budget, whose)}, true
+		shortage.Budget, qualifier)}, true
 }
 
 // fullRetry is the retry time of a denial by a full budget in shadow mode.
@@ -102,13 +102,12 @@ func isShadowFull(res Result, r *lease.Request) bool {
 }
 
 // decideWithoutRoom decides a request as if the shadow limit that full names had no credits left. The
-// holder then waives that limit, and gets the credits of the others.
+// holder then waives that limit, and gets the credits of the others. The trace has no denial, because
+// the account does not justify one.
 func (s *State) decideWithoutRoom(ss *session, sc *scope, r *lease.Request, full Result) Result {
 	denial := &lease.Denial{Limit: full.Limit, RetryAfter: fullRetry, Guess: true}
 	i := slices.IndexFunc(r.Asks, func(a lease.Ask) bool { return a.Limit == full.Limit })
 	if r.Asks[i].Need > 0 || len(r.Asks) == 1 {
-		l, key := sc.limit(full.Limit)
-		s.emitDeny(ss, r, l, key, *denial, sc.amountOf(full.Limit))
 		return Result{Code: CodeDenied, Denial: denial, Refusal: full.Refusal}
 	}
 	rest := *r

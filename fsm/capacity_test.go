@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -145,7 +146,11 @@ func TestFullBudgetStopsOnlyItsNewKeys(t *testing.T) {
 		c.wantVerdict(long, visitor(0), direct.Granted)
 		c.must(perKey(long, kind, 60*oneDay))
 		c.wantVerdict(long, visitor(1), direct.Granted)
-		c.must(Command{SetLimit: &SetLimit{Budget: long, Metric: "m", Key: "customer", Amount: 200}})
+		renamed := perKey(long, kind, 60*oneDay)
+		renamed.PutBudget.Budget.Limits[0].Metric = "n"
+		c.must(renamed)
+		c.wantVerdict(long, visitor(2), direct.Granted)
+		c.must(Command{SetLimit: &SetLimit{Budget: long, Metric: "n", Key: "customer", Amount: 200}})
 		c.wantVerdict(long, "customer", direct.Granted)
 		c.must(withMemory(2 * MinAccountMemory))
 		c.State = restored(t, c.State, nil)
@@ -167,10 +172,10 @@ func TestEveryBudgetHasRoom(t *testing.T) {
 		}
 	}
 	c.wantUsed(101, 200)
-	for i := 1; i < budgets; i++ {
-		const want = MinAccountMemory / 10 / budgets / 160
-		if n, _ := c.flood(0, fmt.Sprint("b", i)); n < want || n > want+1 {
-			t.Errorf("budget %d takes %d keys, want %d", i, n, want)
+	const perPercent = MinAccountMemory / 100.0 / 160 // keys
+	for i, percent := range []float64{16, 3.2, 1, 1, 1, 1, 1, 1, 1} {
+		if n, _ := c.flood(0, fmt.Sprint("b", i+1)); math.Abs(float64(n)-percent*perPercent) > 2 {
+			t.Errorf("budget %d takes %d keys, want %.0f", i+1, n, percent*perPercent)
 		}
 	}
 }
@@ -300,4 +305,73 @@ func TestRefundOfADroppedAccount(t *testing.T) {
 	giveUp.Floor, giveUp.Unused = 2, []direct.ItemID{{Serial: 1}}
 	c.applyAt(c.T(), Command{Decide: giveUp})
 	c.wantUsed(0, 0)
+}
+
+// TestHeavyKeysAreReclaimedOnlyFromAHugeBudget: when another budget used half of the memory, a budget
+// with ten exhausted keys once denied all new keys after it was deleted and created again.
+func TestHeavyKeysAreReclaimedOnlyFromAHugeBudget(t *testing.T) {
+	quota, once := perKey("quota", budget.KindWindow, 30*oneDay), keyed(put("once", hourly(1)))
+	c := newSmallCluster(t, quota, once)
+	for i := range 100 {
+		c.decide(1, "quota", 100, visitor(i))
+	}
+	c.flood(0, "once")
+	c.must(deletion("quota"))
+	c.pass(time.Minute)
+	c.must(quota, deletion("once"))
+	c.wantVerdict("quota", "new", direct.Granted)
+	c.wantVerdict("quota", visitor(0), direct.Denied)
+	c.pass(time.Second)
+	c.wantUsed(1, 2)
+}
+
+// TestSessionOutlivesItsDroppedAccount: its lease was once written off although the charge was gone,
+// which broke an invariant.
+func TestSessionOutlivesItsDroppedAccount(t *testing.T) {
+	c := newSmallCluster(t, perKey("b", budget.KindSliding, 10*time.Minute))
+	opened := c.must(sessionOn("b", "leased"))
+	c.must(askFor(opened.Session, 1, opened.Revision, 1, 1))
+	c.flood(0, "b")
+	c.must(deletion("b"))
+	c.pass(3 * time.Minute)
+	c.pass(7*time.Minute + time.Second)
+	c.wantUsed(0, 0)
+}
+
+// TestTraceOfAFullBudget has the twin check denials for lack of room, a sweep, and resets and grants
+// of keys that count a residual charge.
+func TestTraceOfAFullBudget(t *testing.T) {
+	for _, kind := range spendingKinds {
+		sink, check := checkedTrace(t)
+		c := &smallCluster{State: New(sink), t: t}
+		c.Apply(1, 1, Entry{Open: true})
+		create := perKey("b", kind, 30*oneDay)
+		create.PutBudget.Budget.Mode = budget.ModeShadow
+		c.must(upgradeTo(LatestVersion))
+		c.must(create, withMemory(MinAccountMemory))
+		c.decide(1, "b", 10, "heavier")
+		c.flood(0, "b")
+		lease := func(key string, n budget.Credits, want Code) {
+			opened := c.must(sessionOn("b", key))
+			ask := askFor(opened.Session, 1, opened.Revision, n, n)
+			for range 2 { // the second is a retry
+				if res := c.applyAt(c.T(), ask)[0]; res.Code != want {
+					t.Errorf("%s, key %.10s: got %s, want %v", kind, key, show(res), want)
+				}
+			}
+		}
+		lease("no room", 1, CodeDenied)
+		c.must(deletion("b"))
+		c.pass(time.Hour)
+		c.must(create)
+		lease("new", 100, CodeDenied)
+		lease("new", 99, CodeDone)
+		for i, key := range []string{"new", visitor(1)} {
+			c.must(Command{Credit: &Credit{ID: fmt.Sprint(i), Budget: "b", Key: key, Reset: true}})
+			lease(key, 100, CodeDone)
+		}
+		if err := check(); err != nil {
+			t.Errorf("%s: %v", kind, err)
+		}
+	}
 }

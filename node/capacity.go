@@ -13,6 +13,13 @@ import (
 	"github.com/leased-io/leased/node/internal/metrics"
 )
 
+// The default and the range of Config.AccountMemory.
+const (
+	DefaultAccountMemory = fsm.DefaultAccountMemory
+	MinAccountMemory     = fsm.MinAccountMemory
+	MaxAccountMemory     = fsm.MaxAccountMemory
+)
+
 const (
 	// nearlyFullPercent is the use of its capacity from which a budget is reported. The alert
 	// LeasedBudgetNearlyFull has the same threshold.

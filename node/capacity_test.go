@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/node"
@@ -80,7 +80,7 @@ func (c *fullCluster) pass(d time.Duration) {
 	time.Sleep(d) //nolint:forbidigo // in a synctest bubble
 }
 
-// requests has each way to ask for a credit without waiting for one.
+// requests has each way to ask for a credit.
 func (c *fullCluster) requests(
 	name string, keys *client.KeyedLimiter,
 ) map[string]func(context.Context, string) error {
@@ -94,6 +94,14 @@ func (c *fullCluster) requests(
 			}
 			return errors.Join(err, d.Err())
 		},
+		"Wait": func(ctx context.Context, key string) error { return keys.WaitKey(ctx, key, 1) },
+		"Reserve": func(ctx context.Context, key string) error {
+			r, err := keys.For(key).Reserve(ctx, cost)
+			if err != nil {
+				return err
+			}
+			return r.Settle(cost)
+		},
 		"AdmitAll": func(ctx context.Context, key string) error {
 			part := client.Part{Key: keys.For(key), Request: client.Request{N: 1}}
 			results, err := client.AdmitAll(ctx, part, part)
@@ -103,7 +111,7 @@ func (c *fullCluster) requests(
 			return results[0].Decision.Err()
 		},
 		"durable": func(ctx context.Context, key string) error {
-			_, err := c.client.Reservations().TryReserve(ctx, client.NewReservationID(), name, cost,
+			_, err := c.client.Reservations().Reserve(ctx, client.NewReservationID(), name, cost,
 				client.WithKey(key))
 			return err
 		},
@@ -117,7 +125,9 @@ func TestFullBudgetRejectsNewKeysAtOnce(t *testing.T) {
 		logins := c.requests("login", c.open(monthly("login", budget.ModeLeased)))
 		for name, request := range c.requests("visitors", c.visitors) {
 			began := time.Now()
-			err := request(c.t.Context(), name)
+			ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+			err := request(ctx, name)
+			cancel()
 			if took := time.Since(began); !errors.Is(err, client.ErrNoRoom) || took > 100*time.Millisecond ||
 				!errors.Is(err, client.ErrOverloaded) || !strings.Contains(err.Error(), "--account-memory") {
 				c.t.Errorf("%s for a new key: got %v after %s", name, err, took)
@@ -165,17 +175,14 @@ func TestFullBudgetIsReportedUntilItIsShortened(t *testing.T) {
 		if got := warnings(); !strings.Contains(got, `budget "visitors" uses 7`) {
 			c.t.Errorf("the warnings are %q", got)
 		}
-		waited := make(chan error, 1)
-		go func() { waited <- c.visitors.WaitKey(c.t.Context(), "waiting", 1) }()
-		c.pass(5 * time.Second)
 		shorter := monthly("visitors", budget.ModeLeased)
 		shorter.Limits[0].Per = time.Second
-		if len(waited) > 0 {
-			c.t.Fatalf("Wait has returned %v while the budget was full", <-waited)
-		}
 		c.put(shorter)
-		if got := warnings(); got != "" || len(waited) == 0 || <-waited != nil {
-			c.t.Errorf("after the edit, Wait is not admitted, or the warnings are %q", got)
+		if got := warnings(); got != "" {
+			c.t.Errorf("after the edit, the warnings are %q", got)
+		}
+		if err := decide(c.t.Context(), c.visitors.For("new")); err != nil {
+			c.t.Errorf("after the edit: %v", err)
 		}
 	})
 }

@@ -152,7 +152,7 @@ type Config struct {
 	// The bound then assumes that the wall clocks are correct before and after such a time.
 	CountDowntime bool
 	// AccountMemory is the estimated memory that all accounts may take, in bytes. The leader's value
-	// applies to the cluster. 0 means fsm.DefaultAccountMemory.
+	// applies to the cluster. 0 means DefaultAccountMemory.
 	AccountMemory int64
 
 	Seams

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
@@ -99,6 +100,9 @@ func refusal(res fsm.Result, what string) error {
 	}
 	if res.Code == fsm.CodeConflict {
 		return conflict(res, r, msg)
+	}
+	if table, _, _ := strings.Cut(res.Detail, ":"); res.Code == fsm.CodeFull {
+		return refuseWith(r, msg, map[string]string{wire.TableKey: table})
 	}
 	return refuse(r, msg)
 }

@@ -2892,7 +2892,10 @@ type Failure struct {
 	// The reason, as in ErrorInfo, such as "INVALID" or "OUTCOME_UNKNOWN".
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	// A human-readable description.
-	Message       string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	// With "FULL", the `table` of ErrorInfo's metadata. "accounts" means that the budget has no room
+	// for a new key. Releases before 0.5.0 do not set it.
+	Table         string `protobuf:"bytes,4,opt,name=table,proto3" json:"table,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2944,6 +2947,13 @@ func (x *Failure) GetReason() string {
 func (x *Failure) GetMessage() string {
 	if x != nil {
 		return x.Message
+	}
+	return ""
+}
+
+func (x *Failure) GetTable() string {
+	if x != nil {
+		return x.Table
 	}
 	return ""
 }
@@ -7903,11 +7913,12 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06amount\x18\x02 \x01(\x03R\x06amount\"K\n" +
 	"\x0eReturnResponse\x12\x14\n" +
 	"\x05taken\x18\x01 \x03(\x03R\x05taken\x12#\n" +
-	"\rsession_known\x18\x02 \x01(\bR\fsessionKnown\"O\n" +
+	"\rsession_known\x18\x02 \x01(\bR\fsessionKnown\"e\n" +
 	"\aFailure\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage\"L\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x12\x14\n" +
+	"\x05table\x18\x04 \x01(\tR\x05table\"L\n" +
 	"\x13AcquireBatchRequest\x125\n" +
 	"\brequests\x18\x01 \x03(\v2\x19.leased.v1.AcquireRequestR\brequests\"\x85\x01\n" +
 	"\rAcquireResult\x128\n" +

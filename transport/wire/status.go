@@ -38,6 +38,13 @@ const ErrorDomain = "leased.v1"
 // RevisionKey names the revision in force in the metadata of a ReasonConflict; 0: no such budget.
 const RevisionKey = "revision"
 
+// TableKey names what is full in the metadata of a ReasonFull. AccountsTable is its value if a budget
+// has no room for a new key.
+const (
+	TableKey      = "table"
+	AccountsTable = "accounts"
+)
+
 // The reasons in ErrorInfo. They are part of the protocol: clients decide by them.
 const (
 	// ReasonInvalid: the request is malformed; it will never succeed.
@@ -102,10 +109,9 @@ func InfoOf(err error) *errdetails.ErrorInfo {
 
 // EncodeFailure converts the status of one request of a batch.
 func EncodeFailure(err error) *leasedv1.Failure {
-	s := status.Convert(err)
-	return &leasedv1.Failure{
-		Code: uint32(s.Code()), Message: s.Message(), Reason: InfoOf(err).GetReason(),
-	}
+	s, info := status.Convert(err), InfoOf(err)
+	return &leasedv1.Failure{Code: uint32(s.Code()), Message: s.Message(), Reason: info.GetReason(),
+		Table: info.GetMetadata()[TableKey]}
 }
 
 // DecodeFailure returns the status that one request of a batch would have had in a call of its own.
@@ -117,6 +123,9 @@ func DecodeFailure(in *leasedv1.Failure) error {
 	s := status.New(code, in.GetMessage())
 	if in.GetReason() != "" {
 		info := &errdetails.ErrorInfo{Domain: ErrorDomain, Reason: in.GetReason()}
+		if in.GetTable() != "" {
+			info.Metadata = map[string]string{TableKey: in.GetTable()}
+		}
 		if detailed, err := s.WithDetails(info); err == nil {
 			s = detailed
 		}

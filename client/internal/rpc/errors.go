@@ -39,12 +39,17 @@ func (fullError) Error() string { return "leased: capacity limit reached" }
 func (fullError) Unwrap() error { return ErrNoRoom }
 
 // RefuseFull turns the status of a full table into a *Refusal, so that the call is not retried.
-// Limiters do retry, because sessions and accounts expire. It returns other errors unchanged.
+// Limiters do retry, because sessions expire. It returns other errors unchanged.
 func RefuseFull(err error) error {
 	if err != nil && wire.InfoOf(err).GetReason() == wire.ReasonFull {
 		return &Refusal{Err: ErrFull, Message: status.Convert(err).Message()}
 	}
 	return err
+}
+
+// IsBudgetFull reports whether a status says that a budget has no room for a new key.
+func IsBudgetFull(err error) bool {
+	return err != nil && wire.InfoOf(err).GetMetadata()[wire.TableKey] == wire.AccountsTable
 }
 
 // RefuseUnsupported turns the status of a cluster that is too old for a request into a *Refusal, so
@@ -160,8 +165,7 @@ type Undecided struct {
 	// NoRoom says that a table is full, or that this program has as much as it may: it will be so for
 	// a while, whichever endpoint is asked.
 	NoRoom bool
-	// Full says that the log has rejected the call, because a table or the budget is full. It implies
-	// NoRoom.
+	// Full says that a budget has no room for the call's key. It implies NoRoom.
 	Full bool
 	// TooFast says that this program makes more calls a second than it may.
 	TooFast bool
@@ -184,6 +188,9 @@ func (u *Undecided) Error() string {
 
 // Unwrap returns ErrUnavailable, the cause and, if this program is at a bound, ErrNoRoom.
 func (u *Undecided) Unwrap() []error {
+	if u.Full {
+		return []error{ErrUnavailable, ErrFull, u.Cause}
+	}
 	if u.NoRoom || u.TooFast {
 		return []error{ErrUnavailable, ErrNoRoom, u.Cause}
 	}
@@ -214,7 +221,7 @@ func outcome(endpoint string, err error) error {
 	switch info.GetReason() {
 	case wire.ReasonFull, wire.ReasonNoRoom:
 		undecided.Harmless, undecided.NoRoom = true, true
-		undecided.Full = info.GetReason() == wire.ReasonFull
+		undecided.Full = IsBudgetFull(err)
 	case wire.ReasonTooFast:
 		undecided.Harmless, undecided.TooFast = true, true
 	case wire.ReasonNotLeader, wire.ReasonOverloaded, wire.ReasonOtherCluster:

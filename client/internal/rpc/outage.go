@@ -24,7 +24,7 @@ func (c *Cluster) Attempt(ctx context.Context, call func(context.Context, *Node)
 		c.detector.Abandoned(a)
 	case !failed && (askedStatus || errors.Is(err, ErrInvalid)): // these need no leader
 		c.detector.Abandoned(a)
-	case !failed:
+	case !failed, undecided.Full: // which says nothing about other budgets
 		c.detector.Responded(a, nil)
 	case undecided.Busy:
 		c.detector.Responded(a, err)

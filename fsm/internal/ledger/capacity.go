@@ -15,7 +15,7 @@ import (
 // budgetMemory is the memory of the limits with one budget name, which may all have retired.
 type budgetMemory struct {
 	bytes  int64
-	limits int
+	limits []*Limit // in any order
 	// creators counts the active accounts with a recorded creator by client, and sampled is their sum.
 	creators map[uint64]int
 	sampled  int
@@ -40,7 +40,18 @@ const (
 )
 
 // SetCapacity sets the memory for all accounts, in bytes. With 0, nothing is ever reclaimed.
-func (ld *Ledger) SetCapacity(bytes int64) { ld.capacity = bytes }
+func (ld *Ledger) SetCapacity(bytes int64) {
+	ld.capacity, ld.excess = bytes, 0
+	for _, m := range ld.memory { // in any order
+		ld.excess += ld.excessOf(m)
+	}
+}
+
+// excessOf returns by how much a budget's existing accounts have outgrown the largest share. Other
+// budgets do not make room for that.
+func (ld *Ledger) excessOf(m *budgetMemory) int64 {
+	return max(0, m.bytes-ld.capacity*budgetShare/100)
+}
 
 // Bytes returns the estimated memory of all accounts.
 func (ld *Ledger) Bytes() int64 { return ld.bytes }
@@ -63,7 +74,8 @@ func (ld *Ledger) Budgets() iter.Seq[BudgetMemory] {
 }
 
 func (ld *Ledger) capacityOf(m *budgetMemory) int64 {
-	return max((ld.capacity-(ld.bytes-m.bytes))*budgetShare/100,
+	others := ld.bytes - ld.excess - (m.bytes - ld.excessOf(m))
+	return max((ld.capacity-others)*budgetShare/100,
 		ld.capacity*reservedShare/100/int64(max(1, len(ld.byBudget))))
 }
 
@@ -93,13 +105,10 @@ func (l *Limit) CheckRoom(key string, client uint64) (s Shortage, full bool) {
 }
 
 // budgetKnows reports whether key has settings in the limit's budget, or an account in any of its
-// limits or their predecessors.
+// active or retired limits.
 func (l *Limit) budgetKnows(key string) bool {
 	return l.settings.Get(key) != nil ||
-		slices.ContainsFunc(l.ledger.byBudget[l.budget], func(other *Limit) bool {
-			return other.stores(key) || slices.ContainsFunc(other.predecessors,
-				func(p predecessor) bool { return p.limit.stores(key) })
-		})
+		slices.ContainsFunc(l.budgetMemory.limits, func(other *Limit) bool { return other.stores(key) })
 }
 
 // stores reports whether any window of the limit has an account of key.
@@ -117,7 +126,7 @@ func (l *Limit) trackMemory() {
 		l.ledger.memory[l.budget] = &budgetMemory{}
 	}
 	l.budgetMemory = l.ledger.memory[l.budget]
-	l.budgetMemory.limits++
+	l.budgetMemory.limits = append(l.budgetMemory.limits, l)
 }
 
 // releaseMemory drops the accounts of a limit that is deleted.
@@ -125,15 +134,18 @@ func (l *Limit) releaseMemory() {
 	l.releaseAccounts(l.activeTables())
 	l.accounts, l.past = nil, nil
 	l.addBytes(-l.bytes)
-	if l.budgetMemory.limits--; l.budgetMemory.limits == 0 {
+	m := l.budgetMemory
+	m.limits = slices.DeleteFunc(m.limits, func(other *Limit) bool { return other == l })
+	if len(m.limits) == 0 {
 		delete(l.ledger.memory, l.budget)
 	}
 }
 
 func (l *Limit) addBytes(n int64) {
-	l.bytes += n
-	l.budgetMemory.bytes += n
-	l.ledger.bytes += n
+	ld, m := l.ledger, l.budgetMemory
+	ld.excess -= ld.excessOf(m)
+	l.bytes, m.bytes, ld.bytes = l.bytes+n, m.bytes+n, ld.bytes+n
+	ld.excess += ld.excessOf(m)
 }
 
 // countNewBytes counts the account that key is about to get.
@@ -193,14 +205,17 @@ func (ld *Ledger) checkMemory() error {
 		byBudget[l.budget], total = byBudget[l.budget]+n, total+n
 		limits[l.budget]++
 	}
+	excess := int64(0)
 	for name, m := range ld.memory {
-		if m.bytes != byBudget[name] || m.limits != limits[name] || m.limits == 0 {
+		if m.bytes != byBudget[name] || len(m.limits) != limits[name] || len(m.limits) == 0 {
 			return fmt.Errorf("budget %q takes %d bytes in %d limits, and %d in %d are counted",
-				name, byBudget[name], limits[name], m.bytes, m.limits)
+				name, byBudget[name], limits[name], m.bytes, len(m.limits))
 		}
+		excess += ld.excessOf(m)
 	}
-	if total != ld.bytes {
-		return fmt.Errorf("accounts take %d bytes, and %d are counted", total, ld.bytes)
+	if total != ld.bytes || excess != ld.excess {
+		return fmt.Errorf("accounts take %d bytes with an excess of %d, and %d with %d are counted",
+			total, excess, ld.bytes, ld.excess)
 	}
 	return nil
 }

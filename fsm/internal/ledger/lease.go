@@ -107,6 +107,8 @@ func (l *Limit) writeOff(ls Lease) {
 	case l == nil:
 	case ls.Timed():
 		l.counters.timedOutstanding.Remove(ls.Expires, ls.Amount)
+	case l.retirement != nil && l.retirement.residual.N > 0 && l.retirement.leaseExpiry <= l.now():
+		// A sweep may have dropped its charge.
 	case l.window == ls.Window && ls.Until == 0:
 		l.writtenOff += ls.Amount
 	}

@@ -47,10 +47,10 @@ type Ledger struct {
 	sampledAccounts map[uint64]int
 	// bytes is the estimated memory of all accounts, and memory divides it by budget name. changed
 	// lists the limits to recount. See capacity.go.
-	capacity, bytes int64
-	memory          map[string]*budgetMemory
-	changed         []*Limit
-	sweep           Sweep
+	capacity, bytes, excess int64
+	memory                  map[string]*budgetMemory
+	changed                 []*Limit
+	sweep                   Sweep
 
 	// retired orders the retired limits by their next GC time. retiredByName lists them oldest first.
 	retired       cow.Heap[*retirement]

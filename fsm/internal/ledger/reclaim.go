@@ -24,6 +24,9 @@ const (
 	// The first pass of a sweep drops the keys that have used at most 1/2^firstShift of the amount. Each
 	// further pass doubles that, and the last one has no threshold.
 	firstShift = 6
+	// The residual charge is taken from every new key if the limit returns. So a threshold above
+	// 1/2^mildShift applies only to a budget that takes more than one part in hugeParts of the capacity.
+	mildShift, hugeParts = 3, 8
 	// minSweepPause is the shortest time between two sweeps of one limit.
 	minSweepPause = time.Minute
 	// reclaimInterval is how often the ledger looks for large tables.
@@ -87,8 +90,9 @@ func (l *Limit) reclaimAfterRoll() {
 	}
 }
 
-// dropLargePreviousWindow drops the accounts of a fixed window that has ended. They only refine the
-// size of leases, and let the limit cover others in an edit: see coverageStart.
+// dropLargePreviousWindow drops the accounts of a fixed window that has ended. Their demand only
+// refines the size of leases and the shares of tenants. They also let the limit cover others in an
+// edit: see coverageStart.
 func (l *Limit) dropLargePreviousWindow() {
 	if l.Retired() || !l.spec.Independent() || len(l.past) == 0 || l.past[0] == nil ||
 		!l.ledger.isLarge(l.past[0].rows.Bytes()) {
@@ -142,7 +146,7 @@ func (ld *Ledger) continueSweep(batch int) {
 	for _, key := range slices.Compact(keys) {
 		switch usage, needed := r.summarize(key, successors); {
 		case needed:
-		case s.Shift > 0 && usage.N > max(1, l.spec.Capacity()>>s.Shift):
+		case s.Shift > 0 && usage.N > l.spec.Capacity()>>s.Shift:
 			s.Kept += l.keyBytes(key)
 		default:
 			l.dropKey(key, usage)
@@ -151,7 +155,7 @@ func (ld *Ledger) continueSweep(batch int) {
 	l.recount()
 	switch s.Cursor = end; {
 	case end < cow.HashSpace:
-	case !ld.isLarge(s.Kept):
+	case !ld.isLarge(s.Kept), s.Shift <= mildShift && l.budgetMemory.bytes <= ld.capacity/hugeParts:
 		ld.endSweep()
 	case ld.isShort():
 		*s = Sweep{Limit: s.Limit, Shift: s.Shift - 1}

@@ -8,7 +8,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/pflag"
 
-	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/node"
 )
 
 // byteSize is the value of a flag that takes a size in min..max.
@@ -48,7 +48,7 @@ func formatSize(n int64) string {
 }
 
 func addAccountMemoryFlag(flags *pflag.FlagSet, bytes *int64, whose string) {
-	*bytes = fsm.DefaultAccountMemory
-	flags.Var(byteSize{bytes, fsm.MinAccountMemory, fsm.MaxAccountMemory}, "account-memory",
+	*bytes = node.DefaultAccountMemory
+	flags.Var(byteSize{bytes, node.MinAccountMemory, node.MaxAccountMemory}, "account-memory",
 		"`size` of the memory for accounts"+whose)
 }
