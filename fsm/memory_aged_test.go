@@ -52,8 +52,9 @@ func (a agedTraffic) send(l *ledger.Limit, key string, now budget.Instant, r *ra
 	}
 }
 
-// heap returns the live heap that the traffic of some keys leaves. Each key is a UUID.
-func (a agedTraffic) heap(keys int) int64 {
+// heap returns the live heap that the traffic of some keys leaves, and the state's estimate of it.
+// Each key is a UUID.
+func (a agedTraffic) heap(keys int) (live, estimate int64) {
 	before, r := heapBytes(), rand.New(rand.NewPCG(1, 2))
 	limit := limitOfKind(a.kind, 4*budget.Credits(a.requests)*a.cost, time.Minute)
 	s := newState(upgradeTo(LatestVersion), keyed(put("b", limit)))
@@ -68,7 +69,8 @@ func (a agedTraffic) heap(keys int) int64 {
 			a.send(s.ledger.Limit(1), key, s.t, r)
 		}
 	}
-	return heapBytes() - before
+	s.applyAt(s.t)
+	return heapBytes() - before, s.AccountBytes()
 }
 
 // TestMemoryPerAgedKey: an account does not grow with its traffic.
@@ -90,8 +92,14 @@ func TestMemoryPerAgedKey(t *testing.T) {
 		{"direct", budget.KindWindow, 1100, 1000, short, true, false},
 		{"window leases", budget.KindWindow, 1100, 1000, 0, false, false},
 	} {
-		size := (a.heap(keys+keys/2) - a.heap(keys/2)) / keys // without the fixed cost of tables
-		t.Logf("%s, %s, %d requests of %d: %d bytes", a.kind, a.name, a.requests, a.cost, size)
+		many, manyEstimate := a.heap(keys + keys/2)
+		few, fewEstimate := a.heap(keys / 2) // for the fixed cost of tables
+		size, estimate := (many-few)/keys, (manyEstimate-fewEstimate)/keys
+		t.Logf("%s, %s, %d requests of %d: %d bytes, estimated as %d",
+			a.kind, a.name, a.requests, a.cost, size, estimate)
+		if estimate < size*3/4 || estimate > size*5/3 { // too high is the safe side
+			t.Errorf("%+v: a key takes %d bytes, and is estimated as %d", a, size, estimate)
+		}
 		if size > maxAgedBytes {
 			t.Errorf("%+v: a key takes %d bytes, want at most %d", a, size, maxAgedBytes)
 		}

@@ -117,7 +117,7 @@ var budgetMutants = []Mutant{
 	{
 		Name: "removed-limit-stays", Rule: "Books", By: Pure,
 		Means: "a removed limit stays in the list of limits, so its leases can be returned",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.removeLegacy", "call 3 of 5", drop}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.removeLegacy", "call 2 of 5", drop}},
 	},
 	{
 		Name: "accounts-not-counted", Rule: "Books", By: Pure,

@@ -71,7 +71,7 @@ var leaseMutants = []Mutant{
 	{
 		Name: "forgotten-of-any-window", Rule: "Books", By: Pure,
 		Means: "a forgotten lease of an earlier window counts in the present one",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.writeOff", "case 3 of 3 > and", right}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.writeOff", "case 4 of 4 > and", right}},
 	},
 	{
 		Name: "session-end-forgets-nothing", Rule: "Books", By: Pure,

@@ -7,7 +7,7 @@ var outageMutants = []Mutant{
 	{
 		Name: "no-room-is-an-outage", Rule: "Books", By: Tested, Test: congestionIsNoOutage,
 		Means: "a cluster that refuses requests for lack of capacity makes limiters fail open",
-		Edits: []Edit{{"client/internal/rpc.outcome", "assign 9 of 9", drop}},
+		Edits: []Edit{{"client/internal/rpc.outcome", "assign 10 of 10", drop}},
 	},
 	{
 		Name: "timeout-fails-open", Rule: "Books", By: Tested, Test: congestionIsNoOutage,
