@@ -96,7 +96,7 @@ func readBackup(file io.Reader, b *Backup) (f backupFile, err error) {
 		case name == "history":
 			history, err = readList(r, recordValidator[historyRecord](name))
 		case name == "history_keys":
-			historyKeys, err = readList(r, func([]string) error { return nil })
+			historyKeys, err = readList(r, historyKeyProblem)
 		case known:
 			err = r.value(value)
 		default:
@@ -175,6 +175,15 @@ func readList[T any](r backupReader, problem func([]T) error) (list []T, err err
 	}
 	_, err = r.dec.Token()
 	return list, err
+}
+
+// historyKeyProblem rejects a long key at once, because the checksum reads it for each reference.
+func historyKeyProblem(keys []string) error {
+	if last := len(keys) - 1; len(keys[last]) > backup.MaxHistoryKeyLen {
+		return fmt.Errorf("history_keys[%d]: has %d bytes, must have at most %d",
+			last, len(keys[last]), backup.MaxHistoryKeyLen)
+	}
+	return nil
 }
 
 func damaged(err error) error { return fmt.Errorf("not a backup, or corrupted: %w", err) }

@@ -28,6 +28,8 @@ func (t UnixMillis) validate(field string) error { return inRange(field, t, 0, m
 const (
 	// MaxHistoryKeys bounds the keys of one History, so that it fits a request.
 	MaxHistoryKeys = 128
+	// MaxHistoryKeyLen bounds the length of each of them, in bytes.
+	MaxHistoryKeyLen = maxText
 	// WholeDay is the Series.Hour of a daily series.
 	WholeDay    = -1
 	hoursPerDay = 24
@@ -68,7 +70,7 @@ func (h History) Validate() error {
 		inRange("len(keys)", len(h.Keys), 0, MaxHistoryKeys),
 		inRange("len(series)", len(h.Series), 1, hoursPerDay+1))
 	for _, key := range h.Keys {
-		err = cmp.Or(err, inRange("len(keys[])", len(key), 0, maxText))
+		err = cmp.Or(err, inRange("len(keys[])", len(key), 0, MaxHistoryKeyLen))
 	}
 	values := max(1, len(h.Keys))
 	for _, s := range h.Series {

@@ -91,6 +91,9 @@ func (s *Store) Expire(now budget.Instant, budgets Lookup) {
 // Then, in each step, the largest history loses the keys of its oldest day and keeps that day's
 // totals. If it has no keys left, it loses the day.
 func (s *Store) Evict() {
+	if s.bytes > s.maxBytes {
+		s.enqueueAll() // imports and late returns leave unpacked pages in histories that are not queued
+	}
 	for s.bytes > s.maxBytes {
 		if len(s.queue) > 0 {
 			s.Compact()

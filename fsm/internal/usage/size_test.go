@@ -184,3 +184,30 @@ func benchmarkQueries(b *testing.B, f *fixture) {
 		})
 	}
 }
+
+// TestImportNearTheBound: a restore once left the last day of each budget unpacked, and then evicted
+// days that had fitted in the source cluster.
+func TestImportNearTheBound(t *testing.T) {
+	const keys, budgets = 500, 4
+	source, _ := workload{amounts: []int64{3}}.age(t, keys, latestRules)
+	f := newFixture(t, budget.Budget{}.Retention())
+	f.maxHistories = budgets
+	f.SetRules(latestRules)
+	f.SetClock(0, budget.CalendarOf(source.hour.start().Add(50*time.Minute)))
+	f.SetMaxBytes(source.Bytes() * budgets * 11 / 10)
+	for i := range budgets {
+		for _, record := range source.exported() {
+			record.Budget = fmt.Sprint("b", i)
+			f.Import(record, 0, f.lookup)
+			f.Compact()
+			f.Evict()
+		}
+	}
+	for name, h := range f.histories {
+		for _, d := range h.days {
+			if d.keys.len() != keys {
+				t.Errorf("budget %s, day %d: got %d keys, want %d", name, d.date, d.keys.len(), keys)
+			}
+		}
+	}
+}
