@@ -213,8 +213,11 @@ func (l Limit) FullAt(a Account, end Instant) Instant {
 	if a.Used > 0 {
 		full = max(full, refilledFrom(&l, end, a.Used+a.Timed.After(end-1), 0))
 	}
-	later := Credits(0)
-	for _, o := range slices.Backward(a.Timed.List[max(0, len(a.Timed.List)-fullAtCharges):]) {
+	later, list := Credits(0), a.Timed.List
+	if len(list) < fullAtCharges && a.Timed.Packed != "" { // returns have removed the latest ones
+		list = a.Timed.Unpacked()
+	}
+	for _, o := range slices.Backward(list[max(0, len(list)-fullAtCharges):]) {
 		later += o.N
 		n := later
 		if o.Until <= end {

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/leased-io/leased/internal/testing/testseed"
 )
@@ -120,4 +121,31 @@ func FuzzPackedCharges(f *testing.F) {
 			t.Errorf("the first charge of %v is %v", all, c.First())
 		}
 	})
+}
+
+// TestFullAtCountsPackedCharges: after the latest leases were returned, a bucket once seemed to be
+// full before it had refilled an earlier one.
+func TestFullAtCountsPackedCharges(t *testing.T) {
+	l := Budget{Limits: []Limit{{Metric: "m", Kind: KindBucket, Amount: 1000, Per: time.Hour}}}.
+		Canonical().Limits[0]
+	step := l.RoundExpiry(1)
+	var listed, packed Account
+	for i := range Instant(MaxListed) {
+		n := Credits(1)
+		if i == 6 {
+			n = 500
+		}
+		listed.Timed.Add((500+i)*step, n)
+	}
+	packed.Timed = listed.Timed.Clone()
+	packed.Timed.Pack(step, MaxListed/2)
+	for _, a := range []*Account{&listed, &packed} {
+		for i := Instant(MaxListed / 2); i < MaxListed; i++ {
+			a.Timed.Remove((500+i)*step, 1)
+		}
+		a.Tokens = 1000 - a.Timed.Sum
+	}
+	if got, want := l.FullAt(packed, 0), l.FullAt(listed, 0); got != want {
+		t.Errorf("got %d, want %d", got, want)
+	}
 }

@@ -13,8 +13,8 @@ import (
 // compacts an account before it adds or moves a timed charge: see budget.Charges.Pack and Coarsen.
 // A retired limit adds no charges, and leaves its accounts as they are.
 
-// coarsenMargin: coarsening frees this part of the packed size, so that it is not repeated for
-// every charge.
+// coarsenMargin: coarsening frees 1/coarsenMargin of the packed size, so that it is not repeated
+// for every charge.
 const coarsenMargin = 24
 
 // compact packs and coarsens the timed charges of key's account as far as they exceed their bounds.

@@ -294,7 +294,7 @@ func (ld *Ledger) checkOffset(o *offset) error {
 			}
 			sum, last = sum+c.N, c.Until
 		}
-		if sum != charges.Sum {
+		if sum != charges.Sum || charges.Packed != "" {
 			return errors.New("its charges do not add up")
 		}
 	}

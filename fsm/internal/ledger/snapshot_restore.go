@@ -226,7 +226,11 @@ func readAccount(in *codec.Reader) (accountItem, error) {
 		return accountItem{Key: key, Account: a}, nil
 	}
 	var item accountItem
-	err := in.Decode(&item)
+	if err := in.Decode(&item); err != nil {
+		return item, err
+	}
+	packed := &item.Account.Timed.Packed // the decoder does not validate a text string
+	err := packed.UnmarshalBinary([]byte(*packed))
 	return item, err
 }
 

@@ -15,12 +15,13 @@ type Bounds struct {
 	// GridSteps is the coarsest grid in steps of budget.Limit.RoundExpiry: a power of two in
 	// 2..budget.MaxGridSteps.
 	GridSteps int
-	// BusiestShare: an account with at least this part of its limit's charges does not pack those of
-	// outstanding leases, which change with every request. With 0, every account packs them.
+	// BusiestShare: an account with at least 1/BusiestShare of its limit's charges does not pack those
+	// of outstanding leases, which change with every request. With 0, every account packs them.
 	BusiestShare int
 }
 
-// Default are the bounds of a new state. An account then takes less than 2 KB: its packed charges
-// stay in the allocator's size class of 1,408 bytes. Only a test's init function may change them.
+// Default are the bounds of a new state. Apart from BusiestShare, an account then takes less than
+// 2 KB: its packed charges stay in the allocator's size class of 1,408 bytes. Only a test's init
+// function may change them.
 var Default = Bounds{Listed: budget.MaxListed, PackedSize: 1384, GridSteps: budget.MaxGridSteps,
 	BusiestShare: 16}

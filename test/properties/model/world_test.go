@@ -44,7 +44,7 @@ type result struct {
 	Uncertain         int64 // the uncertain credits in the usage reports
 	Direct            int64 // the number of direct decisions in the trace, if there is one
 	Skipped           bool  // the true clock has skipped time
-	Rounded           int64 // the times that the charges of an account were rounded, likewise
+	Rounded           int64 // the times that the charges of an account were rounded in the trace
 	FromParts         int64 // the credits that were admitted from parts, likewise
 }
 
