@@ -26,7 +26,8 @@ const (
 )
 
 var (
-	errBlocked = errors.New("node: the Raft main loop is blocked; check this node's disk")
+	errBlocked = errors.New("node: the Raft main loop is blocked; " +
+		"check this node's disk, unless it is installing a large snapshot")
 	errExpired = errors.New("node: the request waited too long for the Raft main loop")
 )
 

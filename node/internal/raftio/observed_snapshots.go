@@ -20,7 +20,7 @@ const (
 )
 
 // observedSnapshots is a snapshot store that tells sizedLog how large the newest snapshot is, and
-// which snapshots are being sent. A leader keeps a snapshot open until the follower has restored it.
+// which snapshots are being sent. A leader keeps one open until the follower has restored it.
 type observedSnapshots struct {
 	wrappedSnapshots
 	newestSize atomic.Int64    // in bytes; 0 without a snapshot
