@@ -150,6 +150,7 @@ NIGHTLY_STAGES := \
 	efficiency \
 	regions \
 	'check-scale DECISIONS=1000000' \
+	large-state \
 	lockstep \
 	proof \
 	'abuse DURATION=20s' \

@@ -31,7 +31,7 @@ bench-go: ## run the benchmarks BENCH= of all packages, COUNT= times
 
 .PHONY: peers
 peers: ## measure Redis, gubernator and etcd beside leased: minutes; BENCH= selects
-	go -C bench/peers test -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 20m -v
+	go -C bench/peers test -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 40m -v
 
 .PHONY: bench-python
 bench-python: $(PYTHON_SDKS) build ## measure the Python client beside limits and a script on Redis
@@ -57,6 +57,13 @@ million-keys: KEYS ?= 1000000
 million-keys: ## send KEYS= keys through 20 processes, and report the nodes' memory and sessions
 	go test ./cmd/leased/bench -run '^$$' -bench '^BenchmarkMillionKeys$$' -benchtime 1x -timeout 30m \
 		-keys $(KEYS)
+
+# Needs Linux, about 10 GB of memory and 5 GB below TMPDIR.
+.PHONY: large-state
+large-state: ACCOUNTS ?= 10000000
+large-state: ## fill three nodes with ACCOUNTS= accounts, then check and time every operation under load
+	go -C bench/peers test -run '^$$' -bench '^BenchmarkLargeState$$' -benchtime 1x -timeout 30m -v \
+		-large.keys $(ACCOUNTS)
 
 .PHONY: bench-tenants
 bench-tenants: KEYS ?= 1000000

@@ -14,7 +14,7 @@ import (
 )
 
 // runLimit is how long one process may take. The longest benchmark needs about two minutes.
-const runLimit = 5 * time.Minute
+const runLimit = 20 * time.Minute
 
 // runner measures groups.
 type runner struct {
