@@ -88,8 +88,9 @@ func (s *State) checkRoom(l *ledger.Limit, key string, client uint64) (res Resul
 	if shortage.OfClient {
 		qualifier = " of this client"
 	}
-	return Result{Code: CodeFull, Detail: fmt.Sprintf("accounts: budget %q has no room for new keys%s; "+
-		"raise --account-memory, or shorten or delete the largest budget",
+	return Result{Code: CodeFull, Detail: fmt.Sprintf(
+		"accounts: budget %q has no room for new keys%s; "+
+			"raise --account-memory, or shorten or delete the largest budget",
 		shortage.Budget, qualifier)}, true
 }
 
@@ -101,9 +102,9 @@ func isShadowFull(res Result, r *lease.Request) bool {
 	return res.Code == CodeFull && res.Refusal.Shadow && r.Open == nil
 }
 
-// decideWithoutRoom decides a request as if the shadow limit that full names had no credits left. The
-// holder then waives that limit, and gets the credits of the others. The trace has no denial, because
-// the account does not justify one.
+// decideWithoutRoom decides a request as if the shadow limit that full names had no credits left.
+// The holder then waives that limit, and gets the credits of the others. The trace has no denial,
+// because the account does not justify one.
 func (s *State) decideWithoutRoom(ss *session, sc *scope, r *lease.Request, full Result) Result {
 	denial := &lease.Denial{Limit: full.Limit, RetryAfter: fullRetry, Guess: true}
 	i := slices.IndexFunc(r.Asks, func(a lease.Ask) bool { return a.Limit == full.Limit })

@@ -221,10 +221,10 @@ func TestDeletedBudgetKeepsItsAccountsIfThereIsRoom(t *testing.T) {
 	c.wantUsed(79, 81)
 }
 
-// TestReclaimingChangesNoLiveLimit compares a cluster that reclaims memory with one that has room for
-// everything. After an edit, both must admit the same. After the edit is reverted, the first must
-// never admit more than a cluster without the edit, and may admit less than the second only by what
-// the keys that it dropped had used.
+// TestReclaimingChangesNoLiveLimit compares a cluster that reclaims memory with one that has room
+// for everything. After an edit, both must admit the same. After the edit is reverted, the first
+// must never admit more than a cluster without the edit, and may admit less than the second only by
+// what the keys that it dropped had used.
 func TestReclaimingChangesNoLiveLimit(t *testing.T) {
 	const keys = 3600 // over half of the memory
 	for seed := range testseed.Range(t, uint64(sample(48))) {
@@ -307,8 +307,8 @@ func TestRefundOfADroppedAccount(t *testing.T) {
 	c.wantUsed(0, 0)
 }
 
-// TestHeavyKeysAreReclaimedOnlyFromAHugeBudget: when another budget used half of the memory, a budget
-// with ten exhausted keys once denied all new keys after it was deleted and created again.
+// TestHeavyKeysAreReclaimedOnlyFromAHugeBudget: when another budget used half of the memory, a
+// budget with ten exhausted keys once denied all new keys after it was deleted and created again.
 func TestHeavyKeysAreReclaimedOnlyFromAHugeBudget(t *testing.T) {
 	quota, once := perKey("quota", budget.KindWindow, 30*oneDay), keyed(put("once", hourly(1)))
 	c := newSmallCluster(t, quota, once)
@@ -325,8 +325,8 @@ func TestHeavyKeysAreReclaimedOnlyFromAHugeBudget(t *testing.T) {
 	c.wantUsed(1, 2)
 }
 
-// TestSessionOutlivesItsDroppedAccount: its lease was once written off although the charge was gone,
-// which broke an invariant.
+// TestSessionOutlivesItsDroppedAccount: its lease was once written off although the charge was
+// gone, which broke an invariant.
 func TestSessionOutlivesItsDroppedAccount(t *testing.T) {
 	c := newSmallCluster(t, perKey("b", budget.KindSliding, 10*time.Minute))
 	opened := c.must(sessionOn("b", "leased"))
@@ -338,8 +338,8 @@ func TestSessionOutlivesItsDroppedAccount(t *testing.T) {
 	c.wantUsed(0, 0)
 }
 
-// TestTraceOfAFullBudget has the twin check denials for lack of room, a sweep, and resets and grants
-// of keys that count a residual charge.
+// TestTraceOfAFullBudget has the twin check denials for lack of room, a sweep, and resets and
+// grants of keys that count a residual charge.
 func TestTraceOfAFullBudget(t *testing.T) {
 	for _, kind := range spendingKinds {
 		sink, check := checkedTrace(t)

@@ -28,7 +28,8 @@ const (
 	measuredBudgets, namedBudgets = 20, 3
 )
 
-// measureMemory stores the memory of the largest budgets, so that probes need not wait for the state.
+// measureMemory stores the memory of the largest budgets, so that probes need not wait for the
+// state.
 func (n *Node) measureMemory() {
 	var m metrics.Memory
 	n.fsm.View(func(s *fsm.State) {

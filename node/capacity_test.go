@@ -94,7 +94,7 @@ func (c *fullCluster) requests(
 			}
 			return errors.Join(err, d.Err())
 		},
-		"Wait": func(ctx context.Context, key string) error { return keys.WaitKey(ctx, key, 1) },
+		"Wait": func(ctx context.Context, key string) error { return keys.For(key).Wait(ctx, 1) },
 		"Reserve": func(ctx context.Context, key string) error {
 			r, err := keys.For(key).Reserve(ctx, cost)
 			if err != nil {
@@ -108,7 +108,7 @@ func (c *fullCluster) requests(
 			if err != nil {
 				return err
 			}
-			return results[0].Decision.Err()
+			return results[0].Err()
 		},
 		"durable": func(ctx context.Context, key string) error {
 			_, err := c.client.Reservations().Reserve(ctx, client.NewReservationID(), name, cost,

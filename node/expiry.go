@@ -11,9 +11,9 @@ import (
 )
 
 // expirer appends an entry when something is due and no request does, while this node leads. That
-// ends overrides, applies calendar leaps, reclaims memory, and records the holds of a silent process
-// as estimated spend. It also records idle time in the log, where it survives the reboot of every
-// host.
+// ends overrides, applies calendar leaps, reclaims memory, and records the holds of a silent
+// process as estimated spend. It also records idle time in the log, where it survives the reboot of
+// every host.
 type expirer struct {
 	n   *Node
 	log *slog.Logger

@@ -38,8 +38,8 @@ const ErrorDomain = "leased.v1"
 // RevisionKey names the revision in force in the metadata of a ReasonConflict; 0: no such budget.
 const RevisionKey = "revision"
 
-// TableKey names what is full in the metadata of a ReasonFull. AccountsTable is its value if a budget
-// has no room for a new key.
+// TableKey names what is full in the metadata of a ReasonFull. AccountsTable is its value if a
+// budget has no room for a new key.
 const (
 	TableKey      = "table"
 	AccountsTable = "accounts"

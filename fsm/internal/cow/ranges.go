@@ -3,9 +3,9 @@ package cow
 // HashSpace is the number of distinct hashes.
 const HashSpace = 1 << 32
 
-// AppendRange appends the keys whose hash is in from..to-1, in any order. Unlike row numbers, hashes
-// are equal on all replicas, so a replicated task can visit the keys in steps. It reads only the
-// shards of that range.
+// AppendRange appends the keys whose hash is in from..to-1, in any order. Unlike row numbers,
+// hashes are equal on all replicas, so a replicated task can visit the keys in steps. It reads only
+// the shards of that range.
 func (k *Keys) AppendRange(keys []string, from, to uint64) []string {
 	for i := range k.shards {
 		if width := HashSpace / uint64(len(k.shards)); to <= uint64(i)*width ||

@@ -10,9 +10,9 @@ import (
 	"github.com/leased-io/leased/fsm/internal/cow"
 )
 
-// The ledger keeps some accounts that no active limit counts: a retired limit's, so that an edit can
-// be reverted, and those of a fixed window that has just ended. While more than half of the capacity
-// is used, it reclaims the large tables among them (ADR 0053).
+// The ledger keeps some accounts that no active limit counts: a retired limit's, so that an edit
+// can be reverted, and those of a fixed window that has just ended. While more than half of the
+// capacity is used, it reclaims the large tables among them (ADR 0053).
 //
 // A sweep drops the accounts of a retired limit, those with the least usage first. The limit keeps
 // one residual charge, which is at least the usage of any dropped key. A later successor counts it
@@ -21,11 +21,12 @@ import (
 const (
 	// A table is large if it takes more than one part in largeParts of the capacity.
 	largeParts = 1024
-	// The first pass of a sweep drops the keys that have used at most 1/2^firstShift of the amount. Each
-	// further pass doubles that, and the last one has no threshold.
+	// The first pass of a sweep drops the keys that have used at most 1/2^firstShift of the amount.
+	// Each further pass doubles that, and the last one has no threshold.
 	firstShift = 6
 	// The residual charge is taken from every new key if the limit returns. So a threshold above
-	// 1/2^mildShift applies only to a budget that takes more than one part in hugeParts of the capacity.
+	// 1/2^mildShift applies only to a budget that takes more than one part in hugeParts of the
+	// capacity.
 	mildShift, hugeParts = 3, 8
 	// minSweepPause is the shortest time between two sweeps of one limit.
 	minSweepPause = time.Minute
@@ -119,8 +120,8 @@ func (ld *Ledger) startSweep() {
 	}
 }
 
-// continueSweep visits the next range of hashes. The keys are independent, so their order within the
-// range does not matter.
+// continueSweep visits the next range of hashes. The keys are independent, so their order within
+// the range does not matter.
 func (ld *Ledger) continueSweep(batch int) {
 	s, l := &ld.sweep, ld.limits[ld.sweep.Limit]
 	r, successors := l.retirement, slices.Collect(l.dependents)
@@ -243,8 +244,8 @@ func (p predecessor) residualFor(key string) budget.Out {
 	return p.residual
 }
 
-// Refundable is Returnable for a direct charge. Once such a charge has expired, a sweep may drop its
-// account.
+// Refundable is Returnable for a direct charge. Once such a charge has expired, a sweep may drop
+// its account.
 func (ld *Ledger) Refundable(key string, ls Lease) bool {
 	l := ld.limits[ls.Limit]
 	return ld.Returnable(ls) && (l.retirement == nil || l.retirement.residual.N == 0 || l.stores(key))

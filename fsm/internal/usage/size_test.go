@@ -185,8 +185,8 @@ func benchmarkQueries(b *testing.B, f *fixture) {
 	}
 }
 
-// TestImportNearTheBound: a restore once left the last day of each budget unpacked, and then evicted
-// days that had fitted in the source cluster.
+// TestImportNearTheBound: a restore once left the last day of each budget unpacked, and then
+// evicted days that had fitted in the source cluster.
 func TestImportNearTheBound(t *testing.T) {
 	const keys, budgets = 500, 4
 	source, _ := workload{amounts: []int64{3}}.age(t, keys, latestRules)

@@ -1,5 +1,5 @@
-// Command age applies past traffic to the data directories of a stopped cluster, so that a benchmark
-// need not wait for weeks. The traffic ends now.
+// Command age applies past traffic to the data directories of a stopped cluster, so that a
+// benchmark need not wait for weeks. The traffic ends now.
 //
 //	age -budget users -users 100000 -days 62 -hours 48 -last-hour 720 DIR...
 //

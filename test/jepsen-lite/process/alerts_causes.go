@@ -234,7 +234,7 @@ func (s *stage) fillBudget(*member) (func(), error) {
 	deciding.SetLimit(putsAtATime)
 	for i := 0; ctx.Err() == nil; i++ {
 		deciding.Go(func() error {
-			_, err := visitors.DecideKey(ctx, fmt.Sprintf("%0*d", budget.MaxKeyLen, i), 1)
+			_, err := visitors.For(fmt.Sprintf("%0*d", budget.MaxKeyLen, i)).Decide(ctx, 1)
 			return err
 		})
 	}

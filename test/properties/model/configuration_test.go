@@ -177,7 +177,8 @@ func (w *world) verifyConfiguration() {
 	w.check(err)
 	var got, want []string
 	for _, status := range listed {
-		if !strings.HasPrefix(status.Budget.Name, inlineNamespace+"/") && status.Budget.Name != floodBudget {
+		name := status.Budget.Name
+		if !strings.HasPrefix(name, inlineNamespace+"/") && name != floodBudget {
 			got = append(got, describe(status.Budget)+" default="+status.Budget.DefaultCostName())
 		}
 	}

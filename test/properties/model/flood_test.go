@@ -37,7 +37,7 @@ func (w *world) flood(s step) {
 	keys, err := p.client.Keyed(ctx, floodBudget)
 	w.check(err)
 	decide := func(i int) error {
-		d, err := keys.DecideKey(ctx, fmt.Sprintf("%0*d", budget.MaxKeyLen, i), 1)
+		d, err := keys.For(fmt.Sprintf("%0*d", budget.MaxKeyLen, i)).Decide(ctx, 1)
 		return errors.Join(err, d.Err())
 	}
 	const callers = 100
