@@ -27,7 +27,7 @@ const (
 	// The residual charge is taken from every new key if the limit returns. So a threshold above
 	// 1/2^mildShift applies only to a budget that takes more than one part in hugeParts of the
 	// capacity.
-	mildShift, hugeParts = 3, 8
+	mildShift, hugeParts = 3, 32
 	// minSweepPause is the shortest time between two sweeps of one limit.
 	minSweepPause = time.Minute
 	// reclaimInterval is how often the ledger looks for large tables.

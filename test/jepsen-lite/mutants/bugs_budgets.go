@@ -279,7 +279,7 @@ var takeOverMutants = []Mutant{
 	{
 		Name: "snapshot-without-takeover", Rule: "Books", By: Pure,
 		Means: "a replica that restores a snapshot does not know that its cluster came from a backup",
-		Edits: []Edit{{"fsm.State.image", "assign 2 of 17 > element 15 of 23", drop}},
+		Edits: []Edit{{"fsm.State.image", "assign 2 of 17 > element 15 of 25", drop}},
 	},
 	{
 		Name: "records-outdate-sessions", Rule: "Books", By: Tested,

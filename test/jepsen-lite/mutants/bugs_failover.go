@@ -135,7 +135,7 @@ var failoverMutants = []Mutant{
 	{
 		Name: "decisions-lost-at-failover", Rule: "R8", By: Pure,
 		Means: "a new leader has forgotten what was decided, and executes a retry again",
-		Edits: []Edit{{"fsm.State.Apply", "call 3 of 12", before(`
+		Edits: []Edit{{"fsm.State.Apply", "call 3 of 13", before(`
 				for _, ss := range s.sessions {
 					ss.Seq, ss.Decided = 0, decision{}
 				}`)}},

@@ -26,12 +26,12 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "snapshot-without-time", Rule: "Books", By: Pure,
 		Means: "a restored replica does not know the cluster time",
-		Edits: []Edit{{"fsm.State.image", "assign 2 of 17 > element 5 of 23", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.State.image", "assign 2 of 17 > element 5 of 25", "$1: 0 * $2"}},
 	},
 	{
 		Name: "snapshot-without-epoch", Rule: "R3", By: Pure,
 		Means: "a restored replica has no epoch",
-		Edits: []Edit{{"fsm.State.image", "assign 2 of 17 > element 6 of 23", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.State.image", "assign 2 of 17 > element 6 of 25", "$1: 0 * $2"}},
 	},
 	{
 		Name: "snapshot-without-leases", Rule: "Books", By: Pure,
@@ -48,7 +48,7 @@ var snapshotMutants = []Mutant{
 		Name: "snapshot-without-tombstones", Rule: "Books", By: Pure,
 		Means: "a restored replica has no tombstones of removed limits",
 		Edits: []Edit{
-			{"fsm.State.image", "assign 2 of 17 > element 13 of 23", "$1: 0 * $2"},
+			{"fsm.State.image", "assign 2 of 17 > element 13 of 25", "$1: 0 * $2"},
 			{"fsm/internal/ledger.Ledger.Snapshot", "assign 3 of 4",
 				"_ = tombstoneItem{name.budget, name.metric, until}"},
 		},
@@ -56,14 +56,14 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "snapshot-without-emptiness", Rule: "Books", By: Pure,
 		Means: "a restored limit does not know that it has to stay empty for now",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 2 of 9 > element 6 of 12",
+		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 2 of 9 > element 6 of 13",
 			"$1: 0 * $2"}},
 	},
 	{
 		Name: "snapshot-without-counters", Rule: "Books", By: Pure,
 		Means: "a restored replica numbers new leases after the largest number that is still held",
 		Edits: []Edit{
-			{"fsm.State.image", "assign 2 of 17 > element 11 of 23", "$1: last"},
+			{"fsm.State.image", "assign 2 of 17 > element 11 of 25", "$1: last"},
 			{"fsm.State.image", "assign 2 of 17", before(`
 				last := s.last
 				last.Lease = 0
@@ -80,7 +80,7 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "snapshot-without-forgotten", Rule: "Books", By: Pure,
 		Means: "a restored limit does not count the credits of forgotten leases",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 2 of 9 > element 8 of 12", drop}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 2 of 9 > element 8 of 13", drop}},
 	},
 	{
 		Name: "restore-without-purge", Rule: "Books", By: Pure,

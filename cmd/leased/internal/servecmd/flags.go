@@ -46,7 +46,8 @@ func (c *clusterFlags) addClusterFlags(flags *pflag.FlagSet, fromEnv, dataDir st
 	flags.StringVar(&c.dataDir, "data-dir", dataDir, "data `directory` of the embedded node")
 	flags.StringVar(&c.nodeListen, "node-listen", "127.0.0.1:0", "API `address` of the embedded node")
 	flags.BoolVar(&c.countDowntime, countDowntimeFlag, true, countDowntimeUsage)
-	addAccountMemoryFlag(flags, &c.accountMemory, " in the embedded node")
+	addAccountMemoryFlag(flags, &c.accountMemory,
+		"account memory of the embedded node, as a `size`")
 	c.trace.addFlags(flags)
 }
 

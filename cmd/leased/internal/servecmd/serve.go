@@ -115,7 +115,7 @@ func (f *serveFlags) addFlags(flags *pflag.FlagSet) {
 	flags.Int64Var(&cfg.DriftPPM, "max-clock-drift", cfg.DriftPPM,
 		"maximum clock drift, in `ppm`")
 	flags.BoolVar(&cfg.CountDowntime, countDowntimeFlag, false, countDowntimeUsage)
-	addAccountMemoryFlag(flags, &cfg.AccountMemory, "; the leader's value applies")
+	addAccountMemoryFlag(flags, &cfg.AccountMemory, "memory for all accounts, as a `size`")
 	f.trace.addFlags(flags)
 	flags.StringVar(&f.otlpEndpoint, "otlp-endpoint", "",
 		"OpenTelemetry trace collector `address` (default: none)")

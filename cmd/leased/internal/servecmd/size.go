@@ -47,8 +47,8 @@ func formatSize(n int64) string {
 	return text
 }
 
-func addAccountMemoryFlag(flags *pflag.FlagSet, bytes *int64, whose string) {
+func addAccountMemoryFlag(flags *pflag.FlagSet, bytes *int64, usage string) {
 	*bytes = node.DefaultAccountMemory
 	flags.Var(byteSize{bytes, node.MinAccountMemory, node.MaxAccountMemory}, "account-memory",
-		"`size` of the memory for accounts"+whose)
+		usage)
 }
