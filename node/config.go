@@ -120,7 +120,8 @@ type Config struct {
 	// SnapshotInterval is how often raft checks whether SnapshotThreshold entries were appended since
 	// the last snapshot, and takes one if so. The log keeps TrailingLogs entries behind a snapshot:
 	// at least MinTrailingLogs. While entries average more than 4 KiB, both numbers are lowered in
-	// proportion, but not below MinTrailingLogs.
+	// proportion, but not below MinTrailingLogs. After a snapshot of 4 MiB or more, both are raised to
+	// the entries that take half of its size.
 	SnapshotInterval  time.Duration
 	SnapshotThreshold uint64
 	TrailingLogs      uint64

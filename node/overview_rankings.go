@@ -15,7 +15,8 @@ const (
 	// maxInlineAccounts is the most accounts that an overview scans while its caller waits. That takes
 	// a small part of the client's default timeout, also under load.
 	maxInlineAccounts = 500_000
-	// staleRanking is for how long a ranking is still used after it became due for a new scan.
+	// staleRanking is for how long a ranking is still used after it became due for a new scan. One
+	// that was never used is kept longer, because its viewer may poll rarely.
 	staleRanking = time.Minute
 )
 
@@ -37,8 +38,9 @@ type rankingRequest struct {
 
 type ranking struct {
 	*search.Ranking
-	of  overviewKey
-	due time.Time // when a viewer starts a new scan
+	of   overviewKey
+	due  time.Time // when a viewer starts a new scan
+	used bool
 }
 
 func newRankings() *rankings { return &rankings{requests: make(chan rankingRequest)} }
@@ -67,8 +69,9 @@ func (r *rankings) search(
 func (r *rankings) latest(of overviewKey) (_ ranking, found bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, done := range r.done {
-		if done.of == of && time.Since(done.due) < staleRanking {
+	for i, done := range r.done {
+		if done.of == of && (!done.used || time.Since(done.due) < staleRanking) {
+			r.done[i].used = true
 			return done, true
 		}
 	}
@@ -91,7 +94,8 @@ func (r *rankings) run(ctx context.Context, view search.View) {
 			began := time.Now()
 			ranked := search.Rank(untilDone, request.query)
 			took := time.Since(began)
-			r.keep(ranking{ranked, request.of, time.Now().Add(min(maxListsAge, listsReuse*took))})
+			r.keep(ranking{Ranking: ranked, of: request.of,
+				due: time.Now().Add(min(maxListsAge, listsReuse*took))})
 			select {
 			case <-ctx.Done():
 			case <-time.After(took):

@@ -67,6 +67,6 @@ func TestOverviewOfLargeStateDoesNotWaitForTheScan(t *testing.T) {
 		find("lic", false, "alice") // the ranking is due, and is used until the next one is made
 		find("lic", false)          // two keys match now, so neither has a report
 		<-time.After(staleRanking)
-		find("lic", true)
+		find("lic", false) // a rare poller gets the ranking that its last request has started
 	})
 }

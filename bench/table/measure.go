@@ -13,7 +13,7 @@ import (
 	"github.com/leased-io/leased/bench/gotest"
 )
 
-// runLimit is how long one process may take. The longest benchmark needs about two minutes.
+// runLimit is how long one process may take. BenchmarkLargeState is the longest.
 const runLimit = 20 * time.Minute
 
 // runner measures groups.

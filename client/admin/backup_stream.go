@@ -97,6 +97,10 @@ func ReadBackup(r io.Reader) (Backup, error) { return readBackupStream(r, MaxBac
 
 // readBackupStream parses a file with records while it reads it, if that has over buffered bytes.
 func readBackupStream(r io.Reader, buffered int64) (Backup, error) {
+	if fileSize(r) > MaxBackupFileSize {
+		return Backup{}, fmt.Errorf("the file exceeds the maximum for a backup, %d bytes",
+			MaxBackupFileSize)
+	}
 	start, err := readAll(io.LimitReader(r, buffered+1), min(fileSize(r), buffered+1))
 	if err != nil {
 		return Backup{}, err

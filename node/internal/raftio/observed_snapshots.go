@@ -61,6 +61,9 @@ func (s *observedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, 
 		t.index = list[i].Index
 	}
 	s.mu.Lock() // before the store is opened, which reads the whole file to verify its checksum
+	s.transfers = slices.DeleteFunc(s.transfers, func(old *transfer) bool {
+		return old.index == t.index && old.closed.Load() // retries must not evict another transfer
+	})
 	s.transfers = append(s.transfers[max(0, len(s.transfers)+1-maxTransfers):], t)
 	s.mu.Unlock()
 	meta, state, err := s.SnapshotStore.Open(id)

@@ -59,7 +59,13 @@ type sizedLog struct {
 
 	// The current sample. Only Raft's main loop appends.
 	entries, bytes uint64
+	// samples has the latest finished ones, oldest first, as far as they take half a snapshot.
+	samples []sample
+	sampled sample // their sum
 }
+
+// sample is a run of entries. Its bytes include entryOverhead.
+type sample struct{ entries, bytes uint64 }
 
 var _ raft.MonotonicLogStore = (*sizedLog)(nil)
 
@@ -74,17 +80,36 @@ func (l *sizedLog) StoreLogs(entries []*raft.Log) error {
 	}
 	if l.entries >= sampledEntries {
 		mean := l.bytes / l.entries
+		proportional := l.entriesInHalfASnapshot(sample{l.entries, l.bytes + l.entries*entryOverhead})
 		l.entries, l.bytes = 0, 0
-		var proportional uint64
-		if size := l.snapshots.newestSize.Load(); size >= largeSnapshot {
-			proportional = uint64(size) / 2 / (mean + entryOverhead)
-		}
 		l.config.reload(func(c *raft.ReloadableConfig) {
 			c.SnapshotThreshold = max(proportional, scaleToSize(l.threshold, mean))
 			c.TrailingLogs = max(proportional, scaleToSize(l.trailing, mean))
 		})
 	}
 	return l.LogStore.StoreLogs(entries)
+}
+
+// entriesInHalfASnapshot adds a sample, and returns how many of the latest entries take half as many
+// bytes as the newest snapshot, or 0 if that is small. It assumes that unsampled entries are of the
+// mean size of the sampled ones.
+func (l *sizedLog) entriesInHalfASnapshot(latest sample) uint64 {
+	size := uint64(l.snapshots.newestSize.Load())
+	if size < largeSnapshot {
+		l.samples, l.sampled = nil, sample{}
+		return 0
+	}
+	l.samples = append(l.samples, latest)
+	sum := sample{l.sampled.entries + latest.entries, l.sampled.bytes + latest.bytes}
+	for sum.bytes-l.samples[0].bytes >= size/2 {
+		sum = sample{sum.entries - l.samples[0].entries, sum.bytes - l.samples[0].bytes}
+		l.samples = l.samples[1:]
+	}
+	l.sampled = sum
+	if oldest := l.samples[0]; sum.bytes > size/2 { // only a part of it counts
+		return sum.entries - (sum.bytes-size/2)/(oldest.bytes/oldest.entries)
+	}
+	return size / 2 / (sum.bytes / sum.entries)
 }
 
 // DeleteRange deletes entries. When a leader compacts its log, it keeps those that a follower needs

@@ -171,3 +171,22 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 		t.Errorf("a threshold of 8 entries became %d", got)
 	}
 }
+
+// TestBurstCountsAfterSmallEntries: the size of the latest entries once stood for the whole log, so
+// small entries after a burst of large ones postponed the snapshot.
+func TestBurstCountsAfterSmallEntries(t *testing.T) {
+	const snapshot = 400 << 20
+	small := sample{sampledEntries, sampledEntries * 300}
+	l := &sizedLog{snapshots: &observedSnapshots{}}
+	l.snapshots.newestSize.Store(snapshot)
+	for range 10_000 {
+		l.entriesInHalfASnapshot(small)
+	}
+	if got, want := l.entriesInHalfASnapshot(small), uint64(snapshot/2/300); got-want > 1 {
+		t.Errorf("with small entries: got %d, want %d", got, want)
+	}
+	l.entriesInHalfASnapshot(sample{sampledEntries, snapshot / 2})
+	if got := l.entriesInHalfASnapshot(small); got > 2*sampledEntries {
+		t.Errorf("after a burst: got %d, want at most %d", got, 2*sampledEntries)
+	}
+}

@@ -244,7 +244,11 @@ func (s *searcher) onlyKey(found map[fsm.AccountKey]bool) (only []fsm.AccountKey
 func (s *searcher) lists(ranked *Ranking, sessions int) *overview.Document {
 	d := &overview.Document{}
 	keys := map[fsm.AccountKey]bool{}
-	maps.Copy(keys, ranked.keys)
+	for k := range ranked.keys { // a cached ranking may predate an edit of the budget or the grants
+		if s.mayRead(k.Budget, k.Key) {
+			keys[k] = true
+		}
+	}
 	known, unknown := s.namedKeys(keys)
 	if len(known) == 0 && s.budget == "" {
 		known = s.onlyKey(keys)

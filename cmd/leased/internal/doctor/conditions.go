@@ -74,13 +74,14 @@ func checkFreeSpace(reports []report) []Check {
 }
 
 // checkCapacity reports the budgets that are nearly full. All nodes have the same state, so it
-// reports each condition once, and for the cluster.
+// reports each condition once.
 func checkCapacity(reports []report) (checks []Check) {
 	var seen []overview.Condition
 	for _, r := range reports {
 		for _, c := range r.conditions() {
 			if c.Check == "capacity" && !overview.Has(seen, c.Type) {
-				seen, checks = append(seen, c), append(checks, finding(c.Check, "", c.Message, c.Action))
+				seen = append(seen, c)
+				checks = append(checks, finding(c.Check, r.Node, c.Message, c.Action))
 			}
 		}
 	}

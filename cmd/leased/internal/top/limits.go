@@ -11,6 +11,8 @@ import (
 // emptyMessage explains why there are no limits to show.
 func emptyMessage(d *overview.Document) string {
 	switch {
+	case d.Scanning:
+		return "Scanning keys."
 	case d.Find != "":
 		return fmt.Sprintf("No budget, key or holder has %q in its name.", d.Find)
 	case d.Partial:

@@ -111,7 +111,8 @@ function drawLimits() {
       (l.parts ? "\n(" + amountOf(l.parts, l.metric) + " in parts)" : ""));
     say(ends, idle ? "none in use" : l.blocked || l.ends_in_ms === undefined ? "" :
       "resets in " + span(l.ends_in_ms));
-  }, D.find ? "No budget has “" + D.find + "” in its name or key." :
+  }, D.scanning ? "Scanning keys…" :
+    D.find ? "No budget has “" + D.find + "” in its name or key." :
     D.partial ? "You do not have permission to read any budget." :
     "There are no budgets yet. Create one with ‘leased budget apply’.");
   more("limits", D.limits, D.total.limits, "with lower usage: search by name.");
