@@ -183,7 +183,11 @@ func (r *retirement) isPinned(successors []*Limit) bool {
 func (r *retirement) isCounted(u budget.Instant, successors []*Limit) bool {
 	now := r.limit.now()
 	return slices.ContainsFunc(successors, func(l *Limit) bool {
-		return l.chargeExpiresAt(min(u, r.lastChargeEnd()), now) > now
+		end := u
+		if l.spec.Refills() && r.limit.spec.Timed() && u < r.retiredAt { // see appendTimed
+			end = min(r.limit.leaseExpiry(u-1), r.retiredAt)
+		}
+		return l.chargeExpiresAt(min(end, r.lastChargeEnd()), now) > now
 	})
 }
 
