@@ -46,7 +46,7 @@ func (s *State) acquire(r *lease.Request) Result {
 	ss = s.touch(ss)
 	s.hintAccounts(ss)
 	if len(r.Spent)+len(r.Corrections) > 0 {
-		if _, res := s.checkNewAccounts(ss, &sc, r.Asks); res.Code == 0 || isShadowFull(res, r) {
+		if _, res := s.checkNewAccounts(ss, &sc, r.Asks); res == nil || isShadowFull(res, r) {
 			s.applySpendReports(ss, r.Spent) // applied once, because the decision is cached for retries
 			s.meterCorrections(ss, r.Corrections)
 		}
@@ -132,7 +132,7 @@ func (sc *scope) balancesAt(t budget.Instant) []lease.Balance {
 func (s *State) decide(ss *session, sc *scope, r *lease.Request) Result {
 	sc.lowerLimits()
 	defer sc.restoreLimits()
-	if res, rejected := s.prepareAccounts(ss, sc, r.Asks); isShadowFull(res, r) {
+	if res, rejected := s.prepareAccounts(ss, sc, r.Asks); isShadowFull(&res, r) {
 		return s.decideWithoutRoom(ss, sc, r, res)
 	} else if rejected {
 		return res

@@ -75,30 +75,25 @@ func (s *State) LargestBudgets(n int) (all []BudgetMemory) {
 // continues that, so the leader must append entries until it is false.
 func (s *State) Reclaiming() bool { return s.ledger.Sweep().Limit != 0 }
 
-// checkRoom rejects a new account of a key if the limit's budget is full.
-func (s *State) checkRoom(l *ledger.Limit, key string, client uint64) (res Result, rejected bool) {
-	if !s.version.has(featureAccountMemory) {
-		return res, false
-	}
-	shortage, full := l.CheckRoom(key, client)
+// roomProblem returns why the limit's budget has no room for a new account of a key, or "".
+func roomProblem(l *ledger.Limit, key string, client uint64) string {
+	full, ofClient := l.CheckRoom(key, client)
 	if !full {
-		return res, false
+		return ""
 	}
 	qualifier := ""
-	if shortage.OfClient {
+	if ofClient {
 		qualifier = " of this client"
 	}
-	return Result{Code: CodeFull, Detail: fmt.Sprintf(
-		"accounts: budget %q has no room for new keys%s; "+
-			"raise --account-memory, or shorten or delete the largest budget",
-		shortage.Budget, qualifier)}, true
+	return fmt.Sprintf("accounts: budget %q has no room for new keys%s; "+
+		"raise --account-memory, or shorten or delete the largest budget", l.Budget(), qualifier)
 }
 
 // fullRetry is the retry time of a denial by a full budget in shadow mode.
 const fullRetry = 5 * time.Second
 
 // isShadowFull reports whether only budgets in shadow mode lack room for a request of a session.
-func isShadowFull(res Result, r *lease.Request) bool {
+func isShadowFull(res *Result, r *lease.Request) bool {
 	return res.Code == CodeFull && res.Refusal.Shadow && r.Open == nil
 }
 

@@ -260,8 +260,8 @@ func (d *decider) quotaProblem(newAccounts int) string {
 	for i := 0; newAccounts > 0 && i < len(d.draws); i++ {
 		if w := &d.draws[i]; w.NeedsAccount {
 			client := d.sessions[d.parts[w.part].Session].Client
-			if res, rejected := d.s.checkRoom(w.limit.Limit, w.Key, client); rejected {
-				return res.Detail
+			if problem := roomProblem(w.limit.Limit, w.Key, client); problem != "" {
+				return problem
 			}
 		}
 	}

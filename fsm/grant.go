@@ -21,8 +21,8 @@ func (s *State) prepareAccounts(
 				Refusal: Refusal{l.Serial(), ReasonTooLarge, sc.isWaivable(lr.Limit)}}, true
 		}
 	}
-	if n, res := s.checkNewAccounts(ss, sc, limitReqs); res.Code != 0 {
-		return res, true
+	if n, rejection := s.checkNewAccounts(ss, sc, limitReqs); rejection != nil {
+		return *rejection, true
 	} else if n > 0 {
 		for _, lr := range limitReqs {
 			l, key := sc.limit(lr.Limit)
@@ -39,27 +39,31 @@ func (s *State) prepareAccounts(
 	return Result{}, false
 }
 
-// checkNewAccounts returns how many accounts the limit requests would create. The result has a code
-// if there is no room for them. It names a limit in shadow mode if only such limits lack room.
+// checkNewAccounts returns how many accounts the limit requests would create. The rejection is nil
+// if there is room for them. It names a limit in shadow mode if only such limits lack room.
 func (s *State) checkNewAccounts(
 	ss *session, sc *scope, limitReqs []lease.Ask,
-) (n int, rejection Result) {
+) (n int, rejection *Result) {
 	for _, lr := range limitReqs {
 		if lr.Limit >= len(sc.states) { // the request has an outdated revision
 			continue
 		}
 		if l, key := sc.limit(lr.Limit); l.NeedsAccount(key) {
-			res, rejected := s.checkRoom(l, key, ss.Client)
-			if n++; rejected && !sc.isWaivable(lr.Limit) {
-				return 0, res
-			} else if rejected {
-				res.Limit, res.Refusal = lr.Limit, Refusal{l.Serial(), ReasonUsedUp, true}
-				rejection = res
+			n++
+			switch problem := roomProblem(l, key, ss.Client); {
+			case problem == "":
+			case !sc.isWaivable(lr.Limit):
+				return 0, &Result{Code: CodeFull, Detail: problem}
+			default:
+				rejection = &Result{Code: CodeFull, Detail: problem, Limit: lr.Limit,
+					Refusal: Refusal{l.Serial(), ReasonUsedUp, true}}
 			}
 		}
 	}
-	if rejection.Code == 0 {
-		rejection, _ = s.checkAccountQuota(ss.Client, n)
+	if n > 0 && rejection == nil {
+		if res, rejected := s.checkAccountQuota(ss.Client, n); rejected {
+			rejection = new(res)
+		}
 	}
 	return n, rejection
 }

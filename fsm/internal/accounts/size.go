@@ -24,6 +24,11 @@ func extraBytes(a *budget.Account) int64 {
 		a.Ticked == nil && a.Size == nil && a.Timed.Packed == "" {
 		return 0
 	}
+	return fullAccountBytes(a)
+}
+
+// fullAccountBytes is apart from extraBytes, so that the common case is inlined.
+func fullAccountBytes(a *budget.Account) int64 {
 	n := fullBytes + chargeBytes*(len(a.Timed.List)+len(a.Out)) + len(a.Timed.Packed)
 	if a.Tenants != nil {
 		n += tenantBytes * (1 + len(a.Tenants.Rows))

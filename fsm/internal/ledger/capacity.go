@@ -79,29 +79,21 @@ func (ld *Ledger) capacityOf(m *budgetMemory) int64 {
 		ld.capacity*reservedShare/100/int64(max(1, len(ld.byBudget))))
 }
 
-// Shortage says why a budget takes no new key.
-type Shortage struct {
-	BudgetMemory
-	// OfClient is true if the budget still takes new keys from other clients.
-	OfClient bool
-}
-
-// CheckRoom reports whether a client may add key's account to the limit. A full budget takes no new
-// keys, but a key that it knows gets an account in each of its limits.
-func (l *Limit) CheckRoom(key string, client uint64) (s Shortage, full bool) {
+// CheckRoom reports whether the limit's budget is too full for a client to add key's account. A
+// full budget takes no new keys, but a key that it knows gets an account in each of its limits.
+// ofClient is true if the budget still takes new keys from other clients.
+func (l *Limit) CheckRoom(key string, client uint64) (full, ofClient bool) {
 	ld, m := l.ledger, l.budgetMemory
-	if ld.bytes < ld.capacity/2 || !l.keyspec.keyed {
-		return s, false // the shares are at most 63 % used
+	if !ld.isShort() || !l.keyspec.keyed {
+		return false, false // the shares are at most 63 % used
 	}
-	s.BudgetMemory = BudgetMemory{l.budget, m.bytes, ld.capacityOf(m)}
-	if free := s.Capacity - s.Bytes; free > 0 {
+	if free := ld.capacityOf(m) - m.bytes; free > 0 {
 		own := m.bytes * int64(m.creators[client]) / int64(max(1, m.sampled))
-		s.OfClient = own*100 >= (own+free)*clientShare
-		if !s.OfClient {
-			return s, false
+		if ofClient = own*100 >= (own+free)*clientShare; !ofClient {
+			return false, false
 		}
 	}
-	return s, !l.budgetKnows(key)
+	return !l.budgetKnows(key), ofClient
 }
 
 // budgetKnows reports whether key has settings in the limit's budget, or an account in any of its
@@ -143,9 +135,9 @@ func (l *Limit) releaseMemory() {
 
 func (l *Limit) addBytes(n int64) {
 	ld, m := l.ledger, l.budgetMemory
-	ld.excess -= ld.excessOf(m)
+	before := ld.excessOf(m)
 	l.bytes, m.bytes, ld.bytes = l.bytes+n, m.bytes+n, ld.bytes+n
-	ld.excess += ld.excessOf(m)
+	ld.excess += ld.excessOf(m) - before
 }
 
 // countNewBytes counts the account that key is about to get.
@@ -163,11 +155,10 @@ func (l *Limit) markChanged() {
 
 // Recount updates the memory of the limits that have changed. Call it at the end of each entry.
 func (ld *Ledger) Recount() {
-	for _, l := range ld.changed {
+	for i, l := range ld.changed {
 		l.recount()
-		l.changed = false
+		l.changed, ld.changed[i] = false, nil
 	}
-	clear(ld.changed)
 	ld.changed = ld.changed[:0]
 }
 
@@ -176,7 +167,9 @@ func (l *Limit) recount() {
 	for _, t := range l.past {
 		n += t.adopt(l)
 	}
-	l.addBytes(n - l.bytes)
+	if n != l.bytes {
+		l.addBytes(n - l.bytes)
+	}
 }
 
 // adopt makes writes to the table mark a limit as changed, and returns the table's memory.
