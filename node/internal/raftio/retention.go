@@ -90,9 +90,9 @@ func (l *sizedLog) StoreLogs(entries []*raft.Log) error {
 	return l.LogStore.StoreLogs(entries)
 }
 
-// entriesInHalfASnapshot adds a sample, and returns how many of the latest entries take half as many
-// bytes as the newest snapshot, or 0 if that is small. It assumes that unsampled entries are of the
-// mean size of the sampled ones.
+// entriesInHalfASnapshot adds a sample, and returns how many of the latest entries take half as
+// many bytes as the newest snapshot, or 0 if that is small. It assumes that unsampled entries are
+// of the mean size of the sampled ones.
 func (l *sizedLog) entriesInHalfASnapshot(latest sample) uint64 {
 	size := uint64(l.snapshots.newestSize.Load())
 	if size < largeSnapshot {
