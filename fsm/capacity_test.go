@@ -375,3 +375,16 @@ func TestTraceOfAFullBudget(t *testing.T) {
 		}
 	}
 }
+
+// TestDeletionFreesEarlierLimits: a sweep found the accounts of a lengthened limit still counted.
+// The next one came weeks later, although the budget was deleted meanwhile.
+func TestDeletionFreesEarlierLimits(t *testing.T) {
+	c := newSmallCluster(t, perKey("b", budget.KindWindow, 30*oneDay))
+	c.flood(0, "b")
+	c.must(perKey("b", budget.KindWindow, 60*oneDay))
+	c.pass(10 * oneDay)
+	c.wantUsed(79, 81)
+	c.must(deletion("b"))
+	c.pass(time.Second)
+	c.wantUsed(0, 0)
+}

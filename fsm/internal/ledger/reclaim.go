@@ -166,10 +166,21 @@ func (ld *Ledger) continueSweep(batch int) {
 }
 
 // endSweep schedules the next sweep of the limit, for what its successors still count. The pause
-// grows with the time since it retired, so a limit is swept at most about 20 times.
+// grows with the time since it retired, so a limit is swept about 20 times between two edits.
 func (ld *Ledger) endSweep() {
 	r := ld.limits[ld.sweep.Limit].retirement
 	r.nextSweep, ld.sweep = ld.now.Add(max(minSweepPause, ld.now.Sub(r.retiredAt))), Sweep{}
+}
+
+// restartSweeps makes the retired limits of a name due for a sweep, because a limit that may have
+// counted their accounts has retired.
+func (ld *Ledger) restartSweeps(name limitName) {
+	for _, l := range ld.retiredByName[name] {
+		l.retirement.nextSweep = 0
+		if ld.sweep.Limit == l.serial {
+			ld.sweep = Sweep{}
+		}
+	}
 }
 
 // isPinned reports whether dropping any account could change what an active limit counts.

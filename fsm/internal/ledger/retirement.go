@@ -110,6 +110,7 @@ func (l *Limit) retire(keepPast bool) {
 	name := limitName{l.budget, l.spec.Metric}
 	l.ledger.retiredByName[name] = append(l.ledger.retiredByName[name], l)
 	l.ledger.retired.Push(l.retirement)
+	l.ledger.restartSweeps(name)
 }
 
 // GCDue reports whether a call of Expire at t may delete a retired limit.
