@@ -111,3 +111,18 @@ func TestDecodeIsStrict(t *testing.T) {
 		}
 	}
 }
+
+// Sorting made a second copy of all records of a backup.
+func TestSortLatestSortsInPlace(t *testing.T) {
+	type record struct{ key, position int }
+	const keys = 101
+	records, want := make([]record, 250), make([]record, keys)
+	for i := range records {
+		records[i] = record{i * 37 % keys, i}
+		want[records[i].key] = records[i]
+	}
+	got := SortLatest(records, func(a, b record) int { return a.key - b.key })
+	if !slices.Equal(got, want) || &got[0] != &records[0] {
+		t.Errorf("got %v, want %v in the same array", got, want)
+	}
+}

@@ -82,8 +82,12 @@ func (l *Ledger) Normalize() {
 	l.Audit = SortLatest(l.Audit, func(a, b AuditRecord) int { return cmp.Compare(a.ID, b.ID) })
 }
 
-// SortLatest returns the records in order. Of records that compare equal, it keeps the last one.
+// SortLatest sorts the records in place, and returns the shortened slice. Of records that compare
+// equal, it keeps the last one.
 func SortLatest[T any](records []T, compare func(a, b T) int) []T {
+	if len(records) == 0 {
+		return nil
+	}
 	order := make([]int, len(records)) // faster than a stable sort of large elements
 	for i := range order {
 		order[i] = i
@@ -91,13 +95,16 @@ func SortLatest[T any](records []T, compare func(a, b T) int) []T {
 	slices.SortFunc(order, func(i, j int) int {
 		return cmp.Or(compare(records[i], records[j]), j-i)
 	})
-	sorted := slices.Grow([]T(nil), len(order))
-	for _, i := range order {
-		if len(sorted) == 0 || compare(sorted[len(sorted)-1], records[i]) != 0 {
-			sorted = append(sorted, records[i])
+	for start := range order { // rotate each cycle of the permutation
+		first, i := records[start], start
+		for order[i] != start {
+			next := order[i]
+			records[i], order[i] = records[next], i
+			i = next
 		}
+		records[i], order[i] = first, i
 	}
-	return sorted
+	return slices.CompactFunc(records, func(a, b T) bool { return compare(a, b) == 0 })
 }
 
 // Validate returns the first field that is out of its range, whatever the budgets are.
