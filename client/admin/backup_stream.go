@@ -86,7 +86,7 @@ func (b Backup) write(to io.Writer, head []byte) error {
 	w := bufio.NewWriterSize(to, streamBuffer) // Flush returns its first error
 	_, _ = w.Write(head)
 	b.writeRecords(w)
-	_, _ = w.WriteString("\n}\n")
+	_, _ = w.WriteString(backupTrailer)
 	return w.Flush()
 }
 

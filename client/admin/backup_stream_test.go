@@ -81,3 +81,27 @@ func TestChecksumReportsProgress(t *testing.T) {
 		t.Errorf("got %d reports for %d bytes, want 1", calls, bytesPerProgress)
 	}
 }
+
+func TestVerifyBackupChecksum(t *testing.T) {
+	// The second file is larger than the buffer, and the third has a key table.
+	for i, b := range []Backup{backupOfUsers(0), backupOfUsers(10_000), historyBackup(200, 9)} {
+		if err := VerifyBackupChecksum(bytes.NewReader(b.Encode())); err != nil {
+			t.Errorf("backup %d: %v", i, err)
+		}
+	}
+	text := string(backupOfUsers(2).Encode())
+	corrupt := []string{text + "x", text + backupTrailer}
+	for i := range len(text) {
+		corrupt = append(corrupt, text[:i], text[:i]+"#"+text[i+1:])
+	}
+	for _, text := range corrupt {
+		if err := VerifyBackupChecksum(strings.NewReader(text)); !errors.Is(err, ErrInvalid) {
+			t.Fatalf("got %v, want ErrInvalid for %s", err, text)
+		}
+	}
+	failing := io.MultiReader(strings.NewReader(text), iotest.ErrReader(io.ErrClosedPipe))
+	if err := VerifyBackupChecksum(failing); !errors.Is(err, io.ErrClosedPipe) ||
+		errors.Is(err, ErrInvalid) {
+		t.Errorf("got %v, want the reader's error", err)
+	}
+}
