@@ -63,14 +63,14 @@ func (s *Schedule) prune(next file) error {
 // store writes a backup. While the volume is full, it deletes the cluster's oldest backup and tries
 // again, but never deletes the newest intact one. Once it has freed maxFreedRatio times the new
 // backup's size in vain, it creates fullMarker, and deletes nothing more for fullPause.
-func (s *Schedule) store(next file, data []byte) (err error) {
+func (s *Schedule) store(next file, write WriteFunc) (err error) {
 	marker := filepath.Join(s.cfg.Dir, fullMarker)
 	defer func() {
 		if err == nil {
 			_ = os.Remove(marker) // it seldom exists, and the next backup tries again
 		}
 	}()
-	if err = s.storeOnce(next, data); !isVolumeFull(err) {
+	if err = s.storeOnce(next, write); !isVolumeFull(err) {
 		return err
 	}
 	_, backups, listErr := s.deletable(next)
@@ -79,9 +79,11 @@ func (s *Schedule) store(next file, data []byte) (err error) {
 		backups = nil
 	}
 	backups = s.newestIntactFirst(backups)
+	var size byteCounter
+	_ = write(&size) // Store reports its errors
 	var freed int64
 	for _, f := range slices.Backward(backups[min(1, len(backups)):]) {
-		if freed >= maxFreedRatio*int64(len(data)) {
+		if freed >= maxFreedRatio*int64(size) {
 			err = errors.Join(err, os.WriteFile(marker, nil, 0o600),
 				os.Chtimes(marker, next.taken, next.taken))
 			break
@@ -94,7 +96,7 @@ func (s *Schedule) store(next file, data []byte) (err error) {
 		}
 		s.cfg.Logger.Warn("deleted a file because the backup volume is full: enlarge the volume, "+
 			"or lower --keep", "file", s.path(f), "keep", s.cfg.Keep)
-		if err = s.storeOnce(next, data); !isVolumeFull(err) {
+		if err = s.storeOnce(next, write); !isVolumeFull(err) {
 			return err
 		}
 	}
@@ -104,10 +106,10 @@ func (s *Schedule) store(next file, data []byte) (err error) {
 
 // storeOnce writes a backup, and leaves no file that failed verification: it would count as a
 // backup after a restart. An intact backup from the same second has the same name, and stays.
-func (s *Schedule) storeOnce(next file, data []byte) error {
+func (s *Schedule) storeOnce(next file, write WriteFunc) error {
 	path := s.path(next)
 	before, statErr := os.Stat(path)
-	err := s.cfg.Store(path, data)
+	err := s.cfg.Store(path, write)
 	if err == nil {
 		return nil
 	}
@@ -115,6 +117,14 @@ func (s *Schedule) storeOnce(next file, data []byte) error {
 		return err
 	}
 	return errors.Join(err, removeIfExists(path))
+}
+
+// byteCounter is a writer that only counts bytes.
+type byteCounter int64
+
+func (c *byteCounter) Write(p []byte) (int, error) {
+	*c += byteCounter(len(p))
+	return len(p), nil
 }
 
 func isVolumeFull(err error) bool {

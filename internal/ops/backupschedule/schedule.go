@@ -9,6 +9,7 @@ package backupschedule
 import (
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"sync/atomic"
@@ -22,6 +23,9 @@ const (
 	retryDelay = 30 * time.Second
 )
 
+// WriteFunc streams a backup to w. It writes the same bytes in each call.
+type WriteFunc func(w io.Writer) error
+
 // Config configures a Schedule. All fields are required.
 type Config struct {
 	Dir      string        // created if it is missing
@@ -30,10 +34,10 @@ type Config struct {
 	Logger   *slog.Logger
 
 	// Fetch reads a backup. cluster is the cluster's id in hex, or empty if it has none.
-	Fetch func(ctx context.Context) (cluster string, data []byte, err error)
-	// Store writes a file atomically, and fails unless the file can be restored. Its temporary file
-	// must be named "." + the file's name + any suffix.
-	Store func(path string, data []byte) error
+	Fetch func(ctx context.Context) (cluster string, write WriteFunc, err error)
+	// Store writes a file atomically, and fails unless the file passes verification. Its temporary
+	// file must be named "." + the file's name + any suffix.
+	Store func(path string, write WriteFunc) error
 	// Check fails unless a file is an intact backup.
 	Check func(path string) error
 }
@@ -117,13 +121,13 @@ func (s *Schedule) BackUp(ctx context.Context) (path string, err error) {
 		}
 	}()
 	start := time.Now()
-	cluster, data, err := s.cfg.Fetch(ctx)
+	cluster, write, err := s.cfg.Fetch(ctx)
 	if err != nil {
 		return "", err
 	}
 	next := newFile(cluster, start)
 	_ = s.prune(next) // the call after the write reports what cannot be deleted
-	if err := s.store(next, data); err != nil {
+	if err := s.store(next, write); err != nil {
 		return "", err
 	}
 	path = s.path(next)

@@ -1,9 +1,11 @@
 package backupschedule
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -49,10 +51,13 @@ func (f *fixture) run(d time.Duration) *Schedule {
 	f.t.Helper()
 	s, err := New(Config{Dir: f.dir, Interval: time.Hour, Keep: cmp.Or(f.keep, 3),
 		Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
-		Fetch: func(context.Context) (string, []byte, error) {
+		Fetch: func(context.Context) (string, WriteFunc, error) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			return f.cluster, []byte("backup"), f.fetchErr
+			return f.cluster, func(w io.Writer) error {
+				_, err := io.WriteString(w, "backup")
+				return err
+			}, f.fetchErr
 		},
 		Check: func(path string) error {
 			if data, err := os.ReadFile(path); string(data) != "backup" {
@@ -60,13 +65,15 @@ func (f *fixture) run(d time.Duration) *Schedule {
 			}
 			return nil
 		},
-		Store: func(path string, data []byte) error {
+		Store: func(path string, write WriteFunc) error {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			if entries, _ := os.ReadDir(f.dir); f.capacity > 0 && len(entries) >= f.capacity {
 				return &os.PathError{Op: "write", Path: path, Err: syscall.ENOSPC}
 			}
-			return errors.Join(os.WriteFile(path, data, 0o600), f.storeErr)
+			var data bytes.Buffer
+			err := write(&data)
+			return errors.Join(err, os.WriteFile(path, data.Bytes(), 0o600), f.storeErr)
 		}})
 	if err != nil {
 		f.t.Fatal(err)

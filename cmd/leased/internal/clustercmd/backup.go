@@ -86,7 +86,7 @@ func writeBackup(out io.Writer, file string, b admin.Backup, force bool, note st
 	if file == "-" {
 		return write(out)
 	}
-	if err := streamFileAtomic(file, write, force); err != nil {
+	if err := writeFileAtomic(file, write, force); err != nil {
 		return err
 	}
 	if b.Ledger.IsZero() {

@@ -27,15 +27,7 @@ func checkOverwrite(file string, force bool) error {
 
 // writeFileAtomic writes and syncs a temporary file and renames it, so that a crash leaves either
 // the old file or the new one.
-func writeFileAtomic(file string, data []byte, force bool) error {
-	return streamFileAtomic(file, func(w io.Writer) error {
-		_, err := w.Write(data)
-		return err
-	}, force)
-}
-
-// streamFileAtomic is writeFileAtomic for the content that write produces.
-func streamFileAtomic(file string, write func(io.Writer) error, force bool) (err error) {
+func writeFileAtomic(file string, write func(io.Writer) error, force bool) (err error) {
 	defer func() {
 		if err != nil && cli.ExitCodeOf(err) == cli.ExitFailed {
 			err = cli.Errorf(cli.ExitFailed, "write backup: %w", err)

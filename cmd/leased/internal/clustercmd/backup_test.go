@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -87,21 +88,27 @@ func TestWriteFileAtomic(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "b")
 	read := func() string { return string(clitest.ReadFiles(t, file)) }
-	if err := writeFileAtomic(file, []byte("one"), false); err != nil || read() != "one" {
+	content := func(text string) func(io.Writer) error {
+		return func(w io.Writer) error {
+			_, err := io.WriteString(w, text)
+			return err
+		}
+	}
+	if err := writeFileAtomic(file, content("one"), false); err != nil || read() != "one" {
 		t.Fatalf("got %v", err)
 	}
-	err := writeFileAtomic(file, []byte("two"), false)
+	err := writeFileAtomic(file, content("two"), false)
 	if cli.ExitCodeOf(err) != cli.ExitUsage || read() != "one" ||
 		!strings.Contains(err.Error(), "already exists") {
 		t.Errorf("got %v, and the file has %s", err, read())
 	}
-	if err := writeFileAtomic(file, []byte("three"), true); err != nil || read() != "three" {
+	if err := writeFileAtomic(file, content("three"), true); err != nil || read() != "three" {
 		t.Errorf("got %v", err)
 	}
 	if err := os.Mkdir(filepath.Join(dir, "d"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	err = writeFileAtomic(filepath.Join(dir, "d"), nil, true)
+	err = writeFileAtomic(filepath.Join(dir, "d"), content(""), true)
 	if cli.ExitCodeOf(err) != cli.ExitFailed {
 		t.Errorf("over a directory: got %v", err)
 	}

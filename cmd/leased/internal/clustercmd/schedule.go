@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"os"
 	"sync"
 	"time"
 
@@ -14,11 +15,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/ops/backupschedule"
 	"github.com/leased-io/leased/internal/ops/daemon"
 )
+
+// maxDecodedFileSize is the largest file that the scheduler decodes and restores in memory, which
+// takes several times its size. Of a larger file, the scheduler verifies only the checksum.
+const maxDecodedFileSize = 64 << 20
 
 // scheduleFlags are the flags of 'leased cluster schedule-backups'.
 type scheduleFlags struct {
@@ -58,7 +64,9 @@ With --once, the command takes one backup, deletes old ones and exits, for cron 
 			}
 			s, err := backupschedule.New(backupschedule.Config{Dir: args[0], Interval: f.interval,
 				Keep: f.keep, Logger: log, Store: storeVerifiedBackup,
-				Fetch: func(ctx context.Context) (string, []byte, error) { return fetchBackup(ctx, target) },
+				Fetch: func(ctx context.Context) (string, backupschedule.WriteFunc, error) {
+					return fetchBackup(ctx, target)
+				},
 				Check: checkBackupFile})
 			if err != nil {
 				return cli.UsageErrorf("backup directory: %w", err)
@@ -127,23 +135,35 @@ func (f *scheduleFlags) run(
 	return err
 }
 
-// fetchBackup reads a backup. It uses a new client each time, so it also reaches a cluster that has
-// been replaced.
-func fetchBackup(ctx context.Context, t *cli.Target) (cluster string, data []byte, err error) {
+// fetchBackup reads and validates a backup. It uses a new client each time, so it also reaches a
+// cluster that has been replaced.
+func fetchBackup(
+	ctx context.Context, t *cli.Target,
+) (cluster string, write backupschedule.WriteFunc, err error) {
+	var b admin.Backup
 	err = t.CallBatch(ctx, func(ctx context.Context, c *client.Client, resetTimeout func()) error {
-		b, err := c.Admin().BackupWithProgress(ctx, func(int) { resetTimeout() })
-		if err == nil {
-			cluster, data = b.Cluster, b.Encode()
-		}
+		b, err = c.Admin().BackupWithProgress(ctx, func(int) { resetTimeout() })
 		return err
 	})
-	return cluster, data, err
+	if err != nil {
+		return "", nil, err
+	}
+	if err := b.Validate(); err != nil {
+		return "", nil, cli.Errorf(cli.ExitFailed, "the backup is invalid: %v", err)
+	}
+	return b.Cluster, func(w io.Writer) error {
+		_, err := b.Write(w)
+		return err
+	}, nil
 }
 
 // storeVerifiedBackup writes a backup, and verifies the file.
-func storeVerifiedBackup(path string, data []byte) error {
-	if err := writeFileAtomic(path, data, true); err != nil {
+func storeVerifiedBackup(path string, write backupschedule.WriteFunc) error {
+	if err := writeFileAtomic(path, write, true); err != nil {
 		return err
+	}
+	if isLargeFile(path) {
+		return verifyFileChecksum(path)
 	}
 	_, _, err := verifyBackup(context.Background(), path, nil)
 	return err
@@ -151,6 +171,26 @@ func storeVerifiedBackup(path string, data []byte) error {
 
 // checkBackupFile checks a file's format and checksum.
 func checkBackupFile(path string) error {
+	if isLargeFile(path) {
+		return verifyFileChecksum(path)
+	}
 	_, err := readBackup(path, nil, "the backup is invalid")
 	return err
+}
+
+func isLargeFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Size() > maxDecodedFileSize
+}
+
+func verifyFileChecksum(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := admin.VerifyBackupChecksum(f); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
 }

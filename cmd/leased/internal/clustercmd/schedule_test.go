@@ -2,13 +2,20 @@ package clustercmd
 
 import (
 	"context"
+	"errors"
+	"io"
+	"os"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/testing/testcluster"
 )
 
@@ -46,6 +53,36 @@ func TestScheduledBackups(t *testing.T) {
 		clitest.StartCluster(t, testcluster.Config{})
 		leased(t, "", "cluster", "restore", files[1]).WantOut(t, `.*is restored: 2 budgets.*`)
 	})
+}
+
+// The scheduler held the whole file in memory, and decoded it again for each verification.
+func TestSchedulerStreamsLargeBackups(t *testing.T) {
+	const keySize = 16 << 10 // oversized keys make a large file from few records
+	record := admin.BackupUsage{Budget: "b", CarriedUsage: budget.CarriedUsage{
+		Key: strings.Repeat("k", keySize), Charges: []budget.CarriedCharge{{N: 1, For: time.Hour}}}}
+	b := admin.Backup{Usage: slices.Repeat([]admin.BackupUsage{record}, maxDecodedFileSize/keySize)}
+	path := filepath.Join(t.TempDir(), "backup.json")
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	err := storeVerifiedBackup(path, func(w io.Writer) error {
+		_, err := b.Write(w)
+		return err
+	})
+	if err = errors.Join(err, checkBackupFile(path)); err != nil {
+		t.Fatal(err)
+	}
+	runtime.ReadMemStats(&after)
+	if got := after.TotalAlloc - before.TotalAlloc; got > maxDecodedFileSize/4 {
+		t.Errorf("allocated %d bytes, want at most %d", got, maxDecodedFileSize/4)
+	}
+
+	if err := os.Truncate(path, maxDecodedFileSize+1); err != nil {
+		t.Fatal(err)
+	}
+	if checkBackupFile(path) == nil {
+		t.Error("a truncated file was accepted")
+	}
 }
 
 func TestScheduleFlagsAreValidated(t *testing.T) {
