@@ -70,3 +70,15 @@ func TestWrongKeyReferencesAreRejected(t *testing.T) {
 		}
 	}
 }
+
+// Only the size of a file bounded its key table, in which three bytes take 16 bytes of memory.
+func TestKeyTableLengthIsBounded(t *testing.T) {
+	keys := make([]string, backup.MaxDistinctHistoryKeys+1)
+	if err := historyKeyProblem(keys[1:]); err != nil {
+		t.Errorf("at the maximum: %v", err)
+	}
+	const want = "history_keys: has 20000001 keys or more, must have at most 20000000"
+	if err := historyKeyProblem(keys); err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}

@@ -177,8 +177,13 @@ func readList[T any](r backupReader, problem func([]T) error) (list []T, err err
 	return list, err
 }
 
-// historyKeyProblem rejects a long key at once, because the checksum reads it for each reference.
+// historyKeyProblem bounds the number of keys. It rejects a long key at once, because the checksum
+// reads it for each reference.
 func historyKeyProblem(keys []string) error {
+	if len(keys) > backup.MaxDistinctHistoryKeys {
+		return fmt.Errorf("history_keys: has %d keys or more, must have at most %d",
+			len(keys), backup.MaxDistinctHistoryKeys)
+	}
 	if last := len(keys) - 1; len(keys[last]) > backup.MaxHistoryKeyLen {
 		return fmt.Errorf("history_keys[%d]: has %d bytes, must have at most %d",
 			last, len(keys[last]), backup.MaxHistoryKeyLen)
