@@ -194,6 +194,26 @@ func TestTheCheckerFollowsRoundedCharges(t *testing.T) {
 	}
 }
 
+// The checker accepted grids that do not nest, which can postpone a charge again and again.
+func TestCheckerRejectsGridsThatDoNotNest(t *testing.T) {
+	for kind := range uint64(2) { // the parity of the seed selects the kind of limit
+		var err error
+		for seed := kind; seed < 64 && err == nil; seed += 2 {
+			var forged []trace.Event
+			for _, e := range runMixedTraffic(t, seed) {
+				if forged = append(forged, e); e.Kind == trace.KindRound {
+					e.Span--
+					forged = append(forged, e)
+				}
+			}
+			err = checkEvents(t, forged, func(*trace.Event) bool { return true })
+		}
+		if err == nil || !strings.Contains(err.Error(), "does not nest") {
+			t.Errorf("%s: got %v, want a grid that does not nest", rateKinds[1+kind], err)
+		}
+	}
+}
+
 // TestResetFollowsRoundedCharges: a cancelled charge that is rounded is not refunded as well, and
 // does not count again before its later expiry.
 func TestResetFollowsRoundedCharges(t *testing.T) {

@@ -1,10 +1,14 @@
 package twin
 
-import "github.com/leased-io/leased/trace"
+import (
+	"math/bits"
+
+	"github.com/leased-io/leased/trace"
+)
 
 // The nodes round the expiries of a large account's timed charges up, to bound its size. A charge
-// that ends later is safe. The checker verifies that the grid is fine, and then expects denials and
-// retry times to be exact for the rounded charges.
+// that ends later is safe. The checker verifies that the grids are fine and nest, and then expects
+// denials and retry times to be exact for the rounded charges.
 
 // roundsCharges is the cluster version that does so.
 const roundsCharges = 9
@@ -20,6 +24,13 @@ func (r rounding) apply(t int64) int64 {
 		return t
 	}
 	return min(r.until, (t+r.grid-1)/r.grid*r.grid)
+}
+
+// nests reports whether two grids differ by a power of two, as all grids of a limit do. Otherwise
+// each rounding could postpone the same charge by another cell. The zero rounding nests with all.
+func (r rounding) nests(next rounding) bool {
+	oddPart := func(grid int64) int64 { return grid >> bits.TrailingZeros64(uint64(grid)) }
+	return r.grid == 0 || oddPart(r.grid) == oddPart(next.grid)
 }
 
 // round rounds all charges, and those of timed leases that are added later.
@@ -74,7 +85,8 @@ func (m *model) roundCharges(e *trace.Event) *Violation {
 	}
 	if !l.round(e) {
 		return refuse("Round", "Grid", "the charges of key %q until %d are rounded to %d ns; that is "+
-			"too coarse for limit %d, or after its longest lease", e.Key, e.Until, e.Span, l.serial)
+			"too coarse for limit %d, does not nest with their previous grid, or is after the limit's "+
+			"longest lease", e.Key, e.Until, e.Span, l.serial)
 	}
 	return nil
 }
@@ -88,15 +100,15 @@ func (l *limit) round(e *trace.Event) bool {
 	}
 	switch k := l.kind.(type) {
 	case *slidingLimit:
-		if r.grid > l.per/periodGrids {
+		if r.grid > l.per/periodGrids || !k.timedOf(e.Key).rounding.nests(r) {
 			return false
 		}
 		k.timedOf(e.Key).round(r)
 	case *bucketLimit:
-		if r.grid > l.span/windowGrids {
+		b := k.bucket(e.Key)
+		if r.grid > l.span/windowGrids || !b.out.rounding.nests(r) {
 			return false
 		}
-		b := k.bucket(e.Key)
 		untimed := b.untimedOut()
 		b.out.add(b.untimed.at, -untimed)
 		b.out.round(r)
