@@ -45,6 +45,7 @@ func (c *largeCluster) operate(b *testing.B) (backup string) {
 	c.underLoad(b, "web-search", func() { c.checkSearch(b, "marked") })
 	c.underLoad(b, "web-ui", func() { c.checkSearch(b, "") })
 	c.underLoad(b, "top-keys", func() { checkMarkedKey(b, c.Admin(), admin.AccountQuery{Top: true}) })
+	c.underLoad(b, "key-list", func() { c.checkKeyList(b) })
 	c.underLoad(b, "doctor", func() { c.checkDoctor(b) })
 	backup = filepath.Join(b.TempDir(), "backup.json")
 	c.underLoad(b, "backup", func() { c.transferBackup(b, "backup", backup) })
@@ -225,6 +226,13 @@ func (c *largeCluster) command(b *testing.B, args ...string) (*os.ProcessState, 
 		b.Fatal(err)
 	}
 	return cmd.ProcessState, string(out)
+}
+
+func (c *largeCluster) checkKeyList(b *testing.B) {
+	state, out := c.command(b, "key", "list", largeBudget().Name, "--top", "10")
+	if !state.Success() || !strings.Contains(out, markedKey) {
+		b.Errorf("key list: %s, want %s in: %s", state, markedKey, out)
+	}
 }
 
 // checkDoctor expects that doctor reaches every node and judges the quorum. It may have findings,

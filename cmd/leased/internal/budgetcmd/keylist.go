@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +16,10 @@ import (
 	"github.com/leased-io/leased/internal/base/money"
 	"github.com/leased-io/leased/internal/cluster/limitname"
 )
+
+// scanTimeout replaces the default of --timeout for a page of keys, for which the leader scans
+// every account of the budget. It equals the client's timeout for one attempt.
+const scanTimeout = time.Minute
 
 // keyList holds the flags of `leased key list`.
 type keyList struct {
@@ -48,7 +53,14 @@ open reservations: their holders may have spent it already, or may return it.` +
 			}
 			return target.CallBatch(cmd.Context(),
 				func(ctx context.Context, c *client.Client, resetTimeout func()) error {
-					return explainUnknownBudget(ctx, c, args[0], k.run(ctx, cmd, c.Admin(), args[0], resetTimeout))
+					// The first request keeps the default, so an unreachable cluster is reported early.
+					resetForScan := func() {
+						if !cmd.Flags().Changed("timeout") {
+							target.Timeout = scanTimeout
+						}
+						resetTimeout()
+					}
+					return explainUnknownBudget(ctx, c, args[0], k.run(ctx, cmd, c.Admin(), args[0], resetForScan))
 				})
 		},
 	}
@@ -102,6 +114,7 @@ func (k *keyList) run(
 	}
 	limits := status.Budget.Limits
 	list := func(q admin.AccountQuery) (admin.AccountPage, error) {
+		resetTimeout()
 		defer resetTimeout()
 		return c.Accounts(ctx, name, q)
 	}

@@ -137,6 +137,26 @@ func TestEvictionWarningDoesNotAskForMoreKeys(t *testing.T) {
 	}
 }
 
+// The default timeout ended a list of keys while the leader was scanning millions of accounts.
+func TestKeyListWaitsForTheScan(t *testing.T) {
+	clitest.InCluster(t, func(t *testing.T, c *testcluster.Cluster) {
+		c.Put(budget.Budget{Name: "b", Keyed: true,
+			Limits: []budget.Limit{{Metric: "calls", Amount: 10, Per: time.Hour}}})
+		slowScan := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn,
+			invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+		) error {
+			if strings.HasSuffix(method, "/ListAccounts") {
+				clitest.Sleep(3 * cli.DefaultTimeout)
+			}
+			return invoke(ctx, method, req, reply, cc, opts...)
+		}
+		clitest.ClientOptions = append(clitest.ClientOptions,
+			client.WithDialOptions(grpc.WithChainUnaryInterceptor(slowScan)))
+		program.Expect(t, cli.ExitOK, "", "key list b --top 1", "no matching keys")
+		program.Expect(t, cli.ExitUnavailable, "", "key list b --top 1 --timeout 10s", "within 10s")
+	})
+}
+
 func TestUsageReports(t *testing.T) {
 	clitest.InCluster(t, func(t *testing.T, c *testcluster.Cluster) {
 		c.Put(budget.Budget{Name: "llm", Keyed: true, Template: "{team}/{model}",
