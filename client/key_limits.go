@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/leased-io/leased/client/internal/amounts"
 	"github.com/leased-io/leased/core/budget"
@@ -16,6 +17,7 @@ const maxKeyLimits = 16_384
 // keyLimits has the last known amounts of keys with a plan or override, for their shares during an
 // outage. It outlives sessions, evictions and edits of the budget. The zero value is empty.
 type keyLimits struct {
+	used  atomic.Bool // put has been called, so get needs the lock
 	mu    sync.RWMutex
 	byKey map[string][]keyLimit // the slices are never modified
 }
@@ -39,7 +41,7 @@ func (k *KeyedLimiter) rememberLimits(
 	id string, y *layout, amountOf func(i int) (amount, burst budget.Credits),
 ) {
 	_, requested, _ := amounts.Split(id)
-	own := make([]keyLimit, 0, budget.MaxLimits)
+	var own []keyLimit // most keys have none
 	for i := range y.Limits() {
 		if amount, burst := amountOf(i); amount != 0 && amount != requested {
 			l := y.limitAt(i, k.budget)
@@ -48,7 +50,7 @@ func (k *KeyedLimiter) rememberLimits(
 		}
 	}
 	if !slices.Equal(own, k.limits.get(id)) {
-		k.limits.put(id, slices.Clone(own))
+		k.limits.put(id, own)
 	}
 }
 
@@ -92,6 +94,9 @@ func (l *Limiter) knownLimitsLocked() []budget.Limit {
 }
 
 func (t *keyLimits) get(id string) []keyLimit {
+	if !t.used.Load() {
+		return nil
+	}
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.byKey[id]
@@ -99,6 +104,7 @@ func (t *keyLimits) get(id string) []keyLimit {
 
 // put stores the limits of a key, or removes it if there are none. A full table drops another key.
 func (t *keyLimits) put(id string, own []keyLimit) {
+	t.used.Store(true)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.byKey, id)

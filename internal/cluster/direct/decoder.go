@@ -20,12 +20,17 @@ func (d *decoder[T]) fail() { d.rest, d.failed = d.rest[:0], true }
 
 // uint reads an unsigned varint of at most nine bytes and at most the value limit.
 func (d *decoder[T]) uint(limit uint64) uint64 {
+	rest := d.rest
+	if len(rest) > 0 && rest[0] < 0x80 && uint64(rest[0]) <= limit {
+		d.rest = rest[1:]
+		return uint64(rest[0])
+	}
 	var n uint64
-	for i := 0; i < len(d.rest) && i < 9; i++ {
-		c := d.rest[i]
-		n |= uint64(c&0x7f) << (7 * i)
+	for i := range min(len(rest), 9) {
+		c := rest[i]
+		n |= uint64(c&0x7f) << (7 * i & 63)
 		if c < 0x80 && n <= limit {
-			d.rest = d.rest[i+1:]
+			d.rest = rest[i+1:]
 			return n
 		}
 		if c < 0x80 {

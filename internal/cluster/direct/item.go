@@ -111,6 +111,28 @@ var errTruncated = errors.New("is truncated, must be a whole item")
 
 // skipItem validates the next item, and returns the number of its costs.
 func skipItem(in *decoder[[]byte], sessions int) (costs int, err error) {
+	if n := shortItemSize(in.rest); n > 0 && sessions > 0 {
+		in.rest = in.rest[n:]
+		return 1, nil
+	}
+	return skipAnyItem(in, sessions)
+}
+
+// shortItemSize returns the size of the first item if it has the most common form, or else 0: one
+// part for session 0, with a key length and a single cost below 128. Such an item is valid. The
+// leader scans each batch several times, while the batch's callers wait.
+func shortItemSize(b []byte) int {
+	if len(b) < 3 || b[0] != 1 || b[1] != 0 || b[2] >= 0x80 {
+		return 0
+	}
+	shape := 3 + int(b[2])
+	if len(b) < shape+2 || b[shape] != 2 || b[shape+1] >= 0x80 {
+		return 0
+	}
+	return shape + 2
+}
+
+func skipAnyItem(in *decoder[[]byte], sessions int) (costs int, err error) {
 	parts := in.uint(anyUint)
 	if !in.failed && (parts < 1 || parts > MaxParts) {
 		return 0, fmt.Errorf("has %d parts, must have 1..%d", parts, MaxParts)

@@ -2,6 +2,7 @@ package direct
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,6 +32,25 @@ func TestWeight(t *testing.T) {
 	} {
 		if got := Weight(c.items, c.sessions, c.unused); got != c.want {
 			t.Errorf("%s: got %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+// The short path must accept only what the general one does, and skip as much.
+func TestShortItemsAreSkippedLikeAny(t *testing.T) {
+	valid := AppendItem(nil, Part{Key: "ab", Cost: []budget.Credits{1}})
+	for at := range valid {
+		for value := range 256 {
+			for length := range len(valid) + 1 {
+				item := slices.Clone(valid)
+				item[at] = byte(value)
+				short, general := decoder[[]byte]{rest: item[:length]}, decoder[[]byte]{rest: item[:length]}
+				got, gotErr := skipItem(&short, 1)
+				want, wantErr := skipAnyItem(&general, 1)
+				if got != want || (gotErr == nil) != (wantErr == nil) || len(short.rest) != len(general.rest) {
+					t.Fatalf("%x: got %d, %v, want %d, %v", item[:length], got, gotErr, want, wantErr)
+				}
+			}
 		}
 	}
 }
