@@ -251,7 +251,7 @@ func TestEntriesReachTheFollowers(t *testing.T) {
 	c := newCommitter(nil, recorder{})
 	for range maxQueued {
 		c.queue.add(transport.Caller{},
-			&proposal{cmds: []fsm.Command{{PutBudget: &fsm.PutBudget{Budget: b}}}})
+			c.proposal(t.Context(), []fsm.Command{{PutBudget: &fsm.PutBudget{Budget: b}}}))
 	}
 	entry := fsm.Entry{Epoch: 1}
 	for _, p := range c.queue.take(false) {

@@ -18,6 +18,10 @@ const (
 	maxQueued = 4 * fsm.MaxCommands
 	// piece is how many commands of a batch an entry takes or leaves together.
 	piece = 32
+	// openSessionWeight is how many commands a new session counts as in an entry. Its result has the
+	// whole budget, and it stays on every node's heap. A client that opens sessions in a loop would
+	// otherwise keep the garbage collectors of all nodes busy, which delays other clients.
+	openSessionWeight = 4
 	// maxStale bounds how often one proposal is stamped anew after a change of epoch.
 	maxStale = 3
 )
@@ -27,6 +31,7 @@ const (
 type proposal struct {
 	cmds   []fsm.Command // 0..piece
 	size   int           // the sum of sizeOf over cmds
+	weight int           // the sum of weightOf over cmds
 	queued time.Time
 	state  atomic.Uint32 // proposalWaiting -> proposalTaken or proposalDropped
 	done   chan decision // size 1: the committer never waits for a caller
@@ -36,15 +41,18 @@ type proposal struct {
 	actor *fsm.Actor
 }
 
-// weight is how many commands the proposal counts for in an entry. Large commands come alone.
-func (p *proposal) weight() int {
-	if len(p.cmds) > 0 && (p.cmds[0].PutBudget != nil || p.cmds[0].Calendar != nil) {
+// weightOf returns how many commands one command of a size counts as in an entry.
+func weightOf(c *fsm.Command, size int) int {
+	switch {
+	case c.PutBudget != nil, c.Calendar != nil:
 		return largeCommand
+	case c.OpenSession != nil:
+		return openSessionWeight
 	}
-	return p.size
+	return size
 }
 
-// sizeOf returns how many commands one command counts as in the queue and in an entry.
+// sizeOf returns how many commands one command counts as in the queue.
 func sizeOf(c *fsm.Command) int {
 	if b := c.Decide; b != nil {
 		return direct.Weight(b.Items, len(b.Sessions), len(b.Unused))
@@ -181,8 +189,9 @@ func (c *committer) proposal(ctx context.Context, cmds []fsm.Command) *proposal 
 		p = &proposal{done: make(chan decision, 1)}
 	}
 	n := 0
-	for p.size = 0; n < len(cmds) && p.size < piece; n++ {
-		p.size += sizeOf(&cmds[n])
+	for p.size, p.weight = 0, 0; n < len(cmds) && p.weight < piece; n++ {
+		size := sizeOf(&cmds[n])
+		p.size, p.weight = p.size+size, p.weight+weightOf(&cmds[n], size)
 	}
 	cmds = cmds[:n]
 	p.cmds = append(p.cmds, cmds...)

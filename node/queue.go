@@ -127,7 +127,7 @@ func (q *queue) take(following bool) (batch []*proposal) {
 			p := l.waiting[0]
 			l.waiting[0], l.waiting = nil, l.waiting[1:]
 			batch = append(batch, p)
-			had, n = had+p.weight(), n+p.weight()
+			had, n = had+p.weight, n+p.weight
 		}
 		q.allowanceOf(l.caller).used += had
 		l.resume = q.entries + had/most

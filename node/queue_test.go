@@ -15,7 +15,7 @@ func queued(q *queue, caller string, n, commands int) {
 	for range n {
 		var all []*proposal
 		for some := range slices.Chunk(make([]fsm.Command, commands), piece) {
-			all = append(all, &proposal{cmds: some, size: len(some)})
+			all = append(all, &proposal{cmds: some, weight: len(some)})
 		}
 		q.add(transport.Caller{Name: caller}, all...)
 	}
@@ -124,7 +124,7 @@ func TestLittleToSayFollowsAtOnce(t *testing.T) {
 func TestLargeCommandUsesSeveralTurns(t *testing.T) {
 	q := newQueue()
 	for range 50 {
-		q.add(transport.Caller{Name: "heavy"}, &proposal{cmds: make([]fsm.Command, 1), size: 4 * piece})
+		q.add(transport.Caller{Name: "heavy"}, &proposal{cmds: make([]fsm.Command, 1), weight: 4 * piece})
 	}
 	q.take(false)
 	for i, want := range []int{2, 1, 1, 1, 2, 1} {
@@ -211,5 +211,15 @@ func TestManyCallersFillAnEntry(t *testing.T) {
 	}
 	if len(served) != 40*pieces || len(q.lines) > 0 {
 		t.Errorf("%d of %d were served", len(served), 40*pieces)
+	}
+}
+
+// A client that opened sessions in a loop doubled the latency of other clients.
+func TestNewSessionsComeInSmallPieces(t *testing.T) {
+	opens := slices.Repeat([]fsm.Command{{OpenSession: &fsm.OpenSession{}}}, transport.MaxBatch)
+	p := newCommitter(nil, recorder{}).proposal(t.Context(), opens)
+	if want := piece / openSessionWeight; len(p.cmds) != want || p.size != want || p.weight != piece {
+		t.Errorf("got %d commands of size %d and weight %d, want %d, %d and %d",
+			len(p.cmds), p.size, p.weight, want, want, piece)
 	}
 }
