@@ -15,8 +15,8 @@ const (
 	// maxInlineAccounts is the most accounts that an overview scans while its caller waits. That takes
 	// a small part of the client's default timeout, also under load.
 	maxInlineAccounts = 500_000
-	// staleRanking is for how long a ranking is still used after it became due for a new scan. One
-	// that was never used is kept longer, because its viewer may poll rarely.
+	// staleRanking is for how long a ranking counts as current after it became due for a new scan. An
+	// older one is still shown to a viewer that polls rarely, but is marked as scanning.
 	staleRanking = time.Minute
 )
 
@@ -38,9 +38,8 @@ type rankingRequest struct {
 
 type ranking struct {
 	*search.Ranking
-	of   overviewKey
-	due  time.Time // when a viewer starts a new scan
-	used bool
+	of  overviewKey
+	due time.Time // when a viewer starts a new scan
 }
 
 func newRankings() *rankings { return &rankings{requests: make(chan rankingRequest)} }
@@ -52,7 +51,7 @@ func (r *rankings) search(
 	if accounts <= maxInlineAccounts {
 		return search.Run(view, q)
 	}
-	latest, found := r.latest(of)
+	latest := r.latest(of)
 	if !time.Now().Before(latest.due) {
 		select {
 		case r.requests <- rankingRequest{of, q}:
@@ -61,21 +60,20 @@ func (r *rankings) search(
 	}
 	q.Ranking = latest.Ranking
 	d := search.Run(view, q)
-	d.Scanning = !found
+	d.Scanning = time.Since(latest.due) >= staleRanking
 	return d
 }
 
-// latest returns the ranking of a search, or an empty one that is due.
-func (r *rankings) latest(of overviewKey) (_ ranking, found bool) {
+// latest returns the ranking of a search, or an empty one that is stale.
+func (r *rankings) latest(of overviewKey) ranking {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for i, done := range r.done {
-		if done.of == of && (!done.used || time.Since(done.due) < staleRanking) {
-			r.done[i].used = true
-			return done, true
+	for _, done := range r.done {
+		if done.of == of {
+			return done
 		}
 	}
-	return ranking{Ranking: &search.Ranking{}}, false
+	return ranking{Ranking: &search.Ranking{}}
 }
 
 // run serves the requests until ctx ends, which also ends a scan. After each scan it rests for as

@@ -67,6 +67,7 @@ func TestOverviewOfLargeStateDoesNotWaitForTheScan(t *testing.T) {
 		find("lic", false, "alice") // the ranking is due, and is used until the next one is made
 		find("lic", false)          // two keys match now, so neither has a report
 		<-time.After(staleRanking)
-		find("lic", false) // a rare poller gets the ranking that its last request has started
+		find("lic", true) // a stale ranking was reported as current
+		find("lic", false)
 	})
 }

@@ -56,9 +56,9 @@ type Document struct {
 	Spend []Spend `json:"spend,omitempty"`
 	// ListsAgeMS is the age of Limits, Holders, Keys and Spend, which a node may cache.
 	ListsAgeMS int64 `json:"lists_age_ms,omitempty"`
-	// Scanning is set while a node with very many accounts scans them for the first time for this
-	// search. Until it has finished, Limits and Keys have only the keys that Find names exactly, and
-	// those of lease holders.
+	// Scanning is set while a node with very many accounts has no recent scan of them for this
+	// search. Limits and Keys then have only the keys of an older scan, those that Find names exactly,
+	// and those of lease holders.
 	Scanning bool `json:"scanning,omitempty"`
 	// Find is what was searched for; empty: the document is of everything.
 	Find  string `json:"find,omitempty"`
