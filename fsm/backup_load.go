@@ -71,6 +71,10 @@ func (s *State) load(c *Load) Result {
 			return Result{Code: CodeInvalid, Detail: fmt.Sprintf("usage[%d]: %v", i, err)}
 		}
 	}
+	if memory := s.AccountMemory(); memory > 0 && s.AccountBytes() > memory {
+		return Result{Code: CodeFull, Detail: fmt.Sprintf("accounts: the backup needs more than the "+
+			"%d MiB of account memory; raise --account-memory, and run the restore again", memory>>20)}
+	}
 	if !s.ledger.ImportUsage(c.Budget, c.Usage) {
 		return tableFull("accounts", s.maxAccounts())
 	}

@@ -388,3 +388,29 @@ func TestDeletionFreesEarlierLimits(t *testing.T) {
 	c.pass(time.Second)
 	c.wantUsed(0, 0)
 }
+
+// A restore ignored the account memory, so a large backup could exhaust the memory of every node.
+func TestRestoreStopsAtTheAccountMemory(t *testing.T) {
+	r := newRecoveryRun(t, recoveryDate, nil)
+	r.must(withMemory(MinAccountMemory), beginStaged, perKey("b", budget.KindWindow, 24*time.Hour))
+	page := func(first int) Command {
+		load := &Load{Backup: backupID('a'), Budget: "b"}
+		for i := range MaxUsagePage {
+			load.Usage = append(load.Usage, budget.CarriedUsage{Key: visitor(first + i),
+				Charges: []budget.CarriedCharge{{N: 1, For: time.Hour}}})
+		}
+		return Command{Load: load}
+	}
+	loaded := 0
+	for ; r.s.AccountBytes() <= MinAccountMemory; loaded += MaxUsagePage {
+		r.must(page(loaded))
+	}
+	if res := r.do(page(loaded)); res.Code != CodeFull ||
+		!strings.Contains(res.Detail, "raise --account-memory") {
+		t.Fatalf("got %s, want full with the remedy", show(res))
+	}
+	r.must(withMemory(4*MinAccountMemory), page(0), page(loaded), finishStaged)
+	if got, want := r.s.Counts().Accounts, loaded+MaxUsagePage; got != want {
+		t.Errorf("got %d accounts, want %d", got, want)
+	}
+}

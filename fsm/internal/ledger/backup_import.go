@@ -12,7 +12,7 @@ import (
 // be repeated. The caller has checked that each record fits its budget.
 
 // ImportUsage charges a backup's usage to the limits of a budget. It changes nothing and returns
-// false if the accounts might exceed the capacity.
+// false if the accounts might exceed their maximum number, which only versions before 9 have.
 func (ld *Ledger) ImportUsage(name string, usage []budget.CarriedUsage) bool {
 	limits, added := ld.byBudget[name], 0
 	for _, u := range usage {
