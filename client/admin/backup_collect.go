@@ -191,7 +191,7 @@ func (b *Backup) Seal(now time.Time) {
 	slices.SortStableFunc(b.Overrides, BackupOverride.compare) // ambiguous ones may repeat
 	slices.SortFunc(b.Keys, BackupKey.compare)
 	slices.SortFunc(b.KeyRecords, BackupKey.compare)
-	b.Usage = slices.DeleteFunc(backup.SortLatest(b.Usage, BackupUsage.compare),
+	b.Usage = slices.DeleteFunc(backup.SortLatestInPlace(b.Usage, BackupUsage.compare),
 		func(u BackupUsage) bool { return len(u.Charges) == 0 })
 	b.Ledger.Normalize()
 }

@@ -121,7 +121,7 @@ func TestSortLatestSortsInPlace(t *testing.T) {
 		records[i] = record{i * 37 % keys, i}
 		want[records[i].key] = records[i]
 	}
-	got := SortLatest(records, func(a, b record) int { return a.key - b.key })
+	got := SortLatestInPlace(records, func(a, b record) int { return a.key - b.key })
 	if !slices.Equal(got, want) || &got[0] != &records[0] {
 		t.Errorf("got %v, want %v in the same array", got, want)
 	}

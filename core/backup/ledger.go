@@ -82,9 +82,13 @@ func (l *Ledger) Normalize() {
 	l.Audit = SortLatest(l.Audit, func(a, b AuditRecord) int { return cmp.Compare(a.ID, b.ID) })
 }
 
-// SortLatest sorts the records in place, and returns the shortened slice. Of records that compare
-// equal, it keeps the last one.
+// SortLatest returns the records in order. Of records that compare equal, it keeps the last one.
 func SortLatest[T any](records []T, compare func(a, b T) int) []T {
+	return SortLatestInPlace(slices.Clone(records), compare)
+}
+
+// SortLatestInPlace is SortLatest without a copy. It returns a prefix of records.
+func SortLatestInPlace[T any](records []T, compare func(a, b T) int) []T {
 	if len(records) == 0 {
 		return nil
 	}
