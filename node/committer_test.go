@@ -153,8 +153,9 @@ func TestQueueIsBounded(t *testing.T) {
 			t.Errorf("%d sessions, want %d", got, maxQueued/2+1)
 		}
 		// One held entry, and the queue in entries of at most maxBatch.
-		if got := after.Applied - before.Applied; got > 2+maxQueued/maxBatch {
-			t.Errorf("%d entries, want at most %d", got, 2+maxQueued/maxBatch)
+		const most = 2 + maxQueued*openSessionWeight/maxBatch
+		if got := after.Applied - before.Applied; got > most {
+			t.Errorf("%d entries, want at most %d", got, most)
 		}
 	})
 }
@@ -250,8 +251,8 @@ func TestEntriesReachTheFollowers(t *testing.T) {
 	}
 	c := newCommitter(nil, recorder{})
 	for range maxQueued {
-		c.queue.add(transport.Caller{},
-			c.proposal(t.Context(), []fsm.Command{{PutBudget: &fsm.PutBudget{Budget: b}}}))
+		put := fsm.Command{PutBudget: &fsm.PutBudget{Budget: b}}
+		c.queue.add(transport.Caller{}, &proposal{cmds: []fsm.Command{put}, weight: weightOf(&put, 1)})
 	}
 	entry := fsm.Entry{Epoch: 1}
 	for _, p := range c.queue.take(false) {

@@ -13,8 +13,8 @@ import (
 	"github.com/leased-io/leased/bench/gotest"
 )
 
-// runLimit is how long one process may take. BenchmarkLargeState is the longest.
-const runLimit = 20 * time.Minute
+// runLimit is how long one process may take. The longest benchmark needs about two minutes.
+const runLimit = 5 * time.Minute
 
 // runner measures groups.
 type runner struct {

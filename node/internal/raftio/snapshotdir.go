@@ -5,12 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/leased-io/leased/internal/base/syncwriter"
 )
 
 const (
@@ -62,7 +65,9 @@ func OpenSnapshots(dir string, log hclog.Logger) (raft.SnapshotStore, error) {
 		log.Info("removed an incomplete snapshot", "path", path)
 	}
 	wrap := func(sink raft.SnapshotSink, _ lastEntry) raft.SnapshotSink {
-		return &tidySink{sink, filepath.Join(dir, sink.ID()+unfinished)}
+		s := &tidySink{SnapshotSink: sink, path: filepath.Join(dir, sink.ID()+unfinished)}
+		s.state = syncwriter.New(sink, s.syncState)
+		return s
 	}
 	return &wrappedSnapshots{store, wrap}, nil
 }
@@ -132,7 +137,20 @@ func isAfter(name string, other *raft.SnapshotMeta) bool {
 // the disk is full, and so takes the place that the next one would need.
 type tidySink struct {
 	raft.SnapshotSink
-	path string // until it is complete
+	path  string    // until it is complete
+	state io.Writer // the sink, with periodic syncs
+}
+
+// Write appends to the snapshot.
+func (s *tidySink) Write(b []byte) (int, error) { return s.state.Write(b) }
+
+// syncState syncs the state file by its name, because the library does not expose the file.
+func (s *tidySink) syncState() error {
+	file, err := os.OpenFile(filepath.Join(s.path, snapshotState), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(file.Sync(), file.Close())
 }
 
 // Close completes the snapshot.

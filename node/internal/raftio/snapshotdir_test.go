@@ -149,7 +149,7 @@ func TestASnapshotThatFailsLeavesNothing(t *testing.T) {
 		if err := os.Mkdir(path, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := end(&tidySink{fullSink{}, path}); !errors.Is(err, errDisk) {
+		if err := end(&tidySink{SnapshotSink: fullSink{}, path: path}); !errors.Is(err, errDisk) {
 			t.Errorf("got %v", err)
 		}
 		if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {

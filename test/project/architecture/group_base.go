@@ -5,6 +5,8 @@ var baseRows = []Row{
 		Purpose: "formats microdollars as dollars"},
 	{Package: "internal/base/timetext",
 		Purpose: "formats measured durations for people"},
+	{Package: "internal/base/syncwriter",
+		Purpose: "syncs a large file while it is written, so that it does not stall the disk"},
 	{Package: "internal/base/browserguard",
 		Purpose: "rejects the HTTP requests of web pages: cross-origin ones and DNS rebinding"},
 	{Package: "internal/base/filelock",

@@ -155,7 +155,7 @@ var clusterRows = []Row{
 	{Package: "node/internal/raftio",
 		Purpose: "the transport, log store and snapshot store for hashicorp/raft, and workarounds " +
 			"for that library",
-		Imports: "internal/cluster/certs",
+		Imports: "internal/base/syncwriter internal/cluster/certs",
 		Tests:   "internal/ops/nodeproc"},
 	{Package: "node/internal/gossipio",
 		Purpose: "transports for memberlist: validation of inbound gossip, and TLS",

@@ -52,7 +52,8 @@ var commandRows = []Row{
 		Imports: "client client/admin client/admin/restorecheck client/llm/dialect " +
 			"cmd/leased/internal/cli cmd/leased/internal/display cmd/leased/internal/doctor " +
 			"cmd/leased/internal/nodestatus cmd/leased/internal/top core/backup core/budget " +
-			"fsm internal/base/money internal/base/timetext internal/cluster/limitname " +
+			"fsm internal/base/money internal/base/syncwriter internal/base/timetext " +
+			"internal/cluster/limitname " +
 			"internal/cluster/overview internal/ops/backupschedule internal/ops/daemon " +
 			"internal/ops/plan node",
 		Tests: "budget cmd/leased/internal/accesscmd cmd/leased/internal/budgetcmd " +

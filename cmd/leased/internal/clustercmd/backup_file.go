@@ -9,6 +9,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/internal/base/syncwriter"
 )
 
 // checkOverwrite returns a usage error if the file exists and force is not set.
@@ -39,7 +40,8 @@ func writeFileAtomic(file string, write func(io.Writer) error, force bool) (err 
 		return err
 	}
 	defer func() { _ = os.Remove(tmp.Name()) }() // fails after the rename, which is harmless
-	if err = errors.Join(write(tmp), tmp.Sync(), tmp.Close()); err != nil {
+	err = errors.Join(write(syncwriter.New(tmp, tmp.Sync)), tmp.Sync(), tmp.Close())
+	if err != nil {
 		return err
 	}
 	if err := checkOverwrite(file, force); err != nil { // the file may have been created meanwhile
