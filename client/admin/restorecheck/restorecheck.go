@@ -11,6 +11,7 @@ import (
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/internal/machine"
+	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -31,6 +32,8 @@ func Run(ctx context.Context, b admin.Backup) (admin.RestoreResult, error) {
 
 	const endpoint = "restorecheck:1" // only the dialer below reaches it
 	m := machine.New("restorecheck", endpoint)
+	// The account memory is a flag of the new cluster too.
+	m.Commit(fsm.Command{Capacity: &fsm.SetCapacity{AccountMemory: fsm.MaxAccountMemory}})
 	server := m.Serve(m)
 	defer server.Stop()
 	c, err := admin.New([]string{endpoint}, admin.WithCallTimeout(stepTimeout),

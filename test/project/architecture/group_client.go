@@ -28,7 +28,7 @@ var clientRows = []Row{
 		Tests: "budget client/clienttest client/internal/machine"},
 	{Package: "client/admin/restorecheck",
 		Purpose: "restores a backup in memory, for `leased cluster verify`",
-		Imports: "client/admin client/internal/machine lease"},
+		Imports: "client/admin client/internal/machine fsm lease"},
 	{Package: "internal/limiter/cost",
 		Purpose: "resolves a request's cost against a budget's limits and weights",
 		Imports: "core/budget"},
