@@ -64,7 +64,8 @@ func memoryConditions(m *metrics.Memory) (all []overview.Condition) {
 	}
 	if text := describeNearlyFull(m.Accounts); text != "" {
 		all = append(all, overview.NewCondition(overview.AccountsNearlyFull,
-			"the memory for accounts is running out, and a full budget rejects new keys ("+text+")",
+			"the memory for accounts is running out, and from 90 % of its share a budget can reject "+
+				"new keys ("+text+")",
 			"raise --account-memory on every node, or shorten or delete the budget"))
 	}
 	if text := describeNearlyFull(m.History); text != "" {

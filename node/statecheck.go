@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
+	"runtime"
 	"sync"
 	"time"
 
@@ -16,6 +18,9 @@ import (
 
 // maxCauseLen bounds a logged cause, which may quote a whole table.
 const maxCauseLen = 2000
+
+// largeSnapshotBytes is the size from which a scratch state is worth a garbage collection.
+const largeSnapshotBytes = 32 << 20
 
 // stateCheck verifies each snapshot before it replaces the log, and reports what it finds as health
 // conditions. No finding stops the node: all replicas have the same state, so all would stop.
@@ -34,10 +39,14 @@ var _ raftio.SnapshotVerifier = (*stateCheck)(nil)
 // Verify loads a snapshot into a scratch state. It rejects only a snapshot that does not load.
 func (c *stateCheck) Verify(index uint64, snapshot io.Reader) (verdict func() error) {
 	var violation error
+	counted := &io.LimitedReader{R: snapshot, N: math.MaxInt64}
 	err := recovered(func() (err error) {
-		_, violation, err = fsm.VerifySnapshot(snapshot)
+		_, violation, err = fsm.VerifySnapshot(counted)
 		return err
 	})
+	if math.MaxInt64-counted.N >= largeSnapshotBytes {
+		runtime.GC() // otherwise the heap grows to a goal that includes the scratch state
+	}
 	return func() error {
 		if errors.Is(err, fsm.ErrNewer) {
 			return nil // restoring it stops the node, with advice to upgrade

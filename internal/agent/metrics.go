@@ -47,7 +47,8 @@ func (a *Agent) observe(op admission.Operation, outcome admission.Outcome, took 
 	a.metrics.durations[op].Observe(took.Seconds())
 	if outcome == admission.Overloaded {
 		a.overloadWarning.do(func() {
-			a.config.Logger.Warn("shedding requests: see --max-waiting and --max-pending",
+			a.config.Logger.Warn("shedding requests: see --max-waiting and --max-pending, "+
+				"or 'leased doctor' for a full budget",
 				"in_flight", a.gate.InFlight(), "waiting", a.service.Waiting())
 		})
 	}
