@@ -254,7 +254,12 @@ func (c *largeCluster) transferBackup(b *testing.B, command string, args ...stri
 		!strings.Contains(strings.ReplaceAll(out, ",", ""), want) {
 		b.Errorf("%s: %s, want %q in: %s", command, state, want, out[max(0, len(out)-1000):])
 	}
-	report(b, float64(state.SysUsage().(*syscall.Rusage).Maxrss)*1024/1e6, command+"-command-MB")
+	report(b, commandMegabytes(state), command+"-command-MB")
+}
+
+// commandMegabytes returns the peak memory of a command that has ended.
+func commandMegabytes(state *os.ProcessState) float64 {
+	return float64(state.SysUsage().(*syscall.Rusage).Maxrss) * 1024 / 1e6
 }
 
 // checkWipedFollower replaces a follower by a node with an empty data directory.

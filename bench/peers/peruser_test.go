@@ -126,11 +126,9 @@ func compareThroughput(b *testing.B, systems []system, callers int, w workload) 
 		all[i].system, all[i].workload = systems[i], w
 		rate(i, warmUp)
 	}
-	for b.Loop() {
-		for range windows {
-			for i := range all {
-				rates[i] = append(rates[i], rate(i, windowLength))
-			}
+	for range b.N * windows { // the caller may have used b.Loop
+		for i := range all {
+			rates[i] = append(rates[i], rate(i, windowLength))
 		}
 	}
 	for i := range all {

@@ -70,4 +70,30 @@ func reportAgedNodes(b *testing.B, l launcher) {
 	}
 	b.ReportMetric(largest, "peak-MB") // of any node
 	b.ReportMetric(size, "snapshot-MB")
+	reportBackup(b, &largeCluster{Cluster: cluster, binary: l.binary})
+	compareWithFresh(b, cluster, l.cluster(b, leasedWAL, policy), policy)
+}
+
+func reportBackup(b *testing.B, c *largeCluster) {
+	file := filepath.Join(b.TempDir(), "backup.json")
+	state, out := c.command(b, "cluster", "backup", file)
+	if !state.Success() {
+		b.Fatalf("backup: %s: %s", state, out)
+	}
+	b.ReportMetric(fileMegabytes(b, file), "backup-MB")
+	b.ReportMetric(commandMegabytes(state), "backup-command-MB")
+}
+
+// compareWithFresh reports the highest rate of both clusters, with the same users.
+func compareWithFresh(b *testing.B, aged, fresh *testcluster.Cluster, policy budget.Budget) {
+	users := workload{key: func(n int64) string { return fmt.Sprintf(agedKey, n%int64(*agedUsers)) }}
+	var systems []system
+	for name, cluster := range map[string]*testcluster.Cluster{"aged": aged, "fresh": fresh} {
+		decide, err := openLeased(b.Context(), cluster.Client(), policy)
+		if err != nil {
+			b.Fatal(err)
+		}
+		systems = append(systems, system{name, decide})
+	}
+	compareThroughput(b, systems, perUserCallers, users)
 }
