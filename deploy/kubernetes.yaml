@@ -89,7 +89,7 @@ metadata:
 data:
   # In the pod template, this number would restart the nodes during a scale-down, and lose the quorum.
   replicas: "3"
-  podChecksum: "c73088c793b096e6364ec90a87dce6ed5eff2fe577cb0c741c3491dacdbafad3"
+  podChecksum: "d2797cc93a73cfc4034542c057d60709880cc378c81846e97c395c99fc41683e"
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -194,10 +194,10 @@ spec:
             capabilities: {drop: [ALL]}
           resources:
             limits:
-              memory: 2Gi
+              memory: 4Gi
             requests:
               cpu: 50m
-              memory: 64Mi
+              memory: 512Mi
           env:
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
@@ -301,10 +301,10 @@ spec:
             capabilities: {drop: [ALL]}
           resources:
             limits:
-              memory: 2Gi
+              memory: 4Gi
             requests:
               cpu: 500m
-              memory: 256Mi
+              memory: 1Gi
           env:
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}

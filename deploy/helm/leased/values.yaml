@@ -43,9 +43,11 @@ node:
   storage:
     size: 5Gi
     className: ""
+  # The request fits 100,000 users, and the limit fits the default --account-memory of 1GiB. To raise
+  # that, add the flag to extraArgs. See docs/operations/deployment.md#sizing.
   resources:
-    requests: {cpu: 500m, memory: 256Mi}
-    limits: {memory: 2Gi}
+    requests: {cpu: 500m, memory: 1Gi}
+    limits: {memory: 4Gi}
   extraArgs: []
 
 tls:
@@ -137,9 +139,10 @@ backup:
   existingClaim: ""
   # A file on the backup volume to restore into an empty cluster. Backups pause while it is set.
   restoreFile: ""
+  # The limit fits a backup or restore of ten million accounts.
   resources:
-    requests: {cpu: 50m, memory: 64Mi}
-    limits: {memory: 2Gi}
+    requests: {cpu: 50m, memory: 512Mi}
+    limits: {memory: 4Gi}
   extraArgs: []
 
 podDisruptionBudget:
