@@ -31,7 +31,8 @@ bench-go: ## run the benchmarks BENCH= of all packages, COUNT= times
 
 .PHONY: peers
 peers: ## measure Redis, gubernator and etcd beside leased: minutes; BENCH= selects
-	go -C bench/peers test -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 40m -v
+	go -C bench/peers test -run '^$$' -bench '$(BENCH)' -skip '^BenchmarkLargeState$$' \
+		-benchtime 1x -timeout 40m -v
 
 .PHONY: bench-python
 bench-python: $(PYTHON_SDKS) build ## measure the Python client beside limits and a script on Redis

@@ -33,7 +33,10 @@ func Run(ctx context.Context, b admin.Backup) (admin.RestoreResult, error) {
 	const endpoint = "restorecheck:1" // only the dialer below reaches it
 	m := machine.New("restorecheck", endpoint)
 	// The account memory is a flag of the new cluster too.
-	m.Commit(fsm.Command{Capacity: &fsm.SetCapacity{AccountMemory: fsm.MaxAccountMemory}})
+	unlimited := fsm.Command{Capacity: &fsm.SetCapacity{AccountMemory: fsm.MaxAccountMemory}}
+	if res := m.Commit(unlimited)[0]; res.Code != fsm.CodeDone {
+		return admin.RestoreResult{}, fmt.Errorf("set the account memory: %s: %s", res.Code, res.Detail)
+	}
 	server := m.Serve(m)
 	defer server.Stop()
 	c, err := admin.New([]string{endpoint}, admin.WithCallTimeout(stepTimeout),

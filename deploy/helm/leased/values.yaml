@@ -43,8 +43,8 @@ node:
   storage:
     size: 5Gi
     className: ""
-  # The request fits 100,000 users, and the limit fits the default --account-memory of 1GiB. To raise
-  # that, add the flag to extraArgs. See docs/operations/deployment.md#sizing.
+  # The memory request fits 100,000 users, and the limit fits the default --account-memory of 1GiB.
+  # If you raise that flag in extraArgs, raise the limit too. See docs/operations/deployment.md#sizing.
   resources:
     requests: {cpu: 500m, memory: 1Gi}
     limits: {memory: 4Gi}
