@@ -311,6 +311,7 @@ func minority(t *testing.T, w World) {
 	pass(5 * time.Second) // what it has beyond goes back
 	node, heal := w.CutMinority(t)
 	inside.reachOnly(node)
+	synctest.Wait() // a limiter that woke between the next two calls would return the refund
 	settle(t, r, 20)
 	settle(t, reserve(t, l, 40), 40)
 	_, err := l.TryReserve(within(t, 10*time.Second), tokens(60))

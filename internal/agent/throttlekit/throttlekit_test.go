@@ -56,7 +56,8 @@ func newFleet(t *testing.T, settings Settings) *fleet {
 		service := admissiontest.NewService(t, admission.DefaultConfig(f.cluster.Client()))
 		f.agents[i] = New(service, settings, slog.New(slog.DiscardHandler))
 		f.load(i, policies)
-		go f.agents[i].Run(t.Context())
+		// Agents that adapted at the same instant would publish their limits in a random order.
+		time.AfterFunc(time.Duration(i+1)*time.Microsecond, func() { f.agents[i].Run(t.Context()) })
 	}
 	return f
 }
