@@ -174,6 +174,9 @@ func (sc *scope) accounts(ss *session) []unreplicated.Account {
 			accounts[i].Class = unreplicated.Class{Tenant: ss.Tenant(l.Sharing().By), Priority: ss.Priority}
 		}
 		accounts[i].Class.Withheld = sc.withheld(i, sc.amountOf(i))
+		if sc.isWaivable(i) && l.NeedsAccount(key) { // other limits reject instead of denying
+			accounts[i].NoRoom, _ = l.CheckRoom(key, ss.Client)
+		}
 	}
 	return accounts
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/testing/testcluster"
@@ -49,6 +50,9 @@ func withFullCluster(t *testing.T, test func(*fullCluster)) {
 				group.Go(func() error { return decide(c.t.Context(), c.visitors.For(longKey(first+i))) })
 			}
 			err = group.Wait()
+		}
+		if !errors.Is(err, admin.ErrFull) {
+			t.Fatalf("fill the budget: %v", err)
 		}
 		test(c)
 	})
@@ -160,6 +164,36 @@ func TestFullShadowBudgetRejectsNothing(t *testing.T) {
 			for method, request := range c.requests(name, keys) {
 				if err := request(c.t.Context(), name+method); err != nil {
 					c.t.Errorf("%s on %s: %v", method, name, err)
+				}
+			}
+		}
+	})
+}
+
+// TestFullShadowBudgetCausesNoRequestLoop: the leader once told a limiter without an account to
+// retry at once, because the key had all its credits left.
+func TestFullShadowBudgetCausesNoRequestLoop(t *testing.T) {
+	withFullCluster(t, func(c *fullCluster) {
+		c.put(monthly("visitors", budget.ModeShadow))
+		child := monthly("child", budget.ModeLeased)
+		child.Parent = "visitors"
+		entries := func() uint64 { return c.Node(c.Leader()).Status().Applied }
+		for name, keys := range map[string]*client.KeyedLimiter{"visitors": c.visitors,
+			"child": c.open(child)} {
+			for method, request := range c.requests(name, keys) {
+				before := entries()
+				for range 5 {
+					var group errgroup.Group
+					for range 5 {
+						group.Go(func() error { return request(c.t.Context(), name+method) })
+					}
+					if err := group.Wait(); err != nil {
+						c.t.Fatalf("%s on %s: %v", method, name, err)
+					}
+					c.pass(time.Second)
+				}
+				if n := entries() - before; n > 200 {
+					c.t.Fatalf("%s on %s: 25 requests caused %d log entries", method, name, n)
 				}
 			}
 		}

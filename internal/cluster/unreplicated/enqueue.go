@@ -51,7 +51,7 @@ func (w *Waitlist) Record(req *lease.Request, a *lease.Answer, stream bool) time
 	if id == 0 && req.Open != nil {
 		accounts = tx.view.KeyAccounts(req.Open)
 	}
-	if a.Denial.Limit >= len(accounts) {
+	if a.Denial.Limit >= len(accounts) || accounts[a.Denial.Limit].NoRoom {
 		w.removeLocked(r)
 		return 0
 	}

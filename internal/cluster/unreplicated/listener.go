@@ -91,7 +91,7 @@ func (tx *Tx) deniedBy(reply *Reply) *Account {
 		return nil
 	}
 	accounts := tx.view.Accounts(reply.Session, reply.Revision)
-	if reply.Limit < 0 || reply.Limit >= len(accounts) {
+	if reply.Limit < 0 || reply.Limit >= len(accounts) || accounts[reply.Limit].NoRoom {
 		return nil
 	}
 	return &accounts[reply.Limit]

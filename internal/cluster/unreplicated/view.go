@@ -60,6 +60,9 @@ type Account struct {
 	// sessions of the same Class compete in FIFO order.
 	Shared bool
 	Class  Class
+	// NoRoom says that the account does not exist, and that its budget is full. It is denied whatever
+	// Left returns, so its session polls.
+	NoRoom bool
 }
 
 // Class is what a session may take of an account. A waiter does not hold up those of other classes,
