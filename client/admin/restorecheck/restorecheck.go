@@ -19,6 +19,9 @@ import (
 // and nothing else would end that.
 const stepTimeout = 2 * time.Minute
 
+// endpoint is the state machine's address, which only its own dialer reaches.
+const endpoint = "restorecheck:1"
+
 // Run restores a backup into a state machine in memory, by the same calls as a real restore, and
 // checks that the resulting state is valid and survives a snapshot. It opens no socket or file, and
 // needs more memory than a node. The result lists what a restore would skip.
@@ -30,12 +33,9 @@ func Run(ctx context.Context, b admin.Backup) (admin.RestoreResult, error) {
 	// These two concern the new cluster's flags and the caller's credentials, and are valid.
 	b.DriftPPM, b.Access = lease.DefaultMaxClockDriftPPM, nil
 
-	const endpoint = "restorecheck:1" // only the dialer below reaches it
-	m := machine.New("restorecheck", endpoint)
-	// The account memory is a flag of the new cluster too.
-	unlimited := fsm.Command{Capacity: &fsm.SetCapacity{AccountMemory: fsm.MaxAccountMemory}}
-	if res := m.Commit(unlimited)[0]; res.Code != fsm.CodeDone {
-		return admin.RestoreResult{}, fmt.Errorf("set the account memory: %s: %s", res.Code, res.Detail)
+	m, err := newMachine()
+	if err != nil {
+		return admin.RestoreResult{}, err
 	}
 	server := m.Serve(m)
 	defer server.Stop()
@@ -60,4 +60,15 @@ func Run(ctx context.Context, b admin.Backup) (admin.RestoreResult, error) {
 		return result, fmt.Errorf("the restored state is invalid: %w", err)
 	}
 	return result, nil
+}
+
+// newMachine returns an empty state machine with the maximum account memory, because that is a flag
+// of the new cluster.
+func newMachine() (*machine.Machine, error) {
+	m := machine.New("restorecheck", endpoint)
+	res := m.Commit(fsm.Command{Capacity: &fsm.SetCapacity{AccountMemory: fsm.MaxAccountMemory}})[0]
+	if res.Code != fsm.CodeDone {
+		return nil, fmt.Errorf("set the account memory: %s: %s", res.Code, res.Detail)
+	}
+	return m, nil
 }
