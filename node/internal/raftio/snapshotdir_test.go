@@ -136,6 +136,26 @@ func TestWhatACrashLeavesIsRemoved(t *testing.T) {
 	}
 }
 
+// TestLargeSnapshotIsSyncedByName: the periodic sync depends on the library's name for the file.
+func TestLargeSnapshotIsSyncedByName(t *testing.T) {
+	store, err := OpenSnapshots(t.TempDir(), hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	sink, err := store.Create(raft.SnapshotVersionMax, 10, 2, raft.Configuration{}, 0, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const size = 9 << 20 // more than two syncs
+	_, err = sink.Write(make([]byte, size))
+	if err := errors.Join(err, sink.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if all, err := store.List(); err != nil || len(all) != 1 || all[0].Size != size {
+		t.Errorf("got %v, %v; want one snapshot of %d bytes", all, err, size)
+	}
+}
+
 // fullSink is on a full disk.
 type fullSink struct{ raft.SnapshotSink }
 
