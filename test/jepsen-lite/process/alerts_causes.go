@@ -234,8 +234,8 @@ func (s *stage) fillBudget(*member) (func(), error) {
 	deciding.SetLimit(putsAtATime)
 	for i := 0; ctx.Err() == nil; i++ {
 		deciding.Go(func() error {
-			_, err := visitors.For(fmt.Sprintf("%0*d", budget.MaxKeyLen, i)).Decide(ctx, 1)
-			return err
+			d, err := visitors.For(fmt.Sprintf("%0*d", budget.MaxKeyLen, i)).Decide(ctx, 1)
+			return errors.Join(err, d.Err())
 		})
 	}
 	if err := deciding.Wait(); !errors.Is(err, client.ErrNoRoom) {
