@@ -200,6 +200,36 @@ func TestFullShadowBudgetCausesNoRequestLoop(t *testing.T) {
 	})
 }
 
+// TestFullShadowParentKeepsTheOrderOfWaiters: a waiter is denied by the parent when its turn in the
+// child comes, and retries without the parent.
+func TestFullShadowParentKeepsTheOrderOfWaiters(t *testing.T) {
+	withFullCluster(t, func(c *fullCluster) {
+		c.put(monthly("visitors", budget.ModeShadow))
+		c.put(budget.Budget{Name: "child", Keyed: true, Parent: "visitors",
+			Limits: []budget.Limit{{Metric: "requests", Amount: 1, Per: time.Minute}}})
+		const waiters = 4
+		admitted := make(chan int, waiters)
+		for i := range waiters {
+			keys, err := c.Client().Keyed(c.t.Context(), "child")
+			if err != nil {
+				c.t.Fatal(err)
+			}
+			go func() {
+				if err := keys.For("new").Wait(c.t.Context(), 1); err != nil {
+					c.t.Error(err)
+				}
+				admitted <- i
+			}()
+			c.pass(time.Second)
+		}
+		for want := range waiters {
+			if got := <-admitted; got != want {
+				c.t.Errorf("waiter %d was admitted in turn %d", got, want)
+			}
+		}
+	})
+}
+
 func TestFullBudgetIsReportedUntilItIsShortened(t *testing.T) {
 	withFullCluster(t, func(c *fullCluster) {
 		warnings := func() string {

@@ -51,7 +51,7 @@ func (w *Waitlist) Record(req *lease.Request, a *lease.Answer, stream bool) time
 	if id == 0 && req.Open != nil {
 		accounts = tx.view.KeyAccounts(req.Open)
 	}
-	if a.Denial.Limit >= len(accounts) || accounts[a.Denial.Limit].NoRoom {
+	if a.Denial.Limit >= len(accounts) {
 		w.removeLocked(r)
 		return 0
 	}
@@ -59,6 +59,9 @@ func (w *Waitlist) Record(req *lease.Request, a *lease.Answer, stream bool) time
 	if id == 0 || req.Wait <= 0 && !isImplicit(req) {
 		tx.abandon(r)
 		return 0
+	}
+	if accounts[a.Denial.Limit].NoRoom {
+		return 0 // a waiter retries without that limit, and keeps its position for the others
 	}
 	return tx.enqueue(id, req, a, accounts, stream)
 }
