@@ -152,7 +152,9 @@ func (p *process) start(ctx context.Context) {
 }
 
 func (p *process) stop() {
-	p.cancel()
+	if p.cancel != nil { // a run can fail before it starts its processes
+		p.cancel()
+	}
 	p.running.Wait()
 }
 
