@@ -57,6 +57,7 @@ func Play(o Options, dir string) (out Outcome, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), most)
 	defer cancel()
 	c, err := startNodes(ctx, o, clock, dir)
+	c.clockPausesOff.Store(true) // the set-up must succeed, so the pauses begin with the first round
 	defer func() {
 		c.net.heal()
 		err = errors.Join(err, c.stop(ctx))
