@@ -61,7 +61,10 @@ func (w *Waitlist) Record(req *lease.Request, a *lease.Answer, stream bool) time
 		return 0
 	}
 	if accounts[a.Denial.Limit].NoRoom {
-		return 0 // a waiter retries without that limit, and keeps its position for the others
+		if r != nil && a.Outcome == lease.Granted && askOf(req, r.denied).Want > 0 {
+			tx.served(r)
+		}
+		return 0 // a denied waiter retries without that limit, and keeps its position for the others
 	}
 	return tx.enqueue(id, req, a, accounts, stream)
 }
