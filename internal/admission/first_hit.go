@@ -223,21 +223,3 @@ func restateWindow(d Decision, w firsthit.Window, per time.Duration) Decision {
 	d.BeginWithin = min(d.BeginWithin, left)
 	return d
 }
-
-// chargeEvenIfDenied is charge for a request with CountDenied. The count stops one above the
-// amount, so further denials write nothing. The result has the remaining credits before that.
-func (s *Service) chargeEvenIfDenied(ctx context.Context, r Request) Decision {
-	d := s.charge(ctx, r)
-	if denied, ok := errors.AsType[*client.DeniedError](d.Err); d.Outcome != Denied ||
-		ok && denied.Blocked {
-		return d
-	}
-	if r.amount.asked > 0 {
-		r.amount.asked++
-	}
-	if n, named := r.Cost[InlineMetric]; named {
-		r.Cost, r.Count = nil, n
-	}
-	s.take(ctx, r) // the denial stands, whatever this returns
-	return d
-}
