@@ -173,7 +173,8 @@ func Constant(text string) Key {
 
 // ClientIP returns the key that is the client's IPv4 address or IPv6 /64 network. trustedHops is
 // the number of proxies in front of the server that append to X-Forwarded-For. The entries before
-// theirs come from the client, and are ignored. With 0, the key is the address of the connection.
+// theirs come from the client, and are ignored. With 0, or if a request has no X-Forwarded-For,
+// the key is the address of the connection.
 func ClientIP(trustedHops int) Key {
 	return ClientNetwork(trustedHops, accountkey.DefaultIPv6Prefix)
 }
@@ -186,8 +187,9 @@ func ClientNetwork(trustedHops, ipv6Prefix int) Key {
 	}
 	return Key{of: func(r *Request) (string, error) {
 		text, source := r.RemoteAddr, "the peer's address"
-		if trustedHops > 0 {
-			text, _ = accountkey.ForwardedFor(r.Header["X-Forwarded-For"], trustedHops)
+		forwarded := r.Header["X-Forwarded-For"]
+		if trustedHops > 0 && (len(forwarded) > 0 || r.RemoteAddr == "") {
+			text, _ = accountkey.ForwardedFor(forwarded, trustedHops)
 			source = "the client address in X-Forwarded-For"
 		}
 		address, ok := accountkey.ParseAddress(text)

@@ -42,7 +42,8 @@ func (r *rule) requests(
 	return to, nil
 }
 
-// originalRequest describes the end user's request from the headers that the proxy has set.
+// originalRequest describes the end user's request from the headers that the proxy has set. It
+// omits RemoteAddr: the peer is the proxy, whose address would put all its clients in one account.
 func originalRequest(r *http.Request) *middleware.Request {
 	route := "/" // all requests with a malformed target share it
 	// nginx passes on a fragment, which most applications ignore.
@@ -51,8 +52,7 @@ func originalRequest(r *http.Request) *middleware.Request {
 		route = path.Clean("/" + target.Path)
 	}
 	return &middleware.Request{Context: r.Context(), Method: r.Header.Get(methodHeader),
-		Host: r.Header.Get("X-Forwarded-Host"), Path: route, Route: route, Header: r.Header,
-		RemoteAddr: r.RemoteAddr}
+		Host: r.Header.Get("X-Forwarded-Host"), Path: route, Route: route, Header: r.Header}
 }
 
 // exemptionRequest is like originalRequest, but has the path as the end user sent it. It ignores a

@@ -146,7 +146,8 @@ def client_ip(trusted_hops: int = 0, ipv6_prefix: int = 64) -> KeyFunc:
     """The client's IPv4 address or IPv6 network. A subscriber gets a /64 at least.
 
     `trusted_hops` is the number of proxies that append to X-Forwarded-For. The entries before
-    theirs come from the client, and are ignored. With 0, the key is the connection's address.
+    theirs come from the client, and are ignored. With 0, or if a request has no X-Forwarded-For,
+    the key is the connection's address.
     """
     if trusted_hops < 0:
         raise ValueError(f"trusted_hops is {trusted_hops}, must be 0 or more")
@@ -155,8 +156,8 @@ def client_ip(trusted_hops: int = 0, ipv6_prefix: int = 64) -> KeyFunc:
 
     def key(request: Request) -> str:
         text, source = request.remote_addr, "the peer's address"
-        if trusted_hops:
-            forwarded = request.headers.get("x-forwarded-for", ())
+        forwarded = request.headers.get("x-forwarded-for", ())
+        if trusted_hops and (forwarded or not request.remote_addr):
             text, _ = _normalize.forwarded_for(forwarded, trusted_hops)
             source = "the client address in X-Forwarded-For"
         address = _normalize.parse_address(text)
