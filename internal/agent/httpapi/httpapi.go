@@ -80,7 +80,7 @@ func (h *handler) post(serve http.HandlerFunc) http.HandlerFunc {
 
 func reject(w http.ResponseWriter, status int, code, detail string) {
 	problem := ratelimithttp.NewProblem(status, code, detail)
-	ratelimithttp.WriteProblem(w, status, &result{Problem: &problem})
+	ratelimithttp.WriteProblem(w, status, &result{Problem: &problem, Subcode: subcodeOther})
 }
 
 func callerOf(r *http.Request) authz.Caller {

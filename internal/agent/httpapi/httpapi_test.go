@@ -130,6 +130,9 @@ func usersMux(t testing.TB) *http.ServeMux {
 
 const ann = `{"budget": "users", "key": "ann"`
 
+// aligned starts a check with an inline limit, up to its calendar unit.
+const aligned = ann + `, "limit": {"amount": 1, "align": `
+
 var exchanges = []struct {
 	path, body string
 	status     int
@@ -148,6 +151,21 @@ var exchanges = []struct {
 	{"check", ann + `, "cost": 99999999999999999999}`, 400, "cost: is"},
 	{"check", ann + `, "limit": {"per": "1m"}}`, 400, "limit.amount: is missing"},
 	{"check", ann + `, "limit": {"amount": 1, "per": "soon"}}`, 400, "limit.per: is"},
+	{"check", aligned + `"year"}}`, 400, `limit.align: \"year\" is not allowed`},
+	{"check", aligned + `"day", "kind": "bucket"}}`, 400, "only with kind window"},
+	{"check", aligned + `"day", "per": "1h"}}`, 400, "limit.per: 1h is not allowed"},
+	{"check", aligned + `"day", "first_hit": true}}`, 400, "must be false with align"},
+	{"check", aligned + `"day", "zone": "a b"}}`, 400, "limit.zone: "},
+	{"check", aligned + `"day", "zone": "Mars/Olympus"}}`, 400, "Mars/Olympus"},
+	{"check", aligned + `"", "per": "1d", "zone": "UTC"}}`, 400, "only with align"},
+	// Each zone has its own count, which all amounts share.
+	{"check", aligned + `"day"}}`, 200, `"budget":"users/window-per-day:inline"`},
+	{"check", aligned + `"day", "zone": "UTC"}}`, 429, `"retry_after_ms":86`},
+	{"check", aligned + `"day", "amount": 3}}`, 200, `"limit":3,"remaining":1`},
+	{"check", aligned + `"day", "zone": "Etc/GMT+1"}}`, 200, `"reset_ms":3600000`},
+	{"check", aligned + `"month", "amount": 0}}`, 429, `"code":"blocked"`},
+	{"reset-all", `{"budget": "users", "limit": {"amount": 1, "align": "day", "zone": "Etc/GMT+1"}}`,
+		200, `"keys":1`},
 	{"check", `{"budget": "users", "key": ""}`, 400, "key"},
 	{"check", `{"budget": "` + strings.Repeat("x", MaxBodyBytes) + `"}`, 413, "at most 262144 bytes"},
 	{"wait", ann + `}`, 400, "timeout_ms: is 0, must be in 1..86400000"},
@@ -200,7 +218,7 @@ const daily = `{"budget": {"name": "a\/b",
 // resultSchemas has the schema of a successful response, if that is not Result.
 var resultSchemas = map[string]string{
 	"batch": "BatchResult", "status": "StatusResult", "declare": "DeclareResult",
-	"claim": "ClaimResult",
+	"claim": "ClaimResult", "reset-all": "ResetAllResult",
 }
 
 func TestExchanges(t *testing.T) {

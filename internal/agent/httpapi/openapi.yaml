@@ -501,11 +501,19 @@ components:
         The caller needs the permissions `lease` and `change` for `NAME/*`, or `read` for
         `/v1/status` and `/v1/peek`.
       type: object
-      required: [amount, per]
+      required: [amount]
+      anyOf: [{required: [per]}, {required: [align]}]
       additionalProperties: false
       properties:
         amount: {$ref: "#/components/schemas/Credits"}
         per: {type: string, examples: [30s, 1m, 1d]}
+        align:
+          enum: [minute, hour, day, week, month]
+          description: Instead of `per`, aligns a fixed window to the calendar.
+        zone:
+          type: string
+          default: UTC
+          description: The time zone of `align`. A zone other than UTC extends the name to `NAME/ZONE`.
         kind: {enum: [window, sliding, bucket, slots], default: window}
         burst: {$ref: "#/components/schemas/Credits"}
         first_hit:
@@ -757,6 +765,13 @@ components:
         code:
           enum: [denied, too_large, blocked, unavailable, overloaded, unauthenticated, forbidden,
             invalid, unknown_budget, unknown_id, settled, expired]
+        subcode:
+          type: string
+          description: >-
+            Refines the `code` of an error that is not a denial. Treat an unknown value as `other`.
+            Agents of 0.4.0 and earlier omit it.
+          examples: [shutting_down, queue_full, cluster_slow, invalid_cost, incomplete_cost,
+            slot_mismatch, other]
     EstimateResult:
       type: object
       required: [allowed, input_tokens, output_tokens, cost]

@@ -1,11 +1,13 @@
 package httpapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"strconv"
 	"strings"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
 )
 
 // Most requests are plain checks that are allowed, and encoding/json would take much of the
@@ -19,8 +21,8 @@ const (
 	plainResultBytes = 160
 )
 
-// parsePlainCheck parses an object that has only a budget, a key and a cost of natural
-// numbers, without escapes. It reports false for any other text, which may still be valid.
+// parsePlainCheck parses an object that has only a budget, a key, a cost of natural numbers and an
+// inline limit, without escapes. It reports false for any other text, which may still be valid.
 func parsePlainCheck(text string) (check checkRequest, ok bool) {
 	in := plainScanner{rest: text}
 	for more := in.expect("{"); more; more = in.skip(",") {
@@ -33,6 +35,9 @@ func parsePlainCheck(text string) (check checkRequest, ok bool) {
 			check.Key = new(in.string())
 		case "cost":
 			check.Cost = json.RawMessage(in.cost())
+		case "limit":
+			check.Limit = cmp.Or(check.Limit, new(inlineLimit))
+			in.limit(check.Limit)
 		default:
 			return check, false
 		}
@@ -117,6 +122,30 @@ func (s *plainScanner) amounts(visit func(name, digits string)) {
 		name := s.string()
 		s.expect(":")
 		visit(name, s.digits())
+	}
+	s.expect("}")
+}
+
+// limit consumes an inline limit that has only the members which the framework adapters send.
+func (s *plainScanner) limit(l *inlineLimit) {
+	for more := s.expect("{"); more; more = !s.failed && s.skip(",") {
+		name := s.string()
+		s.expect(":")
+		switch name {
+		case "amount":
+			n, err := strconv.ParseInt(s.digits(), 10, 64)
+			l.Amount, s.failed = &n, s.failed || err != nil
+		case "per":
+			l.Per = s.string()
+		case "kind":
+			l.Kind = budget.Kind(s.string())
+		case "first_hit":
+			l.FirstHit = s.expect("true")
+		case "count_denied":
+			l.CountDenied = s.expect("true")
+		default:
+			s.failed = true
+		}
 	}
 	s.expect("}")
 }

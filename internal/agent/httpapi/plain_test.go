@@ -20,6 +20,8 @@ var plainChecks = []string{
 	`{"budget":"api","key":"alice"}`, `{"budget":"api"}`, `{"key":"","cost":0,"key":"b"}`,
 	"\t{\"budget\": \"a/b\", \"key\" : \"x y\",\r\n \"cost\": 120 }\n",
 	`{"cost": {"a":1, "b" : 922337203685477581,"a":0} }`,
+	`{"limit":{"amount":5,"per":"1m","kind":"window","first_hit":true,"count_denied":true}}`,
+	`{"limit": {"amount": 922337203685477581}, "limit": {"per": ""}}`,
 }
 
 // agreesWithJSON fails the test if a text is a plain check that encoding/json reads differently.

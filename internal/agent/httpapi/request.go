@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
 )
 
@@ -27,16 +26,6 @@ type checkRequest struct {
 	Labels map[string]string `json:"labels"`
 	Cost   json.RawMessage   `json:"cost"`
 	Limit  *inlineLimit      `json:"limit"`
-}
-
-type inlineLimit struct {
-	Amount *int64      `json:"amount"`
-	Per    string      `json:"per"`
-	Kind   budget.Kind `json:"kind"`
-	Burst  int64       `json:"burst"`
-
-	FirstHit    bool `json:"first_hit"`
-	CountDenied bool `json:"count_denied"`
 }
 
 type waitRequest struct {
@@ -88,20 +77,8 @@ func (b checkRequest) request() (r admission.Request, err error) {
 	if r.Cost, err = parseCost("cost", b.Cost); err != nil || b.Limit == nil {
 		return r, err
 	}
-	if b.Limit.Amount == nil {
-		return r, errors.New("limit.amount: is missing")
-	}
-	per, err := budget.ParsePer(b.Limit.Per)
-	if err != nil {
-		return r, fmt.Errorf("limit.per: is %.40q, must be a period such as 30s, 1m or 1d", b.Limit.Per)
-	}
-	r.Limit = &budget.Limit{Kind: b.Limit.Kind, Amount: budget.Credits(*b.Limit.Amount), Per: per,
-		Burst: budget.Credits(b.Limit.Burst)}
-	r.FirstHit, r.CountDenied = b.Limit.FirstHit, b.Limit.CountDenied
-	if r.CountDenied && !r.FirstHit {
-		return r, errors.New("limit.count_denied: is true, must be false without first_hit")
-	}
-	return r, nil
+	err = b.Limit.addTo(&r)
+	return r, err
 }
 
 func (b waitRequest) request() (admission.Request, error) {

@@ -13,6 +13,7 @@ type result struct {
 	*ratelimithttp.Problem      // nil if allowed
 	*quota                      // nil if unknown
 
+	Subcode     string           `json:"subcode,omitempty"`
 	RetryAfter  int64            `json:"retry_after_ms,omitempty"`
 	Shadowed    bool             `json:"shadowed,omitempty"`
 	FailedOpen  bool             `json:"failed_open,omitempty"`
@@ -71,7 +72,7 @@ func resultOf(d *admission.Decision) result {
 		ID: d.Handle, TTL: d.TTL.Milliseconds(), BeginWithin: d.BeginWithin.Milliseconds(),
 		OnOutage: outagePolicyOf(d.OnOutage), QueuePosition: d.QueuePosition}
 	if !r.Allowed {
-		r.Problem = new(ratelimithttp.ProblemOf(d))
+		r.Problem, r.Subcode = new(ratelimithttp.ProblemOf(d)), subcodeOf(d)
 	}
 	if d.Known() {
 		r.quota = new(quotaOf(d.Quota))

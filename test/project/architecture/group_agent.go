@@ -4,7 +4,8 @@ var agentRows = []Row{
 	{Package: "internal/agent/httpapi",
 		Purpose: "the [HTTP API](../reference/http-api.md) and its OpenAPI document",
 		Imports: "budget client client/llm/dialect core/budget internal/admission " +
-			"internal/admission/authz internal/admission/ratelimithttp " +
+			"internal/admission/authz internal/admission/errs internal/admission/overload " +
+			"internal/admission/ratelimithttp " +
 			"internal/cluster/queuedepth internal/limiter/cost internal/llm/metering",
 		Tests: "client/admin client/clienttest client/llm core/access " +
 			"internal/admission/admissiontest"},

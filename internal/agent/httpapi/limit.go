@@ -1,0 +1,66 @@
+package httpapi
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission"
+)
+
+// inlineLimit is the member "limit" of a request.
+type inlineLimit struct {
+	Amount *int64       `json:"amount"`
+	Per    string       `json:"per"`
+	Kind   budget.Kind  `json:"kind"`
+	Burst  int64        `json:"burst"`
+	Align  budget.Align `json:"align"`
+	Zone   string       `json:"zone"`
+
+	FirstHit    bool `json:"first_hit"`
+	CountDenied bool `json:"count_denied"`
+}
+
+// addTo sets the inline limit of a request.
+func (b *inlineLimit) addTo(r *admission.Request) (err error) {
+	switch {
+	case b.Amount == nil:
+		return errors.New("limit.amount: is missing")
+	case b.CountDenied && !b.FirstHit:
+		return errors.New("limit.count_denied: is true, must be false without first_hit")
+	case b.FirstHit && b.Align != "":
+		return errors.New("limit.first_hit: is true, must be false with align")
+	}
+	l := budget.Limit{Kind: b.Kind, Amount: budget.Credits(*b.Amount),
+		Burst: budget.Credits(b.Burst), Align: b.Align, Zone: b.Zone}
+	if b.Per != "" || b.Align == "" {
+		if l.Per, err = budget.ParsePer(b.Per); err != nil {
+			return fmt.Errorf("limit.per: is %.40q, must be a period such as 30s, 1m or 1d", b.Per)
+		}
+	}
+	if b.Align != "" || b.Zone != "" {
+		if l, err = completeAlignment(l); err != nil {
+			return err
+		}
+	}
+	// An inline budget's name has the calendar unit, but not the zone, and cannot contain "+".
+	if l.Zone != "" && l.Zone != budget.UTCZone && r.Budget != "" {
+		r.Budget += "/" + strings.ReplaceAll(l.Zone, "+", "_plus_")
+	}
+	r.Limit, r.FirstHit, r.CountDenied = &l, b.FirstHit, b.CountDenied
+	return nil
+}
+
+// completeAlignment validates a limit with align or zone, and fills in its period and zone.
+func completeAlignment(l budget.Limit) (budget.Limit, error) {
+	complete := budget.Budget{Limits: []budget.Limit{l.ZeroBlocks()}}.Canonical().Limits[0]
+	l.Per, l.Zone = complete.Per, complete.Zone
+	complete.Per = cmp.Or(complete.Per, time.Hour) // an unknown unit is the error, not the period
+	if problem, invalid := errors.AsType[*budget.FieldError](complete.Validate()); invalid {
+		return l, fmt.Errorf("limit.%w", problem)
+	}
+	return l, nil
+}
