@@ -41,7 +41,7 @@ python-sdks: $(if $(PYTHON),,$(PYTHON_SDKS)) ## call it with Python's, and frame
 SDK_ENV := LEASED_BIN="$(CURDIR)/bin/leased" PATH="$(PYTHON_BIN):$$PATH"
 TYPESCRIPT_CLIENT := sdk/typescript/dist/index.js
 
-$(TYPESCRIPT_CLIENT): $(TYPESCRIPT_TOOLS) $(wildcard sdk/typescript/src/* sdk/typescript/tsconfig.json)
+$(TYPESCRIPT_CLIENT): $(TYPESCRIPT_TOOLS) $(wildcard sdk/typescript/src/* sdk/typescript/tsconfig.json sdk/typescript/build.mjs)
 	npm --prefix sdk/typescript run --silent build || { rm -f $@; exit 1; }
 
 .PHONY: sdk-python-lint

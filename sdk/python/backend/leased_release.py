@@ -71,12 +71,11 @@ def main() -> None:
 
 def compile_typescript() -> Files:
     """Compile into a new directory, because dist/ keeps the output of deleted source files."""
-    tsc = TYPESCRIPT / "node_modules/.bin/tsc"
-    if not tsc.exists():
+    if not (TYPESCRIPT / "node_modules/.bin/tsc").exists():
         flags = ["--include=dev", "--ignore-scripts", "--no-audit", "--no-fund"]
         subprocess.run(["npm", "ci", *flags], cwd=TYPESCRIPT, check=True)
     with tempfile.TemporaryDirectory() as directory:
-        subprocess.run([tsc, "--outDir", Path(directory, "dist")], cwd=TYPESCRIPT, check=True)
+        subprocess.run(["node", "build.mjs", Path(directory, "dist")], cwd=TYPESCRIPT, check=True)
         return read_files(Path(directory), "dist/**/*.*")
 
 

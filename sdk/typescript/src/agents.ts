@@ -55,11 +55,13 @@ export class Agents {
   }
 
   /** Starts a request. */
-  post(endpoint: Endpoint, { path, body, headers: extra }: Request): Exchange {
+  post(endpoint: Endpoint, request: Request, unrepeatable = false): Exchange {
+    const { path, body, headers: extra } = request;
     this.#authorization = this.#readToken();
     const headers = { ...JSON_HEADERS, ...this.#authorization, ...extra };
     // An endpoint that drops packets leaves time for the others.
-    return new Exchange(endpoint, path, headers, JSON.stringify(body), this.timeoutMs / this.count);
+    const connectMs = this.timeoutMs / this.count;
+    return new Exchange(endpoint, path, headers, JSON.stringify(body), connectMs, unrepeatable);
   }
 
   /**

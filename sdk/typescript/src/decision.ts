@@ -7,10 +7,13 @@ import {
   UnauthorizedError,
 } from "./errors.js";
 import type { Policy } from "./fallback.js";
+import { subcodeOf } from "./legacy.js";
 import type { Schema } from "./schema.js";
 
 /** How long a denial without a retry time holds. It equals the agent's `Retry-After`. */
 export const DEFAULT_RETRY_MS = 1_000;
+const ALIGN_UNSUPPORTED =
+  "align: an inline limit needs an agent of 0.5.0 or later for it: upgrade the agent";
 
 /** The result of a rate limit decision. The quota fields are undefined if they are unknown. */
 export interface Decision {
@@ -64,6 +67,7 @@ export interface LimitStatus {
 export interface Body {
   allowed?: boolean;
   code?: string;
+  subcode?: string;
   detail?: string;
   budget?: string;
   metric?: string;
@@ -151,5 +155,7 @@ export function errorOf(response: ApiResponse): LeasedError {
   const { code = "invalid", detail = code } = body;
   if (status === 429) return denialError(decisionOf(response));
   if (status === 401 || status === 403) return new UnauthorizedError(code, detail);
-  return new InvalidError(code, detail);
+  const subcode = subcodeOf(body);
+  const message = subcode === "align_unsupported" ? ALIGN_UNSUPPORTED : detail;
+  return Object.assign(new InvalidError(code, message), { subcode });
 }

@@ -8,7 +8,12 @@ export interface Limit {
   metric?: string;
   /** 0 blocks the limit. */
   amount: number;
-  perMs: number;
+  /** The period. It is required unless `align` is given. */
+  perMs?: number;
+  /** Aligns a fixed window to the calendar. */
+  align?: "minute" | "hour" | "day" | "week" | "month";
+  /** The time zone of `align`, such as `Europe/Berlin`. UTC by default. */
+  zone?: string;
   /** `window` by default. */
   kind?: "window" | "sliding" | "bucket" | "slots";
   /** The most credits that can be used at once, which smooths the traffic. */
@@ -75,18 +80,57 @@ export interface WireLimit {
   per: string;
   kind?: string;
   burst?: number;
+  align?: string;
+  zone?: string;
 }
+
+const DAY_MS = 86_400_000;
+/** The nominal period of each calendar unit. */
+const ALIGN_MS = new Map<unknown, number>([
+  ["minute", 60_000],
+  ["hour", 3_600_000],
+  ["day", DAY_MS],
+  ["week", 7 * DAY_MS],
+  ["month", 30 * DAY_MS],
+]);
 
 /** Validates a limit, and converts it for the HTTP API. */
 export function wireLimit(field: string, limit: Limit): WireLimit {
-  checkOptions(limit, ["metric", "amount", "perMs", "kind", "burst"]);
+  checkOptions(limit, ["metric", "amount", "perMs", "kind", "burst", "align", "zone"]);
   return {
     metric: limit.metric ?? "requests",
     amount: checkInteger(`${field}.amount`, limit.amount, 0),
-    per: `${checkInteger(`${field}.perMs`, limit.perMs, 10)}ms`,
+    per: `${checkInteger(`${field}.perMs`, periodOf(field, limit), 10)}ms`,
     kind: limit.kind,
     burst: limit.burst === undefined ? undefined : checkInteger(`${field}.burst`, limit.burst, 1),
+    align: limit.align,
+    zone: limit.zone,
   };
+}
+
+/** Validates a limit's alignment, and returns its period. Only the cluster knows the zones. */
+function periodOf(field: string, { perMs, kind = "window", align, zone }: Limit): unknown {
+  if (align === undefined) {
+    if (zone !== undefined) throw invalid(`${field}.zone`, zone, "omitted without align");
+    return perMs;
+  }
+  const nominalMs = ALIGN_MS.get(align);
+  if (!nominalMs) {
+    throw invalid(`${field}.align`, align, `one of ${[...ALIGN_MS.keys()].join(", ")}`);
+  }
+  if (kind !== "window") throw invalid(`${field}.kind`, kind, "window with align");
+  if (perMs !== undefined && perMs !== nominalMs) {
+    throw invalid(`${field}.perMs`, perMs, `omitted with align ${align}`);
+  }
+  if (zone !== undefined && (typeof zone !== "string" || !/^[\w+/-]{1,64}$/.test(zone))) {
+    throw invalid(`${field}.zone`, zone, "a time zone's name, such as Europe/Berlin");
+  }
+  return nominalMs;
+}
+
+/** Returns the time zone of an aligned limit, and otherwise undefined. */
+export function zoneOf({ align, zone }: Partial<WireLimit>): string | undefined {
+  return align && (zone ?? "UTC");
 }
 
 /** Expands the shorthands. The Python client declares the same limits, in the same order. */
@@ -132,6 +176,13 @@ function declaredPolicy(definition: Definition, limits: readonly WireLimit[]): D
 
 function identity(limit: WireLimit): string {
   return `${limit.metric}/${limit.kind === "slots" ? "" : limit.per}`;
+}
+
+/** Returns the position of a limit with a change's metric and period, preferably in its zone. */
+function indexOf(limits: readonly WireLimit[], change: WireLimit): number {
+  const isSame = (old: WireLimit): boolean => identity(old) === identity(change);
+  const exact = limits.findIndex((old) => isSame(old) && zoneOf(old) === zoneOf(change));
+  return exact < 0 ? limits.findIndex(isSame) : exact;
 }
 
 /** The definition of a budget, and the costs that follow from it. It is immutable. */
@@ -186,9 +237,10 @@ export class Declaration {
   merge(changes: readonly WireLimit[]): Declaration {
     const limits = [...this.limits];
     for (const change of changes) {
-      const i = limits.findIndex((limit) => identity(limit) === identity(change));
+      const i = indexOf(limits, change);
       const old = limits[i];
-      if (old) limits[i] = { ...old, amount: change.amount, burst: change.burst ?? old.burst };
+      const { amount, align, zone = old?.zone, burst = old?.burst } = change;
+      if (old) limits[i] = { ...old, ...(align && { kind: "window", align, zone }), amount, burst };
       else limits.push(change);
     }
     return new Declaration(this.name, this.definition, limits, this.updated || changes.length > 0);
@@ -196,8 +248,7 @@ export class Declaration {
 
   /** Returns the positions of the limits that `merge` has set. */
   indexes(changes: readonly WireLimit[]): number[] {
-    const identities = this.limits.map(identity);
-    return [...new Set(changes.map((change) => identities.indexOf(identity(change))))];
+    return [...new Set(changes.map((change) => indexOf(this.limits, change)))];
   }
 
   /** Reports whether a cost may have a name. */

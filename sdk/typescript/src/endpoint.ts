@@ -7,6 +7,7 @@ import { urlToHttpOptions } from "node:url";
 import type { ApiResponse } from "./decision.js";
 import { invalid } from "./errors.js";
 import { isUntrusted } from "./failure.js";
+import { subcodeOf } from "./legacy.js";
 import { MAX_CLEANUPS_IN_FLIGHT } from "./queue.js";
 import { MAX_CONNECTIONS, MAX_POLLS } from "./scheduler.js";
 import { afterIO, setPeerTimeout } from "./timer.js";
@@ -116,7 +117,7 @@ export class Endpoint {
   /** Reports whether a response is an older agent's rejection of a long wait, and adapts to it. */
   lowerMaxWait(waitMs: number, { status, body }: ApiResponse): boolean {
     if (waitMs <= LEGACY_MAX_WAIT_MS || status !== 400) return false;
-    if (!body.detail?.includes("timeout_ms")) return false;
+    if (subcodeOf(body) !== "wait_too_long") return false;
     this.maxWaitMs = LEGACY_MAX_WAIT_MS;
     return true;
   }

@@ -1,19 +1,25 @@
 import type { Decision } from "./decision.js";
 
-/** The base of the client's errors. An aborted call rejects with its signal's reason instead. */
+/**
+ * The base of the client's errors. An aborted call rejects with its signal's reason instead. Each
+ * class states its `name`, because bundlers rename classes.
+ */
 export class LeasedError extends Error {
+  override name = "LeasedError";
   /** The HTTP API's error code, such as `denied` or `unknown_budget`. */
   readonly code: string;
+  /** The HTTP API's refinement of `code`, such as `queue_full`. */
+  subcode = "other";
 
   constructor(code: string, message: string, options?: ErrorOptions) {
     super(message, options);
-    this.name = new.target.name;
     this.code = code;
   }
 }
 
 /** A rate limit denied the request, and nothing was charged. */
 export class DeniedError extends LeasedError {
+  override name = "DeniedError";
   readonly decision: Decision;
   /** When to retry, if that is known. */
   readonly retryAfterMs: number | undefined;
@@ -26,13 +32,18 @@ export class DeniedError extends LeasedError {
 }
 
 /** The cost exceeds a whole limit, so a retry cannot succeed. */
-export class TooLargeError extends DeniedError {}
+export class TooLargeError extends DeniedError {
+  override name = "TooLargeError";
+}
 
 /** An operator has blocked the key or the limit. */
-export class BlockedError extends DeniedError {}
+export class BlockedError extends DeniedError {
+  override name = "BlockedError";
+}
 
 /** No decision was received: the agents or the cluster are unreachable or overloaded. */
 export class UnavailableError extends LeasedError {
+  override name = "UnavailableError";
   /** The status with which Express and Koa respond to this error. */
   readonly status = 503;
   /** The headers of that response. */
@@ -41,25 +52,29 @@ export class UnavailableError extends LeasedError {
   declare outage?: "agent" | "cluster";
 }
 
-/**
- * This process or the agent is congested. It never fails open. Its `name` is that of its base
- * class, for callers that compare names.
- */
+/** This process or the agent is congested. It never fails open. */
 export class OverloadedError extends UnavailableError {
+  override name = "OverloadedError";
+
   constructor(message: string, options?: ErrorOptions) {
     super("overloaded", message, options);
-    this.name = UnavailableError.name;
   }
 }
 
 /** An argument is malformed, or does not fit the budget or the state of the reservation. */
-export class InvalidError extends LeasedError {}
+export class InvalidError extends LeasedError {
+  override name = "InvalidError";
+}
 
 /** A token or certificate is rejected, or lacks a permission. It may be the agent's own. */
-export class UnauthorizedError extends LeasedError {}
+export class UnauthorizedError extends LeasedError {
+  override name = "UnauthorizedError";
+}
 
 /** The slot is no longer held, so the work that it guards must stop. */
-export class SlotLostError extends LeasedError {}
+export class SlotLostError extends LeasedError {
+  override name = "SlotLostError";
+}
 
 /** Returns the error for an argument that is not what it must be. */
 export function invalid(field: string, value: unknown, expected: string): InvalidError {

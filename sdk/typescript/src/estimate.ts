@@ -61,7 +61,7 @@ export class Estimate {
     try {
       return await this.session.admit(call, this.account);
     } catch (error) {
-      if (!(error instanceof InvalidError && error.message.includes("invalid cost"))) throw error;
+      if (!(error instanceof InvalidError && error.subcode === "invalid_cost")) throw error;
       this.pending = request;
       return this.session.admit(call, this.account);
     }

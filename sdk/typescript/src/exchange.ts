@@ -12,11 +12,20 @@ const MAX_BODY_LENGTH = 1 << 20;
 const HEARTBEAT_TIMEOUT_MS = 15_000;
 /** TCP keepalive detects a dead host during a long wait, and keeps NAT mappings alive. */
 const KEEPALIVE_DELAY_MS = 15_000;
+/** For so long after a request, no agent closes its connection to make room for others. */
+const SAFE_REUSE_MS = 250;
+/** After so long, a body is sent without a "100 Continue", which a proxy may not send. */
+const CONTINUE_TIMEOUT_MS = 500;
+/** Half of the time for which an agent waits for a request's body. */
+const MAX_BODY_DELAY_MS = 5_000;
 /** The response of Go's net/http to a plaintext request on a TLS port. */
 const TLS_REQUIRED = "Client sent an HTTP request to an HTTPS server";
 const RATE_LIMIT_HEADERS = ["ratelimit", "ratelimit-policy", "retry-after"];
 /** The codes with which the agent rejects a request before it reaches an operation. */
 const REJECTIONS = ["invalid", "unauthenticated", "forbidden", "overloaded", "unavailable"];
+
+/** When the latest request was written to a connection. */
+const lastSentAt = new WeakMap<Socket, number>();
 
 /**
  * One HTTP request and its response. A response that holds slots stays open after its first line.
@@ -44,6 +53,8 @@ export class Exchange {
     headers: Record<string, string>,
     body: string,
     connectTimeoutMs: number,
+    /** The request cannot be repeated, so an idle connection must prove to be open first. */
+    private readonly unrepeatable = false,
   ) {
     const request = endpoint.post(path, { ...headers, "content-length": Buffer.byteLength(body) });
     this.#request = request;
@@ -56,7 +67,10 @@ export class Exchange {
         else if (!mayHideAlert || isUntrusted(error)) reject(error);
         else void endpoint.checkCertificate(this.#background).then((e) => reject(e ?? error));
       });
-      request.on("response", (message) => this.#read(message, resolve, reject));
+      request.on("response", (message) => {
+        if (this.sent) this.#read(message, resolve, reject);
+        else reject(new Error("the response has come before the request's body"));
+      });
     });
     request.on("socket", (socket) => this.#sendWhenReady(socket, body, connectTimeoutMs));
   }
@@ -82,9 +96,10 @@ export class Exchange {
     if (this.#background) socket.unref();
     const send = (): void => {
       clearTimeout(this.#connectTimer);
-      if (this.#cancelled) return;
+      if (this.#cancelled || this.sent) return;
       this.sent = socket.writable && !socket.readableEnded;
       this.startedAt = performance.now();
+      lastSentAt.set(socket, this.startedAt);
       if (this.sent) this.#request.end(body);
       else this.close(new Error("the connection was closed"));
     };
@@ -92,7 +107,7 @@ export class Exchange {
     if (this.reused) {
       // The agent may have closed the connection while the event loop was busy. The loop polls for
       // I/O between two immediates, so that is noticed while a retry is still safe.
-      afterIO(() => afterIO(send));
+      afterIO(() => afterIO(() => this.#confirmOpen(socket, send)));
       return;
     }
     socket.setKeepAlive(true, KEEPALIVE_DELAY_MS);
@@ -101,6 +116,22 @@ export class Exchange {
       if (this.sent || this.#cancelled) return;
       this.close(Object.assign(new Error("the connection timed out"), { code: "ETIMEDOUT" }));
     }).unref();
+  }
+
+  /** Calls `send`. If the agent may be closing the connection, it must first ask for the body. */
+  #confirmOpen(socket: Socket, send: () => void): void {
+    const recent = performance.now() - (lastSentAt.get(socket) ?? 0) < SAFE_REUSE_MS;
+    if (!this.unrepeatable || recent || this.#cancelled || !socket.writable) {
+      send();
+      return;
+    }
+    const staleAt = performance.now() + MAX_BODY_DELAY_MS;
+    const proceed = (): void => {
+      if (this.sent || performance.now() < staleAt) send();
+      else this.close(new Error("this process has stalled before the request's body"));
+    };
+    this.#request.setHeader("expect", "100-continue").once("continue", proceed).flushHeaders();
+    this.#connectTimer = setPeerTimeout(CONTINUE_TIMEOUT_MS, proceed).unref();
   }
 
   #read(

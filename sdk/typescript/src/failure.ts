@@ -3,6 +3,7 @@ import { devNull } from "node:os";
 
 import type { ApiResponse } from "./decision.js";
 import { OverloadedError, UnavailableError } from "./errors.js";
+import { subcodeOf } from "./legacy.js";
 
 /** The errors of a host that is out of descriptors, memory or ports, or has a full backlog. */
 const EXHAUSTED = ["EMFILE", "ENFILE", "ENOBUFS", "ENOMEM", "EAGAIN", "EADDRNOTAVAIL"];
@@ -26,17 +27,18 @@ export function outageError(detail: string, options?: ErrorOptions): Unavailable
 }
 
 /** Returns a copy of an error that has turned out to be no outage. */
-export function withoutOutage({ code, message, cause }: UnavailableError): UnavailableError {
-  return new UnavailableError(code, message, { cause });
+export function withoutOutage(error: UnavailableError): UnavailableError {
+  const { code, subcode, message, cause } = error;
+  return Object.assign(new UnavailableError(code, message, { cause }), { subcode });
 }
 
 /** Returns the error for a response with a 5xx status. */
 export function responseError({ body }: ApiResponse): UnavailableError {
   const { code = "unavailable", detail = code } = body;
-  if (code === "overloaded") return new OverloadedError(detail);
-  const stopping = /shutting down|context canceled|service is closed/.test(detail);
-  const outage: UnavailableError["outage"] = stopping ? "agent" : "cluster";
-  return Object.assign(new UnavailableError(code, detail), { outage });
+  const subcode = subcodeOf(body);
+  if (code === "overloaded") return Object.assign(new OverloadedError(detail), { subcode });
+  const outage: UnavailableError["outage"] = subcode === "shutting_down" ? "agent" : "cluster";
+  return Object.assign(new UnavailableError(code, detail), { subcode, outage });
 }
 
 /** Returns the error for a request that got no response of the API. */
@@ -92,13 +94,13 @@ export function isTransient(error: UnavailableError): boolean {
  */
 export function isCongestion(error: UnavailableError, poll: boolean): boolean {
   if (error.code !== "overloaded") return false;
-  const slowCluster = error.message.includes("has not decided in time");
+  const slowCluster = error.subcode === "cluster_slow";
   return poll || error.cause !== undefined || slowCluster || isAgentFull(error);
 }
 
 /** Reports whether the agent has too many requests to queue another one. */
-export function isAgentFull({ message }: UnavailableError): boolean {
-  return message.includes("too many requests are");
+export function isAgentFull({ subcode }: UnavailableError): boolean {
+  return subcode === "queue_full";
 }
 
 /**

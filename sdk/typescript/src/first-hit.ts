@@ -20,7 +20,7 @@ export class FirstHit {
       return await call();
     } catch (error) {
       if (!(error instanceof InvalidError)) throw error;
-      if (!error.message.includes('unknown field "first_hit"')) throw error;
+      if (error.subcode !== "first_hit_unsupported") throw error;
     }
     if (this.#oldAgentUntil === 0) {
       const warning = "upgrade the agent: its fixed windows do not start at a key's first hit";

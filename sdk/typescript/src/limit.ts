@@ -124,9 +124,7 @@ class Limiter {
       return await this.#charge(hasSlots, cost, wait);
     } catch (error) {
       // Only the agent knows the stored budget and its parents.
-      if (!(error instanceof InvalidError && /concurrency limit|no slots/.test(error.message))) {
-        throw error;
-      }
+      if (!(error instanceof InvalidError && error.subcode === "slot_mismatch")) throw error;
       this.#hasSlots = !hasSlots;
       return this.#charge(!hasSlots, cost, wait);
     }

@@ -5,6 +5,7 @@ import type { Result, StartedCall } from "./call.js";
 import type { Cost, Metrics } from "./cost.js";
 import { errorOf } from "./decision.js";
 import { InvalidError } from "./errors.js";
+import { subcodeOf } from "./legacy.js";
 import { type Account, fitAccount, fitCost } from "./schema.js";
 import type { Session } from "./session.js";
 import type { Transport } from "./transport.js";
@@ -66,7 +67,7 @@ export async function send(
       }
     }
     if (changed) continue;
-    if (!body.detail?.includes("cost: is incomplete")) throw errorOf(result);
+    if (subcodeOf(body) !== "incomplete_cost") throw errorOf(result);
     strict = false; // the agent can decide although the schema cannot be read
   }
 }

@@ -8,6 +8,7 @@ import {
   type Limit,
   wireLimit,
   type WireLimit,
+  zoneOf,
 } from "./declaration.js";
 import { checkBoolean, checkOptions, invalid } from "./errors.js";
 import { type ClientEvent, dispatch, type Emit } from "./events.js";
@@ -93,7 +94,7 @@ export class Session {
     // As in the agent, all amounts share an account, except for 0 and those of a token bucket.
     const { kind = "window", per, burst, amount } = this.#inline ?? {};
     const separate = kind === "bucket" || amount === 0;
-    this.#idPrefix = JSON.stringify([name, kind, per]);
+    this.#idPrefix = JSON.stringify([name, kind, per, zoneOf(this.#inline ?? {})]);
     this.#id = this.#idPrefix + JSON.stringify([burst, separate ? amount : undefined]);
   }
 

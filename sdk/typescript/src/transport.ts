@@ -229,7 +229,7 @@ export class Transport {
       if (waiter && !progress.final && isCongestion(result, waiter.polling)) {
         if (remainingWait(call) === 1 || call.policy?.endsWait?.(result)) throw result;
         if (isAgentFull(result) && !waiter.polling && !waiter.expired) {
-          // A full agent closes idle connections, and a request that races with that is lost.
+          // Idle connections count toward the agent's limit.
           for (const endpoint of this.agents.inOrder()) endpoint.closeIdle();
           this.waiters.reporter.start();
           await waiter.backOff();
@@ -321,7 +321,7 @@ export class Transport {
       signal.throwIfAborted();
       const waitMs = call.waitMs ? planWait(call, endpoint, progress) : 0;
       const request = call.estimate?.pending ?? (call.waitMs ? waitRequest(call, waitMs) : call);
-      const exchange = this.agents.post(endpoint, request);
+      const exchange = this.agents.post(endpoint, request, !!call.waitMs && call.retry === "never");
       const repeated = progress.sent;
       progress.current = exchange;
       try {

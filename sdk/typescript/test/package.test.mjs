@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { copyFileSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 
+import { build } from "esbuild";
 import ts from "typescript";
 
 import { LONG_MS, run, startAgent, tempDir } from "./support.mjs";
@@ -101,6 +102,21 @@ test("import and require give the same classes", async () => {
   });`;
   assert.deepEqual(await execute(code), ["true"]);
 });
+
+for (const [format, extension] of [["esm", "mjs"], ["cjs", "cjs"]]) {
+  test(`a minified ${format} bundle works, and has each class once`, async () => {
+    const contents = `import leased, { Client, OverloadedError } from "leased";
+      const errors = Object.entries(require("leased")).filter(([name]) => name.endsWith("Error"));
+      console.log(errors.every(([name, E]) => new E({}).name === name && leased[name] === E));
+      console.log(new OverloadedError("").name);
+      new Client().budget("bundle", { rpm: 9 }).decide().then((d) => console.log(d.allowed));`;
+    const outfile = join(tempDir(), `bundle.${extension}`);
+    const stdin = { contents, resolveDir: project };
+    await build({ stdin, outfile, format, platform: "node", bundle: true, minify: true });
+    const lines = await execute(`import(${JSON.stringify(pathToFileURL(outfile))});`);
+    assert.deepEqual(lines, ["true", "OverloadedError", "true"]);
+  });
+}
 
 test("an idle client keeps nothing alive, and an exit frees its slot", async () => {
   const code = `import { Client } from "leased";

@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
+import { performance } from "node:perf_hooks";
 import { test } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 import { Worker } from "node:worker_threads";
@@ -39,9 +40,51 @@ test("a decision fails over if nothing was charged, and stays there", async (t) 
 test("retries are bounded", async (t) => {
   const { url, requests } = await fakeAgent(t, overloaded);
   const call = connect(t, url, { retries: 1 }).budget("api").wait();
-  await assert.rejects(call, { name: "UnavailableError", code: "overloaded" });
+  await assert.rejects(call, { name: "OverloadedError", code: "overloaded" });
   assert.equal(requests.length, 2);
 });
+
+for (const [error, repeated] of [
+  [{ subcode: "queue_full", detail: "reworded" }, true],
+  [{ subcode: "cluster_slow", detail: "reworded" }, true],
+  [{ subcode: "other", detail: "too many requests are waiting" }, false],
+  [{ detail: "too many requests are waiting or hold slots" }, true], // from 0.4.0
+]) {
+  test(`the subcode of an error overrides its text: ${error.subcode}`, async (t) => {
+    const { url } = await fakeAgent(t, (_, response, n) =>
+      n === 1 ? reply(response, 503, { code: "overloaded", ...error }) : reply(response),
+    );
+    const call = connect(t, url, { retries: 0 }).budget("api").wait();
+    await (repeated ? call : assert.rejects(call, { name: "OverloadedError" }));
+  });
+}
+
+const responsesToExpect = {
+  closes: (message) => message.socket.destroy(),
+  rejects: (_, response) => response.writeHead(417).end(),
+  continues(message, response) {
+    response.writeContinue();
+    this.emit("request", message, response);
+  },
+  "ignores the header"(message, response) {
+    this.emit("request", message, response);
+  },
+};
+
+// An agent closed an idle connection while a request was on its way, and the call failed.
+for (const [name, respond] of Object.entries(responsesToExpect)) {
+  test(`a waiting call is sent once on an idle connection whose server ${name}`, async (t) => {
+    const { server, url, requests } = await fakeAgent(t);
+    const expectation = t.mock.fn(respond);
+    server.on("checkContinue", expectation);
+    const api = connect(t, url, { retries: 0 }).budget("api");
+    await api.decide();
+    const now = performance.now.bind(performance);
+    t.mock.method(performance, "now", () => now() + 1_000);
+    assert.ok((await api.wait()).allowed);
+    assert.deepEqual([expectation.mock.callCount(), requests.length], [1, 2]);
+  });
+}
 
 const foreignResponses = {
   "a proxy's 503": (response) => response.writeHead(503).end("<h1>upstream reset</h1>"),

@@ -75,7 +75,7 @@ class Batch:
     ) -> Decision:
         """Decide a check for which the batch has no decision, or raise its error."""
         request = session.request("/v1/check", body, Retry.NOWHERE)
-        error = error_for(result.get("code"), str(result.get("detail")))
+        error = error_for(result)
         if not isinstance(error, Unavailable):
             if not self._failure:
                 try:  # a single request declares the budget again, fits the cost, reloads the token

@@ -192,7 +192,7 @@ async def call_declared(
                 raise
             refits += 1
             if not await _refresh(seen, error):
-                if "cost: is incomplete" not in str(error):
+                if error.subcode != "incomplete_cost":
                     raise
                 strict = False  # the agent can decide although the schema cannot be read
         finally:
@@ -220,7 +220,7 @@ async def _refresh(
 ) -> bool:
     """Declare the budgets of a rejected request again, and report whether a retry may succeed."""
     changed = missing = isinstance(error, UnknownBudget)
-    if not missing and (error.code != "invalid" or str(error).startswith("timeout_ms")):
+    if not missing and (error.code != "invalid" or error.subcode == "wait_too_long"):
         return False
     for session, r, body, generation, schema in seen:
         try:

@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import functools
 import inspect
-import re
 import warnings
 from collections.abc import AsyncGenerator, Callable, Generator, Mapping
 from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, overload
@@ -110,7 +109,7 @@ class _Limiter:
         try:
             return await self._charge(has_slots, options)
         except Invalid as error:  # only the agent knows the stored budget and its parents
-            if not re.search("concurrency limit|no slots", str(error)):
+            if error.subcode != "slot_mismatch":
                 raise
         self._has_slots = not has_slots
         return await self._charge(not has_slots, options)

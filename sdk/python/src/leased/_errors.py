@@ -1,16 +1,19 @@
 """The exceptions of this package."""
 
-from typing import Literal
+from collections.abc import Mapping
+from typing import Any, Literal
 
+from ._legacy import legacy_subcode
 from ._results import Decision
 
 Reason = Literal["unreachable", "cluster", "lost", "overloaded"]
 
 
 class LeasedError(Exception):
-    """The base class. `code` is the error code of the HTTP API."""
+    """The base class. `code` and `subcode` are those of the HTTP API."""
 
     code = "error"
+    subcode = "other"
 
     def __init__(self, message: str, code: str | None = None) -> None:
         super().__init__(message)
@@ -97,9 +100,16 @@ _BY_CODE: dict[str | None, type[LeasedError]] = {
 }
 
 
-def error_for(code: str | None, detail: str) -> LeasedError:
+def error_for(body: Mapping[str, Any]) -> LeasedError:
     """Return the exception for an error response that is not a denial."""
-    return _BY_CODE.get(code, Invalid)(detail, code)
+    code = body.get("code")
+    detail = str(body.get("detail", code))
+    subcode = body.get("subcode") or legacy_subcode(code, detail)
+    if subcode == "align_unsupported":
+        detail = "align: an inline limit needs an agent of 0.5.0 or later for it: upgrade the agent"
+    error = _BY_CODE.get(code, Invalid)(detail, code)
+    error.subcode = subcode
+    return error
 
 
 def unavailable(reason: Reason, detail: str, cause: BaseException | None = None) -> Unavailable:

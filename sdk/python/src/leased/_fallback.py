@@ -283,7 +283,7 @@ def _budget_of(body: Body) -> Hashable:
         return name
     separate = limit["kind"] == "bucket" or not limit["amount"]  # as in the agent
     amount = limit["amount"] if separate else None
-    return name, limit["kind"], limit["per"], limit.get("burst"), amount
+    return name, limit["kind"], limit["per"], limit.get("zone"), limit.get("burst"), amount
 
 
 def _limit_id(limit: Policy) -> Hashable:

@@ -32,12 +32,19 @@ MAX_IDLE = 256
 """The idle connections that are kept for one endpoint."""
 IDLE_TIMEOUT = 30.0
 """Shorter than that of the agent and of common proxies, so that none closes during a request."""
+SAFE_REUSE = 0.25
+"""The seconds after a request in which no agent closes its connection to make room for others."""
+CONTINUE_TIMEOUT = 0.5
+"""The seconds after which a body is sent without a "100 Continue", which a proxy may not send."""
+MAX_BODY_DELAY = 5.0
+"""Half of the seconds for which an agent waits for a request's body."""
 
 # The agent's own head, without a Connection header. One match replaces the searches below.
 _USUAL_HEAD = re.compile(
     rb"HTTP/1\.1 (200|429) [^\r]*\r\n(?:(?:Content-Type|[DRX])[^\r]*\r\n)*"
     rb"Content-Length: (\d{1,9})\r\n\r\n"
 )
+_CONTINUE = re.compile(rb"HTTP/1\.1 100\b")
 _STATUS = re.compile(rb"HTTP/1\.[01] ([2-5]\d\d)")
 _LENGTH = re.compile(rb"\r\ncontent-length:[ \t]*(\d{1,9})[ \t]*\r\n")
 _CHUNKED = re.compile(rb"\r\ntransfer-encoding:[ \t]*chunked")
@@ -96,6 +103,8 @@ class Connection:
     def __init__(self, sock: socket.socket, io: BlockingIO) -> None:
         self.sock, self.io, self.pid = sock, io, os.getpid()
         self.used_at = 0.0
+        self.sent_at = math.inf
+        """When the latest request was written."""
         self.reusable = False
         self.streaming = False
         """The response is still open, and holds a slot."""
@@ -167,6 +176,27 @@ class Connection:
                 raise
             await self.io.ready(self.sock, True, _remaining(deadline))
 
+    async def send_head(self, request: bytes, deadline: float) -> bytes | None:
+        """Send a request's head, and return its body once the peer asks for that.
+
+        The result is None if the peer closes the connection or responds instead, or if this
+        process has stalled. The peer then cannot have applied the request.
+        """
+        head, separator, body = request.partition(b"\r\n\r\n")
+        head = head.replace(b"\r\n", b"\r\nExpect: 100-continue\r\n", 1) + separator
+        self._allowance, self._watch, started = MAX_RESPONSE, None, monotonic()
+        try:
+            await self.send(head, deadline)
+            with contextlib.suppress(TimedOut):
+                limit = min(deadline, started + CONTINUE_TIMEOUT)
+                if not _CONTINUE.match(await self._read_until(separator, limit)):
+                    return None
+        except OSError as error:
+            if not is_network_error(error):
+                raise
+            return None
+        return body if monotonic() - started < MAX_BODY_DELAY else None
+
     def _raise_alert(self) -> None:
         """Raise an unread certificate alert. In TLS 1.3 it follows the client's handshake."""
         try:
@@ -213,6 +243,8 @@ class Connection:
     async def _read_response(self, deadline: float) -> tuple[bytes, bytes, bytes, bool]:
         """Return the status, head and body, and whether the connection can be used again."""
         head = await self._read_until(b"\r\n\r\n", deadline)
+        if _CONTINUE.match(head):  # it has arrived after CONTINUE_TIMEOUT
+            head = await self._read_until(b"\r\n\r\n", deadline)
         lower = head.lower()
         if not (status := _STATUS.match(head)):
             raise TransportError(f"malformed response {head[:40]!r}")

@@ -20,6 +20,10 @@ SLOT_PERIOD = 30
 SPLIT_TOKENS = ("input_tokens", "output_tokens")
 TOKENS = ("tokens", *SPLIT_TOKENS)
 
+_ALIGN_SECONDS = {"minute": 60, "hour": 3600, "day": 86400, "week": 7 * 86400, "month": 30 * 86400}
+_DEFAULT_PER = timedelta(minutes=1)
+"""Compared by identity, to tell an omitted `per` from a given one."""
+
 
 def credits(field: str, value: Any) -> int:
     """Return an amount as an int. It accepts NumPy's integers, and floats such as 1e6."""
@@ -34,18 +38,23 @@ def credits(field: str, value: Any) -> int:
 
 @dataclass(frozen=True)
 class Limit:
-    """`amount` credits of `metric` in each period `per`, which is in seconds.
+    """`amount` credits of `metric` in each period `per`, which is in seconds, and 60 by default.
 
-    `kind` and `burst` are those of a budget file. An amount of 0 blocks the limit.
+    `kind`, `burst`, `align` and `zone` are those of a budget file. With `align`, `per` defaults to
+    the nominal length of the calendar unit. An amount of 0 blocks the limit.
     """
 
     metric: str = "requests"
     amount: int | None = None
-    per: float | timedelta = 60
+    per: float | timedelta = _DEFAULT_PER
     kind: Literal["window", "sliding", "bucket", "slots"] = "window"
     burst: int | None = None
+    align: Literal["minute", "hour", "day", "week", "month"] | None = None
+    zone: str | None = None
 
     def __post_init__(self) -> None:
+        if self.per is _DEFAULT_PER:
+            object.__setattr__(self, "per", _ALIGN_SECONDS.get(str(self.align), 60))
         _fields(self)
 
 
@@ -59,7 +68,25 @@ def _fields(limit: Limit) -> dict[str, Any]:
     fields = {"amount": amount, "per": f"{round(per * 1000)}ms", "kind": limit.kind}
     if limit.burst is not None:
         fields["burst"] = credits("burst", limit.burst)
+    if limit.align is not None:
+        fields.update(_alignment(limit, per))
+    elif limit.zone is not None:
+        raise Invalid(f"zone: is {limit.zone!r:.80}, must be omitted without align")
     return fields
+
+
+def _alignment(limit: Limit, per: float) -> dict[str, Any]:
+    """Return the validated fields `align` and `zone`. Only the cluster knows which zones exist."""
+    align, zone = limit.align, "UTC" if limit.zone is None else limit.zone
+    if not (isinstance(align, str) and align in _ALIGN_SECONDS):
+        raise Invalid(f"align: is {align!r:.40}, must be one of {', '.join(_ALIGN_SECONDS)}")
+    if limit.kind != "window":
+        raise Invalid(f"kind: is {limit.kind!r:.40}, must be 'window' with align")
+    if per != _ALIGN_SECONDS[align]:
+        raise Invalid(f"per: is {limit.per!r}, must be omitted with align {align!r}")
+    if not (isinstance(zone, str) and re.fullmatch(r"[\w+/-]{1,64}", zone, re.ASCII)):
+        raise Invalid(f"zone: is {zone!r:.80}, must be a time zone's name, such as 'Europe/Berlin'")
+    return {"align": align, "zone": zone}
 
 
 def inline_fields(limit: Limit) -> dict[str, Any]:
@@ -133,19 +160,20 @@ class Declaration:
         """Return a copy in which each change replaces the limit of its metric and period."""
         limits = list(self._limits)
         for change in changes:
-            same = [i for i, old in enumerate(limits) if _identity(old) == _identity(change)]
+            same = _matches(limits, change)
             if not same:
                 limits.append(change)
                 continue
             old = limits[same[0]]
+            if change.align:
+                old = replace(old, kind="window", align=change.align, zone=change.zone or old.zone)
             burst = old.burst if change.burst is None else change.burst
             limits[same[0]] = replace(old, amount=change.amount, burst=burst)
         return Declaration(limits, self._fields, self.updated or bool(changes))
 
     def indexes(self, changes: list[Limit]) -> list[int]:
         """Return the positions of the limits that `merge` has set."""
-        identities = [_identity(x) for x in self._limits]
-        return sorted({identities.index(_identity(change)) for change in changes})
+        return sorted({_matches(self._limits, change)[0] for change in changes})
 
     @property
     def cost_names(self) -> list[str]:
@@ -217,6 +245,12 @@ def _outage_policy(limits: list[Limit], fields: Mapping[str, Any]) -> dict[str, 
 
 def _identity(limit: Limit) -> tuple[str, str]:
     return limit.metric, "slots" if limit.kind == "slots" else _fields(limit)["per"]
+
+
+def _matches(limits: list[Limit], change: Limit) -> list[int]:
+    """Return the positions of the limits with a change's metric and period, its own zone first."""
+    same = [i for i, old in enumerate(limits) if _identity(old) == _identity(change)]
+    return sorted(same, key=lambda i: _fields(limits[i]).get("zone") != _fields(change).get("zone"))
 
 
 def parse_cost(field: str, cost: Any) -> Cost:

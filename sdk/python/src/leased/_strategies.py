@@ -230,7 +230,7 @@ class Strategies:
             try:
                 return await call(budget)
             except Invalid as error:
-                if 'unknown field "first_hit"' not in str(error):
+                if error.subcode != "first_hit_unsupported":
                     raise
             self._old_agent_until = time.monotonic() + UPGRADE_RETRY
             log.warning(

@@ -15,8 +15,18 @@ from ssl import SSLContext, SSLEOFError
 from time import monotonic
 from typing import Any
 
-from ._errors import Invalid, LeasedError, Overloaded, Reason, Unavailable, error_for, unavailable
+from ._errors import (
+    Invalid,
+    LeasedError,
+    Overloaded,
+    Reason,
+    Unauthorized,
+    Unavailable,
+    error_for,
+    unavailable,
+)
 from ._http import (
+    SAFE_REUSE,
     Connection,
     Endpoint,
     TimedOut,
@@ -39,8 +49,6 @@ SETTLEMENT_QUEUE_TIMEOUT = 900.0
 SILENCE = 0.9
 """The part of a timeout without any response that makes it an outage. The rest allows for calls
 that were in flight when the agent hung."""
-STOPPING = re.compile("shutting down|service is closed")
-"""Matches the error of an agent that is shutting down."""
 
 _PRECEDENCE: tuple[Reason, ...] = ("overloaded", "cluster", "lost", "unreachable")
 """Which of the endpoints' errors a call reports: any response tells more than none."""
@@ -308,7 +316,7 @@ class Transport:
     def _give_up(self, errors: dict[Endpoint, Unavailable], started: float) -> LeasedError:
         untrusted = [error for error in errors.values() if is_untrusted(error.__cause__)]
         if 2 * len(untrusted) > len(errors):
-            return error_for("unauthenticated", str(untrusted[0]))
+            return Unauthorized(str(untrusted[0]))
         for error in untrusted:  # a minority must not hide an outage of the others
             error.reason = "unreachable"
         for endpoint, error in errors.items():
@@ -339,8 +347,17 @@ class Transport:
                 spare_descriptors(connection)
             if extend:
                 request.deadline = max(request.deadline, monotonic() + self.timeout)
-            data = self._format(endpoint, request)
-            request.endpoint, request.sent_at = endpoint, monotonic()
+            data: bytes | None = self._format(endpoint, request)
+            # An agent may be closing an idle connection, and this request cannot be repeated.
+            unsafe = request.wait_until and request.retry is Retry.NOWHERE
+            if data and unsafe and monotonic() - connection.sent_at >= SAFE_REUSE:
+                data = await connection.send_head(data, request.deadline)
+            if data is None:
+                connection.close()
+                endpoint.close()
+                return await self._exchange(endpoint, request, first)
+            request.endpoint = endpoint
+            request.sent_at = connection.sent_at = monotonic()
             if holds:
                 request.connection = connection
             try:
@@ -466,17 +483,17 @@ class Transport:
 
 def _retriable_error(request: Request, endpoint: Endpoint, body: dict[str, Any]) -> Unavailable:
     """Return the error of a response if another attempt can succeed, and else raise it."""
-    code, detail = body.get("code"), str(body.get("detail", body.get("code")))
+    code = body.get("code")
     if request.endpoint and request.path == "/v1/reserve" and code in ("expired", "settled"):
         request.retry = Retry.NOWHERE
         return unavailable("lost", f"{endpoint.url}: the reservation ended with its connection")
     if body.get("status") == 404 and code == "invalid":
         path = request.path.partition("?")[0]
-        detail = f"{endpoint.url}: the agent has no {path}: upgrade it, or check the URL"
-    error = error_for(code, detail)
+        raise Invalid(f"{endpoint.url}: the agent has no {path}: upgrade it, or check the URL")
+    error = error_for(body)
     if not isinstance(error, Unavailable):
         raise error
-    if STOPPING.search(detail):
+    if error.subcode == "shutting_down":
         endpoint.stopped_at = monotonic()
     return error
 

@@ -6,7 +6,6 @@ import copy
 import math
 import os
 import random
-import re
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -14,7 +13,7 @@ from ._errors import Invalid, Unavailable, unavailable
 from ._http import TimedOut
 from ._results import Decision
 from ._scheduler import Turn
-from ._transport import STOPPING, Request, Retry
+from ._transport import Request, Retry
 from ._wait_queue import Place
 
 if TYPE_CHECKING:
@@ -30,8 +29,6 @@ POLL_OUTAGE_DELAY = 3.0
 """The seconds by which the agent reports an outage earlier to a poll than to a waiting request."""
 
 _FAIL_ON_OUTAGE = "X-Leased-On-Outage: fail\r\n"
-_AGENT_FULL = re.compile("too many requests are (waiting|in flight)")
-_SLOW_CLUSTER = "has not decided in time"
 
 Result = tuple[Decision, str | None]
 """A decision, and the id of what it holds."""
@@ -124,7 +121,7 @@ class Waiter:
         except Unavailable as error:
             return await self._after_error(turn, error)
         except Invalid as error:
-            if not (str(error).startswith("timeout_ms") and longest > OLD_AGENT_WAIT):
+            if not (error.subcode == "wait_too_long" and longest > OLD_AGENT_WAIT):
                 raise
             transport.max_wait = OLD_AGENT_WAIT
             return None
@@ -155,9 +152,9 @@ class Waiter:
             await self._outage.confirm(self._io, error)
         if (decision := self._conclude(error, last)) is not None:
             return decision, None
-        full = bool(_AGENT_FULL.search(str(error)))
+        full = error.subcode == "queue_full"
         if full and turn is not Turn.POLL:
-            # A full agent closes idle connections, and a request that races with that is lost.
+            # Idle connections count toward the agent's limit.
             self._session.transport.close()
         if full or turn is Turn.POLL:
             self._place.yield_turn(self._until, agent_full=full)
@@ -203,9 +200,9 @@ class Waiter:
         request = self._request
         if error.reason == "overloaded":
             # Descriptors, the event loop and the agent's queue become free as other calls end.
-            passes = isinstance(error.__cause__, OSError) or bool(_AGENT_FULL.search(str(error)))
+            passes = isinstance(error.__cause__, OSError) or error.subcode == "queue_full"
             # A request that had waited for the whole timeout would have outlasted a slow cluster.
-            passes |= request.polls or _SLOW_CLUSTER in str(error)
+            passes |= request.polls or error.subcode == "cluster_slow"
             unsent = not request.endpoint or request.retry is not Retry.NOWHERE
             return passes and unsent and not request.serves_others
         if not request.endpoint or request.retry is Retry.ANYWHERE or error.reason == "cluster":
@@ -227,7 +224,7 @@ class Waiter:
         s, body = self._session, self._request.body
         # An agent that shuts down sends the same code as one without a cluster. Behind a load
         # balancer, a rolling restart can do so many times in a row.
-        no_cluster = error.reason == "cluster" and not STOPPING.search(str(error))
+        no_cluster = error.reason == "cluster" and error.subcode != "shutting_down"
         self._cluster_errors = self._cluster_errors + 1 if no_cluster else 0
         if no_cluster:
             outage = self._cluster_errors > 1 or last

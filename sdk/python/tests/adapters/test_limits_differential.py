@@ -11,6 +11,7 @@ from limits.storage import storage_from_string
 
 import leased
 import leased.limits_storage
+from leased._errors import error_for
 
 STRATEGIES = limits.strategies.STRATEGIES
 DAY = 86400
@@ -102,7 +103,7 @@ def test_an_agent_without_first_hit_windows(storages, monkeypatch, caplog):
 
     async def old_agent(transport, request):
         if "first_hit" in request.body["limit"]:
-            raise leased.Invalid('body: unknown field "first_hit"')
+            raise error_for({"code": "invalid", "detail": 'body: unknown field "first_hit"'})
         return await call(transport, request)
 
     monkeypatch.setattr("leased._transport.Transport.call", old_agent)

@@ -14,6 +14,7 @@ import pytest
 from leased import Invalid, Limit
 
 HOUR = 3600
+EXPECT, CONTINUE = b"Expect: 100-continue\r\n", b"HTTP/1.1 100 Continue\r\n\r\n"
 
 
 def cli(*args):
@@ -72,6 +73,7 @@ class Server:
     def __init__(self, *responses):
         self.responses = list(responses)
         self.requests = []  # (path, body, head)
+        self.interim = CONTINUE  # the response to EXPECT
         self.connections = []
         self._listener = socket.create_server(("127.0.0.1", 0), backlog=512)
         self.url = f"http://127.0.0.1:{self._listener.getsockname()[1]}"
@@ -105,6 +107,11 @@ class Server:
             while head := file.readline():
                 while (line := file.readline()).strip():
                     head += line
+                if EXPECT in head:
+                    head = head.replace(EXPECT, b"")
+                    if self.interim == b"":
+                        return
+                    sock.sendall(self.interim or b"")
                 body = file.read(int(head.rpartition(b"Content-Length:")[2]))
                 path = head.split()[1].decode()
                 self.requests.append((path, json.loads(body), head.decode()))

@@ -6,7 +6,15 @@ import socket
 import threading
 
 import pytest
-from client_support import assert_remaining, chunk, eventually, hourly, refusing_url, response
+from client_support import (
+    CONTINUE,
+    assert_remaining,
+    chunk,
+    eventually,
+    hourly,
+    refusing_url,
+    response,
+)
 
 import leased
 from leased._http import MAX_RESPONSE
@@ -134,6 +142,46 @@ def test_a_stale_connection_causes_no_failure(connect, proxy, name):
         assert api.decide().remaining == left
         proxy.drop_connections()
         eventually(lambda: proxy.connections[-1].fileno(), -1)
+
+
+@pytest.mark.parametrize(
+    ("interim", "final", "connections"), [(b"", OK, 2), (CONTINUE, OK, 1), (None, CONTINUE + OK, 1)]
+)
+def test_a_waiting_call_outlasts_the_closing_of_an_idle_connection(
+    connect, serve, monkeypatch, interim, final, connections
+):
+    """The agent closed the connection while the request was on its way, and the call failed."""
+    monkeypatch.setattr("leased._transport.SAFE_REUSE", 0)
+    monkeypatch.setattr("leased._http.CONTINUE_TIMEOUT", 0 if interim is None else 60)
+    server = serve(OK, final)
+    server.interim = interim
+    api = connect(server.url, retries=0).budget("b")
+    assert api.decide() and api.wait()
+    assert (server.paths(), len(server.connections)) == (["/v1/check", "/v1/wait"], connections)
+
+
+def test_the_agent_asks_for_the_body_on_an_idle_connection(client, name, monkeypatch):
+    monkeypatch.setattr("leased._transport.SAFE_REUSE", 0)
+    monkeypatch.setattr("leased._http.CONTINUE_TIMEOUT", 60)
+    api = client.budget(name, limits=hourly(requests=3))
+    assert [api.wait().remaining for _ in range(3)] == [2, 1, 0]
+
+
+@pytest.mark.parametrize(
+    ("error", "repeated"),
+    [
+        ({"subcode": "queue_full", "detail": "reworded"}, True),
+        ({"subcode": "cluster_slow", "detail": "reworded"}, True),
+        ({"subcode": "other", "detail": "too many requests are waiting"}, False),
+        ({"detail": "too many requests are waiting or hold slots"}, True),  # from 0.4.0
+        ({"detail": "the maximum of 9 handles is open"}, False),
+    ],
+)
+def test_the_subcode_of_an_error_overrides_its_text(connect, serve, error, repeated):
+    server = serve(response(503, code="overloaded", **error), OK)
+    with contextlib.nullcontext() if repeated else pytest.raises(leased.Overloaded):
+        connect(server.url, retries=0).budget("b").wait()
+    assert len([x for x in server.paths() if x != "/v1/backlog"]) == 1 + repeated
 
 
 def test_old_and_closing_connections_are_not_reused(connect, serve, monkeypatch):
