@@ -28,8 +28,9 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	users, err := middleware.New(c,
-		middleware.Config{Budget: "users", Key: middleware.Header("Api-Key")})
+	// The web UI and the usage history show keys, so a secret must be hashed.
+	apiKey := middleware.Hashed(middleware.Header("Api-Key"))
+	users, err := middleware.New(c, middleware.Config{Budget: "users", Key: apiKey})
 	if err != nil {
 		log.Fatal(err)
 	}
