@@ -17,6 +17,7 @@ import redis
 import redis.asyncio
 
 import leased
+import leased.limits_storage
 from leased.pytest_plugin import Agent
 
 TARGET = 1.5
@@ -87,31 +88,37 @@ async def pairs_per_second(pair: Callable[[], Awaitable[object]], duration: floa
     return sum(counts) / (time.perf_counter() - started)
 
 
-def report(title: str, samples: dict[str, list[float]]) -> float:
-    """Print the rounds after the first, which warms up, and return leased's ratio to Redis."""
+def report(title: str, samples: dict[str, list[float]]) -> dict[str, float]:
+    """Print the rounds after the first, which warms up, and return the ratios to the last row."""
     print(title)
-    medians = [statistics.median(values[1:]) for values in samples.values()]
-    for (name, values), median in zip(samples.items(), medians, strict=True):
-        print(f"  {name:22}{median:10,.1f}  ({min(values[1:]):,.1f} to {max(values[1:]):,.1f})")
-    print(f"  {'ratio':22}{medians[0] / medians[1]:10.2f}")
-    return medians[0] / medians[1]
+    medians = {name: statistics.median(values[1:]) for name, values in samples.items()}
+    *_, baseline = medians.values()
+    ratios = {name: median / baseline for name, median in medians.items()}
+    for name, (_, *values) in samples.items():
+        spread = f"({min(values):,.1f} to {max(values):,.1f})"
+        print(f"  {name:22}{medians[name]:10,.1f}  ratio {ratios[name]:.2f}  {spread}")
+    return ratios
 
 
 def compare_decisions(agent_url: str, redis_url: str, rounds: int, duration: float) -> float:
-    """Decide on one key of a fixed window."""
+    """Decide on one key of a fixed window, which is the default strategy of `limits`."""
     limit = leased.Limit("requests", AMOUNT, per=3600)
     api = leased.Client(agent_url).budget("api", limits=[limit], keyed=True)
-    window = limits.strategies.FixedWindowRateLimiter(limits.storage.storage_from_string(redis_url))
+    on_leased, on_redis = (
+        limits.strategies.FixedWindowRateLimiter(limits.storage.storage_from_string(url))
+        for url in (agent_url.replace("http://", "leased://"), redis_url)
+    )
     item = limits.RateLimitItemPerHour(AMOUNT)
     calls: dict[str, Callable[[], object]] = {
         "leased": lambda: api.decide(key="ann"),
-        "limits on Redis": lambda: window.hit(item, "ann"),
+        "limits on leased": lambda: on_leased.hit(item, "ann"),
+        "limits on Redis": lambda: on_redis.hit(item, "ann"),
     }
     samples: dict[str, list[float]] = {name: [] for name in calls}
     for _ in range(rounds + 1):
         for name, call in calls.items():
             samples[name].append(1e6 * seconds_per_call(call, duration))
-    return report("microseconds per decision, one thread", samples)
+    return report("microseconds per decision, one thread", samples)["leased"]
 
 
 async def compare_pairs(agent_url: str, redis_url: str, rounds: int, duration: float) -> None:

@@ -8,6 +8,7 @@ from typing import Any
 from ._decorator import LimitDecorator
 from ._errors import Invalid, denial
 from ._estimate import Estimate
+from ._fast_path import try_decide
 from ._holds import AsyncReservation, AsyncSlot
 from ._limits import Limit, expand, parse_cost
 from ._results import Cost, Decision, Status, parse_decision, parse_status
@@ -38,6 +39,14 @@ class AsyncBudget(LimitDecorator):
     ) -> Decision:
         """Charge a cost if it is within the limits. A denial is a result, not an exception."""
         s = self._session
+        if (
+            not s.transport.io.has_queues
+            and labels is None
+            and (cost is None or type(cost) is int)
+            and (key is None or type(key) is str)
+            and (decision := try_decide(s, cost, key)) is not None
+        ):
+            return decision
         request = s.request("/v1/check", s.charge(cost, key, labels), Retry.NOWHERE)
         return (await s.admit(request))[0]
 

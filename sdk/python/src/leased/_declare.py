@@ -29,7 +29,7 @@ INFERRED_TTL = 10.0
 MAX_LOCAL_TTL_MS = 900_000
 """The longest lifetime of a reservation that is not durable."""
 
-_COMPLETE_COST = "X-Leased-Cost: complete\r\n"
+COMPLETE_COST = "X-Leased-Cost: complete\r\n"
 _TRANSIENT_SLOTS = "X-Leased-Slots: transient\r\n"
 
 log = logging.getLogger("leased")
@@ -183,7 +183,7 @@ async def call_declared(
                 complete &= not isinstance(body.get("cost"), dict)
         try:
             if complete and seen:
-                request.headers += _COMPLETE_COST
+                request.headers += COMPLETE_COST
             if translate:
                 _translate(charges, request, path_of)
             return await charges[0][0].transport.call(request)

@@ -6,6 +6,7 @@ import json
 import math
 import os
 import re
+import select
 import socket
 import ssl
 import sys
@@ -19,7 +20,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from ._errors import Invalid
-from ._io import BlockingIO, is_ready
+from ._io import HAS_POLL, BlockingIO, is_ready
 
 if sys.platform != "win32":
     import resource
@@ -110,6 +111,7 @@ class Connection:
         """The response is still open, and holds a slot."""
         self._buffer = b""
         self._allowance = 0
+        self._poll: select.poll | None = None
         self._watch: Callable[[], float] | None = None
         _connections.add(self)
 
@@ -205,6 +207,24 @@ class Connection:
             if is_untrusted(error) or not is_network_error(error):
                 raise
 
+    def is_readable(self, timeout: float) -> bool:
+        """Is `is_ready` for an established connection, whose poll object is worth keeping."""
+        if self._poll is None:
+            if not HAS_POLL:
+                return is_ready(self.sock, False, timeout)
+            poll = select.poll()
+            poll.register(self.sock, select.POLLIN)
+            self._poll = poll
+        return bool(self._poll.poll(timeout * 1000))
+
+    def prefetch(self, timeout: float) -> None:
+        """Block until a response starts, and buffer what has arrived for `receive`."""
+        try:
+            if self.is_readable(timeout):
+                self._buffer = self._recv()
+        except _WOULD_BLOCK:
+            pass
+
     async def receive(
         self, deadline: float, watch: Callable[[], float] | None = None
     ) -> tuple[bytes, dict[str, Any]]:
@@ -213,7 +233,8 @@ class Connection:
         While the peer is silent, `watch` returns the seconds until its next call, or raises.
         """
         self._allowance, self._watch = MAX_RESPONSE, watch
-        await self._fill(deadline)
+        if not self._buffer:
+            await self._fill(deadline)
         data = self._buffer
         usual = _USUAL_HEAD.match(data)
         if usual and len(data) - (end := usual.end()) == int(usual[2]):
@@ -369,7 +390,7 @@ class Endpoint:
             if (
                 connection.pid == os.getpid()
                 and monotonic() - connection.used_at < IDLE_TIMEOUT
-                and not is_ready(connection.sock, False, 0)
+                and not connection.is_readable(0)
             ):
                 return connection
             connection.close()

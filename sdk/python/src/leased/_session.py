@@ -24,6 +24,16 @@ log = logging.getLogger("leased")
 Labels = Mapping[str, str]
 
 
+@dataclass(frozen=True, slots=True)
+class Template:
+    """The JSON body of a check with one cost, without its key and closing brace."""
+
+    cost: int | None
+    declaration: Declaration | None
+    metrics: frozenset[str]
+    json: str
+
+
 @dataclass(slots=True)
 class Session:
     """The state of one budget in one client."""
@@ -39,6 +49,8 @@ class Session:
     declared: bool = False
     """It is a copy of a budget that has been declared."""
     failing_open: bool = False
+    template: Template | None = None
+    """That of the latest check on the fast path."""
     transport: Transport = field(init=False)
     fallback: Fallback = field(init=False)
     registration: Registration | None = field(init=False)
@@ -127,9 +139,9 @@ class Session:
         """Report whether the agent's last outage policy has a concurrency limit."""
         return self.fallback.has_slots(self.account(None, None))
 
-    async def admit(self, request: Request) -> tuple[Decision, str | None]:
+    async def admit(self, request: Request, started: float = 0.0) -> tuple[Decision, str | None]:
         """Return the decision on a request for credits, and the id of what it holds."""
-        started, body, held = monotonic(), request.body, None
+        started, body, held = started or monotonic(), request.body, None
         try:
             if request.wait_until:
                 self.emit("wait", body)

@@ -58,6 +58,7 @@ class Strategies:
         self._logged_at = self._old_agent_until = -math.inf
         # When a full sliding window has room again. A peek tells only when it is empty.
         self._room_at: OrderedDict[Account, float] = OrderedDict()
+        self._budgets: OrderedDict[tuple[int, int, Kind, bool], AsyncBudget] = OrderedDict()
 
     async def incr(self, account: Account, cost: int) -> int:
         """Count a hit in a fixed window. `limits` takes a result above the limit as a denial."""
@@ -66,9 +67,12 @@ class Strategies:
             return cost
         if cost == 0:
             return await self.count(account)
-        call = self._call(account, "window", lambda b: b.decide(min(cost, limit + 1), key=key))
-        decision = await self._deny_overload(call)
-        if not decision:
+        charged = min(cost, limit + 1)
+        try:
+            decision = await self._call(account, "window", lambda b: b.decide(charged, key=key))
+        except Overloaded as error:
+            decision = self._deny_overload(error)
+        if not decision.allowed:
             return max(limit + 1, limit - (decision.remaining or 0) + cost)
         if decision.remaining is None:
             return cost
@@ -91,7 +95,10 @@ class Strategies:
         if cost == 0 or cost > account.limit:
             return cost == 0
         decide = self._decide_weighted if weighted else self._decide
-        decision = await self._deny_overload(decide(account, cost))
+        try:
+            decision = await decide(account, cost)
+        except Overloaded as error:
+            decision = self._deny_overload(error)
         sliding = decision.results[0] if decision.results else decision
         if sliding:
             self._room_at.pop(account, None)
@@ -214,21 +221,27 @@ class Strategies:
             return False
         return True
 
-    def _budget(self, account: Account, kind: Kind) -> AsyncBudget:
+    def _budget(self, account: Account, kind: Kind, first_hit: bool = False) -> AsyncBudget:
+        """Return the budget of a limit. It is cached, since creating one costs as much as a hit."""
+        identity = account.limit, account.per, kind, first_hit
+        if budget := self._budgets.get(identity):
+            return budget
         limit = Limit("requests", account.limit, account.per, kind)
-        budget = self.client.budget(self._name, inline=limit)
-        return budget._inner if isinstance(budget, Budget) else budget
+        created = self.client.budget(self._name, inline=limit)
+        budget = created._inner if isinstance(created, Budget) else created
+        if first_hit:
+            session = session_of(budget)
+            session.inline = {**(session.inline or {}), "first_hit": True, "count_denied": True}
+        remember(self._budgets, identity, budget)
+        return budget
 
     async def _call(
         self, account: Account, kind: Kind, call: Callable[[AsyncBudget], Awaitable[T]]
     ) -> T:
         """Make a call in which a fixed window starts at the first hit, if the agent can do that."""
         if kind == "window" and time.monotonic() >= self._old_agent_until:
-            budget = self._budget(account, kind)
-            session = session_of(budget)
-            session.inline = {**(session.inline or {}), "first_hit": True, "count_denied": True}
             try:
-                return await call(budget)
+                return await call(self._budget(account, kind, first_hit=True))
             except Invalid as error:
                 if error.subcode != "first_hit_unsupported":
                     raise
@@ -239,15 +252,12 @@ class Strategies:
             )
         return await call(self._budget(account, kind))
 
-    async def _deny_overload(self, call: Awaitable[Decision]) -> Decision:
-        try:
-            return await call
-        except Overloaded as error:
-            # With swallow_errors or an in-memory fallback, an exception would admit the request.
-            if time.monotonic() - self._logged_at >= LOG_INTERVAL:
-                self._logged_at = time.monotonic()
-                log.error("denying requests because of overload: %s", error)
-            return Decision(False)
+    def _deny_overload(self, error: Overloaded) -> Decision:
+        """With swallow_errors or an in-memory fallback, an exception would admit the request."""
+        if time.monotonic() - self._logged_at >= LOG_INTERVAL:
+            self._logged_at = time.monotonic()
+            log.error("denying requests because of overload: %s", error)
+        return Decision(False)
 
 
 def _periods(account: Account) -> tuple[Account, Account, float]:

@@ -54,8 +54,8 @@ _PRECEDENCE: tuple[Reason, ...] = ("overloaded", "cluster", "lost", "unreachable
 """Which of the endpoints' errors a call reports: any response tells more than none."""
 _REFUSED = (ConnectionRefusedError, FileNotFoundError)
 """The errors of a port or Unix socket without a listener."""
-_DENIALS = ("denied", "too_large", "blocked")
-_encode = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
+DENIALS = ("denied", "too_large", "blocked")
+encode_json = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
 
 
 class Retry(enum.Enum):
@@ -64,6 +64,15 @@ class Retry(enum.Enum):
     NOWHERE = enum.auto()
     SAME_AGENT = enum.auto()
     ANYWHERE = enum.auto()
+
+
+@dataclass(frozen=True, slots=True)
+class FirstAttempt:
+    """An attempt that the fast path has made, and its error or its error response."""
+
+    endpoint: Endpoint
+    sent_at: float
+    outcome: tuple[bytes, dict[str, Any]] | OSError
 
 
 @dataclass(slots=True)
@@ -100,6 +109,8 @@ class Request:
     """Completes the body of a request for credits before an attempt."""
     sent_at: float = math.inf
     """When the latest attempt was written."""
+    first_attempt: FirstAttempt | None = None
+    """The transport takes this outcome instead of sending the request for the first time."""
 
     def close(self) -> None:
         """Close the connection, which frees what it holds."""
@@ -168,6 +179,11 @@ class Transport:
         return Transport, self._options
 
     @property
+    def endpoint(self) -> Endpoint:
+        """The agent that is tried first."""
+        return self._endpoints[self._current]
+
+    @property
     def wait_queue(self) -> WaitQueue:
         """The waiting calls of this process. A forked child has none of its parent's."""
         pid, queues = os.getpid(), self._wait_queues
@@ -204,7 +220,7 @@ class Transport:
         If so, the error's reason becomes "unreachable", and the request can be sent again: what
         the agent held for it has ended with the agent.
         """
-        await self._explain_at(request.endpoint or self._endpoints[self._current], request, error)
+        await self._explain_at(request.endpoint or self.endpoint, request, error)
 
     async def _explain_at(self, endpoint: Endpoint, request: Request, error: Unavailable) -> None:
         started = monotonic()
@@ -220,7 +236,8 @@ class Transport:
                 request.endpoint = None
 
     async def _retry(self, request: Request) -> tuple[bytes, dict[str, Any]]:
-        if self.outage.error and (detail := await self.outage.recheck(self.io)):
+        down = self.outage.error and not request.first_attempt
+        if down and (detail := await self.outage.recheck(self.io)):
             raise unavailable("unreachable", detail)
         attempt, count, index = 0, len(self._endpoints), self._current
         errors: dict[Endpoint, Unavailable] = {}
@@ -229,6 +246,8 @@ class Transport:
             earlier, started = request.endpoint, monotonic()
             pinned = earlier if request.retry is Retry.SAME_AGENT else None
             endpoint = pinned or self._endpoints[index]
+            if made := request.first_attempt:
+                endpoint, started = made.endpoint, made.sent_at
             try:
                 head, body = await self._exchange(endpoint, request, endpoint not in errors)
             except OSError as cause:
@@ -246,7 +265,7 @@ class Transport:
                 # cluster, which is retried anywhere, can still be applied after "unavailable".
                 if not (code == "unavailable" and request.retry is Retry.ANYWHERE):
                     request.endpoint = earlier
-                if code in _DENIALS:
+                if code in DENIALS:
                     return head, body
                 if code == "unauthenticated" and self._reload_token():
                     continue
@@ -331,6 +350,11 @@ class Transport:
     async def _exchange(
         self, endpoint: Endpoint, request: Request, first: bool
     ) -> tuple[bytes, dict[str, Any]]:
+        if made := request.first_attempt:
+            request.first_attempt, request.endpoint, request.sent_at = None, endpoint, made.sent_at
+            if isinstance(made.outcome, OSError):
+                raise made.outcome
+            return made.outcome
         # The first attempt at an agent has a whole timeout, whatever has delayed it in this
         # process. Only then does a timeout say something about the agent.
         extend = first and not request.urgent
@@ -433,7 +457,7 @@ class Transport:
         """Send a request of a background thread. Its failure returns None, and affects no call."""
         request = Request(path, body, Retry.ANYWHERE, monotonic() + self.timeout, headers=headers)
         try:
-            response = run(self._send_once(self._endpoints[self._current], BlockingIO(), request))
+            response = run(self._send_once(self.endpoint, BlockingIO(), request))
         except (OSError, LeasedError):
             return None
         return response if response["allowed"] else None
@@ -455,14 +479,18 @@ class Transport:
             left = request.wait_until - monotonic()
             request.body["timeout_ms"] = max(1, math.floor(left * 1000))
         try:
-            body = _encode(request.body)  # ASCII, so its length is in bytes
+            body = encode_json(request.body)
         except (TypeError, ValueError) as error:
             raise Invalid(f"an argument is not a string or an integer: {error}") from None
         can_hold = "X-Leased-Can-Hold: slots\r\n" if request.can_hold else ""
+        return self.format(endpoint, path, can_hold + request.headers, body)
+
+    def format(self, endpoint: Endpoint, path: str, headers: str, body: str) -> bytes:
+        """Return an HTTP request. The body is ASCII, so its length is in bytes."""
         return (
             f"POST {endpoint.prefix}{path} HTTP/1.1\r\nHost: {endpoint.authority}\r\n"
-            f"User-Agent: leased-python\r\n{can_hold}"
-            f"{self._authorization}{request.headers}Content-Type: application/json\r\n"
+            f"User-Agent: leased-python\r\n"
+            f"{self._authorization}{headers}Content-Type: application/json\r\n"
             f"Content-Length: {len(body)}\r\n\r\n{body}"
         ).encode()
 

@@ -4,6 +4,7 @@ Importing this module registers the URL schemes `leased`, `leased+https`, `lease
 `leased+local`, and the same with the prefix `async+`.
 """
 
+import functools
 import math
 import re
 import time
@@ -19,7 +20,7 @@ from limits.limits import TIME_TYPES
 from ._client import AsyncClient, Client
 from ._errors import Invalid, LeasedError
 from ._io import run
-from ._strategies import UNLIMITED, Account, Strategies, remember
+from ._strategies import MAX_REMEMBERED, UNLIMITED, Account, Strategies, remember
 from .keys import escape
 
 _SCHEMES = ["leased", "leased+https", "leased+unix", "leased+local"]
@@ -27,6 +28,8 @@ _URL = re.compile(
     r"(?:async\+)?leased(?:\+(https|unix|local))?://(?:(?:[^:@/]*:)?([^@/]*)@)?([^?#]*)"
 )
 _LIMIT_IN_KEY = re.compile(rf".*/(\d+)/(\d+)/({'|'.join(TIME_TYPES)})", re.DOTALL)
+_MAX_CACHED_KEY = 256
+"""Bounds the memory of the cache, since callers can choose parts of their keys."""
 
 
 class _Counters(Strategies):
@@ -68,11 +71,10 @@ class _Counters(Strategies):
         `limits` ends its keys with both. A custom key has those of this process's latest call, and
         before that a limit of 0, for which nothing is read.
         """
-        parsed = Account(escape(key), 0, 0)
-        if match := _LIMIT_IN_KEY.fullmatch(key):
-            # Only the amount tells two limits of one period apart, so it stays by default.
-            name = escape(key.rsplit("/", 3)[0]) if self._keep_count else parsed.key
-            parsed = Account(name, int(match[1]), int(match[2]) * TIME_TYPES[match[3]].seconds)
+        parse = _parse_key_cached if len(key) <= _MAX_CACHED_KEY else _parse_key
+        parsed = parse(key, self._keep_count)
+        if limit is None and per == parsed.per and key not in self._custom:
+            return parsed if parsed.limit <= UNLIMITED else parsed._replace(limit=UNLIMITED)
         known = self._custom.get(key, parsed)
         if limit is None:
             limit = known.limit if known.per or per is None else UNLIMITED
@@ -80,6 +82,18 @@ class _Counters(Strategies):
         if account != parsed or known != parsed:
             remember(self._custom, key, account)
         return account._replace(limit=min(int(limit), UNLIMITED))
+
+
+def _parse_key(key: str, keep_count: bool) -> Account:
+    """Return the account that a key describes. That of a custom key has no limit and no period."""
+    if not (match := _LIMIT_IN_KEY.fullmatch(key)):
+        return Account(escape(key), 0, 0)
+    # Only the amount tells two limits of one period apart, so it stays by default.
+    name = escape(key.rsplit("/", 3)[0] if keep_count else key)
+    return Account(name, int(match[1]), int(match[2]) * TIME_TYPES[match[3]].seconds)
+
+
+_parse_key_cached = functools.lru_cache(maxsize=MAX_REMEMBERED)(_parse_key)
 
 
 def _cost(amount: float) -> int:

@@ -184,6 +184,39 @@ def test_the_subcode_of_an_error_overrides_its_text(connect, serve, error, repea
     assert len([x for x in server.paths() if x != "/v1/backlog"]) == 1 + repeated
 
 
+@pytest.mark.parametrize(
+    ("second", "error", "requests"),
+    [
+        (response(429, code="denied"), None, 2),
+        (response(503, code="unavailable"), None, 3),
+        (response(400, code="invalid"), leased.Invalid, 2),
+        (b"", leased.Unavailable, 2),
+        (b"HTTP/1.1 502 X\r\nContent-Length: 0\r\n\r\n", leased.Unavailable, 2),
+        (CHUNKED + b"\r\n" + chunk(b'{"allowed":true}') + chunk(b""), None, 2),
+    ],
+)
+def test_the_fast_path_equals_the_general_path(connect, serve, second, error, requests):
+    """Only the blocking client's second call, which finds an idle connection, takes it."""
+    server, events, key = serve(OK, second, OK), [], 'a"\u00e9\n'
+    api = connect(server.url, on_event=events.append).budget("b", inline=leased.Limit(amount=5))
+    assert api.decide(2, key=key)
+    with pytest.raises(error) if error else contextlib.nullcontext():
+        assert api.decide(2, key=key).allowed is (b"denied" not in second)
+    assert server.requests[0][1]["key"] == key
+    assert [x[:2] for x in server.requests] == [server.requests[0][:2]] * requests
+    assert len(events) == (1 if error is leased.Invalid else 2)
+
+
+def test_the_fast_path_has_a_deadline(serve):
+    server = serve(OK, None)
+    with leased.Client(server.url, timeout=60) as client:
+        assert client.budget("b").decide()
+        client._transport.timeout = 0.01
+        with pytest.raises(leased.Unavailable, match="timed out"):
+            client.budget("b").decide()
+    eventually(server.paths, ["/v1/check"] * 2)
+
+
 def test_old_and_closing_connections_are_not_reused(connect, serve, monkeypatch):
     server = serve(response(headers="Connection: close\r\n"), OK + OK, OK)
     api = connect(server.url).budget("b")
