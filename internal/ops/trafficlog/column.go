@@ -55,6 +55,9 @@ func (s *source) locate(name string) (cells []int, clean func([]byte) []byte, er
 	if s.Format == FormatJSON {
 		fields = append(fields, strings.Fields(standard.aliases)...)
 	}
+	if standard.name == "" && IsAddressField(name) {
+		standard.clean = firstAddress
+	}
 	cells, err = s.indexes(fields)
 	return cells, standard.clean, err
 }

@@ -56,7 +56,7 @@ func csvLayout(in *input, timeField string) (l layout, ok bool) {
 				score += maxFields
 			}
 			if score > best {
-				best, l = score, layout{File{in.name, FormatCSV, p.header}, p, p.scanRows}
+				best, l = score, layout{File{in.name, FormatCSV, p.header}, p, p.scanRows, nil}
 			}
 		}
 	}

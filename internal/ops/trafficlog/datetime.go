@@ -17,6 +17,7 @@ type dateTime struct {
 
 	clock, offset       time.Duration
 	hasClock, hasOffset bool
+	hasSeconds          bool
 	zoneName            []byte // an abbreviation other than UTC
 }
 
@@ -106,7 +107,7 @@ func (d *dateTime) scanClock(text []byte) int {
 		return 0
 	}
 	d.clock, d.hasClock = time.Duration(parts[0]*3600+parts[1]*60+parts[2])*time.Second, true
-	if count == 3 && n < len(text) && (text[n] == '.' || text[n] == ',') {
+	if d.hasSeconds = count == 3; d.hasSeconds && n < len(text) && (text[n] == '.' || text[n] == ',') {
 		digits := countDigits(text[n+1:])
 		d.clock += time.Duration(nanoseconds(text[n+1:][:digits]))
 		n += 1 + digits

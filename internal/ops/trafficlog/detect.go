@@ -6,12 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 
 	"github.com/leased-io/leased/internal/ops/textfile"
 )
 
-const formatHint = "want an nginx or Apache access log, JSON objects, or CSV with a header row; " +
-	"--format overrides the detection"
+const formatHint = "want the access log of a web server or load balancer, JSON objects, or CSV " +
+	"with a header row; --format overrides the detection, and --pattern describes other lines"
 
 // errEmpty is returned for a file with no lines but headers, as a log is after its rotation.
 var errEmpty = errors.New("the file has no requests")
@@ -27,7 +28,7 @@ type parser interface {
 }
 
 var (
-	_ parser = (*combinedParser)(nil)
+	_ parser = (*textParser)(nil)
 	_ parser = (*jsonParser)(nil)
 	_ parser = (*csvParser)(nil)
 )
@@ -35,21 +36,30 @@ var (
 // layout is the detected structure of a file.
 type layout struct {
 	File
-	parser parser
-	split  bufio.SplitFunc
+	parser    parser
+	split     bufio.SplitFunc
+	unwrapper *unwrapper // nil for CSV
 }
 
 func (l *layout) isJSON() bool { return l.Format == FormatJSON || l.Format == FormatGateway }
 
 // census counts the lines of a sample that look like each format.
 type census struct {
-	lines, combined, objects int
-	first                    string // an excerpt of the first line
+	lines, objects int
+	matches        map[*lineFormat]int
+	w3c            bool
+	first          string // an excerpt of the first line
 }
 
-func takeCensus(in *input) (c census) {
-	var combined combinedParser
-	for lines := in.scanSample(textfile.ScanLines); lines.Scan(); {
+func (c *census) hasText() bool { return c.w3c || len(c.matches) > 0 }
+
+func takeCensus(in *input, formats []*lineFormat, u *unwrapper) census {
+	c := census{matches: map[*lineFormat]int{}}
+	var cells [][]byte
+	for _, f := range formats {
+		cells = append(cells, make([][]byte, max(0, len(f.fields)-len(cells)))...)
+	}
+	for lines := in.scanSample(textfile.ScanLines); lines.Scan() && !c.w3c; {
 		line := bytes.TrimSpace(lines.record())
 		if len(line) == 0 {
 			continue
@@ -57,40 +67,71 @@ func takeCensus(in *input) (c census) {
 		if c.lines++; c.lines == 1 {
 			c.first = excerpt(line)
 		}
-		if line[0] == '{' {
-			if objectEnd(line) == len(line) {
+		if payload := u.payload(line); bytes.HasPrefix(payload, []byte("{")) {
+			if objectEnd(payload) == len(payload) {
 				c.objects++
 			}
-		} else if _, problem := combined.parse(line, 0); problem != errNotCombined {
-			c.combined++
+		} else if bytes.HasPrefix(payload, []byte(w3cFields)) {
+			c.w3c = true
+		} else if f := findFormat(formats, withoutLineNumber(line, payload), u, cells); f != nil {
+			c.matches[f]++
 		}
 	}
 	return c
 }
 
+// withoutLineNumber lets the output of grep -n be detected, so that its error names the cause.
+func withoutLineNumber(line, payload []byte) []byte {
+	if hasLineNumber(payload[:wordLength(payload)]) {
+		return payload[countDigits(payload)+1:]
+	}
+	return line
+}
+
+// candidates returns the line formats that the options allow.
+func candidates(o Options) ([]*lineFormat, error) {
+	if o.Pattern != "" {
+		f, err := customFormat(o.Pattern)
+		return []*lineFormat{f}, err
+	}
+	for _, f := range lineFormats {
+		if f.name == o.Format {
+			return []*lineFormat{f}, nil
+		}
+	}
+	return lineFormats, nil
+}
+
 // detect finds the layout of a file. The most frequent kind of line decides, because the output of
 // a container mixes the access log with other messages.
 func detect(in *input, o Options) (layout, error) {
-	c := takeCensus(in)
+	formats, err := candidates(o)
+	if err != nil {
+		return layout{}, err
+	}
+	u := newUnwrapper(in.sample, o.Pattern != "")
+	c := takeCensus(in, formats, u)
+	if u.envelope != nil && c.objects == 0 && (o.Format == FormatJSON || !c.hasText()) {
+		// The objects are themselves the requests.
+		u.envelope = nil
+		c = takeCensus(in, formats, u)
+	}
 	if c.lines == 0 && in.complete && bytes.IndexByte(in.sample, 0) < 0 {
 		return layout{}, errEmpty
 	}
+	best := slices.MaxFunc(formats, func(a, b *lineFormat) int { return c.matches[a] - c.matches[b] })
 	start := jsonStart.Find(in.sample)
 	multiline := start != nil && (bytes.Contains(start, []byte("[")) || countLines(start) > 0 ||
-		c.objects == 0)
-	switch o.Format {
-	case FormatCombined:
-		return combinedLayout(in), nil
-	case FormatJSON, FormatGateway:
-		return jsonLayout(in, o.Format, multiline), nil
-	case FormatCSV:
-	default:
-		if c.combined > c.objects {
-			return combinedLayout(in), nil
-		}
-		if start != nil || c.objects > 0 {
-			return jsonLayout(in, "", multiline), nil
-		}
+		c.objects == 0 && !c.hasText())
+	switch auto := o.Format == "" || o.Format == "auto"; {
+	case len(formats) == 1 || auto && c.matches[best] > c.objects && !c.w3c:
+		return textLayout(in, best, u), nil
+	case o.Format == FormatW3C || auto && c.w3c:
+		return textLayout(in, w3cFormat(), u), nil
+	case o.Format == FormatJSON || o.Format == FormatGateway:
+		return jsonLayout(in, o.Format, multiline, u), nil
+	case auto && (start != nil || c.objects > 0):
+		return jsonLayout(in, "", multiline, u), nil
 	}
 	l, ok := csvLayout(in, o.TimeField)
 	switch {

@@ -18,26 +18,35 @@ type standardField struct {
 	clean   func([]byte) []byte // may be nil
 }
 
-// standardFields has the names that nginx, Caddy, Traefik, Envoy, the Elastic Common Schema and
-// public LLM traces use. The first row that matches a field applies.
+// standardFields has the names that nginx, Caddy, Traefik, Envoy, W3C logs, Cloudflare, Google
+// Cloud, Azure, the Elastic Common Schema and public LLM traces use.
+// The first row that matches a field applies.
 var standardFields = []standardField{
 	{"ip", `ip client_ip request.client_ip remote_addr remote_ip request.remote_ip ClientHost
 		ClientAddr downstream_remote_address request.remote_addr remote_address ip_address
-		client_address source.ip src_ip c-ip httpRequest.remoteIp`, firstAddress},
+		client_address source.ip src_ip c-ip httpRequest.remoteIp httpRequest.clientIp
+		properties.clientIP`, firstAddress},
 	{"forwarded_for", `forwarded_for x_forwarded_for http_x_forwarded_for
-		request.headers.X-Forwarded-For request_X-Forwarded-For`, firstAddress},
+		request.headers.X-Forwarded-For request_X-Forwarded-For cs(X-Forwarded-For)`, firstAddress},
 	{"key", "key api_key api_key_id", nil},
-	{"user", "user user_id username remote_user ClientUsername", nil},
-	{"host", "host http_host request.host authority vhost server_name", withoutPort},
-	{"method", "method request_method http_method http.request.method", nil},
+	{"user", "user user_id username remote_user ClientUsername cs-username", nil},
+	{"host", `host http_host request.host authority vhost server_name x-host-header cs-host
+		ClientRequestHost`, withoutPort},
+	{"host", "url httpRequest.requestUrl", urlHost},
+	{"method", `method request_method http_method http.request.method cs-method ClientRequestMethod
+		httpRequest.requestMethod`, nil},
 	{"method", "request", requestMethod},
-	{"path", "path request_uri uri request_path url.path url", withoutQuery},
+	{"path", `path request_uri uri request_path url.path url cs-uri-stem cs-uri ClientRequestPath
+		ClientRequestURI httpRequest.requestUrl`, urlPath},
 	{"path", "request", requestPath},
-	{"status", "status status_code response_code DownstreamStatus http.response.status_code", nil},
-	{"bytes", "bytes body_bytes_sent bytes_sent response_bytes size DownstreamContentSize", nil},
-	{"referer", "referer referrer http_referer request.headers.Referer request_Referer", nil},
+	{"status", `status status_code response_code DownstreamStatus http.response.status_code
+		sc-status EdgeResponseStatus httpRequest.status`, nil},
+	{"bytes", `bytes body_bytes_sent bytes_sent response_bytes size DownstreamContentSize sc-bytes
+		EdgeResponseBytes httpRequest.responseSize`, nil},
+	{"referer", `referer referrer http_referer request.headers.Referer request_Referer cs(Referer)
+		ClientRequestReferer httpRequest.referer`, nil},
 	{"user_agent", `user_agent http_user_agent request.headers.User-Agent request_User-Agent
-		user_agent.original`, nil},
+		user_agent.original cs(User-Agent) ClientRequestUserAgent httpRequest.userAgent`, nil},
 	{"model", "model model_name", nil},
 	{"input_tokens", `input_tokens ContextTokens prompt_tokens request_tokens input_length
 		prompt_length num_prefill_tokens tokens_in usage.input_tokens usage.prompt_tokens`, nil},
@@ -119,7 +128,7 @@ var timeNames = func() (names []string) {
 		"us", "ns"} {
 		for name := range strings.FieldsSeq(`arrivaltimestamp arrivaltime arrivedat starttime startutc
 			msec timestamp datetime timeiso8601 timelocal time ts eventtime created createdat epoch
-			unixtime date`) {
+			unixtime edgestarttimestamp edgeendtimestamp date`) {
 			names = append(names, name+suffix)
 		}
 		last = append(last, "requesttime"+suffix)
@@ -188,8 +197,26 @@ func withoutPort(address []byte) []byte {
 	return address
 }
 
-func withoutQuery(target []byte) []byte {
-	path, _, _ := bytes.Cut(target, []byte("?"))
+// splitURL returns the authority, if there is one, and the path of a URL or a request target.
+func splitURL(target []byte) (authority, path []byte) {
+	path, _, _ = bytes.Cut(target, []byte("?"))
+	scheme, rest, absolute := bytes.Cut(path, []byte("://"))
+	if !absolute || bytes.IndexByte(scheme, '/') >= 0 {
+		return nil, path
+	}
+	if i := bytes.IndexByte(rest, '/'); i >= 0 {
+		return rest[:i], rest[i:]
+	}
+	return rest, path[len(scheme)+1:][:1] // the slash of an empty path
+}
+
+func urlHost(target []byte) []byte {
+	authority, _ := splitURL(target)
+	return withoutPort(authority)
+}
+
+func urlPath(target []byte) []byte {
+	_, path := splitURL(target)
 	return path
 }
 
@@ -208,5 +235,5 @@ func requestPath(request []byte) []byte {
 		return nil
 	}
 	target, _, _ := bytes.Cut(request[len(method)+1:], []byte(" HTTP/"))
-	return withoutQuery(target)
+	return urlPath(target)
 }

@@ -62,7 +62,7 @@ func TestServerLogs(t *testing.T) {
 func TestClientFields(t *testing.T) {
 	for prefix, want := range map[string]string{
 		"a.log:192.0.2.1":                 "|192.0.2.1||",
-		"my logs/a.1:2001:db8::1":         "|2001:db8::1||my",
+		"my logs/a.1:2001:db8::1":         "|2001:db8::1||",
 		"a.log:::1":                       "|::1||",
 		"a.log:example.com:443 192.0.2.1": "|192.0.2.1||example.com",
 		"a.log:7:192.0.2.1":               errLineNumber.hint,

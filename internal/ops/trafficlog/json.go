@@ -17,6 +17,8 @@ var errNotJSON = &lineError{cause: "not a complete JSON object", hint: formatHin
 
 // jsonParser extracts fields from an object in one pass.
 type jsonParser struct {
+	unwrapper *unwrapper // nil if records have no prefix
+	object    []byte     // the last record, without its prefixes
 	root      jsonNode
 	paths     []string // of cells
 	cells     [][]byte
@@ -32,15 +34,16 @@ type jsonNode struct {
 }
 
 // jsonLayout lists the fields of the sample. If format is "", it also detects the gateway's log.
-func jsonLayout(in *input, format string, multiline bool) layout {
-	l := layout{File{in.name, format, nil}, &jsonParser{}, textfile.ScanLines}
+func jsonLayout(in *input, format string, multiline bool, u *unwrapper) layout {
+	l := layout{File{in.name, format, nil}, &jsonParser{unwrapper: u}, textfile.ScanLines, u}
 	if multiline {
 		l.split = scanObjects
 	}
 	seen := map[string]bool{}
 	for lines := in.scanSample(l.split); lines.Scan(); {
-		l.addFields(lines.record(), "", seen)
-		if l.Format == "" && isGatewayEntry(lines.record()) {
+		object := u.payload(bytes.TrimSpace(lines.record()))
+		l.addFields(object, "", seen)
+		if l.Format == "" && isGatewayEntry(object) {
 			l.Format = FormatGateway
 		}
 	}
@@ -119,8 +122,11 @@ func nameBit(name []byte) uint64 {
 }
 
 func (p *jsonParser) parse(record []byte, _ int64) ([][]byte, *lineError) {
+	if p.unwrapper != nil {
+		record = p.unwrapper.payload(bytes.TrimSpace(record))
+	}
 	clear(p.cells)
-	p.unescaped = p.unescaped[:0]
+	p.object, p.unescaped = record, p.unescaped[:0]
 	end, err := p.extract(record, &p.root)
 	if err != nil || end > 0 && string(bytes.Trim(record[end:], ", \t\r\n")) != "}" {
 		return nil, errNotJSON
@@ -145,10 +151,10 @@ func (p *jsonParser) extract(object []byte, n *jsonNode) (end int, err error) {
 	return end, err
 }
 
-// anyTime returns the normalized name and the value of a parsed object's preferred time field.
-func (p *jsonParser) anyTime(object []byte) (name string, text []byte) {
+// anyTime returns the normalized name and the value of the last object's preferred time field.
+func (p *jsonParser) anyTime() (name string, text []byte) {
 	preferred := timeNames
-	_ = jsonparser.ObjectEach(object, func(key, value []byte, t jsonparser.ValueType, _ int) error {
+	_ = jsonparser.ObjectEach(p.object, func(key, value []byte, t jsonparser.ValueType, _ int) error {
 		if i := slices.Index(preferred, normalize(string(key))); i >= 0 && t != jsonparser.Object {
 			if value = bytes.TrimSpace(p.text(value, t)); len(value) > 0 {
 				name, text, preferred = preferred[i], value, preferred[:i]

@@ -8,9 +8,10 @@ import (
 	"time"
 )
 
-// The formats of a log.
+// The formats of a log. Formats also lists those of load balancers.
 const (
 	FormatCombined = "combined" // nginx and Apache, including common and vhost_combined
+	FormatW3C      = "w3c"      // the W3C extended format of CloudFront and IIS
 	FormatJSON     = "json"
 	FormatCSV      = "csv"
 	FormatGateway  = "gateway"
@@ -29,6 +30,8 @@ const (
 type Options struct {
 	// Format is the format of all files. If it is "" or "auto", each file's format is detected.
 	Format string
+	// Pattern describes the lines of all files, in the syntax of nginx's log_format.
+	Pattern string
 	// TimeField names the field with the time, or two fields as "DATE+TIME".
 	TimeField string
 	// TimeFormat is the unit of numeric times (s, ms, us, ns, excel) or the order of the parts of a
@@ -52,7 +55,12 @@ func (o Options) validate() error {
 				strings.Join(allowed, ", ")))
 		}
 	}
-	oneOf("--format", o.Format, "auto", FormatCombined, FormatJSON, FormatCSV, FormatGateway)
+	oneOf("--format", o.Format, append(Formats(), "auto")...)
+	if _, err := candidates(o); err != nil {
+		errs = append(errs, err)
+	} else if o.Pattern != "" && o.Format != "" && o.Format != "auto" {
+		errs = append(errs, errors.New("--format and --pattern both set the format: use one"))
+	}
 	oneOf("--time-format", o.TimeFormat, "s", "ms", "us", "ns", "excel", "dmy", "mdy", "ymd")
 	oneOf("--decimal", o.Decimal, "point", "comma")
 	if o.SortBuffer < 0 || o.SortBuffer > maxSortBuffer {

@@ -4,6 +4,7 @@
 // caller then selects fields and calls Next. Lines pass through an input (decompression and
 // decoding), a scanner, the format's parser, a source (time and values) and the sorter, which all
 // files share. Memory does not grow with the length of a file, and no stage allocates for a line.
+// formats.go describes the text formats, prefixes and envelopes as data.
 //
 // A line that cannot be read is counted in the Summary. A file that can be read in two ways is an
 // error. docs/reference/log-formats.md describes the formats.
@@ -58,8 +59,10 @@ type Field struct {
 // Record is one request.
 type Record struct {
 	Time time.Time // in UTC
-	File string
-	Line int64
+	// Resolution is a minute or a second if no time of the file so far is more precise, or else 0.
+	Resolution time.Duration
+	File       string
+	Line       int64
 	// Values has the selected fields in UTF-8. An absent value is empty.
 	Values [][]byte
 	// UsageOnly marks the late usage of an earlier request to the gateway. It has a cost, but is
@@ -200,7 +203,7 @@ func (r *Reader) Next() (*Record, error) {
 	}
 	e, rec := r.sorter.pop(), &r.record
 	rec.Time, rec.File = time.Unix(0, e.time).UTC(), r.sources[e.source].Name
-	rec.Line, rec.UsageOnly = e.line, e.usageOnly
+	rec.Line, rec.UsageOnly, rec.Resolution = e.line, e.usageOnly, r.sources[e.source].resolution()
 	unpackValues(rec.Values, r.sorter.valuesOf(e))
 	r.summary.Records++
 	if e.time%int64(time.Second) != 0 {
@@ -238,7 +241,7 @@ func (r *Reader) Summary() Summary {
 	s.Problems, s.Notes = slices.Clone(s.Problems), slices.Clone(s.Notes)
 	slices.SortStableFunc(s.Problems, func(a, b Problem) int { return cmp.Compare(b.Count, a.Count) })
 	for _, source := range r.sources {
-		if source.times.sawLocal && r.options.Zone == nil {
+		if source.times.sawLocal && source.times.zone == nil {
 			s.note("times without a zone are read as UTC")
 		}
 		if source.times.sawRepeated {

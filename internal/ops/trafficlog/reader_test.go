@@ -142,6 +142,7 @@ func TestVariantsGiveTheSameRecords(t *testing.T) {
 }
 
 func TestUnreadableLinesAreCounted(t *testing.T) {
+	errNotCombined := lineFormats[len(lineFormats)-1].mismatch
 	between := func(row string) string { return header + row0 + row + "\n" + row1 }
 	for _, tc := range []struct{ text, want string }{
 		{between("noon,a,1"), "3: invalid time"},

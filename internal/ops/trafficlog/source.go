@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 )
 
 // caddyAccessLogger starts the field "logger" of Caddy's requests. By default, Caddy writes them to
@@ -21,10 +22,11 @@ type source struct {
 	logger  int           // the cell with Caddy's logger, or -1
 
 	timeField   string
-	timeCells   []int
-	timeVaries  bool // each record may have a different time field
+	timeCells   []int // empty if the time is that of a prefix
+	timeVaries  bool  // each record may have a different time field
 	times       timeParser
 	newestFirst bool
+	fractions   bool // a time so far was not a whole second
 	columns     []column
 	numbers     numberParser
 
@@ -49,7 +51,7 @@ func newSource(in *input, o Options) (*source, error) {
 	if l.Format == FormatGateway {
 		s.gateway = &gatewayCells{l.parser.index("msg"), l.parser.index("duration_ms")}
 	}
-	if l.isJSON() && bytes.Contains(in.sample, []byte(`"logger":"`+caddyAccessLogger)) {
+	if l.isJSON() && s.has("logger") && bytes.Contains(in.sample, []byte(`"`+caddyAccessLogger)) {
 		s.logger = l.parser.index("logger")
 	}
 	if len(l.Fields) == 0 {
@@ -61,7 +63,14 @@ func newSource(in *input, o Options) (*source, error) {
 		err = fmt.Errorf("--time-field: %w", s.unknownField(o.TimeField))
 	}
 	s.timeVaries = l.Format == FormatJSON && o.TimeField == ""
-	for _, fields := range timeFields(l.Fields, o.TimeField) {
+	if l.Format == FormatW3C { // the format requires it
+		o.Zone = time.UTC
+	}
+	choices := timeFields(l.Fields, o.TimeField)
+	if choices == nil && o.TimeField == "" && s.hasPrefixTime() {
+		choices = [][]string{nil}
+	}
+	for _, fields := range choices {
 		s.timeField, s.times = strings.Join(fields, "+"), newTimeParser(o)
 		s.times.relativeUnit = impliedUnit(s.timeField, l.Fields)
 		if s.timeCells, err = s.indexes(fields); err != nil {
@@ -73,6 +82,16 @@ func newSource(in *input, o Options) (*source, error) {
 		}
 	}
 	return nil, err
+}
+
+// hasPrefixTime reports whether a prefix or an envelope in the sample has a time.
+func (s *source) hasPrefixTime() bool {
+	for lines := s.in.scanSample(s.split); s.unwrapper != nil && lines.Scan(); {
+		if s.unwrapper.unwrap(lines.record()); s.unwrapper.time[0] != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // sampleTimes finds the start and direction of the file. It fails if the sample has no time.
@@ -126,12 +145,13 @@ func (s *source) read(lines *scanner) (entry, *lineError) {
 		if s.logger >= 0 && !bytes.HasPrefix(cells[s.logger], []byte(caddyAccessLogger)) {
 			return e, errSkip
 		}
-		e.time, problem = s.readTime(lines.record(), cells)
+		e.time, problem = s.readTime(cells)
 	}
 	if problem == nil && s.gateway != nil {
 		problem = s.gateway.adjust(&e, cells)
 	}
 	if problem == nil {
+		s.fractions = s.fractions || e.time%int64(time.Second) != 0
 		return e, s.packValues(cells)
 	}
 	if table, ok := s.parser.(*csvParser); ok {
@@ -140,15 +160,18 @@ func (s *source) read(lines *scanner) (entry, *lineError) {
 	return e, problem
 }
 
-func (s *source) readTime(record []byte, cells [][]byte) (int64, *lineError) {
+func (s *source) readTime(cells [][]byte) (int64, *lineError) {
 	s.scratch = s.scratch[:0]
 	for _, i := range s.timeCells {
 		s.scratch = append(append(s.scratch, cellAt(cells, i)...), ' ')
 	}
 	text := bytes.TrimSpace(s.scratch)
+	if len(s.timeCells) == 0 {
+		text = s.unwrapper.time[0]
+	}
 	if len(text) == 0 && s.timeVaries {
 		var name string
-		name, text = s.parser.(*jsonParser).anyTime(record)
+		name, text = s.parser.(*jsonParser).anyTime()
 		if unit := s.times.relativeUnit; unit != 0 {
 			if strings.HasPrefix(name, "request") { // it may be a duration
 				return 0, errNoTime
@@ -165,6 +188,18 @@ func (s *source) readTime(record []byte, cells [][]byte) (int64, *lineError) {
 		s.fault = text
 	}
 	return t, problem
+}
+
+// resolution returns Record.Resolution. Only times that are written without seconds stand for a
+// minute, because scheduled clients do send their requests on the minute.
+func (s *source) resolution() time.Duration {
+	switch {
+	case s.fractions:
+		return 0
+	case s.times.sawSeconds:
+		return time.Second
+	}
+	return time.Minute
 }
 
 func cellAt(cells [][]byte, i int) []byte {

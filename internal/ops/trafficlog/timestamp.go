@@ -61,6 +61,7 @@ type timeParser struct {
 	order        string         // "dmy", "mdy", "ymd", or "" while it is unknown
 
 	sawLocal, sawZoned, sawRelative bool
+	sawSeconds                      bool // a time was not written as hours and minutes
 	sawRepeated                     bool // a wall-clock time had two meanings
 
 	direction    int64 // 1: oldest first; -1: newest first; 0: unknown
@@ -97,6 +98,7 @@ func (p *timeParser) parse(text []byte) (t int64, problem *lineError) {
 	}
 	if number, negative := bytes.CutPrefix(text, []byte("-")); p.scanNumber(number) {
 		t, problem = p.parseNumber(number)
+		p.sawSeconds = p.sawSeconds || problem == nil
 		if negative && problem == nil {
 			if t = -t; !p.sawRelative {
 				problem = errTime
@@ -197,7 +199,7 @@ func (p *timeParser) parseDate(text []byte) (int64, *lineError) {
 	if year < minYear || year > maxYear || month < 1 || month > 12 || midnight.Day() != day {
 		return 0, errTime
 	}
-	if !d.hasOffset {
+	if p.sawSeconds = p.sawSeconds || d.hasSeconds; !d.hasOffset {
 		return p.inZone(midnight.Add(d.clock), d.zoneName)
 	}
 	p.sawZoned = true
