@@ -17,6 +17,7 @@ type request struct {
 	file     string
 	line     int64
 	start    time.Time
+	tick     time.Duration // the resolution of start; 0 if it is exact
 	duration time.Duration
 	labels   [][]byte         // in the order of engine.labels
 	costs    []budget.Credits // in the order of engine.costs, each 0..tooLarge

@@ -32,23 +32,22 @@ var durationDecimals = map[string]int{"s": 9, "ms": 6, "us": 3, "ns": 0}
 type mapping struct {
 	log                     *trafficlog.Reader
 	fields                  []trafficlog.Field
-	labels                  []int
+	labels                  [][]labelSource
 	costs                   []number
 	duration                number
 	budget, plan, rejection int
 	addresses               []addressLabel
 	ipv6Prefix              int
-	// peer and forwardedFor are compared if the client address is a label by default.
-	peer, forwardedFor int
-	peerFlag           string // selects another field for that label
+	advisors                []advisor
 
-	warnings   []string
-	normalized int64 // addresses
-	proxied    int64 // requests whose peer and forwardedFor differ
-	current    request
-	sources    []string // what is read from which field, for the report
-	rejected   int64    // requests that the gateway rejected, other than the invalid ones
-	invalid    int64    // requests that it rejected before any limit
+	warnings     []string
+	requests     int64
+	normalized   int64 // addresses
+	notAddresses tally // other values of address fields
+	current      request
+	sources      []string // what is read from which field, for the report
+	rejected     int64    // requests that the gateway rejected, other than the invalid ones
+	invalid      int64    // requests that it rejected before any limit
 }
 
 // number is a constant, or a field whose decimal point is moved to the right.
@@ -65,7 +64,7 @@ func newMapping(e *engine, log *trafficlog.Reader, o Options) (m *mapping, err e
 	}
 	m = &mapping{log: log, duration: number{field: noField}, rejection: noField, current: request{
 		labels: make([][]byte, len(e.labels)), costs: make([]budget.Credits, len(e.costs))}}
-	m.ipv6Prefix, m.forwardedFor = o.IPv6Prefix, noField
+	m.ipv6Prefix = o.IPv6Prefix
 	for _, name := range e.labels {
 		if err := m.addLabel(name, o.Labels[name]); err != nil {
 			return nil, err
@@ -93,15 +92,14 @@ func newMapping(e *engine, log *trafficlog.Reader, o Options) (m *mapping, err e
 	}
 	isGateway := func(f trafficlog.File) bool { return f.Format == "gateway" }
 	if slices.ContainsFunc(log.Files(), isGateway) {
-		m.rejection = len(m.fields)
-		m.fields = append(m.fields, trafficlog.Field{Name: "rejected", Optional: true})
+		m.rejection = m.addOptional("rejected")
 	}
-	m.warnOfIgnoredFields(e, o)
 	for _, t := range e.targets {
 		for _, lv := range t.levels {
 			m.normalizeSettings(lv)
 		}
 	}
+	m.addAdvisors(e, o)
 	return m, log.Select(m.fields...)
 }
 
@@ -133,19 +131,25 @@ func (m *mapping) addField(purpose, name, flag string) (int, error) {
 	if name == "" {
 		return noField, nil
 	}
-	if !m.log.Has(name) {
-		var names []string
-		for _, f := range m.log.Files() {
-			for _, field := range f.Fields {
-				intern(&names, field)
-			}
-		}
-		return noField, fmt.Errorf("the log has no field %q: use %s. The fields are: %s",
-			name, flag, list(names))
+	if err := m.checkField(name, flag); err != nil {
+		return noField, err
 	}
 	m.fields = append(m.fields, trafficlog.Field{Name: name})
 	m.sources = append(m.sources, purpose+"="+name)
 	return len(m.fields) - 1, nil
+}
+
+func (m *mapping) checkField(name, flag string) error {
+	if m.log.Has(name) {
+		return nil
+	}
+	var names []string
+	for _, f := range m.log.Files() {
+		for _, field := range f.Fields {
+			intern(&names, field)
+		}
+	}
+	return fmt.Errorf("the log has no field %q: use %s. The fields are: %s", name, flag, list(names))
 }
 
 func (m *mapping) addNumber(purpose, name, flag string, decimals int) (number, error) {
@@ -154,24 +158,6 @@ func (m *mapping) addNumber(purpose, name, flag string, decimals int) (number, e
 		m.fields[i].Number = true
 	}
 	return number{field: i, decimals: decimals}, err
-}
-
-func (m *mapping) addLabel(name, field string) error {
-	flag, byDefault := "--label "+name+"=FIELD", field == ""
-	if name == "key" {
-		field, flag = cmp.Or(field, m.log.DefaultKey()), "--key FIELD"
-	}
-	field = cmp.Or(field, name)
-	i, err := m.addField(name, field, flag)
-	if m.ipv6Prefix > 0 && trafficlog.IsAddressField(field) {
-		m.addresses = append(m.addresses, addressLabel{label: len(m.labels)})
-	}
-	if byDefault && field == "ip" && m.log.Has("forwarded_for") {
-		m.peer, m.forwardedFor, m.peerFlag = i, len(m.fields), strings.TrimSuffix(flag, "FIELD")
-		m.fields = append(m.fields, trafficlog.Field{Name: "forwarded_for", Optional: true})
-	}
-	m.labels = append(m.labels, i)
-	return err
 }
 
 // addCost adds the source of a cost. The default is 1 if perRequest is set, and otherwise the field
@@ -229,22 +215,28 @@ func (m *mapping) request(record *trafficlog.Record) (r *request, ok bool) {
 	}
 	r = &m.current
 	r.file, r.line = record.File, record.Line
-	r.start, r.usageOnly = record.Time, record.UsageOnly
-	r.budget, r.plan = value(record, m.budget), value(record, m.plan)
+	r.start, r.tick, r.usageOnly = record.Time, record.Resolution, record.UsageOnly
+	r.budget, r.plan = truncate(value(record, m.budget)), truncate(value(record, m.plan))
 	r.duration = time.Duration(m.duration.read(record))
-	for i, field := range m.labels {
-		r.labels[i] = value(record, field)
+	for i, sources := range m.labels {
+		r.labels[i] = m.readLabel(record, sources)
 	}
 	m.normalizeAddresses(r)
-	if client := value(record, m.forwardedFor); len(client) > 0 &&
-		!bytes.Equal(client, value(record, m.peer)) {
-		m.proxied++
+	for _, a := range m.advisors {
+		a.observe(record, r)
 	}
+	for i, label := range r.labels {
+		r.labels[i] = truncate(label)
+	}
+	m.requests++
 	for i := range m.costs {
 		r.costs[i] = m.costs[i].read(record)
 	}
 	return r, true
 }
+
+// truncate bounds the memory of a queued request. A name that is too long stays too long.
+func truncate(name []byte) []byte { return name[:min(len(name), budget.MaxKeyLen+1)] }
 
 func value(record *trafficlog.Record, field int) []byte {
 	if field == noField {
@@ -284,9 +276,14 @@ func scaled(text []byte, decimals int) (n budget.Credits) {
 
 // notes says which fields were read, and what they lacked.
 func (m *mapping) notes() (notes []string) {
-	notes = appendCount(m.warnings, m.proxied, "Warning: the field ip may be a proxy's address, "+
-		"because X-Forwarded-For has another one in %s. To limit clients, use %sforwarded_for.",
-		m.peerFlag)
+	for _, a := range m.advisors {
+		if text := a.advice(m.requests); text != "" {
+			m.warn(text)
+		}
+	}
+	notes = appendCount(m.warnings, m.notAddresses.n, "Warning: the client address is not an IP "+
+		"address in %s, such as %s. If that is another column, see --key and --pattern.",
+		m.notAddresses.example)
 	if len(m.sources) > 0 {
 		notes = append(notes, "Log fields used: "+strings.Join(m.sources, ", ")+".")
 	}

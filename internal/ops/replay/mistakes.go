@@ -7,30 +7,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// countFields are the usual names of the number of requests in a row of an aggregated log.
-var countFields = []string{"requests", "request_count", "num_requests", "count", "hits"}
-
 func (m *mapping) warn(text string) { intern(&m.warnings, "Warning: "+text) }
-
-// warnOfIgnoredFields warns of fields that the user may expect to be read by default.
-func (m *mapping) warnOfIgnoredFields(e *engine, o Options) {
-	ignored := func(name string) bool {
-		for _, f := range m.fields {
-			if f.Name == name {
-				return false
-			}
-		}
-		return m.log.Has(name)
-	}
-	if i := slices.IndexFunc(countFields, ignored); i >= 0 && o.Costs["requests"] == "" &&
-		slices.Contains(e.costs, "requests") {
-		m.warn(fmt.Sprintf("each line counted as one request, although the log has the field %[1]s. "+
-			"To charge it, use --cost requests=%[1]s.", countFields[i]))
-	}
-	if o.PlanField == "" && e.hasPlans() && ignored("plan") {
-		m.warn("the field plan was ignored. To apply it, use --plan-field plan.")
-	}
-}
 
 // warnOfUnusedKeys warns if no request has one of the keys of --keys-file.
 func (m *mapping) warnOfUnusedKeys(e *engine, keys []string) {
@@ -80,7 +57,9 @@ func (m *mapping) checkSkipped(e *engine) error {
 	}
 	var fields []string
 	for _, label := range s.level.labels {
-		fields = append(fields, m.fields[m.labels[label]].Name)
+		for _, source := range m.labels[label] {
+			fields = append(fields, m.fields[source.field].Name)
+		}
 	}
 	return fmt.Errorf("%s:%d: the key of budget %q is missing or invalid (read from %s): "+
 		"check --key and --label", s.file, s.line, s.level.budget.Name, list(fields))

@@ -36,7 +36,16 @@ func newQueue() *queue {
 
 // send adds a copy of r.
 func (q *queue) send(r *request) {
-	b, c := q.current, *r
+	b := q.current
+	if b.add(r); len(b.requests) == batchRequests || len(b.text) >= batchBytes {
+		q.full <- b
+		q.current = <-q.free
+	}
+}
+
+// add appends a copy of r.
+func (b *batch) add(r *request) {
+	c := *r
 	for _, label := range r.labels {
 		b.labels = append(b.labels, b.clone(label))
 	}
@@ -44,11 +53,10 @@ func (q *queue) send(r *request) {
 	c.labels, c.costs = b.labels[len(b.labels)-len(r.labels):], b.costs[len(b.costs)-len(r.costs):]
 	c.budget, c.plan = b.clone(r.budget), b.clone(r.plan)
 	b.requests = append(b.requests, c)
-	if len(b.requests) == batchRequests || len(b.text) >= batchBytes {
-		q.full <- b
-		q.current = <-q.free
-	}
 }
+
+// reset empties the batch, and keeps its memory.
+func (b *batch) reset() { *b = batch{b.requests[:0], b.labels[:0], b.costs[:0], b.text[:0]} }
 
 func (b *batch) clone(text []byte) []byte {
 	b.text = append(b.text, text...)
@@ -67,7 +75,7 @@ func (q *queue) receive(handle func(*request)) {
 		for i := range b.requests {
 			handle(&b.requests[i])
 		}
-		*b = batch{b.requests[:0], b.labels[:0], b.costs[:0], b.text[:0]}
+		b.reset()
 		q.free <- b
 	}
 }

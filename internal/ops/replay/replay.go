@@ -2,7 +2,7 @@
 //
 // It decides each request as the cluster decides a direct request of one client with no network
 // delay, using the accounts of core/budget. A denied request is not retried. Memory grows with the
-// number of keys, not with the length of the log.
+// number of keys, which a memoryGuard bounds, and not with the length of the log.
 //
 // A mapping turns a log record into a request. A target is a budget that requests are made to. It
 // has a level for that budget and for each ancestor, and each level has the accounts of its keys.
@@ -32,8 +32,8 @@ type Options struct {
 	// BudgetField is the field that names the budget of each request. Budgets then share their
 	// parents. If it is empty, each budget gets every request, independently of the others.
 	BudgetField string
-	// Labels maps labels to fields. By default, a label is read from the field of its name, and the
-	// label "key" from the log's default key.
+	// Labels maps labels to a field, or to a list A,B of which the first with a value applies. By
+	// default, a label is read from the field of its name, and "key" from the log's default key.
 	Labels map[string]string
 	// Costs maps the names of costs to fields or constants: see mapping.addCost for the defaults.
 	Costs map[string]string
@@ -50,6 +50,8 @@ type Options struct {
 	IPv6Prefix int
 	// ImportedKeys are the keys of --keys-file. The report warns if the log has none of them.
 	ImportedKeys []string
+	// MaxKeys bounds the keys of all budgets together; 0 means DefaultMaxKeys.
+	MaxKeys int
 	// Strict makes a request without a valid key or budget an error.
 	Strict bool
 	// Epoch is the beginning of cluster time, from which unaligned windows count. It must not be after
@@ -75,12 +77,14 @@ func Run(
 	e.hasDurations = m.duration.field != noField
 	q := newQueue()
 	var deciding sync.WaitGroup
-	deciding.Go(func() { decide(e, q, e.hasDurations && !o.LoggedAtStart) })
+	var spread *spreader
+	guard := newMemoryGuard(e, cmp.Or(o.MaxKeys, DefaultMaxKeys))
+	deciding.Go(func() { spread = decide(q, guard, e.hasDurations && !o.LoggedAtStart) })
 	check := func() error {
 		if o.Strict {
-			return cmp.Or(ctx.Err(), m.checkSkipped(e))
+			return cmp.Or(ctx.Err(), guard.err(), m.checkSkipped(e))
 		}
-		return ctx.Err()
+		return cmp.Or(ctx.Err(), guard.err())
 	}
 	err = read(m, q, check)
 	deciding.Wait()
@@ -94,7 +98,8 @@ func Run(
 	m.warnOfUnusedKeys(e, o.ImportedKeys)
 	report, summary := e.report(), log.Summary()
 	report.Input = input(log.Files(), summary, e.requests)
-	report.Notes = append(report.Notes, e.resolutionNotes(summary.Resolution)...)
+	report.From, report.To = report.From.Truncate(spread.tick), report.To.Truncate(spread.tick)
+	report.Notes = append(report.Notes, spread.notes(e, summary.Resolution)...)
 	report.Notes = append(append(m.notes(), report.Notes...), summary.Notes...)
 	return report, nil
 }
@@ -121,14 +126,24 @@ func read(m *mapping, q *queue, check func() error) error {
 }
 
 // decide replays the requests of q in the order in which they started.
-func decide(e *engine, q *queue, loggedAtEnd bool) {
-	if !loggedAtEnd {
-		q.receive(e.add)
-		return
+func decide(q *queue, guard *memoryGuard, loggedAtEnd bool) *spreader {
+	e, sorter := guard.engine, startSorter{emit: guard.add}
+	add := guard.add
+	if loggedAtEnd {
+		add = sorter.add
 	}
-	sorter := startSorter{emit: e.add}
-	q.receive(sorter.add)
+	spread := newSpreader(e, add)
+	bySecond, byMinute := e.dependsOnSpread(time.Second), e.dependsOnSpread(time.Minute)
+	q.receive(func(r *request) {
+		if r.tick == time.Second && !bySecond || r.tick == time.Minute && !byMinute {
+			r.tick = 0
+		}
+		spread.add(r)
+	})
+	spread.flush()
 	sorter.flush()
+	guard.countKeys()
+	return spread
 }
 
 func input(files []trafficlog.File, summary trafficlog.Summary, requests int64) *impact.Input {

@@ -3,7 +3,6 @@ package replay
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/impact"
@@ -40,29 +39,6 @@ func (e *engine) report() *impact.Report {
 	r.Notes = appendCount(r.Notes, e.late,
 		"Replayed %s late, because of durations that span too many lines.")
 	return r
-}
-
-// minTicks is how many ticks of a log's clock a limit must span for their length not to matter.
-const minTicks = 10
-
-// resolutionNotes warns if the timestamps of a log are too coarse for a limit.
-func (e *engine) resolutionNotes(tick time.Duration) []string {
-	if tick == 0 || !e.anyDraw(func(d draw) bool {
-		switch spec := d.base.spec; spec.Kind {
-		case budget.KindSlots:
-			return e.hasDurations
-		case budget.KindBucket:
-			return spec.RefillTime(spec.Burst) < minTicks*tick
-		case budget.KindWindow:
-			return spec.Per < minTicks*tick && spec.Per%tick != 0
-		default:
-			return spec.Per < minTicks*tick
-		}
-	}) {
-		return nil
-	}
-	return []string{fmt.Sprintf("Timestamps have a resolution of %s, so short limits and small "+
-		"bursts may deny more than they would live.", budget.FormatPer(tick))}
 }
 
 func (t *target) report() impact.Budget {

@@ -53,8 +53,9 @@ func NewReplay() *cobra.Command {
 requests that would be denied, the most affected keys, and the smallest amount of each limit that
 denies nothing.
 
-Each LOG is an nginx or Apache log, JSON lines, CSV or the gateway's access log, or - for stdin.
-Logs may be compressed or slightly out of order. Unreadable lines are skipped and reported.
+Each LOG is the access log of a web server, a load balancer or the gateway, JSON lines, CSV, or -
+for stdin. Logs may be compressed, slightly out of order, or have the prefixes of Docker,
+Kubernetes and syslog. Unreadable lines are skipped and reported.
 
 The key of a web log is the client address. Each request costs 1 of the metric requests. Other
 labels and costs are read from the fields of the same name.`,
@@ -84,7 +85,7 @@ func (f *replayFlags) register(cmd *cobra.Command) {
 	flags.StringArrayVar(&o.Budgets, "budget", nil,
 		"replay only the budget with this `name`; repeatable")
 	flags.StringVar(&o.BudgetField, "budget-field", "", "`field` that names each request's budget")
-	flags.StringVar(&f.key, "key", "", "`field` with the key")
+	flags.StringVar(&f.key, "key", "", "`field` with the key; with A,B, the first that has a value")
 	flags.Var(cli.LabelFlag(o.Labels), "label",
 		"read a label from a field, as `NAME=FIELD`; repeatable")
 	flags.IntVar(&o.IPv6Prefix, "ipv6-prefix", accountkey.DefaultIPv6Prefix,
@@ -97,7 +98,10 @@ func (f *replayFlags) register(cmd *cobra.Command) {
 	flags.BoolVar(&o.LoggedAtStart, "logged-at-start", false,
 		"timestamps mark the start of --duration, not its end")
 	flags.BoolVar(&o.FirstHit, "first-hit", false, "start fixed windows at each key's first request")
-	flags.StringVar(&f.log.Format, "format", "auto", "log `format`: combined, json, csv or gateway")
+	flags.StringVar(&f.log.Format, "format", "auto",
+		"log `format`: "+strings.Join(trafficlog.Formats(), ", "))
+	flags.StringVar(&f.log.Pattern, "pattern", "",
+		"`layout` of a line, as in nginx's log_format: '$time $ip $path'")
 	flags.StringVar(&f.log.TimeField, "time-field", "", "`field` with the timestamp")
 	flags.StringVar(&f.log.TimeFormat, "time-format", "",
 		"timestamp `format`: s, ms, us, ns, excel, dmy, mdy or ymd")
@@ -105,6 +109,8 @@ func (f *replayFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&f.log.Decimal, "decimal", "", "decimal `separator`: point or comma")
 	flags.IntVar(&f.log.SortBuffer, "sort-buffer", trafficlog.DefaultSortBuffer,
 		"number of `lines` held to sort a log by time")
+	flags.IntVar(&o.MaxKeys, "max-keys", replay.DefaultMaxKeys,
+		"stop above this `number` of keys, to bound memory")
 	flags.BoolVar(&f.log.Strict, "strict", false, "fail at the first unreadable line or missing key")
 	f.view.Register(cmd)
 }
@@ -143,6 +149,8 @@ func (f *replayFlags) resolve(logs []string) error {
 	case f.replay.IPv6Prefix < 0 || f.replay.IPv6Prefix > 128:
 		return fmt.Errorf("--ipv6-prefix is %d, must be in 1..128, or 0 for addresses as logged",
 			f.replay.IPv6Prefix)
+	case f.replay.MaxKeys < 1:
+		return fmt.Errorf("--max-keys is %d, must be at least 1", f.replay.MaxKeys)
 	case f.key != "" && f.replay.Labels["key"] != "":
 		return errors.New("--key and --label key=FIELD set the same label: use one")
 	case f.key != "":

@@ -1,0 +1,71 @@
+package replay
+
+import (
+	"bytes"
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"strconv"
+)
+
+// The columns of /proc/self/statm, in pages.
+const (
+	statmSize     = 0
+	statmResident = 1
+	statmData     = 5
+)
+
+// The memory that a replay may allocate between two checks. The runtime reserves address space in
+// steps of 64 MiB, and so does each new thread.
+const (
+	residentMargin = 48 << 20
+	virtualMargin  = 160 << 20
+)
+
+// memoryCap is a limit that Linux puts on the process, which would end it without a message.
+type memoryCap struct {
+	bytes, margin int64
+	column        int // of statm
+}
+
+// findMemoryCaps returns the limits of ulimit and of the process's cgroup. Root is the file system.
+func findMemoryCaps(root fs.FS) (caps []memoryCap) {
+	find := func(file, pattern string) string {
+		text, _ := fs.ReadFile(root, file) // other systems have no such file
+		if match := regexp.MustCompile("(?m)^" + pattern).FindSubmatch(text); match != nil {
+			return string(match[1])
+		}
+		return ""
+	}
+	add := func(file, label string, margin int64, column int) {
+		if n, err := strconv.ParseInt(find(file, label+` *(\d+)`), 10, 64); err == nil {
+			caps = append(caps, memoryCap{n, margin, column})
+		}
+	}
+	add("proc/self/limits", "Max address space", virtualMargin, statmSize)
+	add("proc/self/limits", "Max data size", virtualMargin/2, statmData)
+	add(path.Join("sys/fs/cgroup", find("proc/self/cgroup", "0::(.*)"), "memory.max"), "",
+		residentMargin, statmResident)
+	add("sys/fs/cgroup/memory/memory.limit_in_bytes", "", residentMargin, statmResident) // version 1
+	return caps
+}
+
+// nearlyReached returns the bytes of a cap that the process is about to reach, or 0.
+func nearlyReached(root fs.FS, caps []memoryCap) int64 {
+	if len(caps) == 0 {
+		return 0
+	}
+	statm, _ := fs.ReadFile(root, "proc/self/statm") // without it, no cap is reached
+	columns := bytes.Fields(statm)
+	for _, c := range caps {
+		if c.column >= len(columns) {
+			continue
+		}
+		pages, err := strconv.ParseInt(string(columns[c.column]), 10, 64)
+		if err == nil && pages*int64(os.Getpagesize()) > c.bytes-c.margin {
+			return c.bytes
+		}
+	}
+	return 0
+}
