@@ -30,21 +30,23 @@ const (
 
 type handler struct {
 	service *admission.Service
+	denials *admission.DenialCounter
 	// crossOrigin keeps web pages from spending credits through a browser on the agent's host.
 	crossOrigin http.CrossOriginProtection
 }
 
 // Register adds the API's routes to a mux.
 func Register(mux *http.ServeMux, s *admission.Service) {
-	h := &handler{service: s}
+	h := &handler{service: s, denials: admission.NewDenialCounter()}
 	for path, serve := range map[string]http.HandlerFunc{
-		"/v1/check":     serveAdmission[checkRequest](s, s.Check),
-		"/v1/peek":      serveAdmission[checkRequest](s, s.Peek),
+		"/v1/check":     serveCounted[checkRequest](h, s.Check, true),
+		"/v1/peek":      serveCounted[checkRequest](h, s.Peek, false),
 		"/v1/wait":      serveAdmission[waitRequest](s, s.Wait),
-		"/v1/reserve":   serveAdmission[reserveRequest](s, s.Reserve),
+		"/v1/reserve":   serveCounted[reserveRequest](h, s.Reserve, true),
 		"/v1/acquire":   serveAdmission[acquireRequest](s, s.Acquire),
 		"/v1/reset":     serveAdmission[resetRequest](s, s.Reset),
 		"/v1/reset-all": h.resetAll,
+		"/v1/refund":    h.refund,
 		"/v1/status":    h.status,
 		"/v1/backlog":   h.backlog,
 		"/v1/declare":   h.declare,

@@ -16,6 +16,7 @@ paths:
     post:
       operationId: check
       parameters:
+        - $ref: "#/components/parameters/Denials"
         - $ref: "#/components/parameters/CompleteCost"
         - $ref: "#/components/parameters/TransientSlots"
         - $ref: "#/components/parameters/CanHold"
@@ -75,6 +76,7 @@ paths:
     post:
       operationId: peek
       parameters:
+        - $ref: "#/components/parameters/Denials"
         - $ref: "#/components/parameters/CompleteCost"
       summary: Report what a check would decide
       description: >-
@@ -116,6 +118,7 @@ paths:
     post:
       operationId: reserve
       parameters:
+        - $ref: "#/components/parameters/Denials"
         - $ref: "#/components/parameters/CompleteCost"
         - $ref: "#/components/parameters/OnOutage"
         - $ref: "#/components/parameters/Request"
@@ -261,6 +264,33 @@ paths:
         "200": {$ref: "#/components/responses/Allowed"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Error"}
+  /v1/refund:
+    post:
+      operationId: refund
+      summary: Subtract one request from an account
+      description: >-
+        Subtracts a denial that the agent has counted. If there is none, it gives one credit to each
+        of the budget's own limits that has usage, which needs the permissions of `/v1/reset`. It is
+        not idempotent.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Refund"}
+      responses:
+        "200":
+          description: "`refunded` is false if there was nothing to subtract."
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [allowed, refunded, counter_id]
+                properties:
+                  allowed: {const: true}
+                  refunded: {type: boolean}
+                  counter_id: {type: string}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Error"}
   /v1/reset-all:
     post:
       operationId: resetAll
@@ -365,6 +395,11 @@ components:
       in: header
       description: Rejects a cost object that omits one of the budget's cost names.
       schema: {enum: [complete]}
+    Denials:
+      name: X-Leased-Denials
+      in: header
+      description: Counts a denial at this agent, unless it is that of a peek, and reports `denials`.
+      schema: {enum: [count]}
     TransientSlots:
       name: X-Leased-Slots
       in: header
@@ -663,6 +698,12 @@ components:
           type: string
           maxLength: 128
           description: The idempotency key, which is unique per account. The default is a random id.
+    Refund:
+      $ref: "#/components/schemas/Account"
+      description: An account, without `cost`.
+      unevaluatedProperties: false
+      properties:
+        denied_only: {type: boolean, description: Subtracts only a denial and gives no credit.}
     ResetAll:
       type: object
       required: [budget]
@@ -704,6 +745,11 @@ components:
         budget: {type: string, description: "The budget of the denying limit, or else of the tightest."}
         metric: {type: string}
         retry_after_ms: {type: integer}
+        denials:
+          type: integer
+          minimum: 1
+          description: With `X-Leased-Denials`, the account's denials at this agent since its last admission.
+        counter_id: {type: string, description: Identifies the agent process that has counted `denials`.}
         queue_position:
           type: integer
           minimum: 1

@@ -22,7 +22,9 @@ type result struct {
 	BeginWithin int64            `json:"begin_within_ms,omitempty"`
 	OnOutage    *outagePolicy    `json:"on_outage,omitempty"`
 
-	QueuePosition int `json:"queue_position,omitempty"`
+	QueuePosition int    `json:"queue_position,omitempty"`
+	Denials       int64  `json:"denials,omitempty"`
+	CounterID     string `json:"counter_id,omitempty"`
 }
 
 type quota struct {
