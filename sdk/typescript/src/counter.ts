@@ -4,13 +4,17 @@ import { OverloadedError, UnavailableError } from "./errors.js";
 import { Table } from "./table.js";
 
 /** An agent leases credits ahead only if 512 are left, so a count this near a limit is exact. */
-const HEADROOM = 256;
+export const HEADROOM = 256;
 /** A key whose count outruns this many ceilings within one call is rejected as overload. */
 const MAX_RAISES = 16;
 /** How far above a ceiling a peek looks for the count. */
 const PEEK_FACTOR = 1_024;
-/** The calls of one key that take turns. Further ones overlap, and may get too high a count. */
-const MAX_IN_TURN = 64;
+/** How often a compare-and-swap may lose against other processes before it is given up. */
+const MAX_CONFLICTS = 16;
+/** The name of a budget in which all amounts share a count. Clusters before 0.4.0 have none. */
+const SHARED_BUDGET = /\/(window|sliding)-per-[^/]+:inline$/;
+/** The count of a request that the agent has denied, which is above every limit. */
+export const DENIED = Number.MAX_SAFE_INTEGER;
 
 type Charge = (budget: Budget) => Promise<Decision>;
 
@@ -25,6 +29,8 @@ interface Latest {
 export interface Count {
   count: number;
   resetMs: number | undefined;
+  /** The budget from which the count was read. */
+  budget?: string;
 }
 
 /**
@@ -35,8 +41,6 @@ export interface Count {
 export class Counter {
   /** The latest count of each key. A key that is missing here costs at most a denial and a peek. */
   readonly #latest = new Table<Latest>();
-  /** The calls that take turns, for each key that has any. */
-  readonly #turns = new Map<string, { last: Promise<unknown>; calls: number }>();
   #warned = false;
 
   constructor(
@@ -56,35 +60,39 @@ export class Counter {
       const resetMs = retryDelay(decision, this.perMs);
       if (decision.code !== "denied" || (decision.limit ?? ceiling) !== ceiling) {
         // An operator has blocked the key, or overridden its limit.
-        return { count: Number.MAX_SAFE_INTEGER, resetMs };
+        return { count: DENIED, resetMs };
       }
       const count = await this.#countAfterDenial(key, ceiling);
       if (count >= ceiling) ceiling = ceilingFor(count);
       else if (++contradictions > 1) {
         // The window cannot have ended twice, so this agent has a separate count for each amount.
         this.#warnOfSeparateCounts();
-        return { count: Number.MAX_SAFE_INTEGER, resetMs };
+        return { count: DENIED, resetMs };
       }
     }
     throw new OverloadedError(`a key's count passed ${MAX_RAISES} ceilings during one request`);
   }
 
   /**
-   * Is `increment` for a durable reservation. The agent reads the count after it has reserved, so
-   * concurrent calls would count each other, and all of a burst could be denied.
+   * Is `increment` for a durable reservation, whose count the agent reads afterwards. Concurrent
+   * requests would count each other, and all of a burst could be denied. A ceiling one above the
+   * current count admits only one of them, and is that request's count.
    */
-  async incrementInTurn(key: string, charge: Charge): Promise<Count> {
-    const turns = this.#turns.get(key) ?? { last: Promise.resolve(), calls: 0 };
-    if (turns.calls >= MAX_IN_TURN) return this.increment(key, charge);
-    const result = turns.last.then(() => this.increment(key, charge));
-    turns.last = result.catch(() => undefined);
-    turns.calls++;
-    this.#turns.set(key, turns);
-    try {
-      return await result;
-    } finally {
-      if (--turns.calls === 0) this.#turns.delete(key);
+  async compareAndSwap(key: string, charge: Charge): Promise<Count> {
+    for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts++) {
+      const read = await this.get(key).catch(() => undefined); // the charge reports any error
+      if (!read || !SHARED_BUDGET.test(read.budget ?? "")) break;
+      const [ceiling, sentAt] = [read.count + 1, performance.now()];
+      const decision = await charge(this.withAmount(ceiling));
+      const { allowed, code, limit = ceiling, remaining = 0 } = decision;
+      if (allowed) {
+        return this.#remember(key, ceilingFor(ceiling), { ...decision, limit, remaining }, sentAt);
+      }
+      if (code !== "denied" || limit !== ceiling) {
+        return { count: DENIED, resetMs: retryDelay(decision, this.perMs) };
+      }
     }
+    return this.increment(key, charge);
   }
 
   /**
@@ -118,8 +126,8 @@ export class Counter {
 
   async #peek(key: string, amount: number): Promise<Count> {
     const decision = await this.withAmount(amount).peek(undefined, { key });
-    const { limit = 0, remaining = 0, resetMs } = decision;
-    return { count: Math.max(0, limit - remaining), resetMs };
+    const { limit = 0, remaining = 0, resetMs, budget } = decision;
+    return { count: Math.max(0, limit - remaining), resetMs, budget };
   }
 
   async #countAfterDenial(key: string, ceiling: number): Promise<number> {

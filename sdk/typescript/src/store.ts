@@ -1,14 +1,14 @@
-import { AsyncLocalStorage } from "node:async_hooks";
 import { createHash } from "node:crypto";
 
 import type { Budget } from "./budget.js";
+import { Charges, COUNT_DENIALS, type CountedBody } from "./charges.js";
 import { Client } from "./client.js";
-import { Counter } from "./counter.js";
-import { type Decision, retryDelay } from "./decision.js";
+import { type Count, Counter, DENIED, HEADROOM } from "./counter.js";
+import { type Decision, decisionOf, retryDelay } from "./decision.js";
 import type { Limit } from "./declaration.js";
-import { checkOptions, DeniedError, invalid, OverloadedError, UnavailableError } from "./errors.js";
+import { checkOptions, invalid, OverloadedError, UnavailableError } from "./errors.js";
 import { FirstHit } from "./first-hit.js";
-import type { Reservation } from "./handles.js";
+import type { Call } from "./transport.js";
 
 /** Options of a `LeasedStore`, which needs either `name` or `budget`. */
 export interface StoreOptions {
@@ -37,27 +37,16 @@ export interface Hits {
   resetTime: Date | undefined;
 }
 
-/**
- * The middleware never reports that a request keeps its charge. The store settles the oldest
- * reservation beyond this number, so that it does not fill the agent's table.
- */
-const MAX_REFUNDABLE = 1_000;
-/** The longest TTL of a local reservation. */
-const MAX_TTL_MS = 900_000;
-const MAX_LIMIT = Number.MAX_SAFE_INTEGER - 1;
+/** An agent leases no credits ahead for such a limit, so a local reservation saves little. */
+const MAX_DURABLE_LIMIT = 512;
+const MAX_LIMIT = DENIED - 1;
 const MAX_KEY_BYTES = 256;
 /** When a request that was rejected for overload should be retried. */
 const OVERLOAD_RETRY_MS = 1_000;
 /** Ends a reset of all keys that the traffic keeps ahead of. */
 const MAX_RESET_CALLS = 2_000;
 
-/** The request that the middleware is serving. */
-interface Request {
-  key: string;
-  reservation?: Reservation;
-}
-
-/** A store for express-rate-limit. Each middleware needs its own. */
+/** A store for express-rate-limit and express-slow-down. Each middleware needs its own. */
 export class LeasedStore {
   /** Tells express-rate-limit that other processes share the counts. */
   readonly localKeys = false;
@@ -69,15 +58,7 @@ export class LeasedStore {
   /** Counts the requests if only the middleware knows the limit. */
   #counter: Counter | undefined;
   readonly #firstHit = new FirstHit();
-  /** The open reservations in order of age, and when each expires. */
-  readonly #refundable = new Map<Reservation, number>();
-  /** The refunds in flight. A key's next request waits for them, since a denial would count. */
-  readonly #refunds = new Map<string, Promise<void>>();
-  /**
-   * `decrement` gets only a key, also for a denied request. The async context identifies the
-   * request, so that it cannot refund the charge of another one.
-   */
-  readonly #request = new AsyncLocalStorage<Request>();
+  #charges = new Charges(0, false);
 
   constructor(options: StoreOptions) {
     checkOptions(options, ["name", "client", "kind", "budget"]);
@@ -91,44 +72,44 @@ export class LeasedStore {
   /** Receives the middleware's options. */
   init(options: MiddlewareOptions): void {
     this.#middleware = options;
+    this.#charges = new Charges(options.windowMs, Boolean(options.skipFailedRequests));
     this.#open();
     const { budget, name, kind = "window" } = this.#options;
-    this.prefix = `${budget?.name ?? [name, kind, options.windowMs].join("/")}:`;
+    this.prefix = `${budget?.name ?? [name, this.#kind, options.windowMs].join("/")}:`;
+    if (kind === this.#kind) return;
+    const reason = `kind "${kind}" needs a numeric limit above 0`;
+    process.emitWarning(`store "${name}" uses a fixed window: ${reason}`, "LeasedWarning");
   }
 
-  /** Charges one request. A denied request gets hits above the limit. */
+  /** Counts one request. A denied request gets hits above the limit. */
   async increment(key: string): Promise<Hits> {
-    const { skipFailedRequests, skipSuccessfulRequests, passOnStoreError } = this.#middleware ?? {};
-    const request = skipFailedRequests || skipSuccessfulRequests ? { key } : undefined;
-    // This precedes any await, so that it applies to the middleware.
-    if (request) this.#request.enterWith(request);
     const escaped = escapeKey(key);
-    await this.#refunds.get(key);
+    const call = async (): Promise<Hits> => {
+      await this.#charges.awaitRefunds(escaped);
+      return this.#firstHit.withFallback(() => this.#increment(escaped));
+    };
     try {
-      return await this.#firstHit.withFallback(() => this.#increment(escaped, request));
+      // The agent reads the count after a durable reservation, so it includes overlapping ones.
+      if (this.#placement === "durable") return await this.#charges.serialize(escaped, call);
+      return await call();
     } catch (error) {
       // With passOnStoreError, the middleware would admit the request after any error.
-      if (!(error instanceof UnavailableError) || !passOnStoreError) throw error;
-      if (error instanceof OverloadedError) {
-        return { totalHits: this.#aboveLimit, resetTime: timeAfter(OVERLOAD_RETRY_MS) };
-      }
-      const known = this.#counter?.lastKnown(escaped);
+      if (!(error instanceof UnavailableError) || !this.#middleware?.passOnStoreError) throw error;
+      const known =
+        error instanceof OverloadedError
+          ? { count: (this.#limit ?? MAX_LIMIT) + 1, resetMs: OVERLOAD_RETRY_MS }
+          : this.#counter?.lastKnown(escaped);
       if (!known) throw error;
-      return { totalHits: known.count, resetTime: timeAfter(known.resetMs) };
+      this.#charges.deny(escaped, known.resetMs ?? 0);
+      return hitsOf(known);
     }
   }
 
-  /** Refunds the current request, under `skipFailedRequests` or `skipSuccessfulRequests`. */
+  /** Subtracts one request from a key's count, unless that is 0. */
   async decrement(key: string): Promise<void> {
-    const request = this.#request.getStore();
-    if (request?.key !== key || !request.reservation) return;
-    if (!this.#refundable.delete(request.reservation)) return;
-    const refund = request.reservation.cancel();
-    const all = Promise.allSettled([this.#refunds.get(key), refund]).then(() => {
-      if (this.#refunds.get(key) === all) this.#refunds.delete(key);
-    });
-    this.#refunds.set(key, all);
-    await refund;
+    const backend = this.#open();
+    const budget = backend instanceof Counter ? this.#withAmount(HEADROOM) : backend;
+    await this.#charges.refund(budget, escapeKey(key));
   }
 
   /** Returns a key's usage. */
@@ -137,8 +118,9 @@ export class LeasedStore {
   }
 
   /** Cancels a key's usage. */
-  resetKey(key: string): Promise<void> {
-    return this.#firstHit.withFallback(() => this.#open().reset({ key: escapeKey(key) }));
+  async resetKey(key: string): Promise<void> {
+    await this.#firstHit.withFallback(() => this.#open().reset({ key: escapeKey(key) }));
+    this.#charges.clearDenials(escapeKey(key));
   }
 
   /** Cancels the usage of all keys, for all stores with this name, kind and `windowMs`. */
@@ -150,69 +132,55 @@ export class LeasedStore {
     for (let calls = 0; calls < MAX_RESET_CALLS; calls++) {
       const { body } = await session.send(call, {});
       this.#counter?.forgetAll();
+      this.#charges.clearDenials();
       session.forgetDenials();
       if (!("more" in body && body.more)) return;
     }
     throw new OverloadedError(`keys are still in use after ${MAX_RESET_CALLS} rounds of resets`);
   }
 
-  async #increment(key: string, request: Request | undefined): Promise<Hits> {
+  async #increment(key: string): Promise<Hits> {
     const backend = this.#open();
-    const charge = (budget: Budget): Promise<Decision> =>
-      request ? this.#reserve(budget, key, request) : budget.decide(undefined, { key });
-    if (backend instanceof Counter) {
-      const { count, resetMs } = await (request
-        ? backend.incrementInTurn(key, charge)
-        : backend.increment(key, charge));
-      return { totalHits: Math.max(1, count), resetTime: timeAfter(resetMs) };
+    if (backend instanceof Counter) return this.#incrementCounter(backend, key);
+    const grant = await this.#charges.charge(backend, key, this.#placement, COUNT_DENIALS);
+    const { decision, result } = grant;
+    const { windowMs = 0 } = this.#middleware ?? {};
+    if (decision.allowed) {
+      const { resetMs = windowMs } = decision;
+      return hitsOf({ count: Math.max(1, this.#used(decision)), resetMs });
     }
-    const decision = await charge(backend);
-    if (this.#countsDenied && decision.code === "denied") await this.#countDenied(key);
-    return this.#hits(decision);
+    const resetMs = retryDelay(decision, windowMs);
+    const denials = this.#charges.deny(key, resetMs, result?.body);
+    // A limit function may return any number, and express-slow-down delays a blocked key the most.
+    const limit = this.#limit === 0 ? decision.limit : this.#limit;
+    return hitsOf({ count: limit ? Math.min(limit + denials, DENIED) : DENIED, resetMs });
   }
 
-  /**
-   * Counts a denied request in a fixed window, which matters once requests in flight are refunded.
-   * Those are at most the limit, so the count can stop at twice that.
-   */
-  async #countDenied(key: string): Promise<void> {
-    const doubled = this.#withAmount(Math.min(2 * (this.#limit ?? 0), MAX_LIMIT));
-    await doubled.decide(undefined, { key }).catch(() => undefined); // the denial stands
+  async #incrementCounter(counter: Counter, key: string): Promise<Hits> {
+    const placement = this.#placement;
+    const charge = async (budget: Budget): Promise<Decision> => {
+      const { decision, result } = await this.#charges.charge(budget, key, placement);
+      // The agent does not know the limit, so it cannot tell which requests shadow mode admits.
+      const shadowed = decision.shadowed || result?.body.on_outage?.policy === "shadow";
+      return { ...decision, shadowed };
+    };
+    const { count, resetMs } = await (placement
+      ? counter.compareAndSwap(key, charge)
+      : counter.increment(key, charge));
+    if (count === DENIED) this.#charges.deny(key, resetMs ?? 0);
+    return hitsOf({ count: Math.max(1, count), resetMs });
   }
 
   async #get(key: string): Promise<Hits> {
     const backend = this.#open();
-    if (backend instanceof Counter) {
-      const { count, resetMs } = await backend.get(key);
-      return { totalHits: count, resetTime: timeAfter(resetMs) };
-    }
-    const decision = await backend.peek(undefined, { key });
-    return { totalHits: this.#used(decision), resetTime: timeAfter(decision.resetMs) };
-  }
-
-  async #reserve(budget: Budget, key: string, request: Request): Promise<Decision> {
-    const ttlMs = Math.min(this.#middleware?.windowMs ?? MAX_TTL_MS, MAX_TTL_MS);
-    // A local reservation may use leased credits, whose count is only an estimate.
-    const durable = this.#counter !== undefined || this.#countsDenied;
-    const options = { key, timeoutMs: 0, ttlMs: Math.max(ttlMs, durable ? 1_000 : 1), durable };
-    try {
-      request.reservation = await budget.reserve(undefined, options);
-    } catch (error) {
-      if (error instanceof DeniedError) return error.decision;
-      throw error;
-    }
-    this.#track(request.reservation, ttlMs);
-    return request.reservation.decision;
-  }
-
-  #track(reservation: Reservation, ttlMs: number): void {
-    const now = performance.now();
-    this.#refundable.set(reservation, now + ttlMs);
-    for (const [oldest, expiresAt] of this.#refundable) {
-      if (expiresAt > now && this.#refundable.size <= MAX_REFUNDABLE) break;
-      this.#refundable.delete(oldest);
-      if (expiresAt > now) void oldest[Symbol.asyncDispose]();
-    }
+    await this.#charges.awaitRefunds(key);
+    if (backend instanceof Counter) return hitsOf(await backend.get(key));
+    const { session } = backend;
+    const call: Call = { path: "/v1/peek", body: {}, headers: COUNT_DENIALS, retry: "any-agent" };
+    const result = await session.send(call, { key }, session.part(undefined, { key }));
+    const { denials = 0 }: CountedBody = result.body;
+    const decision = decisionOf(result);
+    return hitsOf({ count: this.#used(decision) + denials, resetMs: decision.resetMs });
   }
 
   /** Returns the backend. The middleware only logs an error of `init`, so each call repeats it. */
@@ -228,12 +196,13 @@ export class LeasedStore {
       throw invalid("kind", kind, "window or sliding, if limit is a function");
     }
     this.#options.client ??= new Client();
-    if (amount !== undefined) return this.#withAmount(amount);
+    // express-slow-down passes a limit of 0, and derives its delay from the count.
+    if (amount) return this.#withAmount(amount);
     return (this.#counter ??= new Counter((n) => this.#withAmount(n), perMs));
   }
 
   #withAmount(amount: number): Budget {
-    const { name = "", kind = "window" } = this.#options;
+    const [{ name = "" }, kind] = [this.#options, this.#kind];
     const inline = { amount, perMs: this.#middleware?.windowMs ?? 0, kind };
     const budget = (this.#options.client ??= new Client()).budget(name, { inline });
     return kind === "window" ? this.#firstHit.apply(budget) : budget;
@@ -246,34 +215,34 @@ export class LeasedStore {
     return Number.isNaN(n) ? undefined : Math.min(Math.max(0, Math.floor(n)), MAX_LIMIT);
   }
 
-  /** Whether a fixed window refunds admitted requests, but not denied ones. */
-  get #countsDenied(): boolean {
-    const { budget, kind = "window" } = this.#options;
-    const { skipFailedRequests, skipSuccessfulRequests = false } = this.#middleware ?? {};
-    return !budget && kind === "window" && skipSuccessfulRequests && !skipFailedRequests;
+  /**
+   * The algorithm. A counter needs a window. It also counts what a limit function denies, so in a
+   * sliding window a client that keeps retrying would never be admitted again.
+   */
+  get #kind(): NonNullable<StoreOptions["kind"]> {
+    const { kind = "window" } = this.#options;
+    return this.#limit === undefined || (this.#limit === 0 && kind === "bucket") ? "window" : kind;
   }
 
-  get #aboveLimit(): number {
-    return (this.#limit ?? MAX_LIMIT) + 1;
+  /** Where the charge of a request is reserved, if the middleware may refund it. */
+  get #placement(): "local" | "durable" | undefined {
+    const { skipFailedRequests, skipSuccessfulRequests } = this.#middleware ?? {};
+    if (!skipFailedRequests && !skipSuccessfulRequests) return undefined;
+    // The refund of a local reservation stays in the agent's lease, where others count it as used.
+    const exact = this.#kind !== "bucket" && (this.#limit ?? 0) <= MAX_DURABLE_LIMIT;
+    return exact && !this.#options.budget ? "durable" : "local";
   }
 
   /** Returns the hits for which the middleware reports the decision's remaining credits. */
   #used({ limit = 0, remaining }: Decision): number {
-    return remaining === undefined ? 0 : Math.max(0, (this.#limit ?? limit) - remaining);
-  }
-
-  #hits(decision: Decision): Hits {
-    const { windowMs = 0 } = this.#middleware ?? {};
-    const { allowed, resetMs = windowMs } = decision;
-    return {
-      totalHits: allowed ? Math.max(1, this.#used(decision)) : this.#aboveLimit,
-      resetTime: timeAfter(allowed ? resetMs : retryDelay(decision, windowMs)),
-    };
+    const amount = this.#limit === 0 ? limit : (this.#limit ?? limit);
+    return remaining === undefined ? 0 : Math.max(0, amount - remaining);
   }
 }
 
-function timeAfter(ms: number | undefined): Date | undefined {
-  return ms === undefined ? undefined : new Date(Date.now() + ms);
+function hitsOf({ count, resetMs }: Count): Hits {
+  const resetTime = resetMs === undefined ? undefined : new Date(Date.now() + resetMs);
+  return { totalHits: count, resetTime };
 }
 
 /** Hashes a key that the API would reject, as the agent's forward authentication does. */

@@ -1,6 +1,9 @@
 // The store, with Express, express-rate-limit and a real agent.
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import http from "node:http";
+import { join } from "node:path";
+import { performance } from "node:perf_hooks";
 import { test } from "node:test";
 
 import express from "express";
@@ -16,9 +19,11 @@ import {
   faultProxy,
   HOUR_MS,
   hourly,
+  leased,
   listen,
   reply,
   startAgent,
+  tempDir,
   uniqueName,
 } from "./support.mjs";
 
@@ -70,7 +75,7 @@ test("two servers share a limit, with headers, getKey and resetKey", async (t) =
   ]);
   assert.ok(responses[2].headers.get("retry-after") > 0);
   assert.deepEqual(await b.statuses("200?key=bob"), [200]);
-  await a.hits(2);
+  await a.hits(3);
   await b.limiter.resetKey("ann");
   await eventually(() => a.statuses(200), [200]);
   assert.deepEqual([...a.errors, ...b.errors], []);
@@ -176,7 +181,6 @@ test("under skipFailedRequests, a denied request refunds no other request", asyn
   const slow = get("500?slow=1");
   await entered.promise;
   assert.deepEqual(await statuses(200, 200, 200, 200), [200, 429, 429, 429]);
-  await store.decrement("ann"); // outside a request
   await hits(2);
   proceed.resolve();
   await slow;
@@ -189,6 +193,98 @@ test("the store bounds its open reservations", async (t) => {
   store.init({ windowMs: HOUR_MS, limit: 5000, skipFailedRequests: true });
   await Promise.all(Array.from({ length: 1003 }, () => store.increment("ann")));
   await eventually(() => requests.filter(({ path }) => path === "/v1/settle").length, 3);
+});
+
+test("a request is refunded after 1,000 later ones, and after 15 minutes", async (t) => {
+  const store = newStore(t, { kind: "sliding" });
+  store.init({ windowMs: HOUR_MS, limit: 5_000, skipFailedRequests: true });
+  const refunded = async (key) => {
+    await store.decrement(key);
+    assert.equal((await store.get(key)).totalHits, 0, key);
+  };
+  await store.increment("evicted");
+  for (let i = 0; i < 20; i++) {
+    await Promise.all(Array.from({ length: 50 }, () => store.increment("other")));
+  }
+  await refunded("evicted");
+  await store.increment("expired");
+  const now = performance.now.bind(performance);
+  t.mock.method(performance, "now", () => now() + HOUR_MS / 2);
+  await refunded("expired");
+});
+
+test("decrement works without the skip options, and stops at 0", async (t) => {
+  for (const [kind, limit] of [
+    ["window", 2],
+    ["window", () => 2],
+    ["sliding", 2],
+    ["bucket", 2],
+  ]) {
+    const name = uniqueName();
+    const [a, b] = [newStore(t, { name, kind }), newStore(t, { name, kind })];
+    for (const store of [a, b]) store.init({ windowMs: HOUR_MS, limit });
+    for (let i = 0; i < 3; i++) await a.increment("ann");
+    for (const expected of [2, 1, 0, 0]) {
+      await b.decrement("ann");
+      await eventually(async () => (await b.get("ann")).totalHits, expected);
+    }
+    for (const expected of [1, 2, 3]) assert.equal((await b.increment("ann")).totalHits, expected);
+  }
+});
+
+test("a denied request refunds nothing at an agent that has not counted it", async (t) => {
+  for (const skip of ["skipFailedRequests", "skipSuccessfulRequests"]) {
+    const { url } = await faultProxy(t, agent.url, {}); // it drops X-Leased-Denials
+    const store = newStore(t, { client: connect(t, url) });
+    store.init({ windowMs: HOUR_MS, limit: 1, [skip]: true });
+    const hit = async () => (await store.increment("ann")).totalHits;
+    assert.deepEqual([await hit(), await hit(), await hit()], [1, 2, 3]);
+    await Promise.all([store.decrement("ann"), store.decrement("ann")]);
+    assert.equal((await store.get("ann")).totalHits, 1);
+  }
+});
+
+test("an agent without /v1/refund refunds reservations", async (t) => {
+  const { url, requests } = await fakeAgent(t, ({ path, body: { id } }, r) =>
+    path === "/v1/refund" ? reply(r, 404, { code: "invalid" }) : reply(r, 200, { id }),
+  );
+  const store = newStore(t, { client: connect(t, url) });
+  store.init({ windowMs: HOUR_MS, limit: 2, skipSuccessfulRequests: true });
+  await store.increment("ann");
+  for (let i = 0; i < 2; i++) await store.decrement("ann");
+  const released = requests.filter(({ path }) => path === "/v1/release").map(({ body }) => body.id);
+  assert.deepEqual(released, [requests[0].body.id]);
+});
+
+test("an operator's reset, override, block and shadow mode apply", async (t) => {
+  for (const [kind, limit] of [
+    ["sliding", 2],
+    ["window", 2],
+    ["window", () => 2],
+  ]) {
+    const name = uniqueName();
+    const options = { store: newStore(t, { name, kind }), limit, skipSuccessfulRequests: true };
+    const { statuses, hits, limiter } = await serve(t, options);
+    const budget = `${name}/${kind}-per-1h:inline`;
+    const operate = (group, verb, ...args) =>
+      leased(group, verb, budget, ...args, "--endpoints", agent.node);
+    assert.deepEqual(await statuses(401, 401, 401, 401), [401, 401, 429, 429]);
+    await (kind === "window" ? limiter.resetKey("ann") : operate("key", "reset", "ann"));
+    await hits(0);
+    await eventually(() => statuses(200), [200]);
+    assert.deepEqual(await statuses(200, 200, 200), [200, 200, 200]);
+    await hits(0);
+    await operate("key", "set", "bob", "--limit", "requests=1");
+    assert.deepEqual(await statuses("401?key=bob", "401?key=bob"), [401, 429]);
+    await operate("key", "block", "eve");
+    assert.deepEqual(await statuses("200?key=eve"), [429]);
+    const file = join(tempDir(), "budget.json");
+    const limits = [{ metric: "requests", kind, amount: 2 ** 52, per: "1h" }];
+    const shadow = { name: budget, keyed: true, mode: "shadow", limits };
+    writeFileSync(file, JSON.stringify({ budgets: [shadow] }));
+    await leased("budget", "apply", "--file", file, "--yes", "--endpoints", agent.node);
+    await eventually(() => statuses(401, 401, 401, "200?key=eve"), [401, 401, 401, 429]);
+  }
 });
 
 test("a budget's limit applies, whatever the middleware's is", async (t) => {
@@ -227,13 +323,29 @@ test("a limit function keeps the count when its value changes", async (t) => {
   await hits(0);
 });
 
-test("with a limit function, each request of a burst gets its own count", async (t) => {
-  for (const skipFailedRequests of [false, true]) {
-    const store = newStore(t);
-    store.init({ windowMs: HOUR_MS, limit: () => 3, skipFailedRequests });
-    const hits = await Promise.all(Array.from({ length: 6 }, () => store.increment("ann")));
-    assert.deepEqual(hits.map(({ totalHits }) => totalHits).sort(), [1, 2, 3, 4, 5, 6]);
+test("each request of a burst gets its own count", async (t) => {
+  for (const [limit, skipFailedRequests, processes] of [
+    [3, false, 3],
+    [3, true, 1],
+    [0, true, 3],
+    [() => 3, false, 3],
+    [() => 3, true, 3],
+  ]) {
+    const name = uniqueName();
+    const stores = Array.from({ length: processes }, () => newStore(t, { name }));
+    for (const store of stores) store.init({ windowMs: HOUR_MS, limit, skipFailedRequests });
+    const calls = Array.from({ length: 9 }, (_, i) => stores[i % processes].increment("ann"));
+    const hits = (await Promise.all(calls)).map(({ totalHits }) => totalHits);
+    assert.deepEqual(hits.sort(), [1, 2, 3, 4, 5, 6, 7, 8, 9], `${limit}, ${skipFailedRequests}`);
   }
+});
+
+test("a limit function uses a fixed window, which ends although a client retries", async (t) => {
+  const warnings = t.mock.method(process, "emitWarning", () => undefined);
+  const options = { store: newStore(t, { kind: "sliding" }), windowMs: 1_000, limit: () => 1 };
+  const { statuses } = await serve(t, options);
+  for (const status of [429, 200]) await eventually(() => statuses(200), [status]);
+  assert.match(warnings.mock.calls[0].arguments[0], /uses a fixed window/);
 });
 
 /** Starts an agent that counts requests, either for all amounts together or for each. */
