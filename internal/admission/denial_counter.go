@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"hash/maphash"
+	"strconv"
 	"sync"
 	"time"
 
@@ -31,70 +32,90 @@ type denialCount struct {
 	expiresAt time.Time // when the whole limit is available again
 }
 
+// Denials is an account's count in a DenialCounter.
+type Denials struct {
+	Count int64
+	// ID is empty if the account has no count. While it stays the same, a denial leaves the count only
+	// by a refund, or because the account has restarted from 0. A caller that finds the count at 0 so
+	// knows that its own denials are gone, and that its next refund is due from the account.
+	ID string
+}
+
 // NewDenialCounter returns an empty counter.
 func NewDenialCounter() *DenialCounter {
 	return &DenialCounter{id: rand.Text(), seed: maphash.MakeSeed(),
 		counts: map[uint64]denialCount{}}
 }
 
-// ID identifies the counter, for callers that reach several agents at one address.
-func (c *DenialCounter) ID() string { return c.id }
-
 // Decide calls decide. If that denies the request, Decide counts the denial and returns the
-// account's count. An admission clears the count: it follows a reset, a refund or a new window.
+// account's count. An admission clears the count.
 func (c *DenialCounter) Decide(
 	ctx context.Context, r Request, decide func(context.Context, Request) Decision,
-) (d Decision, denials int64) {
+) (Decision, Denials) {
 	account := c.accountHash(r)
 	c.mu.Lock()
-	serialAtStart := c.serial
+	before := c.currentLocked(account)
 	c.mu.Unlock()
-	d = decide(ctx, r)
+	d := decide(ctx, r)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	count := c.currentLocked(account)
-	if d.Outcome != Denied {
-		// In a burst, an admission can return after the first denials, which it must not clear.
-		if d.Outcome == Allowed && count.serial <= serialAtStart {
-			delete(c.counts, account)
+	switch {
+	case d.Outcome == Denied:
+		if count.serial == 0 {
+			c.evictLocked()
+			c.serial++
+			count.serial = c.serial
 		}
-		return d, 0
+		if count.denials++; count.denials == 1 {
+			count.expiresAt = time.Now().Add(max(d.Reset, d.RetryAfter))
+		}
+		c.counts[account] = count
+		return d, c.export(count)
+	case d.Outcome != Allowed || before.denials == 0 || count.denials == 0:
+		// In a burst, an admission can return after the first denials, which it must not clear.
+	case d.Remaining >= d.Limit-1: // the account was empty, as after a reset
+		count.denials = 0
+		c.counts[account] = count
+	default:
+		delete(c.counts, account)
 	}
-	if count.denials == 0 {
-		c.evictLocked()
-		c.serial++
-		count = denialCount{serial: c.serial, expiresAt: time.Now().Add(max(d.Reset, d.RetryAfter))}
-	}
-	count.denials++
-	c.counts[account] = count
-	return d, count.denials
+	return d, Denials{}
 }
 
-// Count returns the count of a request's account. The caller must have authorized the request.
-func (c *DenialCounter) Count(r Request) int64 {
+// Get returns the count of a request's account. The caller must have authorized the request.
+func (c *DenialCounter) Get(r Request) Denials {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.currentLocked(c.accountHash(r)).denials
+	return c.export(c.currentLocked(c.accountHash(r)))
 }
 
-// decrement subtracts one denial from an account's count, and reports whether it had one.
-func (c *DenialCounter) decrement(account uint64) bool {
+// decrement subtracts one denial from an account's count, and returns the count before that.
+func (c *DenialCounter) decrement(account uint64) Denials {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	count := c.currentLocked(account)
-	if count.denials == 0 {
-		return false
+	before := c.export(count)
+	if count.denials > 0 {
+		count.denials--
+		c.counts[account] = count
 	}
-	count.denials--
-	c.counts[account] = count
-	return true
+	return before
 }
 
 func (c *DenialCounter) currentLocked(account uint64) denialCount {
-	if count := c.counts[account]; time.Now().Before(count.expiresAt) {
-		return count
+	count := c.counts[account]
+	if !time.Now().Before(count.expiresAt) {
+		count.denials = 0
 	}
-	return denialCount{}
+	return count
+}
+
+func (c *DenialCounter) export(count denialCount) Denials {
+	if count.serial == 0 {
+		return Denials{}
+	}
+	return Denials{Count: count.denials, ID: c.id + "-" + strconv.FormatUint(count.serial, 10)}
 }
 
 // evictLocked drops a random count if the table is full.

@@ -5,6 +5,9 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
 )
 
 func denyForAnHour(context.Context, Request) Decision {
@@ -21,13 +24,29 @@ func TestDenialCounterIsBounded(t *testing.T) {
 	}
 }
 
+// TestDenialsIDShowsLostDenials: a caller that missed the loss refunded other requests for its
+// denied ones, so a key got more than its limit.
+func TestDenialsIDShowsLostDenials(t *testing.T) {
+	for remaining, wantSame := range map[budget.Credits]bool{0: false, 4: true} {
+		c, r := NewDenialCounter(), Request{Budget: "b"}
+		_, denied := c.Decide(t.Context(), r, denyForAnHour)
+		c.Decide(t.Context(), r, func(context.Context, Request) Decision {
+			return Decision{Outcome: Allowed, Quota: client.Quota{Limit: 5, Remaining: remaining}}
+		})
+		if got := c.Get(r); got.Count != 0 || (got.ID == denied.ID) != wantSame {
+			t.Errorf("%d remaining: got %+v after %+v, want 0 and same ID %t",
+				remaining, got, denied, wantSame)
+		}
+	}
+}
+
 func TestSlowAdmissionKeepsLaterDenials(t *testing.T) {
 	c, r := NewDenialCounter(), Request{Budget: "b"}
 	c.Decide(t.Context(), r, func(ctx context.Context, r Request) Decision {
 		c.Decide(ctx, r, denyForAnHour)
 		return Decision{Outcome: Allowed}
 	})
-	if got := c.Count(r); got != 1 {
+	if got := c.Get(r).Count; got != 1 {
 		t.Errorf("got %d denials, want 1", got)
 	}
 }

@@ -7,27 +7,37 @@ import (
 	"github.com/leased-io/leased/internal/admission/authz"
 )
 
-// Refund subtracts one request from an account without a reservation, and reports whether it found
-// one. It takes a denial that the counter has or, unless deniedOnly is set, credits each of the
-// budget's own limits that has usage. A credit needs the permissions of Reset, and is audited.
+// RefundResult is the result of Refund.
+type RefundResult struct {
+	// Refunded is false if the account had no request to subtract.
+	Refunded bool
+	// DenialsID is the Denials.ID of the account.
+	DenialsID string
+}
+
+// Refund subtracts one request from an account without a reservation. It takes a denial that the
+// counter has or, unless deniedOnly is set, credits each of the budget's own limits that has usage.
+// A credit needs the permissions of Reset, and is audited.
 func (s *Service) Refund(
 	ctx context.Context, r Request, counter *DenialCounter, deniedOnly bool,
-) (d Decision, refunded bool) {
+) (result RefundResult, d Decision) {
 	account := counter.accountHash(r)
 	r.readOnly, r.exactLabels = true, true // a refund starts no window
 	d = s.run(ctx, OpPeek, r, func(ctx context.Context, r Request) Decision {
 		_, _, err := s.checkAccount(ctx, r)
 		if err == nil {
-			if refunded = counter.decrement(account); !refunded && !deniedOnly {
-				refunded, err = s.creditOne(ctx, r)
-			}
+			denials := counter.decrement(account)
+			result = RefundResult{Refunded: denials.Count > 0, DenialsID: denials.ID}
+		}
+		if err == nil && !result.Refunded && !deniedOnly {
+			result.Refunded, err = s.creditOne(ctx, r)
 		}
 		if err != nil {
 			return rejection(err)
 		}
 		return Decision{Outcome: Allowed}
 	})
-	return d, refunded
+	return result, d
 }
 
 // creditOne credits the limits that have usage. It reads them first, because a fixed window would

@@ -24,7 +24,7 @@ type refundRequest struct {
 type refundResponse struct {
 	Allowed   bool   `json:"allowed"`
 	Refunded  bool   `json:"refunded"`
-	CounterID string `json:"counter_id"`
+	DenialsID string `json:"denials_id,omitempty"`
 }
 
 // serveCounted is serveAdmission for an operation that accepts the denialsHeader. If counts is
@@ -47,21 +47,21 @@ func serveCounted[B accountBody](h *handler, op operation, counts bool) http.Han
 			return
 		}
 		var d admission.Decision
-		var denials int64
+		var denials admission.Denials
 		if counts {
 			d, denials = h.denials.Decide(r.Context(), request, op)
 		} else if d = op(r.Context(), request); d.Outcome == admission.Denied {
-			denials = h.denials.Count(request)
+			denials = h.denials.Get(request)
 		}
 		switch {
 		case d.Held:
 			serveHeld(w, r, h.service, d)
-		case denials == 0:
+		case denials.Count == 0:
 			writeDecision(w, &d)
 		default:
 			ratelimithttp.SetHeaders(w.Header(), &d)
 			body := resultOf(&d)
-			body.Denials, body.CounterID = denials, h.denials.ID()
+			body.Denials, body.DenialsID = denials.Count, denials.ID
 			writeResult(w, body.Problem, body)
 		}
 	}
@@ -81,10 +81,10 @@ func (h *handler) refund(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	request.Caller = callerOf(r)
-	d, refunded := h.service.Refund(r.Context(), request, h.denials, body.DeniedOnly)
+	refund, d := h.service.Refund(r.Context(), request, h.denials, body.DeniedOnly)
 	if d.Outcome != admission.Allowed {
 		writeDecision(w, &d)
 		return
 	}
-	writeJSON(w, refundResponse{Allowed: true, Refunded: refunded, CounterID: h.denials.ID()})
+	writeJSON(w, refundResponse{Allowed: true, Refunded: refund.Refunded, DenialsID: refund.DenialsID})
 }

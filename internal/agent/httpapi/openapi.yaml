@@ -284,11 +284,11 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [allowed, refunded, counter_id]
+                required: [allowed, refunded]
                 properties:
                   allowed: {const: true}
                   refunded: {type: boolean}
-                  counter_id: {type: string}
+                  denials_id: {type: string}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Error"}
   /v1/reset-all:
@@ -749,7 +749,7 @@ components:
           type: integer
           minimum: 1
           description: With `X-Leased-Denials`, the account's denials at this agent since its last admission.
-        counter_id: {type: string, description: Identifies the agent process that has counted `denials`.}
+        denials_id: {type: string, description: Identifies the count in `denials`.}
         queue_position:
           type: integer
           minimum: 1

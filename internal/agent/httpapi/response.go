@@ -24,7 +24,7 @@ type result struct {
 
 	QueuePosition int    `json:"queue_position,omitempty"`
 	Denials       int64  `json:"denials,omitempty"`
-	CounterID     string `json:"counter_id,omitempty"`
+	DenialsID     string `json:"denials_id,omitempty"`
 }
 
 type quota struct {

@@ -14,7 +14,7 @@ const MAX_OPEN = 1_000;
 /** The longest TTL of a local reservation, and the shortest of a durable one. */
 const MAX_TTL_MS = 900_000;
 const MIN_TTL_MS = 1_000;
-/** How long after its retry time the middleware may still be responding to a denied request. */
+/** How long the middleware may take to respond to a denied request, and to refund it. */
 const RESPONSE_MS = 1_000;
 /** The calls of one key that are serialized. Further ones overlap, and may count each other. */
 const MAX_SERIALIZED = 64;
@@ -25,7 +25,7 @@ export const COUNT_DENIALS = { "x-leased-denials": "count" };
 /** A response to a request with `COUNT_DENIALS`, or of `/v1/refund`. */
 export interface CountedBody extends Body {
   denials?: number;
-  counter_id?: string;
+  denials_id?: string;
   refunded?: boolean;
 }
 
@@ -40,8 +40,8 @@ interface Denials {
   count: number;
   latestAt: number;
   expiresAt: number;
-  /** Is set if a single agent has counted all of them. */
-  counterId: string | undefined;
+  /** Is set if all of them are in one count of an agent. */
+  id: string | undefined;
 }
 
 /**
@@ -72,9 +72,12 @@ export class Charges {
     const sentAt = performance.now();
     const grant = await budget.session.admit({ ...this.#call(placement), headers }, { key });
     if (!grant.decision.allowed) return grant;
-    // After a reset or in a new window, earlier denials must not absorb this request's refund.
-    const earlier = (this.#denials.get(key)?.latestAt ?? Infinity) <= sentAt;
-    if (earlier && !this.refundsDenied) this.#denials.delete(key);
+    // Earlier denials must not absorb this request's refund, but their own refunds may be pending.
+    const { limit = 0, remaining } = grant.decision;
+    const wasEmpty = remaining === limit - 1; // after a reset, or in a new window
+    const latestAt = this.#denials.get(key)?.latestAt ?? Infinity;
+    const obsolete = latestAt <= sentAt - (wasEmpty ? 0 : RESPONSE_MS);
+    if (obsolete && !this.refundsDenied) this.#denials.delete(key);
     if (placement) this.#track({ key, reservation: new Reservation(grant, undefined), sentAt });
     return grant;
   }
@@ -95,12 +98,12 @@ export class Charges {
   }
 
   /** Records a request that was denied without a charge, and returns the key's denials. */
-  deny(key: string, retryMs: number, { denials, counter_id }: CountedBody = {}): number {
+  deny(key: string, retryMs: number, { denials, denials_id }: CountedBody = {}): number {
     const [now, known] = [performance.now(), this.#currentDenials(key)];
     const count = (known?.count ?? 0) + 1;
     const expiresAt = Math.max(known?.expiresAt ?? 0, now + retryMs + RESPONSE_MS);
-    const counterId = !known || known.counterId === counter_id ? counter_id : undefined;
-    this.#denials.set(key, { count, latestAt: now, expiresAt, counterId });
+    const id = !known || known.id === denials_id ? denials_id : undefined;
+    this.#denials.set(key, { count, latestAt: now, expiresAt, id });
     return denials ?? count;
   }
 
@@ -134,8 +137,8 @@ export class Charges {
       const response = await sendRefund(budget, key, true).catch(() => undefined);
       if (response?.refunded) return;
       // A denied request must never refund an admitted one. This store's denials are void only if
-      // the agent that counted them has none left, because other refunds have taken them.
-      const taken = response !== undefined && response.counter_id === denials?.counterId;
+      // the agent's count still exists, and other refunds have taken them.
+      const taken = denials?.id !== undefined && response?.denials_id === denials.id;
       if (denials && (this.refundsDenied || !taken)) return;
     }
     const index = this.#open.findLastIndex((open) => open.key === key);

@@ -244,6 +244,22 @@ test("a denied request refunds nothing at an agent that has not counted it", asy
   }
 });
 
+test("the late refund of a denied request does not refund a later admission", async (t) => {
+  const name = uniqueName();
+  const [store, other] = [newStore(t, { name }), newStore(t, { name })];
+  store.init({ windowMs: HOUR_MS, limit: 2, skipSuccessfulRequests: true });
+  // This store's refunds bypass the agent's count of denials, like those at another agent.
+  other.init({ windowMs: HOUR_MS, limit: 2, skipFailedRequests: true });
+  const now = performance.now();
+  t.mock.method(performance, "now", () => now);
+  const hit = async (s) => (await s.increment("ann")).totalHits;
+  assert.deepEqual([await hit(store), await hit(other), await hit(store)], [1, 2, 3]);
+  await other.decrement("ann");
+  assert.equal(await hit(store), 2);
+  await store.decrement("ann");
+  assert.equal(await hit(store), 3);
+});
+
 test("an agent without /v1/refund refunds reservations", async (t) => {
   const { url, requests } = await fakeAgent(t, ({ path, body: { id } }, r) =>
     path === "/v1/refund" ? reply(r, 404, { code: "invalid" }) : reply(r, 200, { id }),
