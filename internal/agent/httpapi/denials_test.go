@@ -64,7 +64,7 @@ func TestDenialsAreCountedUntilAnAdmission(t *testing.T) {
 		want("check", `"key":"bob"`, respondsOK, respondsOK, respondsOK, respondsDenied(1))
 		want("reset", ann, respondsOK)
 		want("check", ann, respondsOK, respondsOK, respondsOK, respondsDenied(1))
-		time.Sleep(time.Hour)
+		time.Sleep(time.Hour) //nolint:forbidigo // in a synctest bubble
 		want("refund", ann+`,"denied_only":true`, respondsOK)
 		want("reserve", ann+`,"timeout_ms":1`, countedResponse{Status: http.StatusBadRequest})
 	})
