@@ -70,9 +70,12 @@ linters:
             - "${base-path}/internal/cluster/parts/**"
             - "${base-path}/fsm/**"
             - "${base-path}/internal/cluster/direct/**"
+            - "${base-path}/internal/cluster/keymatch/**"
             - "${base-path}/internal/cluster/unreplicated/**"
             - "${base-path}/spec/twin/**"
             - "!$test"
+          allow:
+            - net/netip # parses addresses, without I/O
           deny:
             - pkg: os
               desc: a pure package does no I/O; take an io.Reader or io.Writer

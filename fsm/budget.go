@@ -73,6 +73,7 @@ func (s *State) storeBudget(old *policy, b budget.Budget) Result {
 	}
 	overspend := s.ledger.OverspendToCarry(oldDef, b)
 	limits, complies, carryCredits := s.ledger.Put(oldDef, b, p.settings)
+	s.resolveByName(p)
 	p.setLimits(limits)
 	if !p.Keyed {
 		s.dropKeys(p)

@@ -98,6 +98,7 @@ const (
 	featureBudgetResume   = feature(version9) // budgets are resumed individually: Resume.Budget
 	featureSources        = feature(version9) // budgets and keys record their sources: sources.go
 
+	featureCallerNames    = feature(version9) // settings apply by name and network: keymatch
 	featureNamedAccounts  = feature(version9) // a key inherits only its own usage: template.go
 	featureResizedBuckets = feature(version9) // a larger burst adds tokens: ledger/bucket_resize.go
 	featureDefaultMetric  = feature(version9) // edits keep the meaning of a default cost

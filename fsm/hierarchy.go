@@ -125,7 +125,7 @@ func (sc *scope) limitsForKeys() []budget.Limit {
 func (sc *scope) overriddenLimits() (limits []budget.Limit) {
 	for i := range sc.states {
 		l, key := sc.view(i)
-		if sc.amount == 0 && sc.policies[sc.policyIndex[i]].settings.Get(key) == nil {
+		if sc.amount == 0 && sc.policies[sc.policyIndex[i]].settings.Effective(key) == nil {
 			continue
 		}
 		if limits == nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 )
 
 // Every change gives a budget a new revision, but a change of one key's override outdates only the
@@ -50,9 +51,10 @@ func (p *policy) history() keyChanges {
 // reviseKey is revise after a change of one key. The empty key stands for all keys.
 func (s *State) reviseKey(p *policy, key string) { s.reviseKeys(p, []string{key}) }
 
-// reviseKeys is revise after a change of 1..maxKeyChanges keys.
+// reviseKeys is revise after a change of 1..maxKeyChanges keys. A network counts as all keys.
 func (s *State) reviseKeys(p *policy, keys []string) {
-	if keys[0] == "" || !s.version.has(featureKeyChanges) {
+	if keys[0] == "" || !s.version.has(featureKeyChanges) ||
+		s.ResolvesNames() && slices.ContainsFunc(keys, keymatch.IsIndexed) {
 		s.revise(p)
 		return
 	}
@@ -102,8 +104,10 @@ func (sc *scope) isCurrent(revision uint64) bool {
 		if p.changes == nil || p.revision <= revision {
 			continue
 		}
-		if i, found := p.changes.find(sc.keys[level]); found && p.changes.Keys[i].Revision > revision {
-			return false
+		for _, key := range [...]string{sc.keys[level], p.settings.Name(sc.keys[level])} {
+			if i, found := p.changes.find(key); found && p.changes.Keys[i].Revision > revision {
+				return false
+			}
 		}
 	}
 	return true
@@ -146,12 +150,15 @@ func (s *State) KeyChangesAfter(name string, after uint64, most int) KeyChanges 
 	var all []change
 	for _, up := range h.policies {
 		for _, c := range up.history().Keys {
-			if c.Revision > out.Since {
-				all = append(all, change{c, up})
+			if c.Revision <= out.Since {
+				continue
+			}
+			for _, account := range s.accountsToNotify(up, c.Key) {
+				all = append(all, change{keyChange{account, c.Revision}, up})
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b change) int { return cmp.Compare(a.Revision, b.Revision) })
+	slices.SortStableFunc(all, func(a, b change) int { return cmp.Compare(a.Revision, b.Revision) })
 	if over := len(all) - most; over > 0 {
 		out.Since, all = all[over-1].Revision, all[over:]
 	}
@@ -161,6 +168,16 @@ func (s *State) KeyChangesAfter(name string, after uint64, most int) KeyChanges 
 		}
 	}
 	return out
+}
+
+// accountsToNotify returns the accounts that a watch names after a change of a key. Clients derive
+// the accounts of later alternatives themselves, except those up to 0.4.0. So the watch names
+// those of addresses and hashes, which are what such alternatives usually have.
+func (s *State) accountsToNotify(p *policy, key string) []string {
+	if _, isAddress := keymatch.Network(key); s.ResolvesNames() && (isAddress || key[0] == '%') {
+		return keymatch.Accounts(p.template, key)
+	}
+	return []string{key}
 }
 
 // keyChangesOK: the changes of keys are bounded and in order, and the last of them made the

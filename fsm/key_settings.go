@@ -3,20 +3,71 @@ package fsm
 import (
 	"slices"
 
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/trace"
 )
 
 // changeKey replaces a key's settings. The caller must revise the budget.
 func (s *State) changeKey(p *policy, key string, next *keys.Settings) {
-	old := p.settings.Get(key)
-	s.ledger.ChangeKey(p.Name, key, old, next, func() {
-		s.keys.Put(p.settings, key, next)
-		if s.sink != nil && (old.Plan() != next.Plan() || old.Block() != next.Block()) {
-			s.emit(keyEvent(p.Name, key, next))
+	old, accounts := p.settings.Get(key), []string{key}
+	if s.version.has(featureCallerNames) {
+		accounts = append(accounts, p.bucketsOf(key)...)
+	}
+	s.adaptAccounts(p, accounts, func() { s.keys.Put(p.settings, key, next) })
+	if s.sink != nil && (old.Plan() != next.Plan() || old.Block() != next.Block()) {
+		s.emit(keyEvent(p.Name, key, next))
+	}
+	s.ledger.EmitOverrides(p.Name, key, old, next)
+}
+
+// bucketsOf returns the other accounts whose token buckets may refill at a key's rate.
+func (p *policy) bucketsOf(key string) []string {
+	if !slices.ContainsFunc(p.Limits, budget.Limit.Refills) {
+		return nil
+	}
+	return slices.DeleteFunc(keymatch.Accounts(p.template, key)[1:],
+		func(account string) bool { return !p.states[0].StoresAccount(account) })
+}
+
+// adaptAccounts calls change, which modifies the budget's key settings, and adapts distinct
+// accounts to their new effective settings.
+func (s *State) adaptAccounts(p *policy, accounts []string, change func()) {
+	before := make([]*keys.Settings, len(accounts))
+	for i, account := range accounts {
+		before[i] = p.settings.Effective(account)
+	}
+	change()
+	for i, account := range accounts {
+		after := p.settings.Effective(account)
+		p.settings.Pin(account, before[i])
+		s.ledger.ChangeKey(p.Name, account, before[i], after, p.settings.Unpin)
+	}
+}
+
+// startCallerNames applies the settings of names to their accounts after the upgrade to version 9.
+func (s *State) startCallerNames() {
+	for _, name := range s.BudgetNames() {
+		p := s.budgets[name]
+		var accounts []string
+		for key := range p.settings.After("") {
+			accounts = append(accounts, p.bucketsOf(key)...)
 		}
-	})
+		slices.Sort(accounts)
+		s.adaptAccounts(p, slices.Compact(accounts), func() { p.settings.ResolveByName(p.template) })
+		if p.settings.Len() > 0 {
+			s.revise(p)
+		}
+	}
+}
+
+// resolveByName passes the budget's template to its key table, from version 9 on.
+func (s *State) resolveByName(p *policy) {
+	if s.version.has(featureCallerNames) {
+		p.settings.ResolveByName(p.template)
+	}
 }
 
 func keyEvent(budgetName, key string, settings *keys.Settings) trace.Event {

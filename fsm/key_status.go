@@ -34,6 +34,22 @@ func (s *State) KeySettings(name, key string, now budget.Instant) (budget.KeySet
 	return k, !k.Empty()
 }
 
+// EffectiveSettings returns the settings that apply to an account at now, and the other keys that
+// they come from. Package keymatch has the rules, which apply if ResolvesNames.
+func (s *State) EffectiveSettings(
+	name, account string, now budget.Instant,
+) (k budget.KeySettings, sources []string) {
+	p := s.budgets[name]
+	if p == nil {
+		return budget.KeySettings{Key: account}, nil
+	}
+	k = p.describeKey(account, p.settings.Effective(account), max(now, s.t))
+	return k, p.settings.Sources(account)
+}
+
+// ResolvesNames reports whether the settings of a name or a network apply to its accounts.
+func (s *State) ResolvesNames() bool { return s.version.has(featureCallerNames) }
+
 // ListKeySettings returns the settings of at most n keys after cursor, in the byte order of keys.
 // The empty cursor is the beginning. Next is the cursor of the next page, or empty after the last.
 // A page may be short, or even empty, although others follow.

@@ -157,9 +157,8 @@ func (s *State) accountRows(
 	rows := make([]AccountRow, len(keys))
 	for i, key := range keys {
 		rows[i].Key = key
-		if settings, ok := s.KeySettings(p.Name, key, now); ok {
-			rows[i].Plan, rows[i].Blocked = settings.Plan, settings.Blocked
-		}
+		settings := p.settings.Effective(key)
+		rows[i].Plan, rows[i].Blocked = settings.Plan(), settings.Block().InForce(max(now, s.t))
 	}
 	for _, l := range p.states {
 		sum := func(key string) budget.Credits { return leased[limitKey{l.Serial(), key}] }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -100,11 +101,20 @@ func compareAccess(source, restored *fsm.State) {
 	mustEqual("object owners", was, is)
 }
 
+// comparableKeys returns the accounts that have the same settings in both states. A cluster that is
+// restored at version 9 gives accounts the settings of their names, which an earlier one does not.
+func comparableKeys(source, restored *fsm.State, b budget.Budget) []string {
+	return slices.DeleteFunc(accountKeys(b, allCallerNames), func(key string) bool {
+		_, inherited := restored.EffectiveSettings(b.Name, key, restored.T())
+		return len(inherited) > 0 && !source.ResolvesNames()
+	})
+}
+
 // compareBudgets compares the definitions, and the settings, limits and usage of each key.
 func compareBudgets(source, restored *fsm.State) {
 	mustEqual("budgets", source.BudgetNames(), restored.BudgetNames())
 	for _, b := range source.Budgets(source.T()) {
-		for _, key := range accountKeys(b.Budget) {
+		for _, key := range comparableKeys(source, restored, b.Budget) {
 			was, _ := source.Budget(b.Budget.Name, key)
 			is, _ := restored.Budget(b.Budget.Name, key)
 			what := fmt.Sprintf("budget %q key %q", b.Budget.Name, key)

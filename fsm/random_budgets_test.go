@@ -34,6 +34,10 @@ const (
 var (
 	keyNames  = []string{"k", "l"}
 	planNames = []string{"free", "pro"}
+	// callerNames are the keys of a world. In the later pairs, the second has settings of the first.
+	callerNames = [][]string{keyNames, keyNames, keyNames, {"k", "%2:k"},
+		{"2001:db8::1", "%3:2001:db8::/64"}, {"192.0.2.0/24", "%2:192.0.2.1"}}
+	allCallerNames = slices.Compact(slices.Sorted(slices.Values(slices.Concat(callerNames...))))
 )
 
 func (w *world) budgetName() string {
@@ -59,11 +63,11 @@ func (w *world) expect(revision uint64) uint64 {
 }
 
 // accountKeys returns the keys that sessions can have in a budget.
-func accountKeys(b budget.Budget) (keys []string) {
+func accountKeys(b budget.Budget, names []string) (keys []string) {
 	if !b.Keyed {
 		return []string{""}
 	}
-	for _, name := range keyNames {
+	for _, name := range names {
 		key, err := b.KeyTemplate().Key(budget.Labels{{Name: "key", Value: name},
 			{Name: "team", Value: "a"}})
 		if err != nil {
@@ -289,7 +293,7 @@ func (w *world) setLimit(b budget.Budget, revision uint64) {
 		c.Amount, c.Burst, c.Block, c.For = a.Amount, a.Burst, a.Amount == 0, w.lifetime()
 	}
 	if w.oneIn(3) {
-		c.Key = pick(w, accountKeys(b)...)
+		c.Key = pick(w, accountKeys(b, w.names)...)
 	}
 	w.batch(fsm.Command{SetLimit: c})
 }
@@ -298,7 +302,7 @@ func (w *world) setKeys() {
 	b, revision := w.budget()
 	c := &fsm.SetKeys{Budget: b.Name, Expect: w.expect(revision),
 		Fields: budget.KeyFields(1 + w.IntN(int(budget.KeyAll)))}
-	keys := accountKeys(b)
+	keys := accountKeys(b, w.names)
 	for _, key := range pick(w, keys, keys[:1], keys[len(keys)-1:]) {
 		k := budget.KeySettings{Key: key, Plan: pick(w, "", planNames[0], planNames[1])}
 		if w.oneIn(6) {
@@ -325,7 +329,7 @@ func (w *world) credit() {
 		count.credits++
 	}
 	c := &fsm.Credit{ID: strconv.Itoa(count.credits), Budget: b.Name,
-		Key: pick(w, accountKeys(b)...), Reset: w.oneIn(3)}
+		Key: pick(w, accountKeys(b, w.names)...), Reset: w.oneIn(3)}
 	if !c.Reset {
 		c.Amount, c.Metric = w.amount(5, 30, 200), "tokens"
 	}

@@ -136,7 +136,7 @@ func (w *world) restoreBackup() {
 func (w *world) loadUsage() {
 	b, _ := w.budget()
 	c := &fsm.Load{Backup: testBackupID, Budget: b.Name}
-	for _, key := range accountKeys(b) {
+	for _, key := range accountKeys(b, w.names) {
 		st, _ := w.state.BudgetAt(b.Name, key, w.now)
 		for i, l := range st.Limits {
 			c.Usage = append(c.Usage, budget.CarriedUsage{Limit: i, Key: key, Window: l.Window,

@@ -37,7 +37,7 @@ type holders struct{ list []*holder }
 
 // labels returns values for some names of labels.
 func (w *world) labels(names []string) (labels budget.Labels) {
-	values := map[string]string{"key": pick(w, keyNames...), "team": "a", "tenant": pick(w, "a", "b")}
+	values := map[string]string{"key": pick(w, w.names...), "team": "a", "tenant": pick(w, "a", "b")}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		labels = append(labels, budget.Label{Name: name, Value: values[name]})
 	}

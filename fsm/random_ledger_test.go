@@ -38,7 +38,7 @@ func (w *world) loadHistory() {
 			Limits: []backup.LimitCredit{{Lease: time.Second, Credited: 3, Debt: 1, Before: 1, Left: 3,
 				Limit: budget.Limit{Metric: "m", Kind: budget.KindWindow, Amount: 5, Per: time.Hour,
 					Slots: 1, Burst: 1, Lease: 1, Align: budget.AlignHour, Zone: "UTC", Blocked: true}}}}}}
-	for _, keys := range [][]string{accountKeys(b), nil} {
+	for _, keys := range [][]string{accountKeys(b, w.names), nil} {
 		h := backup.History{Budget: pick(w, b.Name, "deleted"), Template: "{key}", Metric: "tokens",
 			Retention: budget.History{Hours: 2, Days: 2, Keys: 3}, Keys: keys,
 			Day: int32(startOfTest.Unix()/86400) + pick[int32](w, -70, 0, 1)}
@@ -57,7 +57,7 @@ func (w *world) loadHistory() {
 func (w *world) loadBalances() {
 	b, _ := w.budget()
 	var l backup.Ledger
-	for _, key := range accountKeys(b) {
+	for _, key := range accountKeys(b, w.names) {
 		st, _ := w.state.BudgetAt(b.Name, key, w.now)
 		for i, limit := range st.Limits {
 			list := pick(w, &l.Credits, &l.Debts)
@@ -84,7 +84,7 @@ func compareLedgers(source, restored *fsm.State) {
 		return
 	}
 	for _, b := range source.Budgets(source.T()) {
-		for _, key := range accountKeys(b.Budget) {
+		for _, key := range comparableKeys(source, restored, b.Budget) {
 			compareBalances(source, restored, b.Budget, key)
 		}
 	}

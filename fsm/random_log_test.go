@@ -65,6 +65,7 @@ type world struct {
 	now   budget.Instant // the stamp of the next entry
 	// wide allows periods from a second to a month, and huge the largest amounts.
 	wide, huge bool
+	names      []string // of callers: an element of callerNames
 	// moneyWeight, if not 0, is the tokens that a microdollar costs in every budget.
 	moneyWeight int64
 
@@ -98,7 +99,7 @@ func (w *world) isVersion7() bool { return w.state.Version() >= 7 }
 // runSeed draws and checks the log of one seed. On a failure it prints the shrunk log.
 func runSeed(t *testing.T, seed uint64, covered *coverage) {
 	w := &world{Rand: rand.New(rand.NewPCG(seed, 0)), covered: covered,
-		memories: map[reflect.Type]any{}}
+		memories: map[reflect.Type]any{}, names: callerNames[seed%uint64(len(callerNames))]}
 	w.wide, w.huge = w.oneIn(2), w.oneIn(4)
 	small := w.oneIn(5)
 	w.replicas = newReplicas(t, small)

@@ -193,7 +193,7 @@ func query(s *fsm.State, at budget.Instant) {
 	s.Audit(fsm.AuditQuery{})
 	for _, b := range s.Budgets(at) {
 		name := b.Budget.Name
-		for _, key := range accountKeys(b.Budget) {
+		for _, key := range accountKeys(b.Budget, allCallerNames) {
 			s.BudgetAt(name, key, at)
 			s.Throttles(name, key, at)
 		}

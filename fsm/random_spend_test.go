@@ -180,7 +180,7 @@ func TestRandomSpend(t *testing.T) {
 
 func runSpendSeed(t *testing.T, seed uint64) {
 	w := &world{Rand: rand.New(rand.NewPCG(seed, 1)), covered: &coverage{},
-		memories: map[reflect.Type]any{}, replicas: newReplicas(t, false)}
+		memories: map[reflect.Type]any{}, replicas: newReplicas(t, false), names: keyNames}
 	sink, checkTrace := fsm.CheckedTrace(t)
 	w.state, w.moneyWeight = fsm.New(sink), pick[int64](w, 1, 3)
 	w.state.CompactEarly()

@@ -153,6 +153,7 @@ func (s *State) readBudget(in *codec.Reader) error {
 	p := &policy{Budget: item.Budget, revision: item.Revision, changes: item.Changes,
 		template: item.Budget.KeyTemplate(), settings: settings}
 	s.budgets[p.Name] = p
+	s.resolveByName(p)
 	p.setLimits(limits)
 	for i, l := range limits {
 		if err := s.readLegacyOverrides(p, l, item.States[i].Overrides); err != nil {

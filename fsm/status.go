@@ -53,7 +53,7 @@ func (s *State) budgetStatus(
 	}
 	st := BudgetStatus{Budget: p.definition(), Revision: p.revision, Idle: p.settings.Len() == 0,
 		Overrides: p.listOverrides(key, others, now), OverrideCount: p.countOverrides(),
-		Key: p.describeKey(key, p.settings.Get(key), now)}
+		Key: p.describeKey(key, p.settings.Effective(key), now)}
 	if st.OverrideCount <= others { // all are listed, except those that have expired by now
 		st.OverrideCount = len(st.Overrides)
 	}

@@ -89,9 +89,13 @@ func (s *State) upgrade(c *Upgrade) Result {
 	}
 	startsCounting := !s.version.has(featureCountedLeases) && c.Version.has(featureCountedLeases)
 	startsLevelModes := !s.version.has(featureLevelModes) && c.Version.has(featureLevelModes)
+	startsCallerNames := !s.version.has(featureCallerNames) && c.Version.has(featureCallerNames)
 	s.setVersion(c.Version)
 	if startsCounting {
 		s.calendar.AssumeLeases(s.t, s.ledger.UncountedLeasesEnd())
+	}
+	if startsCallerNames {
+		s.startCallerNames()
 	}
 	s.separateAccounts()
 	if startsLevelModes {

@@ -53,16 +53,19 @@ func (s *keysServer) GetKey(
 		return nil, invalid(err)
 	}
 	decide := func(ctx context.Context) (*leasedv1.GetKeyResponse, error) {
-		var k budget.KeySettings
+		resp := &leasedv1.GetKeyResponse{}
 		_, err := s.readBudget(ctx, req.GetBudget(), func(st *fsm.State, now budget.Instant) {
-			k, _ = st.KeySettings(req.GetBudget(), req.GetKey(), now)
+			k, _ := st.KeySettings(req.GetBudget(), req.GetKey(), now)
 			k.Record = st.KeyRecord(req.GetBudget(), req.GetKey())
+			if resp.Settings = wire.EncodeKeySettings(k); st.ResolvesNames() {
+				k, resp.Sources = st.EffectiveSettings(req.GetBudget(), req.GetKey(), now)
+				resp.Effective = wire.EncodeKeySettings(k)
+			}
 		})
 		if err != nil {
 			return nil, err
 		}
-		k.Key = req.GetKey()
-		return &leasedv1.GetKeyResponse{Settings: wire.EncodeKeySettings(k)}, nil
+		return resp, nil
 	}
 	return call(ctx, s.Server, leasedv1.Keys_GetKey_FullMethodName, req, decide)
 }

@@ -67,7 +67,7 @@ func (s *usageServer) viewAndYield(read func(*fsm.State)) {
 
 func parseListAccounts(req *leasedv1.ListAccountsRequest) (fsm.AccountQuery, error) {
 	q := fsm.AccountQuery{Budget: req.GetBudget(), Key: req.GetKeys().GetKey(),
-		Prefix: req.GetKeys().GetPrefix(), Cursor: req.GetCursor(), Top: req.GetTop(),
+		Prefix: keyPrefix(req.GetKeys()), Cursor: req.GetCursor(), Top: req.GetTop(),
 		Metric: req.GetMetric(), Per: time.Duration(req.GetPerNanos())}
 	switch n := req.GetPageSize(); {
 	case n > fsm.MaxAccountRows:
@@ -177,7 +177,7 @@ func (s *usageServer) readUsage(q fsm.UsageQuery, resp *leasedv1.GetUsageRespons
 
 func parseGetUsage(req *leasedv1.GetUsageRequest) (fsm.UsageQuery, error) {
 	q := fsm.UsageQuery{Budget: req.GetBudget(), Key: req.GetKeys().GetKey(),
-		Prefix: req.GetKeys().GetPrefix(), Sum: req.GetSum(), Metric: req.GetMetric(),
+		Prefix: keyPrefix(req.GetKeys()), Sum: req.GetSum(), Metric: req.GetMetric(),
 		Cursor: req.GetCursor(), N: fsm.MaxUsageRows, Shadow: req.GetShadow()}
 	if req.GetHourly() {
 		q.By = fsm.ByHour

@@ -3,11 +3,14 @@ package transport
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
@@ -61,7 +64,8 @@ func (s *usageServer) selectKeys(
 		return nil, invalid(err)
 	}
 	readsAll := g.MayRead(name, nil)
-	if readsAll && len(wanted) == 0 {
+	byName := f.GetPrefix() != keyPrefix(f)
+	if readsAll && len(wanted) == 0 && !byName {
 		return nil, nil
 	}
 	match := func(key string) bool {
@@ -70,14 +74,30 @@ func (s *usageServer) selectKeys(
 		if text != "{key}" {
 			labels, _ = template.Match(key)
 		}
-		lacks := func(l budget.Label) bool { return !slices.Contains(labels, l) }
+		lacks := func(l budget.Label) bool {
+			value, _ := labels.Get(l.Name)
+			return value != l.Value && keymatch.Display(value) != l.Value
+		}
 		return key != "" && !slices.ContainsFunc(wanted, lacks) &&
+			(!byName || strings.HasPrefix(keymatch.Display(key), f.GetPrefix())) &&
 			(readsAll || g.MayRead(name, labels) || g.MayRead(name, whole))
 	}
 	if key := f.GetKey(); (key != "" || text == "") && !match(key) {
 		return nil, s.deny(ctx, fmt.Sprintf("read this account of budget %q", name))
 	}
 	return match, nil
+}
+
+// addressPrefix matches the beginning of an IP address.
+var addressPrefix = regexp.MustCompile(`^(\d{1,3}\.|[\da-f]{4}:)[\da-f.:/]*$`)
+
+// keyPrefix returns the filter's prefix if stored keys begin with it. It returns "" for the
+// beginning of an address, which selectKeys compares with the names of accounts instead.
+func keyPrefix(f *leasedv1.KeyFilter) string {
+	if addressPrefix.MatchString(f.GetPrefix()) {
+		return ""
+	}
+	return f.GetPrefix()
 }
 
 // filterFits returns an error if a filter cannot select any key of a template.

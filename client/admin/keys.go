@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"iter"
 
@@ -25,12 +26,34 @@ type KeyCounts struct {
 // neither, only Key is set. Errors match ErrUnknownBudget, ErrInvalid, ErrNotAllowed,
 // ErrUnsupported, ErrClosed, or ErrUnavailable together with ctx's error.
 func (c *Client) GetKey(ctx context.Context, budgetName, key string) (budget.KeySettings, error) {
-	var k budget.KeySettings
+	k, err := c.ResolveKey(ctx, budgetName, key)
+	return k.Stored, err
+}
+
+// ResolvedKey has the settings of a key, and those that apply to its account.
+type ResolvedKey struct {
+	// Stored is the result of GetKey.
+	Stored budget.KeySettings
+	// Effective includes the settings of the account's name, and the blocks of networks that contain
+	// it. Sources are those other keys, in order of precedence.
+	Effective budget.KeySettings
+	Sources   []string
+	// ByName is false before cluster version 9, when only Stored applies and Effective equals it.
+	ByName bool
+}
+
+// ResolveKey is like GetKey, and also returns the settings that apply to the key's account.
+func (c *Client) ResolveKey(ctx context.Context, budgetName, key string) (ResolvedKey, error) {
+	var k ResolvedKey
 	req := &leasedv1.GetKeyRequest{Budget: budgetName, Key: key}
 	err := c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
 		resp, err := leasedv1.NewKeysClient(node).GetKey(ctx, req)
-		if err == nil {
-			k, err = wire.DecodeKeySettings(resp.GetSettings())
+		if err != nil {
+			return err
+		}
+		k.Sources, k.ByName = resp.GetSources(), resp.GetEffective() != nil
+		if k.Stored, err = wire.DecodeKeySettings(resp.GetSettings()); err == nil {
+			k.Effective, err = wire.DecodeKeySettings(cmp.Or(resp.GetEffective(), resp.GetSettings()))
 		}
 		return err
 	})

@@ -35,6 +35,7 @@ type Request struct {
 	// RemoteAddr is the peer of a server, as host:port.
 	RemoteAddr string
 
+	outgoing    bool   // the application sends the request
 	warnNoRoute func() // set if the limiter cannot see the route
 	subtree     string // the pattern that hides the route, if there is one
 }
@@ -86,7 +87,8 @@ func Labels(keys map[string]Key, r *Request) (labels map[string]string, err erro
 
 // Header returns the key that is the value of a header. Keys are visible to the cluster's
 // operators, so Authorization and Cookie are hashed; see also Hashed. A repeated header is an
-// error, because the application might use another value than the limiter.
+// error, because the application might use another value than the limiter. A value that is an IP
+// address gets the prefix "header:", unless the header is named for one, like X-Real-IP.
 func Header(name string) Key {
 	name = http.CanonicalHeaderKey(name)
 	missing := fmt.Errorf("%w: header %s is missing", ErrNoKey, name)
@@ -161,9 +163,14 @@ func Hashed(key Key) Key {
 func Method() Key { return KeyFunc(func(r *Request) (string, error) { return r.Method, nil }) }
 
 // Host returns the key that is Request.Host in lower case, without a trailing dot and without the
-// ports 80 and 443.
+// port. In an outgoing request, a port other than 80 and 443 is part of the key.
 func Host() Key {
-	return Key{of: func(r *Request) (string, error) { return accountkey.Host(r.Host), nil }}
+	return Key{of: func(r *Request) (string, error) {
+		if r.outgoing {
+			return accountkey.Server(r.Host), nil
+		}
+		return accountkey.Host(r.Host), nil
+	}}
 }
 
 // Constant returns the same key for all requests.
@@ -215,8 +222,7 @@ func Join(keys ...Key) Key {
 }
 
 // FirstOf returns the first of the keys that a request has, such as an API key or else the client's
-// address. The second starts with "%2:", and so on, so that no header can name an address's
-// account.
+// address. Each alternative has its own accounts, and the settings of a name apply in all of them.
 func FirstOf(keys ...Key) Key {
 	keys = slices.Clone(keys)
 	return combine(keys, func(r *Request) (text string, err error) {

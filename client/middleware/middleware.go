@@ -152,6 +152,7 @@ func (l *Limiter) logUndecided(err error) {
 
 // send is enter for a client. exit is nil after an error.
 func (l *Limiter) send(r *Request, escapedPath string) (exit func(), err error) {
+	r.outgoing = true
 	each := admission.Request{MaxWait: cmp.Or(l.config.MaxWait, maxWait)}
 	d, exit, err := l.enter(r, escapedPath, each)
 	if err := cmp.Or(err, d.Err); err != nil {

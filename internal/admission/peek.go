@@ -154,11 +154,17 @@ func resolveBlocks(
 	ctx context.Context, c *admin.Client, b admin.BudgetStatus, labels budget.Labels,
 ) {
 	var key string
+	var sources []string
+	applies := func(o admin.Override) bool {
+		return o.Key != "" && (o.Key == key || slices.Contains(sources, o.Key))
+	}
 	readKey := sync.OnceValues(func() (settings budget.KeySettings, err error) {
 		if key, err = b.Budget.KeyTemplate().Key(labels); err != nil || key == "" {
 			return settings, err
 		}
-		return c.GetKey(ctx, b.Budget.Name, key)
+		resolved, err := c.ResolveKey(ctx, b.Budget.Name, key)
+		sources = resolved.Sources
+		return resolved.Effective, err
 	})
 	for i := range b.Limits {
 		u := &b.Limits[i]
@@ -168,9 +174,7 @@ func resolveBlocks(
 		if b.Budget.Mode == budget.ModeShadow {
 			settings, _ := readKey() // if that fails, the block may be an amount of 0
 			u.Limit.KeyBlocked = settings.Blocked || slices.ContainsFunc(b.Overrides,
-				func(o admin.Override) bool {
-					return o.Limit == i && o.Amount == 0 && o.Key != "" && o.Key == key
-				})
+				func(o admin.Override) bool { return o.Limit == i && o.Amount == 0 && applies(o) })
 		}
 		if u.OpensIn >= budget.MaxPer {
 			u.OpensIn = 0
@@ -182,7 +186,7 @@ func resolveBlocks(
 		}
 		ends := settings.BlockedFor
 		for _, o := range b.Overrides {
-			if o.Limit == i && o.Amount == 0 && (o.Key == "" || o.Key == key) {
+			if o.Limit == i && o.Amount == 0 && (o.Key == "" || applies(o)) {
 				ends = max(ends, o.EndsIn)
 			}
 		}

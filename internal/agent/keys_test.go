@@ -71,7 +71,8 @@ func TestKeySettingsWithoutEffectAreLogged(t *testing.T) {
 		if log := f.log.String(); strings.Contains(log, "level=WARN") {
 			t.Errorf("got warnings about sound keys:\n%s", log)
 		}
-		f.writeKeys("x: {blocked: false}, 192.0.2.7: {blocked: true}, 10.0.0.0/8: {blocked: true}")
+		f.writeKeys(`x: {blocked: false}, "192.0.2.7:80": {blocked: true}, ` +
+			"2001:db8::/48: {limits: [{metric: requests, amount: 5}]}")
 		sleep(reloadTime)
 		var warnings string
 		for line := range strings.Lines(f.log.String()) {
@@ -79,10 +80,34 @@ func TestKeySettingsWithoutEffectAreLogged(t *testing.T) {
 				warnings += line
 			}
 		}
-		for _, want := range []string{"%2:192.0.2.7", "IPv4 network", `unblocked: \"x\", \"y\"`} {
+		for _, want := range []string{"has a port", "by /64 network", `unblocked: \"x\", \"y\"`} {
 			if !strings.Contains(warnings, want) {
 				t.Errorf("no warning contains %q:\n%s", want, warnings)
 			}
+		}
+	})
+}
+
+// A file used to match an address only in a rule's first alternative, and a network never.
+func TestAFileNamesCallersBehindAProxy(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		ask := func(status int, address string, headers ...string) {
+			t.Helper()
+			f.want(status, "", "/v1/auth/b/key=header:K,ip", "",
+				append(headers, "X-Forwarded-For", address)...)
+		}
+		f.writeKeys("192.0.2.1: {blocked: true}, 10.0.0.0/8: {blocked: true}, " +
+			`"2001:db8::1": {blocked: true}, "%2:192.0.2.2": {blocked: true}`)
+		f.start()
+		blocked := []string{"192.0.2.1", "10.1.2.3", "2001:db8::2", "192.0.2.2"}
+		for _, address := range blocked {
+			ask(429, address)
+		}
+		ask(200, "192.0.2.3", "K", "192.0.2.1")
+		f.writeKeys("")
+		sleep(reloadTime)
+		for _, address := range blocked {
+			ask(200, address)
 		}
 	})
 }

@@ -101,7 +101,7 @@ func (a *Agent) newMux(kind ListenerKind) *http.ServeMux {
 		return mux
 	}
 	httpapi.Register(mux, a.service)
-	mux.Handle(forwardauth.Prefix, forwardauth.New(a.service))
+	mux.Handle(forwardauth.Prefix, forwardauth.New(a.service, a.config.Logger))
 	if a.envoy != nil {
 		a.envoy.RegisterHTTP(mux)
 	}

@@ -12,8 +12,8 @@ const untilCleared = int64(1600 * 24 * time.Hour)
 // endsBlock reports whether a denial's retry time is the end of a block of its key.
 func (m *model) endsBlock(l *limit, e *trace.Event) bool {
 	until := m.T + e.TTL
-	return e.TTL == untilCleared || until == l.lapses[""] || until == l.lapses[e.Key] ||
-		until == m.keys[l.budget][e.Key].lapse
+	return e.TTL == untilCleared || until == l.lapses[""] || until == l.settingsOf(e.Key).lapse ||
+		until == l.lapses[l.overriddenBy(e.Key)]
 }
 
 // denyBlocked refuses a request because its limit is blocked: nothing is left until an override

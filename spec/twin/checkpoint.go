@@ -106,6 +106,7 @@ func (c *loader) addToLimit(l *limit, s *session, e *trace.Event) bool {
 			own = override{}
 		}
 		l.own[e.Key] = own
+		l.m.indexName(l.budget, e.Key)
 		c.setLapse(l, e)
 	case trace.KindPlan:
 		l.plans[e.Plan] = keyAmount{e.Amount, e.Burst}

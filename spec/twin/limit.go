@@ -347,6 +347,7 @@ func (m *model) changeKey(l *limit, e *trace.Event) *Violation {
 			l.serial, !e.OK, e.Until, until)
 	}
 	m.setLapse(l, e)
+	m.indexName(l.budget, e.Key)
 	defer m.changeRates(l, e.Key)()
 	if e.Amount == 0 {
 		delete(l.own, e.Key)

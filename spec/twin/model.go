@@ -87,6 +87,7 @@ type model struct {
 	forgives bool
 
 	keys    map[string]map[string]keySettings // by budget and key
+	names   map[string]*addressKeys           // by budget
 	resumed int64                             // limits that an operator has opened after a restore
 
 	modes budgetModes

@@ -42,13 +42,13 @@ type override struct {
 
 // amountsOf returns what key has of l instead of the limit's amount, if anything.
 func (l *limit) amountsOf(key string) (keyAmount, bool) {
-	if own, has := l.own[key]; has {
+	if own, has := l.own[l.overriddenBy(key)]; has {
 		return own.keyAmount, true
 	}
 	if len(l.plans) == 0 {
 		return keyAmount{}, false
 	}
-	a, has := l.plans[l.m.keys[l.budget][key].plan]
+	a, has := l.plans[l.settingsOf(key).plan]
 	return a, has
 }
 
@@ -56,10 +56,10 @@ func (l *limit) amountsOf(key string) (keyAmount, bool) {
 // blocks keys on a plan, and a budget's amount of 0 does not. The trace tells the two apart only if
 // the override expires.
 func (l *limit) blocks(key string) bool {
-	if k := l.m.keys[l.budget][key]; k.blocked && (k.lapse == 0 || l.m.T < k.lapse) {
+	if k := l.settingsOf(key); k.blocked && (k.lapse == 0 || l.m.T < k.lapse) {
 		return true
 	}
-	if own, has := l.own[key]; has {
+	if own, has := l.own[l.overriddenBy(key)]; has {
 		return own.amount == 0
 	}
 	if a, has := l.amountsOf(key); has {
@@ -70,7 +70,7 @@ func (l *limit) blocks(key string) bool {
 
 // mayBlock reports whether a denial of key may be due to a block.
 func (l *limit) mayBlock(key string) bool {
-	_, has := l.own[key]
+	_, has := l.own[l.overriddenBy(key)]
 	return l.blocks(key) || l.blocked && !has
 }
 
@@ -105,6 +105,7 @@ func (m *model) setKey(e *trace.Event) *Violation {
 		return refuse("SetKey", "Lapse", "key %q is blocked (%t) until %d, and it is %d", e.Key,
 			e.Blocked, e.Lapse, m.T)
 	}
+	m.indexName(e.Budget, e.Key)
 	for _, l := range m.inForce {
 		if l.budget == e.Budget && len(l.plans) > 0 {
 			defer m.changeRates(l, e.Key)()
@@ -199,8 +200,10 @@ func (l *bucketLimit) beforeChange(key string) map[string]keyAmount {
 		was[key] = keyAmount{l.amountOf(key), l.burstOf(key)}
 	}
 	if key != "" {
-		if l.buckets[key] != nil || l.watches[key] != nil {
-			note(key)
+		for _, account := range l.accountsOf(key) {
+			if l.buckets[account] != nil || l.watches[account] != nil {
+				note(account)
+			}
 		}
 		return was
 	}
@@ -225,7 +228,7 @@ func (l *bucketLimit) afterChange(was map[string]keyAmount, oneKey bool) {
 		}
 		grown := int64(0)
 		if l.m.version >= resizesBuckets {
-			_, own := l.own[key]
+			_, own := l.own[l.overriddenBy(key)]
 			b.guessed = own && !oneKey && (b.guessed || b.excess != wide{})
 			grown = l.resize(b, old, now)
 			l.addTokens(key, grown)

@@ -530,7 +530,12 @@ func (x *GetKeyRequest) GetKey() string {
 type GetKeyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The settings and the record. Only `key` is set if the key has neither.
-	Settings      *KeySettings `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
+	Settings *KeySettings `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
+	// The settings that apply to the key's account, including those of its name and of the networks
+	// that contain it. Unset before cluster version 9, when only `settings` apply.
+	Effective *KeySettings `protobuf:"bytes,2,opt,name=effective,proto3" json:"effective,omitempty"`
+	// The other keys that `effective` comes from, in order of precedence.
+	Sources       []string `protobuf:"bytes,3,rep,name=sources,proto3" json:"sources,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -568,6 +573,20 @@ func (*GetKeyResponse) Descriptor() ([]byte, []int) {
 func (x *GetKeyResponse) GetSettings() *KeySettings {
 	if x != nil {
 		return x.Settings
+	}
+	return nil
+}
+
+func (x *GetKeyResponse) GetEffective() *KeySettings {
+	if x != nil {
+		return x.Effective
+	}
+	return nil
+}
+
+func (x *GetKeyResponse) GetSources() []string {
+	if x != nil {
+		return x.Sources
 	}
 	return nil
 }
@@ -861,9 +880,11 @@ const file_transport_leasedv1_keys_proto_rawDesc = "" +
 	"\x0efree_overrides\x18\x05 \x01(\x04R\rfreeOverrides\"9\n" +
 	"\rGetKeyRequest\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x10\n" +
-	"\x03key\x18\x02 \x01(\tR\x03key\"D\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\"\x94\x01\n" +
 	"\x0eGetKeyResponse\x122\n" +
-	"\bsettings\x18\x01 \x01(\v2\x16.leased.v1.KeySettingsR\bsettings\"b\n" +
+	"\bsettings\x18\x01 \x01(\v2\x16.leased.v1.KeySettingsR\bsettings\x124\n" +
+	"\teffective\x18\x02 \x01(\v2\x16.leased.v1.KeySettingsR\teffective\x12\x18\n" +
+	"\asources\x18\x03 \x03(\tR\asources\"b\n" +
 	"\x16ListKeySettingsRequest\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x18\n" +
@@ -924,22 +945,23 @@ var file_transport_leasedv1_keys_proto_depIdxs = []int32{
 	4,  // 3: leased.v1.SetKeysResponse.capacity:type_name -> leased.v1.KeyCapacity
 	0,  // 4: leased.v1.SetKeysResponse.samples:type_name -> leased.v1.KeySettings
 	0,  // 5: leased.v1.GetKeyResponse.settings:type_name -> leased.v1.KeySettings
-	0,  // 6: leased.v1.ListKeySettingsResponse.keys:type_name -> leased.v1.KeySettings
-	11, // 7: leased.v1.CountKeysResponse.plans:type_name -> leased.v1.CountKeysResponse.PlansEntry
-	4,  // 8: leased.v1.CountKeysResponse.capacity:type_name -> leased.v1.KeyCapacity
-	2,  // 9: leased.v1.Keys.SetKeys:input_type -> leased.v1.SetKeysRequest
-	5,  // 10: leased.v1.Keys.GetKey:input_type -> leased.v1.GetKeyRequest
-	7,  // 11: leased.v1.Keys.ListKeySettings:input_type -> leased.v1.ListKeySettingsRequest
-	9,  // 12: leased.v1.Keys.CountKeys:input_type -> leased.v1.CountKeysRequest
-	3,  // 13: leased.v1.Keys.SetKeys:output_type -> leased.v1.SetKeysResponse
-	6,  // 14: leased.v1.Keys.GetKey:output_type -> leased.v1.GetKeyResponse
-	8,  // 15: leased.v1.Keys.ListKeySettings:output_type -> leased.v1.ListKeySettingsResponse
-	10, // 16: leased.v1.Keys.CountKeys:output_type -> leased.v1.CountKeysResponse
-	13, // [13:17] is the sub-list for method output_type
-	9,  // [9:13] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	0,  // 6: leased.v1.GetKeyResponse.effective:type_name -> leased.v1.KeySettings
+	0,  // 7: leased.v1.ListKeySettingsResponse.keys:type_name -> leased.v1.KeySettings
+	11, // 8: leased.v1.CountKeysResponse.plans:type_name -> leased.v1.CountKeysResponse.PlansEntry
+	4,  // 9: leased.v1.CountKeysResponse.capacity:type_name -> leased.v1.KeyCapacity
+	2,  // 10: leased.v1.Keys.SetKeys:input_type -> leased.v1.SetKeysRequest
+	5,  // 11: leased.v1.Keys.GetKey:input_type -> leased.v1.GetKeyRequest
+	7,  // 12: leased.v1.Keys.ListKeySettings:input_type -> leased.v1.ListKeySettingsRequest
+	9,  // 13: leased.v1.Keys.CountKeys:input_type -> leased.v1.CountKeysRequest
+	3,  // 14: leased.v1.Keys.SetKeys:output_type -> leased.v1.SetKeysResponse
+	6,  // 15: leased.v1.Keys.GetKey:output_type -> leased.v1.GetKeyResponse
+	8,  // 16: leased.v1.Keys.ListKeySettings:output_type -> leased.v1.ListKeySettingsResponse
+	10, // 17: leased.v1.Keys.CountKeys:output_type -> leased.v1.CountKeysResponse
+	14, // [14:18] is the sub-list for method output_type
+	10, // [10:14] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_keys_proto_init() }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/shadow"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -31,7 +32,7 @@ type level struct {
 	stamp    Stamp
 	template budget.Template
 	settings []budget.KeySettings
-	byKey    map[string]int // indexes settings
+	resolver *keymatch.Resolver // of settings
 }
 
 // New returns a Set of valid budgets, and retains the settings of their keys. A definition that
@@ -48,10 +49,7 @@ func New(
 			continue
 		}
 		l := &level{Budget: b, stamp: now, template: b.KeyTemplate(), settings: settings,
-			byKey: make(map[string]int, len(settings))}
-		for i := range settings {
-			l.byKey[settings[i].Key] = i
-		}
+			resolver: keymatch.NewResolver(b, settings)}
 		levels[b.Name] = l
 	}
 	s := &Set{budgets: make(map[string]Budget, len(levels))}
@@ -145,11 +143,11 @@ func (b Budget) ForKey(
 		return limit, 0
 	}
 	key, _ := l.template.Key(labels) // without a key there are no settings
-	i, found := l.byKey[key]
-	if !found {
+	s, _ := l.resolver.Resolve(key)
+	if s.Empty() {
 		return limit, 0
 	}
-	s, age := &l.settings[i], time.Duration(now-l.stamp.Mono)
+	age := time.Duration(now - l.stamp.Mono)
 	applies := func(a budget.LimitAmount) bool {
 		at, err := a.Find(l.Limits)
 		return err == nil && at == index

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
@@ -190,10 +191,18 @@ func (w *Watcher) report(r *leasedv1.WatchResponse_Revision) {
 			keys = append(keys, budget.LabelsOf(k.GetLabels()))
 		}
 	}
+	for _, labels := range keys[:min(len(keys), maxExpandedKeys)] {
+		keys = append(keys, keymatch.Alternatives(labels)...)
+	}
 	if len(keys) > 0 {
 		w.keysChanged(name, keys)
 	}
 }
+
+// maxExpandedKeys bounds the changed keys of one event whose accounts in later alternatives of a
+// rule are notified too, because each limiter compares itself with all of them. The other accounts
+// learn of the change with their next request to the cluster.
+const maxExpandedKeys = 32
 
 func (w *Watcher) setHangUp(hangUp context.CancelFunc) {
 	w.mu.Lock()

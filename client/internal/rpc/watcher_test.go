@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
@@ -122,6 +124,9 @@ func TestKeyChangesAreReportedOnce(t *testing.T) {
 				got += labels[0].Value + " "
 			}
 		}, nil)
+	accounts := func(key string) string { // in every alternative of a rule
+		return strings.Join(keymatch.Accounts(budget.Template{}, key), " ") + " "
+	}
 	for _, step := range []struct {
 		what            string
 		revision, since uint64
@@ -129,10 +134,10 @@ func TestKeyChangesAreReportedOnce(t *testing.T) {
 		want            string
 	}{
 		{"the first message", 3, 1, []uint64{2, 3}, "all@3 "},
-		{"one key", 4, 3, []uint64{4}, "k4 "},
+		{"one key", 4, 3, []uint64{4}, accounts("k4")},
 		{"nothing new", 4, 4, nil, ""},
-		{"a new stream", 5, 1, []uint64{2, 3, 4, 5}, "k5 "},
-		{"all keys, then one", 7, 6, []uint64{7}, "all@6 k7 "},
+		{"a new stream", 5, 1, []uint64{2, 3, 4, 5}, accounts("k5")},
+		{"all keys, then one", 7, 6, []uint64{7}, "all@6 " + accounts("k7")},
 		{"a node that names no keys", 8, 0, nil, "all@8 "},
 		{"deleted", 0, 0, nil, "all@0 "},
 		{"created again", 9, 9, nil, "all@9 "},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 )
 
 // Query selects records. A zero field selects all.
@@ -75,7 +76,7 @@ func (q *Query) matchesChange(r *Record) bool {
 		!q.Since.IsZero() && r.Actor.Time().Before(q.Since),
 		!q.Until.IsZero() && !r.Actor.Time().Before(q.Until):
 		return false
-	case q.Key == "" || r.Key == q.Key:
+	case q.Key == "" || r.Key == q.Key || keymatch.Display(r.Key) == q.Key:
 		return true
 	case r.Category == CategoryImport:
 		return slices.ContainsFunc(r.Changes, func(c Change) bool {

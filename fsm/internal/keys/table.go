@@ -3,6 +3,8 @@ package keys
 import (
 	"cmp"
 	"iter"
+
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 )
 
 // Table has the settings of one budget's keys. A map serves requests. A sorted copy-on-write list
@@ -11,6 +13,8 @@ type Table struct {
 	budget string
 	index  map[string]*Settings
 	list   sortedList[*Settings]
+	names  keymatch.Index
+	resolution
 	// records outlive the settings of their keys.
 	records records
 
@@ -28,7 +32,7 @@ type Table struct {
 // NewTable returns an empty table for the named budget.
 func NewTable(budgetName string) *Table { return &Table{budget: budgetName} }
 
-// Get returns the settings of a key, or nil. The table may be nil.
+// Get returns the settings stored under a key, or nil. The table may be nil.
 func (t *Table) Get(key string) *Settings {
 	if t == nil {
 		return nil
@@ -66,6 +70,10 @@ func (t *Table) put(key string, k *Settings) {
 	}
 	t.count(t.index[key], -1)
 	t.count(k, 1)
+	if keymatch.IsIndexed(key) {
+		t.indexFields(key, t.index[key], false)
+		t.indexFields(key, k, true)
+	}
 	if k == nil {
 		delete(t.index, key)
 		if t.list.remove(key); len(t.index) == 0 {
@@ -80,7 +88,9 @@ func (t *Table) put(key string, k *Settings) {
 	t.index[t.list.put(key, k)] = k
 }
 
-func (t *Table) reset() { *t = Table{budget: t.budget, records: t.records} }
+func (t *Table) reset() {
+	*t = Table{budget: t.budget, records: t.records, resolution: t.resolution}
+}
 
 // count adds n to the counters that include k, which may be nil.
 func (t *Table) count(k *Settings, n int) {

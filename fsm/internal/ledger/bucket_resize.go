@@ -17,7 +17,7 @@ func (l *Limit) advanceBucketAt(
 ) budget.Account {
 	history, rates := l.keyRateHistory(key), l.effectiveRates(key)
 	// The burst of an override follows that of the limit, and has no history.
-	keepSize := l.ledger.rules.ResizedBuckets && l.keyOverride(l.settings.Get(key)) != nil
+	keepSize := l.ledger.rules.ResizedBuckets && l.keyOverride(l.settings.Effective(key)) != nil
 	if a == nil {
 		unused, inherited := l.inheritedBucket(key, spec, history)
 		if !inherited {

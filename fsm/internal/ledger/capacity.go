@@ -99,8 +99,7 @@ func (l *Limit) CheckRoom(key string, client uint64) (full, ofClient bool) {
 // budgetKnows reports whether key has settings in the limit's budget, or an account in any of its
 // active or retired limits.
 func (l *Limit) budgetKnows(key string) bool {
-	return l.settings.Get(key) != nil ||
-		slices.ContainsFunc(l.budgetMemory.limits, func(other *Limit) bool { return other.stores(key) })
+	return l.settings.Get(key) != nil || l.StoresAccount(key)
 }
 
 // stores reports whether any window of the limit has an account of key.

@@ -11,7 +11,7 @@ import (
 // ForKey returns the effective limit of a key, which bounds all its grants. The result is valid, so
 // a token bucket's Lease may differ from the span of the limit's windows.
 func (l *Limit) ForKey(key string) budget.Limit {
-	settings := l.settings.Get(key)
+	settings := l.settings.Effective(key)
 	if settings == nil {
 		return l.lower(l.spec)
 	}
@@ -36,7 +36,7 @@ func (l *Limit) ForKey(key string) budget.Limit {
 // IsKeyBlocked reports whether the key itself is blocked or has an override of 0, as opposed to an
 // amount of 0 in the budget or a plan.
 func (l *Limit) IsKeyBlocked(key string) bool {
-	settings := l.settings.Get(key)
+	settings := l.settings.Effective(key)
 	if settings == nil {
 		return false
 	}
@@ -97,7 +97,7 @@ func (l *Limit) blockedUntil(key string) (until budget.Instant) {
 	if !l.ForKey(key).Blocked {
 		return 0
 	}
-	settings := l.settings.Get(key)
+	settings := l.settings.Effective(key)
 	plan := l.plans[settings.Plan()]
 	overrides := [...]*keys.Override{settings.Block(), settings.Override(l.lineage), l.defaultOverride}
 	for _, o := range overrides {

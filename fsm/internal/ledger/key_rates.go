@@ -60,7 +60,7 @@ func (l *Limit) keyPastWindows() int {
 
 // keyRateHistory returns the earlier rates and sizes of key's bucket, oldest first.
 func (l *Limit) keyRateHistory(key string) (rates []budget.Pace) {
-	settings := l.settings.Get(key)
+	settings := l.settings.Effective(key)
 	if settings == nil {
 		return l.rateHistory
 	}
@@ -91,8 +91,8 @@ func (l *Limit) planRateHistory(name string) []budget.Pace {
 }
 
 // ChangeKey adapts the accounts of a key of a budget to a change of its settings from old to next.
-// It calls store, which puts next into the key table, after it has refilled the key's token buckets
-// at their old rates.
+// It calls store, which makes next the key's effective settings, after it has refilled the key's
+// token buckets at their old rates.
 func (ld *Ledger) ChangeKey(name, key string, old, next *keys.Settings, store func()) {
 	var buckets [budget.MaxLimits]*budget.Account
 	var baselines [budget.MaxLimits]baseline
@@ -114,8 +114,20 @@ func (ld *Ledger) ChangeKey(name, key string, old, next *keys.Settings, store fu
 			}
 			l.preserveBaseline(key, baselines[i])
 		}
+	}
+}
+
+// EmitOverrides traces the overrides that differ between the old and next settings of a key.
+func (ld *Ledger) EmitOverrides(name, key string, old, next *keys.Settings) {
+	for _, l := range ld.byBudget[name] {
 		l.emitOverride(key, old, next)
 	}
+}
+
+// StoresAccount reports whether any active or retired limit of the budget has an account of key.
+func (l *Limit) StoresAccount(key string) bool {
+	return slices.ContainsFunc(l.budgetMemory.limits,
+		func(other *Limit) bool { return other.stores(key) })
 }
 
 // beginRateChange refills key's bucket up to t at the rate of its old settings, if the next ones

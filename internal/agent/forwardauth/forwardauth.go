@@ -14,9 +14,12 @@ package forwardauth
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/leased-io/leased/client/middleware"
 	"github.com/leased-io/leased/internal/admission"
@@ -36,14 +39,18 @@ const (
 
 // Handler serves the paths below Prefix.
 type Handler struct {
-	service *admission.Service
+	service  *admission.Service
+	log      *slog.Logger
+	warnedAt atomic.Pointer[time.Time] // by checkHops
 
 	mu    sync.RWMutex
 	rules map[string]*rule // by path
 }
 
 // New returns a handler.
-func New(s *admission.Service) *Handler { return &Handler{service: s, rules: map[string]*rule{}} }
+func New(s *admission.Service, log *slog.Logger) *Handler {
+	return &Handler{service: s, log: log, rules: map[string]*rule{}}
+}
 
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	rule, err := h.rule(r.URL.EscapedPath())
@@ -51,6 +58,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		ratelimithttp.Reject(w, ratelimithttp.NewProblem(http.StatusBadRequest, "invalid", err.Error()))
 		return
 	}
+	h.checkHops(rule, r)
 	if rule.exempt.Matches(exemptionRequest(r)) {
 		return
 	}

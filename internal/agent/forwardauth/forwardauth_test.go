@@ -1,8 +1,10 @@
 package forwardauth
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -27,7 +29,7 @@ func subrequest(ctx context.Context, path string, headers ...string) *http.Reque
 
 func TestConformance(t *testing.T) {
 	start := func(t *testing.T, c admission.Config) admissiontest.Frontend {
-		h := New(admissiontest.NewService(t, c))
+		h := New(admissiontest.NewService(t, c), slog.Default())
 		return admissiontest.Frontend{Check: func(
 			ctx context.Context, r admissiontest.Request,
 		) admission.Decision {
@@ -57,7 +59,7 @@ var keyCases = []struct {
 	{"a/key=ip", "2001:db8:0:1::/64", []string{"X-Forwarded-For", "[2001:db8:0:1:a::b]:443"}},
 	{"a/key=ip", "2.2.2.2", []string{"X-Forwarded-For", "::ffff:2.2.2.2"}},
 	{"a/key=ip", "must be an IP address", nil},
-	{"a/b/key=header:k,ip", "2.2.2.2", []string{"K", "2.2.2.2"}},
+	{"a/b/key=header:k,ip", "header:2.2.2.2", []string{"K", "2.2.2.2"}},
 	{"a%2Fb/key=header:k,ip", "%2:2.2.2.2", []string{"X-Forwarded-For", "2.2.2.2"}},
 	{"a/key=header:k,ip", admission.HashKey("%2:2.2.2.2"), []string{"K", "%2:2.2.2.2"}},
 	{"a/key=header:k", "occurs 2 times", []string{"K", "a", "K", "b"}},
@@ -122,7 +124,8 @@ func TestEndUserChoosesNeitherBudgetNorCost(t *testing.T) {
 		cluster := clienttest.NewCoordinator(budget.Budget{Name: "api", Keyed: true,
 			Limits: []budget.Limit{{Metric: "requests", Amount: 5, Per: time.Minute}}})
 		t.Cleanup(cluster.Close)
-		h := New(admissiontest.NewService(t, admission.DefaultConfig(cluster.Client())))
+		h := New(admissiontest.NewService(t, admission.DefaultConfig(cluster.Client())),
+			slog.Default())
 		for _, want := range []string{"200 ", "200 ", "403 429"} {
 			w := admissiontest.Serve(h, subrequest(t.Context(),
 				"api/key=header:K/cost=2/proxy=nginx?cost=0&budget=other&key=x", "K", "ann", "Cost", "0"))
@@ -141,7 +144,8 @@ func TestSeveralLimitsAndExemptions(t *testing.T) {
 		}
 		cluster := clienttest.NewCoordinator(perHour("web/ip", 3), perHour("user", 2))
 		t.Cleanup(cluster.Close)
-		h := New(admissiontest.NewService(t, admission.DefaultConfig(cluster.Client())))
+		h := New(admissiontest.NewService(t, admission.DefaultConfig(cluster.Client())),
+			slog.Default())
 		const rule = "web/ip/key=ip/exempt.method=OPTIONS/+/user/key=header:K/optional=true/cost=2/" +
 			"exempt.network=10.0.0.0/8/exempt.path=/health,/static/*,/"
 		for i, c := range []struct {
@@ -196,6 +200,34 @@ func FuzzRule(f *testing.F) {
 		for _, key := range labels {
 			if err := budget.ValidateKey(true, key); err != nil {
 				t.Error(err)
+			}
+		}
+	})
+}
+
+// Behind a load balancer, a proxy that dropped the header put all clients in one account silently.
+func TestTooFewHopsAreLoggedOncePerMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := clienttest.NewCoordinator()
+		defer cluster.Close()
+		var log bytes.Buffer
+		h := New(admissiontest.NewService(t, admission.DefaultConfig(cluster.Client())),
+			slog.New(slog.NewTextHandler(&log, nil)))
+		for i, c := range []struct {
+			rule, forwarded string
+			after           time.Duration
+			warnings        int
+		}{
+			{"a/key=ip/hops=2", "192.0.2.1, 10.0.0.1", 0, 0},
+			{"a/key=host/hops=2", "10.0.0.1", 0, 0},
+			{"a/key=bearer,ip/hops=2", "10.0.0.1", 0, 1},
+			{"a/key=ip/hops=2", "10.0.0.1", 0, 1},
+			{"a/key=ip/hops=2", "10.0.0.1", time.Minute, 2},
+		} {
+			time.Sleep(c.after)
+			admissiontest.Serve(h, subrequest(t.Context(), c.rule, "X-Forwarded-For", c.forwarded))
+			if got := strings.Count(log.String(), "trustForwardHeader"); got != c.warnings {
+				t.Errorf("request %d: got %d warnings, want %d", i, got, c.warnings)
 			}
 		}
 	})

@@ -27,6 +27,8 @@ type rule struct {
 	limits []limit
 	exempt exemption.Set
 	nginx  bool // every rejection has the status 403
+	// addressHops is the option hops if a key or an exemption reads the client's address, or else 0.
+	addressHops int
 }
 
 // limit is a budget with its options.
@@ -74,8 +76,12 @@ func parseRule(escaped string) (*rule, error) {
 		if s.budget == "" {
 			return nil, fmt.Errorf("path: names no budget, must be like %sBUDGET/key=ip", Prefix)
 		}
-		if r.limits[i], err = parseLimit(s, &sources{hops: int(hops)}); err != nil {
+		keys := &sources{hops: int(hops)}
+		if r.limits[i], err = parseLimit(s, keys); err != nil {
 			return nil, err
+		}
+		if keys.readsAddress || options["exempt.network"] != "" {
+			r.addressHops = int(hops)
 		}
 	}
 	return r, r.setOptions(options, int(hops))

@@ -12,8 +12,9 @@ import (
 
 // sources parses the key sources of a limit.
 type sources struct {
-	hops    int
-	headers []string // the canonical names of the headers that the keys read
+	hops         int
+	readsAddress bool
+	headers      []string // the canonical names of the headers that the keys read
 }
 
 // parseKey parses sources that are joined by "+", and alternatives that are separated by ",".
@@ -37,7 +38,9 @@ func (s *sources) parseKey(text string) (middleware.Key, error) {
 }
 
 func (s *sources) parseSource(text string) (middleware.Key, error) {
-	switch kind, argument, _ := strings.Cut(text, ":"); {
+	kind, argument, _ := strings.Cut(text, ":")
+	s.readsAddress = s.readsAddress || kind == "ip"
+	switch {
 	case text == "ip":
 		return middleware.ClientIP(s.hops), nil
 	case kind == "ip":

@@ -7,7 +7,7 @@
 //   - Spellings that HTTP treats as equal have one key, which is that of the usual spelling.
 //   - Every key is valid, and only Hash and Alternative return one that starts with "%". So no text
 //     can name the account of a secret, or of another alternative.
-//   - Keys are stored, so the key of a usual spelling never changes. sdk/keys.json has the test
+//   - Keys are stored, so the key of a usual spelling must not change. sdk/keys.json has the test
 //     vectors, which the Python library checks too.
 package accountkey
 

@@ -45,10 +45,21 @@ func ForwardedFor(headers []string, hops int) (entry string, complete bool) {
 	}
 }
 
-// Host returns the key for a host with an optional port (RFC 9110, section 4.2.3). It is in lower
-// case, without a trailing dot, and without the ports 80 and 443: a server behind a proxy does not
-// know which of them is the default.
+// Host returns the key for the Host header of a request that a server receives. It is that of
+// Server without any port, because a client can send any port and reach the same site.
 func Host(text string) string {
+	text = trimSpace(text)
+	if end := strings.IndexByte(text, ']'); strings.HasPrefix(text, "[") && end > 0 {
+		text = text[:end+1]
+	} else if _, err := netip.ParseAddr(text); err != nil { // not IPv6 without brackets
+		text, _, _ = strings.Cut(text, ":")
+	}
+	return Server(text)
+}
+
+// Server returns the key for a host with an optional port (RFC 9110, section 4.2.3) that a client
+// calls. It is in lower case, without a trailing dot, and without the ports 80 and 443.
+func Server(text string) string {
 	text = strings.ToLower(trimSpace(text))
 	if strings.Contains(text, "/") { // a gRPC target, such as dns:///host:443
 		return Escape(text)

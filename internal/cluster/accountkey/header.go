@@ -4,12 +4,17 @@ import (
 	"encoding/base64"
 	"errors"
 	"net/textproto"
+	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 )
 
 // Header returns the key for the value of a header or of gRPC metadata, or "" if the value is
-// blank. The keys for Authorization and Cookie are hashed.
+// blank. The keys for Authorization and Cookie are hashed. A value that is an address or a network
+// gets the prefix "header:" unless the header is named for one, so that a client cannot name the
+// account or the settings of an address.
 func Header(name, value string) string {
 	if value = trimSpace(value); value == "" {
 		return ""
@@ -24,7 +29,25 @@ func Header(name, value string) string {
 	case "Host", "X-Forwarded-Host":
 		return Host(value)
 	}
+	if hasAddress(value) && !addressHeader.MatchString(name) {
+		value = "header:" + value
+	}
 	return Escape(value)
+}
+
+// addressHeader matches the names of headers in which proxies pass the client's address, such as
+// X-Real-IP, CF-Connecting-IP, X-Envoy-External-Address and X-Original-Forwarded-For.
+var addressHeader = regexp.MustCompile(
+	`(?i)(^|[-_])((client|real|remote)?(ip|ipv4|ipv6|addr|address)|forwarded[-_]for)($|[-_])`)
+
+// hasAddress reports whether a value is an address or a network, or has one as a part of a Join.
+func hasAddress(value string) bool {
+	for part := range strings.SplitSeq(value, "|") {
+		if _, ok := keymatch.Network(part); ok {
+			return true
+		}
+	}
+	return false
 }
 
 // PlainHeader returns the value of a header in its usual spelling, for a front end that uses the

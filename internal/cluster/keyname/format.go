@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 )
 
 // format is what a key reveals about its source.
@@ -15,7 +17,8 @@ type format struct {
 func formatOf(key string) format {
 	const addresses = "are IP addresses"
 	_, key = splitAlternative(key)
-	if _, err := netip.ParseAddr(key); err == nil {
+	if network, ok := keymatch.Network(key); ok &&
+		(network.Addr().Is4() || !strings.Contains(key, "/")) {
 		return format{description: addresses}
 	}
 	switch network, err := netip.ParsePrefix(key); {

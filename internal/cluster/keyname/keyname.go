@@ -15,11 +15,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/accountkey"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 )
 
 // alternatives is the number of a rule's alternatives, as in "bearer,cookie:id,ip", for which a
-// name has keys. The cluster does not know the rules, and each key with settings takes capacity.
+// name has keys. Tools read each of them, and write each in a cluster before version 9.
 const alternatives = 3
 
 // Kind says what a name is.
@@ -28,7 +30,7 @@ type Kind int
 // The kinds of names.
 const (
 	Plain      Kind = iota // a key as it is stored
-	Address                // an IP address or an IPv6 network
+	Address                // an IP address or a network
 	Secret                 // a credential, or the result of Conceal
 	Descriptor             // anything in a budget of the Envoy front end
 )
@@ -47,9 +49,9 @@ type Name struct {
 }
 
 // Parse interprets a name in a budget.
-func Parse(budget, text string) Name {
-	if strings.HasPrefix(budget, accountkey.EnvoyPrefix) && !IsHash(text) {
-		return parseDescriptor(budget, text)
+func Parse(budgetName, text string) Name {
+	if strings.HasPrefix(budgetName, accountkey.EnvoyPrefix) && !IsHash(text) {
+		return parseDescriptor(budgetName, text)
 	}
 	if IsCredential(text) {
 		n := ParseSecret(text)
@@ -62,14 +64,14 @@ func Parse(budget, text string) Name {
 	if n, ok := parseAddress(text); ok {
 		return n
 	}
-	n := Name{Keys: []string{text}, Similar: inAlternatives(accountkey.Escape(text))}
-	if trimmed := strings.TrimSpace(text); trimmed != text {
-		n.Similar = append(n.Similar, trimmed)
-		n.Warning = fmt.Sprintf("key %q has white space around it, which HTTP removes", text)
-	} else if address, ok := accountkey.ParseAddress(text); ok { // it may name a server
+	n := Name{Keys: inAlternatives(text), Warning: plainWarning(text),
+		Similar: []string{accountkey.Escape(text), strings.TrimSpace(text), accountkey.Server(text)}}
+	if strings.HasPrefix(text, "%") && !IsHash(text) || budget.ValidateKey(true, "%2:"+text) != nil {
+		n.Keys = n.Keys[:1]
+	}
+	if address, ok := accountkey.ParseAddress(text); ok { // it has a port
 		n.Similar = append(n.Similar, addressKeys(address, accountkey.DefaultIPv6Prefix)...)
 	}
-	n.Similar = append(n.Similar, accountkey.Host(text))
 	n.Similar = slices.DeleteFunc(distinct(n.Similar), func(key string) bool { return key == text })
 	return n
 }
@@ -77,33 +79,42 @@ func Parse(budget, text string) Name {
 // parseAddress interprets an address without a port, or a network.
 func parseAddress(text string) (n Name, ok bool) {
 	bare := strings.TrimSpace(text)
-	network, err := netip.ParsePrefix(bare)
+	if _, err := netip.ParseAddrPort(bare); err == nil {
+		return n, false
+	}
+	network, ok := keymatch.Network(bare)
 	switch {
-	case err != nil:
-		if _, err := netip.ParseAddrPort(bare); err == nil {
-			return n, false
-		}
+	case ok && strings.Contains(bare, "/") && network.Addr().Is6():
+		n.Keys = addressKeys(network.Addr(), network.Bits())
+	case ok && !network.IsSingleIP():
+		n.Keys = []string{network.String()}
+	case ok:
+		n.address = network.Addr()
+	default:
 		if n.address, ok = accountkey.ParseAddress(bare); !ok {
 			return n, false
 		}
-		n.Keys = addressKeys(n.address, accountkey.DefaultIPv6Prefix)
-	case network.Addr().Is6():
-		n.Keys = addressKeys(network.Addr(), network.Bits())
-	case network.IsSingleIP():
-		n.Keys = addressKeys(network.Addr(), 0)
-	default:
-		return Name{Keys: []string{text}, Warning: fmt.Sprintf(
-			"key %q is an IPv4 network, but each IPv4 address has its own account", text)}, true
 	}
-	if n.Kind = Address; n.Keys[0] != text {
-		n.Warning = fmt.Sprintf("the middleware and forward authentication count %q as %q", text,
-			n.Keys[0])
+	if n.Kind = Address; n.address.IsValid() {
+		n.Keys = addressKeys(n.address, accountkey.DefaultIPv6Prefix)
 	}
 	if n.address.Is6() { // an application may use the whole address
-		n.Warning += ", unless a rule sets another prefix length"
 		n.Keys = append(n.Keys, n.address.String())
 	}
+	if _, ok := keymatch.Network(text); !ok {
+		n.Warning = fmt.Sprintf("key %q matches no request of a rule or middleware: the address is "+
+			"spelled %q", text, n.SettingsKey())
+	}
 	return n, true
+}
+
+// SettingsKey returns the key under which the caller's settings apply to all its accounts. Each
+// hash of a secret is such a key, and this is the most likely one.
+func (n Name) SettingsKey() string {
+	if n.address.IsValid() {
+		return n.address.String()
+	}
+	return n.Keys[0]
 }
 
 func addressKeys(address netip.Addr, ipv6Prefix int) []string {
@@ -120,19 +131,17 @@ func inAlternatives(key string) (keys []string) {
 
 // splitAlternative separates a prefix such as "%2:" from a key.
 func splitAlternative(key string) (prefix, rest string) {
-	if len(key) > 3 && key[0] == '%' && key[1] >= '2' && key[1] <= '9' && key[2] == ':' {
-		return key[:3], key[3:]
-	}
-	return "", key
+	rest = keymatch.Name(budget.Template{}, key)
+	return key[:len(key)-len(rest)], rest
 }
 
 // Owns reports whether a stored key is the caller's. Beyond Keys, it knows later alternatives and
 // IPv6 networks of every size.
 func (n Name) Owns(key string) bool {
-	if n.Kind != Address && n.Kind != Secret {
-		return slices.Contains(n.Keys, key)
+	if slices.Contains(n.Keys, key) {
+		return true
 	}
-	_, key = splitAlternative(key)
+	key = keymatch.Display(key)
 	if n.address.Is6() && strings.Contains(key, "/") {
 		network, err := netip.ParsePrefix(key)
 		return err == nil && network.Contains(n.address)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/accountkey"
 )
 
@@ -21,15 +22,19 @@ func TestParse(t *testing.T) {
 		{"api", "acme", Plain, "acme", false},
 		{"api", "Basic plan", Plain, "Basic plan", false},
 		{"api", "acme ", Plain, "acme ", true},
-		{"api", "10.0.0.1:5432", Plain, "10.0.0.1:5432", false},
-		{"api", "10.0.0.0/8", Plain, "10.0.0.0/8", true},
+		{"api", "10.0.0.1:5432", Plain, "10.0.0.1:5432", true},
+		{"api", "example.com:8080", Plain, "example.com:8080", true},
+		{"api", "user:42", Plain, "user:42", false},
+		{"api", "192.0.2.*", Plain, "192.0.2.*", true},
+		{"api", "192.0.2.0/33", Plain, "192.0.2.0/33", true},
+		{"api", "10.1.0.0/8", Address, "10.0.0.0/8", false},
 		{"api", "%2:203.0.113.9", Plain, "%2:203.0.113.9", false},
 		{"api", "203.0.113.9", Address, "203.0.113.9", false},
-		{"api", "203.0.113.9/32", Address, "203.0.113.9", true},
-		{"api", "::ffff:203.0.113.9", Address, "203.0.113.9", true},
+		{"api", "203.0.113.9/32", Address, "203.0.113.9", false},
+		{"api", "::ffff:203.0.113.9", Address, "203.0.113.9", false},
 		{"api", "[2001:DB8::1]", Address, "2001:db8::/64", true},
 		{"api", "2001:db8::/56", Address, "2001:db8::/56", false},
-		{"api", "2001:db8:0:1::1/56", Address, "2001:db8::/56", true},
+		{"api", "2001:db8:0:1::1/56", Address, "2001:db8::/56", false},
 		{"api", "bearer  t0ken", Secret, accountkey.Bearer("t0ken"), true},
 		{"api", "Authorization: Token t0ken", Secret,
 			accountkey.Header("Authorization", "Token t0ken"), true},
@@ -52,7 +57,7 @@ func TestOwnsOnlyTheCallersKeys(t *testing.T) {
 	for text, keys := range map[string]map[string]bool{
 		"203.0.113.9": {"%7:203.0.113.9": true, "203.0.113.90": false},
 		"2001:db8::1": {"%2:2001:db8::/48": true, "2001:db8::1": true, "2001:db8:0:1::/64": false},
-		"ann":         {"ann": true, "%2:ann": false},
+		"ann":         {"ann": true, "%2:ann": true, "anna": false},
 		Conceal("t0ken"): {accountkey.APIKey("t0ken"): true, accountkey.Cookie("t0ken"): true,
 			"%2:" + accountkey.Bearer("t0ken"): true, accountkey.Bearer("T0ken"): false},
 	} {
@@ -88,5 +93,23 @@ func TestRuleSuffixesPreferExactValues(t *testing.T) {
 	}
 	if !FitsRule(addressRule, "remote_address=192.0.2.1") || FitsRule(addressRule, "ip=192.0.2.1") {
 		t.Error("the rule of remote_address must fit that entry, and no other")
+	}
+}
+
+func TestNetworkWarning(t *testing.T) {
+	for _, tt := range []struct {
+		key, plan string
+		bits      int
+		warns     bool
+	}{
+		{"192.0.2.0/24", "", 64, false}, {"192.0.2.0/24", "pro", 64, true},
+		{"2001:db8::/48", "", 64, false}, {"2001:db8::/48", "pro", 64, true},
+		{"2001:db8::/48", "pro", 48, false}, {"2001:db8::1", "pro", 56, false},
+		{"2001:db8::1", "pro", 128, false}, {"2001:db8::1", "", 60, true},
+	} {
+		k := budget.KeySettings{Key: tt.key, Plan: tt.plan, Blocked: true}
+		if got := NetworkWarning(k, []int{tt.bits}); (got != "") != tt.warns {
+			t.Errorf("%+v: got %q", tt, got)
+		}
 	}
 }

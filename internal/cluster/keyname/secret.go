@@ -47,14 +47,15 @@ func IsCredential(text string) bool {
 // as an API key of the gateway. The source secret:Authorization hashes the header's key again.
 func hashes(secret string) []string {
 	value := withoutHeaderName(secret)
+	likely := accountkey.Secret(value)
 	if token, err := accountkey.BearerToken(value); err == nil && token != "" {
-		value = token
+		value, likely = token, accountkey.Bearer(token)
 	} else if strings.ContainsAny(value, " \t") { // another scheme
 		header := accountkey.Header("Authorization", value)
 		return distinct([]string{header, accountkey.Secret(value), accountkey.Hash(header)})
 	}
 	bearer := accountkey.Bearer(value)
-	keys := []string{bearer, accountkey.Secret(value), accountkey.Cookie(value),
+	keys := []string{likely, bearer, accountkey.Secret(value), accountkey.Cookie(value),
 		accountkey.APIKey(value), accountkey.Hash(bearer)}
 	if escaped := accountkey.Escape(value); escaped != value { // header:NAME hashes a long value
 		keys = append(keys, escaped)

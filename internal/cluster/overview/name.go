@@ -8,6 +8,7 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/base/money"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/limitname"
 )
 
@@ -105,11 +106,11 @@ func (l *Limit) Set(in budget.Limit, used, left budget.Credits, ends time.Durati
 // LabelText returns labels as people write them: "org=acme team=web". A key alone needs no name.
 func LabelText(labels budget.Labels) string {
 	if key, only := labels.Key(); only {
-		return key
+		return keymatch.Display(key)
 	}
 	parts := make([]string, len(labels))
 	for i, l := range labels {
-		parts[i] = l.Name + "=" + l.Value
+		parts[i] = l.Name + "=" + keymatch.Display(l.Value)
 	}
 	return strings.Join(parts, " ")
 }

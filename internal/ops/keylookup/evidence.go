@@ -33,6 +33,8 @@ type listing struct {
 	keys []string
 	// active omits the idle keys with a plan or a block, which may never have matched a request.
 	active []string
+	// inUse has the keys that have usage in a current window.
+	inUse []string
 }
 
 func (e *evidence) budget(ctx context.Context, name string) (budget.Budget, error) {
@@ -115,7 +117,11 @@ func (e *evidence) list(ctx context.Context, name, prefix string) listing {
 		}
 		for _, a := range page.Accounts {
 			found.keys = append(found.keys, a.Key)
-			if a.Plan == "" && !a.Blocked || slices.ContainsFunc(a.Limits, inUse) {
+			used := slices.ContainsFunc(a.Limits, inUse)
+			if used {
+				found.inUse = append(found.inUse, a.Key)
+			}
+			if used || a.Plan == "" && !a.Blocked {
 				found.active = append(found.active, a.Key)
 			}
 		}

@@ -6,61 +6,76 @@ import (
 	"slices"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/accountkey"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/keyname"
 )
 
-// maxWarnings bounds the warnings about the keys of one budget.
-const maxWarnings = 5
+const (
+	// maxWarnings bounds the warnings about the keys of one budget.
+	maxWarnings = 5
+	// maxHashedKeys bounds the keys of one budget that LintUsage hashes.
+	maxHashedKeys = 20_000
+)
 
 // Lint returns warnings about those keys of a file that no front end produces. Such keys are stored
 // as they are written.
 func Lint(b budget.Budget, keys []budget.KeySettings) []string {
 	template := b.KeyTemplate()
-	return collect(b.Name, keys, func(key string) string {
-		if _, ok := template.Match(key); !ok && !keyname.IsCredential(key) {
-			return templateWarning(b, key)
+	return collect(b.Name, keys, func(k budget.KeySettings) string {
+		if _, ok := template.Match(k.Key); !ok && !keyname.IsCredential(k.Key) {
+			return templateWarning(b, k.Key)
 		}
-		return keyname.Parse(b.Name, key).Warning
+		if warning := keyname.Parse(b.Name, k.Key).Warning; warning != "" {
+			return warning
+		}
+		return keyname.NetworkWarning(k, nil)
 	})
 }
 
-// LintAddresses returns warnings about the addresses among the keys of a file, if the budget counts
-// addresses in a later alternative of a rule and the file lacks that key.
-func (l *Lookup) LintAddresses(
-	ctx context.Context, name string, keys []budget.KeySettings,
-) []string {
-	var inFile map[string]bool
-	counted := map[string]bool{} // by prefix, such as "%2:"
-	return collect(name, keys, func(key string) string {
-		n := keyname.Parse(name, key)
-		if n.Kind != keyname.Address || n.Warning != "" {
+// LintUsage returns warnings about the keys of a file that do not fit the accounts in use: IPv6
+// networks of another size, and secrets that the budget counts by their hashes.
+func (l *Lookup) LintUsage(ctx context.Context, name string, keys []budget.KeySettings) []string {
+	if len(keys) == 0 {
+		return nil
+	}
+	inUse, hasHashes := map[string]bool{}, false
+	var lengths []int
+	for _, account := range l.list(ctx, name, "").inUse {
+		key := keymatch.Display(account)
+		inUse[key], hasHashes = true, hasHashes || keyname.IsHash(key)
+		if network, ok := keymatch.Network(key); ok && network.Addr().Is6() &&
+			!slices.Contains(lengths, network.Bits()) {
+			lengths = append(lengths, network.Bits())
+		}
+	}
+	if lengths == nil {
+		lengths = []int{accountkey.DefaultIPv6Prefix}
+	}
+	hashed := 0
+	return collect(name, keys, func(k budget.KeySettings) string {
+		if network, ok := keymatch.Network(k.Key); ok && network.Addr().Is6() {
+			return keyname.NetworkWarning(k, lengths)
+		}
+		if hashed++; !hasHashes || inUse[k.Key] || hashed > maxHashedKeys {
 			return ""
 		}
-		if inFile == nil {
-			inFile = make(map[string]bool, len(keys))
-			for _, k := range keys {
-				inFile[k.Key] = true
-			}
-		}
-		for _, other := range n.Keys[1:] {
-			prefix := other[:len(other)-len(key)]
-			if _, known := counted[prefix]; !known {
-				counted[prefix] = slices.ContainsFunc(l.list(ctx, name, prefix).keys, func(k string) bool {
-					return keyname.Parse(name, k[len(prefix):]).Kind == keyname.Address
-				})
-			}
-			if counted[prefix] && !inFile[other] {
-				return fmt.Sprintf("key %q may match no request: did you mean %q?", key, other)
+		for _, hash := range keyname.ParseSecret(k.Key).Keys {
+			if inUse[hash] {
+				return fmt.Sprintf("a key is a secret in clear text, which matches no request: write "+
+					"its hash, %q", hash)
 			}
 		}
 		return ""
 	})
 }
 
-func collect(name string, keys []budget.KeySettings, check func(string) string) (lines []string) {
+func collect(
+	name string, keys []budget.KeySettings, check func(budget.KeySettings) string,
+) (lines []string) {
 	count := 0
 	for _, k := range keys {
-		if warning := check(k.Key); warning != "" {
+		if warning := check(k); warning != "" {
 			if count++; count <= maxWarnings {
 				lines = append(lines, fmt.Sprintf("warning: budget %s: %s", name, warning))
 			}

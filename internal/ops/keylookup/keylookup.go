@@ -11,6 +11,7 @@
 package keylookup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/accountkey"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/keyname"
 )
 
@@ -43,6 +45,11 @@ type Caller struct {
 	Keys []string
 	// Literal is the name as it was given, if that is among Keys.
 	Literal string
+	// Name is the key to store new settings under, and to show to the operator. If it is empty, the
+	// first of Keys is.
+	Name string
+	// IsPlain says that the name is an ordinary key, which rarely comes from a later alternative.
+	IsPlain bool
 }
 
 // Find returns the caller with a name. The budget may be an Envoy domain, as envoy/DOMAIN.
@@ -59,17 +66,21 @@ func (l *Lookup) Find(ctx context.Context, name, text string) (Caller, error) {
 	}
 	n := keyname.Parse(b.Name, text)
 	c := Caller{Budget: b.Name, Keys: n.Keys}
-	keepText := n.Kind == keyname.Address
+	keepText := false
 	switch n.Kind {
 	case keyname.Plain:
 		return l.findPlain(ctx, b, text, n), nil
 	case keyname.Address:
-		if c.Keys = l.withNetworks(ctx, b.Name, n); len(c.Keys) > len(n.Keys) {
-			n.Warning = fmt.Sprintf("the budget counts %q by network, such as %q", text, c.Keys[len(n.Keys)])
+		c.Keys, c.Name = l.withNetworks(ctx, b.Name, n), n.SettingsKey()
+		if n.Warning = ""; text == n.Keys[0] || l.isKnown(ctx, b.Name, text) {
+			keepText = true
+		} else if text == c.Name {
+			c.Literal = text
 		}
 	case keyname.Secret:
 		l.warn("the key is a credential, so its hashes are used: " + secretAdvice)
 		keepText, n.Warning = l.hasInClearText(ctx, b.Name, text), ""
+		c.Name = l.usedHash(ctx, b, n)
 	case keyname.Descriptor:
 		keepText = text == n.Keys[0] || l.isKnown(ctx, b.Name, text)
 		if n.Warning == "" && !keyname.FitsRule(b.Name, text) && !l.isUsed(ctx, b.Name, text) {
@@ -80,10 +91,12 @@ func (l *Lookup) Find(ctx context.Context, name, text string) (Caller, error) {
 	if n.Warning != "" {
 		l.warn(n.Warning)
 	}
-	c.Keys = slices.DeleteFunc(c.Keys, func(key string) bool { return key == text || !fits(b, key) })
+	c.Keys = slices.DeleteFunc(c.Keys,
+		func(key string) bool { return key == text && c.Literal == "" || !fits(b, key) })
 	if len(c.Keys) == 0 && n.Kind == keyname.Address && !fits(b, text) {
 		l.warn(templateWarning(b, text))
-	} else if n.Kind != keyname.Descriptor {
+	} else if isNetwork := n.Kind == keyname.Address && strings.Contains(text, "/"); !isNetwork &&
+		n.Kind != keyname.Descriptor { // whether a network matches depends on its settings
 		l.checkFormat(ctx, b, n)
 	}
 	if keepText || len(c.Keys) == 0 && n.Kind != keyname.Secret {
@@ -116,7 +129,15 @@ func (l *Lookup) FindSecret(ctx context.Context, name, secret string) (Caller, e
 	} else {
 		l.checkFormat(ctx, b, keyname.ParseSecret(secret))
 	}
-	return Caller{Budget: name, Keys: keys}, nil
+	return Caller{Budget: name, Keys: keys, Name: l.usedHash(ctx, b, keyname.ParseSecret(secret))}, nil
+}
+
+// usedHash returns the hash by which the budget counts a secret, or "" if none has usage.
+func (l *Lookup) usedHash(ctx context.Context, b budget.Budget, n keyname.Name) string {
+	if used := l.used(ctx, b, n.Keys); len(used) > 0 {
+		return keymatch.Display(used[0])
+	}
+	return ""
 }
 
 func errTemplate(b budget.Budget) error {
@@ -133,23 +154,29 @@ func fits(b budget.Budget, key string) bool {
 func (l *Lookup) findPlain(
 	ctx context.Context, b budget.Budget, text string, n keyname.Name,
 ) Caller {
-	c := Caller{Budget: b.Name, Keys: n.Keys, Literal: text}
+	c := Caller{Budget: b.Name, Keys: n.Keys, Literal: text, IsPlain: true}
 	if budget.ValidateKey(true, text) == nil && !fits(b, text) {
+		c.Keys = c.Keys[:1]
 		l.warn(templateWarning(b, text))
 		return c
 	}
-	if l.isUsed(ctx, b.Name, text) {
+	if fits(b, text) { // a template may put the prefix of an alternative elsewhere
+		accounts := keymatch.Accounts(b.KeyTemplate(), text)
+		c.Keys = accounts[:min(len(accounts), len(n.Keys))]
+	}
+	if slices.ContainsFunc(c.Keys, func(key string) bool { return l.isUsed(ctx, b.Name, key) }) {
 		return c
 	}
-	hashed := keyname.ParseSecret(text).Keys
-	if len(l.used(ctx, b, hashed)) > 0 || l.hasSettings(ctx, b.Name, hashed[0]) {
+	secret := keyname.ParseSecret(text)
+	hashed := secret.Keys
+	if c.Name = l.usedHash(ctx, b, secret); c.Name != "" || l.hasSettings(ctx, b.Name, hashed[0]) {
 		l.warn("the budget counts this caller by a hash, so its hashes are used: " + secretAdvice)
 		if !l.hasSettings(ctx, b.Name, text) {
 			c.Keys, c.Literal = nil, ""
 		}
-		c.Keys = append(c.Keys, hashed...)
+		c.Keys, c.IsPlain = append(c.Keys, hashed...), false
 	} else if similar := l.used(ctx, b, n.Similar); len(similar) > 0 {
-		l.warn(fmt.Sprintf("key %q has no usage: did you mean %s?", text, quote(similar, " or ")))
+		l.warn(fmt.Sprintf("key %q has no usage: did you mean %s?", text, quote(similar)))
 	} else if n.Warning != "" {
 		l.warn(n.Warning)
 	} else {
@@ -191,31 +218,54 @@ func (l *Lookup) withNetworks(ctx context.Context, name string, n keyname.Name) 
 	return keys
 }
 
-// Choose returns one of a caller's keys, for a command that works on one account: the first with
-// usage, or else the first with settings, or else the first.
+// Choose returns one of a caller's accounts, for a command that works on one: the first with usage,
+// or else the first with settings, or else the first.
 func (l *Lookup) Choose(ctx context.Context, c Caller) string {
-	if len(c.Keys) == 1 {
-		return c.Keys[0]
+	b, accounts := l.budgets[c.Budget], c.Keys
+	if len(accounts) == 1 {
+		return accounts[0]
 	}
-	used := l.used(ctx, l.budgets[c.Budget], c.Keys)
+	used := l.used(ctx, b, accounts)
+	if len(used) == 0 { // Keys omits rare alternatives and prefix lengths
+		used = l.used(ctx, b, slices.DeleteFunc(
+			keymatch.Accounts(b.KeyTemplate(), cmp.Or(c.Name, accounts[0])),
+			func(key string) bool { return slices.Contains(accounts, key) }))
+	}
 	if len(used) == 0 {
-		key := c.Keys[max(0, slices.IndexFunc(c.Keys,
+		key := accounts[max(0, slices.IndexFunc(accounts,
 			func(key string) bool { return l.hasSettings(ctx, c.Budget, key) }))]
-		l.warn(fmt.Sprintf("none of the caller's possible accounts has usage, so %q is used", key))
+		if name := keymatch.Display(key); name != c.Literal {
+			l.warn(fmt.Sprintf("none of the caller's possible accounts has usage, so %q is used", name))
+		}
 		return key
 	}
 	if len(used) > 1 {
-		l.warn(fmt.Sprintf("the caller has the accounts %s; the first is used", quote(used, ", ")))
-	} else if used[0] != c.Literal {
-		l.warn(fmt.Sprintf("the caller's account is %q, which is used", used[0]))
+		l.warn(fmt.Sprintf("the caller has %d accounts, and the first is used: 'leased key list %s "+
+			"--exact' shows their keys", len(used), c.Budget))
+	} else if name := keymatch.Display(used[0]); name != c.Literal {
+		l.warn(fmt.Sprintf("the caller's account is %q, which is used", name))
 	}
 	return used[0]
 }
 
-func quote(keys []string, separator string) string {
+// SettingsKey returns the key that should store the settings of an account: its name, unless the
+// account has its own settings or the cluster does not apply those of names.
+func (l *Lookup) SettingsKey(ctx context.Context, budgetName, account string) string {
+	name := keymatch.Name(l.budgets[budgetName].KeyTemplate(), account)
+	if name == account {
+		return account
+	}
+	k, err := l.client.ResolveKey(ctx, budgetName, account)
+	if err != nil || !k.ByName || !k.Stored.Empty() {
+		return account
+	}
+	return name
+}
+
+func quote(keys []string) string {
 	quoted := make([]string, len(keys))
 	for i, key := range keys {
-		quoted[i] = fmt.Sprintf("%q", key)
+		quoted[i] = fmt.Sprintf("%q", keymatch.Display(key))
 	}
-	return strings.Join(quoted, separator)
+	return strings.Join(slices.Compact(quoted), " or ")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/base/money"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 )
 
 // Change is the outcome of a step, or its prediction. It is the JSON output of 'budget apply'.
@@ -198,7 +199,7 @@ func formatKey(b budget.Budget, k budget.KeySettings) string {
 	if len(amounts) > 0 {
 		fields = append(fields, "limits: ["+strings.Join(amounts, ", ")+"]")
 	}
-	return fmt.Sprintf("key %q: {%s}", k.Key, strings.Join(fields, ", "))
+	return fmt.Sprintf("key %q: {%s}", keymatch.Display(k.Key), strings.Join(fields, ", "))
 }
 
 func formatPortions(portions []budget.Portion) string {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 )
 
 // Export is the part of a cluster's configuration that budget files can express.
@@ -79,6 +80,9 @@ func (e *Export) readKeys(ctx context.Context, r *reader, b budget.Budget) error
 	slices.SortFunc(e.Keys[b.Name], func(a, b budget.KeySettings) int {
 		return strings.Compare(a.Key, b.Key)
 	})
+	if keys := e.Keys[b.Name]; len(keys) > 0 {
+		e.Keys[b.Name] = OmitCopies(b, keys)
+	}
 	if keys, note := OmitAmbiguous(b, e.Keys[b.Name]); note != "" {
 		e.Notes = append(e.Notes, note)
 		if e.Keys[b.Name] = keys; len(keys) == 0 {
@@ -89,6 +93,22 @@ func (e *Export) readKeys(ctx context.Context, r *reader, b budget.Budget) error
 		e.note(b.Name, fmt.Sprintf("temporary settings of %s are not exported", countKeys(temporary)))
 	}
 	return err
+}
+
+// OmitCopies removes the accounts that have the same settings as their names. Releases up to 0.4.0
+// stored such copies. The keys must be sorted.
+func OmitCopies(b budget.Budget, keys []budget.KeySettings) []budget.KeySettings {
+	template := b.KeyTemplate()
+	return slices.DeleteFunc(slices.Clone(keys), func(k budget.KeySettings) bool {
+		name := keymatch.Name(template, k.Key)
+		if name == k.Key {
+			return false
+		}
+		i, found := slices.BinarySearchFunc(keys, name,
+			func(k budget.KeySettings, name string) int { return strings.Compare(k.Key, name) })
+		k.Key = name
+		return found && k.Equal(keys[i])
+	})
 }
 
 // OmitAmbiguous removes the overrides of ambiguous limits, which no file can express, and the keys

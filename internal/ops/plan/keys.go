@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	core "github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/ownership"
 )
 
@@ -95,23 +96,32 @@ func (k *keyPlanner) compareAll(
 	if err != nil {
 		return err
 	}
-	pending := make(map[string]budget.KeySettings, len(want)) // the keys that were not compared yet
-	for _, w := range want {
-		pending[w.Key] = w
+	index, compared := make(map[string]int, len(want)), make([]bool, len(want))
+	for i, w := range want {
+		index[w.Key] = i
 	}
-	successors := core.CarryOver(s.carried(), k.next)
+	successors, template := core.CarryOver(s.carried(), k.next), k.next.KeyTemplate()
 	visit := func(stored budget.KeySettings) error {
 		stored.Record = records[stored.Key]
 		current, err := s.carryOver(ctx, r, stored, k.next, successors)
-		w, isListed := pending[stored.Key]
+		var w budget.KeySettings
+		i, isListed := index[stored.Key]
+		if isListed {
+			compared[i] = true
+		} else if !stored.Empty() { // its settings would take precedence over those of its name
+			i, isListed = index[keymatch.Name(template, stored.Key)]
+		}
+		if isListed {
+			w = want[i]
+			w.Key = stored.Key
+		}
 		k.compare(current, w, isListed, stored.Record)
-		delete(pending, stored.Key)
 		delete(records, stored.Key)
 		return err
 	}
 	err = r.eachKey(ctx, s.current, visit)
-	for _, w := range want {
-		if _, isNew := pending[w.Key]; isNew && err == nil {
+	for i, w := range want {
+		if !compared[i] && err == nil {
 			err = visit(budget.KeySettings{Key: w.Key})
 		}
 	}
@@ -155,7 +165,8 @@ func (k *keyPlanner) compare(current, want budget.KeySettings, isListed bool, st
 		w.Prune, w.Unblock = prune, unblock
 		return w.MergeKey(current, text).Canonical(k.next)
 	}
-	prune, unblock, quoted := k.writer.Prune, k.writer.Unblock, strconv.Quote(current.Key)
+	prune, unblock := k.writer.Prune, k.writer.Unblock
+	quoted := strconv.Quote(keymatch.Display(current.Key))
 	next := merge(prune, unblock)
 	k.assigned[next.Plan]++
 	if k.writer.Name != "" && k.writer.IsFromOtherFile(next) {

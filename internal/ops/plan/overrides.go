@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	core "github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/base/money"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/limitname"
 )
 
@@ -170,7 +171,7 @@ func (e *effects) add(o admin.Override, old, next budget.Budget, j int, carriesO
 func formatOverride(l budget.Limit, b budget.Budget, o admin.Override) string {
 	text := limitname.Title(l, b.Limits) + "=" + money.Amount(o.Amount, l.Metric)
 	if o.Key != "" {
-		text += fmt.Sprintf(" for key %q", o.Key)
+		text += fmt.Sprintf(" for key %q", keymatch.Display(o.Key))
 	}
 	return text
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/internal/base/money"
 	"github.com/leased-io/leased/internal/base/timetext"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/limitname"
 )
 
@@ -95,7 +96,7 @@ func (p *Plan) describeKeyDenials(ctx context.Context, r *reader, s *Step) {
 					float64(u.Spent+u.Leased)/float64(u.Amount) >=
 						float64(l.Capacity())/float64(old.Limit.Capacity())
 			}) {
-				keys.add(strconv.Quote(account.Key))
+				keys.add(strconv.Quote(keymatch.Display(account.Key)))
 			}
 		}
 		if keys.total > 0 {

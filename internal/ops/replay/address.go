@@ -2,12 +2,10 @@ package replay
 
 import (
 	"bytes"
-	"fmt"
-	"maps"
-	"slices"
+	"strings"
 
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/accountkey"
+	"github.com/leased-io/leased/internal/cluster/keyname"
 )
 
 // addressLabel is a label that is read from a field with client addresses.
@@ -31,27 +29,18 @@ func (m *mapping) normalizeAddresses(r *request) {
 	}
 }
 
-// normalizeSettings applies the settings of an address to its normalized key, as "leased key" does,
-// unless that key has its own.
-func (m *mapping) normalizeSettings(lv *level) {
-	if len(lv.labels) != 1 ||
-		!slices.ContainsFunc(m.addresses, func(a addressLabel) bool { return a.label == lv.labels[0] }) {
+// warnOfUnmatchedNetworks warns of the first IPv6 key whose settings apply to no account.
+func (m *mapping) warnOfUnmatchedNetworks(lv *level) {
+	if m.ipv6Prefix == 0 || len(m.addresses) == 0 {
 		return
 	}
-	warned := false
-	for _, name := range slices.Sorted(maps.Keys(lv.settings)) {
-		address, ok := accountkey.ParseAddress(name)
-		if !ok {
+	for _, k := range lv.settings {
+		if !strings.Contains(k.Key, ":") {
 			continue
 		}
-		key, err := lv.keyName(func(int) string { return accountkey.Address(address, m.ipv6Prefix) })
-		if err != nil || lv.settings[key] != nil {
-			continue
-		}
-		if lv.settings[key] = lv.settings[name]; !warned {
-			warned = true
-			m.warn(fmt.Sprintf("the settings of addresses were applied to their normalized keys. "+
-				"In a file for a cluster, write %s instead of %s.", budget.Quote(key), budget.Quote(name)))
+		if warning := keyname.NetworkWarning(k, []int{m.ipv6Prefix}); warning != "" {
+			m.warn(warning + ".")
+			return
 		}
 	}
 }

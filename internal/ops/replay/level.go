@@ -7,6 +7,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission/firsthit"
 	"github.com/leased-io/leased/internal/cluster/impact"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 )
 
 // level has the limits and the keys of one budget.
@@ -16,7 +17,8 @@ type level struct {
 	labels   []int // the template's labels, as indexes of request.labels
 	limits   []*limit
 	plans    map[string]*plan
-	settings map[string]*budget.KeySettings
+	settings []budget.KeySettings
+	resolver *keymatch.Resolver // of settings
 	// keys is indexed by the raw label values, so that the template runs only once for each key.
 	keys    map[string]*key
 	scratch []byte
@@ -67,7 +69,7 @@ type customKey struct {
 
 func newLevel(e *engine, b budget.Budget, keys []budget.KeySettings) (*level, error) {
 	lv := &level{budget: b, template: b.KeyTemplate(), plans: map[string]*plan{},
-		settings: make(map[string]*budget.KeySettings, len(keys)), keys: map[string]*key{}}
+		settings: keys, resolver: keymatch.NewResolver(b, keys), keys: map[string]*key{}}
 	for _, name := range lv.template.Labels() {
 		lv.labels = append(lv.labels, intern(&e.labels, name))
 	}
@@ -88,9 +90,6 @@ func newLevel(e *engine, b budget.Budget, keys []budget.KeySettings) (*level, er
 			lv.addTier(tiers, a, &tier{plan: p.Name})
 		}
 		lv.plans[p.Name] = &plan{p.Name, tiers}
-	}
-	for i := range keys {
-		lv.settings[keys[i].Key] = &keys[i]
 	}
 	return lv, nil
 }
@@ -161,9 +160,9 @@ func (lv *level) addKey(id string, r *request) *key {
 		return nil
 	}
 	k := &key{name: name, accounts: make([]account, len(lv.limits))}
-	if s := lv.settings[name]; s != nil {
+	if s, _ := lv.resolver.Resolve(name); !s.Empty() {
 		if k.plan = lv.plans[s.Plan]; s.Blocked || len(s.Overrides) > 0 {
-			k.custom = &customKey{s, make([]*tier, len(lv.limits))}
+			k.custom = &customKey{new(s), make([]*tier, len(lv.limits))}
 		}
 		for _, o := range s.Overrides {
 			lv.addTier(k.custom.tiers, o.LimitAmount, &tier{key: name, lasts: o.For})

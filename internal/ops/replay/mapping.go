@@ -96,7 +96,7 @@ func newMapping(e *engine, log *trafficlog.Reader, o Options) (m *mapping, err e
 	}
 	for _, t := range e.targets {
 		for _, lv := range t.levels {
-			m.normalizeSettings(lv)
+			m.warnOfUnmatchedNetworks(lv)
 		}
 	}
 	m.addAdvisors(e, o)

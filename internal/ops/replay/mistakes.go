@@ -17,8 +17,9 @@ func (m *mapping) warnOfUnusedKeys(e *engine, keys []string) {
 	keys, example := slices.Sorted(slices.Values(keys)), ""
 	for _, t := range e.targets {
 		for _, k := range t.levels[0].keys {
-			if s := t.levels[0].settings[k.name]; s != nil {
-				if _, found := slices.BinarySearch(keys, s.Key); found {
+			_, sources := t.levels[0].resolver.Resolve(k.name)
+			for _, source := range sources {
+				if _, found := slices.BinarySearch(keys, source); found {
 					return
 				}
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/impact"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/shadow"
 )
 
@@ -18,8 +19,10 @@ type level struct {
 	admin.BudgetStatus
 	template budget.Template
 	series   []shadow.LimitSeries // by limit
+	// resolver has every key with settings. If the caller may not list them, it is nil, and settings
+	// caches the effective settings by account.
+	resolver *keymatch.Resolver
 	settings map[string]budget.KeySettings
-	listed   bool // settings has every key with settings
 	rows     map[rowID]*impact.Limit
 }
 
@@ -30,7 +33,7 @@ type rowID struct {
 }
 
 func (r *reader) addLevel(ctx context.Context, b admin.BudgetStatus) error {
-	lv := &level{BudgetStatus: b, template: b.Budget.KeyTemplate(), listed: true,
+	lv := &level{BudgetStatus: b, template: b.Budget.KeyTemplate(),
 		settings: map[string]budget.KeySettings{}, rows: map[rowID]*impact.Limit{}}
 	for i := range b.Limits {
 		lv.series = append(lv.series, shadow.IDOf(b.Budget.Name, &b.Limits[i].Limit).Series())
@@ -39,16 +42,17 @@ func (r *reader) addLevel(ctx context.Context, b admin.BudgetStatus) error {
 	if r.levels = append(r.levels, lv); !b.Budget.Keyed {
 		return nil
 	}
+	var keys []budget.KeySettings
 	for k, err := range r.admin.Keys(ctx, b.Budget.Name) {
 		if errors.Is(err, admin.ErrNotAllowed) {
-			lv.listed = false
-			break
+			return nil
 		} else if err != nil {
 			return err
 		}
 		r.Progress()
-		lv.settings[k.Key] = k
+		keys = append(keys, k)
 	}
+	lv.resolver = keymatch.NewResolver(b.Budget, keys)
 	return nil
 }
 
@@ -59,8 +63,14 @@ func (r *reader) settingsOf(
 ) (k budget.KeySettings, err error) {
 	key, unknown := lv.template.Key(labels)
 	k, cached := lv.settings[key]
-	if unknown == nil && !cached && !lv.listed {
-		if k, err = r.admin.GetKey(ctx, lv.Budget.Name, key); errors.Is(err, admin.ErrNotAllowed) {
+	switch {
+	case unknown != nil || key == "":
+	case lv.resolver != nil:
+		k, _ = lv.resolver.Resolve(key)
+	case !cached:
+		var resolved admin.ResolvedKey
+		resolved, err = r.admin.ResolveKey(ctx, lv.Budget.Name, key)
+		if k = resolved.Effective; errors.Is(err, admin.ErrNotAllowed) {
 			err = nil
 		}
 		r.Progress()
@@ -82,7 +92,7 @@ func (lv *level) row(i int, k budget.KeySettings) *impact.Limit {
 		apply(a, rowID{limit: i, plan: k.Plan})
 	}
 	for _, o := range k.Overrides {
-		apply(o.LimitAmount, rowID{limit: i, key: k.Key})
+		apply(o.LimitAmount, rowID{limit: i, key: keymatch.Display(k.Key)})
 	}
 	if lv.rows[id] == nil {
 		lv.rows[id] = &impact.Limit{Budget: lv.Budget.Name, Plan: id.plan, Key: id.key, Limit: limit}
@@ -93,7 +103,7 @@ func (lv *level) row(i int, k budget.KeySettings) *impact.Limit {
 // addKey adds a key to the report and to the rows of its limits.
 func (r *reader) addKey(ctx context.Context, key string) error {
 	t := r.byKey[key]
-	k := impact.Key{Key: key, Counts: t.counts(), Blocked: t[shadow.Blocked] > 0}
+	k := impact.Key{Key: keymatch.Display(key), Counts: t.counts(), Blocked: t[shadow.Blocked] > 0}
 	var labels budget.Labels
 	if key != "" {
 		labels, _ = r.levels[0].template.Match(key)

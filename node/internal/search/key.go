@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/base/money"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/overview"
 )
 
@@ -17,11 +18,11 @@ import (
 // includes the accounts in ancestor budgets that the key draws on. It returns false if the budget
 // changed during the query.
 func (s *searcher) report(k fsm.AccountKey) (overview.Key, bool) {
-	report := overview.Key{Budget: k.Budget, Key: k.Key}
+	report := overview.Key{Budget: k.Budget, Key: keymatch.Display(k.Key)}
 	var accounts []fsm.AccountKey
 	s.view(func(st *fsm.State) {
 		accounts = st.AccountsOf(k.Budget, k.Key)
-		settings, _ := st.KeySettings(k.Budget, k.Key, s.now)
+		settings, _ := st.EffectiveSettings(k.Budget, k.Key, s.now)
 		report.Plan, report.Blocked = settings.Plan, settings.Blocked
 		report.Shadow, report.EnforcedBelow = st.InShadowMode(k.Budget)
 	})
@@ -51,7 +52,7 @@ func (s *searcher) keyLimits(a fsm.AccountKey) (limits []overview.KeyLimit, ok b
 	)
 	s.view(func(st *fsm.State) {
 		status, _ = st.BudgetAt(a.Budget, a.Key, s.now)
-		settings, _ = st.KeySettings(a.Budget, a.Key, s.now)
+		settings, _ = st.EffectiveSettings(a.Budget, a.Key, s.now)
 		throttles = st.Throttles(a.Budget, a.Key, s.now)
 	})
 	if err != nil || len(rows) != 1 || len(rows[0].Limits) != len(throttles) {
@@ -60,7 +61,7 @@ func (s *searcher) keyLimits(a fsm.AccountKey) (limits []overview.KeyLimit, ok b
 	for i, use := range rows[0].Limits {
 		use.Spent = money.WithDebt(use.Spent, use.Debt, use.Limit.Metric)
 		name := overview.Name(a.Budget, use.Limit, status.Budget.Limits...)
-		l := overview.KeyLimit{LimitName: name, Key: a.Key,
+		l := overview.KeyLimit{LimitName: name, Key: keymatch.Display(a.Key),
 			Shadow: status.Budget.Mode == budget.ModeShadow && !settings.Blocked,
 			Amount: int64(use.Amount), Spent: int64(use.Spent), Leased: int64(use.Leased),
 			Left: int64(use.Left), Debt: int64(throttles[i].Debt), Slots: use.Limit.Concurrent(),
@@ -144,9 +145,10 @@ func (s *searcher) changes(accounts []fsm.AccountKey) (changes []overview.Change
 	var history fsm.AuditHistory
 	s.view(func(st *fsm.State) { history = st.AuditHistory() }) // searched without the state's lock
 	for _, a := range accounts {
-		for _, r := range history.Find(fsm.AuditQuery{Budget: a.Budget, Key: a.Key, BudgetWide: true,
+		name := keymatch.Display(a.Key)
+		for _, r := range history.Find(fsm.AuditQuery{Budget: a.Budget, Key: name, BudgetWide: true,
 			Limit: overview.MaxChanges, View: visible}) {
-			records = append(records, changesOfKey(r, a.Key))
+			records = append(records, changesOfKey(r, name))
 		}
 		edits = append(edits,
 			history.Find(fsm.AuditQuery{Budget: a.Budget, Action: "budget", View: visible})...)

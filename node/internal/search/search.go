@@ -220,14 +220,6 @@ func (s *searcher) namedKeys(found map[fsm.AccountKey]bool) (known, unknown []fs
 	return known, unknown
 }
 
-func isKnownKey(st *fsm.State, k fsm.AccountKey, now budget.Instant) bool {
-	_, hasSettings := st.KeySettings(k.Budget, k.Key, now)
-	limits, _ := st.Use(k.Budget, k.Key, now)
-	history, _ := st.Usage(fsm.UsageQuery{Budget: k.Budget, Key: k.Key, N: 1})
-	return hasSettings || len(history) > 0 ||
-		slices.ContainsFunc(limits, func(l fsm.LimitStatus) bool { return l.Used > 0 })
-}
-
 // onlyKey returns the accounts of the one key that contains the text, or nil if several keys do.
 func (s *searcher) onlyKey(found map[fsm.AccountKey]bool) (only []fsm.AccountKey) {
 	for k := range found {
@@ -250,6 +242,7 @@ func (s *searcher) lists(ranked *Ranking, sessions int) *overview.Document {
 		}
 	}
 	known, unknown := s.namedKeys(keys)
+	known = s.dropIdleDuplicates(known, keys)
 	if len(known) == 0 && s.budget == "" {
 		known = s.onlyKey(keys)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/overview"
 )
 
@@ -93,7 +94,8 @@ func (s *searcher) spendOf(q fsm.UsageQuery) overview.Spend {
 			report.Uncertain += min(int64(row.Uncertain), int64(budget.MaxAmount)-report.Uncertain)
 			sum := overview.SpendSum{Used: row.Used, Estimated: row.Estimated}
 			if total = overview.AddSpend(total, sum); row.Key != "" {
-				byKey[row.Key] = overview.AddSpend(byKey[row.Key], sum)
+				name := keymatch.Name(s.templates[q.Budget], row.Key)
+				byKey[name] = overview.AddSpend(byKey[name], sum)
 			}
 		}
 		if q.Cursor == "" {

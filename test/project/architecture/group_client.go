@@ -52,8 +52,8 @@ var clientRows = []Row{
 	{Package: "client/internal/rpc",
 		Purpose: "connections to the cluster: leader discovery, retries and streams",
 		Imports: "client/internal/inside client/internal/outage core/budget internal/cluster/certs " +
-			"internal/cluster/direct internal/limiter/confirmed lease transport/leasedv1 " +
-			"transport/wire",
+			"internal/cluster/direct internal/cluster/keymatch internal/limiter/confirmed lease " +
+			"transport/leasedv1 transport/wire",
 		Tests: "client/internal/fake"},
 	{Package: "client/internal/pipeline",
 		Purpose: "sends one session's direct decisions in batches: serials, retries and refunds",
@@ -86,7 +86,7 @@ var clientRows = []Row{
 		Imports: "core/budget internal/cluster/direct"},
 	{Package: "client/internal/assumed",
 		Purpose: "the configured budgets from which a client decides without the cluster",
-		Imports: "core/budget internal/cluster/shadow transport/wire"},
+		Imports: "core/budget internal/cluster/keymatch internal/cluster/shadow transport/wire"},
 	{Package: "client/internal/debts",
 		Purpose: "the debts of a keyed limiter's evicted keys, and their repayment timer"},
 	{Package: "client/internal/inside",

@@ -47,10 +47,10 @@ var clusterRows = []Row{
 	{Package: "fsm",
 		Purpose: "the replicated state machine: commands, results, sessions, version gates, " +
 			"snapshots and the Raft adapter",
-		Imports: "core/access core/backup core/budget fsm/internal/... internal/cluster/direct " +
-			"internal/cluster/compaction " +
-			"internal/cluster/parts internal/cluster/shadow internal/cluster/spend " +
-			"internal/cluster/unreplicated lease trace",
+		Imports: "core/access core/backup core/budget fsm/internal/... internal/cluster/compaction " +
+			"internal/cluster/direct internal/cluster/keymatch internal/cluster/parts " +
+			"internal/cluster/shadow internal/cluster/spend internal/cluster/unreplicated lease " +
+			"trace",
 		Tests: "budget/zones client/admin internal/cluster/impact internal/testing/fakenode " +
 			"spec/twin"},
 	{Package: "fsm/internal/ledger",
@@ -79,7 +79,8 @@ var clusterRows = []Row{
 		Imports: "core/budget"},
 	{Package: "fsm/internal/audit",
 		Purpose: "the audit log: its bounded queues, its queries and the text of its records",
-		Imports: "core/access core/backup core/budget internal/base/money"},
+		Imports: "core/access core/backup core/budget internal/base/money " +
+			"internal/cluster/keymatch"},
 	{Package: "fsm/internal/usage",
 		Purpose: "the usage history: credits granted by budget, key, metric and hour",
 		Imports: "core/backup core/budget fsm/internal/codec fsm/internal/cow " +
@@ -87,7 +88,7 @@ var clusterRows = []Row{
 		Tests: "budget/zones"},
 	{Package: "fsm/internal/keys",
 		Purpose: "the plans, blocks and overrides of keys, with their timers and capacity",
-		Imports: "core/budget fsm/internal/codec fsm/internal/cow"},
+		Imports: "core/budget fsm/internal/codec fsm/internal/cow internal/cluster/keymatch"},
 	{Package: "fsm/internal/calendar",
 		Purpose: "the calendar clock, its corrections and the rules of time zones",
 		Imports: "core/budget"},
@@ -136,10 +137,10 @@ var clusterRows = []Row{
 			"grant decisions",
 		Imports: "budget/zones core/access core/backup core/budget fsm internal/base/money " +
 			"internal/cluster/autonomy internal/cluster/certs internal/cluster/claims " +
-			"internal/cluster/direct internal/cluster/errtext internal/cluster/queuedepth " +
-			"internal/cluster/shadow internal/cluster/shadow/shadowwire internal/cluster/spend " +
-			"internal/cluster/spend/spendwire lease transport/internal/revision " +
-			"transport/leasedv1 transport/wire"},
+			"internal/cluster/direct internal/cluster/errtext internal/cluster/keymatch " +
+			"internal/cluster/queuedepth internal/cluster/shadow internal/cluster/shadow/shadowwire " +
+			"internal/cluster/spend internal/cluster/spend/spendwire lease " +
+			"transport/internal/revision transport/leasedv1 transport/wire"},
 	{Package: "node",
 		Purpose: "one cluster member: Raft, gossip, cluster clock and group commit",
 		Imports: "budget/zones core/access core/budget fsm internal/base/browserguard " +
@@ -175,22 +176,25 @@ var clusterRows = []Row{
 	{Package: "node/internal/search",
 		Purpose: "reads the web UI's lists from the state machine, filtered by the caller's " +
 			"permissions",
-		Imports: "core/access core/budget fsm internal/base/money internal/cluster/keyname " +
-			"internal/cluster/overview lease"},
+		Imports: "core/access core/budget fsm internal/base/money internal/cluster/keymatch " +
+			"internal/cluster/keyname internal/cluster/overview lease"},
 	{Package: "node/internal/page",
 		Purpose: "the [web UI](../operations/monitoring.md)",
 		Imports: "internal/base/look internal/cluster/keyname internal/cluster/overview",
 		Tests:   "core/budget"},
 	{Package: "internal/cluster/overview",
 		Purpose: "a node's view of its cluster, as one JSON document",
-		Imports: "core/budget internal/base/money internal/base/timetext " +
+		Imports: "core/budget internal/base/money internal/base/timetext internal/cluster/keymatch " +
 			"internal/cluster/limitname"},
 	{Package: "internal/cluster/accountkey",
 		Purpose: "derives an account's key from a header, token, cookie, host or address",
+		Imports: "core/budget internal/cluster/keymatch"},
+	{Package: "internal/cluster/keymatch",
+		Purpose: "decides which keys' settings apply to an account: its name's, and its networks'",
 		Imports: "core/budget"},
 	{Package: "internal/cluster/keyname",
 		Purpose: "lists the keys of a caller whom a person names by address, secret or descriptor",
-		Imports: "internal/cluster/accountkey"},
+		Imports: "core/budget internal/cluster/accountkey internal/cluster/keymatch"},
 	{Package: "budget",
 		Purpose: "the public API of `core/budget`, and budget files",
 		Imports: "budget/yamlfile core/budget internal/cluster/errtext"},

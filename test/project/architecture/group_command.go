@@ -33,17 +33,18 @@ var commandRows = []Row{
 		Imports: "budget budget/spelling budget/zones client client/admin cmd/leased/internal/cli " +
 			"cmd/leased/internal/display cmd/leased/internal/impactview core/budget fsm " +
 			"internal/base/money internal/base/timetext internal/cluster/accountkey " +
-			"internal/cluster/errtext internal/cluster/impact internal/cluster/keyname " +
-			"internal/cluster/limitname internal/cluster/ownership internal/limiter/hierarchy " +
-			"internal/ops/keycsv internal/ops/keylookup internal/ops/plan internal/ops/replay " +
-			"internal/ops/summary internal/ops/trafficlog transport/wire",
+			"internal/cluster/errtext internal/cluster/impact internal/cluster/keymatch " +
+			"internal/cluster/keyname internal/cluster/limitname internal/cluster/ownership " +
+			"internal/limiter/hierarchy internal/ops/keycsv internal/ops/keylookup " +
+			"internal/ops/plan internal/ops/replay internal/ops/summary internal/ops/trafficlog " +
+			"transport/wire",
 		Tests: "cmd/leased/internal/clitest core/access internal/cluster/overview " +
 			"internal/testing/fakenode internal/testing/testcluster transport/leasedv1"},
 	{Package: "cmd/leased/internal/accesscmd",
 		Purpose: "the commands `access`, `audit`, `cert` and `gateway key`",
 		Imports: "budget budget/spelling client client/admin cmd/leased/accessfile " +
 			"cmd/leased/internal/cli cmd/leased/internal/display core/access core/budget fsm " +
-			"internal/cluster/certs transport/wire",
+			"internal/cluster/certs internal/cluster/keymatch transport/wire",
 		Tests: "cmd/leased/internal/budgetcmd cmd/leased/internal/clitest " +
 			"cmd/leased/internal/clustercmd internal/testing/testcluster node " +
 			"transport/leasedv1"},

@@ -6,19 +6,19 @@ var opsRows = []Row{
 			"and metrics"},
 	{Package: "internal/ops/summary",
 		Purpose: "builds the report of `leased shadow`",
-		Imports: "client/admin core/budget internal/cluster/impact internal/cluster/shadow " +
-			"internal/limiter/hierarchy"},
+		Imports: "client/admin core/budget internal/cluster/impact internal/cluster/keymatch " +
+			"internal/cluster/shadow internal/limiter/hierarchy"},
 	{Package: "internal/ops/keylookup",
 		Purpose: "finds the accounts of a [named caller](../guides/keys.md#name-a-caller) in the " +
 			"cluster",
 		Imports: "client/admin core/budget internal/admission/inline internal/cluster/accountkey " +
-			"internal/cluster/keyname"},
+			"internal/cluster/keymatch internal/cluster/keyname"},
 	{Package: "internal/ops/plan",
 		Purpose: "compares budget files with a cluster, applies the changes, and " +
 			"[exports](../guides/gitops.md) budgets",
 		Imports: "budget budget/spelling budget/zones client/admin core/budget fsm " +
-			"internal/base/money internal/base/timetext internal/cluster/limitname " +
-			"internal/cluster/ownership internal/limiter/cost"},
+			"internal/base/money internal/base/timetext internal/cluster/keymatch " +
+			"internal/cluster/limitname internal/cluster/ownership internal/limiter/cost"},
 	{Package: "internal/ops/keycsv",
 		Purpose: "reads and writes [key settings as CSV](../guides/keys.md#import-keys-from-csv)",
 		Imports: "budget budget/spelling budget/yamlfile core/budget internal/base/money " +
@@ -32,7 +32,7 @@ var opsRows = []Row{
 		Purpose: "[applies budgets to a log](../guides/try-a-limit.md), in virtual time",
 		Imports: "budget budget/zones core/budget internal/admission/firsthit internal/base/money " +
 			"internal/cluster/accountkey internal/cluster/direct internal/cluster/impact " +
-			"internal/ops/trafficlog",
+			"internal/cluster/keymatch internal/cluster/keyname internal/ops/trafficlog",
 		Tests: "client client/admin internal/admission internal/testing/cputime " +
 			"internal/testing/testcluster"},
 	{Package: "internal/ops/daemon",

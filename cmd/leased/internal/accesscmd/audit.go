@@ -18,6 +18,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 )
 
 // defaultAuditLimit is the default of --limit.
@@ -75,6 +76,9 @@ func (a *auditCommand) run(cmd *cobra.Command) error {
 		if n := a.query.Limit; n > 0 && len(records) > n {
 			records = records[:n]
 			defer fmt.Fprintln(cmd.ErrOrStderr(), "older records are not shown: use --limit 0 to see all")
+		}
+		for i := range records {
+			records[i].Key = keymatch.Display(records[i].Key)
 		}
 		if a.output == cli.FormatJSON {
 			return cli.PrintJSON(cmd.OutOrStdout(), append([]admin.AuditRecord{}, records...))

@@ -102,7 +102,7 @@ func makePlan(
 			}
 			lookup := newLookup(cmd, c, resetTimeout)
 			for _, b := range parsed.Budgets {
-				p.Notes = append(p.Notes, lookup.LintAddresses(ctx, b.Name, parsed.Keys[b.Name])...)
+				p.Notes = append(p.Notes, lookup.LintUsage(ctx, b.Name, parsed.Keys[b.Name])...)
 			}
 			return nil
 		})

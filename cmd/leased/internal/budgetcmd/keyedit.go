@@ -17,6 +17,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/base/money"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/limitname"
 	"github.com/leased-io/leased/internal/ops/keycsv"
 	"github.com/leased-io/leased/internal/ops/keylookup"
@@ -39,6 +40,8 @@ type keyEdit struct {
 	erases bool
 	// erased describes the keys that lose settings, as of the latest run.
 	erased []string
+	// written has the new settings of the latest run.
+	written []budget.KeySettings
 }
 
 // command completes cmd with the arguments and flags that all edits share.
@@ -115,6 +118,9 @@ func (e *keyEdit) run(
 		if err == nil {
 			err = cli.PrintLines(cmd.OutOrStdout(), lines...)
 		}
+		if err == nil {
+			err = cli.PrintLines(cmd.ErrOrStderr(), e.warnings(ctx, c.Admin(), lookup, name)...)
+		}
 		if err != nil {
 			return err
 		}
@@ -141,13 +147,14 @@ func keepLiterals(callers []keylookup.Caller) (reduced bool) {
 		if c.Literal == "" {
 			return false
 		}
-		reduced, callers[i].Keys = reduced || len(c.Keys) > 1, []string{c.Literal}
+		reduced, callers[i].Keys = reduced || len(c.Keys) > 1 && !c.IsPlain, []string{c.Literal}
+		callers[i].Name = ""
 	}
 	return reduced
 }
 
-// apply reads, changes and writes the callers' keys once. It returns a line of output for the first
-// key of each caller, and for every other key that changes.
+// apply reads, changes and writes the callers' keys once. It returns a line of output for each
+// caller.
 func (e *keyEdit) apply(
 	ctx context.Context, c *admin.Client, name string, callers []keylookup.Caller,
 	resetTimeout func(),
@@ -159,29 +166,32 @@ func (e *keyEdit) apply(
 	b, seen := status.Budget, map[string]bool{}
 	var stored, changed []budget.KeySettings
 	for _, caller := range callers {
-		for i, key := range caller.Keys {
-			if seen[key] {
-				continue
-			}
-			seen[key] = true
-			before, err := c.GetKey(ctx, name, key)
-			if err != nil {
-				return nil, err
-			}
-			resetTimeout()
+		keys, err := e.readKeys(ctx, c, b, caller, resetTimeout)
+		if err != nil {
+			return nil, err
+		}
+		first := len(changed)
+		for i, before := range keys {
 			after := before.Canonical(b) // a copy
 			if err := e.change(b, &after); err != nil {
 				return nil, err
 			}
-			if i == 0 || !before.Equal(after.Canonical(b)) {
-				stored, changed = append(stored, before), append(changed, after)
-				lines = append(lines, keyChangeLine(b, before, after.Canonical(b)))
+			if !seen[before.Key] && (i == 0 || !before.Equal(after.Canonical(b))) {
+				seen[before.Key], stored, changed = true, append(stored, before), append(changed, after)
 			}
 			if e.erases && !before.Empty() {
-				e.erased = append(e.erased, fmt.Sprintf("key %q will lose: %s", key, describeKey(b, before)))
+				e.erased = append(e.erased, fmt.Sprintf("key %q will lose: %s",
+					keymatch.Display(before.Key), describeKey(b, before)))
 			}
 		}
+		if first+1 < len(changed) && stored[first].Equal(changed[first].Canonical(b)) {
+			first++ // only another key of the caller changes
+		}
+		if first < len(changed) {
+			lines = append(lines, keyChangeLine(b, stored[first], changed[first].Canonical(b)))
+		}
 	}
+	e.erased, e.written = slices.Compact(e.erased), changed
 	options := admin.SetKeysOptions{Fields: e.fields, DryRun: e.dryRun}
 	if e.merges {
 		options.Revision = status.Revision
@@ -198,10 +208,11 @@ func (e *keyEdit) apply(
 
 // keyChangeLine describes the change of one key.
 func keyChangeLine(b budget.Budget, before, after budget.KeySettings) string {
+	name := keymatch.Display(before.Key)
 	if before.Equal(after) {
-		return fmt.Sprintf("key %q: %s (unchanged)", before.Key, describeKey(b, before))
+		return fmt.Sprintf("key %q: %s (unchanged)", name, describeKey(b, before))
 	}
-	return fmt.Sprintf("key %q: %s -> %s", before.Key, describeKey(b, before), describeKey(b, after))
+	return fmt.Sprintf("key %q: %s -> %s", name, describeKey(b, before), describeKey(b, after))
 }
 
 // describeKey lists the settings of a key in one line.

@@ -46,7 +46,7 @@ import removes. Nothing is written unless all keys could be read.`,
 			if err := target.CallBatch(cmd.Context(), read); err != nil {
 				return err
 			}
-			keys, note := plan.OmitAmbiguous(status.Budget, keys)
+			keys, note := plan.OmitAmbiguous(status.Budget, plan.OmitCopies(status.Budget, keys))
 			if note != "" {
 				fmt.Fprintln(cmd.ErrOrStderr(), note)
 			}

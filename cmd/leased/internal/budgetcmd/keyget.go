@@ -25,6 +25,8 @@ type keyView struct {
 	BlockedForMS int64          `json:"blocked_for_ms,omitempty"`
 	Shadow       bool           `json:"shadow,omitempty"`
 	Limits       []keyLimitView `json:"limits"`
+	// SettingsFrom has the addresses and networks whose settings apply to the key.
+	SettingsFrom []string `json:"settings_from,omitempty"`
 }
 
 // keyLimitView is a limit as it applies to one key.
@@ -61,10 +63,11 @@ amount, the setting that it comes from, and the key's usage.`,
 				if !status.Budget.Keyed {
 					return cli.UsageErrorf("budget %s has no keys", args[0])
 				}
-				k, err := c.Admin().GetKey(ctx, args[0], args[1])
+				k, err := c.Admin().ResolveKey(ctx, args[0], args[1])
 				if err != nil {
 					return err
 				}
+				k.Effective.Key = names.display(args[1])
 				return printKey(cmd.OutOrStdout(), output, status, k)
 			})
 		},
@@ -74,17 +77,22 @@ amount, the setting that it comes from, and the key's usage.`,
 	return cmd
 }
 
-func printKey(out io.Writer, f cli.Format, status admin.BudgetStatus, k budget.KeySettings) error {
+func printKey(out io.Writer, f cli.Format, status admin.BudgetStatus, r admin.ResolvedKey) error {
+	k := r.Effective
+	sources := slices.DeleteFunc(r.Sources, func(key string) bool { return key == k.Key })
 	if f == cli.FormatJSON {
 		view := keyView{Budget: status.Budget.Name, Key: k.Key, Plan: k.Plan, Blocked: k.Blocked,
 			BlockedForMS: k.BlockedFor.Milliseconds(), Limits: []keyLimitView{},
-			Shadow: status.Budget.Mode == budget.ModeShadow}
-		for i, l := range newBudgetView(status, k.Key).Limits {
+			Shadow: status.Budget.Mode == budget.ModeShadow, SettingsFrom: sources}
+		for i, l := range newBudgetView(status, r.Stored.Key).Limits {
 			view.Limits = append(view.Limits, keyLimitView{l, amountSource(status, k, i)})
 		}
 		return cli.PrintJSON(out, view)
 	}
 	fmt.Fprintf(out, "key %q: %s\n", k.Key, describeKey(status.Budget, k))
+	for _, key := range sources {
+		fmt.Fprintf(out, "includes settings of key %q\n", key)
+	}
 	if status.Budget.Mode == budget.ModeShadow {
 		fmt.Fprintln(out, shadowModeLine)
 	}

@@ -98,6 +98,9 @@ func (im *keyImport) run(cmd *cobra.Command, target *cli.Target, name, path stri
 	if err != nil {
 		return cli.UsageErrorf("nothing was imported: %w", err)
 	}
+	if err := addCopies(cmd, target, name, &file); err != nil {
+		return err
+	}
 	view := importView{Budget: name, Keys: len(file.Keys), DryRun: im.dryRun, Ignored: file.Ignored}
 	if err := im.confirmAndMerge(cmd, target, status.Budget, &file); err != nil {
 		return err
@@ -106,7 +109,7 @@ func (im *keyImport) run(cmd *cobra.Command, target *cli.Target, name, path stri
 	err = target.CallBatch(cmd.Context(),
 		func(ctx context.Context, c *client.Client, resetTimeout func()) error {
 			warnings := slices.Concat(file.Warnings, keylookup.Lint(status.Budget, file.Keys),
-				newLookup(cmd, c, resetTimeout).LintAddresses(ctx, name, file.Keys))
+				newLookup(cmd, c, resetTimeout).LintUsage(ctx, name, file.Keys))
 			if err := cli.PrintLines(cmd.ErrOrStderr(), warnings...); err != nil {
 				return err
 			}

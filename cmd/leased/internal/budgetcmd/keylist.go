@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,6 +24,7 @@ const scanTimeout = time.Minute
 
 // keyList holds the flags of `leased key list`.
 type keyList struct {
+	names      nameFlags
 	query      admin.AccountQuery
 	top, limit int
 	by         string
@@ -33,7 +35,6 @@ type keyList struct {
 
 func newKeyList(target *cli.Target) *cobra.Command {
 	var k keyList
-	var names nameFlags
 	cmd := &cobra.Command{
 		Use:   "list BUDGET",
 		Short: "List a budget's keys and their use",
@@ -48,7 +49,7 @@ open reservations: their holders may have spent it already, or may return it.` +
 			if err := k.parse(cmd); err != nil {
 				return err
 			}
-			if err := names.resolveFilter(cmd, target, &args[0], &k.query.KeyFilter); err != nil {
+			if err := k.names.resolveFilter(cmd, target, &args[0], &k.query.KeyFilter); err != nil {
 				return err
 			}
 			return target.CallBatch(cmd.Context(),
@@ -64,7 +65,7 @@ open reservations: their holders may have spent it already, or may return it.` +
 				})
 		},
 	}
-	names.addFlags(cmd)
+	k.names.addFlags(cmd)
 	addKeyFilterFlags(cmd, &k.query.KeyFilter)
 	flags := cmd.Flags()
 	flags.IntVar(&k.top, "top", 0, "list the `n` keys with the highest use, instead of in key order")
@@ -120,6 +121,8 @@ func (k *keyList) run(
 	}
 	out := cli.NewRowWriter(cmd.OutOrStdout(), k.output,
 		"key", "plan", "limit", "amount", "spent", "leased", "left", "blocked")
+	renamed := map[string]bool{} // the names of the printed accounts of later alternatives
+	isInUse := func(l admin.AccountLimit) bool { return l.Spent+l.Leased+l.Debt > 0 }
 	for more := true; more; more = k.all && k.query.Cursor != "" {
 		var page admin.AccountPage
 		if k.by == "" {
@@ -131,6 +134,13 @@ func (k *keyList) run(
 			return err
 		}
 		for _, a := range page.Accounts {
+			name := k.names.display(a.Key)
+			if renamed[name] && !slices.ContainsFunc(a.Limits, isInUse) {
+				continue // a name that only stores the settings of an account above
+			}
+			if name != a.Key {
+				a.Key, renamed[name] = name, true
+			}
 			if err := addAccountRows(out, k.output, a, limits); err != nil {
 				return err
 			}

@@ -10,13 +10,14 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/keyname"
 	"github.com/leased-io/leased/internal/ops/keylookup"
 )
 
 const keyNamesHelp = `
 
-A key may be an IP address or an Envoy descriptor, and the budget of a descriptor may be
+A key may be an IP address, a network or an Envoy descriptor, and the budget of a descriptor may be
 envoy/DOMAIN. Pass a token, API key or cookie value with --secret-file instead of a key.`
 
 // nameFlags are the flags that say how a command's keys name callers.
@@ -24,11 +25,13 @@ type nameFlags struct {
 	exact      bool
 	secretFile string
 	secret     string // the content of secretFile, after read
+	// setsAmount says that the command changes a setting, which belongs to the account's name.
+	setsAmount bool
 }
 
 func (f *nameFlags) addFlags(cmd *cobra.Command) {
 	cmd.Long += keyNamesHelp
-	cmd.Flags().BoolVar(&f.exact, "exact", false, "use keys exactly as they are written")
+	cmd.Flags().BoolVar(&f.exact, "exact", false, "read and print the stored keys of accounts, not names")
 	cmd.Flags().StringVar(&f.secretFile, "secret-file", "",
 		"`file` with the caller's secret, or - for stdin")
 }
@@ -90,6 +93,9 @@ func (f *nameFlags) resolve(
 				return explainUnknownBudget(ctx, c, *name, err)
 			}
 			*name, *key = caller.Budget, l.Choose(ctx, caller)
+			if f.setsAmount && *key != caller.Literal {
+				*key = l.SettingsKey(ctx, *name, *key)
+			}
 			return ctx.Err()
 		})
 }
@@ -99,4 +105,12 @@ func (f *nameFlags) resolveFilter(
 	cmd *cobra.Command, target *cli.Target, name *string, filter *admin.KeyFilter,
 ) error {
 	return f.resolve(cmd, target, name, &filter.Key, filter.Prefix != "" || len(filter.Labels) > 0)
+}
+
+// display returns the text to print for the key of an account.
+func (f *nameFlags) display(key string) string {
+	if f.exact {
+		return key
+	}
+	return keymatch.Display(key)
 }

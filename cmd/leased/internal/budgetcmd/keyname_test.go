@@ -49,36 +49,70 @@ func wantBlocked(t *testing.T, c *testcluster.Cluster, name string, want ...stri
 }
 
 func TestAddressesAsKeys(t *testing.T) {
-	used := []string{"%2:192.0.2.1", "%2:2001:db8:7::/48", "%2:ann"}
+	used := []string{"%2:192.0.2.1", "%2:2001:db8:7::/60", "%4:ann"}
 	inCallerCluster(t, used, func(t *testing.T, c *testcluster.Cluster) {
-		wantLine(t, "key block api 203.0.113.9", `(key "[^"]*": no settings -> blocked\n){3}`)
-		wantBlocked(t, c, "api", "%2:203.0.113.9", "%3:203.0.113.9", "203.0.113.9")
+		wantLine(t, "key block api 203.0.113.9", `key "203.0.113.9": no settings -> blocked\n`)
+		wantBlocked(t, c, "api", "203.0.113.9")
 		wantLine(t, "key unblock api 203.0.113.9", `.*`)
-		expect(t, cli.ExitOK, "", "key block api 2001:DB8::1 --dry-run",
-			`warning: .*"2001:db8::/64": no.*"%2:2001:db8::/48": no`)
-		expect(t, cli.ExitOK, "", "key block api 3fff::1 --dry-run",
-			`by network, such as "%2:3fff::/48".*"%2:3fff::/48": no`)
-		expect(t, cli.ExitOK, "", "key block api ann", `warning: .*did you mean "%2:ann"`)
-		wantLine(t, "key block api 192.0.2.1 --exact", `key "192.0.2.1": no settings -> blocked\n`)
-		wantBlocked(t, c, "api", "192.0.2.1", "ann")
-		for _, line := range []string{"key get api", "budget get api --key", "usage api --key",
-			"key list api --key", "budget set-limit api calls 5 --key", "key credit api 192.0.2.1",
-			"key reset api"} {
-			last := " 192.0.2.1"
-			if strings.HasSuffix(line, last) {
-				last = " 1"
+		wantLine(t, "key block api 2001:DB8::1", `key "2001:db8::1": no settings -> blocked\n`)
+		wantBlocked(t, c, "api", "%2:2001:db8::/60", "2001:db8::1")
+		wantLine(t, "key unblock api 2001:db8::/64", `key "2001:db8::1": blocked -> no settings\n`)
+		wantLine(t, "key unblock api 2001:db8::1", `key "2001:db8::/60": blocked -> no settings\n`)
+		wantBlocked(t, c, "api")
+		for _, line := range []string{"key get api 192.0.2.1", "budget get api --key 192.0.2.1",
+			"usage api --key 192.0.2.1", "usage api --prefix 192.0.", "key list api --prefix 192.0.",
+			"key list api --key 192.0.2.1", "key get api ann", "usage api", "key list api"} {
+			if r := expect(t, cli.ExitOK, "", line, ` 3\b`); strings.Contains(r.Out+r.Err, "%2:") {
+				t.Errorf("%s: got %+v, want names", line, r)
 			}
-			expect(t, cli.ExitOK, "", line+last, `account is "%2:192.0.2.1"`)
 		}
-		expect(t, cli.ExitOK, "key,blocked\n192.0.2.7,yes\n", "key import api -",
-			`did you mean "%2:192.0.2.7"`)
+		expect(t, cli.ExitOK, "", "key list api --exact", "%2:192.0.2.1")
+		expect(t, cli.ExitOK, "", "key reset api 192.0.2.1", `calls/1d +3 `)
+		expect(t, cli.ExitOK, "", "budget set-limit api calls 5 --key 192.0.2.1", "")
+		expect(t, cli.ExitOK, "", "key export api", `\n'192.0.2.1,`)
+	})
+}
+
+// The block of a network used to be stored, and to match no request.
+func TestNetworkBlocks(t *testing.T) {
+	inCallerCluster(t, nil, func(t *testing.T, _ *testcluster.Cluster) {
+		wantLine(t, "key block api 203.0.113.0/24", `key "203.0.113.0/24": no settings -> blocked\n`)
+		expect(t, cli.ExitOK, "", "key get api 203.0.113.9", `: blocked\n.*"203.0.113.0/24"`)
+		expect(t, cli.ExitOK, "", "key unblock api 203.0.113.9", `stays blocked.*203.0.113.0/24`)
+		expect(t, cli.ExitOK, "", "key set api 10.0.0.0/8 --limit calls=5", "only a block applies")
+		expect(t, cli.ExitOK, "key,calls\n2001:db8::/48,5\n", "key import api -", "by /64 network")
+	})
+}
+
+// Earlier releases stored an address's settings under each alternative.
+func TestStoredCopiesFollowTheirName(t *testing.T) {
+	const file = "budgets: [{name: api, keyed: true, limits: [{metric: calls, amount: 10, per: 1d}]," +
+		" keys: {192.0.2.1: {limits: [{metric: calls, amount: 7}]}}}]"
+	inCallerCluster(t, nil, func(t *testing.T, _ *testcluster.Cluster) {
+		expect(t, cli.ExitOK, "", "key set api 192.0.2.1 %2:192.0.2.1 --exact --limit calls=4", "")
+		for _, c := range []struct{ in, line, want string }{
+			{"", "key set api 192.0.2.1 --limit calls=5", "=5"},
+			{"key,calls\n192.0.2.1,6\n", "key import api -", "=6"},
+			{file, "budget apply -f -", "=7"},
+			{"", "key clear api 192.0.2.1", "no settings"},
+		} {
+			expect(t, cli.ExitOK, c.in, c.line, "")
+			expect(t, cli.ExitOK, "", "key get api %2:192.0.2.1", `"192.0.2.1": [^\n]*`+c.want)
+			for _, line := range []string{"key export api", "budget export"} {
+				if r := expect(t, cli.ExitOK, "", line, ""); strings.Contains(r.Out, "%2:") {
+					t.Errorf("%s after %s: got %s", line, c.line, r.Out)
+				}
+			}
+		}
 	})
 }
 
 func TestSecretsAreNeverSent(t *testing.T) {
 	const secret = "sk-0123456789"
-	account := "%2:" + accountkey.Secret(secret)
-	inCallerCluster(t, []string{account}, func(t *testing.T, c *testcluster.Cluster) {
+	account := accountkey.Secret(secret)
+	inCallerCluster(t, []string{"%2:" + account}, func(t *testing.T, c *testcluster.Cluster) {
+		expect(t, cli.ExitOK, "key,blocked\n"+secret+",yes\n", "key import api - --dry-run",
+			"write its hash, ."+account)
 		// Without a scheme, only the usage of its hash shows that a key is a secret.
 		expect(t, cli.ExitOK, "", "key block api "+secret, "--secret-file.*"+account)
 		if k, err := c.Admin().GetKey(t.Context(), "api", secret); err != nil || !k.Empty() {
@@ -91,10 +125,11 @@ func TestSecretsAreNeverSent(t *testing.T) {
 			return invoke()
 		})
 		expect(t, cli.ExitOK, secret+"\r\n", "key get api --secret-file -", account+`": blocked`)
-		expect(t, cli.ExitOK, secret, "key unblock api --secret-file -", "blocked -> no settings")
+		expect(t, cli.ExitOK, secret, "key unblock api --secret-file -",
+			`^key "`+account+`": blocked -> no settings\n$`)
 		wantBlocked(t, c, "api")
 		r := leased(t, "", "key", "block", "api", "bearer "+secret)
-		if !strings.Contains(r.Out, accountkey.Bearer(secret)) || strings.Contains(r.Out+r.Err, secret) {
+		if !strings.Contains(r.Out, account) || strings.Contains(r.Out+r.Err, secret) {
 			t.Errorf("got %+v, want only hashes", r)
 		}
 		expect(t, cli.ExitUsage, "", "key block api --secret-file -", "one line")
@@ -116,10 +151,10 @@ func TestNewKeyOfABudgetOfHashesStandsForItself(t *testing.T) {
 func TestNamesThatCannotMatchGetAWarning(t *testing.T) {
 	const mismatch = "may match no request"
 	for used, warnings := range map[string]map[string]string{
-		"2001:db8::/64": {"api 2001:db8::/48": "are IPv6 /64 networks", "api 203.0.113.999": mismatch,
-			"api 203.0.113.9:80": mismatch, "api --secret-file -": mismatch,
+		"2001:db8::/64": {"api 2001:db8::/48": "", "api 203.0.113.999": "neither",
+			"api 203.0.113.9:80": "has a port", "api --secret-file -": mismatch,
 			"api 2001:db8:1::/64": "", "api 203.0.113.9": ""},
-		"%2:2001:db8::/64": {"api 2001:db8::/48": mismatch, "api ann": "", "api --secret-file -": ""},
+		"%2:2001:db8::/64": {"api 2001:db8::/48": "", "api ann": "", "api --secret-file -": ""},
 		"192.0.2.1": {"api 2001:db8::/48": "", "team 192.0.2.1": "have the form",
 			"api " + strings.Join(strings.Split("abcdefghijklmnopqrstuvwxyz"+
 				"ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789", ""), " "): "too many names"},
@@ -178,8 +213,8 @@ func TestKeysOfFilesAreLinted(t *testing.T) {
 - name: api
   keyed: true
   limits: [{metric: calls, amount: 10, per: 1d}]
-  keys: {ann: {blocked: true}, "2001:DB8::1": {blocked: true}, Bearer t0ken: {blocked: true}}
-`, "budget validate -f -", `"2001:db8::/64".*credential in clear text`)
+  keys: {ann: {blocked: true}, "[2001:DB8::1]": {blocked: true}, Bearer t0ken: {blocked: true}}
+`, "budget validate -f -", `spelled "2001:db8::1".*credential in clear text`)
 	if strings.Count(r.Err, "warning") != 2 || strings.Contains(r.Err, "t0ken") {
 		t.Errorf("got %s, want two warnings without the token", r.Err)
 	}
@@ -213,6 +248,6 @@ func TestTenantReadsItsAccountsOnly(t *testing.T) {
 			"usage org", "key list org", "usage team --key globex/red"} {
 			expect(t, cli.ExitNotAllowed, "", line, "lacks the")
 		}
-		expect(t, cli.ExitOK, "", "key block api 10.0.0.1", `no permission.*"10.0.0.1": no settings`)
+		expect(t, cli.ExitOK, "", "key block api 10.0.0.1", `^key "10.0.0.1": no settings`)
 	})
 }

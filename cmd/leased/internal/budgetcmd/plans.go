@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 )
 
 // keyDetails holds what 'leased budget get' shows about a budget's keys. A field is nil if it does
@@ -49,9 +50,9 @@ func readKeyDetails(
 			d.counts = &counts
 		}
 	} else {
-		var settings budget.KeySettings
-		if settings, err = c.GetKey(ctx, b.Name, key); err == nil {
-			d.settings = &settings
+		var k admin.ResolvedKey
+		if k, err = c.ResolveKey(ctx, b.Name, key); err == nil {
+			d.settings = &k.Effective
 		}
 	}
 	if errors.Is(err, admin.ErrUnsupported) || errors.Is(err, admin.ErrNotAllowed) {
@@ -104,7 +105,7 @@ func (d keyDetails) print(out io.Writer, status admin.BudgetStatus) error {
 			h.Hours, h.Days, h.Keys))
 	}
 	if k := d.settings; k != nil && (k.Plan != "" || k.Blocked) {
-		lines = append(lines, fmt.Sprintf("key %q: %s", k.Key, describeKey(b, *k)))
+		lines = append(lines, fmt.Sprintf("key %q: %s", keymatch.Display(k.Key), describeKey(b, *k)))
 	}
 	if c := d.counts; c != nil && (c.Blocked > 0 || len(b.Plans) > 0) {
 		lines = append(lines, fmt.Sprintf("%s with settings, %d blocked", display.Count(c.Keys, "key"),

@@ -110,7 +110,7 @@ func TestReplayAddressesAndWarnings(t *testing.T) {
 		{v6, "-f ip.yaml --budget b", `deny 1 of 2 `},
 		{v6, "--ipv6-prefix 48", `2001:db8::/48`},
 		{v6, "--keys-file network.csv", `plan partner +0 +40`},
-		{v6, "--keys-file address.csv", `plan partner +0 +40.*Warning: the settings`},
+		{v6, "--keys-file address.csv", `plan partner +0 +40`},
 		{"ip @2001:DB8::1,40", "--ipv6-prefix 0", `2001:DB8::1 `},
 		{"key @2001:DB8::1,40", "", `2001:DB8::1 `},
 		{"remote_addr @::ffff:192.0.2.1,20 @192.0.2.1,20", "--key remote_addr", `deny 1 of 2 `},

@@ -36,7 +36,7 @@ func newSetLimit(target *cli.Target) *cobra.Command {
 		set      admin.LimitSetting
 		revision revisionFlag
 		burst    = burstFlag("0")
-		names    nameFlags
+		names    = nameFlags{setsAmount: true}
 		ask      confirmation
 	)
 	cmd := &cobra.Command{

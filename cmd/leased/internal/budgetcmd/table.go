@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/base/money"
 	"github.com/leased-io/leased/internal/base/timetext"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/limitname"
 )
 
@@ -183,7 +184,7 @@ func overrideRows(budgets []admin.BudgetStatus) (rows [][]string) {
 			l := b.Budget.Limits[o.Limit]
 			scope, expires := "all", "when cleared"
 			if o.Key != "" {
-				scope = "key " + strconv.Quote(o.Key)
+				scope = "key " + strconv.Quote(keymatch.Display(o.Key))
 			}
 			if o.EndsIn > 0 {
 				expires = timetext.Format(o.EndsIn)

@@ -27,6 +27,7 @@ const (
 
 // usageFlags holds the flags of `leased usage`.
 type usageFlags struct {
+	names    nameFlags
 	query    admin.UsageQuery
 	by       string
 	from, to string
@@ -58,7 +59,6 @@ marks the rows of the affected periods in the table and in JSON.`
 func NewUsage(endpoints string) *cobra.Command {
 	target := &cli.Target{}
 	var u usageFlags
-	var names nameFlags
 	cmd := &cobra.Command{
 		Use:   "usage BUDGET",
 		Short: "Report usage by key and hour or day",
@@ -72,7 +72,7 @@ func NewUsage(endpoints string) *cobra.Command {
 			if err := u.parse(time.Now()); err != nil {
 				return err
 			}
-			if err := names.resolveFilter(cmd, target, &args[0], &u.query.KeyFilter); err != nil {
+			if err := u.names.resolveFilter(cmd, target, &args[0], &u.query.KeyFilter); err != nil {
 				return err
 			}
 			return target.CallBatch(cmd.Context(),
@@ -83,7 +83,7 @@ func NewUsage(endpoints string) *cobra.Command {
 		},
 	}
 	target.AddFlags(cmd, endpoints)
-	names.addFlags(cmd)
+	u.names.addFlags(cmd)
 	addKeyFilterFlags(cmd, &u.query.KeyFilter)
 	flags := cmd.Flags()
 	flags.StringVar(&u.by, "by", byDay, "the `period` of a row: hour, day, month or total")

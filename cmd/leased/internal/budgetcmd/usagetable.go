@@ -119,7 +119,7 @@ func (t *usageTable) periodOf(start time.Time) string {
 
 func (t *usageTable) groupOf(row admin.UsageRow) usageGroup {
 	if row.Other || len(t.groupBy) == 0 {
-		return usageGroup{row.Key, row.Metric, row.Other}
+		return usageGroup{t.names.display(row.Key), row.Metric, row.Other}
 	}
 	labels, ok := t.template.Match(row.Key)
 	if !ok { // recorded under an earlier template
@@ -127,7 +127,8 @@ func (t *usageTable) groupOf(row admin.UsageRow) usageGroup {
 	}
 	values := make([]string, len(t.groupBy))
 	for i, name := range t.groupBy {
-		values[i], _ = labels.Get(name)
+		value, _ := labels.Get(name)
+		values[i] = t.names.display(value)
 	}
 	return usageGroup{name: strings.Join(values, labelSeparator), metric: row.Metric}
 }

@@ -10,8 +10,11 @@ function update(id, items, keyOf, build, fill, none) {
   const shown = opened.has(id) ? items : items.slice(0, SHOWN[id]);
   const old = new Map([...list.children].map((li) => [li.dataset.key, li]));
   const rest = list.matches(":hover, :focus-within");
+  const taken = new Set(); // accounts of different alternatives of a rule can have one name
   const rows = shown.map((item) => {
-    const key = keyOf(item);
+    let key = keyOf(item);
+    while (taken.has(key)) key += "\n";
+    taken.add(key);
     let li = old.get(key);
     if (!li) {
       li = build(item);
@@ -122,7 +125,7 @@ function drawHolders() {
   const except = D.regional ? " other than parts." : ".";
   update("holders", D.holders, (h) => String(h.session), (h) => {
     const li = make("li");
-    const name = named(h.budget, h.key);
+    const name = named(h.budget, h.key?.replace(/%[2-9]:|%25[2-9]%3A/g, "")); // keymatch.Display
     if (h.labels && !h.key) name.append(make("span", "soft", " " + h.labels));
     name.append(make("div", "", process(h)), make("div", "soft small"));
     li.append(name, make("span", "holdings"));

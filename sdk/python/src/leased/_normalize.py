@@ -25,7 +25,11 @@ _IRREGULAR_SCHEMES = {
 _SCHEME = re.compile(r"([^ \t]*)[ \t]+(.*)", re.DOTALL)
 _BASE64 = re.compile(r"[A-Za-z0-9+/]*")
 _ADDRESS_WITH_PORT = re.compile(r"\[(.*)\]:[0-9]+|([^:]*):[0-9]+")
-_HOST_WITH_PORT = re.compile(r"(.*\]|[^:]*):([0-9]*)", re.DOTALL)
+_HOST = re.compile(r"\[[^]]*\]|[^:]*")
+_NETWORK = re.compile(r"[0-9A-Fa-f]*[.:][0-9A-Fa-f.:]*(/(0|[1-9][0-9]*))?")
+_ADDRESS_HEADER = re.compile(
+    r"(^|[-_])((client|real|remote)?(ip|ipv4|ipv6|addr|address)|forwarded[-_]for)($|[-_])", re.I
+)
 _BACKSLASH = re.compile(rb"\\([0-3][0-7][0-7]|.)", re.DOTALL)
 _LAX_SEPARATOR = "[ \t,]"  # ends a cookie for some parsers, although RFC 6265 has only ";"
 
@@ -93,17 +97,31 @@ def forwarded_for(headers: Sequence[str], hops: int) -> tuple[str, bool]:
 
 
 def host(text: str) -> str:
-    """Return a host in lower case, without a trailing dot and the ports 80 and 443."""
-    text = text.strip(WHITESPACE).lower()
-    if "/" in text:
-        return text
-    match = _HOST_WITH_PORT.fullmatch(text)
-    name, port = (match[1], match[2].lstrip("0")) if match else (text, "")
+    """Return a host in lower case, without a trailing dot and without the port."""
+    name = text.strip(WHITESPACE).lower()
+    if "/" in name or not _is_network(name):  # an IPv6 address without brackets has no port
+        name = _HOST.findall(name)[0].strip(WHITESPACE)
+    if "/" in name:
+        return name
     if not name.startswith("["):
-        name = _percent_decode(to_bytes(name)).lower().rstrip(".")
-    elif address := parse_address(name):
-        name = str(address) if address.version == 4 else f"[{address}]"
-    return name if port in ("", "80", "443") else f"{name}:{port}"
+        return _percent_decode(to_bytes(name)).lower().rstrip(".")
+    if address := parse_address(name):
+        return str(address) if address.version == 4 else f"[{address}]"
+    return name
+
+
+def _is_network(text: str) -> bool:
+    try:
+        return bool(_NETWORK.fullmatch(text) and ipaddress.ip_network(text, strict=False))
+    except ValueError:
+        return False
+
+
+def header_value(name: str, value: str) -> str:
+    """Mark a value that would name an address's account, unless the header is for addresses."""
+    if any(map(_is_network, value.split("|"))) and not _ADDRESS_HEADER.search(name):
+        return "header:" + value
+    return value
 
 
 def cookies(header: str) -> str:

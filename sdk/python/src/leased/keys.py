@@ -10,6 +10,7 @@ import ipaddress
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from . import _normalize
@@ -97,9 +98,10 @@ _NORMALIZERS: dict[str, Callable[[str], str]] = {
 def header(name: str) -> KeyFunc:
     """A header's value. Authorization and Cookie are hashed, because operators can see keys.
 
-    Spellings of credentials, cookies and hosts that HTTP treats as equal have one key.
+    Spellings of credentials, cookies and hosts that HTTP treats as equal have one key. An IP
+    address gets the prefix `header:`, unless the header is named for one, like X-Real-IP.
     """
-    normalize = _NORMALIZERS.get(name.lower(), str)
+    normalize = _NORMALIZERS.get(name.lower(), partial(_normalize.header_value, name))
 
     def key(request: Request) -> str:
         if not (value := _only_value(request, name)):
@@ -181,7 +183,7 @@ def method() -> KeyFunc:
 
 
 def host() -> KeyFunc:
-    """The Host header, in lower case, without a trailing dot and the ports 80 and 443."""
+    """The Host header, in lower case, without a trailing dot and without the port."""
     return lambda request: _normalize.host(",".join(request.headers.get("host", ())))
 
 
@@ -205,7 +207,7 @@ def join(*keys: KeyFunc) -> KeyFunc:
 def first_of(*keys: KeyFunc) -> KeyFunc:
     """The first key that a request has.
 
-    The second starts with `%2:`, and so on, so that no header can name an address's account.
+    Each alternative has its own accounts, and the settings of a name apply in all of them.
     """
 
     def first(request: Request) -> str:

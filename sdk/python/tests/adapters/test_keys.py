@@ -72,7 +72,7 @@ def test_join_is_unambiguous():
 def test_a_header_cannot_name_the_account_of_an_address():
     key = keys.first_of(keys.header("K"), keys.client_ip())
     assert derive(key) == "%2:192.0.2.1"
-    assert derive(key, ("k", b"192.0.2.1")) == "192.0.2.1"
+    assert derive(key, ("k", b"192.0.2.1")) == "header:192.0.2.1"
     assert derive(key, ("k", b"%2:192.0.2.1")) == digest(b"%2:192.0.2.1")
     long = keys.first_of(lambda _: None, keys.constant("a" * 255))
     assert derive(long) == "%2:" + digest(b"a" * 255)

@@ -1,0 +1,101 @@
+package keys
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
+)
+
+// resolution is what a table needs to find the settings of an account by the rules of package
+// keymatch. It is derived state, which snapshots omit.
+type resolution struct {
+	byName   bool // false before cluster version 9, when an account has only its own settings
+	template budget.Template
+	// pinnedAccount has the settings pinned in place of its effective ones: see Pin.
+	pinnedAccount string
+	pinned        *Settings
+}
+
+// ResolveByName makes the settings of names and networks apply to their accounts, in a budget with
+// the given key template.
+func (t *Table) ResolveByName(template budget.Template) { t.byName, t.template = true, template }
+
+// Effective returns the settings that apply to an account, or nil. The table may be nil.
+func (t *Table) Effective(account string) *Settings {
+	switch {
+	case t == nil:
+		return nil
+	case t.pinnedAccount == account && account != "":
+		return t.pinned
+	case !t.byName || len(t.index) == 0:
+		return t.index[account]
+	}
+	k := t.index[account]
+	for _, source := range t.names.AppendSources(make([]keymatch.Source, 0, 4), t.template, account) {
+		k = k.inherit(t.index[source.Key], source)
+	}
+	return k
+}
+
+// Name returns the key whose change, besides that of a network, concerns an account.
+func (t *Table) Name(account string) string {
+	if !t.byName {
+		return account
+	}
+	return keymatch.Name(t.template, account)
+}
+
+// Sources returns the other keys whose settings apply to an account, in order of precedence.
+func (t *Table) Sources(account string) (keys []string) {
+	for _, source := range t.names.AppendSources(nil, t.template, account) {
+		if t.byName && t.index[source.Key] != nil {
+			keys = append(keys, source.Key)
+		}
+	}
+	return keys
+}
+
+// Pin makes Effective return k for one account until Unpin. After a change of the table, it lets
+// the ledger refill each affected token bucket at its previous rate.
+func (t *Table) Pin(account string, k *Settings) { t.pinnedAccount, t.pinned = account, k }
+
+// Unpin reverses Pin.
+func (t *Table) Unpin() { t.pinnedAccount, t.pinned = "", nil }
+
+// inherit returns k with the fields that it lacks taken from other, and with the longer block.
+func (k *Settings) inherit(other *Settings, source keymatch.Source) *Settings {
+	switch {
+	case other == nil:
+		return k
+	case k == nil && (source.Block || other.block == nil) &&
+		(source.Amounts || other.plan == "" && len(other.overrides) == 0):
+		return other
+	}
+	block := k.Block()
+	if b := other.block; source.Block && b != nil &&
+		(block == nil || block.until != 0 && (b.until == 0 || b.until > block.until)) {
+		block = b
+	}
+	if !source.Amounts {
+		return NewSettings(k.Plan(), block, k.Overrides())
+	}
+	overrides := slices.Clone(k.Overrides())
+	for _, o := range other.overrides {
+		if k.Override(o.lineage) == nil {
+			overrides = append(overrides, o)
+		}
+	}
+	return NewSettings(cmp.Or(k.Plan(), other.plan), block, overrides)
+}
+
+// indexFields adds the fields of a key's settings to the index of names, or removes them.
+func (t *Table) indexFields(key string, k *Settings, present bool) {
+	if k.Plan() != "" {
+		t.names.Set(key, keymatch.Plan, present)
+	}
+	for o := range k.all() {
+		t.names.Set(key, keymatch.Field(o.lineage), present) // a block has the lineage 0
+	}
+}

@@ -1,0 +1,65 @@
+package fsm
+
+import (
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// Settings used to apply only to the account with exactly their key.
+func TestSettingsApplyByName(t *testing.T) {
+	r := openReplicas(t)
+	r.mustApply(t, 0, upgradeTo(version8), putWithPro(100, hourly(10)),
+		assignKeys("pro", "ann", "192.0.2.1", "2001:DB8::1", "203.0.113.7", "198.51.100.0/24"),
+		overrideKey("%3:ann", 7), blockWholeKey("203.0.113.0/24", time.Hour),
+		blockWholeKey("2001:db8:bad::/48", 0), blockWholeKey("%2:bob", 0))
+	amounts := map[string][2]int{ // before and after the upgrade
+		"ann": {100, 100}, "%2:ann": {10, 100}, "%3:ann": {7, 7}, "%9:192.0.2.1": {10, 100},
+		"%2:2001:db8::/64": {10, 100}, "2001:db8::/56": {10, 100}, "2001:db8::2/128": {10, 10},
+		"%2:203.0.113.7": {10, 0}, "203.0.114.7": {10, 10}, "198.51.100.1": {10, 10},
+		"%2:2001:db8:bad:1::/64": {10, 0}, "bob": {10, 10}, "%2:bob": {0, 0},
+	}
+	for step := range 2 {
+		for _, s := range []*State{r.a, restored(t, r.a, nil)} {
+			for account, want := range amounts {
+				if limits, _ := s.Use("b", account, sec(1)); int(limits[0].Left) != want[step] {
+					t.Errorf("version %d, %s: got %d, want %d", s.version, account, limits[0].Left, want[step])
+				}
+			}
+		}
+		r.mustApply(t, sec(1), upgradeTo(version9))
+	}
+}
+
+// The bucket refills at its old rate until the change of the name's plan.
+func TestPlanOfANameResizesItsBuckets(t *testing.T) {
+	for name, account := range map[string]string{"k": "%2:k", "2001:db8::1": "%2:2001:db8::/64"} {
+		r := openReplicas(t)
+		r.mustApply(t, 0, upgradeTo(LatestVersion), putWithPro(600, perMinuteBucket(60)))
+		drain(t, r, account, 0, 0)
+		r.mustApply(t, sec(20), assignKeys("pro", name))
+		if got := drain(t, r, account, sec(20), 0); got < 550 || got > 560 {
+			t.Errorf("%s: got %d, want the 540 added tokens and at most 20 refilled", account, got)
+		}
+	}
+}
+
+func TestChangeOfANameOutdatesItsSessions(t *testing.T) {
+	for _, name := range []string{"192.0.2.1", "192.0.2.0/24"} {
+		s := newState(upgradeTo(LatestVersion), keyed(put("b", hourly(10))))
+		opened := s.applyAt(0, sessionOn("b", "%2:192.0.2.1"))[0]
+		got := s.applyAt(0, blockKey("b", name), ask(opened.Session, 1, opened.Revision, 1))[1]
+		if got.Code != CodeChanged {
+			t.Errorf("%s: got %s, want CodeChanged", name, show(got))
+		}
+		changes := s.KeyChangesAfter("b", opened.Revision, 100)
+		notified := changes.Since > opened.Revision
+		for _, k := range changes.Keys {
+			notified = notified || k.Labels[0] == budget.Label{Name: "key", Value: "%2:192.0.2.1"}
+		}
+		if !notified {
+			t.Errorf("%s: a watch omits the account: %+v", name, changes)
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package keyname
+
+import (
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/accountkey"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
+)
+
+var (
+	// hostWithPort matches a domain name with a port, but not a key such as "user:42".
+	hostWithPort = regexp.MustCompile(`^(?i:localhost|[a-z0-9.-]+\.[a-z]+):\d{1,5}$`)
+	// malformedAddress matches mistakes such as 192.0.2.*, 192.0.2.300 and 192.0.2.1-192.0.2.9.
+	malformedAddress = regexp.MustCompile(
+		`^\d+(\.[\d*]+){3}([-/][\d.]*)?$|^[\da-fA-F:]*::[\da-fA-F:]*(\*|/\d*)$`)
+)
+
+// plainWarning says why a text that is no address, network or secret matches no request of a front
+// end, or returns "".
+func plainWarning(text string) string {
+	_, err := netip.ParseAddrPort(text)
+	switch {
+	case strings.TrimSpace(text) != text:
+		return fmt.Sprintf("key %q has white space around it, which HTTP removes", text)
+	case err == nil || hostWithPort.MatchString(text):
+		return fmt.Sprintf("key %q has a port, but rules and server middleware count addresses and "+
+			"hosts without one", text)
+	case malformedAddress.MatchString(text):
+		return fmt.Sprintf("key %q is neither an IP address nor a network such as 192.0.2.0/24", text)
+	}
+	return ""
+}
+
+// NetworkWarning says which settings of an address or a network apply to no account, or returns "".
+// The budget counts IPv6 clients by networks of the given prefix lengths. Without any, only IPv4
+// keys are checked.
+func NetworkWarning(k budget.KeySettings, ipv6Prefixes []int) string {
+	network, ok := keymatch.Network(k.Key)
+	hasAmounts := k.Plan != "" || len(k.Overrides) > 0
+	if !ok || k.Empty() {
+		return ""
+	}
+	if network.Addr().Is4() && hasAmounts && !network.IsSingleIP() {
+		return fmt.Sprintf("key %q is an IPv4 network, and each address has its own account: only a "+
+			"block applies to a network's members", k.Key)
+	}
+	if network.Addr().Is4() || len(ipv6Prefixes) == 0 {
+		return ""
+	}
+	accounts := keymatch.Accounts(budget.Template{}, k.Key)
+	for _, bits := range ipv6Prefixes {
+		if bits > network.Bits() && !hasAmounts ||
+			bits <= network.Bits() && slices.Contains(accounts, accountkey.Address(network.Addr(), bits)) {
+			return ""
+		}
+	}
+	bits := ipv6Prefixes[0]
+	advice := "only a block applies to a network's members"
+	if bits < network.Bits() {
+		advice = fmt.Sprintf("write %q", accountkey.Address(network.Addr(), bits))
+	}
+	return fmt.Sprintf("key %q matches no account while the budget counts IPv6 clients by /%d "+
+		"network: %s", k.Key, bits, advice)
+}

@@ -1,0 +1,193 @@
+package twin
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// From version 9, an account also has the settings of other keys: those of its name, which lacks
+// the prefix "%2:" to "%9:", and those of the addresses in it. It has the blocks of the networks
+// around it. Events name the key that stores a setting, so the checker resolves them itself.
+
+// resolvesNames is the version of the rules from which this file applies.
+const resolvesNames = 9
+
+// addressKeys has the keys of a budget that are addresses or networks and have ever had settings.
+type addressKeys struct {
+	inside   map[string][]string // sorted, by the name of an account that contains them
+	networks map[netip.Prefix][]string
+}
+
+// setVersion puts a version in force. The upgrade to resolvesNames changes the rates of accounts.
+func (m *model) setVersion(version int) {
+	starts := m.version < resolvesNames && version >= resolvesNames
+	for _, l := range m.inForce {
+		if b, is := l.kind.(*bucketLimit); is && starts && b.perKey {
+			defer m.changeRates(l, "")()
+		}
+	}
+	m.version = version
+}
+
+func parseNetwork(key string) (netip.Prefix, bool) {
+	network, err := netip.ParsePrefix(key)
+	if address, e := netip.ParseAddr(key); e == nil && address.Zone() == "" {
+		network, err = netip.PrefixFrom(address, address.BitLen()), nil
+	}
+	if address := network.Addr(); address.Is4In6() && network.Bits() >= 96 {
+		network = netip.PrefixFrom(address.Unmap(), network.Bits()-96)
+	}
+	return network.Masked(), err == nil
+}
+
+// namesOf returns the names of the accounts that have all settings of a key.
+func namesOf(key string) []string {
+	names := []string{key}
+	network, ok := parseNetwork(key)
+	if ok && network.IsSingleIP() {
+		names = append(names, network.Addr().String())
+	}
+	if ok && (network.Addr().Is6() || !network.IsSingleIP()) {
+		names = append(names, network.String())
+	}
+	for _, bits := range []int{64, 56, 48} {
+		if ok && bits < network.Bits() {
+			names = append(names, netip.PrefixFrom(network.Addr(), bits).Masked().String())
+		}
+	}
+	return names
+}
+
+// indexName records that a key may have settings.
+func (m *model) indexName(budget, key string) {
+	network, ok := parseNetwork(key)
+	if !ok || !strings.ContainsAny(key, ":/") {
+		return
+	}
+	if m.names == nil {
+		m.names = map[string]*addressKeys{}
+	}
+	if m.names[budget] == nil {
+		m.names[budget] = &addressKeys{map[string][]string{}, map[netip.Prefix][]string{}}
+	}
+	add := func(keys []string) []string {
+		if i, found := slices.BinarySearch(keys, key); !found {
+			return slices.Insert(keys, i, key)
+		}
+		return keys
+	}
+	index := m.names[budget]
+	for _, name := range namesOf(key) {
+		if name != key {
+			index.inside[name] = add(index.inside[name])
+		}
+	}
+	index.networks[network] = add(index.networks[network])
+}
+
+// labelStarts returns the offsets of the labels in a key, and how the key spells "%" and ":".
+func (f family) labelStarts(key string) (starts []int, percent, colon string) {
+	if len(f.labels()) < 2 {
+		before, _, _ := strings.Cut(f.template, "{")
+		return []int{min(len(before), len(key))}, "%", ":"
+	}
+	at := 0
+	for _, p := range f.pieces {
+		if !p.isLabel {
+			at = min(len(key), at+len(p.text))
+			continue
+		}
+		starts = append(starts, at)
+		at += strings.IndexAny(key[at:]+"/", "/:|,;@#")
+	}
+	return starts, "%25", "%3A"
+}
+
+// nameOf returns an account's key without its first prefix of an alternative.
+func (l *limit) nameOf(account string) string {
+	if !strings.Contains(account, "%") {
+		return account
+	}
+	starts, percent, colon := l.m.families[l.budget].labelStarts(account)
+	for _, at := range starts {
+		for n := 2; n <= 9; n++ {
+			if rest, ok := strings.CutPrefix(account[at:], percent+strconv.Itoa(n)+colon); ok {
+				return account[:at] + rest
+			}
+		}
+	}
+	return account
+}
+
+// accountsOf returns the accounts whose amounts may depend on the settings of a key.
+func (l *limit) accountsOf(key string) (accounts []string) {
+	for _, name := range namesOf(key) {
+		accounts = append(accounts, name)
+		starts, percent, colon := l.m.families[l.budget].labelStarts(name)
+		for _, at := range starts {
+			for n := 2; n <= 9; n++ {
+				accounts = append(accounts, name[:at]+percent+strconv.Itoa(n)+colon+name[at:])
+			}
+		}
+	}
+	return accounts
+}
+
+// firstKey returns the first key, in order of precedence, that applies to an account and has a
+// setting. It returns the account if there is none.
+func (l *limit) firstKey(account string, has func(key string) bool) string {
+	if l.m.version < resolvesNames || has(account) {
+		return account
+	}
+	name := l.nameOf(account)
+	if name != account && has(name) {
+		return name
+	}
+	if index := l.m.names[l.budget]; index != nil {
+		if i := slices.IndexFunc(index.inside[name], has); i >= 0 {
+			return index.inside[name][i]
+		}
+	}
+	return account
+}
+
+// overriddenBy returns the key whose override of l applies to an account.
+func (l *limit) overriddenBy(account string) string {
+	if len(l.own) == 0 {
+		return account
+	}
+	return l.firstKey(account, func(key string) bool { _, has := l.own[key]; return has })
+}
+
+// settingsOf returns the plan of an account, and the longest of its blocks.
+func (l *limit) settingsOf(account string) keySettings {
+	keys := l.m.keys[l.budget]
+	if len(keys) == 0 || l.m.version < resolvesNames {
+		return keys[account]
+	}
+	hasPlan := func(key string) bool { return keys[key].plan != "" }
+	k := keySettings{plan: keys[l.firstKey(account, hasPlan)].plan}
+	addBlock := func(candidates ...string) {
+		i := slices.IndexFunc(candidates, func(key string) bool { return keys[key].blocked })
+		if i < 0 {
+			return
+		}
+		if b := keys[candidates[i]]; !k.blocked || k.lapse > 0 && cmp.Or(b.lapse, k.lapse+1) > k.lapse {
+			k.blocked, k.lapse = true, b.lapse
+		}
+	}
+	name := l.nameOf(account)
+	addBlock(account)
+	addBlock(name)
+	if index := l.m.names[l.budget]; index != nil {
+		addBlock(index.inside[name]...)
+		member, ok := parseNetwork(name)
+		for bits := 0; ok && bits < member.Bits(); bits++ {
+			addBlock(index.networks[netip.PrefixFrom(member.Addr(), bits).Masked()]...)
+		}
+	}
+	return k
+}
