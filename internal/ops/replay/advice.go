@@ -57,6 +57,9 @@ type proxyAdvisor struct {
 
 	proxied  int64 // requests whose addresses differ
 	internal int64 // those of them that a private address forwarded for a public one
+	// One client behind several peers is another column, such as the address of the server.
+	firstPeer, firstClient string
+	peersVary, clientsVary bool
 }
 
 func (a *proxyAdvisor) observe(record *trafficlog.Record, _ *request) {
@@ -64,6 +67,11 @@ func (a *proxyAdvisor) observe(record *trafficlog.Record, _ *request) {
 	if !trafficlog.LooksLikeIP(client) || bytes.Equal(client, peer) {
 		return
 	}
+	if a.proxied == 0 {
+		a.firstPeer, a.firstClient = string(peer), string(client)
+	}
+	a.peersVary = a.peersVary || a.firstPeer != string(peer)
+	a.clientsVary = a.clientsVary || a.firstClient != string(client)
 	if a.proxied++; isInternal(peer) && !isInternal(client) {
 		a.internal++
 	}
@@ -78,7 +86,8 @@ func isInternal(text []byte) bool {
 // advice needs three quarters of the requests, or a tenth from a private address, because a load
 // balancer's health checks can be most of a log.
 func (a *proxyAdvisor) advice(requests int64) string {
-	if a.proxied == 0 || 4*a.proxied < 3*requests && 10*a.internal < requests {
+	if a.proxied == 0 || a.peersVary && !a.clientsVary ||
+		4*a.proxied < 3*requests && 10*a.internal < requests {
 		return ""
 	}
 	return fmt.Sprintf("the field ip may be a proxy's address, because X-Forwarded-For has another "+

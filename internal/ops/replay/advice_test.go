@@ -20,21 +20,22 @@ func TestAdviceNeedsEvidence(t *testing.T) {
 		", plans: {pro: [{metric: requests, amount: 3}]}, keys: {vip: {plan: pro}}}]")
 	const addresses, proxy = "ip,forwarded_for", "--key forwarded_for,ip"
 	for name, c := range map[string]struct{ header, rows, want string }{
-		"a visitor's proxy":  {addresses, rows(39, "192.0.2.@,") + rows(1, "192.0.2.1,10.1.1.1"), ""},
-		"a forged header":    {addresses, rows(20, "192.0.2.@,") + rows(20, "192.0.2.1,203.0.113.@"), ""},
-		"no address":         {addresses, rows(9, "192.0.2.@,unknown"), ""},
-		"a CDN":              {addresses, rows(1, "192.0.2.1,") + rows(9, "192.0.2.1,203.0.113.@"), proxy},
-		"many health checks": {addresses, rows(30, "10.0.0.1,") + rows(9, "10.0.0.1,203.0.113.@"), proxy},
-		"a process ID":       {"ip", rows(2, "77"), "--pattern"},
-		"a sequence number":  {"key,RequestCount", rows(40, "k@,@"), ""},
-		"a counter per key":  {"key,count", "0,a,1 0,b,91 0,a,2 0,b,92 0,a,3 0,b,93 0,a,4 0,b,94", ""},
-		"cache hits":         {"key,status,hits", "0,a,200,7 0,a,200,2", ""},
-		"only ones":          {"key,count", rows(3, "a,1"), ""},
-		"text":               {"key,count", "0,a,7 0,a,many", ""},
-		"aggregated":         {"key,count", rows(4, "a,@") + rows(4, "a,3"), "--cost requests=count"},
-		"a query plan":       {"key,plan", "0,a,scan", ""},
-		"a planned upgrade":  {"key,plan", "0,a,pro 0,vip,free", ""},
-		"plans":              {"key,plan", "0,a,free 0,vip,Pro", "--plan-field plan"},
+		"a visitor's proxy": {addresses, rows(39, "192.0.2.@,") + rows(1, "192.0.2.1,10.1.1.1"), ""},
+		"a forged header":   {addresses, rows(20, "192.0.2.@,") + rows(20, "192.0.2.1,203.0.113.@"), ""},
+		"the server":        {addresses, rows(9, "192.0.2.@,10.0.0.9"), ""},
+		"no address":        {addresses, rows(9, "192.0.2.@,unknown"), ""},
+		"a CDN":             {addresses, rows(1, "192.0.2.1,") + rows(9, "192.0.2.1,203.0.113.@"), proxy},
+		"health checks":     {addresses, rows(30, "10.0.0.1,") + rows(9, "10.0.0.1,203.0.113.@"), proxy},
+		"a process ID":      {"ip", rows(2, "77"), "--pattern"},
+		"a sequence number": {"key,RequestCount", rows(40, "k@,@"), ""},
+		"a counter per key": {"key,count", "0,a,1 0,b,91 0,a,2 0,b,92 0,a,3 0,b,93 0,a,4 0,b,94", ""},
+		"cache hits":        {"key,status,hits", "0,a,200,7 0,a,200,2", ""},
+		"only ones":         {"key,count", rows(3, "a,1"), ""},
+		"text":              {"key,count", "0,a,7 0,a,many", ""},
+		"aggregated":        {"key,count", rows(4, "a,@") + rows(4, "a,3"), "--cost requests=count"},
+		"a query plan":      {"key,plan", "0,a,scan", ""},
+		"a planned upgrade": {"key,plan", "0,a,pro 0,vip,free", ""},
+		"plans":             {"key,plan", "0,a,free 0,vip,Pro", "--plan-field plan"},
 	} {
 		_, notes := summarize(run(t, files, csvLog(c.header, c.rows), Options{}))
 		got := regexp.MustCompile(`Warning: .*`).FindString(notes)

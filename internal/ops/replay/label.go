@@ -40,7 +40,8 @@ func (m *mapping) addLabel(name, fields string) error {
 		sources = append(sources, labelSource{len(m.fields), trafficlog.IsAddressField(field)})
 		m.fields = append(m.fields, trafficlog.Field{Name: field, Optional: len(names) > 1})
 	}
-	if m.ipv6Prefix > 0 && slices.ContainsFunc(sources, func(s labelSource) bool { return s.address }) {
+	if m.ipv6Prefix > 0 &&
+		slices.ContainsFunc(sources, func(s labelSource) bool { return s.address }) {
 		m.addresses = append(m.addresses, addressLabel{label: len(m.labels)})
 	}
 	if byDefault && fields == "ip" && m.log.Has("forwarded_for") {

@@ -41,15 +41,16 @@ func TestMemoryCaps(t *testing.T) {
 		file, text string
 		want       int64
 	}{
-		{"proc/self/limits", "Max data size  unlimited\nMax address space  " + gib + " unlimited", 1 << 30},
+		{"proc/self/limits", "Max data size  unlimited\nMax address space  " + gib, 1 << 30},
 		{"proc/self/limits", "Max data size  " + gib + "\nMax address space  unlimited", 0},
 		{"sys/fs/cgroup/job/memory.max", "536870912\n", 1 << 29},
 		{"sys/fs/cgroup/job/memory.max", gib, 0},
 		{"sys/fs/cgroup/job/memory.max", "max\n", 0},
 		{"sys/fs/cgroup/memory/memory.limit_in_bytes", "536870912\n", 1 << 29},
 	} {
-		root := fstest.MapFS{c.file: {Data: []byte(c.text)}, "proc/self/cgroup": {Data: []byte("0::/job\n")},
-			"proc/self/statm": {Data: fmt.Append(nil, pages(1000), pages(500), 0, 0, 0, pages(600), 0)}}
+		root := fstest.MapFS{c.file: {Data: []byte(c.text)},
+			"proc/self/cgroup": {Data: []byte("0::/job\n")},
+			"proc/self/statm":  {Data: fmt.Append(nil, pages(1000), pages(500), 0, 0, 0, pages(600), 0)}}
 		if got := nearlyReached(root, findMemoryCaps(root)); got != c.want {
 			t.Errorf("%s with %q: got %d, want %d", c.file, c.text, got, c.want)
 		}

@@ -17,10 +17,10 @@ const (
 )
 
 // The memory that a replay may allocate between two checks. The runtime reserves address space in
-// steps of 64 MiB, and so does each new thread.
+// steps of 64 MiB.
 const (
 	residentMargin = 48 << 20
-	virtualMargin  = 160 << 20
+	virtualMargin  = 96 << 20
 )
 
 // memoryCap is a limit that Linux puts on the process, which would end it without a message.
@@ -44,7 +44,7 @@ func findMemoryCaps(root fs.FS) (caps []memoryCap) {
 		}
 	}
 	add("proc/self/limits", "Max address space", virtualMargin, statmSize)
-	add("proc/self/limits", "Max data size", virtualMargin/2, statmData)
+	add("proc/self/limits", "Max data size", virtualMargin, statmData)
 	add(path.Join("sys/fs/cgroup", find("proc/self/cgroup", "0::(.*)"), "memory.max"), "",
 		residentMargin, statmResident)
 	add("sys/fs/cgroup/memory/memory.limit_in_bytes", "", residentMargin, statmResident) // version 1

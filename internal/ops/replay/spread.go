@@ -30,8 +30,8 @@ type spreader struct {
 	seed       maphash.Seed
 	byHash     map[uint64]int // indexes of groups
 	groups     []spreadGroup
-	groupOf    []int    // for each pending request
-	order      []uint64 // for each pending request, its time after start and its index
+	groupOf    []int   // for each pending request
+	order      []int64 // for each pending request, its time after start and its index
 
 	tick     time.Duration // the longest one that had several requests
 	unspread int64         // the requests of ticks that overflowed
@@ -102,7 +102,7 @@ func (s *spreader) flush() {
 		if g.placed++; offset > 0 {
 			r.start, s.tick = r.start.Add(time.Duration(offset/g.total)), max(s.tick, r.tick)
 		}
-		s.order = append(s.order, uint64(r.start.Sub(s.start))<<indexBits|uint64(i)) //nolint:gosec // >= 0
+		s.order = append(s.order, int64(r.start.Sub(s.start))<<indexBits|int64(i))
 	}
 	slices.Sort(s.order)
 	for _, place := range s.order {

@@ -28,15 +28,17 @@ func TestCoarseTimestampsAreSpread(t *testing.T) {
 		"excess":         {keyed(sliding), everySecond(excess), "a 418/800 =21"}, // 10 in 1.05 s
 		"beside a burst": {keyed(sliding), everySecond(excess + steady), "a 418/1120 =21"},
 		"a single burst": {keyed(sliding), csvLog("key", strings.Repeat("0,x ", 20)), "a 10/20 =20"},
-		"precise times":  {keyed(sliding), strings.ReplaceAll(everySecond(steady), "Z", ".5Z"), "a 120/320 =16"},
-		"without keys":   {"[{name: a, " + sliding + "}]", everySecond("abcdefgh"), "a 0/320 =9"},
-		"a shared parent": {"[{name: p, " + sliding + "}, {name: a, keyed: true, parent: p, " + sliding + "}]",
-			everySecond("abcdefgh"), "a 0/320 =2 =9"},
-		"token bucket": {keyed("limits: [{metric: requests, amount: 10, per: 1s, kind: bucket, burst: 2}]"),
+		"precise times": {keyed(sliding), strings.ReplaceAll(everySecond(steady), "Z", ".5Z"),
+			"a 120/320 =16"},
+		"without keys": {"[{name: a, " + sliding + "}]", everySecond("abcdefgh"), "a 0/320 =9"},
+		"a shared parent": {"[{name: p, " + sliding + "}, {name: a, keyed: true, parent: p, " +
+			sliding + "}]", everySecond("abcdefgh"), "a 0/320 =2 =9"},
+		"token bucket": {keyed(strings.Replace(sliding, "sliding", "bucket, burst: 2", 1)),
 			everySecond(steady), "a 0/320 =9"},
 		"short window": {keyed("limits: [{metric: requests, amount: 2, per: 250ms}]"),
 			everySecond(steady), "a 0/320 =2"},
-		"minutes": {keyed(sliding), "time,key\n" + strings.Repeat("2026-03-02 09:00,x\n", 90), "a 0/90 =2"},
+		"minutes": {keyed(sliding), "time,key\n" + strings.Repeat("2026-03-02 09:00,x\n", 90),
+			"a 0/90 =2"},
 	} {
 		if got, _ := summarize(run(t, parse(t, c.budgets), c.log, Options{})); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)

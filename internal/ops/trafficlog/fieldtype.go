@@ -29,6 +29,7 @@ var fieldTypes = map[string]fieldType{
 	"time":      {check: accept(mayBeTime), length: timeLength},
 	"timestamp": {check: accept(isTimestamp)},
 	"file":      {check: accept(isFilled), length: fileNameLength},
+	"words":     {length: lengthBeforeObject},
 	"scheme":    {check: oneOf("http https h2 h3 grpc grpcs ws wss")},
 	"stream":    {check: oneOf("stdout stderr")},
 	"month":     {check: oneOf("Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec")},
@@ -138,6 +139,18 @@ func fileNameLength(text []byte) int {
 	i := bytes.IndexByte(word, ':')
 	if i < 0 || bytes.ContainsAny(word[:i], `["`) || countDigits(word) == i || LooksLikeIP(word) ||
 		i+1+countDigits(word[i+1:]) == len(word) || isTimestamp(word) {
+		return -1
+	}
+	return i
+}
+
+// lengthBeforeObject returns the length of a few words that a JSON object follows, or -1. Text with
+// a separator is not such a prefix, but a row of a table.
+func lengthBeforeObject(text []byte) int {
+	const maxWords = 3
+	i := bytes.Index(text, []byte(` {"`))
+	if i < 0 || bytes.ContainsAny(text[:i], ",;\t|\"") ||
+		bytes.Count(text[:i], []byte(" ")) >= maxWords {
 		return -1
 	}
 	return i

@@ -20,9 +20,7 @@ const (
 	envoyHeaders = ` "$user_agent" "$request_id" "$host" "$upstream_host"`
 	istioEnd     = envoySizes + `"$forwarded_for"` + envoyHeaders + ` $upstream_cluster $_ $_ $ip`
 
-	herokuEnd = `method=$method path=$path host=$host ${_:text}fwd=${forwarded_for,ip} ` +
-		`dyno=${dyno:word} connect=${connect:word} service=${service:word} status=${status:word} ` +
-		`bytes=${bytes:word}`
+	herokuRequest = `method=$method path=$path host=$host ${_:text}fwd=${forwarded_for,ip}`
 )
 
 // lineFormats are the formats that have one request in each line of text. The first pattern that
@@ -34,19 +32,24 @@ var lineFormats = []*lineFormat{
 		request_creation_time actions_executed`,
 		`${type:scheme} `+elbLog),
 	newLineFormat("elb", "a Classic Load Balancer", "user_agent ssl_cipher ssl_protocol", elbLog),
+	newLineFormat("nlb", "a Network Load Balancer", "",
+		`tls ${_:number} ${time:timestamp} $elb $listener ${ip:endpoint} $destination`),
 	newLineFormat("haproxy", "an HAProxy", "",
 		haproxyHTTP+`"$request"`,
 		haproxyHTTP+`{$request_headers} ${_:text}"$request"`,
-		haproxyHTTP+`${_:text}"${request:text}`,                               // truncated at 1,024 bytes
-		haproxyStart+`${duration:number} ${bytes:number} $termination_state`), // option tcplog
+		haproxyHTTP+`${_:text}"${request:text}`,                              // truncated at 1,024 bytes
+		haproxyStart+`${duration:number} ${bytes:number} $termination_state`, // option tcplog
+		`Connect from ${ip:endpoint} to $destination`),
 	newLineFormat("istio", "an Istio", "requested_server_name route_name",
 		envoyStart+`$response_code_details $_ "$_" `+istioEnd,
 		envoyStart+`"$_" `+istioEnd,       // before 1.9
 		envoyStart+`"$_" "$_" `+istioEnd), // with Mixer
 	newLineFormat("envoy", "an Envoy", "",
 		envoyStart+envoySizes+`"${forwarded_for,ip}"`+envoyHeaders),
-	newLineFormat("heroku", "a Heroku router", "", `at=$at ${_:text}`+herokuEnd,
-		`sock=$_ at=$at ${_:text}`+herokuEnd),
+	newLineFormat("heroku", "a Heroku router", "",
+		`at=$at ${_:text}`+herokuRequest+` ${_:text}status=${status:word} bytes=${bytes:word}`,
+		`at=$at ${_:text}`+herokuRequest,
+		`at=$at ${_:text}fwd=${forwarded_for,ip}`),
 	newLineFormat(FormatCombined, "an nginx or Apache", `referer user_agent extra1 extra2 extra3
 		extra4 extra5 extra6 extra7 extra8 extra9 extra10 extra11 extra12`,
 		`$ip $_`+commonLog,
@@ -65,31 +68,41 @@ var lineFormats = []*lineFormat{
 // prefixes are what log collectors and tools put before a line. A line may have several of them.
 // The first pattern that matches applies.
 var prefixes = mustCompile(&[]string{"time"},
-	"\x1b[${_:word}m",  // a terminal color
-	`[pod/${_:word}] `, // kubectl logs --prefix
-	`$_ | `,            // docker compose logs and docker service logs
-	"$_ |\x1b[0m ",
-	`${time:timestamp} ${_:stream} ${_:word} `, // a CRI log file
-	`${time:timestamp} `,                       // --timestamps, rsyslog and Heroku
-	`<${_:number}>`,                            // a syslog priority
-	`${_:number} <${_:number}>`,                // the same after an octet count (RFC 6587)
-	`1 ${time:timestamp} $_ $_ $_ $_ - `,       // RFC 5424
+	// A terminal color, kubectl logs --prefix, and docker compose logs.
+	"\x1b[${_:word}m", `[pod/${_:word}] `, `$_ | `, "$_ |\x1b[0m ",
+	// A CRI log file.
+	`${time:timestamp} ${_:stream} ${_:word} `,
+	// --timestamps, rsyslog and Heroku.
+	`${time:timestamp} `,
+	// A syslog priority, which may follow an octet count (RFC 6587).
+	`<${_:number}>`, `${_:number} <${_:number}>`,
+	// RFC 5424. A Heroku log drain omits the structured data.
+	`1 ${time:timestamp} $_ $_ $_ $_ - `,
 	`1 ${time:timestamp} $_ $_ $_ $_ [$_] `,
-	`1 ${time:timestamp} $_ $_ $_ $_ `,                   // a Heroku log drain
-	`${_:month} ${_:number} $_ `,                         // RFC 3164 and journalctl, which have no year
-	`${_:file}:`,                                         // grep
-	`${_:word}: `,                                        // a syslog tag
-	`${_:hostname} ${_:word}: `,                          // the same after a host
-	`${time:number} ${_:hostname} ${_:word}: `,           // journalctl -o short-unix
-	`${_:hostname} ${_:time} $_ $_ ${_:word}: `,          // journalctl -o short-full
-	`$time $_ http.log.access${_:word} handled request `, // Caddy's console format
+	`1 ${time:timestamp} $_ $_ $_ $_ `,
+	// The time of RFC 3164 and journalctl, which has no year.
+	`${_:month} ${_:number} $_ `,
+	// grep.
+	`${_:file}:`,
+	// A syslog tag, which may follow a host.
+	`${_:word}: `, `${_:hostname} ${_:word}: `, `${_:address} ${_:word}: `,
+	// journalctl -o short-unix and short-full.
+	`${time:number} ${_:hostname} ${_:word}: `,
+	`${_:hostname} ${_:time} $_ $_ ${_:word}: `,
+	// Caddy's console format.
+	`$time $_ http.log.access${_:word} handled request `,
+	// Other words before a JSON object, as from stern and aws logs tail.
+	`${_:words} `,
 )
 
 // envelopes are JSON objects that have a line in one of their members.
 var envelopes = []envelope{
-	{line: "log", time: "time", required: "stream"},                                   // Docker's json-file driver, and Fluent Bit
-	{line: "MESSAGE", time: "__REALTIME_TIMESTAMP", required: "__REALTIME_TIMESTAMP"}, // journald
-	{line: "textPayload", time: "timestamp", required: "timestamp"},                   // Google Cloud Logging
+	// Docker's json-file driver, and Fluent Bit.
+	{line: "log", time: "time", required: "stream"},
+	// journalctl -o json.
+	{line: "MESSAGE", time: "__REALTIME_TIMESTAMP", required: "__REALTIME_TIMESTAMP"},
+	// Google Cloud Logging.
+	{line: "textPayload", time: "timestamp", required: "timestamp"},
 }
 
 // Formats returns the values of Options.Format.

@@ -29,12 +29,16 @@ var balancerLogs = map[string]struct{ format, lines, fields, want string }{
 		"192.0.2.1||||5|"},
 	"HAProxy": {"haproxy", "192.0.2.1:4011" + haproxyMiddle + `"GET https://a.example/a?b HTTP/2.0"`,
 		"ip path status #bytes #duration", "192.0.2.1|/a|200|5|3"},
+	"NLB": {"nlb", "tls 2.0 " + t0 + " net/a/1 b 192.0.2.1:1 10.0.0.2:443 5 2", "ip", "192.0.2.1"},
+	"HAProxy default": {"haproxy", t0 + " lb haproxy[7]: Connect from 192.0.2.1:1 to ::1:80 (a/HTTP)",
+		"ip", "192.0.2.1"},
 	"HAProxy httpslog": {"haproxy", "::ffff:192.0.2.1:80" + haproxyMiddle +
 		`{k|a b} {c} "GET /a HTTP/1.1" 0/0/0/0/0 a/TLSv1.3/b`, "ip path request_headers",
 		"::ffff:192.0.2.1|/a|k|a b"},
 	"HAProxy truncated": {"haproxy", "2001:db8::1:80" + haproxyMiddle + `"GET /a?bbb`, "ip path",
 		"2001:db8::1|/a"},
-	"HAProxy TCP": {"haproxy", "192.0.2.1:1 [14/Mar/2025:09:26:53.000] db db/a 0/0/7 5 -- 1/1/0/0/0 0/0",
+	"HAProxy TCP": {"haproxy",
+		"192.0.2.1:1 [14/Mar/2025:09:26:53.000] db db/a 0/0/7 5 -- 1/1/0/0/0 0/0",
 		"ip #bytes #duration", "192.0.2.1|5|7"},
 	"Envoy": {"envoy", envoyBegin + `0 5 3 - "192.0.2.1,10.0.0.1" "a "b" c" "id" "shop.example" "-"`,
 		web + " forwarded_for", `192.0.2.1|GET|/a|200|5|a "b" c|192.0.2.1`},
@@ -46,16 +50,18 @@ var balancerLogs = map[string]struct{ format, lines, fields, want string }{
 	"CloudFront": {"w3c", "#Version: 1.0\n#Fields: date time sc-bytes c-ip cs-method cs(Host) " +
 		"cs-uri-stem sc-status cs(User-Agent) x-host-header\n2025-03-14\t09:26:53\t5\t192.0.2.1\tGET\t" +
 		"d.example\t/a\t200\tcurl/8\tshop.example", web + " host", webWant + "|shop.example"},
-	"IIS": {"w3c", "#Software: IIS\n#Fields: date time c-ip\n#Date: 2025-03-14 09:00:00\n" + iisFields +
-		"\n2025-03-14 09:26:53 10.0.0.2 GET /a 192.0.2.1 curl/8 200 5", web, webWant},
+	"IIS": {"w3c", "#Software: IIS\n#Fields: date time c-ip\n#Date: 2025-03-14 09:00:00\n" +
+		iisFields + "\n2025-03-14 09:26:53 10.0.0.2 GET /a 192.0.2.1 curl/8 200 5", web, webWant},
 	"Cloudflare": {"json", `{"ClientIP":"192.0.2.1","ClientRequestMethod":"GET","ClientRequestURI":` +
 		`"/a?b","EdgeEndTimestamp":1741944414000000000,"EdgeStartTimestamp":1741944413000000000,` +
-		`"EdgeResponseStatus":200,"EdgeResponseBytes":5,"ClientRequestUserAgent":"curl/8"}`, web, webWant},
-	"Google Cloud": {"json", `{"httpRequest":{"remoteIp":"192.0.2.1","requestMethod":"GET","status":200,` +
+		`"EdgeResponseStatus":200,"EdgeResponseBytes":5,"ClientRequestUserAgent":"curl/8"}`,
+		web, webWant},
+	"Google Cloud": {"json", `{"httpRequest":{"remoteIp":"192.0.2.1","requestMethod":"GET",` +
+		`"status":200,` +
 		`"requestUrl":"https://shop.example/a?b","responseSize":"5","userAgent":"curl/8"},` +
 		`"receiveTimestamp":"` + t1 + `","timestamp":"` + t0 + `"}`, web + " host",
 		webWant + "|shop.example"},
-	"Caddy console": {"json", "2025/03/14 09:26:53.000\tINFO\thttp.log.access.log0\thandled request\t" +
+	"Caddy console": {"json", "2025/03/14 09:26:53.000\tINFO\thttp.log.access\thandled request\t" +
 		`{"request": {"remote_ip": "192.0.2.1"}, "status": 200}`, "ip", "192.0.2.1"},
 	"nginx":      {"combined", "192.0.2.1 - -" + request, web + " ?host", webWant + "|"},
 	"nginx IPv6": {"combined", "2001:db8::1 - -" + request, "ip", "2001:db8::1"},
@@ -75,7 +81,8 @@ var wrappers = []string{"%s", "web-1  | %s", "\x1b[36mweb_1  |\x1b[0m %s", "web-
 	"Mar  4 09:26:54 10.0.0.9 web[77]: %s", "<134>Mar 14 09:26:54 web: %s", t1 + " web1 web[77]: %s",
 	"Fri 2025-03-14 09:26:54 UTC web1 web[77]: %s", "1741944414.000001 web1 web[77]: %s",
 	"<190>1 " + t1 + " 10.0.0.9 web 77 - - %s", "99 <190>1 " + t1 + ` a b - - [c d="e f"][g] %s`,
-	"logs/a.log:%s", `{"log":%q,"stream":"stdout","time":"` + t1 + `"}`,
+	"Mar 14 09:26:54 2001:db8::9 web: %s", "logs/a.log:%s",
+	`{"log":%q,"stream":"stdout","time":"` + t1 + `"}`,
 	`{"__REALTIME_TIMESTAMP":"1741944414000000","_PID":"77","MESSAGE":%q}`}
 
 func wrap(wrapper, lines string) (text string) {
@@ -85,30 +92,35 @@ func wrap(wrapper, lines string) (text string) {
 	return text
 }
 
+// Each log also has a line that is not a request.
 func TestEveryFormatInEveryWrapper(t *testing.T) {
 	for name, tc := range balancerLogs {
+		if got := result(tc.lines, tc.fields, Options{Format: tc.format}); got != t0+"|"+tc.want {
+			t.Errorf("%s with --format: got %s, want %s", name, got, tc.want)
+		}
 		for _, wrapper := range wrappers {
-			text := wrap(wrapper, tc.lines)
-			for _, o := range []Options{{}, {Format: tc.format}} {
-				if got := result(text, tc.fields, o); got != t0+"|"+tc.want {
-					t.Errorf("%s in %q with %q: got %s, want %s", name, wrapper, o.Format, got, tc.want)
-				}
+			text := wrap(wrapper, tc.lines+"\nworker 10.0.0.7 - started")
+			r, err := Open([]string{"-"}, strings.NewReader(text), Options{})
+			if err != nil {
+				t.Fatalf("%s in %q: %v", name, wrapper, err)
 			}
-			if r, err := Open([]string{"-"}, strings.NewReader(text), Options{}); err == nil &&
-				r.Files()[0].Format != tc.format {
-				t.Errorf("%s in %q: got the format %s", name, wrapper, r.Files()[0].Format)
+			records, err := readAll(r, tc.fields)
+			got := fmt.Sprint(r.Files()[0].Format, records, r.Summary().Unreadable, err)
+			if want := fmt.Sprint(tc.format, []string{t0 + "|" + tc.want}, 1, nil); got != want {
+				t.Errorf("%s in %q: got %s, want %s", name, wrapper, got, want)
 			}
 		}
 	}
 }
 
-func TestOtherLinesAreUnreadable(t *testing.T) {
+func TestUnknownPrefixes(t *testing.T) {
 	for name, tc := range balancerLogs {
-		for _, wrapper := range wrappers {
-			text := wrap(wrapper, tc.lines+"\nworker 10.0.0.7 - started")
-			if records, s, err := readText(text, "ip", Options{}); len(records) != 1 || s.Unreadable != 1 {
-				t.Errorf("%s in %q: got %q, %+v, %v", name, wrapper, records, s, err)
-			}
+		if tc.format == FormatW3C || name == "Caddy console" {
+			continue
+		}
+		if got := result(wrap("web-1 proxy %s", tc.lines), "ip", Options{}); !strings.HasPrefix(
+			t0+"|"+tc.want, got) {
+			t.Errorf("%s: got %s", name, got)
 		}
 	}
 }
@@ -138,15 +150,16 @@ func TestPatterns(t *testing.T) {
 		{"${time:date}", "a", "", `has the type "date"`},
 		{strings.Repeat("${_:text} ", 30) + "$time;", strings.Repeat("a ", 9999), "", "does not match"},
 	} {
-		if got := result(tc.line, tc.fields, Options{Pattern: tc.pattern}); !strings.Contains(got, tc.want) {
+		got := result(tc.line, tc.fields, Options{Pattern: tc.pattern})
+		if !strings.Contains(got, tc.want) {
 			t.Errorf("%s: got %s, want %s", tc.pattern, got, tc.want)
 		}
 	}
 }
 
 func TestResolution(t *testing.T) {
-	for times, want := range map[string]string{"09:26": "1m0s", "09:26:00": "1s", "09:26 09:26:53": "1s",
-		"09:26:53 09:26:53.5": "0s"} {
+	for times, want := range map[string]string{"09:26": "1m0s", "09:26:00": "1s",
+		"09:26 09:26:53": "1s", "09:26:53 09:26:53.5": "0s"} {
 		text := "time,user" + replace(" "+times+",a", " ", ",a\n2025-03-14T")[2:]
 		r := must(Open([]string{"-"}, strings.NewReader(text), Options{}))
 		if got := fmt.Sprint(must(r.Next()).Resolution); got != want {

@@ -250,6 +250,12 @@ func FuzzReader(f *testing.F) {
 	for _, tc := range serverLogs {
 		f.Add(tc.line)
 	}
+	for _, tc := range balancerLogs {
+		f.Add(tc.lines)
+	}
+	for _, wrapper := range wrappers {
+		f.Add(wrap(wrapper, line0))
+	}
 	for _, text := range sameTimes {
 		f.Add("time;bytes\n" + text + ";1.5e3")
 	}

@@ -87,7 +87,8 @@ func newSource(in *input, o Options) (*source, error) {
 // hasPrefixTime reports whether a prefix or an envelope in the sample has a time.
 func (s *source) hasPrefixTime() bool {
 	for lines := s.in.scanSample(s.split); s.unwrapper != nil && lines.Scan(); {
-		if s.unwrapper.unwrap(lines.record()); s.unwrapper.time[0] != nil {
+		_, problem := s.parser.parse(lines.record(), lines.line)
+		if problem == nil && s.unwrapper.time[0] != nil {
 			return true
 		}
 	}
