@@ -156,6 +156,7 @@ NIGHTLY_STAGES := \
 	'abuse DURATION=20s' \
 	'bench-agent BENCH=Overload' \
 	python-sdks \
+	sdk-python-frameworks \
 	'sdk-python-test LEASED_ALL_PAIRS=1' \
 	'sdk-typescript-test LEASED_ALL_PAIRS=1' \
 	sdk-batch \

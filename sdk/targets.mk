@@ -56,6 +56,14 @@ sdk-python-lint: $(PYTHON_SDKS) ## run ruff and mypy on the Python client
 sdk-python-test: $(PYTHON_SDKS) build ## test the Python client
 	cd sdk/python && $(SDK_ENV) python3 -m pytest -q
 
+.PHONY: sdk-python-frameworks
+sdk-python-frameworks: $(PYTHON_SDKS) build ## test the limits storage with Flask-Limiter 4 and SlowAPI, which pip installs
+	@export $(SDK_ENV) PYTHONPATH="$(CURDIR)/bin/frameworks"
+	python3 -m pip install --quiet --upgrade --no-deps --target bin/frameworks \
+		flask-limiter==4.1.1 slowapi==0.1.9
+	cd sdk/python
+	python3 -m pytest -q nightly tests/adapters/test_*limit*.py
+
 .PHONY: sdk-typescript-lint
 sdk-typescript-lint: $(TYPESCRIPT_CLIENT) ## run tsc and ESLint on the TypeScript client
 	npm --prefix sdk/typescript run --silent lint

@@ -19,3 +19,8 @@ export function subcodeOf(body: { code?: string; subcode?: string; detail?: stri
   const { code, subcode, detail = "" } = body;
   return subcode ?? SUBCODES.find(([of, text]) => of === code && text.test(detail))?.[2] ?? "other";
 }
+
+/** Reports whether `leased local` has failed because the binary is too old to have it. */
+export function lacksLocalCommand(stderr: string): boolean {
+  return stderr.includes("see 'leased --help'");
+}

@@ -5,6 +5,7 @@ import { findBinary } from "./binary.js";
 import type { Endpoint } from "./endpoint.js";
 import { LeasedError, OverloadedError } from "./errors.js";
 import { isExhausted } from "./failure.js";
+import { lacksLocalCommand } from "./legacy.js";
 
 const START = ["local", "start", "--output", "json"];
 /** The timeout is longer than the command's own, whose error says more. */
@@ -95,7 +96,7 @@ function parseOutput(
   if (stdout?.includes('"ready_file"')) return JSON.parse(stdout) as Instance;
   const failure = `cannot run ${binary}: ${cause?.message ?? "it printed no address"}`;
   if (cause && isExhausted(cause)) throw new OverloadedError(failure, { cause });
-  if (stderr?.includes("see 'leased --help'")) {
+  if (stderr && lacksLocalCommand(stderr)) {
     throw localError(`${binary} has no 'local' command: upgrade it`);
   }
   throw localError(stderr ? stderr.trim().replace(/^leased: /, "") : failure);

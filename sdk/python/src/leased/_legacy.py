@@ -1,4 +1,4 @@
-"""The errors of agents of 0.4.0 and earlier, which send no `subcode`.
+"""The errors of 0.4.0 and earlier, whose agents send no `subcode`.
 
 This is the only module that matches the text of an agent's error. Those texts no longer change.
 """
@@ -23,3 +23,8 @@ def legacy_subcode(code: str | None, detail: str) -> str:
     """Return the subcode of an error response that has none."""
     matches = (sub for of, pattern, sub in _SUBCODES if of == code and re.search(pattern, detail))
     return next(matches, "other")
+
+
+def lacks_local_command(stderr: str) -> bool:
+    """Report whether `leased local` has failed because the binary is too old to have it."""
+    return "see 'leased --help'" in stderr
