@@ -121,6 +121,7 @@ CI_STAGES := \
 	node-sdks \
 	sdk-python-test,sdk-typescript-test \
 	sdk-scenarios \
+	journey \
 	demo-check
 
 # -trimpath makes the build cache independent of directories, so that install-check and the earlier

@@ -33,7 +33,7 @@ alerts-live: ## have a Prometheus scrape real clusters, and fire each alert by s
 
 .PHONY: traefik
 traefik: ## run the example configuration for Traefik, which must be on the PATH
-	go test -tags $(TAGS) ./test/e2e/frontends -count=1 -timeout 5m -run '^TestTraefik$$'
+	go test -tags $(TAGS),sdkclients ./test/e2e/frontends -count=1 -timeout 5m -run '^TestTraefik$$'
 
 HELM_VERSION := 4.2.0
 KUBERNETES_VERSION := 1.34.3

@@ -77,6 +77,10 @@ sdk-typescript-test: $(TYPESCRIPT_CLIENT) build ## test the TypeScript client
 sdk-scenarios: $(PYTHON_SDKS) $(TYPESCRIPT_CLIENT) build ## run sdk/scenarios.json through both clients, and the outage table through all front ends
 	$(SDK_ENV) go test -tags sdkclients -count=1 -p 1 -skip TestBatchJobs ./test/e2e/sdkclients ./test/e2e/outages
 
+.PHONY: journey
+journey: $(PYTHON_SDKS) $(TYPESCRIPT_CLIENT) ## follow the rollout guide behind nginx and Caddy, and in the manual's framework examples
+	$(SDK_ENV) go test -tags integration,sdkclients -count=1 -timeout 5m -run '^TestJourney$$' ./test/e2e/frontends
+
 .PHONY: sdk-batch
 sdk-batch: $(PYTHON_SDKS) $(TYPESCRIPT_CLIENT) build ## run 100,000 waiting calls through both clients, with an agent restart
 	$(SDK_ENV) go test -tags sdkclients -count=1 -timeout 1h -v -run TestBatchJobs ./test/e2e/sdkclients

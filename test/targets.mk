@@ -52,7 +52,7 @@ race-integration: ## run the tests of make integration under the race detector
 	@$(RACE) GOFLAGS="$$(go env GOFLAGS) -race" $(MAKE) --no-print-directory integration
 
 # These nightly tests have a target of their own, except TestDetect, which only make mutants runs.
-OWN_TARGET := TestAbuse|TestAlerts|TestDetect|TestEfficiency(OnProcesses)?|TestMutants|TestProof|TestSoak|TestTraefik
+OWN_TARGET := TestAbuse|TestAlerts|TestDetect|TestEfficiency(OnProcesses)?|TestMutants|TestProof|TestSoak
 
 .PHONY: random
 random: seed := $(SEED)

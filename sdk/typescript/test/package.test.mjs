@@ -76,26 +76,6 @@ test("the manual's examples run", async () => {
   assert.deepEqual(await execute(examples(MANUAL).join("\n")), ["true 59"]);
 });
 
-test("the manual's middleware limits each address and each API key", async () => {
-  const create = `import { Client } from "leased"; const client = new Client();\n`;
-  const middleware = examples(MANUAL).find((example) => example.includes("decideAll"));
-  const limited = middleware
-    .replace("rpm: 600", "rpm: 2")
-    .replace("rpm: 100", "rpm: 1")
-    .replaceAll('.budget("', '.budget("small-');
-  const requests = `app.use((request, response) => response.end());
-    const server = app.listen(0, "127.0.0.1", async () => {
-      for (const key of "aabc") {
-        const url = "http://127.0.0.1:" + server.address().port;
-        const { status, headers } = await fetch(url, { headers: { "x-api-key": key } });
-        console.log(status, headers.has("retry-after"));
-      }
-      server.close().closeAllConnections();
-    });`;
-  const expected = ["200 false", "429 true", "200 false", "429 true"];
-  assert.deepEqual(await execute(create + limited + requests), expected);
-});
-
 test("import and require give the same classes", async () => {
   const code = `import("leased").then((imported) => {
     console.log(Object.entries(require("leased")).every(([k, v]) => imported[k] === v));

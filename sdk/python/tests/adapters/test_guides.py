@@ -1,15 +1,10 @@
-"""Runs the examples of docs/integrations/python-migration.md and docs/integrations/python.md."""
+"""Runs the examples of python-migration.md, and the pytest example of python.md."""
 
 import ast
 import asyncio
 import inspect
 import re
 from pathlib import Path
-
-import httpx
-from flask import Flask
-from gunicorn_apps import configure_django
-from werkzeug.test import Client
 
 DOCS = Path(__file__).parents[4] / "docs/integrations"
 PYTHON_BLOCK = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
@@ -49,26 +44,10 @@ def test_migration_guide(url, dead_url, monkeypatch):
     assert names["decision"].failed_open, "the last example did not run"
 
 
-def test_frameworks_guide(url, monkeypatch):
-    monkeypatch.setenv("LEASED_URL", url)
-    configure_django()
-    results = []
-    # tests/client/test_package.py runs the examples before this heading.
-    for code in examples("python.md", start="\n## Python frameworks\n"):
-        results.append({"__name__": __name__})
-        exec(code, results[-1])
-    fastapi, flask, django, several, flask_limiter, _ = results
-
-    headers = {"Api-Key": "ann", "X-Forwarded-For": "192.0.2.1"}
-    transport = httpx.ASGITransport(fastapi["app"])
-    request = httpx.Request("GET", "http://app/", headers=headers)
-    for response in (
-        asyncio.run(transport.handle_async_request(request)),
-        Client(flask["app"]).get("/", headers=headers),
-        Client(django["application"]).get("/", headers=headers),
-    ):
-        assert response.headers["RateLimit-Policy"] == '"users";q=100;w=60'
-    flask_limiter["limiter"].init_app(Flask(__name__))
-    assert flask_limiter["limiter"].storage.check()
-    response = several["app"].test_client().get("/", headers={"X-Forwarded-For": "192.0.2.1"})
-    assert response.headers["RateLimit"].startswith('"addresses";r=599')
+def test_pytest_example(start_leased_agent, monkeypatch):
+    names = {}
+    (code,) = examples("python.md", start="\n## pytest fixtures\n")
+    exec(code, names)
+    agent = start_leased_agent(inspect.unwrap(names["leased_budgets"])())
+    monkeypatch.setenv("LEASED_URL", agent.url)
+    names["test_second_request_is_denied"](agent)

@@ -17,7 +17,7 @@ def run(*command, cwd, **variables):
 
 
 def examples(page):
-    # The examples after this heading need frameworks, and tests/adapters/test_guides.py runs them.
+    # The examples after this heading need frameworks or pytest: see make journey.
     text = page.read_text().partition("\n## Python frameworks\n")[0]
     found = re.findall(r"^```python\n(.*?)^```", text, re.MULTILINE | re.DOTALL)
     assert found

@@ -1,0 +1,158 @@
+//go:build integration && sdkclients
+
+package frontends
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/leased-io/leased/internal/testing/testcluster"
+)
+
+// framework serves a snippet of the manual, to which it appends the application's routes.
+type framework struct {
+	language, file, routes string
+	// command is a shell command, which runs in the file's directory with PORT set.
+	command string
+}
+
+var (
+	flask = framework{"python", "app.py", `app.add_url_rule("/", "index", lambda: "")`,
+		"python3 -m flask run --port $PORT"}
+	fastAPI = framework{"python", "app.py", `app.add_api_route("/", lambda: "")`,
+		"python3 -m uvicorn app:app --port $PORT"}
+	django = framework{"python", "app.py", `from django.http import HttpResponse
+from django.urls import path
+urlpatterns = [path("", lambda _: HttpResponse())]`,
+		"env DJANGO_SETTINGS_MODULE=settings python3 -m django runserver --noreload $PORT"}
+	express = framework{"js", "app.mjs", `app.get("/", (_, response) => response.end());
+app.get("/login", (_, response) => response.sendStatus(401));
+app.listen(process.env.PORT, "127.0.0.1");`, "node app.mjs"}
+)
+
+const djangoSettings = `ALLOWED_HOSTS = ["127.0.0.1"]
+ROOT_URLCONF = "app"
+SECRET_KEY = "test"
+WSGI_APPLICATION = "app.application"
+`
+
+// serve starts a development server, as a newcomer does, and returns its URL.
+func (f framework) serve(d *deployment, snippet string) string {
+	t, dir := d.t, d.t.TempDir()
+	repository, err := filepath.Abs(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	writeFile(t, dir, f.file, snippet+f.routes)
+	writeFile(t, dir, "settings.py", djangoSettings)
+	if err := os.Mkdir(filepath.Join(dir, "node_modules"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	for name, source := range map[string]string{"leased": "", "express": "node_modules/express",
+		"express-rate-limit": "node_modules/express-rate-limit"} {
+		target := filepath.Join(repository, "sdk/typescript", source)
+		if err := os.Symlink(target, filepath.Join(dir, "node_modules", name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	address := testcluster.ReserveAddress(t)
+	_, port, _ := net.SplitHostPort(address)
+	start(t, []string{"PORT=" + port, "LEASED_URL=http://" + d.agent.http,
+		"PYTHONPATH=" + dir + ":" + filepath.Join(repository, "sdk/python/src")},
+		"bash", "-c", fmt.Sprintf("cd %q && exec %s >&2", dir, f.command))
+	testcluster.Eventually(t, "the application listens", func() bool { return listens(address) })
+	return "http://" + address
+}
+
+func flaskWithBudgetFile(d *deployment) service {
+	url := flask.serve(d, snippets(d.t, rolloutGuide, "Connect the service", "python")[0])
+	return service{url: url, admitted: http.StatusOK, apiKeyHeader: "X-Api-Key"}
+}
+
+func expressWithBudgetFile(d *deployment) service {
+	url := express.serve(d, snippets(d.t, rolloutGuide, "Connect the service", "js")[0])
+	return service{url: url, admitted: http.StatusOK}
+}
+
+// example is a snippet of the manual that has its limits in code.
+type example struct {
+	framework
+	page     string
+	headings []string // of the sections whose first snippets make up the program
+	path     string   // of the limited route; "/" by default
+	admitted int      // that route's status; 200 by default
+
+	// budget limits each address to amount. key is an address's key, with %s for the address.
+	budget, key string
+	amount      int
+	// apiKeyBudget limits the API keys in apiKeyHeader, if the example has such a limit.
+	apiKeyBudget, apiKeyHeader string
+}
+
+// apiKeyAmount is the limit of an API key in every example that has one.
+const apiKeyAmount = 100
+
+var (
+	flaskMiddleware = example{framework: flask, page: pythonGuide, headings: []string{"Flask"},
+		budget: "users", amount: 100}
+	flaskSeveralLimits = example{framework: flask, page: pythonGuide,
+		headings: []string{"Several limits and exemptions"}, budget: "addresses", amount: 600,
+		apiKeyBudget: "tokens", apiKeyHeader: "Authorization"}
+	fastAPIMiddleware = example{framework: fastAPI, page: pythonGuide,
+		headings: []string{"FastAPI and Starlette"}, budget: "users", amount: 100,
+		apiKeyBudget: "users", apiKeyHeader: "Api-Key"}
+	djangoMiddleware = example{framework: django, page: pythonGuide, headings: []string{"Django"},
+		budget: "users", amount: 100, apiKeyBudget: "users", apiKeyHeader: "Api-Key"}
+	expressMiddleware = example{framework: express, page: typescriptGuide,
+		headings: []string{"Install", "Several checks in one call"}, budget: "addresses", amount: 600,
+		apiKeyBudget: "api-keys", apiKeyHeader: "X-Api-Key"}
+)
+
+// testSupport runs an example as a newcomer does, and then takes the guide's support steps for a
+// user behind a proxy.
+func (e example) testSupport(t *testing.T) {
+	d, program := newDeployment(t), ""
+	for _, heading := range e.headings {
+		program += snippets(t, e.page, heading, e.language)[0]
+	}
+	// Client.local() would start an agent of its own.
+	url := e.serve(d, strings.ReplaceAll(program, "Client.local()", "new Client()")) + e.path
+	s := service{url, cmp.Or(e.admitted, http.StatusOK), e.apiKeyHeader}
+	// Examples that trust a proxy used to respond with 400 to a request without X-Forwarded-For.
+	if got := get(url).StatusCode; got != s.admitted {
+		t.Fatalf("the first request, without a proxy: got status %d, want %d", got, s.admitted)
+	}
+	left := e.amount
+	if e.apiKeyHeader != "" {
+		wantDenials(t, "one request too many for the API key",
+			s.sendAll(t, burst(apiKeyAmount+1, user), s.apiKey("example-secret-2")...), denials{user: 1})
+		if e.apiKeyBudget != e.budget {
+			left -= apiKeyAmount // both limits apply, and the denied request is charged to neither
+		}
+	}
+	wantDenials(t, "one request too many for the address",
+		s.sendAll(t, append(burst(left+1, user), scraper)), denials{user: 1})
+	h := get(url, "X-Forwarded-For", user).Header
+	policy := fmt.Sprintf("%q;q=%d;w=60", e.budget, e.amount)
+	if h.Get("RateLimit-Policy") != policy || h.Get("Retry-After") == "" {
+		t.Errorf("a rejection has the headers %v, want Retry-After and the policy %s", h, policy)
+	}
+
+	account := func(address string) string {
+		return e.budget + " " + fmt.Sprintf(cmp.Or(e.key, "%s"), address)
+	}
+	checkThrottled(t, d.step("Find a throttled caller", "api "+user, account(user)), e.amount)
+	d.step("Reset the account", "api "+user, account(user))
+	s.await(t, s.admitted, user)
+	d.checkBlock(s, replace(t, d.commands("Block a caller"), "api "+scraper, account(scraper)),
+		scraper)
+	if e.apiKeyHeader != "" {
+		d.checkAPIKey(s, e.apiKeyBudget)
+	}
+}
