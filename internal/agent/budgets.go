@@ -10,7 +10,6 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/internal/agent/configsync"
 	"github.com/leased-io/leased/internal/ops/keycsv"
-	"github.com/leased-io/leased/internal/ops/keylookup"
 )
 
 // budgetFiles reads the agent's budget files, and watches the keys files that they name.
@@ -48,11 +47,6 @@ func (a *Agent) parseBudgets(files []budget.File) (configsync.Version, error) {
 	}
 	if err != nil {
 		return configsync.Version{}, err
-	}
-	for _, b := range parsed.Budgets {
-		for _, warning := range keylookup.Lint(b, parsed.Keys[b.Name]) {
-			a.config.Logger.Warn("a key of the budget files may match no request", "reason", warning)
-		}
 	}
 	return configsync.Version{Files: parsed}, nil
 }

@@ -6,11 +6,12 @@ import (
 	"github.com/leased-io/leased/internal/ops/keylookup"
 )
 
-// warnAboutKeys logs those of v's keys that do not fit the accounts in use.
+// warnAboutKeys logs those of v's keys that may match no request.
 func (s *Syncer) warnAboutKeys(ctx context.Context, v *version) {
 	lookup := keylookup.New(s.client, func(string) {}, func() {})
 	for _, b := range v.Files.Budgets {
-		for _, warning := range lookup.LintUsage(ctx, b.Name, v.Files.Keys[b.Name]) {
+		keys := v.Files.Keys[b.Name]
+		for _, warning := range append(keylookup.Lint(b, keys), lookup.LintUsage(ctx, b.Name, keys)...) {
 			s.log.Warn("a key of the budget files may match no request", "reason", warning)
 		}
 	}

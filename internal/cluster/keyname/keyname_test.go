@@ -24,6 +24,7 @@ func TestParse(t *testing.T) {
 		{"api", "acme ", Plain, "acme ", true},
 		{"api", "10.0.0.1:5432", Plain, "10.0.0.1:5432", true},
 		{"api", "example.com:8080", Plain, "example.com:8080", true},
+		{"api", "sk_live_t0ken0123456789", Plain, "sk_live_t0ken0123456789", true},
 		{"api", "user:42", Plain, "user:42", false},
 		{"api", "192.0.2.*", Plain, "192.0.2.*", true},
 		{"api", "192.0.2.0/33", Plain, "192.0.2.0/33", true},

@@ -43,9 +43,9 @@ func IsCredential(text string) bool {
 	return strings.EqualFold(words[0], "Bearer")
 }
 
-// hashes returns the keys of a secret as a bearer token, as the value of a header or a cookie, and
+// Hashes returns the keys of a secret as a bearer token, as the value of a header or a cookie, and
 // as an API key of the gateway. The source secret:Authorization hashes the header's key again.
-func hashes(secret string) []string {
+func Hashes(secret string) []string {
 	value := withoutHeaderName(secret)
 	likely := accountkey.Secret(value)
 	if token, err := accountkey.BearerToken(value); err == nil && token != "" {
@@ -64,11 +64,11 @@ func hashes(secret string) []string {
 }
 
 // ParseSecret interprets a token, an API key, a cookie's value or an Authorization header.
-func ParseSecret(secret string) Name { return ofHashes(hashes(secret)) }
+func ParseSecret(secret string) Name { return ofHashes(Hashes(secret)) }
 
 // Conceal returns a text that does not reveal a secret, and that Parse reads as ParseSecret reads
 // the secret.
-func Conceal(secret string) string { return strings.Join(hashes(secret), " ") }
+func Conceal(secret string) string { return strings.Join(Hashes(secret), " ") }
 
 func parseConcealed(text string) (Name, bool) {
 	words := strings.Fields(text)

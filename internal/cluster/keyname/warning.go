@@ -18,9 +18,11 @@ var (
 	// malformedAddress matches mistakes such as 192.0.2.*, 192.0.2.300 and 192.0.2.1-192.0.2.9.
 	malformedAddress = regexp.MustCompile(
 		`^\d+(\.[\d*]+){3}([-/][\d.]*)?$|^[\da-fA-F:]*::[\da-fA-F:]*(\*|/\d*)$`)
+	// secretFormat matches JSON web tokens, and the API keys of common issuers.
+	secretFormat = regexp.MustCompile(`^(eyJ[\w-]+\.|(sk|pk|rk|ghp|xox[a-z])[-_])[\w.-]{16,}$`)
 )
 
-// plainWarning says why a text that is no address, network or secret matches no request of a front
+// plainWarning says why a text that is no address, network or Authorization header matches no request of a front
 // end, or returns "".
 func plainWarning(text string) string {
 	_, err := netip.ParseAddrPort(text)
@@ -32,6 +34,9 @@ func plainWarning(text string) string {
 			"hosts without one", text)
 	case malformedAddress.MatchString(text):
 		return fmt.Sprintf("key %q is neither an IP address nor a network such as 192.0.2.0/24", text)
+	case secretFormat.MatchString(text):
+		return fmt.Sprintf("a key looks like a secret in clear text, which matches no request of a "+
+			"rule that hashes it: for secret:NAME write %q", accountkey.Secret(text))
 	}
 	return ""
 }

@@ -60,7 +60,7 @@ func (l *Lookup) LintUsage(ctx context.Context, name string, keys []budget.KeySe
 		if hashed++; !hasHashes || inUse[k.Key] || hashed > maxHashedKeys {
 			return ""
 		}
-		for _, hash := range keyname.ParseSecret(k.Key).Keys {
+		for _, hash := range keyname.Hashes(k.Key) {
 			if inUse[hash] {
 				return fmt.Sprintf("a key is a secret in clear text, which matches no request: write "+
 					"its hash, %q", hash)

@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/budget/zones"
@@ -8,17 +9,19 @@ import (
 	"github.com/leased-io/leased/internal/admission/firsthit"
 	"github.com/leased-io/leased/internal/cluster/impact"
 	"github.com/leased-io/leased/internal/cluster/keymatch"
+	"github.com/leased-io/leased/internal/cluster/keyname"
 )
 
 // level has the limits and the keys of one budget.
 type level struct {
-	budget   budget.Budget
-	template budget.Template
-	labels   []int // the template's labels, as indexes of request.labels
-	limits   []*limit
-	plans    map[string]*plan
-	settings []budget.KeySettings
-	resolver *keymatch.Resolver // of settings
+	budget    budget.Budget
+	template  budget.Template
+	labels    []int // the template's labels, as indexes of request.labels
+	limits    []*limit
+	plans     map[string]*plan
+	settings  []budget.KeySettings
+	resolver  *keymatch.Resolver // of settings
+	hasHashes bool               // some key of settings is the hash of a secret
 	// keys is indexed by the raw label values, so that the template runs only once for each key.
 	keys    map[string]*key
 	scratch []byte
@@ -70,6 +73,8 @@ type customKey struct {
 func newLevel(e *engine, b budget.Budget, keys []budget.KeySettings) (*level, error) {
 	lv := &level{budget: b, template: b.KeyTemplate(), plans: map[string]*plan{},
 		settings: keys, resolver: keymatch.NewResolver(b, keys), keys: map[string]*key{}}
+	lv.hasHashes = slices.ContainsFunc(keys,
+		func(k budget.KeySettings) bool { return keyname.IsHash(k.Key) })
 	for _, name := range lv.template.Labels() {
 		lv.labels = append(lv.labels, intern(&e.labels, name))
 	}
@@ -159,6 +164,7 @@ func (lv *level) addKey(id string, r *request) *key {
 	if budget.ValidateKey(lv.budget.Keyed, name) != nil {
 		return nil
 	}
+	name = lv.hashOf(name)
 	k := &key{name: name, accounts: make([]account, len(lv.limits))}
 	if s, _ := lv.resolver.Resolve(name); !s.Empty() {
 		if k.plan = lv.plans[s.Plan]; s.Blocked || len(s.Overrides) > 0 {
@@ -170,6 +176,20 @@ func (lv *level) addKey(id string, r *request) *key {
 	}
 	lv.keys[id] = k
 	return k
+}
+
+// hashOf returns the hash by which the settings name a secret that the log has in clear text, or
+// else the text.
+func (lv *level) hashOf(text string) string {
+	if !lv.hasHashes {
+		return text
+	}
+	for _, hash := range keyname.Hashes(text) {
+		if s, _ := lv.resolver.Resolve(hash); !s.Empty() {
+			return hash
+		}
+	}
+	return text
 }
 
 // tier returns the tier of a limit that applies to the key, in the order of budget.KeySettings.

@@ -12,7 +12,7 @@ var agentRows = []Row{
 	{Package: "internal/agent/forwardauth",
 		Purpose: "[forward authentication](../integrations/proxies.md) for reverse proxies",
 		Imports: "client client/middleware core/budget internal/admission internal/admission/authz " +
-			"internal/admission/exemption internal/admission/ratelimithttp",
+			"internal/admission/exemption internal/admission/ratelimithttp internal/cluster/accountkey",
 		Tests: "budget client/clienttest internal/admission/admissiontest"},
 	{Package: "internal/agent/ignored",
 		Purpose: "reports the fields of files and requests that have no effect"},
@@ -51,7 +51,7 @@ var agentRows = []Row{
 			"internal/agent/configsync internal/agent/envoy internal/agent/forwardauth " +
 			"internal/agent/httpapi internal/agent/ignored internal/agent/throttlekit " +
 			"internal/agent/throttlekit/throttlekitv1 internal/base/browserguard " +
-			"internal/ops/daemon internal/ops/keycsv internal/ops/keylookup",
+			"internal/ops/daemon internal/ops/keycsv",
 		Tests: "client/admin client/clienttest core/access core/budget internal/admission/inline " +
 			"internal/cluster/certs internal/cluster/claims internal/ops/plan " +
 			"internal/testing/testcluster"},

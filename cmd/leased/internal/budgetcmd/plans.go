@@ -53,6 +53,10 @@ func readKeyDetails(
 		var k admin.ResolvedKey
 		if k, err = c.ResolveKey(ctx, b.Name, key); err == nil {
 			d.settings = &k.Effective
+			if k.Stored.Empty() && len(k.Sources) > 0 { // the record is with the stored settings
+				k.Stored, err = c.GetKey(ctx, b.Name, k.Sources[0])
+			}
+			d.settings.Record = k.Stored.Record
 		}
 	}
 	if errors.Is(err, admin.ErrUnsupported) || errors.Is(err, admin.ErrNotAllowed) {

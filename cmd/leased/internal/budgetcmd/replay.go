@@ -19,6 +19,7 @@ import (
 	"github.com/leased-io/leased/internal/cluster/accountkey"
 	"github.com/leased-io/leased/internal/cluster/impact"
 	"github.com/leased-io/leased/internal/ops/keycsv"
+	"github.com/leased-io/leased/internal/ops/keylookup"
 	"github.com/leased-io/leased/internal/ops/replay"
 	"github.com/leased-io/leased/internal/ops/trafficlog"
 )
@@ -124,7 +125,7 @@ func (f *replayFlags) run(cmd *cobra.Command, logs []string) (*impact.Report, er
 		return nil, err
 	}
 	if f.keysFile != "" {
-		if err := f.loadKeys(parsed); err != nil {
+		if err := f.loadKeys(cmd, parsed); err != nil {
 			return nil, fmt.Errorf("--keys-file: %w", err)
 		}
 	}
@@ -171,7 +172,7 @@ func (f *replayFlags) resolve(logs []string) error {
 }
 
 // loadKeys applies --keys-file to the replayed budgets that have keys, as "leased key import" does.
-func (f *replayFlags) loadKeys(parsed *budget.Parsed) error {
+func (f *replayFlags) loadKeys(cmd *cobra.Command, parsed *budget.Parsed) error {
 	targets, err := replay.Targets(parsed, f.replay)
 	if err != nil {
 		return err
@@ -188,6 +189,9 @@ func (f *replayFlags) loadKeys(parsed *budget.Parsed) error {
 		imported, err := keycsv.ReadFrom(file, b, keycsv.Options{Name: f.keysFile})
 		if err = errors.Join(err, file.Close()); err != nil {
 			return fmt.Errorf("budget %q: %w", b.Name, err)
+		}
+		if err := cli.PrintLines(cmd.ErrOrStderr(), keylookup.Lint(b, imported.Keys)...); err != nil {
+			return err
 		}
 		parsed.Keys[b.Name] = mergeKeys(parsed.Keys[b.Name], imported)
 		for _, k := range imported.Keys {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
+	"github.com/leased-io/leased/internal/cluster/accountkey"
 	"github.com/leased-io/leased/internal/cluster/impact"
 )
 
@@ -100,6 +101,8 @@ func TestReplayAddressesAndWarnings(t *testing.T) {
 	const v6 = "ip @2001:db8::1,20 @2001:DB8:0::2,20"
 	for name, text := range map[string]string{"address.csv": "key,plan\n2001:db8::1,partner\n",
 		"network.csv": "key,plan\n2001:db8::/64,partner\n",
+		"hash.csv":    "key,plan\n" + accountkey.Secret("t0ken") + ",partner\n",
+		"port.csv":    "key,plan\n192.0.2.1:80,partner\n",
 		"copy.csv":    "time,key,n\n2025-10-26 02:30,a,1",
 		"ip.yaml": "budgets: [{name: b, key: 'x/{ip}', limits: [{metric: requests, amount: 30, " +
 			"per: 1m}]}]"} {
@@ -111,6 +114,8 @@ func TestReplayAddressesAndWarnings(t *testing.T) {
 		{v6, "--ipv6-prefix 48", `2001:db8::/48`},
 		{v6, "--keys-file network.csv", `plan partner +0 +40`},
 		{v6, "--keys-file address.csv", `plan partner +0 +40`},
+		{"key @t0ken,40", "--keys-file hash.csv", `plan partner +0 +40`},
+		{"ip @192.0.2.1,1", "--keys-file port.csv", `Warning: no key of.*has a port`},
 		{"ip @2001:DB8::1,40", "--ipv6-prefix 0", `2001:DB8::1 `},
 		{"key @2001:DB8::1,40", "", `2001:DB8::1 `},
 		{"remote_addr @::ffff:192.0.2.1,20 @192.0.2.1,20", "--key remote_addr", `deny 1 of 2 `},
