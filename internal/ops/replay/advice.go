@@ -156,40 +156,35 @@ func (a *countAdvisor) advice(int64) string {
 // the files give to a key.
 type planAdvisor struct {
 	field              int
-	plans              []string
-	assigned           map[string]string // the plans of keys
+	levels             []*level // those to which a request's plan applies
 	matches, conflicts bool
 }
 
 func newPlanAdvisor(e *engine, field int) *planAdvisor {
-	a := &planAdvisor{field: field, assigned: map[string]string{}}
+	a := &planAdvisor{field: field}
 	for _, t := range e.targets {
-		if t.planLevel < 0 {
-			continue
-		}
-		lv := t.levels[t.planLevel]
-		for _, p := range lv.budget.Plans {
-			intern(&a.plans, p.Name)
-		}
-		for _, s := range lv.settings {
-			if s.Plan != "" {
-				a.assigned[s.Key] = s.Plan
-			}
+		if t.planLevel >= 0 {
+			a.levels = append(a.levels, t.levels[t.planLevel])
 		}
 	}
 	return a
 }
 
+// observe runs concurrently with the engine, so it reads only the definitions of the levels.
 func (a *planAdvisor) observe(record *trafficlog.Record, r *request) {
-	plan := record.Values[a.field]
-	if len(plan) == 0 || len(plan) > budget.MaxKeyLen {
+	if len(record.Values[a.field]) == 0 || a.conflicts {
 		return
 	}
-	isPlan := func(name string) bool { return strings.EqualFold(name, string(plan)) }
-	a.matches = a.matches || slices.ContainsFunc(a.plans, isPlan)
-	for _, label := range r.labels {
-		if name, ok := a.assigned[string(label)]; ok && !isPlan(name) {
-			a.conflicts = true
+	plan := string(record.Values[a.field])
+	for _, lv := range a.levels {
+		a.matches = a.matches || slices.ContainsFunc(lv.budget.Plans,
+			func(p budget.Plan) bool { return strings.EqualFold(p.Name, plan) })
+		if len(lv.settings) == 0 {
+			continue
+		}
+		if key, err := lv.keyName(func(i int) string { return string(r.labels[i]) }); err == nil {
+			s, _ := lv.resolver.Resolve(key)
+			a.conflicts = a.conflicts || s.Plan != "" && !strings.EqualFold(s.Plan, plan)
 		}
 	}
 }

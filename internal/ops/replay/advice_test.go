@@ -17,7 +17,8 @@ func rows(n int, row string) (text string) {
 
 func TestAdviceNeedsEvidence(t *testing.T) {
 	files := parse(t, "[{name: a, keyed: true, "+onePerMinute+
-		", plans: {pro: [{metric: requests, amount: 3}]}, keys: {vip: {plan: pro}}}]")
+		", plans: {pro: [{metric: requests, amount: 3}]}, "+
+		"keys: {vip: {plan: pro}, '2001:db8::/64': {plan: pro}}}]")
 	const addresses, proxy = "ip,forwarded_for", "--key forwarded_for,ip"
 	for name, c := range map[string]struct{ header, rows, want string }{
 		"a visitor's proxy": {addresses, rows(39, "192.0.2.@,") + rows(1, "192.0.2.1,10.1.1.1"), ""},
@@ -35,9 +36,10 @@ func TestAdviceNeedsEvidence(t *testing.T) {
 		"aggregated":        {"key,count", rows(4, "a,@") + rows(4, "a,3"), "--cost requests=count"},
 		"a query plan":      {"key,plan", "0,a,scan", ""},
 		"a planned upgrade": {"key,plan", "0,a,pro 0,vip,free", ""},
+		"a network's plan":  {"ip,plan", "0,::1,pro 0,2001:db8::2,free", ""},
 		"plans":             {"key,plan", "0,a,free 0,vip,Pro", "--plan-field plan"},
 	} {
-		_, notes := summarize(run(t, files, csvLog(c.header, c.rows), Options{}))
+		_, notes := summarize(run(t, files, csvLog(c.header, c.rows), Options{IPv6Prefix: 64}))
 		got := regexp.MustCompile(`Warning: .*`).FindString(notes)
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
@@ -52,6 +54,7 @@ func TestKeyFallback(t *testing.T) {
 		{"forwarded_for,ip", "ip,forwarded_for", "0,::1,::2 0,::2, 0,::2,unknown 0,::1,", "a 2/4 =3"},
 		{"x_forwarded_for,remote_addr", "remote_addr,x_forwarded_for", `0,::1,"::2,::3" 0,[::2]:80,`,
 			"a 1/2 =2"},
+		{"user,ip", "user,ip", "0,192.0.2.1,::1 0,,192.0.2.1", "a 0/2 =1"},
 		{"a,b", `"a,b"`, "0,x 0,x", "a 1/2 =2"},
 	} {
 		o := Options{Labels: map[string]string{"key": c.key}}
