@@ -224,7 +224,7 @@ func TestTooFewHopsAreLoggedOncePerMinute(t *testing.T) {
 			{"a/key=ip/hops=2", "10.0.0.1", 0, 1},
 			{"a/key=ip/hops=2", "10.0.0.1", time.Minute, 2},
 		} {
-			time.Sleep(c.after)
+			time.Sleep(c.after) //nolint:forbidigo // virtual time in a synctest bubble
 			admissiontest.Serve(h, subrequest(t.Context(), c.rule, "X-Forwarded-For", c.forwarded))
 			if got := strings.Count(log.String(), "trustForwardHeader"); got != c.warnings {
 				t.Errorf("request %d: got %d warnings, want %d", i, got, c.warnings)

@@ -1,6 +1,7 @@
 package keyname
 
 import (
+	"cmp"
 	"encoding/base64"
 	"regexp"
 	"slices"
@@ -67,8 +68,11 @@ func Hashes(secret string) []string {
 func ParseSecret(secret string) Name { return ofHashes(Hashes(secret)) }
 
 // Conceal returns a text that does not reveal a secret, and that Parse reads as ParseSecret reads
-// the secret.
-func Conceal(secret string) string { return strings.Join(Hashes(secret), " ") }
+// the secret. A bearer token has the same result with and without its scheme.
+func Conceal(secret string) string {
+	token, _ := accountkey.BearerToken(withoutHeaderName(secret)) // empty after an error
+	return strings.Join(Hashes(cmp.Or(token, secret)), " ")
+}
 
 func parseConcealed(text string) (Name, bool) {
 	words := strings.Fields(text)

@@ -22,8 +22,8 @@ var (
 	secretFormat = regexp.MustCompile(`^(eyJ[\w-]+\.|(sk|pk|rk|ghp|xox[a-z])[-_])[\w.-]{16,}$`)
 )
 
-// plainWarning says why a text that is no address, network or Authorization header matches no request of a front
-// end, or returns "".
+// plainWarning says why a text that is no address, network or Authorization header matches no
+// request of a front end, or returns "".
 func plainWarning(text string) string {
 	_, err := netip.ParseAddrPort(text)
 	switch {

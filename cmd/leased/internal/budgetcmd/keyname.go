@@ -31,7 +31,7 @@ type nameFlags struct {
 
 func (f *nameFlags) addFlags(cmd *cobra.Command) {
 	cmd.Long += keyNamesHelp
-	cmd.Flags().BoolVar(&f.exact, "exact", false, "read and print the stored keys of accounts, not names")
+	cmd.Flags().BoolVar(&f.exact, "exact", false, "use and print stored keys instead of names")
 	cmd.Flags().StringVar(&f.secretFile, "secret-file", "",
 		"`file` with the caller's secret, or - for stdin")
 }
