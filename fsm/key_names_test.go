@@ -1,10 +1,13 @@
 package fsm
 
 import (
+	"cmp"
+	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testing/testseed"
 )
 
 // Settings used to apply only to the account with exactly their key.
@@ -60,6 +63,41 @@ func TestChangeOfANameOutdatesItsSessions(t *testing.T) {
 		}
 		if !notified {
 			t.Errorf("%s: a watch omits the account: %+v", name, changes)
+		}
+	}
+}
+
+// TestTraceCheckerResolvesNames compares the state machine with the trace checker, which has its
+// own implementation of the rules, while settings change and the cluster is upgraded.
+func TestTraceCheckerResolvesNames(t *testing.T) {
+	accounts := []string{"k", "%2:k", "%2:192.0.2.1", "2001:db8::/64", "%3:2001:db8::/48"}
+	names := append([]string{"192.0.2.1", "192.0.2.0/24", "192.0.0.0/8", "2001:db8::1",
+		"2001:DB8::2", "2001:db8::/32"}, accounts...)
+	for seed := range testseed.Range(t, 60) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		sink, checkTrace := CheckedTrace(t)
+		s, limit := New(sink), []budget.Limit{hourly(60), perMinuteBucket(60)}[seed%2]
+		s.Apply(1, 1, Entry{Open: true})
+		s.applyAt(0, upgradeTo(version8))
+		s.applyAt(0, putWithPro(600, limit))
+		for step := range int64(80) {
+			now, name := sec(step), names[random.IntN(len(names))]
+			if step == 20 {
+				s.applyAt(now, upgradeTo(version9))
+			}
+			s.applyAt(now, []Command{assignKeys("pro", name), assignKeys("", name),
+				overrideKey(name, 120), setKeysOf("b", budget.KeyAll, budget.KeySettings{Key: name}),
+				blockWholeKey(name, time.Duration(random.IntN(4))*5*time.Second)}[random.IntN(5)])
+			account := accounts[random.IntN(len(accounts))]
+			opened := s.applyAt(now, sessionOn("b", account))[0]
+			limits, _ := s.Use("b", account, now)
+			left := min(limits[0].Left, limits[0].Limit.Bound())
+			s.applyAt(now, ask(opened.Session, 1, opened.Revision, max(1, left)))
+			s.applyAt(now, ask(opened.Session, 2, opened.Revision, 1))
+			s.applyAt(now, Command{Return: &Return{Session: opened.Session, Close: true}})
+		}
+		if err := cmp.Or(Check(s), checkTrace()); err != nil {
+			t.Fatalf("%s=%d: %v", testseed.Env, seed, err)
 		}
 	}
 }

@@ -307,8 +307,10 @@ func (l *bucketLimit) change(m *model, amount, burst int64) {
 func (l *bucketLimit) roll(m *model, _ *window) *Violation {
 	m.countRefill(l.refillAll(m.T))
 	maps.DeleteFunc(l.buckets, func(key string, b *bucket) bool {
-		return b.tokens == l.unused(key).tokens && b.out.sum == 0 && l.before == nil &&
-			b.excess == l.unused(key).excess
+		// The nodes may remember the usage of a larger burst for longer than the model does.
+		unused := l.unused(key)
+		return b.tokens == unused.tokens && b.out.sum == 0 && l.before == nil &&
+			b.excess == unused.excess && b.largest <= max(unused.largest, l.burstOf(key))
 	})
 	// A lower amount or burst binds once the older leases and parts that exceed it have ended.
 	was, load := l.rates.last(), l.partsLoad(m.T)

@@ -218,7 +218,7 @@ func (m *model) commit(g *group) *Violation {
 		if m.version < resizesBuckets && len(m.inForce) > 0 {
 			m.upgradedAt = max(t, m.T)
 		}
-		m.setVersion(e.Version)
+		m.setVersion(e.Version, max(t, m.T))
 	}
 	if t > m.T {
 		m.T = t

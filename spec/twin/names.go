@@ -21,8 +21,11 @@ type addressKeys struct {
 	networks map[netip.Prefix][]string
 }
 
-// setVersion puts a version in force. The upgrade to resolvesNames changes the rates of accounts.
-func (m *model) setVersion(version int) {
+// setVersion puts a version in force at the instant of an entry, which m.T has not reached yet. The
+// upgrade to resolvesNames changes the rates of accounts.
+func (m *model) setVersion(version int, at int64) {
+	defer func(previous int64) { m.T = previous }(m.T)
+	m.T = at
 	starts := m.version < resolvesNames && version >= resolvesNames
 	for _, l := range m.inForce {
 		if b, is := l.kind.(*bucketLimit); is && starts && b.perKey {
