@@ -155,6 +155,7 @@ func limitFields(l Limit) (f flow) {
 	f.add(l.Burst != 0 && (l.Burst != l.Amount || l.Blocked && l.Burst != MaxAmount), "burst", l.Burst)
 	f.add(l.Align != "", "align", l.Align)
 	f.add(l.Zone != "" && l.Zone != UTCZone, "zone", scalar(l.Zone))
+	f.add(l.FirstHit, "first_hit", true)
 	return f
 }
 

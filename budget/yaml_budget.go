@@ -179,7 +179,7 @@ func (r *fileReader) burst(l *Limit, f yamlfile.Fields) (bucket Limit, ok bool) 
 // limit reads one limit. A field that cannot be read is zero in it.
 func (r *fileReader) limit(n *yaml.Node, path string) (Limit, yamlfile.Fields) {
 	f, ok := r.Mapping(n, path, "metric", "kind", "amount", "per", "slots", "burst",
-		"align", "zone")
+		"align", "zone", "first_hit")
 	if !ok {
 		return Limit{}, f
 	}
@@ -189,7 +189,8 @@ func (r *fileReader) limit(n *yaml.Node, path string) (Limit, yamlfile.Fields) {
 		Amount: r.amount(f, "amount", budget.AllowedAmount),
 		Align: yamlfile.Choice(r.Reader, f, "align", AlignMinute, AlignHour, AlignDay, AlignWeek,
 			AlignMonth),
-		Zone: r.Text(f, "zone", false),
+		Zone:     r.Text(f, "zone", false),
+		FirstHit: r.Boolean(f, "first_hit"),
 	}
 	// The alignment implies the period. If the file has one too, they must agree.
 	_, aligned := f.Values["align"]

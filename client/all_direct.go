@@ -365,7 +365,7 @@ func retryTime(limit budget.Limit, missing budget.Credits, reset time.Duration) 
 	case limit.Blocked:
 	case limit.Refills():
 		return limit.RefillTime(missing)
-	case limit.Timed(), limit.Concurrent():
+	case limit.Kind == budget.KindSliding, limit.Concurrent():
 		return 0
 	}
 	return max(0, reset)

@@ -334,9 +334,9 @@ func newLimiterOptions(opts []LimiterOption) (limiterOptions, []error) {
 		}
 	}
 	for _, limit := range o.own {
-		if limit.Kind != budget.KindWindow || limit.Align != "" {
-			problems = append(problems,
-				rpc.Invalidf("FailOpenWithin: %s: must be of kind window, without align", limit.Metric))
+		if limit.Kind != budget.KindWindow || limit.Align != "" || limit.FirstHit {
+			problems = append(problems, rpc.Invalidf(
+				"FailOpenWithin: %s: must be of kind window, without align and first_hit", limit.Metric))
 		}
 	}
 	if o.reservationLifetime <= 0 {

@@ -65,7 +65,7 @@ func (d *decider) emitGrant() {
 			ev.Limit, ev.Key = l.Serial(), w.Key
 			if w.Cost > 0 {
 				ev.Window, ev.Amount, ev.Own = int64(l.Terms.Window), int64(w.Cost), int64(w.Amount)
-				ev.Lease, ev.TTL, ev.Timed = uint64(l.Terms.ID), int64(l.TTL), l.Terms.Timed()
+				ev.Lease, ev.TTL, ev.Timed = uint64(l.Terms.ID), int64(w.TTL), l.Terms.Timed()
 			}
 		}
 	}

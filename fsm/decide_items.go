@@ -50,7 +50,7 @@ type decider struct {
 type batchLimit struct {
 	ledger.Direct
 	policy *policy
-	terms  int // the index in decider.terms, or -1 before the first charge
+	terms  int // the latest index in decider.terms, or -1 before the first charge
 }
 
 // draw is one cost of an item.
@@ -336,12 +336,12 @@ func (d *decider) grant() {
 		}
 		l.Charge(&w.Draw, creator)
 		hour := d.s.meterGrant(l.policy, l.Limit, w.Key, w.Cost)
-		if l.terms < 0 {
-			d.addTerms(l, hour)
+		if l.terms < 0 || d.terms[l.terms].Expires != l.Terms.Expires {
+			d.addTerms(l, hour, w.TTL)
 		}
 		d.charges = batches.AppendCharge(d.charges,
 			batches.Charge{Item: d.item, Terms: l.terms, Amount: w.Cost, Key: w.Key})
-		ttl = min(cmp.Or(ttl, l.TTL), l.TTL)
+		ttl = min(cmp.Or(ttl, w.TTL), w.TTL)
 	}
 	d.answer.Verdict, d.answer.Duration = direct.Granted, cmp.Or(ttl, freeGrantTTL)
 	d.emitGrant()
@@ -349,14 +349,14 @@ func (d *decider) grant() {
 
 // addTerms records how the batch charges a limit. All charges of a batch share one lease id, which
 // tells a credit whether it may have cancelled them.
-func (d *decider) addTerms(l *batchLimit, hour usage.Hour) {
+func (d *decider) addTerms(l *batchLimit, hour usage.Hour, ttl time.Duration) {
 	if len(d.terms) == 0 {
 		d.s.last.Lease++
 		l.Terms.ID = d.s.last.Lease
 	} else {
 		l.Terms.ID = d.terms[0].ID
 	}
-	l.Terms.Hour, l.Terms.Deadline = hour, l.CountLease(l.TTL)
+	l.Terms.Hour, l.Terms.Deadline = hour, l.CountLease(ttl)
 	l.terms, d.terms = len(d.terms), append(d.terms, l.Terms)
 }
 

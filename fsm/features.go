@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 )
@@ -109,6 +110,9 @@ const (
 	featureCompactCharges = feature(version9) // accounts have a bounded size: ledger/compact.go
 	featurePartsCooldown  = feature(version9) // released parts count from their last use
 	featureAccountMemory  = feature(version9) // capacity is in bytes, by budget: capacity.go
+	featureFirstHit       = feature(version9) // a key's own window: ledger/window_first_hit.go
+
+	featureRecordedAmounts = feature(version9) // accounts record a request's own amount
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
@@ -343,6 +347,17 @@ var gates = []gate{
 	askGate("HeldBelow", featureUncertainty, func(a *lease.Ask) *uint32 { return &a.HeldBelow }),
 	{field: "Capacity", feature: featureAccountMemory, subject: "the memory for accounts",
 		isSet: func(c Command) bool { return c.Capacity != nil }},
+	{field: "PutBudget.Budget.Limits.FirstHit", feature: featureFirstHit, subject: "first_hit",
+		isSet: func(c Command) bool {
+			return c.PutBudget != nil && slices.ContainsFunc(c.PutBudget.Budget.Limits,
+				func(l budget.Limit) bool { return l.FirstHit })
+		}},
+	{field: "Load.Batch.Ledger.CreditIDs.Limits.Limit.FirstHit", feature: featureFirstHit,
+		subject: "first_hit",
+		isSet: func(c Command) bool {
+			return c.Load != nil && c.Load.Batch != nil &&
+				slices.ContainsFunc(c.Load.Batch.Ledger.CreditIDs, backup.CreditID.HasFirstHit)
+		}},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

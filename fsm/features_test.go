@@ -146,6 +146,12 @@ func gatedCommands() map[string]Command {
 		"Load.Batch.Ledger.Phases": importOf(backup.Batch{Ledger: backup.Ledger{
 			Phases: []backup.Phase{{Budget: "b", Metric: "m", Per: time.Hour}}}}),
 
+		"PutBudget.Budget.Limits.FirstHit": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "b",
+			Limits: []budget.Limit{{Metric: "m", Amount: 1, Per: time.Hour, FirstHit: true}}}}},
+		"Load.Batch.Ledger.CreditIDs.Limits.Limit.FirstHit": importOf(backup.Batch{
+			Ledger: backup.Ledger{CreditIDs: []backup.CreditID{{Limits: []backup.LimitCredit{
+				{Limit: budget.Limit{Metric: "m", Kind: budget.KindWindow, FirstHit: true}}}}}}}),
+
 		"Calendar.Rewind": calendarCommand(SetCalendar{Revision: 1, Rewind: time.Hour}),
 
 		"Shadow": {Shadow: &shadow.Report{Seq: 1}},

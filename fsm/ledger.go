@@ -94,6 +94,7 @@ func (s *State) setVersion(v Version) {
 		InheritedRates:   v.has(featureInheritedRates),
 		NamedAccounts:    v.has(featureNamedAccounts),
 		CompactCharges:   v.has(featureCompactCharges),
+		RecordedAmounts:  v.has(featureRecordedAmounts),
 		ResizedBuckets:   v.has(featureResizedBuckets),
 		ReservedParts:    v.has(featureReservedParts),
 	})

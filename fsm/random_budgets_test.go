@@ -114,6 +114,8 @@ func (w *world) limit(metric string) budget.Limit {
 			l.Per, l.Zone = 0, pick(w, "", "", testZone)
 			l.Align = pick(w, budget.AlignMinute, budget.AlignHour, budget.AlignDay, budget.AlignWeek,
 				budget.AlignMonth)
+		} else {
+			l.FirstHit = l.Amount%3 == 0
 		}
 	}
 	if w.oneIn(25) {

@@ -118,7 +118,7 @@ func compareBalances(source, restored *fsm.State, b budget.Budget, key string) {
 		what := fmt.Sprintf("budget %q key %q limit %d", b.Name, key, i)
 		mustEqual("debt of "+what, source.Debt(b.Name, i, key), restored.Debt(b.Name, i, key))
 		// The source's limit may be closed.
-		if l.Limit.Kind == budget.KindWindow && l.Left > 0 && !losesOverride(was, i, key) {
+		if l.Limit.Independent() && !l.Limit.Concurrent() && l.Left > 0 && !losesOverride(was, i, key) {
 			mustEqual("credits left of "+what, l.Left, is.Limits[i].Left)
 		}
 	}

@@ -73,7 +73,7 @@ func (s *State) Use(name, key string, now budget.Instant) (limits []LimitStatus,
 	}
 	now = max(now, s.t)
 	for _, l := range p.states {
-		limits = append(limits, l.Status(key, now))
+		limits = append(limits, l.AsLastRequested(key).Status(key, now))
 	}
 	return limits, p.Keyed
 }

@@ -81,7 +81,7 @@ func (l *limitState) unleased(now Reading) budget.Credits {
 
 // hasReset reports whether a fixed window has ended since the last response.
 func (l *limitState) hasReset(now Reading) bool {
-	return l.balance.isFull(now) && l.limit.Independent()
+	return l.balance.isFull(now) && (l.limit.Independent() || l.limit.FirstHit)
 }
 
 // isFull reports whether the whole limit is available again, unless others have used it since.

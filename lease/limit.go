@@ -131,7 +131,7 @@ func newLimitState(l budget.Limit, mode budget.Mode, known bool) limitState {
 		concurrent:  l.Concurrent(),
 		timed:       l.Timed(),
 		keepsCharge: !l.Independent() || l.Span() < l.Per,
-		strict:      mode == budget.ModeStrict,
+		strict:      mode == budget.ModeStrict || l.FirstHit, // a prefetch would start a window
 		capacity:    max(0, min(l.Capacity(), budget.MaxAmount)),
 		paced:       l.Paced() && !l.Blocked,
 		ceiling:     ceilingOf(l, known),

@@ -8,7 +8,8 @@ const (
 	// Hash and Version. Session, Limit and Lease are the last ids that were issued.
 	KindCheckpoint Kind = "checkpoint"
 	// KindAccount: the account (Limit, Key) is charged Amount in Tick of Window, or until the instant
-	// Until if that is set. With OK, its bucket holds Amount tokens and N parts of another one.
+	// Until if that is set. With OK, its bucket holds Amount tokens and N parts of another one, or
+	// its window of a first-hit limit is open until Until.
 	KindAccount Kind = "account"
 	// KindLease: Session may return Amount of Lease, which was granted on (Limit, Key) in Window and
 	// ends at Until. It may spend Kept credits more. Timed is as in KindGrant. With Direct, the event

@@ -68,7 +68,8 @@ const (
 	// KindLimit: limit Limit of budget Budget (Metric, Per) is in force with Amount from here
 	// on; Amount 0: it is removed. A limit that starts empty has OK false: nothing is granted
 	// before its first window that begins at or after Until. One that is no window limit has a
-	// Shape, "sliding" with Slots, "bucket" with Burst or "slots", and windows that are Span long.
+	// Shape, "sliding" with Slots, "bucket" with Burst, "slots" or ShapeFirstHit, and windows that are
+	// Span long.
 	// Where it is changed or removed, leases that were granted before may be out for TTL. An override
 	// for a time is over at Lapse. With a Key it is that key's amount alone; 0: as everybody's.
 	// Blocked: it grants nothing, whatever its Amount is, or nothing to Key.
@@ -142,7 +143,8 @@ const (
 	// Lease, the event corrects an earlier credit that had cancelled that lease's charge: Amount of
 	// the credit for Until is withdrawn or, with Lapse, ends at that earlier instant. Direct takes
 	// the place of Lease if the charge is that of a direct decision. After a KindRound, an event with
-	// Direct and a later Lapse postpones the credit together with its charge.
+	// Direct and a later Lapse postpones the credit together with its charge. With OK, the event
+	// says only that a reset has ended the key's window of a first-hit limit.
 	KindCredit Kind = "credit"
 	// KindRound: the timed charges of the account (Limit, Key) that expire before Until now expire at
 	// the next multiple of Span, or at Until if that is earlier. The same holds for later charges,
@@ -407,3 +409,6 @@ type Event struct {
 // Sink takes events. The pure packages report to one with At left zero; the edge that owns
 // the recorder fills it in.
 type Sink func(Event)
+
+// ShapeFirstHit is the Shape of a fixed window that starts at each key's first grant.
+const ShapeFirstHit = "first_hit"

@@ -90,8 +90,9 @@ func (b Backup) file() backupFile {
 		}) || slices.ContainsFunc(b.Budgets, needsLedgerVersion) {
 		f.Version, f.Taken, f.HistoryUntil = ledgerVersion, b.Taken, b.Ledger.Until
 	}
-	if b.hasSources() || slices.ContainsFunc(b.Budgets, hasDefaultMetric) ||
-		len(b.Ledger.Phases) > 0 || b.hasKeyTable() {
+	if b.hasSources() || slices.ContainsFunc(b.Budgets, needsSourcesVersion) ||
+		len(b.Ledger.Phases) > 0 || b.hasKeyTable() ||
+		slices.ContainsFunc(b.Ledger.CreditIDs, backup.CreditID.HasFirstHit) {
 		f.Version, f.Taken, f.HistoryUntil = sourcesVersion, b.Taken, b.Ledger.Until
 	}
 	return f
@@ -103,7 +104,11 @@ func needsRecordsVersion(b budget.Budget) bool { return len(b.Plans) > 0 || b.Hi
 // needsLedgerVersion reports whether a budget has fields that recordsVersion lacks.
 func needsLedgerVersion(b budget.Budget) bool { return !b.Owner.IsZero() || isRegional(b) }
 
-func hasDefaultMetric(b budget.Budget) bool { return b.DefaultMetric != "" }
+// needsSourcesVersion reports whether a budget has fields that ledgerVersion lacks.
+func needsSourcesVersion(b budget.Budget) bool {
+	return b.DefaultMetric != "" ||
+		slices.ContainsFunc(b.Limits, func(l budget.Limit) bool { return l.FirstHit })
+}
 
 func isRegional(b budget.Budget) bool { return b.Regional.Enabled() }
 

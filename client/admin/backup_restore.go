@@ -284,7 +284,7 @@ func (r *restorer) beginStaged(ctx context.Context) error {
 func (b Backup) hasUnalignedWindows() bool {
 	return slices.ContainsFunc(b.Budgets, func(of budget.Budget) bool {
 		return slices.ContainsFunc(of.Canonical().Limits, func(l budget.Limit) bool {
-			return l.Kind == budget.KindWindow && l.Align == "" && l.Long()
+			return l.Kind == budget.KindWindow && l.Align == "" && !l.FirstHit && l.Long()
 		})
 	})
 }

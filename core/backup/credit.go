@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -63,6 +64,11 @@ type CreditID struct {
 	ID      Hash          `json:"id" cbor:"1,keyasint"`
 	Request Hash          `json:"request" cbor:"2,keyasint"`
 	Limits  []LimitCredit `json:"limits" cbor:"3,keyasint"`
+}
+
+// HasFirstHit reports whether the result names a first-hit limit, which needs cluster version 9.
+func (c CreditID) HasFirstHit() bool {
+	return slices.ContainsFunc(c.Limits, func(l LimitCredit) bool { return l.Limit.FirstHit })
 }
 
 // LimitCredit is the effect of a reset or credit on one limit: see fsm.LimitCredit.

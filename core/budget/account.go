@@ -18,7 +18,8 @@ type Account struct {
 	PrevAskers uint32 `cbor:"4,keyasint,omitempty"`
 
 	// Tokens are the credits in a token bucket at the instant At, and Parts the fraction of one more:
-	// see refill. Tokens plus Charged is at most the burst. They are 0 for the other kinds.
+	// see refill. Tokens plus Charged is at most the burst. They are 0 for the other kinds,
+	// except that At is the end of the open window of a first-hit limit, and see SetRequestAmount.
 	Tokens Credits `cbor:"5,keyasint,omitempty"`
 	Parts  uint64  `cbor:"6,keyasint,omitempty"`
 	At     Instant `cbor:"7,keyasint,omitempty"`
@@ -59,7 +60,7 @@ func (l Limit) Advance(a Account, was []Pace, end, t Instant) Account {
 // earlier. The account must be advanced to the present, and its window ends at end. A limit with
 // trailing windows may be ready only later, when enough of their charges no longer count.
 func (l Limit) ReadyAt(a Account, need Credits, end Instant) Instant {
-	return l.Kind.row().readyAt(l, a, need, end)
+	return l.row().readyAt(l, a, need, end)
 }
 
 // Used returns what counts against the limit in an account that was advanced to the present. For a
@@ -100,7 +101,7 @@ func (a *Account) Return(l Limit, n Credits) bool {
 	if n < 1 || n > a.Used {
 		return false
 	}
-	*a = l.Kind.row().refund(l, *a, n)
+	*a = l.row().refund(l, *a, n)
 	a.Used -= n
 	return true
 }

@@ -99,7 +99,7 @@ func (s *Sharing) claim(l Limit, r *Tenant) claim {
 		c.weight = n
 	}
 	if percent, ok := portion(s.Guaranteed, r.Name); ok {
-		c.floor = max(0, percentOf(l.Kind.row().perWindow(l), percent)-c.used)
+		c.floor = max(0, percentOf(l.row().perWindow(l), percent)-c.used)
 	}
 	c.most = max(c.floor, min(max(r.Asked, r.Before), l.Capacity())-c.used)
 	return c

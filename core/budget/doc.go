@@ -16,7 +16,7 @@
 // this package. docs/internals/architecture.md lists all places that know kinds by name. To add one
 // here,
 //
-//  1. name it in kind.go: beside KindWindow, in allowedKind and in Kind.row;
+//  1. name it in kind.go: beside KindWindow, in allowedKind and in Limit.row;
 //  2. write a file like sliding.go, with a type that embeds windowKind and has the methods of
 //     kindRules in which the new kind differs from a window, and add its cases to the functions
 //     that follow kindRules;

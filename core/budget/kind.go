@@ -41,10 +41,13 @@ type kindRow struct {
 	kindRules
 }
 
-// row returns the row of the kind, which stands in the kind's own file.
-func (k Kind) row() *kindRow {
-	switch k {
+// row returns the row of the limit's kind, which stands in the kind's own file.
+func (l *Limit) row() *kindRow {
+	switch l.Kind {
 	case KindWindow:
+		if l.FirstHit {
+			return &firstHitRow
+		}
 		return &windowRow
 	case KindSliding:
 		return &slidingRow
@@ -135,14 +138,15 @@ func advance(l *Limit, a *Account, was []Pace, end, t Instant) {
 	case KindSlots:
 		slotsKind{}.advance(a, end, t)
 	default:
+		if l.FirstHit {
+			firstHitKind{}.advance(a, t)
+		}
 	}
 }
 
 // remaining implements Account.Left, except that it ignores a block and may be negative.
 func remaining(l *Limit, a *Account, before Credits) Credits {
 	switch l.Kind {
-	case KindSliding:
-		return slidingKind{}.left(l, a, before)
 	case KindBucket:
 		return bucketKind{}.left(l, a, before)
 	default:

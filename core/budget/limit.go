@@ -37,6 +37,9 @@ type Limit struct {
 	// KeyBlocked is set with Blocked when the cluster reports a shadow limit for a key that is
 	// blocked, or has an override of 0. Shadow mode enforces that. A definition ignores the field.
 	KeyBlocked bool `json:"-" cbor:"-"`
+	// FirstHit starts each key's fixed window at its first request, like a counter with a TTL. A reset
+	// ends the window. It excludes Align, and needs cluster version 9.
+	FirstHit bool `json:"first_hit,omitempty" cbor:"11,keyasint,omitempty"`
 }
 
 // ZeroBlocks returns l with an amount of 0 interpreted as blocked.
@@ -49,13 +52,13 @@ func (l Limit) ZeroBlocks() Limit {
 func (l Limit) Same(m Limit) bool {
 	return l.Align == m.Align && l.Zone == m.Zone &&
 		l.Metric == m.Metric && l.Kind == m.Kind && l.Per == m.Per && l.Slots == m.Slots &&
-		l.Lease == m.Lease
+		l.Lease == m.Lease && l.FirstHit == m.FirstHit
 }
 
 // canonical returns l with every field filled in that was left out.
 func (l Limit) canonical() Limit {
 	l.Kind, l.KeyBlocked = cmp.Or(l.Kind, KindWindow), false
-	row := l.Kind.row()
+	row := l.row()
 	if row.aligns {
 		l = l.completeAlign()
 	}
@@ -75,7 +78,7 @@ func (l Limit) Adopt(old Limit) Limit {
 	if l.Blocked && l.Kind == old.Kind {
 		l.Amount, l.Burst = old.Amount, old.Burst
 	}
-	return l.Kind.row().adopt(l, old)
+	return l.row().adopt(l, old)
 }
 
 // Resized returns the limit with a new amount and, if it refills, a new burst. A burst of 0 selects
@@ -120,21 +123,22 @@ func (l Limit) Bound() Credits { return cmp.Or(l.Burst, l.Amount) }
 
 // Refills reports whether credits are replenished over time, as in a token bucket. The caller must
 // then keep the limit's earlier rates as Paces.
-func (l Limit) Refills() bool { return l.Kind.row().refills }
+func (l Limit) Refills() bool { return l.row().refills }
 
 // Concurrent reports whether the limit bounds what is in use at the same time, as slots do. An
 // admission does not spend its credits then, but holds them until they are released, and a holder
 // keeps its lease by heartbeats.
-func (l Limit) Concurrent() bool { return l.Kind.row().concurrent }
+func (l Limit) Concurrent() bool { return l.row().concurrent }
 
 // Independent reports whether each window of the limit stands alone: what was charged to it, or
-// left over in it, means nothing for the windows after it.
-func (l Limit) Independent() bool { return l.Memory() == 0 }
+// left over in it, means nothing for the windows after it. With FirstHit, that holds for
+// the windows of an account, but not for those of the limit.
+func (l Limit) Independent() bool { return l.Memory() == 0 && !l.FirstHit }
 
 // Lasts reports whether an account of the limit outlives the window that it was last asked in. An
 // account of the other limits belongs to one window.
 func (l Limit) Lasts() bool {
-	row := l.Kind.row()
+	row := l.row()
 	return row.refills || row.concurrent
 }
 
@@ -150,7 +154,7 @@ func (l Limit) Span() time.Duration { return span(&l) }
 
 // Past returns how many windows after its own a charge is kept, because it still counts there or
 // predicts the number of requesting sessions.
-func (l Limit) Past() int { return l.Kind.row().past(l) }
+func (l Limit) Past() int { return l.row().past(l) }
 
 // Memory returns for how long after the end of a window its charges count. A limit that replaces
 // another one grants nothing for so long after the other's last lease.
@@ -159,10 +163,10 @@ func (l Limit) Memory() time.Duration { return memory(&l) }
 // LongestLease returns the longest time that a lease of such a limit may last, whatever span its
 // windows have: a bucket that was changed may have longer windows than a new one. It does not cover
 // timed leases: see LongestTimedLease.
-func (l Limit) LongestLease() time.Duration { return l.Kind.row().longestLease(l) }
+func (l Limit) LongestLease() time.Duration { return l.row().longestLease(l) }
 
 // Until returns the expiry of a lease that is granted at t.
-func (l Limit) Until(t Instant) Instant { return l.Kind.row().until(l, t) }
+func (l Limit) Until(t Instant) Instant { return l.row().until(l, t) }
 
 // WindowAt returns the window that t lies in. For an aligned limit, ask its Zone instead.
 func (l Limit) WindowAt(t Instant) Window { return Window(int64(t) / int64(span(&l))) }

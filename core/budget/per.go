@@ -75,13 +75,14 @@ type limitJSON struct {
 	Align  Align   `json:"align,omitempty"`
 	Zone   string  `json:"zone,omitempty"`
 	// Blocked leaves Amount as it is: see Limit.Blocked.
-	Blocked bool `json:"blocked,omitempty"`
+	Blocked  bool `json:"blocked,omitempty"`
+	FirstHit bool `json:"first_hit,omitempty"`
 }
 
 // MarshalJSON writes Per as FormatPer does.
 func (l Limit) MarshalJSON() ([]byte, error) {
 	return json.Marshal(limitJSON{l.Metric, l.Kind, l.Amount, FormatPer(l.Per), l.Slots, l.Burst,
-		l.Align, l.Zone, l.Blocked})
+		l.Align, l.Zone, l.Blocked, l.FirstHit})
 }
 
 // UnmarshalJSON reads what MarshalJSON wrote. It leaves out a bucket's Lease, which Canonical
@@ -96,6 +97,6 @@ func (l *Limit) UnmarshalJSON(data []byte) error {
 		return err
 	}
 	*l = Limit{Metric: v.Metric, Kind: v.Kind, Amount: v.Amount, Per: per, Slots: v.Slots,
-		Burst: v.Burst, Align: v.Align, Zone: v.Zone, Blocked: v.Blocked}
+		Burst: v.Burst, Align: v.Align, Zone: v.Zone, Blocked: v.Blocked, FirstHit: v.FirstHit}
 	return nil
 }

@@ -18,7 +18,7 @@ func (b Budget) FitBlocked() Budget {
 			l := b.Limits[i]
 			least := scale(max(1, a.Burst), int64(l.Amount), int64(a.Amount)*MaxFillRatio) + 1
 			l.Burst = min(max(l.Burst, least), MaxAmount)
-			b.Limits[i] = l.Kind.row().adopt(l, b.Limits[i])
+			b.Limits[i] = l.row().adopt(l, b.Limits[i])
 		}
 	}
 	return b

@@ -60,10 +60,6 @@ func (k slidingKind) advance(l *Limit, a *Account, t Instant) {
 	}
 }
 
-func (slidingKind) left(l *Limit, a *Account, before Credits) Credits {
-	return l.Amount - before - a.Charged()
-}
-
 // Ticked has the used credits of an account that were surely spent before the end of a tick, for
 // each tick but the last. They count from there, and the other ones from the end of the window.
 type Ticked [Ticks - 1]Credits

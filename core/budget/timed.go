@@ -5,7 +5,7 @@ import "time"
 // A timed lease has its own expiry instead of ending with its window. Sliding windows and token
 // buckets grant them. Its credits are in Account.Timed, not in Account.Used: a sliding window
 // counts them until Memory after the expiry, and a bucket cannot refill them before the expiry
-// (Charges.v, BucketLease.tla).
+// (Charges.v, BucketLease.tla). See first_hit.go for the timed leases of a fixed window.
 
 // expirySteps is the number of distinct expiries within the longest lease of a sliding window or a
 // new bucket. It lengthens a lease by at most 0.1 % of that.
@@ -15,11 +15,11 @@ const expirySteps = 1024
 const MaxTimedWindows = max(MaxSlots, mostSpans) + 2
 
 // Timed reports whether the limit grants timed leases.
-func (l Limit) Timed() bool { return l.Kind.row().timed }
+func (l Limit) Timed() bool { return l.row().timed }
 
 // MaxTTL returns the longest lease that a holder can request: the period of a sliding window, the
 // fill time of a bucket, and the Span of the other kinds.
-func (l Limit) MaxTTL() time.Duration { return l.Kind.row().maxTTL(l) }
+func (l Limit) MaxTTL() time.Duration { return l.row().maxTTL(l) }
 
 // MaxRoundTrip returns the round-trip time above which the limit cannot work: a lease must outlast
 // the request that gets it and the one that renews it.
@@ -46,6 +46,8 @@ func (l Limit) RoundExpiry(t Instant) Instant {
 	step := Instant(l.Per / expirySteps)
 	if l.Refills() {
 		step = Instant(l.Lease * usualSpans / expirySteps)
+	} else if l.FirstHit {
+		step = min(step, Instant(maxFirstHitStep))
 	}
 	return (t + step - 1) / step * step
 }

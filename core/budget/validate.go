@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -80,7 +81,7 @@ func (b Budget) Problems() (found []*FieldError) {
 	found = append(found, b.planProblems()...)
 	found = append(found, b.History.problems()...)
 	found = append(found, slices.Concat(b.Owner.problems(), sourceProblems(b.Sources))...)
-	found = append(found, b.regionalProblems()...)
+	found = append(found, slices.Concat(b.regionalProblems(), b.firstHitProblems())...)
 	if b.Template != "" {
 		if _, err := ParseTemplate(b.Template); err != nil {
 			refuse("key", Quote(b.Template), err.Error())
@@ -102,7 +103,7 @@ func (l Limit) problems() (found []*FieldError) {
 		found = append(found, &FieldError{Field: field, Value: value, Allowed: allowed})
 	}
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
-	row := l.Kind.row()
+	row := l.row()
 	if row == &unknownKind {
 		refuse("kind", Quote(string(l.Kind)), allowedKind)
 	}
@@ -119,7 +120,7 @@ func (l Limit) problems() (found []*FieldError) {
 		(!row.refills || l.Amount > 0) { // a burst that is left out is the amount
 		refuse("burst", number(int64(l.Burst)), AllowedBurst)
 	}
-	if p := l.alignProblem(row.aligns); p != nil {
+	if p := cmp.Or(l.firstHitProblem(), l.alignProblem(row.aligns)); p != nil {
 		found = append(found, p)
 	}
 	if len(found) > 0 {

@@ -37,7 +37,7 @@ func (windowKind) until(l Limit, t Instant) Instant {
 func (windowKind) perWindow(l Limit) Credits { return l.Amount }
 
 func (windowKind) left(l *Limit, a *Account, before Credits) Credits {
-	return l.Amount - before - a.Used
+	return l.Amount - before - a.Charged()
 }
 
 func (windowKind) refund(_ Limit, a Account, _ Credits) Account { return a }

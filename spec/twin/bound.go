@@ -13,8 +13,12 @@ package twin
 //   - adm is the sum of the admissions on the leases of one window of one account, less what
 //     reservations have refunded. NoCarryOver puts those admissions inside the window.
 //   - Limit is the largest bound of any lease of that window: see raiseWindowBound.
+//   - In a first-hit limit, the window is that of the key.
 func (m *model) checkSafe(g *lease, at *Located) *Violation {
 	t := g.account.tally
+	if g.timed != nil && g.timed.keyWindow != nil {
+		t.Admitted, t.Bound = g.timed.keyWindow.admitted, g.timed.keyWindow.bound
+	}
 	if t.Admitted <= t.Bound {
 		return nil
 	}
@@ -85,6 +89,12 @@ func checkAtMostL(l *limit, b belief, held, bound int64) *Violation {
 // leaseBound returns the bound of a lease that is granted to key now: the key's amount, plus what
 // an operator has credited to it (Theorem 8).
 func (l *limit) leaseBound(key string) int64 { return l.amountOf(key) + l.credited(key) }
+
+// keyWindowBound is leaseBound for key's first-hit window that ends at an instant. The credits of
+// earlier windows do not count.
+func (l *firstHitLimit) keyWindowBound(key string, ends int64) int64 {
+	return l.amountOf(key) + l.creditedAfter(key, ends-1) - l.creditedAfter(key, ends)
+}
 
 // priorBound is leaseBound for a lease in a checkpoint. After the amount was lowered, older leases
 // may be charged more than the limit has.

@@ -278,6 +278,8 @@ func (c *loader) addCharge(l *limit, e *trace.Event) {
 		}
 	case *slotLimit:
 		c.charged[k] += e.Amount
+	case *firstHitLimit:
+		k.load(e)
 	case *slidingLimit:
 		if e.Until != 0 {
 			k.chargeTimed(e.Key, e.Until, e.Amount)

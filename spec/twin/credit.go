@@ -68,6 +68,10 @@ func (m *model) credit(e *trace.Event) *Violation {
 	if v := m.rolled(l); v != nil {
 		return v
 	}
+	if k, is := l.kind.(*firstHitLimit); is && e.OK {
+		k.of(e.Key).open = nil
+		return nil
+	}
 	until, o := e.Until, m.owing[accountOf{l.serial, e.Key}]
 	if l.name == KindWindow {
 		until = never
@@ -141,7 +145,7 @@ func (l *limit) creditedOnce(action, key string) *Violation {
 		return nil
 	}
 	switch k := l.kind.(type) {
-	case *slidingLimit:
+	case *slidingLimit, *firstHitLimit:
 		charged = l.amountOf(key) + n - k.left(key)
 	case *bucketLimit:
 		charged = k.bucket(key).out.sum

@@ -218,7 +218,7 @@ func (m *model) reject(e *trace.Event) *Violation {
 	m.counts.step(rejects)
 	denial := *e
 	denial.Kept = max(0, e.Kept) + l.loweredBy(e)
-	denial.Direct = l.zone == nil && l.lastExpiry > m.T
+	denial.Direct = l.zone == nil && l.name != KindFirstHit && l.lastExpiry > m.T
 	if e.N > l.kind.full(e.Key) { // its parts add up to more than the account ever has
 		return nil
 	}

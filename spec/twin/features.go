@@ -85,7 +85,8 @@ type featureUse struct {
 // limitFeatures says for which features a limit has been counted.
 type limitFeatures struct{ named, paced, keyRates bool }
 
-// firstHitBudget matches the names of the budgets that hold the markers of first-hit windows.
+// firstHitBudget matches the names of the budgets that hold the markers of first-hit windows
+// before cluster version 9.
 var firstHitBudget = regexp.MustCompile(`/start-[0-9a-z.]+/sliding-.*:inline$`)
 
 // noteLimitFeatures counts the features of a limit that has granted something.
@@ -98,7 +99,7 @@ func (m *model) noteLimitFeatures(l *limit) {
 	}
 	if !l.features.named {
 		l.features.named = true
-		if firstHitBudget.MatchString(l.budget) {
+		if l.name == KindFirstHit || firstHitBudget.MatchString(l.budget) {
 			m.used.firstHit++
 		}
 	}

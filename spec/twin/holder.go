@@ -170,6 +170,7 @@ func (m *model) admitted(p *process, g *lease, at *Located) *Violation {
 	} else {
 		g.admitted += e.N
 		a.tally.Admitted += e.N
+		g.timed.admit(e.N)
 	}
 	born, comparable := on(g.born.before, p.clock)
 	if comparable && e.First < born-m.slack() {

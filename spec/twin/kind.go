@@ -12,6 +12,8 @@ const (
 	KindSliding = "sliding"
 	KindBucket  = "bucket"
 	KindSlots   = "slots"
+	// KindFirstHit is a fixed window that starts at each key's first grant.
+	KindFirstHit = trace.ShapeFirstHit
 )
 
 // kind is what differs between the kinds of limits. Each limit has one of its own, which keeps
@@ -78,6 +80,9 @@ var newKind = map[string]func(windowLimit) kind{
 	KindSliding: func(w windowLimit) kind { return &slidingLimit{windowLimit: w} },
 	KindBucket:  func(w windowLimit) kind { return newBucketLimit(w) },
 	KindSlots:   func(w windowLimit) kind { return &slotLimit{windowLimit: w} },
+	KindFirstHit: func(w windowLimit) kind {
+		return &firstHitLimit{w, map[string]*firstHitAccount{}}
+	},
 }
 
 // kindOf returns the kind of a limit. One that there is not is wrong for a window limit.

@@ -88,8 +88,12 @@ var theorems = [...]struct {
 
 // theorem returns which of the theorems is about a limit.
 func (l *limit) theorem() int {
+	name := l.name
+	if name == KindFirstHit { // it has timed charges, and is listed as a feature without a proof
+		name = KindSliding
+	}
 	for i := range theorems {
-		if theorems[i].kind == l.name && l.align == "" {
+		if theorems[i].kind == name && l.align == "" {
 			return i
 		}
 	}

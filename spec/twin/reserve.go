@@ -106,6 +106,7 @@ func (m *model) refund(p *process, g *lease, e *trace.Event) *Violation {
 	g.admitted -= e.N
 	m.spentAt(p, g, r.at, -e.N)
 	a.tally.Admitted -= e.N
+	g.timed.admit(-e.N)
 	m.report.Credits -= e.N
 	m.counts.step(refunds)
 	if g.limit != nil {

@@ -41,6 +41,7 @@ type timed struct {
 	// reports, by how long before the expiry the credits were spent.
 	spent, reports expiries
 	lastReport     *Located
+	keyWindow      *keyWindow // nil unless the limit is a first-hit limit
 }
 
 // expiring is a heap of the timed leases that have not expired, with the earliest at its root.
@@ -79,6 +80,11 @@ func rounded(maxTTL int64) int64 { return maxTTL + maxTTL/256 }
 func (m *model) mayLast(l *limit, e *trace.Event) *Violation {
 	if e.Until != 0 && e.Kind == trace.KindGrant {
 		return m.mayExtend(l, e)
+	}
+	if k, is := l.kind.(*firstHitLimit); is {
+		if v := k.mayEnd(e); v != nil {
+			return v
+		}
 	}
 	ends := l.kind.ends(m.T)
 	if stale := l.staleAt(); stale < ends && (!m.upgrading() || e.TTL <= stale-m.T) {

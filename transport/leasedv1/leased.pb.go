@@ -194,7 +194,10 @@ type Limit struct {
 	PacedBurst int64 `protobuf:"varint,11,opt,name=paced_burst,json=pacedBurst,proto3" json:"paced_burst,omitempty"`
 	// Set with `blocked` on a shadow limit if the key itself is blocked, which shadow mode enforces.
 	// Set in responses only.
-	KeyBlocked    bool `protobuf:"varint,12,opt,name=key_blocked,json=keyBlocked,proto3" json:"key_blocked,omitempty"`
+	KeyBlocked bool `protobuf:"varint,12,opt,name=key_blocked,json=keyBlocked,proto3" json:"key_blocked,omitempty"`
+	// For "window" without `align`, each key's window starts at its first request. Needs cluster
+	// version 9.
+	FirstHit      bool `protobuf:"varint,13,opt,name=first_hit,json=firstHit,proto3" json:"first_hit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -309,6 +312,13 @@ func (x *Limit) GetPacedBurst() int64 {
 func (x *Limit) GetKeyBlocked() bool {
 	if x != nil {
 		return x.KeyBlocked
+	}
+	return false
+}
+
+func (x *Limit) GetFirstHit() bool {
+	if x != nil {
+		return x.FirstHit
 	}
 	return false
 }
@@ -7685,7 +7695,7 @@ var File_transport_leasedv1_leased_proto protoreflect.FileDescriptor
 
 const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\n" +
-	"\x1ftransport/leasedv1/leased.proto\x12\tleased.v1\"\xbb\x02\n" +
+	"\x1ftransport/leasedv1/leased.proto\x12\tleased.v1\"\xd8\x02\n" +
 	"\x05Limit\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
@@ -7702,7 +7712,8 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\vpaced_burst\x18\v \x01(\x03R\n" +
 	"pacedBurst\x12\x1f\n" +
 	"\vkey_blocked\x18\f \x01(\bR\n" +
-	"keyBlocked\"\xca\x03\n" +
+	"keyBlocked\x12\x1b\n" +
+	"\tfirst_hit\x18\r \x01(\bR\bfirstHit\"\xca\x03\n" +
 	"\x06Budget\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05keyed\x18\x02 \x01(\bR\x05keyed\x12(\n" +

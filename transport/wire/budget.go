@@ -138,6 +138,7 @@ func EncodeLimit(l budget.Limit) *leasedv1.Limit {
 		Zone:       l.Zone,
 		Blocked:    l.Blocked,
 		KeyBlocked: l.KeyBlocked,
+		FirstHit:   l.FirstHit,
 	}
 }
 
@@ -161,6 +162,7 @@ func decodeLimit(in *leasedv1.Limit) budget.Limit {
 
 		Blocked:    in.GetBlocked(),
 		KeyBlocked: in.GetKeyBlocked(),
+		FirstHit:   in.GetFirstHit(),
 	}
 	if l.Kind == "" {
 		l.Kind = budget.KindWindow

@@ -153,7 +153,8 @@ func (t *Table) Record(key string, cost []budget.Credits, o Observation) (leaseP
 	}
 	e.grants = 0
 	for j, n := range cost {
-		if o.Answer.Balances[j].Left/plentiful < n {
+		// A prefetch would start a first-hit window without a request.
+		if o.Answer.Balances[j].Left/plentiful < n || t.limits[j].FirstHit {
 			return false
 		}
 	}

@@ -132,6 +132,9 @@ func formatLimit(l budget.Limit) string {
 	if l.Kind != budget.KindWindow {
 		text += " " + string(l.Kind)
 	}
+	if l.FirstHit {
+		text += " first_hit"
+	}
 	for _, option := range [][2]string{{"burst", formatNonZero(l.Burst)},
 		{"slots", formatNonZero(l.Slots)}, {"align", string(l.Align)}, {"zone", l.Zone}} {
 		if option[1] != "" {

@@ -20,7 +20,7 @@ type Batch struct {
 	// Revision and Answers are as in direct.Response.
 	Revision uint64 `cbor:"4,keyasint"`
 	Answers  []byte `cbor:"5,keyasint"`
-	// Terms has one lease without an amount for each limit that the batch has charged.
+	// Terms has one lease without an amount for each limit and expiry of the batch's charges.
 	Terms []ledger.Lease `cbor:"6,keyasint,omitempty"`
 	// Charges has the charges that were not given up, as AppendCharge encodes them, by item.
 	Charges []byte `cbor:"7,keyasint,omitempty"`

@@ -78,7 +78,7 @@ func (t *Table) Add(
 	for _, s := range samples {
 		at := max(a.Settled.At, origin.Add(s.First.Duration()))
 		if until := l.countsUntil(origin.Add(s.Last.Duration())); until > at {
-			a.insert(arrival{at, until, s.Cost}, resolution, l.Refills())
+			a.insert(arrival{at, until, s.Cost}, resolution, l.Refills() || l.FirstHit)
 			added++
 		}
 	}
@@ -115,6 +115,8 @@ func (l *Limit) countsUntil(t budget.Instant) budget.Instant {
 	switch per := budget.Instant(l.Per); {
 	case l.Refills():
 		return t.Add(l.Memory())
+	case l.FirstHit: // at the latest
+		return t + per
 	case l.Kind == budget.KindSliding:
 		return l.RoundExpiry(t + 1).Add(l.Memory())
 	case t < l.Start:
@@ -125,13 +127,14 @@ func (l *Limit) countsUntil(t budget.Instant) budget.Instant {
 	return l.End
 }
 
-// insert adds an arrival to Pending. It merges arrivals of the same interval and window.
-func (a *account) insert(next arrival, resolution budget.Instant, bucket bool) {
+// insert adds an arrival to Pending. It merges arrivals of the same interval and, unless anyWindow
+// is set, of the same window.
+func (a *account) insert(next arrival, resolution budget.Instant, anyWindow bool) {
 	i, _ := slices.BinarySearchFunc(a.Pending, next.At,
 		func(p arrival, at budget.Instant) int { return cmp.Compare(p.At, at) })
 	for j := max(0, i-1); j <= min(i, len(a.Pending)-1); j++ {
 		p := &a.Pending[j]
-		if p.At/resolution == next.At/resolution && (bucket || p.Until == next.Until) {
+		if p.At/resolution == next.At/resolution && (anyWindow || p.Until == next.Until) {
 			*p = arrival{min(p.At, next.At), max(p.Until, next.Until),
 				min(p.Cost+next.Cost, budget.MaxAmount+1)}
 			return

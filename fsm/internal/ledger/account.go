@@ -92,7 +92,8 @@ func (l *Limit) advanceAccount(
 	case l.spec.Lasts():
 		return l.spec.Advance(*a, l.effectiveRates(key), l.spec.End(l.window-budget.Window(age)), t)
 	case age > 0:
-		return l.spec.Advance(budget.Account{Peak: a.Peak, Timed: a.Timed}, nil, never, t)
+		return l.spec.Advance(budget.Account{Peak: a.Peak, Timed: a.Timed, At: a.At, Parts: a.Parts},
+			nil, never, t)
 	case len(a.Timed.List) > 0:
 		return l.spec.Advance(*a, nil, never, t)
 	default:
@@ -139,6 +140,9 @@ func (l *Limit) createAccount(
 	}
 	cur.Tenants = l.carryTenants(key)
 	stored := l.currentTable().put(key, cur)
+	if l.spec.FirstHit {
+		l.retainTimed(cur.At) // its window may have no charges
+	}
 	if migrates {
 		l.accounts.copyCreator(key, at.table)
 		l.moveBaseline(key, at.table, t)

@@ -121,6 +121,8 @@ func (l *Limit) exportKeyUsage(key string, now budget.Instant) budget.CarriedUsa
 		add(used, max(spec.FullAt(a, l.windowEnd()), now.Add(spec.RefillTime(max(0, used)))))
 	case l.spec.Concurrent():
 		add(used, l.leaseExpiry(now))
+	case l.spec.FirstHit:
+		add(used, max(a.At, l.activeCharges(key, now).Last()))
 	case l.spec.TrailingWindows() > 0:
 		byWindow := l.slidingUsage(a, key, used, now)
 		for i, n := range byWindow[:l.spec.TrailingWindows()+1] {

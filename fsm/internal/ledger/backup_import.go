@@ -28,6 +28,8 @@ func (ld *Ledger) ImportUsage(name string, usage []budget.CarriedUsage) bool {
 		case !l.spec.Long() || l.spec.Align != "" && l.calendarWindow() != u.Window:
 		case l.spec.Lasts():
 			l.importBucketOrSlots(u.Key, u.Charges[0])
+		case l.spec.FirstHit:
+			l.importFirstHitWindow(u.Key, u.Charges[0])
 		default:
 			l.moveWindowEnd(u.Charges[0].For)
 			l.importWindows(u)

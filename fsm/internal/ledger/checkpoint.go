@@ -81,6 +81,10 @@ func (l *Limit) describeAccount(emit trace.Sink, key string, a *budget.Account, 
 		emit(trace.Event{Kind: trace.KindAccount, Limit: l.serial, Key: key, OK: true,
 			Amount: int64(a.Tokens), N: int64(a.Parts)})
 	}
+	if l.spec.FirstHit && a.At > l.now() {
+		emit(trace.Event{Kind: trace.KindAccount, Limit: l.serial, Key: key, OK: true,
+			Until: int64(a.At)})
+	}
 	expiring := a.Timed.Unpacked()
 	switch {
 	case l.spec.Concurrent():

@@ -45,6 +45,9 @@ func (l *Limit) Credit(key string, amount budget.Credits, reset bool) LimitCredi
 	default:
 		result.Credited += l.cancelCharges(key, remainder)
 	}
+	if reset && l.spec.FirstHit {
+		l.endFirstHitWindow(key)
+	}
 	result.Left = l.Available(key, l.now())
 	return result
 }
@@ -193,16 +196,29 @@ func (l *Limit) hasExpiringOffset(key string, t budget.Instant) bool {
 func (l *Limit) availableAtWithOffset(
 	a *budget.Account, key string, need budget.Credits, t budget.Instant,
 ) budget.Instant {
-	ends := slices.DeleteFunc(l.offsetCharges(key), func(c budget.Out) bool { return c.Until <= t })
 	if l.spec.Refills() {
-		return l.refilledAtWithCharges(*a, key, need, append(ends, l.inheritedChargesAfter(key, t)...))
+		return l.refilledAtWithCharges(*a, key, need,
+			append(l.offsetChargesAfter(key, t), l.inheritedChargesAfter(key, t)...))
 	}
-	left := l.ForKey(key).Amount - l.ordinaryCharges(a, key, t) - a.Charged()
-	if left >= need {
+	if l.ForKey(key).Amount-l.ordinaryCharges(a, key, t)-a.Charged() >= need {
 		return l.windowEnd()
 	}
+	return l.netChargesAllow(a, key, need, t)
+}
+
+// offsetChargesAfter returns the part of offsetCharges that counts at t.
+func (l *Limit) offsetChargesAfter(key string, t budget.Instant) []budget.Out {
+	return slices.DeleteFunc(l.offsetCharges(key), func(c budget.Out) bool { return c.Until <= t })
+}
+
+// netChargesAllow returns when enough of key's charges, less its offset, have expired for need
+// credits. The limit does not refill, and has too few credits at t.
+func (l *Limit) netChargesAllow(
+	a *budget.Account, key string, need budget.Credits, t budget.Instant,
+) budget.Instant {
+	left := l.ForKey(key).Amount - l.ordinaryCharges(a, key, t) - a.Charged()
 	net := l.activeCharges(key, t)
-	for _, c := range ends {
+	for _, c := range l.offsetChargesAfter(key, t) {
 		net.Add(c.Until, c.N)
 	}
 	for _, c := range net.List {

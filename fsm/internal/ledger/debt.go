@@ -113,12 +113,17 @@ func (l *Limit) RepayDebt(key string) {
 	n := min(d.N+l.overspendOf(d), l.remaining(account, key, l.now()))
 	d = l.reduceDebt(key, d, n)
 	if n > 0 {
-		l.charge(key, account, n, 0)
-		l.writtenOff += n
+		expires := budget.Instant(0)
+		if l.spec.FirstHit {
+			expires = l.enterFirstHitWindow(account)
+		} else {
+			l.writtenOff += n
+		}
+		l.charge(key, account, n, expires)
 		*l.ledger.lastLease++
 		d.Seq++
 		l.recordGrant(n, 0)
-		l.emitRepayment(key, d, n)
+		l.emitRepayment(key, d, n, expires)
 	}
 	if d.isZero() {
 		l.endDebt(key, true)

@@ -23,12 +23,13 @@ import (
 // is valid until time advances, or anything but a Direct changes the ledger.
 type Direct struct {
 	*Limit
-	// Terms is the lease that every charge of the batch stands for, without ID and Amount.
+	// Terms is the lease that every charge of the batch stands for, without ID and Amount. In a
+	// first-hit limit, Charge sets its expiry for each account.
 	Terms Lease
 	// Confirm says that a charge of the batch is worth a command that only confirms it.
 	Confirm bool
-	// TTL is how long a grant is valid (R5).
-	TTL time.Duration
+	// ttl is how long a grant is valid, unless the limit is a first-hit limit.
+	ttl time.Duration
 	at  budget.Instant // the time of the decisions
 	// confirmed is when the charges would end if they were confirmed now, or 0 if they would not move.
 	confirmed budget.Instant
@@ -57,6 +58,9 @@ type Draw struct {
 	TooLarge bool
 	// NeedsAccount says that Charge would add an account.
 	NeedsAccount bool
+
+	// TTL is how long the grant is valid (R5). Charge sets it.
+	TTL time.Duration
 }
 
 // StartDirect prepares d for a batch with a positive ttl that is decided at now. If that is later
@@ -70,9 +74,9 @@ func (l *Limit) StartDirect(d *Direct, ttl time.Duration, now budget.Instant) {
 		ttl = max(ttl, direct.BucketTTL)
 	}
 	*d = Direct{Limit: l, Terms: Lease{Limit: l.serial, Window: l.window},
-		TTL: min(ttl, l.grantExpiry(now).Sub(now)), at: now, timed: d.timed}
+		ttl: min(ttl, l.grantExpiry(now).Sub(now)), at: now, timed: d.timed}
 	if expires := l.timedExpiry(lease.Ask{TTL: ttl}, now); expires > 0 {
-		d.Terms.Granted, d.Terms.Expires, d.TTL = now, expires, expires.Sub(now)
+		d.Terms.Granted, d.Terms.Expires, d.ttl = now, expires, expires.Sub(now)
 		d.confirmed = l.ConfirmedUntil(d.Terms, now)
 	}
 }
@@ -115,10 +119,18 @@ func (d *Direct) Charge(w *Draw, creator uint64) {
 		d.countAccount(w.Key, creator)
 	}
 	a := d.writable(c)
+	if w.TTL = d.ttl; d.spec.FirstHit {
+		expires = d.enterFirstHitWindow(a)
+		d.Terms.Expires, w.TTL = expires, expires.Sub(d.at)
+	}
 	d.accounts.rows.Reserve(expires > 0)
 	d.charge(w.Key, a, w.Cost, expires)
+	// An agent counts a denied request by exhausting an amount that is one larger.
+	if w.Amount != a.RequestAmount()+1 || w.Left > w.Cost || a.RequestAmount() == 0 {
+		d.recordAmount(a, w.Amount)
+	}
 	if expires == 0 { // a successor counts it until the grant expires, not until the window ends
-		a.Settle(w.Cost, d.at.Add(d.TTL), 0)
+		a.Settle(w.Cost, d.at.Add(d.ttl), 0)
 	}
 	d.recordCharge(c, a, w.Cost)
 	d.counters.granted += w.Cost
@@ -126,8 +138,7 @@ func (d *Direct) Charge(w *Draw, creator uint64) {
 		d.writtenOff += w.Cost
 		return
 	}
-	d.timedUntil = max(d.timedUntil, expires)
-	d.accounts.timedUntil = max(d.accounts.timedUntil, expires)
+	d.retainTimed(expires)
 	d.Confirm = d.Confirm || d.confirmed > 0 && d.losesUnconfirmed(c)
 }
 
@@ -147,7 +158,7 @@ func (d *Direct) losesUnconfirmed(c *cachedAccount) bool {
 		return false
 	}
 	room := c.spec.Burst - charged - c.account.Tokens - 1 // less a token that is partly refilled
-	return c.spec.RefillTime(max(0, room+tolerated)) < d.TTL
+	return c.spec.RefillTime(max(0, room+tolerated)) < d.ttl
 }
 
 // Denial returns when a draw that has too little left should be repeated, and why it is denied. The
@@ -159,7 +170,7 @@ func (d *Direct) Denial(w *Draw) (retry time.Duration, guess bool, reason Reason
 		return min(until.Sub(now), budget.MaxWait), until == never, ReasonBlocked
 	}
 	c := d.load(w.Key)
-	ask := lease.Ask{Need: w.Need + w.withheld(&c.spec), Reserved: w.Reserved, TTL: d.TTL}
+	ask := lease.Ask{Need: w.Need + w.withheld(&c.spec), Reserved: w.Reserved, TTL: d.ttl}
 	own := d.afterConfirmation(&c.account, d.Terms.Expires)
 	at := d.retryAt(own, w.Key, ask, now)
 	if d.confirmed > 0 && own.Timed.Last() > own.Timed.Round(d.confirmed) {
@@ -237,7 +248,7 @@ const minConfirmedPart = 200
 // ConfirmedUntil returns when a direct charge would end if it were confirmed at t, or 0 if it would
 // not move. It takes constant time, and the result is the same for all charges of a batch.
 func (l *Limit) ConfirmedUntil(ls Lease, t budget.Instant) budget.Instant {
-	if !ls.Timed() {
+	if !ls.Timed() || l.spec.FirstHit {
 		return 0
 	}
 	until := l.spec.RoundExpiry(t + 1)

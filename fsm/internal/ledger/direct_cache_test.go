@@ -85,7 +85,7 @@ func decideBothWays(t *rapid.T, d *Direct, leased *Limit, w Draw) {
 		leased.CountHolder(w.Key, nil)
 		leased.Grant(w.Key, nil, lease.Ask{Need: w.Cost, Want: w.Cost, TTL: 3 * time.Second}, nil, nil)
 		if !d.Terms.Timed() {
-			leased.accounts.writable(w.Key).Settle(w.Cost, d.at.Add(d.TTL), 0)
+			leased.accounts.writable(w.Key).Settle(w.Cost, d.at.Add(d.ttl), 0)
 		}
 	}
 	var got, uncached direct.Balance

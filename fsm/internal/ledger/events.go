@@ -1,6 +1,8 @@
 package ledger
 
 import (
+	"cmp"
+
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/lease"
@@ -85,6 +87,9 @@ func limitEvent(l *Limit) trace.Event {
 		ev.Shape, ev.Slots, ev.Burst = string(l.spec.Kind), int64(l.spec.Slots), tracedBurst(l.spec)
 		ev.Span = int64(l.spec.Span())
 	}
+	if l.spec.FirstHit {
+		ev.Shape = trace.ShapeFirstHit
+	}
 	return ev
 }
 
@@ -103,11 +108,13 @@ func (ld *Ledger) emitResume(serial uint64, until budget.Instant) {
 }
 
 // emitRepayment reports the latest repayment of a debt, as a grant of n credits to its session.
-func (l *Limit) emitRepayment(key string, d debt, n budget.Credits) {
+// Expires is 0 unless the charge is timed.
+func (l *Limit) emitRepayment(key string, d debt, n budget.Credits, expires budget.Instant) {
 	if ld := l.ledger; ld.emit != nil {
 		ld.emit(trace.Event{Kind: trace.KindGrant, Session: uint64(d.Session), Seq: d.Seq,
 			Lease: uint64(*ld.lastLease), Limit: l.serial, Key: key, Window: int64(l.window),
-			Amount: int64(n), TTL: int64(l.grantExpiry(ld.now).Sub(ld.now))})
+			Amount: int64(n), TTL: int64(cmp.Or(expires, l.grantExpiry(ld.now)).Sub(ld.now)),
+			Timed: expires > 0})
 	}
 }
 
@@ -122,6 +129,13 @@ func (ld *Ledger) emitDebtEnd(id lease.SessionID, closed bool) {
 func (l *Limit) emitDebtCancelled(key string, n budget.Credits) {
 	if l.ledger.emit != nil {
 		l.ledger.emit(trace.Event{Kind: trace.KindCredit, Limit: l.serial, Key: key, N: int64(n)})
+	}
+}
+
+// emitWindowReset reports that a reset has ended key's first-hit window.
+func (l *Limit) emitWindowReset(key string) {
+	if l.ledger.emit != nil {
+		l.ledger.emit(trace.Event{Kind: trace.KindCredit, Limit: l.serial, Key: key, OK: true})
 	}
 }
 

@@ -66,7 +66,11 @@ func (l *Limit) Grant(
 		return lease.Grant{}, Lease{}
 	}
 	expires := l.timedExpiry(ask, now)
+	if l.spec.FirstHit {
+		expires = l.enterFirstHitWindow(account)
+	}
 	l.charge(key, account, amount, expires)
+	l.recordAmount(account, l.requestAmount)
 	if l.sharing != nil {
 		// With timed leases, a bucket can grant more than its burst in one window.
 		row := l.tenantOf(account, holder)
@@ -127,7 +131,7 @@ func (l *Limit) charge(key string, a *budget.Account, n budget.Credits, expires 
 	if n == 0 {
 		return
 	}
-	if expires > 0 {
+	if expires > 0 && !l.spec.FirstHit { // rounding would move the end of a window
 		l.compact(key, a)
 	}
 	var ok bool

@@ -224,6 +224,12 @@ func (l *Limit) checkTimedAccount(
 	if err := l.checkCompacted(a.Timed, until); err != nil {
 		return err
 	}
+	if l.spec.FirstHit {
+		if prev = 0; a.Used != 0 || a.At < 0 || a.At > until {
+			return fmt.Errorf("%d credits are not timed, or the window ends at %d, after %d",
+				a.Used, a.At, until)
+		}
+	}
 	for _, out := range a.Timed.Unpacked() {
 		if out.Until <= prev || out.Until > until || out.N < 1 || out.N > budget.MaxAmount-sum {
 			return fmt.Errorf("%+v is charged after %d, and none may be after %d", out, prev, until)

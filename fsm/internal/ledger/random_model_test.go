@@ -91,7 +91,7 @@ func (m *model) checkCount(l *ledger.Limit, key string, now budget.Instant) {
 				switch {
 				case g.limit.Metric != spec.Metric || key != "" && g.key != key:
 					continue
-				case g.serial == l.Serial() && spec.Kind == budget.KindWindow:
+				case g.serial == l.Serial() && spec.Kind == budget.KindWindow && !spec.FirstHit:
 					counts = g.window == l.Window()
 				case g.serial != l.Serial() && g.limit.Kind == budget.KindSliding:
 					counts = counts && g.until.Add(g.limit.Per) > created
@@ -124,6 +124,8 @@ func (m *model) checkCount(l *ledger.Limit, key string, now budget.Instant) {
 		}
 	case spec.Kind == budget.KindSliding:
 		within(now.Add(-spec.Per), spec.Amount)
+	case spec.FirstHit: // its leases last until their window ends
+		within(now, spec.Amount)
 	case spec.Concurrent() || spec.Align != "": // a calendar correction moves the start of a window
 		within(now, spec.Amount)
 	default:

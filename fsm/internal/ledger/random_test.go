@@ -117,6 +117,7 @@ func (w *world) edit() {
 	plan := budget.Plan{Name: "pro"}
 	for i, metric := range []string{"m", "n"}[:pick(w, 1, 1, 1, 2)] {
 		l := pick(w, budget.Limit{Kind: budget.KindWindow}, budget.Limit{Kind: budget.KindSlots},
+			budget.Limit{Kind: budget.KindWindow, FirstHit: w.Version >= 8},
 			budget.Limit{Kind: budget.KindSliding, Slots: pick(w, 1, 4)},
 			budget.Limit{Kind: budget.KindBucket, Burst: 10 + w.upTo(40)})
 		if l.Per = pick(w, 10*time.Second, time.Minute, 5*time.Minute); w.oneIn(6) {
@@ -132,7 +133,8 @@ func (w *world) edit() {
 	if b.Keyed && w.Version >= 7 {
 		b.Plans = []budget.Plan{plan}
 	}
-	if w.oneIn(5) && !slices.ContainsFunc(b.Limits, budget.Limit.Concurrent) {
+	if w.oneIn(5) && !slices.ContainsFunc(b.Limits,
+		func(l budget.Limit) bool { return l.Concurrent() || l.FirstHit }) {
 		b.Sharing = &budget.Sharing{By: "team"}
 	}
 	if w.oneIn(5) {

@@ -80,8 +80,8 @@ func (ld *Ledger) removeLimits(removed []*Limit) {
 	}
 }
 
-// retire deactivates the limit, and keeps it for its leases. Sliding and concurrency limits
-// keep the accounts of past windows. Other kinds do so only with keepPast.
+// retire deactivates the limit, and keeps it for its leases. Sliding, first-hit and concurrency
+// limits keep the accounts of past windows. Other kinds do so only with keepPast.
 func (l *Limit) retire(keepPast bool) {
 	l.retireParts()
 	l.detachOverrides()
@@ -96,7 +96,7 @@ func (l *Limit) retire(keepPast bool) {
 	l.ledger.expiryEpoch++ // past windows accept no more returns
 	wasActive := l.activeTables()
 	l.beginDrop()
-	if !keepPast && !l.spec.Concurrent() && l.spec.TrailingWindows() == 0 {
+	if !keepPast && !l.spec.Concurrent() && l.spec.TrailingWindows() == 0 && !l.spec.FirstHit {
 		l.past = nil // no successor counts them
 	}
 	l.endDrop()

@@ -174,6 +174,8 @@ func (l *Limit) availableAtWithoutParts(
 		return l.alignedAvailableAt()
 	case l.Closed():
 		return l.endOf(l.windowAt(l.closedUntil - 1))
+	case l.spec.FirstHit:
+		return l.firstHitAvailableAt(a, key, need, t)
 	case l.hasExpiringOffset(key, t):
 		return l.availableAtWithOffset(a, key, need, t)
 	case len(l.predecessors) > 0 && l.spec.Independent() && l.ledger.rules.InheritedRetries:

@@ -114,6 +114,9 @@ func (l *Limit) visitRow(
 	}
 	a, spec := l.advanceAccount(key, latest, age, now), l.ForKey(key)
 	if used := l.reportedUsage(&a, key, now); used > 0 {
+		if n := a.RequestAmount(); n > 0 && !spec.Lasts() {
+			spec.Amount = min(spec.Amount, n)
+		}
 		visit(key, used, max(1, spec.Capacity()))
 	}
 }

@@ -19,6 +19,7 @@ type LimitStatus struct {
 	Serial uint64        // a limit that is removed and created again has another one
 	Window budget.Window // the current one
 	// Ends is when the window ends, in cluster time, taking an announced calendar leap into account.
+	// In a first-hit limit it is the end of the key's window, or the present if none is open.
 	Ends budget.Instant
 	// Used is what counts against the limit: see budget.Limit.Used. It is never negative, and does not
 	// include what a token bucket lacks only because its burst was raised before version 9.
@@ -56,8 +57,11 @@ func (l *Limit) status(key string, now budget.Instant) LimitStatus {
 	if until := l.blockedUntil(key); until > 0 {
 		opens = max(opens, min(until, now.Add(budget.MaxPer)))
 	}
-	used := l.reportedUsage(&a, key, now)
-	return LimitStatus{Limit: spec, Serial: l.serial, Window: l.window, Ends: l.expectedWindowEnd(),
+	used, ends := l.reportedUsage(&a, key, now), l.expectedWindowEnd()
+	if l.spec.FirstHit {
+		ends = max(now, a.At)
+	}
+	return LimitStatus{Limit: spec, Serial: l.serial, Window: l.window, Ends: ends,
 		Used: used, Parts: min(used, l.parts.Counted(now)), Opens: opens,
 		Left: max(0, l.remaining(&a, key, now)-l.overspendOf(l.debts[key]))}
 }
@@ -111,6 +115,8 @@ func (l *Limit) resetAt(a *budget.Account, key string, t budget.Instant) budget.
 		return l.ForKey(key).FullAt(*a, l.windowEnd())
 	case l.spec.TrailingWindows() > 0:
 		return l.slidingResetAt(a, key, t)
+	case l.spec.FirstHit:
+		return max(t, a.At)
 	}
 	return l.expectedWindowEnd()
 }
@@ -128,7 +134,7 @@ type Throttle struct {
 
 // Throttle returns whether and why the limit denies every request of a key at now.
 func (l *Limit) Throttle(key string, now budget.Instant) Throttle {
-	l = l.viewAt(now)
+	l = l.viewAt(now).AsLastRequested(key)
 	spec, a := l.ForKey(key), l.accountAt(key, now)
 	t := Throttle{Denies: true, Debt: l.debtAt(key, now)}
 	var until budget.Instant
@@ -173,6 +179,7 @@ func (l *Limit) Usage(
 	return func(yield func(int, AccountLimit) bool) {
 		l := l.viewAt(now)
 		for i, key := range keys {
+			l := l.AsLastRequested(key)
 			spec, account := l.ForKey(key), l.accountAt(key, now)
 			// The leases may have been returned since they were added up.
 			charged := account.Charged() + l.externalCharges(&account, key, now) + l.offsetAmount(key, now)

@@ -25,9 +25,14 @@ func (l *Limit) timedExpiry(ask lease.Ask, t budget.Instant) budget.Instant {
 
 // recordTimed records a timed lease that was charged to an account of the current window.
 func (l *Limit) recordTimed(ls Lease) {
-	l.timedUntil = max(l.timedUntil, ls.Expires)
-	l.accounts.timedUntil = max(l.accounts.timedUntil, ls.Expires)
+	l.retainTimed(ls.Expires)
 	l.counters.timedOutstanding.Add(ls.Expires, ls.Amount)
+}
+
+// retainTimed keeps the current table for a timed charge that expires at until.
+func (l *Limit) retainTimed(until budget.Instant) {
+	l.timedUntil = max(l.timedUntil, until)
+	l.accounts.timedUntil = max(l.accounts.timedUntil, until)
 }
 
 // HasTimedLeases reports whether the limit has ever granted a timed lease.
@@ -74,6 +79,9 @@ func (l *Limit) returnDeadline(ls Lease) budget.Instant {
 // spentUntil returns the end of the charge for credits of a timed lease that were spent at least
 // early before its expiry. A token bucket cannot refill for time that has passed.
 func (l *Limit) spentUntil(ls Lease, early time.Duration) budget.Instant {
+	if l.spec.FirstHit {
+		return ls.Expires
+	}
 	until := max(ls.Expires.Add(-early), ls.Granted+1)
 	if l.spec.Refills() {
 		until = max(until, l.now()+1)
@@ -85,7 +93,7 @@ func (l *Limit) spentUntil(ls Lease, early time.Duration) budget.Instant {
 // returns the new end of the charge, or 0 if that has not moved. The caller writes the lease off.
 func (l *Limit) SettleTimed(key string, ls Lease) budget.Instant {
 	until := l.spec.RoundExpiry(l.now() + 1)
-	if ls.Expires <= until {
+	if ls.Expires <= until || l.spec.FirstHit {
 		return 0
 	}
 	l.shortenCharge(key, ls, ls.Amount+ls.Unreturned, until)

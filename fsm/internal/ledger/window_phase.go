@@ -19,8 +19,10 @@ import (
 // of a backup and its restore.
 const phaseTolerance = time.Second
 
-// hasPhase reports whether a limit is a fixed window that does not follow the calendar.
-func hasPhase(l budget.Limit) bool { return l.Kind == budget.KindWindow && l.Align == "" }
+// hasPhase reports whether a limit is a fixed window that follows neither the calendar nor its keys.
+func hasPhase(l budget.Limit) bool {
+	return l.Kind == budget.KindWindow && l.Align == "" && !l.FirstHit
+}
 
 // endOf returns the first instant after window w of a limit that is not aligned. A window that
 // began before the cluster starts at 0.

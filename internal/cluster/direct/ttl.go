@@ -18,7 +18,7 @@ const (
 func MinTTL(limits []budget.Limit) time.Duration {
 	ttl := mostMinTTL
 	for _, limit := range limits {
-		if limit.Timed() && !limit.Refills() {
+		if limit.Kind == budget.KindSliding {
 			ttl = min(ttl, limit.MaxTTL()/ttlsPerPeriod)
 		}
 	}

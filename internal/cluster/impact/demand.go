@@ -46,7 +46,7 @@ type Demand struct {
 // Add records a request at t, whether or not it was admitted. Instants must not decrease, and l
 // must be the same canonical limit in each call. End is the end of the window for a fixed window,
 // and the end of the request for a concurrency limit. A sliding window counts the request for one
-// period, or until end if that is later. A token bucket ignores end.
+// period, or until end if that is later. A token bucket and a first-hit limit ignore end.
 func (d *Demand) Add(l *budget.Limit, t, end budget.Instant, cost budget.Credits) {
 	switch {
 	case !d.accepts(cost):
@@ -57,6 +57,8 @@ func (d *Demand) Add(l *budget.Limit, t, end budget.Instant, cost budget.Credits
 		return
 	case l.Kind == budget.KindSliding:
 		end = max(end, l.RoundExpiry(t+1).Add(l.Memory()))
+	case l.FirstHit:
+		end = l.FirstHitEnd(&budget.Account{At: d.Charges.Last()}, t)
 	}
 	list := d.Charges.List
 	if d.Charges.Expire(t); d.Charges.List == nil {

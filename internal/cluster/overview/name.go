@@ -96,7 +96,7 @@ func inWords(per string) string {
 // Set fills in the use of a limit, whose window ends after a time.
 func (l *Limit) Set(in budget.Limit, used, left budget.Credits, ends time.Duration) {
 	l.Amount, l.Used, l.Left = int64(in.Capacity()), int64(used), int64(left)
-	if in.Concurrent() || in.Refills() || in.TrailingWindows() > 0 {
+	if in.Concurrent() || in.Refills() || in.TrailingWindows() > 0 || in.FirstHit && ends <= 0 {
 		return
 	}
 	l.Window = &Window{EndsInMS: ends.Milliseconds(),

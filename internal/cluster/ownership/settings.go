@@ -58,6 +58,9 @@ func settingsOf(b budget.Budget) (settings []setting) {
 		if l.Blocked { // its amount is a leftover
 			value = hash(0, 0, l.Slots)
 		}
+		if l.FirstHit {
+			value = hash(value, "first_hit")
+		}
 		settings = append(settings, setting{"limit " + l.ShortName(b.Limits), limitID(l), value})
 	}
 	for _, p := range b.Plans {

@@ -120,7 +120,7 @@ func (q *queue) reserved(a *Account, at position, left budget.Credits) (sum budg
 
 // isFixedWindow reports whether credits expire unused instead of accumulating. The rest of a window
 // is of no use to a waiter that needs more, so others may take it.
-func isFixedWindow(l budget.Limit) bool { return l.Independent() && !l.Concurrent() }
+func isFixedWindow(l budget.Limit) bool { return l.Kind == budget.KindWindow }
 
 // entryFor returns the waiter's entry in the queue of the limit with an index, or nil.
 func (r *waiter) entryFor(index int) *entry {

@@ -124,6 +124,9 @@ func fileLines(b budget.Budget) (lines []string) {
 		}
 		switch l.Kind {
 		case budget.KindWindow:
+			if l.FirstHit {
+				text += ", first_hit: true"
+			}
 		case budget.KindSliding:
 			text += fmt.Sprintf(", kind: sliding, slots: %d", l.Slots)
 		case budget.KindBucket:

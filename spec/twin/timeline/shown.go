@@ -50,7 +50,8 @@ func compare(a, b *account) int {
 func label(a *account) string {
 	text := fmt.Sprintf("%s %s per %s", a.limit.budget, a.limit.metric,
 		timetext.Format(time.Duration(a.limit.per)))
-	if a.limit.kind == twin.KindSliding || a.limit.kind == twin.KindBucket {
+	if a.limit.kind == twin.KindSliding || a.limit.kind == twin.KindBucket ||
+		a.limit.kind == twin.KindFirstHit {
 		text += ", " + a.limit.kind
 	}
 	if a.id.key != "" {

@@ -202,6 +202,8 @@ func limitSchema() object {
 			1, int64(budget.MaxAmount)),
 		"align": choice("Start each fixed window with a calendar period.", budget.AlignMinute,
 			budget.AlignHour, budget.AlignDay, budget.AlignWeek, budget.AlignMonth),
+		"first_hit": object{"type": "boolean",
+			"description": "Start each key's fixed window at its first request. Not with align."},
 		"zone": object{
 			"description": "The time zone of align, such as Europe/Berlin. Default: UTC.",
 			"type":        "string", "pattern": `^[A-Za-z0-9_+/-]+$`,

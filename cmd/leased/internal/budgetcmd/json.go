@@ -63,6 +63,7 @@ type limitView struct {
 	Per         string         `json:"per"`
 	Slots       int            `json:"slots,omitempty"` // sliding windows only
 	Burst       budget.Credits `json:"burst,omitempty"` // token buckets only
+	FirstHit    bool           `json:"first_hit,omitempty"`
 	Align       budget.Align   `json:"align,omitempty"` // calendar limits only, like the next two
 	Zone        string         `json:"zone,omitempty"`
 	WindowStart string         `json:"began,omitempty"`
@@ -108,7 +109,7 @@ func newBudgetView(b admin.BudgetStatus, account string) budgetView {
 		limit := limitView{
 			Metric: u.Limit.Metric, Kind: u.Limit.Kind, Amount: u.Limit.InForce(),
 			Per: budget.FormatPer(u.Limit.Per), Slots: u.Limit.Slots, Burst: u.Limit.Burst,
-			Align: u.Limit.Align, Zone: u.Limit.Zone, WindowStart: windowStart(u),
+			Align: u.Limit.Align, Zone: u.Limit.Zone, WindowStart: windowStart(u), FirstHit: u.Limit.FirstHit,
 			Window: u.Window, EndsInMS: u.EndsIn.Milliseconds(), Parts: u.Parts,
 			AmountDollars: money.JSON(u.Limit.InForce(), u.Limit.Metric),
 		}

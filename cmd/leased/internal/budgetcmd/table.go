@@ -136,7 +136,7 @@ func formatFullIn(u admin.LimitUsage, hasAccount bool) string {
 	switch {
 	case u.Limit.Blocked && u.OpensIn >= budget.MaxPer:
 		return "when cleared"
-	case u.Limit.Kind != budget.KindWindow && !hasAccount:
+	case (u.Limit.Kind != budget.KindWindow || u.Limit.FirstHit) && !hasAccount:
 		return "(by key)"
 	case !hasAccount:
 		return text
@@ -157,6 +157,8 @@ func formatKind(l budget.Limit) string {
 	case budget.KindWindow:
 		if l.Align != "" {
 			return fmt.Sprintf("%s of %s", l.Align, l.Zone)
+		} else if l.FirstHit {
+			return "window from first hit"
 		}
 		return string(l.Kind)
 	case budget.KindSliding:

@@ -1,0 +1,116 @@
+package fsm
+
+import (
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/trace"
+)
+
+// firstHitState returns a traced state whose parent session 1 has 2 credits a minute for each key.
+func firstHitState(t *testing.T) *State {
+	sink, check := checkedTrace(t)
+	t.Cleanup(func() {
+		if err := check(); err != nil {
+			t.Errorf("trace: %v", err)
+		}
+	})
+	s := New(sink)
+	s.Apply(1, 1, Entry{Open: true})
+	s.applyAt(0, upgradeTo(LatestVersion))
+	s.applyAt(0, keyed(put("b", budget.Limit{Metric: "m", Amount: 2, Per: time.Minute,
+		FirstHit: true})), parentOn("b"))
+	return s
+}
+
+// TestFirstHitWindows leaves the judgement to the trace checker, and checks the reported times.
+func TestFirstHitWindows(t *testing.T) {
+	s := firstHitState(t)
+	for i, step := range []struct {
+		second  int
+		key     string
+		reset   bool // before the request
+		verdict direct.Verdict
+		endsIn  int
+	}{
+		{40, "a", false, direct.Granted, 60},
+		{50, "b", false, direct.Granted, 60},
+		{70, "a", false, direct.Granted, 30}, // the limit's own window has ended at 60
+		{99, "a", false, direct.Denied, 1},
+		{100, "a", false, direct.Granted, 60},
+		{100, "b", false, direct.Granted, 10},
+		{105, "b", true, direct.Granted, 60},
+		{115, "b", false, direct.Granted, 50},
+		{116, "b", false, direct.Denied, 49},
+		{400, "b", false, direct.Granted, 60},
+	} {
+		at := budget.Instant(time.Duration(step.second) * time.Second)
+		if step.reset {
+			s.applyAt(at, Command{Credit: &Credit{ID: "1", Budget: "b", Key: step.key, Reset: true}})
+		}
+		a := s.decideAt(t, at, batchOf(uint64(i+1), 1, step.key))[0]
+		if want := time.Duration(step.endsIn) * time.Second; a.Verdict != step.verdict ||
+			a.Duration != want || a.Balances[0].Reset != want {
+			t.Errorf("step %+v: got %s", step, showAnswer(a))
+		}
+		restored(t, s, nil)
+	}
+}
+
+// One batch charges accounts whose windows end at different times.
+func TestAnUnusedFirstHitGrantIsRefundedToItsWindow(t *testing.T) {
+	s := firstHitState(t)
+	s.decideAt(t, budget.Instant(10*time.Second), batchOf(1, 1, "a"))
+	s.decideAt(t, budget.Instant(20*time.Second), batchOf(2, 1, "b", "a", "c"))
+	b := batchOf(3, 1, "a", "a", "b", "b", "b")
+	b.Unused = []direct.ItemID{{Serial: 2, Item: 0}, {Serial: 2, Item: 1}}
+	for i, a := range s.decideAt(t, budget.Instant(21*time.Second), b) {
+		if granted := i != 1 && i != 4; granted != (a.Verdict == direct.Granted) {
+			t.Errorf("item %d: got %s, want granted: %t", i, showAnswer(a), granted)
+		}
+	}
+}
+
+// A key's resets leave cancelled charges behind, which must not grow with their number.
+func TestResetsOfAFirstHitWindowKeepItsAccountSmall(t *testing.T) {
+	s := newState(upgradeTo(LatestVersion), keyed(put("b",
+		budget.Limit{Metric: "m", Amount: 1, Per: time.Hour, FirstHit: true})), parentOn("b"))
+	for i := range 200 {
+		at := budget.Instant(time.Duration(i+1) * 10 * time.Millisecond)
+		b := batchOf(uint64(i+1), 1, "a")
+		b.Floor = b.Serial
+		if a := s.decideAt(t, at, b)[0]; a.Verdict != direct.Granted || a.Duration < time.Hour ||
+			a.Duration > time.Hour+time.Hour/1000 {
+			t.Fatalf("after %d resets: got %s", i, showAnswer(a))
+		}
+		s.applyAt(at, Command{Credit: &Credit{ID: at.Sub(0).String(), Budget: "b", Key: "a", Reset: true}})
+	}
+	charges := 0
+	s.ledger.DescribeAccounts(func(trace.Event) { charges++ })
+	if charges > 20 {
+		t.Errorf("the account has %d charges and credits, want at most 20", charges)
+	}
+}
+
+func TestOperatorsSeeTheAmountOfTheLatestRequest(t *testing.T) {
+	for _, l := range []budget.Limit{{FirstHit: true}, {}, {Kind: budget.KindSliding}} {
+		l.Metric, l.Amount, l.Per = "m", budget.RequestAmountCeiling, time.Minute
+		s := newState(upgradeTo(LatestVersion), keyed(put("b", l)), parentOn("b"))
+		for i, step := range []struct {
+			amount, shown budget.Credits
+			throttled     bool
+		}{{2, 2, false}, {2, 2, true}, {3, 2, true} /* a counted denial */, {10, 10, false}} {
+			b := batchOf(uint64(i+1), 1)
+			b.Items = direct.AppendItem(nil, direct.Part{Key: "a", Cost: []budget.Credits{1},
+				Amounts: []budget.Credits{step.amount}})
+			s.decideAt(t, s.t+1, b)
+			use, _ := s.Use("b", "a", s.t)
+			if got := s.Throttles("b", "a", s.t)[0]; got.Denies != step.throttled ||
+				use[0].Limit.Amount != step.shown {
+				t.Errorf("%+v, step %d: got %+v of %d", l, i, got, use[0].Limit.Amount)
+			}
+		}
+	}
+}

@@ -1,0 +1,48 @@
+package ledger
+
+import "github.com/leased-io/leased/core/budget"
+
+// A first-hit limit has a window for each account: see budget.Limit.FirstHitEnd. All of its charges
+// are timed and end with that window, and no report or confirmation shortens them. A window stays
+// open if its charges are refunded, and only a reset ends it early.
+
+// enterFirstHitWindow opens a window for an account of the current table unless it has one, and
+// returns the window's end. The account must be advanced to the present.
+func (l *Limit) enterFirstHitWindow(a *budget.Account) budget.Instant {
+	a.At = l.spec.FirstHitEnd(a, l.now())
+	l.retainTimed(a.At)
+	return a.At
+}
+
+// endFirstHitWindow ends key's window, whose charges a reset has cancelled.
+func (l *Limit) endFirstHitWindow(key string) {
+	if l.accountAt(key, l.now()).At > l.now() {
+		l.latestAccount(key).At = 0
+		l.emitWindowReset(key)
+	}
+}
+
+// firstHitAvailableAt is availableAt for an open first-hit limit.
+func (l *Limit) firstHitAvailableAt(
+	a *budget.Account, key string, need budget.Credits, t budget.Instant,
+) budget.Instant {
+	if len(l.predecessors) == 0 && l.offsetOf(key) == nil || l.remaining(a, key, t) >= need {
+		return max(t, a.At)
+	}
+	return max(t, l.netChargesAllow(a, key, need, t))
+}
+
+// importFirstHitWindow restores the usage of a key, unless the key has an open window.
+func (l *Limit) importFirstHitWindow(key string, c budget.CarriedCharge) {
+	if l.NeedsAccount(key) {
+		l.ledger.accounts++
+	}
+	a := l.writableAccount(key, l.now())
+	if a.At > l.now() {
+		return
+	}
+	a.At = l.spec.Expiry(l.now(), c.For)
+	a.Timed.Add(l.enterFirstHitWindow(a), c.N)
+	a.Peak = max(a.Peak, c.N)
+	l.counters.granted += c.N
+}
