@@ -21,6 +21,8 @@ func (s *Service) chargeEvenIfDenied(ctx context.Context, r Request) Decision {
 	if n, named := r.Cost[InlineMetric]; named {
 		r.Cost, r.Count = nil, n
 	}
-	s.take(ctx, r) // the denial stands, whatever this returns
+	if taken := s.take(ctx, r); taken.Granted > 0 { // the denial stands, whatever this returns
+		d.Reset = taken.Reset // the charge may have started the window
+	}
 	return d
 }

@@ -20,6 +20,8 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/admission/authz"
+	"github.com/leased-io/leased/internal/admission/firsthit"
+	"github.com/leased-io/leased/transport/leasedv1"
 )
 
 func firstHit(amount budget.Credits, key string) admission.Request {
@@ -40,7 +42,7 @@ func withTwoAgents(
 
 func TestFirstHitMatchesACounterWithATTL(t *testing.T) {
 	withTwoAgents(t, func(t *testing.T, _ *clienttest.Coordinator, agents [2]*admission.Service) {
-		const amount, slack = 10, 400 * time.Millisecond
+		const amount, slack = 10, 5 * time.Millisecond
 		random, key := rand.New(rand.NewPCG(1, 2)), strings.Repeat("k", budget.MaxKeyLen)
 		var count budget.Credits
 		var end time.Time
@@ -139,7 +141,7 @@ func TestFirstHitValidation(t *testing.T) {
 
 func TestResetAllResetsOneName(t *testing.T) {
 	withTwoAgents(t, func(t *testing.T, _ *clienttest.Coordinator, agents [2]*admission.Service) {
-		const keys = admission.MaxResets/2 + 1
+		const keys = admission.MaxResets + 1
 		s, ctx, nested, hourly := agents[0], t.Context(), firstHit(1, "0"), firstHit(1, "0")
 		nested.Budget, hourly.Limit.Per = "web/admin", time.Hour
 		hitAll := func(others admission.Outcome) {
@@ -174,7 +176,6 @@ func TestFirstHitRepeatsADenialInAnOutage(t *testing.T) {
 	})
 }
 
-// A busy key with a large amount leases its credits, and its window comes from the cache.
 func TestFirstHitBoundsABusyKey(t *testing.T) {
 	withTwoAgents(t, func(t *testing.T, _ *clienttest.Coordinator, agents [2]*admission.Service) {
 		r := firstHit(1000, "ann")
@@ -187,8 +188,8 @@ func TestFirstHitBoundsABusyKey(t *testing.T) {
 				}
 				time.Sleep(time.Millisecond) //nolint:forbidigo // virtual time
 			}
-			if allowed < 990 || allowed > 1000 {
-				t.Errorf("window %d admitted %d, want 990..1000", window, allowed)
+			if allowed != 1000 {
+				t.Errorf("window %d admitted %d, want 1000", window, allowed)
 			}
 			time.Sleep(920 * time.Millisecond) //nolint:forbidigo // virtual time
 		}
@@ -204,6 +205,145 @@ type hookedStream struct {
 func (s hookedStream) RecvMsg(m any) error {
 	defer s.hook()
 	return s.ClientStream.RecvMsg(m)
+}
+
+func TestAFirstHitRequestCostsOneDecision(t *testing.T) {
+	withTwoAgents(t, func(t *testing.T, c *clienttest.Coordinator, _ [2]*admission.Service) {
+		var reads, decisions atomic.Int64
+		s := newService(t, admission.DefaultConfig(c.Client(onResponse(func(isRead bool) {
+			map[bool]*atomic.Int64{true: &reads, false: &decisions}[isRead].Add(1)
+		}))))
+		want(t, s.Check(t.Context(), firstHit(3, "first")), admission.Allowed)
+		synctest.Wait()
+		reads.Store(0)
+		decisions.Store(0)
+		for i := range 30 {
+			wantQuota(t, s.Check(t.Context(), firstHit(3, strconv.Itoa(i/3))), admission.Allowed,
+				budget.Credits(2-i%3), 3)
+		}
+		if reads.Load() != 0 || decisions.Load() != 30 {
+			t.Errorf("30 requests took %d reads and %d decisions", reads.Load(), decisions.Load())
+		}
+		if all, err := c.Client().Admin().Budgets(t.Context()); err != nil || len(all) != 1 {
+			t.Errorf("got %d budgets and %v, want one", len(all), err)
+		}
+	})
+}
+
+// An operator's edit once gave all keys common boundaries.
+func TestAnOperatorsEditKeepsTheFirstHitWindow(t *testing.T) {
+	for name, edit := range map[string]func(*budget.Budget){
+		"outage policy": func(b *budget.Budget) { b.Degraded = budget.DegradedOpen },
+		"shadow mode":   func(b *budget.Budget) { b.Mode = budget.ModeShadow },
+		"parent":        func(b *budget.Budget) { b.Parent = "site" },
+		"plan": func(b *budget.Budget) {
+			b.Plans = []budget.Plan{{Name: "free",
+				Limits: []budget.LimitAmount{{Metric: admission.InlineMetric, Amount: 1}}}}
+		},
+	} {
+		withTwoAgents(t, func(t *testing.T, c *clienttest.Coordinator, agents [2]*admission.Service) {
+			s, ctx, operator := agents[0], t.Context(), c.Client().Admin()
+			c.Put(budget.Budget{Name: "site",
+				Limits: []budget.Limit{{Metric: admission.InlineMetric, Amount: 1000, Per: time.Hour}}})
+			sleep(40 * time.Second)
+			base := wantQuota(t, s.Check(ctx, firstHit(2, "ann")), admission.Allowed, 1, 2).Budget
+			if _, err := operator.PatchBudget(ctx, base, func(b *budget.Budget) error {
+				edit(b)
+				return nil
+			}); err != nil {
+				t.Fatalf("%s: %v", name, err)
+			}
+			sleep(time.Second)
+			want(t, s.Check(ctx, firstHit(2, "ann")), admission.Allowed)
+			for _, step := range []time.Duration{0, 58 * time.Second} {
+				sleep(step)
+				if d := s.Check(ctx, firstHit(2, "ann")); d.Outcome != admission.Denied && !d.Shadowed {
+					t.Errorf("%s: got %+v, want a denial", name, d)
+				}
+			}
+			sleep(1100 * time.Millisecond)
+			if d := s.Check(ctx, firstHit(2, "ann")); d.Outcome != admission.Allowed || d.Shadowed {
+				t.Errorf("%s: got %+v in the next window", name, d)
+			}
+		})
+	}
+}
+
+// A refund leaves the window open, as a decrement leaves the TTL of a counter.
+func TestARefundedFirstHitKeepsItsWindow(t *testing.T) {
+	for _, durable := range []bool{false, true} {
+		withTwoAgents(t, func(t *testing.T, _ *clienttest.Coordinator, agents [2]*admission.Service) {
+			s, ctx, r := agents[0], t.Context(), firstHit(1, "ann")
+			r.Local = !durable
+			held := s.Reserve(ctx, r)
+			want(t, held, admission.Allowed)
+			want(t, s.Settle(ctx, r.Caller, held.Handle, client.Cost{admission.InlineMetric: 0}), admission.Allowed)
+			sleep(45 * time.Second)
+			d := wantQuota(t, s.Check(ctx, firstHit(1, "ann")), admission.Allowed, 0, 1)
+			if (d.Reset - 15*time.Second).Abs() > time.Second {
+				t.Errorf("durable %t: the window ends in %s, want 15s", durable, d.Reset)
+			}
+		})
+	}
+}
+
+// beforeVersion9 has a client see cluster version 8 while old is set, so that it emulates windows.
+func beforeVersion9(old *atomic.Bool) client.Option {
+	return client.WithDialOptions(grpc.WithChainUnaryInterceptor(func(ctx context.Context,
+		method string, in, out any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption,
+	) error {
+		err := invoke(ctx, method, in, out, cc, o...)
+		if status, is := out.(*leasedv1.StatusResponse); is && old.Load() {
+			status.RulesVersion = 8
+		}
+		return err
+	}))
+}
+
+func TestFirstHitCountsSurviveTheUpgrade(t *testing.T) {
+	withTwoAgents(t, func(t *testing.T, c *clienttest.Coordinator, agents [2]*admission.Service) {
+		var old atomic.Bool
+		old.Store(true)
+		s := newService(t, admission.DefaultConfig(c.Client(beforeVersion9(&old))))
+		ctx, operator, upgraded := t.Context(), c.Client().Admin(), agents[0]
+		sleep(40 * time.Second)
+		base := wantQuota(t, s.Check(ctx, firstHit(3, "ann")), admission.Allowed, 2, 3).Budget
+		for range 2 {
+			s.Check(ctx, firstHit(1, "locked"))
+		}
+		block := admin.LimitSetting{Metric: admission.InlineMetric, Key: "blocked"}
+		if _, err := operator.SetLimit(ctx, base, block); err != nil {
+			t.Fatal(err)
+		}
+
+		sleep(10 * time.Second) // agents of both kinds share each count
+		wantQuota(t, upgraded.Check(ctx, firstHit(3, "ann")), admission.Allowed, 1, 3)
+		wantQuota(t, upgraded.Check(ctx, firstHit(3, "bob")), admission.Allowed, 2, 3)
+		wantQuota(t, s.Check(ctx, firstHit(3, "bob")), admission.Allowed, 1, 3)
+		want(t, upgraded.Check(ctx, firstHit(3, "blocked")), admission.Denied)
+		want(t, upgraded.Check(ctx, firstHit(1, "locked")), admission.Denied)
+		if err := firsthit.ResetEmulated(ctx, operator, base, "locked"); err != nil {
+			t.Fatal(err)
+		}
+		want(t, upgraded.Check(ctx, firstHit(1, "locked")), admission.Allowed)
+
+		old.Store(false)
+		sleep(49 * time.Second)
+		wantQuota(t, s.Check(ctx, firstHit(3, "ann")), admission.Allowed, 0, 3)
+		want(t, upgraded.Check(ctx, firstHit(3, "ann")), admission.Denied)
+		sleep(2 * time.Second)
+		wantQuota(t, s.Check(ctx, firstHit(3, "ann")), admission.Allowed, 2, 3)
+		if b, err := operator.GetBudget(ctx, base, "ann"); err != nil || b.Limits[0].Used != 1 {
+			t.Errorf("got %+v and %v, want the new window in budget %s", b, err, base)
+		}
+
+		sleep(5 * time.Minute)
+		want(t, s.Check(ctx, firstHit(3, "blocked")), admission.Denied)
+		sleep(time.Second)
+		if all, err := operator.Budgets(ctx); err != nil || len(all) != 1 {
+			t.Errorf("got %d budgets and %v, want none of the emulation", len(all), err)
+		}
+	})
 }
 
 // onResponse calls hook for each response to a decision or to a read of an account.
@@ -224,58 +364,6 @@ func onResponse(hook func(isRead bool)) client.Option {
 		}
 		return stream, err
 	}))
-}
-
-// The marker of a cancelled request was once refunded, which ended the window of the others.
-func TestACancelledFirstHitKeepsItsWindowOpen(t *testing.T) {
-	withTwoAgents(t, func(t *testing.T, c *clienttest.Coordinator, agents [2]*admission.Service) {
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		var armed atomic.Bool
-		var racer admission.Decision
-		raced := make(chan struct{})
-		s := newService(t, admission.DefaultConfig(c.Client(onResponse(func(isRead bool) {
-			if !isRead && armed.Swap(false) {
-				racer = agents[0].Check(t.Context(), firstHit(1, "ann"))
-				cancel()
-				time.Sleep(time.Millisecond) //nolint:forbidigo // virtual time
-				close(raced)
-			}
-		}))))
-		time.Sleep(40 * time.Second) //nolint:forbidigo // virtual time
-		want(t, s.Check(ctx, firstHit(1, "bob")), admission.Allowed)
-		synctest.Wait()
-		armed.Store(true)
-		s.Check(ctx, firstHit(1, "ann"))
-		<-raced
-		want(t, racer, admission.Allowed)
-		//nolint:forbidigo // virtual time
-		time.Sleep(30 * time.Second) // a new window would now get the next generation
-		want(t, agents[1].Check(t.Context(), firstHit(1, "ann")), admission.Denied)
-	})
-}
-
-// Each retry of a denied key once took two reads, and every second two decisions.
-func TestAnExhaustedKeyTakesFewRoundTripsAndSeesAReset(t *testing.T) {
-	withTwoAgents(t, func(t *testing.T, c *clienttest.Coordinator, agents [2]*admission.Service) {
-		var trips atomic.Int64
-		s := newService(t, admission.DefaultConfig(c.Client(onResponse(func(bool) { trips.Add(1) }))))
-		ctx, r := t.Context(), firstHit(2, "ann")
-		for range 4 { // the last window has another generation than the first three
-			wantQuota(t, s.Check(ctx, r), admission.Allowed, 1, 2)
-			wantQuota(t, agents[0].Check(ctx, r), admission.Allowed, 0, 2)
-			trips.Store(0)
-			for range 100 {
-				wantQuota(t, s.Check(ctx, r), admission.Denied, 0, 2)
-				time.Sleep(250 * time.Millisecond) //nolint:forbidigo // virtual time
-			}
-			if trips.Load() > 50 {
-				t.Errorf("100 denials took %d round trips, want at most 50", trips.Load())
-			}
-			want(t, agents[0].Reset(ctx, r), admission.Allowed)
-			time.Sleep(time.Second) //nolint:forbidigo // virtual time
-		}
-	})
 }
 
 func TestResetAllNeedsThePermissionToChangeTheWholeName(t *testing.T) {

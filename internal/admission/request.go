@@ -84,7 +84,7 @@ type Request struct {
 	// Limit is an inline limit, which comes from the caller. Budget is then only a namespace: see
 	// package inline.
 	Limit *budget.Limit
-	// FirstHit starts the fixed window of Limit at the key's first request: see package firsthit.
+	// FirstHit starts the fixed window of Limit at the key's first request.
 	FirstHit bool
 	// CountDenied has Check charge a denied cost too. It needs Limit.
 	CountDenied bool

@@ -53,7 +53,6 @@ func (s *Service) resetAll(ctx context.Context, r Request) (progress ResetProgre
 	if err = s.authorizer.AuthorizeChange(ctx, r.Caller, r.Budget+"/"+inline.Suffix); err != nil {
 		return progress, err
 	}
-	defer s.windows.ForgetAll(r.Budget)
 	var all []admin.BudgetStatus
 	err = callCluster(ctx, s.client, callTimeout, func(ctx context.Context) (err error) {
 		all, err = s.client.Admin().Budgets(ctx)

@@ -107,7 +107,7 @@ type Service struct {
 	handles    *handleTable
 	budgets    *budgetCreator
 	inline     *inline.Directory
-	windows    firsthit.Cache
+	firstHit   *firsthit.Tracker
 	pacer      durablePacer
 	declared   *declaredBudgets
 	observer   func(Operation, Outcome, time.Duration) // may be nil
@@ -134,7 +134,7 @@ func New(c Config) (*Service, error) {
 		handles: newHandleTable(c), budgets: newBudgetCreator(c), declared: newDeclaredBudgets(c),
 		observer: c.Observe, inline: inline.NewDirectory(c.Client),
 		long: longRequests{limit: int64(c.MaxWaiting)}, offline: newOfflineLimiters(c),
-		versions: versionClaims{client: c.Client},
+		versions: versionClaims{client: c.Client}, firstHit: firsthit.NewTracker(c.Client),
 	}, nil
 }
 
@@ -180,6 +180,7 @@ func (s *Service) IsOpen(ctx context.Context) (bool, error) { return s.authorize
 func (s *Service) Close(ctx context.Context) error {
 	s.authorizer.Close()
 	s.inline.Close()
+	s.firstHit.Close()
 	s.versions.close()
 	err := s.limiters.close(ctx)
 	s.handles.close()

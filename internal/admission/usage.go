@@ -77,7 +77,7 @@ func quotaOf(name string, account admin.LimitUsage, local []client.LimitStatus) 
 			q.Next = refillTime(account, 1)
 		}
 	}
-	if limit.Timed() && !limit.Blocked && q.Remaining == q.Limit {
+	if limit.Timed() && !limit.FirstHit && !limit.Blocked && q.Remaining == q.Limit {
 		q.Reset = 0
 	}
 	return q

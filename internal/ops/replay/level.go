@@ -6,7 +6,6 @@ import (
 
 	"github.com/leased-io/leased/budget/zones"
 	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/admission/firsthit"
 	"github.com/leased-io/leased/internal/cluster/impact"
 	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/keyname"
@@ -35,8 +34,6 @@ type limit struct {
 	tiers []*tier
 	zone  *budget.Zone   // nil unless the limit is aligned
 	end   budget.Instant // the end of the current fixed window
-	// marker is the sliding limit whose charge ends a window that starts at the first hit, or nil.
-	marker *budget.Limit
 }
 
 // tier is a limit with the amount that the budget, a plan or the override of a key gives it.
@@ -83,10 +80,8 @@ func newLevel(e *engine, b budget.Budget, keys []budget.KeySettings) (*level, er
 		if err != nil {
 			return nil, err
 		}
+		spec.FirstHit = spec.FirstHit || e.firstHit && spec.Kind == budget.KindWindow && zone == nil
 		l := &limit{index: i, base: tier{spec: spec}, zone: zone}
-		if e.firstHit && spec.Kind == budget.KindWindow && zone == nil {
-			_, l.marker = firsthit.StartLimit(b.Name, spec.Per, firsthit.MaxMarker)
-		}
 		l.tiers, lv.limits = []*tier{&l.base}, append(lv.limits, l)
 	}
 	for _, p := range b.Plans {

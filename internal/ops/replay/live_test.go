@@ -73,8 +73,7 @@ func TestAgreesOnABusyKey(t *testing.T) {
 	}
 }
 
-// TestAgreesOnFirstHitWindows compares with an agent's inline limit. Each window ends a little late
-// there, and the delays add up.
+// TestAgreesOnFirstHitWindows compares with an agent's inline limit.
 func TestAgreesOnFirstHitWindows(t *testing.T) {
 	files := parse(t,
 		`[{name: user, key: "{org}/{user}", limits: [{metric: requests, amount: 9, per: 1s}]}]`)
@@ -96,7 +95,7 @@ func TestAgreesOnFirstHitWindows(t *testing.T) {
 			}
 			return d.Outcome == admission.Allowed
 		}
-		check(arrival{user: "other"}) // creates the budgets
+		check(arrival{user: "other"}) // creates the budget
 		c.compare(t, arrivals, time.Second, check, 0)
 	})
 }

@@ -23,7 +23,7 @@ func (e *engine) report() *impact.Report {
 			"others: see --budget and --budget-field.")
 	}
 	if e.anyDraw(func(d draw) bool {
-		return d.base.spec.Kind == budget.KindWindow && d.zone == nil && d.marker == nil
+		return d.base.spec.Kind == budget.KindWindow && d.zone == nil && !d.base.spec.FirstHit
 	}) {
 		r.Notes = append(r.Notes, "Fixed windows without align start at multiples of their period. "+
 			"In a cluster, they start at other times.")

@@ -51,7 +51,7 @@ func newSpreader(e *engine, emit func(*request)) *spreader {
 // dependsOnSpread reports whether the place of a request within a tick can change a decision.
 func (e *engine) dependsOnSpread(tick time.Duration) bool {
 	return e.anyDraw(func(d draw) bool {
-		if spec := &d.base.spec; spec.Kind == budget.KindWindow && d.marker == nil {
+		if spec := &d.base.spec; spec.Kind == budget.KindWindow && !spec.FirstHit {
 			return d.zone == nil && spec.Per%tick != 0
 		}
 		return d.base.spec.Kind != budget.KindSlots || e.hasDurations

@@ -59,9 +59,6 @@ func newTarget(e *engine, levels []*level) *target {
 	for i, lv := range levels {
 		for _, l := range lv.limits {
 			d := draw{limit: l, level: i, ttl: direct.MinTTL(limits)}
-			if l.marker != nil {
-				d.ttl = direct.MinTTL([]budget.Limit{*l.marker})
-			}
 			for _, w := range layout.Draws(len(t.draws), l.base.spec.Metric) {
 				d.weights = append(d.weights, weight{w, intern(&e.costs, w.Cost)})
 			}
@@ -161,10 +158,8 @@ func (d *draw) expiry(c *clock, earlier *budget.Charges, held time.Duration) bud
 		return c.now.Add(held)
 	case spec.Kind != budget.KindWindow:
 		return timedExpiry(spec, c.now, d.ttl)
-	case d.marker != nil && earlier.Last() > c.now:
-		return earlier.Last()
-	case d.marker != nil:
-		return timedExpiry(d.marker, c.now, d.ttl)
+	case spec.FirstHit:
+		return spec.FirstHitEnd(&budget.Account{At: earlier.Last()}, c.now)
 	default:
 		return d.windowEnd(c)
 	}
@@ -221,7 +216,7 @@ func (t *target) charge(r *request) {
 		if d.account.charge(n, until); d.pacer != nil {
 			d.pacer.tokens -= n
 		}
-		if d.base.spec.Timed() {
+		if d.base.spec.Timed() && !d.base.spec.FirstHit {
 			d.unconfirmed = budget.Out{Until: until, N: n}
 			t.confirmAt = min(t.confirmAt, d.confirmBy(c.now))
 		}

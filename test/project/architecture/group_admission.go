@@ -26,8 +26,9 @@ var admissionRows = []Row{
 		Purpose: "the errors that the service and `authz` share",
 		Imports: "client"},
 	{Package: "internal/admission/firsthit",
-		Purpose: "fixed windows that start at a key's first hit",
-		Imports: "core/budget internal/cluster/accountkey"},
+		Purpose: "upgrades first-hit windows from their emulation in older clusters",
+		Imports: "client client/admin core/budget internal/admission/inline " +
+			"internal/cluster/accountkey"},
 	{Package: "internal/admission/inline",
 		Purpose: "the budgets of limits in requests, and their counts from before an upgrade",
 		Imports: "client client/admin core/budget"},

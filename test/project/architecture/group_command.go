@@ -32,6 +32,7 @@ var commandRows = []Row{
 		Purpose: "the commands `budget`, `key`, `usage`, `replay`, `shadow`, `reserve` and `settle`",
 		Imports: "budget budget/spelling budget/zones client client/admin cmd/leased/internal/cli " +
 			"cmd/leased/internal/display cmd/leased/internal/impactview core/budget fsm " +
+			"internal/admission/firsthit " +
 			"internal/base/money internal/base/timetext internal/cluster/accountkey " +
 			"internal/cluster/errtext internal/cluster/impact internal/cluster/keymatch " +
 			"internal/cluster/keyname internal/cluster/limitname internal/cluster/ownership " +

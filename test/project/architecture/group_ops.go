@@ -30,7 +30,7 @@ var opsRows = []Row{
 		Imports: "internal/ops/textfile"},
 	{Package: "internal/ops/replay",
 		Purpose: "[applies budgets to a log](../guides/try-a-limit.md), in virtual time",
-		Imports: "budget budget/zones core/budget internal/admission/firsthit internal/base/money " +
+		Imports: "budget budget/zones core/budget internal/base/money " +
 			"internal/cluster/accountkey internal/cluster/direct internal/cluster/impact " +
 			"internal/cluster/keymatch internal/cluster/keyname internal/ops/trafficlog",
 		Tests: "client client/admin internal/admission internal/testing/cputime " +

@@ -15,6 +15,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission/firsthit"
 	"github.com/leased-io/leased/internal/base/money"
 	"github.com/leased-io/leased/internal/cluster/limitname"
 )
@@ -117,7 +118,9 @@ func (f *creditFlags) run(
 	return target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) (err error) {
 		var result admin.CreditResult
 		if amount == 0 {
-			result, err = c.Admin().ResetAccount(ctx, args[0], account)
+			if result, err = c.Admin().ResetAccount(ctx, args[0], account); err == nil {
+				err = firsthit.ResetEmulated(ctx, c.Admin(), args[0], account.Key)
+			}
 		} else {
 			result, err = c.Admin().CreditAccount(ctx, args[0], account, amount)
 		}

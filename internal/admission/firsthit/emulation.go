@@ -1,5 +1,6 @@
-// Package firsthit builds a fixed window that starts at a key's first hit, as a Redis counter with
-// a TTL does, from two sliding windows. It adds nothing to the replicated state machine.
+// Package firsthit upgrades the first-hit windows of inline limits. From cluster version 9 on, such
+// a window is an account of a limit with budget.Limit.FirstHit. Before that, agents emulate it with
+// two sliding windows:
 //
 //   - The start limit holds one charge per key, the marker, which expires when the window ends. Its
 //     size encodes the window's generation. Two markers never fit, so the cluster picks one winner
@@ -7,7 +8,8 @@
 //   - The count limit has one account per key and generation. Its charges outlast the window, so
 //     the bound of a sliding window holds for all requests of that window.
 //
-// Package admission is the only caller, and makes the requests.
+// An emulated window stays in use until it ends, so its count survives the upgrade. A Tracker knows
+// for which limits there may be one. Package admission makes the requests.
 package firsthit
 
 import (
@@ -28,6 +30,24 @@ const (
 
 	startInfix, countInfix = "/start-", "/count-"
 )
+
+// Window is a key's emulated window. The base budget is the inline limit's own.
+type Window struct {
+	// Marker is 0 if no window is open. Otherwise the window lasts until End.
+	Marker budget.Credits
+	End    time.Time
+
+	// Base is the name of the base budget.
+	Base string
+	// UseBase says that the base budget decides: the key is blocked there, or an operator has edited
+	// that budget.
+	UseBase bool
+	// Amount is the key's amount in the base budget, which an override may have lowered.
+	Amount budget.Credits
+	// Carried is what other callers have used in the base budget. It counts until CarriedEnd.
+	Carried    budget.Credits
+	CarriedEnd time.Time
+}
 
 // Marker returns the marker of a window that starts now. The clock only rotates the generations. If
 // it is wrong, a window may inherit the count of an earlier one, but never admits more.

@@ -1,0 +1,201 @@
+package firsthit
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission/inline"
+)
+
+const (
+	// nativeSince is the first cluster version with budget.Limit.FirstHit.
+	nativeSince = 9
+	// A state is read again after recheckAfter, or after retryAfter if it may be about to change.
+	recheckAfter, retryAfter = 30 * time.Second, time.Second
+	// callTimeout bounds the reads and writes of one check. It covers a leader election.
+	callTimeout = 2 * time.Second
+	// maxLimits bounds the cached states. A full cache is emptied.
+	maxLimits = 4096
+)
+
+// State says where the windows of one inline limit are. The zero value means that the cluster has
+// all of them.
+type State struct {
+	// Emulated says that the cluster version is too old, so new windows are emulated too.
+	Emulated bool
+	// MayHaveEmulated says that some keys may still be in an emulated window.
+	MayHaveEmulated bool
+}
+
+// ID identifies an inline limit by its namespace and period.
+type ID struct {
+	Name string
+	Per  time.Duration
+	// ReadOnly says that the caller may not change budgets, so nothing is written on its behalf.
+	ReadOnly bool
+}
+
+// Tracker follows the upgrade of each inline limit from emulated windows to those of the cluster.
+// It reads the cluster in the background, and only for limits that are in use. It is safe for
+// concurrent use.
+type Tracker struct {
+	client *client.Client
+	checks sync.WaitGroup
+	stop   chan struct{} // closed by Close
+
+	mu     sync.Mutex
+	closed bool
+	limits map[ID]*tracked
+}
+
+// tracked is guarded by Tracker.mu.
+type tracked struct {
+	state State
+	// upgraded says that a check has found cluster version nativeSince, so requests need not wait
+	// for later ones.
+	upgraded  bool
+	nextCheck time.Time
+	checking  chan struct{} // closed when the running check ends; nil if there is none
+}
+
+// NewTracker returns a tracker that reads and edits budgets through c. It must be closed.
+func NewTracker(c *client.Client) *Tracker {
+	return &Tracker{client: c, stop: make(chan struct{})}
+}
+
+// State returns the state of a limit. Until the cluster is known to be upgraded, it waits for a
+// check that is due, unless there is an outage or ctx ends.
+func (t *Tracker) State(ctx context.Context, id ID) State {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	l := t.limits[id]
+	if l == nil {
+		if t.limits == nil || len(t.limits) >= maxLimits {
+			t.limits = map[ID]*tracked{}
+		}
+		l = &tracked{}
+		t.limits[id] = l
+	}
+	if l.checking == nil && !t.closed && !time.Now().Before(l.nextCheck) && t.client.Outage() == 0 {
+		l.checking = make(chan struct{})
+		t.checks.Go(func() { t.refresh(id, l) })
+	}
+	if done := l.checking; done != nil && !l.upgraded {
+		t.mu.Unlock()
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
+		t.mu.Lock()
+	}
+	return l.state
+}
+
+// Close waits for the running checks, which it cancels, and starts no more.
+func (t *Tracker) Close() {
+	t.mu.Lock()
+	if !t.closed {
+		t.closed = true
+		close(t.stop)
+	}
+	t.mu.Unlock()
+	t.checks.Wait()
+}
+
+func (t *Tracker) refresh(id ID, l *tracked) {
+	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	defer cancel()
+	t.checks.Go(func() {
+		select {
+		case <-t.stop:
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	reading, stop := t.client.UntilOutage(ctx)
+	defer stop()
+	state, err := t.check(reading, id)
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if l.nextCheck = time.Now().Add(retryAfter); err == nil {
+		if l.state, l.upgraded = state, !state.Emulated; l.upgraded {
+			l.nextCheck = time.Now().Add(recheckAfter)
+		}
+	}
+	close(l.checking)
+	l.checking = nil
+}
+
+// check reads the state. Unless id is read-only, it also converts the limit's budget, and deletes
+// the idle budgets of the emulation.
+func (t *Tracker) check(ctx context.Context, id ID) (state State, err error) {
+	c := t.client.Admin()
+	// This read needs a leader, so it comes first: a node without one may report an old version.
+	base, err := c.GetBudget(ctx, id.budget().Name, "")
+	if err != nil && !errors.Is(err, client.ErrUnknownBudget) {
+		return state, err
+	}
+	if version, err := c.ClusterVersion(ctx); err != nil || version < nativeSince {
+		return State{Emulated: true, MayHaveEmulated: true}, err
+	}
+	for i, name := range id.emulationBudgets() {
+		switch b, err := c.GetBudget(ctx, name, ""); {
+		case errors.Is(err, client.ErrUnknownBudget):
+		case err != nil:
+			return state, err
+		case !b.Idle:
+			state.MayHaveEmulated = state.MayHaveEmulated || i == 0
+		case !id.ReadOnly: // if it is used just now, creating it again revives the accounts
+			_ = c.DeleteBudget(ctx, name, admin.IfRevision(b.Revision)) // the next check repeats it
+		}
+	}
+	if id.ReadOnly {
+		return state, nil
+	}
+	if err = t.convert(ctx, id, base); errors.Is(err, client.ErrNotAllowed) {
+		err = nil // the limit keeps its common windows, and the emulated counts still apply
+	}
+	return state, err
+}
+
+// convert sets FirstHit in a budget that an earlier release, or a request without FirstHit, has
+// created. The edit keeps the usage, the settings of keys and an operator's changes.
+func (t *Tracker) convert(ctx context.Context, id ID, stored admin.BudgetStatus) error {
+	b, own := stored.Budget, id.budget().Limits[0].ID()
+	i := slices.IndexFunc(b.Limits, func(l budget.Limit) bool { return l.ID() == own })
+	if i < 0 || b.Limits[i].FirstHit {
+		return nil
+	}
+	b.Limits = slices.Clone(b.Limits)
+	if b.Limits[i].FirstHit = true; b.Validate() != nil {
+		return nil // an operator has added sharing, which needs common windows
+	}
+	_, err := t.client.Admin().PutBudget(ctx, b, admin.IfRevision(stored.Revision))
+	if errors.Is(err, client.ErrConflict) { // usually another agent has converted it
+		return nil
+	}
+	return err
+}
+
+func (id ID) budget() budget.Budget {
+	b, _ := inline.Shared(id.Name, budget.Limit{Amount: 1, Per: id.Per})
+	return b
+}
+
+// emulationBudgets returns the names of the budgets with the markers, and with the counts.
+func (id ID) emulationBudgets() (names [2]string) {
+	for i, limit := range [...]func(string, time.Duration, budget.Credits) (string, *budget.Limit){
+		StartLimit, CountLimit} {
+		namespace, l := limit(id.Name, id.Per, 1)
+		b, _ := inline.Shared(namespace, *l)
+		names[i] = b.Name
+	}
+	return names
+}
