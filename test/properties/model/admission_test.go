@@ -86,7 +86,8 @@ func inlineCall(name string) operation {
 // is not the service's, so the model does not inherit a collision of names.
 func (w *world) defineInline(s step) string {
 	b := must(budget.ParseFiles(budget.File{Data: []byte(budgetFile(s))})).Budgets[0]
-	b.Limits = b.Limits[:1] // a window with a burst parses as two limits
+	b.Limits = b.Limits[:1]      // a window with a burst parses as two limits
+	b.Limits[0].FirstHit = false // it would share its budget with the ordinary window
 	b.Name, b.Keyed = fmt.Sprint(b.Limits[0]), true
 	if w.inline[b.Name] == nil {
 		w.inline[b.Name], _ = edit(nil, b, nil, w.now())

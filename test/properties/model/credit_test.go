@@ -110,7 +110,7 @@ func (w *world) addCredit(l *limit, key string, amount budget.Credits, done admi
 	switch {
 	case amount > 0 && done.Credited > amount:
 		w.violate("limit", nil, "a credit of %d had the effect %+v", amount, done)
-	case amount > 0 && open && l.Kind == budget.KindWindow && done.Credited < amount,
+	case amount > 0 && open && l.hasCommonWindows() && done.Credited < amount,
 		amount == 0 && open && done.Left < l.setting(key).burst-w.mostParts(l, key):
 		w.violate("accuracy", nil, "a credit of %d (0: a reset) had the effect %+v", amount, done)
 	case amount == 0:

@@ -30,6 +30,8 @@ func plansField(s step) string {
 	kind, per, amount := s.get("kind"), s.get("per"), s.get("planned")
 	if kind == "aligned" {
 		kind, per = "window", "1m"
+	} else if kind == "firsthit" {
+		kind = "window"
 	} else if kind == "bucket" && amount != "0" {
 		amount += ", burst: " + amount
 	}

@@ -64,7 +64,7 @@ func (w *world) saveLedger() savedLedger {
 			for _, caller := range parameters["key"] {
 				key := accountKey(p.Budget, caller)
 				n := l.credited(key, w.clock.now().Add(-l.Per), w.now())
-				if n > 0 && l.Kind == budget.KindWindow && l.isLong() && (key != "" || caller == "k1") {
+				if n > 0 && l.hasCommonWindows() && l.isLong() && (key != "" || caller == "k1") {
 					saved.credits = append(saved.credits, savedCredit{p.Name, i, caller, n})
 				}
 			}

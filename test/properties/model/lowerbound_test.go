@@ -210,6 +210,10 @@ func (l *limit) left(key string, s setting, now instant, lag func(charge) time.D
 			if age < l.Per {
 				left -= c.credits()
 			}
+		case l.FirstHit && lag(c) > 0:
+			if now.Add(-lag(c)).Before(c.latestEnd) {
+				left -= c.credits()
+			}
 		case l.Align != "" && lag(c) > 0:
 			if now.Add(-lag(c)).Before(l.windowEnd(c.request.end.Time)) {
 				left -= c.credits()

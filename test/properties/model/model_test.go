@@ -72,6 +72,7 @@ type charge struct {
 	isSlot      bool // a default cost takes one credit of a concurrency limit's metric
 	weight      int64
 	windowEnd   time.Time // of a fixed window, as it was at the admission; zero if inherited
+	latestEnd   time.Time // of a first-hit window, whose windowEnd is the earliest
 	onLostLease bool      // it may have used a lease of the cluster before a restore
 }
 
@@ -94,7 +95,8 @@ func accountKey(b budget.Budget, key string) string {
 }
 
 func sameLimit(l, m budget.Limit) bool {
-	return l.Metric == m.Metric && l.Kind == m.Kind && l.Per == m.Per && l.Align == m.Align
+	return l.Metric == m.Metric && l.Kind == m.Kind && l.Per == m.Per && l.Align == m.Align &&
+		l.FirstHit == m.FirstHit
 }
 
 // edit returns the policy that results from putting b, and the limits that are gone. Old may be
@@ -258,7 +260,7 @@ func (l *limit) counts(c charge, now instant) bool {
 		return now.Sub(c.request.end.Time) < l.Per
 	case now.Before(c.windowEnd):
 		return true
-	case l.Align != "" || c.onLostLease || now.Before(l.restoredUntil):
+	case l.Align != "" || l.FirstHit || c.onLostLease || now.Before(l.restoredUntil):
 		return false
 	}
 	return l.windowEnd(c.request.end.Time).After(now.Time) // a failure has delayed the window's end
@@ -274,10 +276,12 @@ func (r *request) sharesPacer(q *request) bool {
 		r.budget == q.budget
 }
 
-func (l *limit) newCharge(r *request, weight int64) charge {
+func (l *limit) newCharge(a *account, r *request, weight int64) charge {
 	c := charge{request: r, weight: weight, isSlot: r.cost[l.Metric] < r.n,
 		onLostLease: r.end.Before(l.restoredUntil)}
-	if l.Kind == budget.KindWindow {
+	if l.FirstHit {
+		c.windowEnd, c.latestEnd = l.firstHitEnds(a, r)
+	} else if l.Kind == budget.KindWindow {
 		c.windowEnd = l.windowEnd(r.end.Time)
 	}
 	if l.Align != "" {
@@ -294,7 +298,7 @@ func (l *limit) newCharge(r *request, weight int64) charge {
 // admit counts an admission, and returns an error if it exceeds the limit.
 func (l *limit) admit(key string, r *request, weight int64) error {
 	now, a := r.end, l.accounts[key]
-	a.charges = append(a.charges, l.newCharge(r, weight))
+	a.charges = append(a.charges, l.newCharge(a, r, weight))
 	var sum int64
 	paced := true // one limiter has admitted all of sum
 	for _, c := range slices.Backward(a.charges) {

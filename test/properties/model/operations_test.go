@@ -14,7 +14,7 @@ var parameters = map[string][]string{
 	"budget":   {"api", "team", "org"},
 	"parent":   {"no", "yes"},
 	"keys":     {"none", "plain", "renamed", "template"},
-	"kind":     {"window", "sliding", "sliding", "bucket", "bucket", "slots", "aligned"},
+	"kind":     {"window", "sliding", "sliding", "bucket", "bucket", "slots", "aligned", "firsthit"},
 	"amount":   {"5", "1", "3", "8", "20"},
 	"per":      {"10s", "2s", "1m"},
 	"burst":    {"none", "none", "2"},
@@ -249,6 +249,7 @@ var withoutOperation = map[string]string{
 		Client.UntilOutage Client.HasCredentials Limiter.OutagePolicy Key.OutagePolicy`,
 	"admin.Resume calls it, for all budgets":                        `admin.ResumeBudget`,
 	"the operations of sources call it":                             `admin.KeyRecords`,
+	"the key commands and fsm cover the names of callers":           `admin.ResolveKey`,
 	"ServiceInline calls it":                                        `admin.ClusterVersion`,
 	"the tests of package client cover the amounts of reservations": `Reservations.WithAmount`,
 	"deprecated forwarders": `KeyedLimiter.AllowKey KeyedLimiter.AllowCostKey KeyedLimiter.DecideKey

@@ -50,6 +50,8 @@ func budgetFile(s step) string {
 			fields = "align: minute"
 		} else if kind == "daily" {
 			fields = "align: day"
+		} else if kind == "firsthit" {
+			fields = "first_hit: true, per: " + per
 		} else if burst != "none" && kind != "slots" {
 			fields += ", burst: " + burst
 		}
@@ -75,7 +77,8 @@ func budgetFile(s step) string {
 	if s.get("weight") != "1" {
 		file += ", weights: {req: {req: " + s.get("weight") + "}}"
 	}
-	if s.get("sharing") != "none" && !strings.Contains(limits, "slots") {
+	if s.get("sharing") != "none" && !strings.Contains(limits, "slots") &&
+		!strings.Contains(limits, "first_hit") {
 		file += ", sharing: {by: " + s.get("sharing") + "}"
 	}
 	if s.get("survive") != "none" {

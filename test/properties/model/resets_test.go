@@ -30,7 +30,10 @@ const (
 )
 
 // isUnaligned reports whether the limit is a fixed window that does not follow the calendar.
-func (l *limit) isUnaligned() bool { return l.Kind == budget.KindWindow && l.Align == "" }
+func (l *limit) isUnaligned() bool { return l.hasCommonWindows() && l.Align == "" }
+
+// hasCommonWindows reports whether the limit is a fixed window whose keys share its boundaries.
+func (l *limit) hasCommonWindows() bool { return l.Kind == budget.KindWindow && !l.FirstHit }
 
 // windowEnd returns the end of the fixed window that contains t.
 func (l *limit) windowEnd(t time.Time) time.Time {
@@ -75,7 +78,7 @@ func (w *world) checkWindowEnds(maxDelay time.Duration) {
 		if !found {
 			l.boundary = time.Time{}
 		}
-		if !found || l.Kind != budget.KindWindow || l.Align != "" && w.wrongClocks {
+		if !found || !l.hasCommonWindows() || l.Align != "" && w.wrongClocks {
 			continue
 		}
 		allowed, got := maxDelay, now.Add(status.EndsIn)

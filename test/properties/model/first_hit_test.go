@@ -1,0 +1,40 @@
+package model
+
+import (
+	"errors"
+	"time"
+
+	"github.com/leased-io/leased/client"
+)
+
+// A first-hit window starts when the cluster grants the first request after the previous window.
+// The model cannot see that grant, but it lies between the start of a request and the admission. So
+// each charge has an earliest and a latest end, which differ by the round trip unless an earlier
+// request may have started the window: one that was pending, cancelled, or at a window's boundary.
+
+// firstHitEnds returns the earliest and the latest end of the window of a new charge.
+func (l *limit) firstHitEnds(a *account, r *request) (earliest, latest time.Time) {
+	earliest, latest = r.start.Add(l.Per), r.end.Add(l.Per)
+	ends := map[*request]time.Time{}
+	for _, c := range a.charges {
+		ends[c.request] = c.latestEnd
+	}
+	for _, q := range a.requests {
+		end, admitted := ends[q]
+		if !admitted {
+			end = q.end.Add(l.Per)
+		}
+		isOver := q.judged && end.Add(l.lag()+r.end.delay-q.end.delay).Before(r.start)
+		isDenied := q.judged && q.isPlain() && q.is(decides) && errors.Is(q.err, client.ErrDenied)
+		if !isOver && !isDenied && q.start.Add(l.Per).Before(earliest) {
+			earliest = q.start.Add(l.Per)
+		}
+	}
+	if n := len(a.charges); n > a.cancelled && r.end.Before(a.charges[n-1].windowEnd) {
+		previous := a.charges[n-1] // it is in the same window, unless it was inherited
+		if !previous.request.start.Before(l.created) {
+			latest = previous.latestEnd.Add(r.end.delay - previous.request.end.delay)
+		}
+	}
+	return earliest, latest
+}
