@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -88,9 +89,12 @@ type example struct {
 	path     string   // of the limited route; "/" by default
 	admitted int      // that route's status; 200 by default
 
-	// budget limits each address to amount. key is an address's key, with %s for the address.
-	budget, key string
-	amount      int
+	// budget limits each address to amount. For another library's store, it is empty, and store is
+	// the row of the rollout guide's table that names the user's account.
+	budget, store string
+	amount        int
+	// overcount is the usage above amount. The fixed window of limits counts one denied hit.
+	overcount int
 	// apiKeyBudget limits the API keys in apiKeyHeader, if the example has such a limit.
 	apiKeyBudget, apiKeyHeader string
 }
@@ -112,7 +116,28 @@ var (
 	expressMiddleware = example{framework: express, page: typescriptGuide,
 		headings: []string{"Install", "Several checks in one call"}, budget: "addresses", amount: 600,
 		apiKeyBudget: "api-keys", apiKeyHeader: "X-Api-Key"}
+
+	// These windows start at the first hit. key reset used to succeed without unlocking the user.
+	flaskLimiter = example{framework: flask, page: pythonGuide,
+		headings: []string{"Flask-Limiter, SlowAPI and limits"}, store: "Flask-Limiter", amount: 100,
+		overcount: 1}
+	expressStore = example{framework: express, page: typescriptGuide,
+		headings: []string{"Install", "Several checks in one call", "express-rate-limit"},
+		path:     "/login", admitted: http.StatusUnauthorized, store: "express-rate-limit", amount: 5}
 )
+
+// account returns the budget and key of an address, as arguments of a command.
+func (e example) account(t *testing.T, address string) string {
+	if e.store == "" {
+		return e.budget + " " + address
+	}
+	row := regexp.MustCompile(`\| \[` + e.store + "].* \\| `(.+)` \\|")
+	match := row.FindStringSubmatch(readFile(t, rolloutGuide))
+	if match == nil {
+		t.Fatalf("%s has no row for %s", rolloutGuide, e.store)
+	}
+	return replace(t, match[1], user, address)
+}
 
 // testSupport runs an example as a newcomer does, and then takes the guide's support steps for a
 // user behind a proxy.
@@ -140,18 +165,16 @@ func (e example) testSupport(t *testing.T) {
 		s.sendAll(t, append(burst(left+1, user), scraper)), denials{user: 1})
 	h := get(url, "X-Forwarded-For", user).Header
 	policy := fmt.Sprintf("%q;q=%d;w=60", e.budget, e.amount)
-	if h.Get("RateLimit-Policy") != policy || h.Get("Retry-After") == "" {
+	if e.store == "" && (h.Get("RateLimit-Policy") != policy || h.Get("Retry-After") == "") {
 		t.Errorf("a rejection has the headers %v, want Retry-After and the policy %s", h, policy)
 	}
 
-	account := func(address string) string {
-		return e.budget + " " + fmt.Sprintf(cmp.Or(e.key, "%s"), address)
-	}
-	checkThrottled(t, d.step("Find a throttled caller", "api "+user, account(user)), e.amount)
-	d.step("Reset the account", "api "+user, account(user))
+	checkThrottled(t, d.step("Find a throttled caller", "api "+user, e.account(t, user)),
+		e.amount+e.overcount)
+	d.step("Reset the account", "api "+user, e.account(t, user))
 	s.await(t, s.admitted, user)
-	d.checkBlock(s, replace(t, d.commands("Block a caller"), "api "+scraper, account(scraper)),
-		scraper)
+	d.checkBlock(s, replace(t, d.commands("Block a caller"), "api "+scraper,
+		e.account(t, scraper)), scraper)
 	if e.apiKeyHeader != "" {
 		d.checkAPIKey(s, e.apiKeyBudget)
 	}

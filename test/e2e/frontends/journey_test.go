@@ -35,11 +35,13 @@ func TestJourney(t *testing.T) {
 		"Flask/rollout":        rollout(flaskWithBudgetFile),
 		"Flask/middleware":     flaskMiddleware.testSupport,
 		"Flask/several limits": flaskSeveralLimits.testSupport,
+		"Flask/Flask-Limiter":  flaskLimiter.testSupport,
 		"FastAPI/middleware":   fastAPIMiddleware.testSupport,
 		"Django/middleware":    djangoMiddleware.testSupport,
 
 		"Express/rollout":    rollout(expressWithBudgetFile),
 		"Express/middleware": expressMiddleware.testSupport,
+		"Express/store":      expressStore.testSupport,
 	})
 }
 
@@ -129,10 +131,11 @@ func (d *deployment) editAndRollBack(s service, budgets string) {
 // checkThrottled checks the output of the guide's commands that find a throttled caller.
 func checkThrottled(t *testing.T, out string, used int) {
 	t.Helper()
-	// The columns are METRIC, KIND, AMOUNT, PER, SOURCE, USED and LEFT.
-	row := regexp.MustCompile(fmt.Sprintf(`(?m)^requests .* %d +0 `, used))
+	// The columns are METRIC, KIND, AMOUNT, PER, SOURCE, USED and LEFT. The cluster does not know what
+	// is left if each request carries its limit.
+	row := regexp.MustCompile(fmt.Sprintf(`(?m)^requests .* %d +(0|\(by request\)) `, used))
 	if !strings.Contains(out, "\nTHROTTLED") || !row.MatchString(out) {
-		t.Errorf("want a throttled caller that has used %d, got:\n%s", used, out)
+		t.Fatalf("want a throttled caller that has used %d, got:\n%s", used, out)
 	}
 }
 
