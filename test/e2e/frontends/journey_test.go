@@ -131,8 +131,8 @@ func (d *deployment) editAndRollBack(s service, budgets string) {
 // checkThrottled checks the output of the guide's commands that find a throttled caller.
 func checkThrottled(t *testing.T, out string, used int) {
 	t.Helper()
-	// The columns are METRIC, KIND, AMOUNT, PER, SOURCE, USED and LEFT. The cluster does not know what
-	// is left if each request carries its limit.
+	// The columns are METRIC, KIND, AMOUNT, PER, SOURCE, USED and LEFT. The cluster does not know
+	// what is left if each request carries its limit.
 	row := regexp.MustCompile(fmt.Sprintf(`(?m)^requests .* %d +(0|\(by request\)) `, used))
 	if !strings.Contains(out, "\nTHROTTLED") || !row.MatchString(out) {
 		t.Fatalf("want a throttled caller that has used %d, got:\n%s", used, out)
