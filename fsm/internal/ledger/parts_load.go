@@ -70,7 +70,7 @@ func (l *Limit) partsCharged(t budget.Instant) budget.Credits {
 
 // loadAt returns the step of a load that is not nil at t, which is in the current window.
 func (l *Limit) loadAt(t budget.Instant) parts.LoadStep {
-	if l.spec.Independent() {
+	if l.spec.Independent() || l.spec.FirstHit {
 		t = l.windowStart()
 	}
 	return l.load.At(t)
@@ -137,7 +137,7 @@ func (l *Limit) availableAtWithParts(
 	from := t
 	for step := l.loadAt(t); ; step = l.load.At(step.Until) {
 		at, end, total := never, step.Until, need+step.Charged+step.Reserved
-		if l.spec.Independent() && end != never {
+		if (l.spec.Independent() || l.spec.FirstHit) && end != never {
 			end = l.nextWindowFrom(end)
 		}
 		if total <= left && from > t {

@@ -76,7 +76,7 @@ func (l tableLease) loadOnSuccessor(limit budget.Limit) loadItem {
 	switch {
 	case limit.Refills():
 		return l.load()
-	case limit.Timed():
+	case limit.Kind == budget.KindSliding:
 		memory := limit.Memory()
 		return loadItem{until: l.Until.Add(memory), charged: min(l.Uses, l.usesWithin(memory))}
 	}
