@@ -176,7 +176,7 @@ func (l *Limiter) denyUnservedLocked(balances []lease.Balance, denied *lease.Den
 // -1.
 func lackingLimit(limits []budget.Limit, balances []lease.Balance, cost lease.Cost) int {
 	for i, n := range cost {
-		if n > 0 && balances[i].Left < n && limits[i].Timed() {
+		if n > 0 && balances[i].Left < n && limits[i].Timed() && !limits[i].FirstHit {
 			return i
 		}
 	}

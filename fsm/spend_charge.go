@@ -86,6 +86,8 @@ func (s spendLedger) chargeOverrun(h *holds.Hold, n budget.Credits) {
 		spec, age := l.Spec(), s.t.Sub(h.At)
 		i := slices.IndexFunc(h.Leases, func(o holds.Lease) bool { return o.Lease.Limit == l.Serial() })
 		switch {
+		case spec.FirstHit: // the window of the requests may still be open
+			return age < spec.Per
 		case !spec.Independent():
 			return i >= 0 || age < spec.Memory()
 		case i >= 0:

@@ -134,7 +134,7 @@ func (a *Alerter) checkBudget(
 				id := limitID{b.Budget.Name, account.Key, string(l.Kind), per}
 				alerts = append(alerts, alert{id, float64(spent(l)) / float64(l.Amount)})
 				w, quiet := warning{limitID: id, threshold: threshold}, l.Per
-				if l.Kind == budget.KindWindow {
+				if l.Kind == budget.KindWindow && !status.Limit.FirstHit {
 					w.window, quiet = status.Window, status.EndsIn+l.Per // an outage can delay its end
 				}
 				a.warn(w, l, b.readAt.Add(quiet), b.Budget.Mode)

@@ -154,8 +154,7 @@ func readAccounts(
 func resetTime(
 	ctx context.Context, c Cluster, b dollarBudget, key string, i int, l admin.AccountLimit,
 ) (_ time.Time, err error) {
-	if l.Kind == budget.KindWindow {
-		status, _ := b.statusOf(i, l)
+	if status, _ := b.statusOf(i, l); l.Kind == budget.KindWindow && !status.Limit.FirstHit {
 		return b.readAt.Add(status.EndsIn), nil
 	}
 	if l.Left >= l.Amount {
