@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission/errs"
 	"github.com/leased-io/leased/internal/admission/firsthit"
 )
 
@@ -34,6 +35,9 @@ func (s *Service) runFirstHit(ctx context.Context, op Operation, r Request, h ha
 		return s.dispatch(ctx, r, h)
 	}
 	state := s.firstHit.State(ctx, firsthit.ID{Name: r.Budget, Per: r.Limit.Per, ReadOnly: r.readOnly})
+	if !state.Known && !isDown(s.client) { // the key may have a count that this would miss
+		return classifyShed(ctx, rejection(cmp.Or(ctx.Err(), errs.ErrSlow)))
+	}
 	if !state.Emulated {
 		r.Limit = new(*r.Limit)
 		r.Limit.FirstHit = true

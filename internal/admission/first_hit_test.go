@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
@@ -236,10 +238,6 @@ func TestAnOperatorsEditKeepsTheFirstHitWindow(t *testing.T) {
 		"outage policy": func(b *budget.Budget) { b.Degraded = budget.DegradedOpen },
 		"shadow mode":   func(b *budget.Budget) { b.Mode = budget.ModeShadow },
 		"parent":        func(b *budget.Budget) { b.Parent = "site" },
-		"plan": func(b *budget.Budget) {
-			b.Plans = []budget.Plan{{Name: "free",
-				Limits: []budget.LimitAmount{{Metric: admission.InlineMetric, Amount: 1}}}}
-		},
 	} {
 		withTwoAgents(t, func(t *testing.T, c *clienttest.Coordinator, agents [2]*admission.Service) {
 			s, ctx, operator := agents[0], t.Context(), c.Client().Admin()
@@ -269,6 +267,28 @@ func TestAnOperatorsEditKeepsTheFirstHitWindow(t *testing.T) {
 	}
 }
 
+func TestAPlanLowersAFirstHitLimit(t *testing.T) {
+	withTwoAgents(t, func(t *testing.T, c *clienttest.Coordinator, agents [2]*admission.Service) {
+		s, ctx, operator := agents[0], t.Context(), c.Client().Admin()
+		base := wantQuota(t, s.Check(ctx, firstHit(5, "ann")), admission.Allowed, 4, 5).Budget
+		_, err := operator.PatchBudget(ctx, base, func(b *budget.Budget) error {
+			b.Plans = []budget.Plan{{Name: "free",
+				Limits: []budget.LimitAmount{{Metric: admission.InlineMetric, Amount: 3}}}}
+			return nil
+		})
+		if err == nil {
+			_, err = operator.SetKeys(ctx, base, []budget.KeySettings{{Key: "ann", Plan: "free"}},
+				admin.SetKeysOptions{})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		sleep(time.Second)
+		wantQuota(t, s.Check(ctx, firstHit(5, "ann")), admission.Allowed, 1, 3)
+		wantQuota(t, s.Check(ctx, firstHit(5, "bob")), admission.Allowed, 4, 5)
+	})
+}
+
 // A refund leaves the window open, as a decrement leaves the TTL of a counter.
 func TestARefundedFirstHitKeepsItsWindow(t *testing.T) {
 	for _, durable := range []bool{false, true} {
@@ -293,8 +313,8 @@ func beforeVersion9(old *atomic.Bool) client.Option {
 		method string, in, out any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption,
 	) error {
 		err := invoke(ctx, method, in, out, cc, o...)
-		if status, is := out.(*leasedv1.StatusResponse); is && old.Load() {
-			status.RulesVersion = 8
+		if response, is := out.(*leasedv1.StatusResponse); is && old.Load() {
+			response.RulesVersion = 8
 		}
 		return err
 	}))
@@ -337,12 +357,49 @@ func TestFirstHitCountsSurviveTheUpgrade(t *testing.T) {
 			t.Errorf("got %+v and %v, want the new window in budget %s", b, err, base)
 		}
 
-		sleep(5 * time.Minute)
+		sleep(2 * time.Hour)
 		want(t, s.Check(ctx, firstHit(3, "blocked")), admission.Denied)
 		sleep(time.Second)
 		if all, err := operator.Budgets(ctx); err != nil || len(all) != 1 {
 			t.Errorf("got %d budgets and %v, want none of the emulation", len(all), err)
 		}
+	})
+}
+
+// An upgraded agent once stopped looking for emulated windows as soon as none was open.
+func TestAnOldAgentStartsAWindowOnAQuietLimit(t *testing.T) {
+	withTwoAgents(t, func(t *testing.T, c *clienttest.Coordinator, agents [2]*admission.Service) {
+		var isOld atomic.Bool
+		isOld.Store(true)
+		old, ctx := newService(t, admission.DefaultConfig(c.Client(beforeVersion9(&isOld)))), t.Context()
+		want(t, old.Check(ctx, firstHit(1, "bob")), admission.Allowed)
+		sleep(10 * time.Minute)
+		want(t, agents[0].Check(ctx, firstHit(1, "bob")), admission.Allowed)
+		want(t, old.Check(ctx, firstHit(1, "ann")), admission.Allowed)
+		want(t, agents[0].Check(ctx, firstHit(1, "ann")), admission.Denied)
+	})
+}
+
+// An agent whose first check had failed once gave a locked-out key a second allowance.
+func TestAFailedCheckOfTheUpgradeStartsNoNewCount(t *testing.T) {
+	withTwoAgents(t, func(t *testing.T, c *clienttest.Coordinator, _ [2]*admission.Service) {
+		var isOld, fails atomic.Bool
+		isOld.Store(true)
+		old, ctx := newService(t, admission.DefaultConfig(c.Client(beforeVersion9(&isOld)))), t.Context()
+		want(t, old.Check(ctx, firstHit(1, "ann")), admission.Allowed)
+		fails.Store(true)
+		s := newService(t, admission.DefaultConfig(c.Client(client.WithDialOptions(
+			grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, in, out any,
+				cc *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption,
+			) error {
+				if strings.HasSuffix(method, "/GetBudget") && fails.Swap(false) {
+					return status.Error(codes.InvalidArgument, "injected")
+				}
+				return invoke(ctx, method, in, out, cc, o...)
+			})))))
+		want(t, s.Check(ctx, firstHit(1, "ann")), admission.Overloaded)
+		sleep(2 * time.Second)
+		want(t, s.Check(ctx, firstHit(1, "ann")), admission.Denied)
 	})
 }
 

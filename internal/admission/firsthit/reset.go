@@ -25,14 +25,21 @@ func ResetEmulated(ctx context.Context, c *admin.Client, name, key string) error
 
 func (id ID) reset(ctx context.Context, c *admin.Client, key string) error {
 	names := id.emulationBudgets()
-	marker, err := c.ResetAccount(ctx, names[0], admin.CreditTarget{Key: key})
-	if err == nil && len(marker.Limits) > 0 && marker.Limits[0].Credited > 0 {
-		count := admin.CreditTarget{Key: CountKey(key, marker.Limits[0].Credited)}
-		_, err = c.ResetAccount(ctx, names[1], count)
+	start, err := c.GetBudget(ctx, names[0], key)
+	if err == nil && start.Limits[0].Used > 0 { // the marker goes last, so that a retry finds it
+		count := admin.CreditTarget{Key: CountKey(key, start.Limits[0].Used)}
+		if _, err = c.ResetAccount(ctx, names[1], count); err == nil || isAbsent(err) {
+			_, err = c.ResetAccount(ctx, names[0], admin.CreditTarget{Key: key})
+		}
 	}
-	// A caller with a permission for only the limit's own budget must still be able to reset that.
-	if errors.Is(err, client.ErrUnknownBudget) || errors.Is(err, client.ErrNotAllowed) {
+	if isAbsent(err) {
 		return nil
 	}
 	return err
+}
+
+// isAbsent reports whether a budget does not exist, as far as the client may know. Its permission
+// may cover only the limit's own budget.
+func isAbsent(err error) bool {
+	return errors.Is(err, client.ErrUnknownBudget) || errors.Is(err, client.ErrNotAllowed)
 }

@@ -18,15 +18,19 @@ const (
 	nativeSince = 9
 	// A state is read again after recheckAfter, or after retryAfter if it may be about to change.
 	recheckAfter, retryAfter = 30 * time.Second, time.Second
+	// minIdle is how long the emulation's budgets must be idle before they are deleted. Until then,
+	// each request looks for a window that an agent of an earlier release may have started.
+	minIdle = time.Hour
 	// callTimeout bounds the reads and writes of one check. It covers a leader election.
 	callTimeout = 2 * time.Second
 	// maxLimits bounds the cached states. A full cache is emptied.
 	maxLimits = 4096
 )
 
-// State says where the windows of one inline limit are. The zero value means that the cluster has
-// all of them.
+// State says where the windows of one inline limit are.
 type State struct {
+	// Known is false until a check has succeeded.
+	Known bool
 	// Emulated says that the cluster version is too old, so new windows are emulated too.
 	Emulated bool
 	// MayHaveEmulated says that some keys may still be in an emulated window.
@@ -57,9 +61,8 @@ type Tracker struct {
 // tracked is guarded by Tracker.mu.
 type tracked struct {
 	state State
-	// upgraded says that a check has found cluster version nativeSince, so requests need not wait
-	// for later ones.
-	upgraded  bool
+	// usedAt is when a check last found the emulation in use, or the first one began.
+	usedAt    time.Time
 	nextCheck time.Time
 	checking  chan struct{} // closed when the running check ends; nil if there is none
 }
@@ -79,14 +82,15 @@ func (t *Tracker) State(ctx context.Context, id ID) State {
 		if t.limits == nil || len(t.limits) >= maxLimits {
 			t.limits = map[ID]*tracked{}
 		}
-		l = &tracked{}
+		l = &tracked{usedAt: time.Now()}
 		t.limits[id] = l
 	}
 	if l.checking == nil && !t.closed && !time.Now().Before(l.nextCheck) && t.client.Outage() == 0 {
 		l.checking = make(chan struct{})
-		t.checks.Go(func() { t.refresh(id, l) })
+		mayDelete := !id.ReadOnly && time.Since(l.usedAt) >= minIdle
+		t.checks.Go(func() { t.refresh(id, l, mayDelete) })
 	}
-	if done := l.checking; done != nil && !l.upgraded {
+	if done := l.checking; done != nil && (!l.state.Known || l.state.Emulated) {
 		t.mu.Unlock()
 		select {
 		case <-done:
@@ -108,7 +112,7 @@ func (t *Tracker) Close() {
 	t.checks.Wait()
 }
 
-func (t *Tracker) refresh(id ID, l *tracked) {
+func (t *Tracker) refresh(id ID, l *tracked, mayDelete bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
 	t.checks.Go(func() {
@@ -120,49 +124,55 @@ func (t *Tracker) refresh(id ID, l *tracked) {
 	})
 	reading, stop := t.client.UntilOutage(ctx)
 	defer stop()
-	state, err := t.check(reading, id)
+	state, inUse, err := t.check(reading, id, mayDelete)
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if l.nextCheck = time.Now().Add(retryAfter); err == nil {
-		if l.state, l.upgraded = state, !state.Emulated; l.upgraded {
-			l.nextCheck = time.Now().Add(recheckAfter)
-		}
+	now := time.Now()
+	if state.Known {
+		l.state = state
+	}
+	if inUse {
+		l.usedAt = now
+	}
+	if l.nextCheck = now.Add(recheckAfter); err != nil || state.Emulated {
+		l.nextCheck = now.Add(retryAfter)
 	}
 	close(l.checking)
 	l.checking = nil
 }
 
-// check reads the state. Unless id is read-only, it also converts the limit's budget, and deletes
-// the idle budgets of the emulation.
-func (t *Tracker) check(ctx context.Context, id ID) (state State, err error) {
+// check reads the state, and whether an emulated window may be open. Unless id is read-only, it
+// converts the limit's budget; the state is known even if that fails.
+func (t *Tracker) check(
+	ctx context.Context, id ID, mayDelete bool,
+) (state State, inUse bool, err error) {
 	c := t.client.Admin()
 	// This read needs a leader, so it comes first: a node without one may report an old version.
 	base, err := c.GetBudget(ctx, id.budget().Name, "")
-	if err != nil && !errors.Is(err, client.ErrUnknownBudget) {
-		return state, err
+	if err != nil && !isAbsent(err) {
+		return State{}, false, err
 	}
 	if version, err := c.ClusterVersion(ctx); err != nil || version < nativeSince {
-		return State{Emulated: true, MayHaveEmulated: true}, err
+		return State{Known: err == nil, Emulated: true, MayHaveEmulated: true}, true, err
 	}
-	for i, name := range id.emulationBudgets() {
-		switch b, err := c.GetBudget(ctx, name, ""); {
-		case errors.Is(err, client.ErrUnknownBudget):
-		case err != nil:
-			return state, err
-		case !b.Idle:
-			state.MayHaveEmulated = state.MayHaveEmulated || i == 0
-		case !id.ReadOnly: // if it is used just now, creating it again revives the accounts
-			_ = c.DeleteBudget(ctx, name, admin.IfRevision(b.Revision)) // the next check repeats it
+	for _, name := range id.emulationBudgets() {
+		b, err := c.GetBudget(ctx, name, "")
+		if isAbsent(err) {
+			continue
+		} else if err != nil {
+			return State{}, inUse, err
+		}
+		// If a budget is deleted just as it is used, creating it again revives its accounts.
+		if inUse = inUse || !b.Idle; inUse || !mayDelete ||
+			c.DeleteBudget(ctx, name, admin.IfRevision(b.Revision)) != nil {
+			state.MayHaveEmulated = true
 		}
 	}
-	if id.ReadOnly {
-		return state, nil
+	if state.Known = true; !id.ReadOnly {
+		err = t.convert(ctx, id, base)
 	}
-	if err = t.convert(ctx, id, base); errors.Is(err, client.ErrNotAllowed) {
-		err = nil // the limit keeps its common windows, and the emulated counts still apply
-	}
-	return state, err
+	return state, inUse, err
 }
 
 // convert sets FirstHit in a budget that an earlier release, or a request without FirstHit, has
