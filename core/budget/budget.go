@@ -109,8 +109,9 @@ func (b Budget) Canonical() Budget {
 }
 
 // Adopt returns b as it is when it replaces old: limits that stay keep the windows that they have,
-// as Limit.Adopt says, and the owner and the default metric stay unless b has its own. Both budgets
-// are in canonical form, and so is the result.
+// as Limit.Adopt says, and the owner and the default metric stay unless b has its own. So does
+// FirstHit in the budget of a limit in a request. Both budgets are in canonical form, and so is the
+// result.
 func (b Budget) Adopt(old Budget) Budget {
 	b.Owner = cmp.Or(b.Owner, old.Owner)
 	b.DefaultMetric = b.adoptDefaultMetric(old)
@@ -121,6 +122,7 @@ func (b Budget) Adopt(old Budget) Budget {
 			at = slices.IndexFunc(old.Limits, func(m Limit) bool { return m.Selector() == l.Selector() })
 		}
 		if at >= 0 {
+			l.FirstHit = l.FirstHit || old.Limits[at].FirstHit && b.keepsFirstHit(l)
 			b.Limits[i] = l.Adopt(old.Limits[at])
 		}
 	}

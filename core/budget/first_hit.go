@@ -2,6 +2,7 @@ package budget
 
 import (
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -42,6 +43,13 @@ func (l Limit) FirstHitEnd(a *Account, t Instant) Instant {
 		step *= Instant(l.Per/expirySteps) / step
 	}
 	return (t.Add(l.Per) + step - 1) / step * step
+}
+
+// keepsFirstHit reports whether an edit to b leaves FirstHit set on its limit l. In the budget of a
+// limit in a request, whose name ends with ":inline", the requests have asked for it.
+func (b Budget) keepsFirstHit(l Limit) bool {
+	return strings.HasSuffix(b.Name, ":inline") && l.Align == "" && b.Sharing == nil &&
+		!b.Regional.Enabled()
 }
 
 // firstHitProblem returns why a canonical limit cannot start its windows at the first hit, or nil.

@@ -237,6 +237,7 @@ func TestAnOperatorsEditKeepsTheFirstHitWindow(t *testing.T) {
 	for name, edit := range map[string]func(*budget.Budget){
 		"outage policy": func(b *budget.Budget) { b.Degraded = budget.DegradedOpen },
 		"shadow mode":   func(b *budget.Budget) { b.Mode = budget.ModeShadow },
+		"no first_hit":  func(b *budget.Budget) { b.Limits[0].FirstHit = false },
 		"parent":        func(b *budget.Budget) { b.Parent = "site" },
 	} {
 		withTwoAgents(t, func(t *testing.T, c *clienttest.Coordinator, agents [2]*admission.Service) {

@@ -186,6 +186,12 @@ func (k *Key) explainAdmitted() string {
 	return text
 }
 
+// IsUndecided reports whether the key has usage of a limit whose amount only its requests know.
+func (k *Key) IsUndecided() bool {
+	return !k.Throttled && slices.ContainsFunc(k.Limits,
+		func(l KeyLimit) bool { return IsByRequest(l.Amount) && l.Spent+l.Leased > 0 })
+}
+
 // IsByRequest reports whether a limit's amount is only the ceiling of those that requests carry.
 func IsByRequest(amount int64) bool { return amount == int64(budget.RequestAmountCeiling) }
 

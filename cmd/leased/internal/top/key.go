@@ -23,6 +23,8 @@ func keyLines(k overview.Key, width, changes int) []line {
 		status = "SHADOW MODE, WITHIN LIMIT"
 	case k.Throttled:
 		status, style = "THROTTLED", styleYellow
+	case k.IsUndecided():
+		status = "LIMIT UNKNOWN"
 	}
 	title := fmt.Sprintf("%s: %s, key of %s", status, k.Key, k.Budget)
 	if k.Plan != "" {

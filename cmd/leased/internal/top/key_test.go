@@ -48,3 +48,11 @@ func TestShadowModeIsNotShownAsEnforcement(t *testing.T) {
 		t.Errorf("got %v and %v", only, mixed)
 	}
 }
+
+// A locked-out key was once shown as not throttled, because only its requests knew the limit.
+func TestAnUnknownLimitGivesNoVerdict(t *testing.T) {
+	k := overview.Key{Limits: []overview.KeyLimit{{Amount: 1 << 52, Spent: 3}}}
+	if title := keyLines(k, 80, 0)[0].text; !strings.HasPrefix(title, "LIMIT UNKNOWN") {
+		t.Errorf("got %q", title)
+	}
+}

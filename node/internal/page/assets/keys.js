@@ -50,7 +50,9 @@ function buildKey(k) {
 function keyVerdict(k) {
   if (k.shadow) return ["ok", "Shadow mode, " + (k.would_throttle ? "over limit" : "within limit")];
   if (k.limits.some((l) => l.reason === "blocked")) return ["down", "Blocked"];
-  return k.throttled ? ["at_risk", "Throttled"] : ["ok", "Not throttled"];
+  if (k.throttled) return ["at_risk", "Throttled"];
+  const unknown = k.limits.some((l) => l.amount === BY_REQUEST && l.spent + l.leased > 0);
+  return ["ok", unknown ? "Limit unknown" : "Not throttled"];
 }
 
 function fillKey(li, k) {
