@@ -16,8 +16,8 @@ type RefundResult struct {
 }
 
 // Refund subtracts one request from an account without a reservation. It takes a denial that the
-// counter has or, unless deniedOnly is set, credits each of the budget's own limits that has usage.
-// A credit needs the permissions of Reset, and is audited.
+// counter has or, unless deniedOnly is set, credits each of the budget's own limits that has usage,
+// except fixed windows without FirstHit. A credit needs the permissions of Reset, and is audited.
 func (s *Service) Refund(
 	ctx context.Context, r Request, counter *DenialCounter, deniedOnly bool,
 ) (result RefundResult, d Decision) {
@@ -40,8 +40,7 @@ func (s *Service) Refund(
 	return result, d
 }
 
-// creditOne credits the limits that have usage. It reads them first, because a fixed window would
-// take a credit beyond its amount.
+// creditOne credits the limits that have usage, if the cluster caps the credit at that usage.
 func (s *Service) creditOne(ctx context.Context, r Request) (credited bool, err error) {
 	grants, err := s.authorizer.Authenticate(ctx, r.Caller)
 	if err != nil {
@@ -55,7 +54,7 @@ func (s *Service) creditOne(ctx context.Context, r Request) (credited bool, err 
 		return false, err
 	}
 	for i, q := range u.quotas {
-		if q.Budget != r.Budget || q.Remaining == q.Limit || u.accounts[i].Limit.Concurrent() {
+		if q.Budget != r.Budget || q.Remaining == q.Limit || !u.capsCredit(i) {
 			continue
 		}
 		target := admin.CreditTarget{Labels: r.Labels, Metric: q.Metric, Per: q.Per, Kind: q.Kind}
@@ -69,4 +68,19 @@ func (s *Service) creditOne(ctx context.Context, r Request) (credited bool, err 
 		credited = true
 	}
 	return credited, nil
+}
+
+// capsCredit reports whether a credit for limit i is capped at the key's usage. A fixed window
+// without FirstHit accepts any credit, so concurrent refunds would raise its amount. A CreditTarget
+// has no zone, so it also selects the aligned windows of the same period.
+func (u usage) capsCredit(i int) bool {
+	own := u.quotas[i]
+	for j, q := range u.quotas {
+		selected := q.Budget == own.Budget && q.Metric == own.Metric && q.Kind == own.Kind &&
+			q.Per == own.Per
+		if limit := u.accounts[j].Limit; selected && (limit.Independent() || limit.Concurrent()) {
+			return false
+		}
+	}
+	return true
 }
