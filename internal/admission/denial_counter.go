@@ -103,12 +103,13 @@ func (c *DenialCounter) decrement(account uint64) Denials {
 	return before
 }
 
+// currentLocked returns an account's count. An expired count loses its ID too, because expiry does
+// not mean that the account is empty: the count of a block without an end expires at once.
 func (c *DenialCounter) currentLocked(account uint64) denialCount {
-	count := c.counts[account]
-	if !time.Now().Before(count.expiresAt) {
-		count.denials = 0
+	if !time.Now().Before(c.counts[account].expiresAt) {
+		delete(c.counts, account)
 	}
-	return count
+	return c.counts[account]
 }
 
 func (c *DenialCounter) export(count denialCount) Denials {

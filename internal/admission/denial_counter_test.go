@@ -40,6 +40,19 @@ func TestDenialsIDShowsLostDenials(t *testing.T) {
 	}
 }
 
+// TestExpiryChangesDenialsID: the count of a block without an end expires at once. A caller took
+// its denial for refunded, and so refunded an admitted request for each blocked one.
+func TestExpiryChangesDenialsID(t *testing.T) {
+	c, r := NewDenialCounter(), Request{Budget: "b"}
+	block := func(context.Context, Request) Decision { return Decision{Outcome: Denied} }
+	_, first := c.Decide(t.Context(), r, block)
+	expired := c.decrement(c.accountHash(r))
+	_, second := c.Decide(t.Context(), r, block)
+	if expired != (Denials{}) || second.ID == first.ID {
+		t.Errorf("got %+v and %+v after %+v, want no count and a new ID", expired, second, first)
+	}
+}
+
 func TestSlowAdmissionKeepsLaterDenials(t *testing.T) {
 	c, r := NewDenialCounter(), Request{Budget: "b"}
 	c.Decide(t.Context(), r, func(ctx context.Context, r Request) Decision {
