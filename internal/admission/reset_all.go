@@ -32,7 +32,8 @@ type ResetProgress struct {
 }
 
 // ResetAll resets every key of the inline limits with the name r.Budget or, if r.Limit is set, of
-// those with its kind and period. It is not atomic. The caller needs the permission to change them.
+// those with its kind, period and alignment. It is not atomic. The caller needs the permission to
+// change them.
 func (s *Service) ResetAll(ctx context.Context, r Request) (ResetProgress, Decision) {
 	began, d := s.now(), Decision{Outcome: Allowed}
 	progress, err := s.resetAll(ctx, r)
@@ -77,15 +78,19 @@ func (r Request) selects(b budget.Budget) (selected, isCount bool) {
 	if !inline.Is(b) || b.Limits[0].Concurrent() {
 		return false, false
 	}
-	kind, per := b.Limits[0].Kind, b.Limits[0].Per
-	if dir, _ := path.Split(b.Name); dir != r.Budget+"/" {
-		kind = budget.KindWindow
-		per, isCount = firsthit.ParseNamespace(r.Budget, dir[:len(dir)-1])
+	l := b.Limits[0]
+	dir, _ := path.Split(b.Name)
+	namespace := dir[:len(dir)-1]
+	// With r.Limit, r.Budget already includes the zone.
+	if namespace != r.Budget && (r.Limit != nil || namespace != InlineNamespace(r.Budget, l.Zone)) {
+		l.Kind = budget.KindWindow
+		l.Per, isCount = firsthit.ParseNamespace(r.Budget, namespace)
 	}
-	if r.Limit == nil {
-		return per != 0, isCount
+	if l.Per == 0 || r.Limit == nil {
+		return l.Per != 0, isCount
 	}
-	return per != 0 && per == r.Limit.Per && kind == cmp.Or(r.Limit.Kind, budget.KindWindow), isCount
+	return l.Per == r.Limit.Per && l.Align == r.Limit.Align &&
+		l.Kind == cmp.Or(r.Limit.Kind, budget.KindWindow), isCount
 }
 
 // resetKeys resets up to most keys of a budget that have usage, and returns their number.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -46,10 +45,7 @@ func (b *inlineLimit) addTo(r *admission.Request) (err error) {
 			return err
 		}
 	}
-	// An inline budget's name has the calendar unit, but not the zone, and cannot contain "+".
-	if l.Zone != "" && l.Zone != budget.UTCZone && r.Budget != "" {
-		r.Budget += "/" + strings.ReplaceAll(l.Zone, "+", "_plus_")
-	}
+	r.Budget = admission.InlineNamespace(r.Budget, l.Zone)
 	r.Limit, r.FirstHit, r.CountDenied = &l, b.FirstHit, b.CountDenied
 	return nil
 }
