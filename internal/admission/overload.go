@@ -19,9 +19,6 @@ const maxBatchGoroutines = 2048
 
 var batchGoroutines atomic.Int64
 
-var errTooManyWaiting = errs.Errorf(client.ErrOverloaded,
-	"too many requests are waiting or hold slots")
-
 // longRequests counts the requests that may wait or hold.
 type longRequests struct {
 	limit int64 // 0: there is none
@@ -46,7 +43,7 @@ func (s *Service) runLong(ctx context.Context, r Request, h handler) Decision {
 	d := s.resolveAndCall(ctx, r, h)
 	exhausted := errors.Is(d.Err, client.ErrDenied) && !errors.Is(d.Err, client.ErrBlocked)
 	if waits && (exhausted || d.Outcome == Unavailable && !r.EndOnOutage) {
-		return rejection(errTooManyWaiting)
+		return rejection(errs.ErrTooManyWaiting)
 	}
 	return d
 }
@@ -56,7 +53,7 @@ func (s *Service) runLong(ctx context.Context, r Request, h handler) Decision {
 func (s *Service) shedHold(r Request, held *holding, d Decision) Decision {
 	held.release()
 	s.handles.unclaim(held.owner)
-	shed := s.finalFor(held.entry.limiterFor(r), rejection(errTooManyWaiting))
+	shed := s.finalFor(held.entry.limiterFor(r), rejection(errs.ErrTooManyWaiting))
 	if shed.Outcome == Allowed {
 		shed.Quota = d.Quota
 	}

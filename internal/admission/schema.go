@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission/errs"
 	"github.com/leased-io/leased/internal/limiter/confirmed"
@@ -83,7 +82,7 @@ func (r Request) checkComplete(names func() []string) error {
 	}
 	for _, name := range names() {
 		if _, found := r.Cost[name]; !found {
-			return errs.Errorf(client.ErrInvalid, "cost: is incomplete, must name %q of budget %q",
+			return errs.Errorf(errs.ErrIncompleteCost, "cost: is incomplete, must name %q of budget %q",
 				name, r.Budget)
 		}
 	}

@@ -14,6 +14,10 @@ var (
 	ErrOutage = fmt.Errorf("%w: it does not respond", client.ErrUnavailable)
 	// ErrSlow is the error of a call that has timed out although the cluster responds.
 	ErrSlow = Errorf(client.ErrOverloaded, "the cluster responds, but has not decided in time")
+	// ErrTooManyWaiting is the error of a request that cannot wait or hold slots, because too many do.
+	ErrTooManyWaiting = Errorf(client.ErrOverloaded, "too many requests are waiting or hold slots")
+	// ErrIncompleteCost is matched by the error of a cost that must name all metrics, and does not.
+	ErrIncompleteCost = Errorf(client.ErrInvalid, "cost: is incomplete")
 	// ErrOwnCredentials is matched by the error of a caller that cannot be authorized, because the
 	// cluster rejects the service's token or certificate.
 	ErrOwnCredentials = Errorf(client.ErrNotAllowed, "the agent's own credentials do not work")

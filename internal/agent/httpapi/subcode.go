@@ -3,7 +3,6 @@ package httpapi
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/internal/admission"
@@ -19,17 +18,13 @@ const subcodeOther = "other"
 // subcodeOf returns the subcode of a decision that is not allowed. A denial has none.
 func subcodeOf(d *admission.Decision) string {
 	is := func(target error) bool { return errors.Is(d.Err, target) }
-	// Package admission exports no sentinel for two of its errors. TestSubcodes covers both.
-	isLocal := func(prefix string) bool {
-		return errs.IsLocal(d.Err) && strings.HasPrefix(d.Err.Error(), "leased: "+prefix)
-	}
 	_, badCost := errors.AsType[*cost.Error](d.Err)
 	switch o := d.Outcome; {
 	case o == admission.Denied:
 		return ""
 	case o == admission.Unavailable && (is(context.Canceled) || is(errs.ErrClosed)):
 		return "shutting_down"
-	case o == admission.Overloaded && (is(overload.Err) || isLocal("too many requests")):
+	case o == admission.Overloaded && (is(overload.Err) || is(errs.ErrTooManyWaiting)):
 		return "queue_full"
 	case o == admission.Overloaded && (is(errs.ErrSlow) || isUndecided(d.Err)):
 		return "cluster_slow"
@@ -39,7 +34,7 @@ func subcodeOf(d *admission.Decision) string {
 		return "invalid_cost"
 	case is(client.ErrCost):
 		return "slot_mismatch"
-	case isLocal("cost: is incomplete"):
+	case is(errs.ErrIncompleteCost):
 		return "incomplete_cost"
 	}
 	return subcodeOther
