@@ -20,7 +20,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from ._errors import Invalid
-from ._io import HAS_POLL, BlockingIO, is_ready
+from ._io import BlockingIO, is_ready
 
 if sys.platform != "win32":
     import resource
@@ -210,7 +210,7 @@ class Connection:
     def is_readable(self, timeout: float) -> bool:
         """Is `is_ready` for an established connection, whose poll object is worth keeping."""
         if self._poll is None:
-            if not HAS_POLL:
+            if not hasattr(select, "poll"):
                 return is_ready(self.sock, False, timeout)
             poll = select.poll()
             poll.register(self.sock, select.POLLIN)

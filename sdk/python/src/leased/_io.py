@@ -26,7 +26,6 @@ Each needs a connection, so a gather() of thousands of calls would exhaust the f
 """
 
 _POLL_INTERVAL = 0.002
-HAS_POLL = hasattr(select, "poll")
 
 
 def run(coroutine: Coroutine[Any, Any, T]) -> T:
@@ -41,7 +40,8 @@ def run(coroutine: Coroutine[Any, Any, T]) -> T:
 
 def is_ready(sock: socket.socket, write: bool, timeout: float) -> bool:
     """Block until a socket is readable or writable, or has failed."""
-    if HAS_POLL:  # select() fails for descriptors above 1023
+    # select() fails for descriptors above 1023. eventlet can remove poll() after this import.
+    if hasattr(select, "poll"):
         poll = select.poll()
         poll.register(sock, select.POLLOUT if write else select.POLLIN)
         return bool(poll.poll(timeout * 1000))

@@ -66,7 +66,7 @@ def test_random_requests(strategy, url, unique, monkeypatch):
     assert history(url) == want
 
 
-def test_one_command_blocks_a_caller_on_every_route(start_leased_agent):
+def test_one_command_finds_or_blocks_a_caller_on_every_route(start_leased_agent):
     agent = start_leased_agent()
     app, _limiter = create_app(agent.url, "limits", application_limits=["1000/hour"])
     cluster = re.search(r"cluster (\S+:\d+)", agent.output)[1]
@@ -81,3 +81,5 @@ def test_one_command_blocks_a_caller_on_every_route(start_leased_agent):
     assert statuses("ann") == {200}
     key("block", "limits/window-per-1h:inline", "LIMITER/bob/global/1000/1/hour")
     assert (statuses("ann"), statuses("bob")) == ({200}, {429})
+    found = key("list", "limits/window-per-1d:inline", "--prefix", "LIMITER/ann/")
+    assert "LIMITER/ann/default/3/1/day" in found and "LIMITER/ann/cost/7/1/day" in found

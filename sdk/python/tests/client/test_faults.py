@@ -324,3 +324,10 @@ def test_the_timeout_of_a_signal_handler_does_not_fail_open(serve, monkeypatch):
             leased.Client(serve(None).url, fail_open=True).budget("b").decide()
     finally:
         signal.signal(signal.SIGUSR1, previous)
+
+
+def test_calls_work_after_select_poll_is_removed(client, name, monkeypatch):
+    """eventlet.monkey_patch() removes it, possibly after this package was imported."""
+    monkeypatch.delattr("select.poll")
+    budget = client.budget(name, limits=hourly(requests=2))
+    assert [budget.decide().allowed for _ in range(3)] == [True, True, False]
