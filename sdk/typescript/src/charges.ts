@@ -45,9 +45,18 @@ interface Denials {
 }
 
 /**
+ * Whose refunds a key's denials absorb:
+ *
+ * - `own`: those of this store's denied requests, which the middleware normally refunds.
+ * - `any`: every refund, as in a counter that includes denied requests.
+ * - `none`: no refund, because each one is known to be for an admitted request.
+ */
+export type Absorption = "own" | "any" | "none";
+
+/**
  * Charges the requests of a store, and refunds them by key. A refund takes the first of these that
- * exists: a denial, which charged nothing; the key's newest reservation; any usage of the key,
- * which the agent credits. A credit is audited and costs more, so it is the last resort. @internal
+ * exists: a denial that absorbs it; the key's newest reservation; any usage of the key, which the
+ * agent credits. A credit is audited and costs more, so it is the last resort. @internal
  */
 export class Charges {
   /** In order of age. */
@@ -56,10 +65,9 @@ export class Charges {
   readonly #refundsInFlight = new Map<string, Promise<void>>();
   readonly #queues = new Map<string, { last: Promise<unknown>; calls: number }>();
 
-  /** `refundsDenied` says that the middleware normally calls `decrement` for a denied request. */
   constructor(
     private readonly windowMs: number,
-    private readonly refundsDenied: boolean,
+    private readonly absorption: Absorption,
   ) {}
 
   /** Charges a request. With a placement, the charge is a reservation that `refund` can cancel. */
@@ -77,7 +85,7 @@ export class Charges {
     const wasEmpty = remaining === limit - 1; // after a reset, or in a new window
     const latestAt = this.#denials.get(key)?.latestAt ?? Infinity;
     const obsolete = latestAt <= sentAt - (wasEmpty ? 0 : RESPONSE_MS);
-    if (obsolete && !this.refundsDenied) this.#denials.delete(key);
+    if (obsolete && this.absorption !== "own") this.#denials.delete(key);
     if (placement) this.#track({ key, reservation: new Reservation(grant, undefined), sentAt });
     return grant;
   }
@@ -130,16 +138,16 @@ export class Charges {
   }
 
   async #refund(budget: Budget, key: string, previous: Promise<void> | undefined): Promise<void> {
-    const denials = this.#currentDenials(key);
+    const denials = this.absorption === "none" ? undefined : this.#currentDenials(key);
     if (denials) denials.count--;
-    if (denials || !this.refundsDenied) {
+    if (denials || this.absorption === "any") {
       // Another process may have denied the key. Its denials keep the account full, as in Redis.
       const response = await sendRefund(budget, key, true).catch(() => undefined);
       if (response?.refunded) return;
       // A denied request must never refund an admitted one. This store's denials are void only if
       // the agent's count still exists, and other refunds have taken them.
       const taken = denials?.id !== undefined && response?.denials_id === denials.id;
-      if (denials && (this.refundsDenied || !taken)) return;
+      if (denials && (this.absorption === "own" || !taken)) return;
     }
     const index = this.#open.findLastIndex((open) => open.key === key);
     const [open] = index < 0 ? [] : this.#open.splice(index, 1);

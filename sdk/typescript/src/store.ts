@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 
 import type { Budget } from "./budget.js";
-import { Charges, COUNT_DENIALS, type CountedBody } from "./charges.js";
+import { type Absorption, Charges, COUNT_DENIALS, type CountedBody } from "./charges.js";
 import { Client } from "./client.js";
 import { type Count, Counter, DENIED, HEADROOM } from "./counter.js";
 import { type Decision, decisionOf, retryDelay } from "./decision.js";
@@ -29,6 +29,9 @@ export interface MiddlewareOptions {
   skipFailedRequests?: boolean;
   skipSuccessfulRequests?: boolean;
   passOnStoreError?: boolean;
+  statusCode?: number;
+  handler?: unknown;
+  requestWasSuccessful?: unknown;
 }
 
 /** A client's usage, as express-rate-limit expects it. */
@@ -45,6 +48,9 @@ const MAX_KEY_BYTES = 256;
 const OVERLOAD_RETRY_MS = 1_000;
 /** Ends a reset of all keys that the traffic keeps ahead of. */
 const MAX_RESET_CALLS = 2_000;
+/** The middleware does not export its default callbacks, so they are recognized by their source. */
+const DEFAULT_HANDLER = /^async handler\([^)]*\)\s*\{\s*[\w$]+\.status\([\w$]+\.statusCode\)[;,]/;
+const DEFAULT_SUCCESS_TEST = /^\([\w$]+, ?([\w$]+)\) ?=> ?\1\.statusCode ?< ?400$/;
 
 /** A store for express-rate-limit and express-slow-down. Each middleware needs its own. */
 export class LeasedStore {
@@ -58,7 +64,7 @@ export class LeasedStore {
   /** Counts the requests if only the middleware knows the limit. */
   #counter: Counter | undefined;
   readonly #firstHit = new FirstHit();
-  #charges = new Charges(0, false);
+  #charges = new Charges(0, "any");
 
   constructor(options: StoreOptions) {
     checkOptions(options, ["name", "client", "kind", "budget"]);
@@ -72,7 +78,7 @@ export class LeasedStore {
   /** Receives the middleware's options. */
   init(options: MiddlewareOptions): void {
     this.#middleware = options;
-    this.#charges = new Charges(options.windowMs, Boolean(options.skipFailedRequests));
+    this.#charges = new Charges(options.windowMs, this.#absorption(options));
     this.#open();
     const { budget, name, kind = "window" } = this.#options;
     this.prefix = `${budget?.name ?? [name, this.#kind, options.windowMs].join("/")}:`;
@@ -224,6 +230,16 @@ export class LeasedStore {
     return this.#limit === undefined || (this.#limit === 0 && kind === "bucket") ? "window" : kind;
   }
 
+  /**
+   * `decrement` does not say which request it refunds. Denials absorb refunds in a named fixed
+   * window, as in `MemoryStore`, and elsewhere unless the middleware never refunds a denied request.
+   */
+  #absorption(options: MiddlewareOptions): Absorption {
+    if (options.skipFailedRequests) return "own";
+    if (this.#kind === "window" && !this.#options.budget) return "any";
+    return options.skipSuccessfulRequests && deniedRequestsFail(options) ? "none" : "any";
+  }
+
   /** Where the charge of a request is reserved, if the middleware may refund it. */
   get #placement(): "local" | "durable" | undefined {
     const { skipFailedRequests, skipSuccessfulRequests } = this.#middleware ?? {};
@@ -238,6 +254,15 @@ export class LeasedStore {
     const amount = this.#limit === 0 ? limit : (this.#limit ?? limit);
     return remaining === undefined ? 0 : Math.max(0, amount - remaining);
   }
+}
+
+/** Reports whether the middleware is certain to count every denied request as failed. */
+function deniedRequestsFail(options: MiddlewareOptions): boolean {
+  return (
+    (options.statusCode ?? 0) >= 400 &&
+    DEFAULT_HANDLER.test(String(options.handler)) &&
+    DEFAULT_SUCCESS_TEST.test(String(options.requestWasSuccessful))
+  );
 }
 
 function hitsOf({ count, resetMs }: Count): Hits {

@@ -8,6 +8,7 @@ import { test } from "node:test";
 
 import express from "express";
 import { MemoryStore, rateLimit } from "express-rate-limit";
+import { rateLimit as rateLimit7 } from "express-rate-limit-7";
 import { LeasedStore } from "leased";
 
 import {
@@ -111,6 +112,69 @@ test("a denied request still counts after another is refunded, as in MemoryStore
     await slow;
     assert.deepEqual(await statuses(200, 200, 200), [429, 429, 429]);
   }
+});
+
+/** Returns stores that allow `limit` requests an hour, without being a named fixed window. */
+function otherStores(t, limit) {
+  const limits = [hourly(limit)];
+  const budget = connect(t, agent.url).budget(uniqueName(), { keyed: true, limits });
+  const named = ["sliding", "bucket"].map((kind) => newStore(t, { kind }));
+  return [...named, new LeasedStore({ budget })];
+}
+
+test("denials absorb no refunds of successful requests outside a named fixed window", async (t) => {
+  for (const middleware of [rateLimit, rateLimit7]) {
+    for (const store of otherStores(t, 5)) {
+      middleware({ store, windowMs: HOUR_MS, limit: 5, skipSuccessfulRequests: true });
+      for (let round = 0; round < 3; round++) {
+        const hits = await Promise.all(Array.from({ length: 10 }, () => store.increment("ann")));
+        const admitted = hits.filter(({ totalHits }) => totalHits <= 5);
+        assert.equal(admitted.length, 5, `${store.prefix} round ${round}`);
+        await Promise.all(admitted.map(() => store.decrement("ann")));
+      }
+    }
+  }
+});
+
+test("a successful request right after a denial is refunded", async (t) => {
+  const now = performance.now();
+  t.mock.method(performance, "now", () => now);
+  const name = uniqueName();
+  const [store, other] = [0, 1].map(() => newStore(t, { name, kind: "sliding" }));
+  const { statuses } = await serve(t, { store, skipSuccessfulRequests: true });
+  other.init({ windowMs: HOUR_MS, limit: 2, skipFailedRequests: true });
+  await other.increment("ann");
+  assert.deepEqual(await statuses(401, 200), [401, 429]);
+  await other.decrement("ann");
+  assert.deepEqual(await statuses(200, 200, 401, 200), [200, 200, 401, 429]);
+});
+
+test("a denied request that counts as successful refunds no failed request", async (t) => {
+  for (const options of [
+    { requestWasSuccessful: (_, response) => response.statusCode !== 401 },
+    { handler: (_, response) => response.sendStatus(204) },
+    { statusCode: 204 },
+  ]) {
+    for (const store of otherStores(t, 2)) {
+      const { statuses } = await serve(t, { store, skipSuccessfulRequests: true, ...options });
+      const denied = options.requestWasSuccessful ? 429 : 204;
+      assert.deepEqual(await statuses(401, 401, 401, 401), [401, 401, denied, denied]);
+    }
+  }
+});
+
+test("a blocked request that counts as successful refunds no failed request", async (t) => {
+  const name = uniqueName();
+  const store = newStore(t, { name });
+  store.init({ windowMs: HOUR_MS, limit: 2, skipSuccessfulRequests: true });
+  const operate = (verb) =>
+    leased("key", verb, `${name}/window-per-1h:inline`, "ann", "--endpoints", agent.node);
+  await store.increment("ann");
+  await operate("block");
+  assert.ok((await store.increment("ann")).totalHits > 2);
+  await store.decrement("ann");
+  await operate("unblock");
+  await eventually(async () => (await store.get("ann")).totalHits, 1);
 });
 
 test("a request does not overtake the refund of the previous one", async (t) => {
@@ -280,12 +344,12 @@ test("an operator's reset, override, block and shadow mode apply", async (t) => 
   ]) {
     const name = uniqueName();
     const options = { store: newStore(t, { name, kind }), limit, skipSuccessfulRequests: true };
-    const { statuses, hits, limiter } = await serve(t, options);
+    const { statuses, hits } = await serve(t, options);
     const budget = `${name}/${kind}-per-1h:inline`;
     const operate = (group, verb, ...args) =>
       leased(group, verb, budget, ...args, "--endpoints", agent.node);
     assert.deepEqual(await statuses(401, 401, 401, 401), [401, 401, 429, 429]);
-    await (kind === "window" ? limiter.resetKey("ann") : operate("key", "reset", "ann"));
+    await operate("key", "reset", "ann");
     await hits(0);
     await eventually(() => statuses(200), [200]);
     assert.deepEqual(await statuses(200, 200, 200), [200, 200, 200]);
