@@ -270,8 +270,8 @@ paths:
       summary: Subtract one request from an account
       description: >-
         Subtracts a denial that the agent has counted. If there is none, it gives one credit to each
-        of the budget's own limits that has usage, which needs the permissions of `/v1/reset`. It is
-        not idempotent.
+        of the budget's own limits that has usage, except fixed windows without `first_hit`. That
+        needs the permissions of `/v1/reset`. It is not idempotent.
       requestBody:
         required: true
         content:
@@ -296,8 +296,9 @@ paths:
       operationId: resetAll
       summary: Cancel the usage of all keys of limits in requests
       description: >-
-        Resets up to 512 accounts of the limits with the name `budget`. `limit` selects one kind and
-        period. The caller and the agent both need the permission `change` for `NAME/*`.
+        Resets up to 512 accounts of the limits with the name `budget`. `limit` selects one kind,
+        period, alignment and zone. The caller and the agent both need the permission `change` for
+        `NAME/*`.
       requestBody:
         required: true
         content:
