@@ -232,7 +232,7 @@ export class LeasedStore {
 
   /**
    * `decrement` does not say which request it refunds. Denials absorb refunds in a named fixed
-   * window, as in `MemoryStore`, and elsewhere unless the middleware never refunds a denied request.
+   * window, as in `MemoryStore`, and elsewhere if the middleware may refund a denied request.
    */
   #absorption(options: MiddlewareOptions): Absorption {
     if (options.skipFailedRequests) return "own";
