@@ -15,10 +15,10 @@ type dateTime struct {
 	longYear  bool   // a number has four digits
 	month     int    // if it is written as a name
 
-	clock, offset       time.Duration
-	hasClock, hasOffset bool
-	hasSeconds          bool
-	zoneName            []byte // an abbreviation other than UTC
+	clock, offset           time.Duration
+	hasClock, hasOffset     bool
+	hasSeconds, hasFraction bool
+	zoneName                []byte // an abbreviation other than UTC
 }
 
 // dateWords maps the names of months to their numbers, and words without information to 0.
@@ -110,7 +110,7 @@ func (d *dateTime) scanClock(text []byte) int {
 	if d.hasSeconds = count == 3; d.hasSeconds && n < len(text) && (text[n] == '.' || text[n] == ',') {
 		digits := countDigits(text[n+1:])
 		d.clock += time.Duration(nanoseconds(text[n+1:][:digits]))
-		n += 1 + digits
+		n, d.hasFraction = n+1+digits, digits > 0
 	}
 	return n
 }

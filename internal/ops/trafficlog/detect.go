@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-
-	"github.com/leased-io/leased/internal/ops/textfile"
 )
 
 const formatHint = "want the access log of a web server or load balancer, JSON objects, or CSV " +
@@ -43,51 +41,6 @@ type layout struct {
 
 func (l *layout) isJSON() bool { return l.Format == FormatJSON || l.Format == FormatGateway }
 
-// census counts the lines of a sample that look like each format.
-type census struct {
-	lines, objects int
-	matches        map[*lineFormat]int
-	w3c            bool
-	first          string // an excerpt of the first line
-}
-
-func (c *census) hasText() bool { return c.w3c || len(c.matches) > 0 }
-
-func takeCensus(in *input, formats []*lineFormat, u *unwrapper) census {
-	c := census{matches: map[*lineFormat]int{}}
-	var cells [][]byte
-	for _, f := range formats {
-		cells = append(cells, make([][]byte, max(0, len(f.fields)-len(cells)))...)
-	}
-	for lines := in.scanSample(textfile.ScanLines); lines.Scan() && !c.w3c; {
-		line := bytes.TrimSpace(lines.record())
-		if len(line) == 0 {
-			continue
-		}
-		if c.lines++; c.lines == 1 {
-			c.first = excerpt(line)
-		}
-		if payload := u.payload(line); bytes.HasPrefix(payload, []byte("{")) {
-			if objectEnd(payload) == len(payload) {
-				c.objects++
-			}
-		} else if bytes.HasPrefix(payload, []byte(w3cFields)) {
-			c.w3c = true
-		} else if f := findFormat(formats, withoutLineNumber(line, payload), u, cells); f != nil {
-			c.matches[f]++
-		}
-	}
-	return c
-}
-
-// withoutLineNumber lets the output of grep -n be detected, so that its error names the cause.
-func withoutLineNumber(line, payload []byte) []byte {
-	if hasLineNumber(payload[:wordLength(payload)]) {
-		return payload[countDigits(payload)+1:]
-	}
-	return line
-}
-
 // candidates returns the line formats that the options allow.
 func candidates(o Options) ([]*lineFormat, error) {
 	if o.Pattern != "" {
@@ -111,7 +64,8 @@ func detect(in *input, o Options) (layout, error) {
 	}
 	u := newUnwrapper(in.sample, o.Pattern != "")
 	c := takeCensus(in, formats, u)
-	if u.envelope != nil && c.objects == 0 && (o.Format == FormatJSON || !c.hasText()) {
+	if u.envelope != nil && (c.objects == 0 || c.hasTimeOnlyInEnvelope(o.TimeField)) &&
+		(o.Format == FormatJSON || !c.hasText()) {
 		// The objects are themselves the requests.
 		u.envelope = nil
 		c = takeCensus(in, formats, u)
@@ -123,8 +77,14 @@ func detect(in *input, o Options) (layout, error) {
 	start := jsonStart.Find(in.sample)
 	multiline := start != nil && (bytes.Contains(start, []byte("[")) || countLines(start) > 0 ||
 		c.objects == 0 && !c.hasText())
+	l, ok := csvLayout(in, o.TimeField)
 	switch auto := o.Format == "" || o.Format == "auto"; {
-	case len(formats) == 1 || auto && c.matches[best] > c.objects && !c.w3c:
+	case len(formats) == 1:
+		return textLayout(in, best, u), nil
+	case auto && ok && start == nil && !c.w3c &&
+		countTimedRows(in, l) >= max(1, c.matches[best], c.objects):
+		return l, nil // a cell may contain a log line or an object
+	case auto && c.matches[best] > c.objects-c.messages && !c.w3c:
 		return textLayout(in, best, u), nil
 	case o.Format == FormatW3C || auto && c.w3c:
 		return textLayout(in, w3cFormat(), u), nil
@@ -133,7 +93,6 @@ func detect(in *input, o Options) (layout, error) {
 	case auto && (start != nil || c.objects > 0):
 		return jsonLayout(in, "", multiline, u), nil
 	}
-	l, ok := csvLayout(in, o.TimeField)
 	switch {
 	case bytes.IndexByte(in.sample, 0) >= 0 && len(timeFields(l.Fields, o.TimeField)) == 0:
 		return l, errors.New("the file is not UTF-8, UTF-16 or Windows-1252 text")

@@ -4,7 +4,8 @@ import "slices"
 
 // Parts of the patterns below. docs/reference/log-formats.md describes the syntax.
 const (
-	commonLog = ` ${user:user} [$time] "$request" ${status:status} $bytes`
+	commonRequest = ` [$time] "$request" ${status:status} $bytes`
+	commonLog     = ` ${user:user}` + commonRequest
 
 	elbLog = `${time:timestamp} $elb ${ip:endpoint} $target ${request_processing_time:number} ` +
 		`${target_processing_time:number} ${response_processing_time:number} $status ` +
@@ -61,6 +62,9 @@ var lineFormats = []*lineFormat{
 		`$ip - - -`+commonLog,
 		`$ip $host -`+commonLog,
 		`$host - $ip -`+commonLog,
+		`$ip - $_ -`+commonLog,
+		`$ip - ${forwarded_for:address} -`+commonRequest,
+		`$ip - ${_:text}`+commonRequest,
 		`${ip:hostname} -`+commonLog, // HostnameLookups, a Unix socket or an anonymized log
 		`$host ${ip:hostname} -`+commonLog),
 }

@@ -71,6 +71,10 @@ var balancerLogs = map[string]struct{ format, lines, fields, want string }{
 		"192.0.2.1|shop.example|u"},
 	"old ingress-nginx": {"combined", "10.0.0.1 - [192.0.2.1] - -" + request, "ip forwarded_for user",
 		"10.0.0.1|192.0.2.1|"},
+	"host as user": {"combined", "192.0.2.1 - shop.example -" + request, "ip", "192.0.2.1"},
+	"forwarded as user": {"combined", "10.0.0.1 - 192.0.2.1, 10.0.0.2 -" + request,
+		"ip forwarded_for", "10.0.0.1|192.0.2.1"},
+	"request ID": {"combined", "192.0.2.1 - req123 - u" + request, "ip user", "192.0.2.1|u"},
 	"Traefik": {"combined", "192.0.2.1 - -" + request + ` 7 "web@docker" "http://10.0.0.2" 3ms`,
 		web + " extra2", webWant + "|web@docker"},
 }
@@ -157,10 +161,40 @@ func TestPatterns(t *testing.T) {
 	}
 }
 
+func TestDetectionOfMixedContent(t *testing.T) {
+	const (
+		stamp   = `{"time":"` + t1 + `",`
+		outer   = stamp + `"user":"outer","stream":"stdout","log":%q}`
+		docker  = stamp + `"stream":"stdout","log":%q}`
+		connect = "err Connect from 192.0.2.1:5 to x"
+	)
+	compose := func(object string) string {
+		return "web-1  | " + line1 + strings.Repeat("app-1  | "+object+"\n", 2)
+	}
+	for _, tc := range []struct{ text, want string }{
+		{compose(stamp + `"user":"app"}`), "b"},
+		{compose(`{"t":{"$date":"` + t1 + `"},"msg":"x"}`), "b"},
+		{compose(stamp + `"user":"app","request_method":"GET"}`), "app"},
+		{"time,user,msg\n" + t1 + ",csv," + connect + "\n" + t1 + ",csv,ok", "csv"},
+		{"time,user,msg\n" + t1 + ",csv," + connect, "csv"},
+		{"time | user | meta\n" + t1 + ` | csv | {"a":1}`, "csv"},
+		{"app-1  | time\nweb-1  | " + line1, "b"},
+		{wrap(outer, `{"path":"/"}`), "outer"},
+		{wrap(outer, stamp+`"user":"inner"}`), "inner"},
+		{wrap(docker, `{"user":"inner"}`), "inner"},
+	} {
+		if got := result(tc.text, "user", Options{}); !strings.HasPrefix(got, t1+"|"+tc.want) {
+			t.Errorf("%s: got %s, want the user %s", tc.text, got, tc.want)
+		}
+	}
+}
+
 func TestResolution(t *testing.T) {
-	for times, want := range map[string]string{"09:26": "1m0s", "09:26:00": "1s",
-		"09:26 09:26:53": "1s", "09:26:53 09:26:53.5": "0s"} {
-		text := "time,user" + replace(" "+times+",a", " ", ",a\n2025-03-14T")[2:]
+	for times, want := range map[string]string{"time @09:26": "1m0s", "time @09:26:00": "1s",
+		"time @09:26 @09:26:53": "1s", "time @09:26:53 @09:26:53.5": "0s", "time @09:26:53.000Z": "0s",
+		"time_s 0 1": "1s", "time_ms 0 1000": "0s", "time 1741944413.000": "0s",
+		"time 1741944413000": "0s"} {
+		text := replace(times+" ", " ", ",user\n", "@", "2025-03-14T")
 		r := must(Open([]string{"-"}, strings.NewReader(text), Options{}))
 		if got := fmt.Sprint(must(r.Next()).Resolution); got != want {
 			t.Errorf("%s: got %s, want %s", times, got, want)

@@ -195,7 +195,7 @@ func (s *source) readTime(cells [][]byte) (int64, *lineError) {
 // minute, because scheduled clients do send their requests on the minute.
 func (s *source) resolution() time.Duration {
 	switch {
-	case s.fractions:
+	case s.fractions || s.times.sawFraction:
 		return 0
 	case s.times.sawSeconds:
 		return time.Second

@@ -62,6 +62,7 @@ type timeParser struct {
 
 	sawLocal, sawZoned, sawRelative bool
 	sawSeconds                      bool // a time was not written as hours and minutes
+	sawFraction                     bool // a time was written with a fraction or in a unit below a second
 	sawRepeated                     bool // a wall-clock time had two meanings
 
 	direction    int64 // 1: oldest first; -1: newest first; 0: unknown
@@ -157,7 +158,21 @@ func (p *timeParser) parseNumber(text []byte) (int64, *lineError) {
 			return 0, problem
 		}
 	}
+	p.sawFraction = p.sawFraction || unit < int64(time.Second) || hasFraction(text, whole)
 	return n*unit + nanoseconds(fraction)*unit/int64(time.Second), nil
+}
+
+// hasFraction reports whether the text of a number has a decimal mark after its whole part.
+func hasFraction(text, whole []byte) bool {
+	digits := 0
+	for _, c := range text {
+		if isDigit(c) {
+			digits++
+		} else if (c == '.' || c == ',') && digits >= len(whole) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkRelative rejects a relative time such as 1,500, which may be 1.5 or 1500.
@@ -199,6 +214,7 @@ func (p *timeParser) parseDate(text []byte) (int64, *lineError) {
 	if year < minYear || year > maxYear || month < 1 || month > 12 || midnight.Day() != day {
 		return 0, errTime
 	}
+	p.sawFraction = p.sawFraction || d.hasFraction
 	if p.sawSeconds = p.sawSeconds || d.hasSeconds; !d.hasOffset {
 		return p.inZone(midnight.Add(d.clock), d.zoneName)
 	}
