@@ -103,28 +103,32 @@ var (
 )
 
 const (
-	// minCounterSteps increases are needed to take a field for a counter.
-	minCounterSteps = 5
+	// minIncrements is the number of increments by one that identify a counter.
+	minIncrements = 5
 	// maxCounterKeys bounds the keys whose last value is kept.
 	maxCounterKeys = 1000
 )
 
-// countAdvisor tells a number of requests from a counter, such as Traefik's RequestCount.
+// countAdvisor recommends a numeric field as the number of requests, unless it is a counter that
+// increments by one, for the whole log or for each key.
 type countAdvisor struct {
 	name  string
 	field int
 	seed  maphash.Seed
 
-	last             map[uint64]int64 // by the hash of a key
-	previous         int64            // of any key
-	steps, increases int64
-	several, invalid bool // a value was above 1, or was not a whole number
+	last                       map[uint64]int64 // by the hash of a key
+	previous                   int64            // of any key
+	numbers, texts, increments int64
+	several                    bool // a value was above 1
 }
 
 func (a *countAdvisor) observe(record *trafficlog.Record, r *request) {
 	text := record.Values[a.field]
-	if len(text) == 0 || len(bytes.Trim(text, "0123456789,")) > 0 {
-		a.invalid = true
+	if len(text) == 0 {
+		return
+	}
+	if len(bytes.Trim(text, "0123456789,.")) > 0 {
+		a.texts++
 		return
 	}
 	n, key := int64(scaled(bytes.ReplaceAll(text, []byte(","), nil), 0)), uint64(0)
@@ -135,17 +139,17 @@ func (a *countAdvisor) observe(record *trafficlog.Record, r *request) {
 	if known || len(a.last) < maxCounterKeys {
 		a.last[key] = n
 	}
-	if known || a.previous != n {
-		if a.steps++; known && n > last || !known && n > a.previous {
-			a.increases++
-		}
+	if known && n == last+1 || n == a.previous+1 {
+		a.increments++
 	}
+	a.numbers++
 	a.previous, a.several = n, a.several || n > 1
 }
 
 func (a *countAdvisor) advice(int64) string {
 	// Concurrent requests and restarts leave a counter partly out of order.
-	if a.invalid || !a.several || a.increases >= minCounterSteps && 4*a.increases >= 3*a.steps {
+	isCounter := a.increments >= minIncrements && 4*a.increments >= 3*a.numbers
+	if a.texts >= a.numbers || !a.several || isCounter {
 		return ""
 	}
 	return fmt.Sprintf("each line counted as one request, although the log has the field %[1]s. "+

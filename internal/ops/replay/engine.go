@@ -59,7 +59,7 @@ type engine struct {
 
 	requests, late int64
 	unrouted       tally
-	firstSkipped   atomic.Pointer[skippedRequest]
+	firstSkipped   *atomic.Pointer[skippedRequest] // shared with the engines of pipelines
 }
 
 // tally counts requests that have something in common, and keeps the first example.
@@ -100,7 +100,8 @@ func newEngine(files *budgetfile.Parsed, o Options) (*engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &engine{firstHit: o.FirstHit, filtered: len(o.Budgets) > 0}
+	e := &engine{firstHit: o.FirstHit, filtered: len(o.Budgets) > 0,
+		firstSkipped: new(atomic.Pointer[skippedRequest])}
 	if !o.Epoch.IsZero() {
 		e.epoch = budget.CalendarOf(o.Epoch)
 	}

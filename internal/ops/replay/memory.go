@@ -15,6 +15,8 @@ import (
 const (
 	// DefaultMaxKeys is the default of Options.MaxKeys: see docs/reference/system-limits.md.
 	DefaultMaxKeys = 1_000_000
+	// NoMaxKeys as Options.MaxKeys disables every check of keys and memory.
+	NoMaxKeys = math.MaxInt
 	// chargesPerKey bounds the average number of charges that accounts hold, each of 16 bytes.
 	chargesPerKey = 16
 
@@ -28,10 +30,10 @@ const (
 	maxKeysHint = "raise --max-keys if there is enough memory"
 )
 
-// memoryGuard passes requests to an engine until its state is too large.
+// memoryGuard passes requests to engines until their state is too large.
 type memoryGuard struct {
-	engine   *engine
-	levels   []*level
+	clock    *clock // of the last request
+	levels   []guardedLevel
 	maxKeys  int
 	root     fs.FS
 	caps     []memoryCap
@@ -39,24 +41,33 @@ type memoryGuard struct {
 	failure  atomic.Pointer[error]
 }
 
+// guardedLevel is a keyed level, and the clock of its engine.
+type guardedLevel struct {
+	*level
+	clock *clock
+}
+
 func newMemoryGuard(e *engine, maxKeys int) *memoryGuard {
-	g, seen := &memoryGuard{engine: e, maxKeys: maxKeys, root: os.DirFS("/")}, map[*level]bool{}
-	g.caps = findMemoryCaps(g.root)
+	g, seen := &memoryGuard{clock: &e.clock, maxKeys: maxKeys, root: os.DirFS("/")}, map[*level]bool{}
+	if maxKeys != NoMaxKeys {
+		g.caps = findMemoryCaps(g.root)
+	}
 	for _, t := range e.targets {
 		for _, lv := range t.levels {
 			if !seen[lv] && lv.budget.Keyed {
-				seen[lv], g.levels = true, append(g.levels, lv)
+				seen[lv], g.levels = true, append(g.levels, guardedLevel{lv, &t.engine.clock})
 			}
 		}
 	}
 	return g
 }
 
-func (g *memoryGuard) add(r *request) {
+func (g *memoryGuard) add(e *engine, r *request) {
 	if g.err() != nil {
 		return
 	}
-	g.engine.add(r)
+	g.clock = &e.clock
+	e.add(r)
 	if g.requests++; g.requests%keyCountRequests == 0 {
 		g.countKeys()
 	}
@@ -74,7 +85,7 @@ func (g *memoryGuard) err() error {
 }
 
 func (g *memoryGuard) fail(what, hint string) {
-	at := g.engine.calendar(g.engine.now).UTC().Format("2006-01-02 15:04:05 MST")
+	at := g.clock.calendar(g.clock.now).UTC().Format("2006-01-02 15:04:05 MST")
 	g.failure.CompareAndSwap(nil, new(fmt.Errorf("by %s, the log has %s: replay a shorter period or "+
 		"a part of the keys, select one budget with --budget, or %s", at, what, hint)))
 }
@@ -85,7 +96,8 @@ func (g *memoryGuard) countKeys() {
 		keys += len(lv.keys)
 	}
 	if keys > g.maxKeys {
-		largest := slices.MaxFunc(g.levels, func(a, b *level) int { return len(a.keys) - len(b.keys) })
+		largest := slices.MaxFunc(g.levels,
+			func(a, b guardedLevel) int { return len(a.keys) - len(b.keys) })
 		g.fail(fmt.Sprintf("more than %s (most in budget %q)", impact.Count(int64(g.maxKeys), "key"),
 			largest.budget.Name), maxKeysHint)
 	}
@@ -94,7 +106,7 @@ func (g *memoryGuard) countKeys() {
 	}
 	if limit := nearlyReached(g.root, g.caps); limit > 0 {
 		g.fail(fmt.Sprintf("too many keys (%d) for the process's memory limit of %d MiB", keys,
-			limit>>20), "raise that limit")
+			limit>>20), "raise that limit (--max-keys 0 disables this check)")
 	}
 }
 
@@ -106,8 +118,8 @@ func (g *memoryGuard) countCharges(limit int) {
 			for i := range k.accounts {
 				a := &k.accounts[i]
 				if lv.limits[i].base.spec.Kind != budget.KindBucket { // whose charges wait for a refill
-					a.charges.Expire(g.engine.now)
-					a.demand.Charges.Expire(g.engine.now)
+					a.charges.Expire(lv.clock.now)
+					a.demand.Charges.Expire(lv.clock.now)
 				}
 				charges += cap(a.charges.List) + cap(a.demand.Charges.List)
 			}

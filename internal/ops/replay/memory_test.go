@@ -21,7 +21,8 @@ func TestChargesAreFreedAndBounded(t *testing.T) {
 	send := func(keys int, gap time.Duration) {
 		for i := range 10 * keys {
 			at = at.Add(gap)
-			g.add(&request{start: at, labels: [][]byte{fmt.Append(nil, i/10)}, costs: []budget.Credits{1}})
+			g.add(e, &request{start: at, labels: [][]byte{fmt.Append(nil, i/10)},
+				costs: []budget.Credits{1}})
 		}
 	}
 	send(100, 5*time.Second)
@@ -53,6 +54,13 @@ func TestMemoryCaps(t *testing.T) {
 			"proc/self/statm":  {Data: fmt.Append(nil, pages(1000), pages(500), 0, 0, 0, pages(600), 0)}}
 		if got := nearlyReached(root, findMemoryCaps(root)); got != c.want {
 			t.Errorf("%s with %q: got %d, want %d", c.file, c.text, got, c.want)
+		}
+	}
+	for used, want := range map[int]int64{155: 0, 180: 200 << 20} {
+		root := fstest.MapFS{"proc/self/limits": {Data: fmt.Append(nil, "Max data size ", 200<<20)},
+			"proc/self/statm": {Data: fmt.Append(nil, pages(1800), pages(50), 0, 0, 0, pages(used), 0)}}
+		if got := nearlyReached(root, findMemoryCaps(root)); got != want {
+			t.Errorf("%d of 200 MiB: got %d, want %d", used, got, want)
 		}
 	}
 }

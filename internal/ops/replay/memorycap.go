@@ -17,10 +17,11 @@ const (
 )
 
 // The memory that a replay may allocate between two checks. The runtime reserves address space in
-// steps of 64 MiB.
+// steps of 64 MiB. The other margins are at most 1/marginDivisor of their limit.
 const (
 	residentMargin = 48 << 20
 	virtualMargin  = 96 << 20
+	marginDivisor  = 8
 )
 
 // memoryCap is a limit that Linux puts on the process, which would end it without a message.
@@ -38,16 +39,19 @@ func findMemoryCaps(root fs.FS) (caps []memoryCap) {
 		}
 		return ""
 	}
-	add := func(file, label string, margin int64, column int) {
+	add := func(file, label string, column int) {
 		if n, err := strconv.ParseInt(find(file, label+` *(\d+)`), 10, 64); err == nil {
+			margin := min(residentMargin, n/marginDivisor)
+			if column == statmSize {
+				margin = virtualMargin
+			}
 			caps = append(caps, memoryCap{n, margin, column})
 		}
 	}
-	add("proc/self/limits", "Max address space", virtualMargin, statmSize)
-	add("proc/self/limits", "Max data size", virtualMargin, statmData)
-	add(path.Join("sys/fs/cgroup", find("proc/self/cgroup", "0::(.*)"), "memory.max"), "",
-		residentMargin, statmResident)
-	add("sys/fs/cgroup/memory/memory.limit_in_bytes", "", residentMargin, statmResident) // version 1
+	add("proc/self/limits", "Max address space", statmSize)
+	add("proc/self/limits", "Max data size", statmData)
+	add(path.Join("sys/fs/cgroup", find("proc/self/cgroup", "0::(.*)"), "memory.max"), "", statmResident)
+	add("sys/fs/cgroup/memory/memory.limit_in_bytes", "", statmResident) // version 1
 	return caps
 }
 

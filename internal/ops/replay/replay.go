@@ -50,7 +50,7 @@ type Options struct {
 	IPv6Prefix int
 	// ImportedKeys are the keys of --keys-file. The report warns if the log has none of them.
 	ImportedKeys []string
-	// MaxKeys bounds the keys of all budgets together; 0 means DefaultMaxKeys.
+	// MaxKeys bounds the keys of all budgets together; 0 means DefaultMaxKeys. See also NoMaxKeys.
 	MaxKeys int
 	// Strict makes a request without a valid key or budget an error.
 	Strict bool
@@ -77,9 +77,9 @@ func Run(
 	e.hasDurations = m.duration.field != noField
 	q := newQueue()
 	var deciding sync.WaitGroup
-	var spread *spreader
+	pipelines := newPipelines(e)
 	guard := newMemoryGuard(e, cmp.Or(o.MaxKeys, DefaultMaxKeys))
-	deciding.Go(func() { spread = decide(q, guard, e.hasDurations && !o.LoggedAtStart) })
+	deciding.Go(func() { decide(q, pipelines, guard, e.hasDurations && !o.LoggedAtStart) })
 	check := func() error {
 		if o.Strict {
 			return cmp.Or(ctx.Err(), guard.err(), m.checkSkipped(e))
@@ -95,6 +95,7 @@ func Run(
 		!slices.ContainsFunc(e.targets, func(t *target) bool { return t.result.Requests > 0 }) {
 		return nil, fmt.Errorf("every request was skipped: %w", err)
 	}
+	spread := e.merge(pipelines)
 	m.warnOfUnusedKeys(e, o.ImportedKeys)
 	report, summary := e.report(), log.Summary()
 	report.Input = input(log.Files(), summary, e.requests)
@@ -123,27 +124,6 @@ func read(m *mapping, q *queue, check func() error) error {
 			q.send(r)
 		}
 	}
-}
-
-// decide replays the requests of q in the order in which they started.
-func decide(q *queue, guard *memoryGuard, loggedAtEnd bool) *spreader {
-	e, sorter := guard.engine, startSorter{emit: guard.add}
-	add := guard.add
-	if loggedAtEnd {
-		add = sorter.add
-	}
-	spread := newSpreader(e, add)
-	bySecond, byMinute := e.dependsOnSpread(time.Second), e.dependsOnSpread(time.Minute)
-	q.receive(func(r *request) {
-		if r.tick == time.Second && !bySecond || r.tick == time.Minute && !byMinute {
-			r.tick = 0
-		}
-		spread.add(r)
-	})
-	spread.flush()
-	sorter.flush()
-	guard.countKeys()
-	return spread
 }
 
 func input(files []trafficlog.File, summary trafficlog.Summary, requests int64) *impact.Input {

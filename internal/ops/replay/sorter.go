@@ -33,7 +33,7 @@ func (s *startSorter) add(r *request) {
 	}
 	c := s.pending[slot].request
 	c.start, c.duration, c.usageOnly = r.start.Add(-r.duration), r.duration, r.usageOnly
-	c.file, c.line = r.file, r.line
+	c.file, c.line, c.tick = r.file, r.line, r.tick
 	c.costs = append(c.costs[:0], r.costs...)
 	c.budget, c.plan = append(c.budget[:0], r.budget...), append(c.plan[:0], r.plan...)
 	for i, label := range r.labels {

@@ -19,10 +19,9 @@ const (
 // second of an nginx log. Requests at one instant would be the worst case of every short limit: a
 // sliding window is slightly longer than its period, so it would hold those of two ticks.
 type spreader struct {
+	spreadConfig
+	spreadSummary
 	emit func(*request)
-	// stagger starts the keys of a tick one after another, in the order of the log. Without it, they
-	// would all reach a limit that they share at the start of the tick.
-	stagger bool
 
 	pending    batch
 	start, end time.Time // of the pending ticks
@@ -32,34 +31,56 @@ type spreader struct {
 	groups     []spreadGroup
 	groupOf    []int   // for each pending request
 	order      []int64 // for each pending request, its time after start and its index
-
-	tick     time.Duration // the longest one that had several requests
-	unspread int64         // the requests of ticks that overflowed
 }
 
 // spreadGroup counts the requests of one key in one tick.
 type spreadGroup struct{ total, placed int64 }
 
-func newSpreader(e *engine, emit func(*request)) *spreader {
-	s := &spreader{emit: emit, seed: maphash.MakeSeed(), byHash: map[uint64]int{}}
-	for _, t := range e.targets {
-		s.stagger = s.stagger || len(t.levels) > 1 || len(t.levels[0].labels) < len(e.labels)
+// spreadConfig is what the times of spread requests depend on, apart from the log.
+type spreadConfig struct {
+	labels []int // the indexes of the labels that identify a key
+	// stagger starts the keys of a tick one after another, in the order of the log. Without it, they
+	// would all reach a limit that they share at the start of the tick.
+	stagger bool
+	// bySecond and byMinute are set if spreading over such a tick can change a decision.
+	bySecond, byMinute bool
+}
+
+// newSpreadConfig returns the configuration for targets that share a clock.
+func newSpreadConfig(targets ...*target) (c spreadConfig) {
+	for _, t := range targets {
+		for _, lv := range t.levels {
+			c.labels = append(c.labels, lv.labels...)
+		}
+		c.bySecond = c.bySecond || t.dependsOnSpread(time.Second)
+		c.byMinute = c.byMinute || t.dependsOnSpread(time.Minute)
 	}
-	return s
+	slices.Sort(c.labels)
+	c.labels = slices.Compact(c.labels)
+	c.stagger = slices.ContainsFunc(targets,
+		func(t *target) bool { return len(t.levels) > 1 || len(t.levels[0].labels) < len(c.labels) })
+	return c
+}
+
+func newSpreader(c spreadConfig, emit func(*request)) *spreader {
+	return &spreader{spreadConfig: c, emit: emit, seed: maphash.MakeSeed(), byHash: map[uint64]int{}}
 }
 
 // dependsOnSpread reports whether the place of a request within a tick can change a decision.
-func (e *engine) dependsOnSpread(tick time.Duration) bool {
-	return e.anyDraw(func(d draw) bool {
+func (t *target) dependsOnSpread(tick time.Duration) bool {
+	return slices.ContainsFunc(t.draws, func(d draw) bool {
 		if spec := &d.base.spec; spec.Kind == budget.KindWindow && !spec.FirstHit {
 			return d.zone == nil && spec.Per%tick != 0
 		}
-		return d.base.spec.Kind != budget.KindSlots || e.hasDurations
+		return d.base.spec.Kind != budget.KindSlots || t.engine.hasDurations
 	})
 }
 
-// add takes the next request in time order. It keeps no reference to r.
+// add takes the next request in time order. It may modify r, and keeps no reference to it.
 func (s *spreader) add(r *request) {
+	if r.tick == time.Second && !s.bySecond || r.tick == time.Minute && !s.byMinute {
+		r.tick = 0
+	}
 	if !r.start.Before(s.end) {
 		s.flush()
 		s.start, s.overflow = r.start, false
@@ -118,8 +139,8 @@ func (s *spreader) group(requests []request) {
 	for i := range requests {
 		r := &requests[i]
 		hash := maphash.Bytes(s.seed, r.budget) + uint64(r.start.UnixNano()) //nolint:gosec // a hash
-		for _, label := range r.labels {
-			hash = 31*hash + maphash.Bytes(s.seed, label)
+		for _, label := range s.labels {
+			hash = 31*hash + maphash.Bytes(s.seed, r.labels[label])
 		}
 		index, ok := s.byHash[hash]
 		if !ok {
@@ -131,9 +152,15 @@ func (s *spreader) group(requests []request) {
 	}
 }
 
+// spreadSummary says what spreaders have done.
+type spreadSummary struct {
+	tick     time.Duration // the longest one in which a request was moved
+	unspread int64         // the requests of ticks that overflowed
+}
+
 // notes says how coarse timestamps were replayed. Resolution is that of trafficlog.Summary.
-func (s *spreader) notes(e *engine, resolution time.Duration) (notes []string) {
-	if s.tick > 0 && e.hasShortLimit(s.tick) {
+func (s spreadSummary) notes(e *engine, resolution time.Duration) (notes []string) {
+	if s.tick > 0 {
 		notes = append(notes, "Timestamps have a resolution of "+budget.FormatPer(s.tick)+", so each "+
 			"key's requests were spread evenly over that time. Live, bursts within it can be denied more.")
 	}

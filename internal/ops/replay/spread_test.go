@@ -37,6 +37,8 @@ func TestCoarseTimestampsAreSpread(t *testing.T) {
 			everySecond(steady), "a 0/320 =9"},
 		"short window": {keyed("limits: [{metric: requests, amount: 2, per: 250ms}]"),
 			everySecond(steady), "a 0/320 =2"},
+		"first hit": {keyed("limits: [{metric: requests, amount: 10, per: 1s, first_hit: true}]"),
+			everySecond(strings.Repeat("x", 10)), "a 0/400 =10"},
 		"minutes": {keyed(sliding), "time,key\n" + strings.Repeat("2026-03-02 09:00,x\n", 90),
 			"a 0/90 =2"},
 	} {
@@ -46,9 +48,45 @@ func TestCoarseTimestampsAreSpread(t *testing.T) {
 	}
 }
 
+func TestSpreadingKeepsBudgetsIndependent(t *testing.T) {
+	var log string
+	for second := range 20 {
+		for i := range 10 * (second % 2) {
+			log += fmt.Sprintf("%d,k%d-%d,m ", second, second, i)
+		}
+		log += fmt.Sprintf("%[1]d,x,m %[1]d,y,m %[1]d,y,n ", second)
+	}
+	log = csvLog("key,model", log)
+	budgets := []string{
+		"{name: a, keyed: true, limits: [{metric: requests, amount: 3, per: 1s, burst: 1}]}",
+		"{name: b, limits: [{metric: requests, amount: 99999, per: 1h}]}",
+		"{name: c, key: '{model}', limits: [{metric: requests, amount: 5, per: 1s, kind: sliding}]}",
+	}
+	var alone []string
+	for _, b := range budgets {
+		got, _ := summarize(run(t, parse(t, "["+b+"]"), log, Options{}))
+		alone = append(alone, got)
+	}
+	got, _ := summarize(run(t, parse(t, "["+strings.Join(budgets, ",")+"]"), log, Options{}))
+	if want := strings.Join(alone, " "); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestSpreadingHasANote(t *testing.T) {
+	for limit, want := range map[string]bool{"per: 1s, kind: bucket, burst: 1000": true,
+		"per: 1s, first_hit: true": true, "per: 1s": false} {
+		files := parse(t, "[{name: a, limits: [{metric: requests, amount: 100, "+limit+"}]}]")
+		_, notes := summarize(run(t, files, everySecond("xx"), Options{}))
+		if strings.Contains(notes, "spread evenly") != want {
+			t.Errorf("%s: got %q", limit, notes)
+		}
+	}
+}
+
 func TestSpreaderKeepsTimeOrderInBoundedMemory(t *testing.T) {
 	e := &engine{}
-	s := newSpreader(e, e.add)
+	s := newSpreader(spreadConfig{bySecond: true, byMinute: true}, e.add)
 	add := func(n int, at, tick time.Duration) {
 		for range n {
 			s.add(&request{start: time.Unix(6000, int64(at)), tick: tick})

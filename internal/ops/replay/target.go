@@ -35,6 +35,7 @@ type draw struct {
 	ttl     time.Duration // of a grant, until whose expiry a timed charge lasts
 
 	cost, left  budget.Credits
+	coarse      bool // the request's time is an estimate within its timestamp
 	tier        *tier
 	account     *account
 	pacer       *pacer     // nil unless the tier is paced
@@ -114,6 +115,7 @@ func (t *target) collectDraws(r *request) (anyBlocked bool) {
 			continue
 		}
 		k := t.keys[d.level]
+		d.coarse = r.tick > 0
 		var blocked bool
 		d.tier, blocked = k.tier(d.limit, &t.engine.clock)
 		d.account, anyBlocked = &k.accounts[d.index], anyBlocked || blocked
@@ -158,6 +160,9 @@ func (d *draw) expiry(c *clock, earlier *budget.Charges, held time.Duration) bud
 		return c.now.Add(held)
 	case spec.Kind != budget.KindWindow:
 		return timedExpiry(spec, c.now, d.ttl)
+	case spec.FirstHit && d.coarse && earlier.Last() <= c.now:
+		// A cluster rounds the end up, by at most 1 ms. Evenly spread requests would always hit that gap.
+		return c.now.Add(spec.Per)
 	case spec.FirstHit:
 		return spec.FirstHitEnd(&budget.Account{At: earlier.Last()}, c.now)
 	default:

@@ -111,7 +111,7 @@ func (f *replayFlags) register(cmd *cobra.Command) {
 	flags.IntVar(&f.log.SortBuffer, "sort-buffer", trafficlog.DefaultSortBuffer,
 		"number of `lines` held to sort a log by time")
 	flags.IntVar(&o.MaxKeys, "max-keys", replay.DefaultMaxKeys,
-		"stop above this `number` of keys, to bound memory")
+		"stop above this `number` of keys, to bound memory; 0 disables all memory checks")
 	flags.BoolVar(&f.log.Strict, "strict", false, "fail at the first unreadable line or missing key")
 	f.view.Register(cmd)
 }
@@ -150,12 +150,15 @@ func (f *replayFlags) resolve(logs []string) error {
 	case f.replay.IPv6Prefix < 0 || f.replay.IPv6Prefix > 128:
 		return fmt.Errorf("--ipv6-prefix is %d, must be in 1..128, or 0 for addresses as logged",
 			f.replay.IPv6Prefix)
-	case f.replay.MaxKeys < 1:
-		return fmt.Errorf("--max-keys is %d, must be at least 1", f.replay.MaxKeys)
+	case f.replay.MaxKeys < 0:
+		return fmt.Errorf("--max-keys is %d, must be at least 1, or 0 for no limit", f.replay.MaxKeys)
 	case f.key != "" && f.replay.Labels["key"] != "":
 		return errors.New("--key and --label key=FIELD set the same label: use one")
 	case f.key != "":
 		f.replay.Labels["key"] = f.key
+	}
+	if f.replay.MaxKeys == 0 {
+		f.replay.MaxKeys = replay.NoMaxKeys
 	}
 	f.replay.Strict = f.log.Strict
 	if f.zone == "" {

@@ -77,7 +77,7 @@ func TestReplayRejectsBadInput(t *testing.T) {
 		{"--key user", "", `every request was skipped: .*access.log:\d+: .*read from user`},
 		{"--budget-field path", "", "every request was skipped: .*path names no budget"},
 		{"--strict", "", "412"},
-		{"--max-keys 0", "", "must be at least 1"},
+		{"--max-keys -1", "", "must be at least 1"},
 		{"--max-keys 40", "", `more than 40 keys \(most in budget "api"\).*raise --max-keys`},
 		{"--key user,", "", "empty field name"},
 		{"--key user,customer", "", `no field "customer"`},
