@@ -56,7 +56,7 @@ var runCases = []struct {
 	{"shadow mode counts as enforced", "[{name: a, mode: shadow, " + onePerMinute + "}]",
 		csvLog("key", "0,x 59,y 60,x"), Options{}, "a 1/3 =2", "without align"},
 	{"first hit", "[{name: a, " + onePerMinute + "}]",
-		csvLog("key", "30,x 60,x 90,x 91,x"), Options{FirstHit: true}, "a 2/4 =3", ""},
+		csvLog("key", "30,x 60,x 90,x 91,x"), Options{FirstHit: true}, "a 2/4 =2", ""},
 	{"month in a zone",
 		"[{name: a, limits: [{metric: requests, amount: 1, align: month, zone: Europe/Berlin}]}]",
 		csvLog("key", "59,x 60,x 9000,x 9001,x"), Options{}, "a 2/4 =3", ""},

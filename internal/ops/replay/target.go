@@ -161,7 +161,7 @@ func (d *draw) expiry(c *clock, earlier *budget.Charges, held time.Duration) bud
 	case spec.Kind != budget.KindWindow:
 		return timedExpiry(spec, c.now, d.ttl)
 	case spec.FirstHit && d.coarse && earlier.Last() <= c.now:
-		// A cluster rounds the end up, by at most 1 ms. Evenly spread requests would always hit that gap.
+		// A cluster rounds the end up, by up to 1 ms. Spread requests would always hit that gap.
 		return c.now.Add(spec.Per)
 	case spec.FirstHit:
 		return spec.FirstHitEnd(&budget.Account{At: earlier.Last()}, c.now)
@@ -198,6 +198,10 @@ func (t *target) check(r *request) (enough bool) {
 
 func (d *draw) addDemand(c *clock, held time.Duration) {
 	spec, demand := &d.tier.spec, &d.account.demand
+	if spec.FirstHit { // demand would compute the end of the window again, with rounding
+		window := *spec
+		window.FirstHit, spec = false, &window
+	}
 	if d.pacer == nil {
 		demand.Add(spec, c.now, d.expiry(c, &demand.Charges, held), d.cost)
 	} else {
