@@ -88,10 +88,10 @@ func TestParseRefuses(t *testing.T) {
 				"budgets[0].name: missing; want text\n2:3: budgets[0].limits: missing; want a list"},
 		{"unknown in limit", one("{metric: m, amount: 1, per: 1m, brust: 2}"),
 			"4:37: budgets[0].limits[0].\"brust\": this field is not allowed: did you mean burst? Valid " +
-				"names: metric, kind, amount, per, slots, burst, align, zone"},
+				"names: metric, kind, amount, per, slots, burst, align, zone, first_hit"},
 		{"key that is no text", one("{metric: m, amount: 1, per: 1m, 7: 2}"),
 			`4:37: budgets[0].limits[0]."7": this field is not allowed: ` +
-				"metric, kind, amount, per, slots, burst, align, zone"},
+				"metric, kind, amount, per, slots, burst, align, zone, first_hit"},
 		{"repeated field", one("{metric: m, amount: 1, per: 1m, amount: 2}"),
 			"4:37: budgets[0].limits[0].amount: a duplicate is not allowed: each field at most once"},
 		{"repeated name", "budgets:\n" +
@@ -113,7 +113,7 @@ func TestParseRefuses(t *testing.T) {
 			"3:11: budgets[0].limits: a mapping is not allowed: a list"},
 		{"limit is null", one("~"),
 			"4:5: budgets[0].limits[0]: null is not allowed: " +
-				"a mapping of metric, kind, amount, per, slots, burst, align, zone"},
+				"a mapping of metric, kind, amount, per, slots, burst, align, zone, first_hit"},
 		{"duplicate limit", one("{metric: m, amount: 1, per: 1h}\n  - {metric: m, amount: 2, per: 60m}"),
 			`5:5: budgets[0].limits[1]: "m" per 1h is not allowed: ` +
 				`a metric, kind and period once, and limits[0] has them`},
@@ -186,16 +186,16 @@ func TestParseRefuses(t *testing.T) {
 
 		{"anchor", one("&l {metric: m, amount: 1, per: 1m}\n  - *l"),
 			"4:5: budgets[0].limits[0]: an anchor or alias is not allowed: " +
-				"a mapping of metric, kind, amount, per, slots, burst, align, zone\n" +
+				"a mapping of metric, kind, amount, per, slots, burst, align, zone, first_hit\n" +
 				"5:5: budgets[0].limits[1]: an anchor or alias is not allowed: " +
-				"a mapping of metric, kind, amount, per, slots, burst, align, zone"},
+				"a mapping of metric, kind, amount, per, slots, burst, align, zone, first_hit"},
 		{"tag", one("{metric: !!str m, amount: 1, per: 1m}"),
 			"4:14: budgets[0].limits[0].metric: a tag is not allowed: a string, quoted if it looks like " +
 				"another type"},
 		{"merge", one("{<<: {metric: m}, amount: 1, per: 1m}"),
 			"4:5: budgets[0].limits[0].metric: missing; want text\n" +
 				`4:6: budgets[0].limits[0]."<<": this field is not allowed: ` +
-				"metric, kind, amount, per, slots, burst, align, zone"},
+				"metric, kind, amount, per, slots, burst, align, zone, first_hit"},
 		{"syntax", "budgets: [\n", "2:1: YAML: unexpected end of file: unclosed bracket or quote"},
 		{"deep", "budgets: " + strings.Repeat("[", 17) + strings.Repeat("]", 17),
 			"1:26: YAML: lists and mappings are nested more than 16 levels deep"},
