@@ -21,8 +21,8 @@ const (
 // Index finds the address and network keys whose settings apply to an account. It stores only the
 // keys for which IsIndexed is true. The zero value is empty.
 type Index struct {
-	// contained has the sorted keys with a field, by the name of an account that contains them.
-	contained map[string]map[Field][]string
+	// contained has each field of a key once for each account name that contains the key.
+	contained sortedSet
 	// blocked has the sorted keys that block a network, and lengths counts them by prefix length.
 	blocked map[netip.Prefix][]string
 	lengths []int
@@ -33,16 +33,14 @@ func (x *Index) Set(key string, field Field, present bool) {
 	if !IsIndexed(key) {
 		return
 	}
-	if x.contained == nil {
-		x.contained, x.blocked = map[string]map[Field][]string{}, map[netip.Prefix][]string{}
-		x.lengths = make([]int, 129)
+	if x.blocked == nil {
+		x.blocked, x.lengths = map[netip.Prefix][]string{}, make([]int, 129)
 	}
 	for _, name := range containers(key) {
-		if x.contained[name] == nil {
-			x.contained[name] = map[Field][]string{}
-		}
-		if setMember(x.contained[name], field, key, present); len(x.contained[name]) == 0 {
-			delete(x.contained, name)
+		if present {
+			x.contained.add(entry{name, field, key})
+		} else {
+			x.contained.remove(entry{name, field, key})
 		}
 	}
 	if network, _ := Network(key); field == Block && !network.IsSingleIP() {
@@ -51,7 +49,7 @@ func (x *Index) Set(key string, field Field, present bool) {
 }
 
 // setMember adds a key to a sorted set or removes it, and returns the change of the set's size.
-func setMember[K comparable](sets map[K][]string, id K, key string, present bool) int {
+func setMember(sets map[netip.Prefix][]string, id netip.Prefix, key string, present bool) int {
 	i, found := slices.BinarySearch(sets[id], key)
 	switch {
 	case present == found:
@@ -80,16 +78,18 @@ func (x *Index) AppendSources(sources []Source, t budget.Template, account strin
 	if name != account {
 		sources = append(sources, Source{name, true, true})
 	}
-	if fields := x.contained[name]; fields != nil {
-		lowest := make([]string, 0, 4)
-		for _, keys := range fields { // sorted below
-			lowest = append(lowest, keys[0])
+	lowest, blocker := make([]string, 0, 4), "" // the lowest key of each field, and that of Block
+	for e := x.contained.ceiling(entry{name: name}); e != nil && e.name == name; {
+		if lowest = append(lowest, e.key); e.field == Block {
+			blocker = e.key
+		} else if e.field == Plan { // the last field
+			break
 		}
-		slices.Sort(lowest)
-		for _, key := range slices.Compact(lowest) {
-			blocks := len(fields[Block]) > 0 && fields[Block][0] == key
-			sources = append(sources, Source{key, blocks, true})
-		}
+		e = x.contained.ceiling(entry{name: name, field: e.field + 1})
+	}
+	slices.Sort(lowest)
+	for _, key := range slices.Compact(lowest) {
+		sources = append(sources, Source{key, key == blocker, true})
 	}
 	if len(x.blocked) == 0 {
 		return sources
