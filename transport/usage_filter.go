@@ -79,7 +79,7 @@ func (s *usageServer) selectKeys(
 			return value != l.Value && keymatch.Display(value) != l.Value
 		}
 		return key != "" && !slices.ContainsFunc(wanted, lacks) &&
-			(!byName || strings.HasPrefix(keymatch.Display(key), f.GetPrefix())) &&
+			(!byName || strings.HasPrefix(keymatch.Name(template, key), f.GetPrefix())) &&
 			(readsAll || g.MayRead(name, labels) || g.MayRead(name, whole))
 	}
 	if key := f.GetKey(); (key != "" || text == "") && !match(key) {

@@ -18,7 +18,6 @@ package keymatch
 
 import (
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -109,8 +108,10 @@ func Network(key string) (network netip.Prefix, ok bool) {
 	if !strings.ContainsAny(key, ".:") || strings.Trim(key, "0123456789abcdefABCDEF.:/") != "" {
 		return network, false
 	}
-	network, err := netip.ParsePrefix(key)
-	if !strings.Contains(key, "/") {
+	var err error
+	if strings.Contains(key, "/") {
+		network, err = netip.ParsePrefix(key)
+	} else {
 		var address netip.Addr
 		address, err = netip.ParseAddr(key)
 		network = netip.PrefixFrom(address, address.BitLen())
@@ -152,15 +153,9 @@ func containers(key string) (names []string) {
 	return slices.DeleteFunc(names, func(name string) bool { return name == key })
 }
 
-// prefixPattern matches the prefix of an alternative, also as a template of several labels encodes
-// it.
-var prefixPattern = regexp.MustCompile(`%[2-9]:|%25[2-9]%3A`)
-
-// Display returns the name of an account for people. Unlike Name it needs no template, and must not
-// be used to decide anything.
+// Display is Name for a label's value, or for an account whose template is unknown. It keeps a
+// prefix that is not at the start, because that may be part of the name.
 func Display(account string) string {
-	if !strings.Contains(account, "%") {
-		return account
-	}
-	return prefixPattern.ReplaceAllString(account, "")
+	name, _ := cutAlternative(account)
+	return name
 }

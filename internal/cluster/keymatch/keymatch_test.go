@@ -1,6 +1,9 @@
 package keymatch
 
 import (
+	"fmt"
+	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -57,4 +60,70 @@ func TestIndexForgetsRemovedKeys(t *testing.T) {
 	if len(x.contained)+len(x.blocked)+slices.Max(x.lengths) > 0 {
 		t.Errorf("got %+v, want an empty index", x)
 	}
+}
+
+func TestDisplayRemovesOnlyALeadingPrefix(t *testing.T) {
+	for account, want := range map[string]string{"%2:acme": "acme", "ac%2:me": "ac%2:me",
+		"ac%252%3Ame": "ac%252%3Ame", "/login|%2:acme": "/login|%2:acme", "%2:%3:a": "%3:a"} {
+		if got := Display(account); got != want {
+			t.Errorf("%s: got %q, want %q", account, got, want)
+		}
+	}
+}
+
+func TestNetworkDoesNotAllocate(t *testing.T) {
+	for _, key := range []string{"192.0.2.1", "2001:db8::1", "2001:db8::/64", "acme"} {
+		if n := testing.AllocsPerRun(10, func() { Network(key) }); n > 0 {
+			t.Errorf("%s: got %v allocations, want 0", key, n)
+		}
+	}
+}
+
+// The index has several chunks, and loses its keys in byte order.
+func TestIndexFindsTheLowestOfManyKeys(t *testing.T) {
+	var x Index
+	var keys []string
+	for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(2000) {
+		keys = append(keys, fmt.Sprintf("2001:db8:0:%x::1", i+1))
+		x.Set(keys[len(keys)-1], Plan, true)
+	}
+	slices.Sort(keys)
+	for _, key := range keys {
+		got := x.AppendSources(nil, budget.Template{}, "2001:db8::/48")
+		if want := []Source{{Key: key, Amounts: true}}; !slices.Equal(got, want) {
+			t.Fatalf("got %v, want %v", got, want)
+		}
+		x.Set(key, Plan, false)
+	}
+}
+
+// BenchmarkIndex reports the index's memory and insertion time for each IPv6 address with a plan.
+func BenchmarkIndex(b *testing.B) {
+	const count = 100_000
+	for _, format := range []string{"2001:%x:%x::1", "2001:db8::%x:%x"} {
+		keys := make([]string, count)
+		for i, n := range rand.New(rand.NewPCG(1, 2)).Perm(count) {
+			keys[i] = fmt.Sprintf(format, n/1000+1, n%1000+1)
+		}
+		b.Run(format, func(b *testing.B) {
+			var x Index
+			before := heapSize()
+			for b.Loop() {
+				x = Index{}
+				for _, key := range keys {
+					x.Set(key, Plan, true)
+				}
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(b.N*count), "ns/key")
+			b.ReportMetric((heapSize()-before)/count, "B/key")
+			runtime.KeepAlive(&x)
+		})
+	}
+}
+
+func heapSize() float64 {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return float64(stats.HeapAlloc)
 }

@@ -48,6 +48,9 @@ type Caller struct {
 	// Name is the key to store new settings under, and to show to the operator. If it is empty, the
 	// first of Keys is.
 	Name string
+	// Networks are the names of the accounts that count an IPv6 address. For an IPv6 network, it has
+	// that network if the budget counts clients by networks of its size.
+	Networks []string
 	// IsPlain says that the name is an ordinary key, which rarely comes from a later alternative.
 	IsPlain bool
 }
@@ -71,7 +74,8 @@ func (l *Lookup) Find(ctx context.Context, name, text string) (Caller, error) {
 	case keyname.Plain:
 		return l.findPlain(ctx, b, text, n), nil
 	case keyname.Address:
-		c.Keys, c.Name = l.withNetworks(ctx, b.Name, n), n.SettingsKey()
+		c.Name = n.SettingsKey()
+		c.Keys, c.Networks = l.addressKeys(ctx, b.Name, n)
 		if n.Warning = ""; text == n.Keys[0] || l.isKnown(ctx, b.Name, text) {
 			keepText = true
 		} else if text == c.Name {
@@ -135,7 +139,7 @@ func (l *Lookup) FindSecret(ctx context.Context, name, secret string) (Caller, e
 // usedHash returns the hash by which the budget counts a secret, or "" if none has usage.
 func (l *Lookup) usedHash(ctx context.Context, b budget.Budget, n keyname.Name) string {
 	if used := l.used(ctx, b, n.Keys); len(used) > 0 {
-		return keymatch.Display(used[0])
+		return keymatch.Name(b.KeyTemplate(), used[0])
 	}
 	return ""
 }
@@ -205,19 +209,6 @@ func templateWarning(b budget.Budget, key string) string {
 		b.Name, b.KeyTemplate())
 }
 
-// withNetworks returns the keys of an address, with the IPv6 networks of the sizes that are in use.
-func (l *Lookup) withNetworks(ctx context.Context, name string, n keyname.Name) []string {
-	keys := n.Keys
-	for _, prefix := range n.NeighborPrefixes() {
-		for _, other := range l.list(ctx, name, prefix).keys {
-			if key, ok := n.KeyLike(other); ok && !slices.Contains(keys, key) {
-				keys = append(keys, key)
-			}
-		}
-	}
-	return keys
-}
-
 // Choose returns one of a caller's accounts, for a command that works on one: the first with usage,
 // or else the first with settings, or else the first.
 func (l *Lookup) Choose(ctx context.Context, c Caller) string {
@@ -234,7 +225,7 @@ func (l *Lookup) Choose(ctx context.Context, c Caller) string {
 	if len(used) == 0 {
 		key := accounts[max(0, slices.IndexFunc(accounts,
 			func(key string) bool { return l.hasSettings(ctx, c.Budget, key) }))]
-		if name := keymatch.Display(key); name != c.Literal {
+		if name := keymatch.Name(b.KeyTemplate(), key); name != c.Literal {
 			l.warn(fmt.Sprintf("none of the caller's possible accounts has usage, so %q is used", name))
 		}
 		return key
@@ -242,7 +233,7 @@ func (l *Lookup) Choose(ctx context.Context, c Caller) string {
 	if len(used) > 1 {
 		l.warn(fmt.Sprintf("the caller has %d accounts, and the first is used: 'leased key list %s "+
 			"--exact' shows their keys", len(used), c.Budget))
-	} else if name := keymatch.Display(used[0]); name != c.Literal {
+	} else if name := keymatch.Name(b.KeyTemplate(), used[0]); name != c.Literal {
 		l.warn(fmt.Sprintf("the caller's account is %q, which is used", name))
 	}
 	return used[0]

@@ -202,7 +202,8 @@ func formatKey(b budget.Budget, k budget.KeySettings) string {
 	if len(amounts) > 0 {
 		fields = append(fields, "limits: ["+strings.Join(amounts, ", ")+"]")
 	}
-	return fmt.Sprintf("key %q: {%s}", keymatch.Display(k.Key), strings.Join(fields, ", "))
+	name := keymatch.Name(b.KeyTemplate(), k.Key)
+	return fmt.Sprintf("key %q: {%s}", name, strings.Join(fields, ", "))
 }
 
 func formatPortions(portions []budget.Portion) string {

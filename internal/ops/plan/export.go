@@ -80,8 +80,8 @@ func (e *Export) readKeys(ctx context.Context, r *reader, b budget.Budget) error
 	slices.SortFunc(e.Keys[b.Name], func(a, b budget.KeySettings) int {
 		return strings.Compare(a.Key, b.Key)
 	})
-	if keys := e.Keys[b.Name]; len(keys) > 0 {
-		e.Keys[b.Name] = OmitCopies(b, keys)
+	if keys := e.Keys[b.Name]; len(keys) > 0 && err == nil {
+		e.Keys[b.Name], err = OmitCopies(ctx, r.client, b, keys)
 	}
 	if keys, note := OmitAmbiguous(b, e.Keys[b.Name]); note != "" {
 		e.Notes = append(e.Notes, note)
@@ -96,10 +96,13 @@ func (e *Export) readKeys(ctx context.Context, r *reader, b budget.Budget) error
 }
 
 // OmitCopies removes the accounts that have the same settings as their names. Releases up to 0.4.0
-// stored such copies. The keys must be sorted.
-func OmitCopies(b budget.Budget, keys []budget.KeySettings) []budget.KeySettings {
+// stored such copies. It keeps them before cluster version 9, when a name does not apply to its
+// accounts. The keys must be sorted.
+func OmitCopies(
+	ctx context.Context, c *admin.Client, b budget.Budget, keys []budget.KeySettings,
+) ([]budget.KeySettings, error) {
 	template := b.KeyTemplate()
-	return slices.DeleteFunc(slices.Clone(keys), func(k budget.KeySettings) bool {
+	kept := slices.DeleteFunc(slices.Clone(keys), func(k budget.KeySettings) bool {
 		name := keymatch.Name(template, k.Key)
 		if name == k.Key {
 			return false
@@ -109,6 +112,13 @@ func OmitCopies(b budget.Budget, keys []budget.KeySettings) []budget.KeySettings
 		k.Key = name
 		return found && k.Equal(keys[i])
 	})
+	if len(kept) == len(keys) {
+		return keys, nil
+	}
+	if k, err := c.ResolveKey(ctx, b.Name, keys[0].Key); err != nil || !k.ByName {
+		return keys, err
+	}
+	return kept, nil
 }
 
 // OmitAmbiguous removes the overrides of ambiguous limits, which no file can express, and the keys

@@ -37,6 +37,7 @@ type keyPlanner struct {
 	text       ownership.KeyText // with the fields that all keys have in common
 	hasSources bool
 	next       budget.Budget
+	template   budget.Template // of next
 	changes    keyChanges
 
 	assigned         map[string]int // keys of each plan after the changes
@@ -53,6 +54,7 @@ func (p *Plan) planKeys(ctx context.Context, r *reader, s *Step, files *budget.P
 	want, hasList := files.Keys[name]
 	k := keyPlanner{writer: s.writer, hasSources: r.hasSources, next: s.stored(),
 		text: ownership.KeyText{IsRepeated: p.options.Reapplied[name]}, assigned: map[string]int{}}
+	k.template = k.next.KeyTemplate()
 	k.text.IsAdopted = s.writer.Guest && s.current.Name != "" && len(s.current.Sources) == 0
 	switch {
 	case s.Delete:
@@ -166,7 +168,7 @@ func (k *keyPlanner) compare(current, want budget.KeySettings, isListed bool, st
 		return w.MergeKey(current, text).Canonical(k.next)
 	}
 	prune, unblock := k.writer.Prune, k.writer.Unblock
-	quoted := strconv.Quote(keymatch.Display(current.Key))
+	quoted := strconv.Quote(keymatch.Name(k.template, current.Key))
 	next := merge(prune, unblock)
 	k.assigned[next.Plan]++
 	if k.writer.Name != "" && k.writer.IsFromOtherFile(next) {

@@ -171,7 +171,7 @@ func (e *effects) add(o admin.Override, old, next budget.Budget, j int, carriesO
 func formatOverride(l budget.Limit, b budget.Budget, o admin.Override) string {
 	text := limitname.Title(l, b.Limits) + "=" + money.Amount(o.Amount, l.Metric)
 	if o.Key != "" {
-		text += fmt.Sprintf(" for key %q", keymatch.Display(o.Key))
+		text += fmt.Sprintf(" for key %q", keymatch.Name(b.KeyTemplate(), o.Key))
 	}
 	return text
 }

@@ -96,7 +96,7 @@ func (p *Plan) describeKeyDenials(ctx context.Context, r *reader, s *Step) {
 					float64(u.Spent+u.Leased)/float64(u.Amount) >=
 						float64(l.Capacity())/float64(old.Limit.Capacity())
 			}) {
-				keys.add(strconv.Quote(keymatch.Display(account.Key)))
+				keys.add(strconv.Quote(keymatch.Name(s.current.KeyTemplate(), account.Key)))
 			}
 		}
 		if keys.total > 0 {

@@ -92,7 +92,7 @@ func (lv *level) row(i int, k budget.KeySettings) *impact.Limit {
 		apply(a, rowID{limit: i, plan: k.Plan})
 	}
 	for _, o := range k.Overrides {
-		apply(o.LimitAmount, rowID{limit: i, key: keymatch.Display(k.Key)})
+		apply(o.LimitAmount, rowID{limit: i, key: keymatch.Name(lv.template, k.Key)})
 	}
 	if lv.rows[id] == nil {
 		lv.rows[id] = &impact.Limit{Budget: lv.Budget.Name, Plan: id.plan, Key: id.key, Limit: limit}
@@ -103,7 +103,8 @@ func (lv *level) row(i int, k budget.KeySettings) *impact.Limit {
 // addKey adds a key to the report and to the rows of its limits.
 func (r *reader) addKey(ctx context.Context, key string) error {
 	t := r.byKey[key]
-	k := impact.Key{Key: keymatch.Display(key), Counts: t.counts(), Blocked: t[shadow.Blocked] > 0}
+	k := impact.Key{Key: keymatch.Name(r.levels[0].template, key), Counts: t.counts(),
+		Blocked: t[shadow.Blocked] > 0}
 	var labels budget.Labels
 	if key != "" {
 		labels, _ = r.levels[0].template.Match(key)

@@ -10,7 +10,6 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/base/money"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/overview"
 )
 
@@ -18,7 +17,7 @@ import (
 // includes the accounts in ancestor budgets that the key draws on. It returns false if the budget
 // changed during the query.
 func (s *searcher) report(k fsm.AccountKey) (overview.Key, bool) {
-	report := overview.Key{Budget: k.Budget, Key: keymatch.Display(k.Key)}
+	report := overview.Key{Budget: k.Budget, Key: s.accountName(k)}
 	var accounts []fsm.AccountKey
 	s.view(func(st *fsm.State) {
 		accounts = st.AccountsOf(k.Budget, k.Key)
@@ -61,7 +60,7 @@ func (s *searcher) keyLimits(a fsm.AccountKey) (limits []overview.KeyLimit, ok b
 	for i, use := range rows[0].Limits {
 		use.Spent = money.WithDebt(use.Spent, use.Debt, use.Limit.Metric)
 		name := overview.Name(a.Budget, use.Limit, status.Budget.Limits...)
-		l := overview.KeyLimit{LimitName: name, Key: keymatch.Display(a.Key),
+		l := overview.KeyLimit{LimitName: name, Key: s.accountName(a),
 			Shadow: status.Budget.Mode == budget.ModeShadow && !settings.Blocked,
 			Amount: int64(use.Amount), Spent: int64(use.Spent), Leased: int64(use.Leased),
 			Left: int64(use.Left), Debt: int64(throttles[i].Debt), Slots: use.Limit.Concurrent(),
@@ -145,7 +144,7 @@ func (s *searcher) changes(accounts []fsm.AccountKey) (changes []overview.Change
 	var history fsm.AuditHistory
 	s.view(func(st *fsm.State) { history = st.AuditHistory() }) // searched without the state's lock
 	for _, a := range accounts {
-		name := keymatch.Display(a.Key)
+		name := s.accountName(a)
 		for _, r := range history.Find(fsm.AuditQuery{Budget: a.Budget, Key: name, BudgetWide: true,
 			Limit: overview.MaxChanges, View: visible}) {
 			records = append(records, changesOfKey(r, name))

@@ -10,6 +10,11 @@ import (
 	"github.com/leased-io/leased/internal/cluster/keymatch"
 )
 
+// accountName returns the name under which an account is shown.
+func (s *searcher) accountName(k fsm.AccountKey) string {
+	return keymatch.Name(s.templates[k.Budget], k.Key)
+}
+
 func isKnownKey(st *fsm.State, k fsm.AccountKey, now budget.Instant) bool {
 	_, hasSettings := st.KeySettings(k.Budget, k.Key, now)
 	return hasSettings || hasUsage(st, k, now)
@@ -29,7 +34,7 @@ func (s *searcher) dropIdleDuplicates(
 ) []fsm.AccountKey {
 	byName := map[fsm.AccountKey][]fsm.AccountKey{}
 	for _, k := range slices.Concat(known, slices.Collect(maps.Keys(found))) {
-		name := fsm.AccountKey{Budget: k.Budget, Key: keymatch.Display(k.Key)}
+		name := fsm.AccountKey{Budget: k.Budget, Key: s.accountName(k)}
 		if !slices.Contains(byName[name], k) {
 			byName[name] = append(byName[name], k)
 		}

@@ -8,7 +8,6 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/base/money"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/overview"
 	"github.com/leased-io/leased/lease"
 )
@@ -73,7 +72,7 @@ func (s *searcher) limitRows(
 				specs := Specs(limits)
 				for _, in := range limits {
 					l := overview.Limit{LimitName: overview.Name(k.Budget, in.Limit, specs...),
-						Key:   keymatch.Display(k.Key),
+						Key:   s.accountName(k),
 						Keyed: keyed, Blocked: in.Limit.Blocked, Parts: int64(in.Parts),
 						Shadow: unenforced[k.Budget]}
 					l.Set(in.Limit, money.WithDebt(in.Used, in.Debt, l.Metric), in.Left, in.Ends.Sub(s.now))

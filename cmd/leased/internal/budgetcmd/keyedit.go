@@ -36,12 +36,15 @@ type keyEdit struct {
 	// was modified after the read.
 	merges bool
 	change func(budget.Budget, *budget.KeySettings) error
+	// removes is set if change only removes settings.
+	removes bool
 	// erases is set if change removes settings that no flag names, which needs confirmation.
 	erases bool
 	// erased describes the keys that lose settings, as of the latest run.
 	erased []string
-	// written has the new settings of the latest run.
+	// written has the new settings of the latest run, which are in budget.
 	written []budget.KeySettings
+	budget  budget.Budget
 }
 
 // command completes cmd with the arguments and flags that all edits share.
@@ -119,7 +122,8 @@ func (e *keyEdit) run(
 			err = cli.PrintLines(cmd.OutOrStdout(), lines...)
 		}
 		if err == nil {
-			err = cli.PrintLines(cmd.ErrOrStderr(), e.warnings(ctx, c.Admin(), lookup, name)...)
+			err = cli.PrintLines(cmd.ErrOrStderr(),
+				e.warnings(ctx, c.Admin(), lookup, callers[name], resetTimeout)...)
 		}
 		if err != nil {
 			return err
@@ -148,13 +152,12 @@ func keepLiterals(callers []keylookup.Caller) (reduced bool) {
 			return false
 		}
 		reduced, callers[i].Keys = reduced || len(c.Keys) > 1 && !c.IsPlain, []string{c.Literal}
-		callers[i].Name = ""
+		callers[i].Name, callers[i].Networks = "", nil
 	}
 	return reduced
 }
 
-// apply reads, changes and writes the callers' keys once. It returns a line of output for each
-// caller.
+// apply reads, changes and writes the callers' keys once. It returns the lines of output.
 func (e *keyEdit) apply(
 	ctx context.Context, c *admin.Client, name string, callers []keylookup.Caller,
 	resetTimeout func(),
@@ -181,17 +184,12 @@ func (e *keyEdit) apply(
 			}
 			if e.erases && !before.Empty() {
 				e.erased = append(e.erased, fmt.Sprintf("key %q will lose: %s",
-					keymatch.Display(before.Key), describeKey(b, before)))
+					keymatch.Name(b.KeyTemplate(), before.Key), describeKey(b, before)))
 			}
 		}
-		if first+1 < len(changed) && stored[first].Equal(changed[first].Canonical(b)) {
-			first++ // only another key of the caller changes
-		}
-		if first < len(changed) {
-			lines = append(lines, keyChangeLine(b, stored[first], changed[first].Canonical(b)))
-		}
+		lines = append(lines, keyChangeLines(b, stored[first:], changed[first:])...)
 	}
-	e.erased, e.written = slices.Compact(e.erased), changed
+	e.erased, e.written, e.budget = slices.Compact(e.erased), changed, b
 	options := admin.SetKeysOptions{Fields: e.fields, DryRun: e.dryRun}
 	if e.merges {
 		options.Revision = status.Revision
@@ -208,7 +206,7 @@ func (e *keyEdit) apply(
 
 // keyChangeLine describes the change of one key.
 func keyChangeLine(b budget.Budget, before, after budget.KeySettings) string {
-	name := keymatch.Display(before.Key)
+	name := keymatch.Name(b.KeyTemplate(), before.Key)
 	if before.Equal(after) {
 		return fmt.Sprintf("key %q: %s (unchanged)", name, describeKey(b, before))
 	}

@@ -27,7 +27,7 @@ func (e *keyEdit) readKeys(
 	resetTimeout func(),
 ) (keys []budget.KeySettings, err error) {
 	template := b.KeyTemplate()
-	pending := append([]string{cmp.Or(caller.Name, caller.Keys[0])}, caller.Keys...)
+	pending := append([]string{settingsKey(caller)}, caller.Keys...)
 	covered := map[string]bool{}
 	for i := 0; i < len(pending); i++ {
 		key := pending[i]
@@ -50,38 +50,110 @@ func (e *keyEdit) readKeys(
 		for _, account := range keymatch.Accounts(template, key) {
 			covered[account] = true
 		}
-		for _, source := range k.Sources { // such as a blocked address in the caller's IPv6 network
-			if e.fields&budget.KeyBlock != 0 && k.Effective.Blocked && keymatch.IsIndexed(source) &&
-				slices.Contains(keymatch.Accounts(template, source), key) {
-				pending = append(pending, source)
-			}
+		if e.removes && i == 0 {
+			pending = append(pending, ownSources(caller, key, k.Sources)...)
 		}
 	}
 	return keys, nil
 }
 
+// settingsKey returns the key that stores a caller's new settings.
+func settingsKey(caller keylookup.Caller) string { return cmp.Or(caller.Name, caller.Keys[0]) }
+
+// ownSources returns those sources of a caller's name that belong to the caller: other spellings,
+// and the addresses in an IPv6 network that is one account.
+func ownSources(caller keylookup.Caller, name string, sources []string) []string {
+	own, _ := keymatch.Network(name)
+	isAccount := slices.Contains(caller.Networks, name)
+	return slices.DeleteFunc(sources, func(source string) bool {
+		network, ok := keymatch.Network(source)
+		return !ok || network != own && (!isAccount || network.Bits() < own.Bits())
+	})
+}
+
 // warnings returns the reasons why the latest edit does not have its intended effect.
 func (e *keyEdit) warnings(
-	ctx context.Context, c *admin.Client, l *keylookup.Lookup, name string,
+	ctx context.Context, c *admin.Client, l *keylookup.Lookup, callers []keylookup.Caller,
+	resetTimeout func(),
 ) (lines []string) {
 	var networks []budget.KeySettings
 	for _, k := range e.written {
-		network, isAddress := keymatch.Network(k.Key)
-		if isAddress && !network.IsSingleIP() {
+		if network, ok := keymatch.Network(keymatch.Display(k.Key)); ok && !network.IsSingleIP() {
 			networks = append(networks, k)
 		}
 		if warning := keyname.NetworkWarning(k, nil); warning != "" {
 			lines = append(lines, "warning: "+warning)
 		}
-		if !isAddress || e.dryRun || e.fields&budget.KeyBlock == 0 || k.Blocked {
+	}
+	for _, caller := range callers {
+		if _, isAddress := keymatch.Network(settingsKey(caller)); !isAddress || e.dryRun {
 			continue
 		}
-		if now, err := c.ResolveKey(ctx, name, k.Key); err == nil && now.Effective.Blocked {
-			lines = append(lines, fmt.Sprintf("warning: key %q stays blocked: see the keys %q", k.Key,
-				now.Sources))
+		accounts := caller.Networks
+		if len(accounts) == 0 {
+			accounts = []string{settingsKey(caller)}
+		}
+		for _, account := range accounts {
+			if warning := e.checkEffect(ctx, c, caller, account); warning != "" {
+				lines = append(lines, "warning: "+warning)
+			}
+			resetTimeout()
 		}
 	}
-	return append(lines, l.LintUsage(ctx, name, networks)...)
+	return append(lines, l.LintUsage(ctx, e.budget.Name, networks)...)
+}
+
+// checkEffect returns a warning if other keys hide the edit of a caller from one of its accounts.
+func (e *keyEdit) checkEffect(
+	ctx context.Context, c *admin.Client, caller keylookup.Caller, account string,
+) string {
+	b, name := e.budget, settingsKey(caller)
+	k, err := c.ResolveKey(ctx, b.Name, account)
+	if len(caller.Networks) == 0 { // the members of a network that is no account do not affect it
+		own, _ := keymatch.Network(account)
+		k.Sources = slices.DeleteFunc(k.Sources, func(source string) bool {
+			network, _ := keymatch.Network(source)
+			return network.Bits() > own.Bits()
+		})
+	}
+	if err != nil || len(k.Sources) == 0 {
+		return ""
+	}
+	want := k.Effective.Canonical(b) // a copy
+	if e.change(b, &want) != nil ||
+		withoutExpiry(want.Canonical(b)).Equal(withoutExpiry(k.Effective.Canonical(b))) {
+		return ""
+	}
+	if k.Effective.Blocked && !want.Blocked {
+		return fmt.Sprintf("key %q stays blocked: see the keys %q", name, k.Sources)
+	}
+	return fmt.Sprintf("account %q has %s despite the change of key %q: see the keys %q", account,
+		describeKey(b, k.Effective), name, k.Sources)
+}
+
+// withoutExpiry makes the settings permanent. It modifies k's overrides in place.
+func withoutExpiry(k budget.KeySettings) budget.KeySettings {
+	k.BlockedFor = 0
+	for i := range k.Overrides {
+		k.Overrides[i].For = 0
+	}
+	return k
+}
+
+// keyChangeLines describes the changed keys of one caller, or else its first key. The hashes of a
+// secret share one line, as do the copies that a cluster before version 9 needs.
+func keyChangeLines(b budget.Budget, stored, changed []budget.KeySettings) (lines []string) {
+	for i, before := range stored {
+		after := changed[i].Canonical(b)
+		if len(stored) > 1 && before.Equal(after) ||
+			len(lines) > 0 && keyname.IsHash(keymatch.Name(b.KeyTemplate(), before.Key)) {
+			continue
+		}
+		if line := keyChangeLine(b, before, after); !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	return lines
 }
 
 // addCopies gives the settings of a file's names to those of their accounts that have their own,

@@ -41,12 +41,13 @@ import removes. Nothing is written unless all keys could be read.`,
 					resetTimeout()
 					keys = append(keys, k)
 				}
-				return nil
+				keys, err = plan.OmitCopies(ctx, c.Admin(), status.Budget, keys)
+				return err
 			}
 			if err := target.CallBatch(cmd.Context(), read); err != nil {
 				return err
 			}
-			keys, note := plan.OmitAmbiguous(status.Budget, plan.OmitCopies(status.Budget, keys))
+			keys, note := plan.OmitAmbiguous(status.Budget, keys)
 			if note != "" {
 				fmt.Fprintln(cmd.ErrOrStderr(), note)
 			}

@@ -67,7 +67,7 @@ amount, the setting that it comes from, and the key's usage.`,
 				if err != nil {
 					return err
 				}
-				k.Effective.Key = names.display(args[1])
+				k.Effective.Key = names.display(status.Budget.KeyTemplate(), args[1])
 				return printKey(cmd.OutOrStdout(), output, status, k)
 			})
 		},

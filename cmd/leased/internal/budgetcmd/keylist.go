@@ -113,7 +113,7 @@ func (k *keyList) run(
 	if err != nil {
 		return err
 	}
-	limits := status.Budget.Limits
+	limits, template := status.Budget.Limits, status.Budget.KeyTemplate()
 	list := func(q admin.AccountQuery) (admin.AccountPage, error) {
 		resetTimeout()
 		defer resetTimeout()
@@ -134,7 +134,7 @@ func (k *keyList) run(
 			return err
 		}
 		for _, a := range page.Accounts {
-			name := k.names.display(a.Key)
+			name := k.names.display(template, a.Key)
 			if renamed[name] && !slices.ContainsFunc(a.Limits, isInUse) {
 				continue // a name that only stores the settings of an account above
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/keyname"
 	"github.com/leased-io/leased/internal/ops/keylookup"
@@ -108,9 +109,9 @@ func (f *nameFlags) resolveFilter(
 }
 
 // display returns the text to print for the key of an account.
-func (f *nameFlags) display(key string) string {
+func (f *nameFlags) display(t budget.Template, key string) string {
 	if f.exact {
 		return key
 	}
-	return keymatch.Display(key)
+	return keymatch.Name(t, key)
 }

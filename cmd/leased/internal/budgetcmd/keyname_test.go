@@ -54,10 +54,12 @@ func TestAddressesAsKeys(t *testing.T) {
 		wantLine(t, "key block api 203.0.113.9", `key "203.0.113.9": no settings -> blocked\n`)
 		wantBlocked(t, c, "api", "203.0.113.9")
 		wantLine(t, "key unblock api 203.0.113.9", `.*`)
-		wantLine(t, "key block api 2001:DB8::1", `key "2001:db8::1": no settings -> blocked\n`)
-		wantBlocked(t, c, "api", "%2:2001:db8::/60", "2001:db8::1")
-		wantLine(t, "key unblock api 2001:db8::/64", `key "2001:db8::1": blocked -> no settings\n`)
-		wantLine(t, "key unblock api 2001:db8::1", `key "2001:db8::/60": blocked -> no settings\n`)
+		wantLine(t, "key block api 2001:DB8::1",
+			`key "2001:db8::1": no settings -> blocked\nkey "2001:db8::/60": no settings -> blocked\n`)
+		wantBlocked(t, c, "api", "2001:db8::/60", "2001:db8::1")
+		expect(t, cli.ExitOK, "", "key unblock api 2001:db8::/64", `stays blocked.*2001:db8::/60`)
+		wantLine(t, "key unblock api 2001:db8::1",
+			`key "2001:db8::1": blocked -> no settings\nkey "2001:db8::/60": blocked -> no settings\n`)
 		wantBlocked(t, c, "api")
 		for _, line := range []string{"key get api 192.0.2.1", "budget get api --key 192.0.2.1",
 			"usage api --key 192.0.2.1", "usage api --prefix 192.0.", "key list api --prefix 192.0.",

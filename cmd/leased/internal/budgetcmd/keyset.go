@@ -68,7 +68,7 @@ they are. An override takes precedence over the plan, and 'leased key clear' rem
 
 func newKeyClear(target *cli.Target) *cobra.Command {
 	var (
-		edit   keyEdit
+		edit   = keyEdit{removes: true}
 		plan   bool
 		limits []string
 	)
@@ -137,7 +137,7 @@ budget. Each key keeps its plan and overrides for when the block ends.`,
 }
 
 func newKeyUnblock(target *cli.Target) *cobra.Command {
-	edit := keyEdit{fields: budget.KeyBlock}
+	edit := keyEdit{fields: budget.KeyBlock, removes: true}
 	edit.change = func(_ budget.Budget, k *budget.KeySettings) error {
 		k.Blocked, k.BlockedFor = false, 0
 		return nil

@@ -109,7 +109,8 @@ func (d keyDetails) print(out io.Writer, status admin.BudgetStatus) error {
 			h.Hours, h.Days, h.Keys))
 	}
 	if k := d.settings; k != nil && (k.Plan != "" || k.Blocked) {
-		lines = append(lines, fmt.Sprintf("key %q: %s", keymatch.Display(k.Key), describeKey(b, *k)))
+		name := keymatch.Name(b.KeyTemplate(), k.Key)
+		lines = append(lines, fmt.Sprintf("key %q: %s", name, describeKey(b, *k)))
 	}
 	if c := d.counts; c != nil && (c.Blocked > 0 || len(b.Plans) > 0) {
 		lines = append(lines, fmt.Sprintf("%s with settings, %d blocked", display.Count(c.Keys, "key"),

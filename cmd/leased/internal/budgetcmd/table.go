@@ -186,7 +186,7 @@ func overrideRows(budgets []admin.BudgetStatus) (rows [][]string) {
 			l := b.Budget.Limits[o.Limit]
 			scope, expires := "all", "when cleared"
 			if o.Key != "" {
-				scope = "key " + strconv.Quote(keymatch.Display(o.Key))
+				scope = "key " + strconv.Quote(keymatch.Name(b.Budget.KeyTemplate(), o.Key))
 			}
 			if o.EndsIn > 0 {
 				expires = timetext.Format(o.EndsIn)

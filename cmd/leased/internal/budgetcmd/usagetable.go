@@ -119,16 +119,15 @@ func (t *usageTable) periodOf(start time.Time) string {
 
 func (t *usageTable) groupOf(row admin.UsageRow) usageGroup {
 	if row.Other || len(t.groupBy) == 0 {
-		return usageGroup{t.names.display(row.Key), row.Metric, row.Other}
+		return usageGroup{t.names.display(t.template, row.Key), row.Metric, row.Other}
 	}
-	labels, ok := t.template.Match(row.Key)
+	labels, ok := t.template.Match(t.names.display(t.template, row.Key))
 	if !ok { // recorded under an earlier template
 		return usageGroup{metric: row.Metric, other: true}
 	}
 	values := make([]string, len(t.groupBy))
 	for i, name := range t.groupBy {
-		value, _ := labels.Get(name)
-		values[i] = t.names.display(value)
+		values[i], _ = labels.Get(name)
 	}
 	return usageGroup{name: strings.Join(values, labelSeparator), metric: row.Metric}
 }

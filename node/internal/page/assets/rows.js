@@ -125,7 +125,7 @@ function drawHolders() {
   const except = D.regional ? " other than parts." : ".";
   update("holders", D.holders, (h) => String(h.session), (h) => {
     const li = make("li");
-    const name = named(h.budget, h.key?.replace(/%[2-9]:|%25[2-9]%3A/g, "")); // keymatch.Display
+    const name = named(h.budget, h.key?.replace(/^%[2-9]:/, "")); // keymatch.Display
     if (h.labels && !h.key) name.append(make("span", "soft", " " + h.labels));
     name.append(make("div", "", process(h)), make("div", "soft small"));
     li.append(name, make("span", "holdings"));
