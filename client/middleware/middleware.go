@@ -1,7 +1,7 @@
 // Package middleware applies budgets to HTTP and gRPC requests, in servers and in clients.
 //
 //	limit, err := middleware.New(c, middleware.Config{
-//		Budget: "users", Key: middleware.Header("Api-Key"),
+//		Budget: "users", Key: middleware.Hashed(middleware.Header("Api-Key")),
 //	})
 //	if err != nil {
 //		return err
