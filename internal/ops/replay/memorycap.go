@@ -50,7 +50,8 @@ func findMemoryCaps(root fs.FS) (caps []memoryCap) {
 	}
 	add("proc/self/limits", "Max address space", statmSize)
 	add("proc/self/limits", "Max data size", statmData)
-	add(path.Join("sys/fs/cgroup", find("proc/self/cgroup", "0::(.*)"), "memory.max"), "", statmResident)
+	add(path.Join("sys/fs/cgroup", find("proc/self/cgroup", "0::(.*)"), "memory.max"), "",
+		statmResident)
 	add("sys/fs/cgroup/memory/memory.limit_in_bytes", "", statmResident) // version 1
 	return caps
 }

@@ -62,7 +62,7 @@ type timeParser struct {
 
 	sawLocal, sawZoned, sawRelative bool
 	sawSeconds                      bool // a time was not written as hours and minutes
-	sawFraction                     bool // a time was written with a fraction or in a unit below a second
+	sawFraction                     bool // a time had a fraction, or a unit below a second
 	sawRepeated                     bool // a wall-clock time had two meanings
 
 	direction    int64 // 1: oldest first; -1: newest first; 0: unknown
