@@ -85,7 +85,8 @@ func TestResetsOfAFirstHitWindowKeepItsAccountSmall(t *testing.T) {
 			a.Duration > time.Hour+time.Hour/1000 {
 			t.Fatalf("after %d resets: got %s", i, showAnswer(a))
 		}
-		s.applyAt(at, Command{Credit: &Credit{ID: at.Sub(0).String(), Budget: "b", Key: "a", Reset: true}})
+		reset := &Credit{ID: at.Sub(0).String(), Budget: "b", Key: "a", Reset: true}
+		s.applyAt(at, Command{Credit: reset})
 	}
 	charges := 0
 	s.ledger.DescribeAccounts(func(trace.Event) { charges++ })

@@ -7,8 +7,8 @@ import (
 )
 
 // firstHitKind is a fixed window with Limit.FirstHit. Each account has its own window, which its
-// first charge opens and Account.At ends. Every grant is a timed lease that expires then, so at most
-// Amount credits are spent in a window, and the windows of an account do not overlap.
+// first charge opens and Account.At ends. Every grant is a timed lease that expires then, so at
+// most Amount credits are spent in a window, and the windows of an account do not overlap.
 //
 // The limit's own windows [kW, (k+1)W) only group its accounts in memory.
 type firstHitKind struct{ windowKind }

@@ -24,7 +24,9 @@ const (
 
 // emulateFirstHit decides a request whose key may have an emulated window. If the request's limit
 // has FirstHit, it starts no such window.
-func (s *Service) emulateFirstHit(ctx context.Context, op Operation, r Request, h handler) Decision {
+func (s *Service) emulateFirstHit(
+	ctx context.Context, op Operation, r Request, h handler,
+) Decision {
 	if op == OpReset {
 		return s.resetWindow(ctx, r)
 	}

@@ -298,7 +298,8 @@ func TestARefundedFirstHitKeepsItsWindow(t *testing.T) {
 			r.Local = !durable
 			held := s.Reserve(ctx, r)
 			want(t, held, admission.Allowed)
-			want(t, s.Settle(ctx, r.Caller, held.Handle, client.Cost{admission.InlineMetric: 0}), admission.Allowed)
+			nothing := client.Cost{admission.InlineMetric: 0}
+			want(t, s.Settle(ctx, r.Caller, held.Handle, nothing), admission.Allowed)
 			sleep(45 * time.Second)
 			d := wantQuota(t, s.Check(ctx, firstHit(1, "ann")), admission.Allowed, 0, 1)
 			if (d.Reset - 15*time.Second).Abs() > time.Second {

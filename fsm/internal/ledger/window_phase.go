@@ -19,7 +19,7 @@ import (
 // of a backup and its restore.
 const phaseTolerance = time.Second
 
-// hasPhase reports whether a limit is a fixed window that follows neither the calendar nor its keys.
+// hasPhase reports whether a limit is a fixed window without Align and FirstHit.
 func hasPhase(l budget.Limit) bool {
 	return l.Kind == budget.KindWindow && l.Align == "" && !l.FirstHit
 }

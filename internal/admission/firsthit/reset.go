@@ -11,8 +11,8 @@ import (
 	"github.com/leased-io/leased/internal/admission/inline"
 )
 
-// ResetEmulated ends a key's emulated window, if it has one, after an operator has reset its account
-// in the named budget. It does nothing unless that is the budget of an inline fixed window.
+// ResetEmulated ends a key's emulated window, if it has one, after an operator has reset its
+// account in the named budget. It does nothing unless that is the budget of an inline fixed window.
 func ResetEmulated(ctx context.Context, c *admin.Client, name, key string) error {
 	namespace, rest, _ := strings.Cut(name, "/window-per-")
 	per, invalid := budget.ParsePer(strings.TrimSuffix(rest, inline.Suffix))

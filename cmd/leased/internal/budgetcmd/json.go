@@ -109,8 +109,9 @@ func newBudgetView(b admin.BudgetStatus, account string) budgetView {
 		limit := limitView{
 			Metric: u.Limit.Metric, Kind: u.Limit.Kind, Amount: u.Limit.InForce(),
 			Per: budget.FormatPer(u.Limit.Per), Slots: u.Limit.Slots, Burst: u.Limit.Burst,
-			Align: u.Limit.Align, Zone: u.Limit.Zone, WindowStart: windowStart(u), FirstHit: u.Limit.FirstHit,
-			Window: u.Window, EndsInMS: u.EndsIn.Milliseconds(), Parts: u.Parts,
+			Align: u.Limit.Align, Zone: u.Limit.Zone, WindowStart: windowStart(u),
+			FirstHit: u.Limit.FirstHit,
+			Window:   u.Window, EndsInMS: u.EndsIn.Milliseconds(), Parts: u.Parts,
 			AmountDollars: money.JSON(u.Limit.InForce(), u.Limit.Metric),
 		}
 		if !b.Budget.Keyed || account != "" {
