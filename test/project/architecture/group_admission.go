@@ -16,7 +16,8 @@ var admissionRows = []Row{
 			"internal/cluster/ownership internal/cluster/shadow internal/limiter/confirmed " +
 			"internal/limiter/cost internal/limiter/hierarchy internal/limiter/recorder " +
 			"internal/limiter/verdict internal/limiter/wallet",
-		Tests: "client/clienttest internal/admission/admissiontest internal/ops/summary"},
+		Tests: "client/clienttest internal/admission/admissiontest internal/ops/summary " +
+			"transport/leasedv1"},
 	{Package: "internal/admission/authz",
 		Purpose: "authenticates and authorizes the service's callers, with a cache of the access " +
 			"control policy",
