@@ -30,6 +30,7 @@ export interface MiddlewareOptions {
   skipSuccessfulRequests?: boolean;
   passOnStoreError?: boolean;
   statusCode?: number;
+  message?: unknown;
   handler?: unknown;
   requestWasSuccessful?: unknown;
 }
@@ -49,7 +50,8 @@ const OVERLOAD_RETRY_MS = 1_000;
 /** Ends a reset of all keys that the traffic keeps ahead of. */
 const MAX_RESET_CALLS = 2_000;
 /** The middleware does not export its default callbacks, so they are recognized by their source. */
-const DEFAULT_HANDLER = /^async handler\([^)]*\)\s*\{\s*[\w$]+\.status\([\w$]+\.statusCode\)[;,]/;
+const DEFAULT_HANDLER =
+  /^async handler\([^)]*\)\s*\{\s*[\w$]+\.status\([\w$]+\.statusCode\)[;,].*\.message.*\.writableEnded/s;
 const DEFAULT_SUCCESS_TEST = /^\([\w$]+, ?([\w$]+)\) ?=> ?\1\.statusCode ?< ?400$/;
 
 /** A store for express-rate-limit and express-slow-down. Each middleware needs its own. */
@@ -260,6 +262,7 @@ export class LeasedStore {
 function deniedRequestsFail(options: MiddlewareOptions): boolean {
   return (
     (options.statusCode ?? 0) >= 400 &&
+    typeof options.message !== "function" && // it may send another status
     DEFAULT_HANDLER.test(String(options.handler)) &&
     DEFAULT_SUCCESS_TEST.test(String(options.requestWasSuccessful))
   );

@@ -153,6 +153,7 @@ test("a denied request that counts as successful refunds no failed request", asy
   for (const options of [
     { requestWasSuccessful: (_, response) => response.statusCode !== 401 },
     { handler: (_, response) => response.sendStatus(204) },
+    { message: (_, response) => response.sendStatus(204) },
     { statusCode: 204 },
   ]) {
     for (const store of otherStores(t, 2)) {
