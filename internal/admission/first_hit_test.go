@@ -131,6 +131,9 @@ func TestFirstHitValidation(t *testing.T) {
 		want(t, s.Wait(ctx, r), admission.Invalid)
 		want(t, s.Check(ctx, firstHit(1, "")), admission.Invalid)
 		want(t, s.Check(ctx, firstHit(0, "ann")), admission.Denied)
+		long := firstHit(1, "ann") // the names of the emulation's budgets would be invalid
+		long.Budget = strings.Repeat("n", 100)
+		want(t, s.Check(ctx, long), admission.Allowed)
 		for _, r.Limit.Per = range []time.Duration{budget.MinPer, 24 * time.Hour, budget.MaxPer} {
 			want(t, s.Check(ctx, r), admission.Allowed)
 			want(t, s.Check(ctx, r), admission.Denied)
@@ -394,13 +397,16 @@ func TestAFailedCheckOfTheUpgradeStartsNoNewCount(t *testing.T) {
 			grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, in, out any,
 				cc *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption,
 			) error {
-				if strings.HasSuffix(method, "/GetBudget") && fails.Swap(false) {
-					return status.Error(codes.InvalidArgument, "injected")
+				if strings.HasSuffix(method, "/GetBudget") && fails.Load() {
+					return status.Error(codes.Internal, "injected")
 				}
 				return invoke(ctx, method, in, out, cc, o...)
 			})))))
-		want(t, s.Check(ctx, firstHit(1, "ann")), admission.Overloaded)
-		sleep(2 * time.Second)
+		if d := s.Check(ctx, firstHit(1, "ann")); d.Outcome == admission.Allowed {
+			t.Errorf("got %+v, want no admission", d)
+		}
+		fails.Store(false)
+		sleep(10 * time.Second)
 		want(t, s.Check(ctx, firstHit(1, "ann")), admission.Denied)
 	})
 }

@@ -39,7 +39,8 @@ func (id ID) reset(ctx context.Context, c *admin.Client, key string) error {
 }
 
 // isAbsent reports whether a budget does not exist, as far as the client may know. Its permission
-// may cover only the limit's own budget.
+// may cover only the limit's own budget, and a derived name may be too long to be valid.
 func isAbsent(err error) bool {
-	return errors.Is(err, client.ErrUnknownBudget) || errors.Is(err, client.ErrNotAllowed)
+	return errors.Is(err, client.ErrUnknownBudget) || errors.Is(err, client.ErrNotAllowed) ||
+		errors.Is(err, client.ErrInvalid)
 }

@@ -135,8 +135,13 @@ func (t *Tracker) refresh(id ID, l *tracked, mayDelete bool) {
 	if inUse {
 		l.usedAt = now
 	}
-	if l.nextCheck = now.Add(recheckAfter); err != nil || state.Emulated {
+	switch {
+	case !l.state.Known: // requests are rejected until a check succeeds
+		l.nextCheck = now
+	case state.Emulated, err != nil && !errors.Is(err, client.ErrNotAllowed):
 		l.nextCheck = now.Add(retryAfter)
+	default:
+		l.nextCheck = now.Add(recheckAfter)
 	}
 	close(l.checking)
 	l.checking = nil
