@@ -48,6 +48,18 @@ func TestPlanOfANameResizesItsBuckets(t *testing.T) {
 	}
 }
 
+func TestTheUpgradeRevisesABudgetOnlyForASessionThatANameMayConcern(t *testing.T) {
+	for key, want := range map[string]Code{"%2:ann": CodeChanged, "192.0.2.1": CodeChanged,
+		"bob": CodeDone} {
+		s := newState(upgradeTo(version8), keyed(put("b", hourly(10))), blockKey("b", "ann"))
+		opened := s.applyAt(0, sessionOn("b", key))[0]
+		s.applyAt(0, upgradeTo(version9))
+		if got := s.applyAt(0, ask(opened.Session, 1, opened.Revision, 1))[0]; got.Code != want {
+			t.Errorf("%s: got %s, want %s", key, show(got), want)
+		}
+	}
+}
+
 func TestChangeOfANameOutdatesItsSessions(t *testing.T) {
 	for _, name := range []string{"192.0.2.1", "192.0.2.0/24"} {
 		s := newState(upgradeTo(LatestVersion), keyed(put("b", hourly(10))))
