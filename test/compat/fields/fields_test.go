@@ -63,7 +63,7 @@ const sampleFile = `budgets:
     limits: [{metric: a, kind: sliding, amount: 10, per: 1s}]
     regional: {survive: 2m, percent: 30}
   - name: g-no-history
-    limits: [{metric: a, amount: 1, per: 1s}]
+    limits: [{metric: a, amount: 1, per: 1s, first_hit: true}]
     history: {hours: 0, days: 0, keys: 0}
 `
 
@@ -110,7 +110,8 @@ func samples() []budget.Budget {
 		{Name: "f-regional",
 			Limits: []budget.Limit{{Metric: "a", Kind: core.KindSliding, Amount: 10, Per: time.Second}},
 			Rules:  core.Rules{Regional: core.Regional{Survive: 2 * time.Minute, Percent: 30}}},
-		{Name: "g-no-history", Limits: []budget.Limit{{Metric: "a", Amount: 1, Per: time.Second}},
+		{Name: "g-no-history",
+			Limits:  []budget.Limit{{Metric: "a", Amount: 1, Per: time.Second, FirstHit: true}},
 			History: &core.History{}, Owner: sampleOwner, Sources: sampleSources},
 	}
 	for i := range all {

@@ -64,7 +64,7 @@ var added = map[Revision]map[protoreflect.Name]string{
 		"Budget":       "sources",
 		"BudgetSource": "kind name version record",
 		"KeySettings":  "record",
-		"Limit":        "key_blocked",
+		"Limit":        "key_blocked first_hit",
 		"Rules":        "default_metric",
 	},
 }

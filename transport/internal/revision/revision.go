@@ -8,6 +8,7 @@ package revision
 import (
 	"fmt"
 	"strconv"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -67,6 +68,7 @@ type sinceFunc func(protoreflect.FieldDescriptor) Revision
 
 // checkMessage returns a *LossError for the first field that is set in m and is later than r.
 func (r Revision) checkMessage(path string, m protoreflect.Message, since sinceFunc) error {
+	m = withoutRequestedFirstHit(m)
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		if field := fields.Get(i); m.Has(field) {
@@ -102,6 +104,24 @@ func (r Revision) checkField(
 	return err
 }
 
+// withoutRequestedFirstHit returns m, or a copy without first_hit if it is the budget of a limit in
+// a request. Agents set that field, so it must not make the edits and backups of older clients
+// fail. The state machine keeps it in an edit, and agents set it again after a restore.
+func withoutRequestedFirstHit(m protoreflect.Message) protoreflect.Message {
+	fields := m.Descriptor().Fields()
+	if m.Descriptor().FullName() != "leased.v1.Budget" ||
+		!strings.HasSuffix(m.Get(fields.ByName("name")).String(), ":inline") {
+		return m
+	}
+	m = proto.Clone(m.Interface()).ProtoReflect()
+	limits := m.Get(fields.ByName("limits")).List()
+	for i := range limits.Len() {
+		limit := limits.Get(i).Message()
+		limit.Clear(limit.Descriptor().Fields().ByName("first_hit"))
+	}
+	return m
+}
+
 // preserver is the state of one Preserve call.
 type preserver struct {
 	client  Revision
@@ -109,6 +129,7 @@ type preserver struct {
 }
 
 func (p *preserver) message(path string, next, stored protoreflect.Message) (err error) {
+	stored = withoutRequestedFirstHit(stored)
 	fields := stored.Descriptor().Fields()
 	for i := 0; i < fields.Len() && err == nil; i++ {
 		field := fields.Get(i)
