@@ -56,7 +56,7 @@ var accountingMutants = []Mutant{
 		Name: "credit-reduces-leased", Rule: "Books", By: Tested,
 		Means: "a credit is subtracted from the leased credits of a key",
 		Test:  Test{"fsm", "TestCreditIsNotALease"},
-		Edits: []Edit{{"fsm/internal/ledger.Limit.Usage", "assign 3 of 7",
+		Edits: []Edit{{"fsm/internal/ledger.Limit.Usage", "assign 4 of 8",
 			after("charged -= l.offsetAmount(key, now)")}},
 	},
 }

@@ -158,7 +158,7 @@ var familyMutants = []Mutant{
 		Name: "parent-not-charged", Rule: "Books", By: Pure,
 		Means: "a grant is not charged to the parent's account",
 		Edits: []Edit{
-			{"fsm/internal/ledger.Limit.Grant", "call 1 of 3", `
+			{"fsm/internal/ledger.Limit.Grant", "call 1 of 4", `
 				if holder.(interface{ OwnBudget() string }).OwnBudget() == l.budget {
 					$
 				}`},

@@ -13,7 +13,7 @@ var checkerMutants = []Mutant{
 	{
 		Name: "checker-window-one-more", Rule: "Books", By: Tested, Test: boundsTest,
 		Means: "the trace checker allows a window one credit too many",
-		Edits: []Edit{{"spec/twin.model.checkSafe", "if > compare", allowOneMore}},
+		Edits: []Edit{{"spec/twin.model.checkSafe", "if 2 of 2 > compare", allowOneMore}},
 	},
 	{
 		Name: "checker-edited-window-one-more", Rule: "Books", By: Tested, Test: boundsTest,

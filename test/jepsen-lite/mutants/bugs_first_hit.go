@@ -9,7 +9,7 @@ var firstHitMutants = []Mutant{
 		Edits: []Edit{{"core/budget.Limit.FirstHitEnd", Body, "return l.RoundExpiry(t.Add(l.Per))"}},
 	},
 	{
-		Name: "first-hit-short-window", Rule: "Ttl", By: Tested,
+		Name: "first-hit-short-window", Rule: "Books", By: Tested,
 		Means: "a key's window ends after half of its period, so a period admits twice the amount",
 		Test:  Test{"fsm", "TestFirstHitWindows"},
 		Edits: []Edit{{"core/budget.Limit.FirstHitEnd", Body,
@@ -19,7 +19,7 @@ var firstHitMutants = []Mutant{
 		Name: "first-hit-reset-keeps-window", Rule: "Books", By: Tested,
 		Means: "a reset does not end a key's window",
 		Test:  Test{"internal/admission", "TestFirstHitMatchesACounterWithATTL"},
-		Edits: []Edit{{"fsm/internal/ledger.Limit.endFirstHitWindow", Body, ""}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.endFirstHitWindow", Body, "return"}},
 	},
 	{
 		Name: "first-hit-denial-is-free", Rule: "Books", By: Tested,

@@ -54,7 +54,7 @@ var holdMutants = []Mutant{
 		Name: "unheld-spend-is-free", Rule: "Books", By: Tested,
 		Means: "spend without a hold is not charged to a sliding window or bucket",
 		Test:  Test{"fsm", "TestSpendWithoutAHoldIsCharged"},
-		Edits: []Edit{{"fsm.spendLedger.chargeOverrun", "return 2 of 5 > or", left}},
+		Edits: []Edit{{"fsm.spendLedger.chargeOverrun", "return 3 of 6 > or", left}},
 	},
 	{
 		Name: "overrun-ignores-weight", Rule: "Books", By: Tested,

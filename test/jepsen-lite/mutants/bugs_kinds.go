@@ -207,7 +207,7 @@ var bucketMutants = []Mutant{
 	{
 		Name: "bucket-account-stays-behind", Rule: "Books", By: Pure,
 		Means: "an account that moves to the new window stays in the old one as well",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.createAccount", "call 3 of 3", drop}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.createAccount", "call 4 of 4", drop}},
 	},
 	{
 		Name: "bucket-cuts-other-windows", Rule: "Books", By: Pure,

@@ -5,12 +5,12 @@ var leaseMutants = []Mutant{
 	{
 		Name: "grants-more-than-charged", Rule: "Books", By: Pure,
 		Means: "a lease has one credit more than was charged",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.Grant", "assign 9 of 13 > sum", oneMore}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.Grant", "assign 10 of 14 > sum", oneMore}},
 	},
 	{
 		Name: "held-for-more", Rule: "Books", By: Pure,
 		Means: "a session may return one credit more than it was granted",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.Grant", "assign 10 of 13 > element 4 of 4",
+		Edits: []Edit{{"fsm/internal/ledger.Limit.Grant", "assign 11 of 14 > element 4 of 4",
 			"$1: $2 + 1"}},
 	},
 	{

@@ -116,18 +116,18 @@ var timeMutants = []Mutant{
 	{
 		Name: "ttl-one-too-long", Rule: "R5", By: Pure,
 		Means: "the duration of a lease is one nanosecond longer than the rest of its window",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.Grant", "assign 9 of 13 > call 1 of 2", oneMore}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.Grant", "assign 10 of 14 > call 1 of 2", oneMore}},
 	},
 	{
 		Name: "ttl-of-next-window", Rule: "R5", By: Pure,
 		Means: "the duration of a lease reaches to the end of the next window",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.Grant", "assign 9 of 13 > call 2 of 2",
+		Edits: []Edit{{"fsm/internal/ledger.Limit.Grant", "assign 10 of 14 > call 2 of 2",
 			"l.spec.End(l.window + 1)"}},
 	},
 	{
 		Name: "ttl-of-whole-window", Rule: "R5", By: Pure,
 		Means: "the duration of a lease is a whole window, whenever the lease was granted",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.Grant", "assign 9 of 13 > call 1 of 2",
+		Edits: []Edit{{"fsm/internal/ledger.Limit.Grant", "assign 10 of 14 > call 1 of 2",
 			"l.spec.Per"}},
 	},
 	{
