@@ -51,7 +51,7 @@ const OVERLOAD_RETRY_MS = 1_000;
 const MAX_RESET_CALLS = 2_000;
 /** The middleware does not export its default callbacks, so they are recognized by their source. */
 const DEFAULT_HANDLER =
-  /^async handler\([^)]*\)\s*\{\s*[\w$]+\.status\([\w$]+\.statusCode\)[;,].*\.message.*\.writableEnded/s;
+  /^async handler\([^)]*\)\s*\{\s*\S+\.status\(\S+\.statusCode\)[;,].*\.message.*\.writableEnded/s;
 const DEFAULT_SUCCESS_TEST = /^\([\w$]+, ?([\w$]+)\) ?=> ?\1\.statusCode ?< ?400$/;
 
 /** A store for express-rate-limit and express-slow-down. Each middleware needs its own. */
