@@ -212,7 +212,7 @@ var bucketMutants = []Mutant{
 	{
 		Name: "bucket-cuts-other-windows", Rule: "Books", By: Pure,
 		Means: "a bucket is changed in place although the length of its windows changes",
-		Edits: []Edit{{"core/budget.Limit.Same", "return > and 1 of 6", left}},
+		Edits: []Edit{{"core/budget.Limit.Same", "return > and 2 of 7", left}},
 	},
 	{
 		Name: "bucket-retry-too-late", Rule: "Books", By: Pure,
