@@ -128,6 +128,20 @@ func TestUncertainUsageIsInThePeriodOfItsLease(t *testing.T) {
 	}
 }
 
+// TestUncertainUsageOfOtherKeys: the row of the other keys showed the marks of all running holders.
+func TestUncertainUsageOfOtherKeys(t *testing.T) {
+	w := newUsageWorld(t, usageBudget(&budget.History{Hours: 2, Days: 2, Keys: 1}, time.Hour))
+	w.holdOf("alice", 7)
+	for range 10 {
+		w.holdOf("bob", 1) // an exact grant
+	}
+	w.wantUncertain(UsageQuery{}, "14T00 alice 7/7", "14T00  0/10")
+	w.holdOf("carol", 3)
+	w.wantUncertain(UsageQuery{}, "14T00 alice 7/7", "14T00  3/13")
+	w.wantUncertain(UsageQuery{By: ByHour}, "14T22 alice 7/7", "14T22  3/13")
+	w.wantUncertain(UsageQuery{Sum: true}, "14T00  10/20")
+}
+
 // TestUncertainUsageOfManySessions has more sessions than one step of a report or backup reads.
 func TestUncertainUsageOfManySessions(t *testing.T) {
 	const sessions = 2*sessionStep + 1

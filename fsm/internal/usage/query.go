@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -302,11 +303,14 @@ func (q Query) overlaps(start, end time.Time) bool {
 	return end.After(q.From) && (q.To.IsZero() || start.Before(q.To))
 }
 
-// Attach returns a query whose rows include the uncertain usage of the overlay s. The overlay does
-// not know which keys lack a row in its base, so a row marked Other gets the sum of all.
+// Attach returns a query whose rows include the uncertain usage of the overlay s.
 func (s *Store) Attach(q Query) Query {
 	all := Query{Budget: q.Budget, Sum: q.Sum, By: q.By, Zone: q.Zone}
 	q.overlay = s.uncertainRows(all, math.MaxInt)
+	maps.DeleteFunc(q.overlay, func(r Row, _ budget.Credits) bool { return r.Other })
+	if s.unlisted != nil && !q.Sum {
+		maps.Copy(q.overlay, s.unlisted.uncertainRows(all, math.MaxInt))
+	}
 	return q
 }
 
@@ -320,9 +324,6 @@ func (s *Store) uncertainRows(q Query, maxScan int) map[Row]budget.Credits {
 	sums := map[Row]budget.Credits{}
 	for _, r := range rows {
 		sums[Row{Key: r.Key, Metric: r.Metric, Start: r.Start, Other: r.Other}] += r.Used
-		if s.base != nil {
-			sums[Row{Metric: r.Metric, Start: r.Start, Other: true}] += r.Used
-		}
 	}
 	return sums
 }

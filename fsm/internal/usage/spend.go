@@ -134,5 +134,23 @@ func (s *Store) MarkUncertain(c Cell, n budget.Credits, budgets Lookup) {
 			Keys: budget.MaxHistoryKeys}
 	}
 	c.Metric = uncertainMetric(c.Metric)
-	s.Record(c, n, 0, func(string) (Config, bool) { return config, ok })
+	lookup := func(string) (Config, bool) { return config, ok }
+	s.Record(c, n, 0, lookup)
+	if s.base != nil && !s.base.hasRow(c) {
+		if s.unlisted == nil {
+			s.unlisted = s.base.NewOverlay(Query{})
+		}
+		config.Retention.Keys = 0
+		s.unlisted.Record(c, n, 0, lookup)
+	}
+}
+
+// hasRow reports whether the key of a cell has its own row on that day.
+func (s *Store) hasRow(c Cell) bool {
+	h := s.histories[c.Budget]
+	if h == nil {
+		return false
+	}
+	i, found := h.findDay(c.Hour.date())
+	return found && h.days[i].row(c.Key) != noRow
 }

@@ -40,6 +40,8 @@ type Store struct {
 	stepCost               int    // the work of one call of Compact
 	base                   *Store // nil unless this is an overlay
 	key, prefix            string // an overlay ignores the keys that these do not select
+	// unlisted sums an overlay's marks of the keys that have no row in base. It is nil without any.
+	unlisted *Store
 }
 
 // Rules selects the behavior that depends on the cluster version.
