@@ -95,6 +95,30 @@ func TestResetsOfAFirstHitWindowKeepItsAccountSmall(t *testing.T) {
 	}
 }
 
+// Inherited usage was reported to end at once, because its key had no open window.
+func TestInheritedUsageOfAFirstHitLimitHasAnEnd(t *testing.T) {
+	for previous, want := range map[time.Duration]time.Duration{
+		30 * time.Minute: 50 * time.Minute, 24 * time.Hour: time.Hour,
+	} {
+		old := newLedgerRun(t, recoveryDate, nil)
+		old.must(putKeyedB(budget.Limit{Per: previous}))
+		old.take("a", 10, 0)
+		old.wait(10 * time.Minute)
+		old.must(putKeyedB(budget.Limit{Per: time.Hour, FirstHit: true}))
+		r := newLedgerRun(t, recoveryDate, nil)
+		r.restoreFrom(old, 0)
+		r.must(resumeUsage)
+		for _, s := range []*State{old.s, r.s} {
+			used, _ := s.Use("b", "a", s.t)
+			unused, _ := s.Use("b", "unused", s.t)
+			if used[0].Used != 10 || used[0].Ends.Sub(s.t) != want || unused[0].Ends != s.t {
+				t.Errorf("after %v, at %d: got %+v and %+v, want 10 used for %v",
+					previous, s.t, used, unused, want)
+			}
+		}
+	}
+}
+
 func TestOperatorsSeeTheAmountOfTheLatestRequest(t *testing.T) {
 	for _, l := range []budget.Limit{{FirstHit: true}, {}, {Kind: budget.KindSliding}} {
 		l.Metric, l.Amount, l.Per = "m", budget.RequestAmountCeiling, time.Minute

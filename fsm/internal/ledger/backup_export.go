@@ -122,7 +122,7 @@ func (l *Limit) exportKeyUsage(key string, now budget.Instant) budget.CarriedUsa
 	case l.spec.Concurrent():
 		add(used, l.leaseExpiry(now))
 	case l.spec.FirstHit:
-		add(used, max(a.At, l.activeCharges(key, now).Last()))
+		add(used, l.firstHitWindowEnd(&a, key, now))
 	case l.spec.TrailingWindows() > 0:
 		byWindow := l.slidingUsage(a, key, used, now)
 		for i, n := range byWindow[:l.spec.TrailingWindows()+1] {

@@ -19,7 +19,7 @@ type LimitStatus struct {
 	Serial uint64        // a limit that is removed and created again has another one
 	Window budget.Window // the current one
 	// Ends is when the window ends, in cluster time, taking an announced calendar leap into account.
-	// In a first-hit limit it is the end of the key's window, or the present if none is open.
+	// In a first-hit limit it is the end of the key's window or inherited usage, or else the present.
 	Ends budget.Instant
 	// Used is what counts against the limit: see budget.Limit.Used. It is never negative, and does not
 	// include what a token bucket lacks only because its burst was raised before version 9.
@@ -59,7 +59,7 @@ func (l *Limit) status(key string, now budget.Instant) LimitStatus {
 	}
 	used, ends := l.reportedUsage(&a, key, now), l.expectedWindowEnd()
 	if l.spec.FirstHit {
-		ends = max(now, a.At)
+		ends = l.firstHitWindowEnd(&a, key, now)
 	}
 	return LimitStatus{Limit: spec, Serial: l.serial, Window: l.window, Ends: ends,
 		Used: used, Parts: min(used, l.parts.Counted(now)), Opens: opens,

@@ -22,6 +22,23 @@ func (l *Limit) endFirstHitWindow(key string) {
 	}
 }
 
+// firstHitWindowEnd returns the end of key's window for a status or a backup, or now if it has
+// none. Its account a was advanced to now. Usage that an edit has passed on needs no open window,
+// and is reported as one that lasts for at most a period, like that of any fixed window.
+func (l *Limit) firstHitWindowEnd(
+	a *budget.Account, key string, now budget.Instant,
+) budget.Instant {
+	end := max(now, a.At)
+	if len(l.predecessors) == 0 && l.load == nil || l.reportedUsage(a, key, now) == 0 {
+		return end
+	}
+	inherited := l.spec.Expiry(now, l.spec.Per)
+	if l.partsCharged(now) == 0 {
+		inherited = min(inherited, l.activeCharges(key, now).Last())
+	}
+	return max(end, inherited)
+}
+
 // firstHitAvailableAt is availableAt for an open first-hit limit.
 func (l *Limit) firstHitAvailableAt(
 	a *budget.Account, key string, need budget.Credits, t budget.Instant,
