@@ -1,10 +1,12 @@
 package fsm
 
 import (
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/batches"
+	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/internal/cluster/compaction"
 	"github.com/leased-io/leased/trace"
 )
@@ -53,6 +55,24 @@ func (s *State) HasPlainUsage(name string, i int) bool {
 	l := s.budgets[name].states[i]
 	_, templateChanged := predecessorsOf(l)
 	return l.Spec().Long() && !templateChanged
+}
+
+// HasOnlyResidual reports whether a key counts the residual charge of a swept limit in limit i of a
+// budget, and has an account in neither that limit nor its predecessors. A backup cannot list it.
+func (s *State) HasOnlyResidual(name string, i int, key string) bool {
+	l := s.budgets[name].states[i]
+	predecessors, _ := predecessorsOf(l)
+	swept := slices.ContainsFunc(predecessors, func(p *ledger.Limit) bool {
+		return field[budget.Out](p, "retirement", "residual").N > 0
+	})
+	for _, owner := range append(predecessors, l) {
+		for _, table := range tablesOf(owner) {
+			if table.accounts[key] != nil {
+				return false
+			}
+		}
+	}
+	return swept
 }
 
 // UsageClock returns the time of the usage history's clock, and whether that is set.

@@ -101,21 +101,10 @@ func compareAccess(source, restored *fsm.State) {
 	mustEqual("object owners", was, is)
 }
 
-// comparableKeys returns the accounts of the world's callers that have the same settings in both
-// states. A cluster that is restored at version 9 gives accounts the settings of their names, which
-// an earlier one does not.
+// comparableKeys returns the accounts that have the same settings in both states. A cluster that is
+// restored at version 9 gives accounts the settings of their names, which an earlier one does not.
 func comparableKeys(source, restored *fsm.State, b budget.Budget) []string {
-	keys := accountKeys(b, keyNames)
-	rows, _ := source.Accounts(fsm.AccountQuery{Budget: b.Name, N: 10}, source.T())
-	for _, names := range callerNames {
-		others := accountKeys(b, names)
-		if slices.ContainsFunc(rows, func(r fsm.AccountRow) bool {
-			return slices.Contains(others, r.Key) && !slices.Contains(keys, r.Key)
-		}) {
-			keys = others
-		}
-	}
-	return slices.DeleteFunc(keys, func(key string) bool {
+	return slices.DeleteFunc(accountKeys(b, allCallerNames), func(key string) bool {
 		_, inherited := restored.EffectiveSettings(b.Name, key, restored.T())
 		return len(inherited) > 0 && !source.ResolvesNames()
 	})
@@ -142,7 +131,7 @@ func compareBudgets(source, restored *fsm.State) {
 					l.Limit.Blocked = l.Limit.Blocked || was.Key.Blocked
 				}
 				mustEqual("limit of "+what, l.Limit, restored.Limit)
-				if hasUsage(source, was.Budget, i) {
+				if hasUsage(source, was.Budget, i) && !source.HasOnlyResidual(b.Budget.Name, i, key) {
 					compareUsage(what, was.Budget.Limits[i], l, restored)
 				}
 			}
