@@ -131,7 +131,7 @@ func compareBudgets(source, restored *fsm.State) {
 					l.Limit.Blocked = l.Limit.Blocked || was.Key.Blocked
 				}
 				mustEqual("limit of "+what, l.Limit, restored.Limit)
-				if hasUsage(source, was.Budget, i) && !source.HasOnlyResidual(b.Budget.Name, i, key) {
+				if hasUsage(source, was.Budget, i, key) {
 					compareUsage(what, was.Budget.Limits[i], l, restored)
 				}
 			}
@@ -148,10 +148,12 @@ func definition(b budget.Budget) budget.Budget {
 	return b
 }
 
-// hasUsage reports whether a backup has the whole usage of limit i of a budget. It has that of long
-// limits only. It lacks the charges under an earlier key template, which belong to no key.
-func hasUsage(s *fsm.State, b budget.Budget, i int) bool {
-	return s.Version() >= fsm.RecoverySince && b.Limits[i].Long() && s.HasPlainUsage(b.Name, i)
+// hasUsage reports whether a backup has a key's whole usage of limit i of a budget. It has that of
+// long limits only. It lacks the charges that belong to no key: those under an earlier key
+// template, and the residual charge of a swept limit.
+func hasUsage(s *fsm.State, b budget.Budget, i int, key string) bool {
+	return s.Version() >= fsm.RecoverySince && b.Limits[i].Long() && s.HasPlainUsage(b.Name, i) &&
+		!s.HasOnlyResidual(b.Name, i, key)
 }
 
 // compareUsage compares an account of a limit that the budget defines as put.

@@ -37,7 +37,8 @@ func (w *world) loadHistory() {
 		CreditIDs: []backup.CreditID{{ID: backup.Hash{1}, Request: backup.Hash{2},
 			Limits: []backup.LimitCredit{{Lease: time.Second, Credited: 3, Debt: 1, Before: 1, Left: 3,
 				Limit: budget.Limit{Metric: "m", Kind: budget.KindWindow, Amount: 5, Per: time.Hour,
-					Slots: 1, Burst: 1, Lease: 1, Align: budget.AlignHour, Zone: "UTC", Blocked: true}}}}}}
+					Slots: 1, Burst: 1, Lease: 1, Align: budget.AlignHour, Zone: "UTC", Blocked: true,
+					FirstHit: w.state.Version() >= 9}}}}}}
 	for _, keys := range [][]string{accountKeys(b, w.names), nil} {
 		h := backup.History{Budget: pick(w, b.Name, "deleted"), Template: "{key}", Metric: "tokens",
 			Retention: budget.History{Hours: 2, Days: 2, Keys: 3}, Keys: keys,
@@ -112,7 +113,7 @@ func compareBalances(source, restored *fsm.State, b budget.Budget, key string) {
 	was, _ := source.Budget(b.Name, key)
 	is, _ := restored.Budget(b.Name, key)
 	for i, l := range was.Limits {
-		if !hasUsage(source, b, i) {
+		if !hasUsage(source, b, i, key) {
 			continue
 		}
 		what := fmt.Sprintf("budget %q key %q limit %d", b.Name, key, i)
