@@ -28,6 +28,8 @@ type violation struct {
 	withinOneCredit bool
 	// staleBalance is set if a sliding window's quota omits only credits freed within the last period.
 	staleBalance bool
+	// fullAfterAdmission is set if an admission reports that its bucket is full.
+	fullAfterAdmission bool
 }
 
 func (w *world) hierarchy(name string) (h hierarchy) {

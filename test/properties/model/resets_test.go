@@ -208,7 +208,10 @@ func (w *world) judgeResetTime(r *request, l *limit, key string) {
 	switch {
 	case l.overridden:
 	case l.mostLeft(key, reset) < full:
-		w.violate("reset", r, "the exact counter is not full at the reset time of %+v", r.quota)
+		w.reportViolation(violation{property: "reset", request: r,
+			fullAfterAdmission: l.Refills() && r.quota.Remaining == r.quota.Limit,
+			message: fmt.Sprintf("the exact counter is not full at the reset time of %+v",
+				r.quota)})
 	case w.leastLeft(l, key, r, before) >= full:
 		s := l.setting(key)
 		before.Time = before.Add(-s.per / time.Duration(max(1, s.amount)))
