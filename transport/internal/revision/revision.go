@@ -68,7 +68,7 @@ type sinceFunc func(protoreflect.FieldDescriptor) Revision
 
 // checkMessage returns a *LossError for the first field that is set in m and is later than r.
 func (r Revision) checkMessage(path string, m protoreflect.Message, since sinceFunc) error {
-	m = withoutRequestedFirstHit(m)
+	since = since.within(m)
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		if field := fields.Get(i); m.Has(field) {
@@ -104,22 +104,23 @@ func (r Revision) checkField(
 	return err
 }
 
-// withoutRequestedFirstHit returns m, or a copy without first_hit if it is the budget of a limit in
-// a request. Agents set that field, so it must not make the edits and backups of older clients
-// fail. The state machine keeps it in an edit, and agents set it again after a restore.
-func withoutRequestedFirstHit(m protoreflect.Message) protoreflect.Message {
-	fields := m.Descriptor().Fields()
+// within returns since for the fields below m. In the budget of a limit in a request and in its
+// status, first_hit is optional. Agents set it, so it must not make the edits and backups of older
+// clients fail. The state machine keeps it in an edit, and agents set it again after a restore.
+func (since sinceFunc) within(m protoreflect.Message) sinceFunc {
+	if m.Descriptor().FullName() == "leased.v1.GetBudgetResponse" {
+		m = m.Get(m.Descriptor().Fields().ByName("budget")).Message()
+	}
 	if m.Descriptor().FullName() != "leased.v1.Budget" ||
-		!strings.HasSuffix(m.Get(fields.ByName("name")).String(), ":inline") {
-		return m
+		!strings.HasSuffix(m.Get(m.Descriptor().Fields().ByName("name")).String(), ":inline") {
+		return since
 	}
-	m = proto.Clone(m.Interface()).ProtoReflect()
-	limits := m.Get(fields.ByName("limits")).List()
-	for i := range limits.Len() {
-		limit := limits.Get(i).Message()
-		limit.Clear(limit.Descriptor().Fields().ByName("first_hit"))
+	return func(field protoreflect.FieldDescriptor) Revision {
+		if field.FullName() == "leased.v1.Limit.first_hit" {
+			return optional
+		}
+		return since(field)
 	}
-	return m
 }
 
 // preserver is the state of one Preserve call.
@@ -129,7 +130,6 @@ type preserver struct {
 }
 
 func (p *preserver) message(path string, next, stored protoreflect.Message) (err error) {
-	stored = withoutRequestedFirstHit(stored)
 	fields := stored.Descriptor().Fields()
 	for i := 0; i < fields.Len() && err == nil; i++ {
 		field := fields.Get(i)
@@ -143,7 +143,7 @@ func (p *preserver) message(path string, next, stored protoreflect.Message) (err
 		case field.Message() != nil && field.Cardinality() != protoreflect.Repeated && next.Has(field):
 			err = p.message(fieldPath(path, field), next.Mutable(field).Message(), v.Message())
 		default:
-			err = p.client.checkField(path, field, v, addedIn)
+			err = p.client.checkField(path, field, v, sinceFunc(addedIn).within(stored))
 		}
 	}
 	return err

@@ -165,7 +165,9 @@ func TestOnlyAnOperatorsFirstHitStopsAnOlderClient(t *testing.T) {
 	for name, isLost := range map[string]bool{"login": true, "login/window-per-1m:inline": false} {
 		stored := &leasedv1.Budget{Name: name, Limits: []*leasedv1.Limit{{FirstHit: true}}}
 		_, editErr := (Latest - 1).Preserve(&leasedv1.Budget{Name: name}, stored)
-		exportErr := (Latest - 1).CheckExport("", stored)
+		exportErr := (Latest - 1).CheckExport("", &leasedv1.ListBudgetsResponse{
+			Budgets: []*leasedv1.GetBudgetResponse{{Budget: stored,
+				Limits: []*leasedv1.LimitStatus{{Limit: stored.Limits[0]}}}}})
 		if (editErr != nil) != isLost || (exportErr != nil) != isLost {
 			t.Errorf("%s: got %v and %v, want errors: %t", name, editErr, exportErr, isLost)
 		}
