@@ -119,6 +119,25 @@ func TestInheritedUsageOfAFirstHitLimitHasAnEnd(t *testing.T) {
 	}
 }
 
+// Inherited usage that a reset had cancelled extended the key's next window in a backup.
+func TestCancelledUsageDoesNotExtendAFirstHitWindow(t *testing.T) {
+	old := newLedgerRun(t, recoveryDate, nil)
+	old.must(putKeyedB(budget.Limit{Per: 24 * time.Hour}))
+	old.take("a", 10, 0)
+	old.must(putKeyedB(budget.Limit{Per: time.Hour, FirstHit: true}),
+		Command{Credit: &Credit{ID: "1", Budget: "b", Key: "a", Reset: true}})
+	old.take("a", 3, 0)
+	old.wait(50 * time.Minute)
+	r := newLedgerRun(t, recoveryDate, nil)
+	r.restoreFrom(old, 0)
+	r.must(resumeUsage)
+	for _, s := range []*State{old.s, r.s} {
+		if use, _ := s.Use("b", "a", s.t); use[0].Used != 3 || use[0].Ends.Sub(s.t) != 10*time.Minute {
+			t.Errorf("at %d: got %+v, want 3 used for 10m", s.t, use)
+		}
+	}
+}
+
 func TestOperatorsSeeTheAmountOfTheLatestRequest(t *testing.T) {
 	for _, l := range []budget.Limit{{FirstHit: true}, {}, {Kind: budget.KindSliding}} {
 		l.Metric, l.Amount, l.Per = "m", budget.RequestAmountCeiling, time.Minute

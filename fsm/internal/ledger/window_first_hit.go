@@ -34,7 +34,7 @@ func (l *Limit) firstHitWindowEnd(
 	}
 	inherited := l.spec.Expiry(now, l.spec.Per)
 	if l.partsCharged(now) == 0 {
-		inherited = min(inherited, l.activeCharges(key, now).Last())
+		inherited = min(inherited, l.netChargesAllow(a, key, l.ForKey(key).Capacity(), now))
 	}
 	return max(end, inherited)
 }
