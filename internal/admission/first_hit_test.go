@@ -397,17 +397,14 @@ func TestAFailedCheckOfTheUpgradeStartsNoNewCount(t *testing.T) {
 			grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, in, out any,
 				cc *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption,
 			) error {
-				if strings.HasSuffix(method, "/GetBudget") && fails.Load() {
-					return status.Error(codes.Internal, "injected")
+				if _, is := out.(*leasedv1.StatusResponse); is && fails.Load() {
+					return status.Error(codes.InvalidArgument, "injected")
 				}
 				return invoke(ctx, method, in, out, cc, o...)
 			})))))
-		if d := s.Check(ctx, firstHit(1, "ann")); d.Outcome == admission.Allowed {
-			t.Errorf("got %+v, want no admission", d)
-		}
+		want(t, s.Check(ctx, firstHit(1, "ann")), admission.Overloaded)
 		fails.Store(false)
-		sleep(10 * time.Second)
-		want(t, s.Check(ctx, firstHit(1, "ann")), admission.Denied)
+		want(t, s.Check(ctx, firstHit(1, "ann")), admission.Denied) // the next check is due at once
 	})
 }
 
