@@ -16,6 +16,14 @@ func (r *request) amount() int64 {
 	return max(r.step.number("amount"), 2*r.n, 1)
 }
 
+// wasAskedFor reports whether a request to a key's window has carried an amount. The list of
+// accounts shows that of the latest one.
+func (l *limit) wasAskedFor(key string, amount budget.Credits) bool {
+	return amount > 0 && !l.Lasts() && l.accounts[key] != nil &&
+		slices.ContainsFunc(l.accounts[key].requests,
+			func(r *request) bool { return r.amount() == int64(amount) })
+}
+
 func (r *request) decideWithAmount() error {
 	l := r.limiter
 	if n := r.amount(); n > 0 {

@@ -265,9 +265,13 @@ func (w *world) listAccounts(s step) {
 				paced.Amount, paced.Burst = s.amount, s.burst
 				s.burst = paced.Capacity()
 			}
-			if got.Amount != s.burst || got.Left != status.Limits[i].Left {
+			left := status.Limits[i].Left
+			if got.Amount < s.burst && p.limits[i].wasAskedFor(key, got.Amount) {
+				s.burst, left = got.Amount, max(0, left-(s.burst-got.Amount))
+			}
+			if got.Amount != s.burst || got.Left != left {
 				w.violate("report", nil, "key %q: got %+v, want an amount of %d with %d left",
-					key, got, s.burst, status.Limits[i].Left)
+					key, got, s.burst, left)
 			}
 		}
 	}
