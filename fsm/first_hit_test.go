@@ -155,6 +155,10 @@ func TestOperatorsSeeTheAmountOfTheLatestRequest(t *testing.T) {
 				use[0].Limit.Amount != step.shown {
 				t.Errorf("%+v, step %d: got %+v of %d", l, i, got, use[0].Limit.Amount)
 			}
+			rows, _ := s.Accounts(AccountQuery{Budget: "b", N: 1}, s.t)
+			if got := rows[0].Limits[0]; got.Amount != step.shown || got.Left != use[0].Left {
+				t.Errorf("%+v, step %d: the list has %+v, want an amount of %d", l, i, got, step.shown)
+			}
 		}
 	}
 }

@@ -59,7 +59,7 @@ type AccountLimit struct {
 	Kind   budget.Kind
 	Align  budget.Align
 	// Amount is the key's amount, or the Capacity of a bucket. It is 0 if the limit is blocked.
-	// If the key's latest request has carried a lower amount, Amount and Left follow that one.
+	// If the key's latest admitted request has carried a lower amount, Amount and Left follow it.
 	Amount budget.Credits
 	// Spent and Leased together count against the limit. Leased is in live leases and open
 	// reservations, whose holders may spend or return it. Left can still be granted.

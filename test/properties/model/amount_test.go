@@ -17,7 +17,7 @@ func (r *request) amount() int64 {
 }
 
 // wasAskedFor reports whether a request to a key's window has carried an amount. The list of
-// accounts shows that of the latest one.
+// accounts may show it.
 func (l *limit) wasAskedFor(key string, amount budget.Credits) bool {
 	return amount > 0 && !l.Lasts() && l.accounts[key] != nil &&
 		slices.ContainsFunc(l.accounts[key].requests,

@@ -337,7 +337,8 @@ func (w *world) judgeQuota(r *request) {
 			// The limiter's latest response can be as old as its lease, which lasts up to a period.
 			earlier := instant{r.end.Add(-l.Per), r.end.delay}
 			w.reportViolation(violation{property: "quota", request: r,
-				fullAfterAdmission: l.Refills() && q.Remaining == l.setting(key).burst && got == most+r.n,
+				fullAfterAdmission: r.reportsFullBucket(l) && q.Limit == l.setting(key).burst &&
+					got == most+r.n,
 				staleBalance: l.Kind == budget.KindSliding && q.Limit == l.setting(key).burst &&
 					got < least && got >= w.leastLeft(l, key, r, earlier),
 				message: fmt.Sprintf("got %+v, want %d to %d remaining of %d",

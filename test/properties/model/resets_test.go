@@ -209,7 +209,7 @@ func (w *world) judgeResetTime(r *request, l *limit, key string) {
 	case l.overridden:
 	case l.mostLeft(key, reset) < full:
 		w.reportViolation(violation{property: "reset", request: r,
-			fullAfterAdmission: l.Refills() && r.quota.Remaining == r.quota.Limit,
+			fullAfterAdmission: r.reportsFullBucket(l),
 			message: fmt.Sprintf("the exact counter is not full at the reset time of %+v",
 				r.quota)})
 	case w.leastLeft(l, key, r, before) >= full:
@@ -219,4 +219,9 @@ func (w *world) judgeResetTime(r *request, l *limit, key string) {
 			withinOneCredit: l.Refills() && w.leastLeft(l, key, r, before) < full,
 			message:         fmt.Sprintf("the exact counter is full before the reset time of %+v", r.quota)})
 	}
+}
+
+// reportsFullBucket reports whether a request may have used a lease, and shows a full bucket.
+func (r *request) reportsFullBucket(l *limit) bool {
+	return l.Refills() && r.definition.Mode != budget.ModeStrict && r.quota.Remaining == r.quota.Limit
 }
