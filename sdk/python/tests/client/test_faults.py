@@ -4,6 +4,7 @@ import contextlib
 import signal
 import socket
 import threading
+import uuid
 
 import pytest
 from client_support import (
@@ -239,16 +240,17 @@ def test_name_resolution_and_tls_handshakes_have_a_deadline(connect, monkeypatch
         with pytest.raises(leased.Unavailable, match="timed out"):
             api.decide()
 
-    finish, lookups = threading.Event(), []
+    # The probes of other clients also resolve their hosts.
+    finish, lookups, name = threading.Event(), [], f"{uuid.uuid4().hex}.invalid"
 
-    def getaddrinfo(*_, flags, **__):
-        if not flags:
+    def getaddrinfo(host, *_, flags, **__):
+        if host == name and not flags:
             lookups.append(1)
             finish.wait()
         raise socket.gaierror("unknown")
 
     monkeypatch.setattr(socket, "getaddrinfo", getaddrinfo)
-    api = connect("http://agent.invalid", timeout=0.01).budget("b")
+    api = connect(f"http://{name}", timeout=0.01).budget("b")
     for _ in range(2):
         with pytest.raises(leased.Unavailable, match="timed out"):
             api.decide()
