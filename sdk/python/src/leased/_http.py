@@ -378,7 +378,7 @@ class Endpoint:
         self.stopped_at = -math.inf
         """When the agent last refused a connection or reported its shutdown."""
         self._idle: deque[Connection] = deque()
-        self._lookups: dict[int, Future[Any]] = {}  # the running one, by process ID
+        self._lookup: tuple[int, Future[Any]] | None = None
 
     def take_idle(self) -> Connection | None:
         """Return a connection of this process that the peer has not closed."""
@@ -439,31 +439,24 @@ class Endpoint:
             return [(socket.AF_UNIX, self._path)]
         found = self._getaddrinfo(socket.AI_NUMERICHOST)
         if isinstance(found, OSError):
-            lookup = self._start_lookup()
-            while not lookup.done():
-                await io.done(lookup, _remaining(deadline))
-            found = lookup.result()
+            # getaddrinfo has no timeout, so it runs in a thread, which concurrent callers share.
+            lookup = self._lookup
+            if not lookup or lookup[0] != os.getpid() or lookup[1].done():
+                future: Future[Any] = Future()
+                future.set_running_or_notify_cancel()
+                try:
+                    threading.Thread(
+                        target=lambda: future.set_result(self._getaddrinfo(0)), daemon=True
+                    ).start()
+                except RuntimeError as error:
+                    raise OSError(errno.EAGAIN, f"cannot resolve the host: {error}") from None
+                lookup = self._lookup = os.getpid(), future
+            while not lookup[1].done():
+                await io.done(lookup[1], _remaining(deadline))
+            found = lookup[1].result()
         if isinstance(found, OSError):
             raise found
         return [(family, address) for family, *_, address in found]
-
-    def _start_lookup(self) -> Future[Any]:
-        """Run getaddrinfo, which has no timeout, in a thread that concurrent callers share."""
-        pid = os.getpid()
-        future: Future[Any] = Future()
-        future.set_running_or_notify_cancel()
-
-        def finish(found: list[Any] | OSError) -> None:
-            del self._lookups[pid]
-            future.set_result(found)
-
-        lookup = self._lookups.setdefault(pid, future)
-        if lookup is future:
-            try:
-                threading.Thread(target=lambda: finish(self._getaddrinfo(0)), daemon=True).start()
-            except RuntimeError as error:
-                finish(OSError(errno.EAGAIN, f"cannot resolve the host: {error}"))
-        return lookup
 
     def _getaddrinfo(self, flags: int) -> list[Any] | OSError:
         try:
