@@ -57,8 +57,8 @@ func (s *State) HasPlainUsage(name string, i int) bool {
 	return l.Spec().Long() && !templateChanged
 }
 
-// HasOnlyResidual reports whether a key counts the residual charge of a swept limit in limit i of a
-// budget, and has an account in neither that limit nor its predecessors. A backup cannot list it.
+// HasOnlyResidual reports whether limit i of a budget has a swept predecessor, and a key has no
+// account in it or any predecessor. A backup cannot list the residual charge of such a key.
 func (s *State) HasOnlyResidual(name string, i int, key string) bool {
 	l := s.budgets[name].states[i]
 	predecessors, _ := predecessorsOf(l)

@@ -23,8 +23,8 @@ func (l *Limit) endFirstHitWindow(key string) {
 }
 
 // firstHitWindowEnd returns the end of key's window for a status or a backup, or now if it has
-// none. Its account a was advanced to now. Usage that an edit has passed on needs no open window,
-// and is reported as one that lasts for at most a period, like that of any fixed window.
+// none. Its account a was advanced to now. Usage that is inherited from a replaced limit extends
+// the result to at most one period from now. Inherited parts take that whole period.
 func (l *Limit) firstHitWindowEnd(
 	a *budget.Account, key string, now budget.Instant,
 ) budget.Instant {

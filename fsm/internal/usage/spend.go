@@ -140,7 +140,7 @@ func (s *Store) MarkUncertain(c Cell, n budget.Credits, budgets Lookup) {
 		if s.unlisted == nil {
 			s.unlisted = s.base.NewOverlay(Query{})
 		}
-		config.Retention.Keys = 0
+		config.Retention.Keys = 0 // lookup returns this, so all marks go to the row of other keys
 		s.unlisted.Record(c, n, 0, lookup)
 	}
 }

@@ -104,9 +104,9 @@ func (r Revision) checkField(
 	return err
 }
 
-// within returns since for the fields below m. In the budget of a limit in a request and in its
-// status, first_hit is optional. Agents set it, so it must not make the edits and backups of older
-// clients fail. The state machine keeps it in an edit, and agents set it again after a restore.
+// within returns the sinceFunc for the fields of m, which makes first_hit optional if m is an
+// inline budget or its status. Agents set that field, so it must not make older clients' edits and
+// backups fail. The state machine keeps it in an edit, and agents set it again after a restore.
 func (since sinceFunc) within(m protoreflect.Message) sinceFunc {
 	if m.Descriptor().FullName() == "leased.v1.GetBudgetResponse" {
 		m = m.Get(m.Descriptor().Fields().ByName("budget")).Message()

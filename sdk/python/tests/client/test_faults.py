@@ -240,7 +240,7 @@ def test_name_resolution_and_tls_handshakes_have_a_deadline(connect, monkeypatch
         with pytest.raises(leased.Unavailable, match="timed out"):
             api.decide()
 
-    # The probes of other clients also resolve their hosts.
+    # Background threads of other clients also resolve their hosts.
     finish, lookups, name = threading.Event(), [], f"{uuid.uuid4().hex}.invalid"
 
     def getaddrinfo(host, *_, flags, **__):
