@@ -8,7 +8,7 @@ var admissionRows = []Row{
 		Purpose: "bounds the requests that block in the agent",
 		Imports: "client"},
 	{Package: "internal/admission",
-		Purpose: "the [admission service](#admission-service)",
+		Purpose: "the admission service",
 		Imports: "client client/admin core/access core/budget internal/admission/authz " +
 			"internal/admission/errs internal/admission/firsthit internal/admission/inline " +
 			"internal/admission/overload internal/cluster/accountkey internal/cluster/certs " +
@@ -44,7 +44,7 @@ var admissionRows = []Row{
 		Purpose: "the caller's token and the status codes of the gRPC front ends",
 		Imports: "internal/admission internal/admission/authz"},
 	{Package: "client/middleware",
-		Purpose: "[HTTP and gRPC middleware](../integrations/go.md) for Go servers and clients",
+		Purpose: "HTTP and gRPC middleware for Go servers and clients",
 		Imports: "client core/budget internal/admission internal/admission/authz " +
 			"internal/admission/exemption internal/admission/grpcapi " +
 			"internal/admission/ratelimithttp internal/cluster/accountkey",

@@ -2,7 +2,7 @@ package architecture
 
 var agentRows = []Row{
 	{Package: "internal/agent/httpapi",
-		Purpose: "the [HTTP API](../reference/http-api.md) and its OpenAPI document",
+		Purpose: "the HTTP API and its OpenAPI document",
 		Imports: "budget client client/llm/dialect core/budget internal/admission " +
 			"internal/admission/authz internal/admission/errs internal/admission/overload " +
 			"internal/admission/ratelimithttp " +
@@ -10,7 +10,7 @@ var agentRows = []Row{
 		Tests: "client/admin client/clienttest client/llm core/access " +
 			"internal/admission/admissiontest"},
 	{Package: "internal/agent/forwardauth",
-		Purpose: "[forward authentication](../integrations/proxies.md) for reverse proxies",
+		Purpose: "forward authentication for reverse proxies",
 		Imports: "client client/middleware core/budget internal/admission internal/admission/authz " +
 			"internal/admission/exemption internal/admission/ratelimithttp internal/cluster/accountkey",
 		Tests: "budget client/clienttest internal/admission/admissiontest"},
@@ -20,7 +20,7 @@ var agentRows = []Row{
 		Purpose: "retries the costs that Envoy has reported after a response",
 		Imports: "core/budget internal/admission internal/admission/authz"},
 	{Package: "internal/agent/envoy",
-		Purpose: "[Envoy's rate limit service](../integrations/envoy.md): configuration files, " +
+		Purpose: "Envoy's rate limit service: configuration files, " +
 			"descriptor matching and responses",
 		Imports: "budget budget/spelling budget/yamlfile core/budget internal/admission " +
 			"internal/admission/authz internal/admission/grpcapi internal/admission/overload " +
@@ -28,7 +28,7 @@ var agentRows = []Row{
 		Tests: "client/clienttest internal/admission/admissiontest internal/cluster/keyname " +
 			"internal/ops/summary"},
 	{Package: "internal/agent/throttlekit",
-		Purpose: "[ThrottleKit's protocol](../integrations/throttlekit.md) and policy files",
+		Purpose: "ThrottleKit's protocol and policy files",
 		Imports: "budget budget/yamlfile internal/admission internal/admission/authz " +
 			"internal/admission/grpcapi internal/admission/ratelimithttp internal/agent/ignored " +
 			"internal/agent/throttlekit/throttlekitv1",
@@ -36,15 +36,15 @@ var agentRows = []Row{
 	{Package: "internal/agent/throttlekit/throttlekitv1",
 		Purpose: "ThrottleKit's protobuf definitions and generated code"},
 	{Package: "internal/agent/configsync",
-		Purpose: "keeps the cluster's budgets in line with an [agent's " +
-			"files](../integrations/agent.md)",
+		Purpose: "keeps the cluster's budgets in line with an agent's " +
+			"files",
 		Imports: "budget client/admin core/budget fsm internal/admission internal/cluster/claims " +
 			"internal/cluster/ownership internal/ops/keylookup internal/ops/plan"},
 	{Package: "internal/agent/localagent",
-		Purpose: "starts, finds and stops a user's [local agent](../integrations/agent.md)",
+		Purpose: "starts, finds and stops a user's local agent",
 		Imports: "fsm node"},
 	{Package: "internal/agent",
-		Purpose: "the [agent](../integrations/agent.md): serves the front ends, with TLS, health " +
+		Purpose: "the agent: serves the front ends, with TLS, health " +
 			"checks and metrics",
 		Imports: "budget client client/metrics internal/admission internal/admission/authz " +
 			"internal/admission/overload internal/admission/ratelimithttp " +

@@ -15,11 +15,11 @@ var clusterRows = []Row{
 		Purpose: "access control: permissions and authorization decisions",
 		Imports: "core/budget"},
 	{Package: "core/backup",
-		Purpose: "the records of a [backup](../operations/backup.md) beside its budgets: credits, " +
+		Purpose: "the records of a backup beside its budgets: credits, " +
 			"debts, usage history and audit log",
 		Imports: "core/budget"},
 	{Package: "internal/cluster/parts",
-		Purpose: "parts of a rate, which [regional limiters](../operations/regions.md) spend without " +
+		Purpose: "parts of a rate, which regional limiters spend without " +
 			"the cluster",
 		Imports: "core/budget"},
 	{Package: "lease",
@@ -115,22 +115,22 @@ var clusterRows = []Row{
 		Purpose: "converts the spend ledger's messages to and from protobuf",
 		Imports: "core/budget internal/cluster/spend transport/leasedv1 transport/wire"},
 	{Package: "transport/internal/revision",
-		Purpose: "[keeps older clients from losing newer " +
-			"fields](../operations/upgrade.md#older-clients)",
+		Purpose: "keeps older clients from losing newer " +
+			"fields",
 		Imports: "transport/wire",
 		Tests:   "transport/leasedv1"},
 	{Package: "internal/cluster/queuedepth",
-		Purpose: "counts the calls that [wait for each " +
-			"account](../reference/http-api.md#queue-depth-and-position)",
+		Purpose: "counts the calls that wait for each " +
+			"account",
 		Imports: "core/budget transport/leasedv1"},
 	{Package: "internal/cluster/autonomy",
-		Purpose: "tells the leader how long [regional " +
-			"limiters](../operations/monitoring.md#regional-limiters) could serve alone",
+		Purpose: "tells the leader how long regional " +
+			"limiters could serve alone",
 		Imports: "core/budget lease transport/leasedv1"},
 	{Package: "internal/cluster/claims",
 		Purpose: "the leader's table of the budgets and definitions that running agents use"},
 	{Package: "internal/cluster/ownership",
-		Purpose: "merges a [source's](../guides/change-a-limit.md) settings with those of others",
+		Purpose: "merges a source's settings with those of others",
 		Imports: "core/budget"},
 	{Package: "transport",
 		Purpose: "the gRPC server: identifies callers, validates and forwards requests, and makes no " +
@@ -165,13 +165,13 @@ var clusterRows = []Row{
 	{Package: "node/internal/gossipio/gossiptest",
 		Purpose: "malformed gossip messages for tests"},
 	{Package: "node/internal/metrics",
-		Purpose: "the [Prometheus metrics](../reference/metrics.md) of a node and its cluster",
+		Purpose: "the Prometheus metrics of a node and its cluster",
 		Imports: "core/budget fsm internal/cluster/direct internal/cluster/overview transport"},
 	{Package: "node/internal/age",
 		Purpose: "applies months of traffic to stopped nodes, for the sizing benchmark",
 		Imports: "core/budget fsm internal/cluster/direct node/internal/raftio"},
 	{Package: "node/internal/metricsdoc",
-		Purpose: "generates the [metrics reference](../reference/metrics.md)",
+		Purpose: "generates the metrics reference",
 		Imports: Any},
 	{Package: "node/internal/search",
 		Purpose: "reads the web UI's lists from the state machine, filtered by the caller's " +
@@ -179,7 +179,7 @@ var clusterRows = []Row{
 		Imports: "core/access core/budget fsm internal/base/money internal/cluster/keymatch " +
 			"internal/cluster/keyname internal/cluster/overview lease"},
 	{Package: "node/internal/page",
-		Purpose: "the [web UI](../operations/monitoring.md)",
+		Purpose: "the web UI",
 		Imports: "internal/base/look internal/cluster/keyname internal/cluster/overview",
 		Tests:   "core/budget"},
 	{Package: "internal/cluster/overview",

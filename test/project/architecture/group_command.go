@@ -96,7 +96,7 @@ var commandRows = []Row{
 		Imports: "client/admin cmd/leased/internal/display cmd/leased/internal/nodestatus " +
 			"internal/base/money internal/base/timetext internal/cluster/overview"},
 	{Package: "cmd/leased/accessfile",
-		Purpose: "reads [access control](../operations/access-and-audit.md) files",
+		Purpose: "reads access control files",
 		Imports: "budget/yamlfile core/access"},
 	{Package: "cmd/leased/demo",
 		Purpose: "`leased demo`: a cluster, a fleet, a failover and a trace check in one process",

@@ -6,7 +6,7 @@ var gatewayRows = []Row{
 		Imports: "internal/cluster/spend internal/limiter/wallet",
 		Tests:   "client/admin client/clienttest core/budget"},
 	{Package: "client/llm",
-		Purpose: "rate limiting for [LLM SDK requests](../llm/go-sdks.md)",
+		Purpose: "rate limiting for LLM SDK requests",
 		Imports: "client client/admin client/llm/dialect core/budget internal/llm/metering " +
 			"internal/llm/prices",
 		Tests: "client/clienttest client/internal/fake fsm internal/cluster/impact " +
@@ -42,7 +42,7 @@ var gatewayRows = []Row{
 	{Package: "internal/llm/websocket",
 		Purpose: "finds message boundaries in a WebSocket stream without modifying it"},
 	{Package: "gateway",
-		Purpose: "the [LLM gateway](../llm/gateway.md), a rate-limiting reverse proxy",
+		Purpose: "the LLM gateway, a rate-limiting reverse proxy",
 		Imports: "client client/llm client/llm/dialect core/budget internal/admission " +
 			"internal/admission/authz internal/base/browserguard internal/base/money " +
 			"internal/cluster/accountkey internal/limiter/hierarchy internal/llm/httpbody " +
@@ -51,26 +51,26 @@ var gatewayRows = []Row{
 			"internal/llm/wildcard",
 		Tests: Any},
 	{Package: "internal/llm/gatewayconfig",
-		Purpose: "reads and validates the gateway's [configuration file](../llm/configuration.md)",
+		Purpose: "reads and validates the gateway's configuration file",
 		Imports: "budget budget/yamlfile client/llm/dialect gateway internal/llm/prices"},
 	{Package: "internal/llm/objects",
-		Purpose: "binds [stored objects](../llm/teams-and-spend.md#stored-objects) to a team and a " +
+		Purpose: "binds stored objects to a team and a " +
 			"deployment",
 		Imports: "client/admin client/llm/dialect core/access internal/llm/httpbody " +
 			"internal/llm/virtualkey internal/llm/websocket",
 		Tests: "client/clienttest"},
 	{Package: "internal/llm/virtualkey",
-		Purpose: "a gateway's copy of the cluster's [virtual keys](../llm/teams-and-spend.md)",
+		Purpose: "a gateway's copy of the cluster's virtual keys",
 		Imports: "client/admin core/access internal/llm/wildcard",
 		Tests:   "budget client internal/testing/testcluster"},
 	{Package: "internal/llm/prices",
-		Purpose: "reads [price files](../reference/llm-billing.md), and converts LLM usage to money",
+		Purpose: "reads price files, and converts LLM usage to money",
 		Imports: "budget budget/yamlfile client/llm/dialect core/budget internal/llm/wildcard"},
 	{Package: "internal/llm/prices/importer",
 		Purpose: "converts the price lists of LiteLLM and models.dev to a price file",
 		Imports: "internal/llm/prices"},
 	{Package: "internal/llm/spendwatch",
-		Purpose: "[a key's own spend, and spend alerts](../llm/teams-and-spend.md)",
+		Purpose: "a key's own spend, and spend alerts",
 		Imports: "client/admin core/budget internal/base/money"},
 	{Package: "internal/llm/wildcard",
 		Purpose: "matches model names against patterns"},

@@ -2,7 +2,7 @@ package architecture
 
 var testingRows = []Row{
 	{Package: "bench/...",
-		Purpose: "runs and reports the [benchmarks](benchmarks.md)",
+		Purpose: "runs and reports the benchmarks",
 		Imports: "bench/gotest"},
 	{Package: "bench/peers/...",
 		Purpose: "benchmarks of other systems, in separate modules",
@@ -29,7 +29,7 @@ var testingRows = []Row{
 	{Package: "internal/testing/tier",
 		Purpose: "leaves long tests and most random cases to `make ci`"},
 	{Package: "test/compat/...",
-		Purpose: "[compatibility](../operations/upgrade.md) with the APIs and data of earlier " +
+		Purpose: "compatibility with the APIs and data of earlier " +
 			"releases",
 		Imports: Any},
 	{Package: "test/e2e/abuse",
@@ -42,12 +42,12 @@ var testingRows = []Row{
 		Purpose: "the agent's front ends, also behind real reverse proxies",
 		Imports: Any},
 	{Package: "test/e2e/outages",
-		Purpose: "the table of [outage scenarios](../operations/outages.md), through every front end " +
+		Purpose: "the table of outage scenarios, through every front end " +
 			"and library",
 		Imports: Any},
 	{Package: "test/e2e/sdkclients",
-		Purpose: "one table of scenarios for the [Python](../integrations/python.md) and " +
-			"[TypeScript](../integrations/typescript.md) clients",
+		Purpose: "one table of scenarios for the Python and " +
+			"TypeScript clients",
 		Imports: Any},
 	{Package: "test/e2e/sdks/...",
 		Purpose: "real LLM SDKs for Go, in a separate module",
@@ -55,12 +55,12 @@ var testingRows = []Row{
 	{Package: "test/e2e/tutorial",
 		Purpose: "runs the tutorials"},
 	{Package: "test/jepsen-lite/...",
-		Purpose: "[fault injection](verification.md), mutation testing and their checkers",
+		Purpose: "fault injection, mutation testing and their checkers",
 		Imports: Any},
 	{Package: "test/project/architecture",
 		Purpose: "this table, and the test that enforces it"},
 	{Package: "test/project/helm",
-		Purpose: "the [Helm chart](../operations/kubernetes.md), as processes and on an API server",
+		Purpose: "the Helm chart, as processes and on an API server",
 		Imports: Any},
 	{Package: "test/project/reference/...",
 		Purpose: "generates the API reference, the budget file schema and the algorithm charts",
@@ -71,19 +71,19 @@ var testingRows = []Row{
 		Purpose: "the trace checker's time and memory on long traces",
 		Imports: Any},
 	{Package: "test/properties/efficiency",
-		Purpose: "the [efficiency sweep](performance.md): leased beside an exact central counter",
+		Purpose: "the efficiency sweep: leased beside an exact central counter",
 		Imports: Any},
 	{Package: "test/properties/llm",
 		Purpose: "a fleet that calls the fake provider",
 		Imports: Any},
 	{Package: "test/properties/model",
-		Purpose: "the [cross-feature model test](testing.md)",
+		Purpose: "the cross-feature model test",
 		Imports: Any},
 	{Package: "test/properties/periods",
 		Purpose: "checks of any period of a running cluster's rotated traces",
 		Imports: Any},
 	{Package: "test/properties/regions",
-		Purpose: "[remote regions](performance.md#regions) behind slow and cut links, in virtual " +
+		Purpose: "remote regions behind slow and cut links, in virtual " +
 			"time",
 		Imports: Any},
 	{Package: "test/properties/spend",

@@ -8,19 +8,28 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the package table of the architecture page")
+var rewrite = flag.Bool("rewrite", false, "write the package table to README.md")
 
 const (
-	page       = "../../../docs/internals/architecture.md"
-	tableBegin = "<!-- make docs generates the package table from test/project/architecture -->\n"
-	tableEnd   = "<!-- end of the package table -->\n"
+	page     = "README.md"
+	pageHead = `# Packages
+
+<!-- Generated from the group_*.go files of this directory. Do not edit; run: make docs -->
+
+This table lists every package of the module, and the project packages that it may import.
+The [architecture](../../../docs/internals/architecture.md) explains the groups.
+
+'make test' fails if a package has an import that the table does not list. To add a package or an
+import, edit the file of its group in this directory, and run 'make docs'.
+`
 )
 
-func markdownTable() string {
+func markdownPage() string {
 	var b strings.Builder
-	b.WriteString("\n| package | responsibility | project imports |\n| --- | --- | --- |\n")
+	b.WriteString(strings.ReplaceAll(pageHead, "'", "`"))
 	for _, group := range Groups {
-		fmt.Fprintf(&b, "| **%s** | | |\n", group.Name)
+		fmt.Fprintf(&b, "\n## %s\n\n", group.Name)
+		b.WriteString("| package | responsibility | project imports |\n| --- | --- | --- |\n")
 		for _, row := range group.Rows {
 			imports := "`" + strings.Join(strings.Fields(row.Imports), "`, `") + "`"
 			switch row.Imports {
@@ -32,25 +41,20 @@ func markdownTable() string {
 			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", row.Package, row.Purpose, imports)
 		}
 	}
-	return b.String() + "\n"
+	return b.String()
 }
 
 func TestPackageTable(t *testing.T) {
+	if *rewrite {
+		if err := os.WriteFile(page, []byte(markdownPage()), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}
-	before, rest, _ := strings.Cut(string(text), tableBegin)
-	table, after, ok := strings.Cut(rest, tableEnd)
-	switch {
-	case !ok:
-		t.Fatalf("%s lacks the markers %q and %q", page, tableBegin, tableEnd)
-	case *rewrite:
-		text = []byte(before + tableBegin + markdownTable() + tableEnd + after)
-		if err := os.WriteFile(page, text, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	case table != markdownTable():
-		t.Error("the package table of docs/internals/architecture.md is stale; run make docs")
+	if string(text) != markdownPage() {
+		t.Error("test/project/architecture/README.md is stale; run: make docs")
 	}
 }

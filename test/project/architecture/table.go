@@ -1,6 +1,5 @@
 // Package architecture lists every package of the module with its purpose and the project packages
-// that it may import. Its tests enforce the table, and generate the one in
-// docs/internals/architecture.md.
+// that it may import. Its tests enforce the table, and generate README.md from it.
 //
 // A new package, or a new import, fails the tests until its row lists it. So does a listed import
 // that nothing uses. The linter bans clocks, randomness and I/O in the core: see .golangci.yml.
@@ -19,7 +18,7 @@ type Group struct {
 type Row struct {
 	// Package is the package's path. Only tests and examples share a row by a pattern.
 	Package string
-	// Purpose says what the package owns, in Markdown, with links relative to docs/internals.
+	// Purpose says what the package owns, in Markdown.
 	Purpose string
 	// Imports lists what the package may import.
 	Imports string

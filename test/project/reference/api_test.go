@@ -15,7 +15,7 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// TestAPIReference fails if docs/reference/grpc-api.md is stale, or if a part of the API has no
+// TestAPIReference fails if transport/leasedv1/README.md is stale, or if a part of the API has no
 // comment.
 func TestAPIReference(t *testing.T) {
 	compiler := protocompile.Compiler{
@@ -56,7 +56,7 @@ func TestAPIReference(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkGenerated(t, "docs/reference/grpc-api.md", page.String())
+	checkGenerated(t, "transport/leasedv1/README.md", page.String())
 }
 
 // apiWriter renders the sections of the page.
@@ -157,7 +157,7 @@ func typeLink(d protoreflect.Descriptor) string {
 var statuses = []struct{ code, reason, meaning string }{
 	{"INVALID_ARGUMENT", wire.ReasonInvalid, "The request is malformed. Do not retry it."},
 	{"INVALID_ARGUMENT", wire.ReasonOutdatedClient, "The client would lose stored fields that " +
-		"[it does not know](../operations/upgrade.md#older-clients). The request had no effect."},
+		"[it does not know](../../docs/operations/upgrade.md#older-clients). The request had no effect."},
 	{"NOT_FOUND", wire.ReasonUnknownBudget, "The budget does not exist."},
 	{"NOT_FOUND", wire.ReasonUnknownReservation,
 		"The reservation does not exist, or was settled more than 10 minutes ago."},
@@ -169,7 +169,7 @@ var statuses = []struct{ code, reason, meaning string }{
 	{"FAILED_PRECONDITION", wire.ReasonMisfit,
 		"The change is incompatible with the budget's parent or children, or removes a plan in use."},
 	{"FAILED_PRECONDITION", wire.ReasonVersion,
-		"The request needs a higher cluster version. [Upgrade](../operations/upgrade.md) every node " +
+		"The request needs a higher cluster version. [Upgrade](../../docs/operations/upgrade.md) every node " +
 			"first."},
 	{"FAILED_PRECONDITION", wire.ReasonQuorum,
 		"The node was not removed, because the cluster would lose its quorum."},
@@ -178,7 +178,7 @@ var statuses = []struct{ code, reason, meaning string }{
 	{"FAILED_PRECONDITION", wire.ReasonOtherCluster,
 		"The request names a different cluster than the node's. It had no effect."},
 	{"RESOURCE_EXHAUSTED", wire.ReasonFull,
-		"A replicated table has reached its [system limit](system-limits.md)."},
+		"A replicated table has reached its [system limit](../../docs/reference/system-limits.md)."},
 	{"RESOURCE_EXHAUSTED", wire.ReasonNoRoom,
 		"The client has reached a per-client system limit. The request had no effect; back off."},
 	{"RESOURCE_EXHAUSTED", wire.ReasonTooFast,
