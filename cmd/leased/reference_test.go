@@ -1,10 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -82,6 +82,7 @@ This page lists every command and flag of ~leased~, the
 
 Commands print results to standard output and errors to standard error. Durations need a unit, as in
 ~30s~, ~1h30m~ or ~1d~. Integers can be written as ~30000~, ~30_000~ or ~3e4~.
+A flag that takes no value is off unless its default is ~true~.
 `
 
 // cliReference renders docs/reference/cli.md.
@@ -89,14 +90,11 @@ func cliReference() string {
 	var b strings.Builder
 	b.WriteString(strings.ReplaceAll(cliReferenceIntro, "~", "`"))
 	commands := documentedCommands(newRoot(""))
-	b.WriteString("\n| command | purpose |\n| --- | --- |\n")
+	writeIndex(&b, commands[0].Root())
+	shared := sharedFlags(commands)
+	writeSharedSections(&b, commands, shared)
 	for _, cmd := range commands {
-		path := cmd.CommandPath()
-		fmt.Fprintf(&b, "| [`%s`](#%s) | %s |\n",
-			path, strings.ReplaceAll(path, " ", "-"), markdownText(cmd.Short))
-	}
-	for _, cmd := range commands {
-		writeCommandSection(&b, cmd)
+		writeCommandSection(&b, cmd, shared)
 	}
 	b.WriteString("\n## Environment variables\n\n" +
 		"A flag takes precedence over its variable. No other flag can be set by a variable.\n\n" +
@@ -111,6 +109,27 @@ func cliReference() string {
 	return b.String()
 }
 
+// writeIndex writes a table of the top-level commands, in the groups of "leased --help".
+func writeIndex(b *strings.Builder, root *cobra.Command) {
+	link := func(cmd *cobra.Command, text string) string {
+		return fmt.Sprintf("[`%s`](#%s)", text, strings.ReplaceAll(cmd.CommandPath(), " ", "-"))
+	}
+	b.WriteString("\n| command | purpose | subcommands |\n| --- | --- | --- |\n")
+	for _, group := range append(root.Groups(), &cobra.Group{}) { // the last has the ungrouped ones
+		for _, cmd := range root.Commands() {
+			if cmd.GroupID != group.ID || !cmd.IsAvailableCommand() {
+				continue
+			}
+			var subs []string
+			for _, sub := range documentedCommands(cmd) {
+				subs = append(subs, link(sub, strings.TrimPrefix(sub.CommandPath(), cmd.CommandPath()+" ")))
+			}
+			fmt.Fprintf(b, "| %s | %s | %s |\n",
+				link(cmd, cmd.Name()), markdownText(cmd.Short), strings.Join(subs, ", "))
+		}
+	}
+}
+
 // documentedCommands returns the commands below cmd in the order of its help, without help topics.
 func documentedCommands(cmd *cobra.Command) (all []*cobra.Command) {
 	for _, sub := range cmd.Commands() {
@@ -121,30 +140,28 @@ func documentedCommands(cmd *cobra.Command) (all []*cobra.Command) {
 	return all
 }
 
-func writeCommandSection(b *strings.Builder, cmd *cobra.Command) {
+func writeCommandSection(b *strings.Builder, cmd *cobra.Command, shared map[string]bool) {
 	fmt.Fprintf(b, "\n## %s\n", cmd.CommandPath())
-	description := cmd.Long
-	if description == "" {
-		description = cmd.Short + "."
-	}
 	preformatted := regexp.MustCompile(`(?m)^\s`)
-	for paragraph := range strings.SplitSeq(description, "\n\n") {
-		if preformatted.MatchString(paragraph) {
+	var links []string
+	for paragraph := range strings.SplitSeq(cmp.Or(cmd.Long, cmd.Short+"."), "\n\n") {
+		switch title := sharedParagraphTitle(paragraph); {
+		case title != "":
+			links = append(links, sectionLink(title))
+		case preformatted.MatchString(paragraph):
 			fmt.Fprintf(b, "\n```text\n%s\n```\n", paragraph)
-		} else {
+		default:
 			fmt.Fprintf(b, "\n%s\n", markdownText(paragraph))
 		}
 	}
-	var flags []*pflag.Flag
-	for _, set := range []*pflag.FlagSet{cmd.LocalFlags(), cmd.InheritedFlags()} {
-		set.VisitAll(func(f *pflag.Flag) { flags = append(flags, f) })
+	if len(links) > 0 {
+		fmt.Fprintf(b, "\nSee %s.\n", strings.Join(links, " and "))
 	}
-	flags = slices.DeleteFunc(flags, func(f *pflag.Flag) bool { return f.Hidden })
-	usage := cmd.UseLine()
+	usage := strings.TrimSuffix(cmd.UseLine(), " [flags]")
 	if cmd.HasAvailableSubCommands() {
 		usage = cmd.CommandPath() + " COMMAND"
 		if cmd.LocalNonPersistentFlags().HasFlags() { // it also runs without a subcommand
-			usage = cmd.CommandPath() + " [COMMAND] [flags]"
+			usage = cmd.CommandPath() + " [COMMAND]"
 		}
 	}
 	fmt.Fprintf(b, "\nUsage: `%s`\n", usage)
@@ -152,12 +169,7 @@ func writeCommandSection(b *strings.Builder, cmd *cobra.Command) {
 		example := regexp.MustCompile(`(?m)^  `).ReplaceAllString(cmd.Example, "")
 		fmt.Fprintf(b, "\n```sh\n%s\n```\n", example)
 	}
-	if len(flags) > 0 {
-		b.WriteString("\n| flag | default | description |\n| --- | --- | --- |\n")
-	}
-	for _, f := range flags {
-		b.WriteString(flagRow(f))
-	}
+	writeFlags(b, cmd, shared)
 }
 
 // flagRow renders one flag. A description that ends in "(default: ...)" explains a zero default.
@@ -171,7 +183,9 @@ func flagRow(f *pflag.Flag) string {
 	if strings.HasPrefix(def, "[") && strings.HasSuffix(def, "]") { // a list
 		def = def[1 : len(def)-1]
 	}
-	if def != "" {
+	if def == "false" {
+		def = ""
+	} else if def != "" {
 		def = "`" + def + "`"
 	}
 	if m := regexp.MustCompile(` \(default: ([^()]+)\)$`).FindStringSubmatch(usage); m != nil {

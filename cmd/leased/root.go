@@ -22,18 +22,40 @@ func newRoot(endpoints string) *cobra.Command {
 	gateway.AddCommand(accesscmd.NewVirtualKey(endpoints))
 	doctor := clustercmd.NewDoctor(endpoints)
 	doctor.AddCommand(servecmd.NewDoctorServe())
-	root := cli.NewRoot(
-		servecmd.NewServe(), servecmd.NewAgent(endpoints), servecmd.NewThrottleKit(endpoints), gateway,
-		budgetcmd.NewBudget(endpoints), budgetcmd.NewKey(endpoints), budgetcmd.NewUsage(endpoints),
-		budgetcmd.NewReserve(endpoints), budgetcmd.NewSettle(endpoints), budgetcmd.NewReplay(),
-		budgetcmd.NewShadow(endpoints),
-		clustercmd.NewCluster(endpoints), clustercmd.NewStatus(endpoints), clustercmd.NewTop(endpoints),
-		doctor, accesscmd.NewAccess(endpoints), accesscmd.NewAudit(endpoints), accesscmd.NewCert(),
-		devcmd.NewDev(endpoints),
-		servecmd.NewLocal(), toolcmd.NewDemo(), toolcmd.NewBench(), toolcmd.NewTrace(), newVersion(),
-		&cobra.Command{Use: "exit-codes", Short: "Exit codes", Long: exitHelp()},
-		&cobra.Command{Use: "environment", Short: "Environment variables", Long: environmentHelp()},
-	)
+	groups := []struct {
+		title    string
+		commands []*cobra.Command
+	}{
+		{"Try it:", []*cobra.Command{devcmd.NewDev(endpoints), toolcmd.NewDemo()}},
+		{"Run a server:", []*cobra.Command{
+			servecmd.NewServe(), servecmd.NewAgent(endpoints), gateway,
+			servecmd.NewThrottleKit(endpoints), servecmd.NewLocal()}},
+		{"Manage and use limits:", []*cobra.Command{
+			budgetcmd.NewBudget(endpoints), budgetcmd.NewKey(endpoints),
+			budgetcmd.NewReserve(endpoints), budgetcmd.NewSettle(endpoints)}},
+		{"Inspect traffic:", []*cobra.Command{
+			clustercmd.NewTop(endpoints), budgetcmd.NewUsage(endpoints),
+			budgetcmd.NewShadow(endpoints), budgetcmd.NewReplay()}},
+		{"Operate a cluster:", []*cobra.Command{
+			clustercmd.NewCluster(endpoints), clustercmd.NewStatus(endpoints), doctor,
+			accesscmd.NewAccess(endpoints), accesscmd.NewAudit(endpoints), accesscmd.NewCert()}},
+		{"Verify and measure:", []*cobra.Command{toolcmd.NewTrace(), toolcmd.NewBench()}},
+	}
+	commands := []*cobra.Command{
+		newVersion(),
+		{Use: "exit-codes", Short: "Exit codes", Long: exitHelp()},
+		{Use: "environment", Short: "Environment variables", Long: environmentHelp()},
+	}
+	for _, group := range groups {
+		for _, cmd := range group.commands {
+			cmd.GroupID = group.title
+			commands = append(commands, cmd)
+		}
+	}
+	root := cli.NewRoot(commands...)
+	for _, group := range groups {
+		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
+	}
 	root.Short = "A distributed rate limiter built on Raft"
 	root.Long = `leased is a distributed rate limiter built on Raft. The cluster holds global budgets
 (requests, tokens) and grants short leases to limiters in your processes. Limiters admit requests

@@ -55,9 +55,10 @@ keys that it may read; only operators see those of access control and membership
 	flags.StringVar(&a.query.Action, "action", "",
 		"only this `action`, such as budget.update, or all with a noun, such as budget")
 	flags.StringVar(&a.since, "since", "",
-		"only changes from this `time` on: 24h, 7d, 2026-01-31 or RFC 3339")
-	flags.StringVar(&a.until, "until", "", "only changes before this `time`")
-	flags.IntVar(&a.query.Limit, "limit", defaultAuditLimit, "maximum number of records; 0 shows all")
+		"start `time`: 24h, 7d, 2026-01-31 or RFC 3339")
+	flags.StringVar(&a.until, "until", "", "end `time`, exclusive")
+	cli.AddTimeRangeAliases(flags)
+	flags.IntVar(&a.query.Limit, "limit", defaultAuditLimit, "list at most `n` records; 0 lists all")
 	a.output.AddFlag(cmd)
 	a.target.AddFlags(cmd, endpoints)
 	return cmd

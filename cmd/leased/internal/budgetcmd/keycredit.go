@@ -30,7 +30,7 @@ type creditFlags struct {
 
 func (f *creditFlags) addFlags(cmd *cobra.Command) {
 	f.labels = cli.LabelFlag{}
-	cmd.Flags().StringVar(&f.limit, "limit", "", "only the limits that match `LIMIT`")
+	cmd.Flags().StringVar(&f.limit, "limit", "", "only the rate limits named `LIMIT`")
 	cmd.Flags().StringVar(&f.id, "id", "",
 		"idempotency `key`, such as a ticket number: a repeat with it has no effect")
 	cmd.Flags().Var(f.labels, "label", "a label of the account's key, instead of KEY (repeatable)")

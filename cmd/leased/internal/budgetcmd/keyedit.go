@@ -68,7 +68,7 @@ func (e *keyEdit) command(target *cli.Target, cmd *cobra.Command) *cobra.Command
 				return explainUnknownBudget(ctx, c, args[0], e.run(ctx, cmd, c, args, resetTimeout))
 			})
 	}
-	cmd.Flags().BoolVar(&e.dryRun, "dry-run", false, "show the change without making it")
+	cmd.Flags().BoolVar(&e.dryRun, "dry-run", false, "show the changes without applying them")
 	e.names.addFlags(cmd)
 	return cmd
 }

@@ -61,7 +61,7 @@ they are. An override takes precedence over the plan, and 'leased key clear' rem
 	})
 	cmd.Flags().StringVar(&plan, "plan", "", "`name` of one of the budget's plans")
 	cmd.Flags().StringArrayVar(&limits, "limit", nil,
-		"override a limit: `LIMIT=AMOUNT[:BURST]` (repeatable)")
+		"override a rate limit: `LIMIT=AMOUNT[:BURST]` (repeatable)")
 	cli.DurationFlag(cmd.Flags(), &duration, "for", "duration of the overrides; 0s: until cleared")
 	return cmd
 }
@@ -111,7 +111,8 @@ select. Usage is not affected.` + limitHelp,
 	})
 	edit.addYesFlag(cmd)
 	cmd.Flags().BoolVar(&plan, "plan", false, "remove the plan assignment")
-	cmd.Flags().StringArrayVar(&limits, "limit", nil, "remove the override of `LIMIT` (repeatable)")
+	cmd.Flags().StringArrayVar(&limits, "limit", nil,
+		"remove the override of the rate limit `LIMIT` (repeatable)")
 	return cmd
 }
 

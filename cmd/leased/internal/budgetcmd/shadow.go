@@ -65,6 +65,7 @@ func NewShadow(endpoints string) *cobra.Command {
 	addKeyFilterFlags(cmd, &q.Keys)
 	cmd.Flags().StringVar(&from, "from", "", "the start `time` (default all that is kept)")
 	cmd.Flags().StringVar(&to, "to", "", "the end `time`, exclusive")
+	cli.AddTimeRangeAliases(cmd.Flags())
 	view.Register(cmd)
 	return cmd
 }

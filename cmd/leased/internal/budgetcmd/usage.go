@@ -90,6 +90,7 @@ func NewUsage(endpoints string) *cobra.Command {
 	flags.StringVar(&u.query.Metric, "metric", "", "only this `metric`")
 	flags.StringVar(&u.from, "from", "", "the start `time` (default all that is kept)")
 	flags.StringVar(&u.to, "to", "", "the end `time`, exclusive")
+	cli.AddTimeRangeAliases(flags)
 	flags.StringVar(&u.zoneName, "zone", "",
 		"time `zone` of periods, --from and --to: a name, or quota for the budget's (default UTC)")
 	flags.StringSliceVar(&u.groupBy, "group-by", nil, "add up the keys by these `labels`")

@@ -3,8 +3,24 @@ package cli
 import (
 	"time"
 
+	"github.com/spf13/pflag"
+
 	"github.com/leased-io/leased/budget"
 )
+
+// AddTimeRangeAliases lets a command that has --from and --to accept --since and --until, and the
+// other way around.
+func AddTimeRangeAliases(flags *pflag.FlagSet) {
+	for _, names := range [][2]string{{"from", "since"}, {"to", "until"}} {
+		name, alias := names[0], names[1]
+		if flags.Lookup(name) == nil {
+			name, alias = alias, name
+		}
+		f := flags.Lookup(name)
+		f.Usage += "; alias: --" + alias
+		flags.VarPF(f.Value, alias, "", "").Hidden = true
+	}
+}
 
 // ParseTime reads the value of a flag such as --from: a time, which is in UTC unless it has a zone,
 // or an age. Empty text is the zero time.

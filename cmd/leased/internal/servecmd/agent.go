@@ -83,7 +83,7 @@ previous configuration if they are invalid.`,
 	flags, admission := cmd.Flags(), &f.cfg.Admission
 	flags.VarP(&files, "file", "f", "budget `file` to apply, and to reapply on change")
 	flags.StringVar(&httpListener.Address, "http-listen", defaultAgentHTTP,
-		"HTTP `address`: host:port or unix:PATH")
+		"`address` for the HTTP decision API, metrics and probes: host:port or unix:PATH")
 	flags.StringVar(&grpcListener.Address, "listen", defaultAgentGRPC,
 		"gRPC `address` for Envoy and ThrottleKit: host:port or unix:PATH")
 	flags.StringVar(&f.cfg.EnvoyDir, "envoy-config", "",
@@ -92,9 +92,9 @@ previous configuration if they are invalid.`,
 	flags.StringVar(&f.cfg.Fleet, "fleet", "",
 		"`name` that identifies this service's files (default: their directories)")
 	flags.IntVar(&admission.MaxInlineLimits, "max-inline-limits", admission.MaxInlineLimits,
-		"allow `n` different limits in requests; 0 allows none")
+		"allow `n` different inline limits; 0 allows none")
 	flags.Int64Var(&admission.MaxInlineAmount, "max-inline-amount", admission.MaxInlineAmount,
-		"largest `amount` of a limit in a request")
+		"largest `amount` of an inline limit")
 	flags.IntVar(&admission.MaxDeclaredBudgets, "max-declared-budgets", admission.MaxDeclaredBudgets,
 		"let callers declare budgets until the cluster has `n`; 0 allows no changes")
 	f.local.addFlags(flags)

@@ -99,9 +99,9 @@ func (f *serveFlags) addFlags(flags *pflag.FlagSet) {
 	flags.BoolVar(&cfg.TLSTokenAuth, "tls-token-auth", false,
 		"allow token authentication without a client certificate")
 	flags.StringVar(&cfg.ListenHTTP, "http-listen", "",
-		"`address` for the web UI, metrics and probes (default: none)")
+		"`address` for the web UI, metrics and probes only (default: none)")
 	flags.StringVar(&f.httpAPIListen, "http-api-listen", "",
-		"`address` for the HTTP API of 'leased agent' (default: none)")
+		"`address` for the HTTP decision API, as on an agent (default: none)")
 	addAllowHostFlag(flags, &cfg.AllowedHosts)
 	flags.IntVar(&cfg.MaxConnections, "max-connections", 0,
 		"at most `n` client connections; 0: based on the open file limit")

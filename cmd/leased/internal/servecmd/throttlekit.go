@@ -60,7 +60,7 @@ node, whose counts end with the process unless --data-dir is set.`,
 	flags.StringVar(&host, "host", "127.0.0.1", "`host` to listen on")
 	flags.IntVarP(&port, "port", "p", 50051, "`port` to listen on")
 	flags.StringVar(&httpAddress, "http-listen", "",
-		"`address` for the HTTP API, metrics and probes (default: none)")
+		"`address` for the HTTP decision API, metrics and probes (default: none)")
 	f.addFlags(flags, endpoints, "")
 	return cmd
 }

@@ -59,6 +59,7 @@ The exit code is the result: 0 valid, 1 violation, 3 unknown, 2 if the input is 
 	flags := cmd.Flags()
 	flags.StringVar(&c.from, "from", "", "the start `time` (default all that is kept)")
 	flags.StringVar(&c.to, "to", "", "the end `time`")
+	cli.AddTimeRangeAliases(flags)
 	flags.StringArrayVar(&c.successor, "successor", nil,
 		"`path` of the node files of a cluster restored from this one")
 	cli.DurationFlag(flags, &c.opts.Slack, "slack",
