@@ -17,9 +17,12 @@ type lastBalance struct {
 	peak    uint16
 	holders int32          // at least 1 if known
 	left    budget.Credits // with what the holder has returned since; see resize if negative
-	// at is when the response arrived, and resetAt when the whole limit is available again, or 0.
-	// nextAt is when Balance.Next ends, or 0. Each is a Reading.Mono.
+	// at is when the response arrived, or when a token bucket was last seen full since. resetAt is
+	// when the whole limit is available again, or 0. nextAt is when Balance.Next ends, or 0. Each is a
+	// Reading.Mono.
 	at, resetAt, nextAt int64
+	// refilled is what a token bucket has gained between the response and at.
+	refilled budget.Credits
 }
 
 // acceptBalances records the balances of a response to the attempt that was sent at sent.
@@ -182,9 +185,7 @@ func (h *Holder) quotaOf(now Reading, i int) Quota {
 		left = 0
 	case !b.known:
 	case l.limit.Refills():
-		refilled := mulDiv(uint64(max(0, elapsed(b.at, now.Mono))), uint64(l.limit.Amount),
-			uint64(max(1, l.limit.Per)))
-		left += budget.Credits(min(refilled, uint64(budget.MaxAmount)))
+		left += l.refill(now)
 	case b.resetAt != 0 && now.Mono >= b.resetAt && !l.concurrent && l.parts == nil:
 		left = l.bound() - l.live
 	}
@@ -204,6 +205,20 @@ func (h *Holder) quotaOf(now Reading, i int) Quota {
 		q.ResetAt = max(q.ResetAt, min(p.pool.AllFreeAt(), after(now.Mono, l.limit.Memory())))
 	}
 	return q
+}
+
+// refill returns what a token bucket has gained since the last response. A bucket is full when the
+// account and the holder together have its burst, and gains nothing then. So refill must be called
+// before each spend, or later refills would hide that spend.
+func (l *limitState) refill(now Reading) budget.Credits {
+	b := &l.balance
+	gained := mulDiv(uint64(max(0, elapsed(b.at, now.Mono))), uint64(l.limit.Amount),
+		uint64(max(1, l.limit.Per)))
+	total := b.refilled + budget.Credits(min(gained, uint64(budget.MaxAmount)))
+	if room := l.bound() - l.live + l.debt - max(0, b.left); total >= room {
+		b.at, b.refilled, total = now.Mono, room, room
+	}
+	return total
 }
 
 // resetAt returns Quota.ResetAt. The coordinator counts leased credits until their lease ends, but

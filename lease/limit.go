@@ -271,6 +271,9 @@ func (l *limitState) insert(now Reading, d heldLease) {
 // spend takes n credits, from the lease that ends first. The caller has made sure that there are as
 // many, and that no lease is over.
 func (l *limitState) spend(n budget.Credits, rec *recorder) {
+	if l.limit.Refills() {
+		l.refill(rec.now)
+	}
 	l.used += n
 	l.tally.Spent += n
 	l.live -= n

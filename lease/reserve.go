@@ -117,6 +117,9 @@ func (h *Holder) reserveOf(i int, n budget.Credits, r *Reservation) {
 func (l *limitState) draw(
 	n budget.Credits, rec *recorder, each func(d *heldLease, part budget.Credits),
 ) {
+	if l.limit.Refills() {
+		l.refill(rec.now)
+	}
 	l.live -= n
 	l.tally.Spent += n
 	l.forgetSpent()

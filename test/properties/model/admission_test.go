@@ -183,7 +183,9 @@ func (w *world) serviceClose(
 		}
 		if err != nil {
 			w.violate("idempotency", r, "another instance cannot close the reservation: %v", err)
-		} else if d := s.Reserve(ctx, r.serviceRequest()); !errors.Is(d.Err, client.ErrSettled) {
+		} else if d := s.Reserve(ctx, r.serviceRequest()); !errors.Is(d.Err, client.ErrSettled) &&
+			// A budget that has got a concurrency limit since rejects every durable reservation.
+			(d.Outcome != admission.Invalid || !w.hierarchy(r.budget).has(budget.Limit.Concurrent)) {
 			w.violate("idempotency", r, "a closed reservation's ID is %s: %v", d.Outcome, d.Err)
 		}
 	})

@@ -166,6 +166,9 @@ func describe(b budget.Budget) string {
 		if l.Refills() && !l.Blocked {
 			text += fmt.Sprint(" burst ", l.Burst)
 		}
+		if l.FirstHit {
+			text += " first_hit"
+		}
 		text += "}"
 	}
 	return text

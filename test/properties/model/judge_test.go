@@ -28,8 +28,6 @@ type violation struct {
 	withinOneCredit bool
 	// staleBalance is set if a sliding window's quota omits only credits freed within the last period.
 	staleBalance bool
-	// fullAfterAdmission is set if an admission reports that its bucket is full.
-	fullAfterAdmission bool
 }
 
 func (w *world) hierarchy(name string) (h hierarchy) {
@@ -95,7 +93,11 @@ func (w *world) judgeAllowed(r *request) {
 	if len(h) == 0 || !h[0].SameKeys(r.definition) ||
 		r.process.missedEdit && !w.inSync(r.process, r.end.Time) {
 		// Exemption: a client that is cut off keeps serving from the leases of the definition that it
-		// knows. A request that spans a change of the keys has no account in the new definition.
+		// knows. A request that spans a change of the keys has no account in the new definition. The
+		// cluster may count such an admission, so the exact counters give no lower bound after it.
+		h.each(r, func(l *limit, key string, _ int64) {
+			l.accounts[key].disturb(r.end.earliest().Add(l.recovery()))
+		})
 		return
 	}
 	h.each(r, func(l *limit, key string, weight int64) {

@@ -10,5 +10,4 @@ var knownFaults = map[string]func(violation) bool{
 	"reset-ignores-partial-credit": func(v violation) bool { return v.withinOneCredit },
 	"lagging-host-loses-downtime":  func(v violation) bool { return v.onlyLaggingHosts },
 	"remaining-omits-freed-credit": func(v violation) bool { return v.staleBalance },
-	"remaining-omits-leased-spend": func(v violation) bool { return v.fullAfterAdmission },
 }

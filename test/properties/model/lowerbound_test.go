@@ -29,6 +29,9 @@ import (
 const (
 	// smallLimit is the largest limit of which an idle limiter must hold nothing.
 	smallLimit = 3
+	// idleReserve is how many credits an idle limiter may hide from another's client.Quota. A
+	// request can recall them.
+	idleReserve = 12
 	// busyCalls is the number of recent calls from which a limiter may lease ahead.
 	busyCalls = 3
 	// leasesPerPeriod is how many leases of a sliding window or token bucket span its horizon.
@@ -328,6 +331,7 @@ func (w *world) judgeQuota(r *request) {
 			return
 		}
 		least, most := w.leastLeft(l, key, r, r.end), l.mostLeft(key, r.end)
+		least -= (idleReserve - 1) * w.heldSpares(l, key, r.limiter, r.end.Time)
 		if len(l.accounts[key].credits) > 0 {
 			least, most = min(least, int64(q.Limit)), int64(q.Limit)
 		} else {
@@ -337,8 +341,6 @@ func (w *world) judgeQuota(r *request) {
 			// The limiter's latest response can be as old as its lease, which lasts up to a period.
 			earlier := instant{r.end.Add(-l.Per), r.end.delay}
 			w.reportViolation(violation{property: "quota", request: r,
-				fullAfterAdmission: r.reportsFullBucket(l) && q.Limit == l.setting(key).burst &&
-					got == most+r.n,
 				staleBalance: l.Kind == budget.KindSliding && q.Limit == l.setting(key).burst &&
 					got < least && got >= w.leastLeft(l, key, r, earlier),
 				message: fmt.Sprintf("got %+v, want %d to %d remaining of %d",

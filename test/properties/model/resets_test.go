@@ -208,10 +208,7 @@ func (w *world) judgeResetTime(r *request, l *limit, key string) {
 	switch {
 	case l.overridden:
 	case l.mostLeft(key, reset) < full:
-		w.reportViolation(violation{property: "reset", request: r,
-			fullAfterAdmission: r.reportsFullBucket(l),
-			message: fmt.Sprintf("the exact counter is not full at the reset time of %+v",
-				r.quota)})
+		w.violate("reset", r, "the exact counter is not full at the reset time of %+v", r.quota)
 	case w.leastLeft(l, key, r, before) >= full:
 		s := l.setting(key)
 		before.Time = before.Add(-s.per / time.Duration(max(1, s.amount)))
@@ -219,9 +216,4 @@ func (w *world) judgeResetTime(r *request, l *limit, key string) {
 			withinOneCredit: l.Refills() && w.leastLeft(l, key, r, before) < full,
 			message:         fmt.Sprintf("the exact counter is full before the reset time of %+v", r.quota)})
 	}
-}
-
-// reportsFullBucket reports whether a request may have used a lease, and shows a full bucket.
-func (r *request) reportsFullBucket(l *limit) bool {
-	return l.Refills() && r.definition.Mode != budget.ModeStrict && r.quota.Remaining == r.quota.Limit
 }
