@@ -46,16 +46,17 @@ func (l accessLog) next(t *testing.T, fields ...string) map[string]any {
 	t.Helper()
 	var entry map[string]any
 	line := <-l
-	page, err := os.ReadFile("../docs/llm/gateway.md")
+	page, err := os.ReadFile("../docs/reference/llm-gateway.md")
 	if err == nil {
 		err = json.Unmarshal([]byte(line), &entry)
 	}
 	if err != nil || strings.Contains(line, "SECRET") || len(line) > 2000 {
 		t.Fatalf("got %s, %v", line, err)
 	}
+	_, section, _ := strings.Cut(string(page), "\n## Access log\n")
 	for name := range entry {
-		if !strings.Contains(string(page), "`"+name+"`") {
-			t.Errorf("docs/llm/gateway.md lacks the field %s", name)
+		if !strings.Contains(section, "`"+name+"`") {
+			t.Errorf("docs/reference/llm-gateway.md lacks the field %s", name)
 		}
 	}
 	for _, field := range fields {

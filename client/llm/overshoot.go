@@ -9,7 +9,7 @@ import (
 )
 
 // Overshoot selects how much output a request reserves, and so how far actual usage can exceed a
-// limit. docs/llm/estimates-and-charges.md has the utilisation and overshoot of each mode.
+// limit. docs/internals/benchmarks.md has the utilisation and overshoot of each mode.
 type Overshoot uint8
 
 // The overshoot modes. In every mode, a cap that the provider keeps charged (dialect.Charge.Keeps)

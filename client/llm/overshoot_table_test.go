@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 )
 
-// TestOvershootTable measures the table in docs/llm/estimates-and-charges.md.
+// TestOvershootTable measures the table in docs/internals/benchmarks.md.
 func TestOvershootTable(t *testing.T) {
 	shortOutputs := workload{"short outputs", "openai", 0, 300, 300, false}
 	for _, l := range []workload{looseCap, shortOutputs, coldStart, outputsJump, jumpInBurst} {

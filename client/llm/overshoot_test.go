@@ -148,7 +148,7 @@ func inMode(mode llm.Overshoot) func(*llm.Transport) {
 	return func(tr *llm.Transport) { tr.Overshoot = mode }
 }
 
-// TestOvershootModes checks the bounds in docs/reference/llm-billing.md. Without a margin, a
+// TestOvershootModes checks the bounds in docs/reference/llm-charges.md. Without a margin, a
 // cold start reached 292 % of the limit, and a jump in output length 454 %.
 func TestOvershootModes(t *testing.T) {
 	tier.Long(t)

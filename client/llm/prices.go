@@ -6,7 +6,7 @@ import (
 	"github.com/leased-io/leased/internal/llm/prices"
 )
 
-// LoadPrices reads a price file (see docs/reference/llm-billing.md). With these prices, a budget in
+// LoadPrices reads a price file (see docs/reference/llm-prices.md). With these prices, a budget in
 // dollars rejects a request that uses anything without a price. allowUnpriced lists the exceptions,
 // among "models", "tiers", "tools", "media" and "paths".
 func LoadPrices(path string, allowUnpriced ...string) (Prices, error) {

@@ -91,7 +91,7 @@ func TestTheLastDollarIsUsable(t *testing.T) {
 	}
 }
 
-// The bound is that of docs/reference/llm-billing.md.
+// The bound is that of docs/reference/llm-charges.md.
 func TestUncappedOverspendIsBounded(t *testing.T) {
 	const amount, longest = 200_000, 65_536
 	inSpendWorld(t, amount, func(t *testing.T, w *spendWorld) {

@@ -28,7 +28,7 @@ const maxProfileBytes = 1 << 20
 //	    extends: compatible
 //	    routes: [{path: tokenize, class: counting}]
 //
-// docs/reference/llm-billing.md lists the fields. The error reports every unknown field and invalid
+// docs/reference/llm-profiles.md lists the fields. The error reports every unknown field and invalid
 // value, with its line and column.
 func LoadProfiles(r io.Reader) (Profiles, error) {
 	data, err := io.ReadAll(io.LimitReader(r, maxProfileBytes+1))

@@ -1,5 +1,5 @@
 // Package gatewayconfig parses the configuration file of 'leased gateway --config'. It reads no
-// other file and contacts no cluster. docs/llm/configuration.md describes the format.
+// other file and contacts no cluster. docs/reference/llm-gateway.md describes the format.
 package gatewayconfig
 
 import (

@@ -20,7 +20,7 @@ const OutputCapHeader = "X-Leased-Output-Cap"
 
 const (
 	// uncappedOutput is the output that a request without a cap reserves money for, unless its model
-	// generates less. It bounds the overspend: see docs/reference/llm-billing.md.
+	// generates less. It bounds the overspend: see docs/reference/llm-charges.md.
 	uncappedOutput = 32_768
 	// minUsefulOutput is the least output that money must be left for.
 	minUsefulOutput = 256

@@ -1,5 +1,5 @@
 // Package prices converts the usage of LLM requests to money, from a price file. All arithmetic is
-// in integers. docs/reference/llm-billing.md describes the file.
+// in integers. docs/reference/llm-prices.md describes the file.
 package prices
 
 import (

@@ -26,7 +26,7 @@ type Scope struct {
 	Request map[string]string
 }
 
-// Report is a caller's balances. docs/reference/llm-billing.md describes the fields.
+// Report is a caller's balances. docs/reference/llm-gateway.md describes the fields.
 type Report struct {
 	Key       string    `json:"key"`
 	Budgets   []Balance `json:"budgets"`

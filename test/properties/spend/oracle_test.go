@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The promises of docs/reference/llm-billing.md. The oracle imports none of them from the product.
+// The promises of docs/reference/llm-charges.md. The oracle imports none of them from the product.
 const (
 	reportDelay    = 5 * time.Second // until spend is recorded
 	prefetchShares = 16              // a gateway prefetches at most this fraction of a budget
