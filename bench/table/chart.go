@@ -8,14 +8,18 @@ import (
 
 const leasedColor, peerColor = "#2563eb", "#8c959f"
 
-// systems are the systems in the throughput chart, from top to bottom.
-var systems = []struct{ label, benchmark, color string }{
-	{"leased, adaptive leases (default)", "BenchmarkLeased/adaptive", leasedColor},
-	{"leased, leases of 100 credits", "BenchmarkLeased/chunk=100", leasedColor},
-	{"Redis, 1 node, no persistence", "BenchmarkRedis/persistence=none", peerColor},
-	{"leased, strict mode", "BenchmarkLeased/strict", leasedColor},
-	{"gubernator, 3 nodes", "BenchmarkGubernator/nodes=3/batching", peerColor},
-	{"etcd, 3 nodes (Put only)", "BenchmarkEtcd", peerColor},
+// systems are the systems in the throughput chart, from top to bottom. Each has 64 callers on one
+// limit.
+var systems = []struct{ label, benchmark, metric, color string }{
+	{"leased, with leases (default)", "BenchmarkLeased/adaptive/callers=64", "admissions/s",
+		leasedColor},
+	{"Redis, pipelined", "BenchmarkPerUser/strict", "redis-pipelined-decisions/s", peerColor},
+	{"Redis, plain", "BenchmarkPerUser/strict", "redis-decisions/s", peerColor},
+	{"leased, strict mode", "BenchmarkPerUser/strict", "wal-decisions/s", leasedColor},
+	{"Redis, durable", "BenchmarkPerUser/strict", "redis-durable-decisions/s", peerColor},
+	{"gubernator, 3 nodes", "BenchmarkGubernator/nodes=3/batching/callers=64", "admissions/s",
+		peerColor},
+	{"etcd, 3 nodes (Put only)", "BenchmarkEtcd/callers=64", "admissions/s", peerColor},
 }
 
 const chartHead = `<svg xmlns="http://www.w3.org/2000/svg" width="860" height="%d" ` +
@@ -47,7 +51,7 @@ func (r results) chart() ([]byte, error) {
 			x(v), top, bottom, x(v), bottom+16, grouped(v))
 	}
 	for i, s := range systems {
-		v, err := r.value(s.benchmark+"/callers=64", "admissions/s")
+		v, err := r.value(s.benchmark, s.metric)
 		if err != nil {
 			return nil, err
 		}
@@ -57,7 +61,7 @@ func (r results) chart() ([]byte, error) {
 			left, y, x(v), s.color)
 		fmt.Fprintf(&b, `<circle cx="%.0f" cy="%d" r="7" fill=%q/>`, x(v), y, s.color)
 		fmt.Fprintf(&b, `<text x="%.0f" y="%d" font-weight="bold">%s</text>`+"\n",
-			x(v)+13, y+4, grouped(v))
+			x(v)+13, y+4, significant(v))
 	}
 	b.WriteString("</svg>\n")
 	return b.Bytes(), nil

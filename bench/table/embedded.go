@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"text/template"
 )
@@ -36,17 +35,6 @@ func (r results) withTable(root, file, tableTemplate string) ([]byte, error) {
 		"failover": func(fault string) ([]string, error) {
 			return recordedRow(filepath.Join(root, failoverFile), fault)
 		},
-		"rounded": func(benchmark, metric string) (string, error) {
-			v, err := r.value(benchmark, metric)
-			if strings.HasSuffix(metric, "/s") {
-				return grouped(twoDigits(v)), err
-			}
-			return human(twoDigits(v), metric), err
-		},
-		"seconds": func(text string) (string, error) {
-			v, err := strconv.ParseFloat(strings.TrimSuffix(text, " s"), 64)
-			return grouped(twoDigits(v)) + " s", err
-		},
 	})
 	if err != nil {
 		return nil, err
@@ -61,12 +49,6 @@ func (r results) withTable(root, file, tableTemplate string) ([]byte, error) {
 		return nil, fmt.Errorf("%s: want the lines %q and %q", file, tableBegin, tableEnd)
 	}
 	return slices.Concat(before, []byte(tableBegin), table, []byte(tableEnd), after), nil
-}
-
-// twoDigits rounds v to two significant digits.
-func twoDigits(v float64) float64 {
-	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'e', 1, 64), 64) // always a number
-	return rounded
 }
 
 // recordedRow returns the columns of the first Markdown table row whose first column is name.

@@ -106,47 +106,63 @@ func (f figure) String() string {
 	s += " " + human(f.value, f.row.Metric)
 	if f.row.Floor != "" {
 		s += fmt.Sprintf(", baseline %s, ratio %s",
-			human(f.floor, f.row.FloorMetric), grouped(f.ratio))
+			human(f.floor, f.row.FloorMetric), significant(f.ratio))
 	}
 	return s
 }
 
 func units(r gotest.Result) []string { return slices.Sorted(maps.Keys(r.Metrics)) }
 
-// human writes a value with its unit as the documents do: times scaled, what is per operation
-// without saying so.
-func human(v float64, unit string) string {
+// human writes a measured value with its unit, rounded to two significant digits.
+func human(v float64, unit string) string { return withUnit(twoDigits(v), unit, significant) }
+
+// withUnit writes a value and its unit. It scales times, and omits "/op".
+func withUnit(v float64, unit string, number func(float64) string) string {
 	name, per, _ := strings.Cut(unit, "/")
 	if per != "" && per != "op" {
 		per = "/" + per
 	} else {
 		per = ""
 	}
-	switch name = name[strings.LastIndexByte(name, '-')+1:]; name {
-	case "ns":
-		return duration(v) + per
-	case "B", "bytes":
-		return grouped(v) + " B" + per
-	}
-	if strings.HasPrefix(name, "%") { // such as %used
+	switch name = name[strings.LastIndexByte(name, '-')+1:]; {
+	case name == "ns":
+		v, name = scaleDuration(v)
+	case name == "bytes":
+		name = "B"
+	case strings.HasPrefix(name, "%"): // such as %used
 		name = "%"
 	}
-	return strings.TrimSpace(grouped(v) + " " + name + per)
+	return strings.TrimSpace(number(v) + " " + name + per)
 }
 
-func duration(ns float64) string {
+// scaleDuration returns a time in the largest unit in which it is at least 1.
+func scaleDuration(ns float64) (float64, string) {
 	for _, scale := range []struct {
 		unit string
 		ns   float64
-	}{{"ns", 1}, {"us", 1e3}, {"ms", 1e6}} {
+	}{{"ns", 1}, {"µs", 1e3}, {"ms", 1e6}} {
 		if ns < 1000*scale.ns {
-			return grouped(ns/scale.ns) + " " + scale.unit
+			return ns / scale.ns, scale.unit
 		}
 	}
-	return grouped(ns/1e9) + " s"
+	return ns / 1e9, "s"
 }
 
-// grouped writes three significant digits or whole numbers, with a comma at each thousand.
+// twoDigits rounds v to two significant digits.
+func twoDigits(v float64) float64 {
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'e', 1, 64), 64) // always a number
+	return rounded
+}
+
+// significant writes a measured value with two significant digits. Further digits would be noise.
+func significant(v float64) string {
+	if v = twoDigits(v); v == 0 || math.Abs(v) >= 10 {
+		return grouped(v)
+	}
+	return fmt.Sprintf("%#.2g", v)
+}
+
+// grouped writes an exact number, such as a target, with a comma at each thousand.
 func grouped(v float64) string {
 	if math.Abs(v) < 999.5 {
 		return strconv.FormatFloat(v, 'g', 3, 64)

@@ -22,8 +22,9 @@ It stores the figures in [results.tsv](results.tsv) and generates this page from
 
 Each result is the median of up to five rounds. Its baseline is a lower-level operation or another
 system, measured in the same rounds. The ratio is the median of each round's result / baseline.
-Parentheses show the minimum and maximum over the rounds. A target applies to the ratio, or to the
-result if the row has no baseline.
+Parentheses show the minimum and maximum over the rounds. A row marked *relative* shows only its
+ratio. Figures have two significant digits. A target applies to the unrounded ratio, or to the result
+if the row has no baseline.
 
 `
 
@@ -80,7 +81,10 @@ func cells(f figure) []string {
 			value += between(human(f.low, f.row.Metric), human(f.high, f.row.Metric))
 		} else {
 			floor = human(f.floor, f.row.FloorMetric)
-			ratio = grouped(f.ratio) + between(grouped(f.low), grouped(f.high))
+			ratio = significant(f.ratio) + between(significant(f.low), significant(f.high))
+		}
+		if f.row.Relative() {
+			value, floor = "", ""
 		}
 	}
 	target := strings.Trim(f.target()+" "+f.verdict(), none+" ")
@@ -91,7 +95,7 @@ func cells(f figure) []string {
 // target writes the row's target as the figures that it is of.
 func (f figure) target() string {
 	if t := f.row.Target; t.Op != "" && f.row.Floor == "" {
-		return t.Op + human(t.Bound, f.row.Metric)
+		return t.Op + withUnit(t.Bound, f.row.Metric, grouped)
 	}
 	return f.row.Target.String()
 }

@@ -3,8 +3,6 @@ package main
 import (
 	"bytes"
 	_ "embed"
-	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"text/template"
@@ -54,14 +52,13 @@ func (r results) execute(text string, more template.FuncMap) ([]byte, error) {
 			v, err := r.value(benchmark, metric)
 			return human(v, metric), err
 		},
-		"ratio": func(benchmark, metric, baseline string) (string, error) {
-			v, err := r.value(benchmark, metric)
-			of, baselineErr := r.value(benchmark, baseline)
-			return fmt.Sprintf("%.2f", v/of), errors.Join(err, baselineErr)
+		"relative": func(benchmark, metric string) (string, error) {
+			v, err := r.ratio(benchmark, metric)
+			return significant(v), err
 		},
 		"number": func(benchmark, metric string) (string, error) {
 			v, err := r.value(benchmark, metric)
-			return grouped(v), err
+			return significant(v), err
 		},
 	}).Parse(text)
 	if err != nil {

@@ -128,3 +128,14 @@ func (r results) value(benchmark, metric string) (float64, error) {
 	}
 	return 0, fmt.Errorf("no result for %s in %s", benchmark, metric)
 }
+
+// ratio returns the median ratio of a benchmark's metric to its baseline.
+func (r results) ratio(benchmark, metric string) (float64, error) {
+	for _, f := range r.figures {
+		if f.absent == "" && f.failed == nil && f.row.Floor != "" &&
+			f.row.Benchmark == benchmark && f.row.Metric == metric {
+			return f.ratio, nil
+		}
+	}
+	return 0, fmt.Errorf("no result for the ratio of %s in %s", benchmark, metric)
+}

@@ -37,6 +37,10 @@ type Row struct {
 // At says where the row is written.
 func (r *Row) At() string { return fmt.Sprintf("%s:%d", r.File, r.Line) }
 
+// Relative reports whether the table shows only the row's ratio, because What ends in ", relative".
+// Such a row measures again what another row has published, and a claim has one figure.
+func (r *Row) Relative() bool { return r.Floor != "" && strings.HasSuffix(r.What, ", relative") }
+
 // Target is a bound on a figure.
 type Target struct {
 	// Op is "<=" or ">=", or empty where there is none.

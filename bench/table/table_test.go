@@ -86,16 +86,32 @@ func TestSumTakesTheMedianOfRatios(t *testing.T) {
 	}
 }
 
+func TestCellsRoundFiguresButNotTargets(t *testing.T) {
+	rate := &Row{What: "rate", Metric: "requests/s", Target: Target{">=", 19_800}}
+	again := &Row{What: "again, relative", Metric: "ns/op", Floor: "F", FloorMetric: "ns/op",
+		Target: Target{"<=", 1.15}}
+	for want, f := range map[string]figure{
+		"20,000 requests/s|||>=19,800 requests/s MISSED": {
+			row: rate, value: 19_700, ratio: 19_700, low: 19_700, high: 19_700},
+		"||1.2|<=1.15 MISSED": {row: again, value: 61, floor: 50, ratio: 1.22, low: 1.22, high: 1.22},
+	} {
+		if got := strings.Join(cells(f)[1:5], "|"); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestHuman(t *testing.T) {
 	for _, c := range []struct {
 		v    float64
 		unit string
 		want string
 	}{
-		{12.345, "ns/op", "12.3 ns"}, {4200, "ns/op", "4.2 us"}, {1.5e6, "p50-ns", "1.5 ms"},
-		{2e9, "ns/op", "2 s"}, {999.9, "ns/event", "1,000 ns/event"}, {0, "allocs/op", "0 allocs"},
-		{2920, "B/key", "2,920 B/key"}, {1234567, "grants/s", "1,234,567 grants/s"},
-		{2.25, "calls/1k", "2.25 calls/1k"}, {99.7, "%used", "99.7 %"}, {-1500, "x", "-1,500 x"},
+		{12.345, "ns/op", "12 ns"}, {4200, "ns/op", "4.2 µs"}, {1.5e6, "p50-ns", "1.5 ms"},
+		{2e9, "ns/op", "2.0 s"}, {999.9, "ns/event", "1.0 µs/event"}, {0, "allocs/op", "0 allocs"},
+		{2920, "B/key", "2,900 B/key"}, {1234567, "grants/s", "1,200,000 grants/s"},
+		{2.26, "calls/1k", "2.3 calls/1k"}, {54.2, "%used", "54 %"}, {-1500, "x", "-1,500 x"},
+		{0.0347, "cores", "0.035 cores"}, {9.96, "x", "10 x"}, {0.0002, "x", "0.00020 x"},
 	} {
 		if got := human(c.v, c.unit); got != c.want {
 			t.Errorf("%v %s: got %q, want %q", c.v, c.unit, got, c.want)

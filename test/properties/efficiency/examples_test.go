@@ -31,7 +31,7 @@ func exampleTable(results []result) string {
 			panic("the example has no result: " + example.line)
 		}
 		r := results[i]
-		text += fmt.Sprintf("| %s | %d | %g | `%s` | %.1f %% | %.2f |\n",
+		text += fmt.Sprintf("| %s | %d | %g | `%s` | %.0f %% | %#.2g |\n",
 			example.limit, r.processes, r.load, r.method, 100*r.served, r.requests)
 	}
 	return text

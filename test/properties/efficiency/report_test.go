@@ -48,8 +48,8 @@ func summary(results []result, seeds int) string {
 	text := fmt.Sprintf("\n[results.tsv](../../test/properties/efficiency/results.tsv) "+
 		"has all %d workloads, "+
 		"each the mean of %d seeds. In summary:\n\n", len(results), seeds) +
-		"| workloads | number | target | lowest served | median served | below target |\n" +
-		"| --- | ---: | ---: | ---: | ---: | ---: |\n"
+		"| workloads | number | target | lowest served | below target |\n" +
+		"| --- | ---: | ---: | ---: | ---: |\n"
 	classes := []targetClass{nearClass, middleClass, farClass, allowClass, scenarioClass, otherClass}
 	for _, class := range classes {
 		var served []float64
@@ -63,11 +63,11 @@ func summary(results []result, seeds int) string {
 		}
 		slices.Sort(served)
 		target := strings.Replace(fmt.Sprintf("%.2f", class.served), "0.00", "none", 1)
-		text += fmt.Sprintf("| %s | %d | %s | %.3f | %.3f | %d |\n", class.name, len(served), target,
-			served[0], served[len(served)/2],
+		text += fmt.Sprintf("| %s | %d | %s | %.2f | %d |\n", class.name, len(served), target,
+			served[0],
 			count(results, func(r result) bool { return r.class() == class && r.missesServed() }))
 	}
-	text += fmt.Sprintf("\nWorkloads above their target for commands per decision: %d.\n\n",
+	text += fmt.Sprintf("\n%d workloads need more Raft commands per decision than their target.\n\n",
 		count(results, result.missesCommands))
 	misses := slices.DeleteFunc(slices.Clone(results), func(r result) bool { return r.misses() == "" })
 	if len(misses) == 0 || len(misses) > maxListed {
@@ -75,7 +75,7 @@ func summary(results []result, seeds int) string {
 	}
 	text += "| workload | served | commands | missed target |\n| --- | ---: | ---: | --- |\n"
 	for _, r := range misses {
-		text += fmt.Sprintf("| `%s` | %.3f | %.3f | %s |\n", r.line, r.served, r.commands, r.misses())
+		text += fmt.Sprintf("| `%s` | %#.2g | %#.2g | %s |\n", r.line, r.served, r.commands, r.misses())
 	}
 	return text + "\n"
 }

@@ -79,7 +79,8 @@ func TestMain(m *testing.M) {
 			slices.Reverse(f.values)
 		}
 		if n := len(f.values); n > 0 {
-			fmt.Printf("| %s | %s | %d | %.3f | %.3f |\n", f.name, f.want(), n, f.values[n/2], f.values[0])
+			fmt.Printf("| %s | %s | %d | %#.2g | %#.2g |\n",
+				f.name, f.want(), n, f.values[n/2], f.values[0])
 		}
 	}
 }
