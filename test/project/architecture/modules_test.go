@@ -10,7 +10,7 @@ import (
 )
 
 // pinned has the versions that every module must use. They build together, and "Known defects in
-// dependencies" in docs/internals/testing.md describes them.
+// dependencies" in node/internal/README.md describes them.
 var pinned = map[string]string{
 	"github.com/hashicorp/go-metrics":     "v0.6.0",
 	"github.com/hashicorp/memberlist":     "v0.6.0",
