@@ -158,7 +158,7 @@ func (r *reader) parseColumn(name string) (column, error) {
 	metric = trim(metric)
 	s, err := files.ParseSelector(name)
 	// Without a kind, a column such as "dollars/month" may hold a price. Reading it as a limit would
-	// replace all overrides of every key.
+	// replace the spend override of every key.
 	inDollars := s.Kind != "" && metric == money.Unit(money.Metric) &&
 		slices.Contains(known, money.Metric)
 	if inDollars || slices.Contains(known[2:], metric) {
@@ -187,11 +187,7 @@ func (r *reader) settingColumns() string {
 
 // ignoredLimits names the header to write for each ignored column that may be meant as a limit.
 func (r *reader) ignoredLimits() (hints []string) {
-	limits, effect := r.budget.Limits, ""
-	isLimit := func(c column) bool { return c.field == budget.KeyOverrides }
-	if slices.ContainsFunc(r.header.columns, isLimit) {
-		effect = ", and the other limit columns replace all overrides of each key"
-	}
+	limits := r.budget.Limits
 	for _, name := range r.header.ignored {
 		s, err := files.ParseSelector(strings.ToLower(name))
 		if err != nil {
@@ -205,8 +201,8 @@ func (r *reader) ignoredLimits() (hints []string) {
 			}
 		}
 		if len(headers) > 0 {
-			hints = append(hints, fmt.Sprintf("column %s is ignored%s: to import it as a limit, "+
-				"name it %s", budget.Quote(name), effect, strings.Join(headers, " or ")))
+			hints = append(hints, fmt.Sprintf("column %s is ignored: to import it as a limit, "+
+				"name it %s", budget.Quote(name), strings.Join(headers, " or ")))
 		}
 	}
 	return hints

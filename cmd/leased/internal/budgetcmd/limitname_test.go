@@ -268,6 +268,10 @@ func TestImportIgnoresPriceColumn(t *testing.T) {
 		}
 		expect(t, cli.ExitOK, "key,plan,dollars/week/window\nann,pro,$49\n", "key import b -", ".*")
 		wantLine(t, "key list b --key ann -o csv", ".*week/window,49000000,.*")
+		// The warning used to say that another limit column erases the override in dollars.
+		expect(t, cli.ExitOK, "key,r/month,dollars/week\nann,78,$1\n", "key import b -",
+			`"dollars/week" is ignored: to import it`)
+		wantLine(t, "key list b --key ann -o csv", ".*week/window,49000000,.*r/month/window,78,.*")
 		exported := expect(t, cli.ExitOK, "", "key export b", ".*").Out
 		wantLine(t, "key clear b ann --limit dollars", ".*")
 		expect(t, cli.ExitOK, exported, "key import b -", ".*")
