@@ -26,6 +26,9 @@ type Writer struct {
 	// Yield replaces nothing that others have written or removed. It is for a running process that
 	// takes over from another version of its source, which is not an edit.
 	Yield bool
+	// Derived says that agents create the budget without a record. Its plans are then an operator's,
+	// even if no source has written the budget yet.
+	Derived bool
 	// Prune also removes the permanent settings of others, except blocks.
 	Prune bool
 	// Unblock lifts others' permanent blocks of the keys that the source lists. With Prune, it also
@@ -92,15 +95,18 @@ func (w Writer) Merge(stored, text budget.Budget, hasKeys bool) Merged {
 	for _, s := range wanted {
 		fromText[s.id] = isWhole || w.Force || all.isDue(w, s.id, s.value, lookup(current, s.id))
 	}
+	keepsPlans := w.Derived && len(all) == 0 && len(stored.Plans) > 0
 	for _, s := range current {
 		owners := all.owners(s)
+		isOperators := keepsPlans && slices.ContainsFunc(stored.Plans,
+			func(p budget.Plan) bool { return planID(p.Name) == s.id })
 		isDropped := lookup(wanted, s.id) == setting{} &&
-			(isWhole || w.Prune || len(owners) == 1 && owners[0].is(w.Kind) ||
+			(isWhole && !isOperators || w.Prune || len(owners) == 1 && owners[0].is(w.Kind) ||
 				len(owners) == 0 && w.replaces(s.id, all, stored, text))
 		fromStored[s.id] = !fromText[s.id] && !isDropped
 	}
 	m := Merged{Budget: text}
-	if !isWhole {
+	if !isWhole || keepsPlans {
 		m.Budget = combineValid(text, stored, fromText, fromStored)
 	}
 	if w.resetsDefaultMetric(stored, text) { // Adopt would restore an omitted one

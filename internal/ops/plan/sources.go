@@ -15,7 +15,7 @@ func (o Options) writer(files *budget.Parsed, name string) ownership.Writer {
 	if !ok {
 		// A pipeline's checkout has another directory in each run.
 		file := filepath.Base(files.Place(name, &budget.FieldError{}).File)
-		w = ownership.Writer{Kind: ownership.Apply, Force: true}
+		w = ownership.Writer{Kind: ownership.Apply, Force: true, Derived: IsDerived(name)}
 		if file != "-" && file != "." { // two inputs without a name may be unrelated
 			w.Name = ownership.ValidName(file)
 		}

@@ -183,3 +183,25 @@ func TestKeysFilesOfDifferentBudgetsDiffer(t *testing.T) {
 		seen[path] = true
 	}
 }
+
+// The first apply of a file for the budget of an inline limit removed an operator's plans, or
+// failed if keys had them.
+func TestApplyKeepsThePlansOfAnInlineBudget(t *testing.T) {
+	clitest.InCluster(t, func(t *testing.T, c *testcluster.Cluster) {
+		const name = "login/window-per-1h:inline"
+		const file = "budgets: [{name: '" + name + "', keyed: true, degraded: open, " +
+			"limits: [{metric: requests, amount: 9, per: 1h}]}]"
+		c.Put(budget.Budget{Name: name, Keyed: true,
+			Limits: []budget.Limit{{Metric: "requests", Amount: 5, Per: time.Hour}}})
+		expect(t, cli.ExitOK, "", "budget patch "+name+" --plan pro --set requests=50", "")
+		expect(t, cli.ExitOK, "", "key set "+name+" ann --plan pro", "")
+		for range 2 {
+			expect(t, cli.ExitOK, file, "budget apply -f -", "")
+			expect(t, cli.ExitOK, "", "key get "+name+" ann", `requests +window +50 +1h +plan`)
+			expect(t, cli.ExitOK, "", "key get "+name+" bob", `requests +window +9 +1h`)
+		}
+		expect(t, cli.ExitOK, "", "key clear "+name+" ann", "")
+		expect(t, cli.ExitOK, file, "budget apply --prune -f -", "")
+		expect(t, cli.ExitUsage, "", "key set "+name+" ann --plan pro", "pro")
+	})
+}
