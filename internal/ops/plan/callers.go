@@ -44,11 +44,13 @@ func (p *Plan) describeCallers(r *reader, texts []budget.Budget) {
 		}
 	}
 	p.DenialWarnings = append(p.DenialWarnings, p.callerWarnings(r.budgets)...)
+	p.Notes = append(p.Notes, p.outageShareNotes(r.budgets)...)
 }
 
-// callerWarnings describes how the steps affect requests that are valid now.
-func (p *Plan) callerWarnings(existing []admin.BudgetStatus) (lines []string) {
-	before, after, edited := newHierarchy(existing), newHierarchy(existing), map[string]bool{}
+// affected returns the budgets after the steps, and the sorted names of those that the steps create
+// or edit, with their descendants.
+func (p *Plan) affected(existing []admin.BudgetStatus) (after *hierarchy, names []string) {
+	after, edited := newHierarchy(existing), map[string]bool{}
 	for i := range p.Steps {
 		switch s := &p.Steps[i]; {
 		case s.Delete:
@@ -58,10 +60,21 @@ func (p *Plan) callerWarnings(existing []admin.BudgetStatus) (lines []string) {
 			edited[s.Desired.Name] = true
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(before.budgets)) {
-		b, stays := after.budgets[name]
-		if !stays || !slices.ContainsFunc(append(after.ancestors(b), name),
-			func(level string) bool { return edited[level] }) {
+	for _, name := range slices.Sorted(maps.Keys(after.budgets)) {
+		if edited[name] || slices.ContainsFunc(after.ancestors(after.budgets[name]),
+			func(ancestor string) bool { return edited[ancestor] }) {
+			names = append(names, name)
+		}
+	}
+	return after, names
+}
+
+// callerWarnings describes how the steps affect requests that are valid now.
+func (p *Plan) callerWarnings(existing []admin.BudgetStatus) (lines []string) {
+	before := newHierarchy(existing)
+	after, names := p.affected(existing)
+	for _, name := range names {
+		if _, existed := before.budgets[name]; !existed {
 			continue
 		}
 		old, next := before.levels(name), after.levels(name)

@@ -80,3 +80,34 @@ func TestAnImpliedDefaultMetricIsDescribed(t *testing.T) {
 		}
 	}
 }
+
+// A budget with an outage share of 0 failed closed, and apply did not say so.
+func TestOutageShareNotes(t *testing.T) {
+	const org = "budgets: [{name: org, limits: [{metric: bytes, amount: 5, per: 1m}]}"
+	const nine = "limits: [{metric: calls, amount: 9, per: 1m}], degraded: "
+	for text, want := range map[string]string{
+		nine + "{share: 9}":                "^$",
+		nine + "open":                      "^$",
+		nine + "{share: 10}, mode: shadow": "^$",
+		nine + "{share: 10}":               `^budget api: .*share: 10.* of calls/1m rounds down to 0`,
+		nine + "{share: 9}, parent: org":   "share of bytes/1m of budget org rounds",
+		nine + "{share: 9}, keyed: true, plans: {free: [{metric: calls, amount: 8}], " +
+			"closed: [{metric: calls, amount: 0}]}": "share of calls/1m in plan free rounds",
+		"limits: [{metric: calls, amount: 0, per: 1m}], degraded: {share: 2}": "^$",
+	} {
+		files := parsed(t, org+", {name: api, "+text+"}]")
+		for _, c := range []struct {
+			existing []budget.Budget
+			want     string
+		}{{nil, want}, {files.Budgets, "^$"}} {
+			p, err := newPlan(files, statusOf(c.existing), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			p.describeCallers(&reader{budgets: statusOf(c.existing), hasSources: true}, nil)
+			if got := strings.Join(p.Notes, "; "); !regexp.MustCompile(c.want).MatchString(got) {
+				t.Errorf("%s: got %q, want %s", text, got, c.want)
+			}
+		}
+	}
+}

@@ -27,8 +27,8 @@ type Plan struct {
 	// OverrideWarnings name the overrides, blocks, resets and credits that end with the change, and
 	// the regional budgets in which it may take effect late.
 	OverrideWarnings []string
-	// Notes name the overrides that are scaled, and the settings that stay although the files do not
-	// have them.
+	// Notes name effects that need no confirmation, such as overrides that are scaled, and settings
+	// that stay although the files do not have them.
 	Notes []string
 	// Unrecorded is set by Apply if the client has no permission to record the source of a setting
 	// that does not change.
@@ -180,6 +180,7 @@ func newPlan(files *budget.Parsed, existing []admin.BudgetStatus, pruned []strin
 			p.DenialWarnings = append(p.DenialWarnings, warning)
 		}
 		p.OverrideWarnings = append(p.OverrideWarnings, s.regionalWarnings()...)
+		p.Notes = append(p.Notes, s.firstHitNotes()...)
 	}
 	return p, nil
 }

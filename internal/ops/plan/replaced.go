@@ -108,6 +108,22 @@ func (p *Plan) describeKeyDenials(ctx context.Context, r *reader, s *Step) {
 	}
 }
 
+// firstHitNotes names the first-hit limits that the step replaces. The new limit counts their
+// usage, so a shorter period does not shorten a lockout.
+func (s Step) firstHitNotes() (lines []string) {
+	next, replacements := s.stored(), s.replacements()
+	for _, old := range s.current.Limits {
+		isKept := s.current.SameKeys(next) && slices.ContainsFunc(next.Limits, old.Same)
+		i := slices.IndexFunc(replacements, func(l budget.Limit) bool { return l.Metric == old.Metric })
+		if old.FirstHit && !isKept && i >= 0 && s.current.Keyed == next.Keyed {
+			lines = append(lines, fmt.Sprintf("budget %s: usage of %s keeps counting until its "+
+				"first-hit window ends, and for up to %s more; 'leased key reset' ends a lockout",
+				next.Name, limitname.Title(old, s.current.Limits), budget.FormatPer(replacements[i].Per)))
+		}
+	}
+	return lines
+}
+
 // regionalWarnings says how late a change of a regional budget's limits may take effect.
 func (s Step) regionalWarnings() []string {
 	if !s.current.Regional.Enabled() || slices.Equal(s.current.Limits, s.stored().Limits) {

@@ -35,3 +35,26 @@ func TestAChangeOfRegionalLimitsIsAnnouncedAsLate(t *testing.T) {
 		t.Errorf("got %q, want the duration of a regional lease", got)
 	}
 }
+
+// An edit extended the windows of a first-hit limit, and apply did not say so.
+func TestReplacingAFirstHitLimitIsDescribed(t *testing.T) {
+	file := func(text string) *budget.Parsed { return parsed(t, "budgets: [{name: b, "+text+"}]}]") }
+	const keyed = "keyed: true, limits: [{metric: m, "
+	existing := statusOf(file(keyed + "amount: 5, per: 1h, first_hit: true").Budgets)
+	for text, want := range map[string]string{
+		keyed + "amount: 9, per: 1h, first_hit: true":                           "",
+		keyed + "amount: 5, per: 1m, first_hit: true":                           "up to 1m more",
+		keyed + "amount: 5, per: 1h":                                            "up to 1h more",
+		"key: '{id}', limits: [{metric: m, amount: 5, per: 1h, first_hit: true": "up to 1h more",
+		"keyed: true, limits: [{metric: other, amount: 5, per: 1m":              "",
+	} {
+		p, err := newPlan(file(text), existing, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := strings.Join(p.Notes, "; ")
+		if !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+}
