@@ -89,9 +89,11 @@ func describeNearlyFull(s metrics.Store) string {
 	return strings.Join(names, ", ")
 }
 
+func (n *Node) accountMemory() int64 { return cmp.Or(n.cfg.AccountMemory, DefaultAccountMemory) }
+
 // applyAccountMemory commits this node's setting if it leads, and the cluster has another value.
 func (n *Node) applyAccountMemory(ctx context.Context) {
-	want := cmp.Or(n.cfg.AccountMemory, fsm.DefaultAccountMemory)
+	want := n.accountMemory()
 	var have int64
 	if n.leadership.current.Load() != nil {
 		n.fsm.View(func(s *fsm.State) { have = s.AccountMemory() })

@@ -136,7 +136,8 @@ func (n *Node) document(by access.Grants, of overviewKey) *overview.Document {
 	d := &overview.Document{Node: st.Node, Version: st.Version, State: st.State, Leader: st.Leader,
 		Term: st.Term, AgeMS: age.Milliseconds(), WallMS: time.Now().UnixMilli(),
 		Members: n.membersShown(st), Leaders: n.leaders.list(), Warnings: st.Warnings,
-		Conditions: n.conditions(), Disk: n.metrics.Disk(), Find: of.find}
+		Conditions: n.conditions(), Disk: n.metrics.Disk(), Find: of.find,
+		AccountMemory: n.accountMemory()}
 	n.fsm.View(func(s *fsm.State) { d.Unaccounted = int64(s.Unaccounted()) })
 	d.Judge()
 	if !of.all {

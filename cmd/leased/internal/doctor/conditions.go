@@ -1,10 +1,13 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
+
+	"github.com/dustin/go-humanize"
 
 	"github.com/leased-io/leased/internal/cluster/certs"
 	"github.com/leased-io/leased/internal/cluster/overview"
@@ -85,7 +88,30 @@ func checkCapacity(reports []report) (checks []Check) {
 			}
 		}
 	}
+	checks = append(checks, checkAccountMemory(reports)...)
 	return orPassed(checks, "capacity", "no node reports a nearly full budget")
+}
+
+// checkAccountMemory finds the nodes whose election would lower the cluster's account memory.
+func checkAccountMemory(reports []report) (checks []Check) {
+	members := slices.DeleteFunc(slices.Clone(reports), func(r report) bool {
+		return r.doc == nil || r.doc.AccountMemory == 0 || r.removed()
+	})
+	if len(members) == 0 {
+		return nil
+	}
+	largest := slices.MaxFunc(members, func(a, b report) int {
+		return cmp.Compare(a.doc.AccountMemory, b.doc.AccountMemory)
+	})
+	for _, r := range members {
+		if own, most := r.doc.AccountMemory, largest.doc.AccountMemory; own < most {
+			checks = append(checks, finding("capacity", r.Node, fmt.Sprintf("has %s of account memory, "+
+				"and %s has %s; the leader's value applies, so budgets can become full while %s leads",
+				humanize.IBytes(uint64(own)), largest.Node, humanize.IBytes(uint64(most)), r.Node),
+				"give all nodes the same --account-memory"))
+		}
+	}
+	return checks
 }
 
 // checkTLS reports the nodes' conditions, and checks the client's own certificates.

@@ -132,6 +132,9 @@ func TestCheckCluster(t *testing.T) {
 		"books n2":  func(r []report) { r[1].doc.Unaccounted = 7 },
 		"tls n1":    func(r []report) { r[0].Warnings = []string{"tls.crt expires: replace it"} },
 		"replicas":  func(r []report) { r[0].Digest, r[1].Digest = "aa", "bb" },
+		"capacity n2": func(r []report) { // n3 runs an earlier release
+			r[0].doc.AccountMemory, r[1].doc.AccountMemory = 2<<30, 1<<30
+		},
 		"replicas n3": func(r []report) {
 			addCondition(r[0], overview.DigestMismatch)
 			addCondition(r[2], overview.ReplicaDiverged)
