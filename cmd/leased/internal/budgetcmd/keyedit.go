@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -168,8 +169,11 @@ func (e *keyEdit) apply(
 	}
 	b, seen := status.Budget, map[string]bool{}
 	var stored, changed []budget.KeySettings
+	addressKeys := sync.OnceValues(func() ([]string, error) {
+		return listAddressKeys(ctx, c, name, resetTimeout)
+	})
 	for _, caller := range callers {
-		keys, err := e.readKeys(ctx, c, b, caller, resetTimeout)
+		keys, err := e.readKeys(ctx, c, b, caller, addressKeys, resetTimeout)
 		if err != nil {
 			return nil, err
 		}

@@ -24,16 +24,17 @@ import (
 // otherwise hide the change. Before cluster version 9, a name covers no other account.
 func (e *keyEdit) readKeys(
 	ctx context.Context, c *admin.Client, b budget.Budget, caller keylookup.Caller,
-	resetTimeout func(),
+	addressKeys func() ([]string, error), resetTimeout func(),
 ) (keys []budget.KeySettings, err error) {
 	template := b.KeyTemplate()
 	pending := append([]string{settingsKey(caller)}, caller.Keys...)
-	covered := map[string]bool{}
+	covered, seen := map[string]bool{}, map[string]bool{}
 	for i := 0; i < len(pending); i++ {
 		key := pending[i]
-		if slices.Contains(pending[:i], key) {
+		if seen[key] {
 			continue
 		}
+		seen[key] = true
 		k, err := c.ResolveKey(ctx, b.Name, key)
 		resetTimeout()
 		if covered[key] && errors.Is(err, admin.ErrNotAllowed) {
@@ -50,8 +51,34 @@ func (e *keyEdit) readKeys(
 		for _, account := range keymatch.Accounts(template, key) {
 			covered[account] = true
 		}
-		if e.removes && i == 0 {
-			pending = append(pending, ownSources(caller, key, k.Sources)...)
+		if !e.removes || i > 0 {
+			continue
+		}
+		// Sources has only the first key with each setting. Removing that setting reveals the next.
+		if own := ownSources(caller, key, k.Sources); len(own) > 0 {
+			all, err := addressKeys()
+			if err != nil {
+				return nil, err
+			}
+			pending = slices.Concat(pending, own, ownSources(caller, key, all))
+		}
+	}
+	return keys, nil
+}
+
+// listAddressKeys returns the keys of a budget whose settings can apply to another address or
+// network. It returns none if the client may not list the keys.
+func listAddressKeys(
+	ctx context.Context, c *admin.Client, budgetName string, resetTimeout func(),
+) (keys []string, err error) {
+	for k, err := range c.Keys(ctx, budgetName) {
+		if errors.Is(err, admin.ErrNotAllowed) {
+			break
+		} else if err != nil {
+			return nil, err
+		}
+		if resetTimeout(); keymatch.IsIndexed(k.Key) {
+			keys = append(keys, k.Key)
 		}
 	}
 	return keys, nil
@@ -65,9 +92,10 @@ func settingsKey(caller keylookup.Caller) string { return cmp.Or(caller.Name, ca
 func ownSources(caller keylookup.Caller, name string, sources []string) []string {
 	own, _ := keymatch.Network(name)
 	isAccount := slices.Contains(caller.Networks, name)
-	return slices.DeleteFunc(sources, func(source string) bool {
+	return slices.DeleteFunc(slices.Clone(sources), func(source string) bool {
 		network, ok := keymatch.Network(source)
-		return !ok || network != own && (!isAccount || network.Bits() < own.Bits())
+		isMember := network.Bits() > own.Bits() && own.Contains(network.Addr())
+		return !ok || network != own && (!isAccount || !isMember)
 	})
 }
 

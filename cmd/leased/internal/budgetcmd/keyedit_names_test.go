@@ -47,6 +47,21 @@ func TestUnblockingAnAddressKeepsOtherBlocks(t *testing.T) {
 	})
 }
 
+// An edit of an account removed only the settings in effect, which revealed the next address's.
+func TestOneEditRemovesTheSettingsOfAllAddressesOfAnAccount(t *testing.T) {
+	for _, command := range []string{"unblock", "clear"} {
+		inCallerCluster(t, nil, func(t *testing.T, c *testcluster.Cluster) {
+			expect(t, cli.ExitOK, "", "key block api 2001:db8::1 2001:db8::2 2001:DB8:0:0::3 "+
+				"2001:db8:0:1::1", "")
+			expect(t, cli.ExitOK, "", "key "+command+" api 2001:db8::/64 --dry-run", `::2": blocked ->`)
+			if r := expect(t, cli.ExitOK, "", "key "+command+" api 2001:db8::/64", ""); r.Err != "" {
+				t.Errorf("%s: got the warning %q", command, r.Err)
+			}
+			wantBlocked(t, c, "api", "2001:db8:0:1::1")
+		})
+	}
+}
+
 func TestEditsOfAddressesThatShareAnAccount(t *testing.T) {
 	inCallerCluster(t, nil, func(t *testing.T, c *testcluster.Cluster) {
 		expect(t, cli.ExitOK, "budgets: [{name: web, keyed: true, plans: {free: [], pro: []}, "+
