@@ -28,8 +28,8 @@ const maxProfileBytes = 1 << 20
 //	    extends: compatible
 //	    routes: [{path: tokenize, class: counting}]
 //
-// docs/reference/llm-profiles.md lists the fields. The error reports every unknown field and invalid
-// value, with its line and column.
+// docs/reference/llm-profiles.md lists the fields. The error reports every unknown field and
+// invalid value, with its line and column.
 func LoadProfiles(r io.Reader) (Profiles, error) {
 	data, err := io.ReadAll(io.LimitReader(r, maxProfileBytes+1))
 	if err != nil {
