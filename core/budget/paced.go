@@ -10,7 +10,7 @@ import (
 // A leased credit occupies its token bucket for at least a round trip, so a bucket that fills in
 // less than minFill could not reach its rate. Such a bucket is paced: the cluster leases from the
 // smallest bucket that takes minFill to fill, and each limiter enforces the burst itself. See
-// docs/concepts/algorithms.md for the bounds.
+// docs/reference/budget-file.md for the bounds.
 
 // Paced reports whether l is a token bucket whose burst refills in less than 160 ms.
 func (l Limit) Paced() bool { return l.capacity() > l.Burst }

@@ -51,12 +51,11 @@ class Sandbox:
         self.run("npm", "install", "--offline", "--ignore-scripts", file)
 
     def program(self, language):
-        """Return the command that runs the first program of the installation guide."""
-        page = (ROOT / "docs/start/installation.md").read_text()
+        """Return the command that runs the first program of the client's README."""
+        client = "python" if language == "python" else "typescript"
+        page = (ROOT / "sdk" / client / "README.md").read_text()
         code = re.search(rf"^```{language}\n(.*?)^```", page, re.M | re.S)[1]
         assert len(code.splitlines()) <= 5
-        client = "python" if language == "python" else "typescript"
-        assert code in (ROOT / "sdk" / client / "README.md").read_text()
         interpreter, name = (
             (self.python, "hello.py") if client == "python" else ("node", "hello.mjs")
         )
