@@ -39,9 +39,13 @@ func (w *world) judgeServed(r *request) {
 	}
 	fitsEnforced, fitsShadow := !r.queued, true // the fair queue serves earlier callers first
 	countsTwice := false
+	denied, _ := errors.AsType[*client.DeniedError](r.err)
+	isBrief := denied != nil && denied.RetryAfter > 0 && denied.RetryAfter <= recallRetry
 	h.each(r, func(l *limit, key string, _ int64) {
 		fits := !w.isDivided(l.policy) &&
 			w.recentDemand(l, key, r)+w.spares(l, key, r) <= int64(l.setting(key).burst)
+		// The only holder of a token bucket may keep most of it for a burst, until that is recalled.
+		fits = fits && (!isBrief || !l.Refills() || w.heldSpares(l, key, r.limiter, r.end.Time) == 0)
 		countsTwice = countsTwice || w.mayCountTwice(l, key, r)
 		if l.isShadow() {
 			fitsShadow = fitsShadow && fits

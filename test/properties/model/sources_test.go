@@ -376,7 +376,14 @@ func (w *world) endRollout(s step) {
 	for slices.Equal(stored(), before) && w.clock.now().Before(deadline) {
 		w.sleep(prompt)
 	}
-	w.commit(w.merge(src, remaining.text, s), w.readLog(remaining))
+	m = w.merge(src, remaining.text, s)
+	if slices.Equal(stored(), before) && len(m.keys) == 0 &&
+		describe(m.budget) == describe(w.policies[src.budget].Budget) {
+		// Exemption: a text that only states a default is the same version, so its record stays. If it
+		// returns, it is not an edit, and does not replace what an operator has set since.
+		return
+	}
+	w.commit(m, w.readLog(remaining))
 }
 
 // endsOverride reports whether a definition would end an override for all keys.
