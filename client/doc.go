@@ -1,5 +1,6 @@
 // Package client is the Go client for leased, a distributed rate limiter. A [Limiter] enforces a
-// budget that a fleet of processes shares, and decides most requests without a network call.
+// budget that a fleet of processes shares. A busy limiter decides from leased credits, without a
+// network call. Other decisions, including most per-key ones, wait for a round trip to the cluster.
 //
 //	c, err := client.New([]string{"10.0.0.1:7101", "10.0.0.2:7101"}) // one per process
 //	defer c.Close(ctx)                                               // returns unused credits
@@ -18,7 +19,8 @@
 //
 // [Limiter.Reserve] waits for an estimated cost, which is settled afterwards:
 //
-//	r, err := api.Reserve(ctx, client.Cost{"tokens": 4000})
+//	llm, err := c.Limiter(ctx, "llm")
+//	r, err := llm.Reserve(ctx, client.Cost{"tokens": 4000})
 //	err = r.Settle(client.Cost{"tokens": used})
 //
 // Each key of a [KeyedLimiter] has its own limit, and the same methods:

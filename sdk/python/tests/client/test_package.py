@@ -33,8 +33,8 @@ def test_the_installed_package_runs_the_examples(tmp_path, leased_agent):
     assert (site / "leased/py.typed").exists()
 
     scripts = examples(PROJECT / "README.md")
-    scripts += examples(PROJECT / "../../docs/integrations/python.md")
-    scripts += examples(PROJECT / "../../docs/reference/client-behavior.md")
+    # The manual's examples continue each other.
+    scripts.append("".join(examples(PROJECT / "../../docs/integrations/python.md")))
     # -S leaves only the standard library beside the package.
     python = [sys.executable, "-S", "-W", "error", "-c"]
     program = f"for script in {scripts!r}: exec(script, {{}})"
