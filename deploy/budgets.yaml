@@ -2,9 +2,8 @@
 #
 # Example budgets: leased budget apply -f deploy/budgets.yaml
 #
-# Applying the file again changes only what differs. A new amount takes effect at the next grant and
-# keeps the recorded usage. A new metric or period defines a new limit, which has no credits until
-# the old limit's leases expire. Budgets that are not listed here are unchanged.
+# Applying the file again changes only what differs. A limit keeps its recorded usage when its
+# amount or period changes. Budgets that are not listed here are unchanged.
 budgets:
   # One provider API key shared by many processes: a request is charged to all limits or to none.
   - name: llm

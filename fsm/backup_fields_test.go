@@ -95,7 +95,7 @@ func TestEveryStateFieldIsBackedUpOrLeftOut(t *testing.T) {
 			name := typ.Name() + "." + f.Name
 			if listed[name] != 1 {
 				t.Errorf("%s is listed %d times: back it up and add it to backedUp, or add it to "+
-					"leftOut and to docs/operations/backup.md", name, listed[name])
+					"leftOut and to docs/reference/restore.md", name, listed[name])
 			}
 			delete(listed, name)
 		}

@@ -55,13 +55,13 @@ func TestBudgetsInDocs(t *testing.T) {
 	}
 }
 
-// TestExitCodesInDocs: the page about failures lists what "leased help exit-codes" does.
+// TestExitCodesInDocs: the CLI reference lists what "leased help exit-codes" does.
 func TestExitCodesInDocs(t *testing.T) {
-	page := clitest.ReadFiles(t, "../../docs/operations/troubleshooting.md")
+	page := clitest.ReadFiles(t, "../../docs/reference/cli.md")
 	for _, row := range cli.ExitCodes {
 		line := fmt.Sprintf("\n| %d | %s |\n", row.Code, row.Meaning)
 		if !strings.Contains(string(page), line) {
-			t.Errorf("docs/operations/troubleshooting.md lacks the row %s", line)
+			t.Errorf("docs/reference/cli.md lacks the row %s", line)
 		}
 	}
 }

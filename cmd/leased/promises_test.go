@@ -17,8 +17,8 @@ import (
 )
 
 // changedDefaults maps a recorded flag default to the one that replaces it.
-// docs/operations/upgrade.md lists these changes. An empty --log-store still opens every directory
-// that "boltdb" opened.
+// docs/reference/compatibility.md lists these changes. An empty --log-store still opens every
+// directory that "boltdb" opened.
 var changedDefaults = strings.NewReplacer(
 	`--log-store string "boltdb"`, `--log-store string ""`,
 	`demo --limiters int "50"`, `demo --limiters int "200"`,

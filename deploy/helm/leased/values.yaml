@@ -98,7 +98,7 @@ agent:
   service:
     type: ClusterIP
     annotations: {}
-    # Slots and local reservations must return to the agent that issued them.
+    # Slots and in-memory reservations must return to the agent that issued them.
     sessionAffinity: ClientIP
   resources:
     requests: {cpu: 250m, memory: 128Mi}

@@ -283,6 +283,6 @@ func TestEveryFieldIsBackedUpOrLeftOut(t *testing.T) {
 	slices.Sort(fields)
 	if slices.Sort(listed); !slices.Equal(fields, listed) {
 		t.Errorf("snapshots have the fields\n%q, but the lists have\n%q\nBack up a new field and add it "+
-			"to backedUp, or add it to leftOut and to docs/operations/backup.md", fields, listed)
+			"to backedUp, or add it to leftOut and to docs/reference/restore.md", fields, listed)
 	}
 }

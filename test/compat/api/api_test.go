@@ -62,10 +62,10 @@ func TestEveryPackageIsChecked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	guide := strings.Join(readLines(t, root+"/docs/operations/upgrade.md"), "\n")
+	guide := strings.Join(readLines(t, root+"/docs/reference/compatibility.md"), "\n")
 	for path, p := range today.packages {
 		if promised(path, p.Name()) && !strings.Contains(guide, "`"+path+"`") {
-			t.Errorf("docs/operations/upgrade.md does not list the package %s", path)
+			t.Errorf("docs/reference/compatibility.md does not list the package %s", path)
 		}
 	}
 	for _, path := range []string{"client/llm", "client/metrics", "fsm", "gateway", "transport"} {
@@ -77,7 +77,7 @@ func TestEveryPackageIsChecked(t *testing.T) {
 
 // TestGuideListsIncompatibleChanges compares incompatible.txt with the table in the upgrade guide.
 func TestGuideListsIncompatibleChanges(t *testing.T) {
-	guide := strings.Join(readLines(t, root+"/docs/operations/upgrade.md"), "\n")
+	guide := strings.Join(readLines(t, root+"/docs/reference/compatibility.md"), "\n")
 	_, section, _ := strings.Cut(guide, "### Incompatible changes")
 	section, _, _ = strings.Cut(section, "\n#")
 	var listed, known []string

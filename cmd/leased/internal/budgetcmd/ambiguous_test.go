@@ -77,7 +77,7 @@ func TestMessagesExplainAmbiguousLimits(t *testing.T) {
 	})
 }
 
-// The steps are those of docs/operations/upgrade.md.
+// The steps are those of docs/reference/older-upgrades.md.
 func TestRemoveAmbiguousOverrides(t *testing.T) {
 	withAmbiguousOverride(t, func(t *testing.T) {
 		wantLine(t, "budget get b", ".*ann.*")
