@@ -62,7 +62,7 @@ func (s *stage) checkFailovers() {
 		s.fail(judgeFailover, "no limiter admitted anything in any gap")
 	}
 	median, p99 := rank(f.lengths, 50), rank(f.lengths, 99)
-	text := fmt.Sprintf("%d gaps in grants: median %.2f s, p99 %.2f s, the longest %.2f s; until "+
+	text := fmt.Sprintf("%d gaps in grants: median %.3f s, p99 %.3f s, the longest %.3f s; until "+
 		"an epoch was open: median %.2f s, the longest %.2f s", n, median.Seconds(), p99.Seconds(),
 		rank(f.lengths, 100).Seconds(), rank(f.epochs, 50).Seconds(),
 		rank(f.epochs, 100).Seconds())
