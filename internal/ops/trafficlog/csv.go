@@ -120,6 +120,9 @@ func (p *csvParser) filled() (n int) {
 func (p *csvParser) names() []string {
 	names := make([]string, len(p.cells))
 	for i, cell := range p.cells {
+		if name, ok := bytes.CutPrefix(cell, []byte(w3cFields)); ok && i == 0 {
+			cell = bytes.TrimSpace(name)
+		}
 		names[i] = string(appendUTF8(nil, cell))
 	}
 	return names

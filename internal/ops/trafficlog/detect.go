@@ -78,6 +78,8 @@ func detect(in *input, o Options) (layout, error) {
 	multiline := start != nil && (bytes.Contains(start, []byte("[")) || countLines(start) > 0 ||
 		c.objects == 0 && !c.hasText())
 	l, ok := csvLayout(in, o.TimeField)
+	// The cells of a W3C log are separated by spaces or tabs, but CSV may have a #Fields line too.
+	c.w3c = c.w3c && (!ok || l.parser.(*csvParser).separator == '\t' || countTimedRows(in, l) == 0)
 	switch auto := o.Format == "" || o.Format == "auto"; {
 	case len(formats) == 1:
 		return textLayout(in, best, u), nil

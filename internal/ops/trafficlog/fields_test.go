@@ -39,6 +39,8 @@ var serverLogs = map[string]struct{ line, fields, want string }{
 		`","request_User-Agent":"curl/8"}`, web, webWant},
 	"Envoy": {`{"start_time":"` + t0 + `","downstream_remote_address":"[::1]:80","user_agent":null,` +
 		`"method":"GET","path":"/a","response_code":200,"bytes_sent":5}`, web, "::1|GET|/a|200|5|"},
+	"CSV with a #Fields header": {"#Software: x\n#Fields: time,ip\n" + t0 + ",::1", "ip", "::1"},
+	"CSV after a #Fields line":  {"#Fields: see below\ntime;ip\n" + t0 + ";::1", "ip", "::1"},
 	"dotted names": {`{"@timestamp":"` + t0 + `","client.ip":"::1","a":{"b.c":[]}}`, "ip a.b.c",
 		"::1|"},
 	"LLM usage": {`{"created":1741944413,"usage":{"prompt_tokens":3,"completion_tokens":4.0}}`,
