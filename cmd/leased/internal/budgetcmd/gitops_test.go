@@ -184,6 +184,15 @@ func TestKeysFilesOfDifferentBudgetsDiffer(t *testing.T) {
 	}
 }
 
+// The dry run of a patch omitted the notes that the dry run of apply prints.
+func TestPatchPreviewHasNotes(t *testing.T) {
+	clitest.InCluster(t, func(t *testing.T, _ *testcluster.Cluster) {
+		expect(t, cli.ExitOK, "budgets: [{name: b, degraded: {share: 5}, "+
+			"limits: [{metric: r, amount: 9, per: 1m}]}]", "budget apply -f -", "")
+		expect(t, cli.ExitOK, "", "budget patch b --set r=4 --dry-run", "r/1m rounds down to 0")
+	})
+}
+
 // The first apply of a file for the budget of an inline limit removed an operator's plans, or
 // failed if keys had them.
 func TestApplyKeepsThePlansOfAnInlineBudget(t *testing.T) {

@@ -62,7 +62,8 @@ If a patch replaces a limit, the amounts that plans have for it are scaled to th
 					if planned, err = planPatch(ctx, c, args[0], change, resetTimeout); err != nil {
 						return nil, explainUnknownBudget(ctx, c, args[0], err)
 					}
-					return slices.Concat(p.warnings, planWarnings(planned)), nil
+					return slices.Concat(p.warnings, planWarnings(planned)),
+						cli.PrintLines(cmd.ErrOrStderr(), planned.Notes...)
 				})
 			if err != nil {
 				return err
