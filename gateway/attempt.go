@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/leased-io/leased/client"
@@ -151,7 +150,7 @@ func (a *attempt) request(r *http.Request) (_ *http.Request, parsed *dialect.Req
 	for name, value := range d.Headers {
 		r.Header.Set(name, value)
 	}
-	if !d.ForwardKey {
+	if !d.ForwardKey || len(d.secrets) > 0 {
 		r.Header.Del("Accept-Encoding") // a compressed response could not be redacted
 	}
 	switch {
@@ -174,16 +173,17 @@ var errResponseTimeout = errors.New("no response within the deployment's respons
 // removes credentials from it, and records the outcome that decides which accounts are charged.
 func (a *attempt) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := a.deployment.roundTrip(r)
+	err = redactResult(resp, err, a.key)
+	for _, secret := range a.deployment.secrets {
+		err = redactResult(resp, err, secret)
+	}
 	status := 0
 	if a.outcome = failed; err == nil {
-		redact(resp, a.key)
 		if resp.Request != nil && a.deployment.AWS != nil { // signature errors quote it
 			redact(resp, resp.Request.Header.Get("X-Amz-Security-Token"))
 		}
 		status = a.effectiveStatus(resp)
 		a.outcome = a.outcomeOf(status)
-	} else if a.key != "" && strings.Contains(err.Error(), a.key) {
-		err = errors.New(strings.ReplaceAll(err.Error(), a.key, "[redacted]"))
 	}
 	if err == nil || r.Context().Err() == nil && a.caller.bodyDenial.Load() == nil {
 		a.recordHealth(status)

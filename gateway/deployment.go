@@ -84,7 +84,8 @@ func (d Deployment) validate(virtualKeys bool) error {
 // deployment is a Deployment in use.
 type deployment struct {
 	Deployment
-	limit *limit // of Budget; nil if there is none
+	limit   *limit   // of Budget; nil if there is none
+	secrets []string // in Headers
 	*upstream
 }
 
@@ -116,7 +117,7 @@ func (g *Gateway) newDeployment(c Config, d Deployment, previous *routing) *depl
 		previous.Overshoot == c.Overshoot && previous.MaxWait == c.MaxWait &&
 		reflect.DeepEqual(previous.Prices, c.Prices) {
 		d.Provider = old.Provider
-		return &deployment{Deployment: d, upstream: old.upstream}
+		return &deployment{Deployment: d, secrets: headerSecrets(d.Headers), upstream: old.upstream}
 	}
 	base := c.Base
 	if base == nil {
@@ -140,7 +141,7 @@ func (g *Gateway) newDeployment(c Config, d Deployment, previous *routing) *depl
 	if c.Client != nil {
 		config.Admin = c.Client.Admin()
 	}
-	return &deployment{Deployment: d,
+	return &deployment{Deployment: d, secrets: headerSecrets(d.Headers),
 		upstream: &upstream{home: objects.HomeOf(d.Name), config: config, base: base}}
 }
 

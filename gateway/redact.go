@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"log/slog"
 	"net/http"
@@ -28,6 +29,39 @@ func redact(resp *http.Response, secret string) {
 		len(secret) >= minRandomSecret && resp.StatusCode != http.StatusSwitchingProtocols {
 		resp.Body = &redactor{ReadCloser: resp.Body, secret: []byte(secret)}
 	}
+}
+
+// redactResult removes a secret from the result of a round trip, and returns its error.
+func redactResult(resp *http.Response, err error, secret string) error {
+	if err == nil {
+		redact(resp, secret)
+	} else if secret != "" && strings.Contains(err.Error(), secret) {
+		return errors.New(strings.ReplaceAll(err.Error(), secret, "[redacted]"))
+	}
+	return err
+}
+
+// credentialHeader matches the names of headers that carry credentials. The values of others, such
+// as an API version or a project, are a legitimate part of responses.
+var credentialHeader = regexp.MustCompile(
+	`(?i)auth|key|token|secret|passw|cookie|credential|signature|jwt`)
+
+// minHeaderSecret excludes values that are options, as in "X-Auth-Mode: oauth".
+const minHeaderSecret = 8
+
+// headerSecrets returns the credentials in a deployment's headers, without a scheme such as Bearer.
+func headerSecrets(headers map[string]string) (secrets []string) {
+	for name, value := range headers {
+		if !credentialHeader.MatchString(name) {
+			continue
+		}
+		for word := range strings.FieldsSeq(strings.ReplaceAll(value, ";", " ")) {
+			if len(word) >= minHeaderSecret {
+				secrets = append(secrets, word)
+			}
+		}
+	}
+	return secrets
 }
 
 var quotedString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)

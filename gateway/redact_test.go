@@ -79,3 +79,24 @@ func TestProviderKeyIsRedacted(t *testing.T) {
 		}
 	})
 }
+
+// A proxy in front of the provider can echo its own credential, which only the headers have.
+func TestCredentialsInDeploymentHeadersAreRedacted(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		const token, key, version = "proxy-token-0123456789", "subscription", "2023-06-01"
+		s.deploy("a", "openai").Headers = map[string]string{"helicone-auth": "Bearer " + token,
+			"Ocp-Apim-Subscription-Key": key, "X-Auth-Mode": "1", "Api-Version": version}
+		s.start()
+		s.handle("a", func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("X-Debug", token)
+			w.Header().Set("Api-Version", version)
+			w.WriteHeader(http.StatusBadRequest)
+			_, _ = io.WriteString(w, token+" "+key+" "+version+" 1")
+		})
+		resp, text := s.call("/v1/files", "")
+		if want := "********************** ************ " + version + " 1"; text != want ||
+			resp.Header.Get("X-Debug") != "" || resp.Header.Get("Api-Version") != version {
+			t.Errorf("got %v %s, want %s", resp.Header, text, want)
+		}
+	})
+}
