@@ -52,6 +52,7 @@ type layout struct {
 
 func init() {
 	cost.WithoutBurstReserve = LimiterOption(func(o *limiterOptions) { o.noBurstReserve = true })
+	cost.KeepSlots = keepSlots
 	cost.Of = func(limiter any) *cost.Layout {
 		l, single := limiter.(*Limiter)
 		if !single {

@@ -42,6 +42,7 @@ type Reservation struct {
 
 	// Guarded by the limiter's mu.
 	placeholder bool     // see all_wait.go
+	keepsSlots  bool     // see cost.KeepSlots
 	slot        *Slot    // nil if the budget has no slots
 	holds       *holding // nil before admission and after settlement
 }
@@ -92,6 +93,7 @@ func (r *Reservation) Settle(actual Cost) error {
 	}
 	r.limiter.mu.Lock()
 	defer r.limiter.mu.Unlock()
+	r.stopKeepingSlotsLocked()
 	err := r.settleLocked(actual)
 	if !errors.Is(err, ErrSettled) {
 		r.limiter.observeSettledLocked(r, actual, err)
@@ -123,6 +125,7 @@ func (r *Reservation) Cancel() {
 	l := r.limiter
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	r.stopKeepingSlotsLocked()
 	if r.holds != nil && !r.holds.overdue {
 		err := l.settleLocked(r, make(lease.Cost, len(r.holds.layout.Limits())))
 		l.observeSettledLocked(r, Cost{}, err)

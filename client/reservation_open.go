@@ -156,9 +156,29 @@ func (l *Limiter) endOverdueLocked(now lease.Reading) (overdue int) {
 // endReservationLocked forgets a reservation, and frees its slots.
 func (l *Limiter) endReservationLocked(h *holding) {
 	l.reservations.remove(h)
-	if h.of.slot != nil {
+	if h.of.slot != nil && !h.of.keepsSlots {
 		l.releaseSlotLocked(h.of.slot)
 	}
+}
+
+// keepSlots implements cost.KeepSlots.
+func keepSlots(reservation any) {
+	r := reservation.(*Reservation)
+	if r == nil || r.limiter == nil {
+		return
+	}
+	r.limiter.mu.Lock()
+	defer r.limiter.mu.Unlock()
+	r.keepsSlots = r.slot != nil && r.holds != nil
+}
+
+// stopKeepingSlotsLocked undoes keepSlots, and frees the slots if the lifetime has ended.
+func (r *Reservation) stopKeepingSlotsLocked() {
+	if l := r.limiter; r.keepsSlots && r.holds.overdue && l.releaseSlotLocked(r.slot) {
+		l.serveLocked()
+		l.wakeLocked()
+	}
+	r.keepsSlots = false
 }
 
 // reserved returns what the reservation was admitted for, in the order of its limits.

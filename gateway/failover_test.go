@@ -222,3 +222,29 @@ func TestFailoverAtAnthropicSpendLimit(t *testing.T) {
 		})
 	}
 }
+
+// A response that outlasted its reservation's lifetime gave up its slot.
+func TestLongResponseKeepsItsSlot(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		const duration = 20 * time.Minute
+		var first sync.Once
+		s.deploy("a", "openai").Budget = s.put("a", "",
+			budget.Limit{Metric: "concurrency", Kind: budget.KindSlots, Amount: 1, Per: time.Minute})
+		s.handle("a", provider.New(always(provider.Answer{Before: func(context.Context, int) {
+			long := false
+			if first.Do(func() { long = true }); long {
+				pass(duration)
+			}
+		}})).ServeHTTP)
+		s.start()
+		began := time.Now()
+		var long sync.WaitGroup
+		long.Go(func() { s.call(chat, ask("m")) })
+		pass(duration - 10*time.Second)
+		s.expect(200, "a", chat, ask("m"))
+		if took := time.Since(began); took < duration || took > duration+time.Second {
+			t.Errorf("the second request ended after %s, want %s", took, duration)
+		}
+		long.Wait()
+	})
+}

@@ -25,6 +25,10 @@ var Of func(limiter any) *Layout
 // sets it.
 var WithoutBurstReserve any
 
+// KeepSlots has a *client.Reservation hold its slots beyond its lifetime, until Settle or Cancel is
+// called. Package client sets it.
+var KeepSlots func(reservation any)
+
 // findDefault returns the index of the default metric's input, or -1.
 func (l *Layout) findDefault() int {
 	if len(l.inputs) == 1 {
@@ -100,6 +104,14 @@ func (l *Layout) WithSlots(cost map[string]int64) map[string]int64 {
 		}
 	}
 	return cost
+}
+
+// OmitsAllSlots reports whether the budget has concurrency limits, and a cost names none of them.
+func (l *Layout) OmitsAllSlots(cost map[string]int64) bool {
+	return l.HasSlots() && !slices.ContainsFunc(l.inputs, func(in input) bool {
+		_, named := cost[in.name]
+		return named && in.slots
+	})
 }
 
 // OnlySlots reports whether a name draws on concurrency limits, and on no rate limit.

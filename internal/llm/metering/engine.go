@@ -55,6 +55,9 @@ type Config struct {
 	// StrictMetrics rejects the requests of a budget that limits a metric such as usd or total_tokens,
 	// which no request draws on.
 	StrictMetrics bool
+	// KeepSlots has a response hold its slots beyond the lifetime of its reservations. The caller must
+	// then close every response body.
+	KeepSlots bool
 	// Poller sends the polls of batch jobs and background responses, which belong to no caller's
 	// request; nil means Call.Base.
 	Poller http.RoundTripper

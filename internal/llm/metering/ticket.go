@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/internal/limiter/cost"
 	"github.com/leased-io/leased/internal/llm/httpbody"
 	"github.com/leased-io/leased/internal/llm/metering/deferred"
 )
@@ -69,6 +70,11 @@ func (t *Ticket) send(base http.RoundTripper) (*http.Response, error) {
 // sendMetered sends a request that has reservations, and arranges for their settlement.
 func (t *Ticket) sendMetered(base http.RoundTripper) (*http.Response, error) {
 	r, m := t.request, t.meter
+	if t.call.KeepSlots {
+		for _, a := range m.accounts {
+			cost.KeepSlots(a.reservation)
+		}
+	}
 	if !m.request.AskUsage.IsZero() && t.engine.noUsageOption.has(r.URL.String()) {
 		m.request.AskUsage = dialect.Edit{}
 	}

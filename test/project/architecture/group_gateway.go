@@ -24,9 +24,9 @@ var gatewayRows = []Row{
 		Purpose: "estimates, admits and settles LLM requests, for `client/llm` and the gateway",
 		Imports: "client client/admin client/llm/dialect core/budget internal/admission " +
 			"internal/base/money internal/base/timetext internal/cluster/limitname " +
-			"internal/cluster/queuedepth internal/cluster/spend internal/limiter/recorder " +
-			"internal/limiter/wallet internal/llm/httpbody internal/llm/metering/deferred " +
-			"internal/llm/prices internal/llm/websocket",
+			"internal/cluster/queuedepth internal/cluster/spend internal/limiter/cost " +
+			"internal/limiter/recorder internal/limiter/wallet internal/llm/httpbody " +
+			"internal/llm/metering/deferred internal/llm/prices internal/llm/websocket",
 		Tests: "client/clienttest"},
 	{Package: "internal/llm/metering/deferred",
 		Purpose: "keeps batch jobs and background responses reserved until they end",
