@@ -26,10 +26,11 @@ var (
 	modelName = regexp.MustCompile(`^[ -)+-~]{1,256}$`) // printable ASCII without *
 	// optionName matches the name of a tier or region that needs no quotes.
 	optionName = regexp.MustCompile(`^[a-z][a-z0-9_-]{1,63}$`)
-	// freeModel matches the PROVIDER/MODEL whose listed price of 0 is real: local models, Gemma at
-	// Google, and the models that their hosts name free.
-	freeModel = regexp.MustCompile(
-		`^(ollama|lemonade|lmstudio)/|^(gemini|google)/gemma-|moderation|[-:/]free$`)
+	// localProviders serve models on the user's hardware, under names that paid providers use too.
+	localProviders = []string{"ollama", "lemonade", "lmstudio"}
+	// freeModel matches the PROVIDER/MODEL whose listed price of 0 is real: Gemma at Google, and the
+	// models that their hosts name free.
+	freeModel = regexp.MustCompile(`^(gemini|google)/gemma-|moderation|[-:/]free$`)
 )
 
 // entry is one model of a list.
@@ -137,14 +138,17 @@ func (e *entry) complete() {
 	}
 }
 
-// skipReason says why the entry must not be imported, or returns "".
-func (e *entry) skipReason() string {
+// skipReason says why the entry must not be imported, or returns "". selected means that the user
+// has named its provider.
+func (e *entry) skipReason(selected bool) string {
+	local := slices.Contains(localProviders, e.provider)
 	switch {
 	case !modelName.MatchString(e.model):
 		return "its name has * or unusual characters"
 	case len(e.prices) == 0:
 		return "it has no price"
-	case len(e.notes) == 0 && (e.moderates || freeModel.MatchString(e.provider+"/"+e.model)):
+	case len(e.notes) == 0 && (e.moderates || local && selected ||
+		freeModel.MatchString(e.provider+"/"+e.model)):
 		return ""
 	}
 	for path, price := range e.prices {
@@ -152,6 +156,10 @@ func (e *entry) skipReason() string {
 		if price > 0 && (top == "input" || top == "output" || slices.Contains(itemFields, top)) {
 			return ""
 		}
+	}
+	if local && !selected {
+		return "it would be free at every deployment: import it with --provider " + e.provider +
+			"=DEPLOYMENT"
 	}
 	return "its prices are 0, which lists also use for unknown prices"
 }

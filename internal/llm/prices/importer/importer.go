@@ -52,7 +52,7 @@ func Convert(data []byte, sources []Source) (Result, error) {
 	})
 	for _, e := range entries {
 		note := strings.Join(e.notes, "; ")
-		switch reason := e.skipReason(); {
+		switch reason := e.skipReason(len(sources) > 0); {
 		case reason != "":
 			note = strings.TrimSuffix("skipped: "+reason+"; "+note, "; ")
 		case e.model != kept.model || e.deployment != kept.deployment:

@@ -56,8 +56,10 @@ func TestConvert(t *testing.T) {
 			nil, `
   - {model: "a", input: 1, output: 2, tools: {code_execution: 0.03}}
   - {model: "b", input: 1, output: 2, audio_input: 1}
-  - {model: "c", input: 0, output: 0}
-  - {model: "d", input: 0, output: 0}`, nil},
+  - {model: "c", input: 0, output: 0}`, []string{"d (ollama): skipped: it would be free"}},
+		{`{"ollama/d": {"litellm_provider": "ollama", "input_cost_per_token": 0,
+"output_cost_per_token": 0}}`, []Source{{"ollama", "local"}}, `
+  - {model: "d", deployment: "local", input: 0, output: 0}`, nil},
 		{`{"openai": {"models": {"a:free": {"cost": {"input": 0, "output": 0}},
 "b": {"cost": {"input": 1, "output": 2}, "modalities": {"input": ["audio"], "output": ["image"]}},
 "b-audio": {"cost": {"input": 1, "output": 2}, "modalities": {"input": ["audio"]}}}}}`, nil, `
