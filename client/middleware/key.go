@@ -163,7 +163,8 @@ func Hashed(key Key) Key {
 func Method() Key { return KeyFunc(func(r *Request) (string, error) { return r.Method, nil }) }
 
 // Host returns the key that is Request.Host in lower case, without a trailing dot and without the
-// port. In an outgoing request, a port other than 80 and 443 is part of the key.
+// port. An IPv4 address gets the prefix "host:". In an outgoing request it does not, and a port
+// other than 80 and 443 is part of the key.
 func Host() Key {
 	return Key{of: func(r *Request) (string, error) {
 		if r.outgoing {

@@ -46,7 +46,8 @@ func ForwardedFor(headers []string, hops int) (entry string, complete bool) {
 }
 
 // Host returns the key for the Host header of a request that a server receives. It is that of
-// Server without any port, because a client can send any port and reach the same site.
+// Server without any port, because a client can send any port and reach the same site. An
+// address gets the prefix "host:", so that a client cannot name the account of another's address.
 func Host(text string) string {
 	text = trimSpace(text)
 	if end := strings.IndexByte(text, ']'); strings.HasPrefix(text, "[") && end > 0 {
@@ -54,7 +55,11 @@ func Host(text string) string {
 	} else if _, err := netip.ParseAddr(text); err != nil { // not IPv6 without brackets
 		text, _, _ = strings.Cut(text, ":")
 	}
-	return Server(text)
+	key := Server(text)
+	if hasAddress(key) {
+		return Escape("host:" + key)
+	}
+	return key
 }
 
 // Server returns the key for a host with an optional port (RFC 9110, section 4.2.3) that a client

@@ -97,6 +97,12 @@ def forwarded_for(headers: Sequence[str], hops: int) -> tuple[str, bool]:
 
 
 def host(text: str) -> str:
+    """Return a host's name, marked if it would name an address's account."""
+    name = _host_name(text)
+    return "host:" + name if _has_address(name) else name
+
+
+def _host_name(text: str) -> str:
     """Return a host in lower case, without a trailing dot and without the port."""
     name = text.strip(WHITESPACE).lower()
     if "/" in name or not _is_network(name):  # an IPv6 address without brackets has no port
@@ -117,9 +123,13 @@ def _is_network(text: str) -> bool:
         return False
 
 
+def _has_address(value: str) -> bool:
+    return any(map(_is_network, value.split("|")))
+
+
 def header_value(name: str, value: str) -> str:
     """Mark a value that would name an address's account, unless the header is for addresses."""
-    if any(map(_is_network, value.split("|"))) and not _ADDRESS_HEADER.search(name):
+    if _has_address(value) and not _ADDRESS_HEADER.search(name):
         return "header:" + value
     return value
 

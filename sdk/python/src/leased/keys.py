@@ -183,7 +183,10 @@ def method() -> KeyFunc:
 
 
 def host() -> KeyFunc:
-    """The Host header, in lower case, without a trailing dot and without the port."""
+    """The Host header, in lower case, without a trailing dot and without the port.
+
+    An IPv4 address gets the prefix `host:`.
+    """
     return lambda request: _normalize.host(",".join(request.headers.get("host", ())))
 
 
