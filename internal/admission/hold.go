@@ -104,7 +104,12 @@ func (s *Service) open(ctx context.Context, r Request, hold client.Hold, held *h
 		return rejection(err)
 	}
 	var d Decision
-	held.resource, d = s.admit(ctx, held.entry.limiterFor(r), r, hold)
+	l := held.entry.limiterFor(r)
+	// A cost that names one of several concurrency limits has chosen it. A reservation without Hold
+	// may belong to work whose caller has acquired the slot separately.
+	r.addsSlots = (r.Hold || hold == client.HoldSlot) && !r.hasZeroCost() &&
+		cost.Of(l).OmitsAllSlots(r.Cost)
+	held.resource, d = s.admit(ctx, l, r, hold)
 	if d.Outcome != Allowed {
 		s.handles.unclaim(held.owner)
 		return d

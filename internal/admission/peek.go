@@ -110,12 +110,15 @@ func (s *Service) readAccount(
 	ctx context.Context, r Request, labels budget.Labels,
 ) (usage, budget.Budget, error) {
 	var levels []admin.BudgetStatus
+	var blocking []string
 	err := callCluster(ctx, s.client, callTimeout, func(ctx context.Context) (err error) {
 		if levels, err = readHierarchy(ctx, s.client.Admin(), r.Budget, r.Labels); err == nil {
 			err = checkLabels(levels, labels)
 		}
 		for i := 0; err == nil && i < len(levels); i++ {
-			resolveBlocks(ctx, s.client.Admin(), levels[i], labels)
+			if resolveBlocks(ctx, s.client.Admin(), levels[i], labels) {
+				blocking = append(blocking, levels[i].Budget.Name)
+			}
 		}
 		return err
 	})
@@ -128,7 +131,9 @@ func (s *Service) readAccount(
 		local = entry.limiterFor(r).Status()
 		entry.release()
 	}
-	return newUsage(levels, local), levels[0].Budget, nil
+	u := newUsage(levels, local)
+	u.blockingBudgets = blocking
+	return u, levels[0].Budget, nil
 }
 
 // readHierarchy reads the accounts that labels select in a budget and in each of its ancestors.
@@ -149,10 +154,10 @@ func readHierarchy(
 // resolveBlocks sets OpensIn of each blocked limit to the remaining duration of the block, or to 0
 // if an operator must clear it. The cluster's value is no earlier than the end of the window, and
 // stays as an upper bound if the key's settings cannot be read. In shadow mode, it also sets
-// KeyBlocked.
+// KeyBlocked. It reports whether the key's settings block it.
 func resolveBlocks(
 	ctx context.Context, c *admin.Client, b admin.BudgetStatus, labels budget.Labels,
-) {
+) (keyBlocked bool) {
 	var key string
 	var sources []string
 	applies := func(o admin.Override) bool {
@@ -171,8 +176,9 @@ func resolveBlocks(
 		if !u.Limit.Blocked {
 			continue
 		}
+		settings, err := readKey() // if that fails, the block may be an amount of 0
+		keyBlocked = settings.Blocked
 		if b.Budget.Mode == budget.ModeShadow {
-			settings, _ := readKey() // if that fails, the block may be an amount of 0
 			u.Limit.KeyBlocked = settings.Blocked || slices.ContainsFunc(b.Overrides,
 				func(o admin.Override) bool { return o.Limit == i && o.Amount == 0 && applies(o) })
 		}
@@ -180,7 +186,6 @@ func resolveBlocks(
 			u.OpensIn = 0
 			continue
 		}
-		settings, err := readKey()
 		if err != nil {
 			continue
 		}
@@ -194,6 +199,7 @@ func resolveBlocks(
 			u.OpensIn = min(u.OpensIn, ends)
 		}
 	}
+	return keyBlocked
 }
 
 // checkLabels applies the rule of a session: the labels are those of the key template, and

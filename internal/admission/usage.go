@@ -24,6 +24,8 @@ type usage struct {
 	quotas    []client.Quota // one for each limit of layout
 	// accounts has the cluster's view of each limit of layout.
 	accounts []admin.LimitUsage
+	// blockingBudgets names the levels in which an operator has blocked the key as a whole.
+	blockingBudgets []string
 	// waiting is the number of requests that wait for the account in this process.
 	waiting int
 }

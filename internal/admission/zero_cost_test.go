@@ -1,0 +1,86 @@
+package admission_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission"
+)
+
+// withBlockedKeys runs a test with the budget "api", in which "evil" is blocked, "timed" is blocked
+// for a minute, and "empty" has an amount of 0. The budget "child" has it as its parent.
+func withBlockedKeys(t *testing.T, mode budget.Mode, test func(*testing.T, *admission.Service)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		api, child := perMinute("api", 5), perMinute("child", 5)
+		api.Keyed, api.Mode, child.Keyed, child.Parent = true, mode, true, "api"
+		c := newCluster(t, api, child).Client()
+		_, err := c.Admin().SetKeys(t.Context(), "api", []budget.KeySettings{
+			{Key: "evil", Blocked: true}, {Key: "timed", Blocked: true, BlockedFor: time.Minute},
+		}, admin.SetKeysOptions{Fields: budget.KeyAll})
+		if err == nil {
+			_, err = c.Admin().SetLimit(t.Context(), "api",
+				admin.LimitSetting{Metric: "requests", Key: "empty"})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		test(t, newService(t, admission.DefaultConfig(c)))
+	})
+}
+
+func zeroCost(name, key, metric string) admission.Request {
+	r := own(name)
+	r.Labels, r.Cost = map[string]string{"key": key}, client.Cost{metric: 0}
+	return r
+}
+
+// A blocked key could reserve 0, and then settle any amount.
+func TestZeroCostDoesNotPassAKeysBlock(t *testing.T) {
+	type operation = func(context.Context, admission.Request) admission.Decision
+	test := func(t *testing.T, s *admission.Service) {
+		for name, call := range map[string]operation{
+			"check": s.Check, "peek": s.Peek, "wait": s.Wait, "local reservation": s.Reserve,
+			"durable reservation": func(ctx context.Context, r admission.Request) admission.Decision {
+				r.Local = false
+				return s.Reserve(ctx, r)
+			},
+			"check-all": func(ctx context.Context, r admission.Request) admission.Decision {
+				d, _ := s.CheckAll(ctx, []admission.Request{zeroCost("api", "bob", "requests"), r})
+				return d
+			},
+		} {
+			for _, level := range []string{"api", "child"} {
+				for _, metric := range []string{admission.OnlyMetric, "requests"} {
+					for key, blocked := range map[string]bool{"evil": true, "ann": false, "empty": false} {
+						d := call(t.Context(), zeroCost(level, key, metric))
+						if errors.Is(d.Err, client.ErrBlocked) != blocked || !blocked && d.Err != nil {
+							t.Errorf("%s of %q for %s in %s: got %v", name, metric, key, level, d.Err)
+						}
+					}
+				}
+			}
+		}
+		want(t, s.Check(t.Context(), zeroCost("api", "evil", "unknown")), admission.Invalid)
+	}
+	withBlockedKeys(t, budget.ModeLeased, test)
+	withBlockedKeys(t, budget.ModeShadow, test)
+}
+
+func TestZeroCostWaitsForTheEndOfABlock(t *testing.T) {
+	withBlockedKeys(t, budget.ModeLeased, func(t *testing.T, s *admission.Service) {
+		began, r := time.Now(), zeroCost("api", "timed", "requests")
+		r.MaxWait = 40 * time.Second
+		wantRetry(t, s.Wait(t.Context(), r), 20*time.Second)
+		want(t, s.Wait(t.Context(), r), admission.Allowed)
+		if took := time.Since(began); took < time.Minute || took > time.Minute+time.Second {
+			t.Errorf("the wait ended after %s, want 1m", took)
+		}
+	})
+}
