@@ -95,7 +95,6 @@ func (b billing) itemize(u *Usage, r *Result) {
 		b.maxCalls.raise(u)
 	}
 	b.adjustTools(u)
-	u.Input -= min(b.freeInput(r), u.Input)
 	if b.medium == imageMedium && r.Complete {
 		b.items = cmp.Or(r.images, b.items)
 	}
@@ -105,8 +104,8 @@ func (b billing) itemize(u *Usage, r *Result) {
 }
 
 // freeInput returns the reported input tokens that the provider does not bill.
-func (b *billing) freeInput(r *Result) int64 {
-	if b.googleGrounding && !b.billedToolInput {
+func (e *Estimate) freeInput(r *Result) int64 {
+	if e.FreeToolInput {
 		return r.toolInput
 	}
 	return 0

@@ -19,6 +19,9 @@ type Estimate struct {
 	// MaxInput is an upper bound of the billed input tokens of all categories, and at least their
 	// estimate. Media and provider tools count with a margin. InputBound is tighter.
 	MaxInput int64
+	// FreeToolInput means that the provider does not bill the input that its tools add, as with
+	// Google's search.
+	FreeToolInput bool
 
 	input    inputSize
 	defaults service // of the provider's account
@@ -151,6 +154,7 @@ func (e *Estimator) Estimate(family string, r Request) Estimate {
 		est.bytesPer = cmp.Or(known.bytesPer, bytesPerThousand) * r.BytesPer / bytesPerThousand
 	}
 	est.Requests, est.billing = 1, r.billing
+	est.FreeToolInput = r.billing.googleGrounding && !r.billing.billedToolInput
 	if charge.Items && est.makes == Vectors {
 		est.Requests = max(r.Items, 1)
 	}

@@ -4,7 +4,7 @@ package dialect
 // estimate if the provider does not refund it (see Charge.Keeps).
 func (p *Provider) Settle(e Estimate, r Result) Usage {
 	u := p.Billed(e, r)
-	u.Input += e.billing.freeInput(&r)
+	u.Input += e.freeInput(&r)
 	if p.Charge.Keeps {
 		u = u.atLeast(e.Usage)
 	}
@@ -21,6 +21,7 @@ func (p *Provider) Billed(e Estimate, r Result) Usage {
 	u := p.used(e, r)
 	u.Requests = max(e.Requests, 1)
 	e.billing.itemize(&u, &r)
+	u.Input -= min(e.freeInput(&r), u.Input)
 	return u
 }
 

@@ -61,7 +61,7 @@ func (m *meter) detach(id spend.JobID) (q deferred.Quote) {
 			q.Typical = max(q.Typical, a.money.Typical)
 		}
 	}
-	q.Models = []string{m.request.Model}
+	q.Models, q.FreeToolInput = []string{m.request.Model}, m.estimate.FreeToolInput
 	m.addToQuote(&q, reserved)
 	return q
 }

@@ -440,3 +440,20 @@ func TestJobAtTheStandardPriceLogsOneWarning(t *testing.T) {
 		}
 	})
 }
+
+// A process that had not seen the request charged the results of Google's search as input.
+func TestSearchResultsOfABackgroundInteractionAreFree(t *testing.T) {
+	for tool, want := range map[string]budget.Credits{"google_search": 100, "url_context": 5100} {
+		withJobEnv(t, func(w *jobEnv) {
+			g := w.process()
+			w.bodies.Store("interactions", `{"id":"i","status":"in_progress"}`)
+			w.call(g, "POST", "interactions",
+				`{"model":"reader","background":true,"tools":[{"type":"`+tool+`"}]}`).want(w.t, 200)
+			_ = g.client.Close(w.t.Context())
+			w.bodies.Store("interactions/i", `{"id":"i","status":"completed",
+				"usage":{"total_input_tokens":100,"total_tool_use_tokens":5000}}`)
+			w.call(w.process(), "GET", "interactions/i", "").want(w.t, 200)
+			w.wantSpend(want, 0)
+		})
+	}
+}

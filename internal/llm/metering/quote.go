@@ -33,7 +33,8 @@ func (m *meter) addToQuote(q *deferred.Quote, reserved int64) {
 func (e *Engine) resultPricer(c *Call, tier string) deferred.PriceFunc {
 	return func(q deferred.Quote, r dialect.Result) deferred.Charge {
 		model, requests := c.requestedModel(q, r.Model), max(q.Requests, 1)
-		m := &meter{engine: e, call: c, request: dialect.Request{Model: model}}
+		m := &meter{engine: e, call: c, request: dialect.Request{Model: model},
+			estimate: dialect.Estimate{FreeToolInput: q.FreeToolInput}}
 		var u dialect.Usage
 		if tier == dialect.TierBatch { // priced once for each share, long after its container has run
 			u = c.Provider.Billed(m.estimate, r)

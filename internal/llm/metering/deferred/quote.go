@@ -22,6 +22,8 @@ type Quote struct {
 	Typical int64 `json:"t,omitempty"`
 	// Surcharge is the price of the tools and media that results do not report.
 	Surcharge int64 `json:"s,omitempty"`
+	// FreeToolInput is that of a background response's dialect.Estimate.
+	FreeToolInput bool `json:"f,omitempty"`
 	// Models are the requested names. Results have other names for an alias or an Azure deployment.
 	Models []string `json:"m,omitempty"`
 	// Partial means that Models lacks some.
