@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/leased-io/leased/client"
@@ -37,7 +38,7 @@ func (s *Service) unlessKeyBlocked(ctx context.Context, r Request, h handler) De
 		if i < 0 {
 			return h(ctx, r)
 		}
-		if _, err := u.needs(r); err != nil {
+		if _, err := u.needs(r); err != nil || s.repeatsReservation(ctx, r) {
 			return h(ctx, r)
 		}
 		if s.pause(ctx, r) {
@@ -52,4 +53,24 @@ func (s *Service) unlessKeyBlocked(ctx context.Context, r Request, h handler) De
 		}
 		return d
 	}
+}
+
+// repeatsReservation reports whether a request may be the retry of an admitted reservation, which
+// stays idempotent after a block.
+func (s *Service) repeatsReservation(ctx context.Context, r Request) bool {
+	if r.ID == "" {
+		return false
+	}
+	owner, _, _ := s.checkAccount(ctx, r) // the caller has read the account
+	if r.Local {
+		return s.handles.get(handleKey{Handle(localPrefix + r.ID), true, owner}) != nil
+	}
+	id, err := durableID(owner, Handle(r.ID))
+	if err == nil {
+		err = callCluster(ctx, s.client, callTimeout, func(ctx context.Context) error {
+			_, err := s.client.Reservations().Get(ctx, id)
+			return err
+		})
+	}
+	return !errors.Is(err, client.ErrUnknownReservation)
 }

@@ -84,3 +84,25 @@ func TestZeroCostWaitsForTheEndOfABlock(t *testing.T) {
 		}
 	})
 }
+
+func TestZeroCostReservationStaysIdempotentAfterABlock(t *testing.T) {
+	for _, local := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			b := perMinute("api", 5)
+			b.Keyed = true
+			c := newCluster(t, b).Client()
+			s, r := newService(t, admission.DefaultConfig(c)), zeroCost("api", "evil", "requests")
+			r.ID, r.Local = "before", local
+			want(t, s.Reserve(t.Context(), r), admission.Allowed)
+			blocks := []budget.KeySettings{{Key: "evil", Blocked: true}}
+			_, err := c.Admin().SetKeys(t.Context(), "api", blocks,
+				admin.SetKeysOptions{Fields: budget.KeyAll})
+			if err != nil {
+				t.Fatal(err)
+			}
+			want(t, s.Reserve(t.Context(), r), admission.Allowed)
+			r.ID = "after"
+			want(t, s.Reserve(t.Context(), r), admission.Denied)
+		})
+	}
+}
