@@ -40,7 +40,13 @@ func TestCommonQuestionsAreWithinTwoLinks(t *testing.T) {
 	}
 	for _, c := range []struct{ question, answer string }{
 		{"How do I run three nodes on a laptop?", `leased dev`},
+		{"How do I check my own run?", `leased trace check traces`},
 		{"How do I check that my limits held yesterday?", `leased trace check \w+ --from`},
+		{"How do I call it from Java or another language?", `# Other languages .*/v1/check`},
+		{"How do I set a monthly quota?", `# Monthly quotas .*align: month`},
+		{"How do I exempt one customer?", `# Exempt one customer .*leased key`},
+		{"Why is this key throttled?", `# Why a key is throttled .*leased top`},
+		{"Why did my changed limit have no effect?", `# Why a change had no effect .*leased budget get`},
 		{"Can I run it in two regions?", `(two|several) regions`},
 		{"Can I test a limit on last week's traffic?", `leased replay -f`},
 		{"What hardware do I need for 20,000 requests a second?", `# Sizing .*20,000`},
