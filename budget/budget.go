@@ -64,6 +64,8 @@ const (
 	KindSliding = budget.KindSliding
 	KindBucket  = budget.KindBucket
 	KindSlots   = budget.KindSlots
+	// KindConcurrency is another name for KindSlots.
+	KindConcurrency = budget.KindSlots
 )
 
 // The calendar units to which the windows of a limit can be aligned.

@@ -77,7 +77,7 @@ func TestKeyErrorsHavePositions(t *testing.T) {
 		"plans: {pro: [{metric: x, amount: 1}]}":         "5:26: budgets[0].plans[0].limits[0].metric",
 		"plans: {pro: 5}":                                "5:16: budgets[0].plans[0].limits: 5",
 		"keys: {k: {plan: pro}}":                         `5:20: budgets[0].keys."k".plan: "pro"`,
-		"keys: {k: {}, k: {}}":                           "5:17: budgets[0].keys.k: a duplicate",
+		"keys: {k: {}, k: {}}":                           "5:17: budgets[0].keys.k: is repeated",
 		"keys: {k: {blocked_for: 1h}}":                   "5:27: budgets[0].keys.\"k\".blocked_for",
 		"keys: {k: {limits: [{metric: m, amount: -1}]}}": "5:43: budgets[0].keys.\"k\".limits[0].amount",
 		"history: {days: 401}":                           "5:19: budgets[0].history.days: 401",

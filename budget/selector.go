@@ -36,7 +36,7 @@ func ParseSelector(name string) (Selector, error) {
 	for _, text := range parts[1:] {
 		text = strings.TrimSpace(text)
 		if per, align, ok := parseSelectorPeriod(text); !ok {
-			s.Kind = Kind(text)
+			s.Kind = budget.KindNamed(text)
 			valid = valid && (text == "" || isKind(text))
 		} else if per != 0 {
 			s.Per, s.Align = per, align
@@ -64,7 +64,7 @@ var proseForms = []struct {
 	{regexp.MustCompile(`^([^\s/]+) per (.+)$`), "$1/$2"},
 }
 
-const proseKind = `(window|sliding|bucket|slots)`
+const proseKind = `(window|sliding|bucket|slots|concurrency)`
 
 // fromProse converts a name in one of the proseForms, and returns any other name unchanged.
 func fromProse(name string) (slashed string, prose bool) {
@@ -90,5 +90,6 @@ func parseSelectorPeriod(text string) (time.Duration, Align, bool) {
 }
 
 func isKind(text string) bool {
-	return slices.Contains([]Kind{KindWindow, KindSliding, KindBucket, KindSlots}, Kind(text))
+	return slices.Contains([]Kind{KindWindow, KindSliding, KindBucket, KindSlots},
+		budget.KindNamed(text))
 }

@@ -1,16 +1,26 @@
 package budget
 
-import "github.com/leased-io/leased/budget/yamlfile"
+import (
+	"slices"
+
+	"github.com/leased-io/leased/budget/yamlfile"
+)
 
 // MaxFileBytes is the maximum size of a budget file, in bytes. It fits 10,000 budgets of four
 // limits, with each field on its own line.
 const MaxFileBytes = 8 << 20
 
-var budgetFile = yamlfile.NewForm("budgets", MaxFileBytes, "name", "keyed", "key", "parent",
-	"limits", "weights", "mode", "degraded", "unlimited", "sharing", "metric", "kind", "amount", "per",
-	"slots", "burst", "align", "zone", "share", "by", "guaranteed", "reserved", "plans", "keys",
-	"keys_file", "history", "plan", "blocked", "blocked_for", "for", "hours", "days", "regional",
-	"survive", "percent", "default_metric")
+var budgetFile = newBudgetForm()
+
+func newBudgetForm() *yamlfile.Form {
+	form := yamlfile.NewForm("budgets", MaxFileBytes, slices.Concat(budgetFieldNames, limitFieldNames,
+		[]string{"share", "by", "guaranteed", "reserved", "plan", "blocked", "blocked_for", "for",
+			"hours", "days", "survive", "percent"})...)
+	form.Homes = fieldHomes()
+	form.Examples = map[string]string{"metric": "requests", "budgets": "[{name: api, limits: [...]}]",
+		"limits": "[{metric: requests, amount: 100, per: 1m}]"}
+	return form
+}
 
 // ParseError is one error in a budget file, with its position. Parse leaves File empty.
 type ParseError = yamlfile.ParseError

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"go.yaml.in/yaml/v4"
 
@@ -43,12 +42,14 @@ func (p places) note(f yamlfile.Fields, prefix string, names ...string) {
 	}
 }
 
+var budgetFieldNames = []string{"name", "keyed", "key", "parent", "limits", "weights",
+	"mode", "degraded", "unlimited", "sharing", "plans", "keys", "keys_file", "history", "regional",
+	"default_metric"}
+
 // budget reads one budget, and keeps it if nothing is wrong with it.
 func (r *fileReader) budget(n *yaml.Node, path string) {
 	before := len(r.Problems)
-	f, ok := r.Mapping(n, path, "name", "keyed", "key", "parent", "limits", "weights",
-		"mode", "degraded", "unlimited", "sharing", "plans", "keys", "keys_file", "history", "regional",
-		"default_metric")
+	f, ok := r.Mapping(n, path, budgetFieldNames...)
 	if !ok {
 		return
 	}
@@ -176,34 +177,6 @@ func (r *fileReader) burst(l *Limit, f yamlfile.Fields) (bucket Limit, ok bool) 
 	return bucket, true
 }
 
-// limit reads one limit. A field that cannot be read is zero in it.
-func (r *fileReader) limit(n *yaml.Node, path string) (Limit, yamlfile.Fields) {
-	f, ok := r.Mapping(n, path, "metric", "kind", "amount", "per", "slots", "burst",
-		"align", "zone", "first_hit")
-	if !ok {
-		return Limit{}, f
-	}
-	l := Limit{
-		Metric: r.Text(f, "metric", true),
-		Kind:   yamlfile.Choice(r.Reader, f, "kind", KindWindow, KindSliding, KindBucket, KindSlots),
-		Amount: r.amount(f, "amount", budget.AllowedAmount),
-		Align: yamlfile.Choice(r.Reader, f, "align", AlignMinute, AlignHour, AlignDay, AlignWeek,
-			AlignMonth),
-		Zone:     r.Text(f, "zone", false),
-		FirstHit: r.Boolean(f, "first_hit"),
-	}
-	// The alignment implies the period. If the file has one too, they must agree.
-	_, aligned := f.Values["align"]
-	if _, ok := f.Values["per"]; ok || !aligned {
-		l.Per = r.per(f, "per")
-	} else if l.Align == "" {
-		l.Per, l.Zone = time.Hour, "" // nothing more is told of an alignment that was refused
-	}
-	l.Slots = int(r.optional(f, "slots", budget.AllowedSlots))
-	l.Burst = r.optional(f, "burst", budget.AllowedBurst)
-	return l.ZeroBlocks(), f
-}
-
 // rules reads how limiters decide:
 //
 //	mode: shadow               # leased, strict or shadow; default: leased
@@ -237,10 +210,9 @@ func (r *fileReader) degraded(f yamlfile.Fields) (Degraded, int64) {
 	const allowed = `"closed", "open" or {share: n}`
 	switch {
 	case yamlfile.IsText(n):
-		if Degraded(n.Value) == DegradedShare {
-			r.Refuse(r.Position(n), f.At("degraded"), budget.Quote(n.Value), allowed)
+		if d := Degraded(n.Value); d == "" || d == "closed" || d == DegradedOpen {
+			return d, 0
 		}
-		return Degraded(n.Value), 0
 	case yamlfile.Is(n, yaml.MappingNode):
 		m, ok := r.Mapping(n, f.At("degraded"), "share")
 		if !ok {
@@ -249,7 +221,11 @@ func (r *fileReader) degraded(f yamlfile.Fields) (Degraded, int64) {
 		if _, ok := m.Values["share"]; !ok {
 			return DegradedClosed, int64(r.amount(m, "share", budget.AllowedAmount))
 		}
-		return DegradedShare, int64(r.optional(m, "share", budget.AllowedAmount))
+		before := len(r.Problems)
+		if share := r.optional(m, "share", budget.AllowedAmount); len(r.Problems) == before {
+			return DegradedShare, int64(share)
+		}
+		return DegradedClosed, 0
 	}
 	r.Refuse(r.Position(n), f.At("degraded"), yamlfile.Shown(n), allowed)
 	return DegradedClosed, 0

@@ -146,12 +146,13 @@ func TestParseFiles(t *testing.T) {
 		t.Fatalf("got %+v, %v", got, err)
 	}
 	at := got.Place("team", &budget.FieldError{Field: "parent", Value: `"x"`, Allowed: "y"})
-	if want := `a:1:32: budgets[0].parent: "x" is not allowed: y`; at.Error() != want {
+	if want := `a:1:32: budgets[0].parent: "x" is not allowed; use y`; at.Error() != want {
 		t.Errorf("got %s, want %s", at, want)
 	}
 	_, err = budget.ParseFiles(budget.File{Name: "a", Data: []byte(plain)},
 		budget.File{Name: "b", Data: []byte(plain)}, budget.File{Name: "c", Data: nil})
-	want := "b:2:11: budgets[0].name: \"chat\" is not allowed: a unique name (already defined at " +
+	want := "b:2:11: budgets[0].name: \"chat\" is not allowed; use a unique name (already defined " +
+		"at " +
 		"a:2:11)\nc: budgets: missing; want 1 or more budgets"
 	if err == nil || err.Error() != want {
 		t.Errorf("got %v\nwant %s", err, want)

@@ -88,7 +88,7 @@ func (r *fileReader) limitAmount(f yamlfile.Fields) LimitAmount {
 	a := LimitAmount{
 		Metric: r.Text(f, "metric", true),
 		Per:    r.optionalPer(f, "per"),
-		Kind:   yamlfile.Choice(r.Reader, f, "kind", KindWindow, KindSliding, KindBucket, KindSlots),
+		Kind:   r.kind(f),
 		Amount: r.amount(f, "amount", budget.AllowedAmount),
 		Burst:  r.optional(f, "burst", budget.AllowedBurst),
 	}

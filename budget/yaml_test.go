@@ -59,8 +59,8 @@ func one(limit string) string {
 
 func TestParseRefuses(t *testing.T) {
 	const (
-		integer = " is not allowed: an integer, 1..9007199254740992"
-		per     = " is not allowed: 10ms..400d, with its unit, such as 30s, 1h30m or 1d"
+		integer = " is not allowed; use an integer, 1..9007199254740992"
+		per     = " is not allowed; use 10ms..400d, with its unit, such as 30s, 1h30m or 1d"
 	)
 	unit := func(n string) string {
 		return " is not allowed: ambiguous, could mean " + n + "s or " + n + "m: add a unit"
@@ -70,89 +70,96 @@ func TestParseRefuses(t *testing.T) {
 		{"comment only", "# soon\n", "budgets: missing; want 1 or more budgets"},
 		{"empty documents", "---\n---\n", "budgets: missing; want 1 or more budgets"},
 		{"empty list", "budgets: []\n",
-			"1:10: budgets: an empty list is not allowed: 1 or more budgets"},
-		{"null", "budgets:\n", "1:9: budgets: null is not allowed: a list"},
-		{"a list", "- name: b\n", "1:1: file: a list is not allowed: a mapping of budgets"},
-		{"text", "budgets\n", `1:1: file: "budgets" is not allowed: a mapping of budgets`},
-		{"no budgets field", "{}\n", "1:1: budgets: missing; want a list"},
+			"1:10: budgets: an empty list is not allowed; use 1 or more budgets"},
+		{"null", "budgets:\n", "1:9: budgets: null is not allowed; use a list, such as [{name: api, " +
+			"limits: [...]}]"},
+		{"a list", "- name: b\n", "1:1: file: a list is not allowed; use a mapping of budgets"},
+		{"text", "budgets\n", `1:1: file: "budgets" is not allowed; use a mapping of budgets`},
+		{"no budgets field", "{}\n", "1:1: budgets: missing; want a list, such as [{name: api, limits: " +
+			"[...]}]"},
 		{"budget is text", "budgets: [b]\n",
-			`1:11: budgets[0]: "b" is not allowed: a mapping of name, keyed, key, parent, limits, ` +
+			`1:11: budgets[0]: "b" is not allowed; use a mapping of name, keyed, key, parent, limits, ` +
 				`weights, mode, degraded, unlimited, sharing, plans, keys, keys_file, history, ` +
 				"regional, default_metric"},
 		{"unknown at top", "budget: []\nbudgets: [{name: b, limits: [{metric: m, amount: 1, per: 1m}]}]",
-			`1:1: "budget": this field is not allowed: did you mean budgets? Valid names: budgets`},
+			`1:1: "budget": unknown field: did you mean budgets? Valid names: budgets`},
 		{"unknown in budget", "budgets:\n- nam: b\n",
-			"2:3: budgets[0].\"nam\": this field is not allowed: did you mean name? Valid names: name, " +
+			"2:3: budgets[0].\"nam\": unknown field: did you mean name? Valid names: name, " +
 				"keyed, key, parent, limits, weights, mode, degraded, unlimited, sharing, plans, keys, " +
 				"keys_file, history, regional, default_metric\n2:3: " +
-				"budgets[0].name: missing; want text\n2:3: budgets[0].limits: missing; want a list"},
+				"budgets[0].name: missing; want text\n2:3: budgets[0].limits: missing; want a list, such as " +
+				"[{metric: requests, amount: 100, per: 1m}]"},
 		{"unknown in limit", one("{metric: m, amount: 1, per: 1m, brust: 2}"),
-			"4:37: budgets[0].limits[0].\"brust\": this field is not allowed: did you mean burst? Valid " +
+			"4:37: budgets[0].limits[0].\"brust\": unknown field: did you mean burst? Valid " +
 				"names: metric, kind, amount, per, slots, burst, align, zone, first_hit"},
 		{"key that is no text", one("{metric: m, amount: 1, per: 1m, 7: 2}"),
-			`4:37: budgets[0].limits[0]."7": this field is not allowed: ` +
+			`4:37: budgets[0].limits[0]."7": unknown field: use one of ` +
 				"metric, kind, amount, per, slots, burst, align, zone, first_hit"},
 		{"repeated field", one("{metric: m, amount: 1, per: 1m, amount: 2}"),
-			"4:37: budgets[0].limits[0].amount: a duplicate is not allowed: each field at most once"},
+			"4:37: budgets[0].limits[0].amount: is repeated: use each field at most once"},
 		{"repeated name", "budgets:\n" +
 			"- {name: b, limits: [{metric: m, amount: 1, per: 1m}]}\n" +
 			"- {name: b, limits: [{metric: m, amount: 2, per: 1m}]}\n",
-			`3:10: budgets[1].name: "b" is not allowed: a unique name (already defined at 2:10)`},
+			`3:10: budgets[1].name: "b" is not allowed; use a unique name (already defined at 2:10)`},
 		{"name is a truth", "budgets:\n- {name: true, limits: [{metric: m, amount: 1, per: 1m}]}\n",
-			"2:10: budgets[0].name: true is not allowed: a string, quoted if it looks like another type"},
+			"2:10: budgets[0].name: true is not allowed; use a string, quoted if it looks like another " +
+				"type"},
 		{"name is bad", "budgets:\n- {name: a b, limits: [{metric: m, amount: 1, per: 1m}]}\n",
-			`2:10: budgets[0].name: "a b" is not allowed: ` +
-				`1..128 of a-z A-Z 0-9 . _ - / :, starting with a letter or digit`},
+			`2:10: budgets[0].name: "a b" is not allowed; use ` +
+				`1..128 characters of a-z A-Z 0-9 . _ - / :, starting with a letter or digit`},
 		{"keyed is text", "budgets:\n- {name: b, keyed: sure, limits: [{metric: m, amount: 1, per: 1m}]}",
-			`2:20: budgets[0].keyed: "sure" is not allowed: true or false`},
+			`2:20: budgets[0].keyed: "sure" is not allowed; use true or false`},
 		{"no limits", "budgets:\n- name: b\n",
-			"2:3: budgets[0].limits: missing; want a list"},
+			"2:3: budgets[0].limits: missing; want a list, such as [{metric: requests, amount: 100, per: " +
+				"1m}]"},
 		{"empty limits", "budgets:\n- name: b\n  limits: []\n",
-			"3:11: budgets[0].limits: 0 limits is not allowed: 1..16 limits"},
+			"3:11: budgets[0].limits: 0 limits is not allowed; use 1..16 limits"},
 		{"limits a mapping", "budgets:\n- name: b\n  limits: {metric: m}\n",
-			"3:11: budgets[0].limits: a mapping is not allowed: a list"},
+			"3:11: budgets[0].limits: a mapping is not allowed; use a list, such as [{metric: requests, " +
+				"amount: 100, per: 1m}]"},
 		{"limit is null", one("~"),
-			"4:5: budgets[0].limits[0]: null is not allowed: " +
+			"4:5: budgets[0].limits[0]: null is not allowed; use " +
 				"a mapping of metric, kind, amount, per, slots, burst, align, zone, first_hit"},
 		{"duplicate limit", one("{metric: m, amount: 1, per: 1h}\n  - {metric: m, amount: 2, per: 60m}"),
-			`5:5: budgets[0].limits[1]: "m" per 1h is not allowed: ` +
-				`a metric, kind and period once, and limits[0] has them`},
+			`5:5: budgets[0].limits[1]: "m" per 1h repeats limits[0]: remove one, or change its metric, ` +
+				`kind or period`},
 		{"metric", one("{metric: Tokens, amount: 1, per: 1m}"),
-			`4:14: budgets[0].limits[0].metric: "Tokens" is not allowed: ` +
-				`1..128 of a-z 0-9 _, starting with a letter or digit`},
+			`4:14: budgets[0].limits[0].metric: "Tokens" is not allowed; use ` +
+				`1..128 characters of a-z 0-9 _, starting with a letter or digit`},
 		{"kind", one("{metric: m, kind: rolling, amount: 1, per: 1m}"),
-			`4:23: budgets[0].limits[0].kind: "rolling" is not allowed: ` +
-				`window, sliding, bucket, slots`},
+			`4:23: budgets[0].limits[0].kind: "rolling" is not allowed: did you mean sliding? Valid ` +
+				`names: window, sliding, bucket, concurrency`},
 		{"burst of an aligned window", one("{metric: m, amount: 1, align: hour, burst: 2}"),
-			"4:48: budgets[0].limits[0].burst: 2 is not allowed: " +
-				"1..9007199254740992, and only with kind bucket"},
+			"4:48: budgets[0].limits[0].burst: 2 needs a token bucket: remove burst, or use a limit of " +
+				"kind bucket"},
 		{"large burst of a window", one("{metric: m, amount: 1000, per: 1d, burst: 900000}"),
 			"4:47: budgets[0].limits[0].burst must be at most 398009 at 1000 per 1d, but is 900000"},
 		{"no burst", one("{metric: m, kind: bucket, amount: 1, per: 1m, burst: 0}"),
-			"4:58: budgets[0].limits[0].burst: 0 is not allowed: " +
+			"4:58: budgets[0].limits[0].burst: 0 is not allowed; use " +
 				"1..9007199254740992, and only with kind bucket"},
 		{"burst too large for its rate",
 			one("{metric: m, kind: bucket, amount: 1000, per: 1d, burst: 900000}"),
 			"4:61: budgets[0].limits[0].burst must be at most 398009 at 1000 per 1d, but is 900000"},
 		{"no slots", one("{metric: m, kind: sliding, amount: 1, per: 1m, slots: 0}"),
-			"4:59: budgets[0].limits[0].slots: 0 is not allowed: 1..60, and only with kind sliding"},
+			"4:59: budgets[0].limits[0].slots: 0 is not allowed; use 1..60, and only with kind sliding"},
 		{"slots of a bucket", one("{metric: m, kind: bucket, amount: 1, per: 1m, slots: 5}"),
-			"4:58: budgets[0].limits[0].slots: 5 is not allowed: 1..60, and only with kind sliding"},
+			"4:58: budgets[0].limits[0].slots: 5 needs kind sliding, whose window it divides: remove " +
+				"slots; to limit work in progress, use kind concurrency and amount"},
 		{"too many slots", one("{metric: m, kind: sliding, amount: 1, per: 100ms, slots: 20}"),
-			"4:62: budgets[0].limits[0].slots: 20 is not allowed: " +
+			"4:62: budgets[0].limits[0].slots: 20 is not allowed; use " +
 				"at most 10, so that each of them is 10ms of the period 100ms"},
 		{"kind is null", one("{metric: m, kind: , amount: 1, per: 1m}"),
-			"4:23: budgets[0].limits[0].kind: null is not allowed: a string, quoted if it looks like " +
+			"4:23: budgets[0].limits[0].kind: null is not allowed; use a string, quoted if it looks like " +
 				"another type"},
 
 		{"amount -1", one("{metric: m, amount: -1, per: 1m}"),
-			"4:25: budgets[0].limits[0].amount: -1 is not allowed: 1..9007199254740992"},
+			"4:25: budgets[0].limits[0].amount: -1 is not allowed; use 1..9007199254740992"},
 		{"amount too large", one("{metric: m, amount: 9007199254740993, per: 1m}"),
-			"4:25: budgets[0].limits[0].amount: 9007199254740993 is not allowed: 1..9007199254740992"},
+			"4:25: budgets[0].limits[0].amount: 9007199254740993 is not allowed; use 1..9007199254740992"},
 		{"amount huge", one("{metric: m, amount: 99999999999999999999, per: 1m}"),
 			`4:25: budgets[0].limits[0].amount: 99999999999999999999` + integer},
 		{"amount negative", one("{metric: m, amount: -1, per: 1m}"),
-			"4:25: budgets[0].limits[0].amount: -1 is not allowed: 1..9007199254740992"},
+			"4:25: budgets[0].limits[0].amount: -1 is not allowed; use 1..9007199254740992"},
 		{"amount fraction", one("{metric: m, amount: 1.5, per: 1m}"),
 			"4:25: budgets[0].limits[0].amount: 1.5" + integer},
 		{"amount with exponent and fraction", one("{metric: m, amount: 15e-1, per: 1m}"),
@@ -180,21 +187,22 @@ func TestParseRefuses(t *testing.T) {
 			"4:5: budgets[0].limits[0].per: missing; want 10ms..400d, with its unit, such as 30s, 1h30m " +
 				"or 1d"},
 		{"per too long", one("{metric: m, amount: 1, per: 401d}"),
-			"4:33: budgets[0].limits[0].per: 401d is not allowed: 10ms..400d"},
+			"4:33: budgets[0].limits[0].per: 401d is not allowed; use 10ms..400d"},
 		{"per too short", one("{metric: m, amount: 1, per: 9ms}"),
-			"4:33: budgets[0].limits[0].per: 9ms is not allowed: 10ms..400d"},
+			"4:33: budgets[0].limits[0].per: 9ms is not allowed; use 10ms..400d"},
 
 		{"anchor", one("&l {metric: m, amount: 1, per: 1m}\n  - *l"),
-			"4:5: budgets[0].limits[0]: an anchor or alias is not allowed: " +
+			"4:5: budgets[0].limits[0]: an anchor or alias is not allowed; use " +
 				"a mapping of metric, kind, amount, per, slots, burst, align, zone, first_hit\n" +
-				"5:5: budgets[0].limits[1]: an anchor or alias is not allowed: " +
+				"5:5: budgets[0].limits[1]: an anchor or alias is not allowed; use " +
 				"a mapping of metric, kind, amount, per, slots, burst, align, zone, first_hit"},
 		{"tag", one("{metric: !!str m, amount: 1, per: 1m}"),
-			"4:14: budgets[0].limits[0].metric: a tag is not allowed: a string, quoted if it looks like " +
+			"4:14: budgets[0].limits[0].metric: a tag is not allowed; use a string, quoted if it looks " +
+				"like " +
 				"another type"},
 		{"merge", one("{<<: {metric: m}, amount: 1, per: 1m}"),
-			"4:5: budgets[0].limits[0].metric: missing; want text\n" +
-				`4:6: budgets[0].limits[0]."<<": this field is not allowed: ` +
+			"4:5: budgets[0].limits[0].metric: missing; want text, such as requests\n" +
+				`4:6: budgets[0].limits[0]."<<": unknown field: use one of ` +
 				"metric, kind, amount, per, slots, burst, align, zone, first_hit"},
 		{"syntax", "budgets: [\n", "2:1: YAML: unexpected end of file: unclosed bracket or quote"},
 		{"deep", "budgets: " + strings.Repeat("[", 17) + strings.Repeat("]", 17),
@@ -202,15 +210,15 @@ func TestParseRefuses(t *testing.T) {
 		{"nested dashes", "budgets:\n  " + strings.Repeat("- ", 200_000) + "x\n",
 			"2:33: YAML: lists and mappings are nested more than 16 levels deep"},
 		{"too many parts", "budgets: [" + strings.Repeat("{},", 600_000) + "]",
-			"file: 500001 values or more is not allowed: 0..500000"},
+			"file: 500001 values or more is not allowed; use 0..500000"},
 		{"another file", "a: [" + strings.Repeat("{}, ", 20_000) + "]",
 			"budgets: missing; want a file that defines budgets"},
 		{"large", strings.Repeat("\n", budget.MaxFileBytes+1),
-			"file: 8388609 bytes or more is not allowed: 0..8388608"},
+			"file: 8388609 bytes or more is not allowed; use 0..8388608"},
 		{"several at once", "budgets:\n- {name: 7, limits: [{metric: M, amount: -1, per: 1}]}\n",
-			`2:31: budgets[0].limits[0].metric: "M" is not allowed: ` +
-				"1..128 of a-z 0-9 _, starting with a letter or digit\n" +
-				"2:42: budgets[0].limits[0].amount: -1 is not allowed: 1..9007199254740992\n" +
+			`2:31: budgets[0].limits[0].metric: "M" is not allowed; use ` +
+				"1..128 characters of a-z 0-9 _, starting with a letter or digit\n" +
+				"2:42: budgets[0].limits[0].amount: -1 is not allowed; use 1..9007199254740992\n" +
 				"2:51: budgets[0].limits[0].per: 1" + unit("1")},
 	}
 	for _, tt := range tests {
@@ -290,7 +298,7 @@ budgets:
 	fmt.Println(err)
 	// Output:
 	// chat 30000 <nil>
-	// 2:3: budgets[0].limits: missing; want a list
+	// 2:3: budgets[0].limits: missing; want a list, such as [{metric: requests, amount: 100, per: 1m}]
 }
 
 func TestAlignInFiles(t *testing.T) {

@@ -53,13 +53,13 @@ type Part struct {
 // place in the queues of all parts, so it is served in about FIFO order.
 func AdmitAll(ctx context.Context, parts ...Part) ([]Result, error) {
 	if n := len(parts); n < 1 || n > MaxParts {
-		return nil, rpc.Invalidf("parts: has %d entries, must have 1..%d", n, MaxParts)
+		return nil, rpc.Invalidf("checks: has %d entries, must have 1..%d", n, MaxParts)
 	}
 	results := make([]Result, len(parts))
 	j := joint{parts: make([]part, len(parts))}
 	for i, p := range parts {
 		if invalid := p.validate(); invalid != nil {
-			return results, rpc.Invalidf("parts[%d]: %w", i, invalid)
+			return results, rpc.Invalidf("checks[%d]: %w", i, invalid)
 		}
 		j.parts[i] = part{Part: p, owner: p.setup(), result: &results[i]}
 	}

@@ -184,7 +184,7 @@ func (c *Client) Limiter(
 	}
 	of, err := o.account()
 	if err != nil {
-		return nil, rpc.Named("open limiter on", budget, err)
+		return nil, rpc.Named("budget", budget, err)
 	}
 	version := c.cluster.Changes.Version()
 	opened, err := c.open(ctx, budget, &o, &of)
@@ -198,7 +198,7 @@ func (c *Client) Limiter(
 	l := newLimiter(with, of, opened.Session, o.sizer(uint64(opened.ID)))
 	l.ended = make(chan struct{})
 	if !c.add(l) {
-		return nil, rpc.Named("open limiter on", budget, ErrClosed)
+		return nil, rpc.Named("budget", budget, ErrClosed)
 	}
 	if opened.offline {
 		l.mu.Lock()

@@ -91,7 +91,7 @@ func (c *Client) Keyed(
 	k.parent.start()
 	if !c.add(k) {
 		k.parent.stop()
-		return nil, rpc.Named("open limiter on", name, ErrClosed)
+		return nil, rpc.Named("budget", name, ErrClosed)
 	}
 	if !opened.offline {
 		c.catchUpOpened(ctx, k, version)
@@ -147,18 +147,18 @@ func (c *Client) openParent(
 	case err == nil && opened.Parent:
 		return opened, nil
 	case err != nil && !refused, errors.Is(err, ErrUnknownBudget):
-		return wire.Session{}, rpc.Named("open limiter on", name, err)
+		return wire.Session{}, rpc.Named("budget", name, err)
 	}
 	b, err := c.Admin().GetBudget(ctx, name, "")
 	if err != nil {
-		return wire.Session{}, rpc.Errorf("open limiter: %w", err)
+		return wire.Session{}, rpc.Named("budget", name, err)
 	}
 	if !b.Budget.Keyed {
 		return wire.Session{}, rpc.Invalidf("budget %q is not keyed: use Limiter", name)
 	}
 	known, err := c.sessionOf(ctx, b)
 	if err != nil {
-		return wire.Session{}, rpc.Errorf("open limiter: %w", err)
+		return wire.Session{}, rpc.Named("budget", name, err)
 	}
 	return known, nil
 }

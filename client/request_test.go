@@ -136,12 +136,12 @@ func TestAdmitRejectsMalformedRequests(t *testing.T) {
 	for _, keyed := range []bool{false, true} {
 		withAdmitter(t, keyed, false, func(t *testing.T, a admitter) {
 			for message, r := range map[string]Request{
-				"Request.N: 0 is not allowed: at least 1 unless Cost is set": {},
-				"Request.N: 2 is not allowed: only 0 if Cost is set":         {N: 2, Cost: Cost{"jobs": 1}},
+				"Request.N: 0 is not allowed; use at least 1 unless Cost is set": {},
+				"Request.N: 2 is not allowed; use only 0 if Cost is set":         {N: 2, Cost: Cost{"jobs": 1}},
 
-				"Request.Cost: missing; want a cost by name":      {N: 1, Hold: HoldReservation},
-				"Request.Wait: 4 is not allowed: WaitForDecision": {N: 1, Wait: 4},
-				"Request.Hold: 3 is not allowed: HoldNothing":     {N: 1, Hold: 3},
+				"Request.Cost: missing; want a cost by name":          {N: 1, Hold: HoldReservation},
+				"Request.Wait: 4 is not allowed; use WaitForDecision": {N: 1, Wait: 4},
+				"Request.Hold: 3 is not allowed; use HoldNothing":     {N: 1, Hold: 3},
 
 				"Request.Wait: NoWait is not allowed": {Cost: Cost{"jobs": 1}, Wait: NoWait,
 					Hold: HoldReservation},

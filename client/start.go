@@ -64,7 +64,7 @@ func (c *Client) open(
 			return opening{}, err
 		}
 	}
-	return opening{Session: terms, offline: true}, rpc.Named("open limiter on", name, misfit)
+	return opening{Session: terms, offline: true}, rpc.Named("budget", name, misfit)
 }
 
 // openOnline asks the cluster for a session. If the limiter can start without one, it waits no
@@ -78,7 +78,7 @@ func (c *Client) openOnline(
 		defer cancel()
 	}
 	if cause := context.Cause(ctx); errors.Is(cause, ErrUnavailable) {
-		return s, rpc.Named("open limiter on", name, rpc.Errorf("%w: %w", ctx.Err(), cause))
+		return s, rpc.Named("budget", name, rpc.Errorf("%w: %w", ctx.Err(), cause))
 	}
 	if o.failOpen { // a cluster that responds may have no room for a session
 		ctx, cancel = context.WithTimeout(ctx, 2*o.openingThreshold())
@@ -88,7 +88,7 @@ func (c *Client) openOnline(
 		return c.openParent(ctx, name, o.priority, nil)
 	}
 	s, err = c.openSession(ctx, name, *of)
-	return s, rpc.Named("open limiter on", name, err)
+	return s, rpc.Named("budget", name, err)
 }
 
 // openingThreshold is the silence after which a limiter starts without a session. It is long enough

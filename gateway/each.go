@@ -54,11 +54,11 @@ func ParseEach(text string) (Each, error) {
 	for item := range strings.SplitSeq(text, ",") {
 		label, source, assigned := strings.Cut(strings.TrimSpace(item), "=")
 		if !assigned || label == "" {
-			return Each{}, fmt.Errorf("%q is not allowed in a list: LABEL=key, LABEL=model or "+
+			return Each{}, fmt.Errorf("%q has no label: use LABEL=key, LABEL=model or "+
 				"LABEL=header:NAME", item)
 		}
 		if e.count == len(e.sources) {
-			return Each{}, fmt.Errorf("%q is not allowed: at most %d labels", text, len(e.sources))
+			return Each{}, fmt.Errorf("%q has too many labels: use at most %d", text, len(e.sources))
 		}
 		if err := (budget.Labels{{Name: label, Value: unknownValue}}).Validate(); err != nil {
 			return Each{}, err
@@ -70,7 +70,7 @@ func ParseEach(text string) (Each, error) {
 		e.count++
 	}
 	if _, err := e.parseTemplate(); err != nil {
-		return Each{}, fmt.Errorf("%q is not allowed: %w", text, err)
+		return Each{}, fmt.Errorf("%q is not allowed; use %w", text, err)
 	}
 	return e, nil
 }
@@ -83,7 +83,7 @@ func parseSource(text string) (labelSource, error) {
 	case kind == fromHeader && header != "" && !strings.ContainsFunc(header, invalidInHeaderName):
 		return labelSource{kind: kind, header: http.CanonicalHeaderKey(header)}, nil
 	}
-	return labelSource{}, fmt.Errorf("%q is not allowed: key, model or header:NAME", text)
+	return labelSource{}, fmt.Errorf("%q is not allowed; use key, model or header:NAME", text)
 }
 
 func invalidInHeaderName(c rune) bool {

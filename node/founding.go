@@ -146,6 +146,10 @@ func (m *membership) found() {
 		return
 	}
 	if m.expect == 0 {
+		if len(m.join) == 0 {
+			m.logWait("this node has no data, and waits for a cluster to add it: restart it with " +
+				"--bootstrap-expect 1 to create a cluster, or with --join to join one")
+		}
 		return
 	}
 	alive := m.seen()

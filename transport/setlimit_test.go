@@ -89,21 +89,22 @@ func TestSetLimitRefuses(t *testing.T) {
 	putBudget(t, c, "llm", 100)
 	unknown := &leasedv1.SetLimitRequest{Budget: "llm", Metric: "requests", Amount: 1}
 	unknown.ProtoReflect().SetUnknown([]byte{0xf8, 0x07, 0x01})
-	const most = " is not allowed: 1..9007199254740992"
+	const most = " is not allowed; use 1..9007199254740992"
 	for text, req := range map[string]*leasedv1.SetLimitRequest{
 		"budget: has 0 bytes": {Metric: "requests", Amount: 1},
-		"metric: \"\" is not allowed: the metric of a limit, 1..128 bytes": {Budget: "llm", Amount: 1},
-		"amount: 0, which blocks, with a burst is not allowed": {Budget: "llm", Metric: "requests",
+		"metric: \"\" is not allowed; use the metric of a limit, 1..128 bytes": {Budget: "llm",
+			Amount: 1},
+		"amount: 0 blocks the limit, so it cannot have a burst": {Budget: "llm", Metric: "requests",
 			Burst: 1},
 		"amount: -1" + most: {Budget: "llm", Metric: "requests", Amount: -1},
 		"burst: -1" + most + ", or 0": {Budget: "llm", Metric: "requests",
 			Amount: 1, Burst: -1},
-		"for: -1ns is not allowed: 0s..400d": {Budget: "llm", Metric: "requests", Amount: 1,
+		"for: -1ns is not allowed; use 0s..400d": {Budget: "llm", Metric: "requests", Amount: 1,
 			ForNanos: -1},
-		"clear: with an amount, a burst or a time is not allowed: none of these": {Budget: "llm",
+		"clear: cannot have an amount, a burst or a time: omit them": {Budget: "llm",
 			Metric: "requests", Amount: 1, Clear: true},
-		"key: \"\\n\" is not allowed: ": {Budget: "llm", Metric: "requests", Amount: 1, Key: "\n"},
-		"expect: absent is not allowed: a revision: ": {Budget: "llm", Metric: "requests", Amount: 1,
+		"key: \"\\n\" is not allowed; use ": {Budget: "llm", Metric: "requests", Amount: 1, Key: "\n"},
+		"expect: absent is not allowed; use a revision: ": {Budget: "llm", Metric: "requests", Amount: 1,
 			Expect: fsm.ExpectAbsent},
 		"set limit: has a field that this version does not know": unknown,
 	} {
@@ -121,7 +122,8 @@ func TestSetLimitRefuses(t *testing.T) {
 			Budget: "llm", Metric: "tokens", Amount: 1},
 		`set limit "requests" of budget "llm": key: is "k", and the budget has no keys`: {
 			Budget: "llm", Metric: "requests", Amount: 1, Key: "k"},
-		`set limit "requests" of budget "llm": burst: 5 is not allowed: only with kind bucket`: {
+		`set limit "requests" of budget "llm": burst: 5 needs a token bucket: remove burst, ` +
+			`or use a limit of kind bucket`: {
 			Budget: "llm", Metric: "requests", Amount: 1, Burst: 5},
 	} {
 		_, err := c.budgets.SetLimit(t.Context(), req)

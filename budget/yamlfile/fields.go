@@ -48,8 +48,7 @@ func (r *Reader) Mapping(n *yaml.Node, path string, known ...string) (Fields, bo
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i], n.Content[i+1]
 		if !Is(key, yaml.ScalarNode) || !slices.Contains(known, key.Value) {
-			r.Refuse(r.Position(key), f.At(budget.Quote(key.Value)), "this field",
-				oneOf(key.Value, known))
+			r.unknownField(f, key, known)
 			continue
 		}
 		if _, dup := f.Values[key.Value]; dup {
@@ -60,13 +59,17 @@ func (r *Reader) Mapping(n *yaml.Node, path string, known ...string) (Fields, bo
 	return f, true
 }
 
-// oneOf lists names, of which word is none, and asks whether the nearest was meant.
-func oneOf(word string, names []string) string {
-	all := strings.Join(names, ", ")
-	if name := spelling.Nearest(word, names); name != "" {
-		return "did you mean " + name + "? Valid names: " + all
+// unknownField rejects a field that the mapping cannot have.
+func (r *Reader) unknownField(f Fields, key *yaml.Node, known []string) {
+	problem := FieldError{Field: f.At(budget.Quote(key.Value)), Value: "this field",
+		Allowed: oneOf(key.Value, known)}
+	advice := "unknown field: use " + problem.Allowed
+	if home := r.Homes[key.Value]; home != "" && spelling.Nearest(key.Value, known) == "" {
+		advice = "misplaced field: move " + key.Value + " " + home
+	} else if suggest(key.Value, known) != "" {
+		advice = "unknown field: " + problem.Allowed
 	}
-	return all
+	r.Advise(r.Position(key), problem, advice)
 }
 
 // Names reads n as a mapping whose keys are names that the file chooses, and calls each for every
@@ -105,12 +108,13 @@ func (r *Reader) Require(f Fields, name, allowed string) (*yaml.Node, bool) {
 
 // List reads a field that must be there, and returns its items.
 func (r *Reader) List(f Fields, name string) ([]*yaml.Node, bool) {
-	n, ok := r.Require(f, name, "a list")
+	allowed := r.withExample(name, "a list")
+	n, ok := r.Require(f, name, allowed)
 	if !ok {
 		return nil, false
 	}
 	if !Is(n, yaml.SequenceNode) {
-		r.Refuse(r.Position(n), f.At(name), Shown(n), "a list")
+		r.Refuse(r.Position(n), f.At(name), Shown(n), allowed)
 		return nil, false
 	}
 	return n.Content, true
@@ -121,7 +125,7 @@ func (r *Reader) Text(f Fields, name string, required bool) string {
 	if _, ok := f.Values[name]; !ok && !required {
 		return ""
 	}
-	n, ok := r.Require(f, name, "text")
+	n, ok := r.Require(f, name, r.withExample(name, "text"))
 	if !ok {
 		return ""
 	}
@@ -175,6 +179,14 @@ func (r *Reader) Boolean(f Fields, name string) bool {
 func (r *Reader) Refuse(pos Place, field, value, allowed string) {
 	r.Problems = append(r.Problems,
 		pos.Problem(&FieldError{Field: field, Value: value, Allowed: allowed}))
+}
+
+// Advise adds a problem whose text is the field's path and advice, which says what is wrong and
+// what to write.
+func (r *Reader) Advise(pos Place, problem FieldError, advice string) {
+	p := pos.Problem(&problem)
+	p.advice = problem.Field + ": " + advice
+	r.Problems = append(r.Problems, p)
 }
 
 // at returns a place in the file that is being read.

@@ -7,6 +7,11 @@ import (
 
 // Form is what files of one kind have in common.
 type Form struct {
+	// Homes says where to move a field that is at the wrong level, such as "into an item of limits".
+	Homes map[string]string
+	// Examples has a valid value for required lists and texts, by field name.
+	Examples map[string]string
+
 	list     string // the field whose items are read; empty: see NewDocumentForm
 	maxBytes int
 	joined   *regexp.Regexp // a field without the blank that makes it one
@@ -17,6 +22,14 @@ type Form struct {
 func NewForm(list string, maxBytes int, fields ...string) *Form {
 	return &Form{list: list, maxBytes: maxBytes,
 		joined: joinedFields(append([]string{list}, fields...))}
+}
+
+// withExample adds the example of a field, if there is one, to a description of its values.
+func (f *Form) withExample(name, allowed string) string {
+	if example := f.Examples[name]; example != "" {
+		return allowed + ", such as " + example
+	}
+	return allowed
 }
 
 // joinedFields matches one of the fields without a space after its colon.

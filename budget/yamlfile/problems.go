@@ -1,6 +1,7 @@
 package yamlfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -21,13 +22,15 @@ type ParseError struct {
 	Err error
 	// File is the file's name, if it is known.
 	File string
+
+	advice string // replaces the text of Err, unless it is empty
 }
 
 // Error returns the position and the problem in one line, such as "4:15:
-// budgets[0].limits[0].amount: 0 is not allowed: 1..9007199254740992". The file's name comes first,
-// if there is one.
+// budgets[0].limits[0].amount: -1 is not allowed; use 1..9007199254740992". The file's name comes
+// first, if there is one.
 func (e *ParseError) Error() string {
-	text := errtext.Reword(e.Err.Error())
+	text := cmp.Or(e.advice, errtext.Reword(e.Err.Error()))
 	if e.Line > 0 {
 		text = fmt.Sprintf("%d:%d: %s", e.Line, e.Column, text)
 		if e.File != "" {

@@ -3,10 +3,16 @@ package main
 import (
 	"context"
 	"flag"
+	"net"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"google.golang.org/grpc"
+
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/internal/testing/testcluster"
@@ -75,7 +81,7 @@ func TestUsageErrors(t *testing.T) {
 		{"bench --endpoints nonsense", `--endpoints: .*nonsense.*`},
 		{"demo --nodes 2", `2 nodes is not allowed: want 1, 3 or 5`},
 		{"demo --nodes 1", `1 node with a kill is not allowed: .*--no-kill.*`},
-		{"demo --limiters 0 --speedup 0", `0 limiters is not allowed: want 1..2000; ` +
+		{"demo --limiters 0 --speedup 0", `0 limiters is not allowed: want 1..2000\nleased: ` +
 			`a speed-up of 0 is not allowed: want more than 0`},
 		{"demo --speedup 0.001", `a speed-up of 0.001 is not allowed: .*`},
 		{"demo --speedup 1e9", `a speed-up of 1e\+09 is not allowed: .*`},
@@ -89,22 +95,78 @@ func TestUsageErrors(t *testing.T) {
 	}
 }
 
+// TestNoLeader: a command waits for a node that accepts connections, even if others do not.
+func TestNoLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clitest.StartCluster(t, testcluster.Config{Nodes: 3})
+		c.Kill("n1")
+		c.Kill("n2")
+		r := leased(t, "", "budget", "list")
+		r.WantError(t, cli.ExitUnavailable, `no response from .* within 10s: is a majority .*`)
+		if strings.Contains(r.Err, "rpc error") {
+			t.Errorf("the message has gRPC's wrapping: %s", r.Err)
+		}
+	})
+}
+
+// TestNodeStartsLate: a script may run a command right after it starts a node in the background.
+func TestNodeStartsLate(t *testing.T) {
+	clitest.InCluster(t, func(t *testing.T, c *testcluster.Cluster) {
+		c.Kill("n1")
+		result := make(chan clitest.Result)
+		go func() { result <- leased(t, "", "budget", "list") }()
+		clitest.Sleep(700 * time.Millisecond)
+		c.Restart("n1")
+		(<-result).WantOut(t, ".*")
+	})
+}
+
+func TestUnknownHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clitest.ConnectTo(t, []string{"a.invalid:1", "b.invalid:1"}, client.WithDialOptions(
+			grpc.WithContextDialer(func(_ context.Context, address string) (net.Conn, error) {
+				return nil, &net.DNSError{Err: "no such host", Name: address, IsNotFound: true}
+			})))
+		leased(t, "", "budget", "list").WantError(t, cli.ExitUnavailable,
+			`no node is running at a.invalid:1, b.invalid:1 \(no such host\): .*`)
+	})
+}
+
+func TestOneProblemPerLine(t *testing.T) {
+	clitest.Offline(t)
+	const file = "budgets: [{name: a, limits: [{metric: m, amount: -1, per: 60}]}]"
+	leased(t, file, "budget", "apply", "-f", "-").WantError(t, cli.ExitUsage,
+		`nothing was applied:\nleased: -:1:50: \S+amount: [^\n]*\nleased: -:1:59: \S+per: [^\n]*`)
+}
+
 func TestUnreachable(t *testing.T) { clitest.InCluster(t, testUnreachable) }
 
 func testUnreachable(t *testing.T, c *testcluster.Cluster) {
 	c.Kill("n1")
 	addr := c.Endpoint("n1")
+	const hint = `start one with 'leased dev' .* --endpoints`
+	noNode := `no node is running at ` + addr + ` \(connection refused\): ` + hint
 	for _, line := range []string{
-		"budget list", "budget get llm", "budget delete llm",
-		"budget apply -f testdata/budgets.yaml", "cluster backup -", "cluster members",
+		"budget list", "budget get llm", "budget delete llm --yes", "budget list --timeout 200ms",
+		"budget apply -f testdata/budgets.yaml", "budget diff -f testdata/budgets.yaml",
+		"budget export", "budget patch llm --set tokens=1", "cluster backup -", "cluster members",
+		"cluster remove n2", "cluster resume", "status", "top", "doctor", "audit --from 1h",
+		"usage llm --since 1h --until 1m", "shadow llm --since 1h", "key list llm", "key block llm a",
+		"key export llm", "access list", "gateway key list", "reserve llm --cost tokens=1 --max-wait 1m",
 	} {
-		args := append(strings.Fields(line), "--endpoints", addr, "--timeout", "200ms")
-		leased(t, "", args...).WantError(t, cli.ExitUnavailable,
-			`no response from `+addr+` within 200ms: is a majority of the cluster's nodes running\? .*`)
+		began := time.Now()
+		leased(t, "", strings.Fields(line)...).WantError(t, cli.ExitUnavailable, noNode)
+		if took := time.Since(began); took >= time.Second {
+			t.Errorf("%s: failed after %s", line, took)
+		}
 	}
-	// This one asks each node once: the message names no time that it has not waited.
-	leased(t, "", "status", "--endpoints", addr).WantError(t, cli.ExitUnavailable,
-		`no response from `+addr+`: is a majority of the cluster's nodes running\? .*`)
+	// With an explicit timeout, the command reports the same, and waits for a node to start.
+	began := time.Now()
+	leased(t, "", "budget", "list", "--timeout", "1m").WantError(t, cli.ExitUnavailable,
+		`no node is running at `+addr+` yet: waiting until --timeout; `+hint+`\nleased: `+noNode)
+	if took := time.Since(began); took < time.Minute {
+		t.Errorf("--timeout 1m: failed after %s", took)
+	}
 	// An interrupt ends the wait, and the message names no timeout that has not passed.
 	interrupted, interrupt := context.WithCancel(t.Context())
 	interrupt()

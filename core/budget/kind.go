@@ -64,6 +64,17 @@ func (l *Limit) row() *kindRow {
 var unknownKind = kindRow{kindRules: windowKind{}}
 
 // allowedKind names all kinds.
+// ConcurrencyName is the name that users may write for KindSlots. It is never stored or sent.
+const ConcurrencyName = "concurrency"
+
+// KindNamed returns the kind that a user's name for it selects. The result may be invalid.
+func KindNamed(name string) Kind {
+	if name == ConcurrencyName {
+		return KindSlots
+	}
+	return Kind(name)
+}
+
 const allowedKind = `"window", "sliding", "bucket" or "slots"`
 
 // kindRules is what differs between kinds and has to be computed. The methods of Limit and Account

@@ -242,7 +242,7 @@ func (c *checker) conclude() *Report {
 			"unrecorded; their windows stay within the bound even so", count(r.Unrecorded, "credit"))
 	}
 	if r.Untraced > 0 {
-		r.note("%d credits were granted to sessions that no fleet file mentions", r.Untraced)
+		r.note("%d credits were granted to sessions that no client trace mentions", r.Untraced)
 	}
 	if r.Unhashed > 0 {
 		r.note("the state was too large to be hashed %d times: what its replicas hold was compared by "+

@@ -152,7 +152,7 @@ func (c *checker) happens(p *process, at *Located) (blocked bool, err error) {
 	case trace.KindGap:
 		return false, nil
 	default:
-		return false, foreign(*at, "does not belong in a fleet file")
+		return false, foreign(*at, "does not belong in a client trace")
 	}
 	if e.Lease > c.lastLease {
 		return wait(c.awaitLease, e.Lease)

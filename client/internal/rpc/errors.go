@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/internal/cluster/errtext"
 	"github.com/leased-io/leased/transport/wire"
 )
 
@@ -75,7 +76,7 @@ type message struct{ error }
 func (m message) Error() string {
 	var b strings.Builder
 	b.WriteString(Prefix)
-	for part := range strings.SplitAfterSeq(m.error.Error(), Prefix) {
+	for part := range strings.SplitAfterSeq(errtext.Reword(m.error.Error()), Prefix) {
 		// The end of a word such as "released" is no prefix.
 		rest := strings.TrimSuffix(part, Prefix)
 		if rest == "" || !unicode.IsLetter(rune(rest[len(rest)-1])) {
@@ -145,7 +146,7 @@ func (r *Refusal) Error() string {
 	if r.Message == "" {
 		return r.Err.Error()
 	}
-	return fmt.Sprintf("%v: %s", r.Err, r.Message)
+	return fmt.Sprintf("%v: %s", r.Err, errtext.Reword(r.Message))
 }
 
 // Unwrap returns Err.

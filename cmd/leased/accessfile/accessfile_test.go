@@ -76,35 +76,37 @@ func TestEscapes(t *testing.T) {
 func TestProblems(t *testing.T) {
 	for text, want := range map[string]string{
 		"":            `a: clients: missing; want 1 or more clients`,
-		"clients: []": `a:1:10: clients: an empty list is not allowed: 1 or more clients`,
-		"client: []": "a:1:1: \"client\": this field is not allowed: did you mean clients? Valid " +
+		"clients: []": `a:1:10: clients: an empty list is not allowed; use 1 or more clients`,
+		"client: []": "a:1:1: \"client\": unknown field: did you mean clients? Valid " +
 			"names: clients\na:1:1: clients: missing; want a list",
-		"clients: web": `a:1:10: clients: "web" is not allowed: a list`,
-		"clients: [{name: web, leases: [a]}]": "a:1:23: clients[0].\"leases\": this field is not " +
-			"allowed: did you mean lease? Valid names: name, operate, lease, change, read, credit, " +
+		"clients: web": `a:1:10: clients: "web" is not allowed; use a list`,
+		"clients: [{name: web, leases: [a]}]": "a:1:23: clients[0].\"leases\": unknown field: did you " +
+			"mean lease? Valid names: name, operate, lease, change, read, credit, " +
 			"backup",
 		"clients: [{lease: [a]}]": `a:1:11: clients[0].name: missing; want the name in a ` +
 			`certificate, or any name for a token`,
-		"clients: [{name: ''}]": `a:1:18: clients[0].name: "" is not allowed: a string, or omit the ` +
+		"clients: [{name: ''}]": `a:1:18: clients[0].name: "" is not allowed; use a string, or omit ` +
+			`the ` +
 			`field`,
 		"clients:\n- name: web\n  lease: [a, 'b*c']": `a:3:14: clients[0].lease[1].budget: "b*c" is ` +
-			`not allowed: a budget's name, or the beginning of names and then *`,
+			`not allowed; use a budget's name, or the beginning of names and then *`,
 		"clients:\n- name: web\n  read: *": "a:3:10: YAML: a string that starts with * or & must be " +
 			"quoted, such as \"*\"",
 		"clients:\n- name: web\n\tread: a": "a:3:1: found a tab: indent YAML with spaces only",
 		"clients:\n- name:web\n":           "a:2:7: missing space after the colon: name: web",
-		"clients: [{name: a}, {name: a}]": `a:1:29: clients[1].name: "a" is not allowed: each client ` +
+		"clients: [{name: a}, {name: a}]": `a:1:29: clients[1].name: "a" is repeated: use each client ` +
 			`once`,
-		"clients: [{name: a, operate: maybe}]": `a:1:30: clients[0].operate: "maybe" is not allowed: ` +
+		"clients: [{name: a, operate: maybe}]": `a:1:30: clients[0].operate: "maybe" is not allowed; ` +
+			`use ` +
 			`true or false`,
-		"clients: [{name: a, read: {budget: u, key: 1, key: 2}}]": "a:1:47: clients[0].read[0].key: a " +
-			"duplicate is not allowed: each field at most once",
+		"clients: [{name: a, read: {budget: u, key: 1, key: 2}}]": "a:1:47: clients[0].read[0].key: is " +
+			"repeated: use each field at most once",
 		"clients: [{name: a, read: {budget: u, labels: 1}}]": `a:1:47: clients[0].read[0].labels: 1 ` +
-			`is not allowed: a mapping of labels`,
+			`is not allowed; use a mapping of labels`,
 		"clients: [{name: a, read: {budget: u, labels: {}}}]": `a:1:47: clients[0].read[0].labels: ` +
-			`none is not allowed: 1 or more labels, or omit the field`,
+			`none is not allowed; use 1 or more labels, or omit the field`,
 		"clients: [{name: a, read: {budget: u, key:}}]": "a:1:43: clients[0].read[0].key: null is not " +
-			"allowed: a string, quoted if it looks like another type",
+			"allowed; use a string, quoted if it looks like another type",
 		"clients: [{name: a, read: {key: u}}]": `a:1:27: clients[0].read[0].budget: missing; want a ` +
 			`budget name`,
 	} {
@@ -113,7 +115,7 @@ func TestProblems(t *testing.T) {
 		}
 	}
 	if _, err := read(plain, "clients: [{name: new}, {name: web}]"); err == nil ||
-		err.Error() != `b:1:31: clients[1].name: "web" is not allowed: each client once` {
+		err.Error() != `b:1:31: clients[1].name: "web" is repeated: use each client once` {
 		t.Errorf("a client in two files: got %v", err)
 	}
 }

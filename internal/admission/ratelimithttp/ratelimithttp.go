@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/admission/authz"
+	"github.com/leased-io/leased/internal/cluster/errtext"
 )
 
 // quotaExceeded is the problem type of a denial.
@@ -37,7 +38,7 @@ type Problem struct {
 // NewProblem returns a problem that its status describes.
 func NewProblem(status int, code, detail string) Problem {
 	return Problem{Type: "about:blank", Title: http.StatusText(status), Status: status, Code: code,
-		Detail: detail}
+		Detail: errtext.Reword(detail)}
 }
 
 // ProblemOf returns the problem for a decision that is not Allowed.

@@ -33,11 +33,15 @@ func (b *inlineLimit) addTo(r *admission.Request) (err error) {
 	case b.FirstHit && b.Align != "":
 		return errors.New("limit.first_hit: is true, must be false with align")
 	}
-	l := budget.Limit{Kind: b.Kind, Amount: budget.Credits(*b.Amount),
+	l := budget.Limit{Kind: budget.KindNamed(string(b.Kind)), Amount: budget.Credits(*b.Amount),
 		Burst: budget.Credits(b.Burst), Align: b.Align, Zone: b.Zone}
 	if b.Per != "" || b.Align == "" {
 		if l.Per, err = budget.ParsePer(b.Per); err != nil {
-			return fmt.Errorf("limit.per: is %.40q, must be a period such as 30s, 1m or 1d", b.Per)
+			example := "30s, 1m or 1d"
+			if l.Kind == budget.KindSlots {
+				example = "30s, and at most " + budget.FormatPer(budget.MaxSlotPer)
+			}
+			return fmt.Errorf("limit.per: is %.40q, must be a period such as %s", b.Per, example)
 		}
 	}
 	if b.Align != "" || b.Zone != "" {

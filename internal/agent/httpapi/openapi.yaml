@@ -550,7 +550,7 @@ components:
           type: string
           default: UTC
           description: The time zone of `align`. A zone other than UTC extends the name to `NAME/ZONE`.
-        kind: {enum: [window, sliding, bucket, slots], default: window}
+        kind: {enum: [window, sliding, bucket, concurrency, slots], default: window}
         burst: {$ref: "#/components/schemas/Credits"}
         first_hit:
           type: boolean

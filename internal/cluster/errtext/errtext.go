@@ -31,7 +31,8 @@ var (
 		`(must name one of |exactly one of the limits )((?:[^\s"]+/[a-z]+, )+[^\s"]+/[a-z]+)`)
 )
 
-// Reword returns the wording of a message that users see. Most messages are unchanged.
+// Reword returns the wording of a message that users see. Most messages are unchanged, and so
+// is one that was reworded before.
 func Reword(message string) string {
 	switch {
 	case message == reusedID:
@@ -40,7 +41,7 @@ func Reword(message string) string {
 		return duration.ReplaceAllStringFunc(message, shortenDuration)
 	}
 	message = limitList.ReplaceAllStringFunc(message, explainAmbiguous)
-	return burstRange.ReplaceAllStringFunc(message, explainBurst)
+	return rewordFields(burstRange.ReplaceAllStringFunc(message, explainBurst))
 }
 
 // explainAmbiguous explains the names that a list of limits repeats.

@@ -20,7 +20,7 @@ func TestReword(t *testing.T) {
 		{fill(1, 900000), "burst must be at most 573134 at 1 per 1m, but is 900000"},
 		{reusedID, "the id belongs to a different reservation; use a new id"},
 		{"ttl: is 25h0m0s, must be in 1s..24h0m0s", "ttl: is 1d1h, must be in 1s..1d"},
-		{fill(0, 1), ""},
+		{fill(0, 1), "burst: 1 is not allowed; use what 0 per 1m refill in 160ms..400d"},
 		{`key: is "1h0m0s", must be in a..z`, ""},
 	} {
 		if got, want := Reword(tt.message), cmp.Or(tt.want, tt.message); got != want {

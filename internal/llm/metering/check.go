@@ -36,7 +36,7 @@ func drawsOn(status *client.Status, metric string) bool {
 }
 
 func unusedMetricError(budget, metric string) error {
-	return fmt.Errorf("budget %q: no request draws on the metric %q: use a limit of kind slots, or "+
+	return fmt.Errorf("budget %q: no request draws on the metric %q: use kind concurrency, or "+
 		"one of %s", budget, metric, strings.Join(dialect.Metrics(), ", "))
 }
 

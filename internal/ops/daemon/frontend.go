@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"strings"
@@ -54,6 +55,10 @@ func (d *Daemon) listen(ctx context.Context) error {
 			listen = f.listen
 		}
 		l, err := listen(ctx, network, address)
+		if errors.Is(err, syscall.EADDRINUSE) {
+			err = fmt.Errorf("%w: stop the program that listens on %s, or choose another with %s",
+				syscall.EADDRINUSE, f.Address, f.Name)
+		}
 		if err != nil {
 			return &Error{f.Name, err}
 		}

@@ -117,7 +117,7 @@ func TestBadFilesAreRejectedWithLineAndCause(t *testing.T) {
 		{"Title\n\n" + head + "a,gold,\n", `5:2: plan: "gold" is not allowed`},
 		{head + "a,proo,\n", "did you mean pro?"},
 		{head + ",pro,\n", "3:1: key: missing"},
-		{head + "a,,-1\n", `3:3: calls: "-1" is not allowed: a whole number`},
+		{head + "a,,-1\n", `3:3: calls: "-1" is not allowed; use a whole number`},
 		{head + "a,,1.5\n", `3:3: calls: "1.5" is not allowed`},
 		{head + "a,,1.000\n", "ambiguous"},
 		{head + "a,,1,000\n", "3:4: the header has 3 cells and this row has 4"},

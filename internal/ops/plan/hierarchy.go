@@ -87,7 +87,7 @@ func (h *hierarchy) unknownParent(name string) *budget.FieldError {
 	}
 	allowed := "the name of a budget that exists, or is in the files"
 	if meant := spelling.Nearest(name, names); meant != "" {
-		allowed = "did you mean " + meant + "? Want " + allowed
+		allowed = "did you mean " + meant + "? Otherwise use " + allowed
 	}
 	return &budget.FieldError{Field: "parent", Value: fmt.Sprintf("%.40q", name), Allowed: allowed}
 }

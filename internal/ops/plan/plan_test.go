@@ -72,12 +72,11 @@ func TestPlan(t *testing.T) {
 			"Europe/Berlin? Otherwise use the " +
 			"name of a zone ": {file("name: a"), "budgets:\n- {name: b" + limits + "- {name: c, limits: [" +
 			"{metric: z, amount: 1, per: 1h}, {zone: europe/berlin, metric: m, amount: 1, align: day}]}\n"},
-		`f:3:21: budgets[1].parent: "aa" is not allowed: the name of a budget that exists, or is in ` +
-			`the files`: {file("name: a"), file("name: x", "name: b, parent: aa")},
-		`f:2:10: budgets[0].name: "a" is not allowed: a definition compatible with its descendant ` +
-			`budget "b": parent: "a" is not allowed: a budget whose key needs only labels of ""; "{o}" ` +
-			`has o, and budget "b" has none of that ` +
-			`name`: {file("name: b, parent: a", "name: a"), file(`name: a, key: "{o}"`)},
+		`f:3:21: budgets[1].parent: "aa" is neither in the cluster nor in the files: define it, or ` +
+			`correct the name`: {file("name: a"), file("name: x", "name: b, parent: aa")},
+		`f:2:10: budgets[0].name: "a" is not allowed; use a definition compatible with its descendant ` +
+			`budget "b": parent: "a" has the key "{o}", but budget "b" has no key: give it a key with the ` +
+			`same labels`: {file("name: b, parent: a", "name: a"), file(`name: a, key: "{o}"`)},
 		`these budgets are compatible, but cannot be applied in any order: first apply one of them ` +
 			`without a parent: `: {file(`name: b, parent: a, key: "{o}"`, `name: a, key: "{o}"`),
 			file(`name: b, parent: a, key: "{p}"`, `name: a, key: "{p}"`)},

@@ -15,7 +15,7 @@ var (
 		direct.Forbidden: "forbidden", direct.Full: "full"}
 
 	decisionsDesc = prometheus.NewDesc("leased_direct_decisions_total",
-		"Direct decisions made by this node as the leader, by verdict.", []string{"verdict"}, nil)
+		"Central decisions made by this node as the leader, by verdict.", []string{"verdict"}, nil)
 )
 
 // decisions counts direct decisions by verdict. The zero value is ready.

@@ -31,7 +31,7 @@ var (
 	usedDesc = prometheus.NewDesc("leased_limit_used",
 		"Credits counted against a limit: all leased credits, spent or not.", limitLabels, nil)
 	partsDesc = prometheus.NewDesc("leased_limit_parts",
-		"Credits of leased_limit_used that are parts of regional limiters.", limitLabels, nil)
+		"Credits of leased_limit_used that are in regional shares.", limitLabels, nil)
 	outDesc = prometheus.NewDesc("leased_limit_credits_out",
 		"Outstanding credits that lease holders may still spend or return.", limitLabels, nil)
 	creditsDesc = prometheus.NewDesc("leased_limit_credits_total",

@@ -31,7 +31,7 @@ func TestPageOfRegionalLimiters(t *testing.T) {
 		b.picture(fmt.Sprint("regional ", width))
 		text := b.eval("document.body.innerText")
 		for _, want := range []string{"<img src=x>", "autonomy 1 min 59 s", "autonomy at most 9 s",
-			"disconnected, last heard 31 s ago", "20 of 100 calls in any second", "40 in parts"} {
+			"disconnected, last heard 31 s ago", "20 of 100 calls in any second", "40 in regional shares"} {
 			if !strings.Contains(text, want) {
 				t.Errorf("the page lacks %q:\n%s", want, text)
 			}

@@ -52,7 +52,7 @@ func (b *builder) leaseRow(g *lease) []int64 {
 	if g.id == partsID {
 		id = -2 // the page calls it parts
 	} else if g.id >= directleases.FirstID {
-		id = -1 // the page calls it a direct decision
+		id = -1 // the page calls it a central decision
 	}
 	row := []int64{id, int64(b.lane(g.session)), g.window, g.granted, from, to,
 		g.amount, g.admitted, g.returned, int64(how), g.ttl / perMicro, g.life / perMicro,

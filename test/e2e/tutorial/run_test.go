@@ -147,7 +147,7 @@ PATH="$PWD/bin:$PATH"
 cd "$(mktemp -d)"
 leased serve --bootstrap-expect 1 >node.log 2>&1 &
 echo 'budgets: [{name: users, keyed: true, limits: [{metric: requests, amount: 1, per: 1h}]}]' |
-  leased budget apply -f -
+  leased budget apply -f - --timeout 30s
 handler 127.0.0.1:7101 >handler.log 2>&1 &
 until curl -s 127.0.0.1:8081; do kill -0 $!; sleep 0.1; done
 curl -s -H 'Api-Key: ann' 127.0.0.1:8081 | grep hello

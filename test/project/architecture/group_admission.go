@@ -39,7 +39,8 @@ var admissionRows = []Row{
 			"internal/admission/authz"},
 	{Package: "internal/admission/ratelimithttp",
 		Purpose: "encodes a decision as an HTTP status, `RateLimit` headers and a problem document",
-		Imports: "client core/budget internal/admission internal/admission/authz"},
+		Imports: "client core/budget internal/admission internal/admission/authz " +
+			"internal/cluster/errtext"},
 	{Package: "internal/admission/grpcapi",
 		Purpose: "the caller's token and the status codes of the gRPC front ends",
 		Imports: "internal/admission internal/admission/authz"},

@@ -52,8 +52,8 @@ var clientRows = []Row{
 	{Package: "client/internal/rpc",
 		Purpose: "connections to the cluster: leader discovery, retries and streams",
 		Imports: "client/internal/inside client/internal/outage core/budget internal/cluster/certs " +
-			"internal/cluster/direct internal/cluster/keymatch internal/limiter/confirmed lease " +
-			"transport/leasedv1 transport/wire",
+			"internal/cluster/direct internal/cluster/errtext internal/cluster/keymatch " +
+			"internal/limiter/confirmed lease transport/leasedv1 transport/wire",
 		Tests: "client/internal/fake"},
 	{Package: "client/internal/pipeline",
 		Purpose: "sends one session's direct decisions in batches: serials, retries and refunds",

@@ -79,7 +79,7 @@ var commandRows = []Row{
 			"internal/base/money internal/cluster/impact"},
 	{Package: "cmd/leased/internal/display",
 		Purpose: "escapes text for terminals, and prints tables and progress",
-		Imports: "internal/cluster/impact"},
+		Imports: "internal/cluster/errtext internal/cluster/impact"},
 	{Package: "cmd/leased/internal/nodestatus",
 		Purpose: "queries the status of every node",
 		Imports: "client/admin cmd/leased/internal/display internal/base/timetext " +

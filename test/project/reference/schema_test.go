@@ -186,8 +186,9 @@ func limitSchema() object {
 		"metric": text("What the limit counts, such as requests or tokens.",
 			metricPattern, budget.MaxNameLen),
 		"kind": choice("The algorithm: fixed window (window, the default), sliding window (sliding), "+
-			"token bucket (bucket) or concurrency limit (slots).",
-			budget.KindWindow, budget.KindSliding, budget.KindBucket, budget.KindSlots),
+			"token bucket (bucket) or concurrency limit (concurrency, also spelled slots).",
+			budget.KindWindow, budget.KindSliding, budget.KindBucket, budget.ConcurrencyName,
+			budget.KindSlots),
 		"amount": integer("Credits per period, or the number of slots. 0 blocks the limit.",
 			0, int64(budget.MaxAmount)),
 		"per": object{

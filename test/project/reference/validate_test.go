@@ -110,6 +110,7 @@ func TestSchemaAgreesWithParser(t *testing.T) {
 		fileWithLimit("amount: 60, per: 1m, kind: sliding, slots: 60, burst: 5"),
 		fileWithLimit("amount: 60, per: 1m, kind: bucket, burst: 5"),
 		fileWithLimit("amount: 4, per: 30s, kind: slots"),
+		fileWithLimit("amount: 4, per: 30s, kind: concurrency"),
 		fileWithBudget("keyed: yes, mode: leased, degraded: open"),
 		fileWithBudget("degraded: {share: 20}, weights: {m: {input: 1, output: 1_000}}"),
 		fileWithBudget("sharing: {by: team, weights: {a: 3}, guaranteed: {b: 20}, reserved: 0}"),
@@ -187,7 +188,7 @@ func TestSchemaCoversParser(t *testing.T) {
 func parserNames(place string, found map[string][]string) {
 	const probe = "zzzzzz"
 	nameList := regexp.MustCompile(
-		`"` + probe + `"(?:: this field)? is not allowed: (\w+(?:, \w+)*)\n`)
+		`"` + probe + `"(?:: unknown field:| is not allowed;) use one of (\w+(?:, \w+)*)\n`)
 	allowed := func(value string) []string {
 		_, err := budget.Parse(fmt.Appendf(nil, place, value))
 		if m := nameList.FindStringSubmatch(fmt.Sprintln(err)); m != nil {
@@ -196,6 +197,9 @@ func parserNames(place string, found map[string][]string) {
 		return nil
 	}
 	if choices := allowed(probe); choices != nil {
+		if slices.Contains(choices, "concurrency") { // messages omit its older name
+			choices = slices.Sorted(slices.Values(append(choices, "slots")))
+		}
 		found[place+" is"] = choices
 	}
 	for _, shape := range []string{"%s", "[%s]"} {

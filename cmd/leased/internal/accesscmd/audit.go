@@ -122,21 +122,12 @@ func (a *auditCommand) parse(now time.Time) (q admin.AuditQuery, err error) {
 	return q, nil
 }
 
-// parseAuditTime reads a date, a time, or a duration before now. Empty text is the zero time.
+// parseAuditTime is cli.ParseTime, but also accepts an age of 0.
 func parseAuditTime(flag, text string, now time.Time) (time.Time, error) {
-	if text == "" {
-		return time.Time{}, nil
+	if ago, err := budget.ParsePer(text); err == nil && ago == 0 {
+		return now, nil
 	}
-	for _, layout := range []string{time.RFC3339, time.DateTime, time.DateOnly} {
-		if t, err := time.Parse(layout, text); err == nil {
-			return t, nil
-		}
-	}
-	if ago, err := budget.ParsePer(text); err == nil && ago >= 0 {
-		return now.Add(-ago), nil
-	}
-	return time.Time{}, cli.UsageErrorf("%s is %q: it must be a duration such as 24h or 7d, a date "+
-		"such as 2026-01-31, or a time such as 2026-01-31T15:00:00Z", flag, text)
+	return cli.ParseTime(flag, text, now)
 }
 
 // printAudit writes a table with a line for each changed field. It shortens batches of keys unless

@@ -189,7 +189,7 @@ func TestAuditPages(t *testing.T) {
 func TestAuditFlags(t *testing.T) {
 	clitest.Offline(t)
 	for args, want := range map[string]string{
-		"--since yesterday":     `--since is "yesterday": it must be a duration .*`,
+		"--since yesterday":     `--since is "yesterday": it must be a month .*`,
 		"--since 1h --until 2h": `--since is "1h": it must be before --until, "2h"`,
 		"--action budgets":      `--action is "budgets": it must be one of .*budget.create.*`,
 		"--limit -1":            `--limit is -1: .*`,

@@ -100,10 +100,11 @@ func TestApplyInvalidFiles(t *testing.T) {
 	for name, tc := range map[string]struct{ file, want string }{
 		"malformed": {"budgets: [", `nothing was applied: -:2:1: .*`},
 		"limit -1": {"budgets:\n- name: a\n  limits:\n  - {metric: tokens, amount: -1, per: 1m}\n",
-			`nothing was applied: -:4:30: budgets\[0\].limits\[0\].amount: -1 is not allowed: ` +
+			`nothing was applied: -:4:30: budgets\[0\].limits\[0\].amount: -1 is not allowed; use ` +
 				`1..9007199254740992`},
 		"two problems": {"budgets:\n- name: a\n  limits:\n  - {metric: t, amount: 1, per: 60}\n" +
-			"- name: a\n  limits: []\n", `nothing was applied: -:4:.*; -:5:.*`},
+			"- name: a\n  limits: []\n", `nothing was applied:\nleased: -:4:.*\nleased: -:5:.*\nleased: ` +
+			`-:6:.*`},
 		"nothing": {"", `nothing was applied: -: budgets: missing; want 1 or more budgets`},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -177,13 +177,15 @@ func testSetLimit(t *testing.T, _ *testcluster.Cluster) {
 		"--key", "acme", "--clear")
 	for want, args := range map[string][]string{
 		"set-limit requires either an AMOUNT or --clear, but not both": {"llm", "requests"},
-		`amount: "many" is not allowed: 0..9007199254740992`:           {"llm", "requests", "many"},
-		`limit: "requests/week" is not allowed: .*`:                    {"llm", "requests/week", "5"},
-		`limit: "/1m" is not allowed: METRIC.*`:                        {"llm", "/1m", "5"},
+		`amount: "many" is not allowed; use a whole number in 0..9007199254740992`: {"llm",
+			"requests", "many"},
+		`limit: "requests/week" is not allowed.*`: {"llm",
+			"requests/week", "5"},
+		`limit: "/1m" is not allowed; use METRIC.*`: {"llm", "/1m", "5"},
 		`.*limit: "bytes" names 0 limits, must name one of requests/1d/window, tokens/1d/window`: {
 			"llm", "bytes", "5"},
-		`.*key: is "acme", and the budget has no keys`:     {"llm", "requests", "5", "--key", "acme"},
-		`.*burst: 7 is not allowed: only with kind bucket`: {"llm", "requests", "5", "--burst", "7"},
+		`.*key: is "acme", and the budget has no keys`: {"llm", "requests", "5", "--key", "acme"},
+		`.*burst: 7 needs a token bucket: .*`:          {"llm", "requests", "5", "--burst", "7"},
 	} {
 		args = append([]string{"budget", "set-limit"}, args...)
 		leased(t, "", args...).WantError(t, cli.ExitUsage, want)
@@ -256,14 +258,14 @@ func testPatchErrors(t *testing.T, _ *testcluster.Cluster) {
 	leased(t, runtimeBudgets, "budget", "apply", "-f", "-").WantOut(t, ".*")
 	leased(t, "", "budget", "patch", "llm", "--add", "requests/1m=60").WantOut(t, ".*changed\n")
 	for want, args := range map[string][]string{
-		"patch needs --set, --add or --remove":                          nil,
-		`.*"tokens" is not allowed: want LIMIT=AMOUNT, .*`:              {"--set", "tokens"},
-		`.*amount: "-5" is not allowed: .*`:                             {"--set", "tokens=-5"},
-		`.*limit: "bytes" is not allowed: .* limits .*tokens/1d/window`: {"--remove", "bytes"},
-		`.*limit: "requests" is not allowed: .* requests/1m/window, requests/1d.*`: {
+		"patch needs --set, --add or --remove":                        nil,
+		`.*"tokens" is not allowed: want LIMIT=AMOUNT, .*`:            {"--set", "tokens"},
+		`.*amount: "-5" is not allowed.*`:                             {"--set", "tokens=-5"},
+		`.*limit: "bytes" is not allowed.* limits .*tokens/1d/window`: {"--remove", "bytes"},
+		`.*limit: "requests" is not allowed.* requests/1m/window, requests/1d.*`: {
 			"--set", "requests=5"},
-		`.*nothing was changed: .*per: 0s is not allowed.*`:  {"--add", "bytes=5"},
-		`.*nothing was changed: .*burst: 7 is not allowed.*`: {"--set", "tokens=5:7"},
+		`.*nothing was changed: .*per: 0s is not allowed.*`:          {"--add", "bytes=5"},
+		`.*nothing was changed: .*burst: 7 needs a token bucket: .*`: {"--set", "tokens=5:7"},
 	} {
 		args = append([]string{"budget", "patch", "llm"}, args...)
 		leased(t, "", args...).WantError(t, cli.ExitUsage, want)

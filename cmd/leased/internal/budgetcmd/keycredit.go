@@ -146,7 +146,8 @@ func parseCredit(name budget.Selector, metric, text string) (budget.Credits, err
 	if amount > 0 || err != nil && name.Metric != metric {
 		return amount, err
 	}
-	return 0, cli.UsageErrorf("amount: %q is not allowed: 1..%d", text, int64(budget.MaxAmount))
+	return 0, cli.UsageErrorf("amount: %q is not allowed; use a whole number in 1..%d", text,
+		int64(budget.MaxAmount))
 }
 
 // printCredit prints a row for each limit, with a note if the account received less than requested.

@@ -22,7 +22,7 @@ func newKeySet(target *cli.Target) *cobra.Command {
 	edit.change = func(b budget.Budget, k *budget.KeySettings) (err error) {
 		if plan != "" {
 			if k.Plan, err = keycsv.FindPlan(b, plan); err != nil {
-				return cli.UsageErrorf("--plan: %q is not allowed: %w", plan, err)
+				return cli.UsageErrorf("--plan %q: %w", plan, err)
 			}
 		}
 		for _, text := range limits {

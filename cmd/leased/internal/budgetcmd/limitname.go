@@ -132,7 +132,8 @@ func parseAmount(text string) (budget.Credits, error) {
 	}
 	switch {
 	case errors.Is(err, files.ErrAmount), err == nil && (n < 0 || n > budget.MaxAmount):
-		return 0, cli.UsageErrorf("amount: %q is not allowed: 0..%d", text, int64(budget.MaxAmount))
+		return 0, cli.UsageErrorf("amount: %q is not allowed; use a whole number in 0..%d", text,
+			int64(budget.MaxAmount))
 	case err != nil:
 		return 0, cli.UsageErrorf("amount: %q is not allowed: %w", text, err)
 	}

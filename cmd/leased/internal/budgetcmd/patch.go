@@ -263,7 +263,7 @@ func (p *patch) changePlan(b *budget.Budget) error {
 	p.warnings = nil
 	name, findErr := keycsv.FindPlan(*b, p.plan)
 	if findErr != nil && len(p.remove) > 0 {
-		return cli.UsageErrorf("--plan: %q is not allowed: %w", p.plan, findErr)
+		return cli.UsageErrorf("--plan %q: %w", p.plan, findErr)
 	}
 	plan, _ := b.Plan(name)
 	plan = budget.Plan{Name: cmp.Or(name, p.plan), Limits: slices.Clone(plan.Limits)}

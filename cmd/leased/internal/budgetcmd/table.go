@@ -96,7 +96,7 @@ func budgetRows(b admin.BudgetStatus, hasAccount bool) [][]string {
 			used, left = money.Amount(u.Used, u.Limit.Metric), formatLeft(u.Limit, u.Left)
 		}
 		if u.Parts > 0 {
-			used += " (" + money.Amount(u.Parts, u.Limit.Metric) + " in parts)"
+			used += " (" + money.Amount(u.Parts, u.Limit.Metric) + " in regional shares)"
 		}
 		rows[i] = []string{
 			b.Budget.Name, money.Unit(u.Limit.Metric), formatKind(u.Limit),
@@ -171,6 +171,8 @@ func formatKind(l budget.Limit) string {
 			return "bucket"
 		}
 		return "bucket of " + money.Amount(l.Burst, l.Metric)
+	case budget.KindSlots:
+		return budget.ConcurrencyName
 	default:
 		return string(l.Kind)
 	}

@@ -129,7 +129,8 @@ func TestTheCeilingOfRequestAmountsIsNotShown(t *testing.T) {
 func TestPartsAreNotShownAsSpent(t *testing.T) {
 	limit := budget.Limit{Metric: "calls", Kind: budget.KindSliding, Amount: 50, Per: time.Second}
 	b := admin.BudgetStatus{Limits: []admin.LimitUsage{{Limit: limit, Used: 25, Left: 25, Parts: 20}}}
-	if row := budgetRows(b, true)[0]; row[5] != "25 (20 in parts)" || row[7] != "on release" {
+	row := budgetRows(b, true)[0]
+	if row[5] != "25 (20 in regional shares)" || row[7] != "on release" {
 		t.Errorf("got %q", row)
 	}
 	if got := newBudgetView(b, "").Limits[0].Parts; got != 20 {

@@ -4,7 +4,7 @@
 // their defaults, and the messages for invalid usage. It defines no command.
 //
 // A command writes its result to standard output and returns an error instead of printing it. Run
-// prints that error as one line and maps it to an exit code, whose number never changes.
+// prints a line for each problem, and maps the error to an exit code, whose number never changes.
 //
 // Package main calls Run. The command groups (budgetcmd, accesscmd, clustercmd, devcmd, servecmd
 // and toolcmd) build their commands from the rest.
@@ -34,7 +34,7 @@ const (
 // EnvVar documents an environment variable. It is an alias so that tables can omit field names.
 type EnvVar = struct{ Name, Meaning string }
 
-// Run executes one command line and returns its exit code. It prints an error as one line to
+// Run executes one command line and returns its exit code. It prints an error to
 // std.Err. newRoot builds the command tree, given the comma-separated default of --endpoints.
 func Run(
 	ctx context.Context, newRoot func(endpoints string) *cobra.Command, args []string, std Streams,
@@ -51,6 +51,7 @@ func Run(
 	root.SetIn(std.In)
 	root.SetOut(std.Out)
 	root.SetErr(std.Err)
+	ctx = context.WithValue(ctx, stderrKey{}, std.Err)
 	cmd, err := root.ExecuteContextC(context.WithValue(ctx, tokenKey{}, os.Getenv(TokenEnv)))
 	switch {
 	case err == nil:
@@ -65,7 +66,9 @@ func Run(
 	}
 	code := ExitCodeOf(err)
 	if code != ExitBrokenPipe { // Unix programs exit silently after a broken pipe
-		fmt.Fprintf(std.Err, "leased: %s\n", display.OneLine(err))
+		for _, line := range display.ErrorLines(err) {
+			fmt.Fprintf(std.Err, "leased: %s\n", line)
+		}
 	}
 	return code
 }

@@ -40,10 +40,13 @@ func (l *FileList) Args(cmd *cobra.Command, args []string) error {
 
 // InvalidFilesError returns the usage error for input files that failed validation.
 func InvalidFilesError(cmd *cobra.Command, err error) error {
-	if cmd.Name() == "apply" {
-		return UsageErrorf("nothing was applied: %w", err)
+	switch {
+	case cmd.Name() != "apply":
+		return UsageErrorf("%w", err)
+	case strings.Contains(err.Error(), "\n"): // several problems, each on its own line
+		return UsageErrorf("nothing was applied:\n%w", err)
 	}
-	return UsageErrorf("%w", err)
+	return UsageErrorf("nothing was applied: %w", err)
 }
 
 // ReadFile reads at most limit bytes of a file, or of stdin if name is "-".

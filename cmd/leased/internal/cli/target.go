@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -43,7 +42,7 @@ func (t *Target) AddFlags(cmd *cobra.Command, fromEnv string) {
 		"API `addresses` (env "+EndpointsEnv+")")
 	t.AddAuthFlags(flags)
 	t.Timeout = DefaultTimeout
-	DurationFlag(flags, &t.Timeout, "timeout", "time to wait for a response")
+	DurationFlag(flags, &t.Timeout, "timeout", "time to wait for a response; if set, also for startup")
 }
 
 // Call runs f with a client and the timeout. It rewrites connection errors to tell the user what to
@@ -78,13 +77,14 @@ func (t *Target) CallWithin(
 	}
 	var adminToken client.Option
 	t.Endpoints, adminToken = FindAdminToken(TrimAddresses(t.Endpoints))
-	c, err := NewClient(t.Endpoints, append(t.ClientOptions(ctx), adminToken)...)
+	options := append(t.ClientOptions(ctx), adminToken)
+	c, err := NewClient(t.Endpoints, options...)
 	if err != nil {
 		return err
 	}
-	callCtx, done := t.cancelOnTLSFailure(callCtx, c)
+	callCtx, done := t.cancelIfUnreachable(callCtx, c, options)
 	err = f(callCtx, c)
-	timedOut := callCtx.Err() != nil
+	timedOut, cause := callCtx.Err() != nil, context.Cause(callCtx)
 	done()
 	// The command has finished, so an error from closing idle connections is irrelevant.
 	_ = c.Close(callCtx)
@@ -92,7 +92,14 @@ func (t *Target) CallWithin(
 		return Errorf(ExitUnavailable, "no connection to %s: %w",
 			strings.Join(t.Endpoints, ", "), problem)
 	}
+	if errors.Is(cause, errNoNode) &&
+		(errors.Is(err, client.ErrUnavailable) || errors.Is(err, context.Canceled)) {
+		return cause
+	}
 	if errors.Is(err, client.ErrUnavailable) {
+		if noNode := t.probeNodes(ctx, options); noNode != nil {
+			return noNode
+		}
 		why := ": is a majority of the cluster's nodes running?"
 		switch {
 		case ctx.Err() != nil:
@@ -118,37 +125,6 @@ func NewClient(endpoints []string, options ...client.Option) (*client.Client, er
 		return nil, UsageErrorf("%w", err)
 	}
 	return nil, UsageErrorf("--endpoints: %w", err)
-}
-
-// tlsProbeDelay is how long a command waits for a response before it checks whether the TLS
-// handshake fails, in which case retries cannot help.
-const tlsProbeDelay = 300 * time.Millisecond
-
-// cancelOnTLSFailure returns a context that is cancelled early if TLS fails with every endpoint.
-// The caller must call done when the command has finished.
-func (t *Target) cancelOnTLSFailure(
-	ctx context.Context, c *client.Client,
-) (_ context.Context, done func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var probe sync.WaitGroup
-	probe.Add(1)
-	timer := time.AfterFunc(tlsProbeDelay, func() {
-		defer probe.Done()
-		for _, endpoint := range t.Endpoints {
-			_, err := c.Admin().Status(ctx, endpoint)
-			if _, ok := errors.AsType[*certs.Problem](err); !ok {
-				return
-			}
-		}
-		cancel()
-	})
-	return ctx, func() {
-		if timer.Stop() {
-			probe.Done()
-		}
-		cancel()
-		probe.Wait()
-	}
 }
 
 // TrimAddresses removes the spaces around addresses, as in "a:1, b:1".

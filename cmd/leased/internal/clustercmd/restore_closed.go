@@ -96,6 +96,6 @@ func printClosedLimits(out io.Writer, closed []closedLimit, now time.Time) error
 	}
 	return cli.PrintLines(out, "",
 		"A budget that you create now waits too, because the old cluster may have had it. To open one",
-		"budget, run 'leased cluster resume --budget NAME'. To open all long limits with the backup's",
-		"usage, as --resume-usage does, run 'leased cluster resume'.")
+		"budget, run 'leased cluster resume --budget NAME'. To open all limits of 2m or longer with",
+		"the backup's usage, as --resume-usage does, run 'leased cluster resume'.")
 }

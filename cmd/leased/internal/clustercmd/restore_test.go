@@ -178,7 +178,7 @@ func TestResumeAfterInterruptedRestore(t *testing.T) {
 		wantDoctor("keeps 2 limits closed")
 		leased(t, "", "cluster", "resume").WantOut(t, "resumed 2 limits"+twiceTable)
 		leased(t, "", "cluster", "resume").WantOut(t, ".* resumed before: nothing changed\n")
-		wantDoctor("no long limit is closed")
+		wantDoctor("no limit of 2m or longer is closed")
 		wantQuotasResumed(t)
 	})
 }

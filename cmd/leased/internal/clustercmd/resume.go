@@ -79,7 +79,7 @@ func resume(ctx context.Context, c *admin.Client, only string, dryRun bool, out 
 		}
 	}
 	if r.Resumed {
-		err = cli.PrintLines(out, "the long limits were resumed before: nothing changed")
+		err = cli.PrintLines(out, "the limits were resumed before: nothing changed")
 	} else {
 		err = printResumed(out, "resumed", r.Closed)
 	}

@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/term"
+
+	"github.com/leased-io/leased/internal/cluster/errtext"
 )
 
 // File is a stream with a file descriptor.
@@ -52,15 +55,23 @@ func (w EscapeWriter) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// OneLine formats an error as one line. Joined errors are separated by semicolons.
-func OneLine(err error) string {
+// grpcWrapping matches the text that gRPC puts around the cause of an error.
+var grpcWrapping = regexp.MustCompile(`rpc error: code = \w+ desc = |` +
+	`connection error: desc = "(?:transport: )?(?:Error while dialing: )?((?:[^"\\]|\\.)*)"`)
+
+// ErrorLines formats an error for users, with one line for each problem.
+func ErrorLines(err error) []string {
 	text := strings.ReplaceAll(err.Error(), "leased: ", "") // the client's prefix; a line has its own
+	text = errtext.Reword(grpcWrapping.ReplaceAllString(text, "$1"))
 	lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
 	for i := range lines {
-		lines[i] = strings.TrimSpace(lines[i])
+		lines[i] = Escape(strings.TrimSpace(lines[i]))
 	}
-	return Escape(strings.Join(lines, "; "))
+	return lines
 }
+
+// OneLine formats an error as one line. Its problems are separated by semicolons.
+func OneLine(err error) string { return strings.Join(ErrorLines(err), "; ") }
 
 // Count returns a number with its noun, such as "1 budget" or "2 budgets".
 func Count(n int, noun string) string {

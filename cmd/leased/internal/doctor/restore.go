@@ -43,7 +43,7 @@ func judgeRestore(r admin.Recovery) []Check {
 			fmt.Sprintf("the restore of backup %.12s is not complete, so no limit grants", r.Backup),
 			"wait for 'leased cluster restore', or run it again if it was interrupted")}
 	case len(r.Closed) == 0:
-		return []Check{passed("restore", "no long limit is closed by the restore")}
+		return []Check{passed("restore", "no limit of 2m or longer is closed by the restore")}
 	}
 	var names []string
 	longest := time.Duration(0)

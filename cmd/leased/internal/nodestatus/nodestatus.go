@@ -210,7 +210,7 @@ func (n Node) Cause() string {
 		return "the node is running, but belongs to another cluster"
 	}
 	if i := strings.LastIndex(n.Error, "dial tcp "); i >= 0 {
-		return strings.TrimSuffix(n.Error[i:], `"`)
+		return n.Error[i:]
 	}
 	return n.Error
 }

@@ -90,7 +90,8 @@ func TestAgent(t *testing.T) {
 	wantNodeVersion(t, a.Addrs[1])
 	api.want(200, checkA)
 	api.want(429, checkA)
-	leased(t, "", args...).WantError(t, cli.ExitFailed, "--http-listen: .*address already in use")
+	leased(t, "", args...).WantError(t, cli.ExitFailed,
+		"--http-listen: address already in use: .* choose another with --http-listen")
 	a.Stop(t)
 	if _, err := os.Lstat("s"); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the socket is left behind: %v", err)

@@ -43,7 +43,7 @@ func TestAgentRejectsBadFlags(t *testing.T) {
 	clitest.WriteFile(t, "bad.yaml", []byte("budgets:\n- {name: a, limit: []}\n"))
 	const tls = "GRPC_SERVER_USE_TLS=1 GRPC_SERVER_TLS_CERT=c "
 	for line, want := range map[string]string{
-		"agent -f bad.yaml":                    "bad.yaml:2:",
+		"agent -f bad.yaml":                    "1m}]\nleased: bad.yaml:2:13: ",
 		"agent -f none.yaml":                   "none.yaml: no such file",
 		"agent --http-listen 8080":             `--http-listen is "8080": want host:port or unix:PATH`,
 		"agent --listen unix:":                 `--listen is "unix:"`,

@@ -11,7 +11,6 @@ import (
 	"net/url"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -250,11 +249,6 @@ func (f *gatewayFlags) run(ctx context.Context, cfg daemon.Config, out io.Writer
 		defer reloader.Close()
 	}
 	d, err := daemon.Start(ctx, cfg)
-	if e, ok := errors.AsType[*daemon.Error](err); ok && e.Op == "--listen" &&
-		errors.Is(e, syscall.EADDRINUSE) {
-		return cli.Errorf(cli.ExitFailed,
-			"--listen: %s is in use by another program, perhaps a gateway: choose another port", f.listen)
-	}
 	if err != nil {
 		return err
 	}

@@ -243,7 +243,7 @@ func (g *gatewayFile) checkMetric(b budget.Budget, l budget.Limit) error {
 	case l.Metric == dialect.Microdollars && g.cfg.Prices == nil:
 		return fmt.Errorf("budget %q limits %s, which requires a price file", b.Name, l.Metric)
 	case l.Kind != budget.KindSlots && !weighted && !slices.Contains(dialect.Metrics(), l.Metric):
-		return fmt.Errorf("budget %q: no request uses the metric %q: use a limit of kind slots, or one "+
+		return fmt.Errorf("budget %q: no request uses the metric %q: use kind concurrency, or one "+
 			"of %s", b.Name, l.Metric, strings.Join(dialect.Metrics(), ", "))
 	}
 	return nil

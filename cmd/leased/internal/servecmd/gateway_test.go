@@ -39,7 +39,7 @@ func TestGatewayFlags(t *testing.T) {
 		{nil, "--upstream is required.*"},
 		{[]string{"--upstream=api.openai.com"}, `--upstream is "api.openai.com": want a URL.*`},
 		{[]string{up, "--provider=x"}, `--provider: unknown provider "x", must be one of: anthropic.*`},
-		{[]string{up, "--each=team"}, `--each: "team" is not allowed: key, model or header:NAME`},
+		{[]string{up, "--each=team"}, `--each: "team" is not allowed; use key, model or header:NAME`},
 		{[]string{up, "--rpm=-1"}, "--rpm is -1: it must be above 0.*"},
 		{[]string{up, "--regional", "--rpm=5"}, "--regional cannot be combined with --rpm .*"},
 		{[]string{up, "--tpm=0"}, "--tpm is 0: it must be above 0.*"}, // 0 differs from an unset flag
@@ -73,7 +73,7 @@ func TestGatewayPortInUse(t *testing.T) {
 	got := leased(t, "", "gateway", "--upstream=http://127.0.0.1:1", "--data-dir="+dir,
 		"--listen="+taken.Addr().String())
 	got.WantError(t, cli.ExitFailed,
-		`--listen: 127.0.0.1:\d+ is in use by another program, perhaps a gateway.*`)
+		`--listen: address already in use: .* 127.0.0.1:\d+, or choose another with --listen`)
 	if _, err := os.Stat(dir); err == nil {
 		t.Error("the gateway created its data directory")
 	}

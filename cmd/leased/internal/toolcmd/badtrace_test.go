@@ -42,7 +42,7 @@ var brokenLines = map[string]struct{ text, want string }{
 		`field "at" is 9223372036854775808, want .*`},
 	"a second header": {`{"kind":"header","at":1}` + "\n", `a second header`},
 	"an empty gap":    {`{"kind":"gap","at":1}` + "\n", `a gap of 0 events; .*`},
-	"a node's event":  {`{"kind":"roll","at":1}` + "\n", `.* does not belong in a fleet file`},
+	"a node's event":  {`{"kind":"roll","at":1}` + "\n", `.* does not belong in a client trace`},
 	"a long line": {`{"kind":"drop","at":1,"key":"` + strings.Repeat("x", trace.MaxLine) + "\"}\n",
 		`a line of more than 16384 bytes`},
 }

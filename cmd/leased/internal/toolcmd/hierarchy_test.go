@@ -59,7 +59,7 @@ func testHierarchy(t *testing.T) {
 func spendHierarchy(ctx context.Context, _ *testing.T, c *client.Client) error {
 	missingLabels := client.WithLabels(map[string]string{"org": "acme"})
 	if _, err := c.Limiter(ctx, "app", missingLabels); err == nil ||
-		!errors.Is(err, client.ErrInvalid) || !strings.Contains(err.Error(), "labels.team: nothing") {
+		!errors.Is(err, client.ErrInvalid) || !strings.Contains(err.Error(), "labels.team: is missing") {
 		return fmt.Errorf("got %w for a limiter without a label", err)
 	}
 	var g errgroup.Group
@@ -115,7 +115,7 @@ func checkHierarchyErrors(t *testing.T) {
 		`nothing was applied: -:10:11: budgets\[1\].parent: "orgs" is not allowed: `+
 			`did you mean org\? .*`)
 	leased(t, "", "budget", "get", "app", "--label", "org=acme").WantError(t, cli.ExitUsage,
-		`.*labels.team: nothing is not allowed.*`)
+		`.*labels.team: is missing.*`)
 	leased(t, "", "budget", "get", "app", "--label", "org").WantError(t, cli.ExitUsage,
 		`invalid argument "org" for "--label" flag: want NAME=VALUE, with each name at most once.*`)
 	leased(t, "", "budget", "get", "app", "--label", "org=a", "--key", "b").

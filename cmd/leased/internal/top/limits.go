@@ -124,7 +124,7 @@ func limitLine(l overview.Limit, all []overview.Limit, columns limitColumns) lin
 		name = "(shadow) " + name // first, because a long name is truncated
 	}
 	if l.Parts > 0 {
-		name += " (" + formatAmount(l.Parts, l.Metric) + " in parts)"
+		name += " (" + formatAmount(l.Parts, l.Metric) + " in shares)"
 	}
 	return line{style: style, text: columns.row(name, text, bar, share, amount, ends)}
 }

@@ -13,7 +13,7 @@ import (
 const (
 	// timesWidth is the width of the columns AUTONOMY and HEARD, and of the padding before them.
 	timesWidth = 21
-	// partsWidth is reserved for the column PARTS, if the names still get namesWidth.
+	// partsWidth is reserved for the column SHARE, if the names still get namesWidth.
 	partsWidth = 16
 )
 
@@ -23,7 +23,7 @@ func regionalLines(d *overview.Document, width, n int) []line {
 		return nil
 	}
 	rows := [][5]string{
-		{fmt.Sprintf("REGIONAL (%d total)", d.Total.Regional), "CLIENT", "AUTONOMY", "HEARD", "PARTS"}}
+		{fmt.Sprintf("REGIONAL (%d total)", d.Total.Regional), "CLIENT", "AUTONOMY", "HEARD", "SHARE"}}
 	styles := []style{styleDim}
 	for _, r := range d.Regional[:n] {
 		autonomy := timetext.Format(time.Duration(r.AutonomyMS/1000) * time.Second)

@@ -21,7 +21,7 @@ func TestRegionalLimiters(t *testing.T) {
 	d.Limits[0].Parts, d.Regional[1].UpperBound = 20, true
 	d.Denials = slices.Repeat(d.Denials, 3)
 	text := strings.Join(Lines(d), "\n")
-	for _, want := range []string{"REGIONAL (30 total)", "(20 in parts)", "<=1m 59s",
+	for _, want := range []string{"REGIONAL (30 total)", "(20 in shares)", "<=1m 59s",
 		"1m 59s  31s ago  20/50 requests per minute"} {
 		if !strings.Contains(text, want) || strings.Contains(text, "\x1b") {
 			t.Errorf("want %q and no escape sequence in %q", want, text)

@@ -111,7 +111,7 @@ function drawLimits() {
     const limit = l.amount === BY_REQUEST ? "the request's amount" : amountOf(l.amount, l.metric);
     say(amount, l.blocked ? "blocked" : idle ? limit + " for each key" :
       amountOf(l.used, l.metric) + " of " + limit +
-      (l.parts ? "\n(" + amountOf(l.parts, l.metric) + " in parts)" : ""));
+      (l.parts ? "\n(" + amountOf(l.parts, l.metric) + " in regional shares)" : ""));
     say(ends, idle ? "none in use" : l.blocked || l.ends_in_ms === undefined ? "" :
       "resets in " + span(l.ends_in_ms));
   }, D.scanning ? "Scanning keys…" :

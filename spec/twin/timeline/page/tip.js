@@ -113,7 +113,7 @@ function partsLines(l) {
 }
 
 function leaseLines(l) {
-  const lines = [(l.id < 0 ? "direct decision" : "lease " + l.id) + ", window " + l.window,
+  const lines = [(l.id < 0 ? "central decision" : "lease " + l.id) + ", window " + l.window,
     "amount\t" + num(l.amount),
     "admitted\t" + num(l.admitted) + " in " + num(l.admissions) +
       (l.admissions === 1 ? " admission, " : " admissions, ") + percent(l.admitted, l.amount),

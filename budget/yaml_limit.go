@@ -1,0 +1,103 @@
+package budget
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/leased-io/leased/budget/yamlfile"
+	"github.com/leased-io/leased/core/budget"
+)
+
+var limitFieldNames = []string{"metric", "kind", "amount", "per", "slots", "burst", "align",
+	"zone", "first_hit"}
+
+// limit reads one limit. A field that cannot be read is zero in it.
+func (r *fileReader) limit(n *yaml.Node, path string) (Limit, yamlfile.Fields) {
+	f, ok := r.Mapping(n, path, limitFieldNames...)
+	if !ok {
+		return Limit{}, f
+	}
+	l := Limit{
+		Metric: r.Text(f, "metric", true),
+		Kind:   r.kind(f),
+		Amount: r.amount(f, "amount", budget.AllowedAmount),
+		Align: yamlfile.Choice(r.Reader, f, "align", AlignMinute, AlignHour, AlignDay, AlignWeek,
+			AlignMonth),
+		Zone:     r.Text(f, "zone", false),
+		FirstHit: r.Boolean(f, "first_hit"),
+	}
+	// The alignment implies the period. If the file has one too, they must agree.
+	_, aligned := f.Values["align"]
+	_, hasPer := f.Values["per"]
+	switch {
+	case l.Kind == KindSlots && !aligned:
+		l.Per = r.slotPer(f)
+	case hasPer || !aligned:
+		l.Per = r.per(f, "per")
+	case l.Align == "":
+		l.Per, l.Zone = time.Hour, "" // nothing more is told of an alignment that was refused
+	case l.FirstHit || l.Kind != "" && l.Kind != KindWindow:
+		l.Per = time.Minute // align is rejected, which must not also report a period of 0
+	}
+	if l.Zone != "" && !aligned && hasPer && (l.Kind == "" || l.Kind == KindWindow) {
+		r.adviseAlign(f, l)
+	}
+	l.Slots = int(r.optional(f, "slots", budget.AllowedSlots))
+	l.Burst = r.optional(f, "burst", budget.AllowedBurst)
+	if _, set := f.Values["kind"]; set && l.Kind == "" {
+		l.Slots = 0 // whether it is valid depends on the kind, which was rejected
+	}
+	return l.ZeroBlocks(), f
+}
+
+// kind reads the kind of a limit. Messages list concurrency instead of its older name, slots.
+func (r *fileReader) kind(f yamlfile.Fields) Kind {
+	if n, ok := f.Values["kind"]; ok && yamlfile.IsText(n) && Kind(n.Value) == KindSlots {
+		return KindSlots
+	}
+	name := yamlfile.Choice(r.Reader, f, "kind", KindWindow, KindSliding, KindBucket,
+		budget.ConcurrencyName)
+	return budget.KindNamed(string(name))
+}
+
+// slotPer reads the period of a concurrency limit, whose range is narrower than that of others.
+func (r *fileReader) slotPer(f yamlfile.Fields) time.Duration {
+	allowed := fmt.Sprintf("%s..%s, such as 30s: the time for which a crashed process keeps its "+
+		"slots", FormatPer(budget.MinSlotPer), FormatPer(budget.MaxSlotPer))
+	before := len(r.Problems)
+	per := r.duration(f, "per", allowed)
+	if len(r.Problems) == before && (per < budget.MinSlotPer || per > budget.MaxSlotPer) {
+		r.Refuse(f.PosOf("per"), f.At("per"), yamlfile.Shown(f.Values["per"]), allowed)
+	}
+	return per
+}
+
+// adviseAlign rejects a zone without align, and names the calendar unit that is closest to per.
+func (r *fileReader) adviseAlign(f yamlfile.Fields, l Limit) {
+	unit := AlignDay
+	for _, a := range [...]Align{AlignMinute, AlignHour, AlignDay, AlignWeek, AlignMonth} {
+		if l.Per > 0 && (nominalPeriod(a)-l.Per).Abs() < (nominalPeriod(unit)-l.Per).Abs() {
+			unit = a
+		}
+	}
+	r.Advise(f.PosOf("zone"),
+		FieldError{Field: f.At("zone"), Value: budget.Quote(l.Zone), Allowed: "only with align"},
+		fmt.Sprintf(`zone needs align: replace "per: %.40s" with "align: %s"`,
+			strings.TrimSpace(f.Values["per"].Value), unit))
+}
+
+// fieldHomes says where each field of a budget or a limit belongs.
+func fieldHomes() map[string]string {
+	homes := map[string]string{}
+	for _, name := range limitFieldNames {
+		homes[name] = "into an item of limits"
+	}
+	for _, name := range budgetFieldNames {
+		homes[name] = "to the budget, beside name and limits"
+	}
+	homes["name"], homes["limits"] = "into an item of budgets", "into an item of budgets"
+	return homes
+}
