@@ -109,20 +109,10 @@ func (l *limit) priorBound(key string) int64 {
 func (l *limit) partsBound() int64 { return l.leaseBound("") + max(0, -l.kind.left("")) }
 
 // amountOf returns the amount of key: that of its override or plan, or else the limit's.
-func (l *limit) amountOf(key string) int64 {
-	if a, _ := l.amountsOf(key); a.amount > 0 {
-		return a.amount
-	}
-	return l.amount
-}
+func (l *limit) amountOf(key string) int64 { return l.sizeOf(key).amount }
 
 // burstOf is amountOf for the size of key's bucket.
-func (l *limit) burstOf(key string) int64 {
-	if a, _ := l.amountsOf(key); a.amount > 0 {
-		return a.burst
-	}
-	return l.burst
-}
+func (l *limit) burstOf(key string) int64 { return l.sizeOf(key).burst }
 
 // credited returns what key may be granted beyond its amount now.
 func (l *limit) credited(key string) int64 { return l.creditedAfter(key, l.m.T) }

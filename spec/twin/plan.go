@@ -40,11 +40,20 @@ type override struct {
 	set, per int64
 }
 
-// amountsOf returns what key has of l instead of the limit's amount, if anything.
-func (l *limit) amountsOf(key string) (keyAmount, bool) {
-	if own, has := l.own[l.overriddenBy(key)]; has {
-		return own.keyAmount, true
+// sizeOf returns the amount and burst of key. An amount of 0 blocks the key without resizing it, so
+// a key with an override of 0 keeps the size of its plan.
+func (l *limit) sizeOf(key string) keyAmount {
+	if own := l.own[l.overriddenBy(key)]; own.amount > 0 {
+		return own.keyAmount
 	}
+	if a, _ := l.planOf(key); a.amount > 0 {
+		return a
+	}
+	return keyAmount{l.amount, l.burst}
+}
+
+// planOf returns the amount that key's plan sets for l, if any.
+func (l *limit) planOf(key string) (keyAmount, bool) {
 	if len(l.plans) == 0 {
 		return keyAmount{}, false
 	}
@@ -62,7 +71,7 @@ func (l *limit) blocks(key string) bool {
 	if own, has := l.own[l.overriddenBy(key)]; has {
 		return own.amount == 0
 	}
-	if a, has := l.amountsOf(key); has {
+	if a, has := l.planOf(key); has {
 		return a.amount == 0 || l.blocked && l.lapses[""] > 0
 	}
 	return l.blocked

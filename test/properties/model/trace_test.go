@@ -93,6 +93,16 @@ func TestTraceOfReturnToABucketBelowItsParts(t *testing.T) {
 	}
 }
 
+// A key on a plan got an override of 0. The trace checker shrank its bucket to the limit's burst
+// while a lease was outstanding, but a blocked key keeps the size of its plan.
+func TestTraceOfBlockedKeyWithPlan(t *testing.T) {
+	s := must(parse("put keys=plain kind=bucket plans=both\nassign\nWaitCost n=3\nblock\n" +
+		"clear-key\nDecideCost n=3"))
+	if r := playTraced(t, s); r.Property != "" {
+		t.Error(r.Message)
+	}
+}
+
 // generateDirect returns the script of a seed, changed so that most calls are direct decisions. The
 // operator's actions, the failures and every fourth call stay as they are.
 func generateDirect(seed uint64) script {
