@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
@@ -18,25 +19,32 @@ import (
 // change runs a command of a client on a budget, or on the access policy if the name is empty. The
 // audit log must get a record if and only if the command has changed something.
 func (w *world) change(name, as string, do func(context.Context) (changed bool, _ error)) error {
-	latest := func() (r admin.AuditRecord) {
-		records, err := w.operator().Audit(w.t.Context(), admin.AuditQuery{Budget: name, Limit: 1})
-		if w.check(err); len(records) > 0 {
-			r = records[0]
-		}
-		return r
-	}
-	before, changed := latest(), false
+	before, changed := w.latestRecord(name), false
 	err := w.command(func(ctx context.Context) (err error) {
 		changed, err = do(ctx)
 		return err
 	})
-	after := latest()
+	after := w.latestRecord(name)
 	if recorded := after.ID != before.ID; recorded != changed && (changed || name != "") ||
 		changed && after.Client != as {
 		w.violate("audit", nil, "%s changed something: %t, but the latest record was %d and is %+v",
 			as, changed, before.ID, after)
 	}
 	return err
+}
+
+// latestRecord returns the latest audit record of a budget, or of anything if the name is empty. It
+// skips the records of inline budgets, which a pending call may create at any time.
+func (w *world) latestRecord(name string) admin.AuditRecord {
+	const limit = 16 // more than the inline budgets that are created during one command
+	records, err := w.operator().Audit(w.t.Context(), admin.AuditQuery{Budget: name, Limit: limit})
+	w.check(err)
+	for _, r := range records {
+		if r.Budget == name || !strings.HasPrefix(r.Budget, inlineNamespace+"/") {
+			return r
+		}
+	}
+	return admin.AuditRecord{}
 }
 
 // series names the usage of one key and metric.
@@ -105,7 +113,8 @@ func (w *world) checkUsage(step) {
 	w.sleep(0)
 	for _, r := range w.admitted {
 		if r.reservation != nil && !r.settled {
-			_ = r.reservation.Settle(r.settle(r.n)) // fails if it has expired, at the same cost
+			r.settle(r.n)
+			_ = r.reservation.Settle(r.cost) // fails if it has expired, at the same cost
 		}
 	}
 	w.readUsage(true)
