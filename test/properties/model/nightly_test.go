@@ -10,7 +10,10 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -36,8 +39,8 @@ const (
 
 var digits = regexp.MustCompile(`\d+[sm]?`)
 
-// TestNightly plays many scripts, each in a child process so that it survives panics. It shrinks
-// and reports the first failure of each kind.
+// TestNightly plays many scripts, each in a child process so that it survives panics. It reports
+// failures in the order of their seeds, and shrinks the first of each kind.
 func TestNightly(t *testing.T) {
 	if text, ok := os.LookupEnv(scriptEnv); ok {
 		fmt.Printf("%s%s\n", resultPrefix, must(json.Marshal(playTraced(t, must(parse(text))))))
@@ -71,9 +74,10 @@ func search(t *testing.T, n uint64, generate func(seed uint64) script) {
 	reported := map[string]bool{}
 	var failed []uint64
 	exact, served := 0, 0
-	for seed := range testseed.Range(t, n) {
-		s := generate(seed)
-		r := playInChild(t, s)
+	var pause sync.RWMutex // shrinking has a deadline, so it does not compete for the CPU
+	seeds := slices.Collect(testseed.Range(t, n))
+	for i, played := range playSeeds(t, seeds, generate, &pause) {
+		seed, r := seeds[i], <-played
 		if exact, served = exact+r.Exact, served+r.Served; r.Property == "" {
 			continue
 		}
@@ -82,17 +86,44 @@ func search(t *testing.T, n uint64, generate func(seed uint64) script) {
 		kind := fmt.Sprintf("%s %.30s", r.Property, digits.ReplaceAllString(r.Message, ""))
 		if !reported[kind] {
 			reported[kind] = true
+			pause.Lock()
 			deadline := time.Now().Add(shrinkTimeout)
-			t.Error(report(t, seed, s, r, func(t *testing.T, s script) result {
+			t.Error(report(t, seed, generate(seed), r, func(t *testing.T, s script) result {
 				if r.Property == "hang" || time.Now().After(deadline) {
 					return result{}
 				}
 				return playInChild(t, s)
 			}))
+			pause.Unlock()
 		}
 	}
 	t.Logf("%d of %d scripts failed: %v; the lower bound applied to %d requests, and "+
 		"%d had to be served after an edit", len(failed), n, failed, exact, served)
+}
+
+// playSeeds plays the scripts of the seeds in GOMAXPROCS child processes at a time, and returns a
+// channel for each result. No child starts while pause is locked.
+func playSeeds(
+	t *testing.T, seeds []uint64, generate func(seed uint64) script, pause *sync.RWMutex,
+) []chan result {
+	queue, results := make(chan int, len(seeds)), make([]chan result, len(seeds))
+	for i := range seeds {
+		results[i] = make(chan result, 1)
+		queue <- i
+	}
+	close(queue)
+	var workers sync.WaitGroup
+	t.Cleanup(workers.Wait)
+	for range runtime.GOMAXPROCS(0) {
+		workers.Go(func() {
+			for i := range queue {
+				pause.RLock()
+				results[i] <- playInChild(t, generate(seeds[i]))
+				pause.RUnlock()
+			}
+		})
+	}
+	return results
 }
 
 func playInChild(t *testing.T, s script) (r result) {
@@ -103,10 +134,9 @@ func playInChild(t *testing.T, s script) (r result) {
 	child.Env = append(os.Environ(), scriptEnv+"="+s.String())
 	out, err := child.CombinedOutput()
 	if _, encoded, ok := strings.Cut(string(out), resultPrefix); ok && err == nil {
-		if err := json.NewDecoder(strings.NewReader(encoded)).Decode(&r); err != nil {
-			t.Fatal(err)
+		if err = json.NewDecoder(strings.NewReader(encoded)).Decode(&r); err == nil {
+			return r
 		}
-		return r
 	}
 	r.Property, r.Message, r.Transcript = "crash", fmt.Sprintf("%v\n%.3000s", err, out), s.String()
 	if _, trace, ok := strings.Cut(string(out), "panic: "); ok {
