@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,5 +107,5 @@ func (t *Target) probeNodes(ctx context.Context, options []client.Option) error 
 	}
 	slices.Sort(causes)
 	return Errorf(ExitUnavailable, "%w at %s (%s): %s", errNoNode, strings.Join(t.Endpoints, ", "),
-		strings.Join(slices.Compact(causes), ", "), startHint)
+		strings.Join(slices.Compact(causes), ", "), cmp.Or(standaloneHint(ctx), startHint))
 }

@@ -98,7 +98,7 @@ previous configuration if they are invalid.`,
 	flags.IntVar(&admission.MaxDeclaredBudgets, "max-declared-budgets", admission.MaxDeclaredBudgets,
 		"let callers declare budgets until the cluster has `n`; 0 allows no changes")
 	f.local.addFlags(flags)
-	f.addFlags(flags, endpoints, "leased-agent")
+	f.addFlags(flags, endpoints, cli.AgentDataDir)
 	return cmd
 }
 
@@ -221,6 +221,7 @@ func (f *agentFlags) serve(cmd *cobra.Command, a *agent.Agent) error {
 		return err
 	}
 	if cfg.Node != nil {
+		defer cli.PublishAddress(cfg.Node.DataDir, d.Node().APIAddr())()
 		d.WaitForUpgrade(ctx) // without files, the start has not waited for the embedded node
 	}
 	printAgentReady(cmd.OutOrStdout(), d, f.cfg.Listeners)

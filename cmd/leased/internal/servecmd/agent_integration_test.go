@@ -210,3 +210,24 @@ func TestAgentTLSFlags(t *testing.T) {
 	apiCaller{t: t, tls: callerTLS(t, "pki/n1", "")}.want(0, inline)
 	apiCaller{t: t, tls: callerTLS(t, "pki/n1", "pki/client")}.want(200, inline)
 }
+
+// The port of an embedded node is random, and a command did not say where to find it.
+func TestCommandsNameAStandaloneProcess(t *testing.T) {
+	t.Chdir(t.TempDir())
+	switchUser(t)
+	clitest.WriteFile(t, "b.yaml", []byte(oneRequest))
+	a := program.Start(t, agentReady, "agent", "-f", "b.yaml", "--http-listen", "unix:s")
+	g := startStandalone(t, cli.GatewayDataDir)
+	other := startStandalone(t, "other")
+	other.Stop(t) // the commands now have an endpoint without a node
+	want := func(hint string) {
+		t.Helper()
+		leased(t, "", "budget", "list").WantError(t, cli.ExitUnavailable, "no node is running.*: "+hint)
+	}
+	want("for the standalone gateway in leased-gateway, pass --endpoints " + g.Addrs[0])
+	g.Stop(t)
+	want("for the standalone agent in leased-agent, pass --endpoints " + a.Addrs[1])
+	a.Stop(t)
+	cli.PublishAddress(cli.AgentDataDir, a.Addrs[1]) // as a killed agent leaves it
+	want("start one .*")
+}

@@ -252,6 +252,9 @@ func (f *gatewayFlags) run(ctx context.Context, cfg daemon.Config, out io.Writer
 	if err != nil {
 		return err
 	}
+	if cfg.Node != nil {
+		defer cli.PublishAddress(cfg.Node.DataDir, d.Node().APIAddr())()
+	}
 	endpoints := strings.Join(d.Endpoints(), ",")
 	if f.file == nil {
 		fmt.Fprintf(out, "leased: gateway is ready: %s://%s passes on to %s, budget %s is at %s\n",

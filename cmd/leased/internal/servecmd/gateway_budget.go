@@ -33,7 +33,7 @@ func (b *gatewayBudget) addFlags(flags *pflag.FlagSet, fromEnv string) {
 	flags.Int64Var(&b.tpm, "tpm", 0,
 		"`tokens` per minute (without --rpm and --tpm: the existing limits)")
 	flags.StringVar(&b.name, "budget", "llm", "`name` of the budget")
-	b.addClusterFlags(flags, fromEnv, "leased-gateway")
+	b.addClusterFlags(flags, fromEnv, cli.GatewayDataDir)
 	flags.BoolVar(&b.nodeAuth, "node-auth", true,
 		"restrict the embedded node to this user, with a token that commands find by themselves")
 }
