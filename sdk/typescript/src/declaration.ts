@@ -14,8 +14,8 @@ export interface Limit {
   align?: "minute" | "hour" | "day" | "week" | "month";
   /** The time zone of `align`, such as `Europe/Berlin`. UTC by default. */
   zone?: string;
-  /** `window` by default. */
-  kind?: "window" | "sliding" | "bucket" | "slots";
+  /** `window` by default. `slots` is the older name of `concurrency`. */
+  kind?: "window" | "sliding" | "bucket" | "concurrency" | "slots";
   /** The most credits that can be used at once, which smooths the traffic. */
   burst?: number;
 }
@@ -101,7 +101,7 @@ export function wireLimit(field: string, limit: Limit): WireLimit {
     metric: limit.metric ?? "requests",
     amount: checkInteger(`${field}.amount`, limit.amount, 0),
     per: `${checkInteger(`${field}.perMs`, periodOf(field, limit), 10)}ms`,
-    kind: limit.kind,
+    kind: limit.kind === "concurrency" ? "slots" : limit.kind, // which every agent knows
     burst: limit.burst === undefined ? undefined : checkInteger(`${field}.burst`, limit.burst, 1),
     align: limit.align,
     zone: limit.zone,

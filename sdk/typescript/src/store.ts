@@ -17,7 +17,7 @@ export interface StoreOptions {
   /** With `name`, the client. The default is `new Client()`. */
   client?: Client;
   /** With `name`, the algorithm. By default a `window` that starts at a key's first hit. */
-  kind?: Exclude<Limit["kind"], "slots">;
+  kind?: Exclude<Limit["kind"], "concurrency" | "slots">;
   /** Instead of `name`, a keyed budget, whose limits apply instead of the middleware's. */
   budget?: Budget;
 }

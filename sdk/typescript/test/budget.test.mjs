@@ -129,6 +129,13 @@ test("shadow mode allows a reservation beyond the limit", async (t) => {
   }
 });
 
+test("both names of a concurrency limit hold a slot", async (t) => {
+  for (const kind of ["concurrency", "slots"]) {
+    const jobs = declare(t, { limits: [{ metric: "jobs", amount: 1, perMs: 30_000, kind }] });
+    await jobs.slot(() => assert.rejects(jobs.slot({ timeoutMs: 0 }), DeniedError));
+  }
+});
+
 test("slots are granted in order, and freed after an exception", async (t) => {
   const jobs = declare(t, { concurrency: 1 });
   const first = await jobs.slot();

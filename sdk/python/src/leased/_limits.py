@@ -47,12 +47,14 @@ class Limit:
     metric: str = "requests"
     amount: int | None = None
     per: float | timedelta = _DEFAULT_PER
-    kind: Literal["window", "sliding", "bucket", "slots"] = "window"
+    kind: Literal["window", "sliding", "bucket", "concurrency", "slots"] = "window"
     burst: int | None = None
     align: Literal["minute", "hour", "day", "week", "month"] | None = None
     zone: str | None = None
 
     def __post_init__(self) -> None:
+        if self.kind == "concurrency":  # agents of every release know the older name
+            object.__setattr__(self, "kind", "slots")
         if self.per is _DEFAULT_PER:
             object.__setattr__(self, "per", _ALIGN_SECONDS.get(str(self.align), 60))
         _fields(self)

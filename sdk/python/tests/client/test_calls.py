@@ -138,6 +138,13 @@ def test_threads_wait_in_order_of_arrival(observer, name):
     assert order == [0, 1, 2, 3]
 
 
+@pytest.mark.parametrize("kind", ["concurrency", "slots"])
+def test_both_names_of_a_concurrency_limit_hold_a_slot(observer, name, kind):
+    jobs = observer.budget(name, limits=[Limit("jobs", 1, per=30, kind=kind)])
+    with jobs.slot():
+        assert not jobs.decide()
+
+
 def test_threads_share_a_client(observer, name):
     api = observer.budget(name, limits=hourly(requests=200))
     with ThreadPoolExecutor(8) as pool:
