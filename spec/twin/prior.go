@@ -64,6 +64,14 @@ func (m *model) inPeriod(p *process, reading int64) bool {
 	return reading > p.after || p.wallAt(reading) > m.start.wall+wallTolerance
 }
 
+// skewAtStart returns how far the wall clocks of p and of the checkpoint's node may differ.
+func (m *model) skewAtStart(p *process) int64 {
+	if p.clock == m.start.clock {
+		return 0
+	}
+	return maxSkew
+}
+
 // notePrior counts credits that the nodes' files cannot account for, unless they were admitted
 // before the selected period.
 func (m *model) notePrior(p *process, reading, credits int64) {
@@ -101,12 +109,8 @@ func (m *model) handlePrior(p *process, at *Located) (taken bool, _ *Violation) 
 	case trace.KindOwe:
 		return e.Session <= first.Session && e.At <= p.after, nil
 	case trace.KindFailOpen, trace.KindShadow:
-		began := m.start.wall
-		if p.clock != m.start.clock {
-			began -= maxSkew
-		}
 		return first.Index > 0 && p.header.Wall != 0 && e.Last <= p.after &&
-			p.wallAt(e.Last) < began, nil
+			p.wallAt(e.Last) < m.start.wall-m.skewAtStart(p), nil
 	}
 	return false, nil
 }

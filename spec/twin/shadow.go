@@ -199,8 +199,8 @@ func (m *model) rejectShadow(p *process, at *Located) {
 	}
 	_, recorded := m.modes.byBudget[budget]
 	// A client that ran before the checked log may have learned a mode that has ended since.
-	ranEarlier := m.report.Checkpoint > 0 && (p.late || p.header.Wall < m.start.wall) ||
-		m.successor.is && p.elsewhere > 0
+	ranEarlier := m.successor.is && p.elsewhere > 0 ||
+		m.report.Checkpoint > 0 && (p.late || p.header.Wall < m.start.wall+m.skewAtStart(p))
 	switch {
 	case m.exemptions.oldNodes:
 		m.exemptions.unrecordedMode = true

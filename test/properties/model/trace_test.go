@@ -103,6 +103,16 @@ func TestTraceOfBlockedKeyWithPlan(t *testing.T) {
 	}
 }
 
+// Shadow mode ended before a suffix began. The trace checker concluded from a wall clock that was
+// ahead that the client had started later, and so could not have known that mode.
+func TestTraceOfShadowModeBeforeASuffix(t *testing.T) {
+	s := must(parse("put mode=shadow amount=1\nDecide repeat=3\nexit\nput amount=1000\n" +
+		strings.Repeat("DurableTryReserve repeat=8\n", 6)))
+	if r := playWithSuffixes(t, s, 30); r.Property != "" {
+		t.Error(r.Message)
+	}
+}
+
 // generateDirect returns the script of a seed, changed so that most calls are direct decisions. The
 // operator's actions, the failures and every fourth call stay as they are.
 func generateDirect(seed uint64) script {
@@ -136,7 +146,10 @@ type recording struct {
 }
 
 // playTraced is play, and then has the trace checker verify the trace of each cluster.
-func playTraced(t *testing.T, s script) result {
+func playTraced(t *testing.T, s script) result { return playWithSuffixes(t, s, 1) }
+
+// playWithSuffixes is playTraced with a number of random suffixes to verify for each trace.
+func playWithSuffixes(t *testing.T, s script, suffixes uint64) result {
 	rec := &recording{dir: t.TempDir()}
 	r := playRecorded(t, s, rec)
 	clients := must(filepath.Glob(filepath.Join(rec.dir, "*.jsonl")))
@@ -158,8 +171,11 @@ func playTraced(t *testing.T, s script) result {
 			r.Property, r.Message = "trace", fmt.Sprintf("%v: %+v", v, v.Events[0].Event)
 		}
 		// A suffix is selected by the dates of the files, which are in virtual time and miss a skip.
-		if checked.Verdict == twin.Valid && r.Property == "" && !r.Skipped {
-			seed := uint64(len(s)) + checked.LastIndex
+		for i := range suffixes {
+			if checked.Verdict != twin.Valid || r.Property != "" || r.Skipped {
+				break
+			}
+			seed := uint64(len(s)) + checked.LastIndex + i
 			if err := hosts.VerifySuffix(files, seed, twin.Options{}); err != nil {
 				r.Property, r.Message = "trace", err.Error()
 			}
