@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/internal/cluster/spend"
 	"github.com/leased-io/leased/internal/testing/testseed"
 	"github.com/leased-io/leased/internal/testing/tier"
 )
@@ -154,7 +155,10 @@ func (w *world) skip(length time.Duration, suspendsClients bool) {
 	w.leasesStranded = true // clients cannot return their leases in time
 	w.sessionsLost = w.sessionsLost || length > sessionLifetime/2
 	w.spend.stranded = w.spend.stranded || len(w.spend.all) > 0
-	w.sleep(0)
+	expiries := w.expiries
+	if w.sleep(0); w.expiries > expiries {
+		w.expiriesLogged = time.Now().Add(spend.SilenceTimeout + prompt)
+	}
 }
 
 // suspend suspends the hosts of all nodes.
@@ -200,7 +204,13 @@ func (w *world) staggeredDowntime(s step) {
 }
 
 // restartAfterGap stops all nodes for the step's gap, and reboots some hosts meanwhile.
+//
+// Exemption: reboots may lose the time since the last log entry, and a leader appends none until
+// its next timer after a suspend. Until then, an override that ended in it could come back.
 func (w *world) restartAfterGap(s step, rebooted []string) {
+	if len(rebooted) > 0 && !w.countsDowntime {
+		w.sleep(max(0, time.Until(w.expiriesLogged)))
+	}
 	leader, gap := w.cluster.Leader(), s.duration("gap")
 	before := w.cluster.Node(leader).Status().T
 	w.outage(s)

@@ -179,6 +179,7 @@ func (w *world) expireBlocks(p *policy, now instant) {
 				l.retire(k.ends)
 			}
 			p.keys[key] = keySettings{plan: k.plan}
+			w.expiries++
 			w.unsyncAll(k.ends.Add(notifyTime))
 		}
 	}

@@ -318,6 +318,7 @@ func (w *world) expireOverrides(now instant) {
 				if !o.ends.IsZero() && !o.ends.After(now.Time) && !w.down {
 					l.retire(o.ends.Add(l.Per + l.Per/100))
 					delete(l.overrides, key)
+					w.expiries++
 					w.unsyncAll(o.ends.Add(notifyTime))
 				}
 			}

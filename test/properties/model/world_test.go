@@ -76,6 +76,9 @@ type world struct {
 	processes map[string]*process
 
 	expiryDelay time.Duration // by how much failures have postponed overrides and blocks
+	expiries    int           // how many overrides and blocks have expired
+	// expiriesLogged is the virtual time by which the log has the expiries of the last skip.
+	expiriesLogged time.Time
 
 	policies map[string]*policy
 	removed  map[string][]*limit        // by budget: limits whose usage a successor inherits
