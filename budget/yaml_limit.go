@@ -65,8 +65,8 @@ func (r *fileReader) kind(f yamlfile.Fields) Kind {
 
 // slotPer reads the period of a concurrency limit, whose range is narrower than that of others.
 func (r *fileReader) slotPer(f yamlfile.Fields) time.Duration {
-	allowed := fmt.Sprintf("%s..%s, such as 30s: the time for which a crashed process keeps its "+
-		"slots", FormatPer(budget.MinSlotPer), FormatPer(budget.MaxSlotPer))
+	const allowed = budget.AllowedSlotPer +
+		", such as 30s: the time for which a crashed process keeps its slots"
 	before := len(r.Problems)
 	per := r.duration(f, "per", allowed)
 	if len(r.Problems) == before && (per < budget.MinSlotPer || per > budget.MaxSlotPer) {

@@ -120,7 +120,8 @@ func TestSetLimitRefuses(t *testing.T) {
 	for text, req := range map[string]*leasedv1.SetLimitRequest{
 		`set limit "tokens" of budget "llm": limit: "tokens" names 0 limits, must name one of `: {
 			Budget: "llm", Metric: "tokens", Amount: 1},
-		`set limit "requests" of budget "llm": key: is "k", and the budget has no keys`: {
+		`set limit "requests" of budget "llm": key: is "k", and the budget has no keys: omit the ` +
+			`key, or set "keyed: true"`: {
 			Budget: "llm", Metric: "requests", Amount: 1, Key: "k"},
 		`set limit "requests" of budget "llm": burst: 5 needs a token bucket: remove burst, ` +
 			`or use a limit of kind bucket`: {

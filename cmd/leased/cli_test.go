@@ -115,7 +115,7 @@ func TestNodeStartsLate(t *testing.T) {
 		c.Kill("n1")
 		result := make(chan clitest.Result)
 		go func() { result <- leased(t, "", "budget", "list") }()
-		clitest.Sleep(700 * time.Millisecond)
+		clitest.Sleep(400 * time.Millisecond)
 		c.Restart("n1")
 		(<-result).WantOut(t, ".*")
 	})

@@ -23,6 +23,8 @@ const (
 	MinSlotPer = 100 * time.Millisecond
 	// MaxSlotPer is short enough that a session is remembered for longer than any of its slots.
 	MaxSlotPer = 5 * time.Minute
+	// AllowedSlotPer is the range from MinSlotPer to MaxSlotPer, for messages.
+	AllowedSlotPer = "100ms..5m"
 )
 
 // Out is a charge: a number of slots that are leased until the same instant, or of credits that

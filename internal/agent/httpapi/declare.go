@@ -132,7 +132,8 @@ func parseBudget(raw json.RawMessage) (budget.Budget, error) {
 	}
 	budgets, err := budget.Parse(file)
 	if problem, ok := errors.AsType[*budget.ParseError](err); ok { // the first, without its position
-		err = fmt.Errorf("%.500s", strings.Replace(problem.Err.Error(), "budgets[0]", "budget", 1))
+		problem.Line = 0
+		err = fmt.Errorf("%.500s", strings.Replace(problem.Error(), "budgets[0]", "budget", 1))
 	}
 	if err != nil {
 		return budget.Budget{}, err

@@ -36,12 +36,13 @@ func (b *inlineLimit) addTo(r *admission.Request) (err error) {
 	l := budget.Limit{Kind: budget.KindNamed(string(b.Kind)), Amount: budget.Credits(*b.Amount),
 		Burst: budget.Credits(b.Burst), Align: b.Align, Zone: b.Zone}
 	if b.Per != "" || b.Align == "" {
-		if l.Per, err = budget.ParsePer(b.Per); err != nil {
-			example := "30s, 1m or 1d"
-			if l.Kind == budget.KindSlots {
-				example = "30s, and at most " + budget.FormatPer(budget.MaxSlotPer)
-			}
-			return fmt.Errorf("limit.per: is %.40q, must be a period such as %s", b.Per, example)
+		l.Per, err = budget.ParsePer(b.Per)
+		switch {
+		case l.Kind == budget.KindSlots && (l.Per < budget.MinSlotPer || l.Per > budget.MaxSlotPer):
+			return fmt.Errorf("limit.per: is %.40q, must be %s with kind %s, such as 30s", b.Per,
+				budget.AllowedSlotPer, b.Kind)
+		case err != nil:
+			return fmt.Errorf("limit.per: is %.40q, must be a period such as 30s, 1m or 1d", b.Per)
 		}
 	}
 	if b.Align != "" || b.Zone != "" {

@@ -1,4 +1,4 @@
-// Package errtext rewords the state machine's error messages for users.
+// Package errtext rewords the error messages of the state machine and of gRPC for users.
 //
 // State digests cover the text of a rejection, so a node that changed it would appear to diverge
 // from nodes of earlier releases. The state machine and budget validation therefore keep their
@@ -20,6 +20,9 @@ const reusedID = "id: is that of another reservation, with another budget, key, 
 	"lifetime; draw a new one for each"
 
 var (
+	// grpcWrapping matches the text that gRPC puts around the cause of an error.
+	grpcWrapping = regexp.MustCompile(`rpc error: code = \w+ desc = |` +
+		`connection error: desc = "(?:transport: )?(?:Error while dialing: )?((?:[^"\\]|\\.)*)"`)
 	// burstRange matches budget.Limit.FillError.
 	burstRange = regexp.MustCompile(
 		`burst: (\d+) is not allowed: what (\d+) per (\S+) refill in 160ms\.\.400d`)
@@ -34,14 +37,28 @@ var (
 // Reword returns the wording of a message that users see. Most messages are unchanged, and so
 // is one that was reworded before.
 func Reword(message string) string {
-	switch {
-	case message == reusedID:
+	if message == reusedID {
 		return "the id belongs to a different reservation; use a new id"
-	case valueRange.MatchString(message):
+	}
+	// The substring checks keep the regular expressions off the path of a denial's text.
+	if strings.Contains(message, ", must be in ") && valueRange.MatchString(message) {
 		return duration.ReplaceAllStringFunc(message, shortenDuration)
 	}
-	message = limitList.ReplaceAllStringFunc(message, explainAmbiguous)
-	return rewordFields(burstRange.ReplaceAllStringFunc(message, explainBurst))
+	if strings.Contains(message, " desc = ") {
+		message = grpcWrapping.ReplaceAllString(message, "$1")
+	}
+	if strings.Contains(message, " one of ") {
+		message = limitList.ReplaceAllStringFunc(message, explainAmbiguous)
+	}
+	switch {
+	case strings.HasSuffix(message, ", and the budget has no keys"):
+		return message + `: omit the key, or set "keyed: true"`
+	case strings.HasSuffix(message, "key: is empty, and the budget has keys"):
+		return message + ": pass a key"
+	case strings.Contains(message, notAllowed):
+		return rewordFields(burstRange.ReplaceAllStringFunc(message, explainBurst))
+	}
+	return message
 }
 
 // explainAmbiguous explains the names that a list of limits repeats.

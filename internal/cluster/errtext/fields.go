@@ -31,6 +31,8 @@ var fieldRules = [...]struct{ pattern, text string }{
 		`$1 is not a time zone: use a name such as Europe/Berlin or UTC`},
 	{`align: ("(?:minute|hour|day|week|month)")~.* only with kind window`,
 		`$1 needs a fixed window: remove kind, or replace align with per`},
+	{`kind: (.*)~"window", "sliding", "bucket" or "slots"`,
+		`$1 is unknown: use window, sliding, bucket, or slots for concurrency`},
 	{`per: (\S+)~nothing, or \S+, with align (\w+)`, `$1 conflicts with align $2: remove per`},
 	{`slots: ([1-9]|[1-5]\d|60)~.* only with kind sliding`,
 		`$1 needs kind sliding, whose window it divides: remove slots; to limit work in progress, ` +
@@ -95,9 +97,6 @@ var fieldPatterns = sync.OnceValue(func() (all [len(fieldRules)]*regexp.Regexp) 
 // rewordFields puts each budget.FieldError in a message on its own line, and makes it say what is
 // wrong and what to write. It ignores quoted text, which is the user's.
 func rewordFields(message string) string {
-	if !strings.Contains(message, notAllowed) {
-		return message
-	}
 	var b strings.Builder
 	for line := range strings.Lines(message) {
 		for {

@@ -142,7 +142,7 @@ func (r reader) settings(f yamlfile.Fields) {
 	r.each(f, "allow_unpriced", false, func(n *yaml.Node, path string) {
 		kind := r.TextOf(n, path)
 		if yamlfile.IsText(n) && !slices.Contains(prices.Kinds(), kind) {
-			r.Refuse(r.Position(n), path, yamlfile.Shown(n), strings.Join(prices.Kinds(), ", "))
+			r.Refuse(r.Position(n), path, yamlfile.Shown(n), "one of "+strings.Join(prices.Kinds(), ", "))
 		}
 		file.AllowUnpriced = append(file.AllowUnpriced, kind)
 	})

@@ -184,8 +184,9 @@ func testSetLimit(t *testing.T, _ *testcluster.Cluster) {
 		`limit: "/1m" is not allowed; use METRIC.*`: {"llm", "/1m", "5"},
 		`.*limit: "bytes" names 0 limits, must name one of requests/1d/window, tokens/1d/window`: {
 			"llm", "bytes", "5"},
-		`.*key: is "acme", and the budget has no keys`: {"llm", "requests", "5", "--key", "acme"},
-		`.*burst: 7 needs a token bucket: .*`:          {"llm", "requests", "5", "--burst", "7"},
+		`.*key: is "acme", and the budget has no keys: omit .*`: {
+			"llm", "requests", "5", "--key", "acme"},
+		`.*burst: 7 needs a token bucket: .*`: {"llm", "requests", "5", "--burst", "7"},
 	} {
 		args = append([]string{"budget", "set-limit"}, args...)
 		leased(t, "", args...).WantError(t, cli.ExitUsage, want)
@@ -260,6 +261,7 @@ func testPatchErrors(t *testing.T, _ *testcluster.Cluster) {
 	for want, args := range map[string][]string{
 		"patch needs --set, --add or --remove":                        nil,
 		`.*"tokens" is not allowed: want LIMIT=AMOUNT, .*`:            {"--set", "tokens"},
+		`.*needs a period of 100ms..5m: write jobs/30s/concurrency=5`: {"--add", "jobs/concurrency=5"},
 		`.*amount: "-5" is not allowed.*`:                             {"--set", "tokens=-5"},
 		`.*limit: "bytes" is not allowed.* limits .*tokens/1d/window`: {"--remove", "bytes"},
 		`.*limit: "requests" is not allowed.* requests/1m/window, requests/1d.*`: {

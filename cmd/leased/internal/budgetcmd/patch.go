@@ -250,6 +250,10 @@ func parseNewLimit(text string) (budget.Limit, error) {
 	name := add.name
 	l := budget.Limit{Metric: impliedMetric(name, add.value), Kind: name.Kind, Per: name.Per,
 		Zone: name.Zone}
+	if l.Kind == budget.KindSlots && (l.Per < budget.MinSlotPer || l.Per > budget.MaxSlotPer) {
+		return l, cli.UsageErrorf("--add: a concurrency limit needs a period of %s: write "+
+			"%s/30s/concurrency=%s", budget.AllowedSlotPer, name.Metric, add.value)
+	}
 	// For other kinds, a unit is a duration. A month has no fixed one, so validation rejects it.
 	if cmp.Or(l.Kind, budget.KindWindow) == budget.KindWindow || name.Align == budget.AlignMonth {
 		l.Align = name.Align

@@ -22,7 +22,7 @@ const (
 	tlsProbeDelay = 300 * time.Millisecond
 	// startupGrace is how long a command waits for a node to listen. A script may have started the
 	// node in the background just before.
-	startupGrace = 800 * time.Millisecond
+	startupGrace = 500 * time.Millisecond
 	// nodeProbeTimeout bounds the check for a running node.
 	nodeProbeTimeout = time.Second
 )
@@ -67,7 +67,7 @@ func (t *Target) cancelIfUnreachable(
 			cancel(err)
 		case stderr != nil:
 			fmt.Fprintf(stderr, "leased: no node is running at %s yet: waiting until --timeout; %s\n",
-				strings.Join(t.Endpoints, ", "), startHint)
+				strings.Join(t.Endpoints, ", "), StartHint)
 		}
 	})
 	return ctx, func() {
@@ -76,7 +76,8 @@ func (t *Target) cancelIfUnreachable(
 	}
 }
 
-const startHint = "start one with 'leased dev' or 'leased serve --bootstrap-expect 1', or name " +
+// StartHint says what to do if no node is running.
+const StartHint = "start one with 'leased dev' or 'leased serve --bootstrap-expect 1', or name " +
 	"another with --endpoints"
 
 // errNoNode is returned when no endpoint accepts a connection.
@@ -107,5 +108,5 @@ func (t *Target) probeNodes(ctx context.Context, options []client.Option) error 
 	}
 	slices.Sort(causes)
 	return Errorf(ExitUnavailable, "%w at %s (%s): %s", errNoNode, strings.Join(t.Endpoints, ", "),
-		strings.Join(slices.Compact(causes), ", "), cmp.Or(standaloneHint(ctx), startHint))
+		strings.Join(slices.Compact(causes), ", "), cmp.Or(standaloneHint(ctx), StartHint))
 }

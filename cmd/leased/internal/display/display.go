@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -55,14 +54,10 @@ func (w EscapeWriter) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// grpcWrapping matches the text that gRPC puts around the cause of an error.
-var grpcWrapping = regexp.MustCompile(`rpc error: code = \w+ desc = |` +
-	`connection error: desc = "(?:transport: )?(?:Error while dialing: )?((?:[^"\\]|\\.)*)"`)
-
 // ErrorLines formats an error for users, with one line for each problem.
 func ErrorLines(err error) []string {
 	text := strings.ReplaceAll(err.Error(), "leased: ", "") // the client's prefix; a line has its own
-	text = errtext.Reword(grpcWrapping.ReplaceAllString(text, "$1"))
+	text = errtext.Reword(text)
 	lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
 	for i := range lines {
 		lines[i] = Escape(strings.TrimSpace(lines[i]))

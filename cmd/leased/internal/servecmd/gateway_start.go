@@ -2,9 +2,12 @@ package servecmd
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 )
 
@@ -22,6 +25,9 @@ func retryStart(
 		code := cli.ExitCodeOf(err)
 		if code != cli.ExitUnavailable && code != cli.ExitNotAllowed && code != cli.ExitNotFound ||
 			!time.Now().Before(deadline) {
+			if errors.Is(err, client.ErrUnavailable) {
+				return fmt.Errorf("%w; if no node is running, %s", err, cli.StartHint)
+			}
 			return err
 		}
 		if code != logged {

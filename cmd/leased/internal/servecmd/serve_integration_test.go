@@ -4,6 +4,7 @@ package servecmd
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
@@ -21,6 +23,26 @@ import (
 	"github.com/leased-io/leased/internal/agent/localagent"
 	"github.com/leased-io/leased/test/provider"
 )
+
+// stopOnWait is a log that interrupts a node once it mentions --bootstrap-expect.
+type stopOnWait context.CancelFunc
+
+func (stop stopOnWait) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), "--bootstrap-expect 1") {
+		stop()
+	}
+	return len(line), nil
+}
+
+func TestServeSaysWhatItWaitsFor(t *testing.T) {
+	ctx, stop := context.WithTimeout(t.Context(), 30*time.Second)
+	defer stop()
+	args := clitest.ServeArgs(t.TempDir(), "--bootstrap-expect", "0", "--log-level", "info")
+	code := cli.Run(ctx, program, args, cli.Streams{Out: io.Discard, Err: stopOnWait(stop)})
+	if code != cli.ExitOK || !errors.Is(ctx.Err(), context.Canceled) {
+		t.Errorf("exit code %d, %v: the log does not mention --bootstrap-expect", code, ctx.Err())
+	}
+}
 
 // wantNodeVersion checks that the node at an API address reports the root command's version.
 func wantNodeVersion(t *testing.T, api string, options ...client.Option) {
