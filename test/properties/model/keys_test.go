@@ -227,12 +227,27 @@ func sameSettings(got, want budget.KeySettings) bool {
 }
 
 // listAccounts compares all ways to read a budget's keys with the model and with each other.
+//
+// Exemption: a pending call may change an account between two reads, so they are repeated once.
 func (w *world) listAccounts(s step) {
 	p := w.policies[s.get("budget")]
 	if p == nil || !p.Keyed {
 		return
 	}
 	w.startNodes()
+	pending := slices.ContainsFunc(w.requests, func(r *request) bool { return !r.judged })
+	err := w.compareAccounts(p)
+	if err != nil && pending {
+		w.sleep(prompt)
+		err = w.compareAccounts(p)
+	}
+	if err != nil {
+		w.violate("report", nil, "%v", err)
+	}
+}
+
+// compareAccounts returns the first difference that listAccounts looks for.
+func (w *world) compareAccounts(p *policy) error {
 	ctx, listed, accounts := w.t.Context(), w.listKeys(p), map[string]admin.Account{}
 	for q := (admin.AccountQuery{PageSize: 2 + len(listed)/2}); ; {
 		page, err := w.operator().Accounts(ctx, p.Name, q)
@@ -245,19 +260,19 @@ func (w *world) listAccounts(s step) {
 		}
 	}
 	if counts, err := w.operator().KeyCounts(ctx, p.Name); counts.Keys != len(listed) {
-		w.violate("report", nil, "counted %d keys (%v), but listed %d", counts.Keys, err, len(listed))
+		return fmt.Errorf("counted %d keys (%w), but listed %d", counts.Keys, err, len(listed))
 	}
 	for _, caller := range parameters["key"] {
 		key, status := accountKey(p.Budget, caller), w.getBudget(p, caller)
 		want := listed[key]
 		want.Key = key
 		if got, err := w.operator().GetKey(ctx, p.Name, key); !sameSettings(got, want) {
-			w.violate("report", nil, "got the key %+v (%v), but listed %+v", got, err, want)
+			return fmt.Errorf("got the key %+v (%w), but listed %+v", got, err, want)
 		}
 		a, found := accounts[key]
 		used := slices.ContainsFunc(status.Limits, func(u admin.LimitUsage) bool { return u.Used > 0 })
 		if !found && (!want.Empty() || used) || a.Plan != want.Plan || a.Blocked != want.Blocked {
-			w.violate("report", nil, "got the account %+v for %+v with %+v", a, want, status.Limits)
+			return fmt.Errorf("got the account %+v for %+v with %+v", a, want, status.Limits)
 		}
 		for i, got := range a.Limits {
 			s := p.limits[i].setting(key)
@@ -271,9 +286,10 @@ func (w *world) listAccounts(s step) {
 				s.burst, left = got.Amount, max(0, left-(s.burst-got.Amount))
 			}
 			if got.Amount != s.burst || got.Left != left {
-				w.violate("report", nil, "key %q: got %+v, want an amount of %d with %d left",
+				return fmt.Errorf("key %q: got %+v, want an amount of %d with %d left",
 					key, got, s.burst, left)
 			}
 		}
 	}
+	return nil
 }
