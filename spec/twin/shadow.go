@@ -197,14 +197,19 @@ func (m *model) rejectShadow(p *process, at *Located) {
 		(!m.modes.byBudget[s.owner.budget].shadow || !m.isAbove(budget, s)) {
 		budget = s.owner.budget
 	}
-	_, recorded := m.modes.byBudget[budget]
 	// A client that ran before the checked log may have learned a mode that has ended since.
 	ranEarlier := m.successor.is && p.elsewhere > 0 ||
 		m.report.Checkpoint > 0 && (p.late || p.header.Wall < m.start.wall+m.skewAtStart(p))
+	mayHaveBeenShadow := func(budget string) bool {
+		_, recorded := m.modes.byBudget[budget]
+		return !recorded && ranEarlier && !m.knewEnforced(p, e, budget)
+	}
 	switch {
 	case m.exemptions.oldNodes:
 		m.exemptions.unrecordedMode = true
-	case !recorded && ranEarlier && !m.knewEnforced(p, e, budget):
+	case mayHaveBeenShadow(budget),
+		// e.Budget may have been a shadow ancestor of the session's budget.
+		mayHaveBeenShadow(e.Budget) && !m.knewEnforced(p, e, budget):
 		m.exemptions.earlierMode = true
 	case !p.rejectedShadow:
 		p.rejectedShadow = true
