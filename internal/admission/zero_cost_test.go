@@ -106,3 +106,60 @@ func TestZeroCostReservationStaysIdempotentAfterABlock(t *testing.T) {
 		})
 	}
 }
+
+// Shadow mode delays no request, so it denies a blocked key at once, as for any other cost.
+func TestZeroCostDoesNotWaitInShadowMode(t *testing.T) {
+	withBlockedKeys(t, budget.ModeShadow, func(t *testing.T, s *admission.Service) {
+		began, r := time.Now(), zeroCost("api", "evil", "requests")
+		r.MaxWait = time.Minute
+		want(t, s.Wait(t.Context(), r), admission.Denied)
+		if took := time.Since(began); took != 0 {
+			t.Errorf("the denial took %s, want 0s", took)
+		}
+	})
+}
+
+// The first read that failed admitted a request that was waiting for the end of its block.
+func TestZeroCostStaysBlockedIfAnOutageBeginsDuringItsWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newCluster(t, withRules("api", failsOpen))
+		c := cluster.Client()
+		blocks := []budget.KeySettings{{Key: "evil", Blocked: true}}
+		_, err := c.Admin().SetKeys(t.Context(), "api", blocks,
+			admin.SetKeysOptions{Fields: budget.KeyAll})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, r := serviceOf(t, admission.DefaultConfig(c)), zeroCost("api", "evil", "requests")
+		want(t, s.Check(t.Context(), ofKey("api", "ann")), admission.Allowed)
+		time.AfterFunc(time.Second, cluster.Stop)
+		r.MaxWait = time.Minute
+		if d := s.Wait(t.Context(), r); !errors.Is(d.Err, client.ErrBlocked) {
+			t.Errorf("got %s: %v, want a block", d.Outcome, d.Err)
+		}
+	})
+}
+
+// At the start of an outage, a cost of 0 waited longer than any other, even without a key.
+func TestZeroCostAtTheStartOfAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newCluster(t, withRules("api", failsOpen), perMinute("plain", 5))
+		s := serviceOf(t, admission.DefaultConfig(cluster.Client()))
+		keyed, plain := zeroCost("api", "ann", "requests"), own("plain")
+		plain.Cost = keyed.Cost
+		wantWithin := func(r admission.Request, most time.Duration) {
+			t.Helper()
+			began := time.Now()
+			want(t, s.Check(t.Context(), r), admission.Allowed)
+			if took := time.Since(began); took > most {
+				t.Errorf("%s: the check took %s, want at most %s", r.Budget, took, most)
+			}
+		}
+		wantWithin(plain, 0)
+		wantWithin(keyed, 0)
+		cluster.Stop()
+		wantWithin(plain, 0)
+		wantWithin(keyed, client.DefaultUnavailableAfter)
+		wantWithin(keyed, 0)
+	})
+}
