@@ -42,9 +42,10 @@ func redactResult(resp *http.Response, err error, secret string) error {
 }
 
 // credentialHeader matches the names of headers that carry credentials. The values of others, such
-// as an API version or a project, are a legitimate part of responses.
+// as an API version or a project, are a legitimate part of responses. "key" must start a word or
+// end the name, because it is also part of product names, as in X-Portkey-Provider.
 var credentialHeader = regexp.MustCompile(
-	`(?i)auth|key|token|secret|passw|cookie|credential|signature|jwt`)
+	`(?i)auth|(^|[-_]|api)key|key[-_\d]*$|token|secret|passw|cookie|credential|signature|jwt`)
 
 // minHeaderSecret excludes values that are options, as in "X-Auth-Mode: oauth".
 const minHeaderSecret = 8

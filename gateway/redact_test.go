@@ -85,7 +85,8 @@ func TestCredentialsInDeploymentHeadersAreRedacted(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		const token, key, version = "proxy-token-0123456789", "subscription", "2023-06-01"
 		s.deploy("a", "openai").Headers = map[string]string{"helicone-auth": "Bearer " + token,
-			"Ocp-Apim-Subscription-Key": key, "X-Auth-Mode": "1", "Api-Version": version}
+			"Ocp-Apim-Subscription-Key": key, "X-Auth-Mode": "1", "Api-Version": version,
+			"X-Portkey-Azure-Api-Version": version} // a product's name that only ends in "key"
 		s.start()
 		s.handle("a", func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("X-Debug", token)
