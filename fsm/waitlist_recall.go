@@ -88,8 +88,9 @@ func (s *State) shortfalls(
 	switch {
 	case c.Decide != nil:
 		for _, d := range s.directDenials(c.Decide, res.Decided.Answers) {
+			// A guess has no retry time, so the account decides whether a recall helps.
 			all = append(all, unreplicated.Shortfall{Session: d.Session, Account: d.Account, Need: d.Need,
-				RetryAfter: d.RetryAfter})
+				RetryAfter: cmp.Or(d.RetryAfter, budget.MaxWait)})
 			items = append(items, d.Item)
 		}
 		return all, items
