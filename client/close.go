@@ -130,6 +130,7 @@ func (l *Limiter) shutLocked() {
 // returnCallLocked returns the call that gives back what a closed limiter holds, and ends its
 // session.
 func (l *Limiter) returnCallLocked(now lease.Reading) *call {
+	spent := l.holder.TakeSpent(now)
 	returns := l.closeHolderLocked(now)
 	corrections := l.holder.TakeCorrections()
 	if !l.hasSessionLocked() {
@@ -142,6 +143,7 @@ func (l *Limiter) returnCallLocked(now lease.Reading) *call {
 			Session: uint64(l.session), Returns: wire.EncodeReturns(returns), Close: true,
 			Corrections: wire.EncodeCorrections(corrections),
 			Parts:       wire.EncodePartsAsks(l.holder.ReleasedParts()),
+			Spent:       wire.EncodeSpent(spent),
 		},
 		Read: func(proto.Message) error { return nil }, // how much was taken is of no use here
 	}, func(err error) bool {

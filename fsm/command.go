@@ -86,6 +86,8 @@ type Return struct {
 	Corrections []lease.Correction `cbor:"4,keyasint,omitempty"`
 	// Parts has the cooldowns of the parts that Close releases.
 	Parts []lease.PartsAsk `cbor:"5,keyasint,omitempty"`
+	// Spent has the last reports of when credits were spent. It too counts only with Close.
+	Spent []lease.Spent `cbor:"6,keyasint,omitempty"`
 }
 
 // PutBudget creates a budget or replaces its definition. It changes nothing if the budget is
@@ -129,7 +131,8 @@ func (c Command) invalidReason() string {
 	case c.Acquire != nil:
 		return acquireProblem(c.Acquire)
 	case c.Return != nil:
-		return cmp.Or(returnsProblem(c.Return.Returns), partsProblem(c.Return.Parts, false))
+		return cmp.Or(returnsProblem(c.Return.Returns), partsProblem(c.Return.Parts, false),
+			spentProblem(c.Return.Spent))
 	case c.Shadow != nil:
 		return oneLine(c.Shadow.Validate())
 	case c.Spend != nil:
@@ -235,18 +238,26 @@ func acquireProblem(r *lease.Request) string {
 			return p
 		}
 	}
-	if len(r.Spent) > lease.MaxSpent {
-		return fmt.Sprintf("spent: %d, at most %d", len(r.Spent), lease.MaxSpent)
-	}
-	for i, sp := range r.Spent {
-		if sp.Early < 0 || sp.Early > budget.MaxWait {
-			return fmt.Sprintf("spent[%d].early: is %s, must be in 0s..%s", i, sp.Early, budget.MaxWait)
-		}
+	if p := spentProblem(r.Spent); p != "" {
+		return p
 	}
 	if len(r.Ended) > budget.MaxLimits {
 		return fmt.Sprintf("ended: %d limits, at most %d", len(r.Ended), budget.MaxLimits)
 	}
 	return returnsProblem(r.Returns)
+}
+
+// spentProblem says how reports of spent credits are malformed, or returns "".
+func spentProblem(spent []lease.Spent) string {
+	if len(spent) > lease.MaxSpent {
+		return fmt.Sprintf("spent: %d, at most %d", len(spent), lease.MaxSpent)
+	}
+	for i, sp := range spent {
+		if sp.Early < 0 || sp.Early > budget.MaxWait {
+			return fmt.Sprintf("spent[%d].early: is %s, must be in 0s..%s", i, sp.Early, budget.MaxWait)
+		}
+	}
+	return ""
 }
 
 // openProblem says how r.Open is malformed, or returns "". An opening request holds no leases, so

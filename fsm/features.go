@@ -115,6 +115,7 @@ const (
 
 	featureRecordedAmounts = feature(version9) // accounts record a request's own amount
 	featureHeadroom        = feature(version9) // a crash costs the typical price: spend_silence.go
+	featureSpentAtClose    = feature(version9) // a closing session reports its usage: Return.Spent
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
@@ -383,6 +384,9 @@ var gates = []gate{
 	{field: "Spend.Closing", feature: featureHeadroom, subject: "spend.closing",
 		isSet: func(c Command) bool { return c.Spend != nil && c.Spend.Closing },
 		strip: func(c Command) { c.Spend.Closing = false }},
+	{field: "Return.Spent", feature: featureSpentAtClose, subject: "return.spent",
+		isSet: func(c Command) bool { return c.Return != nil && len(c.Return.Spent) > 0 },
+		strip: func(c Command) { c.Return.Spent = nil }},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

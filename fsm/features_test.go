@@ -99,6 +99,7 @@ func gatedCommands() map[string]Command {
 			Parts: []lease.PartsAsk{{Limit: 1, Cooldown: parts.Cooldown{1}}}}),
 		"Capacity":     withMemory(MinAccountMemory),
 		"Return.Parts": {Return: &Return{Session: 1, Parts: []lease.PartsAsk{{Limit: 1}}}},
+		"Return.Spent": {Return: &Return{Session: 1, Spent: []lease.Spent{{Lease: 1, Amount: 1}}}},
 
 		"Acquire.Parts":       acquire(lease.Request{Parts: []lease.PartsAsk{{Limit: 1, Want: 1}}}),
 		"Acquire.Corrections": acquire(lease.Request{Corrections: []lease.Correction{{Life: 1}}}),

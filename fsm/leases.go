@@ -16,6 +16,9 @@ func (s *State) returnCredits(c *Return) Result {
 		return Result{Code: CodeUnknownSession}
 	}
 	ss = s.touch(ss)
+	if c.Close {
+		s.applySpendReports(ss, c.Spent)
+	}
 	taken := s.applyReturns(nil, ss, c.Returns)
 	if c.Close {
 		s.meterCorrections(ss, c.Corrections)

@@ -207,6 +207,27 @@ func (h *Holder) addSpent(r *Request) {
 	}
 }
 
+// TakeSpent removes and returns the unsent reports, at most MaxSpent. The caller calls it just
+// before Close, and sends them with the returns. Otherwise the credits of a sliding window would
+// count from the end of the session. A token bucket needs none, since it counts from the report.
+func (h *Holder) TakeSpent(now Reading) (spent []Spent) {
+	now = h.observe(now)
+	for i := range h.states {
+		l := &h.states[i]
+		if h.state == Closed || l.limit.Refills() || l.unsent == nil || l.unsent.pending == 0 {
+			continue
+		}
+		l.expire(now, &h.rec)
+		for j := range l.leases {
+			l.tellSpent(&l.leases[j])
+		}
+		u := l.unsent
+		spent = append(spent, u.spent[:min(len(u.spent), MaxSpent-len(spent))]...)
+		u.spent, u.pending = nil, 0
+	}
+	return spent
+}
+
 // onlyJoinsQueue reports whether a request will probably be denied by a sliding window, and wait.
 // Without reports the leader answers it outside the log, and the request on its turn carries them.
 func (h *Holder) onlyJoinsQueue(now Reading, r *Request) bool {

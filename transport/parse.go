@@ -51,9 +51,10 @@ func parseReturn(req *leasedv1.ReturnRequest) (fsm.Return, error) {
 		return fsm.Return{}, err
 	}
 	parts, partsErr := wire.DecodePartsAsks(req.GetParts())
+	spent, spentErr := wire.DecodeSpent(req.GetSpent())
 	corrections, err := wire.DecodeCorrections(req.GetCorrections())
-	return fsm.Return{Session: lease.SessionID(req.GetSession()), Returns: returns,
-		Close: req.GetClose(), Corrections: corrections, Parts: parts}, cmp.Or(err, partsErr)
+	return fsm.Return{Session: lease.SessionID(req.GetSession()), Returns: returns, Spent: spent,
+		Close: req.GetClose(), Corrections: corrections, Parts: parts}, cmp.Or(err, partsErr, spentErr)
 }
 
 // parsePutBudget returns the budget in canonical form.

@@ -2713,7 +2713,10 @@ type ReturnRequest struct {
 	// Corrections of the usage history, at most 32. They are ignored without `close`.
 	Corrections []*Correction `protobuf:"bytes,4,rep,name=corrections,proto3" json:"corrections,omitempty"`
 	// The parts that `close` releases. Only `life` and `cooldown` count.
-	Parts         []*PartsAsk `protobuf:"bytes,5,rep,name=parts,proto3" json:"parts,omitempty"`
+	Parts []*PartsAsk `protobuf:"bytes,5,rep,name=parts,proto3" json:"parts,omitempty"`
+	// At most 64 reports of when credits of sliding windows were spent. They are ignored without
+	// `close`, and before cluster version 9.
+	Spent         []*Spent `protobuf:"bytes,6,rep,name=spent,proto3" json:"spent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2779,6 +2782,13 @@ func (x *ReturnRequest) GetCorrections() []*Correction {
 func (x *ReturnRequest) GetParts() []*PartsAsk {
 	if x != nil {
 		return x.Parts
+	}
+	return nil
+}
+
+func (x *ReturnRequest) GetSpent() []*Spent {
+	if x != nil {
+		return x.Spent
 	}
 	return nil
 }
@@ -7911,13 +7921,14 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"turn_nanos\x18\x16 \x01(\x03R\tturnNanos\x12.\n" +
 	"\bbalances\x18\x17 \x03(\v2\x12.leased.v1.BalanceR\bbalances\x12\x18\n" +
 	"\asession\x18\x18 \x01(\x04R\asession\x12+\n" +
-	"\x05parts\x18\x19 \x03(\v2\x15.leased.v1.PartsGrantR\x05parts\"\xd0\x01\n" +
+	"\x05parts\x18\x19 \x03(\v2\x15.leased.v1.PartsGrantR\x05parts\"\xf8\x01\n" +
 	"\rReturnRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12+\n" +
 	"\areturns\x18\x02 \x03(\v2\x11.leased.v1.ReturnR\areturns\x12\x14\n" +
 	"\x05close\x18\x03 \x01(\bR\x05close\x127\n" +
 	"\vcorrections\x18\x04 \x03(\v2\x15.leased.v1.CorrectionR\vcorrections\x12)\n" +
-	"\x05parts\x18\x05 \x03(\v2\x13.leased.v1.PartsAskR\x05parts\"8\n" +
+	"\x05parts\x18\x05 \x03(\v2\x13.leased.v1.PartsAskR\x05parts\x12&\n" +
+	"\x05spent\x18\x06 \x03(\v2\x10.leased.v1.SpentR\x05spent\"8\n" +
 	"\n" +
 	"Correction\x12\x12\n" +
 	"\x04life\x18\x01 \x01(\x04R\x04life\x12\x16\n" +
@@ -8477,128 +8488,129 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	19,  // 33: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
 	30,  // 34: leased.v1.ReturnRequest.corrections:type_name -> leased.v1.Correction
 	21,  // 35: leased.v1.ReturnRequest.parts:type_name -> leased.v1.PartsAsk
-	20,  // 36: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
-	28,  // 37: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
-	32,  // 38: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
-	34,  // 39: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
-	15,  // 40: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
-	16,  // 41: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
-	32,  // 42: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
-	37,  // 43: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
-	29,  // 44: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
-	31,  // 45: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
-	32,  // 46: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
-	40,  // 47: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
-	43,  // 48: leased.v1.DecideRequest.sessions:type_name -> leased.v1.DecideSession
-	44,  // 49: leased.v1.DecideRequest.unused:type_name -> leased.v1.UnusedGrant
-	0,   // 50: leased.v1.DecideResponse.outcome:type_name -> leased.v1.Outcome
-	42,  // 51: leased.v1.DecideBatchRequest.requests:type_name -> leased.v1.DecideRequest
-	45,  // 52: leased.v1.DecideResult.response:type_name -> leased.v1.DecideResponse
-	32,  // 53: leased.v1.DecideResult.failure:type_name -> leased.v1.Failure
-	47,  // 54: leased.v1.DecideBatchResponse.results:type_name -> leased.v1.DecideResult
-	36,  // 55: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
-	33,  // 56: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
-	39,  // 57: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
-	46,  // 58: leased.v1.ExchangeRequest.decide:type_name -> leased.v1.DecideBatchRequest
-	38,  // 59: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
-	35,  // 60: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
-	41,  // 61: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
-	32,  // 62: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
-	51,  // 63: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
-	48,  // 64: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
-	52,  // 65: leased.v1.Notice.recalled:type_name -> leased.v1.Recall
-	99,  // 66: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
-	100, // 67: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
-	1,   // 68: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
-	101, // 69: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
-	102, // 70: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
-	54,  // 71: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
-	56,  // 72: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
-	56,  // 73: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
-	2,   // 74: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
-	103, // 75: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
-	54,  // 76: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
-	54,  // 77: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
-	3,   // 78: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
-	104, // 79: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
-	105, // 80: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
-	106, // 81: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
-	2,   // 82: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
-	3,   // 83: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
-	72,  // 84: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
-	67,  // 85: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
-	73,  // 86: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
-	77,  // 87: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
-	85,  // 88: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
-	3,   // 89: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
-	88,  // 90: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
-	92,  // 91: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
-	85,  // 92: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
-	88,  // 93: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
-	92,  // 94: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
-	107, // 95: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
-	91,  // 96: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
-	91,  // 97: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
-	91,  // 98: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
-	91,  // 99: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
-	92,  // 100: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
-	92,  // 101: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
-	69,  // 102: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
-	15,  // 103: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
-	20,  // 104: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
-	29,  // 105: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
-	36,  // 106: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
-	33,  // 107: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
-	39,  // 108: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
-	49,  // 109: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
-	68,  // 110: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
-	46,  // 111: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
-	61,  // 112: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
-	63,  // 113: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
-	65,  // 114: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
-	71,  // 115: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
-	74,  // 116: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
-	53,  // 117: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
-	57,  // 118: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
-	59,  // 119: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
-	76,  // 120: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
-	83,  // 121: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
-	86,  // 122: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
-	89,  // 123: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
-	79,  // 124: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
-	81,  // 125: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
-	93,  // 126: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
-	95,  // 127: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
-	16,  // 128: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
-	28,  // 129: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
-	31,  // 130: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
-	38,  // 131: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
-	35,  // 132: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
-	41,  // 133: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
-	50,  // 134: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
-	70,  // 135: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
-	48,  // 136: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
-	62,  // 137: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
-	64,  // 138: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
-	66,  // 139: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
-	73,  // 140: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
-	75,  // 141: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
-	55,  // 142: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
-	58,  // 143: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
-	60,  // 144: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
-	78,  // 145: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
-	84,  // 146: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
-	87,  // 147: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
-	90,  // 148: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
-	80,  // 149: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
-	82,  // 150: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
-	94,  // 151: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
-	96,  // 152: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
-	128, // [128:153] is the sub-list for method output_type
-	103, // [103:128] is the sub-list for method input_type
-	103, // [103:103] is the sub-list for extension type_name
-	103, // [103:103] is the sub-list for extension extendee
-	0,   // [0:103] is the sub-list for field type_name
+	24,  // 36: leased.v1.ReturnRequest.spent:type_name -> leased.v1.Spent
+	20,  // 37: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
+	28,  // 38: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
+	32,  // 39: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
+	34,  // 40: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
+	15,  // 41: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
+	16,  // 42: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
+	32,  // 43: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
+	37,  // 44: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
+	29,  // 45: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
+	31,  // 46: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
+	32,  // 47: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
+	40,  // 48: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
+	43,  // 49: leased.v1.DecideRequest.sessions:type_name -> leased.v1.DecideSession
+	44,  // 50: leased.v1.DecideRequest.unused:type_name -> leased.v1.UnusedGrant
+	0,   // 51: leased.v1.DecideResponse.outcome:type_name -> leased.v1.Outcome
+	42,  // 52: leased.v1.DecideBatchRequest.requests:type_name -> leased.v1.DecideRequest
+	45,  // 53: leased.v1.DecideResult.response:type_name -> leased.v1.DecideResponse
+	32,  // 54: leased.v1.DecideResult.failure:type_name -> leased.v1.Failure
+	47,  // 55: leased.v1.DecideBatchResponse.results:type_name -> leased.v1.DecideResult
+	36,  // 56: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
+	33,  // 57: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
+	39,  // 58: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
+	46,  // 59: leased.v1.ExchangeRequest.decide:type_name -> leased.v1.DecideBatchRequest
+	38,  // 60: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
+	35,  // 61: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
+	41,  // 62: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
+	32,  // 63: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
+	51,  // 64: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
+	48,  // 65: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
+	52,  // 66: leased.v1.Notice.recalled:type_name -> leased.v1.Recall
+	99,  // 67: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
+	100, // 68: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
+	1,   // 69: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
+	101, // 70: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
+	102, // 71: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
+	54,  // 72: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
+	56,  // 73: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
+	56,  // 74: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
+	2,   // 75: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
+	103, // 76: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
+	54,  // 77: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
+	54,  // 78: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
+	3,   // 79: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
+	104, // 80: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
+	105, // 81: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
+	106, // 82: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
+	2,   // 83: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
+	3,   // 84: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
+	72,  // 85: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
+	67,  // 86: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
+	73,  // 87: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
+	77,  // 88: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
+	85,  // 89: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
+	3,   // 90: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
+	88,  // 91: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
+	92,  // 92: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
+	85,  // 93: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
+	88,  // 94: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
+	92,  // 95: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
+	107, // 96: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
+	91,  // 97: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
+	91,  // 98: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
+	91,  // 99: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
+	91,  // 100: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
+	92,  // 101: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
+	92,  // 102: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
+	69,  // 103: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
+	15,  // 104: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
+	20,  // 105: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
+	29,  // 106: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
+	36,  // 107: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
+	33,  // 108: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
+	39,  // 109: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
+	49,  // 110: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
+	68,  // 111: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
+	46,  // 112: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
+	61,  // 113: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
+	63,  // 114: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
+	65,  // 115: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
+	71,  // 116: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
+	74,  // 117: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
+	53,  // 118: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
+	57,  // 119: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
+	59,  // 120: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
+	76,  // 121: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
+	83,  // 122: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
+	86,  // 123: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
+	89,  // 124: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
+	79,  // 125: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
+	81,  // 126: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
+	93,  // 127: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
+	95,  // 128: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
+	16,  // 129: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
+	28,  // 130: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
+	31,  // 131: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
+	38,  // 132: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
+	35,  // 133: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
+	41,  // 134: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
+	50,  // 135: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
+	70,  // 136: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
+	48,  // 137: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
+	62,  // 138: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
+	64,  // 139: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
+	66,  // 140: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
+	73,  // 141: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
+	75,  // 142: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
+	55,  // 143: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
+	58,  // 144: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
+	60,  // 145: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
+	78,  // 146: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
+	84,  // 147: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
+	87,  // 148: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
+	90,  // 149: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
+	80,  // 150: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
+	82,  // 151: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
+	94,  // 152: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
+	96,  // 153: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
+	129, // [129:154] is the sub-list for method output_type
+	104, // [104:129] is the sub-list for method input_type
+	104, // [104:104] is the sub-list for extension type_name
+	104, // [104:104] is the sub-list for extension extendee
+	0,   // [0:104] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_leased_proto_init() }

@@ -96,7 +96,7 @@ func EncodeRequest(r lease.Request) *leasedv1.AcquireRequest {
 		Revision: r.Revision,
 		Returns:  EncodeReturns(r.Returns),
 		Ended:    r.Ended,
-		Spent:    encodeSpent(r.Spent),
+		Spent:    EncodeSpent(r.Spent),
 		Open:     encodeOpen(r.Open),
 		Parts:    EncodePartsAsks(r.Parts),
 
@@ -176,11 +176,12 @@ func DecodeRequest(in *leasedv1.AcquireRequest) (r lease.Request, err error) {
 			return r, err
 		}
 	}
-	r.Spent, err = decodeSpent(in.GetSpent())
+	r.Spent, err = DecodeSpent(in.GetSpent())
 	return r, err
 }
 
-func encodeSpent(spent []lease.Spent) []*leasedv1.Spent {
+// EncodeSpent converts a holder's reports of when it spent credits.
+func EncodeSpent(spent []lease.Spent) []*leasedv1.Spent {
 	out := make([]*leasedv1.Spent, len(spent))
 	for i, s := range spent {
 		out[i] = &leasedv1.Spent{Lease: uint64(s.Lease), Window: int64(s.Window), Tick: int32(s.Tick),
@@ -189,7 +190,8 @@ func encodeSpent(spent []lease.Spent) []*leasedv1.Spent {
 	return out
 }
 
-func decodeSpent(in []*leasedv1.Spent) (out []lease.Spent, err error) {
+// DecodeSpent converts a holder's reports of when it spent credits.
+func DecodeSpent(in []*leasedv1.Spent) (out []lease.Spent, err error) {
 	if err := checkLen("spent", len(in), lease.MaxSpent); err != nil {
 		return nil, err
 	}
