@@ -356,6 +356,16 @@ func (h hierarchy) each(r *request, visit func(l *limit, key string, weight int6
 	}
 }
 
+// blocksSlots reports whether a concurrency limit blocks a caller's key. That also denies a durable
+// reservation, which takes no slot.
+func (h hierarchy) blocksSlots(key string) bool {
+	return slices.ContainsFunc(h, func(p *policy) bool {
+		return slices.ContainsFunc(p.limits, func(l *limit) bool {
+			return l.Concurrent() && l.blocksKey(accountKey(p.Budget, key))
+		})
+	})
+}
+
 // A refusal is why a request cannot be admitted under the present configuration.
 type refusal string
 
@@ -374,6 +384,8 @@ func (h hierarchy) refusal(r *request) (reason refusal) {
 		return unknownBudget
 	case h.isInvalid(r):
 		return invalidCost
+	case r.is(durable) && h.blocksSlots(r.step.get("key")):
+		return blocked
 	}
 	h.each(r, func(l *limit, key string, weight int64) {
 		switch s := l.setting(key); {
