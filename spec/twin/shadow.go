@@ -199,7 +199,7 @@ func (m *model) rejectShadow(p *process, at *Located) {
 	}
 	// A client that ran before the checked log may have learned a mode that has ended since.
 	ranEarlier := m.successor.is && p.elsewhere > 0 ||
-		m.report.Checkpoint > 0 && (p.late || p.header.Wall < m.start.wall+m.skewAtStart(p))
+		m.report.Checkpoint > 0 && (p.late || p.header.Wall <= m.start.wall+m.skewAtStart(p))
 	mayHaveBeenShadow := func(budget string) bool {
 		_, recorded := m.modes.byBudget[budget]
 		return !recorded && ranEarlier && !m.knewEnforced(p, e, budget)

@@ -3,6 +3,7 @@ package model
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -120,6 +121,15 @@ func TestTraceOfShadowParentBeforeASuffix(t *testing.T) {
 		"put budget=team\nput mode=shadow amount=1000\n" +
 		strings.Repeat("DurableTryReserve repeat=8\n", 6)))
 	if r := playWithSuffixes(t, s, 30); r.Property != "" {
+		t.Error(r.Message)
+	}
+}
+
+// A client started, and shadow mode ended, at the instant of a checkpoint. The trace checker
+// concluded from the equal times that the client had started later.
+func TestTraceOfClientStartedAtACheckpoint(t *testing.T) {
+	text := must(os.ReadFile(filepath.Join("testdata", "shadow-client-at-checkpoint.txt")))
+	if r := playWithSuffixes(t, must(parse(string(text))), 10); r.Property != "" {
 		t.Error(r.Message)
 	}
 }
