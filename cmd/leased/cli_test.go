@@ -160,6 +160,11 @@ func testUnreachable(t *testing.T, c *testcluster.Cluster) {
 			t.Errorf("%s: failed after %s", line, took)
 		}
 	}
+	// The command cannot know whether the node stopped before or after the request.
+	if r := leased(t, "", "gateway", "key", "create", "ann"); r.Code != cli.ExitUnavailable ||
+		!strings.Contains(r.Err, "a key may exist") || !strings.Contains(r.Err, "no node is running") {
+		t.Errorf("got %+v", r)
+	}
 	// With an explicit timeout, the command reports the same, and waits for a node to start.
 	began := time.Now()
 	leased(t, "", "budget", "list", "--timeout", "1m").WantError(t, cli.ExitUnavailable,

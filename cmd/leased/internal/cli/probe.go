@@ -83,6 +83,15 @@ const StartHint = "start one with 'leased dev' or 'leased serve --bootstrap-expe
 // errNoNode is returned when no endpoint accepts a connection.
 var errNoNode = errors.New("no node is running")
 
+// noNodeError has the text of a probe's error, and also matches the error of the request. A node
+// may have applied that request before it stopped.
+type noNodeError struct {
+	error
+	request error
+}
+
+func (e noNodeError) Unwrap() []error { return []error{e.error, e.request} }
+
 // probeNodes returns an error that matches errNoNode if no endpoint has a listener. It uses a new
 // client, because an existing one reports its last failure until it dials again.
 func (t *Target) probeNodes(ctx context.Context, options []client.Option) error {

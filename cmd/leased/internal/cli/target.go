@@ -94,11 +94,11 @@ func (t *Target) CallWithin(
 	}
 	if errors.Is(cause, errNoNode) &&
 		(errors.Is(err, client.ErrUnavailable) || errors.Is(err, context.Canceled)) {
-		return cause
+		return noNodeError{cause, err}
 	}
 	if errors.Is(err, client.ErrUnavailable) {
 		if noNode := t.probeNodes(ctx, options); noNode != nil {
-			return noNode
+			return noNodeError{noNode, err}
 		}
 		why := ": is a majority of the cluster's nodes running?"
 		switch {
