@@ -91,7 +91,9 @@ type Parsed struct {
 	// KeysFiles has the path of each budget's keys_file, joined to the directory of its budget file.
 	// ParseFiles does not read these files, so their budgets have no entry in Keys.
 	KeysFiles map[string]string
-	sources   map[string]source
+	// Warnings describes the settings that are valid but have no effect, each with its position.
+	Warnings []string
+	sources  map[string]source
 }
 
 // ParseFiles parses several budget files as if they were one, like Parse. A budget's parent may be
@@ -121,7 +123,7 @@ func (r *fileReader) files(files ...File) (*Parsed, error) {
 		fields[name] = KeyAll
 	}
 	return &Parsed{Budgets: r.budgets, Keys: r.keys, KeyFields: fields, KeysFiles: r.keysFiles,
-		sources: r.sources}, nil
+		Warnings: r.warnings, sources: r.sources}, nil
 }
 
 // Written returns the named budget with its limits in file order. The field paths in its errors use

@@ -79,7 +79,7 @@ func TestLargeFiles(t *testing.T) {
 		file, at := wrong(tt.file)
 		_, err = budget.Parse([]byte(file))
 		if text, want := fmt.Sprint(err), at+": budgets[500].limits[0].amount: -1 is not allowed; use "+
-			"1..9007199254740992"; text != want {
+			"0..9007199254740992"; text != want {
 			t.Errorf("%s: got %.300s, want %s", tt.name, text, want)
 		}
 	}

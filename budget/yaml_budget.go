@@ -22,6 +22,7 @@ type fileReader struct {
 
 	keys      map[string][]KeySettings // by budget
 	keysFiles map[string]string
+	warnings  []string
 }
 
 // source says where a budget is in its file.
@@ -57,7 +58,7 @@ func (r *fileReader) budget(n *yaml.Node, path string) {
 	at.note(f, "", "name", "keyed", "key", "parent", "limits")
 	b := Budget{Name: r.Text(f, "name", true), Keyed: r.Boolean(f, "keyed")}
 	b.Rules = r.rules(f, at)
-	b.Template, b.Parent = r.Text(f, "key", false), r.Text(f, "parent", false)
+	b.Template, b.Parent = r.template(f), r.Text(f, "parent", false)
 	for _, name := range []string{"key", "parent"} {
 		if n, ok := f.Values[name]; ok && yamlfile.IsText(n) && n.Value == "" {
 			r.Refuse(r.Position(n), f.At(name), budget.Quote(""), "a non-empty string, or omit the field")
@@ -68,13 +69,14 @@ func (r *fileReader) budget(n *yaml.Node, path string) {
 	}
 	b.Weights = r.weights(f, at)
 	b.Sharing = r.sharing(f, at)
-	b.Limits = r.limits(f, at, len(b.Unlimited) > 0)
+	var bursts burstFields
+	b.Limits, bursts = r.limits(f, at, len(b.Unlimited) > 0)
 	b.Plans, b.History = r.plans(f, at), r.history(f, at)
 	if names := b.CostNames(); b.DefaultMetric != "" && !slices.Contains(names, b.DefaultMetric) {
 		r.Refuse(f.PosOf("default_metric"), f.At("default_metric"), budget.Quote(b.DefaultMetric),
 			"one of the budget's metrics: "+strings.Join(names, ", "))
 	}
-	r.validate(b, source{path, at, b}, before)
+	r.validate(b, source{path, at, b}, bursts, before)
 	canonical := b.Canonical()
 	r.keySettings(f, canonical, len(r.Problems) == before)
 	if first, dup := r.named[b.Name]; dup && b.Name != "" {
@@ -89,10 +91,22 @@ func (r *fileReader) budget(n *yaml.Node, path string) {
 	}
 }
 
+// template reads a budget's key. YAML takes {user} without quotes for a mapping.
+func (r *fileReader) template(f yamlfile.Fields) string {
+	n, ok := f.Values["key"]
+	if !ok || !yamlfile.Is(n, yaml.MappingNode) || len(n.Content) != 2 ||
+		yamlfile.Shown(n.Content[1]) != "null" {
+		return r.Text(f, "key", false)
+	}
+	r.Refuse(r.Position(n), f.At("key"), "a mapping",
+		"quotes, as in "+budget.Quote("{"+n.Content[0].Value+"}"))
+	return ""
+}
+
 // validate adds what Validate finds in b. It leaves out a field if there was a problem with reading
 // the field, a part of it, or what the field is a part of. These are the problems from the index
 // before on.
-func (r *fileReader) validate(b Budget, from source, before int) {
+func (r *fileReader) validate(b Budget, from source, bursts burstFields, before int) {
 	var reported []string
 	for _, p := range r.Problems[before:] {
 		var fe *FieldError
@@ -100,7 +114,7 @@ func (r *fileReader) validate(b Budget, from source, before int) {
 			reported = append(reported, fe.Field)
 		}
 	}
-	for _, fe := range b.Problems() {
+	for _, fe := range bursts.rename(b.Problems()) {
 		field := from.path + "." + fe.Field
 		if slices.ContainsFunc(reported, func(other string) bool {
 			return other == field || strings.HasPrefix(other, field+".") ||
@@ -133,48 +147,6 @@ func (r *fileReader) hierarchies() {
 			r.Refuse(from.places[fe.Field], from.path+"."+fe.Field, fe.Value, fe.Allowed)
 		}
 	}
-}
-
-// limits reads the limits of a budget. Only one that has unlimited metrics may have none.
-func (r *fileReader) limits(f yamlfile.Fields, at places, optional bool) (limits []Limit) {
-	if _, ok := f.Values["limits"]; !ok && optional {
-		return nil
-	}
-	list, _ := r.List(f, "limits")
-	var bursts []Limit
-	for i, n := range list {
-		name := "limits[" + strconv.Itoa(i) + "]"
-		l, lf := r.limit(n, f.At(name))
-		if burst, ok := r.burst(&l, lf); ok {
-			at["limits["+strconv.Itoa(len(list)+len(bursts))+"]"] = lf.PosOf("burst")
-			bursts = append(bursts, burst)
-		}
-		limits = append(limits, l)
-		at[name] = lf.Pos
-		for field := range lf.Values {
-			at.note(lf, name+".", field)
-		}
-	}
-	return append(limits, bursts...)
-}
-
-// burst takes the burst off a limit that has none of its own: it is a second limit, a bucket that
-// refills as fast, so that no more than the burst is admitted at once.
-func (r *fileReader) burst(l *Limit, f yamlfile.Fields) (bucket Limit, ok bool) {
-	if l.Burst <= 0 || l.Align != "" || l.Kind == KindBucket || l.Kind == KindSlots {
-		return Limit{}, false
-	}
-	bucket = Limit{Metric: l.Metric, Kind: KindBucket, Amount: l.Amount, Per: l.Per, Burst: l.Burst,
-		Blocked: l.Blocked}
-	l.Burst = 0
-	var fe *FieldError
-	if errors.As(bucket.Validate(), &fe) { // of other fields the limit itself is told
-		if fe.Field == "burst" {
-			r.Refuse(f.PosOf("burst"), f.At("burst"), fe.Value, fe.Allowed)
-		}
-		return Limit{}, false
-	}
-	return bucket, true
 }
 
 // rules reads how limiters decide:

@@ -5,6 +5,7 @@ import (
 	"math"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v4"
@@ -89,7 +90,7 @@ func (r *fileReader) limitAmount(f yamlfile.Fields) LimitAmount {
 		Metric: r.Text(f, "metric", true),
 		Per:    r.optionalPer(f, "per"),
 		Kind:   r.kind(f),
-		Amount: r.amount(f, "amount", budget.AllowedAmount),
+		Amount: r.amount(f, "amount", allowedAmount),
 		Burst:  r.optional(f, "burst", budget.AllowedBurst),
 	}
 	align := yamlfile.Choice(r.Reader, f, "align", AlignMinute, AlignHour, AlignDay, AlignWeek,
@@ -184,6 +185,9 @@ func (r *fileReader) refuseAll(err error, b Budget, path string, at places) {
 
 // refuseField reports a validation error of b or of one of its keys.
 func (r *fileReader) refuseField(pos yamlfile.Place, path string, fe *FieldError, b Budget) {
+	if fe.Allowed == budget.AllowedAmount && strings.HasSuffix(fe.Field, ".amount") {
+		fe.Allowed = allowedAmount
+	}
 	limits := Budget{Limits: b.Limits[:min(len(b.Limits), budget.MaxLimits)]}.Canonical().Limits
 	r.Refuse(pos, path+"."+fe.Field, errtext.NameLimits(fe.Value, limits),
 		errtext.NameLimits(fe.Allowed, limits))

@@ -2,6 +2,7 @@ package budget
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -14,6 +15,37 @@ import (
 var limitFieldNames = []string{"metric", "kind", "amount", "per", "slots", "burst", "align",
 	"zone", "first_hit"}
 
+// allowedAmount is the range of a limit's amount in a file, where 0 blocks the limit.
+const allowedAmount = "0..9007199254740992"
+
+// limits reads the limits of a budget, followed by the buckets that their bursts add. Only a budget
+// that has unlimited metrics may have none.
+func (r *fileReader) limits(f yamlfile.Fields, at places, optional bool) ([]Limit, burstFields) {
+	if _, ok := f.Values["limits"]; !ok && optional {
+		return nil, nil
+	}
+	list, _ := r.List(f, "limits")
+	var limits, buckets []Limit
+	bursts := burstFields{}
+	for i, n := range list {
+		name := "limits[" + strconv.Itoa(i) + "]"
+		l, lf := r.limit(n, f.At(name))
+		if bucket, ok := r.burst(&l, lf); ok {
+			added := "limits[" + strconv.Itoa(len(list)+len(buckets)) + "]"
+			at[added] = lf.PosOf("burst")
+			if buckets = append(buckets, bucket); len(buckets) <= budget.MaxLimits {
+				bursts[added] = name
+			}
+		}
+		limits = append(limits, l)
+		at[name] = lf.Pos
+		for field := range lf.Values {
+			at.note(lf, name+".", field)
+		}
+	}
+	return append(limits, buckets...), bursts
+}
+
 // limit reads one limit. A field that cannot be read is zero in it.
 func (r *fileReader) limit(n *yaml.Node, path string) (Limit, yamlfile.Fields) {
 	f, ok := r.Mapping(n, path, limitFieldNames...)
@@ -23,7 +55,7 @@ func (r *fileReader) limit(n *yaml.Node, path string) (Limit, yamlfile.Fields) {
 	l := Limit{
 		Metric: r.Text(f, "metric", true),
 		Kind:   r.kind(f),
-		Amount: r.amount(f, "amount", budget.AllowedAmount),
+		Amount: r.amount(f, "amount", allowedAmount),
 		Align: yamlfile.Choice(r.Reader, f, "align", AlignMinute, AlignHour, AlignDay, AlignWeek,
 			AlignMonth),
 		Zone:     r.Text(f, "zone", false),

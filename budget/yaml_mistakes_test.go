@@ -32,8 +32,11 @@ func TestFirstMistakes(t *testing.T) {
 		}
 		text = strings.ReplaceAll(text, "OK", "{metric: requests, amount: 10, per: 1m}")
 		message := "valid"
-		if _, err := budget.Parse(fmt.Appendf(nil, frames[level], text)); err != nil {
+		file := budget.File{Data: fmt.Appendf(nil, frames[level], text)}
+		if parsed, err := budget.ParseFiles(file); err != nil {
 			message = err.Error()
+		} else if len(parsed.Warnings) > 0 {
+			message = "warning: " + strings.Join(parsed.Warnings, "\n")
 		}
 		if again := errtext.Reword(message); again != message {
 			t.Errorf("%q is reworded a second time: %q", message, again)

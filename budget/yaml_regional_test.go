@@ -57,7 +57,7 @@ func TestInvalidRegionalBudgets(t *testing.T) {
 		{on, "metric: m, amount: 9, per: 1m, kind: slots", "", "4", `kind: "slots"`, "separate budget"},
 		{on, "metric: m, amount: 9, per: 59m", "", "4", "per: 59m", "kind: sliding"},
 		{on, "metric: m, amount: 9, align: minute", "", "4", `align: "minute"`, "kind: sliding"},
-		{on, "metric: m, amount: -1, per: 1s, kind: sliding", "", "4", "amount: ", "1.."},
+		{on, "metric: m, amount: -1, per: 1s, kind: sliding", "", "4", "amount: ", "0.."},
 		{"{survive: 2m, percent: 9}", sliding, "", "4", "limits[0]: 10 per 1s", "percent to 10"},
 		{on, "metric: m, amount: 1, per: 1s, kind: bucket, burst: 9", "", "4", "1 per 1s", "longer per"},
 		{on, "metric: m, amount: 3600, per: 1h, burst: 1", "", "4", "a burst of 1", "raise the burst"},

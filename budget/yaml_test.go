@@ -59,7 +59,7 @@ func one(limit string) string {
 
 func TestParseRefuses(t *testing.T) {
 	const (
-		integer = " is not allowed; use an integer, 1..9007199254740992"
+		integer = " is not allowed; use an integer, 0..9007199254740992"
 		per     = " is not allowed; use 10ms..400d, with its unit, such as 30s, 1h30m or 1d"
 	)
 	unit := func(n string) string {
@@ -153,13 +153,13 @@ func TestParseRefuses(t *testing.T) {
 				"another type"},
 
 		{"amount -1", one("{metric: m, amount: -1, per: 1m}"),
-			"4:25: budgets[0].limits[0].amount: -1 is not allowed; use 1..9007199254740992"},
+			"4:25: budgets[0].limits[0].amount: -1 is not allowed; use 0..9007199254740992"},
 		{"amount too large", one("{metric: m, amount: 9007199254740993, per: 1m}"),
-			"4:25: budgets[0].limits[0].amount: 9007199254740993 is not allowed; use 1..9007199254740992"},
+			"4:25: budgets[0].limits[0].amount: 9007199254740993 is not allowed; use 0..9007199254740992"},
 		{"amount huge", one("{metric: m, amount: 99999999999999999999, per: 1m}"),
 			`4:25: budgets[0].limits[0].amount: 99999999999999999999` + integer},
 		{"amount negative", one("{metric: m, amount: -1, per: 1m}"),
-			"4:25: budgets[0].limits[0].amount: -1 is not allowed; use 1..9007199254740992"},
+			"4:25: budgets[0].limits[0].amount: -1 is not allowed; use 0..9007199254740992"},
 		{"amount fraction", one("{metric: m, amount: 1.5, per: 1m}"),
 			"4:25: budgets[0].limits[0].amount: 1.5" + integer},
 		{"amount with exponent and fraction", one("{metric: m, amount: 15e-1, per: 1m}"),
@@ -172,7 +172,7 @@ func TestParseRefuses(t *testing.T) {
 		{"amount signed", one("{metric: m, amount: +1, per: 1m}"),
 			"4:25: budgets[0].limits[0].amount: +1" + integer},
 		{"amount missing", one("{metric: m, per: 1m}"),
-			"4:5: budgets[0].limits[0].amount: missing; want an integer, 1..9007199254740992"},
+			"4:5: budgets[0].limits[0].amount: missing; want an integer, 0..9007199254740992"},
 		{"amount a list", one("{metric: m, amount: [1], per: 1m}"),
 			"4:25: budgets[0].limits[0].amount: a list" + integer},
 
@@ -218,7 +218,7 @@ func TestParseRefuses(t *testing.T) {
 		{"several at once", "budgets:\n- {name: 7, limits: [{metric: M, amount: -1, per: 1}]}\n",
 			`2:31: budgets[0].limits[0].metric: "M" is not allowed; use ` +
 				"1..128 characters of a-z 0-9 _, starting with a letter or digit\n" +
-				"2:42: budgets[0].limits[0].amount: -1 is not allowed; use 1..9007199254740992\n" +
+				"2:42: budgets[0].limits[0].amount: -1 is not allowed; use 0..9007199254740992\n" +
 				"2:51: budgets[0].limits[0].per: 1" + unit("1")},
 	}
 	for _, tt := range tests {

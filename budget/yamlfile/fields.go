@@ -62,7 +62,7 @@ func (r *Reader) Mapping(n *yaml.Node, path string, known ...string) (Fields, bo
 // unknownField rejects a field that the mapping cannot have.
 func (r *Reader) unknownField(f Fields, key *yaml.Node, known []string) {
 	problem := FieldError{Field: f.At(budget.Quote(key.Value)), Value: "this field",
-		Allowed: oneOf(key.Value, known)}
+		Allowed: OneOf(key.Value, known)}
 	advice := "unknown field: use " + problem.Allowed
 	if home := r.Homes[key.Value]; home != "" && spelling.Nearest(key.Value, known) == "" {
 		advice = "misplaced field: move " + key.Value + " " + home
@@ -153,7 +153,7 @@ func Choice[T ~string](r *Reader, f Fields, name string, known ...T) T {
 		names[i] = string(k)
 	}
 	r.Refuse(f.PosOf(name), f.At(name), budget.Quote(string(value)),
-		oneOf(string(value), names))
+		OneOf(string(value), names))
 	return ""
 }
 

@@ -27,7 +27,7 @@ type ParseError struct {
 }
 
 // Error returns the position and the problem in one line, such as "4:15:
-// budgets[0].limits[0].amount: -1 is not allowed; use 1..9007199254740992". The file's name comes
+// budgets[0].limits[0].amount: -1 is not allowed; use 0..9007199254740992". The file's name comes
 // first, if there is one.
 func (e *ParseError) Error() string {
 	text := cmp.Or(e.advice, errtext.Reword(e.Err.Error()))

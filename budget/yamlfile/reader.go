@@ -128,6 +128,10 @@ func (r *Reader) load(text []byte) *ParseError {
 	case strings.Contains(at.Message, "alphabetic"):
 		return r.at(at.Mark.Line, at.Mark.Column).Problem(errors.New(
 			`YAML: a string that starts with * or & must be quoted, such as "*"`))
+	case unquotedTemplate(text, at.Mark.Line) != "":
+		return r.at(at.Mark.Line, at.Mark.Column).Problem(fmt.Errorf(
+			"YAML: a string that starts with { must be quoted: write key: %q",
+			unquotedTemplate(text, at.Mark.Line)))
 	case at.Mark.Index >= utf8.RuneCount(text) && at.ContextMark.Line > 0:
 		return r.at(at.ContextMark.Line, at.ContextMark.Column).Problem(errors.New(
 			"YAML: unexpected end of file: unclosed bracket or quote"))

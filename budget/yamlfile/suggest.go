@@ -1,6 +1,8 @@
 package yamlfile
 
 import (
+	"bytes"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -37,8 +39,24 @@ func suggest(word string, names []string) string {
 	return ""
 }
 
-// oneOf lists names, which do not include word, and suggests the one that word may mean.
-func oneOf(word string, names []string) string {
+// templateField matches a key template with several labels and no quotes, such as {org}/{team}.
+var templateField = regexp.MustCompile(`\bkey: +(\{\w{1,64}\}(?:[^\s{}]{1,64}\{\w{1,64}\}){1,7})`)
+
+// unquotedTemplate returns what templateField finds in a line of text, or "". Lines count from 1.
+func unquotedTemplate(text []byte, number int) string {
+	for line := range bytes.Lines(text) {
+		if number--; number != 0 {
+			continue
+		}
+		if m := templateField.FindSubmatch(line); m != nil {
+			return string(m[1])
+		}
+	}
+	return ""
+}
+
+// OneOf lists names, which do not include word, and suggests the one that word may mean.
+func OneOf(word string, names []string) string {
 	all := strings.Join(names, ", ")
 	if name := suggest(word, names); name != "" {
 		return "did you mean " + name + "? Valid names: " + all

@@ -63,7 +63,6 @@ func (l *Limit) row() *kindRow {
 // unknownKind is the row of a kind that does not exist. No valid limit has one.
 var unknownKind = kindRow{kindRules: windowKind{}}
 
-// allowedKind names all kinds.
 // ConcurrencyName is the name that users may write for KindSlots. It is never stored or sent.
 const ConcurrencyName = "concurrency"
 
@@ -75,6 +74,7 @@ func KindNamed(name string) Kind {
 	return Kind(name)
 }
 
+// allowedKind names all kinds.
 const allowedKind = `"window", "sliding", "bucket" or "slots"`
 
 // kindRules is what differs between kinds and has to be computed. The methods of Limit and Account

@@ -206,6 +206,9 @@ func readBudgets(cmd *cobra.Command, names []string) (*budget.Parsed, error) {
 		return nil, cli.InvalidFilesError(cmd, err)
 	}
 	var warnings []string
+	for _, text := range parsed.Warnings {
+		warnings = append(warnings, "warning: "+text)
+	}
 	for _, b := range parsed.Budgets {
 		warnings = append(warnings, keylookup.Lint(b, parsed.Keys[b.Name])...)
 	}

@@ -101,7 +101,7 @@ func TestApplyInvalidFiles(t *testing.T) {
 		"malformed": {"budgets: [", `nothing was applied: -:2:1: .*`},
 		"limit -1": {"budgets:\n- name: a\n  limits:\n  - {metric: tokens, amount: -1, per: 1m}\n",
 			`nothing was applied: -:4:30: budgets\[0\].limits\[0\].amount: -1 is not allowed; use ` +
-				`1..9007199254740992`},
+				`0..9007199254740992`},
 		"two problems": {"budgets:\n- name: a\n  limits:\n  - {metric: t, amount: 1, per: 60}\n" +
 			"- name: a\n  limits: []\n", `nothing was applied:\nleased: -:4:.*\nleased: -:5:.*\nleased: ` +
 			`-:6:.*`},
