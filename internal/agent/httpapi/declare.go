@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -112,6 +113,9 @@ func declareOptions(header string, body declareRequest) (admission.DeclareOption
 		Limits: b.Limits}, err
 }
 
+// filePosition matches the start of each problem that parseBudget finds in its budget file.
+var filePosition = regexp.MustCompile(`(?m)^\d+:\d+: (?:(budget)s\[0\])?`)
+
 // parseBudget parses a JSON object as the only budget of a budget file, since YAML includes JSON.
 func parseBudget(raw json.RawMessage) (budget.Budget, error) {
 	var fields map[string]any
@@ -131,12 +135,9 @@ func parseBudget(raw json.RawMessage) (budget.Budget, error) {
 		return budget.Budget{}, err
 	}
 	budgets, err := budget.Parse(file)
-	if problem, ok := errors.AsType[*budget.ParseError](err); ok { // the first, without its position
-		problem.Line = 0
-		err = fmt.Errorf("%.500s", strings.Replace(problem.Error(), "budgets[0]", "budget", 1))
-	}
 	if err != nil {
-		return budget.Budget{}, err
+		problems := filePosition.ReplaceAllString(err.Error(), "$1")
+		return budget.Budget{}, fmt.Errorf("%.1000s", problems)
 	}
 	return budgets[0], nil
 }

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
+	files "github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
 )
@@ -32,17 +34,14 @@ func (b *inlineLimit) addTo(r *admission.Request) (err error) {
 		return errors.New("limit.count_denied: is true, must be false without first_hit")
 	case b.FirstHit && b.Align != "":
 		return errors.New("limit.first_hit: is true, must be false with align")
+	case b.Burst > 0 && b.Kind == "" && b.Align == "" && *b.Amount > 0:
+		return fmt.Errorf(`limit.burst: %d needs a token bucket: add "kind": "bucket"`, b.Burst)
 	}
 	l := budget.Limit{Kind: budget.KindNamed(string(b.Kind)), Amount: budget.Credits(*b.Amount),
 		Burst: budget.Credits(b.Burst), Align: b.Align, Zone: b.Zone}
 	if b.Per != "" || b.Align == "" {
-		l.Per, err = budget.ParsePer(b.Per)
-		switch {
-		case l.Kind == budget.KindSlots && (l.Per < budget.MinSlotPer || l.Per > budget.MaxSlotPer):
-			return fmt.Errorf("limit.per: is %.40q, must be %s with kind %s, such as 30s", b.Per,
-				budget.AllowedSlotPer, b.Kind)
-		case err != nil:
-			return fmt.Errorf("limit.per: is %.40q, must be a period such as 30s, 1m or 1d", b.Per)
+		if l.Per, err = b.period(l.Kind); err != nil {
+			return err
 		}
 	}
 	if b.Align != "" || b.Zone != "" {
@@ -53,6 +52,27 @@ func (b *inlineLimit) addTo(r *admission.Request) (err error) {
 	r.Budget = admission.InlineNamespace(r.Budget, l.Zone)
 	r.Limit, r.FirstHit, r.CountDenied = &l, b.FirstHit, b.CountDenied
 	return nil
+}
+
+// period parses the field per of a limit of the given kind.
+func (b *inlineLimit) period(kind budget.Kind) (time.Duration, error) {
+	per, err := budget.ParsePer(b.Per)
+	value := "missing"
+	if b.Per != "" {
+		value = fmt.Sprintf("%.40q", b.Per)
+	}
+	switch {
+	case kind == budget.KindSlots && (per < budget.MinSlotPer || per > budget.MaxSlotPer):
+		return 0, fmt.Errorf("limit.per: is %s, must be %s with kind %s, such as 30s", value,
+			budget.AllowedSlotPer, b.Kind)
+	case err == nil:
+		return per, nil
+	}
+	hint := ""
+	if _, err := files.ParsePer(b.Per); err != nil { // it names the readings of an ambiguous value
+		hint = strings.TrimPrefix(err.Error(), budget.ErrPer.Error())
+	}
+	return 0, fmt.Errorf("limit.per: is %s, must be a period such as 30s, 1m or 1d%.200s", value, hint)
 }
 
 // completeAlignment validates a limit with align or zone, and fills in its period and zone.

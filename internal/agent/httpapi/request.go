@@ -208,10 +208,11 @@ var errTrailingData = errors.New("data follows the object")
 // decode reads one JSON value. It reads to the end of r, after which net/http notices a client that
 // disconnects while it waits.
 func decode(r io.Reader, body any) error {
-	decoder := json.NewDecoder(r)
+	var text bytes.Buffer
+	decoder := json.NewDecoder(io.TeeReader(r, &text))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(body); err != nil {
-		return err
+		return locateUnknownField(err, &text, body)
 	}
 	switch _, err := decoder.Token(); {
 	case err == nil:
@@ -227,6 +228,10 @@ var jsonKinds = map[reflect.Kind]string{
 	reflect.Slice: "an array", reflect.Map: "an object", reflect.Struct: "an object",
 }
 
+// limitExamples has a valid value for the text fields of an inline limit.
+var limitExamples = map[string]string{"per": `"1m"`, "kind": `"bucket"`, "align": `"day"`,
+	"zone": `"Europe/Berlin"`}
+
 // describe returns a decoding error without the names of Go types.
 func describe(err error) string {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
@@ -234,8 +239,14 @@ func describe(err error) string {
 		if field == "" {
 			field = "body"
 		}
-		return fmt.Sprintf("%.100s: is %.40s, must be %s", field, wrong.Value,
-			jsonKinds[wrong.Type.Kind()])
+		want := jsonKinds[wrong.Type.Kind()]
+		if _, name, _ := strings.Cut(field, "limit."); limitExamples[name] != "" {
+			want += ", such as " + limitExamples[name]
+		}
+		return fmt.Sprintf("%.100s: is %.40s, must be %s", field, wrong.Value, want)
+	}
+	if unknown, ok := errors.AsType[*unknownFieldError](err); ok {
+		return unknown.Error()
 	}
 	if errors.Is(err, io.EOF) {
 		return "body: is empty, must be a JSON object"

@@ -3,7 +3,7 @@ package architecture
 var agentRows = []Row{
 	{Package: "internal/agent/httpapi",
 		Purpose: "the HTTP API and its OpenAPI document",
-		Imports: "budget client client/llm/dialect core/budget internal/admission " +
+		Imports: "budget budget/yamlfile client client/llm/dialect core/budget internal/admission " +
 			"internal/admission/authz internal/admission/errs internal/admission/overload " +
 			"internal/admission/ratelimithttp " +
 			"internal/cluster/queuedepth internal/limiter/cost internal/llm/metering",
