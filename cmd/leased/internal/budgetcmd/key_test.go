@@ -68,6 +68,26 @@ func customersCSV(n int) string {
 	return string(file)
 }
 
+// TestExemptOneCustomer follows the message for a metric that has several limits.
+func TestExemptOneCustomer(t *testing.T) {
+	clitest.InCluster(t, func(t *testing.T, _ *testcluster.Cluster) {
+		const file = "budgets: [{name: api, keyed: true, limits: [{metric: requests, amount: 10, " +
+			"per: 1m, burst: 20}, {metric: requests, amount: 99, align: month}]}]"
+		if r := leased(t, file, "budget", "apply", "-f", "-"); r.Code != cli.ExitOK ||
+			!strings.Contains(r.Err, "for a burst of 20, use kind: bucket") {
+			t.Fatalf("got %+v", r)
+		}
+		for _, args := range []string{"set api ann --limit requests=1e12",
+			"clear api ann --limit requests"} {
+			r := leased(t, "", strings.Fields("key "+args)...)
+			r.WantError(t, cli.ExitUsage, `.*; to select all that match, write( --limit \S+){3}`)
+			command, _, _ := strings.Cut(args, "--limit")
+			_, flags, _ := strings.Cut(r.Err, ", write ")
+			wantLine(t, "key "+command+flags, `key "ann": .* -> (requests/.*requests/.*|no settings)\n`)
+		}
+	})
+}
+
 func TestKeyCommands(t *testing.T) {
 	clitest.InCluster(t, func(t *testing.T, _ *testcluster.Cluster) {
 		applyPlannedBudget(t)
