@@ -36,7 +36,7 @@ func TestArgumentsAsTyped(t *testing.T) {
 		{[]string{"budget", "aply"},
 			`budget has no command "aply": did you mean apply[?] available commands: .*`},
 		{[]string{"budget", "list", "--timeout", "60"},
-			"invalid argument \"60\" for \"--timeout\" flag: .*: ambiguous, could mean 60s or 60m: " +
+			"invalid argument \"60\" for \"--timeout\" flag: ambiguous, could mean 60s or 60m: " +
 				"add a unit; .*"},
 		{[]string{"budget", "aply", "-f", "x"}, `budget has no command "aply": did you mean apply[?] .*`},
 		{[]string{"buget", "list", "--output", "json"},

@@ -136,9 +136,9 @@ func (r reader) server(f yamlfile.Fields) {
 func (r reader) settings(f yamlfile.Fields) {
 	file := r.file
 	file.Overshoot = yamlfile.Choice(r.Reader, f, "overshoot", "bounded", "hard", "optimistic")
-	file.Prices = r.resolve(r.Text(f, "prices", false))
-	file.Profiles = r.resolve(r.Text(f, "profiles", false))
-	file.Budgets = r.resolve(r.Text(f, "budgets", false))
+	file.Prices = r.filePath(f, "prices")
+	file.Profiles = r.filePath(f, "profiles")
+	file.Budgets = r.filePath(f, "budgets")
 	r.each(f, "allow_unpriced", false, func(n *yaml.Node, path string) {
 		kind := r.TextOf(n, path)
 		if yamlfile.IsText(n) && !slices.Contains(prices.Kinds(), kind) {
@@ -169,6 +169,16 @@ func (r reader) settings(f yamlfile.Fields) {
 	if n, given := f.Values["labels"]; given {
 		r.labels(n)
 	}
+}
+
+// filePath reads a field that names a file, whose content users may write there instead.
+func (r reader) filePath(f yamlfile.Fields, name string) string {
+	if n, given := f.Values[name]; given && !yamlfile.IsText(n) {
+		r.Refuse(r.Position(n), name, yamlfile.Shown(n),
+			"the path of a separate file with the "+name)
+		return ""
+	}
+	return r.resolve(r.Text(f, name, false))
 }
 
 // labels reads the labels that come from request headers.

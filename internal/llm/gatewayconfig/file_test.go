@@ -84,6 +84,7 @@ func TestInvalidFiles(t *testing.T) {
 		{one + "limit: []", `g.yaml:2:1: "limit"`},
 		{one + "limit: []", "did you mean limits?"},
 		{one + "limits:", "a list"},
+		{one + "budgets: [{name: b}]", "use the path of a separate file with the budgets"},
 		{one + one, "is repeated"},
 		{one + "object_ids: off", "encrypted"},
 		{one + "legacy_object_teams: search", "a list"},

@@ -30,11 +30,20 @@ func (d *durationValue) Set(s string) error {
 	value, err := time.ParseDuration(s) // this also accepts negative values, and 0 without a unit
 	if err != nil {
 		if value, err = budget.ParsePer(s); err != nil {
-			return err
+			return durationError(err)
 		}
 	}
 	*d = durationValue(value)
 	return nil
+}
+
+// durationError rewords an error of budget.ParsePer for a flag, which has no field align.
+func durationError(err error) error {
+	hint, found := strings.CutPrefix(err.Error(), budget.ErrPer.Error()+": ")
+	if !found || strings.Contains(hint, "align") {
+		hint = "want a duration with its unit, such as 30s, 1h30m or 1d"
+	}
+	return errors.New(hint)
 }
 
 func (d *durationValue) String() string { return budget.FormatPer(time.Duration(*d)) }

@@ -81,6 +81,9 @@ keys, and applies several budgets at once. SIGHUP reloads the file.`,
 				return err
 			}
 			if f.checkOnly {
+				if f.file == nil && f.startTimeout == 0 && f.budget.isMissing() {
+					return f.budget.missingError(cli.ExitUsage)
+				}
 				if err := f.checkPrices(cmd.ErrOrStderr()); err != nil {
 					return err
 				}
@@ -151,69 +154,75 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, endpoints string) {
 	f.addStopFlags(flags, 10*time.Minute)
 }
 
-// parse validates the flags and fills in cfg, except for its client and limiter.
+// parse validates the flags and fills in cfg, except for its client and limiter. The error has a
+// line for each problem.
 func (f *gatewayFlags) parse() error {
+	var errs []error
 	if n := f.cfg.SpendAlertPercent; n < 0 || n > 100 {
-		return cli.UsageErrorf("--spend-alert-percent is %d: it must be in 0..100", n)
+		errs = append(errs, fmt.Errorf("--spend-alert-percent is %d: it must be in 0..100", n))
 	}
 	if err := browserguard.Origins(f.cfg.AllowedOrigins).Validate(); err != nil {
-		return cli.UsageErrorf("--allow-origin %w", err)
+		errs = append(errs, fmt.Errorf("--allow-origin %w", err))
 	}
-	parse := f.parseShortForm
 	if f.configFile != "" {
-		parse = f.parseConfigFile
-	}
-	if err := parse(); err != nil {
-		return err
+		errs = append(errs, f.parseConfigFile())
+	} else {
+		errs = append(errs, f.parseUpstream(), f.parseKeyFlags())
 	}
 	if _, _, err := net.SplitHostPort(f.listen); err != nil {
-		return cli.UsageErrorf("--listen is %q: want host:port, such as 127.0.0.1:8080", f.listen)
+		errs = append(errs,
+			fmt.Errorf("--listen is %q: want host:port, such as 127.0.0.1:8080", f.listen))
 	}
-	for name, d := range map[string]time.Duration{
-		"start-timeout": f.startTimeout, "stop-delay": f.stopDelay, "stop-timeout": f.stopTimeout,
-	} {
+	names := [...]string{"start-timeout", "stop-delay", "stop-timeout"}
+	for i, d := range [...]time.Duration{f.startTimeout, f.stopDelay, f.stopTimeout} {
 		if d < 0 {
-			return cli.UsageErrorf("--%s is %s: it must not be negative", name, d)
+			errs = append(errs, fmt.Errorf("--%s is %s: it must not be negative", names[i], d))
 		}
 	}
-	if err := f.server.check(f.cfg.Logger); err != nil {
-		return err
+	errs = append(errs, f.server.check(f.cfg.Logger), f.budget.check())
+	if err := errors.Join(errs...); err != nil {
+		return cli.UsageErrorf("%w", err)
 	}
-	return f.budget.check()
+	return nil
 }
 
-// parseShortForm parses the flags that describe a single deployment, without --config.
-func (f *gatewayFlags) parseShortForm() (err error) {
+// parseUpstream parses the flags that describe a single deployment, without --config.
+func (f *gatewayFlags) parseUpstream() (err error) {
 	if f.upstream == "" {
-		return cli.UsageErrorf("--upstream is required without --config: the provider's base URL, " +
+		return errors.New("--upstream is required without --config: the provider's base URL, " +
 			"such as https://api.openai.com")
 	}
 	if f.cfg.Upstream, err = url.Parse(f.upstream); err != nil || f.cfg.Upstream.Host == "" {
-		return cli.UsageErrorf("--upstream is %q: want a URL such as https://api.openai.com",
-			f.upstream)
+		return fmt.Errorf("--upstream is %q: want a URL such as https://api.openai.com", f.upstream)
 	}
 	providers, err := f.loadMetering(&f.cfg, &gatewayconfig.File{})
 	if err != nil {
-		return cli.UsageErrorf("%w", err)
+		return err
 	}
 	f.cfg.Provider, err = providers(cmp.Or(f.provider, gateway.ProviderOf(f.cfg.Upstream)))
 	if err != nil {
-		return cli.UsageErrorf("--provider: %w", err)
+		return fmt.Errorf("--provider: %w", err)
 	}
+	f.cfg.AWS, err = f.aws.signer(f.cfg.Upstream)
+	return err
+}
+
+// parseKeyFlags parses --each and --key-file, which do not depend on the upstream.
+func (f *gatewayFlags) parseKeyFlags() (err error) {
+	var errs []error
 	if f.each != "" {
 		if f.cfg.Each, err = gateway.ParseEach(f.each); err != nil {
-			return cli.UsageErrorf("--each: %w", err)
+			errs = append(errs, fmt.Errorf("--each: %w", err))
 		}
 	}
 	if f.keyFile != "" {
 		key, err := openAPIKeyFile(f.keyFile)
 		if err != nil {
-			return cli.UsageErrorf("--key-file: %w", err)
+			return errors.Join(append(errs, fmt.Errorf("--key-file: %w", err))...)
 		}
 		f.cfg.CurrentKey = key.current
 	}
-	f.cfg.AWS, err = f.aws.signer(f.cfg.Upstream)
-	return err
+	return errors.Join(errs...)
 }
 
 // config returns the daemon configuration: one HTTP front end, and an embedded node unless
@@ -315,8 +324,7 @@ func (f *gatewayFlags) openShortForm(ctx context.Context) (*gateway.Gateway, err
 		f.cfg.Limiter, err = c.Limiter(ctx, f.budget.name, admission.WithoutBurstReserve())
 	}
 	if errors.Is(err, client.ErrUnknownBudget) {
-		return nil, cli.Errorf(cli.ExitNotFound,
-			"budget %q does not exist: create it with --rpm and --tpm", f.budget.name)
+		return nil, f.budget.missingError(cli.ExitNotFound)
 	}
 	if err == nil && keyed {
 		// Without permission to read the budget, --each has to name the label.

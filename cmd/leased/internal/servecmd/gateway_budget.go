@@ -3,6 +3,7 @@ package servecmd
 import (
 	"context"
 	"errors"
+	"os"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -53,6 +54,21 @@ func (b *gatewayBudget) check() error {
 			"not regional: create a budget with the field 'regional', and name it with --budget")
 	}
 	return nil
+}
+
+// isMissing reports whether the budget can be neither created from the flags nor found in a cluster
+// or in the data directory.
+func (b *gatewayBudget) isMissing() bool {
+	if b.rpm > 0 || b.tpm > 0 || len(b.endpoints) > 0 {
+		return false
+	}
+	entries, err := os.ReadDir(b.dataDir)
+	return len(entries) == 0 && (err == nil || errors.Is(err, os.ErrNotExist))
+}
+
+func (b *gatewayBudget) missingError(code cli.ExitCode) error {
+	return cli.Errorf(code, "budget %q does not exist: create it with --rpm, --tpm or both, such as "+
+		"--rpm 500 --tpm 30000", b.name)
 }
 
 // fromFlags returns the budget of --rpm and --tpm, and false if neither is set.

@@ -86,11 +86,9 @@ func (f *gatewayFlags) loadConfigFile() (*gatewayFile, error) {
 			errs = append(errs, fmt.Errorf("deployments[%d].%w", i, err))
 		}
 	}
-	if err := cmp.Or(errors.Join(errs...), cfg.ValidateRouting()); err != nil {
-		return nil, file.Locate(err)
-	}
-	if loaded.budgets, err = loadBudgetFile(file.Budgets); err != nil {
-		return nil, err
+	invalid := file.Locate(cmp.Or(errors.Join(errs...), cfg.ValidateRouting()))
+	if loaded.budgets, err = loadBudgetFile(file.Budgets); invalid != nil || err != nil {
+		return nil, errors.Join(invalid, err)
 	}
 	return loaded, loaded.checkBudgets()
 }

@@ -51,6 +51,7 @@ func TestGatewayCheck(t *testing.T) {
 		{with("key_env: sk-secret"), plain, "deployments[0].key_env: must name an environment variable"},
 		{with("forward_key: true"), plain, "would send virtual keys to the provider"},
 		{strings.Replace(one, "//a", "//a?key=sk-secret", 1), plain, "only a scheme, a host and a path"},
+		{with("provider: openia"), plain + "\n- {name: c}", "budgets[1].limits: missing"},
 		{one + "prices: absent", plain, "prices: "},
 		{one, strings.Replace(plain, "requests", "microdollars", 1), "requires a price file"},
 		{one, strings.Replace(plain, "requests", "tokns", 1), `no request uses the metric "tokns"`},

@@ -53,11 +53,21 @@ func TestGatewayFlags(t *testing.T) {
 		{[]string{up, "--key-file=" + empty}, "--key-file: the file is empty"},
 		{[]string{up, "--key-file=" + two}, "--key-file: the key contains whitespace or .*"},
 		{[]string{up, "--key-file=/dev/zero"}, "--key-file: /dev/zero: is larger than 65536 bytes"},
+		{[]string{up, "--max-wait=30"}, `.* "--max-wait" flag: ambiguous, could mean 30s or 30m: .*`},
+		{[]string{up, "--max-wait=month"}, `.* "--max-wait" flag: want a duration with its unit, .*`},
+		{[]string{"--upstream=a", "--each=team", "--listen=1", "--rpm=0"},
+			`--upstream is .*\nleased: --each: .*\nleased: --listen is .*\nleased: --rpm is .*`},
 		{[]string{up, "--aws-credentials=env"}, "--aws-region is required.*"},
 		{[]string{up, "--aws-region=x", "--aws-credentials=" + empty},
 			"--aws-credentials: aws_access_key_id or aws_secret_access_key is missing"},
 	} {
 		leased(t, "", append([]string{"gateway"}, tt.args...)...).WantError(t, cli.ExitUsage, tt.want)
+	}
+	t.Setenv(cli.EndpointsEnv, "")
+	leased(t, "", "gateway", up, "--check", "--data-dir="+filepath.Join(dir, "absent")).WantError(t,
+		cli.ExitUsage, `budget "llm" does not exist: create it with --rpm, --tpm or both, such as .*`)
+	for _, source := range []string{"--tpm=1", "--data-dir=" + dir, "--endpoints=127.0.0.1:1"} {
+		leased(t, "", "gateway", up, "--check", source).WantOut(t, "the flags are valid\n")
 	}
 }
 
