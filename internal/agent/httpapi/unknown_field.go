@@ -48,17 +48,17 @@ func locateUnknownField(err error, text io.Reader, body any) error {
 func findUnknownField(t reflect.Type, value any, path, name string) *unknownFieldError {
 	items, _ := value.([]any)
 	object, _ := value.(map[string]any)
-	switch kind := t.Kind(); {
-	case kind == reflect.Pointer:
+	switch t.Kind() {
+	case reflect.Pointer:
 		return findUnknownField(t.Elem(), value, path, name)
-	case kind == reflect.Slice:
+	case reflect.Slice:
 		for i, item := range items {
 			at := path + "[" + strconv.Itoa(i) + "]"
 			if found := findUnknownField(t.Elem(), item, at, name); found != nil {
 				return found
 			}
 		}
-	case kind == reflect.Struct:
+	case reflect.Struct:
 		var known []string
 		for _, field := range reflect.VisibleFields(t) {
 			tag, _, _ := strings.Cut(field.Tag.Get("json"), ",")
