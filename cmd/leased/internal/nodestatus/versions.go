@@ -16,11 +16,13 @@ type Versions struct {
 	ClusterID string `json:"cluster_id,omitempty"`
 	Rules     int    `json:"rules_version,omitempty"`
 	MaxRules  int    `json:"max_rules_version,omitempty"`
+	// Release is the node's release. The reports that embed Versions print it themselves.
+	Release string `json:"-"`
 }
 
 // VersionsOf extracts the versions from a status.
 func VersionsOf(s admin.NodeStatus) Versions {
-	return Versions{s.ClusterID, s.RulesVersion, s.MaxRulesVersion}
+	return Versions{s.ClusterID, s.RulesVersion, s.MaxRulesVersion, s.Version}
 }
 
 // DescribeVersions returns a line with the highest cluster version that any member reports, and the
@@ -38,15 +40,25 @@ func DescribeVersions(members map[string]Versions) []string {
 	next := slices.MaxFunc(all, func(a, b Versions) int {
 		return cmp.Compare(a.MaxRules, b.MaxRules)
 	})
-	var behind []string
+	var held, behind []string
 	for _, id := range slices.Sorted(maps.Keys(members)) {
-		if members[id].MaxRules < next.MaxRules {
+		switch m := members[id]; {
+		case m.MaxRules >= next.MaxRules:
+		case m.Release != "" && m.Release == next.Release:
+			held = append(held, id)
+		default:
 			behind = append(behind, id)
 		}
 	}
-	if next.MaxRules > now.Rules && len(behind) > 0 {
-		text += fmt.Sprintf("; version %d "+
-			"requires upgrading %s", next.MaxRules, strings.Join(behind, ", "))
+	var steps []string
+	if len(behind) > 0 {
+		steps = append(steps, "upgrading "+strings.Join(behind, ", ")+" (without --hold-upgrade)")
+	}
+	if len(held) > 0 {
+		steps = append(steps, "restarting "+strings.Join(held, ", ")+" without --hold-upgrade")
+	}
+	if next.MaxRules > now.Rules && len(steps) > 0 {
+		text += fmt.Sprintf("; version %d requires %s", next.MaxRules, strings.Join(steps, " and "))
 	}
 	return []string{text + "."}
 }
