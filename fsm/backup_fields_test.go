@@ -38,7 +38,8 @@ const backedUp = `
 	Record.ID Record.Actor Record.Category Record.Action Record.Budget
 	Record.Key Record.Target Record.Changes Record.Omitted
 	Actor.Client Actor.Address Actor.Program Actor.Node Actor.Wall
-	LimitItem.Phase Origin.Phase Origin.Removed origin.Origin origin.Wall origin.HistoryUntil`
+	LimitItem.Phase Origin.Phase Origin.Removed origin.Origin origin.Wall origin.HistoryUntil
+	origin.Lineage`
 
 // leftOut has the state that a backup omits on purpose, by reason.
 var leftOut = map[string]string{

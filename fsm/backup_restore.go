@@ -41,16 +41,18 @@ type TakeOver struct {
 	// WindowTime is what State.WindowTime of the old cluster would be now, by wall clocks, or 0 if
 	// that is unknown. Fixed windows count from it, and so keep their ends. It requires version 9.
 	WindowTime time.Duration `cbor:"8,keyasint,omitempty"`
+	// Lineage is that of this cluster, or zero if it is unknown. It requires version 9.
+	Lineage Lineage `cbor:"9,keyasint,omitzero"`
 }
 
 const (
 	// BackupIDLen is the length of a backup's ID, which is a SHA-256 in hex.
 	BackupIDLen = 64
-	// SerialJump is how many serial numbers a restore skips, because the old cluster kept issuing
-	// numbers after the backup. It would take five years to use them up at 100,000 leases a second.
+	// SerialJump is the fewest serial numbers that a restore skips, because the old cluster kept
+	// issuing them after the backup. It would take five years to use them at 100,000 leases a second.
 	SerialJump = 1 << 44
 	// MaxSerial keeps all numbers exact in JSON parsers that store them as doubles. It leaves room for
-	// 500 restores, each from a backup of the last one.
+	// 340 restores, each from a backup of the last one.
 	MaxSerial = 1 << 53
 )
 
@@ -72,6 +74,8 @@ type origin struct {
 	// LastAuditID is the backup's last audit record ID. This cluster's own audit records have larger
 	// IDs.
 	LastAuditID uint64 `cbor:"53,keyasint,omitempty"`
+	// Lineage is that of the TakeOver.
+	Lineage Lineage `cbor:"70,keyasint,omitzero"`
 }
 
 // Validate returns an error for the first field that is out of range.
@@ -93,6 +97,9 @@ func (c TakeOver) Validate() error {
 	if c.WindowTime < 0 || c.WindowTime > backup.MaxWindowTime {
 		return fmt.Errorf("window_time: is %d ns, must be in 0..%d", int64(c.WindowTime),
 			int64(backup.MaxWindowTime))
+	}
+	if err := c.Lineage.validate(); err != nil {
+		return err
 	}
 	if err := access.Validate(c.Access); err != nil {
 		return err
@@ -119,8 +126,8 @@ func (s *State) takeOver(c *TakeOver) Result {
 	case s.last != Counters{}:
 		return Result{Code: CodeNotNew, Detail: "this cluster has had budgets of its own"}
 	}
-	s.last = c.Last.plus(SerialJump)
-	s.origin = &origin{Backup: c.Backup, Floor: s.last, Cluster: c.Cluster,
+	s.last = c.Last.plus(c.Lineage.serialJump(c.Last))
+	s.origin = &origin{Backup: c.Backup, Floor: s.last, Cluster: c.Cluster, Lineage: c.Lineage,
 		Origin: ledger.Origin{At: s.t, Removed: c.Removed, Timed: s.version.has(featureTimedLeases),
 			Staged: c.Staged, Restoring: c.Staged}}
 	if c.WindowTime > 0 {

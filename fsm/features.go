@@ -97,6 +97,7 @@ const (
 	featureDeferredExpiry = feature(version9) // a wrong wall clock deletes no usage: usage.go
 	featureSplitDays      = feature(version9) // daily usage is split at a quota's local midnight
 	featureWindowPhases   = feature(version9) // restored windows keep their ends: TakeOver.WindowTime
+	featureLineage        = feature(version9) // clients follow any later restore: lineage.go
 	featureBudgetResume   = feature(version9) // budgets are resumed individually: Resume.Budget
 	featureSources        = feature(version9) // budgets and keys record their sources: sources.go
 
@@ -315,6 +316,8 @@ var gates = []gate{
 		isSet: func(c Command) bool { return c.Calendar != nil && c.Calendar.Rewind != 0 }},
 	{field: "TakeOver.WindowTime", feature: featureWindowPhases, subject: "take_over.window_time",
 		isSet: func(c Command) bool { return c.TakeOver != nil && c.TakeOver.WindowTime != 0 }},
+	{field: "TakeOver.Lineage", feature: featureLineage, subject: "take_over.lineage",
+		isSet: func(c Command) bool { return c.TakeOver != nil && c.TakeOver.Lineage != Lineage{} }},
 	{field: "Resume.Budget", feature: featureBudgetResume, subject: "resuming one budget",
 		isSet: func(c Command) bool { return c.Resume != nil && c.Resume.Budget != "" }},
 	{field: "PutBudget.Budget.Sources", feature: featureSources, subject: "the sources of a budget",

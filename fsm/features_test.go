@@ -136,6 +136,7 @@ func gatedCommands() map[string]Command {
 		"PutAccess.Clients.Backup": {PutAccess: &PutAccess{Clients: backers}},
 		"TakeOver.Access.Backup":   takeOver(TakeOver{Access: backers}),
 
+		"TakeOver.Lineage":    takeOver(TakeOver{Lineage: Lineage{ID: backupID('a')[:32]}}),
 		"TakeOver.WindowTime": takeOver(TakeOver{WindowTime: time.Hour}),
 		"Resume.Budget":       {Resume: &Resume{Budget: "b"}},
 		"TakeOver.Staged":     takeOver(TakeOver{Staged: true}),

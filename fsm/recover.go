@@ -1,10 +1,12 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/fsm/internal/audit"
 )
 
@@ -39,6 +41,8 @@ type RecoveryPoint struct {
 	// 0.4.0 has neither.
 	Survivor string `cbor:"5,keyasint,omitempty"`
 	WallMS   int64  `cbor:"6,keyasint,omitempty"`
+	// Lineage is zero after a recovery by release 0.4.0, or of a cluster without an ID.
+	Lineage Lineage `cbor:"7,keyasint,omitzero"`
 }
 
 // RecoveryPoint returns the latest recovery, or false if there was none.
@@ -87,7 +91,10 @@ func (s *State) checkRecover(r Recover) error {
 func (s *State) recoverCluster(r Recover) {
 	point := RecoveryPoint{From: s.cluster, LastIndex: r.LastIndex, Restored: s.origin != nil,
 		Survivor: r.Member.ID, WallMS: r.WallMS}
-	version := s.version
+	if s.cluster != "" {
+		point.Lineage = Lineage{cmp.Or(s.Lineage().ID, s.cluster), backup.UnixMillis(r.WallMS)}
+	}
+	version, jump := s.version, point.Lineage.serialJump(s.last)
 	apply := func(c Command) {
 		s.Apply(s.index+1, s.term, Entry{Epoch: s.epoch, Stamp: s.t, Commands: []Command{c}})
 	}
@@ -100,7 +107,7 @@ func (s *State) recoverCluster(r Recover) {
 	s.cluster = r.Cluster
 	s.endAllSessions()
 	s.MarkRecoveryGap()
-	s.last = s.last.plus(SerialJump)
+	s.last = s.last.plus(jump)
 	for _, name := range s.BudgetNames() { // watchers wait for a revision above the one they know
 		s.revise(s.budgets[name])
 		for _, l := range s.budgets[name].states {
@@ -108,7 +115,7 @@ func (s *State) recoverCluster(r Recover) {
 		}
 	}
 	if s.access.Revision > 0 {
-		s.access.Revision += SerialJump
+		s.access.Revision += jump
 	}
 	record := audit.Recovered(r.Member.ID, point.From, r.Cluster, r.LastIndex)
 	record.Actor = r.Actor.Bounded()

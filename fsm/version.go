@@ -36,8 +36,8 @@ func (s *State) ClusterID() string { return s.cluster }
 // ClusterBefore returns the id of the cluster that this one was restored or recovered from last, or
 // "" if there was none or it had no id.
 func (s *State) ClusterBefore() string {
-	if r := s.recovered; r != nil && (s.origin == nil || r.Restored) {
-		return r.From
+	if s.isRecoveryLatest() {
+		return s.recovered.From
 	}
 	if s.origin == nil {
 		return ""

@@ -65,6 +65,7 @@ type Node struct {
 	appliedAt   atomic.Int64 // when the last entry was applied, on Config.Clock; 0: none was
 	lastCommand uint64       // in the log when the node started: see hasReplayed
 	replayed    atomic.Bool
+	lineage     atomic.Value // an fsm.Lineage, which every response reads without the state's lock
 
 	snapshotWrites raftio.PendingWrites // durable tracks the other writes
 
@@ -109,9 +110,12 @@ func (n *Node) leaderChanged() {
 }
 
 // clusterIDs returns the id of the cluster, and that of the cluster that it was restored from, as
-// far as this node has applied the log.
+// far as this node has applied the log. It updates n.lineage, which is therefore never behind them.
 func (n *Node) clusterIDs() (cluster, before string) {
-	n.fsm.View(func(s *fsm.State) { cluster, before = s.ClusterID(), s.ClusterBefore() })
+	n.fsm.View(func(s *fsm.State) {
+		cluster, before = s.ClusterID(), s.ClusterBefore()
+		n.lineage.Store(s.Lineage())
+	})
 	return cluster, before
 }
 

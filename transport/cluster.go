@@ -167,6 +167,7 @@ func backupOf(st *fsm.State, now budget.Instant) *leasedv1.BackupResponse {
 		AppliedIndex:     st.Index(),
 		Digest:           st.Digest(),
 		ClusterId:        st.ClusterID(),
+		LineageId:        st.Lineage().ID,
 	}
 	clients, _ := st.Access()
 	resp.Access = wire.EncodeAccess(clients)

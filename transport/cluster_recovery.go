@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -64,6 +65,9 @@ func (s *recoveryServer) BeginRestore(
 	}
 	c, err := parseTakeOver(ctx, req.GetRestore())
 	c.Staged, c.Adopt, c.WindowTime = true, req.GetAdopt(), time.Duration(req.GetWindowTimeNanos())
+	if id := req.GetLineageId(); id != "" {
+		c.Lineage = fsm.Lineage{ID: id, Since: backup.UnixMillis(s.cluster.Wall().UnixMilli())}
+	}
 	if err == nil {
 		err = c.Validate()
 	}

@@ -23,6 +23,7 @@ type Backup struct {
 	Digest       string // running digest of the log up to AppliedIndex
 	DriftPPM     int64  // the max_clock_drift that its leases assume
 	Cluster      string // the cluster ID; empty if it had none yet
+	Lineage      string // the original cluster's ID, if this one was restored or recovered
 	Last         Serials
 	Budgets      []budget.Budget // sorted by name
 	// Removed lists replaced or deleted limits that may still have valid leases, sorted by budget and
@@ -132,6 +133,7 @@ func toBackup(in *leasedv1.BackupResponse) (Backup, error) {
 		AppliedIndex: in.GetAppliedIndex(),
 		Digest:       in.GetDigest(),
 		Cluster:      in.GetClusterId(),
+		Lineage:      in.GetLineageId(),
 		Last: Serials{
 			Session:  in.GetLast().GetSession(),
 			Lease:    in.GetLast().GetLease(),

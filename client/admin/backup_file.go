@@ -38,7 +38,7 @@ const (
 	// permission to take backups.
 	ledgerVersion = 4
 	// sourcesVersion is the version with budgets' sources and default metrics, keys' records,
-	// windows' phases, and the key table of the usage history.
+	// windows' phases, the lineage, and the key table of the usage history.
 	sourcesVersion = 5
 	// MaxBackupSize is the maximum size of a backup file before version 3, in bytes. It fits 10,000
 	// budgets of 16 limits.
@@ -55,6 +55,7 @@ type backupFile struct {
 	Digest        string            `json:"digest"`
 	DriftPPM      int64             `json:"max_clock_drift_ppm"`
 	Cluster       string            `json:"cluster_id,omitempty"`
+	Lineage       string            `json:"lineage_id,omitempty"`
 	Last          Serials           `json:"last"`
 	Budgets       []budget.Budget   `json:"budgets"`
 	Removed       []RemovedLimit    `json:"removed,omitempty"`
@@ -67,7 +68,7 @@ type backupFile struct {
 func (b Backup) file() backupFile {
 	f := backupFile{Form: backupForm, Version: BackupVersion,
 		ClusterTimeNS: int64(b.ClusterTime), AppliedIndex: b.AppliedIndex, Digest: b.Digest,
-		DriftPPM: b.DriftPPM, Cluster: b.Cluster, Last: b.Last, Removed: b.Removed,
+		DriftPPM: b.DriftPPM, Cluster: b.Cluster, Lineage: b.Lineage, Last: b.Last, Removed: b.Removed,
 		Access:  access.Canonical(b.Access),
 		Budgets: make([]budget.Budget, len(b.Budgets))}
 	for i := range b.Budgets {
@@ -91,7 +92,7 @@ func (b Backup) file() backupFile {
 		f.Version, f.Taken, f.HistoryUntil = ledgerVersion, b.Taken, b.Ledger.Until
 	}
 	if b.hasSources() || slices.ContainsFunc(b.Budgets, needsSourcesVersion) ||
-		len(b.Ledger.Phases) > 0 || b.hasKeyTable() ||
+		len(b.Ledger.Phases) > 0 || b.hasKeyTable() || b.Lineage != "" ||
 		slices.ContainsFunc(b.Ledger.CreditIDs, backup.CreditID.HasFirstHit) {
 		f.Version, f.Taken, f.HistoryUntil = sourcesVersion, b.Taken, b.Ledger.Until
 	}
@@ -175,7 +176,7 @@ func decodeBackup(r io.Reader) (b Backup, f backupFile, err error) {
 		return b, f, err
 	}
 	b = Backup{ClusterTime: time.Duration(f.ClusterTimeNS), AppliedIndex: f.AppliedIndex,
-		Digest: f.Digest, DriftPPM: f.DriftPPM, Cluster: f.Cluster, Last: f.Last,
+		Digest: f.Digest, DriftPPM: f.DriftPPM, Cluster: f.Cluster, Lineage: f.Lineage, Last: f.Last,
 		Budgets: f.Budgets, Removed: f.Removed, Access: f.Access,
 		Overrides: b.Overrides, Keys: b.Keys, Usage: b.Usage, Taken: f.Taken, VirtualKeys: b.VirtualKeys,
 		Ledger: b.Ledger, ObjectSecrets: b.ObjectSecrets, Objects: b.Objects, KeyRecords: b.KeyRecords,

@@ -56,7 +56,8 @@ func readBackup(file io.Reader, b *Backup) (f backupFile, err error) {
 	values := map[string]any{"form": &f.Form, "version": &f.Version, "digest": &f.Digest,
 		"cluster_time_ns": &f.ClusterTimeNS, "applied_index": &f.AppliedIndex,
 		"max_clock_drift_ppm": &f.DriftPPM, "cluster_id": &f.Cluster, "last": &f.Last,
-		"checksum": &f.Checksum, "taken": &f.Taken, "history_until_unix_ms": &f.HistoryUntil}
+		"checksum": &f.Checksum, "taken": &f.Taken, "history_until_unix_ms": &f.HistoryUntil,
+		"lineage_id": &f.Lineage}
 	var history []historyRecord
 	var historyKeys []string
 	seen := map[string]bool{}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -263,8 +264,14 @@ func (r *restorer) neededVersion() uint32 {
 	return 1
 }
 
+// lineageClusterVersion is the first cluster version that records its lineage.
+const lineageClusterVersion = 9
+
 func (r *restorer) beginStaged(ctx context.Context) error {
 	req := &leasedv1.BeginRestoreRequest{Restore: r.request(), Adopt: true}
+	if r.version >= lineageClusterVersion {
+		req.LineageId = cmp.Or(r.backup.Lineage, r.backup.Cluster)
+	}
 	if r.version < phaseClusterVersion && r.backup.hasUnalignedWindows() {
 		r.result.Skipped = append(r.result.Skipped, fmt.Sprintf("the ends of fixed windows without "+
 			"align, which may now be later: they need cluster version %d", phaseClusterVersion))

@@ -6940,7 +6940,10 @@ type BackupResponse struct {
 	// At most 512 removed limits, sorted by budget, then by metric.
 	Removed []*RemovedLimit `protobuf:"bytes,7,rep,name=removed,proto3" json:"removed,omitempty"`
 	// The access control configuration, sorted by client name.
-	Access        []*AccessClient `protobuf:"bytes,8,rep,name=access,proto3" json:"access,omitempty"`
+	Access []*AccessClient `protobuf:"bytes,8,rep,name=access,proto3" json:"access,omitempty"`
+	// The ID of the first cluster in this cluster's chain of restores and recoveries. Empty if there
+	// was none at cluster version 9 or later.
+	LineageId     string `protobuf:"bytes,9,opt,name=lineage_id,json=lineageId,proto3" json:"lineage_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7029,6 +7032,13 @@ func (x *BackupResponse) GetAccess() []*AccessClient {
 		return x.Access
 	}
 	return nil
+}
+
+func (x *BackupResponse) GetLineageId() string {
+	if x != nil {
+		return x.LineageId
+	}
+	return ""
 }
 
 // RemovedLimit is a limit that was replaced or deleted, but whose leases can still be spent.
@@ -8228,7 +8238,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x05lease\x18\x02 \x01(\x04R\x05lease\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\x04R\x05limit\x12\x1a\n" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\"\x0f\n" +
-	"\rBackupRequest\"\xd4\x02\n" +
+	"\rBackupRequest\"\xf3\x02\n" +
 	"\x0eBackupResponse\x12'\n" +
 	"\x04last\x18\x01 \x01(\v2\x13.leased.v1.CountersR\x04last\x12+\n" +
 	"\abudgets\x18\x02 \x03(\v2\x11.leased.v1.BudgetR\abudgets\x12,\n" +
@@ -8238,7 +8248,9 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\n" +
 	"cluster_id\x18\x06 \x01(\tR\tclusterId\x121\n" +
 	"\aremoved\x18\a \x03(\v2\x17.leased.v1.RemovedLimitR\aremoved\x12/\n" +
-	"\x06access\x18\b \x03(\v2\x17.leased.v1.AccessClientR\x06access\"[\n" +
+	"\x06access\x18\b \x03(\v2\x17.leased.v1.AccessClientR\x06access\x12\x1d\n" +
+	"\n" +
+	"lineage_id\x18\t \x01(\tR\tlineageId\"[\n" +
 	"\fRemovedLimit\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x16\n" +
 	"\x06metric\x18\x02 \x01(\tR\x06metric\x12\x1b\n" +

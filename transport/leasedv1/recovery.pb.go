@@ -299,8 +299,11 @@ type BeginRestoreRequest struct {
 	// The backup's cluster time plus its age. Fixed windows without `align` count from it, and so end
 	// when they would have in the old cluster. It is 0 if unknown, and requires cluster version 9.
 	WindowTimeNanos int64 `protobuf:"varint,3,opt,name=window_time_nanos,json=windowTimeNanos,proto3" json:"window_time_nanos,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The backup's `lineage_id`, or else its `cluster_id`. Clients of earlier clusters of that
+	// lineage then accept the new one. It may be empty, and requires cluster version 9.
+	LineageId     string `protobuf:"bytes,4,opt,name=lineage_id,json=lineageId,proto3" json:"lineage_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BeginRestoreRequest) Reset() {
@@ -352,6 +355,13 @@ func (x *BeginRestoreRequest) GetWindowTimeNanos() int64 {
 		return x.WindowTimeNanos
 	}
 	return 0
+}
+
+func (x *BeginRestoreRequest) GetLineageId() string {
+	if x != nil {
+		return x.LineageId
+	}
+	return ""
 }
 
 // BeginRestoreResponse is the result of BeginRestore.
@@ -898,11 +908,13 @@ const file_transport_leasedv1_recovery_proto_rawDesc = "" +
 	"\x06cursor\x18\x02 \x01(\v2\x1c.leased.v1.BackupUsageCursorR\x06cursor\"v\n" +
 	"\x13BackupUsageResponse\x12-\n" +
 	"\x05usage\x18\x01 \x03(\v2\x17.leased.v1.CarriedUsageR\x05usage\x120\n" +
-	"\x04next\x18\x02 \x01(\v2\x1c.leased.v1.BackupUsageCursorR\x04next\"\x8c\x01\n" +
+	"\x04next\x18\x02 \x01(\v2\x1c.leased.v1.BackupUsageCursorR\x04next\"\xab\x01\n" +
 	"\x13BeginRestoreRequest\x123\n" +
 	"\arestore\x18\x01 \x01(\v2\x19.leased.v1.RestoreRequestR\arestore\x12\x14\n" +
 	"\x05adopt\x18\x02 \x01(\bR\x05adopt\x12*\n" +
-	"\x11window_time_nanos\x18\x03 \x01(\x03R\x0fwindowTimeNanos\"0\n" +
+	"\x11window_time_nanos\x18\x03 \x01(\x03R\x0fwindowTimeNanos\x12\x1d\n" +
+	"\n" +
+	"lineage_id\x18\x04 \x01(\tR\tlineageId\"0\n" +
 	"\x14BeginRestoreResponse\x12\x18\n" +
 	"\aalready\x18\x01 \x01(\bR\aalready\"q\n" +
 	"\x10LoadUsageRequest\x12\x16\n" +

@@ -24,6 +24,10 @@ const (
 	ClusterExactHeader  = "leased-cluster-exact"
 )
 
+// ClusterLineageHeader is in the responses of a restored or recovered cluster. It has the ID of the
+// original cluster, a space, and the time of the restore or recovery in Unix milliseconds.
+const ClusterLineageHeader = "leased-cluster-lineage"
+
 // ProcessHeader is a random name in each call of a client, which a program draws when it starts.
 // What clients share is bounded for each program: see transport.Caller.
 const ProcessHeader = "leased-process"

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/leased-io/leased/client/internal/machine"
+	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/base/memnet"
 	"github.com/leased-io/leased/transport"
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -31,6 +32,7 @@ type Node struct {
 	blackhole             bool
 	interceptor           Interceptor
 	clusterID, previousID string
+	lineage               fsm.Lineage
 	streamFaults          StreamFaults
 	streams, streamCalls  int
 }
@@ -108,6 +110,13 @@ func (n *Node) SetClusterID(id, previous string) {
 	n.clusterID, n.previousID = id, previous
 }
 
+// SetLineage sets the lineage of the node's cluster. It has no effect without a previous cluster.
+func (n *Node) SetLineage(l fsm.Lineage) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.lineage = l
+}
+
 func (n *Node) faults() (i Interceptor, blackhole bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -145,6 +154,13 @@ func (v view) Status() transport.Status {
 	status := v.Machine.Status()
 	status.Node, status.Leader = v.node.addr, v.Leader().ID
 	return status
+}
+
+// Lineage returns what Node.SetLineage has set.
+func (v view) Lineage() fsm.Lineage {
+	v.node.mu.Lock()
+	defer v.node.mu.Unlock()
+	return v.node.lineage
 }
 
 // ClusterIDs implements transport.Cluster.

@@ -134,6 +134,7 @@ func (c *Cluster) judge(ctx context.Context, addr, leader string, err error) err
 	case isOver(ctx): // the caller's time was up, which says nothing of the endpoint
 	case info.GetReason() == wire.ReasonOtherCluster: // its address belongs to somebody else by now
 		c.failed(addr)
+		undecided.Cause = c.identity.explain(undecided.Cause)
 	case undecided.NoRoom, undecided.TooFast, info.GetReason() == wire.ReasonVersion:
 		c.answered(addr, leader) // the others would say the same
 	case info != nil: // the node itself answered: it is there, but cannot decide this now

@@ -38,7 +38,7 @@ type Config struct {
 	CallTimeout time.Duration // of one attempt of one call, connecting included
 	TLSDir      string        // has the client's certificates; empty: plain text
 	Token       Token         // says who the client is
-	Logger      *slog.Logger  // says what becomes of them; nil: nobody
+	Logger      *slog.Logger  // takes warnings about them, and about other clusters; may be nil
 	DialOptions []grpc.DialOption
 	// TLSSystemCA uses TLS with the system's CAs and no client certificate. It excludes TLSDir.
 	TLSSystemCA bool
@@ -76,6 +76,7 @@ type Cluster struct {
 	interrupted func()
 	reconnected func()
 	detector    *outage.Detector // may be nil
+	log         *slog.Logger
 	closed      chan struct{}
 	// tasks are the streams, and the connections that are being closed. grpc takes up to five
 	// seconds to close a connection whose other end reads nothing any more.
@@ -104,6 +105,7 @@ func NewCluster(config Config) (*Cluster, error) {
 		interrupted: config.Interrupted,
 		reconnected: config.Reconnected,
 		detector:    config.Detector,
+		log:         cmp.Or(config.Logger, slog.New(slog.DiscardHandler)),
 		closed:      make(chan struct{}),
 		successor:   successorCheck{lock: make(chan struct{}, 1)},
 		byAddr:      make(map[string]*grpc.ClientConn),

@@ -1,7 +1,6 @@
 package rpc
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -28,8 +27,8 @@ const splitFor = 10 * time.Second
 // calls are refused: a fleet whose processes chose by chance would be granted the budgets of both.
 type identity struct {
 	mu      sync.Mutex
-	cluster string
-	before  string // the cluster that it was restored or recovered from, if any
+	lineage // of the client's cluster
+	ignored ignoredCluster
 	by      string // the endpoint that named it
 	split   string // what is wrong with the endpoints; empty: nothing
 }
@@ -62,26 +61,24 @@ var source = sync.OnceValue(func() string {
 func (*identity) RequireTransportSecurity() bool { return false }
 
 // heard notes how an endpoint names its cluster, if it does. It reports whether that is the first
-// cluster that the client hears of, and whether it is unrelated to the client's.
-func (i *identity) heard(endpoint string, header metadata.MD) (first, other bool) {
-	named := header.Get(wire.ClusterHeader)
-	if len(named) == 0 {
+// cluster that the client hears of, and whether it is neither the client's nor its direct
+// predecessor or successor.
+func (i *identity) heard(endpoint string, named lineage) (first, other bool) {
+	if named.cluster == "" {
 		return false, false
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	before := ""
-	if values := header.Get(wire.ClusterBeforeHeader); len(values) > 0 {
-		before = values[0]
-	}
 	switch {
 	case i.cluster == "":
-		i.cluster, i.before, i.by = named[0], before, endpoint
+		i.lineage, i.by = named, endpoint
 		return true, false
-	case named[0] == i.cluster:
-		i.before = cmp.Or(before, i.before)
-	case named[0] == i.before: // a member of the lost cluster, which refuses the client's calls
-	case before == i.cluster: // a successor of the client's cluster: see followSuccessor
+	case named.cluster == i.cluster:
+		if named.before != "" && named.since >= i.since { // a member may not have applied the restore
+			i.lineage = named
+		}
+	case named.cluster == i.before: // a member of the lost cluster, which refuses the client's calls
+	case named.before == i.cluster: // a successor of the client's cluster: see followSuccessor
 	default:
 		return false, true
 	}
@@ -103,16 +100,19 @@ func (i *identity) refusal() error {
 func (c *Cluster) ForgetCluster() {
 	c.identity.mu.Lock()
 	defer c.identity.mu.Unlock()
-	c.identity.cluster, c.identity.before, c.identity.by = "", "", ""
+	c.identity.lineage, c.identity.by = lineage{}, ""
 }
 
 // heard notes how an endpoint names its cluster. The first time, the others are asked too. It
 // reports whether the endpoint belongs to a successor that the client does not follow.
 func (c *Cluster) heard(endpoint string, header metadata.MD) (foreign bool) {
-	if first, _ := c.identity.heard(endpoint, header); first && len(c.endpoints.configured) > 1 {
+	named := lineageOf(header)
+	if first, _ := c.identity.heard(endpoint, named); first && len(c.endpoints.configured) > 1 {
 		c.goUntilClosed(c.compareEndpoints)
 	}
-	return !c.followSuccessor(endpoint, header)
+	foreign = !c.followSuccessor(endpoint, named)
+	c.noteIgnored(endpoint, named)
+	return foreign
 }
 
 // listen is the interceptor of single calls to an endpoint.
@@ -199,12 +199,13 @@ func (c *Cluster) askCluster(endpoint string) (wrong string) {
 	// The header is all that counts: a server of another cluster refuses the call.
 	_, _ = leasedv1.NewClusterClient(cc).ReadClock(
 		ctx, &leasedv1.ReadClockRequest{}, grpc.Header(&header))
-	if _, other := c.identity.heard(endpoint, header); !other {
-		c.followSuccessor(endpoint, header)
+	named := lineageOf(header)
+	c.followSuccessor(endpoint, named)
+	if _, other := c.identity.heard(endpoint, named); !other {
 		return ""
 	}
 	c.identity.mu.Lock()
 	defer c.identity.mu.Unlock()
 	return fmt.Sprintf("the endpoints belong to different clusters: %s is in %.8s, %s is in %.8s",
-		c.identity.by, c.identity.cluster, endpoint, header.Get(wire.ClusterHeader)[0])
+		c.identity.by, c.identity.cluster, endpoint, named.cluster)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// A successor is a cluster that was restored or recovered from the client's. It may be a rehearsal,
+// A successor is a later restore or recovery in the client's lineage. It may be a rehearsal,
 // and a client cannot return once it has followed one: its sessions and revisions are the
 // successor's then. So the client follows a successor only if its own cluster is gone.
 
@@ -53,12 +53,11 @@ type successorCheck struct {
 // probeKey marks the context of a call whose response does not change the client's cluster.
 type probeKey struct{}
 
-// successorOf returns the id of the client's cluster if header names a successor of it, or "".
-func (i *identity) successorOf(header metadata.MD) string {
-	named, before := header.Get(wire.ClusterHeader), header.Get(wire.ClusterBeforeHeader)
+// successorOf returns the id of the client's cluster if named is a successor of it, or "".
+func (i *identity) successorOf(named lineage) string {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if len(named) == 0 || len(before) == 0 || named[0] == i.cluster || before[0] != i.cluster {
+	if !named.succeeds(i.lineage) {
 		return ""
 	}
 	return i.cluster
@@ -71,15 +70,15 @@ func (i *identity) isOwn(header metadata.MD) bool {
 	return slices.Contains(header.Get(wire.ClusterHeader), i.cluster)
 }
 
-// followSuccessor moves the client to the cluster that header names, if that is a successor and the
+// followSuccessor moves the client to the named cluster, if that is a successor and the
 // client's cluster is gone. It reports false for a successor that the client does not follow.
-func (c *Cluster) followSuccessor(endpoint string, header metadata.MD) bool {
-	if c.identity.successorOf(header) == "" {
+func (c *Cluster) followSuccessor(endpoint string, named lineage) bool {
+	if c.identity.successorOf(named) == "" {
 		return true
 	}
 	c.successor.lock <- struct{}{}
 	defer func() { <-c.successor.lock }()
-	own := c.identity.successorOf(header)
+	own := c.identity.successorOf(named)
 	if own == "" { // another call has followed it
 		return true
 	}
@@ -90,8 +89,7 @@ func (c *Cluster) followSuccessor(endpoint string, header metadata.MD) bool {
 	c.successor.downSince.Store(nil)
 	c.identity.mu.Lock()
 	defer c.identity.mu.Unlock()
-	c.identity.cluster, c.identity.before = header.Get(wire.ClusterHeader)[0], own
-	c.identity.by = endpoint
+	c.identity.lineage, c.identity.by = named, endpoint
 	return true
 }
 

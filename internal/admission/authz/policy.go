@@ -193,8 +193,25 @@ func isRejection(err error) bool {
 // CheckReachable returns nil if a recent read has succeeded. WaitForPolicy must have succeeded.
 func (a *Authorizer) CheckReachable() error {
 	if silence := time.Since(a.current.Load().readAt); silence > 2*PolicyInterval+a.cfg.Timeout {
+		if err := a.otherClusterError(); err != nil {
+			return err
+		}
 		return errs.Errorf(client.ErrUnavailable, "the cluster has not responded for %s",
 			timetext.Format(silence.Round(time.Second)))
+	}
+	return nil
+}
+
+// otherClusterError returns the cause of an outage if that is an endpoint of another cluster.
+func (a *Authorizer) otherClusterError() error {
+	if a.cfg.Client == nil {
+		return nil
+	}
+	ctx, stop := a.cfg.Client.UntilOutage(context.Background())
+	defer stop()
+	var attempt interface{ OtherCluster() bool }
+	if cause := context.Cause(ctx); errors.As(cause, &attempt) && attempt.OtherCluster() {
+		return cause
 	}
 	return nil
 }

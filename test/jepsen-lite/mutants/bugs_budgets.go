@@ -196,7 +196,7 @@ var takeOverMutants = []Mutant{
 		Name: "takeover-reuses-numbers", Rule: "R8", By: Tested,
 		Means: "a restored cluster uses numbers that the lost one has used since the backup",
 		Test:  Test{"fsm", "TestTakeOverCoversRemovedLimits"},
-		Edits: []Edit{{"fsm.State.takeOver", "assign 1 of 5 > call", "$1(0 * $2)"}},
+		Edits: []Edit{{"fsm.State.takeOver", "assign 1 of 5 > call 1 of 2", "$1(0 * $2)"}},
 	},
 	{
 		Name: "takeover-does-not-wait", Rule: "Books", By: Pure,
@@ -241,7 +241,7 @@ var takeOverMutants = []Mutant{
 		Name: "takeover-waits-from-the-start", Rule: "Books", By: Tested,
 		Means: "a restored cluster counts its wait from its own first instant, not from the restore",
 		Test:  Test{"fsm", "TestTakeOverCoversTheOldLeases"},
-		Edits: []Edit{{"fsm.State.takeOver", "assign 2 of 5 > element 5 of 9", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.State.takeOver", "assign 2 of 5 > element 6 of 10", "$1: 0 * $2"}},
 	},
 	{
 		Name: "phase-shortens-the-wait", Rule: "Books", By: Tested,

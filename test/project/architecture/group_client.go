@@ -54,7 +54,7 @@ var clientRows = []Row{
 		Imports: "client/internal/inside client/internal/outage core/budget internal/cluster/certs " +
 			"internal/cluster/direct internal/cluster/errtext internal/cluster/keymatch " +
 			"internal/limiter/confirmed lease transport/leasedv1 transport/wire",
-		Tests: "client/internal/fake"},
+		Tests: "client/internal/fake core/backup fsm"},
 	{Package: "client/internal/pipeline",
 		Purpose: "sends one session's direct decisions in batches: serials, retries and refunds",
 		Imports: "client/internal/inside client/internal/rpc core/budget internal/cluster/direct " +

@@ -52,6 +52,7 @@ func TestAPIReference(t *testing.T) {
 			"TokenHeader": wire.TokenHeader, "ProcessHeader": wire.ProcessHeader,
 			"ClusterHeader": wire.ClusterHeader, "ClusterBeforeHeader": wire.ClusterBeforeHeader,
 			"LeaderTrailer": wire.LeaderTrailer, "ClusterExactHeader": wire.ClusterExactHeader,
+			"ClusterLineageHeader": wire.ClusterLineageHeader,
 		})
 	if err != nil {
 		t.Fatal(err)

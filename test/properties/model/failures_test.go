@@ -198,11 +198,6 @@ func (w *world) restore(s step) {
 	saved := w.saved
 	w.saved, w.records = nil, nil
 	w.stopSources("")
-	for _, p := range w.processes {
-		if p.restores != w.restores { // a client accepts only the direct successor of its cluster
-			w.restartClient(p)
-		}
-	}
 	w.outage(s)
 	outdated := saved.edits != w.edits() || len(saved.budgets) != len(w.policies)
 	if wait := w.longestPeriod(); outdated && wait > longestUsualPeriod {

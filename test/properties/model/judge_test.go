@@ -77,9 +77,6 @@ func (w *world) judge(r *request) {
 		if w.judgeRefusal(r); r.is(served) {
 			w.judgeAvailability(r)
 		}
-		if r.verdict == client.Allowed && r.err == nil {
-			r.process.restores = w.restores
-		}
 	}
 	w.judgeServed(r)
 	w.judgeLowerBound(r)

@@ -126,8 +126,6 @@ type process struct {
 	isolated bool
 	revoked  string    // "token", "permission" or ""
 	syncedAt time.Time // from then on it knows the configuration, if it is connected
-	// restores is that of the latest cluster that the client is known to have reached.
-	restores int
 	// missedEdit reports that its limiters may still enforce an earlier definition of a budget.
 	missedEdit bool
 	// reportedUntil is the time up to which the cluster knows its admissions from parts.
@@ -315,7 +313,7 @@ func (w *world) newClient(p *process) {
 		client.WithToken("client"+p.name), client.TokenInPlainText(),
 		client.WithDialOptions(grpc.WithContextDialer(p.link.dial)))...)
 	w.check(err)
-	p.limiters, p.restores = map[string]*handle{}, w.restores
+	p.limiters = map[string]*handle{}
 	p.service, p.served = newService(p.client), map[caller]bool{}
 }
 

@@ -61,11 +61,12 @@ var added = map[Revision]map[protoreflect.Name]string{
 		"Regional":     "survive_nanos percent",
 	},
 	5: {
-		"Budget":       "sources",
-		"BudgetSource": "kind name version record",
-		"KeySettings":  "record",
-		"Limit":        "key_blocked first_hit",
-		"Rules":        "default_metric",
+		"Budget":         "sources",
+		"BackupResponse": "lineage_id",
+		"BudgetSource":   "kind name version record",
+		"KeySettings":    "record",
+		"Limit":          "key_blocked first_hit",
+		"Rules":          "default_metric",
 	},
 }
 
@@ -77,6 +78,7 @@ const optional Revision = -1
 var exportedSince = map[protoreflect.FullName]Revision{
 	// These describe the cluster rather than its configuration, and a restore works without them.
 	"leased.v1.BackupResponse.cluster_id": optional,
+	"leased.v1.BackupResponse.lineage_id": optional,
 	"leased.v1.BackupResponse.removed":    optional,
 	// Budget files have no owners, and agents record them again after a restore.
 	"leased.v1.Budget.owner": optional,

@@ -35,7 +35,7 @@ func backupFromDataDir(dir string, driftPPM int64, stderr io.Writer) (admin.Back
 		restoring, lastWritten, version = s.Restoring(), s.WallTime(), s.Version()
 		last := s.Last()
 		b.ClusterTime, b.AppliedIndex, b.Digest = s.WindowTime(s.T()), s.Index(), s.Digest()
-		b.Cluster = s.ClusterID()
+		b.Cluster, b.Lineage = s.ClusterID(), s.Lineage().ID
 		b.Last = admin.Serials{Session: uint64(last.Session), Lease: uint64(last.Lease),
 			Limit: last.Limit, Revision: last.Revision}
 		b.Access, _ = s.Access()

@@ -56,7 +56,7 @@ func testBackupAndRestoreCommands(t *testing.T, c *testcluster.Cluster) {
 		`budget llm: changed .*backup `+id+` was restored here before: 2 budgets, 0 of them `+
 			`restored now\n`)
 	next := leased(t, "", "cluster", "backup", "-")
-	next.WantOut(t, `.*"lease": 17592186044416,.*`)
+	next.WantOut(t, `.*"lineage_id": "\w{32}",.*"lease": \d{14},.*`)
 	leased(t, next.Out, "cluster", "restore", "-").WantError(t, cli.ExitUsage,
 		`nothing was restored: restore backup .*: this cluster was restored from another backup, `+
 			id+`; restore requires .*`)

@@ -82,6 +82,51 @@ func recordRestore(t *testing.T) (old, restored *traceRun) {
 	return r.read("first"), r.read("restored")
 }
 
+// TestClientFollowsEveryRestore: a client ignored a second restore of one backup, a restore of an
+// older generation, and the second of two restores during which it was idle.
+func TestClientFollowsEveryRestore(t *testing.T) { synctest.Test(t, testClientFollowsEveryRestore) }
+
+func testClientFollowsEveryRestore(t *testing.T) {
+	r := newRecorder(t, teamBudget, 0)
+	defer r.stop()
+	restores, sessions := 0, map[uint64]bool{}
+	restore := func(backup string) (next string) {
+		r.cluster.Load().Stop("n1")
+		restores++
+		r.startCluster(fmt.Sprint("restored", restores), 0)
+		leased(t, backup, "cluster", "restore", "-").WantOut(t, ".*is restored: 1 budget, .*")
+		return leased(t, "", "cluster", "backup", "-").Out
+	}
+	admit := func() {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		l, err := r.Limiter(ctx, "team")
+		if err == nil {
+			err = l.Wait(ctx, 1)
+		}
+		if err != nil {
+			t.Fatalf("after %d restores: %v", restores, err)
+		}
+		// The earlier limiters are still open, and must not share a session with this one.
+		id := uint64(l.Status().Session)
+		if sessions[id] {
+			t.Errorf("after %d restores: session %d was issued again", restores, id)
+		}
+		sessions[id] = true
+	}
+	admit()
+	original := leased(t, "", "cluster", "backup", "-").Out
+	for range 2 {
+		restore(original)
+		admit()
+	}
+	restore(restore(restore(original)))
+	admit()
+	restore(original)
+	admit()
+}
+
 // TestRestoreUnderLoad checks that limiters continue with new sessions on a restored cluster, and
 // that the traces of both clusters are valid.
 func TestRestoreUnderLoad(t *testing.T) { synctest.Test(t, testRestoreUnderLoad) }
