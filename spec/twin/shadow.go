@@ -200,16 +200,13 @@ func (m *model) rejectShadow(p *process, at *Located) {
 	// A client that ran before the checked log may have learned a mode that has ended since.
 	ranEarlier := m.successor.is && p.elsewhere > 0 ||
 		m.report.Checkpoint > 0 && (p.late || p.header.Wall <= m.start.wall+m.skewAtStart(p))
-	mayHaveBeenShadow := func(budget string) bool {
-		_, recorded := m.modes.byBudget[budget]
-		return !recorded && ranEarlier && !m.knewEnforced(p, e, budget)
-	}
+	_, recorded := m.modes.byBudget[budget]
+	// e.Budget may have been a shadow ancestor of the session's budget then.
+	mayHaveBeenAncestor := budget != e.Budget && !m.knewEnforced(p, e, e.Budget)
 	switch {
 	case m.exemptions.oldNodes:
 		m.exemptions.unrecordedMode = true
-	case mayHaveBeenShadow(budget),
-		// e.Budget may have been a shadow ancestor of the session's budget.
-		mayHaveBeenShadow(e.Budget) && !m.knewEnforced(p, e, budget):
+	case (!recorded || mayHaveBeenAncestor) && ranEarlier && !m.knewEnforced(p, e, budget):
 		m.exemptions.earlierMode = true
 	case !p.rejectedShadow:
 		p.rejectedShadow = true

@@ -117,11 +117,13 @@ func TestTraceOfShadowModeBeforeASuffix(t *testing.T) {
 // A budget left its shadow parent before a suffix began. The trace checker asked only whether the
 // budget itself may have been in shadow mode earlier.
 func TestTraceOfShadowParentBeforeASuffix(t *testing.T) {
-	s := must(parse("put budget=team amount=1 mode=shadow\nput parent=yes\nDecide repeat=3\n" +
-		"put budget=team\nput mode=shadow amount=1000\n" +
-		strings.Repeat("DurableTryReserve repeat=8\n", 6)))
-	if r := playWithSuffixes(t, s, 30); r.Property != "" {
-		t.Error(r.Message)
+	for _, editParent := range []string{"put budget=team\n", ""} {
+		s := must(parse("put budget=team amount=1 mode=shadow\nput parent=yes\nDecide repeat=3\n" +
+			editParent + "put mode=shadow amount=1000\n" +
+			strings.Repeat("DurableTryReserve repeat=8\n", 6)))
+		if r := playWithSuffixes(t, s, 30); r.Property != "" {
+			t.Error(r.Message)
+		}
 	}
 }
 
