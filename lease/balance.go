@@ -17,12 +17,10 @@ type lastBalance struct {
 	peak    uint16
 	holders int32          // at least 1 if known
 	left    budget.Credits // with what the holder has returned since; see resize if negative
-	// at is when the response arrived, or when a token bucket was last seen full since. resetAt is
-	// when the whole limit is available again, or 0. nextAt is when Balance.Next ends, or 0. Each is a
-	// Reading.Mono.
+	// at is when the response arrived, plus the time for which a token bucket has been full since.
+	// resetAt is when the whole limit is available again, or 0. nextAt is when Balance.Next ends, or
+	// 0. Each is a Reading.Mono.
 	at, resetAt, nextAt int64
-	// refilled is what a token bucket has gained between the response and at.
-	refilled budget.Credits
 }
 
 // acceptBalances records the balances of a response to the attempt that was sent at sent.
@@ -211,14 +209,14 @@ func (h *Holder) quotaOf(now Reading, i int) Quota {
 // account and the holder together have its burst, and gains nothing then. So refill must be called
 // before each spend, or later refills would hide that spend.
 func (l *limitState) refill(now Reading) budget.Credits {
-	b := &l.balance
-	gained := mulDiv(uint64(max(0, elapsed(b.at, now.Mono))), uint64(l.limit.Amount),
-		uint64(max(1, l.limit.Per)))
-	total := b.refilled + budget.Credits(min(gained, uint64(budget.MaxAmount)))
-	if room := l.bound() - l.live + l.debt - max(0, b.left); total >= room {
-		b.at, b.refilled, total = now.Mono, room, room
+	b, amount, per := &l.balance, uint64(max(1, l.limit.Amount)), uint64(max(1, l.limit.Per))
+	gained := mulDiv(uint64(max(0, elapsed(b.at, now.Mono))), amount, per)
+	room := min(max(0, l.bound()-l.live+l.debt-max(0, b.left)), budget.MaxAmount)
+	if gained < uint64(room) {
+		return budget.Credits(gained)
 	}
-	return total
+	b.at = max(b.at, now.Mono-int64(mulDiv(uint64(room), per, amount))-1) // rounded up
+	return room
 }
 
 // resetAt returns Quota.ResetAt. The coordinator counts leased credits until their lease ends, but
