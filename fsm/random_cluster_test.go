@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget/zones"
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 )
@@ -111,6 +112,10 @@ func (w *world) restoreBackup() {
 	}
 	if w.state.Version() >= 9 {
 		c.WindowTime = pick(w, 0, 1, 777*time.Millisecond, 1000*time.Hour+17*time.Second)
+		if !w.oneIn(3) { // with a wall clock of 1969, 1970, 2000 or 2200
+			c.Lineage = fsm.Lineage{ID: strings.Repeat("b", fsm.ClusterIDLen),
+				Since: pick[backup.UnixMillis](w, -1, 0, 946_684_800_000, 7_258_118_400_000)}
+		}
 	}
 	if w.state.Version() > 1 && w.oneIn(2) {
 		c.Cluster = strings.Repeat("b", fsm.ClusterIDLen)

@@ -225,8 +225,11 @@ func (w *world) returnLeases() {
 	if h == nil {
 		return
 	}
-	c := &fsm.Return{Session: h.id, Returns: w.returns(h), Close: w.oneIn(2),
-		Corrections: w.corrections(h)}
+	c := &fsm.Return{Session: h.id, Close: w.oneIn(2), Corrections: w.corrections(h)}
+	if w.state.Version() >= 9 {
+		c.Spent = w.spent(h)
+	}
+	c.Returns = w.returns(h)
 	if c.Close {
 		w.dropHolder(h)
 	}
