@@ -1,10 +1,12 @@
 package twin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"math"
+	"slices"
 
 	"github.com/leased-io/leased/trace"
 )
@@ -15,9 +17,8 @@ import (
 // exemptions is what a check knows about the evidence for exemptions.
 type exemptions struct {
 	// oldNodes: some entries are only in files of release 0.4.0 or earlier, which record no modes.
-	oldNodes bool
-	// successor is the range of sessions that the clusters restored from this one have opened.
-	successor struct{ after, last uint64 }
+	oldNodes  bool
+	successor laterSessions
 
 	// These say which exemptions the files could not have evidence for.
 	unrecordedMode, earlierMode, unrecordedOutage bool
@@ -25,6 +26,24 @@ type exemptions struct {
 	earlierEvents, laterEvents int64
 	// presumedEvents counts those without, in a trace of a release whose checker asked for none.
 	presumedEvents int64
+}
+
+// laterSessions describes the session IDs of the clusters in Options.Successor.
+type laterSessions struct {
+	floors []uint64 // the last ID that each restore skipped, in ascending order
+	last   uint64   // the highest ID that any of the clusters issued
+	// lowestUsed is the lowest floor that has exempted an event, or 0.
+	lowestUsed uint64
+}
+
+// floorOf returns the floor of the later cluster that issued a session ID, or 0 if none did. own is
+// the checked cluster's last session ID, which that floor must exceed.
+func (s *laterSessions) floorOf(session, own uint64) uint64 {
+	i, _ := slices.BinarySearch(s.floors, session)
+	if i == 0 || session > s.last || s.floors[i-1] <= own {
+		return 0
+	}
+	return s.floors[i-1]
 }
 
 // clientEvidence is what the log has shown about one process.
@@ -56,11 +75,13 @@ func (m *model) noteGrant(p *process, s *session, granted *moment, sent, accepte
 // in these nodes' files for an earlier cluster, and in Options.Successor for a later one.
 func (m *model) skipOtherCluster(p *process, at *Located) {
 	p.elsewhere++
-	switch x, session := &m.exemptions, at.Event.Session; {
+	x, session := &m.exemptions, at.Event.Session
+	switch floor := x.successor.floorOf(session, m.lastSession); {
 	case session <= m.sessionBase():
 		x.earlierEvents++
-	case x.successor.after < session && session <= x.successor.last:
+	case floor > 0:
 		x.laterEvents++
+		x.successor.lowestUsed = min(floor, cmp.Or(x.successor.lowestUsed, floor))
 	case x.oldNodes && x.successor.last == 0 && (p.requestedElsewhere || isRequest(at.Event.Kind)):
 		p.requestedElsewhere = true
 		x.presumedEvents++
@@ -75,13 +96,13 @@ func isRequest(k trace.Kind) bool { return k == trace.KindSend || k == trace.Kin
 
 // readSuccessor finds the sessions of the clusters that were restored from this one.
 func (x *exemptions) readSuccessor(files []string) error {
-	x.successor.after = math.MaxUint64
 	for _, file := range files {
 		if err := x.readSuccessorFile(file); err != nil {
 			return err
 		}
 	}
-	if len(files) > 0 && x.successor.after == math.MaxUint64 {
+	slices.Sort(x.successor.floors)
+	if len(files) > 0 && len(x.successor.floors) == 0 {
 		return fmt.Errorf("the successor's files, such as %s, show no restore from a backup: pass the "+
 			"files that its nodes wrote at the time of the restore", files[0])
 	}
@@ -101,7 +122,7 @@ func (x *exemptions) readSuccessorFile(file string) error {
 		case err != nil:
 			return err
 		case e.Kind == trace.KindTakeOver && e.Session > 0:
-			x.successor.after = min(x.successor.after, e.Session)
+			x.successor.floors = append(x.successor.floors, e.Session)
 		case e.Kind == trace.KindSession:
 			x.successor.last = max(x.successor.last, e.Session)
 		}
@@ -117,6 +138,9 @@ func (c *checker) concludeExemptions() {
 		c.rejectLateShadow(p)
 	}
 	r, x := c.report, &c.exemptions
+	if floor := x.successor.lowestUsed; floor > 0 && c.lastSession > floor {
+		r.unknown("this cluster and its successor have both issued session IDs above %d", floor)
+	}
 	if x.unrecordedMode {
 		r.unchecked("whether the budgets of the shadow admissions were in shadow mode, which nodes " +
 			"of release 0.4.0 and earlier do not record")

@@ -279,3 +279,21 @@ func TestSuccessorCoversItsSessionsOnly(t *testing.T) {
 		}
 	}
 }
+
+// TestSuccessorWithTheSameSessionIDs: a successor's files do not exempt sessions that the checked
+// cluster may have opened itself.
+func TestSuccessorWithTheSameSessionIDs(t *testing.T) {
+	const floor = numberJump + 1000
+	c := newChecker(Options{})
+	c.exemptions.successor = laterSessions{floors: []uint64{floor}, last: floor + 1}
+	c.successor.session, c.lastSession, c.lastLimit = numberJump, numberJump, 1
+	if c.elsewhere(floor) || !c.elsewhere(floor+1) || c.elsewhere(floor+2) {
+		t.Fatal("the successor's files must cover its one session")
+	}
+	c.skipOtherCluster(new(process), &Located{Event: trace.Event{Session: floor + 1}})
+	c.lastSession = floor + 1
+	c.concludeExemptions()
+	if got := strings.Join(c.report.Reasons, "\n"); !strings.Contains(got, "both issued") {
+		t.Errorf("got the reasons %q, want the overlap", got)
+	}
+}

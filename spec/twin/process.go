@@ -247,6 +247,10 @@ func (c *checker) judgeWaiting() error {
 			return err
 		} else if !skipped {
 			c.report.unknown("the nodes' files lack the log entry that %s depends on", p.head.place())
+			if c.successor.is && p.head.Event.Session > c.lastSession {
+				c.report.unknown("if a backup was restored again after this cluster, pass the new " +
+					"nodes' files with --successor")
+			}
 		}
 	}
 	return nil

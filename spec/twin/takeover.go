@@ -86,13 +86,15 @@ func (m *model) removedBefore(e *trace.Event) *Violation {
 }
 
 // elsewhere reports whether a session is another cluster's: of a process that lived on when one
-// took the place of another. No cluster's numbers reach a jump beyond where they began.
+// took the place of another. No cluster's numbers reach a jump beyond where they began. Those of a
+// second restore of the same backup are closer, so only that cluster's files identify them.
 func (m *model) elsewhere(session uint64) bool {
 	if session == 0 || m.lastLimit == 0 {
 		return false // no session's, or the log has not begun
 	}
 	base := m.sessionBase()
-	return session <= base || session-base >= numberJump
+	return session <= base || session-base >= numberJump ||
+		session > m.lastSession && m.exemptions.successor.floorOf(session, m.lastSession) > 0
 }
 
 // sessionBase returns the highest session ID that an earlier cluster may have assigned. A recovery

@@ -127,6 +127,40 @@ func testClientFollowsEveryRestore(t *testing.T) {
 	admit()
 }
 
+// TestTraceOfRepeatedRestore: the trace checker took the sessions of a second restore of one backup
+// for sessions of the first, because their IDs are close.
+func TestTraceOfRepeatedRestore(t *testing.T) { synctest.Test(t, testTraceOfRepeatedRestore) }
+
+func testTraceOfRepeatedRestore(t *testing.T) {
+	r := newRecorder(t, teamBudget, 0)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	backup := leased(t, "", "cluster", "backup", "-").Out
+	for _, name := range []string{"earlier", "later"} {
+		r.cluster.Load().Stop("n1")
+		r.startCluster(name, 0)
+		leased(t, backup, "cluster", "restore", "-").WantOut(t, ".*is restored: 1 budget, .*")
+		l, err := r.Limiter(ctx, "team")
+		if err == nil {
+			err = l.Wait(ctx, 1)
+		}
+		if err != nil {
+			t.Errorf("the %s restore: %v", name, err)
+		}
+	}
+	r.stop()
+	earlier, later := r.read("earlier").write(t), r.read("later").write(t)
+	leased(t, "", "trace", "check", later).WantOut(t, `VALID: .*`)
+	leased(t, "", "trace", "check", earlier, "--successor", later).WantOut(t, `VALID: .*`)
+	if r := leased(t, "", "trace", "check", earlier); r.Code != cli.ExitUnknown ||
+		!strings.Contains(r.Out, "pass the new nodes' files with --successor") {
+		t.Errorf("the earlier cluster without its successor: %+v", r)
+	}
+	// A cluster's own files exempt none of its sessions.
+	leased(t, "", "trace", "check", later, "--successor", later).WantOut(t,
+		`VALID: .* 1 recorded admission.*`)
+}
+
 // TestRestoreUnderLoad checks that limiters continue with new sessions on a restored cluster, and
 // that the traces of both clusters are valid.
 func TestRestoreUnderLoad(t *testing.T) { synctest.Test(t, testRestoreUnderLoad) }
