@@ -57,7 +57,7 @@ func TestVerdicts(t *testing.T) {
 		{"no node", func() []*file { w, _ := small(1); return w.files[1:] },
 			Unknown, []string{"no log entry", "lack the log entry that"}},
 		{"no fleet", func() []*file { w, _ := small(1); return w.files[:1] },
-			Unknown, []string{"no admission", "10 credits were granted to sessions that no fleet"}},
+			Unknown, []string{"no admission", "10 credits were granted to sessions that no client trace"}},
 		{"a node that died", func() []*file {
 			w, _ := small(2)
 			w.kill(0)
