@@ -78,8 +78,9 @@ type limitState struct {
 	leased bool          // there was a lease of this life
 	span   time.Duration // limit.Span
 	maxTTL time.Duration // limit.MaxTTL
-	// concurrent is limit.Concurrent: the credits are slots. timed is limit.Timed.
-	concurrent, timed bool
+	// concurrent is limit.Concurrent: the credits are slots. timed is limit.Timed, and refills is
+	// limit.Refills.
+	concurrent, timed, refills bool
 	// keepsCharge says that credits which are not used by the end of their lease stay charged.
 	keepsCharge bool
 	// strict says that credits are asked for only when callers need them, and not ahead.
@@ -130,6 +131,7 @@ func newLimitState(l budget.Limit, mode budget.Mode, known bool) limitState {
 		maxTTL:      maxTTL,
 		concurrent:  l.Concurrent(),
 		timed:       l.Timed(),
+		refills:     l.Refills(),
 		keepsCharge: !l.Independent() || l.Span() < l.Per,
 		strict:      mode == budget.ModeStrict || l.FirstHit, // a prefetch would start a window
 		capacity:    max(0, min(l.Capacity(), budget.MaxAmount)),
@@ -271,7 +273,7 @@ func (l *limitState) insert(now Reading, d heldLease) {
 // spend takes n credits, from the lease that ends first. The caller has made sure that there are as
 // many, and that no lease is over.
 func (l *limitState) spend(n budget.Credits, rec *recorder) {
-	if l.limit.Refills() {
+	if l.refills {
 		l.refill(rec.now)
 	}
 	l.used += n

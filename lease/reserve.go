@@ -117,7 +117,7 @@ func (h *Holder) reserveOf(i int, n budget.Credits, r *Reservation) {
 func (l *limitState) draw(
 	n budget.Credits, rec *recorder, each func(d *heldLease, part budget.Credits),
 ) {
-	if l.limit.Refills() {
+	if l.refills {
 		l.refill(rec.now)
 	}
 	l.live -= n
