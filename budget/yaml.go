@@ -16,9 +16,9 @@ func newBudgetForm() *yamlfile.Form {
 	form := yamlfile.NewForm("budgets", MaxFileBytes, slices.Concat(budgetFieldNames, limitFieldNames,
 		[]string{"share", "by", "guaranteed", "reserved", "plan", "blocked", "blocked_for", "for",
 			"hours", "days", "survive", "percent"})...)
-	form.Homes = fieldHomes()
-	form.Examples = map[string]string{"metric": "requests", "budgets": "[{name: api, limits: [...]}]",
-		"limits": "[{metric: requests, amount: 100, per: 1m}]"}
+	form.Hints = &yamlfile.Hints{Homes: fieldHomes(), Examples: map[string]string{
+		"metric": "requests", "budgets": "[{name: api, limits: [...]}]",
+		"limits": "[{metric: requests, amount: 100, per: 1m}]"}}
 	return form
 }
 

@@ -64,7 +64,7 @@ func (r *Reader) unknownField(f Fields, key *yaml.Node, known []string) {
 	problem := FieldError{Field: f.At(budget.Quote(key.Value)), Value: "this field",
 		Allowed: OneOf(key.Value, known)}
 	advice := "unknown field: use " + problem.Allowed
-	if home := r.Homes[key.Value]; home != "" && spelling.Nearest(key.Value, known) == "" {
+	if home := r.hints().Homes[key.Value]; home != "" && spelling.Nearest(key.Value, known) == "" {
 		advice = "misplaced field: move " + key.Value + " " + home
 	} else if suggest(key.Value, known) != "" {
 		advice = "unknown field: " + problem.Allowed
