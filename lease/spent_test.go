@@ -79,6 +79,47 @@ func TestPoolsEndWithTheTick(t *testing.T) {
 	}
 }
 
+// Close dropped the unsent reports, so a sliding window counted their credits from the close.
+func TestTakeSpent(t *testing.T) {
+	for limit, want := range map[*budget.Limit]budget.Credits{&slidingMinute: 7, &bucketMinute: 0} {
+		r := newRig(t, *limit)
+		r.holdsTimed(0, 30*time.Second, 100)
+		r.admits(Admitted, 7)
+		r.tick(time.Second)
+		var got budget.Credits
+		for _, s := range r.h.TakeSpent(r.now) {
+			if got += s.Amount; s.Early < 29*time.Second {
+				t.Errorf("%s: got %+v, want the time of the admission", limit.Kind, s)
+			}
+		}
+		if again := r.h.TakeSpent(r.now); got != want || len(again) > 0 {
+			t.Errorf("%s: got %d credits and then %+v, want %d once", limit.Kind, got, again, want)
+		}
+	}
+}
+
+// The refill that a full bucket discards once hid the next spends from Remaining.
+func TestRemainingCountsSpendsFromAFullBucket(t *testing.T) {
+	r := newRig(t, bucketMinute)
+	r.waiting(Pending, 1)
+	r.asks()
+	a := r.grants(50*time.Second, 100)
+	a.Grants[0].Timed, a.Balances = true, []Balance{{Left: 900, Holders: 1}}
+	r.answers(0, a)
+	r.h.SetBacklog(nil)
+	r.tick(10 * time.Second)
+	for _, step := range []struct {
+		pause      time.Duration
+		cost, want budget.Credits
+	}{{0, 30, 970}, {0, 30, 940}, {600 * time.Millisecond, 1, 949}, {10 * time.Second, 5, 995}} {
+		r.tick(step.pause)
+		r.admits(Admitted, step.cost)
+		if got := r.h.QuotaOf(r.now, 0).Remaining; got != step.want {
+			t.Errorf("%+v: got %d remaining", step, got)
+		}
+	}
+}
+
 // Timed leases have their own ends, so one of a later window leaves the others.
 func TestTimedLeasesOutliveTheirWindow(t *testing.T) {
 	r := newRig(t, slidingMinute)
