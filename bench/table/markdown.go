@@ -23,8 +23,8 @@ It stores the figures in [results.tsv](results.tsv) and generates this page from
 Each result is the median of up to five rounds. Its baseline is a lower-level operation or another
 system, measured in the same rounds. The ratio is the median of each round's result / baseline.
 Parentheses show the minimum and maximum over the rounds. A row marked *relative* shows only its
-ratio. Figures have two significant digits. A target applies to the unrounded ratio, or to the result
-if the row has no baseline.
+ratio. Figures have two significant digits. A target applies to the unrounded ratio, or to the
+result if the row has no baseline.
 
 `
 

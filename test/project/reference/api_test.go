@@ -158,7 +158,8 @@ func typeLink(d protoreflect.Descriptor) string {
 var statuses = []struct{ code, reason, meaning string }{
 	{"INVALID_ARGUMENT", wire.ReasonInvalid, "The request is malformed. Do not retry it."},
 	{"INVALID_ARGUMENT", wire.ReasonOutdatedClient, "The client would lose stored fields that " +
-		"[it does not know](../../docs/reference/compatibility.md#older-clients). The request had no effect."},
+		"[it does not know](../../docs/reference/compatibility.md#older-clients). " +
+		"The request had no effect."},
 	{"NOT_FOUND", wire.ReasonUnknownBudget, "The budget does not exist."},
 	{"NOT_FOUND", wire.ReasonUnknownReservation,
 		"The reservation does not exist, or was settled more than 10 minutes ago."},
@@ -170,8 +171,8 @@ var statuses = []struct{ code, reason, meaning string }{
 	{"FAILED_PRECONDITION", wire.ReasonMisfit,
 		"The change is incompatible with the budget's parent or children, or removes a plan in use."},
 	{"FAILED_PRECONDITION", wire.ReasonVersion,
-		"The request needs a higher cluster version. [Upgrade](../../docs/operations/upgrade.md) every node " +
-			"first."},
+		"The request needs a higher cluster version. [Upgrade](../../docs/operations/upgrade.md) " +
+			"every node first."},
 	{"FAILED_PRECONDITION", wire.ReasonQuorum,
 		"The node was not removed, because the cluster would lose its quorum."},
 	{"FAILED_PRECONDITION", wire.ReasonNotNew,
