@@ -61,7 +61,7 @@ import (
 //	decide sNrREVISION ... [#SERIAL] [floor=N] [ttl=250ms] [unused=SERIAL.ITEM ...]
 //	    [reserved=ITEM.LIMIT:N ...] [forbidden=ITEM ...] [PART[+PART...] ...]
 //	                              where a part is [INDEX@][KEY | LABEL=VALUE,...]:COSTS[/AMOUNTS]
-//	return sN LEASE@WINDOW:AMOUNT[+KEEP] ... [close] [PARTS ...]
+//	return sN LEASE@WINDOW:AMOUNT[+KEEP] ... [close] [PARTS ...] [spent ...]
 //	takeover DIGIT last=SESSION,LEASE,LIMIT,REVISION [cluster=DIGIT] [operator=CLIENT]
 //	                              of the backup whose name is all DIGIT
 //	reserve ID NAME[/KEY | /LABEL=VALUE,...] COST=N ... [for=10m] [seq=N] [instead=ID] [ttl=1s]
@@ -293,6 +293,9 @@ func scanReturnCommand(t *testing.T, words []string) Command {
 	t.Helper()
 	c := Return{}
 	scanf(t, words[1], "s%d", &c.Session)
+	if i := slices.Index(words, "spent"); i >= 0 {
+		c.Spent, words = scanAcquire(t, words[i-1:]).Acquire.Spent, words[:i]
+	}
 	for _, w := range words[2:] {
 		switch {
 		case w == "close":

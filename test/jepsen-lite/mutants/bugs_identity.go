@@ -59,6 +59,19 @@ var identityMutants = []Mutant{
 		Edits: []Edit{{"client/internal/rpc.Cluster.isGone", Body, "return true"}},
 	},
 	{
+		Name: "client-follows-an-earlier-restore", Rule: "Books", By: Tested,
+		Means: "a client moves to a cluster that was restored before its own, and did not wait for it",
+		Test:  Test{"client/internal/rpc", "TestClientsFollowTheirLineage"},
+		Edits: []Edit{{"client/internal/rpc.lineage.succeeds", "return 2 of 2",
+			"return l.isRelatedTo(own)"}},
+	},
+	{
+		Name: "restores-share-session-ids", Rule: "Books", By: Tested,
+		Means: "two restores or recoveries of one state issue the same session IDs",
+		Test:  Test{"fsm", "TestRecoveriesOfOneStateDiffer"},
+		Edits: []Edit{{"fsm.Lineage.serialJump", Body, "return SerialJump"}},
+	},
+	{
 		Name: "client-names-no-cluster", Rule: "Books", By: Tested,
 		Means: "a client does not say which cluster its calls are for, so that none refuses them",
 		Test:  Test{"client/internal/rpc", "TestAnEndpointThatOthersTookOver"},

@@ -43,6 +43,18 @@ var timedMutants = []Mutant{
 		Edits: []Edit{{"fsm/internal/ledger.Limit.spentUntil", "assign 1 of 2", before("early *= 2")}},
 	},
 	{
+		Name: "last-reports-dropped", Rule: "Books", By: Tested,
+		Means: "the spend reports of a closing session are ignored, so its credits return late",
+		Test:  Test{"fsm", "TestScripts"},
+		Edits: []Edit{{"fsm.State.returnCredits", "if 2 of 4 > condition", never}},
+	},
+	{
+		Name: "last-reports-repeated", Rule: "Books", By: Tested,
+		Means: "spend reports count without Close, so a retry makes unspent credits return early",
+		Test:  Test{"fsm", "TestScripts"},
+		Edits: []Edit{{"fsm.State.returnCredits", "if 2 of 4 > condition", always}},
+	},
+	{
 		Name: "settled-in-the-past", Rule: "Books", By: Pure,
 		Means: "a closed session's timed leases are charged to an instant before it closed",
 		Edits: []Edit{{"fsm/internal/ledger.Limit.SettleTimed", "assign",
