@@ -98,7 +98,7 @@ func (m *model) elsewhere(session uint64) bool {
 }
 
 // sessionBase returns the highest session ID that an earlier cluster may have assigned. A recovery
-// records no take-over, but advances the IDs by numberJump, which the nodes' checkpoints show.
+// records no take-over, but advances the IDs by numberJump or more, which checkpoints show.
 func (m *model) sessionBase() uint64 {
 	base := m.successor.session
 	recoveries := (max(base, m.lastSession) - base) / numberJump

@@ -38,7 +38,7 @@ func lineageOf(header metadata.MD) lineage {
 }
 
 // succeeds reports whether l is a successor of own: its direct one, or any later cluster of the
-// same lineage. An earlier one has not waited for the leases of own to expire. One without a root
+// same lineage. An earlier one was created without regard to the leases of own. One without a root
 // may issue the session IDs of own again, unless it is the direct successor.
 func (l lineage) succeeds(own lineage) bool {
 	if own.cluster == "" || l.cluster == "" || l.cluster == own.cluster || l.cluster == own.before {
@@ -57,10 +57,13 @@ func (l lineage) isRelatedTo(other lineage) bool {
 func (l lineage) whyIgnoredBy(own lineage) string {
 	why := "was not restored or recovered from it: correct the endpoints, restore a backup there, " +
 		"or restart this program to use that cluster"
+	undated := l.before != "" && l.root == ""
 	switch {
 	case l.succeeds(own):
 		why = "the client follows only once its own is gone: stop the old nodes, or correct the " +
 			"endpoints if this is a rehearsal"
+	case l.cluster == own.before, own.succeeds(l) && !undated:
+		why = "is older than the client's: stop its nodes, because both can grant the same budgets"
 	case l.isRelatedTo(own):
 		why = "is not known to be a later restore or recovery: correct the endpoints, or restart " +
 			"this program to use that cluster"

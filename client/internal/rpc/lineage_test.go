@@ -21,6 +21,7 @@ func setLineage(n *fake.Node, l lineage) {
 // did not say why it ignored another one.
 func TestClientsFollowTheirLineage(t *testing.T) {
 	const unrelated, notLater = "was not restored or recovered", "not known to be a later restore"
+	const older = "is older than the client's: stop its nodes"
 	a, b, c := lineage{cluster: "a"}, lineage{"b", "a", "a", 10}, lineage{"c", "b", "a", 20}
 	for name, tt := range map[string]struct {
 		own, next lineage
@@ -31,9 +32,10 @@ func TestClientsFollowTheirLineage(t *testing.T) {
 		"older backup":            {c, lineage{"x", "a", "a", 21}, ""},
 		"sibling of a 0.4.0 one":  {lineage{cluster: "b", before: "a"}, lineage{"x", "a", "a", 1}, ""},
 		"child with a slow clock": {b, lineage{"x", "b", "a", 9}, ""},
-		"earlier sibling":         {b, lineage{"x", "a", "a", 9}, notLater},
+		"earlier sibling":         {b, lineage{"x", "a", "a", 9}, older},
 		"sibling on 0.4.0":        {b, lineage{cluster: "x", before: "a"}, notLater},
-		"grandparent":             {c, a, notLater},
+		"grandparent":             {c, a, older},
+		"parent":                  {b, a, older},
 		"other lineage":           {b, lineage{"x", "y", "z", 11}, unrelated},
 		"new cluster":             {a, lineage{cluster: "x"}, unrelated},
 	} {
