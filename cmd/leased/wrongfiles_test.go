@@ -162,7 +162,8 @@ func (f wrongFile) reject(t *testing.T, path string) time.Duration {
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &own); err != nil {
 		t.Fatal(err)
 	}
-	if code := cmd.ProcessState.ExitCode(); code != int(cli.ExitUsage) || len(out) > 3000 ||
+	text := strings.ReplaceAll(string(out), path, "") // each problem's line repeats the path
+	if code := cmd.ProcessState.ExitCode(); code != int(cli.ExitUsage) || len(text) > 3000 ||
 		usage.Maxrss > max(wrongFileMemory, own.Maxrss) {
 		t.Errorf("%s, %s: exit code %d after %d KiB: %.500s", f.command, f.name, code, usage.Maxrss, out)
 	}
