@@ -15,9 +15,10 @@ import (
 
 // At 80 % load, Allow was Pending for about four round trips at the end of each fixed window: the
 // drift margin was not renewed, and the last leases covered only the mean demand. What remains is
-// the round trip for the first lease of the next window.
+// the round trip for the first lease of the next window. A random burst can also exhaust the
+// credits that the window's last renewal keeps, in about one window of 50.
 func TestAllowIsPendingOnlyAtTheWindowBoundary(t *testing.T) {
-	const per, windows, perSec = 10 * time.Second, 10, 800
+	const per, windows, perSec, maxBurstRejections = 10 * time.Second, 10, 800, 4
 	for _, c := range []struct {
 		name      string
 		rtt, slow time.Duration // every third response takes slow, until shortly before the boundary
@@ -42,11 +43,16 @@ func TestAllowIsPendingOnlyAtTheWindowBoundary(t *testing.T) {
 					return decide()
 				})
 				l := open(t, newClient(t, f), "api")
+				burstRejections := 0
 				for time.Since(f.Born) < windows*per+per/2 {
 					pass(time.Duration(rng.ExpFloat64() * float64(time.Second) / perSec))
 					d, at := l.Allow(), toBoundary()
-					if !d.Allowed() && time.Since(f.Born) > per/2 &&
-						(at < -c.rtt-time.Millisecond || at > 2*c.rtt+time.Millisecond) {
+					switch {
+					case d.Allowed(), time.Since(f.Born) <= per/2:
+					case at >= -c.rtt-time.Millisecond && at <= 2*c.rtt+time.Millisecond:
+					case at < 0 && at > -10*time.Millisecond && burstRejections < maxBurstRejections:
+						burstRejections++
+					default:
 						t.Errorf("%v at %v", d.Verdict, time.Since(f.Born))
 					}
 				}
