@@ -16,13 +16,14 @@ var takeOverCorruptions = []corruption{
 		func(r *traceRun) []func() {
 			return forEach(r.logLines(trace.KindTakeOver), func(l *line) {
 				limit := r.logLines(trace.KindLimit)[0].event
-				limit.Limit, limit.OK, limit.Until = 1, true, 0
+				limit.Limit, limit.OK, limit.Until, limit.Phase = 1, true, 0, 0
 				r.insertBefore(l, limit)
 			})
 		}},
 	{"a cluster takes over after its first limit", twin.Behaviour,
 		func(r *traceRun) []func() {
 			return forEach(r.logLines(trace.KindTakeOver), func(l *line) {
+				r.clearFirstPhase()
 				r.insertAfter(r.logLines(trace.KindLimit)[0], l.event)
 				r.drop(l)
 			})
@@ -41,7 +42,18 @@ var takeOverCorruptions = []corruption{
 		editLogged(trace.KindTakeOver, func(e *trace.Event) { e.Session = fsm.MaxSerial + 1 })},
 	{"no backup is named", twin.Behaviour,
 		editLogged(trace.KindTakeOver, func(e *trace.Event) { e.Hash = "" })},
-	{"a cluster omits its takeover event", twin.Behaviour, repeatLogged(0, trace.KindTakeOver)},
+	{"a cluster omits its takeover event", twin.Behaviour, func(r *traceRun) []func() {
+		return forEach(r.logLines(trace.KindTakeOver), func(l *line) {
+			r.clearFirstPhase()
+			r.drop(l)
+		})
+	}},
+}
+
+// clearFirstPhase removes the phase of the first limit. Without a takeover before that limit, the
+// phase would be the first violation.
+func (r *traceRun) clearFirstPhase() {
+	r.change(r.logLines(trace.KindLimit)[0], func(e *trace.Event) { e.Phase = 0 })
 }
 
 // afterRestoreCorruptions edit a restored cluster's decisions while old leases may still be live.
@@ -53,7 +65,7 @@ var afterRestoreCorruptions = []corruption{
 	{"a limit grants while the old leases live", twin.TakeOver, func(r *traceRun) []func() {
 		return forEach(r.denialsAfterRestore(), func(l *line) {
 			limit := r.logLines(trace.KindLimit)[0].event
-			now := r.entryOf(l).T
+			now := r.entryOf(l).T + limit.Phase
 			r.replace(l, trace.Event{Kind: trace.KindGrant, Session: l.event.Session,
 				Seq: l.event.Seq, Limit: l.event.Limit, Key: l.event.Key, Amount: 1,
 				Lease:  r.logLines(trace.KindTakeOver)[0].event.Lease + 1,
