@@ -39,6 +39,9 @@ type ledgerLimit struct {
 	serial         uint64
 	keyed, retired bool
 	own, inherited []*admission
+	largestBurst   budget.Credits
+	// These have the admissions of all limits.
+	beforeCreation, beforeRetirement []*admission
 }
 
 // counts reports whether an admission is in the interval that the limit bounds at now.
@@ -56,10 +59,27 @@ func (l *ledgerLimit) passesOn(to *ledgerLimit) []*admission {
 	case l.keyed != to.keyed: // they have no key in common
 	case !l.Refills():
 		return slices.Concat(l.own, l.inherited)
-	case to.Refills() && int64(to.Amount)*int64(l.Per) >= int64(l.Amount)*int64(to.Per):
+	case to.Refills() && !l.refillsFaster(to):
 		return l.own
 	}
 	return nil
+}
+
+func (l *ledgerLimit) refillsFaster(other *ledgerLimit) bool {
+	return int64(l.Amount)*int64(other.Per) > int64(other.Amount)*int64(l.Per)
+}
+
+// absorbs reports whether a new bucket starts from the tokens of the retired bucket l, which already
+// account for an earlier admission. Both cases behave like an edit of one bucket's amount: a lowered
+// burst only caps the tokens, and what a higher rate has refilled stays refilled.
+func (l *ledgerLimit) absorbs(a *admission, to *ledgerLimit) bool {
+	switch {
+	case !l.retired || !l.Refills() || !to.Refills() || l.keyed != to.keyed:
+		return false
+	case l.keyed && l.Per == to.Per && l.largestBurst > min(l.Burst, to.Burst):
+		return slices.Contains(l.beforeRetirement, a)
+	}
+	return l.largestBurst >= to.Burst && l.refillsFaster(to) && slices.Contains(l.beforeCreation, a)
 }
 
 func (w *editLedger) do(c Command) Result {
@@ -115,8 +135,12 @@ func (w *editLedger) edit() {
 func (w *editLedger) noteLimits(inForce []*ledger.Limit) {
 	for _, l := range w.limits {
 		i := slices.IndexFunc(inForce, func(m *ledger.Limit) bool { return m.Serial() == l.serial })
+		if !l.retired {
+			l.beforeRetirement = w.admissions
+		}
 		if l.retired = i < 0; !l.retired && l.Limit != inForce[i].Spec() {
 			l.Limit = inForce[i].Spec()
+			l.largestBurst = max(l.largestBurst, l.Burst)
 			if l.Refills() { // the model has one rate per bucket
 				l.own, l.inherited = nil, nil
 			}
@@ -126,10 +150,13 @@ func (w *editLedger) noteLimits(inForce []*ledger.Limit) {
 		if slices.ContainsFunc(w.limits, func(l *ledgerLimit) bool { return l.serial == m.Serial() }) {
 			continue
 		}
-		l := &ledgerLimit{Limit: m.Spec(), serial: m.Serial(), keyed: w.state.budgets["b"].Keyed}
+		l := &ledgerLimit{Limit: m.Spec(), serial: m.Serial(), keyed: w.state.budgets["b"].Keyed,
+			largestBurst: m.Spec().Burst, beforeCreation: w.admissions}
 		for _, a := range w.admissions {
 			if slices.ContainsFunc(w.limits, func(old *ledgerLimit) bool {
 				return old.retired && old.counts(a, w.now) && slices.Contains(old.passesOn(l), a)
+			}) && !slices.ContainsFunc(w.limits, func(old *ledgerLimit) bool {
+				return old.absorbs(a, l)
 			}) {
 				l.inherited = append(l.inherited, a)
 			}
