@@ -91,7 +91,8 @@ func compareLedgers(source, restored *fsm.State) {
 	}
 	mustEqual("credit ids", source.CreditResults(), restored.CreditResults())
 	for _, name := range source.HistoryNames() {
-		mustEqual("usage history of "+name, source.StoredUsageRows(name), restored.StoredUsageRows(name))
+		mustEqual("usage history of "+name, source.StoredUsageRows(name, source),
+			restored.StoredUsageRows(name, source))
 	}
 	for _, name := range source.BudgetNames() {
 		q := fsm.UsageQuery{Budget: name}
