@@ -64,7 +64,7 @@ func TestStatusReloadError(t *testing.T) {
 }
 
 func TestTrustingACAIsNoCertificate(t *testing.T) {
-	root := publicCA()
+	root := certify(nil, caTemplate("root"), year, nil)
 	leaf := certify(root, leafTemplate("web"), year, nil)
 	for store, want := range map[*Store]bool{nil: false, System(): false,
 		open(t, tlsDir(t, bundle(root)), false, nil):       false,
