@@ -258,7 +258,7 @@ func (a *audit) checkBudget() error {
 	}
 	// No gateway can know the cost of a response without usage, so that counts with its estimate.
 	bill := a.billed(func(c charge) bool { return c.enforced() && (c.reported || !a.team.unreliable) })
-	limit := a.Budget + a.maxUnknownInput()
+	limit := a.Budget + a.maxUnknownInput() + a.maxUncappedJob()
 	for _, c := range a.charges {
 		if c.refundedInPartition() {
 			limit += max(c.cost-c.minEstimate(), 0)
@@ -293,6 +293,18 @@ func (a *audit) maxUnknownInput() (most int64) {
 				(b.stored.id == c.stored.id || b.providerID() == c.stored.id)
 		}) {
 			most = max(most, c.stored.tokens*c.api.input)
+		}
+	}
+	return most
+}
+
+// maxUncappedJob returns the largest cost of a job without caps that was unsettled when the last
+// request was admitted. No gateway can lower a job's output to the money that is left.
+func (a *audit) maxUncappedJob() (most int64) {
+	for _, c := range a.charges {
+		settled := slices.ContainsFunc(a.charges, func(b charge) bool { return c.due(b.from) })
+		if c.items > 0 && c.cap == 0 && !settled {
+			most = max(most, c.cost)
 		}
 	}
 	return most
