@@ -44,11 +44,11 @@ var harmless = map[string]string{
 	"expire.drop":        "a holder may leave what it has unspent",
 	"expire.swap":        "with another lease's event",
 	"fail_open.":         "outside every bound; only reported",
-	"shadow.":            "outside every bound; only reported",
 	"give_up.swap":       "with another lease's event, or its own of slots",
 	"grant.Amount":       "of a lease that nobody took, or for a reservation of less",
 	"grant.swap":         "with the hash of the state",
 	"leap.twice":         "an announcement may replace the same one, from version 9 on",
+	"leap.Until":         "a nanosecond of a rewind, which no lease has to wait for",
 	"leap.swap":          "with the zone's rules, which the calendar does not need",
 	"leader.drop":        "of a leader that is not heard of again: it may have lost its last lines",
 	"limit.Amount":       "of a limit that nothing comes near to, or whose denial is not told",
@@ -174,6 +174,9 @@ func explained(base []*file, m mutant, before trace.Event) string {
 	key := string(m.kind) + "." + m.how
 	if key == "leap.twice" && before.OK {
 		return "" // only an announcement may be repeated
+	}
+	if strings.HasPrefix(key, "leap.Until") && before.By > 0 {
+		return ""
 	}
 	if m.kind == trace.KindSpent && before.OK && harmless[key] == "" {
 		return "" // the explanation of all else is of what is refused
