@@ -52,8 +52,9 @@ func (r Regional) LeaseTTL() time.Duration {
 
 // UsesParts reports whether regional limiters hold parts of l, because its leases are too short to
 // outlast a network partition. They hold ordinary leases of the other limits ahead of demand.
+// A first-hit window has no parts, although a holder can see one with the rules before an edit.
 func (r Regional) UsesParts(l Limit) bool {
-	return r.Enabled() && l.Timed() && l.MaxTTL() < longLimit
+	return r.Enabled() && l.Timed() && !l.FirstHit && l.MaxTTL() < longLimit
 }
 
 // MaxParts returns how many parts of l all limiters together may hold. A part admits one credit per

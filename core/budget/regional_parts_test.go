@@ -26,3 +26,12 @@ func TestMaxPartsRoundsDown(t *testing.T) {
 		}
 	}
 }
+
+// A part of a first-hit window would have no period, and a holder divided by that.
+func TestFirstHitWindowsHaveNoParts(t *testing.T) {
+	l := budget.Limit{Metric: "m", Kind: budget.KindWindow, Amount: 100, Per: time.Second,
+		FirstHit: true}
+	if (budget.Regional{Survive: time.Minute, Percent: 50}).UsesParts(l) {
+		t.Error("a first-hit window uses parts")
+	}
+}
