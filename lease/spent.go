@@ -22,6 +22,8 @@ const firstTickParts = 16
 type unsent struct {
 	spent []Spent
 	late  []Return // of leases that are over or aged
+	// lateUntil is the Reading.Mono from which the coordinator may have forgotten a lease in late.
+	lateUntil int64
 	// deferred has the reports of credits that a return in late keeps. The coordinator takes reports
 	// before returns, so these must wait for the request after that return.
 	deferred []Spent
@@ -190,6 +192,7 @@ func (h *Holder) addSpent(r *Request) {
 		if u == nil {
 			continue
 		}
+		h.correctForgottenLeases(l)
 		n := min(len(u.spent), MaxSpent-len(r.Spent))
 		r.Spent = append(r.Spent, u.spent[:n]...)
 		u.spent = append(u.spent[:0], u.spent[n:]...)
@@ -205,6 +208,20 @@ func (h *Holder) addSpent(r *Request) {
 			u.pending = 0
 		}
 	}
+}
+
+// correctForgottenLeases replaces a sliding window's late returns with a correction of the usage
+// history, if an outage has delayed them until their charges no longer count. The coordinator may
+// have dropped those leases when it executed the previous request.
+func (h *Holder) correctForgottenLeases(l *limitState) {
+	u := l.unsent
+	if len(u.late) == 0 || h.latest.Mono < u.lateUntil || l.limit.TrailingWindows() == 0 {
+		return
+	}
+	for _, r := range u.late {
+		h.rec.corrections.add(l, -r.Amount)
+	}
+	u.late = u.late[:0]
 }
 
 // TakeSpent removes and returns the unsent reports, at most MaxSpent. The caller calls it just
@@ -293,6 +310,9 @@ func (l *limitState) returnLate(d *heldLease, rec *recorder) {
 	}
 	l.tellSpent(d) // a report after the return would wait for the next request
 	if u := l.toSend(); len(u.late) < MaxReturns {
+		if until := after(d.end.Mono, l.limit.Memory()); len(u.late) == 0 || until < u.lateUntil {
+			u.lateUntil = until
+		}
 		u.late = append(u.late, l.giveUp(d, d.left, rec))
 	}
 }

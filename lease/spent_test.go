@@ -98,6 +98,29 @@ func TestTakeSpent(t *testing.T) {
 	}
 }
 
+// After a long outage the coordinator had dropped a lease before its late return arrived, so the
+// usage history counted the unspent credits.
+func TestLateReturnOfAForgottenLeaseIsACorrection(t *testing.T) {
+	for _, outage := range []time.Duration{time.Minute, 2 * time.Minute} {
+		r := newRig(t, slidingMinute)
+		r.h.rec.corrections.enabled = true
+		r.h.SetLives([]uint64{5})
+		r.holdsTimed(0, 30*time.Second, 100)
+		r.admits(Admitted, 7)
+		r.tick(outage)
+		req := r.asks()
+		returns, corrections := []Return{{Lease: 1, Window: r.window, Amount: 93}}, []Correction(nil)
+		if outage > time.Minute {
+			returns, corrections = nil, []Correction{{Life: 5, Amount: -93}}
+		}
+		req.Corrections = slices.DeleteFunc(req.Corrections,
+			func(c Correction) bool { return c.Amount == 0 })
+		if !slices.Equal(req.Returns, returns) || !slices.Equal(req.Corrections, corrections) {
+			t.Errorf("after %v: got %+v and %+v", outage, req.Returns, req.Corrections)
+		}
+	}
+}
+
 // The refill that a full bucket discards once hid the next spends from Remaining.
 func TestRemainingCountsSpendsFromAFullBucket(t *testing.T) {
 	r := newRig(t, bucketMinute)
