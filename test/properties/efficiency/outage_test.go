@@ -19,7 +19,7 @@ func TestServiceDuringOutage(t *testing.T) {
 		name, workload    string
 		shortest, longest time.Duration
 	}{
-		{"per day", "window 8640000/24h 1 0.2 Decide", 2500 * ms, 10 * time.Second},
+		{"per day", "window 86400/24h 1 0.2 Decide", 20 * time.Minute, 30 * time.Minute},
 		{"per minute", "window 6000/1m 1 0.2 Decide", 100 * ms, 8 * time.Second},
 		{"per second", "window 100/1s 1 0.2 Decide", 0, 250 * ms},
 		{"small per-user limit", "window 100/1m 1 0.6 Decide keys=1", 0, 0},
@@ -30,7 +30,9 @@ func TestServiceDuringOutage(t *testing.T) {
 			var times []time.Duration
 			// The outages begin at different phases of the leases and windows.
 			for i := range time.Duration(20) {
-				times = append(times, lastAdmissionAfterStop(t, c, 30*time.Second+i*1570*ms))
+				stop := 30*time.Second + i*1570*ms
+				c.run = stop + test.longest + 12*time.Second
+				times = append(times, lastAdmissionAfterStop(t, c, stop))
 			}
 			slices.Sort(times)
 			shortest, longest := times[0], times[len(times)-1]
@@ -45,7 +47,6 @@ func TestServiceDuringOutage(t *testing.T) {
 // lastAdmissionAfterStop stops the cluster during a workload, and returns the time from then to the
 // last request that was admitted.
 func lastAdmissionAfterStop(t *testing.T, c cell, stop time.Duration) (last time.Duration) {
-	c.run = stop + 12*time.Second
 	synctest.Test(t, func(t *testing.T) {
 		zero, all := time.Now(), c.arrivals()
 		cluster := clienttest.NewCoordinator(must(c.budgets("b"))...)
