@@ -432,7 +432,7 @@ func (w *world) checkReports() {
 	throttle, balance, available := l.Throttle(key, now), l.Balance(key, now), l.Available(key, now)
 	closed, _ := l.ClosedStatus(now, nil)
 	w.output(st, idle, throttle, balance, closed, w.Counts())
-	require(available == max(0, st.Left-throttle.Debt) && balance.Left == available &&
+	require(available == st.Left && balance.Left == available &&
 		throttle.Denies == (available == 0), "%d are available: %+v", available, w.outputs)
 	require(st.Limit.Kind == budget.KindWindow || st.Left <= st.Limit.Bound()+w.legacyCredits,
 		"got %+v", st)

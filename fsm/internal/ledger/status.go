@@ -63,7 +63,7 @@ func (l *Limit) status(key string, now budget.Instant) LimitStatus {
 	}
 	return LimitStatus{Limit: spec, Serial: l.serial, Window: l.window, Ends: ends,
 		Used: used, Parts: min(used, l.parts.Counted(now)), Opens: opens,
-		Left: max(0, l.remaining(&a, key, now)-l.overspendOf(l.debts[key]))}
+		Left: max(0, l.remaining(&a, key, now)-l.debtAt(key, now))}
 }
 
 // Summary is Status with CreditedAccounts and KeepsCredits. Idle reports that the limit has neither
