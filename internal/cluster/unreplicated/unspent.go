@@ -119,8 +119,9 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 		case old.returnsSpare: // the holder may lease its spare credits again at once
 			old.until = min(old.until, tx.now.Add(recallWait))
 			w.holdings.add(tx.view, a.ID, old)
-		default:
-			w.holdings.remove(a.ID, h.Session)
+		default: // its next request may prefetch at once, for example after a return of another limit
+			r.until = tx.now.Add(recallWait)
+			w.holdings.add(tx.view, a.ID, r)
 		}
 	}
 }
