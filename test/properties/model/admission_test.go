@@ -171,6 +171,14 @@ func (w *world) creditsLeft(r *request) (left []budget.Credits) {
 	return left
 }
 
+// shadowsMisfit reports whether a request's budget is now in shadow mode with other keys. It then
+// admits the request without reading or charging an account.
+func (w *world) shadowsMisfit(r *request) bool {
+	p := w.policies[r.budget]
+	return p != nil && isShadow(p.Budget) &&
+		(p.Keyed != r.definition.Keyed || p.Template != r.definition.Template)
+}
+
 // serviceClose settles or releases a reservation through another instance. Afterwards its ID must
 // admit nothing.
 func (w *world) serviceClose(
@@ -185,7 +193,8 @@ func (w *world) serviceClose(
 			w.violate("idempotency", r, "another instance cannot close the reservation: %v", err)
 		} else if d := s.Reserve(ctx, r.serviceRequest()); !errors.Is(d.Err, client.ErrSettled) &&
 			// A budget that has got a concurrency limit since rejects every durable reservation.
-			(d.Outcome != admission.Invalid || !w.hierarchy(r.budget).has(budget.Limit.Concurrent)) {
+			(d.Outcome != admission.Invalid || !w.hierarchy(r.budget).has(budget.Limit.Concurrent)) &&
+			!w.shadowsMisfit(r) {
 			w.violate("idempotency", r, "a closed reservation's ID is %s: %v", d.Outcome, d.Err)
 		}
 	})

@@ -335,6 +335,9 @@ func (r *request) invoke(method func(*request) error) {
 	}
 	status, before := r.limiter.Status(), r.counters()
 	r.opening, r.queued = status.Opening, status.Waiting > 0
+	if r.keyed != nil && r.step.get("option") == "background" { // its own session may not be open yet
+		r.opening = r.opening || r.keyed.Status().Unavailable
+	}
 	if r.err = method(r); r.verdict != 0 {
 		return
 	}
