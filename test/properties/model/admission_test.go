@@ -89,6 +89,7 @@ func (w *world) defineInline(s step) string {
 	b.Limits = b.Limits[:1]      // a window with a burst parses as two limits
 	b.Limits[0].FirstHit = false // it would share its budget with the ordinary window
 	b.Name, b.Keyed = fmt.Sprint(b.Limits[0]), true
+	w.hadAlignedInline = w.hadAlignedInline || b.Limits[0].Align != ""
 	if w.inline[b.Name] == nil {
 		w.inline[b.Name], _ = edit(nil, b, nil, w.now())
 	}

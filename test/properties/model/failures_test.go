@@ -205,6 +205,7 @@ func (w *world) restore(s step) {
 	} else if outdated {
 		w.sleep(wait)
 	}
+	w.correctAncientClocks()
 	w.newCluster()
 	w.sleep(0)
 	w.restores++

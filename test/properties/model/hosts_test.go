@@ -302,6 +302,9 @@ func (w *world) skew(s step) {
 			w.clock.setSkew(id, s.duration("by"))
 		}
 	}
+	if !w.hasAlignedLimit() { // the calendar may not be set yet
+		w.correctAncientClocks()
+	}
 }
 
 // permittedDelay returns by how much the outage that ends now may delay a reset.

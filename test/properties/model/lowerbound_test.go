@@ -277,8 +277,20 @@ func (w *world) leastLeft(l *limit, key string, r *request, at instant) int64 {
 		if l.Timed() && (lost || at != r.end && r.end.Before(confirmed)) {
 			lag += l.horizon() / leasesPerPeriod
 		}
+		if at != r.end && w.waitDelaysReport(l, c.request, r) {
+			lag += l.LongestTimedLease()
+		}
 		return lag
 	}) - w.spares(l, key, r)
+}
+
+// waitDelaysReport reports whether the cluster may not know at the end of r when a sliding window's
+// credits were spent. A request that only joins the queue omits that, for up to half a period.
+func (w *world) waitDelaysReport(l *limit, spent, r *request) bool {
+	return l.Kind == budget.KindSliding && r.end.Before(spent.end.Add(prompt+l.horizon()/2)) &&
+		slices.ContainsFunc(w.requests[spent.number:], func(q *request) bool {
+			return q.is(waits) && q.limiter == spent.limiter
+		})
 }
 
 // mostLeft returns the credits that an account can have at most, within the tolerances.

@@ -151,8 +151,22 @@ type calendarLag struct {
 
 // noteAlignedLeases records that a client may be leasing from an aligned limit.
 func (w *world) noteAlignedLeases() {
-	if slices.ContainsFunc(w.activeLimits(), func(l *limit) bool { return l.Align != "" }) {
+	if w.hadAlignedInline || w.hasAlignedLimit() {
 		w.calendar.leasesEnd = w.now().earliest().Add(core.MaxAlignedLease + prompt)
+	}
+}
+
+func (w *world) hasAlignedLimit() bool {
+	return slices.ContainsFunc(w.activeLimits(), func(l *limit) bool { return l.Align != "" })
+}
+
+// correctAncientClocks corrects the wall clocks that show a date before virtual time began, from
+// which no cluster sets its calendar.
+func (w *world) correctAncientClocks() {
+	for _, id := range w.nodes {
+		if core.CalendarOf(w.clock.nodeWall(id)) < core.MinCalendar {
+			w.clock.setSkew(id, 0)
+		}
 	}
 }
 

@@ -69,6 +69,7 @@ type world struct {
 	onlyLaggingHosts bool          // during an outage: see runningHostsLag
 	delay            time.Duration // see instant
 	calendar         calendarLag
+	hadAlignedInline bool // a restore keeps such a budget, although the model forgets it
 
 	disturbed time.Time // the last disturbAll, as instant.earliest
 	indebted  bool      // usage may exceed what was admitted, which ends the lower bound
