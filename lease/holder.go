@@ -393,6 +393,7 @@ func (h *Holder) Close(now Reading) []Return {
 		h.rec.corrections.add(l, l.debt-l.reported)
 		h.dropParts(l)
 		if u := l.unsent; u != nil { // first, since they keep what is returned below
+			h.correctForgottenLeases(l)
 			returns = append(returns, u.late[:min(len(u.late), MaxReturns-len(returns))]...)
 		}
 		for j := range l.leases {

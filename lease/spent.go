@@ -22,8 +22,9 @@ const firstTickParts = 16
 type unsent struct {
 	spent []Spent
 	late  []Return // of leases that are over or aged
-	// lateUntil is the Reading.Mono from which the coordinator may have forgotten a lease in late.
-	lateUntil int64
+	// lateUntil has, for each of late, the Reading.Mono from which the coordinator may have forgotten
+	// its lease.
+	lateUntil []int64
 	// deferred has the reports of credits that a return in late keeps. The coordinator takes reports
 	// before returns, so these must wait for the request after that return.
 	deferred []Spent
@@ -198,6 +199,7 @@ func (h *Holder) addSpent(r *Request) {
 		u.spent = append(u.spent[:0], u.spent[n:]...)
 		n = min(len(u.late), MaxReturns-len(r.Returns))
 		r.Returns = slices.Insert(r.Returns, 0, u.late[:n]...) // they were given up first
+		u.lateUntil = append(u.lateUntil[:0], u.lateUntil[n:]...)
 		if u.late = append(u.late[:0], u.late[n:]...); len(u.late) == 0 {
 			for _, s := range u.deferred {
 				u.spent = l.mergeSpent(u.spent, s)
@@ -211,17 +213,23 @@ func (h *Holder) addSpent(r *Request) {
 }
 
 // correctForgottenLeases replaces a sliding window's late returns with a correction of the usage
-// history, if an outage has delayed them until their charges no longer count. The coordinator may
-// have dropped those leases when it executed the previous request.
+// history, where an outage has delayed them until their charges no longer count. The coordinator
+// may have dropped those leases when it executed the previous request.
 func (h *Holder) correctForgottenLeases(l *limitState) {
 	u := l.unsent
-	if len(u.late) == 0 || h.latest.Mono < u.lateUntil || l.limit.TrailingWindows() == 0 {
+	if len(u.late) == 0 || l.limit.TrailingWindows() == 0 {
 		return
 	}
-	for _, r := range u.late {
-		h.rec.corrections.add(l, -r.Amount)
+	kept := 0
+	for i, r := range u.late {
+		if h.latest.Mono >= u.lateUntil[i] {
+			h.rec.corrections.add(l, -r.Amount)
+			continue
+		}
+		u.late[kept], u.lateUntil[kept] = r, u.lateUntil[i]
+		kept++
 	}
-	u.late = u.late[:0]
+	u.late, u.lateUntil = u.late[:kept], u.lateUntil[:kept]
 }
 
 // TakeSpent removes and returns the unsent reports, at most MaxSpent. The caller calls it just
@@ -310,9 +318,7 @@ func (l *limitState) returnLate(d *heldLease, rec *recorder) {
 	}
 	l.tellSpent(d) // a report after the return would wait for the next request
 	if u := l.toSend(); len(u.late) < MaxReturns {
-		if until := after(d.end.Mono, l.limit.Memory()); len(u.late) == 0 || until < u.lateUntil {
-			u.lateUntil = until
-		}
+		u.lateUntil = append(u.lateUntil, after(d.end.Mono, l.limit.Memory()))
 		u.late = append(u.late, l.giveUp(d, d.left, rec))
 	}
 }

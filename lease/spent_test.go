@@ -121,6 +121,21 @@ func TestLateReturnOfAForgottenLeaseIsACorrection(t *testing.T) {
 	}
 }
 
+// Only the leases that no longer count become corrections, also at Close.
+func TestCloseReturnsTheLeasesThatStillCount(t *testing.T) {
+	r := newRig(t, slidingMinute)
+	r.h.rec.corrections.enabled = true
+	r.h.SetLives([]uint64{5})
+	r.holdsTimed(0, 10*time.Second, 100)
+	r.holdsTimed(0, 50*time.Second, 30)
+	r.tick(90 * time.Second)
+	returns, corrections := r.h.Close(r.now), r.h.TakeCorrections()
+	if !slices.Equal(returns, []Return{{Lease: 2, Window: r.window, Amount: 30}}) ||
+		!slices.Equal(corrections, []Correction{{Life: 5, Amount: -100}}) {
+		t.Errorf("got %+v and %+v", returns, corrections)
+	}
+}
+
 // The refill that a full bucket discards once hid the next spends from Remaining.
 func TestRemainingCountsSpendsFromAFullBucket(t *testing.T) {
 	r := newRig(t, bucketMinute)
