@@ -57,13 +57,17 @@ func (l *Limit) status(key string, now budget.Instant) LimitStatus {
 	if until := l.blockedUntil(key); until > 0 {
 		opens = max(opens, min(until, now.Add(budget.MaxPer)))
 	}
+	debt := l.debtAt(key, now)
+	if debt > 0 && spec.TrailingWindows() > 0 { // a repayment counts for a period
+		opens = max(opens, now.Add(spec.Memory()))
+	}
 	used, ends := l.reportedUsage(&a, key, now), l.expectedWindowEnd()
 	if l.spec.FirstHit {
 		ends = l.firstHitWindowEnd(&a, key, now)
 	}
 	return LimitStatus{Limit: spec, Serial: l.serial, Window: l.window, Ends: ends,
 		Used: used, Parts: min(used, l.parts.Counted(now)), Opens: opens,
-		Left: max(0, l.remaining(&a, key, now)-l.debtAt(key, now))}
+		Left: max(0, l.remaining(&a, key, now)-debt)}
 }
 
 // Summary is Status with CreditedAccounts and KeepsCredits. Idle reports that the limit has neither
