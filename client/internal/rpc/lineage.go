@@ -63,7 +63,8 @@ func (l lineage) whyIgnoredBy(own lineage) string {
 		why = "the client follows only once its own is gone: stop the old nodes, or correct the " +
 			"endpoints if this is a rehearsal"
 	case l.cluster == own.before, own.succeeds(l) && !undated:
-		why = "is older than the client's: stop its nodes, because both can grant the same budgets"
+		why = "is older than the client's: stop its nodes, because both can grant the same budgets, " +
+			"or restart this program with the right endpoints if the client's is a rehearsal"
 	case l.isRelatedTo(own):
 		why = "is not known to be a later restore or recovery: correct the endpoints, or restart " +
 			"this program to use that cluster"
