@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -40,6 +41,9 @@ type ledgerLimit struct {
 	keyed, retired bool
 	own, inherited []*admission
 	largestBurst   budget.Credits
+	fastestRate    float64 // in credits per nanosecond
+	// absorbed has the retired buckets that have taken over each inherited admission: see absorbs.
+	absorbed map[*admission][]*ledgerLimit
 	// These have the admissions of all limits.
 	beforeCreation, beforeRetirement []*admission
 }
@@ -65,13 +69,18 @@ func (l *ledgerLimit) passesOn(to *ledgerLimit) []*admission {
 	return nil
 }
 
+func (l *ledgerLimit) noteSize() {
+	l.largestBurst = max(l.largestBurst, l.Burst)
+	l.fastestRate = max(l.fastestRate, float64(l.Amount)/float64(l.Per))
+}
+
 func (l *ledgerLimit) refillsFaster(other *ledgerLimit) bool {
 	return int64(l.Amount)*int64(other.Per) > int64(other.Amount)*int64(l.Per)
 }
 
-// absorbs reports whether a new bucket starts from the tokens of the retired bucket l, which already
-// account for an earlier admission. Both cases behave like an edit of one bucket's amount: a lowered
-// burst only caps the tokens, and what a higher rate has refilled stays refilled.
+// absorbs reports whether a new bucket starts from the tokens of the retired bucket l, which
+// already account for an earlier admission. Both cases behave like an edit of one bucket's amount:
+// a lowered burst only caps the tokens, and what a higher rate has refilled stays refilled.
 func (l *ledgerLimit) absorbs(a *admission, to *ledgerLimit) bool {
 	switch {
 	case !l.retired || !l.Refills() || !to.Refills() || l.keyed != to.keyed:
@@ -140,7 +149,7 @@ func (w *editLedger) noteLimits(inForce []*ledger.Limit) {
 		}
 		if l.retired = i < 0; !l.retired && l.Limit != inForce[i].Spec() {
 			l.Limit = inForce[i].Spec()
-			l.largestBurst = max(l.largestBurst, l.Burst)
+			l.noteSize()
 			if l.Refills() { // the model has one rate per bucket
 				l.own, l.inherited = nil, nil
 			}
@@ -151,14 +160,15 @@ func (w *editLedger) noteLimits(inForce []*ledger.Limit) {
 			continue
 		}
 		l := &ledgerLimit{Limit: m.Spec(), serial: m.Serial(), keyed: w.state.budgets["b"].Keyed,
-			largestBurst: m.Spec().Burst, beforeCreation: w.admissions}
+			absorbed: map[*admission][]*ledgerLimit{}, beforeCreation: w.admissions}
+		l.noteSize()
 		for _, a := range w.admissions {
 			if slices.ContainsFunc(w.limits, func(old *ledgerLimit) bool {
 				return old.retired && old.counts(a, w.now) && slices.Contains(old.passesOn(l), a)
-			}) && !slices.ContainsFunc(w.limits, func(old *ledgerLimit) bool {
-				return old.absorbs(a, l)
 			}) {
 				l.inherited = append(l.inherited, a)
+				l.absorbed[a] = slices.DeleteFunc(slices.Clone(w.limits),
+					func(old *ledgerLimit) bool { return !old.absorbs(a, l) })
 			}
 		}
 		w.limits = append(w.limits, l)
@@ -213,6 +223,10 @@ func (w *editLedger) check(l *ledgerLimit, key string) {
 		most := l.Amount
 		if l.Refills() {
 			most = max(l.Burst, inherited) + l.Amount*budget.Credits(w.now-a.at)/budget.Credits(l.Per)
+		}
+		for _, old := range l.absorbed[a] { // the interval has had the old bucket's size and rate too
+			refill := math.Ceil(max(l.fastestRate, old.fastestRate) * float64(w.now-a.at))
+			most = max(most, max(old.largestBurst, l.Burst, inherited)+budget.Credits(refill))
 		}
 		if used > most {
 			w.t.Fatalf("%s\nlimit %d, %+v, has admitted %d for key %q since %v, want at most %d",
