@@ -46,7 +46,7 @@ func (l *log) credit() {
 		open := got.Credited+got.Left > 0 && !got.Limit.Blocked && (wait > 0 || !got.Limit.Refills())
 		open = open && len(l.s.BudgetsWithParts()) == 0 // a reset frees no parts
 		// A window that a pending leap has passed grants nothing (K7).
-		open = open && (got.Limit.Align == "" || got.Left > 0 || l.s.NextLeap() == 0)
+		open = open && (got.Limit.Align == "" || got.Left > 0 || l.s.CalendarAt(l.s.T()).LeapBy <= 0)
 		if got.Left < got.Before || got.Left > got.Before+got.Credited ||
 			c.Reset && open && got.Left < full || got.Left > whole && !got.Limit.Independent() &&
 			got.Left > got.Before {

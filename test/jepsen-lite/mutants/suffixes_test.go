@@ -28,6 +28,9 @@ const (
 // Such a suffix lacks a part of the overshoot.
 var heldSlots = regexp.MustCompile(`concurrency leases? went to processes without a trace`)
 
+// onlySlots matches the options of a schedule whose only limit is a concurrency limit.
+var onlySlots = regexp.MustCompile(` limits=[^ ,]*/concurrent `)
+
 // minOvershooting is how many mutants must overshoot in some suffix, so that the test checks them.
 const minOvershooting = 40
 
@@ -70,7 +73,7 @@ func TestSuffixes(t *testing.T) {
 				case c.Caught:
 				case c.Judge == SeparateClocks && why != "":
 					t.Logf("seed %d needs a shared clock: %s", c.Seed, why)
-				case heldSlots.MatchString(c.Text):
+				case heldSlots.MatchString(c.Text) && onlySlots.MatchString(c.Replay):
 					t.Logf("seed %d: slots are held since before the suffix", c.Seed)
 				default:
 					t.Errorf("%s: not caught: %s\n  replay, with the mutant in place: %s",

@@ -195,7 +195,7 @@ func (w *world) serviceClose(
 		} else if d := s.Reserve(ctx, r.serviceRequest()); !errors.Is(d.Err, client.ErrSettled) &&
 			// A budget that has got a concurrency limit since rejects every durable reservation.
 			(d.Outcome != admission.Invalid || !w.hierarchy(r.budget).has(budget.Limit.Concurrent)) &&
-			!w.shadowsMisfit(r) {
+			(d.Outcome != admission.Allowed || !w.shadowsMisfit(r)) {
 			w.violate("idempotency", r, "a closed reservation's ID is %s: %v", d.Outcome, d.Err)
 		}
 	})

@@ -116,8 +116,9 @@ type request struct {
 	accounts   []accountName // when the call began
 	weight     int64         // when the call began
 	refusal    refusal
-	queued     bool // other callers were waiting on the limiter
-	opening    bool // the limiter had no session
+	queued     bool      // other callers were waiting on the limiter
+	opening    bool      // the limiter had no session
+	opened     time.Time // when the limiter was created
 
 	start       time.Time
 	end         instant
@@ -335,8 +336,8 @@ func (r *request) invoke(method func(*request) error) {
 	}
 	status, before := r.limiter.Status(), r.counters()
 	r.opening, r.queued = status.Opening, status.Waiting > 0
-	if r.keyed != nil && r.step.get("option") == "background" { // its own session may not be open yet
-		r.opening = r.opening || r.keyed.Status().Unavailable
+	if r.keyed != nil && r.step.get("option") == "background" && r.start.Sub(r.opened) <= prompt {
+		r.opening = r.opening || r.keyed.Status().Unavailable // its own session is not open yet
 	}
 	if r.err = method(r); r.verdict != 0 {
 		return
@@ -408,7 +409,7 @@ func (w *world) open(r *request) error {
 		}
 	}
 	r.limiter = r.process.limiters[name].forKey(r.step.get("key"))
-	r.keyed = r.process.limiters[name].keyed
+	r.keyed, r.opened = r.process.limiters[name].keyed, r.process.limiters[name].opened
 	return nil
 }
 

@@ -151,7 +151,7 @@ type calendarLag struct {
 
 // noteAlignedLeases records that a client may be leasing from an aligned limit.
 func (w *world) noteAlignedLeases() {
-	if w.hadAlignedInline || w.hasAlignedLimit() {
+	if w.hadAlignedInline && w.restores > 0 || w.hasAlignedLimit() {
 		w.calendar.leasesEnd = w.now().earliest().Add(core.MaxAlignedLease + prompt)
 	}
 }

@@ -298,13 +298,13 @@ func (a *audit) maxUnknownInput() (most int64) {
 	return most
 }
 
-// maxUncappedJob returns the largest cost of a job without caps that was unsettled when the last
-// request was admitted. No gateway can lower a job's output to the money that is left.
+// maxUncappedJob returns the most that a job without caps cost beyond its prompt, if it was
+// unsettled when the last request was admitted. No gateway can lower a job's output.
 func (a *audit) maxUncappedJob() (most int64) {
 	for _, c := range a.charges {
 		settled := slices.ContainsFunc(a.charges, func(b charge) bool { return c.due(b.from) })
-		if c.items > 0 && c.cap == 0 && !settled {
-			most = max(most, c.cost)
+		if c.items > 0 && c.cap == 0 && !settled && c.enforced() {
+			most = max(most, c.cost-c.minEstimate())
 		}
 	}
 	return most
