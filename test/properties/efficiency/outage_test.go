@@ -19,7 +19,7 @@ func TestServiceDuringOutage(t *testing.T) {
 		name, workload    string
 		shortest, longest time.Duration
 	}{
-		{"per day", "window 86400/24h 1 0.2 Decide", 20 * time.Minute, 30 * time.Minute},
+		{"per day", "window 8640000/24h 1 0.2 Decide", 20 * time.Minute, 30 * time.Minute},
 		{"per minute", "window 6000/1m 1 0.2 Decide", 100 * ms, 8 * time.Second},
 		{"per second", "window 100/1s 1 0.2 Decide", 0, 250 * ms},
 		{"small per-user limit", "window 100/1m 1 0.6 Decide keys=1", 0, 0},
