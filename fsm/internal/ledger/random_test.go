@@ -434,6 +434,8 @@ func (w *world) checkReports() {
 	w.output(st, idle, throttle, balance, closed, w.Counts())
 	require(available == st.Left && balance.Left == available &&
 		throttle.Denies == (available == 0), "%d are available: %+v", available, w.outputs)
+	require(throttle.Debt == 0 || st.Limit.Kind != budget.KindSliding ||
+		st.Opens >= now.Add(st.Limit.Per), "a debt must delay the reset: %+v", st)
 	require(st.Limit.Kind == budget.KindWindow || st.Left <= st.Limit.Bound()+w.legacyCredits,
 		"got %+v", st)
 	for _, use := range l.Usage([]string{key}, func(string) budget.Credits { return 0 }, now) {
