@@ -52,7 +52,7 @@ func (r Regional) LeaseTTL() time.Duration {
 
 // UsesParts reports whether regional limiters hold parts of l, because its leases are too short to
 // outlast a network partition. They hold ordinary leases of the other limits ahead of demand.
-// A first-hit window has no parts, although a holder can see one with the rules before an edit.
+// A first-hit window has no parts. A holder can get one from an edit before it gets the new rules.
 func (r Regional) UsesParts(l Limit) bool {
 	return r.Enabled() && l.Timed() && !l.FirstHit && l.MaxTTL() < longLimit
 }
