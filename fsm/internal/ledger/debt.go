@@ -156,6 +156,20 @@ func (l *Limit) debtAt(key string, t budget.Instant) budget.Credits {
 	return 0
 }
 
+// repaymentExpiry returns the earliest time at which n credits that key repays at now stop counting.
+// For a token bucket it is at most the end of the window. For a fixed window it is now.
+func (l *Limit) repaymentExpiry(key string, n budget.Credits, now budget.Instant) budget.Instant {
+	switch spec := l.ForKey(key); {
+	case spec.Refills() && !spec.Blocked:
+		return min(now.Add(spec.RefillTime(min(n, spec.Capacity()))), l.windowEnd())
+	case spec.FirstHit:
+		return now.Add(spec.Per)
+	case spec.TrailingWindows() > 0:
+		return now.Add(spec.Memory())
+	}
+	return now
+}
+
 // cancelDebt cancels up to maxCredits of key's debt, and returns how many.
 func (l *Limit) cancelDebt(key string, maxCredits budget.Credits) budget.Credits {
 	n := min(maxCredits, l.debtAt(key, l.now()))

@@ -436,6 +436,12 @@ func (w *world) checkReports() {
 		throttle.Denies == (available == 0), "%d are available: %+v", available, w.outputs)
 	require(throttle.Debt == 0 || st.Limit.Kind != budget.KindSliding ||
 		st.Opens >= now.Add(st.Limit.Per), "a debt must delay the reset: %+v", st)
+	if !st.Limit.Concurrent() && available == 0 {
+		require(st.Opens > now, "an exhausted account needs a retry time: %+v", st)
+		isIdle := st.Used == 0 && st.Debt >= st.Limit.Capacity() && !st.Limit.Blocked
+		require(!isIdle || throttle.Reason != ledger.ReasonUsedUp || !st.Limit.Timed() ||
+			throttle.Clears > time.Millisecond, "a repayment takes time: %+v of %+v", throttle, st)
+	}
 	require(st.Limit.Kind == budget.KindWindow || st.Left <= st.Limit.Bound()+w.legacyCredits,
 		"got %+v", st)
 	for _, use := range l.Usage([]string{key}, func(string) budget.Credits { return 0 }, now) {

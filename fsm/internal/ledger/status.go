@@ -58,8 +58,8 @@ func (l *Limit) status(key string, now budget.Instant) LimitStatus {
 		opens = max(opens, min(until, now.Add(budget.MaxPer)))
 	}
 	debt := l.debtAt(key, now)
-	if debt > 0 && spec.TrailingWindows() > 0 { // a repayment counts for a period
-		opens = max(opens, now.Add(spec.Memory()))
+	if debt > 0 && (!spec.FirstHit || opens <= now) { // an open first-hit window keeps its end
+		opens = max(opens, l.repaymentExpiry(key, debt, now))
 	}
 	used, ends := l.reportedUsage(&a, key, now), l.expectedWindowEnd()
 	if l.spec.FirstHit {
@@ -154,6 +154,9 @@ func (l *Limit) Throttle(key string, now budget.Instant) Throttle {
 		t.Reason, until = ReasonUsedUp, l.availableAt(&a, key, need, now)
 		if l.spec.Refills() && len(l.predecessors) == 0 { // availableAt stops at the end of the window
 			until = max(until, l.refilledAt(a, key, need))
+		}
+		if until <= now { // the next request repays the debt first
+			until = l.repaymentExpiry(key, 1, now)
 		}
 	default:
 		return Throttle{Debt: t.Debt}
