@@ -136,6 +136,22 @@ func TestCloseReturnsTheLeasesThatStillCount(t *testing.T) {
 	}
 }
 
+func TestRequestReturnsTheLeasesThatStillCount(t *testing.T) {
+	r := newRig(t, slidingMinute)
+	r.h.rec.corrections.enabled = true
+	r.h.SetLives([]uint64{5})
+	r.holdsTimed(0, 10*time.Second, 100)
+	r.holdsTimed(0, 50*time.Second, 30)
+	r.tick(90 * time.Second)
+	req := r.asks()
+	req.Corrections = slices.DeleteFunc(req.Corrections,
+		func(c Correction) bool { return c.Amount == 0 })
+	if !slices.Equal(req.Returns, []Return{{Lease: 2, Window: r.window, Amount: 30}}) ||
+		!slices.Equal(req.Corrections, []Correction{{Life: 5, Amount: -100}}) {
+		t.Errorf("got %+v and %+v", req.Returns, req.Corrections)
+	}
+}
+
 // The refill that a full bucket discards once hid the next spends from Remaining.
 func TestRemainingCountsSpendsFromAFullBucket(t *testing.T) {
 	r := newRig(t, bucketMinute)
