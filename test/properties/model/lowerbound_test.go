@@ -285,11 +285,12 @@ func (w *world) leastLeft(l *limit, key string, r *request, at instant) int64 {
 }
 
 // waitDelaysReport reports whether the cluster may not know at the end of r when a sliding window's
-// credits were spent. A request that only joins the queue omits that, for up to half a period.
+// credits were spent. A request that only joins the queue omits that, for up to half a period. A
+// waiter that was admitted has sent it on its turn.
 func (w *world) waitDelaysReport(l *limit, spent, r *request) bool {
 	return l.Kind == budget.KindSliding && r.end.Before(spent.end.Add(prompt+l.horizon()/2)) &&
 		slices.ContainsFunc(w.requests[spent.number:], func(q *request) bool {
-			return q.is(waits) && q.limiter == spent.limiter
+			return q.is(waits) && q.err != nil && q.limiter == spent.limiter
 		})
 }
 
