@@ -179,7 +179,7 @@ type effects struct {
 	revised []string // the budgets that have changed
 	// freed has the accounts that credits were returned to, and low those that have run low.
 	freed, low []unreplicated.AccountID
-	surplus    []unreplicated.Surplus
+	grants     []unreplicated.Grant
 	// leapAnnounced and leapApplied are as in State.
 	leapAnnounced, leapApplied bool
 }

@@ -182,7 +182,7 @@ func (sc *scope) accounts(ss *session) []unreplicated.Account {
 }
 
 // addGrantEffects records which accounts the leases of an entry have left low, and what sessions
-// were granted beyond their needs.
+// were granted.
 func (s *State) addGrantEffects(commands []Command, results []Result, to *effects) {
 	for i := range results {
 		res, r := &results[i], commands[i].Acquire
@@ -203,9 +203,9 @@ func (s *State) addGrantEffects(commands []Command, results []Result, to *effect
 				to.low = append(to.low, account)
 			}
 			for _, ask := range r.Asks {
-				if ask.Limit == g.Limit && g.Amount > ask.Need {
-					to.surplus = append(to.surplus,
-						unreplicated.Surplus{Session: r.Session, Account: account, Amount: g.Amount - ask.Need})
+				if ask.Limit == g.Limit {
+					to.grants = append(to.grants, unreplicated.Grant{
+						Session: r.Session, Account: account, Amount: g.Amount, Need: ask.Need})
 				}
 			}
 		}

@@ -101,6 +101,21 @@ func TestAStandbyHoldersGrantCountsBeforeItsResponse(t *testing.T) {
 	}
 }
 
+// The need of a non-blocking caller outlives that caller, so its grant may stay unspent too.
+func TestAStandbyNeedCountsBeforeItsResponse(t *testing.T) {
+	for standby, want := range []bool{false, true} {
+		l := newLeaderTest(t, put("b", hourly(100)))
+		id := l.open("")
+		res := l.want(CodeDone, l.next(id, 0, 1))
+		l.Waitlist().RecordHoldings(l.client,
+			[]Unspent{{Session: id, Revision: res.Revision, Standby: budget.Credits(standby)}})
+		l.commit(Command{Acquire: l.next(id, 0, 1)})
+		if d, _ := l.recall(l.open(""), 99); d.Recalling != want {
+			t.Errorf("standby %d: got %+v", standby, d)
+		}
+	}
+}
+
 // A prefetch for the next non-blocking caller recalls as that caller would. A follower must relay
 // that, although the log does not have Ask.Standby.
 func TestOnlyAStandbyPrefetchRecalls(t *testing.T) {

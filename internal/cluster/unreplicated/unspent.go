@@ -44,11 +44,11 @@ type Shortfall struct {
 	Standby, Prefetch bool
 }
 
-// Surplus is what a session was granted of an account beyond its need.
-type Surplus struct {
-	Session lease.SessionID
-	Account AccountID
-	Amount  budget.Credits
+// Grant is what a session was granted of an account, and the need that it had stated.
+type Grant struct {
+	Session      lease.SessionID
+	Account      AccountID
+	Amount, Need budget.Credits
 }
 
 // Recall names a limit of a session, by its index.
@@ -138,8 +138,9 @@ func (tx *Tx) requestHoldings() {
 }
 
 // AddGranted raises the holdings of known holders by grants that were just applied. A denial may
-// follow those before their responses are recorded.
-func (w *Waitlist) AddGranted(grants []Surplus) {
+// follow those before their responses are recorded. A need counts as spent, unless it may be that of
+// a non-blocking caller, who has left.
+func (w *Waitlist) AddGranted(grants []Grant) {
 	if len(grants) == 0 {
 		return
 	}
@@ -147,7 +148,8 @@ func (w *Waitlist) AddGranted(grants []Surplus) {
 	defer w.mu.Unlock()
 	for _, g := range grants {
 		if r, known := w.holdings.byAccount[g.Account][g.Session]; known {
-			r.amount = min(r.amount+g.Amount, budget.MaxAmount)
+			spent := min(max(0, g.Need-r.standby), g.Amount)
+			r.amount = min(r.amount+g.Amount-spent, budget.MaxAmount)
 			w.holdings.byAccount[g.Account][g.Session] = r
 		}
 	}
