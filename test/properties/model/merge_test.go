@@ -44,7 +44,7 @@ func clausesOf(from budget.Budget) map[string]clause {
 		}
 	}
 	for _, l := range from.Limits {
-		clauses[fmt.Sprint("limit ", l.Metric, " ", l.Kind, " ", l.Per)] = clause{
+		clauses[fmt.Sprint("limit ", l.Metric, " ", l.Kind, " ", l.Per, " ", l.Zone)] = clause{
 			describe(budget.Budget{Limits: []budget.Limit{l}}),
 			func(b *budget.Budget) { b.Limits = append(b.Limits, l) }}
 	}
