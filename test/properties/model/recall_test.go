@@ -142,11 +142,12 @@ func (w *world) judgeRecall(r *request) {
 		!w.knowsUsage(r, func(a *account) time.Time { return a.unrecallableUntil }) {
 		return
 	}
-	fits, leased := true, false
+	fits, leased, longestRetry := true, false, recallRetry+prompt
 	w.hierarchy(r.budget).each(r, func(l *limit, key string, weight int64) {
 		left := w.leftAfterRecall(l, key, r) // after an admission, without its cost
 		fits = fits && (r.err == nil || left >= r.n*weight)
 		leased = leased || r.err == nil && left < weight && r.start.Before(l.accounts[key].inexactUntil)
+		longestRetry = max(longestRetry, recallRetry+prompt+l.refillOfOwnCredits(key, r))
 	})
 	if leased {
 		w.Recalls++
@@ -158,10 +159,28 @@ func (w *world) judgeRecall(r *request) {
 	// while a request is in flight, without a retry time.
 	denied, ok := errors.AsType[*client.DeniedError](r.err)
 	shortWait := r.is(waits) && r.step.duration("deadline") <= recallRetry+prompt
-	if ok && denied.RetryAfter > recallRetry+prompt || r.is(waits) && !shortWait ||
+	if ok && denied.RetryAfter > longestRetry || r.is(waits) && !shortWait ||
 		!ok && (!shortWait || !errors.Is(r.err, context.DeadlineExceeded)) {
 		w.violate("recall", r, "the request fits after a recall, but got: %v", r.err)
 	}
+}
+
+// refillOfOwnCredits returns how long a token bucket takes to refill the credits that the limiter of
+// a request holds, or its one spare. A retry time does not count them, as their lease may end first.
+func (l *limit) refillOfOwnCredits(key string, r *request) time.Duration {
+	if !l.Refills() {
+		return 0
+	}
+	held := int64(1)
+	if own, ok := r.limiter.(*client.Limiter); ok {
+		for _, s := range own.Status().Limits {
+			if s.Budget == l.policy.Name && s.LimitID() == l.ID() {
+				held = max(held, int64(s.Live))
+			}
+		}
+	}
+	s := l.setting(key)
+	return time.Duration(float64(s.per) * float64(held) / float64(max(1, s.amount)))
 }
 
 // mayLoseCredits reports whether a request may leave credits charged that the exact counters do not
