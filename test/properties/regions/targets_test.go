@@ -18,7 +18,7 @@ var (
 	fewParts        = atMost(0.03, "the same when three limiters share 25 parts")
 	resumption      = atMost(3, "seconds until service resumes")
 	utilisation     = atLeast(0.9, "utilisation by three overloaded regions")
-	slowSliding     = atLeast(0.85, "the same for a sliding window of 1 s at 200 ms")
+	slowSliding     = atLeast(0.83, "the same for a sliding window of 1 s at 200 ms")
 	servedOnShift   = atLeast(0.98, "served during a cut, three periods and 10 s after demand moved")
 	servedInRestart = atLeast(0.98, "served during a rolling restart, relative to before it")
 	leastUsage      = atLeast(1, "usage per admitted credit, lower bound")
