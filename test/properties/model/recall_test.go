@@ -118,20 +118,29 @@ func (w *world) kill(s step) {
 	}
 }
 
+// negligibleShare is the part of a limit that is not worth a request to a limiter.
+const negligibleShare = 128
+
 // leftAfterRecall returns the credits that a request must be able to get once the other limiters
 // have returned theirs. A sliding window or a token bucket counts an admission from the end of its
-// lease until the limiter confirms it, and a reservation until it is settled.
+// lease until the limiter confirms it, and a reservation until it is settled. Limiters confirm a
+// negligible amount only with their next request.
 func (w *world) leftAfterRecall(l *limit, key string, r *request) int64 {
-	return l.left(key, w.ordinaryShare(l, key), r.end, func(c charge) time.Duration {
-		if l.Align != "" {
-			return l.lag() + w.calendarDelay(r.end)
-		}
-		lag := l.lag() + r.end.delay - c.request.end.delay
-		if c.request.is(reserves | durable) {
-			return lag + l.LongestTimedLease()
-		}
-		return lag + min(l.LongestTimedLease(), l.horizon()/leasesPerPeriod)
-	}) - w.strandedSpares(l, key, r)
+	left := func(confirmedWithin time.Duration) int64 {
+		return l.left(key, w.ordinaryShare(l, key), r.end, func(c charge) time.Duration {
+			if l.Align != "" {
+				return l.lag() + w.calendarDelay(r.end)
+			}
+			lag := l.lag() + r.end.delay - c.request.end.delay
+			if c.request.is(reserves | durable) {
+				return lag + l.LongestTimedLease()
+			}
+			return lag + min(l.LongestTimedLease(), confirmedWithin)
+		})
+	}
+	confirmed, unconfirmed := left(l.horizon()/leasesPerPeriod), left(l.LongestTimedLease())
+	negligible := int64(l.setting(key).burst) / negligibleShare
+	return max(unconfirmed, confirmed-negligible) - w.strandedSpares(l, key, r)
 }
 
 // judgeRecall checks a request to which the exact lower bound may not apply, because limiters have
