@@ -116,6 +116,20 @@ func TestAStandbyNeedCountsBeforeItsResponse(t *testing.T) {
 	}
 }
 
+func TestARecalledHoldersStandbyNeedCountsBeforeItsResponse(t *testing.T) {
+	l := newLeaderTest(t, put("b", hourly(100)))
+	id := l.holdAhead(l.client)
+	if d, _ := l.recall(l.open(""), 100); !d.Recalling {
+		t.Fatalf("got %+v, want a recall", d)
+	}
+	res := l.want(CodeDone, l.next(id, 0, 1))
+	l.Waitlist().RecordHoldings(l.client, []Unspent{{Session: id, Revision: res.Revision, Standby: 1}})
+	l.commit(Command{Acquire: l.next(id, 0, 1)})
+	if d, _ := l.recall(l.open(""), 95); !d.Unspent || !d.Recalling {
+		t.Errorf("got %+v, want a recall", d)
+	}
+}
+
 // A prefetch for the next non-blocking caller recalls as that caller would. A follower must relay
 // that, although the log does not have Ask.Standby.
 func TestOnlyAStandbyPrefetchRecalls(t *testing.T) {

@@ -112,7 +112,7 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 		case h.Amount > 0:
 			w.holdings.add(tx.view, a.ID, r)
 		case old.recalled: // it stays for the denials that its return has overtaken
-			old.amount, old.standby, old.until = 0, 0, tx.now.Add(recallWait)
+			old.amount, old.standby, old.until = 0, h.Standby, tx.now.Add(recallWait)
 			w.holdings.add(tx.view, a.ID, old)
 		case h.Standby > 0: // it will prefetch, and AddGranted must know it by then
 			w.holdings.add(tx.view, a.ID, r)
@@ -139,9 +139,9 @@ func (tx *Tx) requestHoldings() {
 
 // AddGranted raises the holdings of known holders by grants that were just applied. A denial may
 // follow those before their responses are recorded. A need counts as spent, unless it may be that of
-// a non-blocking caller, who has left.
+// a non-blocking caller, who has left. If it was a blocking one's, that costs at most one recall.
 func (w *Waitlist) AddGranted(grants []Grant) {
-	if len(grants) == 0 {
+	if len(grants) == 0 || !w.HasHoldings() {
 		return
 	}
 	w.mu.Lock()
