@@ -156,16 +156,16 @@ func (l *Limit) debtAt(key string, t budget.Instant) budget.Credits {
 	return 0
 }
 
-// repaymentExpiry returns the earliest time at which n credits that key repays at now stop counting.
-// For a token bucket it is at most the end of the window. For a fixed window it is now.
-func (l *Limit) repaymentExpiry(key string, n budget.Credits, now budget.Instant) budget.Instant {
-	switch spec := l.ForKey(key); {
-	case spec.Refills() && !spec.Blocked:
-		return min(now.Add(spec.RefillTime(min(n, spec.Capacity()))), l.windowEnd())
-	case spec.FirstHit:
-		return now.Add(spec.Per)
-	case spec.TrailingWindows() > 0:
-		return now.Add(spec.Memory())
+// repaymentExpiry returns the earliest time at which credits that are repaid at now stop counting,
+// or a token bucket starts to refill them. For a fixed window it is now.
+func (l *Limit) repaymentExpiry(now budget.Instant) budget.Instant {
+	switch {
+	case l.spec.Refills():
+		return l.windowEnd()
+	case l.spec.FirstHit:
+		return now.Add(l.spec.Per)
+	case l.spec.TrailingWindows() > 0:
+		return now.Add(l.spec.Memory())
 	}
 	return now
 }

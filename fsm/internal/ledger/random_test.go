@@ -440,7 +440,8 @@ func (w *world) checkReports() {
 		require(st.Opens > now, "an exhausted account needs a retry time: %+v", st)
 		isIdle := st.Used == 0 && st.Debt >= st.Limit.Capacity() && !st.Limit.Blocked
 		require(!isIdle || throttle.Reason != ledger.ReasonUsedUp || !st.Limit.Timed() ||
-			throttle.Clears > time.Millisecond, "a repayment takes time: %+v of %+v", throttle, st)
+			throttle.Clears >= st.Limit.Per || st.Limit.Refills() && now.Add(throttle.Clears) >= st.Ends,
+			"a repayment takes time: %+v of %+v", throttle, st)
 	}
 	require(st.Limit.Kind == budget.KindWindow || st.Left <= st.Limit.Bound()+w.legacyCredits,
 		"got %+v", st)

@@ -59,7 +59,7 @@ func (l *Limit) status(key string, now budget.Instant) LimitStatus {
 	}
 	debt := l.debtAt(key, now)
 	if debt > 0 && (!spec.FirstHit || opens <= now) { // an open first-hit window keeps its end
-		opens = max(opens, l.repaymentExpiry(key, debt, now))
+		opens = max(opens, l.repaymentExpiry(now))
 	}
 	used, ends := l.reportedUsage(&a, key, now), l.expectedWindowEnd()
 	if l.spec.FirstHit {
@@ -155,8 +155,12 @@ func (l *Limit) Throttle(key string, now budget.Instant) Throttle {
 		if l.spec.Refills() && len(l.predecessors) == 0 { // availableAt stops at the end of the window
 			until = max(until, l.refilledAt(a, key, need))
 		}
-		if until <= now { // the next request repays the debt first
-			until = l.repaymentExpiry(key, 1, now)
+		if t.Debt >= spec.Capacity() { // the repayment takes the whole amount
+			repaid := l.repaymentExpiry(now)
+			if l.spec.Refills() {
+				repaid = repaid.Add(spec.RefillTime(1))
+			}
+			until = max(until, repaid)
 		}
 	default:
 		return Throttle{Debt: t.Debt}
