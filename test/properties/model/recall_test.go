@@ -19,7 +19,7 @@ import (
 
 // This file has the lower bound for accounts of which limiters have leased credits ahead. A
 // blocking request that fits the exact counters is admitted, or gets a retry time of at most
-// recallRetry. See docs/concepts/how-it-works.md.
+// recallRetry, plus refillOfOwnCredits. See docs/concepts/how-it-works.md.
 
 // recallRetry is the longest retry time of a denial that unspent leases have caused.
 const recallRetry = time.Second
@@ -151,12 +151,16 @@ func (w *world) judgeRecall(r *request) {
 		!w.knowsUsage(r, func(a *account) time.Time { return a.unrecallableUntil }) {
 		return
 	}
+	denied, ok := errors.AsType[*client.DeniedError](r.err)
 	fits, leased, longestRetry := true, false, recallRetry+prompt
 	w.hierarchy(r.budget).each(r, func(l *limit, key string, weight int64) {
 		left := w.leftAfterRecall(l, key, r) // after an admission, without its cost
 		fits = fits && (r.err == nil || left >= r.n*weight)
 		leased = leased || r.err == nil && left < weight && r.start.Before(l.accounts[key].inexactUntil)
-		longestRetry = max(longestRetry, recallRetry+prompt+l.refillOfOwnCredits(key, r))
+		if ok && l.policy.Name == denied.LimitOf && l.Metric == denied.Metric &&
+			l.Kind == denied.Kind && l.Per == denied.Per {
+			longestRetry += l.refillOfOwnCredits(key, r)
+		}
 	})
 	if leased {
 		w.Recalls++
@@ -166,7 +170,6 @@ func (w *world) judgeRecall(r *request) {
 	}
 	// A caller that waits for longer than the retry time must be admitted. A shorter wait may end
 	// while a request is in flight, without a retry time.
-	denied, ok := errors.AsType[*client.DeniedError](r.err)
 	shortWait := r.is(waits) && r.step.duration("deadline") <= recallRetry+prompt
 	if ok && denied.RetryAfter > longestRetry || r.is(waits) && !shortWait ||
 		!ok && (!shortWait || !errors.Is(r.err, context.DeadlineExceeded)) {
@@ -180,8 +183,9 @@ func (l *limit) refillOfOwnCredits(key string, r *request) time.Duration {
 	if !l.Refills() {
 		return 0
 	}
-	held := int64(1)
+	var held int64
 	if own, ok := r.limiter.(*client.Limiter); ok {
+		held = 1
 		for _, s := range own.Status().Limits {
 			if s.Budget == l.policy.Name && s.LimitID() == l.ID() {
 				held = max(held, int64(s.Live))
