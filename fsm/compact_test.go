@@ -81,7 +81,7 @@ func TestRoundedAccountsServeLikeAnExactLog(t *testing.T) {
 				}
 			}
 			ratio := float64(served.total) / float64(exact.total)
-			t.Logf("%s, cost %d: %.4f", name, cost, ratio)
+			t.Logf("%s, cost %d: %.2f %% less than the exact log", name, cost, 100*(1-ratio))
 			if rounded := s.HasRoundedCharges(); ratio < 0.99 || cost == 1 && rounded ||
 				cost > 1000 && name != "bursts" && !rounded {
 				t.Errorf("seed %d, %s, cost %d: admitted %.4f of the exact log, want 0.99; rounded: %t",

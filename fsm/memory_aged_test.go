@@ -92,6 +92,7 @@ func TestMemoryPerAgedKey(t *testing.T) {
 		{"direct", budget.KindWindow, 1100, 1000, short, true, false},
 		{"window leases", budget.KindWindow, 1100, 1000, 0, false, false},
 	} {
+		a.heap(1) // the first state of a process also allocates what later ones share
 		many, manyEstimate := a.heap(keys + keys/2)
 		few, fewEstimate := a.heap(keys / 2) // for the fixed cost of tables
 		size, estimate := (many-few)/keys, (manyEstimate-fewEstimate)/keys

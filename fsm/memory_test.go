@@ -19,6 +19,7 @@ const maxAccountBytes = 80
 
 func heapBytes() int64 {
 	runtime.GC()
+	runtime.GC() // a sync.Pool keeps its items through one collection
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
