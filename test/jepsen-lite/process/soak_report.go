@@ -122,11 +122,27 @@ func (s *stage) soakTable(rises []rise) string {
 	for _, c := range s.services.callers {
 		fmt.Fprintf(w, "%s\t%.2f s\t%d\t%d\n", c.name, c.slowest.Seconds(), c.operations, c.failures)
 	}
+	process, bytes := s.levels.peakMemory()
+	fmt.Fprintf(w, "\nhighest resident memory: %.0f MB, of %s\n", bytes/1e6, process)
 	length := s.out.run.Length
-	fmt.Fprintf(w, "\n%.2f processors, on average of %s\n", s.cpu.Seconds()/length.Seconds(),
+	fmt.Fprintf(w, "%.2f processors, on average of %s\n", s.cpu.Seconds()/length.Seconds(),
 		length.Round(time.Second))
 	_ = w.Flush() // a strings.Builder takes everything
 	return b.String()
+}
+
+// peakMemory returns the highest sample of resident memory in bytes, and its process.
+func (l *levels) peakMemory() (process string, bytes float64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for of, series := range l.series {
+		for _, s := range series {
+			if of.what == memoryOf && s.n > bytes {
+				process, bytes = of.process, s.n
+			}
+		}
+	}
+	return process, bytes
 }
 
 // inWords is a level with its unit.
