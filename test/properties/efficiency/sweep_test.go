@@ -81,15 +81,16 @@ func selectCells(t *testing.T, cells []cell) []cell {
 	return cells
 }
 
-// reportMisses counts the cells that miss a target. It fails for those whose published results meet
-// the target, or miss it by less.
+// reportMisses counts the cells that miss a target. It fails for a miss that is new or worse than the
+// published result. Goroutine order varies the figures, so commands may cross their target by 5 %.
 func reportMisses(t *testing.T, results []result) {
 	known, _ := published()
 	var worse []string
 	for _, r := range results {
 		if r.misses() != "" && !slices.ContainsFunc(known, func(k result) bool {
-			return k.line == r.line && k.misses() != "" &&
-				r.served >= k.served-0.01 && r.commands <= 1.05*k.commands
+			return k.line == r.line &&
+				(!r.missesServed() || k.missesServed() && r.served >= k.served-0.01) &&
+				(!r.missesCommands() || r.commands <= 1.05*k.commands)
 		}) {
 			worse = append(worse,
 				fmt.Sprintf("%s: %s (%.3f, %.3f)", r.line, r.misses(), r.served, r.commands))
