@@ -138,8 +138,8 @@ func (tx *Tx) requestHoldings() {
 }
 
 // AddGranted raises the holdings of known holders by grants that were just applied. A denial may
-// follow those before their responses are recorded. A need counts as spent, unless it may be that of
-// a non-blocking caller, who has left. If it was a blocking one's, that costs at most one recall.
+// follow those before their responses are recorded. A need counts as spent, unless it may be that
+// of a non-blocking caller, who has left. If it was a blocking one's, that costs one recall.
 func (w *Waitlist) AddGranted(grants []Grant) {
 	if len(grants) == 0 || !w.HasHoldings() {
 		return

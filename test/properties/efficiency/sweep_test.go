@@ -81,8 +81,8 @@ func selectCells(t *testing.T, cells []cell) []cell {
 	return cells
 }
 
-// reportMisses counts the cells that miss a target. It fails for a miss that is new or worse than the
-// published result. Goroutine order varies the figures, so commands may exceed that result by 5 %.
+// reportMisses counts the cells that miss a target. It fails for a miss that is new or worse than
+// the published result. Goroutine order varies the figures, so commands may exceed that by 5 %.
 func reportMisses(t *testing.T, results []result) {
 	known, _ := published()
 	var worse []string

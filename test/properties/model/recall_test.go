@@ -177,8 +177,8 @@ func (w *world) judgeRecall(r *request) {
 	}
 }
 
-// refillOfOwnCredits returns how long a token bucket takes to refill the credits that the limiter of
-// a request holds, or its one spare. A retry time does not count them, as their lease may end first.
+// refillOfOwnCredits returns how long a token bucket takes to refill the credits that a request's
+// limiter holds, or its one spare. A retry time ignores them, because their lease may end first.
 func (l *limit) refillOfOwnCredits(key string, r *request) time.Duration {
 	if !l.Refills() {
 		return 0
