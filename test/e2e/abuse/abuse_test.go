@@ -5,7 +5,6 @@
 package abuse
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -27,13 +26,6 @@ const (
 	// mostSlower is by how much the p99 of a usual second of theirs may grow over that of a cluster on
 	// the same machine that is left in peace.
 	mostSlower = 2.0
-)
-
-// Two programs miss a target, which docs/internals/performance.md reports. For them the test only
-// catches regressions.
-var (
-	knownLeastSuccess = map[string]float64{"hoard": 95}
-	knownMostSlower   = map[string]float64{"lists": 3}
 )
 
 func TestMain(m *testing.M) {
@@ -85,11 +77,10 @@ func TestAbuse(t *testing.T) {
 				during.success(), during.p99(), calmly.p99(), during.worst(),
 				calmly.worst(), opened.Round(time.Millisecond),
 				small>>20, c.most.Load()>>20, 100*busiest / *duration, 100*during.still/during.all)
-			if got, want := during.success(), cmp.Or(knownLeastSuccess[p.name], leastSuccess); got < want {
-				t.Errorf("%.2f %% of the others' calls succeed, want %.1f %%", got, want)
+			if got := during.success(); got < leastSuccess {
+				t.Errorf("%.2f %% of the others' calls succeed, want %.1f %%", got, leastSuccess)
 			}
-			slower := cmp.Or(knownMostSlower[p.name], mostSlower)
-			if during.p99() > time.Duration(slower*float64(calmly.p99())) {
+			if during.p99() > time.Duration(mostSlower*float64(calmly.p99())) {
 				t.Errorf("the others' p99 is %s, and %s in peace", during.p99(), calmly.p99())
 			}
 			if most := c.most.Load() - small; most > p.memory {
