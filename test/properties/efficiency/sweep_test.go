@@ -88,9 +88,8 @@ func reportMisses(t *testing.T, results []result) {
 	var worse []string
 	for _, r := range results {
 		if r.misses() != "" && !slices.ContainsFunc(known, func(k result) bool {
-			return k.line == r.line &&
-				(!r.missesServed() || k.missesServed() && r.served >= k.served-0.01) &&
-				(!r.missesCommands() || r.commands <= 1.05*k.commands)
+			return k.line == r.line && (k.missesServed() || !r.missesServed()) &&
+				r.served >= k.served-0.01 && r.commands <= 1.05*k.commands
 		}) {
 			worse = append(worse,
 				fmt.Sprintf("%s: %s (%.3f, %.3f)", r.line, r.misses(), r.served, r.commands))
