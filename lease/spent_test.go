@@ -121,34 +121,27 @@ func TestLateReturnOfAForgottenLeaseIsACorrection(t *testing.T) {
 	}
 }
 
-// Only the leases that no longer count become corrections, also at Close.
-func TestCloseReturnsTheLeasesThatStillCount(t *testing.T) {
-	r := newRig(t, slidingMinute)
-	r.h.rec.corrections.enabled = true
-	r.h.SetLives([]uint64{5})
-	r.holdsTimed(0, 10*time.Second, 100)
-	r.holdsTimed(0, 50*time.Second, 30)
-	r.tick(90 * time.Second)
-	returns, corrections := r.h.Close(r.now), r.h.TakeCorrections()
-	if !slices.Equal(returns, []Return{{Lease: 2, Window: r.window, Amount: 30}}) ||
-		!slices.Equal(corrections, []Correction{{Life: 5, Amount: -100}}) {
-		t.Errorf("got %+v and %+v", returns, corrections)
-	}
-}
-
-func TestRequestReturnsTheLeasesThatStillCount(t *testing.T) {
-	r := newRig(t, slidingMinute)
-	r.h.rec.corrections.enabled = true
-	r.h.SetLives([]uint64{5})
-	r.holdsTimed(0, 10*time.Second, 100)
-	r.holdsTimed(0, 50*time.Second, 30)
-	r.tick(90 * time.Second)
-	req := r.asks()
-	req.Corrections = slices.DeleteFunc(req.Corrections,
-		func(c Correction) bool { return c.Amount == 0 })
-	if !slices.Equal(req.Returns, []Return{{Lease: 2, Window: r.window, Amount: 30}}) ||
-		!slices.Equal(req.Corrections, []Correction{{Life: 5, Amount: -100}}) {
-		t.Errorf("got %+v and %+v", req.Returns, req.Corrections)
+// Only the leases that no longer count become corrections, in a request and at Close.
+func TestLeasesThatStillCountAreReturned(t *testing.T) {
+	for _, closes := range []bool{false, true} {
+		r := newRig(t, slidingMinute)
+		r.h.rec.corrections.enabled = true
+		r.h.SetLives([]uint64{5})
+		r.holdsTimed(0, 10*time.Second, 100)
+		r.holdsTimed(0, 50*time.Second, 30)
+		r.tick(90 * time.Second)
+		var got Request
+		if closes {
+			got.Returns, got.Corrections = r.h.Close(r.now), r.h.TakeCorrections()
+		} else {
+			got = r.asks()
+			got.Corrections = slices.DeleteFunc(got.Corrections,
+				func(c Correction) bool { return c.Amount == 0 })
+		}
+		if !slices.Equal(got.Returns, []Return{{Lease: 2, Window: r.window, Amount: 30}}) ||
+			!slices.Equal(got.Corrections, []Correction{{Life: 5, Amount: -100}}) {
+			t.Errorf("closes %t: got %+v and %+v", closes, got.Returns, got.Corrections)
+		}
 	}
 }
 
