@@ -118,7 +118,7 @@ func (w *world) kill(s step) {
 	}
 }
 
-// negligibleShare is the part of a limit that is not worth a request to a limiter.
+// Limiters send no request just to report 1/negligibleShare of a limit.
 const negligibleShare = 128
 
 // leftAfterRecall returns the credits that a request must be able to get once the other limiters
