@@ -73,11 +73,16 @@ func (s *State) applySpendReports(ss *session, spent []lease.Spent) {
 			continue
 		}
 		until, ok := s.ledger.CheckSpent(ss.Leases[idx], sp)
-		if s.emitSpent(ss, sp, idx, until, ok); ok {
-			l := s.ledger.Limit(ss.Leases[idx].Limit)
-			l.ApplySpent(s.accountKey(ss, l), &ss.Leases[idx], sp)
-			s.removeLeaseIfEmpty(ss, idx)
+		if !ok {
+			s.emitSpent(ss, sp, idx, until, false)
+			continue
 		}
+		l := s.ledger.Limit(ss.Leases[idx].Limit)
+		key := s.accountKey(ss, l)
+		l.CompactBeforeSpent(key, ss.Leases[idx], until)
+		s.emitSpent(ss, sp, idx, until, true)
+		l.ApplySpent(key, &ss.Leases[idx], sp)
+		s.removeLeaseIfEmpty(ss, idx)
 	}
 }
 

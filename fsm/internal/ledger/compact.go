@@ -42,6 +42,17 @@ func (l *Limit) compact(key string, a *budget.Account) {
 	}
 }
 
+// CompactBeforeSpent does the compaction that ApplySpent would do before it moves a charge of ls to
+// until. A new rounding applies to the moved charge, so the trace must have it before the report.
+func (l *Limit) CompactBeforeSpent(key string, ls Lease, until budget.Instant) {
+	if !ls.Timed() || until >= ls.Expires {
+		return
+	}
+	if a := l.timedAccount(key, l.now()); a != nil {
+		l.compact(key, a)
+	}
+}
+
 // keptUnpacked returns how many of its latest charges an account does not pack. A change of a
 // packed charge takes about as long as a whole request. So the few busiest accounts of a limit keep
 // the charges of outstanding leases, and as many earlier ones, to which reports move them.

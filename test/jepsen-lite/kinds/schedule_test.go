@@ -73,6 +73,10 @@ func TestOverrideOfAReplacedLimit(t *testing.T) { checkSchedule(t, DrawSlots, 17
 // version 3, without serial numbers, so it could not tell the recreated limit from the old one.
 func TestHeartbeatOnARecreatedLimit(t *testing.T) { checkSchedule(t, DrawSlots, 55400021) }
 
+// TestRoundingPrecedesASpentReport: the nodes rounded an account before they applied a report, but
+// recorded the rounding after it. The trace checker then dropped a charge that still counted.
+func TestRoundingPrecedesASpentReport(t *testing.T) { checkSchedule(t, Draw, 630273) }
+
 // TestBurstLoweredAfterACheckpoint: the trace checker refilled the usage above a lowered burst more
 // slowly than the nodes, which remembered a higher rate from before the checkpoint.
 func TestBurstLoweredAfterACheckpoint(t *testing.T) { checkSchedule(t, Draw, 7) }
