@@ -101,7 +101,7 @@ func (c *loader) add(at *Located) error {
 func (c *loader) addToLimit(l *limit, s *session, e *trace.Event) bool {
 	switch e.Kind {
 	case trace.KindLimit:
-		own := override{keyAmount{e.Amount, e.Burst}, e.Own, e.Per}
+		own := override{keyAmount: keyAmount{e.Amount, e.Burst}, set: e.Own, per: e.Per}
 		if e.Blocked {
 			own = override{}
 		}

@@ -221,6 +221,14 @@ var outageCases = []exemptCase{
 		r.sleep(second)
 		r.failOpen(trace.Event{Session: 1, Elapsed: second})
 	}, Valid, failedOpen},
+	{"a client with a fast clock", func(r *exemptRun) {
+		r.sleep(100 * second)
+		r.failOpen(trace.Event{Session: 1, Elapsed: 100*second + 400*ms})
+	}, Valid, failedOpen},
+	{"a clock beyond the drift bound", func(r *exemptRun) {
+		r.sleep(100 * second)
+		r.failOpen(trace.Event{Session: 1, Elapsed: 100*second + 600*ms})
+	}, Unknown, "was granting this client's requests"},
 	{"a grant during the outage", func(r *exemptRun) {
 		r.failOpen(trace.Event{Session: 1, Elapsed: second})
 	}, Unknown, "was granting this client's requests"},

@@ -57,6 +57,8 @@ func (m *model) failOpen(p *process, at *Located) {
 			return mine && g.sent > from && g.accepted < to-m.slack()
 		})
 	}
+	// The limiter measured the outage on its own clock, which may be fast.
+	outage := scale(max(0, e.Elapsed), million, million+max(m.report.DriftPPM, p.header.DriftPPM))
 	problem := "the nodes' files show that the cluster was granting this client's requests"
 	switch {
 	case p.header.Wall == 0:
@@ -66,7 +68,7 @@ func (m *model) failOpen(p *process, at *Located) {
 		return
 	case e.Elapsed <= 0:
 		problem = "states no outage"
-	case !grantedIn(e.First-e.Elapsed, e.First) && !grantedIn(e.Last-e.Elapsed, e.Last):
+	case !grantedIn(e.First-outage, e.First) && !grantedIn(e.Last-outage, e.Last):
 		return
 	}
 	if !p.rejectedFailOpen {

@@ -328,7 +328,7 @@ func (m *model) changeKey(l *limit, e *trace.Event) *Violation {
 		until = l.until
 	}
 	own, has := l.own[e.Key]
-	set := override{keyAmount{e.Amount, e.Burst}, e.Amount, l.per}
+	set := override{keyAmount: keyAmount{e.Amount, e.Burst}, set: e.Amount, per: l.per}
 	if e.Blocked {
 		set = override{}
 	} else if l.name == KindSlots {

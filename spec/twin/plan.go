@@ -38,6 +38,8 @@ type keyAmount struct{ amount, burst int64 }
 type override struct {
 	keyAmount
 	set, per int64
+	// grown says that growBursts has raised the amount or burst to an upper bound.
+	grown bool
 }
 
 // sizeOf returns the amount and burst of key. An amount of 0 blocks the key without resizing it, so
@@ -182,6 +184,7 @@ func (l *limit) growBursts() {
 			o.amount = max(o.amount, product(l.amount, 1).ceil(l.burst*maxFillRatio))
 			o.burst = min(mostCredits, max(o.burst, product(l.burst, o.amount).floor(l.amount),
 				min(mostCredits, product(o.amount, minFill).floor(l.pace()))+1))
+			o.grown = o.grown || o.keyAmount != l.own[key].keyAmount
 			l.own[key] = o
 		}
 	}

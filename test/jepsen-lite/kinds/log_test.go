@@ -32,6 +32,12 @@ func TestLogs(t *testing.T) {
 	}
 }
 
+// TestOverrideEqualsAnAssumedBurst: the trace checker took a new override for a repetition, because
+// its burst equalled the upper bound that the checker had assumed for the old one.
+func TestOverrideEqualsAnAssumedBurst(t *testing.T) {
+	logGenerator{"PlayPlans", PlayPlans}.check(t, 630195, 1)
+}
+
 // check runs the logs of n seeds, and returns the steps of the model that they took.
 func (g logGenerator) check(t *testing.T, first, n uint64) (covered twin.Coverage) {
 	t.Helper()
