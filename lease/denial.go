@@ -214,6 +214,15 @@ func (l *limitState) opensAt(n budget.Credits) int64 {
 	return min(l.accountOpensAt(n), l.partsOpenAt(n))
 }
 
+// retryAt is opensAt for a caller's retry time. A token bucket need not refill the live credits:
+// the holder still has them then, or has returned them.
+func (l *limitState) retryAt(n budget.Credits) int64 {
+	if l.refills && l.debt == 0 && l.keepsLive() {
+		return min(l.accountOpensAt(n-l.live), l.partsOpenAt(n))
+	}
+	return l.opensAt(n)
+}
+
 // accountOpensAt is opensAt without the holder's parts.
 func (l *limitState) accountOpensAt(n budget.Credits) int64 {
 	d := &l.denial
@@ -346,7 +355,7 @@ func (h *Holder) Denial(now Reading) Denial {
 			!l.limit.Blocked && !l.denial.shortened && !h.knowsWhen(now, h.deniedFor),
 	}
 	if l.denial.set {
-		opens := max(l.opensAt(h.deniedCost), h.refilledFor(h.deniedFor))
+		opens := max(l.retryAt(h.deniedCost), h.refilledFor(h.deniedFor))
 		d.RetryAfter = max(0, elapsed(now.Mono, opens))
 	}
 	if at := l.partsOpenAt(h.deniedCost); d.Guess && len(h.states) == 1 && at != math.MaxInt64 {

@@ -384,3 +384,20 @@ func (b *bucket) answer(req Request) Answer {
 	b.account.Charge(limit, 0, n)
 	return b.grants(end.Sub(t), n)
 }
+
+// A bucket's retry time was too long by the refill time of the holder's own credits.
+func TestRetryTimeCountsLiveCredits(t *testing.T) {
+	r := openedRig(t, limitOf(budget.KindBucket, 20, time.Minute), Balance{Holders: 1})
+	r.admits(Pending, 2)
+	if need := r.asks().Asks[0].Need; need != 1 {
+		t.Fatalf("the holder needs %d credits, want 1", need)
+	}
+	r.answers(time.Millisecond, Answer{Outcome: Denied, Balances: []Balance{{Holders: 1}},
+		Denial: &Denial{RetryAfter: time.Second, Refilled: time.Second}})
+	for cost, want := range map[budget.Credits]time.Duration{2: time.Second, 3: 4 * time.Second} {
+		r.admits(Refused, cost)
+		if got := r.h.Denial(r.now).RetryAfter; got < want || got > want+want/100 {
+			t.Errorf("a cost of %d has the retry time %s, want %s", cost, got, want)
+		}
+	}
+}

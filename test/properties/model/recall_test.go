@@ -151,16 +151,11 @@ func (w *world) judgeRecall(r *request) {
 		!w.knowsUsage(r, func(a *account) time.Time { return a.unrecallableUntil }) {
 		return
 	}
-	denied, ok := errors.AsType[*client.DeniedError](r.err)
-	fits, leased, longestRetry := true, false, recallRetry+prompt
+	fits, leased := true, false
 	w.hierarchy(r.budget).each(r, func(l *limit, key string, weight int64) {
 		left := w.leftAfterRecall(l, key, r) // after an admission, without its cost
 		fits = fits && (r.err == nil || left >= r.n*weight)
 		leased = leased || r.err == nil && left < weight && r.start.Before(l.accounts[key].inexactUntil)
-		if ok && l.policy.Name == denied.LimitOf && l.Metric == denied.Metric &&
-			l.Kind == denied.Kind && l.Per == denied.Per {
-			longestRetry += l.refillOfOwnCredits(key, r)
-		}
 	})
 	if leased {
 		w.Recalls++
@@ -170,30 +165,12 @@ func (w *world) judgeRecall(r *request) {
 	}
 	// A caller that waits for longer than the retry time must be admitted. A shorter wait may end
 	// while a request is in flight, without a retry time.
+	denied, ok := errors.AsType[*client.DeniedError](r.err)
 	shortWait := r.is(waits) && r.step.duration("deadline") <= recallRetry+prompt
-	if ok && denied.RetryAfter > longestRetry || r.is(waits) && !shortWait ||
+	if ok && denied.RetryAfter > recallRetry+prompt || r.is(waits) && !shortWait ||
 		!ok && (!shortWait || !errors.Is(r.err, context.DeadlineExceeded)) {
 		w.violate("recall", r, "the request fits after a recall, but got: %v", r.err)
 	}
-}
-
-// refillOfOwnCredits returns how long a token bucket takes to refill the credits that a request's
-// limiter holds, or its one spare. A retry time ignores them, because their lease may end first.
-func (l *limit) refillOfOwnCredits(key string, r *request) time.Duration {
-	if !l.Refills() {
-		return 0
-	}
-	var held int64
-	if own, ok := r.limiter.(*client.Limiter); ok {
-		held = 1
-		for _, s := range own.Status().Limits {
-			if s.Budget == l.policy.Name && s.LimitID() == l.ID() {
-				held = max(held, int64(s.Live))
-			}
-		}
-	}
-	s := l.setting(key)
-	return time.Duration(float64(s.per) * float64(held) / float64(max(1, s.amount)))
 }
 
 // mayLoseCredits reports whether a request may leave credits charged that the exact counters do not

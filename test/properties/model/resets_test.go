@@ -197,7 +197,7 @@ func (w *world) judgeRetryTime(r *request) {
 	}
 	retry := instant{r.end.Add(denied.RetryAfter), r.end.delay}
 	late := true
-	ownSpare := int64(1) // the retry time does not count it, since its lease may end first
+	ownSpare := int64(1) // the retry time need not count it
 	w.hierarchy(r.budget).each(r, func(l *limit, key string, weight int64) {
 		late = late && w.leastLeft(l, key, r, retry)-ownSpare >= r.n*weight
 		if l.policy.Name == denied.LimitOf && l.Kind == denied.Kind && l.Per == denied.Per &&
