@@ -85,7 +85,8 @@ func TestRandomUncertainUsage(t *testing.T) {
 				}
 
 				p, before := start(t, w), o.spent
-				o.spend(p.limiter(t), way, 2000+o.random.IntN(500))
+				// This takes a minute, of which the last lease of the reservations can cover 25 s.
+				o.spend(p.limiter(t), way, 13_000+o.random.IntN(500))
 				p.loseNetwork(true)
 				pass(time.Second)
 				if least, _ := o.check("after the crash"); least-before < (o.spent-before)/2 {
