@@ -197,3 +197,27 @@ func TestALabelRenameKeepsABucketsExcess(t *testing.T) {
 		}
 	}
 }
+
+// TestAReplacedBucketKeepsItsUsageUnderAnOverride: the new bucket had the file's burst for an
+// instant, which absorbed the usage, so every key was full again.
+func TestAReplacedBucketKeepsItsUsageUnderAnOverride(t *testing.T) {
+	for _, inFile := range []budget.Credits{10, 100} {
+		r, check := tracedReplicas(t, LatestVersion, nil)
+		b := keyed(put("b", daily(budget.KindBucket, inFile)))
+		r.mustApply(t, 0, b, overrideKey("", 30))
+		if got := drain(t, r, "k", r.a.T(), 0); got != 30 {
+			t.Fatalf("%d in the file: got %d credits, want 30", inFile, got)
+		}
+		for _, template := range []string{"{user}", ""} { // drain needs plain keys
+			b = keyed(put("b", daily(budget.KindBucket, inFile)))
+			b.PutBudget.Budget.Template = template
+			r.mustApply(t, budget.Instant(4*time.Hour), b)
+		}
+		if got := drain(t, r, "k", r.a.T(), 0); got < 3 || got > 5 {
+			t.Errorf("%d in the file: got %d credits, want the refill of 3 to 5", inFile, got)
+		}
+		if err := check(); err != nil {
+			t.Errorf("%d in the file: %v", inFile, err)
+		}
+	}
+}

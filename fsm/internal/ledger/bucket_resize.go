@@ -88,11 +88,21 @@ func (l *Limit) cancelExcess(key string, reported bool) {
 		return
 	}
 	if a := l.ensureBucket(key); a.Size != nil {
+		a.Tokens -= uncappedTokens(a, l.offsetAmount(key, l.now()))
 		a.Size = &budget.BucketSize{Burst: a.Size.Burst, Amount: a.Size.Amount}
 	}
 	if !reported {
 		l.emitCredit(key, budget.Out{})
 	}
+}
+
+// uncappedTokens returns the tokens of a that exceed its burst plus credited. A bucket keeps them,
+// as a part of its excess, only at the instant at which its burst is lowered.
+func uncappedTokens(a *budget.Account, credited budget.Credits) budget.Credits {
+	if a.Size == nil {
+		return 0
+	}
+	return max(0, min(a.Size.Excess, a.Tokens, a.Tokens+a.Charged()-a.Size.Burst-credited))
 }
 
 // burstOfAccount returns the burst that the tokens of a retired bucket's account refer to.

@@ -60,6 +60,10 @@ func (ld *Ledger) Put(
 		l = ld.createLimit(b, b.Limits[i])
 		limits[i], l.settings = l, settings
 		l.inheritOverrides(inherited[i])
+		if ld.rules.ResizedBuckets {
+			// The overridden size never applied. A larger one would absorb the inherited usage.
+			l.rateHistory = nil
+		}
 		l.setPlans(planAmounts(b, i))
 	}
 	ld.byBudget[b.Name] = limits

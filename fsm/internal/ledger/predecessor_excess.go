@@ -38,9 +38,10 @@ func (l *Limit) inheritedBucket(
 		if !p.limit.spec.Same(l.spec) || p.limit.missedDrain(a) {
 			continue
 		}
-		size := p.limit.sizeOfAccount(a)
+		size, uncapped := *p.limit.sizeOfAccount(a), uncappedTokens(a, 0)
+		size.Excess -= uncapped
 		if size.Rate > 0 || size.Burst > min(smallest, p.limit.burstOfAccount(a)) {
-			return budget.Account{Tokens: a.Tokens, Parts: a.Parts, At: a.At, Size: size}, true
+			return budget.Account{Tokens: a.Tokens - uncapped, Parts: a.Parts, At: a.At, Size: &size}, true
 		}
 	}
 	return budget.Account{}, false

@@ -38,6 +38,12 @@ func TestOverrideEqualsAnAssumedBurst(t *testing.T) {
 	logGenerator{"PlayPlans", PlayPlans}.check(t, 630195, 1)
 }
 
+// TestResetBetweenTwoResizes: a bucket that was lowered, reset and raised at one instant held more
+// than its burst.
+func TestResetBetweenTwoResizes(t *testing.T) {
+	logGenerator{"PlayCredits", PlayCredits}.check(t, 700014, 1)
+}
+
 // check runs the logs of n seeds, and returns the steps of the model that they took.
 func (g logGenerator) check(t *testing.T, first, n uint64) (covered twin.Coverage) {
 	t.Helper()
