@@ -55,11 +55,9 @@ func TestLostEventsOfASlotHolder(t *testing.T) {
 // recorded lease, after the log had taken some of them back.
 func TestClientFileEndsBeforeItsRenewals(t *testing.T) { checkSchedule(t, DrawSlots, 3136) }
 
-// TestSeveralLimitsReplacedAtOnce: the trace checker charged a new bucket with the admissions of a
-// replaced limit of another period, on which the simulated callers have other costs.
-func TestSeveralLimitsReplacedAtOnce(t *testing.T) {
-	checkSchedule(t, withoutRecalls(Draw), 3155)
-}
+// TestSeveralLimitsReplacedAtOnce: the simulated callers had different costs on the limits of one
+// metric, so the charges of one replaced limit did not cover those of the other.
+func TestSeveralLimitsReplacedAtOnce(t *testing.T) { checkSchedule(t, Draw, 700280) }
 
 // TestCheckpointAtAReleaseOfParts: the trace checker charged the released parts of a replaced limit
 // as if they could still be spent.

@@ -156,6 +156,7 @@ func (d *decider) drawPart() direct.Part {
 			part.Amounts = append(part.Amounts, budget.Credits(w.rng.Int64N(int64(l.Amount)+2)))
 		}
 	}
+	equalizeByMetric(part.Cost, d.limits)
 	return part
 }
 

@@ -125,7 +125,7 @@ func (p *process) spend(now lease.Reading, cost lease.Cost) bool {
 	return p.purse != nil && !p.purse.Refuses() && p.purse.SpendCost(now, 0, cost)
 }
 
-// cost draws what one request costs: one of the first limit, much of any other; little of it
+// cost draws what one request costs: one of the first limit, much of other metrics; little of it
 // in the healed phase, so that everybody can be served.
 func (p *process) cost() lease.Cost {
 	limits := p.holder.Limits()
@@ -135,8 +135,18 @@ func (p *process) cost() lease.Cost {
 			cost[i] = 1 + budget.Credits(p.w.rng.Int64N(int64(l.Amount)/8+1))
 		}
 	}
+	equalizeByMetric(cost, limits)
 	p.weigh(cost)
 	return cost
+}
+
+// equalizeByMetric gives the limits of a metric the cost of the first one, as every client does.
+// The nodes rely on that when an edit replaces several of them.
+func equalizeByMetric(cost []budget.Credits, limits []budget.Limit) {
+	for i, l := range limits {
+		first := slices.IndexFunc(limits, func(o budget.Limit) bool { return o.Metric == l.Metric })
+		cost[i] = cost[first]
+	}
 }
 
 func (p *process) took(cost lease.Cost) {
