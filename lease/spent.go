@@ -263,9 +263,9 @@ func (h *Holder) onlyJoinsQueue(now Reading, r *Request) bool {
 	return l.limit.TrailingWindows() > 0 && l.unleased(now) < max(1, r.Asks[0].Need)
 }
 
-// reportsDue reports whether late returns or reports are worth a request of their own. A bucket
-// does not refill until it has the report, so it gets that as soon as the leases are used up, and
-// at intervals while a large burst reserve is spent.
+// reportsDue reports whether late returns or reports are worth a request of their own. Until the
+// report, a bucket does not refill, and a sliding window's retry times are too long. So it is due
+// as soon as the leases are used up, and at intervals while a bucket's large reserve is spent.
 func (h *Holder) reportsDue(now Reading) bool {
 	for i := range h.states {
 		l := &h.states[i]
@@ -275,7 +275,7 @@ func (h *Holder) reportsDue(now Reading) bool {
 		if len(l.unsent.late) > 0 || len(l.unsent.spent) == MaxSpent ||
 			l.limit.Refills() && l.live > l.bound()/spareShares && l.unsent.pending > l.bound()/16 ||
 			now.Mono >= l.reportBy() && !l.reportsWithRenewal(now) ||
-			l.limit.Refills() && len(l.leases) == 0 && !h.hasBacklog && !l.policy.busy(l.view(now)) {
+			len(l.leases) == 0 && !h.hasBacklog && !l.policy.busy(l.view(now)) {
 			return true
 		}
 	}
