@@ -29,9 +29,9 @@ import (
 const (
 	// smallLimit is the largest limit of which an idle limiter must hold nothing.
 	smallLimit = 3
-	// idleReserve is how many credits an idle limiter may hide from another's client.Quota. A
-	// request can recall them.
-	idleReserve = 12
+	// idleReserve is how many credits an idle limiter may hide from another's client.Quota, or
+	// 1/idleReserveShare of a large limit. A request can recall them.
+	idleReserve, idleReserveShare = 12, 64
 	// busyCalls is the number of recent calls from which a limiter may lease ahead.
 	busyCalls = 3
 	// leasesPerPeriod is how many leases of a sliding window or token bucket span its horizon.
@@ -344,7 +344,8 @@ func (w *world) judgeQuota(r *request) {
 			return
 		}
 		least, most := w.leastLeft(l, key, r, r.end), l.mostLeft(key, r.end)
-		least -= (idleReserve - 1) * w.heldSpares(l, key, r.limiter, r.end.Time)
+		reserve := max(idleReserve, int64(l.setting(key).burst)/idleReserveShare)
+		least -= (reserve - 1) * w.heldSpares(l, key, r.limiter, r.end.Time)
 		if len(l.accounts[key].credits) > 0 {
 			least, most = min(least, int64(q.Limit)), int64(q.Limit)
 		} else {

@@ -59,7 +59,10 @@ func (w *world) judgeServed(r *request) {
 	if r.edits > len(w.history) {
 		w.Served++
 	}
-	if r.err != nil || fitsShadow && r.verdict != client.Allowed && !r.uncertain && !r.is(waits) {
+	// With InBackground, a limiter follows its outage policy until it is open.
+	opening := r.opening && r.step.get("option") == "background" && r.verdict == client.FailedOpen
+	if r.err != nil ||
+		fitsShadow && r.verdict != client.Allowed && !r.uncertain && !r.is(waits) && !opening {
 		w.reportViolation(violation{property: "served", request: r, countsTwice: countsTwice,
 			message: fmt.Sprintf("the caller is within its limits, but got %s: %v", r.verdict, r.err)})
 	}
