@@ -156,7 +156,7 @@ func (h *Holder) findDenial(now Reading, cost Cost, c caller) bool {
 	last := -1
 	for i, n := range cost {
 		if l := &h.states[i]; h.refuses(now, l, n, c) &&
-			(last < 0 || l.opensAt(n) > h.states[last].opensAt(cost[last])) {
+			(last < 0 || l.retryAt(n) > h.states[last].retryAt(cost[last])) {
 			last = i
 		}
 	}

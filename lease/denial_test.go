@@ -401,3 +401,28 @@ func TestRetryTimeCountsLiveCredits(t *testing.T) {
 		}
 	}
 }
+
+// The retry time is that of the limit which opens last, counting the holder's own credits.
+func TestRetryTimeOfABucketBesideAWindow(t *testing.T) {
+	bucket := limitOf(budget.KindBucket, 20, time.Minute)
+	window := limitOf(budget.KindWindow, 20, time.Minute)
+	bucket.Metric, window.Metric = "a", "b"
+	r := newRig(t, bucket, window)
+	r.waiting(Pending, 5, 0)
+	r.asks()
+	granted := r.grants(30*time.Second, 5)
+	granted.Grants[0].Timed = true
+	r.answers(0, granted)
+	r.h.SetBacklog(nil)
+	r.admits(Pending, 6, 0)
+	r.asks()
+	r.answers(0, Answer{Outcome: Denied,
+		Denial: &Denial{RetryAfter: time.Second, Refilled: time.Second}})
+	r.admits(Pending, 1, 1)
+	r.asks()
+	r.answers(0, Answer{Outcome: Denied, Denial: &Denial{Limit: 1, RetryAfter: 10 * time.Second}})
+	r.admits(Refused, 6, 1)
+	if d := r.h.Denial(r.now); d.Limit != 1 || d.RetryAfter != 10*time.Second {
+		t.Errorf("got %+v, want the window's 10 s", d)
+	}
+}

@@ -150,7 +150,7 @@ func (h *Holder) arrival(now int64, c caller) int64 {
 func (h *Holder) pacerRefuses(now Reading, cost Cost, c caller, denied int) bool {
 	delay, i := h.pacingDelay(now, cost)
 	if delay <= 0 || denied >= 0 && (h.states[denied].limit.Blocked ||
-		h.states[denied].opensAt(cost[denied]) >= after(now.Mono, delay)) {
+		h.states[denied].retryAt(cost[denied]) >= after(now.Mono, delay)) {
 		return false
 	}
 	if l := &h.states[i]; c != nonBlocking &&

@@ -264,8 +264,8 @@ func (h *Holder) onlyJoinsQueue(now Reading, r *Request) bool {
 }
 
 // reportsDue reports whether late returns or reports are worth a request of their own. Until the
-// report, a bucket does not refill, and a sliding window's retry times are too long. So it is due
-// as soon as the leases are used up, and at intervals while a bucket's large reserve is spent.
+// report, a bucket does not refill, and a sliding window's retry times are too long. So the report
+// is due once the leases are used up, and at intervals while a bucket's large reserve is spent.
 func (h *Holder) reportsDue(now Reading) bool {
 	for i := range h.states {
 		l := &h.states[i]
@@ -275,11 +275,21 @@ func (h *Holder) reportsDue(now Reading) bool {
 		if len(l.unsent.late) > 0 || len(l.unsent.spent) == MaxSpent ||
 			l.limit.Refills() && l.live > l.bound()/spareShares && l.unsent.pending > l.bound()/16 ||
 			now.Mono >= l.reportBy() && !l.reportsWithRenewal(now) ||
-			len(l.leases) == 0 && !h.hasBacklog && !l.policy.busy(l.view(now)) {
+			!h.hasBacklog && l.reportsUsedUp(now) {
 			return true
 		}
 	}
 	return false
+}
+
+// reportsUsedUp reports whether the leases are used up, and no request is likely to follow soon.
+// Non-blocking callers of a sliding window keep prefetching.
+func (l *limitState) reportsUsedUp(now Reading) bool {
+	if len(l.leases) > 0 {
+		return false
+	}
+	v := l.view(now)
+	return !l.policy.busy(v) && (l.refills || !l.policy.expectsNonBlocking(v))
 }
 
 // reportsWithRenewal reports whether reports can wait for the request that replaces the standby

@@ -61,7 +61,7 @@ func (ld *Ledger) Put(
 		limits[i], l.settings = l, settings
 		l.inheritOverrides(inherited[i])
 		if ld.rules.ResizedBuckets {
-			// The overridden size never applied. A larger one would absorb the inherited usage.
+			// Under an override, the budget's own burst never applied. It would absorb the usage.
 			l.rateHistory = nil
 		}
 		l.setPlans(planAmounts(b, i))

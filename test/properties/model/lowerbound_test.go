@@ -29,8 +29,8 @@ import (
 const (
 	// smallLimit is the largest limit of which an idle limiter must hold nothing.
 	smallLimit = 3
-	// idleReserve is how many credits an idle limiter may hide from another's client.Quota, or
-	// 1/idleReserveShare of a large limit. A request can recall them.
+	// idleReserve is how many credits an idle limiter may hide from another's client.Quota. Of a
+	// large limit, all of them together may hide 1/idleReserveShare. A request can recall them.
 	idleReserve, idleReserveShare = 12, 64
 	// busyCalls is the number of recent calls from which a limiter may lease ahead.
 	busyCalls = 3
@@ -344,8 +344,9 @@ func (w *world) judgeQuota(r *request) {
 			return
 		}
 		least, most := w.leastLeft(l, key, r, r.end), l.mostLeft(key, r.end)
-		reserve := max(idleReserve, int64(l.setting(key).burst)/idleReserveShare)
-		least -= (reserve - 1) * w.heldSpares(l, key, r.limiter, r.end.Time)
+		if idle := w.heldSpares(l, key, r.limiter, r.end.Time); idle > 0 {
+			least -= max((idleReserve-1)*idle, int64(l.setting(key).burst)/idleReserveShare)
+		}
 		if len(l.accounts[key].credits) > 0 {
 			least, most = min(least, int64(q.Limit)), int64(q.Limit)
 		} else {
