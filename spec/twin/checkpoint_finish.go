@@ -84,7 +84,7 @@ func (l *bucketLimit) resumeBuckets() {
 		l.bucket(key)
 	}
 	for key, b := range l.buckets {
-		if b.at == 0 {
+		if b.at == 0 && b.out.sum == 0 && b.tokens == (wide{}) { // the checkpoint has no account
 			*b = l.unused(key)
 		}
 		b.tokens = b.tokens.plus(product(l.inherited(key), l.pace()))

@@ -44,6 +44,11 @@ func TestResetBetweenTwoResizes(t *testing.T) {
 	logGenerator{"PlayCredits", PlayCredits}.check(t, 700014, 1)
 }
 
+// TestCheckpointAtTimeZero: the trace checker dropped the buckets of such a checkpoint.
+func TestCheckpointAtTimeZero(t *testing.T) {
+	logGenerator{"PlayPlans", PlayPlans}.check(t, 700240, 1)
+}
+
 // check runs the logs of n seeds, and returns the steps of the model that they took.
 func (g logGenerator) check(t *testing.T, first, n uint64) (covered twin.Coverage) {
 	t.Helper()
