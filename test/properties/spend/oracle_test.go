@@ -235,6 +235,8 @@ func (a *audit) maxSilentEstimates(s sample) (sum int64) {
 			o.deadline(c.to).After(s.from) {
 			sum += a.maxTypical(c)
 			prefetched[c.process] = a.Budget / prefetchShares
+		} else if killed := c.process.killed; c.team == a.team && !killed.IsZero() {
+			prefetched[c.process] = max(prefetched[c.process], 1) // an idle limiter's spare credit
 		}
 	}
 	for _, amount := range prefetched {
@@ -258,7 +260,7 @@ func (a *audit) checkBudget() error {
 	}
 	// No gateway can know the cost of a response without usage, so that counts with its estimate.
 	bill := a.billed(func(c charge) bool { return c.enforced() && (c.reported || !a.team.unreliable) })
-	limit := a.Budget + a.maxUnknownInput() + a.maxUncappedJob()
+	limit := a.Budget + max(a.maxUnknownInput(), a.maxEstimateError()) + a.maxUncappedJob()
 	for _, c := range a.charges {
 		if c.refundedInPartition() {
 			limit += max(c.cost-c.minEstimate(), 0)
@@ -298,6 +300,16 @@ func (a *audit) maxUnknownInput() (most int64) {
 	return most
 }
 
+// maxEstimateError returns by how much the estimate of the last request's text may be too low.
+func (a *audit) maxEstimateError() int64 {
+	const errorShare = 10
+	if len(a.charges) == 0 {
+		return 0
+	}
+	last := slices.MaxFunc(a.charges, func(b, c charge) int { return b.from.Compare(c.from) })
+	return last.price(last.input-last.stored.tokens, last.inputPrice(), 0) / errorShare
+}
+
 // maxUncappedJob returns the most that a job without caps cost beyond its prompt, if it was
 // unsettled when the last request was admitted. No gateway can lower a job's output.
 func (a *audit) maxUncappedJob() (most int64) {
@@ -324,7 +336,8 @@ func (a *audit) checkRejections() error {
 			if c.retryAfter <= refillSoon+shortRetry {
 				need = a.maxHold(c)
 			}
-			if spent := a.reportedBy(c.to) + a.final.estimated; spent+need <= a.Budget {
+			spent := a.reportedBy(c.to) + a.final.estimated + a.runningWhileCutOff(c.to)
+			if spent+need <= a.Budget {
 				return fmt.Errorf("the call at %v must retry after %s with %d spent: %s",
 					c.interval, c.retryAfter, spent, c.lastLine)
 			}
@@ -336,6 +349,18 @@ func (a *audit) checkRejections() error {
 		}
 	}
 	return nil
+}
+
+// runningWhileCutOff returns the cost of the requests that disconnected gateways are serving at a
+// time, as far as the cluster's estimates may include it already.
+func (a *audit) runningWhileCutOff(at time.Time) (sum int64) {
+	for _, c := range a.charges {
+		if c.reported && !c.from.After(at) && c.to.After(at) &&
+			c.process.outages.affect(interval{at, at}) {
+			sum += min(c.cost, a.maxTypical(c.call))
+		}
+	}
+	return sum
 }
 
 // checkUtilization checks that the bill of a team with steady demand has reached the budget.
@@ -356,6 +381,13 @@ func (a *audit) checkUtilization() error {
 		for _, c := range a.charges {
 			if c.lost() && c.cached > 0 {
 				misses += max(c.input*c.api.cacheWrite-c.cost, 0)
+			}
+		}
+		// Nor can the cluster know that a gateway died before it received a reservation.
+		for _, c := range a.calls {
+			if c.team == a.team && c.attempts == 0 && !c.process.killed.IsZero() &&
+				c.process.outages.deadline(c.to).After(c.process.killed) {
+				misses += a.maxTypical(c)
 			}
 		}
 		want -= min(max(a.final.used-bill, 0), misses)
