@@ -91,7 +91,8 @@ func (l *limitState) lacks(n budget.Credits) bool {
 // The leader recalls nothing for so short a wait, so the larger cost needs a request of its own.
 func (l *limitState) needsRecall(now Reading, n budget.Credits) bool {
 	d, soon := &l.denial, after(now.Mono, time.Second)
-	return l.holders() > 1 && l.debt == 0 && !d.followsLarger && d.until <= soon &&
+	shared := l.holders() > 1 || !l.leased // without a lease, it may not be among the holders
+	return shared && l.debt == 0 && !d.followsLarger && d.until <= soon &&
 		n-l.live-l.freeParts() > d.need && l.opensAt(n) > soon
 }
 

@@ -74,11 +74,17 @@ func TestAStandbyPrefetchLeasesWhatItRecalled(t *testing.T) {
 
 // The leader recalls nothing for a short wait, which says nothing about a much larger cost.
 func TestAShortDenialDoesNotCoverALongWait(t *testing.T) {
-	for holders, want := range map[int]Verdict{1: Refused, 2: Pending} {
+	type fleet struct {
+		holders int
+		leased  bool // otherwise the only holder is another one
+	}
+	wants := map[fleet]Verdict{{1, true}: Refused, {1, false}: Pending, {2, true}: Pending}
+	for f, want := range wants {
 		r := newRig(t, limitOf(budget.KindBucket, 100, 50*time.Second))
+		r.h.states[0].leased = f.leased
 		r.admits(Pending, 1)
 		r.asks()
-		r.answers(time.Millisecond, Answer{Outcome: Denied, Balances: []Balance{{Holders: holders}},
+		r.answers(time.Millisecond, Answer{Outcome: Denied, Balances: []Balance{{Holders: f.holders}},
 			Denial: &Denial{RetryAfter: time.Second / 2, Refilled: time.Second / 2}})
 		r.admits(Refused, 1)
 		if r.admits(want, 50); want == Pending && r.asks().Asks[0].Need != 50 {
