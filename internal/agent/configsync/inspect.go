@@ -68,17 +68,23 @@ func (f *findings) compare(v *version, d *definition, w ownership.Writer, st adm
 	switch {
 	case matches && !otherVersion && !v.cannotMark && f.isUnmarked(b, w):
 		f.unmarked = append(f.unmarked, b.Name)
-	case !matches && otherVersion && endsOverride(st, d, w):
+	case !matches && otherVersion && endsOverride(st, d, w, f.at.HasSources):
 	case otherVersion:
 		f.outdated[b.Name] = digest
 	}
 }
 
-// endsOverride reports whether a repair of a budget would end an override for all keys.
-func endsOverride(st admin.BudgetStatus, d *definition, w ownership.Writer) bool {
+// endsOverride reports whether a repair of a budget would end an override for all keys. With
+// namedAccounts, which came with cluster version 9, overrides outlast a change of the key template.
+func endsOverride(
+	st admin.BudgetStatus, d *definition, w ownership.Writer, namedAccounts bool,
+) bool {
 	w.Yield = true
 	old := st.Budget
 	next := w.Merge(old, d.budget, false).Budget.Adopt(old)
+	if namedAccounts && old.Keyed {
+		old.Template = next.Template
+	}
 	successors := core.CarryOver(old, next)
 	return slices.ContainsFunc(st.Overrides, func(o admin.Override) bool {
 		i := successors[o.Limit]
