@@ -56,7 +56,10 @@ func (m *model) putBudget(e *trace.Event) *Violation {
 		f.weights != was.weights {
 		m.changes[e.Budget]++
 	}
-	m.setFamily(e.Budget, f)
+	detached := m.families[e.Budget].parent != "" && m.families[e.Budget].parent != f.parent
+	if m.setFamily(e.Budget, f); detached {
+		m.markDetachedDebts()
+	}
 	m.counts.step(relates)
 	return nil
 }

@@ -220,6 +220,19 @@ func (m *model) markRemovedDebts(s *session, l *limit, lastLimit uint64) {
 	}
 }
 
+// markDetachedDebts marks the debts on budgets that are no longer above their session's. A holder
+// forgives them without an event.
+func (m *model) markDetachedDebts() {
+	for _, s := range m.sessions {
+		for of, d := range s.debts {
+			if !slices.Contains(m.families.line(s.owner.budget), of.budget) {
+				d.removed = true
+				s.debts[of] = d
+			}
+		}
+	}
+}
+
 // owesNothing refuses an admission while its session owes something of that limit. Admissions may
 // be told later than they were made, but not those of reservations.
 func (s *session) owesNothing(l *limit, e *trace.Event) *Violation {
