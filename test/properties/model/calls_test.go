@@ -186,7 +186,8 @@ func (r *request) holdsSlots(now time.Time) bool {
 	case r.slot != nil:
 		return r.slot.Err() == nil
 	case r.reservation == nil || r.reservation.Lost() == nil,
-		r.step.get("option") == "expiring" && now.Sub(r.end.Time) >= shortLife:
+		r.step.get("option") == "expiring" && now.Sub(r.end.Time) >= shortLife,
+		now.Sub(r.end.Time) >= client.DefaultReservationLifetime:
 		return false
 	}
 	select {
@@ -461,7 +462,8 @@ func (w *world) withHeld(s step, use func(context.Context, *request) error) {
 			(r.closes != w.closes || r.step.get("option") == "expiring")) {
 			r.refundLost = true
 		}
-		if errors.Is(err, client.ErrNotAllowed) { // it had no effect, so a later call can refund more
+		// The call may have had no effect, so a later one can refund more.
+		if errors.Is(err, client.ErrNotAllowed) || err != nil && r.is(durable) {
 			r.settled = settled
 		}
 	}

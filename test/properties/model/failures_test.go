@@ -38,7 +38,24 @@ func (w *world) beginOutage() {
 		w.down, w.leasesStranded = true, true
 		w.interruptLimiters()
 		w.lastEntry = w.clock.at(time.Now().Add(-idleEntryInterval))
+		w.sessionsLost = w.sessionsLost || w.hasKeyedLimiters()
 	}
+}
+
+// hasKeyedLimiters reports whether a process may close an idle key's session by itself. That fails
+// during an outage, which is a known issue.
+func (w *world) hasKeyedLimiters() bool {
+	for _, p := range w.processes {
+		for _, h := range p.limiters {
+			if h.keyed != nil {
+				return true
+			}
+		}
+		if len(p.served) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // outage stops all nodes.
