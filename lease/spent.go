@@ -275,16 +275,16 @@ func (h *Holder) reportsDue(now Reading) bool {
 		if len(l.unsent.late) > 0 || len(l.unsent.spent) == MaxSpent ||
 			l.limit.Refills() && l.live > l.bound()/spareShares && l.unsent.pending > l.bound()/16 ||
 			now.Mono >= l.reportBy() && !l.reportsWithRenewal(now) ||
-			!h.hasBacklog && l.reportsUsedUp(now) {
+			!h.hasBacklog && l.shouldReportExhaustion(now) {
 			return true
 		}
 	}
 	return false
 }
 
-// reportsUsedUp reports whether the leases are used up, and no request is likely to follow soon.
-// Non-blocking callers of a sliding window keep prefetching.
-func (l *limitState) reportsUsedUp(now Reading) bool {
+// shouldReportExhaustion reports whether the leases are used up, and no request is likely to follow
+// soon. Non-blocking callers of a sliding window keep prefetching.
+func (l *limitState) shouldReportExhaustion(now Reading) bool {
 	if len(l.leases) > 0 {
 		return false
 	}

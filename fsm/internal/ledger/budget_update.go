@@ -61,7 +61,7 @@ func (ld *Ledger) Put(
 		limits[i], l.settings = l, settings
 		l.inheritOverrides(inherited[i])
 		if ld.rules.ResizedBuckets {
-			// Under an override, the budget's own burst never applied. It would absorb the usage.
+			// Under an override, the budget's own burst never applied, and must not absorb the usage.
 			l.rateHistory = nil
 		}
 		l.setPlans(planAmounts(b, i))
