@@ -38,24 +38,19 @@ func (w *world) beginOutage() {
 		w.down, w.leasesStranded = true, true
 		w.interruptLimiters()
 		w.lastEntry = w.clock.at(time.Now().Add(-idleEntryInterval))
-		w.sessionsLost = w.sessionsLost || w.hasKeyedLimiters()
+		for _, p := range w.processes {
+			w.mayLoseKeySessions(p)
+		}
 	}
 }
 
-// hasKeyedLimiters reports whether a process may close an idle key's session by itself. That fails
-// during an outage, which is a known issue.
-func (w *world) hasKeyedLimiters() bool {
-	for _, p := range w.processes {
-		for _, h := range p.limiters {
-			if h.keyed != nil {
-				return true
-			}
-		}
-		if len(p.served) > 0 {
-			return true
-		}
+// mayLoseKeySessions precedes an outage or a partition of p. A keyed limiter closes an idle key's
+// session with one attempt, which is a known issue.
+func (w *world) mayLoseKeySessions(p *process) {
+	w.sessionsLost = w.sessionsLost || len(p.served) > 0
+	for _, h := range p.limiters {
+		w.sessionsLost = w.sessionsLost || h.keyed != nil
 	}
-	return false
 }
 
 // outage stops all nodes.
@@ -124,6 +119,7 @@ func (w *world) restart(s step) {
 func (w *world) partition(s step) {
 	p := w.processes[s.get("client")]
 	p.isolated, w.leasesStranded = true, true
+	w.mayLoseKeySessions(p)
 	p.link.cut()
 }
 

@@ -205,11 +205,15 @@ func (w *world) judgeFallback(r *request, l budget.Limit) {
 // remembersBlock reports whether a keyed limiter in shadow mode may apply the block of a durable
 // reservation to all limits of the key, until it has a session. That is a known issue.
 func (w *world) remembersBlock(r *request) bool {
-	return r.keyed != nil && w.mayBeShadowed(r) &&
-		slices.ContainsFunc(w.requests[:r.number], func(q *request) bool {
-			return q.is(durable) && q.process == r.process && q.caller() == r.caller() &&
-				errors.Is(q.err, client.ErrBlocked)
-		})
+	if r.keyed == nil || !w.mayBeShadowed(r) {
+		return false
+	}
+	for _, q := range slices.Backward(w.requests[:r.number-1]) {
+		if q.process == r.process && q.caller() == r.caller() {
+			return q.is(durable) && errors.Is(q.err, client.ErrBlocked)
+		}
+	}
+	return false
 }
 
 // judgeRefusal checks the outcome of a request whose client knew the configuration throughout.

@@ -235,7 +235,7 @@ func (a *audit) maxSilentEstimates(s sample) (sum int64) {
 			o.deadline(c.to).After(s.from) {
 			sum += a.maxTypical(c)
 			prefetched[c.process] = a.Budget / prefetchShares
-		} else if killed := c.process.killed; c.team == a.team && !killed.IsZero() {
+		} else if at := c.process.killed; c.team == a.team && !at.IsZero() && !at.After(s.to) {
 			prefetched[c.process] = max(prefetched[c.process], 1) // an idle limiter's spare credit
 		}
 	}
@@ -385,7 +385,8 @@ func (a *audit) checkUtilization() error {
 		}
 		// Nor can the cluster know that a gateway died before it received a reservation.
 		for _, c := range a.calls {
-			if c.team == a.team && c.attempts == 0 && !c.process.killed.IsZero() &&
+			unanswered := c.attempts == 0 && c.status != http.StatusTooManyRequests
+			if c.team == a.team && unanswered && !c.process.killed.IsZero() &&
 				c.process.outages.deadline(c.to).After(c.process.killed) {
 				misses += a.maxTypical(c)
 			}
