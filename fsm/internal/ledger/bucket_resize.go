@@ -105,9 +105,9 @@ func uncappedTokens(a *budget.Account, credited budget.Credits) budget.Credits {
 	return max(0, min(a.Size.Excess, a.Tokens, a.Tokens+a.Charged()-a.Size.Burst-credited))
 }
 
-// undoesLegacyResize reports whether the bucket is resized at this instant, after a change from
-// before Rules.ResizedBuckets. That change left no excess for the leases above a lowered burst.
-func (l *Limit) undoesLegacyResize() bool {
+// resizedAfterLegacyChange reports whether the bucket is resized at this instant, after a change
+// from before Rules.ResizedBuckets. That change left no excess for leases above a lowered burst.
+func (l *Limit) resizedAfterLegacyChange() bool {
 	h := l.rateHistory
 	return len(h) > 1 && h[0].Largest == 0 && h[len(h)-1].Largest > 0 && h[len(h)-1].Until == l.now()
 }
