@@ -268,10 +268,6 @@ func shrink(t *testing.T, small bool, log []step, problem string) ([]step, strin
 	return log, problem
 }
 
-// TestRareRandomLogs repeats seeds that have failed: a burst was raised after an upgrade, and a
-// backup lacked the usage that a reset of the largest first-hit window could not cancel.
-func TestRareRandomLogs(t *testing.T) {
-	for _, seed := range []uint64{709064, 700793} {
-		runSeed(t, seed, newCoverage())
-	}
-}
+// TestBackupAfterAPartialReset: a backup lacked the usage that a reset of the largest first-hit
+// window could not cancel.
+func TestBackupAfterAPartialReset(t *testing.T) { runSeed(t, 700793, newCoverage()) }

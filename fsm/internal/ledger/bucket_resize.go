@@ -105,13 +105,6 @@ func uncappedTokens(a *budget.Account, credited budget.Credits) budget.Credits {
 	return max(0, min(a.Size.Excess, a.Tokens, a.Tokens+a.Charged()-a.Size.Burst-credited))
 }
 
-// resizedAfterLegacyChange reports whether the bucket is resized at this instant, after a change
-// from before Rules.ResizedBuckets. That change left no excess for leases above a lowered burst.
-func (l *Limit) resizedAfterLegacyChange() bool {
-	h := l.rateHistory
-	return len(h) > 1 && h[0].Largest == 0 && h[len(h)-1].Largest > 0 && h[len(h)-1].Until == l.now()
-}
-
 // burstOfAccount returns the burst that the tokens of a retired bucket's account refer to.
 func (l *Limit) burstOfAccount(a *budget.Account) budget.Credits {
 	if a.Size != nil {

@@ -34,9 +34,6 @@ func (ld *Ledger) checkNoOverGrant() error {
 				if cur.Size != nil && a.At == ld.now { // tokens are capped once time has passed
 					cur.Tokens -= cur.Size.Excess
 				}
-				if l.resizedAfterLegacyChange() { // no grant exceeds the burst meanwhile
-					cur.Tokens = min(cur.Tokens, burst-cur.Charged())
-				}
 				if a.Used < 0 || sum > peak || a.Peak > budget.MaxAmount || a.Tokens < 0 ||
 					!l.spec.Refills() && a.Tokens > 0 ||
 					cur.Tokens > 0 &&

@@ -38,18 +38,6 @@ func (w *world) beginOutage() {
 		w.down, w.leasesStranded = true, true
 		w.interruptLimiters()
 		w.lastEntry = w.clock.at(time.Now().Add(-idleEntryInterval))
-		for _, p := range w.processes {
-			w.mayLoseKeySessions(p)
-		}
-	}
-}
-
-// mayLoseKeySessions precedes an outage or a partition of p. A keyed limiter closes an idle key's
-// session with one attempt, which is a known issue.
-func (w *world) mayLoseKeySessions(p *process) {
-	w.sessionsLost = w.sessionsLost || len(p.served) > 0
-	for _, h := range p.limiters {
-		w.sessionsLost = w.sessionsLost || h.keyed != nil
 	}
 }
 
@@ -119,7 +107,6 @@ func (w *world) restart(s step) {
 func (w *world) partition(s step) {
 	p := w.processes[s.get("client")]
 	p.isolated, w.leasesStranded = true, true
-	w.mayLoseKeySessions(p)
 	p.link.cut()
 }
 

@@ -202,20 +202,6 @@ func (w *world) judgeFallback(r *request, l budget.Limit) {
 	}
 }
 
-// remembersBlock reports whether a keyed limiter in shadow mode may apply the block of a durable
-// reservation to all limits of the key, until it has a session. That is a known issue.
-func (w *world) remembersBlock(r *request) bool {
-	if r.keyed == nil || !w.mayBeShadowed(r) {
-		return false
-	}
-	for _, q := range slices.Backward(w.requests[:r.number-1]) {
-		if q.process == r.process && q.caller() == r.caller() {
-			return q.is(durable) && errors.Is(q.err, client.ErrBlocked)
-		}
-	}
-	return false
-}
-
 // judgeRefusal checks the outcome of a request whose client knew the configuration throughout.
 func (w *world) judgeRefusal(r *request) {
 	patience := prompt
@@ -225,7 +211,6 @@ func (w *world) judgeRefusal(r *request) {
 	switch took := r.end.Sub(r.start); {
 	case r.refusal == "" && r.queued && errors.Is(r.err, client.ErrBlocked):
 		// Callers are served in order, so the denial of an earlier one applies to this one too.
-	case r.refusal == "" && errors.Is(r.err, client.ErrBlocked) && w.remembersBlock(r):
 	case r.refusal == "":
 		if slices.ContainsFunc(permanentErrors, func(e error) bool { return errors.Is(r.err, e) }) {
 			w.violate(w.blame(r), r, "refused permanently without a reason: %v", r.err)

@@ -5,13 +5,11 @@
 //
 //   - Spend that is not marked as estimated equals the bill.
 //   - The bill for capped requests fits the budget. It may exceed it by one request's stored input
-//     of unknown size or a tenth of the last request's text, by what the requests of a killed
-//     gateway cost beyond their estimates, and by what the requests in a long partition cost beyond
-//     the least estimate of their input.
+//     of unknown size, by what the requests of a killed gateway cost beyond their estimates, and
+//     by what the requests in a long partition cost beyond the least estimate of their input.
 //   - The bill for steady demand reaches 95 % of the budget, also after kills. For the team
 //     "steady", whose responses are long, the estimates of a kill count toward that. For cached
-//     conversations, so does a cache miss that such an estimate assumes. For all teams, so does a
-//     reservation that a killed gateway never received.
+//     conversations, so does a cache miss that such an estimate assumes.
 //   - The median reservation of input is at most 1.5 times its uncached price.
 //
 // A seed fixes the options, the faults and four of the teams. It does not fix goroutine

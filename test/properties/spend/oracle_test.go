@@ -235,8 +235,6 @@ func (a *audit) maxSilentEstimates(s sample) (sum int64) {
 			o.deadline(c.to).After(s.from) {
 			sum += a.maxTypical(c)
 			prefetched[c.process] = a.Budget / prefetchShares
-		} else if at := c.process.killed; c.team == a.team && !at.IsZero() && !at.After(s.to) {
-			prefetched[c.process] = max(prefetched[c.process], 1) // an idle limiter's spare credit
 		}
 	}
 	for _, amount := range prefetched {
@@ -260,7 +258,7 @@ func (a *audit) checkBudget() error {
 	}
 	// No gateway can know the cost of a response without usage, so that counts with its estimate.
 	bill := a.billed(func(c charge) bool { return c.enforced() && (c.reported || !a.team.unreliable) })
-	limit := a.Budget + max(a.maxUnknownInput(), a.maxEstimateError()) + a.maxUncappedJob()
+	limit := a.Budget + a.maxUnknownInput() + a.maxUncappedJob()
 	for _, c := range a.charges {
 		if c.refundedInPartition() {
 			limit += max(c.cost-c.minEstimate(), 0)
@@ -298,16 +296,6 @@ func (a *audit) maxUnknownInput() (most int64) {
 		}
 	}
 	return most
-}
-
-// maxEstimateError returns by how much the estimate of the last request's text may be too low.
-func (a *audit) maxEstimateError() int64 {
-	const errorShare = 10
-	if len(a.charges) == 0 {
-		return 0
-	}
-	last := slices.MaxFunc(a.charges, func(b, c charge) int { return b.from.Compare(c.from) })
-	return last.price(last.input-last.stored.tokens, last.inputPrice(), 0) / errorShare
 }
 
 // maxUncappedJob returns the most that a job without caps cost beyond its prompt, if it was
@@ -381,14 +369,6 @@ func (a *audit) checkUtilization() error {
 		for _, c := range a.charges {
 			if c.lost() && c.cached > 0 {
 				misses += max(c.input*c.api.cacheWrite-c.cost, 0)
-			}
-		}
-		// Nor can the cluster know that a gateway died before it received a reservation.
-		for _, c := range a.calls {
-			unanswered := c.attempts == 0 && c.status != http.StatusTooManyRequests
-			if c.team == a.team && unanswered && !c.process.killed.IsZero() &&
-				c.process.outages.deadline(c.to).After(c.process.killed) {
-				misses += a.maxTypical(c)
 			}
 		}
 		want -= min(max(a.final.used-bill, 0), misses)
