@@ -24,6 +24,6 @@ var directTraceMutants = []Mutant{
 	{
 		Name: "grant-outlives-a-charge", Rule: "R5", By: Tested, Test: checkerOnly,
 		Means: "a direct grant is valid for as long as its longest charge, not its shortest",
-		Edits: []Edit{{"fsm.decider.grant", "assign 7 of 8", "$1 = max(ttl, l.TTL)"}},
+		Edits: []Edit{{"fsm.decider.grant", "assign 7 of 8", "$1 = max(ttl, w.TTL)"}},
 	},
 }

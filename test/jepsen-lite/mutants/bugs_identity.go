@@ -25,7 +25,7 @@ var identityMutants = []Mutant{
 		Name: "calls-for-anybody", Rule: "Books", By: Tested,
 		Means: "a server decides calls that are for another cluster",
 		Test:  Test{"transport", "TestCallsForOtherClusters"},
-		Edits: []Edit{{"transport.Server.checkCluster", "if 3 of 3 > condition", never}},
+		Edits: []Edit{{"transport.Server.checkCluster", "if 3 of 3 > condition", "false && ($)"}},
 	},
 	{
 		Name: "calls-before-the-id", Rule: "Books", By: Tested,
