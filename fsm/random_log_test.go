@@ -271,3 +271,7 @@ func shrink(t *testing.T, small bool, log []step, problem string) ([]step, strin
 // TestBackupAfterAPartialReset: a backup lacked the usage that a reset of the largest first-hit
 // window could not cancel.
 func TestBackupAfterAPartialReset(t *testing.T) { runSeed(t, 700793, newCoverage()) }
+
+// TestBurstRaisedAfterAnUpgrade: the burst was lowered below its leases before cluster version 9,
+// and raising it added tokens for which the bucket had no room.
+func TestBurstRaisedAfterAnUpgrade(t *testing.T) { runSeed(t, 709064, newCoverage()) }

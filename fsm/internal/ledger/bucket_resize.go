@@ -28,6 +28,9 @@ func (l *Limit) advanceBucketAt(
 	if n := len(history); keepSize || a.Size != nil ||
 		n > 0 && history[n-1].Largest > 0 && history[n-1].Until >= a.At {
 		cur := advanceResizing(spec, *a, history, rates, end, t)
+		// A burst that was lowered before Rules.ResizedBuckets has no excess for the leases above it.
+		room := max(0, spec.Capacity()+l.offsetAmount(key, t)-cur.Charged())
+		cur.Tokens = min(cur.Tokens, room+cur.Size.Excess)
 		if !keepSize && cur.Size.Rate == 0 && (n == 0 || history[n-1].Until < t) {
 			cur.Size = nil
 		}
