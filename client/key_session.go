@@ -129,7 +129,7 @@ func (l *Limiter) reportChangeLocked(a lease.Answer, expected bool) {
 }
 
 // closeEmptySessionLocked closes the session of a key that holds nothing, and reports whether it
-// did. It makes one attempt and does not wait for it: the session otherwise expires by itself.
+// did. It does not wait for the request, which confirms the usage of the session's leases.
 func (l *Limiter) closeEmptySessionLocked(now lease.Reading) bool {
 	session, detached := l.holder.Detach(now)
 	if !detached {

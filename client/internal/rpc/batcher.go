@@ -75,7 +75,7 @@ type queue struct {
 type Batcher struct {
 	cluster *Cluster
 	Tracer  inside.Tracer  // nil: no call is traced. It is set before the first one.
-	tasks   sync.WaitGroup // the senders
+	tasks   sync.WaitGroup // the senders, and retryPosts
 
 	mu     sync.Mutex
 	closed bool
@@ -85,6 +85,7 @@ type Batcher struct {
 	rtt     lease.RTT
 	minRTT  windowedMin
 	decides callRate
+	reposts []repost // one task retries them while there are any
 }
 
 // Counts says what a batcher has sent.
@@ -142,12 +143,6 @@ func (b *Batcher) Send(r *Request) {
 	}
 	q.requests = append(q.requests, r)
 	b.addSenderLocked(key, q)
-}
-
-// Post sends r once and ignores the outcome. It sets r.Done, and may be called with any lock held.
-func (b *Batcher) Post(r *Request) {
-	r.Done = func(error) {}
-	b.Send(r)
 }
 
 // Drop keeps r from being sent if that has not happened yet. Done may not be called then.
