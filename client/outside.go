@@ -161,8 +161,10 @@ func (l *Limiter) applyShadowModeLocked(now lease.Reading, d Decision, cost leas
 	}
 	if !l.hasSessionLocked() { // only a session's limits show that the key is blocked
 		if block, blocked := l.knownKeyBlock(l.key.id); blocked {
-			l.wakeLocked() // the session will show whether the block was lifted
-			return block
+			l.wakeLocked() // the session will show which limits are still blocked
+			if i := l.layout.indexOf(block.Decider, l.budget); i < 0 || cost[i] > 0 || l.isDown(now) {
+				return block
+			}
 		}
 	}
 	for i, n := range cost {
