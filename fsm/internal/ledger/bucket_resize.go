@@ -59,10 +59,28 @@ func advanceResizing(
 		if p.Largest > 0 {
 			resize(&a, p.Largest, p.Burst, p.Amount)
 		}
+		// Inherited charges that empty the smallest burst of a merged entry may empty its largest too.
+		if p.Largest > p.Burst && emptyUntil(rates, p.Until) > a.At {
+			a = spec.Advance(a, rates, end, min(emptyUntil(rates, p.Until), t))
+			if a.Size.Excess < p.Largest-p.Burst {
+				a.Size = nil
+				resize(&a, p.Largest, p.Burst, p.Amount)
+			}
+		}
 		a = spec.Advance(a, rates, end, min(p.Until, t))
 	}
 	resize(&a, spec.Capacity(), spec.Capacity(), spec.Amount)
 	return spec.Advance(a, rates, end, t)
+}
+
+// emptyUntil returns the end of the last rate up to t that has no burst, or 0.
+func emptyUntil(rates []budget.Pace, t budget.Instant) (until budget.Instant) {
+	for _, p := range rates {
+		if p.Until <= t && p.Burst <= 0 {
+			until = p.Until
+		}
+	}
+	return until
 }
 
 // resize gives a bucket a burst and a rate. If it has recorded no size, its burst was from.

@@ -44,6 +44,12 @@ func TestResetBetweenTwoResizes(t *testing.T) {
 	logGenerator{"PlayCredits", PlayCredits}.check(t, 700014, 1)
 }
 
+// TestManyResizesAfterAReplacement: the merged rate history forgot inherited usage above the first
+// burst.
+func TestManyResizesAfterAReplacement(t *testing.T) {
+	logGenerator{"PlayExtended", PlayExtended}.check(t, 700231, 1)
+}
+
 // TestCheckpointAtTimeZero: the trace checker dropped the buckets of such a checkpoint.
 func TestCheckpointAtTimeZero(t *testing.T) {
 	logGenerator{"PlayPlans", PlayPlans}.check(t, 700240, 1)
