@@ -21,6 +21,8 @@ const (
 	delayTicks = 8
 	// stepsPerFill is the fill time of a new token bucket in steps of budget.Limit.RoundExpiry.
 	stepsPerFill = 1024
+	// leasesPerFill is the fill time of a paced token bucket in lifetimes of a limiter's lease.
+	leasesPerFill = 8
 )
 
 // A token bucket refills a direct charge only after the client has confirmed it.
@@ -74,8 +76,10 @@ func (d *Demand) AddToCapacity(l *budget.Limit, t budget.Instant, cost budget.Cr
 	if !d.accepts(cost) {
 		return
 	}
-	// A capacity is rounded up, so that of another amount can take twice as long to fill.
-	d.addToBucket(l, t, cost, 2*l.RoundExpiry(1), func(amount budget.Credits) budget.Credits {
+	// A paced bucket refills a credit when its lease ends. A capacity is rounded up, so that of
+	// another amount can have twice the step.
+	delay := (2 * l.RoundExpiry(1)).Add(l.MaxTTL() / leasesPerFill)
+	d.addToBucket(l, t, cost, delay, func(amount budget.Credits) budget.Credits {
 		return l.With(budget.LimitAmount{Amount: amount, Burst: l.ScaledBurst(amount)}).Capacity()
 	})
 }

@@ -108,23 +108,31 @@ func TestSmallestAmountsDenyNothingLive(t *testing.T) {
 			continue
 		}
 		t.Run(k.name, func(t *testing.T) {
-			files, arrivals := randomScenario(t, k, testseed.Get(t))
-			for i := range arrivals {
-				arrivals[i].tokens = 0 // their limit is a fixed window, which depends on that clock
+			checkSmallestAmountsLive(t, k, testseed.Get(t))
+			if k.name == "paced parent" { // its leases delayed the refill
+				checkSmallestAmountsLive(t, k, 700001)
 			}
-			report := run(t, files, jsonLog(time.Unix(1e9, 0), arrivals), Options{}).Budgets[0]
-			edited, err := withAmounts(files, report.Limits)
-			if err != nil {
-				t.Fatal(err)
-			}
-			synctest.Test(t, func(t *testing.T) {
-				c := startCluster(t, edited, budget.ModeStrict)
-				if got := c.compare(t, arrivals, k.per, c.limiter(t, k), 0); got != report.Blocked {
-					t.Errorf("got %d denials, want only the %d of the blocked key", got, report.Blocked)
-				}
-			})
 		})
 	}
+}
+
+func checkSmallestAmountsLive(t *testing.T, k kind, seed uint64) {
+	t.Helper()
+	files, arrivals := randomScenario(t, k, seed)
+	for i := range arrivals {
+		arrivals[i].tokens = 0 // their limit is a fixed window, which depends on that clock
+	}
+	report := run(t, files, jsonLog(time.Unix(1e9, 0), arrivals), Options{}).Budgets[0]
+	edited, err := withAmounts(files, report.Limits)
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, edited, budget.ModeStrict)
+		if got := c.compare(t, arrivals, k.per, c.limiter(t, k), 0); got != report.Blocked {
+			t.Errorf("got %d denials, want only the %d of the blocked key", got, report.Blocked)
+		}
+	})
 }
 
 // steadyArrivals returns 20 seconds of requests of one key.
