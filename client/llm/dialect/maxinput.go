@@ -20,9 +20,9 @@ const (
 
 const (
 	// textMargin multiplies the highest ratio of reported to approximated tokens that a family had in
-	// its last ratiosKept prompts. coldMargin applies until then, if the family has another tokenizer
-	// than the approximated one. Both are in percent.
-	textMargin, coldMargin, ratiosKept = 115, 145, 32
+	// its last ratiosKept prompts. A family with another tokenizer than the approximated one has at
+	// least coldMargin for its first coldPrompts prompts. Both margins are in percent.
+	textMargin, coldMargin, ratiosKept, coldPrompts = 115, 145, 32, 8
 	// minSized is the fewest tokens of a prompt whose ratio or size is worth remembering.
 	minSized = 256
 	// mediaMargin multiplies the estimate of images and recordings that the request contains.

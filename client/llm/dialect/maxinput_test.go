@@ -98,10 +98,27 @@ func TestReportedPrefixesKeepTheirSize(t *testing.T) {
 			t.Errorf("denser text of the same length: got %d", n)
 		}
 		time.Sleep(sizeTTL) //nolint:forbidigo // in a synctest bubble
-		if _, n := bound(first); n < 11_500 || n > 11_700 {
+		if _, n := bound(first); n < 14_500 || n > 14_700 {
 			t.Errorf("after a day: got %d", n)
 		}
 	})
+}
+
+// One prompt that compresses well lowered the margin of a model with an unknown tokenizer.
+func TestColdMarginOutlastsTheFirstPrompts(t *testing.T) {
+	var e Estimator
+	for learned := range coldPrompts + 1 {
+		r := read(t, provider(t, "openai"), chat,
+			`{"messages":[{"content":"`+strings.Repeat("the ", 10_000+learned)+`"}]}`)
+		got, want := e.Estimate("f", r), int64(14_500)
+		if learned == coldPrompts {
+			want = 11_500
+		}
+		if n := got.InputBound(0); n < want || n > want+200 {
+			t.Errorf("after %d prompts: got %d, want about %d", learned, n, want)
+		}
+		e.Learn("f", r, reporting("r", 7000, 10))
+	}
 }
 
 func TestOutputItemsHaveAKnownSize(t *testing.T) {

@@ -136,11 +136,13 @@ func (r *Request) onlyText() bool {
 // tokenRatios returns the median and the highest number of the family's tokens in 100 approximated
 // ones. Text that compresses well must not lower the bound for other callers.
 func (l *learned) tokenRatios(model string) (median, highest int64) {
-	switch {
-	case len(l.ratios.values) > 0:
-		return l.ratios.percentile(50), max(slices.Max(l.ratios.values), 100) * textMargin / 100
-	case approximatedModels.MatchString(model):
-		return 100, textMargin
+	median, highest = 100, textMargin
+	if len(l.ratios.values) > 0 {
+		median = l.ratios.percentile(50)
+		highest = max(highest, slices.Max(l.ratios.values)*textMargin/100)
 	}
-	return 100, coldMargin
+	if len(l.ratios.values) < coldPrompts && !approximatedModels.MatchString(model) {
+		highest = max(highest, coldMargin)
+	}
+	return median, highest
 }
