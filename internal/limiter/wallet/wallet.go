@@ -95,6 +95,8 @@ type Request struct {
 	// Typical is the expected price of the request: its estimated input and a typical response. It is
 	// at most Amount, and 0 means Amount. The cluster charges it if this process dies meanwhile.
 	Typical int64
+	// Probe means that the caller only tests for money. The cluster charges nothing if it dies.
+	Probe bool
 	// Elastic means that a smaller reservation does not shorten the response. Such a request takes one
 	// even from a limit that refills soon.
 	Elastic bool
@@ -115,6 +117,9 @@ func (w *Wallet) Reserve(ctx context.Context, q Request) (*Reservation, error) {
 	}
 	amount := max(1, clamp(q.Amount))
 	typical := min(cmp.Or(clamp(q.Typical), amount), amount)
+	if q.Probe {
+		typical = 0
+	}
 	if !q.Exclusive {
 		if res := w.takePrefetched(amount, typical); res != nil {
 			return res, nil

@@ -234,6 +234,10 @@ func TestKilledProcessCostsTheTypicalPrice(t *testing.T) {
 			}
 			sleep(150 * time.Millisecond)
 		}
+		probe := wallet.Request{Amount: 1, Exclusive: true, Probe: true} // costs nothing
+		if _, err := wallet.Of(g.keyed["spend"].For("a")).Reserve(w.t.Context(), probe); err != nil {
+			w.t.Fatal(err)
+		}
 		wallet.ReporterOf(g.client).Abandon()
 		w.outlastSilence()
 		w.wantSpend(84, 84)
