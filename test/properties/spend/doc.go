@@ -9,7 +9,8 @@
 //     by what the requests in a long partition cost beyond the least estimate of their input.
 //   - The bill for steady demand reaches 95 % of the budget, also after kills. For the team
 //     "steady", whose responses are long, the estimates of a kill count toward that. For cached
-//     conversations, so does a cache miss that such an estimate assumes.
+//     conversations, so does a cache miss that such an estimate assumes. For all teams, so does
+//     the estimate for a reservation that a killed gateway never received.
 //   - The median reservation of input is at most 1.5 times its uncached price.
 //
 // A seed fixes the options, the faults and four of the teams. It does not fix goroutine

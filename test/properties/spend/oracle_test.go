@@ -371,6 +371,14 @@ func (a *audit) checkUtilization() error {
 				misses += max(c.input*c.api.cacheWrite-c.cost, 0)
 			}
 		}
+		// Nor can the cluster know that a gateway died before it received a reservation.
+		for _, c := range a.calls {
+			unanswered := c.attempts == 0 && c.status != http.StatusTooManyRequests
+			if c.team == a.team && unanswered && !c.process.killed.IsZero() &&
+				c.process.outages.deadline(c.to).After(c.process.killed) {
+				misses += a.maxTypical(c)
+			}
+		}
 		want -= min(max(a.final.used-bill, 0), misses)
 	}
 	if bill < want {
