@@ -349,6 +349,11 @@ func (c *Client) Close(ctx context.Context) error {
 		})
 	}
 	closing.Go(func() { c.depth.Close(ctx) })
+	closing.Go(func() {
+		ctx, cancel := closingContext(ctx, closeTime)
+		defer cancel()
+		c.batcher.FlushPosts(ctx)
+	})
 	start := time.Now()
 	unreported := c.closeSpend(ctx)
 	closing.Wait()

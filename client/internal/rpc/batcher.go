@@ -85,7 +85,7 @@ type Batcher struct {
 	rtt     lease.RTT
 	minRTT  windowedMin
 	decides callRate
-	reposts []repost // one task retries them while there are any
+	retries []posted // one task retries them while there are any
 }
 
 // Counts says what a batcher has sent.

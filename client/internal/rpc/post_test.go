@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,36 +13,84 @@ import (
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
+// postFixture posts requests that close sessions to a cluster that is down at first.
+type postFixture struct {
+	b       *Batcher
+	up      atomic.Bool
+	posts   uint64
+	decided sync.Map // by session
+}
+
+func newPostFixture(f *fake.Cluster, b *Batcher) *postFixture {
+	p := &postFixture{b: b}
+	f.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+		if !p.up.Load() {
+			return nil, fake.Lost()
+		}
+		return decide()
+	})
+	return p
+}
+
+func (p *postFixture) post(n int, gap time.Duration) {
+	for range n {
+		p.posts++
+		session := p.posts
+		p.b.Post(&Request{
+			Method: Return, Message: &leasedv1.ReturnRequest{Session: session, Close: true},
+			Read: func(proto.Message) error { p.decided.Store(session, true); return nil },
+		})
+		pass(gap)
+	}
+}
+
+func (p *postFixture) wantDecided(t *testing.T, want int) {
+	t.Helper()
+	got := 0
+	p.decided.Range(func(_, _ any) bool { got++; return true })
+	if got != want {
+		t.Errorf("%d requests were decided, want %d", got, want)
+	}
+}
+
 func TestPostedRequestsOutlastAnOutage(t *testing.T) {
-	const posts = 100
-	for outage, want := range map[time.Duration]int64{time.Minute: posts, 2 * repostTime: 0} {
+	for outage, want := range map[time.Duration]int{time.Minute: 100, 2 * retryPostFor: 0} {
 		bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
-			end := time.Now().Add(outage)
-			f.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
-				if time.Now().Before(end) {
-					return nil, fake.Lost()
-				}
-				return decide()
-			})
-			var decided atomic.Int64
-			for session := range uint64(posts) {
-				b.Post(&Request{
-					Method: Return, Message: &leasedv1.ReturnRequest{Session: session + 1, Close: true},
-					Read: func(proto.Message) error { decided.Add(1); return nil },
-				})
-			}
-			pass(time.Second)
+			p := newPostFixture(f, b)
+			p.post(100, time.Second)
 			before := b.Counts()
-			pass(30 * time.Second)
-			if now := b.Counts(); now.Requests-before.Requests != now.Calls-before.Calls {
-				t.Errorf("sent %+v after %+v, want retries of one request only", now, before)
-			}
 			pass(outage)
+			if now := b.Counts(); now.Requests-before.Requests != now.Calls-before.Calls {
+				t.Errorf("sent %+v after %+v, want retries of one request at a time", now, before)
+			}
+			p.up.Store(true)
+			pass(time.Second)
+			p.wantDecided(t, want)
 			before = b.Counts()
-			if pass(time.Minute); decided.Load() != want || b.Counts() != before {
-				t.Errorf("outage of %v: %d decided, want %d; sent %+v after %+v, want no more", outage,
-					decided.Load(), want, b.Counts(), before)
+			if pass(time.Minute); b.Counts() != before {
+				t.Errorf("sent %+v after %+v, want no more", b.Counts(), before)
 			}
 		})
+	}
+}
+
+func TestFlushPostsDoesNotWaitForTheBackoff(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
+		p := newPostFixture(f, b)
+		p.post(100, 0)
+		pass(time.Minute)
+		p.up.Store(true)
+		b.FlushPosts(t.Context())
+		p.wantDecided(t, 100)
+	})
+}
+
+func TestRetriesOfPostsAreBounded(t *testing.T) {
+	b := &Batcher{retries: make([]posted, maxRetries-1)}
+	for range 2 {
+		b.addRetry(posted{})
+	}
+	if len(b.retries) != maxRetries {
+		t.Errorf("%d requests wait, want %d", len(b.retries), maxRetries)
 	}
 }
