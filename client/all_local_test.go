@@ -66,6 +66,29 @@ func TestAShedPartInShadowModeRejectsNothing(t *testing.T) {
 	})
 }
 
+// The client remembers a key's block under the one limit that has denied a request.
+func TestAKnownBlockCoversTheOtherRateLimitsInShadowMode(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.Upgrade()
+		b := daily("z", true, 9)
+		b.Mode, b.Limits = budget.ModeShadow, append(b.Limits, perMinute("tokens", 100))
+		eve := openLimited(t, f, c, b).keyed.For("eve")
+		settings := []budget.KeySettings{{Key: "eve", Blocked: true}}
+		_, err := c.Admin().SetKeys(t.Context(), b.Name, settings, admin.SetKeysOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range []Request{
+			{Cost: Cost{"tokens": 5}}, {Cost: Cost{"requests": 1}, Wait: NoWait},
+		} {
+			if res, err := eve.Admit(t.Context(), r); err != nil || !errors.Is(res.Err(), ErrBlocked) {
+				t.Errorf("%+v: got %v, %v; want the block", r, res.Err(), err)
+			}
+			pass(time.Minute)
+		}
+	})
+}
+
 func TestAKnownBlockHoldsInShadowModeWithoutAResponse(t *testing.T) {
 	reservation := Request{Cost: Cost{"requests": 1}, Hold: HoldReservation}
 	for name, tt := range map[string]struct {

@@ -162,7 +162,7 @@ func (l *Limiter) applyShadowModeLocked(now lease.Reading, d Decision, cost leas
 	if !l.hasSessionLocked() { // only a session's limits show that the key is blocked
 		if block, blocked := l.knownKeyBlock(l.key.id); blocked {
 			l.wakeLocked() // the session will show which limits are still blocked
-			if i := l.layout.indexOf(block.Decider, l.budget); i < 0 || cost[i] > 0 || l.isDown(now) {
+			if !l.mayEscapeBlockLocked(now, block, cost) {
 				return block
 			}
 		}
@@ -172,4 +172,12 @@ func (l *Limiter) applyShadowModeLocked(now lease.Reading, d Decision, cost leas
 	}
 	l.countLocked(d)
 	return final
+}
+
+// mayEscapeBlockLocked reports whether a remembered block is that of a concurrency limit, of which
+// a cost takes no slot, and a session will soon show the key's other limits.
+func (l *Limiter) mayEscapeBlockLocked(now lease.Reading, block Decision, cost lease.Cost) bool {
+	i := l.layout.indexOf(block.Decider, l.budget)
+	return i >= 0 && block.Kind == budget.KindSlots && cost[i] == 0 &&
+		!l.isDown(now) && l.client.detector.LastError() == nil
 }
