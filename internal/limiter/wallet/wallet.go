@@ -95,8 +95,6 @@ type Request struct {
 	// Typical is the expected price of the request: its estimated input and a typical response. It is
 	// at most Amount, and 0 means Amount. The cluster charges it if this process dies meanwhile.
 	Typical int64
-	// Probe means that the caller only tests for money. The cluster charges nothing if it dies.
-	Probe bool
 	// Elastic means that a smaller reservation does not shorten the response. Such a request takes one
 	// even from a limit that refills soon.
 	Elastic bool
@@ -107,7 +105,13 @@ type Request struct {
 	// OnHeld, if set, is called during Reserve after each denial that the reservations of jobs may
 	// have caused. It must not block, or use the wallet.
 	OnHeld func()
+
+	probe bool
 }
+
+// Probe returns the request that only tests whether money is left. The caller cancels it at once,
+// and the cluster charges nothing for it if this process dies first.
+func Probe() Request { return Request{Amount: 1, Exclusive: true, probe: true} }
 
 // Reserve returns a reservation, which the caller must settle, cancel or detach. The error is
 // ErrUnsupported, or one of client.Limiter.Reserve. A rejection also matches *Rejection.
@@ -117,7 +121,7 @@ func (w *Wallet) Reserve(ctx context.Context, q Request) (*Reservation, error) {
 	}
 	amount := max(1, clamp(q.Amount))
 	typical := min(cmp.Or(clamp(q.Typical), amount), amount)
-	if q.Probe {
+	if q.probe {
 		typical = 0
 	}
 	if !q.Exclusive {

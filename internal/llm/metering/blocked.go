@@ -48,7 +48,7 @@ func (m *meter) probe(ctx context.Context, a *account) error {
 	cost := m.cost(a, dialect.Usage{Requests: 1, Input: 1, Output: 1}, 1)
 	smallest := *a
 	if smallest.cost = cost; a.has(dialect.Microdollars) {
-		smallest.money = wallet.Request{Amount: 1, Exclusive: true, Probe: true}
+		smallest.money = wallet.Probe()
 	}
 	switch err := smallest.reserve(ctx, false); {
 	case err == nil:

@@ -152,7 +152,7 @@ func (t *Ticket) priceJob(own []*account) ([]modelQuote, *account, error) {
 func (c *Call) checkMoneyLeft(ctx context.Context, a *account) error {
 	smallest := *a
 	smallest.cost = client.Cost{dialect.Microdollars: 1}
-	smallest.money = wallet.Request{Amount: 1, Exclusive: true, Probe: true}
+	smallest.money = wallet.Probe()
 	err := smallest.reserve(ctx, false)
 	if err == nil {
 		release([]*account{&smallest})

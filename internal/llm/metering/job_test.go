@@ -234,7 +234,7 @@ func TestKilledProcessCostsTheTypicalPrice(t *testing.T) {
 			}
 			sleep(150 * time.Millisecond)
 		}
-		probe := wallet.Request{Amount: 1, Exclusive: true, Probe: true} // costs nothing
+		probe := wallet.Probe() // costs nothing
 		if _, err := wallet.Of(g.keyed["spend"].For("a")).Reserve(w.t.Context(), probe); err != nil {
 			w.t.Fatal(err)
 		}
