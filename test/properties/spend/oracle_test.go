@@ -373,7 +373,7 @@ func (a *audit) checkUtilization() error {
 		}
 		// Nor can the cluster know that a gateway died before it received a reservation.
 		for _, c := range a.calls {
-			unanswered := c.attempts == 0 && c.status != http.StatusTooManyRequests
+			unanswered := c.attempts == 0 && (c.status == http.StatusServiceUnavailable || c.status == 0)
 			if c.team == a.team && unanswered && !c.process.killed.IsZero() &&
 				c.process.outages.deadline(c.to).After(c.process.killed) {
 				misses += a.maxTypical(c)
