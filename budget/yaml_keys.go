@@ -188,6 +188,9 @@ func (r *fileReader) refuseField(pos yamlfile.Place, path string, fe *FieldError
 	if fe.Allowed == budget.AllowedAmount && strings.HasSuffix(fe.Field, ".amount") {
 		fe.Allowed = allowedAmount
 	}
+	if rest, found := strings.CutPrefix(fe.Allowed, "the name of exactly one "); found {
+		fe.Allowed = "a metric, with per, align or kind if necessary, that selects exactly one " + rest
+	}
 	limits := Budget{Limits: b.Limits[:min(len(b.Limits), budget.MaxLimits)]}.Canonical().Limits
 	r.Refuse(pos, path+"."+fe.Field, errtext.NameLimits(fe.Value, limits),
 		errtext.NameLimits(fe.Allowed, limits))

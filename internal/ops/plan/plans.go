@@ -52,8 +52,10 @@ func (p *Plan) planRemovedPlans(
 	}
 	switch n := len(s.Desired.Plans) + len(vacated); {
 	case len(inUse) > 0:
-		return refuse("removing "+strings.Join(inUse, ", "), "use another plan for the keys that "+
-			"are assigned to it, or remove them from the list of keys and use --prune")
+		return refuse("removing "+strings.Join(inUse, ", "), fmt.Sprintf("use another plan for the "+
+			"keys that are assigned to it, remove them from the file's keys and use --prune, or find "+
+			"them with 'leased key export %s' and run 'leased key clear %[1]s KEY --plan'",
+			s.Desired.Name))
 	case n > core.MaxPlans:
 		return refuse(fmt.Sprintf("%d old and new plans", n),
 			fmt.Sprintf("at most %d while keys move: replace the plans in several steps", core.MaxPlans))

@@ -159,6 +159,10 @@ func (s Step) capacityAfter(
 	if err != nil {
 		return nil
 	}
+	to := ""
+	if now.Budget.Keyed { // keys may have kept their usage
+		to = " to a new key"
+	}
 	for _, l := range s.replacements() {
 		i := slices.IndexFunc(now.Limits, func(u admin.LimitUsage) bool { return u.Limit.Same(l) })
 		if i < 0 || now.Limits[i].Limit.Blocked {
@@ -166,10 +170,10 @@ func (s Step) capacityAfter(
 		}
 		name := limitname.Title(l, now.Budget.Limits)
 		u, all := now.Limits[i], now.Limits[i].Limit.Capacity()
-		text := fmt.Sprintf("  %s: all %s can be granted now", name, money.Amount(all, l.Metric))
+		text := fmt.Sprintf("  %s: all %s can be granted%s now", name, money.Amount(all, l.Metric), to)
 		if u.Left < all {
-			text = fmt.Sprintf("  %s: %s of %s can be granted now, and all within %s",
-				name, money.Amount(u.Left, l.Metric), money.Amount(all, l.Metric),
+			text = fmt.Sprintf("  %s: %s of %s can be granted%s now, and all within %s",
+				name, money.Amount(u.Left, l.Metric), money.Amount(all, l.Metric), to,
 				timetext.Format(u.OpensIn.Round(time.Second)))
 		}
 		lines = append(lines, text)

@@ -110,7 +110,8 @@ func testApplyKeys(t *testing.T, c *testcluster.Cluster) {
 
 	renamed := tenantsWith("2h", "gold", ", keys: {a: {plan: gold}}")
 	for _, flag := range []string{"--dry-run", "--yes"} {
-		expect(t, cli.ExitUsage, renamed, "budget apply -f - "+flag, `removing pro \(1 key\)`)
+		expect(t, cli.ExitUsage, renamed, "budget apply -f - "+flag,
+			`removing pro \(1 key\).*'leased key clear \S+ KEY --plan'`)
 		expect(t, cli.ExitUsage, tenantsWith("1h", "gold", ""), "budget apply --prune -f - "+flag,
 			`removing pro \(2 keys\)`)
 	}

@@ -152,6 +152,9 @@ func denialLines(d *overview.Document, n int) (lines []line) {
 		lines = append(lines, line{text: prefix + fmt.Sprintf("%s x %s, %s, last %s ago",
 			formatCount(int64(denial.Count)), denial.Budget, text, formatMillis(denial.LastAgoMS))})
 	}
+	if len(d.Keys) > 0 { // the lines above are about one key
+		lines[0].text = "ALL KEYS: " + lines[0].text
+	}
 	return lines
 }
 

@@ -47,6 +47,9 @@ func TestShadowModeIsNotShownAsEnforcement(t *testing.T) {
 		strings.Contains(mixed[2].text, "shadow") {
 		t.Errorf("got %v and %v", only, mixed)
 	}
+	if d.Keys = []overview.Key{{}}; denialLines(d, 2)[0].text != "ALL KEYS: DENIED" {
+		t.Errorf("below the report on a key: got %v", denialLines(d, 2))
+	}
 }
 
 // A locked-out key was once shown as not throttled, because only its requests knew the limit.
