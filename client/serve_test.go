@@ -253,6 +253,22 @@ func TestTooLongRoundTripIsReported(t *testing.T) {
 	})
 }
 
+// R7: a lease's life counts from the send, so a grant that arrives after its window admits nothing.
+func TestALateGrantIsNotSpent(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		const per = 200 * time.Millisecond
+		f.Put("llm", budget.Limit{Metric: "requests", Kind: budget.KindWindow, Amount: 100, Per: per})
+		l := open(t, c, "llm", WithoutPrefetch())
+		f.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+			defer pass(2 * per)
+			return decide()
+		})
+		if err := l.Wait(within(t, 5*time.Second), 1); err == nil {
+			t.Error("admitted with a lease whose window had ended")
+		}
+	})
+}
+
 func TestOneSlowResponseIsNotTooSlow(t *testing.T) {
 	var rtt lease.RTT
 	for _, d := range []time.Duration{time.Millisecond, time.Millisecond, 5 * time.Second} {

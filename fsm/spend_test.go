@@ -185,6 +185,22 @@ func TestSpendDuringAnOutageAcrossMonths(t *testing.T) {
 	r.wantLeft(40)
 }
 
+// TestSpendWhileTheCalendarLags: by the wall clock it is June, and no leap has been announced.
+func TestSpendWhileTheCalendarLags(t *testing.T) {
+	r := newSpendRun(t, putMoney(perMonth, 100))
+	r.wait(nextMonth - 10*time.Second)
+	r.setWall(recoveryDate.Add(nextMonth + 20*time.Second))
+	early, late := r.hold(20), r.hold(20)
+	r.must(r.report(spend.Entry{Spent: 7, Age: time.Minute},
+		spend.Entry{Spent: 30, Age: 5 * time.Second}, spend.Entry{Hold: early, Spent: 5}))
+	r.wait(budget.MaxAlignedLease)
+	r.ask(spend.Ask{Amount: 100 - 30 - 5 - 20 + 1}, spend.Denied)
+	r.settle(spend.Entry{Hold: late, Spent: 25})
+	r.wantHistory(time.May, 7, 0)
+	r.wantHistory(time.June, 60, 0)
+	r.wantLeft(40)
+}
+
 func TestClaimsServeTheOldestWaiter(t *testing.T) {
 	for _, givesUp := range []bool{false, true} {
 		r := newSpendRun(t, putMoney(perMonth, 100))

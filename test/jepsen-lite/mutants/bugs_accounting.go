@@ -24,7 +24,7 @@ var accountingMutants = []Mutant{
 	{
 		Name: "raised-burst-is-usage", Rule: "Books", By: Tested,
 		Means: "what a bucket lacks after its burst was raised is reported as usage",
-		Test:  Test{"test/properties/model", "TestRegressions"},
+		Test:  Test{"fsm", "TestRaisedBurstIsNotUsage"},
 		Edits: []Edit{{"fsm/internal/ledger.Limit.reportedUsage", "if > condition", never}},
 	},
 	{

@@ -18,7 +18,8 @@ var budgetMutants = []Mutant{
 	{
 		Name: "keys-change-in-place", Rule: "Books", By: Pure,
 		Means: "a budget that gets or loses its keys keeps its accounts",
-		Edits: []Edit{{"fsm/internal/ledger.Ledger.matchLimits", "if > condition", left}},
+		Edits: []Edit{{"fsm/internal/ledger.Ledger.matchLimits", "if > condition",
+			"i >= 0 && !l.sharesUsage"}},
 	},
 	{
 		Name: "no-tombstone", Rule: "Books", By: Pure,

@@ -23,9 +23,15 @@ var creditMutants = []Mutant{
 	{
 		Name: "smaller-burst-forgets-usage", Rule: "Books", By: Tested,
 		Means: "lowering and raising a burst refills the bucket",
-		Test:  Test{"fsm", "TestALargerAmountIsAvailableAtOnce"},
+		Test:  Test{"fsm", "TestABucketRemembersItsUsageWhileItIsSmaller"},
 		Edits: []Edit{{"fsm/internal/ledger.Limit.resizeForKey", "assign 2 of 2",
 			before("a.Size = &budget.BucketSize{Burst: a.Size.Burst, Amount: a.Size.Amount}")}},
+	},
+	{
+		Name: "merged-history-forgets-usage", Rule: "Books", By: Tested,
+		Means: "after many edits, a bucket forgets inherited usage above its first burst",
+		Test:  Test{"test/jepsen-lite/kinds", "TestManyResizesAfterAReplacement"},
+		Edits: []Edit{{"fsm/internal/ledger.emptyUntil", Body, "return 0"}},
 	},
 	{
 		Name: "credit-retry-applied", Rule: "R8", By: Tested,

@@ -5,7 +5,10 @@ var admitMutants = []Mutant{
 	{
 		Name: "clock-goes-back", Rule: "R10", By: Pure,
 		Means: "a holder uses a clock reading that is older than one it has seen",
-		Edits: []Edit{{"lease.Holder.observe", "assign 1 of 3", "$1 += 0 * h.latest.Mono"}},
+		Edits: []Edit{
+			{"lease.Holder.observe", "assign 1 of 3", drop},
+			{"lease.Holder.observeAfterGap", "assign 2 of 2", drop},
+		},
 	},
 	{
 		Name: "expiry-not-checked", Rule: "R10", By: Pure, Ablation: "W_abl_xii_noclock",

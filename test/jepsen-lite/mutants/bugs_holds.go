@@ -29,7 +29,7 @@ var holdMutants = []Mutant{
 	{
 		Name: "outage-spend-in-old-month", Rule: "Books", By: Tested,
 		Means: "spend that is reported before the calendar has caught up is free",
-		Test:  Test{"fsm", "TestSpendDuringAnOutageAcrossMonths"},
+		Test:  Test{"fsm", "TestSpendWhileTheCalendarLags"},
 		Edits: []Edit{{"fsm/internal/holds.Table.Postpone", Body, "return"}},
 	},
 	{

@@ -247,7 +247,7 @@ var slotMutants = []Mutant{
 	{
 		Name: "slots-not-in-snapshots", Rule: "Books", By: Pure,
 		Means: "a restored account does not know which of its slots are leased",
-		Edits: []Edit{{"core/budget.Account", "field 8 of 12", "$1 $2 `cbor:\"-\"`"}},
+		Edits: []Edit{{"fsm/internal/ledger.appendAccount", "if 3 of 4 > condition", never}},
 	},
 	{
 		Name: "slots-tombstone-too-short", Rule: "Books", By: Pure,

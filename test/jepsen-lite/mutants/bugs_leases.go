@@ -102,7 +102,7 @@ var leaseMutants = []Mutant{
 	{
 		Name: "session-of-other-key", Rule: "Books", By: Pure,
 		Means: "a session stays when its budget gets or loses its keys",
-		Edits: []Edit{{"fsm.State.session", "if 2 of 2 > condition", "$ && ss.ID == 0"}},
+		Edits: []Edit{{"fsm.session.fits", Body, "return true"}},
 	},
 	{
 		Name: "expired-leases-kept", Rule: "Books", By: Tested,

@@ -68,7 +68,8 @@ var nodeMutants = []Mutant{
 		Edits: []Edit{{"fsm.State.Apply", "assign 2 of 11 > and", right}},
 	},
 	{
-		Name: "client-timed-from-receipt", Rule: "R7", By: Cluster, Ablation: "W_abl_ii_receipt",
+		Name: "client-timed-from-receipt", Rule: "R7", By: Tested, Ablation: "W_abl_ii_receipt",
+		Test:  Test{"client", "TestALateGrantIsNotSpent"},
 		Means: "a limiter records the start of an attempt when the answer arrives",
 		Edits: []Edit{{"client.Limiter.acquireCallLocked", "assign 6 of 6",
 			before("attempt = l.sending()")}},
@@ -155,7 +156,7 @@ var streamMutants = []Mutant{
 	{
 		Name: "standby-credits-recalled", Rule: "Books", By: Tested,
 		Means: "non-blocking callers recall each other's last credits, which nobody then spends",
-		Test:  Test{"client", "TestAllowSpendsTheLastCredits"},
+		Test:  Test{"client", "TestDecideRecallsAfterAllowWasDenied"},
 		Edits: []Edit{{"internal/cluster/unreplicated.registration.offers", Body, "return r.amount"}},
 	},
 	{

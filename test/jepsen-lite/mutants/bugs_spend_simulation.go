@@ -115,7 +115,7 @@ var spendSimulationMutants = []Mutant{
 	{
 		Name: "spend-ignores-calendar-lag", Rule: "Books", By: Tested,
 		Means: "requests in a month that the calendar has not reached do not count in it",
-		Test:  Test{"test/properties/spend", "TestBudgetHoldsWhileTheCalendarLags"},
+		Test:  Test{"fsm", "TestSpendWhileTheCalendarLags"},
 		Edits: []Edit{{"fsm.spendLedger.isEarly", Body, "return false"}},
 	},
 	{
