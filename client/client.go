@@ -352,7 +352,7 @@ func (c *Client) Close(ctx context.Context) error {
 	closing.Go(func() {
 		ctx, cancel := closingContext(ctx, closeTime)
 		defer cancel()
-		c.batcher.FlushPosts(ctx)
+		c.batcher.AwaitPosts(ctx)
 	})
 	start := time.Now()
 	unreported := c.closeSpend(ctx)

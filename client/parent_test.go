@@ -68,6 +68,30 @@ func TestAColdKeyCostsOneRequestAndLeavesNoSession(t *testing.T) {
 	})
 }
 
+// The close of an idle key's session is lost. Client.Close waits for its retry, but not for long.
+func TestCloseAwaitsTheCloseOfAnIdleKey(t *testing.T) {
+	for recovers, sessions := range map[bool]int{true: 0, false: 1} {
+		bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+			reserves(t, openKeyed(t, f, c, 5, ForgetAfter(time.Hour)).For("k"), Allowed)
+			var up atomic.Bool
+			f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
+				if r, ok := req.(*leasedv1.ReturnRequest); ok && r.GetClose() && !up.Load() {
+					return nil, fake.Lost()
+				}
+				return decide()
+			})
+			pass(3 * time.Minute)
+			up.Store(recovers)
+			start := time.Now()
+			err := c.Close(t.Context())
+			if n := f.SessionsOf("k"); err != nil || n != sessions || time.Since(start) > closeTime {
+				t.Errorf("recovers: %t: got %v and %d sessions after %v", recovers, err, n,
+					time.Since(start))
+			}
+		})
+	}
+}
+
 // Idle keys must not use up the client's session quota, however long they stay in the table.
 func TestIdleKeysCloseTheirSessions(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {

@@ -85,7 +85,7 @@ type Batcher struct {
 	rtt     lease.RTT
 	minRTT  windowedMin
 	decides callRate
-	retries []posted // one task retries them while there are any
+	posts   posts
 }
 
 // Counts says what a batcher has sent.

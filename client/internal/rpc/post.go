@@ -3,92 +3,85 @@ package rpc
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 )
 
 const (
 	// maxRetries bounds the posted requests that wait for a retry. Further ones are dropped.
 	maxRetries = 16_384
-	// retryPostFor bounds their wait for the cluster. It is the lifetime of an unused session.
-	retryPostFor = 10 * time.Minute
+	// retryPostsFor is how long they wait for the cluster. It is the lifetime of an unused session.
+	retryPostsFor = 10 * time.Minute
 )
 
-// posted is a request that nobody waits for, and the end of its retries.
-type posted struct {
-	request  Request
-	deadline time.Time
+// posts are the requests that nobody waits for. The batcher's mu guards them.
+type posts struct {
+	pending int           // in flight, or waiting for a retry
+	drained chan struct{} // closed when pending falls to 0
+	retries []*Request    // one task retries them while there are any
 }
 
-func (p posted) expired() bool { return !time.Now().Before(p.deadline) }
-
-// Post sends a copy of r in the background and ignores the outcome. It retries r while that is
-// undecided, so r must be idempotent. Post may be called with any lock held.
-func (b *Batcher) Post(r *Request) { b.post(posted{*r, time.Now().Add(retryPostFor)}) }
-
-func (b *Batcher) post(p posted) {
-	r := p.request
-	r.Done = func(err error) {
-		if _, undecided := errors.AsType[*Undecided](err); undecided {
-			b.addRetry(p)
-		}
-	}
-	b.Send(&r)
-}
-
-func (b *Batcher) addRetry(p posted) {
-	p.request.Timeout = 0 // its own may be shorter than a round trip
+// Post sends r in the background and ignores the outcome. It retries r while that is undecided, so
+// r must be idempotent. Post sets r.Done, and may be called with any lock held.
+func (b *Batcher) Post(r *Request) {
 	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.closed || len(b.retries) >= maxRetries {
-		return
+	if b.posts.pending++; b.posts.pending == 1 {
+		b.posts.drained = make(chan struct{})
 	}
-	if b.retries = append(b.retries, p); len(b.retries) == 1 {
-		b.tasks.Go(func() { b.retryPosts(p) })
-	}
-}
-
-// retryPosts retries only the first of b.retries, so that an outage costs the attempts of one
-// request. Once that is decided, it posts the others again.
-func (b *Batcher) retryPosts(first posted) {
-	for {
-		ctx, cancel := context.WithDeadline(context.Background(), first.deadline)
-		if b.cluster.Pause(ctx, slower) == nil {
-			_ = b.Call(ctx, &first.request)
-		}
-		cancel()
-		b.mu.Lock()
-		others := slices.DeleteFunc(b.retries[1:], posted.expired)
-		if first.expired() && len(others) > 0 {
-			b.retries, first = others, others[0]
-			b.mu.Unlock()
-			continue
-		}
-		b.retries = nil
-		b.mu.Unlock()
-		for _, p := range others {
-			b.post(p)
-		}
-		return
-	}
-}
-
-// FlushPosts makes one attempt for each posted request that waits for a retry. It returns when all
-// have an outcome, or ctx is done.
-func (b *Batcher) FlushPosts(ctx context.Context) {
-	b.mu.Lock()
-	waiting := slices.Clone(b.retries)
 	b.mu.Unlock()
-	done := make(chan struct{}, len(waiting)) // so that the batcher does not wait for this call
-	for _, p := range waiting {
-		p.request.Done = func(error) { done <- struct{}{} }
-		b.Send(&p.request)
-	}
-	for range waiting {
-		select {
-		case <-done:
-		case <-ctx.Done():
+	r.Done = func(err error) {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		_, undecided := errors.AsType[*Undecided](err)
+		if !undecided || b.closed || len(b.posts.retries) >= maxRetries {
+			b.endPostsLocked(1)
 			return
+		}
+		r.Timeout = 0 // its own may be shorter than a round trip
+		if b.posts.retries = append(b.posts.retries, r); len(b.posts.retries) == 1 {
+			probe := *r
+			b.tasks.Go(func() { b.retryPosts(probe) })
+		}
+	}
+	b.Send(r)
+}
+
+func (b *Batcher) endPostsLocked(n int) {
+	if b.posts.pending -= n; b.posts.pending == 0 {
+		close(b.posts.drained)
+	}
+}
+
+// retryPosts retries only the first request, so that an outage costs the attempts of one. Once that
+// is decided, it sends the others again. If it times out, it drops them.
+func (b *Batcher) retryPosts(first Request) {
+	ctx, cancel := context.WithTimeout(context.Background(), retryPostsFor)
+	defer cancel()
+	if first.Done = nil; b.cluster.Pause(ctx, slower) == nil {
+		_ = b.Call(ctx, &first)
+	}
+	b.mu.Lock()
+	all := b.posts.retries
+	others := all[1:]
+	if ctx.Err() != nil {
+		others = nil
+	}
+	b.posts.retries = nil
+	b.endPostsLocked(len(all) - len(others))
+	b.mu.Unlock()
+	for _, r := range others {
+		b.Send(r)
+	}
+}
+
+// AwaitPosts waits until no posted request is pending, or ctx is done.
+func (b *Batcher) AwaitPosts(ctx context.Context) {
+	b.mu.Lock()
+	drained := b.posts.drained
+	b.mu.Unlock()
+	if drained != nil {
+		select {
+		case <-drained:
+		case <-ctx.Done():
 		}
 	}
 }

@@ -54,7 +54,7 @@ func (p *postFixture) wantDecided(t *testing.T, want int) {
 }
 
 func TestPostedRequestsOutlastAnOutage(t *testing.T) {
-	for outage, want := range map[time.Duration]int{time.Minute: 100, 2 * retryPostFor: 0} {
+	for outage, want := range map[time.Duration]int{time.Minute: 100, 2 * retryPostsFor: 0} {
 		bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
 			p := newPostFixture(f, b)
 			p.post(100, time.Second)
@@ -74,23 +74,15 @@ func TestPostedRequestsOutlastAnOutage(t *testing.T) {
 	}
 }
 
-func TestFlushPostsDoesNotWaitForTheBackoff(t *testing.T) {
+func TestRetriesOfPostsAreBounded(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
 		p := newPostFixture(f, b)
-		p.post(100, 0)
-		pass(time.Minute)
-		p.up.Store(true)
-		b.FlushPosts(t.Context())
-		p.wantDecided(t, 100)
+		p.post(maxRetries+10, 0)
+		pass(time.Second)
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if n := b.posts.pending; n != maxRetries {
+			t.Errorf("%d requests are pending, want %d", n, maxRetries)
+		}
 	})
-}
-
-func TestRetriesOfPostsAreBounded(t *testing.T) {
-	b := &Batcher{retries: make([]posted, maxRetries-1)}
-	for range 2 {
-		b.addRetry(posted{})
-	}
-	if len(b.retries) != maxRetries {
-		t.Errorf("%d requests wait, want %d", len(b.retries), maxRetries)
-	}
 }
