@@ -89,6 +89,43 @@ func TestAKnownBlockCoversTheOtherRateLimitsInShadowMode(t *testing.T) {
 	})
 }
 
+// A durable reservation is denied by the concurrency limit, which the later requests do not use.
+func TestAKnownBlockOfSlotsHoldsWhileTheKeyGetsNoSession(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.Upgrade()
+		b := budget.Budget{Name: "z", Keyed: true, Limits: []budget.Limit{
+			{Metric: "calls", Kind: budget.KindSlots, Amount: 5, Per: time.Minute},
+			perMinute("requests", 100)}}
+		b.Mode = budget.ModeShadow
+		keys := openLimited(t, f, c, b).keyed
+		settings := []budget.KeySettings{{Key: "eve", Blocked: true}}
+		_, err := c.Admin().SetKeys(t.Context(), b.Name, settings, admin.SetKeysOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		request := Request{Cost: Cost{"requests": 1}, Wait: NoWait}
+		_, err = c.Reservations().TryReserve(t.Context(), NewReservationID(), b.Name, request.Cost,
+			WithKey("eve"))
+		wantErr(t, err, ErrBlocked)
+		f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
+			if r, ok := req.(*leasedv1.OpenSessionRequest); ok && r.GetKey() == "eve" {
+				return nil, fake.Lost()
+			}
+			return decide()
+		})
+		for i := range 5 {
+			if _, err := c.Admin().GetBudget(t.Context(), b.Name, ""); err != nil {
+				t.Fatal(err) // the cluster must respond to other calls
+			}
+			res, err := keys.For("eve").Admit(t.Context(), request)
+			if i > 0 && (err != nil || !errors.Is(res.Err(), ErrBlocked)) {
+				t.Errorf("request %d: got %v, %v; want the block", i, res.Err(), err)
+			}
+			pass(100 * time.Millisecond)
+		}
+	})
+}
+
 func TestAKnownBlockHoldsInShadowModeWithoutAResponse(t *testing.T) {
 	reservation := Request{Cost: Cost{"requests": 1}, Hold: HoldReservation}
 	for name, tt := range map[string]struct {

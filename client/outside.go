@@ -179,5 +179,5 @@ func (l *Limiter) applyShadowModeLocked(now lease.Reading, d Decision, cost leas
 func (l *Limiter) mayEscapeBlockLocked(now lease.Reading, block Decision, cost lease.Cost) bool {
 	i := l.layout.indexOf(block.Decider, l.budget)
 	return i >= 0 && block.Kind == budget.KindSlots && cost[i] == 0 &&
-		!l.isDown(now) && l.client.detector.LastError() == nil
+		l.failure.err == nil && !l.isDown(now) && l.client.detector.LastError() == nil
 }
