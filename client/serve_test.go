@@ -263,8 +263,9 @@ func TestALateGrantIsNotSpent(t *testing.T) {
 			defer pass(2 * per)
 			return decide()
 		})
-		if err := l.Wait(within(t, 5*time.Second), 1); err == nil {
-			t.Error("admitted with a lease whose window had ended")
+		wantErr(t, l.Wait(within(t, 5*time.Second), 1), context.DeadlineExceeded)
+		if n := len(f.Acquires()); n < 10 {
+			t.Errorf("asked %d times, want once after each late grant", n)
 		}
 	})
 }

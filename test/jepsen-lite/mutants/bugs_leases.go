@@ -101,7 +101,7 @@ var leaseMutants = []Mutant{
 	},
 	{
 		Name: "session-of-other-key", Rule: "Books", By: Pure,
-		Means: "a session stays when its budget gets or loses its keys",
+		Means: "a session opens or stays with a key that does not fit its budget",
 		Edits: []Edit{{"fsm.session.fits", Body, "return true"}},
 	},
 	{

@@ -330,6 +330,10 @@ func testBudgetCommands(t *testing.T, _ *testcluster.Cluster) {
 	if l := view.Limits[0]; !view.Keyed || l.Amount != 100 || l.Per != "1m" || l.Kind != "window" {
 		t.Errorf("got %+v", view)
 	}
+	mustRun(t, "budgets:\n- name: tenants\n  keyed: true\n"+
+		"  limits: [{metric: requests, amount: 5, per: 1h}]\n",
+		"budget tenants: changed\n  requests/1h: all 5 can be granted to a new key now\n",
+		"budget", "apply", "--yes", "-f", "-")
 }
 
 // TestGetSelectsAccount checks that JSON output has usage only for a selected account, and that a
