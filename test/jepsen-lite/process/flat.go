@@ -13,6 +13,9 @@ const (
 	judgedFrom = 10 * time.Minute
 	// fewest is how many samples a quarter of that has at least.
 	fewest = 10
+	// clusterWarmUp is how long the state of a new cluster grows under a steady load. A heap is not
+	// compared with its size from that time.
+	clusterWarmUp = 12 * time.Minute
 )
 
 // allowed is by how much a level may rise that does not grow: by a share of what it was, or by an
@@ -32,7 +35,8 @@ type rise struct {
 	level
 	lived    time.Duration
 	from, to float64
-	judged   bool // it lived long enough
+	fromAt   int64 // the start of the second quarter
+	judged   bool  // it lived long enough
 	// opened is how many more connections the process had in the last quarter.
 	opened float64
 }
@@ -41,6 +45,7 @@ func riseOf(of level, samples []sample) rise {
 	n := len(samples)
 	r := rise{level: of, lived: time.Duration(samples[n-1].at - samples[0].at)}
 	r.from, r.to = typical(of.what, samples[n/4:max(n/2, n/4+1)]), typical(of.what, samples[n*3/4:])
+	r.fromAt = samples[n/4].at
 	r.judged = r.lived >= judgedFrom && n/4 >= fewest && of.what != connectionsOf
 	return r
 }

@@ -45,6 +45,9 @@ func (s *stage) checkSoak() {
 	}
 	rises, judged := s.levels.rises(), 0
 	for _, r := range rises {
+		if r.what == heapOf && s.out.into(r.fromAt) < clusterWarmUp {
+			continue
+		}
 		if r.judged {
 			judged++
 		}
