@@ -183,7 +183,10 @@ func (tx *Tx) turnOf(r *waiter) (turn time.Duration) {
 			if ahead == e || amount > budget.MaxAmount {
 				break
 			}
-			amount += ahead.need
+			// A blocking waiter retries once a prefetch ahead may have taken its credits, to recall them.
+			if w := ahead.waiter; !r.reserves || w.reserves || w.implicit {
+				amount += ahead.need
+			}
 		}
 		// Each whole bound that the waiters ahead need takes one more horizon.
 		bound, horizon := max(1, e.Limit.Capacity()-tx.view.Parts(e.ID, tx.now)), e.Limit.MaxTTL()
