@@ -349,15 +349,13 @@ func (c *Client) Close(ctx context.Context) error {
 		})
 	}
 	closing.Go(func() { c.depth.Close(ctx) })
-	closing.Go(func() {
-		ctx, cancel := closingContext(ctx, closeTime)
-		defer cancel()
-		c.batcher.AwaitPosts(ctx)
-	})
+	posting, cancel := closingContext(ctx, closeTime)
+	defer cancel()
 	start := time.Now()
 	unreported := c.closeSpend(ctx)
 	closing.Wait()
 	c.closeShadow(ctx, start)
+	c.batcher.AwaitPosts(posting)
 	c.autonomy.Close()
 	c.watcher.Close()
 	c.cluster.Close()

@@ -74,6 +74,19 @@ func TestPostedRequestsOutlastAnOutage(t *testing.T) {
 	}
 }
 
+func TestAwaitPostsWaitsForFirstAttempts(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
+		p := newPostFixture(f, b)
+		f.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+			pass(time.Millisecond)
+			return decide()
+		})
+		p.post(100, 0)
+		b.AwaitPosts(t.Context())
+		p.wantDecided(t, 100)
+	})
+}
+
 func TestRetriesOfPostsAreBounded(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
 		p := newPostFixture(f, b)
