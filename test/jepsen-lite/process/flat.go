@@ -13,8 +13,7 @@ const (
 	judgedFrom = 10 * time.Minute
 	// fewest is how many samples a quarter of that has at least.
 	fewest = 10
-	// clusterWarmUp is how long the state of a new cluster grows under a steady load. A heap is not
-	// compared with its size from that time.
+	// clusterWarmUp is how long the state of a new cluster grows under a steady load.
 	clusterWarmUp = 12 * time.Minute
 )
 
@@ -34,9 +33,9 @@ var allowed = map[string]struct{ share, amount, perConnection float64 }{
 type rise struct {
 	level
 	lived    time.Duration
-	from, to float64
 	fromAt   int64 // the start of the second quarter
-	judged   bool  // it lived long enough
+	from, to float64
+	judged   bool // it lived long enough
 	// opened is how many more connections the process had in the last quarter.
 	opened float64
 }

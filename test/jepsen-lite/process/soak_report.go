@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -25,6 +26,9 @@ const (
 // longestPause is for how long a process of the fleet may wait for an admission, whatever is done
 // to the cluster: an election, a retry, and room for a machine that is busy.
 const longestPause = 5 * time.Second
+
+// nodeName matches the processes of nodes, such as "n1-2 leads".
+var nodeName = regexp.MustCompile(`^n\d`)
 
 // spentCPU is the processors' time that this process and those that it started have taken.
 func spentCPU() (sum time.Duration) {
@@ -45,7 +49,8 @@ func (s *stage) checkSoak() {
 	}
 	rises, judged := s.levels.rises(), 0
 	for _, r := range rises {
-		if r.what == heapOf && s.out.into(r.fromAt) < clusterWarmUp {
+		if r.what == heapOf && nodeName.MatchString(r.process) &&
+			s.out.into(r.fromAt) < clusterWarmUp {
 			continue
 		}
 		if r.judged {
