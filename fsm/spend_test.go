@@ -167,38 +167,26 @@ func TestSpendBelongsToThePeriodOfItsAdmission(t *testing.T) {
 	r.wantLeft(96)
 }
 
-// TestSpendDuringAnOutageAcrossMonths: cluster time stands still without a leader, so the reports
-// arrive while the limit is still in May.
-func TestSpendDuringAnOutageAcrossMonths(t *testing.T) {
-	r := newSpendRun(t, putMoney(perMonth, 100))
-	r.wait(nextMonth - time.Hour)
-	r.setWall(recoveryDate.Add(nextMonth + time.Hour))
-	r.announceLeap(2 * time.Hour)
-	early, late := r.hold(20), r.hold(20)
-	r.must(r.report(spend.Entry{Spent: 200, Age: 90 * time.Minute},
-		spend.Entry{Spent: 30, Age: 30 * time.Minute}, spend.Entry{Hold: early, Spent: 5}))
-	r.wait(budget.MaxAlignedLease)
-	r.ask(spend.Ask{Amount: 100 - 30 - 5 - 20 + 1}, spend.Denied)
-	r.settle(spend.Entry{Hold: late, Spent: 25})
-	r.wantHistory(time.May, 200, 0)
-	r.wantHistory(time.June, 60, 0)
-	r.wantLeft(40)
-}
-
-// TestSpendWhileTheCalendarLags: by the wall clock it is June, and no leap has been announced.
+// TestSpendWhileTheCalendarLags: by the wall clock it is June, and the calendar is still in May.
+// Each cost counts in the month of its request, whether or not a leap has been announced.
 func TestSpendWhileTheCalendarLags(t *testing.T) {
-	r := newSpendRun(t, putMoney(perMonth, 100))
-	r.wait(nextMonth - 10*time.Second)
-	r.setWall(recoveryDate.Add(nextMonth + 20*time.Second))
-	early, late := r.hold(20), r.hold(20)
-	r.must(r.report(spend.Entry{Spent: 7, Age: time.Minute},
-		spend.Entry{Spent: 30, Age: 5 * time.Second}, spend.Entry{Hold: early, Spent: 5}))
-	r.wait(budget.MaxAlignedLease)
-	r.ask(spend.Ask{Amount: 100 - 30 - 5 - 20 + 1}, spend.Denied)
-	r.settle(spend.Entry{Hold: late, Spent: 25})
-	r.wantHistory(time.May, 7, 0)
-	r.wantHistory(time.June, 60, 0)
-	r.wantLeft(40)
+	for lag, leaps := range map[time.Duration]bool{30 * time.Second: false, 2 * time.Hour: true} {
+		r := newSpendRun(t, putMoney(perMonth, 100))
+		r.wait(nextMonth - lag/2)
+		r.setWall(recoveryDate.Add(nextMonth + lag/2))
+		if leaps {
+			r.announceLeap(lag)
+		}
+		early, late := r.hold(20), r.hold(20)
+		r.must(r.report(spend.Entry{Spent: 200, Age: lag * 3 / 4},
+			spend.Entry{Spent: 30, Age: lag / 4}, spend.Entry{Hold: early, Spent: 5}))
+		r.wait(budget.MaxAlignedLease)
+		r.ask(spend.Ask{Amount: 100 - 30 - 5 - 20 + 1}, spend.Denied)
+		r.settle(spend.Entry{Hold: late, Spent: 25})
+		r.wantHistory(time.May, 200, 0)
+		r.wantHistory(time.June, 60, 0)
+		r.wantLeft(40)
+	}
 }
 
 func TestClaimsServeTheOldestWaiter(t *testing.T) {
