@@ -13,7 +13,7 @@ const (
 	retryPostsFor = 10 * time.Minute
 )
 
-// posts are the requests that nobody waits for. The batcher's mu guards them.
+// posts tracks the background requests of Post. The batcher's mu guards it.
 type posts struct {
 	pending int           // in flight, or waiting for a retry
 	drained chan struct{} // closed when pending falls to 0
