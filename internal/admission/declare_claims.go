@@ -5,12 +5,10 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"hash/maphash"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/leased-io/leased/client"
@@ -32,9 +30,7 @@ const (
 	maxVersions = claims.MaxClaims / 2
 	// listPausePerBudget bounds the leader's work for each agent of a cluster that keeps changing.
 	listPausePerBudget = time.Millisecond
-	// refitWindow is how long after a rejection an unmarked declaration counts as its consequence.
-	refitWindow = 2 * time.Second
-	versionLen  = 16
+	versionLen         = 16
 )
 
 // codeVersion is one version of a budget's declaration.
@@ -189,24 +185,4 @@ func (r *claimReporter) report(ctx context.Context, held []codeVersion) map[stri
 		return !status.Complete || status.Held[codeVersion{name, version}.claim()]
 	})
 	return others
-}
-
-// rejections has the times at which requests were last rejected as invalid or for a missing budget,
-// by a hash of the budget's name. Clients before 0.5.0 declare again after such a rejection.
-type rejections [1024]atomic.Int64
-
-var rejectionSeed = maphash.MakeSeed()
-
-func (r *rejections) slot(name string) *atomic.Int64 {
-	return &r[maphash.String(rejectionSeed, name)%uint64(len(r))]
-}
-
-func (r *rejections) record(name string, outcome Outcome) {
-	if outcome == Invalid || outcome == UnknownBudget {
-		r.slot(name).Store(time.Now().UnixNano())
-	}
-}
-
-func (r *rejections) isRecent(name string) bool {
-	return time.Since(time.Unix(0, r.slot(name).Load())).Abs() < refitWindow
 }

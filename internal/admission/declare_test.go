@@ -258,3 +258,35 @@ func TestDeclarationWithoutKeysErasesNoBlock(t *testing.T) {
 		declareAs(t, s, overwrite, perMinute("api", 60), "")
 	})
 }
+
+// Budgets once shared the entries of a small hash table, so a rejected request for one budget could
+// make the service ignore an old client's declaration of another.
+func TestRejectionsAffectOnlyTheirOwnBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t, admission.DefaultConfig(newCluster(t).Client()))
+		isStored := func(amount budget.Credits) bool {
+			got, d := s.DeclareFor(t.Context(), authz.Self(), perMinute("api", amount),
+				admission.DeclareOptions{Mode: admission.DeclareUnmarked})
+			wantErr(t, d, nil)
+			return got.Matches
+		}
+		reject := func(name string) {
+			r := own(name)
+			r.MaxWait = -1
+			want(t, s.Wait(t.Context(), r), admission.Invalid)
+		}
+		isStored(5)
+		for i := range 5000 {
+			reject(fmt.Sprint("other", i))
+		}
+		if !isStored(6) {
+			t.Error("a declaration was ignored after rejected requests for other budgets")
+		}
+		if reject("api"); isStored(7) {
+			t.Error("a declaration was stored just after a rejected request for its budget")
+		}
+		if sleep(2 * time.Second); !isStored(7) {
+			t.Error("a declaration was ignored 2 s after the last rejected request")
+		}
+	})
+}
