@@ -215,7 +215,11 @@ func BenchmarkComeback(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		all.AllowN(waiting) // pending: the credits stay with it for two seconds
+		// The leader would recall an unspent lease at the first request of another limiter.
+		held, err := all.Reserve(b.Context(), client.Cost{"requests": waiting})
+		if err != nil {
+			b.Fatal(err)
+		}
 		var (
 			asking sync.WaitGroup
 			mu     sync.Mutex
@@ -249,6 +253,7 @@ func BenchmarkComeback(b *testing.B) {
 		mu.Lock()
 		returned = time.Now()
 		mu.Unlock()
+		held.Cancel()
 		if err := all.Close(b.Context()); err != nil {
 			b.Fatal(err)
 		}
