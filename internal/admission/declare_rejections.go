@@ -13,8 +13,8 @@ const (
 	maxRejectedBudgets = 4096
 )
 
-// rejections has the time at which each budget's last request was rejected as invalid, or because
-// the budget was missing. Clients before 0.5.0 declare again after such a rejection.
+// rejections has the time at which a request for each budget was last rejected as invalid, or
+// because the budget was missing. Clients before 0.5.0 declare again after such a rejection.
 //
 // It remembers at least the last maxRejectedBudgets budgets. The zero value is empty.
 type rejections struct {
