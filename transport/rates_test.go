@@ -59,7 +59,11 @@ func TestTooManyCalls(t *testing.T) {
 		}
 		c, _ := serveOn(t, s)
 		putBudget(t, c, "llm", 100)
-		broken := metadata.AppendToOutgoingContext(t.Context(), wire.ProcessHeader, "broken")
+		process := "broken"
+		for s.rates.cell(Caller{Process: process}) == s.rates.last.Load() { // the other program's cell
+			process += "+"
+		}
+		broken := metadata.AppendToOutgoingContext(t.Context(), wire.ProcessHeader, process)
 		stream, err := c.leases.Exchange(broken)
 		if err != nil {
 			t.Fatal(err)
