@@ -170,7 +170,7 @@ func TestSpendBelongsToThePeriodOfItsAdmission(t *testing.T) {
 // TestSpendWhileTheCalendarLags: by the wall clock it is June, and the calendar is still in May.
 // Each cost counts in the month of its request, whether or not a leap has been announced.
 func TestSpendWhileTheCalendarLags(t *testing.T) {
-	for lag, leaps := range map[time.Duration]bool{30 * time.Second: false, 2 * time.Hour: true} {
+	check := func(t *testing.T, lag time.Duration, leaps bool) {
 		r := newSpendRun(t, putMoney(perMonth, 100))
 		r.wait(nextMonth - lag/2)
 		r.setWall(recoveryDate.Add(nextMonth + lag/2))
@@ -187,6 +187,8 @@ func TestSpendWhileTheCalendarLags(t *testing.T) {
 		r.wantHistory(time.June, 60, 0)
 		r.wantLeft(40)
 	}
+	t.Run("no leap", func(t *testing.T) { check(t, 30*time.Second, false) })
+	t.Run("announced leap", func(t *testing.T) { check(t, 2*time.Hour, true) })
 }
 
 func TestClaimsServeTheOldestWaiter(t *testing.T) {
