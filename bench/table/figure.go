@@ -159,7 +159,11 @@ func significant(v float64) string {
 	if v = twoDigits(v); v == 0 || math.Abs(v) >= 10 {
 		return grouped(v)
 	}
-	return fmt.Sprintf("%#.2g", v)
+	decimals := 1
+	for math.Abs(v) < math.Pow10(1-decimals) {
+		decimals++
+	}
+	return strconv.FormatFloat(v, 'f', decimals, 64)
 }
 
 // grouped writes an exact number, such as a target, with a comma at each thousand.

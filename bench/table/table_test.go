@@ -112,6 +112,7 @@ func TestHuman(t *testing.T) {
 		{2920, "B/key", "2,900 B/key"}, {1234567, "grants/s", "1,200,000 grants/s"},
 		{2.26, "calls/1k", "2.3 calls/1k"}, {54.2, "%used", "54 %"}, {-1500, "x", "-1,500 x"},
 		{0.0347, "cores", "0.035 cores"}, {9.96, "x", "10 x"}, {0.0002, "x", "0.00020 x"},
+		{0.0000891, "x", "0.000089 x"}, {0.001, "x", "0.0010 x"},
 	} {
 		if got := human(c.v, c.unit); got != c.want {
 			t.Errorf("%v %s: got %q, want %q", c.v, c.unit, got, c.want)
