@@ -50,6 +50,8 @@ type retired struct {
 	// from the instant remembers on, and no earlier ones.
 	keepsUsage bool
 	remembers  int64
+	// lastSerial is the latest limit's serial number when it retired. Only later limits replace it.
+	lastSerial uint64
 }
 
 // generation are limits of one name that ended together. Whoever spends a credit of one draws on
@@ -87,7 +89,7 @@ func (m *model) retire(l *limit) {
 	m.forgetRetired()
 	r := &retired{limit: l, template: m.families[l.budget].template, until: m.T,
 		byKey: make(map[string]charges), whole: make(charges), spent: make(map[string][]spend),
-		unsure: m.entry.at.Event.Version > 0}
+		unsure: m.entry.at.Event.Version > 0, lastSerial: m.lastLimit}
 	r.keepsUsage = m.version >= keepsUsage && !r.unsure
 	r.remembers = min(l.kind.since(), l.start()) - l.span
 	for _, g := range m.leasesOut(l) {
@@ -241,17 +243,29 @@ func (r *retired) outlasts(g *generation, at int64) bool {
 }
 
 // inherited is what the limits before l leave key less. Of each generation that is the least
-// charge, or the charge of a limit that alone remembers the start of l's interval.
+// charge, or the charge of a limit that l replaced and that alone remembers the start of l's
+// interval.
 func (l *limit) inherited(key string) (sum int64) {
 	for _, g := range l.before {
 		least, alone := int64(never), int64(0)
 		for _, r := range g.limits {
 			n := r.chargedAfter(l, key, l.counts())
-			if least = min(least, n); r.outlasts(g, l.kind.since()) {
+			if least = min(least, n); r.lastSerial < l.serial && r.outlasts(g, l.kind.since()) {
 				alone = max(alone, n)
 			}
 		}
 		sum += max(least, alone)
+	}
+	return sum
+}
+
+// maxInherited returns an upper bound of the outstanding charges of earlier limits that the nodes
+// deduct from key's account.
+func (l *limit) maxInherited(key string) (sum int64) {
+	for _, g := range l.before {
+		for _, r := range g.limits {
+			sum += r.chargedAfter(l, key, l.counts())
+		}
 	}
 	return sum
 }
