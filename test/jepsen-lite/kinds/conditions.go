@@ -32,7 +32,9 @@ func (l *log) conflicts() {
 			Amount: m.Amount, Expect: expect}}
 	}
 	res := l.do(l.wait(), c)
-	if res.Code != fsm.CodeConflict && l.broken == nil {
+	// An earlier cluster version may reject the larger amount before it compares the revisions.
+	unsupported := res.Code == fsm.CodeVersion && l.s.Version() < fsm.LatestVersion
+	if res.Code != fsm.CodeConflict && !unsupported && l.broken == nil {
 		l.broken = fmt.Errorf("invariant Conflict is broken: entry %d: revision %d was expected, "+
 			"which nobody has: %+v", l.index, expect, res)
 	}

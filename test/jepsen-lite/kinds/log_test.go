@@ -55,6 +55,18 @@ func TestCheckpointAtTimeZero(t *testing.T) {
 	logGenerator{"PlayPlans", PlayPlans}.check(t, 700240, 1)
 }
 
+// TestLimitAddedBetweenTwoRemovals: the trace checker charged a new limit for the usage of one that
+// a later edit removed.
+func TestLimitAddedBetweenTwoRemovals(t *testing.T) {
+	logGenerator{"PlayCalendar", PlayCalendar}.check(t, 810172, 1)
+}
+
+// TestConflictingEditNeedsALaterVersion: the generator expected a revision conflict for an edit
+// that the cluster version does not support.
+func TestConflictingEditNeedsALaterVersion(t *testing.T) {
+	logGenerator{"PlayCredits", PlayCredits}.check(t, 820050, 1)
+}
+
 // check runs the logs of n seeds, and returns the steps of the model that they took.
 func (g logGenerator) check(t *testing.T, first, n uint64) (covered twin.Coverage) {
 	t.Helper()

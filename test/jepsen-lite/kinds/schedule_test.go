@@ -79,6 +79,10 @@ func TestRoundingPrecedesASpentReport(t *testing.T) { checkSchedule(t, Draw, 630
 // slowly than the nodes, which remembered a higher rate from before the checkpoint.
 func TestBurstLoweredAfterACheckpoint(t *testing.T) { checkSchedule(t, Draw, 7) }
 
+// TestReturnToAReplacedBucketAfterACheckpoint: the trace checker did not refund a returned lease to
+// the new bucket, if another limit that was replaced with the old one had no charges.
+func TestReturnToAReplacedBucketAfterACheckpoint(t *testing.T) { checkSchedule(t, Draw, 810092) }
+
 // withoutRecalls returns the schedules of draw without recalls.
 func withoutRecalls(draw func(uint64) sim.Options) func(uint64) sim.Options {
 	return func(seed uint64) sim.Options {
