@@ -37,6 +37,9 @@ type bucket struct {
 	out    expiries // granted, and neither taken back nor expired
 	// untimed is the part of out that ends with its window, or was when that window ended.
 	untimed expiry
+	// refundable bounds what a checkpoint's tokens lack for leases of replaced limits, beyond the
+	// minimum that the model charges. Only a return of such a lease gives it back.
+	refundable int64
 	resizing
 }
 

@@ -166,7 +166,8 @@ func (c *loader) addLimit(at *Located) error {
 	if e.From != 0 {
 		l.until = 0
 		l.retired = &retired{limit: l, template: e.Template, until: max(c.T, e.Expires), unsure: true,
-			byKey: make(map[string]charges), whole: make(charges), spent: make(map[string][]spend)}
+			byKey: make(map[string]charges), whole: make(charges), spent: make(map[string][]spend),
+			lastSerial: e.From}
 		return nil
 	}
 	if v := c.enterCalendar(l); v != nil {

@@ -92,8 +92,7 @@ func (l *bucketLimit) resumeBuckets() {
 		if extra > 0 {
 			l.allowExtra(key, extra, max(b.out.last(), l.offsets[key].last()))
 		}
-		// The nodes may have deducted more than the model must, and a return refunds that too.
-		b.tokens = b.tokens.plus(product(l.maxInherited(key)-l.inherited(key), l.pace()))
+		b.refundable = l.maxInherited(key) - l.inherited(key)
 	}
 }
 

@@ -50,7 +50,7 @@ type retired struct {
 	// from the instant remembers on, and no earlier ones.
 	keepsUsage bool
 	remembers  int64
-	// lastSerial is the latest limit's serial number when it retired. Only later limits replace it.
+	// lastSerial is the highest serial number at the retirement. Only later limits replace this one.
 	lastSerial uint64
 }
 

@@ -63,6 +63,7 @@ func (m *model) takeBack(g *lease, n int64) *Violation {
 	if r := l.retired; r != nil {
 		m.touchHeirs()
 		r.charge(g.key, g.ends, -n)
+		m.refundResumedBuckets(g, n)
 	}
 	if g.folded && g.slots == nil {
 		g.foldedCharges().add(g.ends, -n)
@@ -77,6 +78,24 @@ func (m *model) takeBack(g *lease, n int64) *Violation {
 	a.tally.Returned += n
 	m.report.Returned += n
 	return nil
+}
+
+// refundResumedBuckets gives n returned credits of a replaced limit's lease to the buckets whose
+// checkpoint may have deducted them.
+func (m *model) refundResumedBuckets(g *lease, n int64) {
+	for _, l := range m.inForce {
+		k, isBucket := l.kind.(*bucketLimit)
+		if !isBucket || !k.resumed || l.budget != g.limit.budget || l.metric != g.limit.metric {
+			continue
+		}
+		for key, b := range k.buckets {
+			if key == g.key || !l.byName {
+				refund := min(n, b.refundable)
+				b.refundable -= refund
+				b.tokens = b.tokens.plus(product(refund, l.pace()))
+			}
+		}
+	}
 }
 
 // mayReturn is WindowLease!MayReturn. The log knows the leases that a session may return, and no
