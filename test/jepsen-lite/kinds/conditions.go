@@ -14,6 +14,9 @@ import (
 // farAway is so many revisions on that no entry comes to one of them.
 const farAway = 1000
 
+// pacedVersion is the first cluster version with paced token buckets.
+const pacedVersion = 8
+
 // conflicts tries to change the budget on a condition that does not hold.
 func (l *log) conflicts() {
 	b := l.b
@@ -32,8 +35,9 @@ func (l *log) conflicts() {
 			Amount: m.Amount, Expect: expect}}
 	}
 	res := l.do(l.wait(), c)
-	// An earlier cluster version may reject the larger amount before it compares the revisions.
-	unsupported := res.Code == fsm.CodeVersion && l.s.Version() < fsm.LatestVersion
+	// The larger amount may need pacing, and the version is checked before the revision.
+	unsupported := res.Code == fsm.CodeVersion && c.PutBudget != nil && b.Paced() &&
+		l.s.Version() < pacedVersion
 	if res.Code != fsm.CodeConflict && !unsupported && l.broken == nil {
 		l.broken = fmt.Errorf("invariant Conflict is broken: entry %d: revision %d was expected, "+
 			"which nobody has: %+v", l.index, expect, res)
