@@ -50,16 +50,25 @@ func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
 		if l.Metric == money.Metric {
 			used = money.Format(int64(first.Used)) + " is"
 		}
-		lines = append(lines, fmt.Sprintf("budget %s: %s may deny all requests for up to %s: %s "+
+		lines = append(lines, fmt.Sprintf("budget %s: %s may deny all requests %s: %s "+
 			"leased under the previous limit; reachable limiters return their unused credits "+
 			"immediately", s.Desired.Name, limitname.Title(l, s.stored().Limits),
-			timetext.Format(first.EndsIn.Round(time.Second)), used))
+			denialDuration(first), used))
 	}
 	return lines
 }
 
+// denialDuration says for how long a new limit counts the usage of the one that it replaces.
+func denialDuration(old *admin.LimitUsage) string {
+	text := "for up to one new period after the old leases end"
+	if old.Limit.Kind != budget.KindWindow || old.Limit.FirstHit {
+		return text // their leases can outlast EndsIn
+	}
+	return text + " (within " + timetext.Format(old.EndsIn.Round(time.Second)) + ")"
+}
+
 // predecessor returns the limit that l replaces, or of several the one whose leases expire first.
-// It returns nil if they expire within maxSilentDenial.
+// It returns nil if neither those leases nor the period of l last longer than maxSilentDenial.
 func (s Step) predecessor(l budget.Limit, usage []admin.LimitUsage) (first *admin.LimitUsage) {
 	for i := range usage {
 		u := &usage[i]
@@ -68,7 +77,7 @@ func (s Step) predecessor(l budget.Limit, usage []admin.LimitUsage) (first *admi
 			first = u
 		}
 	}
-	if first == nil || first.EndsIn <= maxSilentDenial {
+	if first == nil || max(first.EndsIn, l.Per) <= maxSilentDenial {
 		return nil
 	}
 	return first
@@ -101,9 +110,8 @@ func (p *Plan) describeKeyDenials(ctx context.Context, r *reader, s *Step) {
 		}
 		if keys.total > 0 {
 			p.DenialWarnings = append(p.DenialWarnings, fmt.Sprintf("budget %s: %s may deny all "+
-				"requests of keys for up to %s, because of their usage under the previous limit: %s",
-				s.Desired.Name, limitname.Title(l, s.stored().Limits),
-				timetext.Format(old.EndsIn.Round(time.Second)), &keys))
+				"requests of keys %s, because of their usage under the previous limit: %s",
+				s.Desired.Name, limitname.Title(l, s.stored().Limits), denialDuration(old), &keys))
 		}
 	}
 }

@@ -21,6 +21,30 @@ func TestDenialWarningShowsDollars(t *testing.T) {
 	}
 }
 
+// The warning gave only the rest of the old limit's window or slot, and was missing if that was
+// short, although the new limit counts the usage for its own period.
+func TestDenialWarningCoversTheNewPeriod(t *testing.T) {
+	for _, c := range []struct {
+		kind budget.Kind
+		per  time.Duration
+		want string
+	}{
+		{budget.KindSliding, time.Hour, "one new period after the old leases end: "},
+		{budget.KindWindow, time.Hour, "one new period after the old leases end (within 20s): "},
+		{budget.KindWindow, time.Minute, ""},
+	} {
+		old := budget.Limit{Metric: "m", Kind: c.kind, Amount: 8, Per: 5 * time.Minute}
+		var s Step
+		s.current.Limits = []budget.Limit{old}
+		s.Desired.Limits = []budget.Limit{{Metric: "m", Amount: 5, Per: c.per}}
+		usage := []admin.LimitUsage{{Limit: old, Used: 6, EndsIn: 20 * time.Second}}
+		got := strings.Join(s.denialWarnings(usage), "; ")
+		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%s replaced by a window of %s: got %q, want %q", c.kind, c.per, got, c.want)
+		}
+	}
+}
+
 func TestAChangeOfRegionalLimitsIsAnnouncedAsLate(t *testing.T) {
 	var s Step
 	s.current.Limits = []budget.Limit{{Metric: "m", Kind: "bucket", Amount: 50, Per: time.Second}}
