@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -205,6 +206,10 @@ func (r *restorer) begin(ctx context.Context) error {
 	before, err := r.client.Recovery(ctx)
 	if err == nil && before.Backup == "" && before.usedFor > 0 && !r.options.Force {
 		err = r.refuseInUse(ctx, before.usedFor)
+		if errors.Is(err, ErrNotNew) && r.backup.Cluster != "" &&
+			r.backup.Cluster == status.GetClusterId() { // Force would not help
+			err = &rpc.Refusal{Err: ErrNotNew, Message: "the backup was taken from this cluster"}
+		}
 	}
 	if err == nil {
 		err = r.beginStaged(ctx)

@@ -13,6 +13,21 @@ import (
 	"github.com/leased-io/leased/internal/testing/testcluster"
 )
 
+// The refusal advised --force, which cannot restore a backup into its own cluster.
+func TestRestoreIntoItsOwnClusterDoesNotAdviseForce(t *testing.T) {
+	clitest.InCluster(t, func(t *testing.T, _ *testcluster.Cluster) {
+		file := filepath.Join(t.TempDir(), "cluster.json")
+		leased(t, "", "budget", "apply", "-f", budgetsFile).WantOut(t, ".*")
+		leased(t, "", "cluster", "backup", file).WantOut(t, ".*")
+		leased(t, "budgets: [{name: later, limits: [{metric: m, amount: 1, per: 1s}]}]",
+			"budget", "apply", "-f", "-").WantOut(t, ".*")
+		leased(t, "", "cluster", "restore", file).WantError(t, cli.ExitUsage,
+			`nothing was restored: .*taken from this cluster; .* empty data directories`)
+		leased(t, "", "cluster", "restore", file, "--force").WantError(t, cli.ExitUsage,
+			`nothing was restored: .* empty data directories`)
+	})
+}
+
 // TestBackupAndRestoreCommands checks the output and the errors of a backup and a restore.
 func TestBackupAndRestoreCommands(t *testing.T) {
 	clitest.InCluster(t, testBackupAndRestoreCommands)
