@@ -71,8 +71,8 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 	if s.Delete {
 		add(&p.OverrideWarnings, e.ended.total, "overrides end with the budget: %s", &e.ended)
 	} else {
-		add(&p.OverrideWarnings, e.ended.total, "overrides end with the limits that are replaced: %s; "+
-			"set them again with 'leased budget set-limit'"+ambiguityCaveat(next), &e.ended)
+		add(&p.OverrideWarnings, e.ended.total, "overrides end with the limits that are removed or "+
+			"replaced: %s; set them again with 'leased budget set-limit'"+ambiguityCaveat(next), &e.ended)
 	}
 	if !s.Desired.Keyed { // also if the budget is deleted
 		add(&p.OverrideWarnings, counts.Keys, "the settings of %s end",
