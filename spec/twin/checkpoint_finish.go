@@ -92,7 +92,7 @@ func (l *bucketLimit) resumeBuckets() {
 		if extra > 0 {
 			l.allowExtra(key, extra, max(b.out.last(), l.offsets[key].last()))
 		}
-		b.refundable = l.maxInherited(key) - l.inherited(key)
+		b.refundable = l.surplusCharge(key)
 	}
 }
 

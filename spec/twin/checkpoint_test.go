@@ -13,7 +13,7 @@ import (
 const replacedBucket = `{"kind":"header","at":1,"version":1,"run":"r","recorder":"n1",
 	"role":"node","clock":"virtual","segment":2}
 {"kind":"checkpoint","at":1,"version":9,"index":7,"term":1,"epoch":1,"t":2000,"hash":"07",
-	"limit":3,"session":1,"lease":1}
+	"limit":3,"session":1,"lease":2}
 {"kind":"limit","at":1,"t":1000,"ok":true,"budget":"b","metric":"m","per":60000000000,"limit":1,
 	"amount":3,"until":60000000000,"from":2,"expires":60000000000}
 {"kind":"limit","at":1,"t":1000,"ok":true,"budget":"b","metric":"m","per":180000000000,
@@ -32,15 +32,27 @@ const replacedBucket = `{"kind":"header","at":1,"version":1,"run":"r","recorder"
 // TestResumedBucketGainsOnlyWhatIsReturned: the bucket may grant its token and the credits that
 // are returned to the replaced bucket, but no more.
 func TestResumedBucketGainsOnlyWhatIsReturned(t *testing.T) {
+	t.Run("idle window", func(t *testing.T) { checkResumedBucket(t, replacedBucket) })
+	t.Run("leased window", func(t *testing.T) {
+		const account = `{"kind":"account"`
+		const lease = `{"kind":"lease","at":1,"limit":1,"amount":3,"until":60000000000,"session":1,
+	"lease":2}
+{"kind":"account","at":1,"limit":1,"amount":3}
+`
+		checkResumedBucket(t, strings.Replace(replacedBucket, account, lease+account, 1))
+	})
+}
+
+func checkResumedBucket(t *testing.T, checkpoint string) {
 	for returned := range 4 {
 		for granted, want := range map[int]Verdict{1 + returned: Unknown, 2 + returned: Invalid} {
-			text := strings.ReplaceAll(replacedBucket, "\n\t", "")
+			text := strings.ReplaceAll(checkpoint, "\n\t", "")
 			if returned > 0 {
 				text += fmt.Sprintf(`{"kind":"return","at":2,"ok":true,"limit":2,"amount":%d,`+
 					`"session":1,"lease":1}`+"\n", returned)
 			}
 			text += fmt.Sprintf(`{"kind":"grant","at":2,"limit":3,"amount":%d,"session":1,"seq":2,`+
-				`"lease":2,"ttl":29999998000}`+"\n", granted)
+				`"lease":3,"ttl":29999998000}`+"\n", granted)
 			file := filepath.Join(t.TempDir(), "n1.jsonl")
 			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 				t.Fatal(err)

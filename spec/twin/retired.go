@@ -259,9 +259,10 @@ func (l *limit) inherited(key string) (sum int64) {
 	return sum
 }
 
-// maxInherited returns an upper bound of the outstanding charges of earlier limits that the nodes
-// deduct from key's account.
-func (l *limit) maxInherited(key string) (sum int64) {
+// surplusCharge returns how much more than inherited the nodes may deduct from key's account for
+// the outstanding leases of earlier limits.
+func (l *limit) surplusCharge(key string) int64 {
+	sum := -l.inherited(key)
 	for _, g := range l.before {
 		for _, r := range g.limits {
 			sum += r.chargedAfter(l, key, l.counts())

@@ -62,8 +62,7 @@ func (m *model) takeBack(g *lease, n int64) *Violation {
 	}
 	if r := l.retired; r != nil {
 		m.touchHeirs()
-		r.charge(g.key, g.ends, -n)
-		m.refundResumedBuckets(g, n)
+		m.refundRetired(r, g, n)
 	}
 	if g.folded && g.slots == nil {
 		g.foldedCharges().add(g.ends, -n)
@@ -80,21 +79,30 @@ func (m *model) takeBack(g *lease, n int64) *Violation {
 	return nil
 }
 
-// refundResumedBuckets gives n returned credits of a replaced limit's lease to the buckets whose
-// checkpoint may have deducted them.
-func (m *model) refundResumedBuckets(g *lease, n int64) {
+// refundRetired lowers the charge of a retired limit's lease by n. What that takes off the model's
+// minimum is available at once. A bucket from a checkpoint gets the rest back as tokens.
+func (m *model) refundRetired(r *retired, g *lease, n int64) {
+	type account struct {
+		limit   *bucketLimit
+		key     string
+		surplus int64
+	}
+	var accounts []account
 	for _, l := range m.inForce {
-		k, isBucket := l.kind.(*bucketLimit)
-		if !isBucket || !k.resumed || l.budget != g.limit.budget || l.metric != g.limit.metric {
-			continue
-		}
-		for key, b := range k.buckets {
-			if key == g.key || !l.byName {
-				refund := min(n, b.refundable)
-				b.refundable -= refund
-				b.tokens = b.tokens.plus(product(refund, l.pace()))
+		if k, isBucket := l.kind.(*bucketLimit); isBucket && k.resumed && len(l.before) > 0 {
+			for key, b := range k.buckets {
+				if b.refundable > 0 {
+					accounts = append(accounts, account{k, key, l.surplusCharge(key)})
+				}
 			}
 		}
+	}
+	r.charge(g.key, g.ends, -n)
+	for _, a := range accounts {
+		b := a.limit.buckets[a.key]
+		refund := min(a.surplus-a.limit.surplusCharge(a.key), b.refundable)
+		b.refundable -= refund
+		b.tokens = b.tokens.plus(product(refund, a.limit.pace()))
 	}
 }
 
