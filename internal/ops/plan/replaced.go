@@ -53,22 +53,38 @@ func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
 		lines = append(lines, fmt.Sprintf("budget %s: %s may deny all requests %s: %s "+
 			"leased under the previous limit; reachable limiters return their unused credits "+
 			"immediately", s.Desired.Name, limitname.Title(l, s.stored().Limits),
-			denialDuration(first), used))
+			denialDuration(l, first), used))
 	}
 	return lines
 }
 
-// denialDuration says for how long a new limit counts the usage of the one that it replaces.
-func denialDuration(old *admin.LimitUsage) string {
-	text := "for up to one new period after the old leases end"
-	if old.Limit.Kind != budget.KindWindow || old.Limit.FirstHit {
-		return text // their leases can outlast EndsIn
+// denialDuration says for how long l may deny requests for the usage of the limit that it replaces.
+func denialDuration(l budget.Limit, old *admin.LimitUsage) string {
+	text := "until the old leases end"
+	if old.Limit.Kind == budget.KindWindow && !old.Limit.FirstHit { // others can outlast EndsIn
+		text += " (within " + timetext.Format(old.EndsIn.Round(time.Second)) + ")"
 	}
-	return text + " (within " + timetext.Format(old.EndsIn.Round(time.Second)) + ")"
+	if d := recoveryTime(l).Round(time.Second); d > 0 {
+		text += ", and for up to " + timetext.Format(d) + " more"
+	}
+	return text
+}
+
+// recoveryTime returns how long an exhausted account of l may stay empty after its leases end.
+func recoveryTime(l budget.Limit) time.Duration {
+	switch {
+	case l.Concurrent() || l.Blocked: // a block has its own warning
+		return 0
+	case l.Refills():
+		return l.RefillTime(1)
+	case l.Kind == budget.KindSliding:
+		return l.Per + l.Span()
+	}
+	return l.Per
 }
 
 // predecessor returns the limit that l replaces, or of several the one whose leases expire first.
-// It returns nil if neither those leases nor the period of l last longer than maxSilentDenial.
+// It returns nil if neither those leases nor the recovery of l take longer than maxSilentDenial.
 func (s Step) predecessor(l budget.Limit, usage []admin.LimitUsage) (first *admin.LimitUsage) {
 	for i := range usage {
 		u := &usage[i]
@@ -77,7 +93,7 @@ func (s Step) predecessor(l budget.Limit, usage []admin.LimitUsage) (first *admi
 			first = u
 		}
 	}
-	if first == nil || max(first.EndsIn, l.Per) <= maxSilentDenial {
+	if first == nil || max(first.EndsIn, recoveryTime(l)) <= maxSilentDenial {
 		return nil
 	}
 	return first
@@ -111,7 +127,7 @@ func (p *Plan) describeKeyDenials(ctx context.Context, r *reader, s *Step) {
 		if keys.total > 0 {
 			p.DenialWarnings = append(p.DenialWarnings, fmt.Sprintf("budget %s: %s may deny all "+
 				"requests of keys %s, because of their usage under the previous limit: %s",
-				s.Desired.Name, limitname.Title(l, s.stored().Limits), denialDuration(old), &keys))
+				s.Desired.Name, limitname.Title(l, s.stored().Limits), denialDuration(l, old), &keys))
 		}
 	}
 }

@@ -24,23 +24,23 @@ func TestDenialWarningShowsDollars(t *testing.T) {
 // The warning gave only the rest of the old limit's window or slot, and was missing if that was
 // short, although the new limit counts the usage for its own period.
 func TestDenialWarningCoversTheNewPeriod(t *testing.T) {
-	for _, c := range []struct {
-		kind budget.Kind
-		per  time.Duration
-		want string
-	}{
-		{budget.KindSliding, time.Hour, "one new period after the old leases end: "},
-		{budget.KindWindow, time.Hour, "one new period after the old leases end (within 20s): "},
-		{budget.KindWindow, time.Minute, ""},
+	limited := func(text string) budget.Budget {
+		return parsed(t, "budgets: [{name: b, limits: [{metric: m, "+text+"}]}]").Budgets[0].Canonical()
+	}
+	for _, c := range []struct{ oldKind, next, want string }{
+		{"sliding", "amount: 5, per: 1h", "until the old leases end, and for up to 1h more"},
+		{"window", "amount: 5, per: 1h", "end (within 20s), and for up to 1h more"},
+		{"window", "amount: 5, per: 1h, kind: sliding", "up to 1h 6m more"},
+		{"window", "amount: 5, per: 1h, kind: bucket", "up to 12m"},
+		{"window", "amount: 3600, per: 1h, kind: bucket, burst: 5", ""},
+		{"window", "amount: 5, per: 5m, kind: slots", ""},
+		{"window", "amount: 5, per: 1m", ""},
 	} {
-		old := budget.Limit{Metric: "m", Kind: c.kind, Amount: 8, Per: 5 * time.Minute}
-		var s Step
-		s.current.Limits = []budget.Limit{old}
-		s.Desired.Limits = []budget.Limit{{Metric: "m", Amount: 5, Per: c.per}}
-		usage := []admin.LimitUsage{{Limit: old, Used: 6, EndsIn: 20 * time.Second}}
+		s := Step{current: limited("amount: 8, per: 5m, kind: " + c.oldKind), Desired: limited(c.next)}
+		usage := []admin.LimitUsage{{Limit: s.current.Limits[0], Used: 6, EndsIn: 20 * time.Second}}
 		got := strings.Join(s.denialWarnings(usage), "; ")
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
-			t.Errorf("%s replaced by a window of %s: got %q, want %q", c.kind, c.per, got, c.want)
+			t.Errorf("%s replaced by {%s}: got %q, want %q", c.oldKind, c.next, got, c.want)
 		}
 	}
 }
