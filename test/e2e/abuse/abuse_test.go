@@ -58,7 +58,7 @@ func TestAbuse(t *testing.T) {
 		t.Run(p.name, func(t *testing.T) {
 			c := startCluster(t, p.on)
 			good := startGood(t, c, machine, p.on == shared)
-			good.measure(warmUp(p.on))
+			good.measure(warmUp)
 			small, worked := c.memory(), c.processorTime()
 			abused := side{good, c.startProgram(t, p.name)}
 			atATime := 1
@@ -97,18 +97,12 @@ func TestAbuse(t *testing.T) {
 	t.Logf("each for %s:\n%s", *duration, table.String())
 }
 
-// warmUp returns how long a cluster serves before a program misbehaves. Fair sharing estimates a
-// tenant's demand from the previous window. The tenant starts in mid-window, so its second window
-// is the first that shows its full demand.
-func warmUp(on setting) time.Duration {
-	if on == shared {
-		return 2*window + time.Second
-	}
-	return window + time.Second
-}
-
-// turn is how long a side is measured at a time.
-const turn = time.Second
+const (
+	// warmUp is how long a cluster serves before anybody misbehaves: for more than a window.
+	warmUp = 6 * time.Second
+	// turn is how long a side is measured at a time.
+	turn = time.Second
+)
 
 // side is a program that does not misbehave, and one that runs beside it.
 type side struct {

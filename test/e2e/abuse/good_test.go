@@ -18,8 +18,6 @@ const (
 	rate = 200
 	// patience is how long it waits for an answer.
 	patience = time.Second
-	// window is the period of every limit.
-	window = 5 * time.Second
 	// Each of its admissions asks the coordinator. A half of the shared budget is more than it needs.
 	goodBudget, sharedBudget = "good", "shared"
 	// keyedBudget is nobody's but that of a program that makes up keys.
@@ -38,10 +36,11 @@ func startGood(t *testing.T, c *cluster, machine *standstills, shared bool) *goo
 	by := c.Client()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
+	per := 5 * time.Second
 	all := []budget.Budget{
-		{Name: goodBudget, Limits: []budget.Limit{{Metric: "requests", Amount: 1e9, Per: window}}},
+		{Name: goodBudget, Limits: []budget.Limit{{Metric: "requests", Amount: 1e9, Per: per}}},
 		{Name: sharedBudget, Sharing: &budget.Sharing{By: "client"}, Limits: []budget.Limit{
-			{Metric: "requests", Amount: budget.Credits(2.5 * rate * window.Seconds()), Per: window}}},
+			{Metric: "requests", Amount: budget.Credits(2.5 * rate * per.Seconds()), Per: per}}},
 	}
 	all = append(all, budget.Budget{Name: keyedBudget, Keyed: true, Limits: all[0].Limits})
 	for _, b := range all {
