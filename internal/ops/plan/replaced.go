@@ -35,10 +35,11 @@ func (s Step) replacements() (limits []budget.Limit) {
 }
 
 // denialWarnings names the limits that may deny all requests for a long time, given the usage of
-// the old limits. See describeKeyDenials for a keyed budget.
+// the old limits. See describeKeyDenials for a keyed budget, and describeTemplate for one that
+// becomes keyed.
 func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
 	lines = s.blockWarnings()
-	if s.current.Keyed {
+	if s.current.Keyed || s.Desired.Keyed {
 		return lines
 	}
 	for _, l := range s.replacements() {

@@ -42,6 +42,10 @@ func TestDenialWarningCoversTheNewPeriod(t *testing.T) {
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s replaced by {%s}: got %q, want %q", c.oldKind, c.next, got, c.want)
 		}
+		s.Desired.Keyed = true // its keys start with empty accounts
+		if got := s.denialWarnings(usage); got != nil {
+			t.Errorf("%s replaced by a keyed {%s}: got %q, want no warning", c.oldKind, c.next, got)
+		}
 	}
 }
 
