@@ -17,6 +17,14 @@ import (
 	"testing"
 )
 
+const (
+	// A cell that misses a target may be this much worse than its published result.
+	servedTolerance, commandsTolerance = 0.01, 1.05
+	// preciseRounds makes the standard error of served a quarter of servedTolerance. In one round,
+	// goroutine order gives the noisiest cell a standard deviation of that whole tolerance.
+	preciseRounds = 16
+)
+
 // TestEfficiency is the sweep of "make efficiency". It runs one cell per CPU at a time.
 func TestEfficiency(t *testing.T) {
 	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("SEEDS"), "5"))
@@ -37,8 +45,12 @@ func TestEfficiency(t *testing.T) {
 		workers.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(cells)); i = next.Add(1) - 1 {
 				t.Run(cells[i].line, func(t *testing.T) {
-					results[i] = measure(t, cells[i], seeds)
-					fmt.Println(results[i])
+					r := measure(t, cells[i], seeds, 1)
+					if r.needsPrecision(known, write) {
+						r = measure(t, cells[i], seeds, preciseRounds)
+					}
+					results[i] = r
+					fmt.Println(r)
 				})
 			}
 		})
@@ -81,16 +93,27 @@ func selectCells(t *testing.T, cells []cell) []cell {
 	return cells
 }
 
-// reportMisses counts the cells that miss a target. It fails for a miss that is new or worse than
-// the published result. Goroutine order varies the figures, so commands may exceed that by 5 %.
+// regressed reports whether the result is a miss that is new, or worse than the known one.
+func (r result) regressed(known []result) bool {
+	return r.misses() != "" && !slices.ContainsFunc(known, func(k result) bool {
+		return k.line == r.line && (k.missesServed() || !r.missesServed()) &&
+			r.served >= k.served-servedTolerance && r.commands <= commandsTolerance*k.commands
+	})
+}
+
+// needsPrecision reports whether one round is too noisy to judge or publish a known miss. It is
+// never true for a new miss, so that a regression of all cells does not multiply the sweep's time.
+func (r result) needsPrecision(known []result, write bool) bool {
+	missed := func(k result) bool { return k.line == r.line && k.misses() != "" }
+	return slices.ContainsFunc(known, missed) && (write || r.regressed(known))
+}
+
+// reportMisses counts the cells that miss a target, and fails if one has regressed.
 func reportMisses(t *testing.T, results []result) {
 	known, _ := published()
 	var worse []string
 	for _, r := range results {
-		if r.misses() != "" && !slices.ContainsFunc(known, func(k result) bool {
-			return k.line == r.line && (k.missesServed() || !r.missesServed()) &&
-				r.served >= k.served-0.01 && r.commands <= 1.05*k.commands
-		}) {
+		if r.regressed(known) {
 			worse = append(worse,
 				fmt.Sprintf("%s: %s (%.3f, %.3f)", r.line, r.misses(), r.served, r.commands))
 		}
@@ -100,5 +123,32 @@ func reportMisses(t *testing.T, results []result) {
 	if len(worse) > 0 {
 		t.Errorf("%s does not list these misses, or lists better figures:\n%s", resultsFile,
 			strings.Join(worse, "\n"))
+	}
+}
+
+// TestOnlyKnownMissesGetMoreRounds: one round of a noisy cell failed a fifth of the sweeps.
+func TestOnlyKnownMissesGetMoreRounds(t *testing.T) {
+	c := must(parseCell("sliding 10/1s 20 0.5 Allow rtt=30ms"))
+	of := func(served, commands float64) result {
+		return result{c, figures{served: served, commands: commands}, nil}
+	}
+	miss, hit := of(0.54, 2.6), of(0.54, 1)
+	for name, test := range map[string]struct {
+		known, got                result
+		write, regressed, precise bool
+	}{
+		"within the tolerance": {known: miss, got: of(0.535, 2.7)},
+		"serves less":          {known: miss, got: of(0.525, 2.6), regressed: true, precise: true},
+		"more commands":        {known: miss, got: of(0.54, 2.8), regressed: true, precise: true},
+		"new miss":             {known: hit, got: miss, regressed: true},
+		"publish a miss":       {known: miss, got: miss, write: true, precise: true},
+		"publish a hit":        {known: hit, got: hit, write: true},
+	} {
+		known := []result{test.known}
+		regressed, precise := test.got.regressed(known), test.got.needsPrecision(known, test.write)
+		if regressed != test.regressed || precise != test.precise {
+			t.Errorf("%s: regressed is %t and needsPrecision %t, want %t and %t", name,
+				regressed, precise, test.regressed, test.precise)
+		}
 	}
 }

@@ -39,12 +39,12 @@ func runVirtual(t *testing.T, c cell) (f figures) {
 	return f
 }
 
-// measure returns the mean of a cell's runs with consecutive seeds.
-func measure(t *testing.T, c cell, seeds int) result {
+// measure returns the mean of a cell's runs with consecutive seeds, each run rounds times.
+func measure(t *testing.T, c cell, seeds, rounds int) result {
 	var runs []figures
-	for i := range seeds {
+	for i := range seeds * rounds {
 		run := c
-		run.seed += i
+		run.seed += i % seeds
 		runs = append(runs, runVirtual(t, run))
 	}
 	return result{c, mean(runs), c.baseline()}
@@ -134,7 +134,7 @@ func TestSample(t *testing.T) {
 		"sliding 300/15s 4 0.7 Decide regional=1 restart=8s run=2m retry=2s seed=3",
 	} {
 		t.Run(line, func(t *testing.T) {
-			if r := measure(t, must(parseCell(line)), 1); r.misses() != "" {
+			if r := measure(t, must(parseCell(line)), 1, 1); r.misses() != "" {
 				t.Error(r)
 			}
 		})
