@@ -13,6 +13,7 @@ import (
 	"github.com/leased-io/leased/internal/base/timetext"
 	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/internal/cluster/limitname"
+	"github.com/leased-io/leased/internal/limiter/cost"
 )
 
 // A limit that replaces another grants only what the old limit's leases leave. That may be nothing
@@ -62,22 +63,46 @@ func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
 // denialDuration says for how long l may deny requests for the usage of the limit that it replaces.
 func denialDuration(l budget.Limit, old *admin.LimitUsage) string {
 	text := "until the old leases end"
-	if old.Limit.Kind == budget.KindWindow && !old.Limit.FirstHit { // others can outlast EndsIn
+	if leasesEndWithWindow(old.Limit) {
 		text += " (within " + timetext.Format(old.EndsIn.Round(time.Second)) + ")"
 	}
 	if d := recoveryTime(l).Round(time.Second); d > 0 {
-		text += ", and for up to " + timetext.Format(d) + " more"
+		text += ", and for up to " + formatRecovery(l, d) + " more"
 	}
 	return text
 }
 
-// recoveryTime returns how long an exhausted account of l may stay empty after its leases end.
+// formatRecovery formats d, or names l's calendar period, whose length varies.
+func formatRecovery(l budget.Limit, d time.Duration) string {
+	if l.Align != "" {
+		return "one " + string(l.Align)
+	}
+	return timetext.Format(d)
+}
+
+// leasesEndWithWindow reports whether no lease of l outlasts its LimitUsage.EndsIn.
+func leasesEndWithWindow(l budget.Limit) bool { return l.Kind == budget.KindWindow && !l.FirstHit }
+
+// leasesEndSoon reports whether the leases of a replaced limit end within maxSilentDenial.
+func leasesEndSoon(old *admin.LimitUsage) bool {
+	switch {
+	case old.Limit.Concurrent(): // a slot is held for as long as its job runs
+		return false
+	case leasesEndWithWindow(old.Limit):
+		return old.EndsIn <= maxSilentDenial
+	}
+	return max(old.EndsIn, old.Limit.Per) <= maxSilentDenial
+}
+
+// recoveryTime returns how long an exhausted account of l may deny requests after its leases end.
 func recoveryTime(l budget.Limit) time.Duration {
 	switch {
 	case l.Concurrent() || l.Blocked: // a block has its own warning
 		return 0
-	case l.Refills():
+	case l.Refills() && l.Metric == cost.Requests:
 		return l.RefillTime(1)
+	case l.Refills(): // one request can cost many tokens or microdollars
+		return l.RefillTime(l.Capacity())
 	case l.Kind == budget.KindSliding:
 		return l.Per + l.Span()
 	}
@@ -94,7 +119,7 @@ func (s Step) predecessor(l budget.Limit, usage []admin.LimitUsage) (first *admi
 			first = u
 		}
 	}
-	if first == nil || max(first.EndsIn, recoveryTime(l)) <= maxSilentDenial {
+	if first == nil || leasesEndSoon(first) && recoveryTime(l) <= maxSilentDenial {
 		return nil
 	}
 	return first
@@ -141,9 +166,11 @@ func (s Step) firstHitNotes() (lines []string) {
 		isKept := s.current.SameKeys(next) && slices.ContainsFunc(next.Limits, old.Same)
 		i := slices.IndexFunc(replacements, func(l budget.Limit) bool { return l.Metric == old.Metric })
 		if old.FirstHit && !isKept && i >= 0 && s.current.Keyed == next.Keyed {
+			l := replacements[i]
+			counted := formatRecovery(l, max(l.Per, recoveryTime(l)).Round(time.Second))
 			lines = append(lines, fmt.Sprintf("budget %s: usage of %s keeps counting until its "+
 				"first-hit window ends, and for up to %s more; 'leased key reset' ends a lockout",
-				next.Name, limitname.Title(old, s.current.Limits), budget.FormatPer(replacements[i].Per)))
+				next.Name, limitname.Title(old, s.current.Limits), counted))
 		}
 	}
 	return lines

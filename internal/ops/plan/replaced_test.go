@@ -24,18 +24,23 @@ func TestDenialWarningShowsDollars(t *testing.T) {
 // The warning gave only the rest of the old limit's window or slot, and was missing if that was
 // short, although the new limit counts the usage for its own period.
 func TestDenialWarningCoversTheNewPeriod(t *testing.T) {
-	limited := func(text string) budget.Budget {
-		return parsed(t, "budgets: [{name: b, limits: [{metric: m, "+text+"}]}]").Budgets[0].Canonical()
-	}
-	for _, c := range []struct{ oldKind, next, want string }{
-		{"sliding", "amount: 5, per: 1h", "until the old leases end, and for up to 1h more"},
-		{"window", "amount: 5, per: 1h", "end (within 20s), and for up to 1h more"},
-		{"window", "amount: 5, per: 1h, kind: sliding", "up to 1h 6m more"},
-		{"window", "amount: 5, per: 1h, kind: bucket", "up to 12m"},
-		{"window", "amount: 3600, per: 1h, kind: bucket, burst: 5", ""},
-		{"window", "amount: 5, per: 5m, kind: slots", ""},
-		{"window", "amount: 5, per: 1m", ""},
+	for _, c := range []struct{ metric, oldKind, next, want string }{
+		{"requests", "sliding", "amount: 5, per: 1h", "the old leases end, and for up to 1h more"},
+		{"requests", "window", "amount: 5, per: 1h", "end (within 20s), and for up to 1h more"},
+		{"requests", "window", "amount: 5, align: month", "up to one month more"},
+		{"requests", "window", "amount: 5, per: 1h, kind: sliding", "up to 1h 6m more"},
+		{"requests", "window", "amount: 5, per: 1h, kind: bucket", "up to 12m"},
+		{"requests", "window", "amount: 100, per: 1h, kind: bucket, burst: 5", ""},
+		{"tokens", "window", "amount: 100, per: 1h, kind: bucket, burst: 5", "up to 3m"},
+		{"requests", "window", "amount: 5, per: 5m, kind: slots", ""},
+		{"requests", "slots", "amount: 5, per: 30s, kind: slots", "until the old leases end: "},
+		{"requests", "bucket", "amount: 5, per: 1m", "until the old leases end, and for up to 1m"},
+		{"requests", "window", "amount: 5, per: 1m", ""},
 	} {
+		limited := func(text string) budget.Budget {
+			file := parsed(t, "budgets: [{name: b, limits: [{metric: "+c.metric+", "+text+"}]}]")
+			return file.Budgets[0].Canonical()
+		}
 		s := Step{current: limited("amount: 8, per: 5m, kind: " + c.oldKind), Desired: limited(c.next)}
 		usage := []admin.LimitUsage{{Limit: s.current.Limits[0], Used: 6, EndsIn: 20 * time.Second}}
 		got := strings.Join(s.denialWarnings(usage), "; ")
