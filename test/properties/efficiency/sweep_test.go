@@ -101,11 +101,11 @@ func (r result) regressed(known []result) bool {
 	})
 }
 
-// needsPrecision reports whether one round is too noisy to judge or publish a known miss. It is
-// never true for a new miss, so that a regression of all cells does not multiply the sweep's time.
+// needsPrecision reports whether one round is too noisy to publish a miss, or to judge a cell that
+// is recorded as one. A regression of all other cells does not multiply the sweep's time.
 func (r result) needsPrecision(known []result, write bool) bool {
 	missed := func(k result) bool { return k.line == r.line && k.misses() != "" }
-	return slices.ContainsFunc(known, missed) && (write || r.regressed(known))
+	return write && r.misses() != "" || slices.ContainsFunc(known, missed) && r.regressed(known)
 }
 
 // reportMisses counts the cells that miss a target, and fails if one has regressed.
@@ -126,8 +126,8 @@ func reportMisses(t *testing.T, results []result) {
 	}
 }
 
-// TestOnlyKnownMissesGetMoreRounds: one round of a noisy cell failed a fifth of the sweeps.
-func TestOnlyKnownMissesGetMoreRounds(t *testing.T) {
+// TestWhichCellsGetMoreRounds: with one round, a noisy cell failed 5 of 30 sweeps.
+func TestWhichCellsGetMoreRounds(t *testing.T) {
 	c := must(parseCell("sliding 10/1s 20 0.5 Allow rtt=30ms"))
 	of := func(served, commands float64) result {
 		return result{c, figures{served: served, commands: commands}, nil}
@@ -142,6 +142,7 @@ func TestOnlyKnownMissesGetMoreRounds(t *testing.T) {
 		"more commands":        {known: miss, got: of(0.54, 2.8), regressed: true, precise: true},
 		"new miss":             {known: hit, got: miss, regressed: true},
 		"publish a miss":       {known: miss, got: miss, write: true, precise: true},
+		"publish a new miss":   {known: hit, got: miss, write: true, regressed: true, precise: true},
 		"publish a hit":        {known: hit, got: hit, write: true},
 	} {
 		known := []result{test.known}
