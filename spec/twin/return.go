@@ -79,8 +79,10 @@ func (m *model) takeBack(g *lease, n int64) *Violation {
 	return nil
 }
 
-// refundRetired lowers the charge of a retired limit's lease by n. What that takes off the model's
-// minimum is available at once. A bucket from a checkpoint gets the rest back as tokens.
+// refundRetired lowers the charge of a retired limit's lease by n. A decrease of inherited frees
+// credits directly. A bucket from a checkpoint gets the decrease of surplusCharge as tokens. A
+// checkpoint does not say which limits were charged together, so a credit that is returned to
+// several of them may be refunded once for each.
 func (m *model) refundRetired(r *retired, g *lease, n int64) {
 	type account struct {
 		limit   *bucketLimit
