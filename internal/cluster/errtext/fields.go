@@ -72,7 +72,7 @@ var fieldRules = [...]struct{ pattern, text string }{
 	{`\S+: .*~the labels of the key (".*?") only: `, `is not a label of the key $1: use only `},
 	{`\S+: .*~no label, since the budget has no keys`,
 		`is not allowed, because the budget has no keys: omit the label, or give the budget a key; ` +
-			`with sharing, the budget accepts only the label that sharing.by names`},
+			`with sharing, a request may also have the label that sharing.by names`},
 	{`parent: (.*)~the name of a budget that exists, or is in the files`,
 		`$1 is neither in the cluster nor in the files: define it, or correct the name`},
 	{`parent: (.*)~the name of a budget that exists`,

@@ -66,8 +66,11 @@ func denialDuration(l budget.Limit, old *admin.LimitUsage) string {
 	if leasesEndWithWindow(old.Limit) {
 		text += " (within " + timetext.Format(old.EndsIn.Round(time.Second)) + ")"
 	}
-	if d := recoveryTime(l).Round(time.Second); d > 0 {
+	if d := recoveryTime(l); d >= time.Second {
 		text += ", and for up to " + formatRecovery(l, d) + " more"
+		if l.Refills() && l.Metric != cost.Requests {
+			text += ", depending on their cost"
+		}
 	}
 	return text
 }
@@ -77,31 +80,41 @@ func formatRecovery(l budget.Limit, d time.Duration) string {
 	if l.Align != "" {
 		return "one " + string(l.Align)
 	}
+	if d > time.Second {
+		d = d.Round(time.Second)
+	}
 	return timetext.Format(d)
 }
 
 // leasesEndWithWindow reports whether no lease of l outlasts its LimitUsage.EndsIn.
 func leasesEndWithWindow(l budget.Limit) bool { return l.Kind == budget.KindWindow && !l.FirstHit }
 
-// leasesEndSoon reports whether the leases of a replaced limit end within maxSilentDenial.
-func leasesEndSoon(old *admin.LimitUsage) bool {
+// leasesEndSoon reports whether the leases of the limit that l replaces end within maxSilentDenial.
+func leasesEndSoon(l budget.Limit, old *admin.LimitUsage) bool {
 	switch {
-	case old.Limit.Concurrent(): // a slot is held for as long as its job runs
+	case old.Limit.Concurrent() && l.Concurrent(): // a slot is held for as long as its job runs
 		return false
 	case leasesEndWithWindow(old.Limit):
 		return old.EndsIn <= maxSilentDenial
 	}
-	return max(old.EndsIn, old.Limit.Per) <= maxSilentDenial
+	return max(old.EndsIn, old.Limit.MaxTTL()) <= maxSilentDenial
 }
 
-// recoveryTime returns how long an exhausted account of l may deny requests after its leases end.
+// recoveryTime returns how long l may deny requests after the replaced limit's leases end.
 func recoveryTime(l budget.Limit) time.Duration {
 	switch {
 	case l.Concurrent() || l.Blocked: // a block has its own warning
 		return 0
 	case l.Refills() && l.Metric == cost.Requests:
 		return l.RefillTime(1)
-	case l.Refills(): // one request can cost many tokens or microdollars
+	}
+	return countingTime(l) // one request can cost a whole burst of tokens or microdollars
+}
+
+// countingTime returns how long a charge counts against l at most.
+func countingTime(l budget.Limit) time.Duration {
+	switch {
+	case l.Refills():
 		return l.RefillTime(l.Capacity())
 	case l.Kind == budget.KindSliding:
 		return l.Per + l.Span()
@@ -119,7 +132,7 @@ func (s Step) predecessor(l budget.Limit, usage []admin.LimitUsage) (first *admi
 			first = u
 		}
 	}
-	if first == nil || leasesEndSoon(first) && recoveryTime(l) <= maxSilentDenial {
+	if first == nil || leasesEndSoon(l, first) && recoveryTime(l) <= maxSilentDenial {
 		return nil
 	}
 	return first
@@ -167,7 +180,7 @@ func (s Step) firstHitNotes() (lines []string) {
 		i := slices.IndexFunc(replacements, func(l budget.Limit) bool { return l.Metric == old.Metric })
 		if old.FirstHit && !isKept && i >= 0 && s.current.Keyed == next.Keyed {
 			l := replacements[i]
-			counted := formatRecovery(l, max(l.Per, recoveryTime(l)).Round(time.Second))
+			counted := formatRecovery(l, countingTime(l))
 			lines = append(lines, fmt.Sprintf("budget %s: usage of %s keeps counting until its "+
 				"first-hit window ends, and for up to %s more; 'leased key reset' ends a lockout",
 				next.Name, limitname.Title(old, s.current.Limits), counted))

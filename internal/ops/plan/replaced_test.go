@@ -24,32 +24,34 @@ func TestDenialWarningShowsDollars(t *testing.T) {
 // The warning gave only the rest of the old limit's window or slot, and was missing if that was
 // short, although the new limit counts the usage for its own period.
 func TestDenialWarningCoversTheNewPeriod(t *testing.T) {
-	for _, c := range []struct{ metric, oldKind, next, want string }{
-		{"requests", "sliding", "amount: 5, per: 1h", "the old leases end, and for up to 1h more"},
-		{"requests", "window", "amount: 5, per: 1h", "end (within 20s), and for up to 1h more"},
-		{"requests", "window", "amount: 5, align: month", "up to one month more"},
-		{"requests", "window", "amount: 5, per: 1h, kind: sliding", "up to 1h 6m more"},
-		{"requests", "window", "amount: 5, per: 1h, kind: bucket", "up to 12m"},
-		{"requests", "window", "amount: 100, per: 1h, kind: bucket, burst: 5", ""},
-		{"tokens", "window", "amount: 100, per: 1h, kind: bucket, burst: 5", "up to 3m"},
-		{"requests", "window", "amount: 5, per: 5m, kind: slots", ""},
-		{"requests", "slots", "amount: 5, per: 30s, kind: slots", "until the old leases end: "},
-		{"requests", "bucket", "amount: 5, per: 1m", "until the old leases end, and for up to 1m"},
-		{"requests", "window", "amount: 5, per: 1m", ""},
+	for _, c := range []struct{ metric, old, next, want string }{
+		{"requests", "per: 5m, kind: sliding", "amount: 5, per: 1h", "end, and for up to 1h more"},
+		{"requests", "per: 5m", "amount: 5, per: 1h", "end (within 20s), and for up to 1h more"},
+		{"requests", "per: 5m", "amount: 5, align: month", "up to one month more"},
+		{"requests", "per: 5m", "amount: 5, per: 1h, kind: sliding", "up to 1h 6m more"},
+		{"requests", "per: 5m", "amount: 5, per: 1h, kind: bucket", "up to 12m"},
+		{"requests", "per: 5m", "amount: 100, per: 1h, kind: bucket, burst: 5", ""},
+		{"tokens", "per: 5m", "amount: 100, per: 1h, kind: bucket, burst: 5", "3m more, depend"},
+		{"requests", "per: 5m", "amount: 5, per: 5m, kind: slots", ""},
+		{"requests", "per: 20s, kind: slots", "amount: 5, per: 30s, kind: slots", "leases end: "},
+		{"requests", "per: 1m, kind: bucket, burst: 480", "amount: 5, per: 1m", "up to 1m more"},
+		{"requests", "per: 2m, kind: bucket, burst: 2", "amount: 5, per: 1m", ""},
+		{"requests", "per: 5m, first_hit: true", "amount: 5, per: 1m", "up to 1m more"},
+		{"requests", "per: 5m", "amount: 5, per: 1m", ""},
 	} {
 		limited := func(text string) budget.Budget {
 			file := parsed(t, "budgets: [{name: b, limits: [{metric: "+c.metric+", "+text+"}]}]")
 			return file.Budgets[0].Canonical()
 		}
-		s := Step{current: limited("amount: 8, per: 5m, kind: " + c.oldKind), Desired: limited(c.next)}
+		s := Step{current: limited("amount: 8, " + c.old), Desired: limited(c.next)}
 		usage := []admin.LimitUsage{{Limit: s.current.Limits[0], Used: 6, EndsIn: 20 * time.Second}}
 		got := strings.Join(s.denialWarnings(usage), "; ")
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
-			t.Errorf("%s replaced by {%s}: got %q, want %q", c.oldKind, c.next, got, c.want)
+			t.Errorf("{%s} replaced by {%s}: got %q, want %q", c.old, c.next, got, c.want)
 		}
 		s.Desired.Keyed = true // its keys start with empty accounts
 		if got := s.denialWarnings(usage); got != nil {
-			t.Errorf("%s replaced by a keyed {%s}: got %q, want no warning", c.oldKind, c.next, got)
+			t.Errorf("{%s} replaced by a keyed {%s}: got %q, want no warning", c.old, c.next, got)
 		}
 	}
 }
