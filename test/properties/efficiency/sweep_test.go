@@ -104,8 +104,13 @@ func (r result) regressed(known []result) bool {
 // needsPrecision reports whether one round is too noisy to publish a miss, or to judge a cell that
 // is recorded as one. A regression of all other cells does not multiply the sweep's time.
 func (r result) needsPrecision(known []result, write bool) bool {
-	missed := func(k result) bool { return k.line == r.line && k.misses() != "" }
-	return write && r.misses() != "" || slices.ContainsFunc(known, missed) && r.regressed(known)
+	recorded := slices.ContainsFunc(known, func(k result) bool {
+		return k.line == r.line && k.misses() != ""
+	})
+	if write {
+		return recorded || r.misses() != ""
+	}
+	return recorded && r.regressed(known)
 }
 
 // reportMisses counts the cells that miss a target, and fails if one has regressed.
@@ -143,6 +148,7 @@ func TestWhichCellsGetMoreRounds(t *testing.T) {
 		"new miss":             {known: hit, got: miss, regressed: true},
 		"publish a miss":       {known: miss, got: miss, write: true, precise: true},
 		"publish a new miss":   {known: hit, got: miss, write: true, regressed: true, precise: true},
+		"publish a new hit":    {known: miss, got: hit, write: true, precise: true},
 		"publish a hit":        {known: hit, got: hit, write: true},
 	} {
 		known := []result{test.known}
