@@ -39,7 +39,7 @@ func (s Step) replacements() (limits []budget.Limit) {
 // the old limits. See describeKeyDenials for a keyed budget, and describeTemplate for one that
 // becomes keyed.
 func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
-	lines = s.blockWarnings()
+	lines = append(s.blockWarnings(), s.slotWarnings(usage)...)
 	if s.current.Keyed || s.Desired.Keyed {
 		return lines
 	}
@@ -171,15 +171,37 @@ func (p *Plan) describeKeyDenials(ctx context.Context, r *reader, s *Step) {
 	}
 }
 
+// replacementOf returns the first limit that takes the place of old, if there is one.
+func (s Step) replacementOf(old budget.Limit) (_ budget.Limit, ok bool) {
+	next, replacements := s.stored(), s.replacements()
+	isKept := s.current.SameKeys(next) && slices.ContainsFunc(next.Limits, old.Same)
+	i := slices.IndexFunc(replacements, func(l budget.Limit) bool { return l.Metric == old.Metric })
+	if isKept || i < 0 {
+		return budget.Limit{}, false
+	}
+	return replacements[i], true
+}
+
+// slotWarnings names the replaced concurrency limits whose slots may be held. The usage of a keyed
+// budget does not include that of its keys.
+func (s Step) slotWarnings(usage []admin.LimitUsage) (lines []string) {
+	for _, u := range usage {
+		_, isReplaced := s.replacementOf(u.Limit)
+		if u.Limit.Concurrent() && isReplaced && (u.Used > 0 || s.current.Keyed) {
+			lines = append(lines, fmt.Sprintf("budget %s: callers will lose the slots of %s that they "+
+				"hold, because the limit is replaced; an edit of only its amount keeps them",
+				s.Desired.Name, limitname.Title(u.Limit, s.current.Limits)))
+		}
+	}
+	return lines
+}
+
 // firstHitNotes names the first-hit limits that the step replaces. The new limit counts their
 // usage, so a shorter period does not shorten a lockout.
 func (s Step) firstHitNotes() (lines []string) {
-	next, replacements := s.stored(), s.replacements()
+	next := s.stored()
 	for _, old := range s.current.Limits {
-		isKept := s.current.SameKeys(next) && slices.ContainsFunc(next.Limits, old.Same)
-		i := slices.IndexFunc(replacements, func(l budget.Limit) bool { return l.Metric == old.Metric })
-		if old.FirstHit && !isKept && i >= 0 && s.current.Keyed == next.Keyed {
-			l := replacements[i]
+		if l, ok := s.replacementOf(old); ok && old.FirstHit && s.current.Keyed == next.Keyed {
 			counted := formatRecovery(l, countingTime(l))
 			lines = append(lines, fmt.Sprintf("budget %s: usage of %s keeps counting until its "+
 				"first-hit window ends, and for up to %s more; 'leased key reset' ends a lockout",

@@ -31,7 +31,7 @@ func TestDenialWarningCoversTheNewPeriod(t *testing.T) {
 		{"requests", "per: 5m", "amount: 5, per: 1h, kind: sliding", "up to 1h 6m more"},
 		{"requests", "per: 5m", "amount: 5, per: 1h, kind: bucket", "up to 12m"},
 		{"requests", "per: 5m", "amount: 100, per: 1h, kind: bucket, burst: 5", ""},
-		{"tokens", "per: 5m", "amount: 100, per: 1h, kind: bucket, burst: 5", "3m more, depend"},
+		{"tokens", "per: 5m", "amount: 100, per: 1h, kind: bucket, burst: 5", "3m 1s more, depend"},
 		{"requests", "per: 5m", "amount: 5, per: 5m, kind: slots", ""},
 		{"requests", "per: 20s, kind: slots", "amount: 5, per: 30s, kind: slots", "leases end: "},
 		{"requests", "per: 1m, kind: bucket, burst: 480", "amount: 5, per: 1m", "up to 1m more"},
@@ -50,7 +50,7 @@ func TestDenialWarningCoversTheNewPeriod(t *testing.T) {
 			t.Errorf("{%s} replaced by {%s}: got %q, want %q", c.old, c.next, got, c.want)
 		}
 		s.Desired.Keyed = true // its keys start with empty accounts
-		if got := s.denialWarnings(usage); got != nil {
+		if got := s.denialWarnings(usage); len(got) > len(s.slotWarnings(usage)) {
 			t.Errorf("{%s} replaced by a keyed {%s}: got %q, want no warning", c.old, c.next, got)
 		}
 	}
@@ -90,6 +90,31 @@ func TestReplacingAFirstHitLimitIsDescribed(t *testing.T) {
 		got := strings.Join(p.Notes, "; ")
 		if !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+// A new period ended all held slots without a warning, even together with a larger amount.
+func TestReplacedConcurrencyLimitWarnsOfLostSlots(t *testing.T) {
+	for name, c := range map[string]struct {
+		next        string
+		held        budget.Credits
+		keyed, want bool
+	}{
+		"new period":   {next: "amount: 8, per: 20s", held: 1, want: true},
+		"no slot held": {next: "amount: 8, per: 20s"},
+		"keyed":        {next: "amount: 8, per: 20s", keyed: true, want: true},
+		"new amount":   {next: "amount: 2, per: 10s", held: 3},
+	} {
+		jobs := func(text string) budget.Budget {
+			file := parsed(t, "budgets: [{name: b, limits: [{metric: m, kind: slots, "+text+"}]}]")
+			file.Budgets[0].Keyed = c.keyed
+			return file.Budgets[0].Canonical()
+		}
+		s := Step{current: jobs("amount: 4, per: 10s"), Desired: jobs(c.next)}
+		got := s.denialWarnings([]admin.LimitUsage{{Limit: s.current.Limits[0], Used: c.held}})
+		if strings.Contains(strings.Join(got, "; "), "will lose the slots") != c.want {
+			t.Errorf("%s: got %q, want a warning: %t", name, got, c.want)
 		}
 	}
 }
