@@ -24,8 +24,8 @@ type Plan struct {
 	// DenialWarnings name the limits that may deny all requests for a long time after the change, and
 	// the requests that become invalid.
 	DenialWarnings []string
-	// OverrideWarnings name the overrides, blocks, resets and credits that end with the change, and
-	// the regional budgets in which it may take effect late.
+	// OverrideWarnings name the overrides, blocks, resets, credits and slots that the change ends,
+	// and the regional budgets in which it may take effect late.
 	OverrideWarnings []string
 	// Notes name effects that need no confirmation, such as overrides that are scaled, and settings
 	// that stay although the files do not have them.
@@ -180,6 +180,7 @@ func newPlan(files *budget.Parsed, existing []admin.BudgetStatus, pruned []strin
 			p.DenialWarnings = append(p.DenialWarnings, warning)
 		}
 		p.OverrideWarnings = append(p.OverrideWarnings, s.regionalWarnings()...)
+		p.OverrideWarnings = append(p.OverrideWarnings, s.slotWarnings(st.Limits)...)
 		p.Notes = append(p.Notes, s.firstHitNotes()...)
 	}
 	return p, nil

@@ -39,7 +39,7 @@ func (s Step) replacements() (limits []budget.Limit) {
 // the old limits. See describeKeyDenials for a keyed budget, and describeTemplate for one that
 // becomes keyed.
 func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
-	lines = append(s.blockWarnings(), s.slotWarnings(usage)...)
+	lines = s.blockWarnings()
 	if s.current.Keyed || s.Desired.Keyed {
 		return lines
 	}
@@ -69,7 +69,7 @@ func denialDuration(l budget.Limit, old *admin.LimitUsage) string {
 	if d := recoveryTime(l); d >= time.Second {
 		text += ", and for up to " + formatRecovery(l, d) + " more"
 		if l.Refills() && l.Metric != cost.Requests {
-			text += ", depending on their cost"
+			text += ", depending on a request's cost"
 		}
 	}
 	return text
@@ -171,25 +171,19 @@ func (p *Plan) describeKeyDenials(ctx context.Context, r *reader, s *Step) {
 	}
 }
 
-// replacementOf returns the first limit that takes the place of old, if there is one.
-func (s Step) replacementOf(old budget.Limit) (_ budget.Limit, ok bool) {
-	next, replacements := s.stored(), s.replacements()
-	isKept := s.current.SameKeys(next) && slices.ContainsFunc(next.Limits, old.Same)
-	i := slices.IndexFunc(replacements, func(l budget.Limit) bool { return l.Metric == old.Metric })
-	if isKept || i < 0 {
-		return budget.Limit{}, false
-	}
-	return replacements[i], true
+// keeps reports whether the step neither removes nor replaces an existing limit.
+func (s Step) keeps(old budget.Limit) bool {
+	next := s.stored()
+	return s.current.SameKeys(next) && slices.ContainsFunc(next.Limits, old.Same)
 }
 
-// slotWarnings names the replaced concurrency limits whose slots may be held. The usage of a keyed
-// budget does not include that of its keys.
+// slotWarnings names the removed or replaced concurrency limits whose slots may be held. The usage
+// of a keyed budget does not include that of its keys.
 func (s Step) slotWarnings(usage []admin.LimitUsage) (lines []string) {
 	for _, u := range usage {
-		_, isReplaced := s.replacementOf(u.Limit)
-		if u.Limit.Concurrent() && isReplaced && (u.Used > 0 || s.current.Keyed) {
-			lines = append(lines, fmt.Sprintf("budget %s: callers will lose the slots of %s that they "+
-				"hold, because the limit is replaced; an edit of only its amount keeps them",
+		if u.Limit.Concurrent() && !s.keeps(u.Limit) && (u.Used > 0 || s.current.Keyed) {
+			lines = append(lines, fmt.Sprintf("budget %s: callers will lose their slots of %s, "+
+				"because the edit removes that limit, or changes its period, kind or key",
 				s.Desired.Name, limitname.Title(u.Limit, s.current.Limits)))
 		}
 	}
@@ -199,10 +193,11 @@ func (s Step) slotWarnings(usage []admin.LimitUsage) (lines []string) {
 // firstHitNotes names the first-hit limits that the step replaces. The new limit counts their
 // usage, so a shorter period does not shorten a lockout.
 func (s Step) firstHitNotes() (lines []string) {
-	next := s.stored()
+	next, replacements := s.stored(), s.replacements()
 	for _, old := range s.current.Limits {
-		if l, ok := s.replacementOf(old); ok && old.FirstHit && s.current.Keyed == next.Keyed {
-			counted := formatRecovery(l, countingTime(l))
+		i := slices.IndexFunc(replacements, func(l budget.Limit) bool { return l.Metric == old.Metric })
+		if old.FirstHit && !s.keeps(old) && i >= 0 && s.current.Keyed == next.Keyed {
+			counted := formatRecovery(replacements[i], countingTime(replacements[i]))
 			lines = append(lines, fmt.Sprintf("budget %s: usage of %s keeps counting until its "+
 				"first-hit window ends, and for up to %s more; 'leased key reset' ends a lockout",
 				next.Name, limitname.Title(old, s.current.Limits), counted))

@@ -50,7 +50,7 @@ func TestDenialWarningCoversTheNewPeriod(t *testing.T) {
 			t.Errorf("{%s} replaced by {%s}: got %q, want %q", c.old, c.next, got, c.want)
 		}
 		s.Desired.Keyed = true // its keys start with empty accounts
-		if got := s.denialWarnings(usage); len(got) > len(s.slotWarnings(usage)) {
+		if got := s.denialWarnings(usage); got != nil {
 			t.Errorf("{%s} replaced by a keyed {%s}: got %q, want no warning", c.old, c.next, got)
 		}
 	}
@@ -101,19 +101,20 @@ func TestReplacedConcurrencyLimitWarnsOfLostSlots(t *testing.T) {
 		held        budget.Credits
 		keyed, want bool
 	}{
-		"new period":   {next: "amount: 8, per: 20s", held: 1, want: true},
-		"no slot held": {next: "amount: 8, per: 20s"},
-		"keyed":        {next: "amount: 8, per: 20s", keyed: true, want: true},
-		"new amount":   {next: "amount: 2, per: 10s", held: 3},
+		"new period":   {next: "metric: m, amount: 8, per: 20s", held: 1, want: true},
+		"no slot held": {next: "metric: m, amount: 8, per: 20s"},
+		"keyed":        {next: "metric: m, amount: 8, per: 20s", keyed: true, want: true},
+		"new amount":   {next: "metric: m, amount: 2, per: 10s", held: 3},
+		"removed":      {next: "metric: n, amount: 4, per: 10s", held: 1, want: true},
 	} {
 		jobs := func(text string) budget.Budget {
-			file := parsed(t, "budgets: [{name: b, limits: [{metric: m, kind: slots, "+text+"}]}]")
+			file := parsed(t, "budgets: [{name: b, limits: [{kind: slots, "+text+"}]}]")
 			file.Budgets[0].Keyed = c.keyed
 			return file.Budgets[0].Canonical()
 		}
-		s := Step{current: jobs("amount: 4, per: 10s"), Desired: jobs(c.next)}
-		got := s.denialWarnings([]admin.LimitUsage{{Limit: s.current.Limits[0], Used: c.held}})
-		if strings.Contains(strings.Join(got, "; "), "will lose the slots") != c.want {
+		s := Step{current: jobs("metric: m, amount: 4, per: 10s"), Desired: jobs(c.next)}
+		got := s.slotWarnings([]admin.LimitUsage{{Limit: s.current.Limits[0], Used: c.held}})
+		if strings.Contains(strings.Join(got, "; "), "will lose their slots") != c.want {
 			t.Errorf("%s: got %q, want a warning: %t", name, got, c.want)
 		}
 	}
