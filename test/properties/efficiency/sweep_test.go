@@ -101,8 +101,8 @@ func (r result) regressed(known []result) bool {
 	})
 }
 
-// needsPrecision reports whether one round is too noisy to publish a miss, or to judge a cell that
-// is recorded as one. A regression of all other cells does not multiply the sweep's time.
+// needsPrecision reports whether one round is too noisy to publish a miss or former miss, or to
+// judge a recorded miss. A regression of all other cells does not multiply the sweep's time.
 func (r result) needsPrecision(known []result, write bool) bool {
 	recorded := slices.ContainsFunc(known, func(k result) bool {
 		return k.line == r.line && k.misses() != ""
