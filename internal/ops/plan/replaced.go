@@ -181,9 +181,10 @@ func (s Step) keeps(old budget.Limit) bool {
 // of a keyed budget does not include that of its keys.
 func (s Step) slotWarnings(usage []admin.LimitUsage) (lines []string) {
 	for _, u := range usage {
-		if u.Limit.Concurrent() && !s.keeps(u.Limit) && (u.Used > 0 || s.current.Keyed) {
-			lines = append(lines, fmt.Sprintf("budget %s: callers will lose their slots of %s, "+
-				"because the edit removes that limit, or changes its period, kind or key",
+		mayBeHeld := u.Limit.Concurrent() && (u.Used > 0 || s.current.Keyed)
+		if mayBeHeld && !s.Delete && !s.keeps(u.Limit) {
+			lines = append(lines, fmt.Sprintf("budget %s: callers will lose any held slots of %s, "+
+				"because the edit removes that limit, or changes its period, kind or key template",
 				s.Desired.Name, limitname.Title(u.Limit, s.current.Limits)))
 		}
 	}

@@ -114,8 +114,12 @@ func TestReplacedConcurrencyLimitWarnsOfLostSlots(t *testing.T) {
 		}
 		s := Step{current: jobs("metric: m, amount: 4, per: 10s"), Desired: jobs(c.next)}
 		got := s.slotWarnings([]admin.LimitUsage{{Limit: s.current.Limits[0], Used: c.held}})
-		if strings.Contains(strings.Join(got, "; "), "will lose their slots") != c.want {
+		if strings.Contains(strings.Join(got, "; "), "will lose any held slots") != c.want {
 			t.Errorf("%s: got %q, want a warning: %t", name, got, c.want)
+		}
+		s.Desired, s.Delete = budget.Budget{Name: "b"}, true // a deletion has its own confirmation
+		if got := s.slotWarnings([]admin.LimitUsage{{Limit: s.current.Limits[0], Used: 1}}); got != nil {
+			t.Errorf("%s, deleted: got %q, want no warning", name, got)
 		}
 	}
 }
