@@ -89,15 +89,12 @@ func formatRecovery(l budget.Limit, d time.Duration) string {
 // leasesEndWithWindow reports whether no lease of l outlasts its LimitUsage.EndsIn.
 func leasesEndWithWindow(l budget.Limit) bool { return l.Kind == budget.KindWindow && !l.FirstHit }
 
-// leasesEndSoon reports whether the leases of the limit that l replaces end within maxSilentDenial.
-func leasesEndSoon(l budget.Limit, old *admin.LimitUsage) bool {
-	switch {
-	case old.Limit.Concurrent() && l.Concurrent(): // a slot is held for as long as its job runs
-		return false
-	case leasesEndWithWindow(old.Limit):
-		return old.EndsIn <= maxSilentDenial
+// leaseTime returns how long the leases of a replaced limit may last. They cannot be renewed.
+func leaseTime(old *admin.LimitUsage) time.Duration {
+	if leasesEndWithWindow(old.Limit) {
+		return old.EndsIn
 	}
-	return max(old.EndsIn, old.Limit.MaxTTL()) <= maxSilentDenial
+	return max(old.EndsIn, old.Limit.MaxTTL())
 }
 
 // recoveryTime returns how long l may deny requests after the replaced limit's leases end.
@@ -132,7 +129,7 @@ func (s Step) predecessor(l budget.Limit, usage []admin.LimitUsage) (first *admi
 			first = u
 		}
 	}
-	if first == nil || leasesEndSoon(l, first) && recoveryTime(l) <= maxSilentDenial {
+	if first == nil || max(leaseTime(first), recoveryTime(l)) <= maxSilentDenial {
 		return nil
 	}
 	return first

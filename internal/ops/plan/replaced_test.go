@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -33,7 +34,8 @@ func TestDenialWarningCoversTheNewPeriod(t *testing.T) {
 		{"requests", "per: 5m", "amount: 100, per: 1h, kind: bucket, burst: 5", ""},
 		{"tokens", "per: 5m", "amount: 100, per: 1h, kind: bucket, burst: 5", "3m 1s more, depend"},
 		{"requests", "per: 5m", "amount: 5, per: 5m, kind: slots", ""},
-		{"requests", "per: 20s, kind: slots", "amount: 5, per: 30s, kind: slots", "leases end: "},
+		{"requests", "per: 20s, kind: slots", "amount: 5, per: 30s, kind: slots", ""},
+		{"requests", "per: 5m, kind: slots", "amount: 5, per: 30s, kind: slots", "leases end: "},
 		{"requests", "per: 1m, kind: bucket, burst: 480", "amount: 5, per: 1m", "up to 1m more"},
 		{"requests", "per: 2m, kind: bucket, burst: 2", "amount: 5, per: 1m", ""},
 		{"requests", "per: 5m, first_hit: true", "amount: 5, per: 1m", "up to 1m more"},
@@ -107,19 +109,26 @@ func TestReplacedConcurrencyLimitWarnsOfLostSlots(t *testing.T) {
 		"new amount":   {next: "metric: m, amount: 2, per: 10s", held: 3},
 		"removed":      {next: "metric: n, amount: 4, per: 10s", held: 1, want: true},
 	} {
-		jobs := func(text string) budget.Budget {
-			file := parsed(t, "budgets: [{name: b, limits: [{kind: slots, "+text+"}]}]")
-			file.Budgets[0].Keyed = c.keyed
-			return file.Budgets[0].Canonical()
+		file := func(limit string) *budget.Parsed {
+			return parsed(t, fmt.Sprintf("budgets: [{name: b, keyed: %t, limits: [{kind: slots, %s}]}]",
+				c.keyed, limit))
 		}
-		s := Step{current: jobs("metric: m, amount: 4, per: 10s"), Desired: jobs(c.next)}
-		got := s.slotWarnings([]admin.LimitUsage{{Limit: s.current.Limits[0], Used: c.held}})
-		if strings.Contains(strings.Join(got, "; "), "will lose any held slots") != c.want {
-			t.Errorf("%s: got %q, want a warning: %t", name, got, c.want)
+		old := file("metric: m, amount: 4, per: 10s").Budgets[0].Canonical()
+		existing := []admin.BudgetStatus{
+			{Budget: old, Limits: []admin.LimitUsage{{Limit: old.Limits[0], Used: c.held}}}}
+		warns := func(files *budget.Parsed, pruned ...string) bool {
+			p, err := newPlan(files, existing, pruned)
+			if err != nil {
+				t.Fatal(err)
+			}
+			// These are the warnings that --yes prints too.
+			return strings.Contains(strings.Join(p.OverrideWarnings, "; "), "will lose any held slots")
 		}
-		s.Desired, s.Delete = budget.Budget{Name: "b"}, true // a deletion has its own confirmation
-		if got := s.slotWarnings([]admin.LimitUsage{{Limit: s.current.Limits[0], Used: 1}}); got != nil {
-			t.Errorf("%s, deleted: got %q, want no warning", name, got)
+		if got := warns(file(c.next)); got != c.want {
+			t.Errorf("%s: got a warning: %t, want %t", name, got, c.want)
+		}
+		if warns(&budget.Parsed{}, "b") { // a deletion has its own confirmation
+			t.Errorf("%s: the deletion of the budget has a warning", name)
 		}
 	}
 }
