@@ -21,7 +21,7 @@ const (
 	// A cell that misses a target may be this much worse than its published result.
 	servedTolerance, commandsTolerance = 0.01, 1.05
 	// preciseRounds makes the standard error of served a quarter of servedTolerance. In one round,
-	// goroutine order gives the noisiest cell a standard deviation of that whole tolerance.
+	// goroutine order gives a noisy cell a standard deviation of that whole tolerance.
 	preciseRounds = 16
 )
 
@@ -131,7 +131,7 @@ func reportMisses(t *testing.T, results []result) {
 	}
 }
 
-// TestWhichCellsGetMoreRounds: with one round, a noisy cell failed 5 of 30 sweeps.
+// TestWhichCellsGetMoreRounds: with one round, a noisy cell failed 5 of 30 runs.
 func TestWhichCellsGetMoreRounds(t *testing.T) {
 	c := must(parseCell("sliding 10/1s 20 0.5 Allow rtt=30ms"))
 	of := func(served, commands float64) result {
