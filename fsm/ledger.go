@@ -95,6 +95,7 @@ func (s *State) setVersion(v Version) {
 		NamedAccounts:    v.has(featureNamedAccounts),
 		CompactCharges:   v.has(featureCompactCharges),
 		RecordedAmounts:  v.has(featureRecordedAmounts),
+		ProratedDemand:   v.has(featureProratedDemand),
 		ResizedBuckets:   v.has(featureResizedBuckets),
 		ReservedParts:    v.has(featureReservedParts),
 	})

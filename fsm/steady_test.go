@@ -66,3 +66,45 @@ func TestBesideAHoarder(t *testing.T) {
 		}
 	}
 }
+
+// shareAfterJoining runs a tenant that makes 1,000 requests a window from the given tick on, and a
+// hoarder that starts in the second window. It returns how many of the tenant's requests are denied
+// in that window, and how many credits the hoarder has got by its middle.
+func shareAfterJoining(version Version, joins, hoards int) (denied int, hoarded budget.Credits) {
+	const ticks = 1000
+	l := budget.Limit{Metric: "m", Amount: 2500, Per: 5 * time.Second}
+	s := newState(upgradeTo(version),
+		Command{PutBudget: &PutBudget{Budget: sharedBudget(l, budget.Sharing{})}})
+	hoarder := s.applyAt(0, teamSession("hoarder", ""))[0].Session
+	tenant := s.applyAt(0, teamSession("tenant", ""))[0].Session
+	for n := joins; n < 2*ticks; n++ {
+		at, seq := budget.Instant(n)*budget.Instant(l.Per/ticks), uint64(n+1)
+		if n >= ticks+hoards {
+			grants := s.applyAt(at, askFor(hoarder, seq, s.last.Revision, 1, l.Amount))[0].Grants
+			if len(grants) > 0 && n <= ticks+ticks/2 {
+				hoarded += grants[0].Amount
+			}
+		}
+		if s.applyAt(at, askFor(tenant, seq, s.last.Revision, 1, 1))[0].Code != CodeDone {
+			denied++
+		}
+	}
+	return denied, hoarded
+}
+
+// A tenant that starts late in a window has its whole demand reserved in the next one. The rest of
+// the limit stays available to other tenants.
+func TestDemandOfPartialWindow(t *testing.T) {
+	if denied, _ := shareAfterJoining(version8, 600, 0); denied < 500 {
+		t.Errorf("version 8 denied %d requests, want its original result of over 500", denied)
+	}
+	for _, joins := range []int{0, 1, 250, 600, 900, 990, 999} {
+		for _, hoards := range []int{0, 200, 450} {
+			denied, hoarded := shareAfterJoining(version9, joins, hoards)
+			if denied > 0 || hoarded < 1400 {
+				t.Errorf("start at tick %d, hoarder at %d: %d denied, %d hoarded; want 0, and about 1,500",
+					joins, hoards, denied, hoarded)
+			}
+		}
+	}
+}
