@@ -155,7 +155,8 @@ func (f wrongFile) reject(t *testing.T, path string) time.Duration {
 	args := append([]string{"-c", fmt.Sprintf(`ulimit -s 1024 && ulimit -d %d && exec "$0" "$@"`,
 		wrongFileData), os.Args[0]}, append(strings.Fields(f.command), path)...)
 	cmd := exec.CommandContext(t.Context(), "sh", args...)
-	cmd.Env = append(os.Environ(), asLeased+"=1", cli.EndpointsEnv+"="+testcluster.ReserveAddress(t))
+	cmd.Env = append(os.Environ(), asLeased+"=1", cli.EndpointsEnv+"="+testcluster.ReserveAddress(t),
+		"GOGC=", "GOMEMLIMIT=") // the bound is for the default garbage collector settings
 	out, _ := cmd.CombinedOutput()
 	usage, _ := cmd.ProcessState.SysUsage().(*syscall.Rusage)
 	var own syscall.Rusage // see write
