@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -223,9 +224,16 @@ func plainText(data []byte) ([]byte, error) {
 	return data, nil
 }
 
-// checkKind refuses what is no backup, or one of another version. It does so before anything is
-// made of the file.
+// supportedHeader matches the beginning of a file as Encode writes it.
+var supportedHeader = regexp.MustCompile(fmt.Sprintf(
+	`^\s*\{\s*"form":\s*%q,\s*"version":\s*[%d-%d],`, backupForm, BackupVersion, sourcesVersion))
+
+// checkKind rejects a file that is not a backup, or has an unsupported version. It parses the whole
+// file only if the header does not show both, for example because a program has sorted the fields.
 func checkKind(data []byte) error {
+	if supportedHeader.Match(data[:min(len(data), headerSize)]) {
+		return nil
+	}
 	if !bytes.Contains(data, []byte(strconv.Quote(backupForm))) { // before a large file is parsed
 		return fmt.Errorf("not a backup: missing form %q", backupForm)
 	}

@@ -151,7 +151,11 @@ func (r backupReader) ledgerList(name string, l *backup.Ledger) (err error) {
 // value reads one value.
 func (r backupReader) value(into any) error {
 	r.in.left = maxBackupValue
-	return r.dec.Decode(into)
+	err := r.dec.Decode(into)
+	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax || truncated(err) {
+		return damaged(err)
+	}
+	return err
 }
 
 // readList reads a list, up to the first item that has a problem.
@@ -174,8 +178,10 @@ func readList[T any](r backupReader, problem func([]T) error) (list []T, err err
 			return nil, err
 		}
 	}
-	_, err = r.dec.Token()
-	return list, err
+	if _, err := r.dec.Token(); err != nil {
+		return nil, damaged(err)
+	}
+	return list, nil
 }
 
 // historyKeyProblem bounds the number of keys. It rejects a long key at once, because the checksum
@@ -192,4 +198,14 @@ func historyKeyProblem(keys []string) error {
 	return nil
 }
 
-func damaged(err error) error { return fmt.Errorf("not a backup, or corrupted: %w", err) }
+// damaged describes an error in the JSON syntax of a file.
+func damaged(err error) error {
+	if truncated(err) {
+		err = errors.New("unexpected end of JSON input")
+	}
+	return fmt.Errorf("not a backup, or corrupted: %w", err)
+}
+
+func truncated(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}

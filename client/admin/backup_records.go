@@ -211,7 +211,7 @@ func isPlain(text string) bool {
 var largeHeader = regexp.MustCompile(
 	`^(\x{feff})?\s*\{\s*"form":\s*"leased backup",\s*"version":\s*[345],`)
 
-// headerSize is how many bytes of a file largeHeader must match in.
+// headerSize is how many bytes of a file its header must match in.
 const headerSize = 256
 
 // maxSizeOf returns the maximum size of a file that begins with data.
