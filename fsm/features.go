@@ -117,7 +117,6 @@ const (
 	featureRecordedAmounts = feature(version9) // accounts record a request's own amount
 	featureHeadroom        = feature(version9) // a crash costs the typical price: spend_silence.go
 	featureSpentAtClose    = feature(version9) // a closing session reports its usage: Return.Spent
-	featureProratedDemand  = feature(version9) // a new tenant's demand is extrapolated: Tenant.Join
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.

@@ -95,7 +95,6 @@ func (s *State) setVersion(v Version) {
 		NamedAccounts:    v.has(featureNamedAccounts),
 		CompactCharges:   v.has(featureCompactCharges),
 		RecordedAmounts:  v.has(featureRecordedAmounts),
-		ProratedDemand:   v.has(featureProratedDemand),
 		ResizedBuckets:   v.has(featureResizedBuckets),
 		ReservedParts:    v.has(featureReservedParts),
 	})

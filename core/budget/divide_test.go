@@ -268,29 +268,3 @@ func BenchmarkDivide(b *testing.B) {
 		})
 	}
 }
-
-func TestJoinExtrapolatesDemand(t *testing.T) {
-	window := Limit{Metric: "m", Amount: MaxAmount, Per: 10 * time.Second}.canonical()
-	sliding := Limit{Metric: "m", Kind: KindSliding, Amount: 1000, Per: time.Minute}.canonical()
-	for name, c := range map[string]struct {
-		limit       Limit
-		row         Tenant
-		rest        time.Duration
-		asked, want Credits
-	}{
-		"whole window":   {window, Tenant{}, 10 * time.Second, 30, 30},
-		"longer window":  {window, Tenant{}, 11 * time.Second, 30, 30},
-		"last quarter":   {window, Tenant{}, 2500 * time.Millisecond, 30, 120},
-		"last instant":   {window, Tenant{}, 0, 30, 30_000},
-		"largest amount": {window, Tenant{}, 0, MaxAmount, MaxAmount},
-		"active before":  {window, Tenant{Before: 1}, time.Second, 30, 30},
-		"second request": {window, Tenant{Asked: 1}, time.Second, 30, 30},
-		"sliding window": {sliding, Tenant{}, time.Millisecond, 30, 30},
-	} {
-		c.row.Join(c.limit, c.rest)
-		c.row.Ask(c.limit, c.asked, false)
-		if next := c.row.next(c.limit); !c.row.sane() || next != (Tenant{Before: c.want}) {
-			t.Errorf("%s: %+v is followed by %+v, want a demand of %d", name, c.row, next, c.want)
-		}
-	}
-}

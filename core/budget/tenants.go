@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 )
 
 // MaxTenants bounds the tenants of an account that have a row of their own, beside those that the
@@ -14,9 +13,6 @@ const MaxTenants = 64
 // fadePeriods is the number of periods in which remembered demand fades to a third. It does not
 // apply to limits whose windows are independent, which remember one window.
 const fadePeriods = 2
-
-// windowParts is the resolution of Tenant.Missed. Its product with MaxAmount fits in Credits.
-const windowParts = 1000
 
 // Tenants is the per-tenant state of a shared account: grants in this window, and demand in this
 // window and the previous one. Sharing.Divide uses it to divide the remaining credits. It does not
@@ -46,9 +42,6 @@ type Tenant struct {
 	// Idle counts the latest windows in which the tenant asked for nothing. It stays 0 if the limit's
 	// windows are independent.
 	Idle uint32 `cbor:"7,keyasint,omitempty"`
-	// Missed is how much of this window had passed when the tenant became active, in thousandths.
-	// It stays 0 unless the limit's windows are independent.
-	Missed uint32 `cbor:"8,keyasint,omitempty"`
 }
 
 // active reports whether the tenant asked in this window or the last one.
@@ -87,15 +80,6 @@ func (t *Tenants) Row(s *Sharing, name string) *Tenant {
 func (t *Tenants) at(name string) (i int, found bool) {
 	return slices.BinarySearchFunc(t.Rows, name,
 		func(r Tenant, name string) int { return cmp.Compare(r.Name, name) })
-}
-
-// Join records when an inactive tenant makes its first request: rest before the end of l's window.
-// Its demand in the next window is extrapolated from that part of the window. Join must precede
-// Ask, and does nothing for an active tenant.
-func (r *Tenant) Join(l Limit, rest time.Duration) {
-	if !r.active() && l.Independent() {
-		r.Missed = uint32(windowParts - max(1, mulDiv(windowParts, int64(rest), int64(l.Span()))))
-	}
 }
 
 // Ask records that a tenant requests n credits of l, and whether the request is cut, that is,
@@ -152,13 +136,12 @@ func (t *Tenants) Next(l Limit) *Tenants {
 }
 
 // next returns the row for the next window. If the limit's windows are independent, it remembers
-// what was asked in this one, extrapolated to a whole window. With other limits one window tells
-// little, since nothing may be left in most of them. There demand fades over a few periods, and is
-// forgotten after a period in which the tenant asked for nothing.
+// what was asked in this one. With other limits one window tells little, since nothing may be left
+// in most of them. There demand fades over a few periods, and is forgotten after a period in which
+// the tenant asked for nothing.
 func (r *Tenant) next(l Limit) Tenant {
 	n := Tenant{Name: r.Name, Before: r.Asked, PrevHolders: r.Holders}
 	if l.Independent() {
-		n.Before = min(r.Asked*windowParts/max(1, windowParts-Credits(r.Missed)), MaxAmount)
 		return n
 	}
 	if r.Asked == 0 {
@@ -200,5 +183,5 @@ func (t *Tenants) Check(used Credits) error {
 // sane reports whether the amounts of the row are within their bounds.
 func (r *Tenant) sane() bool {
 	in := func(n Credits) bool { return n >= 0 && n <= MaxAmount }
-	return in(r.Granted) && in(r.Asked) && in(r.Before) && r.Missed < windowParts
+	return in(r.Granted) && in(r.Asked) && in(r.Before)
 }

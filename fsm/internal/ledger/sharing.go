@@ -26,9 +26,6 @@ func (l *Limit) Divide(
 	if steady {
 		want += row.Granted / demandMarginDivisor
 	}
-	if l.ledger.rules.ProratedDemand {
-		row.Join(spec, l.windowEnd().Sub(l.now()))
-	}
 	row.Ask(spec, want, false)
 	d := l.sharing.Divide(spec, tenants, tenant, priority, l.remaining(a, key, l.now()), l.windowEnd())
 	if steady {

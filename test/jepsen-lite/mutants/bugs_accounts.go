@@ -145,12 +145,6 @@ var sharedMutants = []Mutant{
 		Test:  Test{"fsm", "TestBesideAHoarder"},
 		Edits: []Edit{{"fsm/internal/ledger.Limit.Divide", "assign 6 of 10 > and", never}},
 	},
-	{
-		Name: "partial-window-as-whole", Rule: "Books", By: Tested,
-		Means: "a tenant that starts late in a window has too little reserved in the next one",
-		Test:  Test{"fsm", "TestDemandOfPartialWindow"},
-		Edits: []Edit{{"core/budget.Tenant.Join", "if > condition", "$ && false"}},
-	},
 }
 
 // familyMutants break the rules for budgets with a parent, for keys and for weights.
