@@ -229,6 +229,7 @@ func TestBackupFilesAreRefused(t *testing.T) {
 		change(&b)
 		return string(b.Encode())
 	}
+	const malformed = `{"form": "leased backup", "version": 1, "a": ]`
 	for name, tt := range map[string]struct{ file, want string }{
 		"nothing":        {"", "not a backup: missing form"},
 		"text":           {"budgets:\n", "not a backup: missing form"},
@@ -246,10 +247,9 @@ func TestBackupFilesAreRefused(t *testing.T) {
 			`version: is "2.0", supported versions are 1 to 5`},
 		"an unknown field": {sealed(good, `"digest"`, `"more": 1, "digest"`),
 			`unknown field "more"`},
-		"the first error ends the parsing": {`{"form": "leased backup", "version": 1, "a": ]`,
+		"a syntax error after an unknown field": {malformed, "not a backup, or corrupted"},
+		"a large file is parsed up to its first error": {malformed + strings.Repeat(" ", 8<<20),
 			`unknown field "a"`},
-		"a syntax error in a value": {sealed(good, `"amount": 10`, `"amount": x`),
-			"not a backup, or corrupted: invalid character 'x'"},
 		"an unknown field of a limit": {sealed(good, `"metric"`, `"more": 1, "metric"`),
 			"a duplicate or unknown field"},
 		"a duplicate or unknown field": {sealed(good, `"digest"`, `"digest": "d0", "digest"`),
@@ -276,16 +276,6 @@ func TestBackupFilesAreRefused(t *testing.T) {
 		_, err := admin.ParseBackup([]byte(tt.file))
 		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: got %v, want %s", name, err, tt.want)
-		}
-	}
-}
-
-func TestTruncatedBackups(t *testing.T) {
-	file := bytes.TrimSpace(aBackup().Encode())
-	for n := bytes.IndexByte(file, ','); n < len(file); n++ {
-		const want = "not a backup, or corrupted: unexpected end of JSON input"
-		if _, err := admin.ParseBackup(file[:n]); err == nil || !strings.HasSuffix(err.Error(), want) {
-			t.Fatalf("the first %d bytes: got %v, want %s", n, err, want)
 		}
 	}
 }

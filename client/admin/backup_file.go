@@ -228,10 +228,14 @@ func plainText(data []byte) ([]byte, error) {
 var supportedHeader = regexp.MustCompile(fmt.Sprintf(
 	`^\s*\{\s*"form":\s*%q,\s*"version":\s*[%d-%d],`, backupForm, BackupVersion, sourcesVersion))
 
-// checkKind rejects a file that is not a backup, or has an unsupported version. It parses the whole
-// file only if the header does not show both, for example because a program has sorted the fields.
+// maxPrecheckedSize is the largest backup whose JSON syntax is checked before it is decoded.
+const maxPrecheckedSize = 8 << 20
+
+// checkKind rejects a file that is not a backup, or has an unsupported version. It also finds syntax
+// errors, which the decoder could report as unknown fields. That takes seconds for a large file,
+// so there a supported header is enough.
 func checkKind(data []byte) error {
-	if supportedHeader.Match(data[:min(len(data), headerSize)]) {
+	if len(data) > maxPrecheckedSize && supportedHeader.Match(data[:min(len(data), headerSize)]) {
 		return nil
 	}
 	if !bytes.Contains(data, []byte(strconv.Quote(backupForm))) { // before a large file is parsed

@@ -43,6 +43,23 @@ func TestUsageRecordsEncodeAsJSON(t *testing.T) {
 	}
 }
 
+// A large file reaches the decoder without a syntax check.
+func TestDecoderReportsCorruption(t *testing.T) {
+	check := func(file []byte, reason string) {
+		t.Helper()
+		want := "not a backup, or corrupted: " + reason
+		_, _, err := decodeBackup(bytes.NewReader(file))
+		if err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Fatalf("got %v, want %s for %s", err, want, file)
+		}
+	}
+	file := bytes.TrimSpace(backupOfUsers(2).Encode())
+	for n := range len(file) {
+		check(file[:n], "unexpected end of JSON input")
+	}
+	check(bytes.Replace(file, []byte(`"user-1"`), []byte("x"), 1), "invalid character 'x'")
+}
+
 func TestLargeBackupIsStreamed(t *testing.T) {
 	const buffered = 300
 	b, file := backupOfUsers(20), &bytes.Buffer{}
