@@ -137,6 +137,17 @@ func TestManyOfAKind(t *testing.T) {
 	}
 }
 
+func TestManyUnknownTopLevelFields(t *testing.T) {
+	var file strings.Builder
+	for i := range 12 {
+		fmt.Fprintf(&file, "field%d: 1\n", i)
+	}
+	const want = "\nand 2 more of the top-level fields"
+	if _, err := budget.Parse([]byte(file.String())); !strings.HasSuffix(fmt.Sprint(err), want) {
+		t.Errorf("got %v, want the last line %q", err, want)
+	}
+}
+
 // TestParseFiles: files that are read together are one, and each problem is told with its file.
 func TestParseFiles(t *testing.T) {
 	team := "budgets: [{name: team, parent: chat, limits: [{metric: tokens, amount: 5, per: 1m}]}]\n"

@@ -124,8 +124,12 @@ var index = regexp.MustCompile(`\[\d+\]|"[^"]*"`)
 
 // kindOf names what many problems have in common: the field, or the message.
 func kindOf(p *ParseError) string {
+	text := p.Err.Error()
 	if fe, ok := errors.AsType[*FieldError](p); ok {
-		return index.ReplaceAllString(fe.Field, "[]")
+		text = fe.Field
 	}
-	return index.ReplaceAllString(p.Err.Error(), "[]")
+	if kind := index.ReplaceAllString(text, "[]"); kind != "[]" {
+		return kind
+	}
+	return "the top-level fields" // an unknown one has only its quoted name as a path
 }
