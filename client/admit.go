@@ -167,9 +167,10 @@ func (l *Limiter) decideOrQueue(
 		}
 		return l.undecided(), w, err
 	}
-	if d.Verdict == Pending && l.lost && l.failure.refused {
-		// A caller that does not wait for the next attempt to open a session gets the last refusal.
-		d, _ = l.sessionRefusal(l.failure.err)
+	if d.Verdict == Pending {
+		if refusal, refused := l.lastRefusalLocked(); refused {
+			d = refusal
+		}
 	}
 	if d.Verdict == Pending && r.Wait == NoWait {
 		l.noWaitPending.Add(1)

@@ -220,7 +220,8 @@ func (l *Limiter) resolveLocked(now lease.Reading, w *waiter, d Decision) {
 
 // leave removes w from the queue because its caller's context has ended. If w was served meanwhile,
 // that decision stands. In shadow mode the caller is admitted, and so is one whose deadline has
-// passed in an outage that fails open.
+// passed in an outage that fails open. A caller that times out while the cluster refuses a session
+// gets that refusal.
 func (l *Limiter) leave(w *waiter, cause error) (Decision, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -244,6 +245,11 @@ func (l *Limiter) leave(w *waiter, cause error) (Decision, error) {
 			l.resolveLocked(now, w, d)
 			return d, nil
 		}
+	}
+	if d, refused := l.lastRefusalLocked(); refused && !l.isDown(now) &&
+		!errors.Is(cause, context.Canceled) {
+		l.resolveLocked(now, w, d)
+		return d, nil
 	}
 	l.queue.remove(w)
 	if w.request.Wait.waitsForCredits() {

@@ -101,6 +101,15 @@ func (l *Limiter) notOpenedLocked(err error) {
 	}
 }
 
+// lastRefusalLocked returns the decision for a caller that does not wait for the next attempt to
+// open a session, or times out before it. It reports false unless the last attempt was refused.
+func (l *Limiter) lastRefusalLocked() (Decision, bool) {
+	if !l.lost || !l.failure.refused {
+		return Decision{}, false
+	}
+	return l.sessionRefusal(l.failure.err)
+}
+
 // sessionRefusal returns the decision for callers while opening a session fails with err. It
 // reports false if err is not a refusal.
 func (l *Limiter) sessionRefusal(err error) (Decision, bool) {

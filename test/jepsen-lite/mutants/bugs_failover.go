@@ -3,7 +3,7 @@ package mutants
 // readBeforeLock has a limiter read its clock before it takes the lock on its leases.
 var readBeforeLock = []Edit{
 	{"client.Limiter.decideOrQueue", "call 1 of 6", before("now := l.clock.now()")},
-	{"client.Limiter.decideOrQueue", "assign 3 of 9", drop},
+	{"client.Limiter.decideOrQueue", "assign 3 of 10", drop},
 }
 
 // timedByStamp has a lease's duration count from its entry's stamp, not from its effect.

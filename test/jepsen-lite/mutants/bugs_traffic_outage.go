@@ -12,7 +12,7 @@ var outageMutants = []Mutant{
 	{
 		Name: "timeout-fails-open", Rule: "Books", By: Tested, Test: congestionIsNoOutage,
 		Means: "a caller that times out fails open although the cluster responds",
-		Edits: []Edit{{"client.Limiter.expire", "if 3 of 3 > condition", always}},
+		Edits: []Edit{{"client.Limiter.expire", "if 3 of 4 > condition", always}},
 	},
 	{
 		Name: "outage-forgets-denials", Rule: "Books", By: Tested,

@@ -1,0 +1,55 @@
+package client
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/internal/fake"
+)
+
+// The backoff between attempts to open a session can exceed a caller's timeout. Such a caller must
+// get the cluster's rejection, and not a retryable overload.
+func TestTimeoutAfterSessionRejection(t *testing.T) {
+	limits := []budget.Limit{perMinute("requests", 100_000)}
+	edits := map[Verdict]func(*fake.Cluster){
+		Invalid:       func(f *fake.Cluster) { f.PutBudget(budget.Budget{Name: "llm", Limits: limits}) },
+		UnknownBudget: func(f *fake.Cluster) { f.Delete("llm") },
+	}
+	for verdict, edit := range edits {
+		for _, timeout := range []time.Duration{0, 50 * time.Millisecond} {
+			t.Run(verdict.String()+" "+timeout.String(), func(t *testing.T) {
+				bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+					f.EnableWatch()
+					f.PutBudget(budget.Budget{Name: "llm", Limits: limits,
+						Sharing: &budget.Sharing{By: "team"}})
+					team, err := c.Limiter(t.Context(), "llm", WithLabels(map[string]string{"team": "a"}))
+					if err != nil {
+						t.Fatal(err)
+					}
+					decidesCost(t, team, Cost{"requests": 1}, Allowed)
+					edit(f)
+					f.ExpireSessions()
+					rejected := 0
+					for i := range 300 {
+						ctx := context.Background()
+						if timeout > 0 {
+							ctx = within(t, timeout)
+						}
+						d, err := team.Decide(ctx, 1)
+						if d.Verdict == verdict {
+							rejected++
+						} else if rejected > 0 || d.Verdict != Allowed {
+							t.Fatalf("call %d: got %s (%v), %v; want %s", i, d.Verdict, d.Err(), err, verdict)
+						}
+						pass(100 * time.Millisecond)
+					}
+					if rejected == 0 {
+						t.Errorf("no call got %s", verdict)
+					}
+				})
+			})
+		}
+	}
+}
