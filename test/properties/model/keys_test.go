@@ -228,7 +228,8 @@ func sameSettings(got, want budget.KeySettings) bool {
 
 // listAccounts compares all ways to read a budget's keys with the model and with each other.
 //
-// Exemption: a pending call may change an account between two reads, so they are repeated once.
+// Exemption: a pending call or a limiter's background lease may change an account between two
+// reads, so they are repeated once if a call is pending or an account has changed.
 func (w *world) listAccounts(s step) {
 	p := w.policies[s.get("budget")]
 	if p == nil || !p.Keyed {
@@ -236,29 +237,36 @@ func (w *world) listAccounts(s step) {
 	}
 	w.startNodes()
 	pending := slices.ContainsFunc(w.requests, func(r *request) bool { return !r.judged })
-	err := w.compareAccounts(p)
-	if err != nil && pending {
+	accounts := w.readAccounts(p)
+	err := w.compareAccounts(p, accounts)
+	sameUsage := func(a, b admin.Account) bool { return slices.Equal(a.Limits, b.Limits) }
+	if err != nil && (pending || !maps.EqualFunc(accounts, w.readAccounts(p), sameUsage)) {
 		w.sleep(prompt)
-		err = w.compareAccounts(p)
+		err = w.compareAccounts(p, w.readAccounts(p))
 	}
 	if err != nil {
 		w.violate("report", nil, "%v", err)
 	}
 }
 
-// compareAccounts returns the first difference that listAccounts looks for.
-func (w *world) compareAccounts(p *policy) error {
-	ctx, listed, accounts := w.t.Context(), w.listKeys(p), map[string]admin.Account{}
-	for q := (admin.AccountQuery{PageSize: 2 + len(listed)/2}); ; {
-		page, err := w.operator().Accounts(ctx, p.Name, q)
+// readAccounts returns a budget's accounts by key. It reads them in several pages.
+func (w *world) readAccounts(p *policy) map[string]admin.Account {
+	accounts := map[string]admin.Account{}
+	for q := (admin.AccountQuery{PageSize: 2 + len(p.keys)/2}); ; {
+		page, err := w.operator().Accounts(w.t.Context(), p.Name, q)
 		w.check(err)
 		for _, a := range page.Accounts {
 			accounts[a.Key] = a
 		}
 		if q.Cursor = page.Next; q.Cursor == "" {
-			break
+			return accounts
 		}
 	}
+}
+
+// compareAccounts returns the first difference that listAccounts looks for.
+func (w *world) compareAccounts(p *policy, accounts map[string]admin.Account) error {
+	ctx, listed := w.t.Context(), w.listKeys(p)
 	if counts, err := w.operator().KeyCounts(ctx, p.Name); counts.Keys != len(listed) {
 		return fmt.Errorf("counted %d keys (%w), but listed %d", counts.Keys, err, len(listed))
 	}
