@@ -118,6 +118,7 @@ type request struct {
 	refusal    refusal
 	queued     bool      // other callers were waiting on the limiter
 	opening    bool      // the limiter had no session
+	indebted   bool      // its usage may exceed what was admitted
 	opened     time.Time // when the limiter was created
 
 	start       time.Time
@@ -471,7 +472,9 @@ func (w *world) withHeld(s step, use func(context.Context, *request) error) {
 
 func (w *world) settle(s step) {
 	w.withHeld(s, func(ctx context.Context, r *request) (err error) {
-		w.indebted = w.indebted || r.isOverrun(s.number("used"))
+		if r.isOverrun(s.number("used")) {
+			w.indebted, r.indebted = true, true
+		}
 		switch {
 		case r.slot != nil:
 			r.settled = true

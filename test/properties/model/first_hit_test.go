@@ -2,6 +2,7 @@ package model
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/client"
@@ -11,6 +12,9 @@ import (
 // The model cannot see that grant, but it lies between the start of a request and the admission. So
 // each charge has an earliest and a latest end, which differ by the round trip unless an earlier
 // request may have started the window: one that was pending, cancelled, or at a window's boundary.
+//
+// Exemption: a limiter repays a debt in the background, which can start a window at any time. Only
+// the trace checker bounds an account after a debt.
 
 // firstHitEnds returns the earliest and the latest end of the window of a new charge.
 func (l *limit) firstHitEnds(a *account, r *request) (earliest, latest time.Time) {
@@ -29,6 +33,9 @@ func (l *limit) firstHitEnds(a *account, r *request) (earliest, latest time.Time
 		if !isOver && !isDenied && q.start.Add(l.Per).Before(earliest) {
 			earliest = q.start.Add(l.Per)
 		}
+	}
+	if slices.ContainsFunc(a.requests, func(q *request) bool { return q != r && q.indebted }) {
+		earliest = r.start
 	}
 	if n := len(a.charges); n > a.cancelled && r.end.Before(a.charges[n-1].windowEnd) {
 		previous := a.charges[n-1] // it is in the same window, unless it was inherited
