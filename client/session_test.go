@@ -53,3 +53,29 @@ func TestTimeoutAfterSessionRejection(t *testing.T) {
 		}
 	}
 }
+
+// Deleting a budget that is in shadow mode must not delay its callers.
+func TestShadowCallerSkipsBackoff(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		b := budget.Budget{Name: "llm", Limits: []budget.Limit{perMinute("requests", 3)},
+			Rules: budget.Rules{Mode: budget.ModeShadow}}
+		f.PutBudget(b)
+		l, cost := open(t, c, "llm"), Cost{"requests": 3}
+		decidesCost(t, l, cost, Allowed)
+		f.Delete("llm")
+		f.ExpireSessions()
+		pass(2 * time.Minute)
+		for i := range 100 {
+			start := time.Now()
+			if decidesCost(t, l, cost, Shadowed); time.Since(start) > 100*time.Millisecond {
+				t.Fatalf("call %d took %s", i, time.Since(start))
+			}
+			pass(100 * time.Millisecond)
+		}
+		b.Mode = ""
+		f.PutBudget(b)
+		pass(2 * faultMax)
+		decidesCost(t, l, cost, Allowed)
+		decidesCost(t, l, cost, Denied)
+	})
+}
