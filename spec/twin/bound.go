@@ -123,9 +123,27 @@ func (l *limit) credited(key string) int64 { return l.creditedAfter(key, l.m.T) 
 func (a *account) raiseWindowBound(g *lease) {
 	l := g.limit
 	if l.name == KindBucket {
+		a.allowRefill(l)
 		a.most = max(a.most, l.burstAndRefill(l.burstOf(a.key), l.amountOf(a.key))+l.added[a.key])
 	}
 	a.tally.Bound = max(a.tally.Bound, l.kind.most(g.bound), a.most)
+}
+
+// allowRefill raises a.most if the key's rate is the highest of the window so far. The bucket may
+// refill at that rate after it has admitted an earlier, larger burst.
+func (a *account) allowRefill(l *limit) {
+	if n := l.burstAndRefill(0, l.amountOf(a.key)); n > a.refill {
+		a.most, a.refill = a.most+n-a.refill, n
+	}
+}
+
+// allowTokens raises the bound of key's current window by n tokens that its bucket has gained. They
+// add to every burst that the window has had, not only to the one in force.
+func (l *bucketLimit) allowTokens(key string, n int64) {
+	l.addTokens(key, n)
+	if l.current != nil && l.current.byKey[key] != nil {
+		l.current.byKey[key].most += n
+	}
 }
 
 func (l windowLimit) most(amount int64) int64 { return amount }

@@ -298,6 +298,7 @@ func (l *bucketLimit) change(m *model, amount, burst int64) {
 	}
 	if l.current != nil {
 		for _, a := range l.current.accounts {
+			a.allowRefill(l.limit)
 			a.most = max(a.most, l.most(amount))
 		}
 	}

@@ -171,7 +171,7 @@ func (l *bucketLimit) gain(key string, n, until int64) {
 
 // allowExtra raises the bounds of key's bucket by n credits, which may be leased until an instant.
 func (l *bucketLimit) allowExtra(key string, n, until int64) {
-	l.addTokens(key, n)
+	l.allowTokens(key, n)
 	w := l.watches.of(l.limit, key)
 	w.newest = max(w.newest, l.windowAt(max(l.m.T, until)))
 	w.judge.(*bucketJudge).boost(l.m, n, max(0, until-l.m.T))

@@ -272,6 +272,7 @@ type account struct {
 	closed bool    // its tally has been reported
 	tally  WindowTally
 	most   int64 // the tally's bound from what a bucket was since, if anything more is granted
+	refill int64 // the part of most that is refill, at the highest rate so far
 
 	// Of a sliding limit or a bucket: what was admitted and is not judged yet (AnyInterval), and
 	// whether all of it is known.

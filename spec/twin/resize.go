@@ -55,7 +55,7 @@ func (l *bucketLimit) resizeAll(from, to keyAmount) {
 	for key, b := range l.buckets {
 		gain := l.resize(b, from, to)
 		if w := l.watches[key]; w != nil && gain > 0 {
-			l.addTokens(key, gain)
+			l.allowTokens(key, gain)
 			w.judge.(*bucketJudge).boost(l.m, gain, 0)
 		}
 	}

@@ -1,0 +1,68 @@
+package twin
+
+import (
+	"testing"
+
+	"github.com/leased-io/leased/trace"
+)
+
+// TestWindowBoundAfterLoweredBurst: a window that has admitted a burst of 100 may also admit what
+// the bucket gains after its burst was lowered, and no more.
+func TestWindowBoundAfterLoweredBurst(t *testing.T) {
+	credit := func(w *world, p *policy, n int64) {
+		w.entry(func() {
+			w.emit(trace.Event{Kind: trace.KindCredit, Budget: "team", Limit: p.serial, Amount: n})
+		})
+	}
+	spend := func(h *holder, p *policy, n int64) {
+		l := h.acquireTimed(n, p, 10*ms)
+		h.admit(l, n)
+		h.expire(l)
+		h.w.until(l.end)
+	}
+	for _, c := range []struct {
+		name  string
+		gain  func(*world, *policy)
+		spend int64
+		bound int64 // the first burst, the added tokens, and a window's refill at the highest rate
+	}{
+		{"credit", func(w *world, p *policy) { credit(w, p, 10) }, 10, 100 + 10 + 1},
+		{"credit and larger burst", func(w *world, p *policy) {
+			credit(w, p, 10)
+			w.setBucket(p, 1, 30)
+		}, 30, 100 + 10 + 20 + 1},
+		{"higher rate", func(w *world, p *policy) {
+			w.setBucket(p, 80, 10)
+			w.sleep(130 * ms)
+		}, 10, 100 + 20},
+		{"higher rate twice", func(w *world, p *policy) {
+			w.setBucket(p, 80, 10)
+			w.setBucket(p, 1, 10)
+			w.setBucket(p, 80, 10)
+			w.sleep(130 * ms)
+		}, 10, 100 + 20},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := upgraded()
+			w.raises = resizesBuckets
+			w.entry(nil)
+			p := perBucket(100)
+			p.amount = 1
+			w.putPolicy(p, 0)
+			w.until(250 * ms)
+			h := w.open(w.process("app"), "team", "")
+			spend(h, p, 100)
+			w.setBucket(p, 1, 10)
+			c.gain(w, p)
+			spend(h, p, c.spend)
+			var bound int64
+			r, err := checkFiles(t, w.files, Options{OnWindow: func(t WindowTally) { bound = t.Bound }})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if r.Verdict != Valid || bound != c.bound {
+				t.Errorf("got %s (%v) with a bound of %d, want %d", r.Verdict, r.Violation, bound, c.bound)
+			}
+		})
+	}
+}
