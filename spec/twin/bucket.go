@@ -97,7 +97,7 @@ func (b *bucket) refill(l *bucketLimit, key string, t int64) (capped, over bool)
 	slices.Sort(ends)
 	for _, end := range ends {
 		was := old(b.at)
-		if end == b.at+1 { // a charge that was settled at b.at is spent by then
+		if end == b.at+1 { // a charge that ends at the next instant is spent by b.at
 			b.pour(l, key, was, b.at)
 			b.tokens, was = b.tokens.minus(was).plus(old(end)), old(end)
 		}

@@ -167,7 +167,7 @@ func (c *loader) addLimit(at *Located) error {
 		l.until = 0
 		l.retired = &retired{limit: l, template: e.Template, until: max(c.T, e.Expires), unsure: true,
 			byKey: make(map[string]charges), whole: make(charges), spent: make(map[string][]spend),
-			lastSerial: e.From}
+			lastSerial: e.From, leaseExpiry: e.Until}
 		return nil
 	}
 	if v := c.enterCalendar(l); v != nil {

@@ -52,6 +52,8 @@ type retired struct {
 	remembers  int64
 	// lastSerial is the highest serial number at the retirement. Only later limits replace this one.
 	lastSerial uint64
+	// leaseExpiry is when a lease of a fixed window ends that was granted at the retirement.
+	leaseExpiry int64
 }
 
 // generation are limits of one name that ended together. Whoever spends a credit of one draws on
@@ -89,7 +91,7 @@ func (m *model) retire(l *limit) {
 	m.forgetRetired()
 	r := &retired{limit: l, template: m.families[l.budget].template, until: m.T,
 		byKey: make(map[string]charges), whole: make(charges), spent: make(map[string][]spend),
-		unsure: m.entry.at.Event.Version > 0, lastSerial: m.lastLimit}
+		unsure: m.entry.at.Event.Version > 0, lastSerial: m.lastLimit, leaseExpiry: l.kind.ends(m.T)}
 	r.keepsUsage = m.version >= keepsUsage && !r.unsure
 	r.remembers = min(l.kind.since(), l.start()) - l.span
 	for _, g := range m.leasesOut(l) {
@@ -282,8 +284,8 @@ func (l *limit) counts() int64 {
 // isLate reports whether l may have less than it must.
 func (l *limit) isLate() bool { return l.late > max(0, l.kind.since()) && !l.empty() }
 
-// endsBefore returns when leases end, from an instant on up to another, that key is charged for of
-// limits before l.
+// endsBefore returns the instants in (from, to] at which key's charges of the limits before l end.
+// For a charge that a bucket refills from its last instant, it returns that instant too.
 func (l *limit) endsBefore(key string, from, to int64) (ends []int64) {
 	for _, g := range l.before {
 		for _, r := range g.limits {
@@ -292,12 +294,22 @@ func (l *limit) endsBefore(key string, from, to int64) (ends []int64) {
 					if from < until && until <= to {
 						ends = append(ends, until)
 					}
+					if from < until-1 && until <= to && r.refillsFromLastInstant(until) {
+						ends = append(ends, until-1)
+					}
 				}
 			}
 		}
 	}
 	slices.Sort(ends)
 	return slices.Compact(ends)
+}
+
+// refillsFromLastInstant reports whether a bucket refills a charge of r that ends at until from
+// until-1, the last instant at which it can be spent. The nodes store a fixed window's direct
+// charges as settled, so this applies to each of its charges that ends before its leases do.
+func (r *retired) refillsFromLastInstant(until int64) bool {
+	return r.name == KindWindow && until < r.leaseExpiry
 }
 
 // keysBefore returns the keys that the limits before l charged.

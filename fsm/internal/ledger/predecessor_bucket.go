@@ -64,7 +64,7 @@ func (l *Limit) bucketCharges(key string) []budget.Out {
 				continue
 			}
 			if c.Until < p.leaseExpiry && !p.limit.spec.Concurrent() {
-				c.Until-- // the instant at which it was settled, and key's account advanced
+				c.Until-- // the last instant at which a settled or direct charge can be spent
 			}
 			list = append(list, c)
 		}
