@@ -116,9 +116,9 @@ type request struct {
 	accounts   []accountName // when the call began
 	weight     int64         // when the call began
 	refusal    refusal
-	queued     bool      // other callers were waiting on the limiter
-	opening    bool      // the limiter had no session
-	indebted   bool      // its usage may exceed what was admitted
+	queued     bool // other callers were waiting on the limiter
+	opening    bool // the limiter had no session
+	debt       debt
 	opened     time.Time // when the limiter was created
 
 	start       time.Time
@@ -473,7 +473,7 @@ func (w *world) withHeld(s step, use func(context.Context, *request) error) {
 func (w *world) settle(s step) {
 	w.withHeld(s, func(ctx context.Context, r *request) (err error) {
 		if r.isOverrun(s.number("used")) {
-			w.indebted, r.indebted = true, true
+			w.noteDebt(r, s.number("used"))
 		}
 		switch {
 		case r.slot != nil:

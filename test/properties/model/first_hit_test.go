@@ -2,7 +2,6 @@ package model
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/leased-io/leased/client"
@@ -13,8 +12,8 @@ import (
 // each charge has an earliest and a latest end, which differ by the round trip unless an earlier
 // request may have started the window: one that was pending, cancelled, or at a window's boundary.
 //
-// Exemption: a limiter repays a debt in the background, which can start a window at any time. Only
-// the trace checker bounds an account after a debt.
+// Exemption: a limiter repays a debt in the background, which can start a window at any time. The
+// model does not bound such a window until the debt must have been repaid.
 
 // firstHitEnds returns the earliest and the latest end of the window of a new charge.
 func (l *limit) firstHitEnds(a *account, r *request) (earliest, latest time.Time) {
@@ -34,7 +33,7 @@ func (l *limit) firstHitEnds(a *account, r *request) (earliest, latest time.Time
 			earliest = q.start.Add(l.Per)
 		}
 	}
-	if slices.ContainsFunc(a.requests, func(q *request) bool { return q != r && q.indebted }) {
+	if l.mayRepay(a, r) {
 		earliest = r.start
 	}
 	if n := len(a.charges); n > a.cancelled && r.end.Before(a.charges[n-1].windowEnd) {
@@ -44,4 +43,29 @@ func (l *limit) firstHitEnds(a *account, r *request) (earliest, latest time.Time
 		}
 	}
 	return earliest, latest
+}
+
+// debt is the usage of a request that may exceed what was admitted.
+type debt struct {
+	n  int64
+	at instant
+}
+
+func (w *world) noteDebt(r *request, n int64) { w.indebted, r.debt = true, debt{n, w.now()} }
+
+// mayRepay reports whether the repayment of an earlier debt may have started the window of r.
+func (l *limit) mayRepay(a *account, r *request) bool {
+	var owed int64
+	for _, q := range a.requests {
+		owed += q.debt.n * q.weight
+	}
+	amount := max(1, int64(l.Amount))
+	repaidAfter := time.Duration(1+(owed+amount-1)/amount)*l.Per + l.lag()
+	for _, q := range a.requests {
+		if q != r && q.debt.n > 0 &&
+			!q.debt.at.Add(repaidAfter+r.end.delay-q.debt.at.delay).Before(r.start) {
+			return true
+		}
+	}
+	return false
 }

@@ -144,7 +144,7 @@ func (r *request) isPlain() bool {
 // noteRequest records a request that begins.
 func (w *world) noteRequest(r *request) {
 	if r.is(records) || r.step.op.name == "Do" && r.isOverrun(r.step.number("used")) {
-		w.indebted, r.indebted = true, true
+		w.noteDebt(r, max(r.n, r.step.number("used")))
 	}
 	h := w.hierarchy(r.budget)
 	r.accounts, r.weight = h.accounts(r.step.get("key")), h.weight()
