@@ -120,6 +120,7 @@ func (l *limit) credited(key string) int64 { return l.creditedAfter(key, l.m.T) 
 // raiseWindowBound includes a new lease in the bound of its window. A lowered amount does not
 // revoke leases, so the largest bound counts. A bucket's window may also admit what the key's own
 // rate and credits add, and what any rate since the window's first grant allows (account.most).
+// Tokens that the bucket gains add to the largest burst that the window has had.
 func (a *account) raiseWindowBound(g *lease) {
 	l := g.limit
 	if l.name == KindBucket {

@@ -52,7 +52,7 @@ type retired struct {
 	remembers  int64
 	// lastSerial is the highest serial number at the retirement. Only later limits replace this one.
 	lastSerial uint64
-	// leaseExpiry is when a lease of a fixed window ends that was granted at the retirement.
+	// leaseExpiry is the expiry of a fixed-window lease granted at the retirement.
 	leaseExpiry int64
 }
 
