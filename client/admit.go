@@ -187,12 +187,12 @@ func (l *Limiter) decideOrQueue(
 
 // decideLocked decides on a request, and spends its cost if it is admitted. In shadow mode, a
 // blocking caller still waits for the cluster's response, which is what enforcement would act on.
-// It does not wait for the backoff after a refused session, which follows a budget's deletion.
+// If the budget was deleted, the caller does not wait for the next attempt to open a session.
 func (l *Limiter) decideLocked(now lease.Reading, r Request, h held) Decision {
 	l.usage.last = now.Mono
 	d := l.enforceLocked(now, r, h)
 	if d.Verdict == Pending && l.phase == pausing && l.shadowModeLocked() {
-		if refusal, refused := l.lastRefusalLocked(); refused {
+		if refusal, _ := l.lastRefusalLocked(); refusal.Verdict == UnknownBudget {
 			d = refusal
 		}
 	}

@@ -133,7 +133,7 @@ func (l *Limiter) expire(ctx context.Context, w *waiter) {
 	now := l.clock.now()
 	if l.isDown(now) {
 		l.resolveLocked(now, w, l.waiterInOutageLocked(now, w))
-	} else if d, refused := l.lastRefusalLocked(); refused {
+	} else if d, refused := l.lastRefusalLocked(); refused && !l.shadowModeLocked() {
 		l.resolveLocked(now, w, d)
 	} else {
 		l.resolveLocked(now, w, l.overloaded(l.failure.err))

@@ -220,8 +220,8 @@ func (l *Limiter) resolveLocked(now lease.Reading, w *waiter, d Decision) {
 
 // leave removes w from the queue because its caller's context has ended. If w was served meanwhile,
 // that decision stands. In shadow mode the caller is admitted, and so is one whose deadline has
-// passed in an outage that fails open. A caller that times out while the cluster refuses a session
-// gets that refusal.
+// passed in an outage that fails open. A caller that waits only for a decision, and times out while
+// the cluster refuses a session, gets that refusal.
 func (l *Limiter) leave(w *waiter, cause error) (Decision, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -247,7 +247,7 @@ func (l *Limiter) leave(w *waiter, cause error) (Decision, error) {
 		}
 	}
 	if d, refused := l.lastRefusalLocked(); refused && !l.isDown(now) &&
-		!errors.Is(cause, context.Canceled) {
+		!errors.Is(cause, context.Canceled) && !w.request.Wait.waitsForCredits() {
 		l.resolveLocked(now, w, d)
 		return d, nil
 	}

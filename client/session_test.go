@@ -13,6 +13,7 @@ import (
 // get the cluster's rejection, and not a retryable overload.
 func TestTimeoutAfterSessionRejection(t *testing.T) {
 	limits := []budget.Limit{perMinute("requests", 100_000)}
+	shared := budget.Budget{Name: "llm", Limits: limits, Sharing: &budget.Sharing{By: "team"}}
 	edits := map[Verdict]func(*fake.Cluster){
 		Invalid:       func(f *fake.Cluster) { f.PutBudget(budget.Budget{Name: "llm", Limits: limits}) },
 		UnknownBudget: func(f *fake.Cluster) { f.Delete("llm") },
@@ -22,8 +23,7 @@ func TestTimeoutAfterSessionRejection(t *testing.T) {
 			t.Run(verdict.String()+" "+timeout.String(), func(t *testing.T) {
 				bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 					f.EnableWatch()
-					f.PutBudget(budget.Budget{Name: "llm", Limits: limits,
-						Sharing: &budget.Sharing{By: "team"}})
+					f.PutBudget(shared)
 					team, err := c.Limiter(t.Context(), "llm", WithLabels(map[string]string{"team": "a"}))
 					if err != nil {
 						t.Fatal(err)
@@ -48,6 +48,10 @@ func TestTimeoutAfterSessionRejection(t *testing.T) {
 					if rejected == 0 {
 						t.Errorf("no call got %s", verdict)
 					}
+					wantErr(t, team.Wait(within(t, time.Nanosecond), 1), context.DeadlineExceeded)
+					f.PutBudget(shared)
+					pass(2 * faultMax)
+					decidesCost(t, team, Cost{"requests": 1}, Allowed)
 				})
 			})
 		}
@@ -77,5 +81,34 @@ func TestShadowCallerSkipsBackoff(t *testing.T) {
 		pass(2 * faultMax)
 		decidesCost(t, l, cost, Allowed)
 		decidesCost(t, l, cost, Denied)
+	})
+}
+
+// Shadow mode admits a caller that times out, even if the last attempt found its label invalid.
+func TestShadowTimeoutIgnoresInvalidLabel(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		b := budget.Budget{Name: "llm", Limits: []budget.Limit{perMinute("requests", 3)},
+			Rules: budget.Rules{Mode: budget.ModeShadow}, Sharing: &budget.Sharing{By: "team"}}
+		f.PutBudget(b)
+		l, err := c.Limiter(t.Context(), "llm", WithLabels(map[string]string{"team": "a"}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.Sharing = nil
+		f.PutBudget(b)
+		f.ExpireSessions()
+		pass(2 * time.Minute)
+		for _, ctx := range []func() context.Context{
+			t.Context, func() context.Context { return within(t, 50*time.Millisecond) },
+		} {
+			verdicts := map[Verdict]int{}
+			for range 100 {
+				d, _ := l.Decide(ctx(), 3)
+				verdicts[d.Verdict]++
+			}
+			if len(verdicts) != 2 || verdicts[Invalid] == 0 || verdicts[Shadowed] < 20 {
+				t.Errorf("got %v, want Invalid only for the callers that awaited an attempt", verdicts)
+			}
+		}
 	})
 }
