@@ -40,7 +40,8 @@ func (w *world) judgeServed(r *request) {
 	fitsEnforced, fitsShadow := !r.queued, true // the fair queue serves earlier callers first
 	countsTwice := false
 	denied, _ := errors.AsType[*client.DeniedError](r.err)
-	isBrief := denied != nil && denied.RetryAfter > 0 && denied.RetryAfter <= recallRetry
+	isBrief := denied != nil && denied.RetryAfter > 0 && denied.RetryAfter <= recallRetry ||
+		r.verdict == client.Shadowed // the model does not see the retry time of a waived denial
 	h.each(r, func(l *limit, key string, _ int64) {
 		fits := !w.isDivided(l.policy) &&
 			w.recentDemand(l, key, r)+w.spares(l, key, r) <= int64(l.setting(key).burst)
