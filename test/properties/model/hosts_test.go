@@ -150,6 +150,11 @@ func (w *world) restartClients() {
 func (w *world) skip(length time.Duration, suspendsClients bool) {
 	w.sleep(time.Millisecond) // separates the clock readings before the skip from those after it
 	w.interruptLimiters()
+	for _, p := range w.processes {
+		if p.syncedAt.After(w.clock.now()) { // no timer runs in a skip, so a reconnect does not progress
+			p.syncedAt = p.syncedAt.Add(length)
+		}
+	}
 	w.clock.skip(length, suspendsClients)
 	w.Skipped = true
 	w.leasesStranded = true // clients cannot return their leases in time
