@@ -118,6 +118,7 @@ type request struct {
 	refusal    refusal
 	queued     bool // other callers were waiting on the limiter
 	opening    bool // the limiter had no session
+	waivedLong bool // shadow mode has waived a rejection that is known not to be a brief denial
 	debt       debt
 	opened     time.Time // when the limiter was created
 
@@ -155,6 +156,8 @@ func (r *request) decided(d client.Decision, err error) error {
 		return err
 	}
 	r.verdict, r.quota = d.Verdict, d.Quota()
+	r.waivedLong = d.Verdict == client.Shadowed &&
+		(d.Would != client.Denied || d.RetryAfter > recallRetry)
 	return d.Err()
 }
 

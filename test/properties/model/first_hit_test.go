@@ -2,6 +2,7 @@ package model
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/client"
@@ -16,7 +17,8 @@ import (
 // model does not bound such a window until the debt must have been repaid.
 
 // firstHitEnds returns the earliest and the latest end of the window of a new charge.
-func (l *limit) firstHitEnds(a *account, r *request) (earliest, latest time.Time) {
+func (l *limit) firstHitEnds(key string, r *request) (earliest, latest time.Time) {
+	a := l.accounts[key]
 	earliest, latest = r.start.Add(l.Per), r.end.Add(l.Per)
 	ends := map[*request]time.Time{}
 	for _, c := range a.charges {
@@ -33,7 +35,7 @@ func (l *limit) firstHitEnds(a *account, r *request) (earliest, latest time.Time
 			earliest = q.start.Add(l.Per)
 		}
 	}
-	if l.mayRepay(a, r) {
+	if l.mayRepay(key, r) {
 		earliest = r.start
 	}
 	if n := len(a.charges); n > a.cancelled && r.end.Before(a.charges[n-1].windowEnd) {
@@ -51,21 +53,29 @@ type debt struct {
 	at instant
 }
 
-func (w *world) noteDebt(r *request, n int64) { w.indebted, r.debt = true, debt{n, w.now()} }
+func (w *world) noteDebt(r *request, n int64) {
+	w.indebted, r.debt = true, debt{max(n, r.debt.n), w.now()}
+}
 
 // mayRepay reports whether the repayment of an earlier debt may have started the window of r.
-func (l *limit) mayRepay(a *account, r *request) bool {
-	var owed int64
+func (l *limit) mayRepay(key string, r *request) bool {
+	a, amount, owed := l.accounts[key], int64(l.Amount), int64(0)
+	for _, s := range slices.Concat(a.former, []setting{l.setting(key)}) {
+		amount = min(amount, int64(s.amount))
+	}
+	amount = max(1, amount)
 	for _, q := range a.requests {
 		owed += q.debt.n * q.weight
 	}
-	amount := max(1, int64(l.Amount))
 	repaidAfter := time.Duration(1+(owed+amount-1)/amount)*l.Per + l.lag()
-	for _, q := range a.requests {
-		if q != r && q.debt.n > 0 &&
-			!q.debt.at.Add(repaidAfter+r.end.delay-q.debt.at.delay).Before(r.start) {
-			return true
+	return slices.ContainsFunc(a.requests, func(q *request) bool {
+		if q == r || q.debt.n == 0 {
+			return false
 		}
-	}
-	return false
+		p := q.process
+		since := slices.MaxFunc([]time.Time{q.debt.at.Time, q.end.Time, p.syncedAt, p.resumedAt},
+			time.Time.Compare)
+		return !q.judged || p.isolated || p.revoked != "" ||
+			!since.Add(repaidAfter+r.end.delay-q.debt.at.delay).Before(r.start)
+	})
 }

@@ -151,6 +151,7 @@ func (w *world) skip(length time.Duration, suspendsClients bool) {
 	w.sleep(time.Millisecond) // separates the clock readings before the skip from those after it
 	w.interruptLimiters()
 	for _, p := range w.processes {
+		p.resumedAt = w.clock.now().Add(length)
 		if p.syncedAt.After(w.clock.now()) { // no timer runs in a skip, so a reconnect does not progress
 			p.syncedAt = p.syncedAt.Add(length)
 		}

@@ -276,11 +276,11 @@ func (r *request) sharesPacer(q *request) bool {
 		r.budget == q.budget
 }
 
-func (l *limit) newCharge(a *account, r *request, weight int64) charge {
+func (l *limit) newCharge(key string, r *request, weight int64) charge {
 	c := charge{request: r, weight: weight, isSlot: r.cost[l.Metric] < r.n,
 		onLostLease: r.end.Before(l.restoredUntil)}
 	if l.FirstHit {
-		c.windowEnd, c.latestEnd = l.firstHitEnds(a, r)
+		c.windowEnd, c.latestEnd = l.firstHitEnds(key, r)
 	} else if l.Kind == budget.KindWindow {
 		c.windowEnd = l.windowEnd(r.end.Time)
 	}
@@ -298,7 +298,7 @@ func (l *limit) newCharge(a *account, r *request, weight int64) charge {
 // admit counts an admission, and returns an error if it exceeds the limit.
 func (l *limit) admit(key string, r *request, weight int64) error {
 	now, a := r.end, l.accounts[key]
-	a.charges = append(a.charges, l.newCharge(a, r, weight))
+	a.charges = append(a.charges, l.newCharge(key, r, weight))
 	var sum int64
 	paced := true // one limiter has admitted all of sum
 	for _, c := range slices.Backward(a.charges) {

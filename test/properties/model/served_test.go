@@ -40,13 +40,13 @@ func (w *world) judgeServed(r *request) {
 	fitsEnforced, fitsShadow := !r.queued, true // the fair queue serves earlier callers first
 	countsTwice := false
 	denied, _ := errors.AsType[*client.DeniedError](r.err)
-	isBrief := denied != nil && denied.RetryAfter > 0 && denied.RetryAfter <= recallRetry ||
-		r.verdict == client.Shadowed // the model does not see the retry time of a waived denial
+	isBrief := denied != nil && denied.RetryAfter > 0 && denied.RetryAfter <= recallRetry
 	h.each(r, func(l *limit, key string, _ int64) {
 		fits := !w.isDivided(l.policy) &&
 			w.recentDemand(l, key, r)+w.spares(l, key, r) <= int64(l.setting(key).burst)
 		// The only holder of a token bucket may keep most of it for a burst, until that is recalled.
-		fits = fits && (!isBrief || !l.Refills() || w.heldSpares(l, key, r.limiter, r.end.Time) == 0)
+		brief := isBrief || l.isShadow() && r.verdict == client.Shadowed && !r.waivedLong
+		fits = fits && (!brief || !l.Refills() || w.heldSpares(l, key, r.limiter, r.end.Time) == 0)
 		countsTwice = countsTwice || w.mayCountTwice(l, key, r)
 		if l.isShadow() {
 			fitsShadow = fitsShadow && fits

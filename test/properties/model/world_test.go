@@ -117,16 +117,17 @@ type world struct {
 
 // process is a program with one client.
 type process struct {
-	name     string
-	client   *client.Client
-	limiters map[string]*handle
-	service  *admission.Service
-	reporter *wallet.Reporter // of the client that paid last
-	served   map[caller]bool  // for which the service may have a limiter
-	link     link
-	isolated bool
-	revoked  string    // "token", "permission" or ""
-	syncedAt time.Time // from then on it knows the configuration, if it is connected
+	name      string
+	client    *client.Client
+	limiters  map[string]*handle
+	service   *admission.Service
+	reporter  *wallet.Reporter // of the client that paid last
+	served    map[caller]bool  // for which the service may have a limiter
+	link      link
+	isolated  bool
+	revoked   string    // "token", "permission" or ""
+	syncedAt  time.Time // from then on it knows the configuration, if it is connected
+	resumedAt time.Time // the end of the latest skip
 	// missedEdit reports that its limiters may still enforce an earlier definition of a budget.
 	missedEdit bool
 	// reportedUntil is the time up to which the cluster knows its admissions from parts.
