@@ -184,8 +184,8 @@ func (l *Limiter) AllowCost(cost Cost) Decision {
 // If ctx has no deadline, the verdict is Unavailable after DefaultPatience. Unless there is an
 // outage, Decision.Err then also matches ErrOverloaded. The error is nil if a decision was made.
 // Otherwise it matches ctx's error or ErrOverloaded, and whether the budget has credits left is
-// unknown. A caller that times out while the cluster rejects the limiter, for example because its
-// budget was deleted, gets the verdict of the last rejection instead.
+// unknown. If the cluster is available but rejects the limiter, for example because its budget was
+// deleted, a caller that times out gets the verdict of the last rejection, except in shadow mode.
 func (l *Limiter) Decide(ctx context.Context, n int64) (Decision, error) {
 	return l.admit(ctx, Request{N: n}, held{})
 }

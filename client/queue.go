@@ -221,7 +221,7 @@ func (l *Limiter) resolveLocked(now lease.Reading, w *waiter, d Decision) {
 // leave removes w from the queue because its caller's context has ended. If w was served meanwhile,
 // that decision stands. In shadow mode the caller is admitted, and so is one whose deadline has
 // passed in an outage that fails open. A caller that waits only for a decision, and times out while
-// the cluster refuses a session, gets that refusal.
+// an available cluster refuses a session, gets that refusal.
 func (l *Limiter) leave(w *waiter, cause error) (Decision, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -101,8 +101,8 @@ func (l *Limiter) notOpenedLocked(err error) {
 	}
 }
 
-// lastRefusalLocked returns the decision for a caller that does not wait for the next attempt to
-// open a session, or times out before it. It reports false unless the last attempt was refused.
+// lastRefusalLocked returns the decision that follows from the last attempt to open a session. It
+// reports false unless that attempt was refused.
 func (l *Limiter) lastRefusalLocked() (Decision, bool) {
 	if !l.lost || !l.failure.refused {
 		return Decision{}, false
