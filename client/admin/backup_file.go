@@ -231,9 +231,9 @@ var supportedHeader = regexp.MustCompile(fmt.Sprintf(
 // maxPrecheckedSize is the largest backup whose JSON syntax is checked before it is decoded.
 const maxPrecheckedSize = 8 << 20
 
-// checkKind rejects a file that is not a backup, or has an unsupported version. It also finds syntax
-// errors, which the decoder could report as unknown fields. The syntax check takes seconds for a
-// large file, so a large file needs only a supported header.
+// checkKind rejects a file that is not a backup, or has an unsupported version. It also finds
+// syntax errors, which the decoder could report as unknown fields. The syntax check takes seconds
+// for a large file, so a large file needs only a supported header.
 func checkKind(data []byte) error {
 	if len(data) > maxPrecheckedSize && supportedHeader.Match(data[:min(len(data), headerSize)]) {
 		return nil
