@@ -220,8 +220,8 @@ func (l *Limiter) resolveLocked(now lease.Reading, w *waiter, d Decision) {
 
 // leave removes w from the queue because its caller's context has ended. If w was served meanwhile,
 // that decision stands. In shadow mode the caller is admitted, and so is one whose deadline has
-// passed in an outage that fails open. A caller that waits only for a decision, and times out while
-// an available cluster refuses a session, gets that refusal.
+// passed in an outage that fails open. A caller that times out while an available cluster refuses a
+// session gets that refusal: as its decision, or in its error if it waits for credits.
 func (l *Limiter) leave(w *waiter, cause error) (Decision, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -246,14 +246,18 @@ func (l *Limiter) leave(w *waiter, cause error) (Decision, error) {
 			return d, nil
 		}
 	}
-	if d, refused := l.lastRefusalLocked(); refused && !l.isDown(now) &&
-		!errors.Is(cause, context.Canceled) && !w.request.Wait.waitsForCredits() {
-		l.resolveLocked(now, w, d)
-		return d, nil
+	refusal, refused := l.lastRefusalLocked()
+	refused = refused && !l.isDown(now) && !errors.Is(cause, context.Canceled)
+	if refused && !w.request.Wait.waitsForCredits() {
+		l.resolveLocked(now, w, refusal)
+		return refusal, nil
 	}
 	l.queue.remove(w)
 	if w.request.Wait.waitsForCredits() {
 		why := l.whyLocked(now)
+		if refused {
+			why = refusal.Err()
+		}
 		if d, denied := l.knownDenialLocked(now, w.cost); denied && why == nil {
 			why = d.Err()
 		}

@@ -18,6 +18,7 @@ func TestTimeoutAfterSessionRejection(t *testing.T) {
 		Invalid:       func(f *fake.Cluster) { f.PutBudget(budget.Budget{Name: "llm", Limits: limits}) },
 		UnknownBudget: func(f *fake.Cluster) { f.Delete("llm") },
 	}
+	errs := map[Verdict]error{Invalid: ErrInvalid, UnknownBudget: ErrUnknownBudget}
 	for verdict, edit := range edits {
 		for _, timeout := range []time.Duration{0, 50 * time.Millisecond} {
 			t.Run(verdict.String()+" "+timeout.String(), func(t *testing.T) {
@@ -48,7 +49,9 @@ func TestTimeoutAfterSessionRejection(t *testing.T) {
 					if rejected == 0 {
 						t.Errorf("no call got %s", verdict)
 					}
-					wantErr(t, team.Wait(within(t, time.Nanosecond), 1), context.DeadlineExceeded)
+					err = team.Wait(within(t, time.Nanosecond), 1)
+					wantErr(t, err, context.DeadlineExceeded)
+					wantErr(t, err, errs[verdict])
 					f.PutBudget(shared)
 					pass(2 * faultMax)
 					decidesCost(t, team, Cost{"requests": 1}, Allowed)
