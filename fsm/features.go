@@ -117,6 +117,7 @@ const (
 	featureRecordedAmounts = feature(version9) // accounts record a request's own amount
 	featureHeadroom        = feature(version9) // a crash costs the typical price: spend_silence.go
 	featureSpentAtClose    = feature(version9) // a closing session reports its usage: Return.Spent
+	featureFirstPeriod     = feature(version9) // demand spans two windows: Tenant.TrackFirstPeriod
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.

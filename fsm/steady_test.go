@@ -66,3 +66,79 @@ func TestBesideAHoarder(t *testing.T) {
 		}
 	}
 }
+
+// lateTenant describes a tenant that requests one credit per tick from start until stop, beside a
+// hoarder that requests everything from the tick hoards on. A window has 1,000 ticks and 2,500
+// credits.
+type lateTenant struct{ start, stop, hoards int }
+
+// run plays until the end of the hoarder's first window. It returns how many of the tenant's
+// requests were denied, and how many credits the hoarder got in its first tick.
+func (c lateTenant) run(version Version) (denied int, hoarded budget.Credits) {
+	const ticks = 1000
+	l := budget.Limit{Metric: "m", Amount: 2500, Per: 5 * time.Second}
+	s := newState(upgradeTo(version),
+		Command{PutBudget: &PutBudget{Budget: sharedBudget(l, budget.Sharing{})}})
+	hoarder := s.applyAt(0, teamSession("hoarder", ""))[0].Session
+	tenant := s.applyAt(0, teamSession("tenant", ""))[0].Session
+	seq := uint64(0)
+	ask := func(tick int, session lease.SessionID, want budget.Credits) (got budget.Credits) {
+		seq++
+		at := budget.Instant(tick) * budget.Instant(l.Per/ticks)
+		for _, g := range s.applyAt(at, askFor(session, seq, s.last.Revision, 1, want))[0].Grants {
+			got += g.Amount
+		}
+		return got
+	}
+	for n := c.start; n < (c.hoards/ticks+1)*ticks; n++ {
+		for n >= c.hoards {
+			got := ask(n, hoarder, l.Amount)
+			if got == 0 {
+				break
+			}
+			if n == c.hoards {
+				hoarded += got
+			}
+		}
+		if n < c.stop && ask(n, tenant, 1) == 0 {
+			denied++
+		}
+	}
+	return denied, hoarded
+}
+
+// A tenant that has been active for one period has its whole demand reserved, wherever in a window
+// it started. The rest of the limit stays available to other tenants.
+func TestDemandOfFirstPeriod(t *testing.T) {
+	if denied, _ := (lateTenant{400, 2000, 1400}).run(version8); denied < 350 {
+		t.Errorf("version 8 denied %d requests, want its original result of over 350", denied)
+	}
+	for _, start := range []int{0, 1, 250, 400, 600, 900, 999} {
+		for _, wait := range []int{1000, 1050, 1200} {
+			c := lateTenant{start, 3000, start + wait}
+			if denied, hoarded := c.run(version9); denied > 0 || hoarded < 1450 {
+				t.Errorf("%+v: %d denied, %d hoarded; want 0, and about 1,500", c, denied, hoarded)
+			}
+		}
+	}
+}
+
+// A tenant that stops has no more reserved than it requested within one period.
+func TestFirstPeriodIsNotExtrapolated(t *testing.T) {
+	for name, c := range map[string]struct {
+		lateTenant
+		withheld budget.Credits
+	}{
+		"one late request":      {lateTenant{999, 1000, 1000}, 1},
+		"burst across windows":  {lateTenant{990, 1010, 1100}, 20},
+		"first period is over":  {lateTenant{100, 1300, 1300}, 1000},
+		"third window":          {lateTenant{500, 1200, 2000}, 200},
+		"requests in the third": {lateTenant{900, 2300, 2300}, 1000},
+	} {
+		const margin = 20 // demand includes 1/64 of the tenant's grants
+		_, hoarded := c.run(version9)
+		if got := 2500 - hoarded; got < c.withheld || got > c.withheld+margin {
+			t.Errorf("%s: the hoarder lacks %d credits, want %d", name, got, c.withheld)
+		}
+	}
+}

@@ -101,7 +101,7 @@ func (s *Sharing) claim(l Limit, r *Tenant) claim {
 	if percent, ok := portion(s.Guaranteed, r.Name); ok {
 		c.floor = max(0, percentOf(l.row().perWindow(l), percent)-c.used)
 	}
-	c.most = max(c.floor, min(max(r.Asked, r.Before), l.Capacity())-c.used)
+	c.most = max(c.floor, min(r.demand(), l.Capacity())-c.used)
 	return c
 }
 

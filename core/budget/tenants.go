@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // MaxTenants bounds the tenants of an account that have a row of their own, beside those that the
@@ -32,7 +33,7 @@ type Tenant struct {
 	// Granted is what the tenant's sessions were granted in the window, less what they returned.
 	Granted Credits `cbor:"2,keyasint,omitempty"`
 	// Asked is the peak, within the window, of the credits granted plus those additionally requested.
-	// Before is the same for the previous window. The larger of the two is the tenant's demand.
+	// Before is the same for the previous window.
 	Asked  Credits `cbor:"3,keyasint,omitempty"`
 	Before Credits `cbor:"4,keyasint,omitempty"`
 	// Holders counts the sessions that asked in the window, and PrevHolders those that asked in the
@@ -42,7 +43,16 @@ type Tenant struct {
 	// Idle counts the latest windows in which the tenant asked for nothing. It stays 0 if the limit's
 	// windows are independent.
 	Idle uint32 `cbor:"7,keyasint,omitempty"`
+	// Joined is the time that remained of the window in which the tenant became active. Its first
+	// period ends when as much remains of the next window. Early is the part of Asked that it
+	// requested in that next window until then. Both stay 0 unless the limit's windows are
+	// independent.
+	Joined time.Duration `cbor:"8,keyasint,omitempty"`
+	Early  Credits       `cbor:"9,keyasint,omitempty"`
 }
+
+// demand returns how many credits the tenant is expected to want in this window.
+func (r *Tenant) demand() Credits { return max(r.Asked, r.Before+r.Early) }
 
 // active reports whether the tenant asked in this window or the last one.
 func (r *Tenant) active() bool { return r.Asked > 0 || r.Before > 0 }
@@ -96,6 +106,19 @@ func (r *Tenant) Ask(l Limit, n Credits, cut bool) {
 	r.Asked = max(r.Asked, min(wants, l.Capacity()))
 }
 
+// TrackFirstPeriod records a request for n credits of a fixed window, of which the time rest
+// remains. A tenant's first window shows only part of its demand, so its requests in the second
+// window add to that part until it has been active for one period. Nothing is extrapolated, because
+// one late request would then withhold a whole share. The call must precede Ask.
+func (r *Tenant) TrackFirstPeriod(n Credits, rest time.Duration) {
+	switch {
+	case !r.active():
+		r.Joined = max(0, rest)
+	case r.Before > 0 && r.Joined > 0 && rest > r.Joined:
+		r.Early = max(r.Early, min(r.Granted+min(n, MaxAmount), MaxAmount))
+	}
+}
+
 // Denied records that a tenant was denied before it had received its share. It counts as wanting
 // everything, so that its full share is available in the next window, where it shows its real
 // demand.
@@ -142,6 +165,9 @@ func (t *Tenants) Next(l Limit) *Tenants {
 func (r *Tenant) next(l Limit) Tenant {
 	n := Tenant{Name: r.Name, Before: r.Asked, PrevHolders: r.Holders}
 	if l.Independent() {
+		if r.Before == 0 {
+			n.Joined = r.Joined
+		}
 		return n
 	}
 	if r.Asked == 0 {
@@ -183,5 +209,5 @@ func (t *Tenants) Check(used Credits) error {
 // sane reports whether the amounts of the row are within their bounds.
 func (r *Tenant) sane() bool {
 	in := func(n Credits) bool { return n >= 0 && n <= MaxAmount }
-	return in(r.Granted) && in(r.Asked) && in(r.Before)
+	return in(r.Granted) && in(r.Asked) && in(r.Before) && in(r.Early) && r.Joined >= 0
 }

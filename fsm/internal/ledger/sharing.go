@@ -26,6 +26,9 @@ func (l *Limit) Divide(
 	if steady {
 		want += row.Granted / demandMarginDivisor
 	}
+	if steady && l.ledger.rules.FirstPeriodDemand {
+		row.TrackFirstPeriod(want, l.windowEnd().Sub(l.now()))
+	}
 	row.Ask(spec, want, false)
 	d := l.sharing.Divide(spec, tenants, tenant, priority, l.remaining(a, key, l.now()), l.windowEnd())
 	if steady {

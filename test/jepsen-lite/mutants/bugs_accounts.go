@@ -145,6 +145,12 @@ var sharedMutants = []Mutant{
 		Test:  Test{"fsm", "TestBesideAHoarder"},
 		Edits: []Edit{{"fsm/internal/ledger.Limit.Divide", "assign 6 of 10 > and", never}},
 	},
+	{
+		Name: "partial-window-as-whole", Rule: "Books", By: Tested,
+		Means: "a tenant that starts late in a window has too little reserved in the next one",
+		Test:  Test{"fsm", "TestDemandOfFirstPeriod"},
+		Edits: []Edit{{"core/budget.Tenant.next", "if 2 of 4 > condition", "$ && false"}},
+	},
 }
 
 // familyMutants break the rules for budgets with a parent, for keys and for weights.
