@@ -123,7 +123,7 @@ func TestDemandOfFirstPeriod(t *testing.T) {
 	}
 }
 
-// A tenant that stops has no more reserved than it requested within one period.
+// A steady tenant that stops has no more reserved than it used within one period.
 func TestFirstPeriodIsNotExtrapolated(t *testing.T) {
 	for name, c := range map[string]struct {
 		lateTenant
@@ -135,10 +135,46 @@ func TestFirstPeriodIsNotExtrapolated(t *testing.T) {
 		"third window":          {lateTenant{500, 1200, 2000}, 200},
 		"requests in the third": {lateTenant{900, 2300, 2300}, 1000},
 	} {
-		const margin = 20 // demand includes 1/64 of the tenant's grants
+		margin := c.withheld / 50 // demand includes 1/64 of the tenant's grants
 		_, hoarded := c.run(version9)
 		if got := 2500 - hoarded; got < c.withheld || got > c.withheld+margin {
-			t.Errorf("%s: the hoarder lacks %d credits, want %d", name, got, c.withheld)
+			t.Errorf("%s: %d credits are withheld, want %d", name, got, c.withheld)
+		}
+	}
+}
+
+// A periodic job that runs early in its second window has one run reserved, not two.
+func TestPeriodicJobCountsOnce(t *testing.T) {
+	const job, amount, day = 2500, 10_000, 24 * time.Hour
+	february := time.Date(2026, time.February, 5, 0, 0, 0, 0, time.UTC)
+	for name, c := range map[string]struct {
+		limit budget.Limit
+		pause time.Duration
+	}{
+		"a second early": {budget.Limit{Metric: "m", Amount: amount, Per: day}, day - time.Second},
+		"a short month":  {aligned(budget.AlignMonth, "UTC", amount), 28 * day},
+	} {
+		s := newState(upgradeTo(version9))
+		s.applyAt(0, calendarCommand(SetCalendar{
+			Leap: time.Duration(february.UnixNano()), Revision: s.CalendarAt(0).Revision,
+		}), Command{PutBudget: &PutBudget{Budget: sharedBudget(c.limit, budget.Sharing{})}})
+		take := func(after time.Duration, team string, want budget.Credits) (got budget.Credits) {
+			at := budget.Instant(time.Hour + after)
+			open := s.applyAt(at, teamSession(team, ""))[0]
+			for seq := uint64(1); got < want; seq++ {
+				grants := s.applyAt(at, askFor(open.Session, seq, s.last.Revision, 1, want-got))[0].Grants
+				if len(grants) == 0 {
+					break
+				}
+				got += grants[0].Amount
+			}
+			return got
+		}
+		if got := take(0, "job", job) + take(c.pause, "job", job); got != 2*job {
+			t.Fatalf("%s: two runs got %d credits, want %d", name, got, 2*job)
+		}
+		if got := take(c.pause, "other", amount); got < amount-job-job/50 {
+			t.Errorf("%s: another tenant got %d credits, want about %d", name, got, amount-job)
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 )
 
 // MaxTenants bounds the tenants of an account that have a row of their own, beside those that the
@@ -14,6 +13,9 @@ const MaxTenants = 64
 // fadePeriods is the number of periods in which remembered demand fades to a third. It does not
 // apply to limits whose windows are independent, which remember one window.
 const fadePeriods = 2
+
+// pauseDivisor sets the longest pause of a continuously active tenant, as a fraction of the period.
+const pauseDivisor = 8
 
 // Tenants is the per-tenant state of a shared account: grants in this window, and demand in this
 // window and the previous one. Sharing.Divide uses it to divide the remaining credits. It does not
@@ -43,16 +45,16 @@ type Tenant struct {
 	// Idle counts the latest windows in which the tenant asked for nothing. It stays 0 if the limit's
 	// windows are independent.
 	Idle uint32 `cbor:"7,keyasint,omitempty"`
-	// Joined is the time that remained of the window in which the tenant became active. Its first
-	// period ends when as much remains of the next window. Early is the part of Asked that it
-	// requested in that next window until then. Both stay 0 unless the limit's windows are
-	// independent.
-	Joined time.Duration `cbor:"8,keyasint,omitempty"`
-	Early  Credits       `cbor:"9,keyasint,omitempty"`
+	// FirstPeriodEnd is one period after the tenant became active, and NextAskBy is when its current
+	// pause becomes too long. Both are 0 once either has passed. FirstPeriodUsage is what the tenant
+	// used in its second window until then. See TrackFirstPeriod.
+	FirstPeriodEnd   Instant `cbor:"8,keyasint,omitempty"`
+	NextAskBy        Instant `cbor:"9,keyasint,omitempty"`
+	FirstPeriodUsage Credits `cbor:"10,keyasint,omitempty"`
 }
 
 // demand returns how many credits the tenant is expected to want in this window.
-func (r *Tenant) demand() Credits { return max(r.Asked, r.Before+r.Early) }
+func (r *Tenant) demand() Credits { return max(r.Asked, r.Before+r.FirstPeriodUsage) }
 
 // active reports whether the tenant asked in this window or the last one.
 func (r *Tenant) active() bool { return r.Asked > 0 || r.Before > 0 }
@@ -106,17 +108,22 @@ func (r *Tenant) Ask(l Limit, n Credits, cut bool) {
 	r.Asked = max(r.Asked, min(wants, l.Capacity()))
 }
 
-// TrackFirstPeriod records a request for n credits of a fixed window, of which the time rest
-// remains. A tenant's first window shows only part of its demand, so its requests in the second
-// window add to that part until it has been active for one period. Nothing is extrapolated, because
-// one late request would then withhold a whole share. The call must precede Ask.
-func (r *Tenant) TrackFirstPeriod(n Credits, rest time.Duration) {
+// TrackFirstPeriod records that the tenant needs n credits of the fixed window l. It must precede
+// Ask. A tenant's first window shows only part of its demand, so its usage in the second window
+// adds to that part until it has been active for one period. A pause ends the sum, because a
+// periodic job would otherwise count twice. Nothing is extrapolated, because one late request would
+// then withhold a whole share.
+func (r *Tenant) TrackFirstPeriod(l Limit, n Credits, now Instant) {
 	switch {
 	case !r.active():
-		r.Joined = max(0, rest)
-	case r.Before > 0 && r.Joined > 0 && rest > r.Joined:
-		r.Early = max(r.Early, min(r.Granted+min(n, MaxAmount), MaxAmount))
+		r.FirstPeriodEnd = now.Add(l.Per)
+	case now >= r.FirstPeriodEnd || now > r.NextAskBy:
+		r.FirstPeriodEnd, r.NextAskBy = 0, 0
+		return
+	case r.Before > 0:
+		r.FirstPeriodUsage = min(r.Granted+min(n, MaxAmount), MaxAmount)
 	}
+	r.NextAskBy = now.Add(l.Per / pauseDivisor)
 }
 
 // Denied records that a tenant was denied before it had received its share. It counts as wanting
@@ -166,7 +173,7 @@ func (r *Tenant) next(l Limit) Tenant {
 	n := Tenant{Name: r.Name, Before: r.Asked, PrevHolders: r.Holders}
 	if l.Independent() {
 		if r.Before == 0 {
-			n.Joined = r.Joined
+			n.FirstPeriodEnd, n.NextAskBy = r.FirstPeriodEnd, r.NextAskBy
 		}
 		return n
 	}
@@ -209,5 +216,5 @@ func (t *Tenants) Check(used Credits) error {
 // sane reports whether the amounts of the row are within their bounds.
 func (r *Tenant) sane() bool {
 	in := func(n Credits) bool { return n >= 0 && n <= MaxAmount }
-	return in(r.Granted) && in(r.Asked) && in(r.Before) && in(r.Early) && r.Joined >= 0
+	return in(r.Granted) && in(r.Asked) && in(r.Before) && in(r.FirstPeriodUsage)
 }

@@ -24,10 +24,11 @@ func (l *Limit) Divide(
 	spec.Lease = l.spec.Lease // tenants share the limit's windows, whatever the key's rate is
 	steady := l.ledger.rules.SteadySharing && l.spec.Independent()
 	if steady {
-		want += row.Granted / demandMarginDivisor
-	}
-	if steady && l.ledger.rules.FirstPeriodDemand {
-		row.TrackFirstPeriod(want, l.windowEnd().Sub(l.now()))
+		margin := row.Granted / demandMarginDivisor
+		want += margin
+		if l.ledger.rules.FirstPeriodDemand {
+			row.TrackFirstPeriod(spec, ask.Need+margin, l.now())
+		}
 	}
 	row.Ask(spec, want, false)
 	d := l.sharing.Divide(spec, tenants, tenant, priority, l.remaining(a, key, l.now()), l.windowEnd())

@@ -143,13 +143,20 @@ var sharedMutants = []Mutant{
 		Name: "part-free-at-the-end", Rule: "Books", By: Tested,
 		Means: "late in a window whoever asks for all that is left gets what others go on using",
 		Test:  Test{"fsm", "TestBesideAHoarder"},
-		Edits: []Edit{{"fsm/internal/ledger.Limit.Divide", "assign 6 of 10 > and", never}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.Divide", "assign 6 of 11 > and", never}},
 	},
 	{
 		Name: "partial-window-as-whole", Rule: "Books", By: Tested,
 		Means: "a tenant that starts late in a window has too little reserved in the next one",
 		Test:  Test{"fsm", "TestDemandOfFirstPeriod"},
 		Edits: []Edit{{"core/budget.Tenant.next", "if 2 of 4 > condition", "$ && false"}},
+	},
+	{
+		Name: "periodic-job-twice", Rule: "Books", By: Tested,
+		Means: "a job that runs early in its second window has two runs reserved",
+		Test:  Test{"fsm", "TestPeriodicJobCountsOnce"},
+		Edits: []Edit{{"core/budget.Tenant.TrackFirstPeriod", "assign 4 of 4",
+			"r.NextAskBy = now.Add(l.Per)"}},
 	},
 }
 
