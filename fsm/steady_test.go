@@ -162,7 +162,8 @@ func TestPeriodicJobCountsOnce(t *testing.T) {
 			at := budget.Instant(time.Hour + after)
 			open := s.applyAt(at, teamSession(team, ""))[0]
 			for seq := uint64(1); got < want; seq++ {
-				grants := s.applyAt(at, askFor(open.Session, seq, s.last.Revision, 1, want-got))[0].Grants
+				ask := askFor(open.Session, seq, s.last.Revision, 1, min(100, want-got))
+				grants := s.applyAt(at, ask)[0].Grants
 				if len(grants) == 0 {
 					break
 				}
