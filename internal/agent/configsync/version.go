@@ -56,7 +56,7 @@ type version struct {
 type definition struct {
 	budget budget.Budget
 	source string
-	digest string // of the budget and its keys
+	digest string // of the source's kind, the budget and its keys
 }
 
 func newVersion(in Version, kind ownership.Kind, fleet string) *version {
@@ -74,7 +74,7 @@ func newVersion(in Version, kind ownership.Kind, fleet string) *version {
 			sources[path] = cmp.Or(in.Name, sourceOf(fleet, path))
 			v.sources[sources[path]] = true
 		}
-		claim := claims.Of(fingerprint(b, in.Files.Keys[b.Name]))
+		claim := claims.Of(fingerprint(kind, b, in.Files.Keys[b.Name]))
 		v.definitions[b.Name] = &definition{b, sources[path], strconv.FormatUint(claim, 16)}
 		if kind == ownership.Agent { // this claim keeps programs from declaring the budget
 			v.claims = append(v.claims, claims.OfBudget(b.Name))
@@ -100,10 +100,13 @@ func sourceOf(fleet, path string) string {
 	return ownership.ValidName(path)
 }
 
-func fingerprint(b budget.Budget, keys []budget.KeySettings) string {
+// fingerprint identifies a version of a budget within one kind of source. It includes the kind, or
+// else a gateway's claim would keep an agent's stopped version with the same text in force.
+func fingerprint(kind ownership.Kind, b budget.Budget, keys []budget.KeySettings) string {
 	hash := sha256.New()
 	encoder := json.NewEncoder(hash)
-	_ = encoder.Encode(b) // neither the types nor the hash can fail
+	_ = encoder.Encode(kind) // neither the types nor the hash can fail
+	_ = encoder.Encode(b)
 	for _, k := range keys {
 		_ = encoder.Encode(k)
 	}
