@@ -28,6 +28,8 @@ type violation struct {
 	withinOneCredit bool
 	// staleBalance is set if a sliding window's quota omits only credits freed within the last period.
 	staleBalance bool
+	// lateRefill is set if a bucket's quota omits only the refill that a periodic report has delayed.
+	lateRefill bool
 }
 
 func (w *world) hierarchy(name string) (h hierarchy) {

@@ -10,4 +10,5 @@ var knownFaults = map[string]func(violation) bool{
 	"reset-ignores-partial-credit": func(v violation) bool { return v.withinOneCredit },
 	"lagging-host-loses-downtime":  func(v violation) bool { return v.onlyLaggingHosts },
 	"remaining-omits-freed-credit": func(v violation) bool { return v.staleBalance },
+	"bucket-refills-from-report":   func(v violation) bool { return v.lateRefill },
 }

@@ -358,6 +358,8 @@ func (w *world) judgeQuota(r *request) {
 			w.reportViolation(violation{property: "quota", request: r,
 				staleBalance: l.Kind == budget.KindSliding && q.Limit == l.setting(key).burst &&
 					got < least && got >= w.leastLeft(l, key, r, earlier),
+				lateRefill: l.Refills() && q.Limit == l.setting(key).burst &&
+					got < least && got >= least-l.delayedRefill(key, r.end),
 				message: fmt.Sprintf("got %+v, want %d to %d remaining of %d",
 					q, least, most, l.setting(key).burst)})
 		}
@@ -365,6 +367,26 @@ func (w *world) judgeQuota(r *request) {
 	if !named {
 		w.violate("quota", r, "the quota %+v names no limit of the request", q)
 	}
+}
+
+// delayedRefill returns how many credits a bucket may lack because a limiter reports its admissions
+// a quarter of the longest lease after the first, and the cluster refills them only from then on.
+func (l *limit) delayedRefill(key string, now instant) (missing int64) {
+	s := l.setting(key)
+	onTime := l.left(key, s, now, func(charge) time.Duration { return l.lag() })
+	for _, first := range l.accounts[key].charges {
+		report := first.request.end.Add(l.MaxTTL() / 4)
+		if report.After(now.Add(prompt)) {
+			continue
+		}
+		missing = max(missing, onTime-l.left(key, s, now, func(c charge) time.Duration {
+			if c.request.end.Before(first.request.end.Time) {
+				return l.lag()
+			}
+			return l.lag() + max(0, report.Sub(c.request.end.Time))
+		}))
+	}
+	return missing
 }
 
 // checkQuota checks what holds of every quota, also of an estimate.
