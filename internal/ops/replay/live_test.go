@@ -3,6 +3,7 @@ package replay
 import (
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -20,7 +21,8 @@ import (
 )
 
 // TestAgreesWithALiveCluster sends the same arrivals to a cluster and to a replay of their log.
-// They deny the same number of requests for each key and period.
+// They deny the same number of requests for each key and period, except for the late refills of a
+// paced parent.
 func TestAgreesWithALiveCluster(t *testing.T) {
 	testtier.Long(t)
 	short := kind{"short", "per: 100ms, kind: sliding", 100 * time.Millisecond}
@@ -31,6 +33,7 @@ func TestAgreesWithALiveCluster(t *testing.T) {
 			switch k.name { // with a paced limit, each key leases the parent's credits ahead
 			case "paced parent":
 				mode = budget.ModeStrict
+				seeds = append(seeds, 810002) // a late refill changes which key gets the last credit
 			case "paced": // with other seeds, the leases can change which key gets the last credit
 				seeds = []uint64{1, 2}
 			}
@@ -38,6 +41,7 @@ func TestAgreesWithALiveCluster(t *testing.T) {
 				files, arrivals := randomScenario(t, k, seed)
 				synctest.Test(t, func(t *testing.T) {
 					c := startCluster(t, files, mode)
+					c.allowLateRefill = k.name == "paced parent"
 					c.compare(t, arrivals, k.per, c.limiter(t, k), 0)
 				})
 			}
@@ -151,6 +155,9 @@ type liveCluster struct {
 	files   *budgetfile.Parsed
 	options Options
 	slots   sync.WaitGroup // the requests that hold a slot
+	// allowLateRefill makes compare skip the denials for which isLateRefill is true.
+	allowLateRefill bool
+	lastDecision    client.Decision
 }
 
 func startCluster(t *testing.T, files *budgetfile.Parsed, mode budget.Mode) *liveCluster {
@@ -182,7 +189,10 @@ func (c *liveCluster) limiter(t *testing.T, k kind) func(arrival) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return func(a arrival) bool { return decideLive(t, limiter, k, a, &c.slots) }
+	return func(a arrival) bool {
+		c.lastDecision = decideLive(t, limiter, k, a, &c.slots)
+		return c.lastDecision.Allowed()
+	}
 }
 
 // compare checks that the denials of admit and of a replay differ by at most tolerance for each key
@@ -193,11 +203,17 @@ func (c *liveCluster) compare(
 	defer c.slots.Wait()
 	start := time.Now()
 	live, earlier := map[string]int64{}, map[string]int64{}
+	var logged []arrival
 	for i, a := range arrivals {
 		sleep(time.Until(start.Add(a.at)))
 		synctest.Wait() // the calls of earlier requests are complete
 		arrivals[i].at = time.Since(start)
-		if !admit(a) {
+		logged = append(logged, arrivals[i])
+		switch {
+		case admit(a):
+		case c.allowLateRefill && c.isLateRefill(t, start, logged):
+			logged = logged[:len(logged)-1] // the replay must not spend the credit either
+		default:
 			live[a.org+"/"+a.user]++
 			denials++
 		}
@@ -205,7 +221,7 @@ func (c *liveCluster) compare(
 			continue
 		}
 		replayed := map[string]int64{}
-		report := run(t, c.files, jsonLog(start, arrivals[:i+1]), c.options)
+		report := run(t, c.files, jsonLog(start, logged), c.options)
 		for _, key := range report.Budgets[0].TopKeys {
 			replayed[key.Key] = key.Denied
 			live[key.Key] += 0 // the loop below visits the keys of both
@@ -224,9 +240,33 @@ func (c *liveCluster) compare(
 	return denials
 }
 
+// isLateRefill reports whether the paced parent has denied the last request, and the replay admits
+// it with one of the credits that a cluster may not have refilled yet. A busy limiter reports a
+// spent credit only with its next request. Until then, or until the lease ends after an eighth of
+// the fill time, the bucket cannot refill that credit.
+func (c *liveCluster) isLateRefill(t *testing.T, start time.Time, logged []arrival) bool {
+	parent, last := c.files.Budgets[0], logged[len(logged)-1]
+	if c.lastDecision.Decider.LimitOf != parent.Name {
+		return false
+	}
+	denied := func(arrivals []arrival) int64 {
+		return run(t, c.files, jsonLog(start, arrivals), c.options).Budgets[0].Denied
+	}
+	before := denied(logged[:len(logged)-1])
+	if denied(logged) > before {
+		return false
+	}
+	// Only the parent can deny a new key, so these requests measure what it has left.
+	probed := slices.Clone(logged)
+	for i := range parent.Limits[0].Capacity()/8 + 1 {
+		probed = append(probed, arrival{at: last.at, org: last.org, user: strconv.Itoa(int(i))})
+	}
+	return denied(probed) > before
+}
+
 func decideLive(
 	t *testing.T, limiter *client.KeyedLimiter, k kind, a arrival, held *sync.WaitGroup,
-) (admitted bool) {
+) client.Decision {
 	key := limiter.ForLabels(map[string]string{"org": a.org, "user": a.user})
 	cost := client.Cost{"requests": 1, "tokens": int64(a.tokens)}
 	var (
@@ -248,7 +288,7 @@ func decideLive(
 			slot.Release()
 		})
 	}
-	return decision.Allowed()
+	return decision
 }
 
 func sleep(d time.Duration) {
