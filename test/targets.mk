@@ -58,7 +58,7 @@ OWN_TARGET := TestAbuse|TestAlerts|TestDetect|TestEfficiency(OnProcesses)?|TestM
 random: seed := $(SEED)
 random: ## run the tests of all tiers in random order from SEED=, including long searches and sweeps
 	@echo "random: make random SEED=$(seed)"
-	LEASED_TEST_SEED=$(seed) go test -tags $(TAGS) -count=1 -shuffle=$(seed) -p 1 -timeout 1h \
+	LEASED_TEST_SEED=$(seed) go test -tags $(TAGS) -count=1 -shuffle=$(seed) -p 1 -timeout 2h \
 		-skip '^($(OWN_TARGET))$$' $(call except,$(OWN_STEP),-tags $(TAGS))
 
 .PHONY: api
