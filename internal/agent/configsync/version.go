@@ -56,7 +56,7 @@ type version struct {
 type definition struct {
 	budget budget.Budget
 	source string
-	digest string // of the source's kind, the budget and its keys
+	digest string // see fingerprint
 }
 
 func newVersion(in Version, kind ownership.Kind, fleet string) *version {
@@ -100,13 +100,16 @@ func sourceOf(fleet, path string) string {
 	return ownership.ValidName(path)
 }
 
-// fingerprint identifies a version of a budget within one kind of source. It includes the kind, or
-// else a gateway's claim would keep an agent's stopped version with the same text in force.
+// fingerprint identifies a version of a budget within one kind of source. It differs by kind, or
+// else a gateway's claim would keep an agent's stopped version with the same text in force. An
+// agent's fingerprint must not change, because 0.4.0 stores and claims it.
 func fingerprint(kind ownership.Kind, b budget.Budget, keys []budget.KeySettings) string {
 	hash := sha256.New()
 	encoder := json.NewEncoder(hash)
-	_ = encoder.Encode(kind) // neither the types nor the hash can fail
-	_ = encoder.Encode(b)
+	if kind != ownership.Agent {
+		_ = encoder.Encode(kind)
+	}
+	_ = encoder.Encode(b) // neither the types nor the hash can fail
 	for _, k := range keys {
 		_ = encoder.Encode(k)
 	}
