@@ -20,7 +20,7 @@ const never = budget.Instant(math.MaxInt64)
 
 // confirmBy returns when the client confirms a new timed charge if no request follows.
 func (d *draw) confirmBy(now budget.Instant) budget.Instant {
-	if d.pacer != nil { // a paced limit uses a lease, which only a busy limiter ends later
+	if d.pacer != nil { // the replay ignores that a busy limiter ends a paced lease later
 		return now
 	}
 	if spec := &d.tier.spec; spec.Kind == budget.KindBucket {

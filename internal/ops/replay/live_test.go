@@ -20,6 +20,9 @@ import (
 	testtier "github.com/leased-io/leased/internal/testing/tier"
 )
 
+// With lateRefillSeed, late refills of a paced parent change which keys get its last credits.
+const lateRefillSeed = 810002
+
 // TestAgreesWithALiveCluster sends the same arrivals to a cluster and to a replay of their log.
 // They deny the same number of requests for each key and period, except for the late refills of a
 // paced parent.
@@ -33,7 +36,7 @@ func TestAgreesWithALiveCluster(t *testing.T) {
 			switch k.name { // with a paced limit, each key leases the parent's credits ahead
 			case "paced parent":
 				mode = budget.ModeStrict
-				seeds = append(seeds, 810002) // a late refill changes which key gets the last credit
+				seeds = append(seeds, lateRefillSeed)
 			case "paced": // with other seeds, the leases can change which key gets the last credit
 				seeds = []uint64{1, 2}
 			}
@@ -43,6 +46,13 @@ func TestAgreesWithALiveCluster(t *testing.T) {
 					c := startCluster(t, files, mode)
 					c.allowLateRefill = k.name == "paced parent"
 					c.compare(t, arrivals, k.per, c.limiter(t, k), 0)
+					if c.lateRefills > len(arrivals)/8 {
+						t.Errorf("seed %d: late refills deny %d of %d requests, want at most an eighth",
+							seed, c.lateRefills, len(arrivals))
+					}
+					if c.allowLateRefill && seed == lateRefillSeed && c.lateRefills == 0 {
+						t.Errorf("seed %d has no late refill", seed)
+					}
 				})
 			}
 		})
@@ -157,6 +167,7 @@ type liveCluster struct {
 	slots   sync.WaitGroup // the requests that hold a slot
 	// allowLateRefill makes compare skip the denials for which isLateRefill is true.
 	allowLateRefill bool
+	lateRefills     int // how many denials compare has skipped
 	lastDecision    client.Decision
 }
 
@@ -212,6 +223,7 @@ func (c *liveCluster) compare(
 		switch {
 		case admit(a):
 		case c.allowLateRefill && c.isLateRefill(t, start, logged):
+			c.lateRefills++
 			logged = logged[:len(logged)-1] // the replay must not spend the credit either
 		default:
 			live[a.org+"/"+a.user]++

@@ -359,6 +359,7 @@ func (w *world) judgeQuota(r *request) {
 				staleBalance: l.Kind == budget.KindSliding && q.Limit == l.setting(key).burst &&
 					got < least && got >= w.leastLeft(l, key, r, earlier),
 				lateRefill: l.Refills() && q.Limit == l.setting(key).burst &&
+					(l.policy.Mode != budget.ModeStrict || l.Paced()) &&
 					got < least && got >= least-l.delayedRefill(key, r.end),
 				message: fmt.Sprintf("got %+v, want %d to %d remaining of %d",
 					q, least, most, l.setting(key).burst)})
