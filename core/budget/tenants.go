@@ -46,8 +46,8 @@ type Tenant struct {
 	// windows are independent.
 	Idle uint32 `cbor:"7,keyasint,omitempty"`
 	// FirstPeriodEnd is one period after the tenant became active, and NextAskBy is when its current
-	// pause becomes too long. Both are 0 once either has passed. FirstPeriodUsage is what the tenant
-	// used in its second window until then. See TrackFirstPeriod.
+	// pause becomes too long. A request after either resets both to 0. FirstPeriodUsage is what the
+	// tenant was granted or needed in its second window until then. See TrackFirstPeriod.
 	FirstPeriodEnd   Instant `cbor:"8,keyasint,omitempty"`
 	NextAskBy        Instant `cbor:"9,keyasint,omitempty"`
 	FirstPeriodUsage Credits `cbor:"10,keyasint,omitempty"`
@@ -110,9 +110,9 @@ func (r *Tenant) Ask(l Limit, n Credits, cut bool) {
 
 // TrackFirstPeriod records that the tenant needs n credits of the fixed window l. It must precede
 // Ask. A tenant's first window shows only part of its demand, so its usage in the second window
-// adds to that part until it has been active for one period. A pause ends the sum, because a
-// periodic job would otherwise count twice. Nothing is extrapolated, because one late request would
-// then withhold a whole share.
+// adds to that part until it has been active for one period. Requests after a pause are not added,
+// so a periodic job counts twice only if the tenant has other traffic. Nothing is extrapolated,
+// because one late request would then withhold a whole share.
 func (r *Tenant) TrackFirstPeriod(l Limit, n Credits, now Instant) {
 	switch {
 	case !r.active():
