@@ -172,18 +172,24 @@ func TestDroppedBudgetWithAnImpliedDefaultMetricIsDeleted(t *testing.T) {
 
 // An upgraded agent recognizes the file that 0.4.0 applied, so a block that has ended stays ended.
 func TestUpgradeRecognizesAppliedFile(t *testing.T) {
+	upgradeWithDigest(t, "4a5daa2de09f0529", 200) // as 0.4.0 computes it
+	upgradeWithDigest(t, "1", 429)
+}
+
+// upgradeWithDigest starts an agent on a budget of 0.4.0, and checks a key that its file blocks.
+func upgradeWithDigest(t *testing.T, digest string, status int) {
 	inBubble(t, func(t *testing.T, f *fixture) {
 		const text = "budgets: [{name: b, keyed: true, limits: [{metric: requests, amount: 9, " +
 			"per: 1h}], keys: {x: {blocked: true, blocked_for: 30s}}}]"
 		files, err := budget.ParseFiles(budget.File{Name: "b.yaml", Data: []byte(text)})
 		must(t, err)
 		stored := files.Budgets[0]
-		stored.Owner = budget.Owner{ // with the hashes that 0.4.0 computes
-			Source: "/b.yaml", Fleet: "f/3054057a54cecff2", Created: true, Digest: "4a5daa2de09f0529",
+		stored.Owner = budget.Owner{
+			Source: "/b.yaml", Fleet: "f/3054057a54cecff2", Created: true, Digest: digest,
 		}
 		f.cluster.Put(stored)
 		f.config.BudgetFiles = []string{write(t, t.TempDir()+"/b.yaml", text)}
 		f.start()
-		f.want(200, "", "/v1/check", `{"budget": "b", "key": "x"}`)
+		f.want(status, "", "/v1/check", `{"budget": "b", "key": "x"}`)
 	})
 }
