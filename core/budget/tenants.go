@@ -47,7 +47,7 @@ type Tenant struct {
 	Idle uint32 `cbor:"7,keyasint,omitempty"`
 	// FirstPeriodEnd is one period after the tenant became active, and NextAskBy is when its current
 	// pause becomes too long. A request after either resets both to 0. FirstPeriodUsage is what the
-	// tenant was granted or needed in its second window until then. See TrackFirstPeriod.
+	// tenant was granted or needed in its second window before that reset. See TrackFirstPeriod.
 	FirstPeriodEnd   Instant `cbor:"8,keyasint,omitempty"`
 	NextAskBy        Instant `cbor:"9,keyasint,omitempty"`
 	FirstPeriodUsage Credits `cbor:"10,keyasint,omitempty"`

@@ -46,6 +46,7 @@ func TestAgreesWithALiveCluster(t *testing.T) {
 					c := startCluster(t, files, mode)
 					c.allowLateRefill = k.name == "paced parent"
 					c.compare(t, arrivals, k.per, c.limiter(t, k), 0)
+					// A lease delays the refill by at most an eighth of the fill time.
 					if c.lateRefills > len(arrivals)/8 {
 						t.Errorf("seed %d: late refills deny %d of %d requests, want at most an eighth",
 							seed, c.lateRefills, len(arrivals))
