@@ -259,7 +259,7 @@ func (c *liveCluster) compare(
 // the fill time, the bucket cannot refill that credit.
 func (c *liveCluster) isLateRefill(t *testing.T, start time.Time, logged []arrival) bool {
 	parent, last := c.files.Budgets[0], logged[len(logged)-1]
-	if c.lastDecision.Decider.LimitOf != parent.Name {
+	if c.lastDecision.LimitOf != parent.Name {
 		return false
 	}
 	denied := func(arrivals []arrival) int64 {
