@@ -74,7 +74,7 @@ type lateTenant struct{ start, stop, hoards int }
 
 // run plays until the end of the hoarder's first window. It returns how many of the tenant's
 // requests were denied, and how many credits the hoarder got in its first tick.
-func (c lateTenant) run(version Version) (denied int, hoarded budget.Credits) {
+func (c lateTenant) run(t *testing.T, version Version) (denied int, hoarded budget.Credits) {
 	const ticks = 1000
 	l := budget.Limit{Metric: "m", Amount: 2500, Per: 5 * time.Second}
 	s := newState(upgradeTo(version),
@@ -91,6 +91,9 @@ func (c lateTenant) run(version Version) (denied int, hoarded budget.Credits) {
 		return got
 	}
 	for n := c.start; n < (c.hoards/ticks+1)*ticks; n++ {
+		if n%100 == 50 { // the recorded demand must survive snapshots
+			s = restored(t, s, nil)
+		}
 		for n >= c.hoards {
 			got := ask(n, hoarder, l.Amount)
 			if got == 0 {
@@ -110,13 +113,13 @@ func (c lateTenant) run(version Version) (denied int, hoarded budget.Credits) {
 // A tenant that has been active for one period has its whole demand reserved, wherever in a window
 // it started. The rest of the limit stays available to other tenants.
 func TestDemandOfFirstPeriod(t *testing.T) {
-	if denied, _ := (lateTenant{400, 2000, 1400}).run(version8); denied < 350 {
+	if denied, _ := (lateTenant{400, 2000, 1400}).run(t, version8); denied < 350 {
 		t.Errorf("version 8 denied %d requests, want its original result of over 350", denied)
 	}
 	for _, start := range []int{0, 1, 250, 400, 600, 900, 999} {
 		for _, wait := range []int{1000, 1050, 1200} {
 			c := lateTenant{start, 3000, start + wait}
-			if denied, hoarded := c.run(version9); denied > 0 || hoarded < 1450 {
+			if denied, hoarded := c.run(t, version9); denied > 0 || hoarded < 1450 {
 				t.Errorf("%+v: %d denied, %d hoarded; want 0, and about 1,500", c, denied, hoarded)
 			}
 		}
@@ -136,7 +139,7 @@ func TestFirstPeriodIsNotExtrapolated(t *testing.T) {
 		"requests in the third": {lateTenant{900, 2300, 2300}, 1000},
 	} {
 		margin := c.withheld / 50 // demand includes 1/64 of the tenant's grants
-		_, hoarded := c.run(version9)
+		_, hoarded := c.run(t, version9)
 		if got := 2500 - hoarded; got < c.withheld || got > c.withheld+margin {
 			t.Errorf("%s: %d credits are withheld, want %d", name, got, c.withheld)
 		}
