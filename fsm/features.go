@@ -118,6 +118,7 @@ const (
 	featureHeadroom        = feature(version9) // a crash costs the typical price: spend_silence.go
 	featureSpentAtClose    = feature(version9) // a closing session reports its usage: Return.Spent
 	featureFirstPeriod     = feature(version9) // demand spans two windows: Tenant.TrackFirstPeriod
+	featureSmoothedDemand  = feature(version9) // demand falls gradually: Tenants.SmoothDemand
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.

@@ -96,6 +96,7 @@ func (s *State) setVersion(v Version) {
 		CompactCharges:    v.has(featureCompactCharges),
 		RecordedAmounts:   v.has(featureRecordedAmounts),
 		FirstPeriodDemand: v.has(featureFirstPeriod),
+		SmoothedDemand:    v.has(featureSmoothedDemand),
 		ResizedBuckets:    v.has(featureResizedBuckets),
 		ReservedParts:     v.has(featureReservedParts),
 	})

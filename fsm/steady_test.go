@@ -13,9 +13,9 @@ import (
 // besideAHoarder has one tenant ask for all there is, again and again, and return nothing. It
 // returns how many of another one's asks for one credit were denied in each window. That one makes
 // 1,000 a window, which is less than its half of 2,500, from the middle of a window on.
-func besideAHoarder(t *testing.T, version Version, random bool) (denied []int) {
+func besideAHoarder(t *testing.T, version Version, random bool, windows int) (denied []int) {
 	t.Helper()
-	const windows, ticks, calls = 8, 2000, 1000
+	const ticks, calls = 2000, 1000
 	l := budget.Limit{Metric: "m", Amount: 2.5 * calls, Per: 5 * time.Second}
 	s := newState(upgradeTo(version),
 		Command{PutBudget: &PutBudget{Budget: sharedBudget(l, budget.Sharing{})}})
@@ -47,11 +47,11 @@ func besideAHoarder(t *testing.T, version Version, random bool) (denied []int) {
 // of each window. And for ten windows the other one was believed to want twice what it had got.
 func TestBesideAHoarder(t *testing.T) {
 	for _, random := range []bool{false, true} {
-		before := besideAHoarder(t, version5, random)
+		before := besideAHoarder(t, version5, random, 8)
 		if slices.Max(before[1:]) < 500 {
 			t.Errorf("random %t: by the rules before, denied %v", random, before)
 		}
-		now := besideAHoarder(t, version6, random)
+		now := besideAHoarder(t, version6, random, 8)
 		t.Logf("random %t: denied %v, and before version 6 %v", random, now, before)
 		sum := 0
 		for _, n := range now[1:] {
@@ -64,6 +64,24 @@ func TestBesideAHoarder(t *testing.T) {
 		if sum > most {
 			t.Errorf("random %t: denied %v of 1,000 a window, want %d at most", random, now, most)
 		}
+	}
+}
+
+// Requests that arrive at random make the demand vary between windows. Up to version 8, a hoarder
+// took the difference after each window with fewer requests.
+func TestVaryingDemandBesideAHoarder(t *testing.T) {
+	const windows, allowed = 20, 20 // 0.1 % of the requests
+	denied := func(version Version) (sum int) {
+		for _, n := range besideAHoarder(t, version, true, 1+windows)[1:] {
+			sum += n
+		}
+		return sum
+	}
+	if got := denied(version8); got < 4*allowed {
+		t.Errorf("version 8 denied %d requests, want its original result of over %d", got, 4*allowed)
+	}
+	if got := denied(version9); got > allowed {
+		t.Errorf("%d of about %d requests were denied, want at most %d", got, 1000*windows, allowed)
 	}
 }
 
@@ -135,7 +153,7 @@ func TestFirstPeriodIsNotExtrapolated(t *testing.T) {
 		"one late request":      {lateTenant{999, 1000, 1000}, 1},
 		"burst across windows":  {lateTenant{990, 1010, 1100}, 20},
 		"first period is over":  {lateTenant{100, 1300, 1300}, 1000},
-		"third window":          {lateTenant{500, 1200, 2000}, 200},
+		"third window":          {lateTenant{500, 1200, 2000}, 225}, // 200, smoothed
 		"requests in the third": {lateTenant{900, 2300, 2300}, 1000},
 	} {
 		margin := c.withheld / 50 // demand includes 1/64 of the tenant's grants

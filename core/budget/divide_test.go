@@ -268,3 +268,31 @@ func BenchmarkDivide(b *testing.B) {
 		})
 	}
 }
+
+func TestSmoothDemand(t *testing.T) {
+	l := Limit{Metric: "m", Amount: MaxAmount, Per: time.Minute}
+	for name, c := range map[string]struct {
+		row  Tenant
+		want Credits
+	}{
+		"steady":       {Tenant{Before: 1000, Asked: 1000}, 1000},
+		"growth":       {Tenant{Before: 1000, Asked: 1200}, 1200},
+		"small fall":   {Tenant{Before: 1000, Asked: 900}, 950},
+		"large fall":   {Tenant{Before: 1000, Asked: 400}, 450},
+		"idle":         {Tenant{Before: 1000}, 0},
+		"first period": {Tenant{Before: 600, FirstPeriodUsage: 400, Asked: 900}, 950},
+		"maximum": {
+			Tenant{Before: MaxAmount, FirstPeriodUsage: MaxAmount, Asked: MaxAmount}, MaxAmount},
+	} {
+		table := &Tenants{By: "team", Rows: []Tenant{c.row}, Rest: &c.row}
+		table.SmoothDemand()
+		var own, rest Credits
+		if next := table.Next(l); next != nil {
+			own, rest = next.Rows[0].Before, next.Rest.Before
+		}
+		if own != c.want || rest != c.want {
+			t.Errorf("%s: the expected demand is %d, and %d in the common row; want %d",
+				name, own, rest, c.want)
+		}
+	}
+}

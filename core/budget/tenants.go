@@ -17,6 +17,9 @@ const fadePeriods = 2
 // pauseDivisor sets the longest pause of a continuously active tenant, as a fraction of the period.
 const pauseDivisor = 8
 
+// smoothingDivisor bounds what SmoothDemand adds to a tenant's demand, as a fraction of it.
+const smoothingDivisor = 8
+
 // Tenants is the per-tenant state of a shared account: grants in this window, and demand in this
 // window and the previous one. Sharing.Divide uses it to divide the remaining credits. It does not
 // limit the total that is granted.
@@ -143,6 +146,25 @@ func (t *Tenants) Return(name string, n Credits) {
 	if t.Rest != nil {
 		t.Rest.Granted -= min(n, t.Rest.Granted)
 	}
+}
+
+// SmoothDemand prepares the table of a fixed window that has ended for Next. If a tenant requested
+// less than expected, its expected demand falls only by half the difference. Otherwise a greedy
+// tenant would take the difference, and every return to normal traffic would be denied. A fall from
+// 1,000 to 900 gives 950. The addition is bounded, because it is withheld from other tenants: a fall
+// to 400 gives 450.
+func (t *Tenants) SmoothDemand() {
+	for i := range t.Rows {
+		t.Rows[i].smoothDemand()
+	}
+	if t.Rest != nil {
+		t.Rest.smoothDemand()
+	}
+}
+
+func (r *Tenant) smoothDemand() {
+	fall := min(r.demand(), MaxAmount) - r.Asked
+	r.Asked += min(fall/2, r.Asked/smoothingDivisor)
 }
 
 // Next returns the table of l's next window. It has the tenants whose demand is remembered, and is

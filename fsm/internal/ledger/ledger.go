@@ -106,7 +106,7 @@ type Rules struct {
 	DeferredDrain, IdleCredits, InheritedRetries, UnkeyedCredits                bool
 	WindowPhases, NamedAccounts, ResizedBuckets, ReservedParts                  bool
 	RekeyedCredits, InheritedRates, PacedBuckets, CompactCharges                bool
-	RecordedAmounts, FirstPeriodDemand                                          bool
+	RecordedAmounts, FirstPeriodDemand, SmoothedDemand                          bool
 }
 
 // never is an instant after all others.

@@ -158,6 +158,12 @@ var sharedMutants = []Mutant{
 		Edits: []Edit{{"core/budget.Tenant.TrackFirstPeriod", "assign 4 of 4",
 			"r.NextAskBy = now.Add(l.Per)"}},
 	},
+	{
+		Name: "demand-not-smoothed", Rule: "Books", By: Tested,
+		Means: "a tenant is denied after each window in which it requested less than usual",
+		Test:  Test{"fsm", "TestVaryingDemandBesideAHoarder"},
+		Edits: []Edit{{"core/budget.Tenant.smoothDemand", "assign 2 of 2", "_ = fall"}},
+	},
 }
 
 // familyMutants break the rules for budgets with a parent, for keys and for weights.
