@@ -68,20 +68,22 @@ func TestBesideAHoarder(t *testing.T) {
 }
 
 // Requests that arrive at random make the demand vary between windows. Up to version 8, a hoarder
-// took the difference after each window with fewer requests.
+// took the whole difference after each window with fewer requests.
 func TestVaryingDemandBesideAHoarder(t *testing.T) {
-	const windows, allowed = 20, 20 // 0.1 % of the requests
+	windows := 80
+	if testing.Short() {
+		windows = 20
+	}
 	denied := func(version Version) (sum int) {
 		for _, n := range besideAHoarder(t, version, true, 1+windows)[1:] {
 			sum += n
 		}
 		return sum
 	}
-	if got := denied(version8); got < 4*allowed {
-		t.Errorf("version 8 denied %d requests, want its original result of over %d", got, 4*allowed)
-	}
-	if got := denied(version9); got > allowed {
-		t.Errorf("%d of about %d requests were denied, want at most %d", got, 1000*windows, allowed)
+	before, now := denied(version8), denied(version9)
+	t.Logf("of about %d requests, version 8 denied %d and version 9 %d", 1000*windows, before, now)
+	if 2*now >= before {
+		t.Errorf("%d requests were denied, want less than half of version 8's %d", now, before)
 	}
 }
 

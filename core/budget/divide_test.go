@@ -285,7 +285,7 @@ func TestSmoothDemand(t *testing.T) {
 			Tenant{Before: MaxAmount, FirstPeriodUsage: MaxAmount, Asked: MaxAmount}, MaxAmount},
 	} {
 		table := &Tenants{By: "team", Rows: []Tenant{c.row}, Rest: &c.row}
-		table.SmoothDemand()
+		table.SmoothDemand(l)
 		var own, rest Credits
 		if next := table.Next(l); next != nil {
 			own, rest = next.Rows[0].Before, next.Rest.Before
@@ -294,5 +294,10 @@ func TestSmoothDemand(t *testing.T) {
 			t.Errorf("%s: the expected demand is %d, and %d in the common row; want %d",
 				name, own, rest, c.want)
 		}
+	}
+	l.Kind, l.Slots = KindSliding, 4
+	table := &Tenants{By: "team", Rows: []Tenant{{Before: 1000, Asked: 900}}}
+	if table.SmoothDemand(l); table.Rows[0].Asked != 900 {
+		t.Errorf("a sliding window's demand was smoothed to %d, want 900", table.Rows[0].Asked)
 	}
 }

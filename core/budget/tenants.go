@@ -148,12 +148,14 @@ func (t *Tenants) Return(name string, n Credits) {
 	}
 }
 
-// SmoothDemand prepares the table of a fixed window that has ended for Next. If a tenant requested
-// less than expected, its expected demand falls only by half the difference. Otherwise a greedy
-// tenant would take the difference, and every return to normal traffic would be denied. A fall from
-// 1,000 to 900 gives 950. The addition is bounded, because it is withheld from other tenants: a fall
-// to 400 gives 450.
-func (t *Tenants) SmoothDemand() {
+// SmoothDemand makes falling demand an exponential moving average, if l's windows are independent.
+// Call it once when a window ends, before Next. A fall from 1,000 to 900 leaves an expected demand
+// of 950, so a greedy tenant can take only half of the difference before the traffic recovers. The
+// addition is bounded, because it is withheld from other tenants: a fall to 400 leaves 450.
+func (t *Tenants) SmoothDemand(l Limit) {
+	if !l.Independent() {
+		return // Next lets their demand fade
+	}
 	for i := range t.Rows {
 		t.Rows[i].smoothDemand()
 	}

@@ -69,8 +69,8 @@ func (l *Limit) carryTenants(key string) (tenants *budget.Tenants) {
 		}
 		prev := tbl.writable(key)
 		tenants, prev.Tenants = prev.Tenants, nil
-		if l.ledger.rules.SmoothedDemand && l.spec.Independent() {
-			tenants.SmoothDemand()
+		if l.ledger.rules.SmoothedDemand {
+			tenants.SmoothDemand(l.spec)
 		}
 		for range age + 1 {
 			if tenants = tenants.Next(l.spec); tenants == nil {
