@@ -104,7 +104,7 @@ func (l *Limiter) Close(ctx context.Context) error {
 func (l *Limiter) shutLocked() {
 	l.closed = true
 	if l.keys != nil {
-		l.closeBy = l.keys.leave()
+		l.closeBy = l.keys.leave(l)
 	}
 	l.holder.Reclaim(l.clock.now()) // ends the fast path
 	l.failAllLocked(Decision{Verdict: Closed, Decider: l.by})
@@ -196,7 +196,7 @@ func (l *Limiter) endLocked(cause error) {
 	}
 	if l.keys != nil {
 		l.keys.unindexLocked(l)
-		l.keys.left(l.countersLocked(), l.closeErr)
+		l.keys.leftLocked(l)
 		return
 	}
 	close(l.ended)

@@ -110,13 +110,7 @@ func (c *Client) setups() (all []*setup) {
 // each returns the open limiters, those of keys included.
 func (c *Client) each() iter.Seq[*Limiter] {
 	return func(yield func(*Limiter) bool) {
-		c.mu.Lock()
-		var open []openLimiter
-		for l := range c.limiters {
-			open = append(open, l)
-		}
-		c.mu.Unlock()
-		for _, l := range open {
+		for _, l := range c.openLimiters() {
 			switch l := l.(type) {
 			case *Limiter:
 				if !yield(l) {
@@ -131,6 +125,16 @@ func (c *Client) each() iter.Seq[*Limiter] {
 			}
 		}
 	}
+}
+
+// openLimiters returns the client's limiters and keyed limiters.
+func (c *Client) openLimiters() (open []openLimiter) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for l := range c.limiters {
+		open = append(open, l)
+	}
+	return open
 }
 
 // rests reports whether the limiter has nothing to do for a while or, in an outage, knows of it.

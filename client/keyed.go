@@ -61,6 +61,10 @@ type KeyedLimiter struct {
 
 	mu   sync.Mutex
 	gone Counters // of the keys that are over, or were never opened
+	// goneKeys is the number of keys that are over.
+	goneKeys uint64
+	// leavingKeys are the keys that leaving counts. They are no longer in the table.
+	leavingKeys map[*Limiter]struct{}
 }
 
 // Keyed opens a limiter for all keys of a keyed budget. It blocks until the cluster has opened the
@@ -254,7 +258,9 @@ func (k *KeyedLimiter) Status() KeyedStatus {
 	}
 	now := k.clock.now()
 	down, lastError := k.isDown(now), k.lastError(now)
+	keys := k.openAndLeavingKeys() // before gone is read, so that a key that ends is not missed
 	k.mu.Lock()
+	goneKeys := k.goneKeys
 	s := KeyedStatus{
 		Budget:      k.budget,
 		Leaving:     int(k.leaving.Load()),
@@ -270,14 +276,18 @@ func (k *KeyedLimiter) Status() KeyedStatus {
 	k.mu.Unlock()
 	s.EvictedInDebt, s.Waiting = k.debts.Len(), k.direct.status().Waiting
 	s.Counters.add(k.direct.counts.load())
-	for l := range k.table.all() {
+	for _, l := range keys {
 		l.mu.Lock()
-		s.Keys++
-		s.Waiting += l.queue.length
-		if l.isOpeningLocked() {
-			s.Opening++
+		if !l.closed {
+			s.Keys++
+			s.Waiting += l.queue.length
+			if l.isOpeningLocked() {
+				s.Opening++
+			}
 		}
-		s.Counters.add(l.countersLocked())
+		if l.phase != over || l.key.goneIndex >= goneKeys { // else s.Counters includes the key
+			s.Counters.add(l.countersLocked())
+		}
 		l.mu.Unlock()
 	}
 	return s

@@ -572,3 +572,32 @@ func TestDecideHasPatienceOfItsOwn(t *testing.T) {
 		}
 	}
 }
+
+// TestCountersIncludeLeavingKeys: the status and the metrics omitted an evicted key's decisions
+// until the key had returned its credits, so cumulative counters fell.
+func TestCountersIncludeLeavingKeys(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.Grant = func(_, left budget.Credits) budget.Credits { return left }
+		k := openKeyed(t, f, c, 10, ForgetAfter(2*time.Second))
+		if err := waitByLimiter(within(t, time.Second), k.For("a"), 1); err != nil {
+			t.Fatal(err)
+		}
+		f.Node("a:1").Blackhole(true)
+		sawLeaving := false
+		for range 600 {
+			pass(100 * time.Millisecond)
+			s, total := k.Status(), c.totals()["llm"]
+			sawLeaving = sawLeaving || s.Leaving > 0
+			if admitted := total.Counters.(Counters).Admitted; s.Counters.Admitted != 1 || admitted != 1 {
+				t.Fatalf("with %d leaving keys, the status has %d admissions and the metrics %d, want 1",
+					s.Leaving, s.Counters.Admitted, admitted)
+			}
+			if s.Keys+s.Leaving > 1 || total.Limiters != s.Keys {
+				t.Fatalf("got %+v and %d limiters, want the key counted once", s, total.Limiters)
+			}
+		}
+		if s := k.Status(); !sawLeaving || s.Keys+s.Leaving > 0 {
+			t.Errorf("got %+v, want the key to have left during the test", s)
+		}
+	})
+}

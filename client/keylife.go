@@ -3,6 +3,8 @@ package client
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -214,7 +216,13 @@ func (k *KeyedLimiter) giveUp(
 
 // leave notes that a key begins to give back what it has, and returns when it is over at the
 // latest.
-func (k *KeyedLimiter) leave() time.Duration {
+func (k *KeyedLimiter) leave(l *Limiter) time.Duration {
+	k.mu.Lock()
+	if k.leavingKeys == nil {
+		k.leavingKeys = map[*Limiter]struct{}{}
+	}
+	k.leavingKeys[l] = struct{}{}
+	k.mu.Unlock()
 	return k.client.scheduler.uptime() + leaveCalls*k.client.cluster.CallTimeout() +
 		batchesTime(k.leaving.Add(1))
 }
@@ -222,13 +230,32 @@ func (k *KeyedLimiter) leave() time.Duration {
 // batchesTime is how long the batches may take in which n keys give back.
 func batchesTime(n int64) time.Duration { return time.Duration(n/rpc.MaxBatch) * batchTime }
 
-// left notes that a key is over. err says why it may not have given everything back.
-func (k *KeyedLimiter) left(usage Counters, err error) {
-	if err != nil {
+// openAndLeavingKeys returns, once each, all keys that were open before the call and are not over.
+// It may also return keys that end during the call.
+func (k *KeyedLimiter) openAndLeavingKeys() []*Limiter {
+	keys := slices.Collect(k.table.all()) // first, because keys move from here to leavingKeys
+	k.mu.Lock()
+	leaving := maps.Clone(k.leavingKeys)
+	k.mu.Unlock()
+	for _, l := range keys {
+		delete(leaving, l)
+	}
+	return slices.AppendSeq(keys, maps.Keys(leaving))
+}
+
+// leftLocked notes that a key, whose mu is held, is over.
+func (k *KeyedLimiter) leftLocked(l *Limiter) {
+	if l.closeErr != nil {
 		k.unreturned.Add(1)
 	}
+	counters := l.countersLocked()
 	k.mu.Lock()
-	k.gone.add(usage)
+	k.gone.add(counters)
+	l.key.goneIndex = k.goneKeys
+	k.goneKeys++
+	if delete(k.leavingKeys, l); len(k.leavingKeys) == 0 {
+		k.leavingKeys = nil // a map does not shrink
+	}
 	k.mu.Unlock()
 	if k.leaving.Add(-1) == 0 {
 		select {

@@ -26,6 +26,8 @@ type record struct {
 	mu     sync.Mutex
 	gone   Counters // of limiters that are closed
 	limits map[inside.Limit]*limitRecord
+	// goneLimiters is the number of limiters that gone includes.
+	goneLimiters uint64
 }
 
 type limitRecord struct {
@@ -78,6 +80,8 @@ func (r *record) close(l *Limiter) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.gone.add(l.countersLocked())
+	l.usage.goneIndex = r.goneLimiters
+	r.goneLimiters++
 	for i, limit := range l.layout.Limits() {
 		tally, _, _ := l.holder.TallyOf(i)
 		if to := r.limitLocked(limit); to != nil {
@@ -109,17 +113,27 @@ func countRejection(d Decision) {
 
 // totals returns what the limiters of each budget did.
 func (c *Client) totals() map[string]*inside.Total {
-	all := map[string]*inside.Total{}
-	for name, r := range c.records.Range {
-		all[name.(string)] = r.(*record).total()
+	// The limiters are listed before the records are read, so that one that ends is not missed.
+	var limiters []*Limiter
+	for _, open := range c.openLimiters() {
+		switch open := open.(type) {
+		case *Limiter:
+			limiters = append(limiters, open)
+		case *KeyedLimiter:
+			limiters = append(limiters, open.openAndLeavingKeys()...)
+		}
 	}
-	for l := range c.each() {
+	all, goneLimiters := map[string]*inside.Total{}, map[string]uint64{}
+	for name, r := range c.records.Range {
+		all[name.(string)], goneLimiters[name.(string)] = r.(*record).total()
+	}
+	for _, l := range limiters {
 		t := all[l.budget]
 		if t == nil {
 			continue // it was opened just now
 		}
 		l.mu.Lock()
-		if l.phase != over { // else its record has it
+		if l.phase != over || l.usage.goneIndex >= goneLimiters[l.budget] { // else t includes it
 			l.addToLocked(t)
 		}
 		l.mu.Unlock()
@@ -143,8 +157,9 @@ func (c *Client) totals() map[string]*inside.Total {
 	return all
 }
 
-func (r *record) total() *inside.Total {
-	t := &inside.Total{Limits: map[inside.Limit]*inside.LimitTotal{},
+// total returns the record's totals, and the number of closed limiters that they include.
+func (r *record) total() (t *inside.Total, goneLimiters uint64) {
+	t = &inside.Total{Limits: map[inside.Limit]*inside.LimitTotal{},
 		Waited: time.Duration(r.took.Load())}
 	for i := range r.waits {
 		t.Waits[i] = r.waits[i].Load()
@@ -161,17 +176,19 @@ func (r *record) total() *inside.Total {
 		spent := budget.Credits(of.spentDirectly.Load())
 		t.Limits[name].Add(lease.Tally{Accepted: spent, Spent: spent})
 	}
-	return t
+	return t, r.goneLimiters
 }
 
 func (l *Limiter) addToLocked(t *inside.Total) {
-	t.Limiters++
-	t.Waiting += l.queue.length
-	if l.isDown(l.clock.now()) {
-		t.Unavailable++
-	}
-	if d, ok := l.reportedAutonomyLocked(); ok && (!t.Regional || d < t.Autonomy) {
-		t.Autonomy, t.Regional = d, true
+	if evicted := l.keys != nil && l.closed; !evicted && l.phase != over {
+		t.Limiters++
+		t.Waiting += l.queue.length
+		if l.isDown(l.clock.now()) {
+			t.Unavailable++
+		}
+		if d, ok := l.reportedAutonomyLocked(); ok && (!t.Regional || d < t.Autonomy) {
+			t.Autonomy, t.Regional = d, true
+		}
 	}
 	counters := t.Counters.(Counters)
 	counters.add(l.countersLocked())
