@@ -148,7 +148,7 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 		if of.names(l) {
 			serial = l.serial
 			key, _ := m.families.key(s.owner, l.budget)
-			limit = max(limit, min(l.kind.most(l.amount), l.whole(key)))
+			limit = max(limit, m.lowestDebtCap(l, key))
 		} else if _, moved := s.debts[debtor{l.budget, l.metric, l.per}]; moved {
 			// A later edit may bring the old name back, with a smaller debt.
 			m.markRemovedDebts(s, l, m.lastLimit)
@@ -171,6 +171,16 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 	s.line = nil // what is owed of one level may be held of another
 	m.counts.step(owes)
 	return false, nil
+}
+
+// lowestDebtCap returns the lowest amount to which a holder may cap a key's debt on l. For a paced
+// bucket the cap is the configured burst. The trace has only the capacity, which stands for every
+// burst from 1 up.
+func (m *model) lowestDebtCap(l *limit, key string) int64 {
+	if size := l.sizeOf(key); m.mayBePaced(l, size.amount, size.burst) {
+		return 1
+	}
+	return min(l.kind.most(l.amount), l.whole(key))
 }
 
 // isAmbiguous reports whether several limits in force have a debtor's name.

@@ -378,3 +378,20 @@ func TestDebtIsCappedByALoweredLimit(t *testing.T) {
 		})
 	}
 }
+
+// TestDebtCapOfAPacedBucket: a debt may fall below a bucket's capacity only if the bucket may be
+// paced, and never to 0.
+func TestDebtCapOfAPacedBucket(t *testing.T) {
+	const pacedCapacity = 32 // 160 ms of the bucket's rate
+	lower := func(w *world, capacity, debt int64) {
+		w.raises = pacesBuckets
+		p, other := w.bucket(500, 0), w.put("team", "bytes", 9, second, 0)
+		h := w.open(w.process("app"), "team", "")
+		h.owe(p, 3)
+		w.setBucket(p, p.amount, capacity)
+		h.owe(p, debt)
+		h.admit(h.acquire(1, other)[0], 1) // no later entry can explain the debt
+	}
+	checkEdge(t, "Owe.Forgotten", func(w *world, excess int64) { lower(w, pacedCapacity+excess, 1) })
+	checkEdge(t, "Owe.Forgotten", func(w *world, excess int64) { lower(w, pacedCapacity, 1-excess) })
+}

@@ -12,3 +12,12 @@ func TestTraceOfBucketAfterDirectChargesOfAWindow(t *testing.T) {
 		t.Error(r.Message)
 	}
 }
+
+// A paced token bucket replaced a limit with a debt, and the limiter capped the debt at the burst.
+// The trace has only the bucket's larger capacity, so the checker took the debt for forgotten.
+func TestTraceOfDebtCappedAtAPacedBurst(t *testing.T) {
+	s := must(parse("put\nDebit repeat=8\nput kind=bucket amount=1000000000 burst=2"))
+	if r := playWithSuffixes(t, s, 10); r.Property != "" {
+		t.Error(r.Message)
+	}
+}
