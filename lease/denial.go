@@ -43,6 +43,9 @@ type denial struct {
 	guess bool
 	// repeated says that the denial answers the retry after an imminent one: see isImminent.
 	repeated bool
+	// awaited says that a caller awaited this denial's recall when it arrived, so retry is near.
+	// Otherwise retry may be a distant turn in the leader's queue.
+	awaited bool
 	// unspent, recalling and shortened are as in Denial. standby says that a blocking caller could
 	// recall more than the non-blocking one that was denied.
 	unspent, recalling, shortened, standby bool
@@ -190,8 +193,10 @@ func (h *Holder) askPaused(now Reading, l *limitState) bool {
 		return d.paused(now)
 	case h.waits(now):
 		return h.headIsQueued(now) && d.paused(now)
-	case h.missedWaits && h.isImminent(now, l), h.awaitsRecall(now, d):
+	case h.awaitsRecall(now, d) && d.awaited:
 		return d.paused(now)
+	case h.missedWaits && h.isImminent(now, l): // retry may be an earlier caller's turn, after until
+		return d.paused(now) && d.stands(now)
 	case h.missedWaits || h.hasMissed && now.Mono >= h.queuedUntil:
 		return now.Mono < d.fresh && (!d.standby || !h.missedWaits)
 	default:
@@ -290,6 +295,7 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 	}
 	if h.missedWaits && (next.recalling || next.shortened) { // the pauses double
 		next.retry = after(now.Mono, min(wait, max(minWake, elapsed(h.since, now.Mono))))
+		next.awaited = h.awaitsRecall(now, &next)
 	}
 	l.denial = next
 	if h.request.outdated == h.request.seq {

@@ -119,3 +119,32 @@ func TestARecallStopsThePrefetchOfEveryLimit(t *testing.T) {
 		t.Error("a holder without credits does not respond to the recall")
 	}
 }
+
+// A denied prefetch retries at its turn in the leader's queue. A caller that only waits for a
+// decision must not wait for that turn.
+func TestADeciderDoesNotWaitForThePrefetchTurn(t *testing.T) {
+	for name, c := range map[string]struct {
+		kind   budget.Kind
+		denial Denial
+		pause  time.Duration
+	}{
+		"recall": {budget.KindWindow,
+			Denial{RetryAfter: time.Second, Unspent: true, Recalling: true, Shortened: true}, 0},
+		"expired sliding denial": {budget.KindSliding, Denial{RetryAfter: time.Second}, 2 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, limitOf(c.kind, 1000, time.Minute))
+			r.holds(time.Minute, 1)
+			r.admits(Admitted, 1)
+			r.asks()
+			r.answers(time.Millisecond, Answer{Outcome: Denied, Denial: &c.denial, Turn: 30 * time.Second})
+			r.tick(c.pause)
+			r.h.SetBacklog(Cost{1})
+			r.h.SetWaiters(Waiters{Due: Cost{1}, Since: r.now.Mono})
+			r.waiting(Pending, 1)
+			if req := r.asks(); len(req.Asks) != 1 || req.Asks[0].Need != 1 {
+				t.Errorf("got %+v, want a request for the caller's credit", req)
+			}
+		})
+	}
+}
