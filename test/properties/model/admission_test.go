@@ -125,6 +125,10 @@ func (w *world) judgeInlineAmounts(r *request, own *limit, key string) {
 
 // judgeAvailability checks that a service whose client knew the configuration made a decision.
 func (w *world) judgeAvailability(r *request) {
+	// Exemption: Service.Close ends the requests in flight, so an exit may end this one.
+	if r.service != r.process.service && errors.Is(r.err, client.ErrClosed) {
+		return
+	}
 	outcome, _ := admission.Classify(r.err)
 	if r.refusal == "" && outcome != admission.Allowed && outcome != admission.Denied {
 		w.violate("refusal", r, "the cluster is available, but the outcome is %s: %v", outcome, r.err)
