@@ -32,6 +32,8 @@ const (
 	// idleReserve is how many credits an idle limiter may hide from another's client.Quota. Of a
 	// large limit, all of them together may hide 1/idleReserveShare. A request can recall them.
 	idleReserve, idleReserveShare = 12, 64
+	// maxSoleReserve bounds the larger burst reserve of a token bucket's only holder.
+	maxSoleReserve = 128
 	// busyCalls is the number of recent calls from which a limiter may lease ahead.
 	busyCalls = 3
 	// leasesPerPeriod is how many leases of a sliding window or token bucket span its horizon.
@@ -345,7 +347,8 @@ func (w *world) judgeQuota(r *request) {
 		}
 		least, most := w.leastLeft(l, key, r, r.end), l.mostLeft(key, r.end)
 		if idle := w.heldSpares(l, key, r.limiter, r.end.Time); idle > 0 {
-			least -= max((idleReserve-1)*idle, int64(l.setting(key).burst)/idleReserveShare)
+			least -= max((idleReserve-1)*idle, int64(l.setting(key).burst)/idleReserveShare,
+				l.soleHolderReserve(key, r)-1) // leastLeft has deducted one credit
 		}
 		if len(l.accounts[key].credits) > 0 {
 			least, most = min(least, int64(q.Limit)), int64(q.Limit)
@@ -368,6 +371,18 @@ func (w *world) judgeQuota(r *request) {
 	if !named {
 		w.violate("quota", r, "the quota %+v names no limit of the request", q)
 	}
+}
+
+// soleHolderReserve returns how many credits of a token bucket an idle limiter may hide from r.
+//
+// Exemption: the bound of client.Quota applies once the processes have heard of each other. The
+// first response to a new limiter or key precedes that, so it omits a sole holder's burst reserve.
+func (l *limit) soleHolderReserve(key string, r *request) int64 {
+	isNew := r.keyed != nil || r.start.Sub(r.opened) <= prompt
+	if !l.Refills() || !isNew || l.accounts[key].requests[0] != r {
+		return 0
+	}
+	return min(int64(l.setting(key).burst)*3/4, maxSoleReserve)
 }
 
 // delayedRefill returns how many credits a bucket may lack because a limiter reports its admissions
