@@ -152,7 +152,7 @@ func (c *loader) addLimit(at *Located) error {
 	}
 	l.heir = heir{m: c.model, began: c.T, entered: c.T, byName: c.version >= namesAccounts}
 	l.own, l.plans = make(map[string]override), make(map[string]keyAmount)
-	l.number, l.lastExpiry = e.Window, e.Expires
+	l.number, l.lastExpiry, l.edited = e.Window, e.Expires, true // its history is unknown
 	l.shift, l.rebased, l.rebasedStart = e.Off, e.Timed, e.Stamp
 	window := max(l.per, l.span)
 	if e.Align != "" {

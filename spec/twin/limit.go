@@ -25,6 +25,8 @@ type limit struct {
 	// blocked: it grants nothing but to keys that have an amount of their own.
 	blocked bool
 	at      Located // where it came into force or was last changed
+	// edited says that its amounts, overrides or plans may have changed since it came into force.
+	edited bool
 
 	number  int64   // of its window
 	phase   int64   // added to cluster time to find the window, in a restored cluster
@@ -166,7 +168,7 @@ func (m *model) limit(at *Located) *Violation {
 	if v := m.mayChange(action, l, e); v != nil {
 		return v
 	}
-	l.at, l.parts.edited = *at, m.T
+	l.at, l.parts.edited, l.edited = *at, m.T, true
 	defer m.lowerOwing(l)
 	switch action {
 	case "ChangeKey":

@@ -96,6 +96,7 @@ func (m *model) setPlan(e *trace.Event) *Violation {
 	if l.plans == nil {
 		l.plans = make(map[string]keyAmount)
 	}
+	l.edited = true
 	done := m.changeRates(l, "")
 	switch {
 	case e.Blocked:

@@ -174,10 +174,11 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 }
 
 // lowestDebtCap returns the lowest amount to which a holder may cap a key's debt on l. For a paced
-// bucket the cap is the configured burst. The trace has only the capacity, which stands for every
-// burst from 1 up.
+// bucket the cap is the configured burst. The trace has only the capacity, which stands for any
+// burst from 1 to the capacity. Only an edit can lower that cap below an existing debt.
 func (m *model) lowestDebtCap(l *limit, key string) int64 {
-	if size := l.sizeOf(key); m.mayBePaced(l, size.amount, size.burst) {
+	edited := l.edited || l.lineage != l.serial
+	if size := l.sizeOf(key); edited && m.mayBePaced(l, size.amount, size.burst) {
 		return 1
 	}
 	return min(l.kind.most(l.amount), l.whole(key))

@@ -380,7 +380,7 @@ func TestDebtIsCappedByALoweredLimit(t *testing.T) {
 }
 
 // TestDebtCapOfAPacedBucket: a debt may fall below a bucket's capacity only if the bucket may be
-// paced, and never to 0.
+// paced and was edited, and never to 0.
 func TestDebtCapOfAPacedBucket(t *testing.T) {
 	const pacedCapacity = 32 // 160 ms of the bucket's rate
 	lower := func(w *world, capacity, debt int64) {
@@ -394,4 +394,12 @@ func TestDebtCapOfAPacedBucket(t *testing.T) {
 	}
 	checkEdge(t, "Owe.Forgotten", func(w *world, excess int64) { lower(w, pacedCapacity+excess, 1) })
 	checkEdge(t, "Owe.Forgotten", func(w *world, excess int64) { lower(w, pacedCapacity, 1-excess) })
+	checkEdge(t, "Owe.Forgotten", func(w *world, excess int64) {
+		w.raises = pacesBuckets
+		p, other := w.bucket(pacedCapacity, 0), w.put("team", "bytes", 9, second, 0)
+		h := w.open(w.process("app"), "team", "")
+		h.owe(p, 3)
+		h.owe(p, 3-excess)
+		h.admit(h.acquire(1, other)[0], 1)
+	})
 }
