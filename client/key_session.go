@@ -45,8 +45,8 @@ type keyState struct {
 	promoted bool // the key is busy, and opens a session before its holder has a request
 	// servedPart says that the key has decided a part of AdmitAll, which its counters may omit.
 	servedPart bool
-	// goneIndex is the KeyedLimiter's goneKeys before the key was over.
-	goneIndex uint64
+	// closeSeq is the KeyedLimiter's closedKeys before the key was over.
+	closeSeq uint64
 }
 
 // nextKeyCallLocked returns the call that a key sends now, or nil.

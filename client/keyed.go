@@ -61,9 +61,9 @@ type KeyedLimiter struct {
 
 	mu   sync.Mutex
 	gone Counters // of the keys that are over, or were never opened
-	// goneKeys is the number of keys that are over.
-	goneKeys uint64
-	// leavingKeys are the keys that leaving counts. They are no longer in the table.
+	// closedKeys is the number of keys that are over.
+	closedKeys uint64
+	// leavingKeys are the evicted keys that are still returning credits.
 	leavingKeys map[*Limiter]struct{}
 }
 
@@ -260,7 +260,7 @@ func (k *KeyedLimiter) Status() KeyedStatus {
 	down, lastError := k.isDown(now), k.lastError(now)
 	keys := k.openAndLeavingKeys() // before gone is read, so that a key that ends is not missed
 	k.mu.Lock()
-	goneKeys := k.goneKeys
+	closedKeys := k.closedKeys
 	s := KeyedStatus{
 		Budget:      k.budget,
 		Leaving:     int(k.leaving.Load()),
@@ -285,7 +285,7 @@ func (k *KeyedLimiter) Status() KeyedStatus {
 				s.Opening++
 			}
 		}
-		if l.phase != over || l.key.goneIndex >= goneKeys { // else s.Counters includes the key
+		if l.phase != over || l.key.closeSeq >= closedKeys { // else s.Counters includes the key
 			s.Counters.add(l.countersLocked())
 		}
 		l.mu.Unlock()

@@ -251,8 +251,8 @@ func (k *KeyedLimiter) leftLocked(l *Limiter) {
 	counters := l.countersLocked()
 	k.mu.Lock()
 	k.gone.add(counters)
-	l.key.goneIndex = k.goneKeys
-	k.goneKeys++
+	l.key.closeSeq = k.closedKeys
+	k.closedKeys++
 	if delete(k.leavingKeys, l); len(k.leavingKeys) == 0 {
 		k.leavingKeys = nil // a map does not shrink
 	}
@@ -284,7 +284,6 @@ func (k *KeyedLimiter) Close(ctx context.Context) error {
 	}
 	k.parent.stop()
 	before := k.unreturned.Load()
-	var keys []*Limiter
 	for l := range k.table.all() {
 		k.table.remove(l, func() bool {
 			l.mu.Lock()
@@ -292,7 +291,6 @@ func (k *KeyedLimiter) Close(ctx context.Context) error {
 			l.shutLocked()
 			return true
 		})
-		keys = append(keys, l)
 	}
 	k.dropDebts()
 	closing, cancel := closingContext(ctx, closeTime+batchesTime(k.leaving.Load()))
@@ -305,7 +303,7 @@ func (k *KeyedLimiter) Close(ctx context.Context) error {
 		case <-closing.Done():
 		}
 	}
-	for _, l := range keys {
+	for _, l := range k.openAndLeavingKeys() { // includes keys that were evicted before Close
 		l.mu.Lock()
 		l.giveUpLocked(ErrUnavailable)
 		l.mu.Unlock()

@@ -19,7 +19,7 @@ import (
 //     most an eighth of the limit, or 12 credits per process if that is more. A process with steady
 //     traffic can also hold its demand of the last 10 s, up to what the limit allows per minute.
 //     Processes that call Allow also hold credits for their bursts. Until it has heard of another
-//     process, the only holder of a token bucket can hold three quarters of the burst.
+//     process, the only holder of a token bucket can hold three quarters of the burst, up to 128.
 //   - It is too high by at most what the others have admitted since the latest response, which is
 //     at most four minutes old.
 type Quota struct {

@@ -26,8 +26,8 @@ type record struct {
 	mu     sync.Mutex
 	gone   Counters // of limiters that are closed
 	limits map[inside.Limit]*limitRecord
-	// goneLimiters is the number of limiters that gone includes.
-	goneLimiters uint64
+	// closedLimiters is the number of limiters that gone includes.
+	closedLimiters uint64
 }
 
 type limitRecord struct {
@@ -80,8 +80,8 @@ func (r *record) close(l *Limiter) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.gone.add(l.countersLocked())
-	l.usage.goneIndex = r.goneLimiters
-	r.goneLimiters++
+	l.usage.closeSeq = r.closedLimiters
+	r.closedLimiters++
 	for i, limit := range l.layout.Limits() {
 		tally, _, _ := l.holder.TallyOf(i)
 		if to := r.limitLocked(limit); to != nil {
@@ -123,9 +123,9 @@ func (c *Client) totals() map[string]*inside.Total {
 			limiters = append(limiters, open.openAndLeavingKeys()...)
 		}
 	}
-	all, goneLimiters := map[string]*inside.Total{}, map[string]uint64{}
+	all, closedLimiters := map[string]*inside.Total{}, map[string]uint64{}
 	for name, r := range c.records.Range {
-		all[name.(string)], goneLimiters[name.(string)] = r.(*record).total()
+		all[name.(string)], closedLimiters[name.(string)] = r.(*record).total()
 	}
 	for _, l := range limiters {
 		t := all[l.budget]
@@ -133,7 +133,7 @@ func (c *Client) totals() map[string]*inside.Total {
 			continue // it was opened just now
 		}
 		l.mu.Lock()
-		if l.phase != over || l.usage.goneIndex >= goneLimiters[l.budget] { // else t includes it
+		if l.phase != over || l.usage.closeSeq >= closedLimiters[l.budget] { // else t includes it
 			l.addToLocked(t)
 		}
 		l.mu.Unlock()
@@ -158,7 +158,7 @@ func (c *Client) totals() map[string]*inside.Total {
 }
 
 // total returns the record's totals, and the number of closed limiters that they include.
-func (r *record) total() (t *inside.Total, goneLimiters uint64) {
+func (r *record) total() (t *inside.Total, closedLimiters uint64) {
 	t = &inside.Total{Limits: map[inside.Limit]*inside.LimitTotal{},
 		Waited: time.Duration(r.took.Load())}
 	for i := range r.waits {
@@ -176,7 +176,7 @@ func (r *record) total() (t *inside.Total, goneLimiters uint64) {
 		spent := budget.Credits(of.spentDirectly.Load())
 		t.Limits[name].Add(lease.Tally{Accepted: spent, Spent: spent})
 	}
-	return t, r.goneLimiters
+	return t, r.closedLimiters
 }
 
 func (l *Limiter) addToLocked(t *inside.Total) {

@@ -178,8 +178,8 @@ func (c *Counters) add(o Counters) {
 type usage struct {
 	counts Counters // of what is decided under the lock
 	last   int64    // Mono of the latest decision, as far as it is known
-	// goneIndex is the record's goneLimiters before the limiter was over.
-	goneIndex uint64
+	// closeSeq is the record's closedLimiters before the limiter was over.
+	closeSeq uint64
 }
 
 func (l *Limiter) countersLocked() Counters {

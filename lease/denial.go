@@ -27,6 +27,9 @@ type denial struct {
 	set bool
 	// followsLarger says that the denial has replaced a long one of a larger need: see needsRecall.
 	followsLarger bool
+	// awaited says that a caller awaited this denial's recall when it arrived, so retry is within
+	// recallPatience. Otherwise retry may be a distant turn in the leader's queue.
+	awaited bool
 	// left is what was left and need what was denied, each with what the holder has returned since.
 	left, need budget.Credits
 	// until is when the limit has enough. Non-blocking callers are refused until then. Blocking ones
@@ -43,9 +46,6 @@ type denial struct {
 	guess bool
 	// repeated says that the denial answers the retry after an imminent one: see isImminent.
 	repeated bool
-	// awaited says that a caller awaited this denial's recall when it arrived, so retry is near.
-	// Otherwise retry may be a distant turn in the leader's queue.
-	awaited bool
 	// unspent, recalling and shortened are as in Denial. standby says that a blocking caller could
 	// recall more than the non-blocking one that was denied.
 	unspent, recalling, shortened, standby bool

@@ -148,13 +148,13 @@ func (t *Tenants) Return(name string, n Credits) {
 	}
 }
 
-// SmoothDemand makes falling demand an exponential moving average, if l's windows are independent.
+// SmoothDemand makes falling demand an exponential moving average, for a fixed window.
 // Call it once when a window ends, before Next. A fall from 1,000 to 900 leaves an expected demand
 // of 950, so a greedy tenant can take only half of the difference before the traffic recovers. The
 // addition is bounded, because it is withheld from other tenants: a fall to 400 leaves 450.
 func (t *Tenants) SmoothDemand(l Limit) {
 	if !l.Independent() {
-		return // Next lets their demand fade
+		return // Next decays the demand of other kinds
 	}
 	for i := range t.Rows {
 		t.Rows[i].smoothDemand()
