@@ -347,8 +347,11 @@ func (w *world) judgeQuota(r *request) {
 		}
 		least, most := w.leastLeft(l, key, r, r.end), l.mostLeft(key, r.end)
 		if idle := w.heldSpares(l, key, r.limiter, r.end.Time); idle > 0 {
-			least -= max((idleReserve-1)*idle, int64(l.setting(key).burst)/idleReserveShare,
-				l.soleHolderReserve(key, r)-1) // leastLeft has deducted one credit
+			hidden := max((idleReserve-1)*idle, int64(l.setting(key).burst)/idleReserveShare)
+			if idle == 1 {
+				hidden = max(hidden, l.soleHolderReserve(key, r)-1) // leastLeft has deducted one credit
+			}
+			least -= hidden
 		}
 		if len(l.accounts[key].credits) > 0 {
 			least, most = min(least, int64(q.Limit)), int64(q.Limit)
@@ -379,7 +382,7 @@ func (w *world) judgeQuota(r *request) {
 // first response to a new limiter or key precedes that, so it omits a sole holder's burst reserve.
 func (l *limit) soleHolderReserve(key string, r *request) int64 {
 	isNew := r.keyed != nil || r.start.Sub(r.opened) <= prompt
-	if !l.Refills() || !isNew || l.accounts[key].requests[0] != r {
+	if !l.Refills() || !isNew || slices.Index(l.accounts[key].requests, r) != 0 {
 		return 0
 	}
 	return min(int64(l.setting(key).burst)*3/4, maxSoleReserve)
