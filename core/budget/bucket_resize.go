@@ -33,6 +33,16 @@ func (a *Account) Resize(burst, amount Credits) {
 	}
 }
 
+// ReduceExcess deducts n returned credits that did not fit into a lowered burst from the excess.
+// They were never spent, so the next larger burst must not count them as usage. It adds no tokens.
+func (a *Account) ReduceExcess(n Credits) {
+	if n > 0 && a.Size != nil && a.Size.Rate > 0 {
+		s := *a.Size
+		s.Excess -= n
+		a.storeSize(s)
+	}
+}
+
 // refillWithExcess is refill for a bucket that has an excess. If was is not empty, its first pace
 // is in force.
 func (a *Account) refillWithExcess(l *Limit, was []Pace, t Instant) {

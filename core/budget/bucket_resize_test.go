@@ -32,3 +32,24 @@ func TestResizeKeepsUsage(t *testing.T) {
 		}
 	}
 }
+
+// A bucket of 20 has leased 15 credits, and is lowered to 5. Only the spent ones remain usage.
+func TestReturnUnderALoweredBurst(t *testing.T) {
+	small := Limit{Metric: "m", Kind: KindBucket, Amount: 5, Burst: 5, Per: time.Hour}
+	const expiry = Instant(time.Minute)
+	for returned := Credits(1); returned <= 15; returned++ {
+		a := Account{Tokens: 5, Size: &BucketSize{Burst: 20, Amount: 20}}
+		a.Timed.Add(expiry, 15)
+		a.Resize(5, 5)
+		a = small.Advance(a, nil, expiry, 1)
+		uncapped := a.Tokens + returned
+		a.ReturnTimed(small, expiry, returned)
+		a.ReduceExcess(uncapped - a.Tokens)
+		if want := max(0, returned-10); a.Tokens != want {
+			t.Errorf("%d returned: the lowered bucket has %d, want %d", returned, a.Tokens, want)
+		}
+		if a.Resize(20, 20); a.Tokens != 5+returned {
+			t.Errorf("%d returned: the raised bucket has %d, want %d", returned, a.Tokens, 5+returned)
+		}
+	}
+}

@@ -246,7 +246,12 @@ func (l *bucketLimit) takeBack(g *lease, n int64) {
 	// The burst may have been lowered since the grant. As on the nodes, parts do not reduce the
 	// refund: the next refill caps the tokens, and deducts the difference from the excess.
 	if g.timed != nil && !l.loose() {
-		n = max(0, min(n, l.room(b, g.key)+l.partsLoad(b.at).burst-b.tokens.floor(l.pace())))
+		fits := max(0, min(n, l.room(b, g.key)+l.partsLoad(b.at).burst-b.tokens.floor(l.pace())))
+		// Returned credits that do not fit are no longer usage.
+		if b.excess = b.excess.minus(product(n-fits, l.pace())); b.excess.hi < 0 {
+			b.excess = wide{}
+		}
+		n = fits
 	}
 	b.tokens = b.tokens.plus(product(n, l.pace()))
 }

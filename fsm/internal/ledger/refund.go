@@ -90,7 +90,15 @@ func (l *Limit) unsettle(a *budget.Account, n budget.Credits) {
 func (l *Limit) uncharge(key string, a *budget.Account, ls Lease, n budget.Credits) bool {
 	switch {
 	case ls.Timed():
-		return a.ReturnTimed(l.specForAccount(key, a), ls.Expires, n)
+		uncapped := a.Tokens + n
+		if !a.ReturnTimed(l.specForAccount(key, a), ls.Expires, n) {
+			return false
+		}
+		// A retired bucket is not advanced to the present, and its successors get the refund.
+		if l.ledger.rules.ResizedBuckets && l.retirement == nil {
+			a.ReduceExcess(uncapped - a.Tokens)
+		}
+		return true
 	case ls.Until > 0:
 		return a.Free(ls.Until, n)
 	}
