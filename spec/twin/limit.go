@@ -25,7 +25,7 @@ type limit struct {
 	// blocked: it grants nothing but to keys that have an amount of their own.
 	blocked bool
 	at      Located // where it came into force or was last changed
-	// edited says that its amounts, overrides or plans may have changed since it came into force.
+	// edited says that the limit's amount, overrides or plans may have changed since its creation.
 	edited bool
 
 	number  int64   // of its window

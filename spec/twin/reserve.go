@@ -148,7 +148,7 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 		if of.names(l) {
 			serial = l.serial
 			key, _ := m.families.key(s.owner, l.budget)
-			limit = max(limit, m.lowestDebtCap(l, key))
+			limit = max(limit, m.lowestDebtCap(l, key, s.debts[of]))
 		} else if _, moved := s.debts[debtor{l.budget, l.metric, l.per}]; moved {
 			// A later edit may bring the old name back, with a smaller debt.
 			m.markRemovedDebts(s, l, m.lastLimit)
@@ -176,8 +176,8 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 // lowestDebtCap returns the lowest amount to which a holder may cap a key's debt on l. For a paced
 // bucket the cap is the configured burst. The trace has only the capacity, which stands for any
 // burst from 1 to the capacity. Only an edit can lower that cap below an existing debt.
-func (m *model) lowestDebtCap(l *limit, key string) int64 {
-	edited := l.edited || l.lineage != l.serial
+func (m *model) lowestDebtCap(l *limit, key string, d debt) int64 {
+	edited := l.edited || l.lineage != l.serial || d.serial != l.serial
 	if size := l.sizeOf(key); edited && m.mayBePaced(l, size.amount, size.burst) {
 		return 1
 	}
