@@ -63,7 +63,7 @@ type KeyedLimiter struct {
 	gone Counters // of the keys that are over, or were never opened
 	// closedKeys is the number of keys that are over.
 	closedKeys uint64
-	// leavingKeys are the evicted keys that are still returning credits.
+	// leavingKeys are the closed keys that are still returning credits.
 	leavingKeys map[*Limiter]struct{}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -160,6 +161,45 @@ func TestAResetOfAFullBucketCancelsItsExcess(t *testing.T) {
 		}
 		if err := check(); err != nil {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// A credited bucket gets its returned credits back as tokens, so they must not also reduce its
+// excess. Otherwise each unspent lease would forgive usage at the next larger burst.
+func TestReturnsToACreditedBucketKeepItsExcess(t *testing.T) {
+	for name, move := range moves {
+		var left [2]int
+		for i, returns := range []int{0, 8} {
+			r, check := tracedReplicas(t, LatestVersion, nil)
+			r.mustApply(t, 0, move(budget.KindBucket, 100)...)
+			take := func(at budget.Instant, n budget.Credits, ttl time.Duration) Command {
+				open := r.at(t, at, sessionOn("b", "k"))[0]
+				c := ask(open.Session, 1, open.Revision, n)
+				c.Acquire.Asks[0].TTL = ttl
+				res := r.at(t, at, c)[0]
+				if res.Code != CodeDone {
+					t.Fatalf("%s: a request for %d got %s", name, n, show(res))
+				}
+				g := res.Grants[0]
+				return Command{Return: &Return{Session: open.Session,
+					Returns: []lease.Return{{Lease: g.Lease, Window: g.Window, Amount: n}}}}
+			}
+			take(0, 80, time.Second)
+			take(sec(600), 10, time.Hour)
+			r.mustApply(t, sec(601), move(budget.KindBucket, 10)...)
+			r.mustApply(t, sec(602), creditB("credit", "k", 10))
+			for range returns {
+				r.mustApply(t, sec(603), take(sec(603), 10, time.Minute))
+			}
+			r.mustApply(t, sec(604), move(budget.KindBucket, 100)...)
+			left[i] = drain(t, r, "k", sec(604), 0)
+			if err := check(); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+		if left != [2]int{20, 20} {
+			t.Errorf("%s: got %d without returns and %d with them, want 20", name, left[0], left[1])
 		}
 	}
 }

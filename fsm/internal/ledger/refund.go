@@ -95,7 +95,8 @@ func (l *Limit) uncharge(key string, a *budget.Account, ls Lease, n budget.Credi
 			return false
 		}
 		// A retired bucket is not advanced to the present, and its successors get the refund.
-		if l.ledger.rules.ResizedBuckets && l.retirement == nil {
+		// With an offset, adjustOffsets may still add the credits that did not fit.
+		if l.ledger.rules.ResizedBuckets && l.retirement == nil && l.offsetOf(key) == nil {
 			a.ReduceExcess(uncapped - a.Tokens)
 		}
 		return true
