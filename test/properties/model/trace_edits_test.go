@@ -38,3 +38,11 @@ func TestTraceOfReturnUnderALoweredBurst(t *testing.T) {
 		}
 	}
 }
+
+// A calendar leap waits for the outstanding leases, and follows at once when the clients close.
+func TestTraceOfCalendarLeapAtClose(t *testing.T) {
+	s := must(parse("put kind=daily\nDecide\nskew"))
+	if r := playWithSuffixes(t, s, 10); r.Property != "" {
+		t.Error(r.Message)
+	}
+}
