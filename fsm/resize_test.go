@@ -165,6 +165,23 @@ func TestAResetOfAFullBucketCancelsItsExcess(t *testing.T) {
 	}
 }
 
+// takeTimed leases n credits for key "k" in a new session, and returns the command to return them.
+func takeTimed(
+	t *testing.T, r *replicas, at budget.Instant, n budget.Credits, ttl time.Duration,
+) Command {
+	t.Helper()
+	open := r.at(t, at, sessionOn("b", "k"))[0]
+	c := ask(open.Session, 1, open.Revision, n)
+	c.Acquire.Asks[0].TTL = ttl
+	res := r.at(t, at, c)[0]
+	if res.Code != CodeDone {
+		t.Fatalf("a request for %d got %s", n, show(res))
+	}
+	g := res.Grants[0]
+	return Command{Return: &Return{Session: open.Session,
+		Returns: []lease.Return{{Lease: g.Lease, Window: g.Window, Amount: n}}}}
+}
+
 // A credited bucket gets its returned credits back as tokens, so they must not also reduce its
 // excess. Otherwise each unspent lease would forgive usage at the next larger burst.
 func TestReturnsToACreditedBucketKeepItsExcess(t *testing.T) {
@@ -173,24 +190,12 @@ func TestReturnsToACreditedBucketKeepItsExcess(t *testing.T) {
 		for i, returns := range []int{0, 8} {
 			r, check := tracedReplicas(t, LatestVersion, nil)
 			r.mustApply(t, 0, move(budget.KindBucket, 100)...)
-			take := func(at budget.Instant, n budget.Credits, ttl time.Duration) Command {
-				open := r.at(t, at, sessionOn("b", "k"))[0]
-				c := ask(open.Session, 1, open.Revision, n)
-				c.Acquire.Asks[0].TTL = ttl
-				res := r.at(t, at, c)[0]
-				if res.Code != CodeDone {
-					t.Fatalf("%s: a request for %d got %s", name, n, show(res))
-				}
-				g := res.Grants[0]
-				return Command{Return: &Return{Session: open.Session,
-					Returns: []lease.Return{{Lease: g.Lease, Window: g.Window, Amount: n}}}}
-			}
-			take(0, 80, time.Second)
-			take(sec(600), 10, time.Hour)
+			takeTimed(t, r, 0, 80, time.Second)
+			takeTimed(t, r, sec(600), 10, time.Hour)
 			r.mustApply(t, sec(601), move(budget.KindBucket, 10)...)
 			r.mustApply(t, sec(602), creditB("credit", "k", 10))
 			for range returns {
-				r.mustApply(t, sec(603), take(sec(603), 10, time.Minute))
+				r.mustApply(t, sec(603), takeTimed(t, r, sec(603), 10, time.Minute))
 			}
 			r.mustApply(t, sec(604), move(budget.KindBucket, 100)...)
 			left[i] = drain(t, r, "k", sec(604), 0)
@@ -200,6 +205,28 @@ func TestReturnsToACreditedBucketKeepItsExcess(t *testing.T) {
 		}
 		if left != [2]int{20, 20} {
 			t.Errorf("%s: got %d without returns and %d with them, want 20", name, left[0], left[1])
+		}
+	}
+}
+
+// If the credit precedes the lower burst, the trace checker must also leave the excess in place.
+func TestTraceOfReturnToABucketCreditedBeforeItWasLowered(t *testing.T) {
+	move := moves["budget"]
+	for returned, want := range []int{50, 60} {
+		r, check := tracedReplicas(t, LatestVersion, nil)
+		r.mustApply(t, 0, move(budget.KindBucket, 100)...)
+		returns := []Command{takeTimed(t, r, 0, 10, time.Hour)}
+		r.mustApply(t, sec(1), creditB("credit", "k", 10))
+		returns = append(returns, takeTimed(t, r, sec(2), 50, time.Hour))
+		r.mustApply(t, sec(3), move(budget.KindBucket, 10)...)
+		r.mustApply(t, sec(4), returns[returned])
+		r.mustApply(t, sec(5), move(budget.KindBucket, 100)...)
+		if got := drain(t, r, "k", sec(6), 0); got != want {
+			t.Errorf("lease %d returned: got %d, want %d", returned, got, want)
+		}
+		drain(t, r, "k", sec(7), 0) // a denial, which the checker compares with its own tokens
+		if err := check(); err != nil {
+			t.Errorf("lease %d returned: %v", returned, err)
 		}
 	}
 }

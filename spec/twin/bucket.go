@@ -243,6 +243,10 @@ func (l *bucketLimit) charge(m *model, g, _ *lease) step {
 func (l *bucketLimit) takeBack(g *lease, n int64) {
 	b := l.buckets[g.key]
 	b.addOut(g.ends, -n, g.timed != nil)
+	// The nodes keep the excess while they store an offset, and the trace does not show how long.
+	if b.excess != (wide{}) && l.offsets != nil {
+		l.changedOften = true
+	}
 	// The burst may have been lowered since the grant. As on the nodes, parts do not reduce the
 	// refund: the next refill caps the tokens, and deducts the difference from the excess.
 	if g.timed != nil && !l.loose() {

@@ -175,7 +175,7 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 
 // lowestDebtCap returns the lowest amount to which a holder may cap a key's debt on l. For a paced
 // bucket the cap is the configured burst. The trace has only the capacity, which stands for any
-// burst from 1 to the capacity. Only an edit can lower that cap below an existing debt.
+// burst from 1 to the capacity. Only an edit or a re-created limit can lower that cap.
 func (m *model) lowestDebtCap(l *limit, key string, d debt) int64 {
 	edited := l.edited || l.lineage != l.serial || d.serial != l.serial
 	if size := l.sizeOf(key); edited && m.mayBePaced(l, size.amount, size.burst) {

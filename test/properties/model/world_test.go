@@ -170,8 +170,8 @@ func playRecorded(t *testing.T, s script, rec *recording) result {
 			w.step.op.run(w, w.step)
 			w.sleep(0)
 		}
-		// Closing the clients returns their leases, which can end a window at once. The trace checker
-		// requires the last admission to be strictly earlier.
+		// Closing the clients returns their leases, so a pending calendar leap can end a window at
+		// once. The trace checker requires the last admission to be strictly earlier.
 		w.sleep(time.Nanosecond)
 	})
 	return w.result
