@@ -11,4 +11,5 @@ var knownFaults = map[string]func(violation) bool{
 	"lagging-host-loses-downtime":  func(v violation) bool { return v.onlyLaggingHosts },
 	"remaining-omits-freed-credit": func(v violation) bool { return v.staleBalance },
 	"bucket-refills-from-report":   func(v violation) bool { return v.lateRefill },
+	"remaining-omits-sole-holder":  func(v violation) bool { return v.soleHolder },
 }

@@ -346,10 +346,11 @@ func (w *world) judgeQuota(r *request) {
 			return
 		}
 		least, most := w.leastLeft(l, key, r, r.end), l.mostLeft(key, r.end)
+		var soleReserve int64 // beyond what an idle limiter may hide
 		if idle := w.heldSpares(l, key, r.limiter, r.end.Time); idle > 0 {
 			hidden := max((idleReserve-1)*idle, int64(l.setting(key).burst)/idleReserveShare)
 			if idle == 1 {
-				hidden = max(hidden, l.soleHolderReserve(key, r)-1) // leastLeft has deducted one credit
+				soleReserve = l.soleHolderReserve(key, r) - 1 - hidden // leastLeft has deducted one
 			}
 			least -= hidden
 		}
@@ -364,6 +365,7 @@ func (w *world) judgeQuota(r *request) {
 			w.reportViolation(violation{property: "quota", request: r,
 				staleBalance: l.Kind == budget.KindSliding && q.Limit == l.setting(key).burst &&
 					got < least && got >= w.leastLeft(l, key, r, earlier),
+				soleHolder: q.Limit == l.setting(key).burst && got < least && got >= least-soleReserve,
 				lateRefill: l.Refills() && q.Limit == l.setting(key).burst &&
 					(l.policy.Mode != budget.ModeStrict || l.Paced()) &&
 					got < least && got >= least-l.delayedRefill(key, r.end),
@@ -376,10 +378,8 @@ func (w *world) judgeQuota(r *request) {
 	}
 }
 
-// soleHolderReserve returns how many credits of a token bucket an idle limiter may hide from r.
-//
-// Exemption: the bound of client.Quota applies once the processes have heard of each other. The
-// first response to a new limiter or key precedes that, so it omits a sole holder's burst reserve.
+// soleHolderReserve returns the burst reserve of a token bucket's only holder, if r is the first
+// request of another limiter or key. Its response precedes the recall of that reserve.
 func (l *limit) soleHolderReserve(key string, r *request) int64 {
 	isNew := r.keyed != nil || r.start.Sub(r.opened) <= prompt
 	if !l.Refills() || !isNew || slices.Index(l.accounts[key].requests, r) != 0 {
