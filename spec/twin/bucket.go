@@ -19,6 +19,7 @@ type bucketLimit struct {
 	changed                []int64
 	leastAmount, mostBurst int64
 	changedOften           bool
+	someInexact            bool // see markInexact
 	edits                  int  // counts the changes that may concern all keys
 	startedLate            bool // it may have begun with less than it must
 	resumed                bool // it was loaded from a checkpoint
@@ -245,11 +246,11 @@ func (l *bucketLimit) takeBack(g *lease, n int64) {
 	b.addOut(g.ends, -n, g.timed != nil)
 	// The nodes keep the excess while they store an offset, and the trace does not show how long.
 	if b.excess != (wide{}) && l.offsets != nil {
-		l.changedOften = true
+		l.markInexact(b)
 	}
 	// The burst may have been lowered since the grant. As on the nodes, parts do not reduce the
 	// refund: the next refill caps the tokens, and deducts the difference from the excess.
-	if g.timed != nil && !l.loose() {
+	if g.timed != nil && l.isExact(b) {
 		fits := max(0, min(n, l.room(b, g.key)+l.partsLoad(b.at).burst-b.tokens.floor(l.pace())))
 		// Returned credits that do not fit are no longer usage.
 		if b.excess = b.excess.minus(product(n-fits, l.pace())); b.excess.hi < 0 {
@@ -283,7 +284,17 @@ func (l *bucketLimit) waits(key string, now, d int64) (bool, step) {
 // tokens may still show. With more the nodes may refill less than the model.
 const exactChanges = 15
 
-func (l *bucketLimit) loose() bool { return l.changedOften || l.startedLate || l.perKey }
+func (l *bucketLimit) loose() bool { return l.someInexact || l.allInexact() }
+
+// allInexact reports whether the tokens of every bucket are only an upper bound.
+func (l *bucketLimit) allInexact() bool { return l.changedOften || l.startedLate || l.perKey }
+
+// isExact reports whether b has exactly the tokens and the excess that the nodes have.
+func (l *bucketLimit) isExact(b *bucket) bool { return !b.inexact && !l.allInexact() }
+
+// markInexact makes b's tokens an upper bound. A denial of any key may then report fewer credits
+// than the model has, but the grants of the other keys are still checked exactly.
+func (l *bucketLimit) markInexact(b *bucket) { b.inexact, l.someInexact = true, true }
 
 // change gives the limit another amount or burst: what time has refilled until now it has refilled
 // at the old ones. What a window may admit is the most that it might between two of its grants.
@@ -322,7 +333,7 @@ func (l *bucketLimit) roll(m *model, _ *window) *Violation {
 	maps.DeleteFunc(l.buckets, func(key string, b *bucket) bool {
 		// The nodes may remember the usage of a larger burst for longer than the model does.
 		unused := l.unused(key)
-		return b.tokens == unused.tokens && b.out.sum == 0 && l.before == nil &&
+		return b.tokens == unused.tokens && b.out.sum == 0 && l.before == nil && !b.inexact &&
 			b.excess == unused.excess && b.largest <= max(unused.largest, l.burstOf(key))
 	})
 	// A lower amount or burst binds once the older leases and parts that exceed it have ended.

@@ -164,7 +164,8 @@ func (l *bucketLimit) gain(key string, n, until int64) {
 	b := l.bucket(key)
 	b.tokens = b.tokens.plus(product(n, l.pace()))
 	if b.excess != (wide{}) { // a reset cancels it, and the trace does not tell a reset from a credit
-		b.excess, l.changedOften = wide{}, true
+		b.excess = wide{}
+		l.markInexact(b)
 	}
 	l.allowExtra(key, n, until)
 }

@@ -28,7 +28,7 @@ func (m *model) shortenCooldown(e *trace.Event) *Violation {
 		l.parts.merged = l.parts.merged || len(l.parts.own) >= exactParts
 	} else if k, is := l.kind.(*bucketLimit); is {
 		b, n := k.bucket(""), e.N
-		if !k.loose() { // the burst may have been lowered since the grant
+		if k.isExact(b) { // the burst may have been lowered since the grant
 			n = max(0, min(n, k.room(b, "")-b.tokens.floor(k.pace())))
 		}
 		b.tokens = b.tokens.plus(product(n, k.pace()))

@@ -16,6 +16,8 @@ type resizing struct {
 	// guessed says that the burst is an upper bound (growBursts). The nodes may then still have an
 	// excess, so the tokens refill at rate too.
 	guessed bool
+	// inexact says that the nodes may have an excess which the model has dropped after a credit.
+	inexact bool
 	// largest is the largest burst that the bucket has had. Its usage is never more, so due credits of
 	// a still larger burst are certain to be there, even if the model's tokens are an upper bound.
 	largest, due int64
@@ -23,7 +25,7 @@ type resizing struct {
 
 // resize gives a bucket another size, and returns the tokens that it gains, rounded up.
 func (l *bucketLimit) resize(b *bucket, from, to keyAmount) int64 {
-	if b.excess == (wide{}) && !l.loose() {
+	if b.excess == (wide{}) && l.isExact(b) {
 		b.rate = 0
 	}
 	b.rate, b.largest = max(b.rate, from.amount, to.amount), max(b.largest, from.burst)
@@ -80,8 +82,8 @@ func (b *bucket) refillExcess(l *bucketLimit, key string, tokens, old wide, d in
 // leastLeft returns what key certainly has left of a larger burst, or 0 if that is not known.
 func (l *limit) leastLeft(key string) int64 {
 	k, is := l.kind.(*bucketLimit)
-	if !is || k.buckets[key] == nil || k.startedLate || k.changedOften || k.edits > exactChanges ||
-		l.m.successor.is || l.m.hadParts[grave{l.budget, l.metric}] {
+	if !is || k.buckets[key] == nil || k.buckets[key].inexact || k.startedLate || k.changedOften ||
+		k.edits > exactChanges || l.m.successor.is || l.m.hadParts[grave{l.budget, l.metric}] {
 		return 0
 	}
 	return k.buckets[key].due

@@ -66,3 +66,61 @@ func TestWindowBoundAfterLoweredBurst(t *testing.T) {
 		})
 	}
 }
+
+// A credit makes the usage of one key uncertain. It must not loosen the bound of another key.
+func TestACreditKeepsTheBoundOfOtherKeys(t *testing.T) {
+	credit := func(w *world, p *policy, until int64) {
+		w.entry(func() {
+			w.emit(trace.Event{Kind: trace.KindCredit, Budget: "team", Limit: p.serial, Key: "a",
+				Amount: 1, Until: until})
+		})
+	}
+	spend := func(h *holder, p *policy, n int64) {
+		l := h.acquireTimed(n, p, 10*ms)
+		h.admit(l, n)
+		h.expire(l)
+		h.w.until(l.end)
+	}
+	for name, lower := range map[string]func(*holder, *policy){
+		"credit to a lowered bucket": func(a *holder, p *policy) {
+			spend(a, p, 50)
+			a.w.setBucket(p, 100, 10)
+			credit(a.w, p, 0)
+		},
+		"return to a lowered bucket": func(a *holder, p *policy) {
+			l := a.acquireTimed(50, p, 200*ms)
+			credit(a.w, p, l.end)
+			a.w.setBucket(p, 100, 10)
+			a.giveBack(l, 50)
+		},
+	} {
+		for granted, want := range map[int64]Verdict{1: Valid, 80: Invalid} {
+			w := upgraded()
+			w.raises = resizesBuckets
+			w.entry(nil)
+			p := perBucket(100)
+			p.amount = 100
+			w.putPolicy(p, 0)
+			w.until(250 * ms)
+			app := w.process("app")
+			a, other := w.open(app, "team", "a"), w.open(app, "team", "other")
+			lower(a, p)
+			w.setBucket(p, 100, 100)
+			w.until(20 * second)
+			w.setBucket(p, 1, 100)
+			w.until(200 * second)
+			spend(other, p, 100)
+			w.setBucket(p, 1, 10)
+			w.until(202 * second) // two seconds refill 2 credits, or 200 at the earlier rate
+			w.setBucket(p, 1, 100)
+			spend(other, p, granted)
+			r, err := checkFiles(t, w.files, Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if r.Verdict != want {
+				t.Errorf("%s, %d granted: got %s (%v), want %s", name, granted, r.Verdict, r.Violation, want)
+			}
+		}
+	}
+}
