@@ -382,7 +382,8 @@ func (w *world) judgeQuota(r *request) {
 // request of another limiter or key. Its response precedes the recall of that reserve.
 func (l *limit) soleHolderReserve(key string, r *request) int64 {
 	isNew := r.keyed != nil || r.start.Sub(r.opened) <= prompt
-	if !l.Refills() || !isNew || slices.Index(l.accounts[key].requests, r) != 0 {
+	hasReserve := l.Refills() && l.policy.Mode != budget.ModeStrict
+	if !hasReserve || !isNew || slices.Index(l.accounts[key].requests, r) != 0 {
 		return 0
 	}
 	return min(int64(l.setting(key).burst)*3/4, maxSoleReserve)
