@@ -28,6 +28,13 @@ var creditMutants = []Mutant{
 			before("a.Size = &budget.BucketSize{Burst: a.Size.Burst, Amount: a.Size.Amount}")}},
 	},
 	{
+		Name: "credited-return-reduces-excess", Rule: "Books", By: Tested,
+		Means: "a return to a credited bucket forgives usage at the next larger burst",
+		Test:  Test{"fsm", "TestReturnsToACreditedBucketKeepItsExcess"},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.uncharge", "if 2 of 2 > condition",
+			"l.ledger.rules.ResizedBuckets && l.retirement == nil"}},
+	},
+	{
 		Name: "merged-history-forgets-usage", Rule: "Books", By: Tested,
 		Means: "after many edits, a bucket forgets inherited usage above its first burst",
 		Test:  Test{"test/jepsen-lite/kinds", "TestManyResizesAfterAReplacement"},
