@@ -237,7 +237,7 @@ func (l *bucketLimit) charge(m *model, g, _ *lease) step {
 	b := l.buckets[g.key]
 	b.tokens = b.tokens.minus(product(g.amount, l.pace()))
 	b.addOut(g.ends, g.amount, g.timed != nil)
-	b.due = max(0, b.due-g.amount)
+	b.due, b.fullSince = max(0, b.due-g.amount), 0
 	return grants
 }
 
@@ -333,8 +333,9 @@ func (l *bucketLimit) roll(m *model, _ *window) *Violation {
 	maps.DeleteFunc(l.buckets, func(key string, b *bucket) bool {
 		// The nodes may remember the usage of a larger burst for longer than the model does.
 		unused := l.unused(key)
-		return b.tokens == unused.tokens && b.out.sum == 0 && l.before == nil && !b.inexact &&
-			b.excess == unused.excess && b.largest <= max(unused.largest, l.burstOf(key))
+		return b.tokens == unused.tokens && b.out.sum == 0 && l.before == nil &&
+			b.excess == unused.excess && b.largest <= max(unused.largest, l.burstOf(key)) &&
+			l.hasSettled(b)
 	})
 	// A lower amount or burst binds once the older leases and parts that exceed it have ended.
 	was, load := l.rates.last(), l.partsLoad(m.T)

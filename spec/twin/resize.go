@@ -16,8 +16,10 @@ type resizing struct {
 	// guessed says that the burst is an upper bound (growBursts). The nodes may then still have an
 	// excess, so the tokens refill at rate too.
 	guessed bool
-	// inexact says that the nodes may have an excess which the model has dropped after a credit.
-	inexact bool
+	// inexact says that the tokens are only an upper bound; see markInexact. fullSince is when such a
+	// bucket was first found full after its latest grant, or 0.
+	inexact   bool
+	fullSince int64
 	// largest is the largest burst that the bucket has had. Its usage is never more, so due credits of
 	// a still larger burst are certain to be there, even if the model's tokens are an upper bound.
 	largest, due int64
@@ -46,6 +48,17 @@ func (l *bucketLimit) resize(b *bucket, from, to keyAmount) int64 {
 		b.excess = wide{}
 	}
 	return 0
+}
+
+// hasSettled reports whether the nodes' bucket is certainly as full as b, which is full.
+func (l *bucketLimit) hasSettled(b *bucket) bool {
+	if !b.inexact {
+		return true
+	}
+	if b.fullSince == 0 {
+		b.fullSince = l.m.T
+	}
+	return l.m.T-b.fullSince >= l.fill(l.leastAmount, l.mostBurst)
 }
 
 // resizeAll resizes the buckets of a limit whose keys have no rates of their own.

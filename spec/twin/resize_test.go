@@ -124,3 +124,46 @@ func TestACreditKeepsTheBoundOfOtherKeys(t *testing.T) {
 		}
 	}
 }
+
+// The nodes keep the excess of a key that got a small credit, and refill it at the earlier rate.
+// The checker must allow for that while the key is active, and forget the key once it is idle.
+func TestACreditedBucketIsInexactUntilItIsIdle(t *testing.T) {
+	w := upgraded()
+	w.raises = resizesBuckets
+	w.entry(nil)
+	p := perBucket(100)
+	p.amount = 100
+	w.putPolicy(p, 0)
+	w.until(250 * ms)
+	h := w.open(w.process("app"), "team", "a")
+	spend := func(n int64) {
+		l := h.acquireTimed(n, p, 10*ms)
+		h.admit(l, n)
+		h.expire(l)
+		w.until(l.end)
+	}
+	spend(60)
+	w.setBucket(p, 100, 40)
+	w.until(300 * ms)
+	w.entry(func() {
+		w.emit(trace.Event{Kind: trace.KindCredit, Budget: "team", Limit: p.serial, Key: "a", Amount: 1})
+	})
+	w.until(310 * ms)
+	w.setBucket(p, 1, 40)
+	w.until(500 * ms) // a window ends while the bucket is full and the nodes have an excess
+	spend(40)
+	w.setBucket(p, 1, 1)
+	w.until(3 * second)
+	w.setBucket(p, 1, 100)
+	spend(100) // the usage above the burst of 1 has refilled at 100 per second
+	w.until(200 * second)
+	w.until(400 * second)
+	c := newChecker(Options{})
+	w.feed(t, c)
+	if r := c.conclude(); r.Verdict != Valid {
+		t.Errorf("got %s (%v)", r.Verdict, r.Violation)
+	}
+	if n := len(c.limits[p.serial].kind.(*bucketLimit).buckets); n != 0 {
+		t.Errorf("the checker still holds %d buckets", n)
+	}
+}
