@@ -231,7 +231,13 @@ func (l *limit) left(key string, s setting, now instant, lag func(charge) time.D
 }
 
 // heldSpares returns how many credits of an account idle limiters may hold, except one limiter.
-func (w *world) heldSpares(l *limit, key string, except limiter, now time.Time) (n int64) {
+func (w *world) heldSpares(l *limit, key string, except limiter, now time.Time) int64 {
+	return int64(len(w.spareHolders(l, key, except, now)))
+}
+
+// spareHolders returns the caller of each limiter that heldSpares counts.
+func (w *world) spareHolders(l *limit, key string, except limiter, now time.Time) []caller {
+	var holders []caller
 	small := max(l.Bound(), l.setting(key).burst) <= smallLimit && !l.overridden
 	uses := func(c caller) bool {
 		return slices.Contains(w.hierarchy(c.budget).accounts(c.key), accountName{l.policy.Name, key})
@@ -240,16 +246,16 @@ func (w *world) heldSpares(l *limit, key string, except limiter, now time.Time) 
 		for _, h := range p.limiters {
 			if h.only != nil && h.only != except && uses(h.caller) &&
 				(!small || now.Sub(h.opened) <= 2*prompt) {
-				n++
+				holders = append(holders, h.caller)
 			}
 		}
 		for c := range p.served {
 			if uses(c) {
-				n++
+				holders = append(holders, c)
 			}
 		}
 	}
-	return n
+	return holders
 }
 
 // spares returns how many spare credits of an account a request may be unable to get.
@@ -347,9 +353,11 @@ func (w *world) judgeQuota(r *request) {
 		}
 		least, most := w.leastLeft(l, key, r, r.end), l.mostLeft(key, r.end)
 		var soleReserve int64 // beyond what an idle limiter may hide
-		if idle := w.heldSpares(l, key, r.limiter, r.end.Time); idle > 0 {
+		holders := w.spareHolders(l, key, r.limiter, r.end.Time)
+		if idle := int64(len(holders)); idle > 0 {
 			hidden := max((idleReserve-1)*idle, int64(l.setting(key).burst)/idleReserveShare)
-			if idle == 1 {
+			// The mode of the holder's budget decides whether it has a reserve, also of a parent's limit.
+			if p := w.policies[holders[0].budget]; idle == 1 && p != nil && p.Mode != budget.ModeStrict {
 				soleReserve = l.soleHolderReserve(key, r) - 1 - hidden // leastLeft has deducted one
 			}
 			least -= hidden
@@ -382,8 +390,7 @@ func (w *world) judgeQuota(r *request) {
 // request of another limiter or key. Its response precedes the recall of that reserve.
 func (l *limit) soleHolderReserve(key string, r *request) int64 {
 	isNew := r.keyed != nil || r.start.Sub(r.opened) <= prompt
-	hasReserve := l.Refills() && l.policy.Mode != budget.ModeStrict
-	if !hasReserve || !isNew || slices.Index(l.accounts[key].requests, r) != 0 {
+	if !l.Refills() || !isNew || slices.Index(l.accounts[key].requests, r) != 0 {
 		return 0
 	}
 	return min(int64(l.setting(key).burst)*3/4, maxSoleReserve)
