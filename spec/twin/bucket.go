@@ -130,7 +130,11 @@ func (b *bucket) pour(l *bucketLimit, key string, old wide, t int64) (capped boo
 	if b.guessed {
 		amount = max(amount, b.rate)
 	}
-	b.tokens = b.tokens.plus(product(t-b.at, max(0, amount-l.partsLoad(b.at).amount)))
+	load := l.partsLoad(b.at).amount
+	if load > 0 { // parts slow the nodes' refill too
+		b.fullSince = 0
+	}
+	b.tokens = b.tokens.plus(product(t-b.at, max(0, amount-load)))
 	room := product(max(0, l.room(b, key)), l.pace())
 	b.at = t
 	if room.less(old) {

@@ -17,7 +17,7 @@ type resizing struct {
 	// excess, so the tokens refill at rate too.
 	guessed bool
 	// inexact says that the tokens are only an upper bound; see markInexact. fullSince is when such a
-	// bucket was first found full after its latest grant, or 0.
+	// bucket was first found full after its latest grant or part, or 0.
 	inexact   bool
 	fullSince int64
 	// largest is the largest burst that the bucket has had. Its usage is never more, so due credits of

@@ -14,12 +14,6 @@ func TestWindowBoundAfterLoweredBurst(t *testing.T) {
 			w.emit(trace.Event{Kind: trace.KindCredit, Budget: "team", Limit: p.serial, Amount: n})
 		})
 	}
-	spend := func(h *holder, p *policy, n int64) {
-		l := h.acquireTimed(n, p, 10*ms)
-		h.admit(l, n)
-		h.expire(l)
-		h.w.until(l.end)
-	}
 	for _, c := range []struct {
 		name  string
 		gain  func(*world, *policy)
@@ -51,10 +45,10 @@ func TestWindowBoundAfterLoweredBurst(t *testing.T) {
 			w.putPolicy(p, 0)
 			w.until(250 * ms)
 			h := w.open(w.process("app"), "team", "")
-			spend(h, p, 100)
+			spendTimed(h, p, 100)
 			w.setBucket(p, 1, 10)
 			c.gain(w, p)
-			spend(h, p, c.spend)
+			spendTimed(h, p, c.spend)
 			var bound int64
 			r, err := checkFiles(t, w.files, Options{OnWindow: func(t WindowTally) { bound = t.Bound }})
 			if err != nil {
@@ -75,15 +69,9 @@ func TestACreditKeepsTheBoundOfOtherKeys(t *testing.T) {
 				Amount: 1, Until: until})
 		})
 	}
-	spend := func(h *holder, p *policy, n int64) {
-		l := h.acquireTimed(n, p, 10*ms)
-		h.admit(l, n)
-		h.expire(l)
-		h.w.until(l.end)
-	}
 	for name, lower := range map[string]func(*holder, *policy){
 		"credit to a lowered bucket": func(a *holder, p *policy) {
-			spend(a, p, 50)
+			spendTimed(a, p, 50)
 			a.w.setBucket(p, 100, 10)
 			credit(a.w, p, 0)
 		},
@@ -109,11 +97,11 @@ func TestACreditKeepsTheBoundOfOtherKeys(t *testing.T) {
 			w.until(20 * second)
 			w.setBucket(p, 1, 100)
 			w.until(200 * second)
-			spend(other, p, 100)
+			spendTimed(other, p, 100)
 			w.setBucket(p, 1, 10)
 			w.until(202 * second) // two seconds refill 2 credits, or 200 at the earlier rate
 			w.setBucket(p, 1, 100)
-			spend(other, p, granted)
+			spendTimed(other, p, granted)
 			r, err := checkFiles(t, w.files, Options{})
 			if err != nil {
 				t.Fatal(err)
@@ -136,13 +124,7 @@ func TestACreditedBucketIsInexactUntilItIsIdle(t *testing.T) {
 	w.putPolicy(p, 0)
 	w.until(250 * ms)
 	h := w.open(w.process("app"), "team", "a")
-	spend := func(n int64) {
-		l := h.acquireTimed(n, p, 10*ms)
-		h.admit(l, n)
-		h.expire(l)
-		w.until(l.end)
-	}
-	spend(60)
+	spendTimed(h, p, 60)
 	w.setBucket(p, 100, 40)
 	w.until(300 * ms)
 	w.entry(func() {
@@ -151,11 +133,11 @@ func TestACreditedBucketIsInexactUntilItIsIdle(t *testing.T) {
 	w.until(310 * ms)
 	w.setBucket(p, 1, 40)
 	w.until(500 * ms) // a window ends while the bucket is full and the nodes have an excess
-	spend(40)
+	spendTimed(h, p, 40)
 	w.setBucket(p, 1, 1)
 	w.until(3 * second)
 	w.setBucket(p, 1, 100)
-	spend(100) // the usage above the burst of 1 has refilled at 100 per second
+	spendTimed(h, p, 100) // the usage above the burst of 1 has refilled at 100 per second
 	w.until(200 * second)
 	w.until(400 * second)
 	c := newChecker(Options{})
@@ -166,4 +148,45 @@ func TestACreditedBucketIsInexactUntilItIsIdle(t *testing.T) {
 	if n := len(c.limits[p.serial].kind.(*bucketLimit).buckets); n != 0 {
 		t.Errorf("the checker still holds %d buckets", n)
 	}
+}
+
+// A region's parts slow the refill of the nodes' excess, so the bucket does not count as idle.
+func TestPartsKeepACreditedBucketInexact(t *testing.T) {
+	w := upgraded()
+	w.raises = resizesBuckets
+	w.entry(nil)
+	p := perBucket(1000)
+	p.amount = 100
+	w.putPolicy(p, 0)
+	w.until(250 * ms)
+	east := w.region("east", p, 2010*ms)
+	spendTimed(east.holder, p, 1000)
+	w.setBucket(p, 100, 200)
+	w.until(400 * ms)
+	w.entry(func() {
+		w.emit(trace.Event{Kind: trace.KindCredit, Budget: "team", Limit: p.serial, Amount: 1})
+	})
+	w.until(2300 * ms)
+	east.hold(190)
+	for at := int64(3); at <= 20; at++ {
+		w.until(at * second)
+	}
+	east.hold(0)
+	w.until(22500 * ms)
+	w.setBucket(p, 1, 200)
+	w.until(22600 * ms)
+	spendTimed(east.holder, p, 10)
+	w.setBucket(p, 1, 1)
+	w.until(40 * second)
+	w.setBucket(p, 1, 1000)
+	spendTimed(east.holder, p, 1000)
+	checkValid(t, w, 2010, Options{})
+}
+
+// spendTimed leases and admits n credits, and waits until the lease has ended.
+func spendTimed(h *holder, p *policy, n int64) {
+	l := h.acquireTimed(n, p, 10*ms)
+	h.admit(l, n)
+	h.expire(l)
+	h.w.until(l.end)
 }
