@@ -175,7 +175,7 @@ func (r *replicas) checkFrozen() {
 var version7Faults = regexp.MustCompile(`^invariant (` +
 	`Overrides is broken: plans\[\d+\]\.limits\[\d+\]\.(amount|burst): |` +
 	`Overrides is broken: limit \d+: plan .* rateHistory:\[(\{[^}]*\} ?){33,}\]|` +
-	`NoOverGrant is broken: .*(Peak|Tokens):\d{16})`)
+	`NoOverGrant is broken: .*(Peak|Tokens|Sum):\d{16})`)
 
 func checkInvariants(s *fsm.State) {
 	err := fsm.Check(s)

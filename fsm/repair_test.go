@@ -54,6 +54,12 @@ func TestBucketsKeepTheirInvariants(t *testing.T) {
 				Lifetime: time.Minute, TTL: 10 * time.Second}},
 			{Credit: &Credit{ID: "1", Budget: "b", Key: "k", Reset: true}},
 			bucketWithPlan(budget.MaxAmount, 0)}},
+		"a reset of the largest lease": {broken: "NoOverGrant", commands: []Command{
+			bucketWithPlan(budget.MaxAmount, 0),
+			{Reserve: &Reserve{Whom: OpenSession{Budget: "b", Key: "k"},
+				Cost: []Cost{{"m", budget.MaxAmount}}, Lifetime: time.Minute, TTL: 10 * time.Second}},
+			{Credit: &Credit{ID: "1", Budget: "b", Key: "k", Reset: true}},
+			bucketWithPlan(budget.MaxAmount, 0)}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newState(upgradeTo(LatestVersion))
