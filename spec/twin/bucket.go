@@ -298,7 +298,10 @@ func (l *bucketLimit) isExact(b *bucket) bool { return !b.inexact && !l.allInexa
 
 // markInexact makes b's tokens an upper bound. A denial of any key may then report fewer credits
 // than the model has, but the grants of the other keys are still checked exactly.
-func (l *bucketLimit) markInexact(b *bucket) { b.inexact, l.someInexact = true, true }
+func (l *bucketLimit) markInexact(b *bucket) {
+	b.inexact, l.someInexact = true, true
+	l.m.report.unchecked("the usage above a lowered burst on a token bucket that an operator credited")
+}
 
 // change gives the limit another amount or burst: what time has refilled until now it has refilled
 // at the old ones. What a window may admit is the most that it might between two of its grants.

@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/leased-io/leased/trace"
@@ -108,6 +109,9 @@ func TestACreditKeepsTheBoundOfOtherKeys(t *testing.T) {
 			}
 			if r.Verdict != want {
 				t.Errorf("%s, %d granted: got %s (%v), want %s", name, granted, r.Verdict, r.Violation, want)
+			}
+			if !strings.Contains(strings.Join(r.Unchecked, "\n"), "above a lowered burst") {
+				t.Errorf("%s: the report omits the credited key from %q", name, r.Unchecked)
 			}
 		}
 	}
