@@ -85,3 +85,39 @@ func TestSlowingAClosedBucketExtendsItsClosure(t *testing.T) {
 		t.Errorf("%d and %d are left after four hours, want 100 and 30 to 40", plain, slow)
 	}
 }
+
+// An account that was last used while its limit was closed has not been drained yet.
+func TestAnInheritedAccountIsDrained(t *testing.T) {
+	old := recoveryRunAt(t, LatestVersion)
+	put, renamed := putSlowPlan(time.Hour, 100, 100), putSlowPlan(time.Hour, 100, 100)
+	renamed.PutBudget.Budget.Template = "{id}"
+	old.must(put)
+	old.take("own", 1, 0)
+	r := recoveryRunAt(t, LatestVersion)
+	r.must(beginStaged, put, old.usage(0), finishStaged)
+	r.wait(110 * time.Minute)
+	r.must(overrideBucket("own", 10, 30), renamed)
+	r.wait(20 * time.Minute)
+	if got := r.left("own"); got != 11 {
+		t.Errorf("%d credits are left, want the 11 that 70 minutes refill", got)
+	}
+}
+
+// A limit that is created soon after a restore must keep the excess of an account that was drained.
+func TestAnAccountFromAfterTheDrainIsInherited(t *testing.T) {
+	r := recoveryRunAt(t, LatestVersion)
+	r.must(beginStaged, putSlowPlan(time.Hour, 100, 100), finishStaged)
+	r.wait(130 * time.Minute)
+	r.take("k", 100, time.Second)
+	r.wait(time.Second)
+	r.must(putSlowPlan(time.Hour, 100, 40))
+	r.wait(20 * time.Minute)
+	r.take("k", r.left("k"), time.Second)
+	r.wait(time.Second)
+	renamed := putSlowPlan(time.Hour, 100, 100)
+	renamed.PutBudget.Budget.Template = "{id}"
+	r.must(renamed)
+	if got := r.left("k"); got != 0 {
+		t.Errorf("%d credits are left, want 0", got)
+	}
+}

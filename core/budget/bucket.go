@@ -33,7 +33,8 @@ const (
 )
 
 // Pace is the refill rate and Capacity that a token bucket had until its limit was changed. Amount
-// is negative if the parts of a regional budget take more than the whole rate.
+// is negative if the parts of a regional budget take more than the whole rate, and Burst if the
+// charges of replaced limits take more than the whole bucket.
 type Pace struct {
 	Until  Instant `cbor:"1,keyasint"`
 	Amount Credits `cbor:"2,keyasint"`
@@ -99,7 +100,7 @@ func (k bucketKind) newAccount(l *Limit, a *Account, was []Pace, t Instant) {
 		a.Tokens, a.At = l.capacity(), t
 		return
 	}
-	a.Tokens, a.At = was[0].Burst, min(was[0].Until, t)
+	a.Tokens, a.At = max(0, was[0].Burst), min(was[0].Until, t)
 	k.advance(l, a, was, 0, t)
 }
 

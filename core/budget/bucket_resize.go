@@ -55,7 +55,9 @@ func (a *Account) refillWithExcess(l *Limit, was []Pace, t Instant) {
 	faster.Amount, faster.Burst = max(0, faster.Amount+s.Rate-s.Amount), room-level
 	gained.refill(&faster, t)
 	a.refill(l, t)
-	s.Excess, s.Parts = a.Tokens-min(room, level+gained.Tokens), gained.Parts
+	// The charges of replaced limits stop the refill, but the level may have counted them already.
+	level = min(room-min(0, l.Burst), level+gained.Tokens)
+	s.Excess, s.Parts = a.Tokens-level, gained.Parts
 	a.storeSize(s)
 }
 

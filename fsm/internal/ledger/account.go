@@ -85,7 +85,7 @@ func (l *Limit) advanceAccount(
 	switch {
 	case l.rates.Fill > 0:
 		return l.advanceAtKeyRate(key, a, age, t)
-	case len(l.rateHistory) > 0 || a != nil && a.Size != nil || a == nil && l.mayInheritExcess():
+	case len(l.rateHistory) > 0 || a != nil && a.Size != nil || a == nil && l.mayInheritBucket():
 		return l.advanceBucketAt(key, &l.spec, a, l.spec.End(l.window-budget.Window(age)), t)
 	case a == nil:
 		return l.spec.NewAccount(l.effectiveRates(key), t)

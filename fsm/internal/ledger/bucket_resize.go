@@ -19,7 +19,7 @@ func (l *Limit) advanceBucketAt(
 	// The burst of an override follows that of the limit, and has no history.
 	keepSize := l.ledger.rules.ResizedBuckets && l.keyOverride(l.settings.Effective(key)) != nil
 	if a == nil {
-		unused, inherited := l.inheritedBucket(key, spec, history)
+		unused, inherited := l.inheritedBucket(key)
 		if !inherited {
 			unused = unusedBucket(spec, rates, t)
 		}

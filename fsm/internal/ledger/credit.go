@@ -36,8 +36,7 @@ func (l *Limit) Credit(key string, amount budget.Credits, reset bool) LimitCredi
 	case l.spec.Independent() && !reset:
 		result.Credited += l.addExtra(key, remainder)
 	case l.spec.Refills():
-		refilled := l.refillBucket(key, remainder)
-		result.Credited += refilled + l.cancelCharges(key, remainder-refilled)
+		result.Credited += l.creditBucket(key, remainder)
 		l.raiseBaseline(key)
 		if reset {
 			l.cancelExcess(key, result.Credited > result.Debt)
@@ -74,6 +73,19 @@ func (l *Limit) addExtra(key string, n budget.Credits) budget.Credits {
 // leases.
 func (l *Limit) bucketCapacity(a *budget.Account, key string, t budget.Instant) budget.Credits {
 	return max(0, l.ForKey(key).Capacity()-l.externalCharges(a, key, t)-a.Charged())
+}
+
+// creditBucket credits up to maxCredits of key's usage, and returns how many. Cancelled charges
+// that do not fit into a lowered burst reduce the excess, so that a larger burst gets them.
+func (l *Limit) creditBucket(key string, maxCredits budget.Credits) budget.Credits {
+	refilled := l.refillBucket(key, maxCredits)
+	before := l.accountAt(key, l.now()).Tokens
+	cancelled := l.cancelCharges(key, maxCredits-refilled)
+	if cancelled > 0 {
+		a := l.advanceBucket(key)
+		a.ReduceExcess(before + cancelled - a.Tokens)
+	}
+	return refilled + cancelled
 }
 
 // refillBucket refills up to maxCredits of the tokens that key has spent, and returns how many.

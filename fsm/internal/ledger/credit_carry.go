@@ -22,6 +22,16 @@ type carriedCredit struct {
 	// cancelled is the usage that the offset cancels, and used the other usage, before extra credits.
 	// extraUsed is the part of used that exceeds the limit's amount.
 	cancelled, used, extraUsed budget.Credits
+	bucketUsage                budget.Credits // see inheritedBucket
+}
+
+// bucketUsage returns what a token bucket has spent or leased and not refilled, with its excess.
+func bucketUsage(spec *budget.Limit, a *budget.Account) budget.Credits {
+	used := spec.Capacity() - a.Tokens
+	if a.Size != nil {
+		used += a.Size.Excess
+	}
+	return max(0, used)
 }
 
 // keepsCredits reports whether an edit passes the limit's resets and credits on to a successor.
@@ -48,6 +58,7 @@ func (ld *Ledger) creditsToCarry(old, b budget.Budget, kept []*Limit) (all []car
 			a, spec := l.accountAt(o.Key, ld.now), l.ForKey(o.Key)
 			c.used = max(0, spec.Used(a, l.ordinaryCharges(&a, o.Key, ld.now))+o.Extra)
 			c.extraUsed = min(o.Extra, max(0, c.used-spec.Capacity()))
+			c.bucketUsage = bucketUsage(&spec, &a)
 			all = append(all, c)
 		}
 	}
@@ -75,6 +86,13 @@ func (ld *Ledger) carryCredits(limits []*Limit, credits []carriedCredit) {
 func (l *Limit) carryCredit(c carriedCredit) {
 	a, charges := l.accountAt(c.Key, l.now()), l.activeCharges(c.Key, l.now())
 	inherited := max(charges.Sum, l.ForKey(c.Key).Used(a, l.ordinaryCharges(&a, c.Key, l.now())))
+	if _, ok := l.inheritedBucket(c.Key); ok {
+		// The account has the credit already. It lacks only what the cancelled charges have drained
+		// since its last use, including those that have ended.
+		spec := l.ForKey(c.Key)
+		drained := max(charges.Sum, bucketUsage(&spec, &a)) - c.bucketUsage
+		c.cancelled = min(c.Cancelled.Sum, max(0, drained))
+	}
 	cancel := min(c.cancelled, max(0, inherited-c.used))
 	// Extra credits that were spent stay spent, even if the new limit does not count that usage.
 	extra := c.Extra - min(c.extraUsed, max(0, c.used-inherited))

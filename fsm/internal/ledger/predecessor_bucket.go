@@ -43,7 +43,7 @@ func (l *Limit) effectiveRates(key string) []budget.Pace {
 		for last := len(charges) - 1; last >= 0 && charges[last].Until >= end; last-- {
 			charged, charges = min(charged+charges[last].N, budget.MaxAmount), charges[:last]
 		}
-		rate.Burst = max(0, rate.Burst-charged)
+		rate.Burst -= charged
 		if l.offsets != nil && l.ledger.rules.BucketRepairs {
 			rate.Burst = min(rate.Burst, budget.MaxAmount)
 		}
@@ -58,29 +58,53 @@ func (l *Limit) effectiveRates(key string) []budget.Pace {
 // bucketCharges returns the charges of retired limits that drain key's bucket.
 func (l *Limit) bucketCharges(key string) []budget.Out {
 	covering, coveredUntil := l.coveringBucket(key)
-	return l.mergeInherited(func(p predecessor) (list []budget.Out) {
-		for _, c := range p.windowCharges(key) {
-			if c.Until <= l.created && p.generation == 0 {
-				continue
-			}
-			if c.Until < p.leaseExpiry && !p.limit.spec.Concurrent() {
-				c.Until-- // the last instant at which a settled or direct charge can be spent
-			}
-			list = append(list, c)
+	earlier := func(p predecessor) []budget.Out {
+		if p.lastSerial >= covering {
+			return nil
 		}
-		if c := p.deficit(key); c.N > 0 {
-			list = append(list, budget.Out{Until: min(c.Until, p.lastChargeEnd()), N: c.N})
+		return slices.DeleteFunc(p.drainingCharges(key, l.created, 0),
+			func(c budget.Out) bool { return c.Until <= coveredUntil })
+	}
+	outstanding := budget.Credits(0) // at the covering account's last use, so a part of its deficit
+	if covering > 0 {
+		for _, c := range l.mergeInherited(earlier) {
+			outstanding = min(outstanding+c.N, budget.MaxAmount)
 		}
-		if list = p.appendTimed(list, key); p.lastSerial >= covering {
-			return list
+	}
+	return l.mergeInherited(func(p predecessor) []budget.Out {
+		switch {
+		case p.lastSerial < covering:
+			return earlier(p)
+		case p.limit.serial == covering:
+			return p.drainingCharges(key, l.created, outstanding)
 		}
-		return slices.DeleteFunc(list, func(c budget.Out) bool { return c.Until <= coveredUntil })
+		return p.drainingCharges(key, l.created, 0)
 	})
+}
+
+// drainingCharges returns key's charges and deficit for a bucket that was created at an instant.
+// Counted is the part of the deficit that the bucket counts as charges of earlier limits.
+func (p predecessor) drainingCharges(
+	key string, created budget.Instant, counted budget.Credits,
+) (list []budget.Out) {
+	for _, c := range p.windowCharges(key) {
+		if c.Until <= created && p.generation == 0 {
+			continue
+		}
+		if c.Until < p.leaseExpiry && !p.limit.spec.Concurrent() {
+			c.Until-- // the last instant at which a settled or direct charge can be spent
+		}
+		list = append(list, c)
+	}
+	if c := p.deficit(key); c.N > counted {
+		list = append(list, budget.Out{Until: min(c.Until, p.lastChargeEnd()), N: c.N - counted})
+	}
+	return p.appendTimed(list, key)
 }
 
 // coveringBucket returns the serial number of the latest retired bucket in which key has an account
 // that is as large as its present one, or 0. That account's deficit includes the charges of earlier
-// limits that had ended by its last use, so they must not count again.
+// limits up to its last use, so they must not count twice.
 func (l *Limit) coveringBucket(key string) (serial uint64, lastUse budget.Instant) {
 	for _, p := range l.predecessors {
 		if !l.matchesByName() || !p.limit.spec.Refills() || p.generation == 0 || p.coveredFrom > 0 {

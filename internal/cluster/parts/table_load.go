@@ -140,7 +140,7 @@ func (l *Load) Rates(bucket budget.Limit, history []budget.Pace) []budget.Pace {
 			steps = steps[1:]
 		}
 		rates = append(rates, budget.Pace{Until: min(rate.Until, step.Until),
-			Amount: rate.Amount - step.Refill, Burst: max(0, rate.Burst-step.Charged)})
+			Amount: rate.Amount - step.Refill, Burst: max(min(0, rate.Burst), rate.Burst-step.Charged)})
 	}
 	return append(rates, history...)
 }

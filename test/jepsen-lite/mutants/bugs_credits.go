@@ -35,6 +35,19 @@ var creditMutants = []Mutant{
 			"l.ledger.rules.ResizedBuckets && l.retirement == nil"}},
 	},
 	{
+		Name: "replaced-bucket-forgets-excess", Rule: "Books", By: Tested,
+		Means: "a burst that is lowered far enough to replace the bucket, and raised again, refills it",
+		Test:  Test{"fsm", "TestABucketWithOtherWindowsKeepsItsExcess"},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.mayInheritBucket", Body, "return false"}},
+	},
+	{
+		Name: "inherited-lease-refills-excess", Rule: "Books", By: Tested,
+		Means: "a lowered bucket refills for a lease of a replaced limit that may still be spent",
+		Test:  Test{"fsm", "TestAnInheritedLeaseStopsTheRefillOfAnExcess"},
+		Edits: []Edit{{"core/budget.Account.refillWithExcess", "if",
+			before("l.Burst = max(0, l.Burst)")}},
+	},
+	{
 		Name: "merged-history-forgets-usage", Rule: "Books", By: Tested,
 		Means: "after many edits, a bucket forgets inherited usage above its first burst",
 		Test:  Test{"test/jepsen-lite/kinds", "TestManyResizesAfterAReplacement"},

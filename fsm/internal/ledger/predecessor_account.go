@@ -7,42 +7,35 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// The charges of a retired limit can only empty a successor's bucket. They cannot express the usage
-// of a larger burst (budget.BucketSize). So after an edit of the key template, a key with such
-// usage continues from its retired account.
+// The charges of retired limits can only drain a successor's bucket. They cannot express the usage
+// of a larger burst (budget.BucketSize), or which earlier charges a smaller bucket has counted. So
+// if a bucket replaces one with the same period, a key continues from its retired account.
 
-// mayInheritExcess reports whether inheritedBucket may find an account.
-func (l *Limit) mayInheritExcess() bool {
-	return len(l.predecessors) > 0 && l.spec.Refills() && l.keyspec.keyed && l.matchesByName()
+// mayInheritBucket reports whether inheritedBucket may find an account.
+func (l *Limit) mayInheritBucket() bool {
+	return len(l.predecessors) > 0 && l.spec.Refills() && l.matchesByName()
 }
 
 // inheritedBucket returns the tokens and size of key's latest retired account, if that is a bucket
-// with the same period and may have an excess. Spec and history are the key's in l.
-func (l *Limit) inheritedBucket(
-	key string, spec *budget.Limit, history []budget.Pace,
-) (budget.Account, bool) {
-	if !l.mayInheritExcess() {
+// with the same period. It ignores an account that a restore has yet to drain.
+func (l *Limit) inheritedBucket(key string) (budget.Account, bool) {
+	if !l.mayInheritBucket() {
 		return budget.Account{}, false
 	}
-	smallest := spec.Capacity()
-	for _, p := range history {
-		smallest = min(smallest, p.Burst)
-	}
-	latest := uint64(0) // the last generation in which key has an account
+	latest := uint64(0) // the last generation that key has used
 	for _, p := range slices.Backward(l.predecessors) {
 		a, _ := p.limit.findAccount(key)
-		if a == nil || p.generation == 0 || p.generation < latest {
+		if p.generation == 0 || p.generation < latest || a == nil && len(p.charges(key)) == 0 {
 			continue
 		}
 		latest = p.generation
-		if !p.limit.spec.Same(l.spec) || p.limit.missedDrain(a) {
+		if a == nil || !p.limit.spec.Refills() || p.limit.spec.Per != l.spec.Per ||
+			p.limit.missedDrain(a) || p.limit.rates.DeferDrain && l.missedDrain(a) {
 			continue
 		}
 		size, uncapped := *p.limit.sizeOfAccount(a), uncappedTokens(a, 0)
 		size.Excess -= uncapped
-		if size.Rate > 0 || size.Burst > min(smallest, p.limit.burstOfAccount(a)) {
-			return budget.Account{Tokens: a.Tokens - uncapped, Parts: a.Parts, At: a.At, Size: &size}, true
-		}
+		return budget.Account{Tokens: a.Tokens - uncapped, Parts: a.Parts, At: a.At, Size: &size}, true
 	}
 	return budget.Account{}, false
 }
