@@ -83,7 +83,7 @@ func (b *editedBucket) want(n budget.Credits) {
 	b.reserve(99, n)
 }
 
-// A key that was used between two edits had its earlier usage counted twice, or lost its credit.
+// A key that is used between two edits keeps its credit, and its earlier usage counts once.
 func TestARevertedBucketEditKeepsUsageAndCredits(t *testing.T) {
 	for name, shapes := range map[string][2]bucketShape{
 		"same windows":        {{100, "user", time.Hour}, {40, "user", time.Hour}},
@@ -115,7 +115,7 @@ func TestARevertedBucketEditKeepsUsageAndCredits(t *testing.T) {
 	}
 }
 
-// A key that spent the refill of the smaller bucket got all its earlier usage back as well.
+// A key that spends the refill of the smaller bucket must not get its earlier usage back as well.
 func TestABucketWithOtherWindowsKeepsItsExcess(t *testing.T) {
 	b := newEditedBucket(t, bucketShape{100, "", time.Hour}, 0)
 	b.reserve(1, 100)
@@ -133,7 +133,7 @@ func TestABucketWithOtherWindowsKeepsItsExcess(t *testing.T) {
 	}
 }
 
-// The excess was refilled while the lease of a replaced limit, which caused it, could be spent.
+// An excess must not refill while the lease of a replaced limit, which caused it, may be spent.
 func TestAnInheritedLeaseStopsTheRefillOfAnExcess(t *testing.T) {
 	b := newEditedBucket(t, bucketShape{100, "user", time.Hour}, time.Second)
 	b.reserve(1, 97)
@@ -143,7 +143,7 @@ func TestAnInheritedLeaseStopsTheRefillOfAnExcess(t *testing.T) {
 	b.want(3)
 }
 
-// An edit carried over only the part of a reset that cancelled leases which had not ended yet.
+// An edit must carry over all of a reset, even if some of the cancelled leases have ended.
 func TestAReplacedBucketKeepsTheResetOfAnEndedLease(t *testing.T) {
 	b := newEditedBucket(t, bucketShape{100, "user", time.Hour}, 0)
 	b.reserve(1, 62)
@@ -155,7 +155,7 @@ func TestAReplacedBucketKeepsTheResetOfAnEndedLease(t *testing.T) {
 	b.want(100)
 }
 
-// The inherited account had the credit already, and the edit carried it over once more.
+// The inherited account has the credit already, so the edit must not add it again.
 func TestACreditUnderALoweredBurstCountsOnce(t *testing.T) {
 	for name, c := range map[string]struct {
 		labels [3]string
@@ -179,8 +179,8 @@ func TestACreditUnderALoweredBurstCountsOnce(t *testing.T) {
 	}
 }
 
-// The window covers the bucket that retires with it, and has no current account. The key continued
-// from its account in the first bucket, which lacks the second reservation.
+// The window covers the bucket that retires with it, and has no current account. The key must not
+// continue from its account in the first bucket, which lacks the second reservation.
 func TestABucketInheritsNoAccountFromBeforeLaterUsage(t *testing.T) {
 	for idle := 30 * time.Second; idle <= 2*time.Minute; idle += 30 * time.Second {
 		b := newEditedBucket(t, bucketShape{100, "user", time.Hour}, 5*time.Second)
@@ -209,4 +209,52 @@ func TestACreditCountsOnceWithOverrides(t *testing.T) {
 	b.apply(settleOf(2, 90))
 	b.edit(bucketShape{100, "id", time.Hour})
 	b.want(10)
+}
+
+// The window is newer than the bucket, but retires before it.
+func TestABucketInheritsFromTheLimitThatRetiredLast(t *testing.T) {
+	shape := bucketShape{100, "user", time.Hour}
+	b := newEditedBucket(t, shape, 5*time.Second)
+	b.edit(shape, budget.Limit{Metric: "m", Kind: budget.KindSliding, Amount: 1000, Per: time.Hour})
+	b.reserve(1, 1)
+	b.apply(settleOf(1, 1))
+	b.edit(shape)
+	b.reserve(2, 99)
+	b.apply(settleOf(2, 99))
+	b.edit(bucketShape{40, "user", time.Hour})
+	b.pause = 5 * time.Minute
+	b.reserve(3, 1)
+	b.pause = 0
+	b.apply(settleOf(3, 1))
+	b.edit(bucketShape{100, "id", time.Hour})
+	if got := b.left(); got > 8 {
+		t.Errorf("%d credits are left, want at most the refill of 9 less 1", got)
+	}
+}
+
+func TestAResetOfAWindowSurvivesAnEditBackToABucket(t *testing.T) {
+	shape := bucketShape{100, "", time.Hour}
+	b := newEditedBucket(t, shape, time.Second)
+	b.reserve(1, 80)
+	b.apply(put("b", budget.Limit{Metric: "m", Amount: 100, Per: time.Hour}))
+	b.apply(creditB("reset", "", 0))
+	b.edit(shape)
+	b.want(100)
+}
+
+// The harness compares each result with that of a replica that is restored from a snapshot, which
+// has the two retired buckets in another order.
+func TestReplicasAgreeOnTheCoveringBucket(t *testing.T) {
+	b := newEditedBucket(t, bucketShape{100, "user", time.Hour}, time.Millisecond)
+	b.reserve(1, 20)
+	shape := bucketShape{100, "id", time.Hour}
+	b.edit(shape)
+	b.reserve(2, 10)
+	b.apply(settleOf(2, 10))
+	b.pause = 4 * time.Second
+	b.edit(shape,
+		budget.Limit{Metric: "m", Kind: budget.KindBucket, Amount: 100, Per: 30 * time.Minute})
+	b.reserve(3, 1)
+	b.edit(bucketShape{100, "user", 2 * time.Hour})
+	b.reserve(4, b.left())
 }

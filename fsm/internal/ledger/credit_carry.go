@@ -22,7 +22,9 @@ type carriedCredit struct {
 	// cancelled is the usage that the offset cancels, and used the other usage, before extra credits.
 	// extraUsed is the part of used that exceeds the limit's amount.
 	cancelled, used, extraUsed budget.Credits
-	bucketUsage                budget.Credits // see inheritedBucket
+	// isBucket is true for a token bucket, and bucketUsage is then the usage with its excess.
+	isBucket    bool
+	bucketUsage budget.Credits
 }
 
 // bucketUsage returns what a token bucket has spent or leased and not refilled, with its excess.
@@ -58,7 +60,7 @@ func (ld *Ledger) creditsToCarry(old, b budget.Budget, kept []*Limit) (all []car
 			a, spec := l.accountAt(o.Key, ld.now), l.ForKey(o.Key)
 			c.used = max(0, spec.Used(a, l.ordinaryCharges(&a, o.Key, ld.now))+o.Extra)
 			c.extraUsed = min(o.Extra, max(0, c.used-spec.Capacity()))
-			c.bucketUsage = bucketUsage(&spec, &a)
+			c.isBucket, c.bucketUsage = spec.Refills(), bucketUsage(&spec, &a)
 			all = append(all, c)
 		}
 	}
@@ -86,7 +88,7 @@ func (ld *Ledger) carryCredits(limits []*Limit, credits []carriedCredit) {
 func (l *Limit) carryCredit(c carriedCredit) {
 	a, charges := l.accountAt(c.Key, l.now()), l.activeCharges(c.Key, l.now())
 	inherited := max(charges.Sum, l.ForKey(c.Key).Used(a, l.ordinaryCharges(&a, c.Key, l.now())))
-	if _, ok := l.inheritedBucket(c.Key); ok {
+	if _, ok := l.inheritedBucket(c.Key); ok && c.isBucket {
 		// The account has the credit already. It lacks only what the cancelled charges have drained
 		// since its last use, including those that have ended.
 		spec := l.ForKey(c.Key)

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"math/bits"
 	"slices"
 
@@ -16,21 +17,29 @@ func (l *Limit) mayInheritBucket() bool {
 	return len(l.predecessors) > 0 && l.spec.Refills() && l.matchesByName()
 }
 
-// inheritedBucket returns the tokens and size of key's latest retired account, if that is a bucket
-// with the same period. It ignores an account that a restore has yet to drain.
+// inheritedBucket returns the tokens and size of key's account in a retired bucket with the same
+// period, unless key has used a limit that retired later.
 func (l *Limit) inheritedBucket(key string) (budget.Account, bool) {
 	if !l.mayInheritBucket() {
 		return budget.Account{}, false
 	}
-	latest := uint64(0) // the last generation that key has used
-	for _, p := range slices.Backward(l.predecessors) {
-		a, _ := p.limit.findAccount(key)
-		if p.generation == 0 || p.generation < latest || a == nil && len(p.charges(key)) == 0 {
+	var latest *retirement
+	for _, p := range l.predecessors {
+		if p.generation == 0 || latest != nil && !p.retiredAfter(latest) {
 			continue
 		}
-		latest = p.generation
-		if a == nil || !p.limit.spec.Refills() || p.limit.spec.Per != l.spec.Per ||
-			p.limit.missedDrain(a) || p.limit.rates.DeferDrain && l.missedDrain(a) {
+		if a, _ := p.limit.findAccount(key); a != nil || len(p.charges(key)) > 0 {
+			latest = p.retirement
+		}
+	}
+	for _, p := range l.predecessors {
+		if latest == nil || p.generation == 0 || latest.retiredAfter(p.retirement) ||
+			!p.limit.spec.Refills() || p.limit.spec.Per != l.spec.Per {
+			continue
+		}
+		// An account from a limit that retired while closed missed the drain when l opened.
+		a, _ := p.limit.findAccount(key)
+		if a == nil || p.limit.missedDrain(a) || p.limit.rates.DeferDrain && l.missedDrain(a) {
 			continue
 		}
 		size, uncapped := *p.limit.sizeOfAccount(a), uncappedTokens(a, 0)
@@ -38,6 +47,11 @@ func (l *Limit) inheritedBucket(key string) (budget.Account, bool) {
 		return budget.Account{Tokens: a.Tokens - uncapped, Parts: a.Parts, At: a.At, Size: &size}, true
 	}
 	return budget.Account{}, false
+}
+
+// retiredAfter reports whether r retired after q. The generation numbers do not tell that.
+func (r *retirement) retiredAfter(q *retirement) bool {
+	return cmp.Or(cmp.Compare(r.retiredAt, q.retiredAt), cmp.Compare(r.lastSerial, q.lastSerial)) > 0
 }
 
 // sizeOfAccount returns the size that a retired bucket had when its account a was last used. If the
