@@ -49,7 +49,8 @@ func (l *Limit) inheritedBucket(key string) (budget.Account, bool) {
 	return budget.Account{}, false
 }
 
-// retiredAfter reports whether r retired after q. The generation numbers do not tell that.
+// retiredAfter reports whether r retired after q. The generation numbers do not tell that. Limits
+// that retired at one instant are equal, unless a limit was created between them.
 func (r *retirement) retiredAfter(q *retirement) bool {
 	return cmp.Or(cmp.Compare(r.retiredAt, q.retiredAt), cmp.Compare(r.lastSerial, q.lastSerial)) > 0
 }

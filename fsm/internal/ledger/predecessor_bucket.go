@@ -102,7 +102,7 @@ func (p predecessor) drainingCharges(
 	return p.appendTimed(list, key)
 }
 
-// coveringBucket returns the serial number of the latest retired bucket in which key has an account
+// coveringBucket returns the serial number of the newest retired bucket in which key has an account
 // that is as large as its present one, or 0. That account's deficit includes the charges of earlier
 // limits up to its last use, so they must not count twice.
 func (l *Limit) coveringBucket(key string) (serial uint64, lastUse budget.Instant) {
