@@ -586,6 +586,7 @@ func TestCountersIncludeLeavingKeys(t *testing.T) {
 		sawLeaving := false
 		for range 600 {
 			pass(100 * time.Millisecond)
+			synctest.Wait() // or an eviction at this instant may come between the two reads
 			s, total := k.Status(), c.totals()["llm"]
 			sawLeaving = sawLeaving || s.Leaving > 0
 			if admitted := total.Counters.(Counters).Admitted; s.Counters.Admitted != 1 || admitted != 1 {
