@@ -234,13 +234,15 @@ func (m *model) mayFollow(r *response, a *attempt, clock int) bool {
 func (m *model) admitCharges(p *process, d *directGrant, at *Located) *Violation {
 	m.report.DirectAdmissions++
 	m.report.Requests++
+	spent := m.pools.events.get()
+	defer m.pools.events.put(spent)
+	*spent = *at
 	for _, g := range d.charges {
 		if g.forgotten {
 			return refuse("AdmitDirect", "Late", "%s is admitted long after its window", g.direct.id)
 		}
-		spent := m.pools.keepEvent(at)
 		spent.Event.N, spent.Event.First, spent.Event.Last = g.amount, at.Event.At, at.Event.At
-		g.accepted, g.read = spent, at.Event.At
+		g.accepted, g.read = m.keepEvent(spent), at.Event.At
 		m.report.Credits += g.amount
 		m.report.Admissions++
 		if v := cmp.Or(m.admitted(p, g, spent), m.usedBeforeEnd(p, g, spent)); v != nil {

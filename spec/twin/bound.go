@@ -24,7 +24,7 @@ func (m *model) checkSafe(g *lease, at *Located) *Violation {
 	}
 	fullest := t
 	m.report.Fullest = &fullest
-	return violated(Safe, []Located{*at, *g.accepted, *g.granted},
+	return violated(Safe, []Located{*at, g.accepted.located(), g.granted.located()},
 		"%s: clients admitted %s", accountName(t.Budget, t.Key), t.usage(t.Admitted))
 }
 
@@ -81,7 +81,7 @@ func checkAtMostL(l *limit, b belief, held, bound int64) *Violation {
 	if held <= bound {
 		return nil
 	}
-	return violated(AtMostL, []Located{*b.g.accepted, *b.g.granted, l.at},
+	return violated(AtMostL, []Located{b.g.accepted.located(), b.g.granted.located(), l.at},
 		"%s: clients held %s at once; the limit was %s",
 		accountName(l.budget, b.g.key), count(held, "slot"), grouped(bound))
 }

@@ -35,7 +35,7 @@ type bucketLimit struct {
 type bucket struct {
 	tokens wide // in parts, with what it is charged for limits before: that may come back
 	at     int64
-	out    expiries // granted, and neither taken back nor expired
+	out    accountCharges // granted, and neither taken back nor expired
 	// untimed is the part of out that ends with its window, or was when that window ended.
 	untimed expiry
 	// refundable bounds what a checkpoint's tokens lack for leases of replaced limits, beyond the

@@ -223,7 +223,8 @@ func (c *loader) addLease(s *session, l *limit, at *Located) {
 	g := &lease{id: e.Lease, session: s, limit: l, key: e.Key, account: c.accountIn(l, number, e.Key),
 		amount: e.Amount + e.Kept, rest: e.Amount, window: e.Window, ends: cmp.Or(e.Until, l.end()),
 		partial: true, revived: true,
-		leaseDetails: &leaseDetails{granted: copyOf(at), born: c.entry.now(), lastLimit: c.lastLimit}}
+		leaseDetails: &leaseDetails{granted: c.keepEvent(at), born: c.entry.now(),
+			lastLimit: c.lastLimit}}
 	if e.Direct {
 		c.addDirect(g, e)
 	} else {

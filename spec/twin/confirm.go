@@ -56,7 +56,7 @@ func (m *model) refundUnused(at *Located) *Violation {
 		m.counts.step(refusesUnused)
 		return nil
 	}
-	g.returned, g.back = g.amount, copyOf(at)
+	g.returned, g.back = g.amount, m.keepEvent(at)
 	m.counts.direct(g.limit, refundsUnused, returns, 1)
 	return m.takeBack(g, g.amount)
 }

@@ -134,7 +134,7 @@ func (m *model) usedBeforeEnd(p *process, g *lease, at *Located) *Violation {
 	if g.slots != nil {
 		invariant = NeverEarly
 	}
-	return violated(invariant, []Located{*at, *g.accepted, *g.granted},
+	return violated(invariant, []Located{*at, g.accepted.located(), g.granted.located()},
 		"%s was used after its end, as a later response to its process shows", g.name())
 }
 

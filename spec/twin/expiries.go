@@ -9,8 +9,6 @@ import (
 type expiries struct {
 	list []expiry
 	sum  int64
-	// rounding applies to the charges of timed leases. It ends when there are none.
-	rounding rounding
 }
 
 type expiry struct{ at, n int64 }

@@ -15,6 +15,9 @@ const (
 	// minFold is the least number of new leases and ended sessions between two folds. A shorter trace
 	// is never folded.
 	minFold = 2048
+	// foldRatio is how many kept leases a fold may scan for each new one. A finished lease takes ten
+	// times the memory until it is folded.
+	foldRatio = 8
 	// maxEndedSessions are remembered after a fold, beside those that have leases.
 	maxEndedSessions = 4096
 	// maxFoldedSpends bounds the admissions that a folded timed lease keeps for later reports.
@@ -40,7 +43,7 @@ type foldedCharges struct {
 // foldIfDue folds the model between two entries, at a constant cost for each new lease.
 func (c *checker) foldIfDue() *Violation {
 	f := &c.folding
-	if f.added < max(f.every, f.kept/2) {
+	if f.added < max(f.every, f.kept/foldRatio) {
 		return nil
 	}
 	f.added, f.kept, f.begun = 0, 0, true

@@ -10,12 +10,12 @@ import (
 	"github.com/leased-io/leased/internal/testing/testseed"
 )
 
-// wantSameWhenFolded checks files with a fold after nearly every lease, and compares the result
-// with the report of a check without folds.
+// wantSameWhenFolded checks files with a fold after nearly every lease, and without whole
+// events. It compares the result with the report of a check without folds.
 func wantSameWhenFolded(t *testing.T, files []*file, want *Report, format string, args ...any) {
 	t.Helper()
 	c := newChecker(Options{Horizon: DefaultHorizon})
-	c.folding.every = 1
+	c.folding.every, c.pools.wholeLeases = 1, 0
 	for _, f := range files {
 		f.next = 0
 		if err := c.admit(f, &direct{source: f}); err != nil {

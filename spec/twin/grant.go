@@ -194,7 +194,7 @@ func (m *model) newLease(id uint64, s *session, l *limit, at *Located) *lease {
 	g := &lease{id: id, session: s, limit: l, key: a.key, account: a, amount: e.Amount,
 		rest: e.Amount, window: e.Window, ends: m.T + e.TTL,
 		leaseDetails: &leaseDetails{lastLimit: m.lastLimit, bound: l.leaseBound(e.Key),
-			granted: m.pools.keepEvent(at), born: m.entry.now()}}
+			granted: m.keepEvent(at), born: m.entry.now()}}
 	m.leases[id] = g
 	if e.Timed {
 		m.beginTimed(g)

@@ -31,7 +31,7 @@ func (m *model) use(p *process, at *Located) *Violation {
 		if !p.gap && !g.partial {
 			return refuse(action, "Taken", "lease %d was used and never accepted", g.id)
 		}
-		g.state, g.accepted, g.told = leaseHeld, copyOf(at), nil // its acceptance is missing
+		g.state, g.accepted, g.told = leaseHeld, m.keepEvent(at), nil // its acceptance is missing
 		if g.partial && g.slots != nil {
 			g.slots.moved = g.amount
 		}
@@ -174,7 +174,7 @@ func (m *model) admitted(p *process, g *lease, at *Located) *Violation {
 	}
 	born, comparable := on(g.born.before, p.clock)
 	if comparable && e.First < born-m.slack() {
-		return violated(early, []Located{*at, *g.granted, g.born.entry},
+		return violated(early, []Located{*at, g.granted.located(), g.born.entry},
 			"%s was used %d ns before its grant was proposed", g.name(), born-e.First)
 	}
 	if g.slots != nil {
@@ -201,13 +201,14 @@ func (m *model) inWindow(w *window, at *Located, clock int, since int64) *Violat
 	for i := range w.last {
 		if l := &w.last[i]; l.clock == clock {
 			l.since = min(l.since, since)
-			if at.Event.Last > l.at.Event.Last {
-				l.at = *at
+			if at.Event.Last > l.at.last {
+				m.pools.dropEvent(l.at)
+				l.at = m.keepEvent(at)
 			}
 			return nil
 		}
 	}
-	w.last = append(w.last, latest{clock, *at, since})
+	w.last = append(w.last, latest{clock, m.keepEvent(at), since})
 	return nil
 }
 

@@ -258,7 +258,7 @@ type window struct {
 
 type latest struct {
 	clock int
-	at    Located
+	at    *keptEvent
 	since int64 // the earliest timedSince of the admissions on that clock
 }
 
@@ -321,16 +321,16 @@ type lease struct {
 // leaseDetails is what a lease needs only until it is forgotten.
 type leaseDetails struct {
 	bound   int64 // the limit's amount when it was granted
-	granted *Located
+	granted *keptEvent
 	born    *moment
 	// lastLimit is the serial of the newest limit at the time of the grant.
 	lastLimit uint64
 	// told are the answers that told of it, until one is taken; untold: some were left out.
 	told   []told
 	untold bool
-	back   *Located // the return that was taken
+	back   *keptEvent // the return that was taken
 
-	accepted *Located // nil: not yet, or lost in a gap
+	accepted *keptEvent // nil: not yet, or lost in a gap
 	// start is the send of the answered attempt, and read the holder's last known clock reading.
 	start, life, read int64
 	ahead             []spend // admissions after all that the log has told
@@ -412,9 +412,9 @@ func (m *model) shown(v *Violation, at *Located) *Violation {
 	}
 	g := m.leases[e.Lease]
 	if g != nil {
-		show(g.granted)
-		show(g.accepted)
-		show(g.back)
+		for _, k := range []*keptEvent{g.granted, g.accepted, g.back} {
+			show(new(k.located()))
+		}
 	}
 	s := m.sessions[e.Session]
 	if s != nil && s.process != nil && s.sent > 0 && e.Serial == 0 &&

@@ -57,18 +57,18 @@ func (m *model) place(g *lease, reading int64) (earliest, latest int64) {
 	}
 	end := g.ends + g.born.stalled - 1
 	if !g.started && g.direct == nil {
-		return min(g.born.t, g.ends-g.granted.Event.TTL) + g.born.stalled, end
+		return min(g.born.t, g.ends-g.granted.ttl) + g.born.stalled, end
 	}
-	at := min(g.answeredAt()+g.born.stalled+reading-g.accepted.Event.At, end)
+	at := min(g.answeredAt()+g.born.stalled+reading-g.accepted.at, end)
 	return at, at
 }
 
 // answeredAt returns the cluster time of the response that the holder of g accepted.
 func (g *lease) answeredAt() int64 {
 	if g.direct != nil {
-		return g.born.t + g.accepted.Event.Elapsed
+		return g.born.t + g.accepted.elapsed
 	}
-	return g.ends - g.accepted.Event.TTL
+	return g.ends - g.accepted.ttl
 }
 
 // placeAdmission returns an admission on g, with its interval on the axis.
@@ -133,11 +133,11 @@ func (m *model) placeBelief(g *lease) (from, until int64) {
 	if !known {
 		return 0, 0
 	}
-	_, from = m.place(g, g.accepted.Event.At)
+	_, from = m.place(g, g.accepted.at)
 	if next := g.slots.next; !m.oneClock() && next != nil && next.started && g.session.tells() {
 		// The holder's own clock shows whether it kept g beside the renewal.
 		nextUntil, _ := next.believedUntil()
-		if both := min(reading, nextUntil) - m.slack(); both > next.accepted.Event.At {
+		if both := min(reading, nextUntil) - m.slack(); both > next.accepted.at {
 			until, _ = m.place(next, both)
 			return from, min(until, next.slots.endsBy)
 		}

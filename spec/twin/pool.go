@@ -28,26 +28,42 @@ func (p *pool[T]) put(x *T) {
 // pools are the pools of a model.
 type pools struct {
 	events pool[Located]
+	kept   pool[keptEvent]
 	terms  pool[window]
+	// wholeLeases is maxWholeLeases, except in tests.
+	wholeLeases int
 	// All forgotten leases share noDetails and noTerm, whose contents mean nothing.
 	noDetails *leaseDetails
 	noTerm    *window
 }
 
-func newPools() pools { return pools{noDetails: &leaseDetails{}, noTerm: &window{}} }
+func newPools() pools {
+	return pools{wholeLeases: maxWholeLeases, noDetails: &leaseDetails{}, noTerm: &window{}}
+}
 
-// keepEvent returns a copy of an event, for one field of one lease.
-func (p *pools) keepEvent(at *Located) *Located {
-	kept := p.events.get()
-	*kept = *at
-	return kept
+// dropEvent takes an event for reuse. It ignores nil.
+func (p *pools) dropEvent(k *keptEvent) {
+	if k != nil {
+		p.events.put(k.whole)
+		k.whole = nil
+		p.kept.put(k)
+	}
+}
+
+// dropLatest takes the latest admissions of a window or term for reuse.
+func (p *pools) dropLatest(w *window) {
+	for _, l := range w.last {
+		p.dropEvent(l.at)
+	}
+	clear(w.last)
+	w.last = w.last[:0]
 }
 
 // dropEvents takes the events of a lease for reuse.
 func (p *pools) dropEvents(d *leaseDetails) {
-	p.events.put(d.granted)
-	p.events.put(d.accepted)
-	p.events.put(d.back)
+	p.dropEvent(d.granted)
+	p.dropEvent(d.accepted)
+	p.dropEvent(d.back)
 	d.granted, d.accepted, d.back, d.born = nil, nil, nil, nil
 }
 

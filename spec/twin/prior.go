@@ -147,7 +147,7 @@ func (m *model) usePrior(p *process, s *session, at *Located) *Violation {
 		p.uses[e.Lease] = u
 	}
 	if g != nil && g.state == leaseOffered {
-		g.state, g.accepted = leaseHeld, copyOf(at)
+		g.state, g.accepted = leaseHeld, m.keepEvent(at)
 	}
 	switch e.Kind {
 	case trace.KindAccept:
@@ -257,12 +257,12 @@ func (m *model) coverPrior(p *process, s *session, u *priorUse, at *Located) *Vi
 	// A return ends what the checkpoint tells of a window lease, but not what its holder may spend.
 	exceeds := g != nil && g.slots == nil && u.certain > g.amount
 	switch {
-	case exceeds && g.granted.Event.Timed:
-		return violated(Books, []Located{*at, *g.granted, m.start.at},
+	case exceeds && g.granted.timed:
+		return violated(Books, []Located{*at, g.granted.located(), m.start.at},
 			"%d credits of lease %d were admitted after the checkpoint, at which it had %d",
 			u.certain, g.id, g.amount)
 	case u.certain > largest && g != nil:
-		return violated(Books, []Located{*at, *g.granted, m.start.at},
+		return violated(Books, []Located{*at, g.granted.located(), m.start.at},
 			"%d credits of lease %d were admitted after the checkpoint, which has no charge of "+
 				"more than %d", u.certain, g.id, largest)
 	case u.certain > largest:
@@ -338,7 +338,7 @@ func (m *model) expirePrior(p *process, s *session, g *lease, e *trace.Event) {
 		return
 	}
 	for _, next := range s.held { // a heartbeat may have moved the slots in use
-		if next.slots != nil && next.state == leaseHeld && next.accepted.Event.At == e.At {
+		if next.slots != nil && next.state == leaseHeld && next.accepted.at == e.At {
 			next.slots.moved = next.amount
 		}
 	}

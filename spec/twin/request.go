@@ -168,7 +168,7 @@ func (m *model) accept(p *process, at *Located) (early bool, _ *Violation) {
 	}
 	again := s.answered.seq == e.Seq
 	s.answered, s.looked = answer{e.Seq, e.Attempt, e.At, t, true}, e.At
-	g.accepted, g.told, g.state = m.pools.keepEvent(at), nil, leaseHeld
+	g.accepted, g.told, g.state = m.keepEvent(at), nil, leaseHeld
 	g.ttl, g.life, g.read = e.TTL, e.Life, e.At
 	if s.made(e) {
 		g.start, g.started = s.attempts[e.Attempt%maxAttempts].at, true
@@ -288,7 +288,7 @@ func (m *model) revive(p *process, s *session, at *Located) *Violation {
 	s.live++
 	m.leases[e.Lease] = &lease{id: e.Lease, session: s, seq: e.Seq, amount: e.Amount,
 		window: e.Window, state: leaseHeld,
-		leaseDetails: &leaseDetails{granted: copyOf(at), accepted: copyOf(at)}}
+		leaseDetails: &leaseDetails{granted: m.keepEvent(at), accepted: m.keepEvent(at)}}
 	m.counts.step(acceptsOver)
 	return nil
 }

@@ -175,7 +175,7 @@ func (g *lease) charges() (all []expiry) {
 	switch {
 	case g.slots != nil:
 		n = g.slots.out
-	case g.timed != nil:
+	case g.timed != nil && g.timed.moved != nil:
 		n -= g.timed.moved.sum
 		for _, c := range g.timed.moved.list {
 			all = append(all, expiry{min(c.at, until), c.n})

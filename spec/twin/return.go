@@ -47,7 +47,7 @@ func (m *model) giveBack(at *Located) *Violation {
 	g := s.returnable[i]
 	g.rest, g.returned = e.Kept, g.returned+e.Amount
 	if !g.forgotten {
-		g.back = m.pools.keepEvent(at)
+		g.back = m.keepEvent(at)
 	}
 	s.dropEmpty(i, m.T)
 	m.counts.of(g.limit, returns, 1)

@@ -157,12 +157,13 @@ func (w *window) release() {
 // closeTerm checks that the admissions in w were made before the current entry.
 func (m *model) closeTerm(w *window) *Violation {
 	w.closed = m.entry.now()
-	for i := range w.last {
-		if v := m.beforeRoll(w, &w.last[i].at, w.last[i].clock, w.last[i].since); v != nil {
+	for _, l := range w.last {
+		at := l.at.located()
+		if v := m.beforeRoll(w, &at, l.clock, l.since); v != nil {
 			return v
 		}
 	}
-	w.last = w.last[:0]
+	m.pools.dropLatest(w)
 	return nil
 }
 
@@ -297,8 +298,9 @@ func (m *model) shrink(g *lease) {
 		g.account = nil
 	}
 	if t := g.timed; t != nil {
+		m.pools.dropLatest(t.term)
 		m.pools.terms.put(t.term)
-		t.term, t.lastReport, t.moved = m.pools.noTerm, nil, expiries{}
+		t.term, t.lastReport, t.moved = m.pools.noTerm, nil, nil
 	}
 }
 

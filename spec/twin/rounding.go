@@ -33,17 +33,24 @@ func (r rounding) nests(next rounding) bool {
 	return r.grid == 0 || oddPart(r.grid) == oddPart(next.grid)
 }
 
+// accountCharges are the charges of one account, which the log may round.
+type accountCharges struct {
+	expiries
+	// rounding applies to the charges of timed leases. It ends when there are none.
+	rounding rounding
+}
+
 // round rounds all charges, and those of timed leases that are added later.
-func (x *expiries) round(r rounding) {
+func (x *accountCharges) round(r rounding) {
 	exact := x.list
-	*x = expiries{rounding: r}
+	*x = accountCharges{rounding: r}
 	for _, c := range exact {
 		x.addTimed(c.at, c.n)
 	}
 }
 
 // addTimed is add for a charge of a timed lease.
-func (x *expiries) addTimed(at, n int64) { x.add(x.rounding.apply(at), n) }
+func (x *accountCharges) addTimed(at, n int64) { x.add(x.rounding.apply(at), n) }
 
 // addOut charges n credits of a lease that ends at an instant, or returns them if n is negative.
 func (b *bucket) addOut(ends, n int64, timed bool) {

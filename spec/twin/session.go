@@ -210,7 +210,7 @@ func (s *session) endsTold(p *process, at *Located) *Violation {
 			continue
 		}
 		if g.started && s.looked-g.start >= g.life {
-			return violated(Books, []Located{*at, *g.accepted, *g.granted},
+			return violated(Books, []Located{*at, g.accepted.located(), g.granted.located()},
 				"lease %d was over %d ns after its attempt was sent, and %d ns later its holder "+
 					"had not said so", g.id, g.life, s.looked-g.start-g.life)
 		}
@@ -250,6 +250,6 @@ func (m *model) ends(p *process) *Violation {
 }
 
 func neverOver(g *lease) *Violation {
-	return violated(Books, []Located{*g.accepted, *g.granted},
+	return violated(Books, []Located{g.accepted.located(), g.granted.located()},
 		"session %d was closed, and its holder never said that lease %d is over", g.session.id, g.id)
 }

@@ -16,7 +16,7 @@ type slidingLimit struct {
 	windowLimit
 	past    []*window // those before the current one that count, oldest first
 	watches watches
-	timed   map[string]*expiries // the charges of timed leases, by key
+	timed   map[string]*accountCharges // the charges of timed leases, by key
 	// nextSweep is the window in which idle keys are next forgotten, once in a period.
 	nextSweep int64
 }
@@ -52,7 +52,9 @@ func (l *slidingLimit) roll(_ *model, w *window) *Violation {
 	}
 	if l.number >= l.nextSweep {
 		l.nextSweep = l.number + l.slots
-		maps.DeleteFunc(l.timed, func(key string, _ *expiries) bool { return l.timedOf(key).sum == 0 })
+		maps.DeleteFunc(l.timed, func(key string, _ *accountCharges) bool {
+			return l.timedOf(key).sum == 0
+		})
 		l.watches.recycle(l.limit)
 	}
 	return nil
@@ -75,10 +77,10 @@ func (l *slidingLimit) left(key string) int64 {
 }
 
 // timedOf returns the charges of key's timed leases that count now.
-func (l *slidingLimit) timedOf(key string) *expiries {
+func (l *slidingLimit) timedOf(key string) *accountCharges {
 	x := l.timed[key]
 	if x == nil {
-		return &expiries{}
+		return &accountCharges{}
 	}
 	x.drop(l.m.T - l.memory(0))
 	return x
@@ -137,7 +139,7 @@ func (l *slidingLimit) charge(m *model, g, _ *lease) step {
 // chargeTimed charges key n credits that may be spent until an instant.
 func (l *slidingLimit) chargeTimed(key string, until, n int64) {
 	if l.timed == nil {
-		l.timed = make(map[string]*expiries)
+		l.timed = make(map[string]*accountCharges)
 	}
 	x := l.timedOf(key)
 	if len(x.list) == 0 {

@@ -269,7 +269,7 @@ func (g *lease) reacquiredAs(last *lease) *lease {
 	}
 	for _, n := range g.session.held {
 		if n.slots == nil || n.state != leaseHeld || n.seq <= last.seq ||
-			n.accepted.Event.At != g.slots.endAt {
+			n.accepted.at != g.slots.endAt {
 			continue
 		}
 		old, l := last.limit, n.limit
@@ -287,7 +287,7 @@ func (g *lease) mostInUse() int64 { return min(g.slots.inUse+g.slots.moved, g.le
 
 // believedUntil returns until when the holder of g believes to hold it.
 func (g *lease) believedUntil() (until int64, known bool) {
-	if p := g.session.process; p != nil && p.gap && p.lostUntil >= g.accepted.Event.At &&
+	if p := g.session.process; p != nil && p.gap && p.lostUntil >= g.accepted.at &&
 		(g.state != leaseGone || p.lostSince <= g.slots.endAt) {
 		return 0, false // the events that ended it, or gave up slots, may be lost
 	}
@@ -321,13 +321,14 @@ func (m *model) neverEarly(g *lease) *Violation {
 	until, known := g.believedUntil()
 	freed, comparable := on(g.slots.over.after, g.session.process.clock)
 	switch {
-	case !known || until <= g.accepted.Event.At: // it never had them
+	case !known || until <= g.accepted.at: // it never had them
 		return nil
 	case !comparable:
 		m.countIncomparable(g.timedSince(g.session.process), g.slots.over)
 		return nil
 	case until-m.slack() > freed:
-		return violated(NeverEarly, []Located{*g.accepted, *g.granted, g.slots.over.entry},
+		return violated(NeverEarly,
+			[]Located{g.accepted.located(), g.granted.located(), g.slots.over.entry},
 			"the slots of lease %d were free %d ns before its holder was done with them",
 			g.id, until-freed)
 	}

@@ -54,7 +54,7 @@ type ticked struct {
 func (m *model) tickAt(p *process, g *lease, at int64) int {
 	l, drift := g.limit.kind.(*slidingLimit), max(m.report.DriftPPM, p.header.DriftPPM)
 	for tick := range lastTick {
-		if at-g.start < lifeOf(g.accepted.Event.TTL-l.span+l.over(tick), drift) {
+		if at-g.start < lifeOf(g.accepted.ttl-l.span+l.over(tick), drift) {
 			return tick
 		}
 	}

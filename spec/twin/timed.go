@@ -31,12 +31,13 @@ var (
 	_ timedKind = (*bucketLimit)(nil)
 )
 
-// timed is what the model knows of a timed lease in addition.
+// timed is what the model knows of a timed lease in addition. Each session keeps up to
+// maxReturnable of them, so their size matters.
 type timed struct {
 	// term closes when the log reaches the expiry, as a window does for the other leases.
 	term *window
-	// moved are the credits that are charged to an instant before the expiry.
-	moved expiries
+	// moved are the credits that are charged to an instant before the expiry, or nil.
+	moved *expiries
 	// spent are the admissions, by the time since the attempt was sent. reports are the accepted
 	// reports, by how long before the expiry the credits were spent.
 	spent, reports expiries
@@ -146,6 +147,9 @@ func (g *lease) move(to, n int64) {
 		x.add(g.ends, -n)
 		x.add(to, n)
 	} else {
+		if g.timed.moved == nil {
+			g.timed.moved = &expiries{}
+		}
 		g.timed.moved.add(to, n)
 	}
 	g.limit.kind.(timedKind).move(g.key, g.ends, to, n)
