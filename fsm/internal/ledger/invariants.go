@@ -234,6 +234,11 @@ func (ld *Ledger) checkRetired() error {
 	if len(ld.retired) > 0 && !ld.rules.RetiredLimits {
 		return fmt.Errorf("%d limits retired before version 3", len(ld.retired))
 	}
+	for name, limits := range ld.retiredByName {
+		if !slices.IsSortedFunc(limits, compareSerials) {
+			return fmt.Errorf("the retired limits of %v are not ordered by serial number", name)
+		}
+	}
 	for i, r := range ld.retired {
 		l := r.limit
 		if ld.limits[l.serial] != l || r.heapIndex != i || l.retirement != r ||

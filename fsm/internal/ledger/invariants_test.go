@@ -56,6 +56,9 @@ func TestInvariantsCanBreak(t *testing.T) {
 		}},
 		{"Retired", func(s state) { s.retired.leaseExpiry = s.now }},
 		{"Retired", func(s state) { s.retired.lastSerial = 0 }},
+		{"Retired", func(s state) {
+			s.retiredByName[limitName{"deleted", "m"}] = []*Limit{s.retired.limit, s.window}
+		}},
 		{"Retired", func(s state) { s.retired.limit.retirement = &retirement{} }},
 		{"Retired", func(s state) { s.retired.limit.latestAccount("k").Settle(9, 9, 9) }},
 		{"Retired", func(s state) { s.retired.total = &budget.Account{Used: 9} }},

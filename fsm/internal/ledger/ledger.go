@@ -52,7 +52,7 @@ type Ledger struct {
 	changed                 []*Limit
 	sweep                   Sweep
 
-	// retired orders the retired limits by their next GC time. retiredByName has no fixed order.
+	// retired orders the retired limits by their next GC time, and retiredByName by serial number.
 	retired       cow.Heap[*retirement]
 	retiredByName map[limitName][]*Limit
 	// tombstones maps a name to the instant until which the grants of removed limits count. Each is

@@ -111,7 +111,6 @@ func (l *Limit) coveringBucket(key string) (serial uint64, lastUse budget.Instan
 			continue
 		}
 		a, _ := p.limit.findAccount(key)
-		// The order within a generation differs between replicas.
 		if a != nil && p.limit.serial > serial && p.limit.burstOfAccount(a) >= l.ForKey(key).Capacity() {
 			serial, lastUse = p.limit.serial, a.At
 		}

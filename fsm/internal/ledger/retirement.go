@@ -107,11 +107,20 @@ func (l *Limit) retire(keepPast bool) {
 	if !l.ledger.rules.ResizedBuckets || l.rates.Fill > 0 { // see burstOfAccount
 		l.rateHistory = nil
 	}
-	name := limitName{l.budget, l.spec.Metric}
-	l.ledger.retiredByName[name] = append(l.ledger.retiredByName[name], l)
-	l.ledger.retired.Push(l.retirement)
-	l.ledger.restartSweeps(name)
+	l.ledger.indexRetired(l)
+	l.ledger.restartSweeps(limitName{l.budget, l.spec.Metric})
 }
+
+// indexRetired adds a retired limit to the indexes. A snapshot does not record the order in which
+// limits retired, so only the order of their serial numbers is the same on every replica.
+func (ld *Ledger) indexRetired(l *Limit) {
+	name := limitName{l.budget, l.spec.Metric}
+	i, _ := slices.BinarySearchFunc(ld.retiredByName[name], l, compareSerials)
+	ld.retiredByName[name] = slices.Insert(ld.retiredByName[name], i, l)
+	ld.retired.Push(l.retirement)
+}
+
+func compareSerials(a, b *Limit) int { return cmp.Compare(a.serial, b.serial) }
 
 // GCDue reports whether a call of Expire at t may delete a retired limit.
 func (ld *Ledger) GCDue(t budget.Instant) bool {

@@ -154,9 +154,7 @@ func (ld *Ledger) readRetired(in *codec.Reader) error {
 	}
 	ld.limits[l.serial] = l
 	l.registerAccounts()
-	name := limitName{l.budget, l.spec.Metric}
-	ld.retiredByName[name] = append(ld.retiredByName[name], l)
-	ld.retired.Push(l.retirement)
+	ld.indexRetired(l)
 	return nil
 }
 
