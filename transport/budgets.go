@@ -126,15 +126,15 @@ func (s *budgetsServer) GetBudget(
 // listedAtOnce is how many budgets a list reads at a time: entries wait meanwhile.
 const listedAtOnce = 32
 
-// usualList is how many budgets in a list cost as much as a call.
-const usualList = 8
-
 // ListBudgets reads every budget, with the use of the empty key's accounts. One that changes
 // meanwhile is listed as it was or as it is.
 func (s *budgetsServer) ListBudgets(
 	ctx context.Context, req *leasedv1.ListBudgetsRequest,
 ) (*leasedv1.ListBudgetsResponse, error) {
 	decide := func(ctx context.Context) (*leasedv1.ListBudgetsResponse, error) {
+		if err := s.paceList(ctx); err != nil {
+			return nil, err
+		}
 		done, err := s.beginLarge(ctx)
 		if err != nil {
 			return nil, err
@@ -164,10 +164,27 @@ func (s *budgetsServer) ListBudgets(
 			})
 			runtime.Gosched() // lets other calls run first
 		}
-		s.rates.hurry(CallerOf(ctx), len(resp.GetBudgets())/usualList)
 		return resp, checkSize(resp)
 	}
 	return call(ctx, s.Server, leasedv1.Budgets_ListBudgets_FullMethodName, req, decide)
+}
+
+// paceList delays a caller that lists budgets too often. It runs before the list is built, so a
+// waiting call holds no response, and does not block the large reads of others.
+func (s *budgetsServer) paceList(ctx context.Context) error {
+	var budgets int
+	s.coordinator.View(func(st *fsm.State) { budgets = st.Counts().Budgets })
+	delay := s.rates.listDelay(CallerOf(ctx), budgets)
+	if delay == 0 {
+		return nil
+	}
+	select {
+	case <-time.After(delay):
+		return nil
+	case <-ctx.Done():
+		return toStatus(fmt.Errorf("%w: %w while this client's lists of budgets were paced",
+			ErrOverloaded, ctx.Err()))
+	}
 }
 
 // statusOf puts a budget's use at now into a message.

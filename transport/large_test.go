@@ -4,9 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"google.golang.org/grpc/metadata"
 
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -44,8 +48,8 @@ func TestListsLetOthersIn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if times := node.times.Load() - before; times < 3 {
-		t.Errorf("%d budgets were read in %d steps, want at least 3", len(want), times)
+	if times := node.times.Load() - before; times < 4 {
+		t.Errorf("%d budgets were read in %d steps, want at least 4", len(want), times)
 	}
 	var got []string
 	for _, b := range list.GetBudgets() {
@@ -68,4 +72,71 @@ func TestListsLetOthersIn(t *testing.T) {
 	if _, err := c.budgets.ListBudgets(t.Context(), &leasedv1.ListBudgetsRequest{}); err != nil {
 		t.Errorf("after the other one was done: %v", err)
 	}
+}
+
+// Concurrent lists once shared one pause, so a client could multiply its pace.
+func TestConcurrentListsArePaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := newFakeNode()
+		s, err := New(Config{Coordinator: node, Cluster: node})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, _ := serveOn(t, s)
+		for i := range 500 { // 50 ms per list
+			putBudget(t, c, fmt.Sprint("b", i), 100)
+		}
+		other := "other"
+		for s.rates.cell(Caller{Process: other}) == s.rates.cell(Caller{Process: "busy"}) {
+			other += "+"
+		}
+		list := func(process string, want time.Duration) {
+			ctx := metadata.AppendToOutgoingContext(t.Context(), wire.ProcessHeader, process)
+			start := time.Now()
+			_, err := c.budgets.ListBudgets(ctx, &leasedv1.ListBudgetsRequest{})
+			if got := time.Since(start); err != nil || got != want {
+				t.Errorf("%s: got %v after %s, want a list after %s", process, err, got, want)
+			}
+		}
+		list(other, 0)
+		var lists sync.WaitGroup
+		for _, ms := range []time.Duration{0, 0, 0, 50, 100, 150} {
+			lists.Go(func() { list("busy", ms*time.Millisecond) })
+			synctest.Wait()
+		}
+		list(other, 0)
+		lists.Wait()
+	})
+}
+
+func TestListDelayIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, busy := newRates(MaxCalls), Caller{Process: "busy"}
+		delayOfLast := func(c Caller, lists int) (delay time.Duration) {
+			for range lists {
+				delay = r.listDelay(c, fsm.MaxBudgets)
+			}
+			return delay
+		}
+		if got := delayOfLast(busy, 100); got != 0 {
+			t.Errorf("the only client waits %s, want 0", got)
+		}
+		r.crowded.Store(int64(time.Hour))
+		if got := delayOfLast(Caller{}, 100); got != 0 {
+			t.Errorf("the node itself waits %s, want 0", got)
+		}
+		for i, want := range []time.Duration{0, 0, maxListTime, maxListTime} {
+			if got := delayOfLast(busy, 1); got != want {
+				t.Errorf("sequential list %d waits %s, want %s", i, got, want)
+			}
+			<-time.After(want)
+		}
+		if got := delayOfLast(busy, 100); got != maxListDelay {
+			t.Errorf("the last of 100 concurrent lists waits %s, want %s", got, maxListDelay)
+		}
+		<-time.After(maxListDelay + maxListTime)
+		if got := delayOfLast(busy, 1); got != 0 {
+			t.Errorf("a list after a rest waits %s, want 0", got)
+		}
+	})
 }

@@ -35,6 +35,17 @@ const (
 	crowdedFor = time.Second
 )
 
+// Lists of budgets have their own pace, because one list can cost as much as a hundred calls.
+const (
+	// listTime is how much of a client's pace one listed budget takes: 10,000 budgets per second.
+	listTime = 100 * time.Microsecond
+	// maxListTime is the most that one list takes, so that a client which sends one list at a time
+	// never waits longer. A client may be that far ahead without a delay.
+	maxListTime = 100 * time.Millisecond
+	// maxListDelay is well below the timeout of a call.
+	maxListDelay = time.Second
+)
+
 // rates bound how many calls a second each caller makes. A second's worth may come at once. They
 // take one atomic step for a call, and no lock.
 type rates struct {
@@ -46,8 +57,9 @@ type rates struct {
 	// paid has the time since began at which what each cell's callers have made is paid for, and paced
 	// likewise at their pace while others call too.
 	paid, paced [rateCells]atomic.Int64
-	last        atomic.Uint64 // the cell of the last call
-	crowded     atomic.Int64  // until when others count as present
+	listed      [rateCells]atomic.Int64 // like paced, for lists of budgets
+	last        atomic.Uint64           // the cell of the last call
+	crowded     atomic.Int64            // until when others count as present
 }
 
 func newRates(most int) *rates {
@@ -90,21 +102,35 @@ func (r *rates) enter(c Caller, n int) error {
 	}
 }
 
-// hurry notes n calls, or one that costs as much, and returns for how long the caller's next ones
-// should wait. Of two calls at the same moment one may not count.
-func (r *rates) hurry(c Caller, n int) time.Duration {
+// hurry notes a call, and returns for how long the caller's next ones should wait. Of two calls at
+// the same moment one may not count.
+func (r *rates) hurry(c Caller) time.Duration {
 	if c == (Caller{}) {
 		return 0
 	}
 	paced := &r.paced[r.cell(c)]
 	now := time.Since(r.began)
 	pace := min(paceShare*r.every, paceTime)
-	ahead := min(max(time.Duration(paced.Load())-now, 0)+time.Duration(n)*pace, maxHurry)
+	ahead := min(max(time.Duration(paced.Load())-now, 0)+pace, maxHurry)
 	paced.Store(int64(now + ahead))
 	if now >= time.Duration(r.crowded.Load()) {
 		return 0
 	}
 	return max(0, ahead-maxAhead*pace)
+}
+
+// listDelay counts a list of n budgets, and returns how long the caller's earlier lists delay it.
+// A pause of the connection would not do: concurrent lists share it, and it also stops the caller's
+// lease requests. Of two lists at the same moment one may not count.
+func (r *rates) listDelay(c Caller, n int) time.Duration {
+	now := time.Since(r.began)
+	if c == (Caller{}) || now >= time.Duration(r.crowded.Load()) {
+		return 0
+	}
+	listed := &r.listed[r.cell(c)]
+	ahead := min(max(time.Duration(listed.Load())-now, 0), maxListTime+maxListDelay)
+	listed.Store(int64(now + ahead + min(time.Duration(n)*listTime, maxListTime)))
+	return max(0, ahead-maxListTime)
 }
 
 func (r *rates) cell(c Caller) uint64 {

@@ -109,7 +109,7 @@ func (s *Server) admit(ctx context.Context, call *tap.Info) (context.Context, er
 		pauseClient(ctx, refusedCallPause)
 		return ctx, s.turnAway(err)
 	}
-	if wait := s.rates.hurry(caller, 1); wait > 0 {
+	if wait := s.rates.hurry(caller); wait > 0 {
 		pauseClient(ctx, wait)
 	}
 	proven := provenFrom(ctx, call.Header)
