@@ -15,8 +15,8 @@ const (
 	// minFold is the least number of new leases and ended sessions between two folds. A shorter trace
 	// is never folded.
 	minFold = 2048
-	// foldRatio is how many kept leases a fold may scan for each new one. A finished lease takes ten
-	// times the memory until it is folded.
+	// foldRatio is how many kept leases a fold may scan for each new one. Frequent folds free the
+	// events of finished leases sooner.
 	foldRatio = 8
 	// maxEndedSessions are remembered after a fold, beside those that have leases.
 	maxEndedSessions = 4096

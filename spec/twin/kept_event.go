@@ -2,8 +2,8 @@ package twin
 
 import "github.com/leased-io/leased/trace"
 
-// maxWholeLeases is the number of leases from which further events are kept without their whole
-// copy. A lease has up to four events of 800 bytes each.
+// maxWholeLeases is the number of leases and direct charges from which further events are abridged.
+// A lease has up to four events of 800 bytes each.
 const maxWholeLeases = 8192
 
 // keptEvent is an event that the model needs later. It has the fields that later guards read, and
@@ -15,6 +15,8 @@ type keptEvent struct {
 	line           int
 	kind           trace.Kind
 	session, lease uint64
+	limit          uint64
+	n              int64
 	at, last       int64
 	ttl, elapsed   int64
 	timed          bool
@@ -24,7 +26,7 @@ type keptEvent struct {
 func (m *model) keepEvent(at *Located) *keptEvent {
 	e, k := &at.Event, m.pools.kept.get()
 	*k = keptEvent{file: at.File, line: at.Line, kind: e.Kind, session: e.Session, lease: e.Lease,
-		at: e.At, last: e.Last, ttl: e.TTL, elapsed: e.Elapsed, timed: e.Timed}
+		limit: e.Limit, n: e.N, at: e.At, last: e.Last, ttl: e.TTL, elapsed: e.Elapsed, timed: e.Timed}
 	if len(m.leases) < m.pools.wholeLeases {
 		k.whole = m.pools.events.get()
 		*k.whole = *at
@@ -41,5 +43,5 @@ func (k *keptEvent) located() Located {
 		return *k.whole
 	}
 	return Located{k.file, k.line, trace.Event{Kind: k.kind, Session: k.session, Lease: k.lease,
-		At: k.at, Last: k.last, TTL: k.ttl, Elapsed: k.elapsed, Timed: k.timed}}
+		Limit: k.limit, N: k.n, At: k.at, Last: k.last, TTL: k.ttl, Elapsed: k.elapsed, Timed: k.timed}}
 }

@@ -10,7 +10,7 @@ import (
 // With 40,000 open leases, their whole events once took a third of the checker's memory.
 func TestEventsOfManyLeasesAreAbridged(t *testing.T) {
 	abridged := Located{"app.jsonl", 7, trace.Event{Kind: trace.KindAccept, Session: 1, Lease: 2,
-		At: 3, Last: 4, TTL: 5, Elapsed: 6, Timed: true}}
+		At: 3, Last: 4, TTL: 5, Elapsed: 6, Timed: true, Limit: 9, N: 10}}
 	whole := abridged
 	whole.Event.Amount = 8
 	c := newChecker(Options{})

@@ -41,7 +41,7 @@ func newPools() pools {
 	return pools{wholeLeases: maxWholeLeases, noDetails: &leaseDetails{}, noTerm: &window{}}
 }
 
-// dropEvent takes an event for reuse. It ignores nil.
+// dropEvent returns an event to the pools. It ignores nil.
 func (p *pools) dropEvent(k *keptEvent) {
 	if k != nil {
 		p.events.put(k.whole)
@@ -50,7 +50,7 @@ func (p *pools) dropEvent(k *keptEvent) {
 	}
 }
 
-// dropLatest takes the latest admissions of a window or term for reuse.
+// dropLatest returns the latest admissions of a window or term to the pools.
 func (p *pools) dropLatest(w *window) {
 	for _, l := range w.last {
 		p.dropEvent(l.at)
