@@ -35,6 +35,14 @@ var creditMutants = []Mutant{
 			"l.ledger.rules.ResizedBuckets && l.retirement == nil"}},
 	},
 	{
+		Name: "retired-limits-unsorted", Rule: "Books", By: Tested,
+		Means: "retired limits have another order on a replica that restored a snapshot",
+		Test:  Test{"fsm", "TestReplicasAgreeOnTheCoveringBucket"},
+		Edits: []Edit{{"fsm/internal/ledger.Ledger.indexRetired", Body,
+			"name := limitName{l.budget, l.spec.Metric}; ld.retired.Push(l.retirement); " +
+				"ld.retiredByName[name] = append(ld.retiredByName[name], l)"}},
+	},
+	{
 		Name: "replaced-bucket-forgets-excess", Rule: "Books", By: Tested,
 		Means: "a burst that is lowered far enough to replace the bucket, and raised again, refills it",
 		Test:  Test{"fsm", "TestABucketWithOtherWindowsKeepsItsExcess"},
