@@ -174,17 +174,15 @@ func (s *budgetsServer) ListBudgets(
 func (s *budgetsServer) paceList(ctx context.Context) error {
 	var budgets int
 	s.coordinator.View(func(st *fsm.State) { budgets = st.Counts().Budgets })
-	delay := s.rates.listDelay(CallerOf(ctx), budgets)
-	if delay == 0 {
-		return nil
+	for !s.rates.allowList(CallerOf(ctx), budgets) {
+		select {
+		case <-time.After(listRetryInterval):
+		case <-ctx.Done():
+			return toStatus(fmt.Errorf("%w: %w: this client lists budgets too often", ErrOverloaded,
+				ctx.Err()))
+		}
 	}
-	select {
-	case <-time.After(delay):
-		return nil
-	case <-ctx.Done():
-		return toStatus(fmt.Errorf("%w: %w while this client's lists of budgets were paced",
-			ErrOverloaded, ctx.Err()))
-	}
+	return nil
 }
 
 // statusOf puts a budget's use at now into a message.

@@ -90,53 +90,58 @@ func TestConcurrentListsArePaced(t *testing.T) {
 		for s.rates.cell(Caller{Process: other}) == s.rates.cell(Caller{Process: "busy"}) {
 			other += "+"
 		}
-		list := func(process string, want time.Duration) {
-			ctx := metadata.AppendToOutgoingContext(t.Context(), wire.ProcessHeader, process)
-			start := time.Now()
+		list := func(process string, timeout time.Duration) error {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			ctx = metadata.AppendToOutgoingContext(ctx, wire.ProcessHeader, process)
 			_, err := c.budgets.ListBudgets(ctx, &leasedv1.ListBudgetsRequest{})
-			if got := time.Since(start); err != nil || got != want {
-				t.Errorf("%s: got %v after %s, want a list after %s", process, err, got, want)
-			}
+			return err
 		}
-		list(other, 0)
+		if err := list(other, time.Millisecond); err != nil {
+			t.Fatal(err)
+		}
 		var lists sync.WaitGroup
-		for _, ms := range []time.Duration{0, 0, 0, 50, 100, 150} {
-			lists.Go(func() { list("busy", ms*time.Millisecond) })
-			synctest.Wait()
+		var served atomic.Int64
+		for range 64 {
+			lists.Go(func() {
+				if list("busy", 525*time.Millisecond) == nil {
+					served.Add(1)
+				}
+			})
 		}
-		list(other, 0)
+		synctest.Wait()
+		if err := list(other, time.Millisecond); err != nil {
+			t.Errorf("another client: %v", err)
+		}
 		lists.Wait()
+		if got := served.Load(); got != 13 {
+			t.Errorf("%d lists were served, want 3 at once and 10 in 500 ms", got)
+		}
+		if err := list("busy", 75*time.Millisecond); err != nil {
+			t.Errorf("after 51 lists timed out, which must cost nothing: %v", err)
+		}
 	})
 }
 
-func TestListDelayIsBounded(t *testing.T) {
+func TestAllowList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, busy := newRates(MaxCalls), Caller{Process: "busy"}
-		delayOfLast := func(c Caller, lists int) (delay time.Duration) {
-			for range lists {
-				delay = r.listDelay(c, fsm.MaxBudgets)
+		check := func(name string, c Caller, want int) {
+			got := 0
+			for got < 100 && r.allowList(c, fsm.MaxBudgets) {
+				got++
 			}
-			return delay
+			if got != want {
+				t.Errorf("%s: %d of 100 lists are allowed, want %d", name, got, want)
+			}
 		}
-		if got := delayOfLast(busy, 100); got != 0 {
-			t.Errorf("the only client waits %s, want 0", got)
-		}
+		check("the only client", busy, 100)
 		r.crowded.Store(int64(time.Hour))
-		if got := delayOfLast(Caller{}, 100); got != 0 {
-			t.Errorf("the node itself waits %s, want 0", got)
-		}
-		for i, want := range []time.Duration{0, 0, maxListTime, maxListTime} {
-			if got := delayOfLast(busy, 1); got != want {
-				t.Errorf("sequential list %d waits %s, want %s", i, got, want)
-			}
-			<-time.After(want)
-		}
-		if got := delayOfLast(busy, 100); got != maxListDelay {
-			t.Errorf("the last of 100 concurrent lists waits %s, want %s", got, maxListDelay)
-		}
-		<-time.After(maxListDelay + maxListTime)
-		if got := delayOfLast(busy, 1); got != 0 {
-			t.Errorf("a list after a rest waits %s, want 0", got)
-		}
+		check("the node itself", Caller{}, 100)
+		check("beside other clients", busy, 2)
+		<-time.After(100 * time.Millisecond)
+		check("after 100 ms", busy, 1)
+		<-time.After(time.Minute)
+		check("after a minute", busy, 2)
 	})
 }

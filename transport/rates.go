@@ -37,13 +37,14 @@ const (
 
 // Lists of budgets have their own pace, because one list can cost as much as a hundred calls.
 const (
-	// listTime is how much of a client's pace one listed budget takes: 10,000 budgets per second.
-	listTime = 100 * time.Microsecond
-	// maxListTime is the most that one list takes, so that a client which sends one list at a time
-	// never waits longer. A client may be that far ahead without a delay.
-	maxListTime = 100 * time.Millisecond
-	// maxListDelay is well below the timeout of a call.
-	maxListDelay = time.Second
+	// listCostPerBudget allows 10,000 budgets per second. A list reads every budget, whichever ones
+	// its caller may see.
+	listCostPerBudget = 100 * time.Microsecond
+	// maxListCost caps the cost of one list, so that a client which sends one list at a time never
+	// waits longer. A client may be that far ahead of its pace.
+	maxListCost = 100 * time.Millisecond
+	// listRetryInterval is short enough for waiting lists to use the whole pace.
+	listRetryInterval = maxListCost / 2
 )
 
 // rates bound how many calls a second each caller makes. A second's worth may come at once. They
@@ -119,18 +120,24 @@ func (r *rates) hurry(c Caller) time.Duration {
 	return max(0, ahead-maxAhead*pace)
 }
 
-// listDelay counts a list of n budgets, and returns how long the caller's earlier lists delay it.
-// A pause of the connection would not do: concurrent lists share it, and it also stops the caller's
-// lease requests. Of two lists at the same moment one may not count.
-func (r *rates) listDelay(c Caller, n int) time.Duration {
-	now := time.Since(r.began)
-	if c == (Caller{}) || now >= time.Duration(r.crowded.Load()) {
-		return 0
+// allowList reports whether a caller may list n budgets now, and charges the list only if so. A
+// pause of the connection would not do: concurrent lists share it, and it also stops the caller's
+// lease requests.
+func (r *rates) allowList(c Caller, n int) bool {
+	now := int64(time.Since(r.began))
+	if c == (Caller{}) || now >= r.crowded.Load() {
+		return true
 	}
-	listed := &r.listed[r.cell(c)]
-	ahead := min(max(time.Duration(listed.Load())-now, 0), maxListTime+maxListDelay)
-	listed.Store(int64(now + ahead + min(time.Duration(n)*listTime, maxListTime)))
-	return max(0, ahead-maxListTime)
+	listed, cost := &r.listed[r.cell(c)], min(time.Duration(n)*listCostPerBudget, maxListCost)
+	for {
+		before := listed.Load()
+		if before-now > int64(maxListCost) {
+			return false
+		}
+		if listed.CompareAndSwap(before, max(before, now)+int64(cost)) {
+			return true
+		}
+	}
 }
 
 func (r *rates) cell(c Caller) uint64 {
