@@ -36,11 +36,11 @@ var creditMutants = []Mutant{
 	},
 	{
 		Name: "retired-limits-unsorted", Rule: "Books", By: Tested,
-		Means: "retired limits have another order on a replica that restored a snapshot",
+		Means: "retired limits have a different order on a replica that restored a snapshot",
 		Test:  Test{"fsm", "TestReplicasAgreeOnTheCoveringBucket"},
 		Edits: []Edit{{"fsm/internal/ledger.Ledger.indexRetired", Body,
-			"name := limitName{l.budget, l.spec.Metric}; ld.retired.Push(l.retirement); " +
-				"ld.retiredByName[name] = append(ld.retiredByName[name], l)"}},
+			"key := limitName{l.budget, l.spec.Metric}; ld.retired.Push(l.retirement); " +
+				"ld.retiredByName[key] = append(ld.retiredByName[key], l)"}},
 	},
 	{
 		Name: "replaced-bucket-forgets-excess", Rule: "Books", By: Tested,
