@@ -169,17 +169,20 @@ func (s *budgetsServer) ListBudgets(
 	return call(ctx, s.Server, leasedv1.Budgets_ListBudgets_FullMethodName, req, decide)
 }
 
-// paceList delays a caller that lists budgets too often. It runs before the list is built, so a
-// waiting call holds no response, and does not block the large reads of others.
+// paceList delays a caller that lists budgets too often, and rejects it after maxListWait. It runs
+// before the list is built, so a waiting call holds no response, and blocks no other large read.
 func (s *budgetsServer) paceList(ctx context.Context) error {
 	var budgets int
 	s.coordinator.View(func(st *fsm.State) { budgets = st.Counts().Budgets })
+	ctx, cancel := context.WithTimeout(ctx, maxListWait)
+	defer cancel()
 	for !s.rates.allowList(CallerOf(ctx), budgets) {
 		select {
 		case <-time.After(listRetryInterval):
 		case <-ctx.Done():
-			return toStatus(fmt.Errorf("%w: %w: this client lists budgets too often", ErrOverloaded,
-				ctx.Err()))
+			s.rates.refused.Add(1)
+			return toStatus(fmt.Errorf("%w: it lists budgets too often; send one list at a time",
+				ErrTooFast))
 		}
 	}
 	return nil

@@ -104,8 +104,10 @@ func TestConcurrentListsArePaced(t *testing.T) {
 		var served atomic.Int64
 		for range 64 {
 			lists.Go(func() {
-				if list("busy", 525*time.Millisecond) == nil {
+				if err := list("busy", time.Second); err == nil {
 					served.Add(1)
+				} else if reasonOf(err) != wire.ReasonTooFast {
+					t.Errorf("got %v, want %s", err, wire.ReasonTooFast)
 				}
 			})
 		}
@@ -114,11 +116,11 @@ func TestConcurrentListsArePaced(t *testing.T) {
 			t.Errorf("another client: %v", err)
 		}
 		lists.Wait()
-		if got := served.Load(); got != 13 {
-			t.Errorf("%d lists were served, want 3 at once and 10 in 500 ms", got)
+		if got, rejected := served.Load(), s.Refused()["rate"]; got != 22 || rejected != 42 {
+			t.Errorf("%d lists were served and %d rejected, want 22 and 42", got, rejected)
 		}
 		if err := list("busy", 75*time.Millisecond); err != nil {
-			t.Errorf("after 51 lists timed out, which must cost nothing: %v", err)
+			t.Errorf("rejected lists were charged: %v", err)
 		}
 	})
 }

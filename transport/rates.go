@@ -41,10 +41,13 @@ const (
 	// its caller may see.
 	listCostPerBudget = 100 * time.Microsecond
 	// maxListCost caps the cost of one list, so that a client which sends one list at a time never
-	// waits longer. A client may be that far ahead of its pace.
+	// waits longer. It is also the burst tolerance.
 	maxListCost = 100 * time.Millisecond
 	// listRetryInterval is short enough for waiting lists to use the whole pace.
 	listRetryInterval = maxListCost / 2
+	// maxListWait is below a client's attempt timeout, after which it would avoid the leader. It
+	// ends between two retries.
+	maxListWait = time.Second - listRetryInterval/2
 )
 
 // rates bound how many calls a second each caller makes. A second's worth may come at once. They
@@ -120,9 +123,9 @@ func (r *rates) hurry(c Caller) time.Duration {
 	return max(0, ahead-maxAhead*pace)
 }
 
-// allowList reports whether a caller may list n budgets now, and charges the list only if so. A
-// pause of the connection would not do: concurrent lists share it, and it also stops the caller's
-// lease requests.
+// allowList reports whether a caller may list n budgets now, and charges the list only if so.
+// Pausing the connection is unsuitable: concurrent lists share one pause, which also stops the
+// caller's lease requests.
 func (r *rates) allowList(c Caller, n int) bool {
 	now := int64(time.Since(r.began))
 	if c == (Caller{}) || now >= r.crowded.Load() {
