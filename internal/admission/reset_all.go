@@ -56,6 +56,13 @@ func (s *Service) resetAll(ctx context.Context, r Request) (progress ResetProgre
 	}
 	var all []admin.BudgetStatus
 	err = callCluster(ctx, s.client, callTimeout, func(ctx context.Context) (err error) {
+		// The cluster paces this process's lists, and requests with a new limit need one too.
+		select {
+		case s.resetListing <- struct{}{}:
+			defer func() { <-s.resetListing }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 		all, err = s.client.Admin().Budgets(ctx)
 		return err
 	})

@@ -117,6 +117,8 @@ type Service struct {
 	permission atomic.Pointer[permissionError] // may be nil
 	versions   versionClaims
 	rejections rejections
+	// resetListing is held, by sending to it, while ResetAll lists the budgets. Size 1.
+	resetListing chan struct{}
 }
 
 // New returns a service. It does not contact the cluster. A service that has served only Accounts
@@ -135,6 +137,7 @@ func New(c Config) (*Service, error) {
 		observer: c.Observe, inline: inline.NewDirectory(c.Client),
 		long: longRequests{limit: int64(c.MaxWaiting)}, offline: newOfflineLimiters(c),
 		versions: versionClaims{client: c.Client}, firstHit: firsthit.NewTracker(c.Client),
+		resetListing: make(chan struct{}, 1),
 	}, nil
 }
 
