@@ -169,19 +169,20 @@ func (s *budgetsServer) ListBudgets(
 	return call(ctx, s.Server, leasedv1.Budgets_ListBudgets_FullMethodName, req, decide)
 }
 
-// paceList delays a caller that lists budgets too often, and rejects it after maxListWait. It runs
-// before the list is built, so a waiting call holds no response, and blocks no other large read.
+// paceList delays a caller that lists budgets too often, and rejects the call after maxListWait.
+// The list is built afterwards, so a waiting call holds no response, and blocks no large read.
 func (s *budgetsServer) paceList(ctx context.Context) error {
 	var budgets int
 	s.coordinator.View(func(st *fsm.State) { budgets = st.Counts().Budgets })
-	ctx, cancel := context.WithTimeout(ctx, maxListWait)
-	defer cancel()
+	timeout := time.After(maxListWait)
 	for !s.rates.allowList(CallerOf(ctx), budgets) {
 		select {
 		case <-time.After(listRetryInterval):
 		case <-ctx.Done():
+			return toStatus(fmt.Errorf("%w: %w at the ListBudgets rate limit", ErrTooFast, ctx.Err()))
+		case <-timeout:
 			s.rates.refused.Add(1)
-			return toStatus(fmt.Errorf("%w: it lists budgets too often; send one list at a time",
+			return toStatus(fmt.Errorf("%w: ListBudgets rate limit exceeded; send one request at a time",
 				ErrTooFast))
 		}
 	}

@@ -115,6 +115,9 @@ func TestConcurrentListsArePaced(t *testing.T) {
 		if err := list(other, time.Millisecond); err != nil {
 			t.Errorf("another client: %v", err)
 		}
+		if list("busy", time.Millisecond) == nil { // a timeout is not counted as a rejection
+			t.Error("a list bypassed the rate limit")
+		}
 		lists.Wait()
 		if got, rejected := served.Load(), s.Refused()["rate"]; got != 22 || rejected != 42 {
 			t.Errorf("%d lists were served and %d rejected, want 22 and 42", got, rejected)

@@ -45,8 +45,8 @@ const (
 	maxListCost = 100 * time.Millisecond
 	// listRetryInterval is short enough for waiting lists to use the whole pace.
 	listRetryInterval = maxListCost / 2
-	// maxListWait is below a client's attempt timeout, after which it would avoid the leader. It
-	// ends between two retries.
+	// maxListWait is below the default attempt timeout, after which a client avoids the leader. The
+	// wait ends between two retries.
 	maxListWait = time.Second - listRetryInterval/2
 )
 

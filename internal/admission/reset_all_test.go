@@ -14,7 +14,7 @@ import (
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
-// Concurrent resets must not use up the rate at which the agent may list budgets.
+// The agent's other ListBudgets calls compete with at most one reset for the cluster's rate limit.
 func TestResetsListBudgetsOneAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var lists atomic.Int64

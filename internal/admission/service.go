@@ -117,7 +117,7 @@ type Service struct {
 	permission atomic.Pointer[permissionError] // may be nil
 	versions   versionClaims
 	rejections rejections
-	// resetListing is held, by sending to it, while ResetAll lists the budgets. Size 1.
+	// resetListing is a semaphore that serializes ResetAll's ListBudgets calls. Size 1.
 	resetListing chan struct{}
 }
 

@@ -184,7 +184,7 @@ var statuses = []struct{ code, reason, meaning string }{
 	{"RESOURCE_EXHAUSTED", wire.ReasonNoRoom,
 		"The client has reached a per-client system limit. The request had no effect; back off."},
 	{"RESOURCE_EXHAUSTED", wire.ReasonTooFast,
-		"The client sends more calls per second than `--max-calls` allows. The request had no effect."},
+		"The client exceeds `--max-calls` or the `ListBudgets` rate limit. The request had no effect."},
 	{"UNAVAILABLE", wire.ReasonNotLeader,
 		"No leader decided the request, and it had no effect. Retry soon, at the leader if it is known."},
 	{"UNAVAILABLE", wire.ReasonOverloaded,
