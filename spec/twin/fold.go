@@ -126,8 +126,8 @@ func (m *model) isPast(g *lease) bool {
 func (m *model) fold(g *lease) {
 	if g.timed != nil {
 		g.timed.mergeSpent(maxFoldedSpends)
-		for i := range g.timed.term.last {
-			l := &g.timed.term.last[i]
+		for i := range g.timedTerm.last {
+			l := &g.timedTerm.last[i]
 			if _, comparable := on(m.entry.now().after, l.clock); !comparable {
 				m.countIncomparable(l.since, m.entry.now())
 			}

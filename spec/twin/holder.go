@@ -252,7 +252,7 @@ func (m *model) giveUp(p *process, g *lease, e *trace.Event) *Violation {
 	}
 	g.givenUp += e.N
 	if g.slots == nil {
-		g.gaveUps = append(g.gaveUps, gaveUp{e.N, e.Kept})
+		g.lastGaveUp = &gaveUp{e.N, e.Kept, g.lastGaveUp}
 	}
 	if g.slots != nil {
 		at, _ := m.place(g, e.At)

@@ -298,10 +298,10 @@ type lease struct {
 	// The holder's side (WindowLease: cli).
 	ttl               int64 // as accepted
 	admitted, givenUp int64
-	// gaveUps are what was given up at a time, and rest is how much of the lease may yet be returned.
-	gaveUps []gaveUp
-	rest    int64
-	ticked  *ticked // of a sliding limit
+	// lastGaveUp heads the list of what was given up, and rest is how much may yet be returned.
+	lastGaveUp *gaveUp
+	rest       int64
+	ticked     *ticked // of a sliding limit
 
 	direct *directCharge // nil: it is a lease, and not a charge of a direct decision
 	timed  *timed        // nil: it ends with its window, or is a lease of slots
@@ -336,6 +336,10 @@ type leaseDetails struct {
 	ahead             []spend // admissions after all that the log has told
 	// reserved has the open reservations that took credits of it, by their numbers.
 	reserved map[uint64]reserved
+
+	// timedTerm closes when the log reaches a timed lease's expiry, as a window does for other leases.
+	timedTerm  *window
+	lastReport *Located // of a timed lease, until it is checked
 }
 
 // leaseState is WindowLease's cli.st, of one lease.

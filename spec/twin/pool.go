@@ -32,13 +32,12 @@ type pools struct {
 	terms  pool[window]
 	// wholeLeases is maxWholeLeases, except in tests.
 	wholeLeases int
-	// All forgotten leases share noDetails and noTerm, whose contents mean nothing.
+	// All forgotten leases share noDetails, whose contents mean nothing.
 	noDetails *leaseDetails
-	noTerm    *window
 }
 
 func newPools() pools {
-	return pools{wholeLeases: maxWholeLeases, noDetails: &leaseDetails{}, noTerm: &window{}}
+	return pools{wholeLeases: maxWholeLeases, noDetails: &leaseDetails{timedTerm: &window{}}}
 }
 
 // dropEvent returns an event to the pools. It ignores nil.

@@ -44,11 +44,14 @@ type debt struct {
 
 // gaveUp is a part of a lease that its holder gave up, and how much it kept to give up later: what
 // open reservations have taken.
-type gaveUp struct{ n, kept int64 }
+type gaveUp struct {
+	n, kept  int64
+	previous *gaveUp // a slice would enlarge every lease
+}
 
 // mayGiveUp reports whether a holder may give up more of a lease than it has.
 func (g *lease) mayGiveUp() bool {
-	return len(g.gaveUps) == 0 || g.gaveUps[len(g.gaveUps)-1].kept > 0
+	return g.lastGaveUp == nil || g.lastGaveUp.kept > 0
 }
 
 // gaveThatUp reports whether a holder gave up what is returned. Rules before version 3 keep nothing
@@ -57,8 +60,12 @@ func (g *lease) gaveThatUp(e *trace.Event) bool {
 	if g.slots != nil {
 		return g.givenUp >= e.Amount
 	}
-	return slices.Contains(g.gaveUps, gaveUp{e.Amount, e.Kept}) ||
-		e.Kept == 0 && slices.ContainsFunc(g.gaveUps, func(u gaveUp) bool { return u.n == e.Amount })
+	for u := g.lastGaveUp; u != nil; u = u.previous {
+		if u.n == e.Amount && (u.kept == e.Kept || e.Kept == 0) {
+			return true
+		}
+	}
+	return false
 }
 
 // reserve notes an admission that is for a reservation.

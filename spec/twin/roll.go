@@ -236,7 +236,7 @@ func (m *model) isOver(g *lease) bool {
 	switch {
 	case g.forgotten:
 		return true
-	case g.timed != nil && g.timed.term.closed == nil:
+	case g.timed != nil && g.timedTerm.closed == nil:
 		return false
 	case g.slots != nil && g.slots.out > 0 && g.account.window.forget > m.T:
 		return false // it may be kept or returned
@@ -292,15 +292,15 @@ func (m *model) shrink(g *lease) {
 	if g.slots != nil || g.state == leaseHeld {
 		return
 	}
+	if g.timed != nil {
+		m.pools.dropLatest(g.timedTerm)
+		m.pools.terms.put(g.timedTerm)
+		g.timed.moved = nil
+	}
 	m.pools.dropEvents(g.leaseDetails)
 	g.leaseDetails = m.pools.noDetails
 	if g.limit.name != KindSliding {
 		g.account = nil
-	}
-	if t := g.timed; t != nil {
-		m.pools.dropLatest(t.term)
-		m.pools.terms.put(t.term)
-		t.term, t.lastReport, t.moved = m.pools.noTerm, nil, nil
 	}
 }
 

@@ -34,14 +34,11 @@ var (
 // timed is what the model knows of a timed lease in addition. Each session keeps up to
 // maxReturnable of them, so their size matters.
 type timed struct {
-	// term closes when the log reaches the expiry, as a window does for the other leases.
-	term *window
 	// moved are the credits that are charged to an instant before the expiry, or nil.
 	moved *expiries
 	// spent are the admissions, by the time since the attempt was sent. reports are the accepted
 	// reports, by how long before the expiry the credits were spent.
 	spent, reports expiries
-	lastReport     *Located
 	keyWindow      *keyWindow // nil unless the limit is a first-hit limit
 }
 
@@ -106,7 +103,7 @@ func (m *model) mayLast(l *limit, e *trace.Event) *Violation {
 
 // beginTimed gives a new lease its own expiry.
 func (m *model) beginTimed(g *lease) {
-	g.timed = &timed{term: m.pools.newTerm(g.window)}
+	g.timed, g.timedTerm = &timed{}, m.pools.newTerm(g.window)
 	g.limit.lastExpiry = max(g.limit.lastExpiry, g.ends)
 	heap.Push(&m.expiring, timedLease{g.ends, g})
 	m.counts.step(grantsTimed)
@@ -116,7 +113,7 @@ func (m *model) beginTimed(g *lease) {
 func (m *model) expireTimed() *Violation {
 	for len(m.expiring) > 0 && m.expiring[0].ends <= m.T {
 		g := heap.Pop(&m.expiring).(timedLease).lease
-		if v := m.closeTerm(g.timed.term); v != nil {
+		if v := m.closeTerm(g.timedTerm); v != nil {
 			return v
 		}
 		if !g.forgotten && g.isClosed() && g.doneWith() {
@@ -129,7 +126,7 @@ func (m *model) expireTimed() *Violation {
 // term returns the interval of the log in which a lease may be spent.
 func (g *lease) term() *window {
 	if g.timed != nil {
-		return g.timed.term
+		return g.timedTerm
 	}
 	return g.account.window
 }
@@ -164,9 +161,9 @@ func (m *model) reportTimed(g *lease, at *Located) *Violation {
 	}
 	g.move(e.Until, e.Amount)
 	g.timed.reports.add(e.Early, e.Amount)
-	g.timed.lastReport = nil
+	g.lastReport = nil
 	if g.state != leaseGone && !g.forgotten { // else it is checked at once
-		g.timed.lastReport = copyOf(at)
+		g.lastReport = copyOf(at)
 	}
 	m.counts.step(toldTimed)
 	return nil
@@ -233,7 +230,7 @@ func (m *model) reportedTruly(g *lease, at *Located) *Violation {
 			v := refuse("Told", "Tick", "the holder of lease %d reported %d credits as spent %d ns "+
 				"before the expiry; it had surely admitted no more than %d by then",
 				g.id, reported, r.at, spent)
-			v.Events = []Located{*at, *cmp.Or(g.timed.lastReport, at)}
+			v.Events = []Located{*at, *cmp.Or(g.lastReport, at)}
 			return v
 		}
 	}
