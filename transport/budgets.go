@@ -178,8 +178,9 @@ func (s *budgetsServer) paceList(ctx context.Context) error {
 	for !s.rates.allowList(CallerOf(ctx), budgets) {
 		select {
 		case <-time.After(listRetryInterval):
-		case <-ctx.Done():
-			return toStatus(fmt.Errorf("%w: %w at the ListBudgets rate limit", ErrTooFast, ctx.Err()))
+		case <-ctx.Done(): // another reason would make the client avoid the leader
+			return toStatus(fmt.Errorf("%w: %w while waiting for the ListBudgets rate limit", ErrTooFast,
+				ctx.Err()))
 		case <-timeout:
 			s.rates.refused.Add(1)
 			return toStatus(fmt.Errorf("%w: ListBudgets rate limit exceeded; send one request at a time",

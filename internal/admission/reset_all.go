@@ -56,7 +56,7 @@ func (s *Service) resetAll(ctx context.Context, r Request) (progress ResetProgre
 	}
 	var all []admin.BudgetStatus
 	err = callCluster(ctx, s.client, callTimeout, func(ctx context.Context) (err error) {
-		// The cluster rate-limits ListBudgets, which new inline limits also need.
+		// The cluster rate-limits ListBudgets. Requests with a new inline limit also call it.
 		select {
 		case s.resetListing <- struct{}{}:
 			defer func() { <-s.resetListing }()

@@ -298,7 +298,8 @@ type lease struct {
 	// The holder's side (WindowLease: cli).
 	ttl               int64 // as accepted
 	admitted, givenUp int64
-	// lastGaveUp heads the list of what was given up, and rest is how much may yet be returned.
+	// lastGaveUp is a linked list of the amounts given up, newest first. rest is how much of the
+	// lease may yet be returned.
 	lastGaveUp *gaveUp
 	rest       int64
 	ticked     *ticked // of a sliding limit
@@ -339,7 +340,7 @@ type leaseDetails struct {
 
 	// timedTerm closes when the log reaches a timed lease's expiry, as a window does for other leases.
 	timedTerm  *window
-	lastReport *Located // of a timed lease, until it is checked
+	lastReport *Located // a timed lease's latest report whose check was deferred
 }
 
 // leaseState is WindowLease's cli.st, of one lease.

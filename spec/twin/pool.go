@@ -32,7 +32,8 @@ type pools struct {
 	terms  pool[window]
 	// wholeLeases is maxWholeLeases, except in tests.
 	wholeLeases int
-	// All forgotten leases share noDetails, whose contents mean nothing.
+	// Forgotten leases share noDetails. Its lastReport must stay nil, and its timedTerm must never
+	// enter the pool.
 	noDetails *leaseDetails
 }
 
