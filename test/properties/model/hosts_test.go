@@ -302,6 +302,9 @@ func (w *world) awaitClients(s step) {
 // skew makes wall clocks wrong, unless the cluster relies on them to count downtime. From then on
 // the model judges neither the lower bound nor the calendar.
 func (w *world) skew(s step) {
+	// The next request can end a window at once, and the trace checker requires the last admission to
+	// be strictly earlier.
+	w.sleep(time.Nanosecond)
 	for _, id := range w.nodes {
 		if !w.countsDowntime && (s.get("node") == "all" || s.get("node") == id) {
 			w.wrongClocks = true

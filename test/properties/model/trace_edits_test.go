@@ -39,10 +39,15 @@ func TestTraceOfReturnUnderALoweredBurst(t *testing.T) {
 	}
 }
 
-// A calendar leap waits for the outstanding leases, and follows at once when the clients close.
-func TestTraceOfCalendarLeapAtClose(t *testing.T) {
-	s := must(parse("put kind=daily\nDecide\nskew"))
-	if r := playWithSuffixes(t, s, 10); r.Property != "" {
-		t.Error(r.Message)
+// A calendar leap waits for the outstanding leases, and follows at once when the clients close or
+// confirm their decisions.
+func TestTraceOfImmediateCalendarLeap(t *testing.T) {
+	for _, text := range []string{
+		"put kind=daily\nDecide\nskew",
+		"put kind=daily mode=strict\nDecide\nskew\nDecide",
+	} {
+		if r := playWithSuffixes(t, must(parse(text)), 10); r.Property != "" {
+			t.Errorf("%q: %s", text, r.Message)
+		}
 	}
 }
