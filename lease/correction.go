@@ -57,6 +57,11 @@ func (h *Holder) TakeCorrections() []Correction {
 // correctReserved adds n to the correction of a reservation's limit i, if that is still in force.
 func (h *Holder) correctReserved(r *Reservation, i int, n budget.Credits) {
 	was := r.stateOf(i)
+	// A refund applies only to the limit that recorded the reservation. A restored cluster may lack
+	// the reservation, and would subtract the refund from other usage.
+	if n < 0 && len(r.lives) == len(r.limits) {
+		was.life = r.lives[i]
+	}
 	for j := range h.states {
 		if l := &h.states[j]; l.same(&was) {
 			h.rec.corrections.add(l, n)

@@ -31,8 +31,9 @@ const refundPoll = 500 * time.Millisecond
 // must not be copied.
 type Reservation struct {
 	serial uint64 // numbers the holder's reservations, for the trace
-	// limits and levels were in force when it was made. Its costs are in their order.
+	// limits, lives and levels were in force when it was made. Its costs are in their order.
 	limits []budget.Limit
+	lives  []uint64 // may be empty, as Config.Lives
 	levels budget.Levels
 	taken  []taken // in few, if they are
 	few    [3]taken
@@ -83,6 +84,7 @@ func (h *Holder) ReserveWaiting(now Reading, cost Cost, r *Reservation) Verdict 
 func (h *Holder) reserve(now Reading, cost Cost, r *Reservation, c caller) Verdict {
 	h.reservations++
 	r.serial, r.limits, r.levels, r.taken = h.reservations, h.limits, h.levels, r.few[:0]
+	r.lives = h.lives
 	if !slices.ContainsFunc(cost, func(n budget.Credits) bool { return n != 0 }) {
 		return Admitted
 	}
