@@ -178,7 +178,7 @@ func (s *budgetsServer) paceList(ctx context.Context) error {
 	for !s.rates.allowList(CallerOf(ctx), budgets) {
 		select {
 		case <-time.After(listRetryInterval):
-		case <-ctx.Done(): // another reason would make the client avoid the leader
+		case <-ctx.Done(): // any error but ErrTooFast would make the client avoid the leader
 			return toStatus(fmt.Errorf("%w: %w while waiting for the ListBudgets rate limit", ErrTooFast,
 				ctx.Err()))
 		case <-timeout:
