@@ -22,6 +22,7 @@ func (h *Holder) applyAnswer(now Reading, a attempt, answer Answer) {
 	case Granted:
 		h.acceptBalances(now, a.start, answer)
 		valid = h.acceptGrants(now, a, answer)
+		h.updateReported(answer.Grants)
 		h.clearMiss()
 		h.forgetAnsweredAfter(answer.Grants)
 		h.acceptDenial(now, answer.Denial, answer.Turn) // of an ask without a need, if any

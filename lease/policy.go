@@ -25,20 +25,21 @@ type leasePolicy struct {
 	// lastNonBlocking is the Reading.Mono of the last non-blocking caller, if sawNonBlocking.
 	lastNonBlocking int64
 	sawNonBlocking  bool
-	// opened says that Holder.Prefetch was called, and unused that no caller has come since. Until
-	// graceEnds, a Reading.Mono, an unused limit keeps one credit.
+	// opened says that Holder.Prefetch was called, and unused that no caller has come since.
 	opened, unused bool
-	graceEnds      int64
-	// stocked says that the last grant exceeded askedBacklog: what callers waited for when the holder
-	// asked.
-	askedBacklog budget.Credits
-	stocked      bool
+	stocked        bool // the last grant exceeded askedBacklog
 	// recalled says that the leader has recalled spare credits since the last request.
 	recalled bool
 	// yieldedAt is the Reading.Mono of the last recall of any limit, if yielded.
 	// returnsAll says that no request has answered a recall of this limit yet.
 	yielded, returnsAll bool
 	yieldedAt           int64
+	// graceEnds is the Reading.Mono until which an unused limit keeps one credit.
+	graceEnds int64
+	// askedBacklog is what callers waited for when the holder made its last request.
+	askedBacklog budget.Credits
+	// reported is how many live credits the leader knows of from that request, plus later refunds.
+	reported budget.Credits
 }
 
 // Prefetch makes a new holder lease one credit of each limit, so that its first non-blocking caller

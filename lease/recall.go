@@ -85,11 +85,31 @@ func (h *Holder) NotifyHoldingsLost(now Reading, delay time.Duration) bool {
 	return h.holdingsDue
 }
 
+// updateReported repeats the leader's calculation for a granted request: the leader adds the grants
+// to the reported credits, and assumes that the queued callers spend their costs.
+func (h *Holder) updateReported(grants []Grant) {
+	for i := range h.states {
+		p := &h.states[i].policy
+		g, _ := grantFor(grants, i)
+		p.reported = max(0, p.reported+g.Amount-p.askedBacklog)
+	}
+}
+
+// hasUnreported reports whether queued callers have left credits unspent that the leader counts as
+// spent, for example because they timed out.
+func (h *Holder) hasUnreported(l *limitState) bool {
+	return l.live > l.policy.reported && !l.concurrent && !h.hasBacklog && !h.missedWaits
+}
+
 // holdingsAreDue reports whether the leader needs a report of the holder's unspent credits. It also
-// does if refunds have added much to them.
+// does if queued callers have left some, or if refunds have added much to them.
 func (h *Holder) holdingsAreDue(now Reading) bool {
 	for i := range h.states {
-		if l := &h.states[i]; h.hasSettled && min(l.refunded, l.live) > l.bound()/reportedRefunds &&
+		l := &h.states[i]
+		if h.hasUnreported(l) {
+			return true
+		}
+		if h.hasSettled && min(l.refunded, l.live) > l.bound()/reportedRefunds &&
 			elapsed(h.request.answeredAt, now.Mono) >= refundEvery {
 			return true
 		}

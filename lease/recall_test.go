@@ -148,3 +148,67 @@ func TestADeciderDoesNotWaitForThePrefetchTurn(t *testing.T) {
 		})
 	}
 }
+
+// The leader counts a grant for queued callers as spent. If they give up, it must learn of the
+// credits, also from a holder that wants them for later callers.
+func TestCreditsOfADepartedCallerAreReported(t *testing.T) {
+	for name, c := range map[string]struct {
+		granted, returned budget.Credits
+		leavesInFlight    bool
+	}{
+		"exact grant, in flight":   {3, 3, true},
+		"exact grant, afterwards":  {3, 3, false},
+		"larger grant, in flight":  {50, 0, true},
+		"larger grant, afterwards": {50, 0, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, perMinute(1000)...)
+			r.admits(Pending, 3) // a non-blocking caller makes the holder keep credits
+			r.h.SetBacklog(Cost{3})
+			r.waiting(Pending, 3)
+			r.asks()
+			r.h.Holdings()
+			if c.leavesInFlight {
+				r.h.SetBacklog(nil)
+			}
+			r.answers(time.Millisecond, r.grants(time.Minute, c.granted))
+			r.h.SetBacklog(nil)
+
+			var returned budget.Credits
+			for _, back := range r.asks().Returns {
+				returned += back.Amount
+			}
+			got, unspent := r.h.Holdings(), c.granted-c.returned
+			if returned != c.returned || len(got) != 1 || got[0].Unspent != unspent || got[0].Queued != 0 {
+				t.Fatalf("got a return of %d and %+v, want %d and %d unspent", returned, got, c.returned,
+					unspent)
+			}
+			r.answers(time.Millisecond, r.grants(time.Minute, 50))
+			r.asksNothing()
+		})
+	}
+}
+
+func TestCreditsThatTheLeaderKnowsNeedNoReport(t *testing.T) {
+	for name, resolve := range map[string]func(*rig){
+		"served": func(r *rig) {
+			r.answers(time.Millisecond, r.grants(time.Minute, 100))
+			r.waiting(Admitted, 60)
+		},
+		"denied": func(r *rig) {
+			r.answers(time.Millisecond, Answer{Outcome: Denied, Denial: &Denial{RetryAfter: time.Minute}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, perMinute(1000)...)
+			r.holds(time.Minute, 50)
+			r.h.SetBacklog(Cost{60})
+			r.waiting(Pending, 60)
+			r.asks()
+			resolve(r)
+			if r.h.SetBacklog(nil); r.h.holdingsAreDue(r.now) {
+				t.Error("a report is due")
+			}
+		})
+	}
+}

@@ -88,6 +88,7 @@ func (h *Holder) Poll(now Reading) (Request, bool) {
 		l := &h.states[i]
 		// A recall may overtake a response, so only the response to a later request supersedes it.
 		l.policy.askedBacklog, l.policy.recalled, l.policy.returnsAll = h.backlog[i], false, false
+		l.policy.reported = l.live
 		if l.live == 0 {
 			l.wanted = false // the leader says so again while others wait
 		}

@@ -154,6 +154,12 @@ var streamMutants = []Mutant{
 		Edits: []Edit{{"internal/cluster/unreplicated.registration.offers", Body, "return 0"}},
 	},
 	{
+		Name: "abandoned-credits-unreported", Rule: "Books", By: Tested,
+		Means: "the leader cannot recall credits that were granted for a caller who timed out",
+		Test:  Test{"lease", "TestCreditsOfADepartedCallerAreReported"},
+		Edits: []Edit{{"lease.Holder.hasUnreported", Body, "return false"}},
+	},
+	{
 		Name: "standby-credits-recalled", Rule: "Books", By: Tested,
 		Means: "non-blocking callers recall each other's last credits, which nobody then spends",
 		Test:  Test{"client", "TestDecideRecallsAfterAllowWasDenied"},
