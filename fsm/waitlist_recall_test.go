@@ -202,3 +202,26 @@ func TestADenialThatAReturnOvertakes(t *testing.T) {
 		}
 	}
 }
+
+// Only credits that the leader had counted as spent are news to the waiters.
+func TestAReportOfMoreCreditsNotifiesWaiters(t *testing.T) {
+	l := newLeaderTest(t, put("b", hourly(10)))
+	holder := l.open("")
+	res := l.want(CodeDone, l.next(holder, 0, 10))
+	var waiters []lease.SessionID
+	for _, need := range []budget.Credits{8, 8, 3, 5} {
+		waiters = append(waiters, l.open(""))
+		l.serve(l.client, l.next(waiters[len(waiters)-1], time.Minute, need))
+	}
+	report := func(amount, granted budget.Credits, want ...lease.SessionID) {
+		l.notices = Notice{}
+		l.Waitlist().RecordHoldings(l.client,
+			[]Unspent{{Session: holder, Revision: res.Revision, Amount: amount, Granted: granted}})
+		if !slices.Equal(l.notices.Again, want) {
+			t.Errorf("a report of %d notified sessions %v, want %v", amount, l.notices.Again, want)
+		}
+	}
+	report(1, 10)
+	report(4, 0, waiters[0], waiters[2])
+	report(4, 0)
+}

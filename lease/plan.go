@@ -118,8 +118,6 @@ func (h *Holder) surplus(now Reading, i int, live budget.Credits) budget.Credits
 		return 0
 	case l.wanted && !l.parked, l.policy.returnsAll && !l.concurrent:
 		return live
-	case l.policy.reported == 0 && h.hasUnreported(l):
-		return live // unlike a report, a return wakes the sessions that were denied meanwhile
 	case l.refunded > 0 && elapsed(h.request.answeredAt, now.Mono) < refundEvery:
 		return 0
 	}

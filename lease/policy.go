@@ -38,7 +38,8 @@ type leasePolicy struct {
 	graceEnds int64
 	// askedBacklog is what callers waited for when the holder made its last request.
 	askedBacklog budget.Credits
-	// reported is how many live credits the leader knows of from that request, plus later refunds.
+	// reported is how many credits the leader counts as unspent after that request. Later refunds are
+	// added, because they have their own threshold for a report.
 	reported budget.Credits
 }
 

@@ -96,9 +96,18 @@ func (h *Holder) updateReported(grants []Grant) {
 }
 
 // hasUnreported reports whether queued callers have left credits unspent that the leader counts as
-// spent, for example because they timed out.
-func (h *Holder) hasUnreported(l *limitState) bool {
-	return l.live > l.policy.reported && !l.concurrent && !h.hasBacklog && !h.missedWaits
+// spent, for example because they timed out. Leases that end before a recall could return them,
+// which takes two round trips, need no report.
+func (h *Holder) hasUnreported(now Reading, l *limitState) bool {
+	if l.live <= l.policy.reported || l.concurrent || h.hasBacklog || h.missedWaits {
+		return false
+	}
+	for j := range l.leases {
+		if d := &l.leases[j]; !d.returned && d.left > 0 && d.remaining(now) > 2*h.request.rtt.Smoothed {
+			return true
+		}
+	}
+	return false
 }
 
 // holdingsAreDue reports whether the leader needs a report of the holder's unspent credits. It also
@@ -106,7 +115,7 @@ func (h *Holder) hasUnreported(l *limitState) bool {
 func (h *Holder) holdingsAreDue(now Reading) bool {
 	for i := range h.states {
 		l := &h.states[i]
-		if h.hasUnreported(l) {
+		if h.hasUnreported(now, l) {
 			return true
 		}
 		if h.hasSettled && min(l.refunded, l.live) > l.bound()/reportedRefunds &&

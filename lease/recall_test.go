@@ -149,64 +149,74 @@ func TestADeciderDoesNotWaitForThePrefetchTurn(t *testing.T) {
 	}
 }
 
-// The leader counts a grant for queued callers as spent. If they give up, it must learn of the
-// credits, also from a holder that wants them for later callers.
+// queuesFor sends a request for a waiting caller, after a non-blocking one has spent all credits.
+// The holder therefore keeps credits that the waiting caller leaves.
+func (r *rig) queuesFor(n budget.Credits) {
+	r.holds(time.Minute, n)
+	r.admits(Admitted, n)
+	r.h.SetBacklog(Cost{n})
+	r.waiting(Pending, n)
+	r.asks()
+	r.h.Holdings()
+}
+
+// The leader counts a grant for queued callers as spent, so it needs a report if they give up.
 func TestCreditsOfADepartedCallerAreReported(t *testing.T) {
-	for name, c := range map[string]struct {
-		granted, returned budget.Credits
-		leavesInFlight    bool
-	}{
-		"exact grant, in flight":   {3, 3, true},
-		"exact grant, afterwards":  {3, 3, false},
-		"larger grant, in flight":  {50, 0, true},
-		"larger grant, afterwards": {50, 0, false},
-	} {
-		t.Run(name, func(t *testing.T) {
+	for _, granted := range []budget.Credits{3, 50} {
+		for _, leavesInFlight := range []bool{false, true} {
 			r := newRig(t, perMinute(1000)...)
-			r.admits(Pending, 3) // a non-blocking caller makes the holder keep credits
-			r.h.SetBacklog(Cost{3})
-			r.waiting(Pending, 3)
-			r.asks()
-			r.h.Holdings()
-			if c.leavesInFlight {
+			if r.queuesFor(3); leavesInFlight {
 				r.h.SetBacklog(nil)
 			}
-			r.answers(time.Millisecond, r.grants(time.Minute, c.granted))
+			r.answers(time.Millisecond, r.grants(time.Minute, granted))
 			r.h.SetBacklog(nil)
-
-			var returned budget.Credits
-			for _, back := range r.asks().Returns {
-				returned += back.Amount
+			if !r.h.holdingsAreDue(r.now) {
+				t.Fatalf("grant of %d, in flight %v: no report is due", granted, leavesInFlight)
 			}
-			got, unspent := r.h.Holdings(), c.granted-c.returned
-			if returned != c.returned || len(got) != 1 || got[0].Unspent != unspent || got[0].Queued != 0 {
-				t.Fatalf("got a return of %d and %+v, want %d and %d unspent", returned, got, c.returned,
-					unspent)
+			req, got := r.asks(), r.h.Holdings()
+			if len(req.Returns) > 0 || len(got) != 1 || got[0].Unspent != granted || got[0].Queued != 0 {
+				t.Fatalf("got %+v and %+v, want %d unspent credits and no return", req, got, granted)
 			}
-			r.answers(time.Millisecond, r.grants(time.Minute, 50))
-			r.asksNothing()
-		})
+			if r.answers(time.Millisecond, Answer{Outcome: Granted}); r.h.holdingsAreDue(r.now) {
+				t.Error("a second report is due")
+			}
+		}
 	}
 }
 
-func TestCreditsThatTheLeaderKnowsNeedNoReport(t *testing.T) {
+func TestNeedlessReportsAreNotSent(t *testing.T) {
 	for name, resolve := range map[string]func(*rig){
-		"served": func(r *rig) {
-			r.answers(time.Millisecond, r.grants(time.Minute, 100))
-			r.waiting(Admitted, 60)
+		"the caller still waits": func(r *rig) {
+			r.answers(time.Millisecond, r.grants(time.Minute, 50))
 		},
-		"denied": func(r *rig) {
+		"the caller was served": func(r *rig) {
+			r.answers(time.Millisecond, r.grants(time.Minute, 50))
+			r.waiting(Admitted, 3)
+			r.h.SetBacklog(nil)
+		},
+		"the caller got a small refund": func(r *rig) {
+			r.answers(time.Millisecond, r.grants(time.Minute, 50))
+			r.h.SetBacklog(nil)
+			r.h.Settle(r.now, r.reserves(Admitted, 3), Cost{1})
+		},
+		"the lease ends before a recall": func(r *rig) {
+			r.h.SetBacklog(nil)
+			r.answers(20*time.Millisecond, r.grants(22*time.Millisecond, 3))
+			r.live(3)
+		},
+		"a larger cost was denied": func(r *rig) {
+			r.answers(time.Millisecond, r.grants(time.Minute, 50))
+			r.h.SetBacklog(Cost{60})
+			r.waiting(Pending, 60)
+			r.asks()
 			r.answers(time.Millisecond, Answer{Outcome: Denied, Denial: &Denial{RetryAfter: time.Minute}})
+			r.h.SetBacklog(nil)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, perMinute(1000)...)
-			r.holds(time.Minute, 50)
-			r.h.SetBacklog(Cost{60})
-			r.waiting(Pending, 60)
-			r.asks()
-			resolve(r)
-			if r.h.SetBacklog(nil); r.h.holdingsAreDue(r.now) {
+			r.queuesFor(3)
+			if resolve(r); r.h.holdingsAreDue(r.now) {
 				t.Error("a report is due")
 			}
 		})

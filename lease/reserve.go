@@ -227,7 +227,7 @@ func (l *limitState) refund(now Reading, d *heldLease, n budget.Credits, rec *re
 		l.unpledge(d.id)
 	}
 	l.refunded += n
-	l.policy.reported += n // holdingsAreDue has a threshold for refunds
+	l.policy.reported += n
 	l.repay(rec)
 }
 

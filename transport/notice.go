@@ -171,18 +171,19 @@ func appendHoldings(
 	}
 	credits := func(n int64) budget.Credits { return min(max(0, budget.Credits(n)), budget.MaxAmount) }
 	for i, h := range req.GetHoldings() {
-		amount := credits(h.GetUnspent())
+		var grant budget.Credits
 		for _, g := range a.GetGrants() {
 			if int(g.GetLimit()) == i {
-				amount += credits(g.GetAmount())
+				grant += credits(g.GetAmount())
 			}
 		}
+		amount := credits(h.GetUnspent()) + grant
 		if granted {
 			amount = max(0, amount-credits(h.GetQueued()))
 		}
 		all = append(all, fsm.Unspent{Session: lease.SessionID(cmp.Or(req.GetSession(), a.GetSession())),
 			Revision: max(req.GetRevision(), a.GetRevision()), Limit: i, Amount: amount,
-			Standby: credits(h.GetStandby())})
+			Standby: credits(h.GetStandby()), Granted: grant})
 	}
 	return all
 }

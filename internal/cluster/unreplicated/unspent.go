@@ -32,6 +32,8 @@ type Holding struct {
 	Limit    int
 	// Standby is the part of Amount that the session keeps for its next non-blocking callers.
 	Amount, Standby budget.Credits
+	// Granted is the amount that the response has granted.
+	Granted budget.Credits
 }
 
 // Shortfall is a denied need of an account.
@@ -110,7 +112,10 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 			standby: h.Standby, until: tx.now.Add(a.Limit.MaxTTL())}
 		switch old := w.holdings.byAccount[a.ID][h.Session]; {
 		case h.Amount > 0:
-			w.holdings.add(tx.view, a.ID, r)
+			w.holdings.add(tx.view, a.ID, r) // a full registry stores nothing
+			if w.holdings.byAccount[a.ID][h.Session].amount > max(old.amount, h.Granted) {
+				tx.retryDenied(a.ID, h.Session)
+			}
 		case old.recalled: // it stays for the denials that its return has overtaken
 			old.amount, old.standby, old.until = 0, h.Standby, tx.now.Add(recallWait)
 			w.holdings.add(tx.view, a.ID, old)
@@ -122,6 +127,25 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 		default: // its next request may prefetch at once, for example after a return of another limit
 			r.until = tx.now.Add(recallWait)
 			w.holdings.add(tx.view, a.ID, r)
+		}
+	}
+}
+
+// retryDenied has denied sessions repeat their requests, after a holder has reported credits that
+// were counted as spent. A repeated request recalls them if that helps. A waiter is not notified if
+// an earlier one with at most its need is, since one recall serves both.
+func (tx *Tx) retryDenied(account AccountID, holder lease.SessionID) {
+	tx.invalidateDenials(account)
+	q := tx.list.queues[account]
+	if q == nil {
+		return
+	}
+	smallest := budget.MaxAmount + 1
+	for _, e := range q.front() {
+		if r := e.waiter; e.need < smallest && r.reserves && e.index == r.denied && !r.offered() &&
+			r.listener != nil && r.session != holder {
+			smallest = e.need
+			tx.again(r.listener, r.session)
 		}
 	}
 }

@@ -160,6 +160,12 @@ var streamMutants = []Mutant{
 		Edits: []Edit{{"lease.Holder.hasUnreported", Body, "return false"}},
 	},
 	{
+		Name: "report-notifies-no-waiter", Rule: "Books", By: Tested,
+		Means: "a request stays denied after a holder has reported the credits that it needs",
+		Test:  Test{"fsm", "TestAReportOfMoreCreditsNotifiesWaiters"},
+		Edits: []Edit{{"internal/cluster/unreplicated.Tx.retryDenied", Body, "return"}},
+	},
+	{
 		Name: "standby-credits-recalled", Rule: "Books", By: Tested,
 		Means: "non-blocking callers recall each other's last credits, which nobody then spends",
 		Test:  Test{"client", "TestDecideRecallsAfterAllowWasDenied"},
