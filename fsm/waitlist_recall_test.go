@@ -203,25 +203,50 @@ func TestADenialThatAReturnOvertakes(t *testing.T) {
 	}
 }
 
-// Only credits that the leader had counted as spent are news to the waiters.
-func TestAReportOfMoreCreditsNotifiesWaiters(t *testing.T) {
-	l := newLeaderTest(t, put("b", hourly(10)))
-	holder := l.open("")
-	res := l.want(CodeDone, l.next(holder, 0, 10))
-	var waiters []lease.SessionID
-	for _, need := range []budget.Credits{8, 8, 3, 5} {
-		waiters = append(waiters, l.open(""))
-		l.serve(l.client, l.next(waiters[len(waiters)-1], time.Minute, need))
-	}
-	report := func(amount, granted budget.Credits, want ...lease.SessionID) {
-		l.notices = Notice{}
-		l.Waitlist().RecordHoldings(l.client,
-			[]Unspent{{Session: holder, Revision: res.Revision, Amount: amount, Granted: granted}})
-		if !slices.Equal(l.notices.Again, want) {
-			t.Errorf("a report of %d notified sessions %v, want %v", amount, l.notices.Again, want)
+// A holder of all 10 credits reports some as unspent, before or after a denial is sent.
+func TestALateReportIsRecalledForEarlierDenials(t *testing.T) {
+	for name, c := range map[string]struct {
+		report   Unspent
+		denial   Reply
+		recalled bool
+	}{
+		"the need fits":         {Unspent{Amount: 4}, Reply{Need: 4}, true},
+		"the need is too large": {Unspent{Amount: 4}, Reply{Need: 5}, false},
+		"a denied prefetch":     {Unspent{Amount: 4}, Reply{}, false},
+		"a new grant":           {Unspent{Amount: 4, Granted: 10}, Reply{Need: 4}, false},
+		"standby credits":       {Unspent{Amount: 4, Standby: 4}, Reply{Need: 4, Standby: true}, false},
+	} {
+		for _, overtakes := range []bool{false, true} {
+			l := newLeaderTest(t, put("b", hourly(10)))
+			holder, report, denial := l.open(""), c.report, c.denial
+			report.Session, report.Revision = holder, l.want(CodeDone, l.next(holder, 0, 10)).Revision
+			denial.Session, denial.Revision, denial.Denied = l.open(""), report.Revision, true
+			if !overtakes {
+				l.client.Answered([]Reply{denial})
+			}
+			if l.Waitlist().RecordHoldings(l.client, []Unspent{report}); overtakes {
+				l.client.Answered([]Reply{denial})
+			}
+			got := slices.Equal(l.notices.Recalled, []unreplicated.Recall{{Session: holder}})
+			if got != c.recalled || len(l.notices.Again) > 0 {
+				t.Errorf("%s, overtakes %v: got %+v, want a recall: %v", name, overtakes, l.notices, c.recalled)
+			}
 		}
 	}
-	report(1, 10)
-	report(4, 0, waiters[0], waiters[2])
-	report(4, 0)
+}
+
+// A recheck cannot reach a follower's client, so the next denial must still go into the log.
+func TestALateReportLeavesRemoteRecallsToTheNextDenial(t *testing.T) {
+	l := newLeaderTest(t, put("b", hourly(10)))
+	l.holdAhead(nil)
+	other := l.open("")
+	l.client.Answered([]Reply{
+		{Session: other, Revision: l.state.budgets["b"].hierarchy.revision, Denied: true, Need: 10}})
+	local := l.holdAhead(l.client)
+	if !slices.Equal(l.notices.Recalled, []unreplicated.Recall{{Session: local}}) {
+		t.Errorf("recalled %v, want session %d", l.notices.Recalled, local)
+	}
+	if _, needsLog := l.recall(other, 10); !needsLog {
+		t.Error("the follower does not learn of the recall")
+	}
 }

@@ -148,7 +148,7 @@ func replyTo(req *leasedv1.AcquireRequest, a *leasedv1.AcquireResponse) fsm.Repl
 	granted := a.GetOutcome() == leasedv1.Outcome_OUTCOME_GRANTED
 	for _, ask := range req.GetAsks() {
 		if r.Denied && int(ask.GetLimit()) == r.Limit {
-			r.Need = budget.Credits(ask.GetNeed())
+			r.Need, r.Standby = budget.Credits(ask.GetNeed()), ask.GetStandby()
 		}
 		// An ask that wants nothing only keeps slots.
 		r.Served = r.Served || !r.Denied && ask.GetWant() > 0 && granted

@@ -73,6 +73,7 @@ func (l *Listener) DeniedDirectly(find func(View) []DirectDenial) {
 				r.need, r.until = min(r.need, old.need), max(r.until, old.until)
 			}
 			w.directDenials.add(tx.view, d.Account, r)
+			tx.recheckIfOvertaken(d.Account, r)
 		}
 	}
 }

@@ -41,6 +41,7 @@ type Reply struct {
 	Denied, Served bool
 	Limit          int
 	Need           budget.Credits
+	Standby        bool // lease.Ask.Standby of the denied ask
 	// NoWait means that the client has said that it does not wait for credits.
 	NoWait bool
 	// Spare has one bit for each limit of which the session was granted spare credits.

@@ -90,7 +90,12 @@ func (tx *Tx) registerDenial(l *Listener, reply *Reply, a *Account) {
 			return
 		}
 	}
-	w.denied.add(tx.view, a.ID, registration{session: id, listener: l, at: tx.now})
+	r := registration{session: id, listener: l, at: tx.now, forStandby: reply.Standby}
+	if reply.Need > 0 || reply.Standby {
+		r.need = max(1, reply.Need) + a.Class.Withheld
+	}
+	w.denied.add(tx.view, a.ID, r)
+	tx.recheckIfOvertaken(a.ID, r)
 }
 
 // cachesDenial reports whether a session may still rely on a denial.

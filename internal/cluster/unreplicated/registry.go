@@ -23,16 +23,18 @@ type registration struct {
 	session  lease.SessionID
 	listener *Listener
 	at       budget.Instant
-	// need and until are set for a direct denial: its cost, and when the client stops relying on it.
+	// need is the cost of a denial, and until is when the client stops relying on a direct denial.
 	need  budget.Credits
 	until budget.Instant
-	// The rest, and until, is set for a Holding. If it was recalled, at says when. Its listener may be
-	// nil.
+	// These fields, and until, are set for a Holding. If it was recalled, at says when. Its listener
+	// may be nil.
 	limit           int
 	amount, standby budget.Credits
 	recalled        bool
 	// returnsSpare says that the session was asked for its spare credits since it reported amount.
 	returnsSpare bool
+
+	forStandby bool // Reply.Standby of a denial
 }
 
 func (r *registration) isClosed() bool { return r.listener != nil && r.listener.closed }

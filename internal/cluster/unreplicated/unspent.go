@@ -44,6 +44,8 @@ type Shortfall struct {
 	RetryAfter time.Duration
 	// Standby is lease.Ask.Standby. Prefetch says that no caller needs the credits yet.
 	Standby, Prefetch bool
+	// answered says that the denial was already sent, so followers will not relay a recall for it.
+	answered bool
 }
 
 // Grant is what a session was granted of an account, and the need that it had stated.
@@ -112,9 +114,9 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 			standby: h.Standby, until: tx.now.Add(a.Limit.MaxTTL())}
 		switch old := w.holdings.byAccount[a.ID][h.Session]; {
 		case h.Amount > 0:
-			w.holdings.add(tx.view, a.ID, r) // a full registry stores nothing
-			if w.holdings.byAccount[a.ID][h.Session].amount > max(old.amount, h.Granted) {
-				tx.retryDenied(a.ID, h.Session)
+			w.holdings.add(tx.view, a.ID, r)
+			if h.Amount > max(old.amount, h.Granted) && w.leading && l != nil {
+				tx.recordLateReport(a.ID, h.Session)
 			}
 		case old.recalled: // it stays for the denials that its return has overtaken
 			old.amount, old.standby, old.until = 0, h.Standby, tx.now.Add(recallWait)
@@ -127,25 +129,6 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 		default: // its next request may prefetch at once, for example after a return of another limit
 			r.until = tx.now.Add(recallWait)
 			w.holdings.add(tx.view, a.ID, r)
-		}
-	}
-}
-
-// retryDenied has denied sessions repeat their requests, after a holder has reported credits that
-// were counted as spent. A repeated request recalls them if that helps. A waiter is not notified if
-// an earlier one with at most its need is, since one recall serves both.
-func (tx *Tx) retryDenied(account AccountID, holder lease.SessionID) {
-	tx.invalidateDenials(account)
-	q := tx.list.queues[account]
-	if q == nil {
-		return
-	}
-	smallest := budget.MaxAmount + 1
-	for _, e := range q.front() {
-		if r := e.waiter; e.need < smallest && r.reserves && e.index == r.denied && !r.offered() &&
-			r.listener != nil && r.session != holder {
-			smallest = e.need
-			tx.again(r.listener, r.session)
 		}
 	}
 }
@@ -220,7 +203,7 @@ func (tx *Tx) recallFor(s Shortfall) (state RecallState) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(holders)) {
 		r := holders[id]
-		if id == s.Session || r.offers(s) == 0 {
+		if id == s.Session || r.offers(s) == 0 || s.answered && r.listener == nil {
 			continue
 		}
 		if !r.recalled {

@@ -49,6 +49,8 @@ type Waitlist struct {
 	slotHolders, spareHolders, denied, directDenials registry
 	// holdings has the sessions that may have unspent credits: see unspent.go.
 	holdings registry
+	// lateReports has those whose late report may have overtaken a denial: see latereport.go.
+	lateReports registry
 	// demoted has the earliest arrival time of the sessions that reserved credits and did not claim
 	// them, for at most maxDemoted sessions.
 	demoted map[lease.SessionID]budget.Instant
@@ -80,7 +82,8 @@ func NewWaitlist(state State) *Waitlist {
 		waiters: map[lease.SessionID]*waiter{}, queues: map[AccountID]*queue{},
 		slotHolders: registry{valid: holdsSlots}, spareHolders: registry{valid: sessionExists},
 		denied: registry{valid: cachesDenial}, directDenials: registry{valid: cachesDirectDenial},
-		holdings: registry{valid: holdsCredits}, demoted: map[lease.SessionID]budget.Instant{}}
+		holdings: registry{valid: holdsCredits}, lateReports: registry{valid: holdsCredits},
+		demoted: map[lease.SessionID]budget.Instant{}}
 }
 
 // SetClock sets the cluster clock. Call it before any other method. A wait list without a clock

@@ -160,10 +160,10 @@ var streamMutants = []Mutant{
 		Edits: []Edit{{"lease.Holder.hasUnreported", Body, "return false"}},
 	},
 	{
-		Name: "report-notifies-no-waiter", Rule: "Books", By: Tested,
+		Name: "late-report-not-recalled", Rule: "Books", By: Tested,
 		Means: "a request stays denied after a holder has reported the credits that it needs",
-		Test:  Test{"fsm", "TestAReportOfMoreCreditsNotifiesWaiters"},
-		Edits: []Edit{{"internal/cluster/unreplicated.Tx.retryDenied", Body, "return"}},
+		Test:  Test{"fsm", "TestALateReportIsRecalledForEarlierDenials"},
+		Edits: []Edit{{"internal/cluster/unreplicated.Tx.recheck", Body, "return"}},
 	},
 	{
 		Name: "standby-credits-recalled", Rule: "Books", By: Tested,

@@ -14,7 +14,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// A caller times out while its lease request is in flight. Another process then needs those credits,
+// A caller times out while its lease request is in flight. Another process then needs the credits,
 // before or after the holder's report reaches the leader.
 func TestCreditsOfATimedOutCallerAreRecalled(t *testing.T) {
 	for _, kind := range []budget.Kind{budget.KindWindow, budget.KindSliding, budget.KindBucket} {
@@ -31,8 +31,8 @@ func TestCreditsOfATimedOutCallerAreRecalled(t *testing.T) {
 								if err := request(ctx, other, need); err != nil {
 									t.Fatal(err)
 								}
-								if d, _ := other.Decide(t.Context(), abandonedLimit-need); d.Allowed() {
-									t.Error("a request beyond the limit was admitted")
+								if d, err := other.Decide(t.Context(), abandonedLimit-need); d.Verdict != client.Denied {
+									t.Errorf("beyond the limit: got %v, %v, want a denial", d.Verdict, err)
 								}
 							})
 						})
