@@ -221,7 +221,7 @@ func TestALateReportIsRecalledForEarlierDenials(t *testing.T) {
 			holder, report, denial := l.open(""), c.report, c.denial
 			report.Session, report.Revision = holder, l.want(CodeDone, l.next(holder, 0, 10)).Revision
 			denial.Session, denial.Revision, denial.Denied = l.open(""), report.Revision, true
-			if !overtakes {
+			if denial.RetryAfter = time.Hour; !overtakes {
 				l.client.Answered([]Reply{denial})
 			}
 			if l.Waitlist().RecordHoldings(l.client, []Unspent{report}); overtakes {
@@ -235,18 +235,46 @@ func TestALateReportIsRecalledForEarlierDenials(t *testing.T) {
 	}
 }
 
+// denyThenReport grants n credits to a holder, and registers a denial for each need. After a pause,
+// the holder reports the credits as unspent. The result says whether they were recalled.
+func (l *leaderTest) denyThenReport(
+	n budget.Credits, retry, pause time.Duration, needs ...budget.Credits,
+) bool {
+	holder := l.open("")
+	revision := l.want(CodeDone, l.next(holder, 0, n)).Revision
+	for _, need := range needs {
+		l.client.Answered([]Reply{
+			{Session: l.open(""), Revision: revision, Denied: true, Need: need, RetryAfter: retry}})
+	}
+	l.now = l.now.Add(pause)
+	l.Waitlist().RecordHoldings(l.client, []Unspent{{Session: holder, Revision: revision, Amount: n}})
+	return slices.Equal(l.notices.Recalled, []unreplicated.Recall{{Session: holder}})
+}
+
+func TestALateReportIgnoresExpiredDenials(t *testing.T) {
+	if newLeaderTest(t, put("b", hourly(10))).denyThenReport(10, time.Second, time.Second, 5) {
+		t.Error("credits were recalled after the denial's retry time")
+	}
+}
+
+func TestALateReportFindsTheNeedThatFits(t *testing.T) {
+	l := newLeaderTest(t, put("b", hourly(10)))
+	l.want(CodeDone, l.next(l.open(""), 0, 6))
+	if !l.denyThenReport(4, time.Hour, 0, append(slices.Repeat([]budget.Credits{0, 9}, 100), 4)...) {
+		t.Error("prefetches and large needs hide the need that fits")
+	}
+}
+
 // A recheck cannot reach a follower's client, so the next denial must still go into the log.
 func TestALateReportLeavesRemoteRecallsToTheNextDenial(t *testing.T) {
-	l := newLeaderTest(t, put("b", hourly(10)))
-	l.holdAhead(nil)
-	other := l.open("")
-	l.client.Answered([]Reply{
-		{Session: other, Revision: l.state.budgets["b"].hierarchy.revision, Denied: true, Need: 10}})
-	local := l.holdAhead(l.client)
-	if !slices.Equal(l.notices.Recalled, []unreplicated.Recall{{Session: local}}) {
-		t.Errorf("recalled %v, want session %d", l.notices.Recalled, local)
-	}
-	if _, needsLog := l.recall(other, 10); !needsLog {
-		t.Error("the follower does not learn of the recall")
+	for need, want := range map[budget.Credits]bool{6: true, 7: false} {
+		l := newLeaderTest(t, put("b", hourly(10)))
+		l.holdAhead(nil)
+		if got := l.denyThenReport(6, time.Hour, 0, need); got != want {
+			t.Errorf("need %d: recalled the 6 local credits: %v, want %v", need, got, want)
+		}
+		if _, needsLog := l.recall(l.open(""), 10); !needsLog {
+			t.Errorf("need %d: the follower does not learn of the recall", need)
+		}
 	}
 }

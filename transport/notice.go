@@ -144,6 +144,7 @@ func replyTo(req *leasedv1.AcquireRequest, a *leasedv1.AcquireResponse) fsm.Repl
 		Seq: req.GetSeq(), Revision: max(req.GetRevision(), a.GetRevision())}
 	if d := a.GetDenial(); d != nil {
 		r.Denied, r.Limit = true, int(d.GetLimit())
+		r.RetryAfter = time.Duration(max(d.GetRetryAfterNanos(), d.GetRefilledNanos()))
 	}
 	granted := a.GetOutcome() == leasedv1.Outcome_OUTCOME_GRANTED
 	for _, ask := range req.GetAsks() {

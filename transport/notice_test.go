@@ -25,8 +25,10 @@ func TestHoldingsAfterAResponse(t *testing.T) {
 func TestAReplyDescribesTheDeniedAsk(t *testing.T) {
 	req := &leasedv1.AcquireRequest{
 		Asks: []*leasedv1.Ask{{Limit: 1, Need: 4, Standby: true}, {Limit: 2, Need: 9}}}
-	got := replyTo(req, &leasedv1.AcquireResponse{Denial: &leasedv1.Denial{Limit: 1}})
-	if want := (fsm.Reply{Denied: true, Limit: 1, Need: 4, Standby: true}); got != want {
+	denial := &leasedv1.Denial{Limit: 1, RetryAfterNanos: 5}
+	got := replyTo(req, &leasedv1.AcquireResponse{Denial: denial})
+	want := fsm.Reply{Denied: true, Limit: 1, Need: 4, Standby: true, RetryAfter: 5}
+	if got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -41,7 +41,8 @@ type Reply struct {
 	Denied, Served bool
 	Limit          int
 	Need           budget.Credits
-	Standby        bool // lease.Ask.Standby of the denied ask
+	Standby        bool          // lease.Ask.Standby of the denied ask
+	RetryAfter     time.Duration // of the denial
 	// NoWait means that the client has said that it does not wait for credits.
 	NoWait bool
 	// Spare has one bit for each limit of which the session was granted spare credits.

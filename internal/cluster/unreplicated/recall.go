@@ -90,7 +90,8 @@ func (tx *Tx) registerDenial(l *Listener, reply *Reply, a *Account) {
 			return
 		}
 	}
-	r := registration{session: id, listener: l, at: tx.now, forStandby: reply.Standby}
+	r := registration{session: id, listener: l, at: tx.now, forStandby: reply.Standby,
+		until: tx.now.Add(min(reply.RetryAfter, denialMemory))}
 	if reply.Need > 0 || reply.Standby {
 		r.need = max(1, reply.Need) + a.Class.Withheld
 	}

@@ -102,6 +102,7 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 	tx := w.begin()
 	defer tx.end()
 	var accounts []Account
+	late := map[AccountID]bool{}
 	for i, h := range holdings {
 		if i == 0 || h.Session != holdings[i-1].Session {
 			accounts = tx.view.Accounts(h.Session, h.Revision)
@@ -116,7 +117,9 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 		case h.Amount > 0:
 			w.holdings.add(tx.view, a.ID, r)
 			if h.Amount > max(old.amount, h.Granted) && w.leading && l != nil {
-				tx.recordLateReport(a.ID, h.Session)
+				r.until = tx.now.Add(recallWait)
+				w.lateReports.add(tx.view, a.ID, r)
+				late[a.ID] = true
 			}
 		case old.recalled: // it stays for the denials that its return has overtaken
 			old.amount, old.standby, old.until = 0, h.Standby, tx.now.Add(recallWait)
@@ -130,6 +133,9 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 			r.until = tx.now.Add(recallWait)
 			w.holdings.add(tx.view, a.ID, r)
 		}
+	}
+	for account := range late {
+		tx.recheckDenials(account)
 	}
 }
 
@@ -203,7 +209,7 @@ func (tx *Tx) recallFor(s Shortfall) (state RecallState) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(holders)) {
 		r := holders[id]
-		if id == s.Session || r.offers(s) == 0 || s.answered && r.listener == nil {
+		if id == s.Session || r.offers(s) == 0 {
 			continue
 		}
 		if !r.recalled {
@@ -247,6 +253,9 @@ func (tx *Tx) unspentFor(s Shortfall, state *RecallState) (unspent budget.Credit
 // offers returns how many of a holder's credits a shortfall may count on. Non-blocking callers do
 // not take each other's standby credits, which would pass from process to process unused.
 func (r *registration) offers(s Shortfall) budget.Credits {
+	if s.answered && r.listener == nil {
+		return 0
+	}
 	if s.Standby {
 		return max(0, r.amount-r.standby)
 	}

@@ -22,7 +22,7 @@ var harmlessMutants = []Mutant{
 		Means: "a holder goes on spending the leases of a session that the cluster has ended",
 		Harmless: "those leases count as spent until their windows end. The holder ends them only to " +
 			"keep its books simple.",
-		Edits: []Edit{{"lease.Holder.applyAnswer", "call 16 of 19", drop}},
+		Edits: []Edit{{"lease.Holder.applyAnswer", "call 17 of 20", drop}},
 	},
 	{
 		Name: "live-lease-accepted-again", Rule: "R9", By: Pure,
