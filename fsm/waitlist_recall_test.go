@@ -278,3 +278,26 @@ func TestALateReportLeavesRemoteRecallsToTheNextDenial(t *testing.T) {
 		}
 	}
 }
+
+// The smallest need is refilled too soon to be worth a recall.
+func TestALateReportIsRecalledForALargeNeed(t *testing.T) {
+	limit := hourly(100_000)
+	limit.Kind = budget.KindBucket
+	if !newLeaderTest(t, put("b", limit)).denyThenReport(100_000, time.Hour, 0, 1, 50_000) {
+		t.Error("a small need hides the large one")
+	}
+}
+
+func TestALateReportIgnoresTheHoldersOwnDenial(t *testing.T) {
+	l := newLeaderTest(t, put("b", hourly(10)))
+	holder := l.open("")
+	revision := l.want(CodeDone, l.next(holder, 0, 10)).Revision
+	for id, need := range map[lease.SessionID]budget.Credits{holder: 1, l.open(""): 4, l.open(""): 9} {
+		l.client.Answered([]Reply{
+			{Session: id, Revision: revision, Denied: true, Need: need, RetryAfter: time.Hour}})
+	}
+	l.Waitlist().RecordHoldings(l.client, []Unspent{{Session: holder, Revision: revision, Amount: 4}})
+	if len(l.notices.Recalled) != 1 {
+		t.Errorf("recalled %v, want session %d", l.notices.Recalled, holder)
+	}
+}

@@ -2,42 +2,55 @@ package unreplicated
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
 )
 
 // A late report has credits that the leader counted as spent: refunds, or the grant of a caller
 // that timed out. Earlier denials could not recall them, so the leader checks those denials again.
 // The holder's return then notifies the denied sessions.
 
-// recheckDenials follows a late report for an account. Each check scans all holders, so only two
-// needs of each kind of ask are checked: the smallest is the likeliest to fit a window, and the
-// largest gains the most time on a token bucket.
-func (tx *Tx) recheckDenials(account AccountID) {
-	byNeed := func(a, b registration) int {
-		return cmp.Or(cmp.Compare(a.need, b.need), cmp.Compare(a.session, b.session))
+// recheckDenials follows a holder's late report for an account. Each check scans all holders, so
+// only two needs of each kind of ask are checked: the smallest is the likeliest to fit, and the
+// largest is the likeliest to be worth a recall.
+func (tx *Tx) recheckDenials(account AccountID, holder lease.SessionID) {
+	var blocking, standby needRange
+	left := max(0, tx.view.Left(account, tx.now))
+	for _, denials := range [...]*registry{&tx.list.denied, &tx.list.directDenials} {
+		for id, r := range denials.byAccount[account] {
+			switch {
+			case r.isClosed() || !denials.valid(tx.view, account, r):
+				denials.remove(account, id)
+			case id == holder || r.need <= left || tx.now >= r.until:
+			case r.forStandby:
+				standby.add(r)
+			default:
+				blocking.add(r)
+			}
+		}
 	}
-	for _, forStandby := range [...]bool{false, true} {
-		if denials := tx.currentDenials(account, forStandby); len(denials) > 0 {
-			tx.recheck(account, slices.MinFunc(denials, byNeed))
-			tx.recheck(account, slices.MaxFunc(denials, byNeed))
+	for _, needs := range [...]*needRange{&blocking, &standby} {
+		if needs.largest.need > 0 {
+			tx.recheck(account, needs.smallest)
+			tx.recheck(account, needs.largest)
 		}
 	}
 }
 
-// currentDenials returns the denials of standby asks, or all others, whose retry time is still
-// running and whose need the account lacks.
-func (tx *Tx) currentDenials(account AccountID, forStandby bool) (current []registration) {
-	left := max(0, tx.view.Left(account, tx.now))
-	for _, denials := range [...]*registry{&tx.list.denied, &tx.list.directDenials} {
-		for _, r := range denials.byAccount[account] {
-			if r.forStandby == forStandby && r.need > left && tx.now < r.until && !r.isClosed() {
-				current = append(current, r)
-			}
-		}
+// needRange has the denials with the smallest and the largest need. Session IDs break ties.
+type needRange struct{ smallest, largest registration }
+
+func (n *needRange) add(r registration) {
+	compareTo := func(o registration) int {
+		return cmp.Or(cmp.Compare(r.need, o.need), cmp.Compare(r.session, o.session))
 	}
-	return current
+	if n.smallest.need == 0 || compareTo(n.smallest) < 0 {
+		n.smallest = r
+	}
+	if compareTo(n.largest) > 0 {
+		n.largest = r
+	}
 }
 
 // recheckIfOvertaken rechecks a denial that was just sent, if a late report may have arrived since

@@ -42,7 +42,7 @@ type Reply struct {
 	Limit          int
 	Need           budget.Credits
 	Standby        bool          // lease.Ask.Standby of the denied ask
-	RetryAfter     time.Duration // of the denial
+	RetryAfter     time.Duration // the longer of the denial's RetryAfter and Refilled
 	// NoWait means that the client has said that it does not wait for credits.
 	NoWait bool
 	// Spare has one bit for each limit of which the session was granted spare credits.

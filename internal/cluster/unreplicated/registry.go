@@ -23,7 +23,7 @@ type registration struct {
 	session  lease.SessionID
 	listener *Listener
 	at       budget.Instant
-	// need is the cost of a denial, and until is when the client stops relying on it.
+	// need is the cost of a denial, and until is the end of its capped retry time.
 	need  budget.Credits
 	until budget.Instant
 	// These fields, and until, are set for a Holding. If it was recalled, at says when. Its listener
