@@ -301,3 +301,17 @@ func TestALateReportIgnoresTheHoldersOwnDenial(t *testing.T) {
 		t.Errorf("recalled %v, want session %d", l.notices.Recalled, holder)
 	}
 }
+
+func TestADeniedHolderRecallsALateReportOfItsBatch(t *testing.T) {
+	l := newLeaderTest(t, put("b", hourly(10)))
+	holder, denied := l.open(""), l.open("")
+	revision := l.want(CodeDone, l.next(holder, 0, 9)).Revision
+	l.want(CodeDone, l.next(denied, 0, 1))
+	l.client.Answered([]Reply{
+		{Session: denied, Revision: revision, Denied: true, Need: 4, RetryAfter: time.Hour}})
+	l.Waitlist().RecordHoldings(l.client, []Unspent{{Session: holder, Revision: revision, Amount: 4},
+		{Session: denied, Revision: revision, Amount: 1}})
+	if !slices.Equal(l.notices.Recalled, []unreplicated.Recall{{Session: holder}}) {
+		t.Errorf("recalled %v, want session %d", l.notices.Recalled, holder)
+	}
+}

@@ -11,10 +11,10 @@ import (
 // that timed out. Earlier denials could not recall them, so the leader checks those denials again.
 // The holder's return then notifies the denied sessions.
 
-// recheckDenials follows a holder's late report for an account. Each check scans all holders, so
+// recheckDenials follows the late reports for an account. Each check scans all holders, so
 // only two needs of each kind of ask are checked: the smallest is the likeliest to fit, and the
 // largest is the likeliest to be worth a recall.
-func (tx *Tx) recheckDenials(account AccountID, holder lease.SessionID) {
+func (tx *Tx) recheckDenials(account AccountID, holders []lease.SessionID) {
 	var blocking, standby needRange
 	left := max(0, tx.view.Left(account, tx.now))
 	for _, denials := range [...]*registry{&tx.list.denied, &tx.list.directDenials} {
@@ -22,7 +22,8 @@ func (tx *Tx) recheckDenials(account AccountID, holder lease.SessionID) {
 			switch {
 			case r.isClosed() || !denials.valid(tx.view, account, r):
 				denials.remove(account, id)
-			case id == holder || r.need <= left || tx.now >= r.until:
+			case len(holders) == 1 && id == holders[0]: // a session does not recall its own credits
+			case r.need <= left || tx.now >= r.until: // the denial has ended, or has another cause
 			case r.forStandby:
 				standby.add(r)
 			default:

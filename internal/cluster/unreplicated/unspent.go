@@ -102,7 +102,7 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 	tx := w.begin()
 	defer tx.end()
 	var accounts []Account
-	late := map[AccountID]lease.SessionID{} // the last holder with a late report
+	late := map[AccountID][]lease.SessionID{} // the holders with late reports
 	for i, h := range holdings {
 		if i == 0 || h.Session != holdings[i-1].Session {
 			accounts = tx.view.Accounts(h.Session, h.Revision)
@@ -119,7 +119,7 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 			if h.Amount > max(old.amount, h.Granted) && w.leading && l != nil {
 				r.until = tx.now.Add(recallWait)
 				w.lateReports.add(tx.view, a.ID, r)
-				late[a.ID] = h.Session
+				late[a.ID] = append(late[a.ID], h.Session)
 			}
 		case old.recalled: // it stays for the denials that its return has overtaken
 			old.amount, old.standby, old.until = 0, h.Standby, tx.now.Add(recallWait)
@@ -134,8 +134,8 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 			w.holdings.add(tx.view, a.ID, r)
 		}
 	}
-	for account, holder := range late {
-		tx.recheckDenials(account, holder)
+	for account, holders := range late {
+		tx.recheckDenials(account, holders)
 	}
 }
 
