@@ -135,6 +135,10 @@ func (n *Node) Watch(
 	if err != nil {
 		return err
 	}
+	header, _ := upstream.Header() // Recv returns the stream's error
+	if err := stream.SetHeader(header); err != nil {
+		return err
+	}
 	return relay(n, upstream.Recv, stream.Send)
 }
 

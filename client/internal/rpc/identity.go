@@ -85,6 +85,13 @@ func (i *identity) heard(endpoint string, named lineage) (first, other bool) {
 	return false, false
 }
 
+// clusterID returns the ID of the client's cluster, which is empty until a node has responded.
+func (i *identity) clusterID() string {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.cluster
+}
+
 // refusal returns why no call may be made now; nil if nothing is wrong.
 func (i *identity) refusal() error {
 	i.mu.Lock()

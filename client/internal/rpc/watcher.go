@@ -115,10 +115,11 @@ func (w *Watcher) run(ctx context.Context) {
 				return
 			}
 		}
-		began := time.Now()
+		began, cluster := time.Now(), w.cluster.identity.clusterID()
 		grown := w.follow(ctx, budgets, nth)
 		w.broke = !grown
-		if grown || time.Since(began) > rewatchMax {
+		// A restored cluster rejects the stream that tells the client of it, and accepts the next one.
+		if grown || time.Since(began) > rewatchMax || w.cluster.identity.clusterID() != cluster {
 			pace = Backoff{Max: rewatchMax}
 		}
 		if w.cluster.Pause(ctx, pace.Next()) != nil {
