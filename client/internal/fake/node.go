@@ -103,7 +103,7 @@ func (n *Node) Intercept(i Interceptor) {
 }
 
 // SetClusterID sets the ID of the node's cluster, and of the cluster that it was restored from.
-// Both are empty by default. The proxy passes them on only in unary responses.
+// Both are empty by default. The proxy passes them on only in unary responses and Watch streams.
 func (n *Node) SetClusterID(id, previous string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
