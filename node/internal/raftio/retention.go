@@ -1,6 +1,7 @@
 package raftio
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -17,6 +18,8 @@ const (
 	nominalEntrySize = 4 << 10
 	// sampledEntries is over how many entries their mean size is taken.
 	sampledEntries = 256
+	// maxSamples is how many samples are kept. With entryOverhead, they cover at least 1 GiB.
+	maxSamples = 16 << 10
 	// largeSnapshot is the size from which the log may grow in proportion to the newest snapshot.
 	largeSnapshot = 4 << 20
 	// entryOverhead is added to each entry's size for that comparison. It stands for the entry's
@@ -59,9 +62,9 @@ type sizedLog struct {
 
 	// The current sample. Only Raft's main loop appends.
 	entries, bytes uint64
-	// samples has the latest finished ones, oldest first, as far as they take half a snapshot.
+	// samples has the latest finished ones, oldest first. Their number does not depend on the newest
+	// snapshot's size, because a larger snapshot may be in progress.
 	samples []sample
-	sampled sample // their sum
 }
 
 // sample is a run of entries. Its bytes include entryOverhead.
@@ -94,20 +97,17 @@ func (l *sizedLog) StoreLogs(entries []*raft.Log) error {
 // many bytes as the newest snapshot, or 0 if that is small. It assumes that unsampled entries are
 // of the mean size of the sampled ones.
 func (l *sizedLog) entriesInHalfASnapshot(latest sample) uint64 {
+	l.samples = append(l.samples[max(0, len(l.samples)+1-maxSamples):], latest)
 	size := uint64(l.snapshots.newestSize.Load())
 	if size < largeSnapshot {
-		l.samples, l.sampled = nil, sample{}
 		return 0
 	}
-	l.samples = append(l.samples, latest)
-	sum := sample{l.sampled.entries + latest.entries, l.sampled.bytes + latest.bytes}
-	for sum.bytes-l.samples[0].bytes >= size/2 {
-		sum = sample{sum.entries - l.samples[0].entries, sum.bytes - l.samples[0].bytes}
-		l.samples = l.samples[1:]
-	}
-	l.sampled = sum
-	if oldest := l.samples[0]; sum.bytes > size/2 { // only a part of it counts
-		return sum.entries - (sum.bytes-size/2)/(oldest.bytes/oldest.entries)
+	var sum sample
+	for _, s := range slices.Backward(l.samples) {
+		sum = sample{sum.entries + s.entries, sum.bytes + s.bytes}
+		if sum.bytes >= size/2 { // only a part of s counts
+			return sum.entries - (sum.bytes-size/2)/(s.bytes/s.entries)
+		}
 	}
 	return size / 2 / (sum.bytes / sum.entries)
 }

@@ -64,6 +64,9 @@ func TestSnapshotThresholdFollowsSnapshotSize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsm := &sizedFSM{}
 		r, _ := startLeader(t, fsm)
+		for r.LastIndex() < 16384 { // so that the leader's empty first entry does not count
+			appendEntries(t, r)
+		}
 		for _, test := range []struct{ size, threshold, trailing uint64 }{
 			{largeSnapshot, 4096, 4096},
 			{4 * largeSnapshot, 16384, 16384},
@@ -188,5 +191,43 @@ func TestBurstCountsAfterSmallEntries(t *testing.T) {
 	l.entriesInHalfASnapshot(sample{sampledEntries, snapshot / 2})
 	if got := l.entriesInHalfASnapshot(small); got > 2*sampledEntries {
 		t.Errorf("after a burst: got %d, want at most %d", got, 2*sampledEntries)
+	}
+}
+
+// A burst counts in full if it arrives while a larger snapshot than the previous one is written.
+func TestBurstCountsAfterSnapshotGrows(t *testing.T) {
+	const snapshot, burstSamples, smallSamples = 400 << 20, 25, 100
+	for _, previous := range []int64{0, largeSnapshot, snapshot / 2, snapshot} {
+		l := &sizedLog{snapshots: &observedSnapshots{}}
+		l.snapshots.newestSize.Store(previous)
+		for range burstSamples {
+			l.entriesInHalfASnapshot(sample{sampledEntries, 10 << 20})
+		}
+		l.snapshots.newestSize.Store(snapshot)
+		var got uint64
+		for range smallSamples {
+			got = l.entriesInHalfASnapshot(sample{sampledEntries, 10 << 20 / smallSamples})
+		}
+		// The small entries take 10 MiB, and the last 19 samples of the burst 190 MiB.
+		if want := uint64((smallSamples + 19) * sampledEntries); got < want || got > want+1 {
+			t.Errorf("after a snapshot of %d bytes: got %d entries, want %d", previous, got, want)
+		}
+	}
+}
+
+func TestSamplesAreBounded(t *testing.T) {
+	l := &sizedLog{snapshots: &observedSnapshots{}}
+	small := sample{sampledEntries, sampledEntries * entryOverhead}
+	for range 2 * maxSamples {
+		l.entriesInHalfASnapshot(small)
+	}
+	for _, size := range []int64{largeSnapshot, 2 << 30, 8 << 30} {
+		l.snapshots.newestSize.Store(size)
+		if got, want := l.entriesInHalfASnapshot(small), uint64(size/2/entryOverhead); got != want {
+			t.Errorf("with a snapshot of %d bytes: got %d entries, want %d", size, got, want)
+		}
+	}
+	if len(l.samples) != maxSamples {
+		t.Errorf("got %d samples, want %d", len(l.samples), maxSamples)
 	}
 }
