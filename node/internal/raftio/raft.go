@@ -45,15 +45,16 @@ func NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStore, stable raft.
 	reload := &reloader{}
 	stopped := make(chan struct{})
 	observed := observeSnapshots(snapshots, stopped)
-	logs = &sizedLog{LogStore: logs, config: reload, snapshots: observed,
+	sized := &sizedLog{LogStore: logs, config: reload, snapshots: observed,
 		threshold: config.SnapshotThreshold, trailing: config.TrailingLogs}
 	defer func() { started, err = readable(started, err, recover()) }()
+	sized.measureStored(last + 1)
 	in := &inbox{out: make(chan raft.RPC), timeout: config.HeartbeatTimeout, stable: stable}
 	guarded := &guardedTransport{
 		Transport: network, inbox: in, started: make(chan struct{}),
 		election: &electionTimeout{base: config.ElectionTimeout, config: reload},
 	}
-	r, err := raft.NewRaft(&restored, fsm, haltingLog{logs}, stable, observed, guarded)
+	r, err := raft.NewRaft(&restored, fsm, haltingLog{sized}, stable, observed, guarded)
 	if err != nil {
 		return nil, err
 	}

@@ -77,6 +77,24 @@ func (l *sizedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.
 
 // StoreLogs appends entries.
 func (l *sizedLog) StoreLogs(entries []*raft.Log) error {
+	l.measure(entries...)
+	return l.LogStore.StoreLogs(entries)
+}
+
+// measureStored measures the entries from an index to the end of the log, before Raft starts. It
+// stops at an unreadable entry, which Raft then reports.
+func (l *sizedLog) measureStored(from uint64) {
+	last, err := l.LastIndex()
+	for index := from; err == nil && index <= last; index++ {
+		var entry raft.Log
+		if err = l.GetLog(index, &entry); err == nil {
+			l.measure(&entry)
+		}
+	}
+}
+
+// measure adds entries to the current sample. If that completes it, measure updates Raft's limits.
+func (l *sizedLog) measure(entries ...*raft.Log) {
 	for _, entry := range entries {
 		l.entries++
 		l.bytes += uint64(len(entry.Data))
@@ -90,7 +108,6 @@ func (l *sizedLog) StoreLogs(entries []*raft.Log) error {
 			c.TrailingLogs = max(proportional, scaleToSize(l.trailing, mean))
 		})
 	}
-	return l.LogStore.StoreLogs(entries)
 }
 
 // entriesInHalfASnapshot adds a sample, and returns how many of the latest entries take half as

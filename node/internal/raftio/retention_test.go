@@ -1,6 +1,7 @@
 package raftio
 
 import (
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,19 +12,25 @@ import (
 
 // startLeader starts a cluster of one server with a small threshold.
 func startLeader(t *testing.T, fsm raft.FSM) (*Raft, *raft.InmemStore) {
+	store := raft.NewInmemStore()
+	return startLeaderOn(t, fsm, store, raft.NewInmemSnapshotStore()), store
+}
+
+func startLeaderOn(
+	t *testing.T, fsm raft.FSM, store *raft.InmemStore, snapshots raft.SnapshotStore,
+) *Raft {
 	config := raft.DefaultConfig()
 	config.LocalID, config.Logger = "a", hclog.NewNullLogger()
 	config.SnapshotThreshold, config.TrailingLogs = 1000, MinTrailingLogs
 	address, network := raft.NewInmemTransport("")
-	store := raft.NewInmemStore()
-	r, err := NewRaft(config, fsm, store, store, raft.NewInmemSnapshotStore(), network)
+	r, err := NewRaft(config, fsm, store, store, snapshots, network)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = r.Shutdown().Error() })
 	r.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: "a", Address: address}}})
 	<-r.LeaderCh()
-	return r, store
+	return r
 }
 
 // sizedFSM has snapshots of a given size.
@@ -34,6 +41,7 @@ type sizedFSM struct {
 
 func (*sizedFSM) Apply(*raft.Log) any                   { return nil }
 func (f *sizedFSM) Snapshot() (raft.FSMSnapshot, error) { return f, nil }
+func (*sizedFSM) Restore(io.ReadCloser) error           { return nil }
 func (*sizedFSM) Release()                              {}
 
 func (f *sizedFSM) Persist(sink raft.SnapshotSink) error {
@@ -230,4 +238,28 @@ func TestSamplesAreBounded(t *testing.T) {
 	if len(l.samples) != maxSamples {
 		t.Errorf("got %d samples, want %d", len(l.samples), maxSamples)
 	}
+}
+
+// A burst counts in full if it was appended before a restart.
+func TestBurstCountsAfterRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsm := &sizedFSM{size: largeSnapshot}
+		store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+		r := startLeaderOn(t, fsm, store, snapshots)
+		appendAndSnapshot(t, r)
+		snapshotIndex := r.LastIndex()
+		if err := r.Apply(make([]byte, largeSnapshot/2), 0).Error(); err != nil {
+			t.Fatal(err)
+		}
+		appendEntries(t, r)
+		if err := r.Shutdown().Error(); err != nil {
+			t.Fatal(err)
+		}
+		r = startLeaderOn(t, fsm, store, snapshots)
+		appendEntries(t, r)
+		appended := r.LastIndex() - snapshotIndex
+		if got := r.ReloadableConfig().SnapshotThreshold; got > appended {
+			t.Errorf("got a threshold of %d entries, want at most %d", got, appended)
+		}
+	})
 }
