@@ -79,7 +79,10 @@ func (c *largeCluster) checkSnapshots(b *testing.B) {
 	c.underLoad(b, "snapshot-wait", func() {
 		for _, id := range c.Running() {
 			awaitLong(b, "a snapshot of all accounts on "+id, func() bool {
-				newest = c.newestSnapshot(b, id)
+				if s := c.newestSnapshot(b, id); s != newest {
+					b.Logf("%s has snapshot %+v, want an index above %d", id, s, filled)
+					newest = s
+				}
 				return newest.index > filled
 			})
 			longest = max(longest, newest.took)
