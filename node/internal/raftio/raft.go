@@ -48,7 +48,9 @@ func NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStore, stable raft.
 	sized := &sizedLog{LogStore: logs, config: reload, snapshots: observed,
 		threshold: config.SnapshotThreshold, trailing: config.TrailingLogs}
 	defer func() { started, err = readable(started, err, recover()) }()
-	sized.measureStored(last + 1)
+	if err := sized.measureStored(last+1, &restored); err != nil {
+		return nil, err
+	}
 	in := &inbox{out: make(chan raft.RPC), timeout: config.HeartbeatTimeout, stable: stable}
 	guarded := &guardedTransport{
 		Transport: network, inbox: in, started: make(chan struct{}),

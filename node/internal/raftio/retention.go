@@ -77,37 +77,47 @@ func (l *sizedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.
 
 // StoreLogs appends entries.
 func (l *sizedLog) StoreLogs(entries []*raft.Log) error {
-	l.measure(entries...)
+	if threshold, trailing, ok := l.measure(entries...); ok {
+		l.config.reload(func(c *raft.ReloadableConfig) {
+			c.SnapshotThreshold, c.TrailingLogs = threshold, trailing
+		})
+	}
 	return l.LogStore.StoreLogs(entries)
 }
 
-// measureStored measures the entries from an index to the end of the log, before Raft starts. It
-// stops at an unreadable entry, which Raft then reports.
-func (l *sizedLog) measureStored(from uint64) {
+// measureStored measures the entries from an index to the end of the log, and sets the limits in
+// the configuration that Raft will start with.
+func (l *sizedLog) measureStored(from uint64, c *raft.Config) error {
 	last, err := l.LastIndex()
-	for index := from; err == nil && index <= last; index++ {
+	if err != nil {
+		return err
+	}
+	for index := from; index <= last; index++ {
 		var entry raft.Log
-		if err = l.GetLog(index, &entry); err == nil {
-			l.measure(&entry)
+		if err := l.GetLog(index, &entry); err != nil {
+			return damaged("the log", err)
+		}
+		if threshold, trailing, ok := l.measure(&entry); ok {
+			c.SnapshotThreshold, c.TrailingLogs = threshold, trailing
 		}
 	}
+	return nil
 }
 
-// measure adds entries to the current sample. If that completes it, measure updates Raft's limits.
-func (l *sizedLog) measure(entries ...*raft.Log) {
+// measure adds entries to the current sample. If they complete it, measure returns new limits.
+func (l *sizedLog) measure(entries ...*raft.Log) (threshold, trailing uint64, ok bool) {
 	for _, entry := range entries {
 		l.entries++
 		l.bytes += uint64(len(entry.Data))
 	}
-	if l.entries >= sampledEntries {
-		mean := l.bytes / l.entries
-		proportional := l.entriesInHalfASnapshot(sample{l.entries, l.bytes + l.entries*entryOverhead})
-		l.entries, l.bytes = 0, 0
-		l.config.reload(func(c *raft.ReloadableConfig) {
-			c.SnapshotThreshold = max(proportional, scaleToSize(l.threshold, mean))
-			c.TrailingLogs = max(proportional, scaleToSize(l.trailing, mean))
-		})
+	if l.entries < sampledEntries {
+		return 0, 0, false
 	}
+	mean := l.bytes / l.entries
+	proportional := l.entriesInHalfASnapshot(sample{l.entries, l.bytes + l.entries*entryOverhead})
+	l.entries, l.bytes = 0, 0
+	return max(proportional, scaleToSize(l.threshold, mean)),
+		max(proportional, scaleToSize(l.trailing, mean)), true
 }
 
 // entriesInHalfASnapshot adds a sample, and returns how many of the latest entries take half as

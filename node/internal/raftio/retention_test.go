@@ -256,10 +256,14 @@ func TestBurstCountsAfterRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		r = startLeaderOn(t, fsm, store, snapshots)
-		appendEntries(t, r)
-		appended := r.LastIndex() - snapshotIndex
-		if got := r.ReloadableConfig().SnapshotThreshold; got > appended {
-			t.Errorf("got a threshold of %d entries, want at most %d", got, appended)
+		for range 2 { // before and after new entries
+			got, appended := r.ReloadableConfig(), r.LastIndex()-snapshotIndex
+			// Half a snapshot is all entries, except for a part of the burst's sample.
+			if got.TrailingLogs > appended || got.TrailingLogs < appended-sampledEntries ||
+				got.SnapshotThreshold != max(1000, got.TrailingLogs) {
+				t.Errorf("got %+v with %d entries after the snapshot", got, appended)
+			}
+			appendEntries(t, r)
 		}
 	})
 }
