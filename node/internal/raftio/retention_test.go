@@ -35,7 +35,6 @@ func startLeaderOn(
 
 // sizedFSM has snapshots of a given size.
 type sizedFSM struct {
-	recordingFSM
 	size int
 }
 
