@@ -62,6 +62,13 @@ func (h *hosts) outage(d time.Duration, reboot ...string) {
 	}
 }
 
+// reboot reboots the host of a running node, in no time.
+func (h *hosts) reboot(id string) {
+	h.Kill(id)
+	h.Reboot(id)
+	h.Start(id)
+}
+
 func (h *hosts) warnings() string {
 	return strings.Join(h.Node(h.Leader()).Status().Warnings, "; ")
 }
@@ -87,9 +94,7 @@ func TestEpochCountsProvenTime(t *testing.T) {
 			leader := h.Leader()
 			for _, id := range h.Running() {
 				if id != leader {
-					h.Kill(id)
-					h.Reboot(id)
-					h.Start(id)
+					h.reboot(id)
 				}
 			}
 			h.WaitReady()
@@ -102,6 +107,56 @@ func TestEpochCountsProvenTime(t *testing.T) {
 				sleep(idleTime)
 				fault(h)
 				h.wantLost(0, exact)
+			})
+		})
+	}
+}
+
+// A follower that has rebooted, or has received the last entry late, cannot prove that entry's age.
+// It is the only witness here, because the other follower reboots just as the leader crashes.
+func TestFollowerThatCaughtUpProvesTime(t *testing.T) {
+	for name, fault := range map[string]func(h *hosts, id string){
+		"reboot": func(h *hosts, id string) {
+			h.Kill(id)
+			sleep(2 * time.Second)
+			h.Reboot(id)
+			h.Start(id)
+		},
+		"late entry": func(h *hosts, id string) {
+			h.Kill(id)
+			h.clusterTime()
+			sleep(2 * time.Second)
+			h.Start(id)
+		},
+		"reboot during a failover": func(h *hosts, id string) {
+			sleep(2 * time.Second)
+			leader := h.Leader()
+			h.Kill(leader)
+			h.reboot(id)
+			h.Leader()
+			h.Reboot(leader)
+			h.Start(leader)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := startHosts(t, 3, false)
+				h.WaitConverged()
+				witness := h.Follower()
+				fault(h, witness)
+				h.WaitReady()
+				sleep(exact)
+				leader := h.Leader()
+				if witness == leader {
+					witness = h.Follower()
+				}
+				h.Kill(leader)
+				for _, id := range h.Running() {
+					if id != witness {
+						h.reboot(id)
+					}
+				}
+				h.wantLost(0, 3*exact)
 			})
 		})
 	}

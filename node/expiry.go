@@ -26,8 +26,8 @@ const (
 	idleInterval = 10 * time.Second
 	// reclaimInterval is the longest time between two entries while the state reclaims memory.
 	reclaimInterval = 5 * time.Millisecond
-	// finalTickTimeout bounds how long a stopping leader waits for its last entry.
-	finalTickTimeout = 250 * time.Millisecond
+	// idleTickTimeout bounds how long recordIdleTime waits for its entry. It ignores less idle time.
+	idleTickTimeout = 250 * time.Millisecond
 )
 
 // run appends entries until ctx ends.
@@ -38,9 +38,15 @@ func (e *expirer) run(ctx context.Context) {
 	for {
 		leaderNews := e.n.leaderNews.next()
 		timer.Reset(e.expire(ctx))
+		var caughtUp <-chan struct{} // the signal stays pending until the epoch is open
+		if e.n.leadership.current.Load() != nil {
+			caughtUp = e.n.network.CaughtUp
+		}
 		select {
 		case <-ctx.Done():
 			return
+		case <-caughtUp:
+			e.n.recordIdleTime(ctx)
 		case <-news:
 		case <-leaderNews:
 		case <-timer.C:
@@ -83,14 +89,15 @@ func (e *expirer) expire(ctx context.Context) time.Duration {
 	return 0
 }
 
-// recordIdleTime appends an entry before an idle leader stops. After a rolling reboot, the leader
-// may be the only node that can prove the time since the last entry.
+// recordIdleTime appends an entry when a follower of an idle leader has caught up, and before that
+// leader stops. A follower that has rebooted, or has received the last entry late, cannot prove
+// that entry's age, so the leader may be the only node that can.
 func (n *Node) recordIdleTime(ctx context.Context) {
 	now, _ := n.leadership.now()
 	var logged budget.Instant
 	n.fsm.View(func(s *fsm.State) { logged = s.T() })
-	if now.Sub(logged) > finalTickTimeout {
-		ctx, cancel := context.WithTimeout(ctx, finalTickTimeout)
+	if now.Sub(logged) > idleTickTimeout {
+		ctx, cancel := context.WithTimeout(ctx, idleTickTimeout)
 		defer cancel()
 		_ = n.committer.tick(ctx) // at worst, idleInterval is lost
 	}

@@ -14,6 +14,8 @@ type Contact struct {
 
 	// The server has answered, in this term, a request that was sent after this question was asked.
 	term, question uint64
+	// caughtUpTerm is the term in which the server caught up, or 0 if a request has failed since.
+	caughtUpTerm uint64
 }
 
 // Contacts is a network for raft that remembers the followers' answers to heartbeats. Raft keeps
@@ -23,6 +25,9 @@ type Contacts struct {
 	Transport
 	// News gets something after each answer. Size 1: more is dropped.
 	News chan struct{}
+	// CaughtUp is signaled when a follower has all committed entries, for the first time in a term or
+	// since a request to it failed. Size 1: further signals are dropped.
+	CaughtUp chan struct{}
 
 	asks sync.WaitGroup // the goroutines that ask
 
@@ -45,7 +50,7 @@ var (
 // NewContacts wraps a network.
 func NewContacts(network Transport) *Contacts {
 	return &Contacts{
-		Transport: network, News: make(chan struct{}, 1),
+		Transport: network, News: make(chan struct{}, 1), CaughtUp: make(chan struct{}, 1),
 		byID: map[raft.ServerID]Contact{}, asked: map[raft.ServerID]bool{},
 	}
 }
@@ -62,10 +67,33 @@ func (c *Contacts) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	}
 	c.mu.Unlock()
 	err := c.Transport.AppendEntries(id, to, args, resp)
-	if err == nil && resp.Success {
+	ok := err == nil && resp.Success
+	if ok {
 		c.record(id, Contact{LastIndex: resp.LastLog, term: args.Term, question: question})
 	}
+	c.trackCatchUp(id, args, ok)
 	return err
+}
+
+// trackCatchUp maintains CaughtUp. Raft brings a follower up to date before it opens a pipeline.
+func (c *Contacts) trackCatchUp(id raft.ServerID, args *raft.AppendEntriesRequest, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	contact, known := c.byID[id]
+	last := args.PrevLogEntry + uint64(len(args.Entries)) // 0 in a heartbeat or a disk probe
+	switch {
+	case !known:
+		return
+	case !ok:
+		contact.caughtUpTerm = 0
+	case last > 0 && last >= args.LeaderCommitIndex && contact.caughtUpTerm < args.Term:
+		contact.caughtUpTerm = args.Term
+		select {
+		case c.CaughtUp <- struct{}{}:
+		default:
+		}
+	}
+	c.byID[id] = contact
 }
 
 // Record records that a server has answered just now.
@@ -82,6 +110,7 @@ func (c *Contacts) record(id raft.ServerID, now Contact) {
 	case last.term == now.term:
 		now.question = max(last.question, now.question)
 	}
+	now.caughtUpTerm = c.byID[id].caughtUpTerm
 	c.byID[id] = now
 	c.mu.Unlock()
 	select {

@@ -117,3 +117,48 @@ func TestWhoConfirmsALeader(t *testing.T) {
 	want("an answer of a later term", second, 8, three, true)
 	want("an answer of an earlier term after it", second, 7, three, false)
 }
+
+// fixedResponse is a transport that returns a given result.
+type fixedResponse struct {
+	Transport
+	rejected bool
+	err      error
+}
+
+func (f fixedResponse) AppendEntries(_ raft.ServerID, _ raft.ServerAddress,
+	_ *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
+	resp.Success = !f.rejected
+	return f.err
+}
+
+func TestCaughtUpIsSignaledOnce(t *testing.T) {
+	entry := func(term, index uint64) *raft.AppendEntriesRequest {
+		return &raft.AppendEntriesRequest{
+			Term: term, PrevLogEntry: index - 1, Entries: []*raft.Log{{}}, LeaderCommitIndex: 9}
+	}
+	heartbeat := &raft.AppendEntriesRequest{Term: 1}
+	c := NewContacts(nil)
+	for i, step := range []struct {
+		request  *raft.AppendEntriesRequest
+		response fixedResponse
+		want     bool
+	}{
+		{request: heartbeat},
+		{request: entry(1, 8)},
+		{request: entry(1, 9), want: true},
+		{request: heartbeat},
+		{request: entry(1, 10)},
+		{request: heartbeat, response: fixedResponse{err: raft.ErrTransportShutdown}},
+		{request: entry(1, 11), want: true},
+		{request: entry(1, 12), response: fixedResponse{rejected: true}},
+		{request: entry(1, 12), want: true},
+		{request: entry(2, 13), want: true},
+	} {
+		c.Transport, c.CaughtUp = step.response, make(chan struct{}, 1)
+		_ = c.AppendEntries("b", "", step.request, &raft.AppendEntriesResponse{})
+		if got := len(c.CaughtUp) == 1; got != step.want {
+			t.Errorf("step %d: got signal %t, want %t", i, got, step.want)
+		}
+	}
+}

@@ -34,4 +34,10 @@ var epochStartMutants = []Mutant{
 		Means:    "a leader counts downtime by the wall clocks although the setting is off",
 		Edits:    []Edit{{"node.Node.startEpoch", "if 4 of 5 > condition", "partial && voters.knowsLow"}},
 	},
+	{
+		Name: "idle-time-not-recorded", Rule: "R2", By: Tested,
+		Test:  Test{"node", "TestFollowerThatCaughtUpProvesTime"},
+		Means: "an idle leader appends no entry for a follower that has caught up",
+		Edits: []Edit{{"node.expirer.run", "if > condition", never}},
+	},
 }
