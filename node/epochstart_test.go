@@ -122,6 +122,12 @@ func TestFollowerThatCaughtUpProvesTime(t *testing.T) {
 			h.Reboot(id)
 			h.Start(id)
 		},
+		"long reboot": func(h *hosts, id string) { // an idle entry commits during Raft's backoff
+			h.Kill(id)
+			sleep(45 * time.Second)
+			h.Reboot(id)
+			h.Start(id)
+		},
 		"late entry": func(h *hosts, id string) {
 			h.Kill(id)
 			h.clusterTime()

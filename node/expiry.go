@@ -38,14 +38,14 @@ func (e *expirer) run(ctx context.Context) {
 	for {
 		leaderNews := e.n.leaderNews.next()
 		timer.Reset(e.expire(ctx))
-		var caughtUp <-chan struct{} // the signal stays pending until the epoch is open
+		var catchUp <-chan struct{} // the signal stays pending until the epoch is open
 		if e.n.leadership.current.Load() != nil {
-			caughtUp = e.n.network.CaughtUp
+			catchUp = e.n.network.CatchUp
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-caughtUp:
+		case <-catchUp:
 			e.n.recordIdleTime(ctx)
 		case <-news:
 		case <-leaderNews:

@@ -100,6 +100,20 @@ func TestSlowDisksKeepServing(t *testing.T) {
 	}
 }
 
+// A follower whose writes time out catches up after every entry, which must not cause another one.
+func TestSlowFollowerCausesNoIdleEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startSlow(t, 3)
+		c.pass(time.Second)
+		c.slow[c.followers()[0].ID()].log.set(2500 * time.Millisecond)
+		before := c.first.raft.LastIndex()
+		c.pass(6 * idleInterval)
+		if got := c.first.raft.LastIndex() - before; got != 6 {
+			t.Errorf("got %d entries in 6 idle intervals, want 6", got)
+		}
+	})
+}
+
 // TestHeartbeatsKeepTheirConnections: entries that waited for slow disks took the pooled
 // connections, and the leader lost its lease while its heartbeats reconnected.
 func TestHeartbeatsKeepTheirConnections(t *testing.T) {

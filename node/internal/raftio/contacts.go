@@ -1,6 +1,7 @@
 package raftio
 
 import (
+	"maps"
 	"sync"
 	"time"
 
@@ -14,8 +15,6 @@ type Contact struct {
 
 	// The server has answered, in this term, a request that was sent after this question was asked.
 	term, question uint64
-	// caughtUpTerm is the term in which the server caught up, or 0 if a request has failed since.
-	caughtUpTerm uint64
 }
 
 // Contacts is a network for raft that remembers the followers' answers to heartbeats. Raft keeps
@@ -25,9 +24,9 @@ type Contacts struct {
 	Transport
 	// News gets something after each answer. Size 1: more is dropped.
 	News chan struct{}
-	// CaughtUp is signaled when a follower has all committed entries, for the first time in a term or
-	// since a request to it failed. Size 1: further signals are dropped.
-	CaughtUp chan struct{}
+	// CatchUp is signaled when a follower catches up, in a new term or after it was unreachable.
+	// Size 1: further signals are dropped.
+	CatchUp chan struct{}
 
 	asks sync.WaitGroup // the goroutines that ask
 
@@ -39,6 +38,8 @@ type Contacts struct {
 	heartbeat raft.AppendEntriesRequest
 	// asked has the servers that are being asked. One has true if another question has come since.
 	asked map[raft.ServerID]bool
+	// caughtUp has the term in which a member caught up, unless it has missed a heartbeat since.
+	caughtUp map[raft.ServerID]uint64
 }
 
 var (
@@ -50,8 +51,9 @@ var (
 // NewContacts wraps a network.
 func NewContacts(network Transport) *Contacts {
 	return &Contacts{
-		Transport: network, News: make(chan struct{}, 1), CaughtUp: make(chan struct{}, 1),
+		Transport: network, News: make(chan struct{}, 1), CatchUp: make(chan struct{}, 1),
 		byID: map[raft.ServerID]Contact{}, asked: map[raft.ServerID]bool{},
+		caughtUp: map[raft.ServerID]uint64{},
 	}
 }
 
@@ -67,33 +69,36 @@ func (c *Contacts) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	}
 	c.mu.Unlock()
 	err := c.Transport.AppendEntries(id, to, args, resp)
-	ok := err == nil && resp.Success
-	if ok {
+	switch {
+	case err == nil && resp.Success:
 		c.record(id, Contact{LastIndex: resp.LastLog, term: args.Term, question: question})
+		if c.recordReplication(id, args) {
+			select {
+			case c.CatchUp <- struct{}{}:
+			default:
+			}
+		}
+	case err != nil && isHeartbeat(args): // other requests also fail if only the disk is slow
+		c.mu.Lock()
+		delete(c.caughtUp, id)
+		c.mu.Unlock()
 	}
-	c.trackCatchUp(id, args, ok)
 	return err
 }
 
-// trackCatchUp maintains CaughtUp. Raft brings a follower up to date before it opens a pipeline.
-func (c *Contacts) trackCatchUp(id raft.ServerID, args *raft.AppendEntriesRequest, ok bool) {
+// recordReplication records a successful request, and reports whether it was part of a catch-up.
+// Each part counts, because Raft may send the last one through a pipeline.
+func (c *Contacts) recordReplication(id raft.ServerID, args *raft.AppendEntriesRequest) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	contact, known := c.byID[id]
 	last := args.PrevLogEntry + uint64(len(args.Entries)) // 0 in a heartbeat or a disk probe
-	switch {
-	case !known:
-		return
-	case !ok:
-		contact.caughtUpTerm = 0
-	case last > 0 && last >= args.LeaderCommitIndex && contact.caughtUpTerm < args.Term:
-		contact.caughtUpTerm = args.Term
-		select {
-		case c.CaughtUp <- struct{}{}:
-		default:
-		}
+	if last == 0 || c.caughtUp[id] >= args.Term {
+		return false
 	}
-	c.byID[id] = contact
+	if last >= args.LeaderCommitIndex {
+		c.caughtUp[id] = args.Term
+	}
+	return true
 }
 
 // Record records that a server has answered just now.
@@ -110,7 +115,6 @@ func (c *Contacts) record(id raft.ServerID, now Contact) {
 	case last.term == now.term:
 		now.question = max(last.question, now.question)
 	}
-	now.caughtUpTerm = c.byID[id].caughtUpTerm
 	c.byID[id] = now
 	c.mu.Unlock()
 	select {
@@ -200,6 +204,7 @@ func (c *Contacts) Keep(members []raft.Server) {
 			delete(c.byID, id)
 		}
 	}
+	maps.DeleteFunc(c.caughtUp, func(id raft.ServerID, _ uint64) bool { return !in[id] })
 }
 
 // Close closes the network, if it can be closed, and asks nobody any more.

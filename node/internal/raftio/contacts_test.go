@@ -132,7 +132,7 @@ func (f fixedResponse) AppendEntries(_ raft.ServerID, _ raft.ServerAddress,
 	return f.err
 }
 
-func TestCaughtUpIsSignaledOnce(t *testing.T) {
+func TestCatchUpSignal(t *testing.T) {
 	entry := func(term, index uint64) *raft.AppendEntriesRequest {
 		return &raft.AppendEntriesRequest{
 			Term: term, PrevLogEntry: index - 1, Entries: []*raft.Log{{}}, LeaderCommitIndex: 9}
@@ -145,19 +145,20 @@ func TestCaughtUpIsSignaledOnce(t *testing.T) {
 		want     bool
 	}{
 		{request: heartbeat},
-		{request: entry(1, 8)},
+		{request: entry(1, 8), want: true},
 		{request: entry(1, 9), want: true},
 		{request: heartbeat},
 		{request: entry(1, 10)},
 		{request: heartbeat, response: fixedResponse{err: raft.ErrTransportShutdown}},
 		{request: entry(1, 11), want: true},
-		{request: entry(1, 12), response: fixedResponse{rejected: true}},
-		{request: entry(1, 12), want: true},
+		{request: heartbeat, response: fixedResponse{rejected: true}}, // a slow disk
+		{request: entry(1, 12), response: fixedResponse{err: raft.ErrTransportShutdown}},
+		{request: entry(1, 12)},
 		{request: entry(2, 13), want: true},
 	} {
-		c.Transport, c.CaughtUp = step.response, make(chan struct{}, 1)
+		c.Transport, c.CatchUp = step.response, make(chan struct{}, 1)
 		_ = c.AppendEntries("b", "", step.request, &raft.AppendEntriesResponse{})
-		if got := len(c.CaughtUp) == 1; got != step.want {
+		if got := len(c.CatchUp) == 1; got != step.want {
 			t.Errorf("step %d: got signal %t, want %t", i, got, step.want)
 		}
 	}
