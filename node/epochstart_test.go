@@ -62,7 +62,7 @@ func (h *hosts) outage(d time.Duration, reboot ...string) {
 	}
 }
 
-// reboot reboots the host of a running node, in no time.
+// reboot reboots the host of a running node in no time, so that the leader does not notice.
 func (h *hosts) reboot(id string) {
 	h.Kill(id)
 	h.Reboot(id)

@@ -26,7 +26,7 @@ const (
 	idleInterval = 10 * time.Second
 	// reclaimInterval is the longest time between two entries while the state reclaims memory.
 	reclaimInterval = 5 * time.Millisecond
-	// idleTickTimeout bounds how long recordIdleTime waits for its entry. It ignores less idle time.
+	// idleTickTimeout bounds the wait of recordIdleTime, and is the least idle time that it records.
 	idleTickTimeout = 250 * time.Millisecond
 )
 
@@ -89,7 +89,7 @@ func (e *expirer) expire(ctx context.Context) time.Duration {
 	return 0
 }
 
-// recordIdleTime appends an entry when a follower of an idle leader has caught up, and before that
+// recordIdleTime appends an entry on the signal raftio.Contacts.CatchUp, and before an idle
 // leader stops. A follower that has rebooted, or has received the last entry late, cannot prove
 // that entry's age, so the leader may be the only node that can.
 func (n *Node) recordIdleTime(ctx context.Context) {

@@ -24,7 +24,7 @@ type Contacts struct {
 	Transport
 	// News gets something after each answer. Size 1: more is dropped.
 	News chan struct{}
-	// CatchUp is signaled when a follower catches up, in a new term or after it was unreachable.
+	// CatchUp is signaled while a follower catches up, in a new term or after it was unreachable.
 	// Size 1: further signals are dropped.
 	CatchUp chan struct{}
 
@@ -38,7 +38,7 @@ type Contacts struct {
 	heartbeat raft.AppendEntriesRequest
 	// asked has the servers that are being asked. One has true if another question has come since.
 	asked map[raft.ServerID]bool
-	// caughtUp has the term in which a member caught up, unless it has missed a heartbeat since.
+	// caughtUp has the term in which a member was seen to catch up. A missed heartbeat clears it.
 	caughtUp map[raft.ServerID]uint64
 }
 
