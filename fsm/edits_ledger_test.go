@@ -85,7 +85,7 @@ func (l *ledgerLimit) absorbs(a *admission, to *ledgerLimit) bool {
 	switch {
 	case !l.retired || !l.Refills() || !to.Refills() || l.keyed != to.keyed:
 		return false
-	case l.keyed && l.Per == to.Per && l.largestBurst > min(l.Burst, to.Burst):
+	case l.Per == to.Per && l.largestBurst > min(l.Burst, to.Burst):
 		return slices.Contains(l.beforeRetirement, a)
 	}
 	return l.largestBurst >= to.Burst && l.refillsFaster(to) && slices.Contains(l.beforeCreation, a)

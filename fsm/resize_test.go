@@ -111,6 +111,21 @@ func TestABucketRemembersItsUsageWhileItIsSmaller(t *testing.T) {
 	}
 }
 
+// A lower burst only caps what is left, also if an unkeyed bucket is deleted and created again.
+func TestRecreatedBucketCapsItsTokens(t *testing.T) {
+	const later = budget.Instant(time.Minute)
+	for used, want := range map[budget.Credits]int{6: 26, 40: 9} {
+		r, _ := tracedReplicas(t, LatestVersion, nil)
+		r.mustApply(t, 0, put("b", daily(budget.KindBucket, 49)),
+			reserveOf(1, "b", used), settleOf(1, used))
+		r.mustApply(t, later, Command{DeleteBudget: &DeleteBudget{Name: "b"}},
+			put("b", daily(budget.KindBucket, 26)))
+		if got := drain(t, r, "", later, 0); got != want {
+			t.Errorf("after using %d of 49: got %d credits, want %d", used, got, want)
+		}
+	}
+}
+
 // maxRateChanges is the length of a bucket's rate history.
 const maxRateChanges = 16
 
