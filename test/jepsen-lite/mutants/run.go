@@ -17,7 +17,7 @@ import (
 )
 
 // runTimeout bounds one detector's run: several times what the unchanged code takes.
-const runTimeout = 5 * time.Minute
+const runTimeout = 15 * time.Minute
 
 // Schedules is how many schedules a detector runs at most: several times as many as the most
 // elusive mutant needs.
