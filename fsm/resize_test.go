@@ -115,13 +115,41 @@ func TestABucketRemembersItsUsageWhileItIsSmaller(t *testing.T) {
 func TestRecreatedBucketCapsItsTokens(t *testing.T) {
 	const later = budget.Instant(time.Minute)
 	for used, want := range map[budget.Credits]int{6: 26, 40: 9} {
-		r, _ := tracedReplicas(t, LatestVersion, nil)
+		r, check := tracedReplicas(t, LatestVersion, nil)
 		r.mustApply(t, 0, put("b", daily(budget.KindBucket, 49)),
 			reserveOf(1, "b", used), settleOf(1, used))
 		r.mustApply(t, later, Command{DeleteBudget: &DeleteBudget{Name: "b"}},
 			put("b", daily(budget.KindBucket, 26)))
 		if got := drain(t, r, "", later, 0); got != want {
 			t.Errorf("after using %d of 49: got %d credits, want %d", used, got, want)
+		}
+		if err := check(); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// An inherited lease of 80 leaves 20 of a burst of 100. Merging that burst with a smaller one in
+// the rate history must not add tokens.
+func TestInheritedUsageSurvivesManyResizes(t *testing.T) {
+	old, small := daily(budget.KindBucket, 100), daily(budget.KindBucket, 10)
+	old.Per /= 2 // the new bucket inherits the charge, but not the account
+	for _, rounds := range []int64{0, maxRateChanges} {
+		r, check := tracedReplicas(t, LatestVersion, nil)
+		r.mustApply(t, 0, keyed(put("b", old)))
+		takeTimed(t, r, 0, 80, time.Minute)
+		// The assignment stores an empty account with a burst of 10 and no excess.
+		r.mustApply(t, sec(1), putWithPro(10, small), assignKeys("pro", "k"))
+		r.mustApply(t, sec(2), putWithPro(100, small))
+		for i := range rounds { // the lease has expired
+			r.mustApply(t, sec(600+2*i), putWithPro(10, small))
+			r.mustApply(t, sec(601+2*i), putWithPro(100, small))
+		}
+		if got := drain(t, r, "k", sec(700), 0); got > 20 {
+			t.Errorf("after %d resizes: got %d credits, want at most 20", 2*rounds, got)
+		}
+		if err := check(); err != nil {
+			t.Errorf("after %d resizes: %v", 2*rounds, err)
 		}
 	}
 }

@@ -58,7 +58,7 @@ var creditMutants = []Mutant{
 	{
 		Name: "merged-history-forgets-usage", Rule: "Books", By: Tested,
 		Means: "after many edits, a bucket forgets inherited usage above its first burst",
-		Test:  Test{"test/jepsen-lite/kinds", "TestManyResizesAfterAReplacement"},
+		Test:  Test{"fsm", "TestInheritedUsageSurvivesManyResizes"},
 		Edits: []Edit{{"fsm/internal/ledger.emptyUntil", Body, "return 0"}},
 	},
 	{
