@@ -147,6 +147,8 @@ func TestInheritedUsageSurvivesManyResizes(t *testing.T) {
 		}
 		if got := drain(t, r, "k", sec(700), 0); got > 20 {
 			t.Errorf("after %d resizes: got %d credits, want at most 20", 2*rounds, got)
+		} else if rounds == 0 && got != 20 {
+			t.Errorf("without resizes: got %d credits, want 20", got)
 		}
 		if err := check(); err != nil {
 			t.Errorf("after %d resizes: %v", 2*rounds, err)
