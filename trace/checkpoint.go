@@ -9,7 +9,8 @@ const (
 	KindCheckpoint Kind = "checkpoint"
 	// KindAccount: the account (Limit, Key) is charged Amount in Tick of Window, or until the instant
 	// Until if that is set. With OK, its bucket holds Amount tokens and N parts of another one, or
-	// its window of a first-hit limit is open until Until.
+	// its window of a first-hit limit is open until Until. With Budget and Metric instead of Limit,
+	// it is the tombstone of removed limits, whose leases are not listed and end by Until.
 	KindAccount Kind = "account"
 	// KindLease: Session may return Amount of Lease, which was granted on (Limit, Key) in Window and
 	// ends at Until. It may spend Kept credits more. Timed is as in KindGrant. With Direct, the event

@@ -17,10 +17,12 @@ type start struct {
 	// clock is that of the checkpoint's file, and wall the date of at, or 0.
 	clock int
 	wall  int64
-	// largest has, by budget, the largest charge that may still be spent. No lease has more.
+	// largest has, by budget, the largest charge that may still be spent.
 	largest map[string]int64
 	// longest is the most cluster time that any lease had left.
 	longest int64
+	// tombstones has the budgets whose unlisted leases may exceed largest.
+	tombstones map[string]bool
 }
 
 // loader builds a model from the events of a checkpoint.
@@ -40,7 +42,8 @@ type pastWindow struct {
 // load begins to load the checkpoint at into an empty model.
 func (m *model) load(at *Located, clock int, date int64) *loader {
 	e := &at.Event
-	m.start = start{at: *at, clock: clock, wall: date, largest: make(map[string]int64)}
+	m.start = start{at: *at, clock: clock, wall: date, largest: make(map[string]int64),
+		tombstones: make(map[string]bool)}
 	m.T, m.index, m.term, m.epoch, m.version = e.T, e.Index, e.Term, e.Epoch, e.Version
 	m.lastSession, m.lastLimit, m.lastLease = e.Session, e.Limit, e.Lease
 	m.forgives = e.Version < expiresDebts
@@ -77,6 +80,8 @@ func (c *loader) add(at *Located) error {
 		c.setMode(e, c.start.clock)
 	case kind == trace.KindKey:
 		v = c.setKey(e)
+	case kind == trace.KindAccount && e.Limit == 0 && e.Budget != "":
+		c.addTombstone(e)
 	case kind == trace.KindLimit && l == nil:
 		return c.addLimit(at)
 	case kind == trace.KindSession && s == nil && (e.Limit == 0 || l != nil):
@@ -142,6 +147,12 @@ func (c *loader) addBudget(e *trace.Event) {
 	f := family{template: e.Template, parent: e.Parent, weights: e.Weights}
 	f.parse()
 	c.setFamily(e.Budget, f)
+}
+
+// addTombstone allows for the leases of removed limits, whose amounts the nodes do not know.
+func (c *loader) addTombstone(e *trace.Event) {
+	c.start.longest = max(c.start.longest, e.Until-c.T)
+	c.start.tombstones[e.Budget] = true
 }
 
 // addLimit takes a limit that is active or, with From, has retired.

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // replacedBucket is a checkpoint at which bucket 3 has replaced window 1 and bucket 2, followed by
@@ -46,25 +47,80 @@ func TestResumedBucketGainsOnlyWhatIsReturned(t *testing.T) {
 func checkResumedBucket(t *testing.T, checkpoint string) {
 	for returned := range 4 {
 		for granted, want := range map[int]Verdict{1 + returned: Unknown, 2 + returned: Invalid} {
-			text := strings.ReplaceAll(checkpoint, "\n\t", "")
+			text := checkpoint
 			if returned > 0 {
 				text += fmt.Sprintf(`{"kind":"return","at":2,"ok":true,"limit":2,"amount":%d,`+
 					`"session":1,"lease":1}`+"\n", returned)
 			}
 			text += fmt.Sprintf(`{"kind":"grant","at":2,"limit":3,"amount":%d,"session":1,"seq":2,`+
 				`"lease":3,"ttl":29999998000}`+"\n", granted)
-			file := filepath.Join(t.TempDir(), "n1.jsonl")
-			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			r, err := Check([]string{file}, Options{})
-			if err != nil {
-				t.Fatal(err)
-			}
+			r := checkTexts(t, text)
 			if r.Verdict != want {
 				t.Errorf("a grant of %d after a return of %d: got %s (%v, %v), want %s", granted,
 					returned, r.Verdict, r.Violation, r.Reasons, want)
 			}
 		}
 	}
+}
+
+// deletedBudget is a checkpoint with a tombstone that lasts for another 30 seconds.
+const deletedBudget = `{"kind":"header","at":1,"version":1,"run":"r","recorder":"n1",
+	"role":"node","clock":"virtual","segment":2}
+{"kind":"checkpoint","at":1,"version":1,"index":7,"term":1,"epoch":1,"t":30000000000,"hash":"07",
+	"limit":1,"session":1,"lease":1}
+{"kind":"session","at":1,"budget":"b","session":1,"seq":1}
+{"kind":"account","at":1,"budget":"b","metric":"m","until":60000000000}
+{"kind":"checkpoint_end","at":1}
+{"kind":"entry","at":50000000000,"index":8,"term":1,"epoch":1,"stamp":70000000000,"t":70000000000,
+	"hash":"08","ok":true}
+{"kind":"end","at":50000000000}
+`
+
+// TestTombstoneBoundsUnlistedLeases: a lease of a removed limit may be spent until the tombstone
+// expires, but no longer. The tombstone explains no other lease.
+func TestTombstoneBoundsUnlistedLeases(t *testing.T) {
+	const client = `{"kind":"header","at":1,"version":1,"run":"r","recorder":"p","role":"fleet",
+	"clock":"virtual","segment":2}
+{"kind":"admit","at":%d,"session":1,"lease":1,"n":1,"count":1,"first":%[1]d,"last":%[1]d}
+{"kind":"end","at":50000000000}
+`
+	const session = `{"kind":"session","at":1,"budget":"b","session":1,"seq":1}` + "\n"
+	const uncharged = `{"kind":"limit","at":1,"ok":true,"budget":"b","metric":"other",
+	"per":60000000000,"limit":1,"amount":3}
+` + session + `{"kind":"lease","at":1,"limit":1,"amount":1,"session":1,"lease":1}
+`
+	for _, c := range []struct {
+		name, holder string
+		at           time.Duration
+		want         Verdict
+	}{
+		{"before the expiry", session, 29 * time.Second, Valid},
+		{"after the expiry", session, 31 * time.Second, Invalid},
+		{"ended session", "", 29 * time.Second, Valid},
+		{"other budget", strings.Replace(session, `"b"`, `"c"`, 1), 29 * time.Second, Unknown},
+		{"listed lease without a charge", uncharged, 29 * time.Second, Invalid},
+	} {
+		node := strings.Replace(deletedBudget, session, c.holder, 1)
+		if r := checkTexts(t, node, fmt.Sprintf(client, c.at)); r.Verdict != c.want {
+			t.Errorf("%s: got %s (%v, %v), want %s", c.name, r.Verdict, r.Violation, r.Reasons, c.want)
+		}
+	}
+}
+
+// checkTexts checks trace files with the given contents, in which a tab continues a line.
+func checkTexts(t *testing.T, texts ...string) *Report {
+	t.Helper()
+	var files []string
+	for _, text := range texts {
+		file := filepath.Join(t.TempDir(), "trace.jsonl")
+		if err := os.WriteFile(file, []byte(strings.ReplaceAll(text, "\n\t", "")), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, file)
+	}
+	r, err := Check(files, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
 }

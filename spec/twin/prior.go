@@ -286,8 +286,13 @@ func (m *model) largestCharge(s *session, g *lease) (largest int64) {
 		return m.start.largest[g.limit.budget]
 	case s != nil:
 		for _, name := range m.families.line(s.owner.budget) {
+			if m.start.tombstones[name] {
+				return mostCredits
+			}
 			largest = max(largest, m.start.largest[name])
 		}
+	case len(m.start.tombstones) > 0:
+		return mostCredits
 	default:
 		for _, n := range m.start.largest {
 			largest = max(largest, n)

@@ -45,8 +45,12 @@ func (l *Limit) describe(emit trace.Sink) {
 	}
 }
 
-// DescribeAccounts emits the charges, credits, debts and parts of all limits.
+// DescribeAccounts emits the tombstones, and the charges, credits, debts and parts of all limits.
 func (ld *Ledger) DescribeAccounts(emit trace.Sink) {
+	for _, t := range slices.SortedFunc(slices.Values(ld.tombstoneItems()), tombstoneItem.compare) {
+		emit(trace.Event{Kind: trace.KindAccount, Budget: t.Budget, Metric: t.Metric,
+			Until: int64(t.Until)})
+	}
 	for _, serial := range slices.Sorted(maps.Keys(ld.limits)) {
 		l := ld.limits[serial]
 		for age, tbl := range l.tables() {

@@ -287,15 +287,19 @@ type retiredSnapshot struct {
 
 // Snapshot returns the state that belongs to no active limit. Frozen is as for Limit.Snapshot.
 func (ld *Ledger) Snapshot(frozen bool) Snapshot {
-	s := Snapshot{offsets: ld.offsets.list.Snapshot(frozen)}
-	s.tombstones = make([]tombstoneItem, 0, len(ld.tombstones))
-	for name, until := range ld.tombstones { // in any order, since Write sorts
-		s.tombstones = append(s.tombstones, tombstoneItem{name.budget, name.metric, until})
-	}
+	s := Snapshot{offsets: ld.offsets.list.Snapshot(frozen), tombstones: ld.tombstoneItems()}
 	for _, r := range ld.retired {
 		s.retired = append(s.retired, r.snapshot(frozen))
 	}
 	return s
+}
+
+func (ld *Ledger) tombstoneItems() []tombstoneItem {
+	items := make([]tombstoneItem, 0, len(ld.tombstones))
+	for name, until := range ld.tombstones { // in any order, since the callers sort
+		items = append(items, tombstoneItem{name.budget, name.metric, until})
+	}
+	return items
 }
 
 // Write writes the tombstones by name, the retired limits with their accounts by serial number, and

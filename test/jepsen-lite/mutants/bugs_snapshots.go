@@ -49,7 +49,7 @@ var snapshotMutants = []Mutant{
 		Means: "a restored replica has no tombstones of removed limits",
 		Edits: []Edit{
 			{"fsm.State.image", "assign 2 of 17 > element 13 of 25", "$1: 0 * $2"},
-			{"fsm/internal/ledger.Ledger.Snapshot", "assign 3 of 4",
+			{"fsm/internal/ledger.Ledger.tombstoneItems", "assign 2 of 2",
 				"_ = tombstoneItem{name.budget, name.metric, until}"},
 		},
 	},

@@ -32,6 +32,10 @@ func TestFound(t *testing.T) {
 			"drift=5000 dup=217 failover=1m12.5s holders=3 insist=1.25s legacy=true length=2m5s " +
 			"limits=requests:7/5s/burst=7 loss=298 overload=57 patience=1.25s queue=136 " +
 			"replicas=3 restore=35s seed=20270336 suspend=20s upgrade=1m4.001581733s",
+		// Checkpoints omitted tombstones, so the checker treated a removed limit's lease as expired.
+		"a checkpoint follows a deletion": "change=8m30s delete=6m0s failover=6m30s holders=3 " +
+			"insist=15s length=24m0s limits=requests:9/1m0s loss=221 overload=42 patience=15s " +
+			"recall=12s replicas=3 reshape=20m0s seed=1 suspend=9m0s verify=true",
 	} {
 		o, err := ParseOptions(line)
 		if err != nil {
