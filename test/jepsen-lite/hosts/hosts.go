@@ -111,6 +111,8 @@ func (c clock) read(at int64) int64 {
 	return c.offset + at/million*rate + at%million*rate/million
 }
 
+var failOpenKind = []byte(`"kind":"` + trace.KindFailOpen + `"`)
+
 // rewrite converts the fields that are readings of the recorder's clock. It works on the text, so
 // that torn lines stay torn. A quote in a JSON string is escaped, so only names can match.
 func (c clock) rewrite(data []byte) []byte {
@@ -126,6 +128,11 @@ func (c clock) rewrite(data []byte) []byte {
 		case "at", "first", "last":
 		case "wall":
 			convert = func(wall int64) int64 { return wall + c.wallOffset }
+		case "elapsed": // The field is in cluster time, except in fail-open events.
+			if line := out[bytes.LastIndexByte(out, '\n')+1:]; !bytes.Contains(line, failOpenKind) {
+				continue
+			}
+			convert = func(d int64) int64 { return c.read(d) - c.offset }
 		default:
 			continue
 		}
