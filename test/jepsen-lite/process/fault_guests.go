@@ -106,6 +106,9 @@ func (s *stage) stranger(d time.Duration) (string, *active) {
 	if !s.mayHurt(m) {
 		return "", nil
 	}
+	if recorded, _ := s.movesRecorded(); !recorded && !m.voter { // see join
+		return "", nil
+	}
 	g := s.invite(m)
 	if g == nil {
 		return "", nil

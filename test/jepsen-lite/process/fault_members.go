@@ -112,6 +112,13 @@ const (
 
 // join has a new server join the cluster, and waits until it votes.
 func (s *stage) join() error {
+	// The leader would replace a moved member with a new server at that member's old address.
+	if ok, _ := s.movesRecorded(); !ok {
+		err := s.tend(max(joinBound, s.o.Elect), "the members' new addresses", s.movesRecorded)
+		if err != nil {
+			return err
+		}
+	}
 	s.dismiss()
 	p := s.vacant()
 	if p == nil {

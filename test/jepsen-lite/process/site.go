@@ -95,6 +95,25 @@ func (s *stage) empty(p *site) bool {
 	return !slices.ContainsFunc(s.nodes, at) && !slices.ContainsFunc(s.former, at)
 }
 
+// movesRecorded reports whether no node's last status lists a member at an outdated address.
+func (s *stage) movesRecorded() (bool, string) {
+	siteOf := map[string]*site{}
+	for _, m := range s.nodes {
+		siteOf[m.id] = m.site
+	}
+	for _, m := range s.nodes {
+		status, _ := m.look()
+		for _, listed := range status.Members {
+			current := siteOf[listed.ID]
+			left := func(p *site) bool { return p != current && p.address(p.raft) == listed.RaftAddress }
+			if current != nil && listed.Refused == "" && slices.ContainsFunc(s.sites, left) {
+				return false, fmt.Sprintf("%s lists %s at %s", m.id, listed.ID, listed.RaftAddress)
+			}
+		}
+	}
+	return true, ""
+}
+
 // smallDisk is the size of the tmpfs that one node's data is on. A write-ahead log allocates
 // another segment at each truncation. Only what is allocated takes memory.
 const smallDisk = "4g"
