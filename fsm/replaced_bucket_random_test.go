@@ -24,6 +24,7 @@ func runLabelRenames(t *testing.T, seeds uint64) {
 			rng, shape := rand.New(rand.NewPCG(seed, 0)), bucketShape{100, "user", time.Hour}
 			plain, renamed := newEditedBucket(t, shape, 0), newEditedBucket(t, shape, 0)
 			var open []byte
+			credited, shortfall := false, budget.Credits(1) // each side rounds down to whole credits
 			for step := range byte(14) {
 				at := plain.r.a.T().Add(pauses[rng.IntN(len(pauses))])
 				both := func(c Command) {
@@ -43,13 +44,17 @@ func runLabelRenames(t *testing.T, seeds uint64) {
 					open = open[1:]
 				case op == 3: // 0 resets the key
 					both(creditB(fmt.Sprint(step), "k", budget.Credits(10*rng.IntN(4))))
+					credited = true
 				default:
 					shape.label = fmt.Sprint("label", step)
 					renamed.edit(shape)
+					if credited {
+						// The edit may move a credit from an open reservation to spent tokens. The
+						// bucket then does not refill for the 4 minutes of that reservation's lease.
+						shortfall = 7
+					}
 				}
-				// A retired limit merges the ends of its leases by window, which delays their refill by
-				// at most 1/16 of the burst. Each side rounds down to whole credits.
-				if got, want := renamed.left(), plain.left(); got > want+1 || got < want-7 {
+				if got, want := renamed.left(), plain.left(); got > want+1 || got < want-shortfall {
 					t.Fatalf("step %d: %d credits are left after renames, and %d without", step, got, want)
 				}
 			}

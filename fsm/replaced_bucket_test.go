@@ -258,3 +258,20 @@ func TestReplicasAgreeOnTheCoveringBucket(t *testing.T) {
 	b.edit(bucketShape{100, "user", 2 * time.Hour})
 	b.reserve(4, b.left())
 }
+
+// Cluster version 8 loses that refill, and its logs must replay unchanged.
+func TestAReplacedBucketKeepsTheRefillSinceItsLastUse(t *testing.T) {
+	for version, want := range map[Version]budget.Credits{version8: 60, version9: 66} {
+		r, check := tracedReplicas(t, version, nil)
+		b := &editedBucket{t: t, r: r}
+		b.edit(bucketShape{100, "user", time.Hour})
+		b.reserve(1, 40)
+		b.apply(settleOf(1, 40))
+		r.at(t, r.a.T().Add(4*time.Minute))
+		b.edit(bucketShape{100, "id", time.Hour})
+		b.want(want)
+		if err := check(); err != nil {
+			t.Error(err)
+		}
+	}
+}

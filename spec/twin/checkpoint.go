@@ -17,7 +17,7 @@ type start struct {
 	// clock is that of the checkpoint's file, and wall the date of at, or 0.
 	clock int
 	wall  int64
-	// largest has, by budget, the largest charge that may still be spent.
+	// largest has, by budget, the largest charge that may still be spent. No listed lease has more.
 	largest map[string]int64
 	// longest is the most cluster time that any lease had left.
 	longest int64

@@ -119,10 +119,12 @@ func (l *Limit) coveringBucket(key string) (serial uint64, lastUse budget.Instan
 }
 
 // appendTimed appends key's charges of timed leases. Those that had ended when the limit retired
-// are merged by window, since every request of the bucket sorts the list.
+// are merged by window, since every request of the bucket sorts the list. That delays the refill,
+// so with Rules.NamedAccounts a key's own bucket, which has few such charges, keeps exact ends.
 func (p predecessor) appendTimed(list []budget.Out, key string) []budget.Out {
+	byWindow := p.templateChanged || !p.limit.spec.Refills() || !p.limit.ledger.rules.NamedAccounts
 	for _, c := range p.timedCharges(key) {
-		if c.Until < p.retiredAt {
+		if byWindow && c.Until < p.retiredAt {
 			c.Until = min(p.limit.leaseExpiry(c.Until-1), p.retiredAt)
 		}
 		c.Until = min(c.Until, p.lastChargeEnd())

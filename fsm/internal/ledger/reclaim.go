@@ -195,7 +195,7 @@ func (r *retirement) isCounted(u budget.Instant, successors []*Limit) bool {
 	now := r.limit.now()
 	return slices.ContainsFunc(successors, func(l *Limit) bool {
 		end := u
-		if l.spec.Refills() && r.limit.spec.Timed() && u < r.retiredAt { // see appendTimed
+		if l.spec.Refills() && r.limit.spec.Timed() && u < r.retiredAt { // appendTimed may round up
 			end = min(r.limit.leaseExpiry(u-1), r.retiredAt)
 		}
 		return l.chargeExpiresAt(min(end, r.lastChargeEnd()), now) > now

@@ -99,4 +99,10 @@ var creditMutants = []Mutant{
 		Test:  Test{"fsm/internal/ledger", "TestPlanDoesNotRefillInheritedUsage"},
 		Edits: []Edit{{"fsm/internal/ledger.Limit.refillsInherited", Body, "return false"}},
 	},
+	{
+		Name: "edit-delays-refill", Rule: "Books", By: Tested,
+		Means: "a bucket counts the ended leases of its predecessor until the end of their window",
+		Test:  Test{"fsm", "TestAReplacedBucketKeepsTheRefillSinceItsLastUse"},
+		Edits: []Edit{{"fsm/internal/ledger.predecessor.appendTimed", "for", before("byWindow = true")}},
+	},
 }

@@ -45,6 +45,12 @@ var snapshotMutants = []Mutant{
 		Edits:    without("part.Seq, part.Decided = 0, decision{}"),
 	},
 	{
+		Name: "checkpoint-without-tombstones", Rule: "Books", By: Tested,
+		Means: "a checkpoint omits the tombstones of removed limits",
+		Test:  Test{"test/jepsen-lite/sim", "TestFound"},
+		Edits: []Edit{{"fsm/internal/ledger.Ledger.DescribeAccounts", "for 1 of 7", drop}},
+	},
+	{
 		Name: "snapshot-without-tombstones", Rule: "Books", By: Pure,
 		Means: "a restored replica has no tombstones of removed limits",
 		Edits: []Edit{
