@@ -54,7 +54,7 @@ func Suffix(files []string, dir string, seed uint64, by int64) ([]string, error)
 			begin = 0
 		}
 		if end := max(begin, point(0.9+0.1*r.Float64())); live {
-			rec.events, rec.ended = rec.events[:end], false
+			rec.dropFrom(end)
 		}
 		rec.dropBefore(begin)
 		if !slices.ContainsFunc(all, rec.sharesClockWithNode) {
@@ -110,6 +110,22 @@ func (rec *recording) dropBefore(i int) {
 	}
 	h := &rec.header
 	h.At, h.Wall, h.Segment, rec.events = at, h.Wall+at-h.At, 2, rec.events[i:]
+}
+
+// dropFrom leaves the events before i, as in the file of a running process. It keeps all events if
+// a budget enters shadow mode later: shadow admissions without that evidence are rightly unknown.
+func (rec *recording) dropFrom(i int) {
+	rec.ended = false
+	var checkpoint uint64 // which repeats the modes under its own index
+	for j := range rec.events {
+		switch e := &rec.events[j]; {
+		case e.Kind == trace.KindCheckpoint:
+			checkpoint = e.Index
+		case e.Kind == trace.KindMode && e.OK && e.Index != checkpoint && j >= i:
+			return
+		}
+	}
+	rec.events = rec.events[:i]
 }
 
 // lose replaces a random run of events by a gap, as a full disk does.
