@@ -106,11 +106,8 @@ func (s *stage) stranger(d time.Duration) (string, *active) {
 	if !s.mayHurt(m) {
 		return "", nil
 	}
-	if recorded, _ := s.movesRecorded(); !recorded && !m.voter { // see join
-		return "", nil
-	}
 	g := s.invite(m)
-	if g == nil {
+	if g == nil || !m.voter && s.listsMemberAt(g.site) { // see vacant
 		return "", nil
 	}
 	if err := s.estrange(g); err != nil {

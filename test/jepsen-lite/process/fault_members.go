@@ -112,18 +112,20 @@ const (
 
 // join has a new server join the cluster, and waits until it votes.
 func (s *stage) join() error {
-	// The leader would replace a moved member with a new server at that member's old address.
-	if ok, _ := s.movesRecorded(); !ok {
-		err := s.tend(max(joinBound, s.o.Elect), "the members' new addresses", s.movesRecorded)
+	p := s.vacant(false)
+	if p == nil && slices.ContainsFunc(s.sites, s.empty) {
+		err := s.tend(max(joinBound, s.o.Elect), "a site for a new server", func() (bool, string) {
+			p = s.vacant(false)
+			return p != nil, "a moved member is still listed at every empty site"
+		})
 		if err != nil {
 			return err
 		}
 	}
-	s.dismiss()
-	p := s.vacant()
 	if p == nil {
 		return errors.New("process: there is no site for another server")
 	}
+	s.dismiss() // A stranger may have started during the wait, and the new server could join it.
 	m, err := s.newMember(p, false)
 	if err == nil {
 		err = m.start(s.o, s.logs())

@@ -103,7 +103,7 @@ func (s *stage) restartRolling(time.Duration) (string, *active) {
 // pods of a StatefulSet.
 func (s *stage) rollOut(time.Duration) (string, *active) {
 	return s.roll(func(m *member) {
-		if to := s.vacant(); to != nil {
+		if to := s.vacant(m.voter); to != nil {
 			s.move(m, to)
 		}
 	})

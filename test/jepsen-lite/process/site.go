@@ -73,14 +73,17 @@ func (s *stage) raftPorts() (all []int) {
 	return all
 }
 
-// vacant returns a site without a server, or nil. One that is no member any more leaves for it.
-func (s *stage) vacant() *site {
+// vacant returns a site without a server, or nil. A former member gives up its site if necessary.
+// Only a voter gets a site at which a moved member is still listed: the leader would replace that
+// member with a new server or a non-voter there.
+func (s *stage) vacant(voter bool) *site {
+	available := func(p *site) bool { return s.empty(p) && (voter || !s.listsMemberAt(p)) }
 	// One that a fault has in hand stays for now.
 	free := slices.IndexFunc(s.former, isUsable)
-	if free >= 0 && !slices.ContainsFunc(s.sites, s.empty) {
+	if free >= 0 && !slices.ContainsFunc(s.sites, available) {
 		s.retire(s.former[free])
 	}
-	i := slices.IndexFunc(s.sites, s.empty)
+	i := slices.IndexFunc(s.sites, available)
 	if i < 0 {
 		return nil
 	}
@@ -95,23 +98,18 @@ func (s *stage) empty(p *site) bool {
 	return !slices.ContainsFunc(s.nodes, at) && !slices.ContainsFunc(s.former, at)
 }
 
-// movesRecorded reports whether no node's last status lists a member at an outdated address.
-func (s *stage) movesRecorded() (bool, string) {
-	siteOf := map[string]*site{}
-	for _, m := range s.nodes {
-		siteOf[m.id] = m.site
-	}
+// listsMemberAt reports whether any node's last status lists a current member at the site.
+func (s *stage) listsMemberAt(p *site) bool {
 	for _, m := range s.nodes {
 		status, _ := m.look()
 		for _, listed := range status.Members {
-			current := siteOf[listed.ID]
-			left := func(p *site) bool { return p != current && p.address(p.raft) == listed.RaftAddress }
-			if current != nil && listed.Refused == "" && slices.ContainsFunc(s.sites, left) {
-				return false, fmt.Sprintf("%s lists %s at %s", m.id, listed.ID, listed.RaftAddress)
+			current := slices.ContainsFunc(s.nodes, func(n *member) bool { return n.id == listed.ID })
+			if current && listed.Refused == "" && listed.RaftAddress == p.address(p.raft) {
+				return true
 			}
 		}
 	}
-	return true, ""
+	return false
 }
 
 // smallDisk is the size of the tmpfs that one node's data is on. A write-ahead log allocates
