@@ -132,7 +132,7 @@ func (c clock) rewrite(data []byte) []byte {
 			if line := out[bytes.LastIndexByte(out, '\n')+1:]; !bytes.Contains(line, failOpenKind) {
 				continue
 			}
-			convert = func(d int64) int64 { return c.read(d) - c.offset }
+			convert = func(d int64) int64 { return max(min(d, 1), c.read(d)-c.offset) }
 		default:
 			continue
 		}

@@ -22,7 +22,10 @@ func TestSlowClockShortensOutagesButNotClusterTime(t *testing.T) {
 		return data
 	}
 	slow := clock{offset: 7, ppm: -100_000}
-	if got, want := slow.rewrite(encode(2000, 1000)), encode(1807, 900); string(got) != string(want) {
-		t.Errorf("got\n%swant\n%s", got, want)
+	for outage, scaled := range map[int64]int64{1000: 900, 1: 1} {
+		got, want := slow.rewrite(encode(2000, outage)), encode(1807, scaled)
+		if string(got) != string(want) {
+			t.Errorf("got\n%swant\n%s", got, want)
+		}
 	}
 }

@@ -112,17 +112,23 @@ func (rec *recording) dropBefore(i int) {
 	h.At, h.Wall, h.Segment, rec.events = at, h.Wall+at-h.At, 2, rec.events[i:]
 }
 
-// dropFrom leaves the events before i, as in the file of a running process. It keeps all events if
-// a budget enters shadow mode later: shadow admissions without that evidence are rightly unknown.
+// dropFrom leaves the events before i, as in the file of a running process. The cut moves past the
+// last entry that starts shadow mode: shadow admissions without that evidence are rightly unknown.
 func (rec *recording) dropFrom(i int) {
 	rec.ended = false
 	var checkpoint uint64 // which repeats the modes under its own index
+	inShadowEntry := false
 	for j := range rec.events {
+		if inShadowEntry { // The next entry's first event shows that the shadow entry is complete.
+			i = max(i, j+1)
+		}
 		switch e := &rec.events[j]; {
+		case e.Kind == trace.KindEntry:
+			inShadowEntry = false
 		case e.Kind == trace.KindCheckpoint:
 			checkpoint = e.Index
-		case e.Kind == trace.KindMode && e.OK && e.Index != checkpoint && j >= i:
-			return
+		case e.Kind == trace.KindMode && e.OK && e.Index != checkpoint:
+			inShadowEntry, i = true, max(i, j+1)
 		}
 	}
 	rec.events = rec.events[:i]
