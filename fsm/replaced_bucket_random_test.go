@@ -48,7 +48,7 @@ func runLabelRenames(t *testing.T, seeds uint64) {
 				default:
 					shape.label = fmt.Sprint("label", step)
 					renamed.edit(shape)
-					if credited {
+					if credited && len(open) > 0 {
 						// The edit may move a credit from an open reservation to spent tokens. The
 						// bucket then does not refill for the 4 minutes of that reservation's lease.
 						shortfall = 7

@@ -120,7 +120,8 @@ func (l *Limit) coveringBucket(key string) (serial uint64, lastUse budget.Instan
 
 // appendTimed appends key's charges of timed leases. Those that had ended when the limit retired
 // are merged by window, since every request of the bucket sorts the list. That delays the refill,
-// so with Rules.NamedAccounts a key's own bucket, which has few such charges, keeps exact ends.
+// so with Rules.NamedAccounts a key's own bucket keeps exact ends. The retired account holds only
+// the leases that were open at its last use, so an idle key's list is no longer than a busy one's.
 func (p predecessor) appendTimed(list []budget.Out, key string) []budget.Out {
 	byWindow := p.templateChanged || !p.limit.spec.Refills() || !p.limit.ledger.rules.NamedAccounts
 	for _, c := range p.timedCharges(key) {
