@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -58,6 +59,8 @@ func (r *fileReader) plans(f yamlfile.Fields, at places) (plans []Plan) {
 	return plans
 }
 
+var amountFieldNames = []string{"metric", "amount", "per", "align", "kind", "burst"}
+
 // amounts reads the list of amounts of a plan or, with temporary, of a key. Its path in the file is
 // prefix + field, and its positions are stored in at under field.
 func (r *fileReader) amounts(
@@ -68,7 +71,7 @@ func (r *fileReader) amounts(
 			"a list, such as [{metric: requests, amount: 1000}]")
 		return nil
 	}
-	known := []string{"metric", "amount", "per", "align", "kind", "burst"}
+	known := slices.Clone(amountFieldNames)
 	if temporary {
 		known = append(known, "for")
 	}

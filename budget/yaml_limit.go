@@ -109,7 +109,12 @@ func (r *fileReader) slotPer(f yamlfile.Fields) time.Duration {
 
 // adviseAlign rejects a zone without align, and names the calendar unit that is closest to per.
 func (r *fileReader) adviseAlign(f yamlfile.Fields, l Limit) {
-	unit := AlignDay
+	unit, per := AlignDay, strings.TrimSpace(f.Values["per"].Value)
+	if ofMonths.MatchString(per) { // These periods are rejected, so l.Per is not set.
+		l.Per = nominalPeriod(AlignMonth)
+	} else if unitWithout.MatchString(per) {
+		l.Per = nominalPeriod(Align(strings.ToLower(per)))
+	}
 	for _, a := range [...]Align{AlignMinute, AlignHour, AlignDay, AlignWeek, AlignMonth} {
 		if l.Per > 0 && (nominalPeriod(a)-l.Per).Abs() < (nominalPeriod(unit)-l.Per).Abs() {
 			unit = a
@@ -117,14 +122,16 @@ func (r *fileReader) adviseAlign(f yamlfile.Fields, l Limit) {
 	}
 	r.Advise(f.PosOf("zone"),
 		FieldError{Field: f.At("zone"), Value: budget.Quote(l.Zone), Allowed: "only with align"},
-		fmt.Sprintf(`zone needs align: replace "per: %.40s" with "align: %s"`,
-			strings.TrimSpace(f.Values["per"].Value), unit))
+		fmt.Sprintf(`zone needs align: replace "per: %.40s" with "align: %s"`, per, unit))
 }
 
 // fieldHomes says where each field of a budget or a limit belongs.
 func fieldHomes() map[string]string {
 	homes := map[string]string{}
 	for _, name := range limitFieldNames {
+		homes[name] = "into an item of the budget's limits"
+	}
+	for _, name := range amountFieldNames { // Plans and keys have limits with these fields too.
 		homes[name] = "into an item of limits"
 	}
 	for _, name := range budgetFieldNames {
