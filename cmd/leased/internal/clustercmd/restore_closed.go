@@ -25,6 +25,7 @@ type closedLimit struct {
 	budget, title string
 	opensIn       time.Duration // in cluster time
 	afterResume   string        // the effect of a resume, or "" if it has none
+	perKey        bool          // afterResume states a bound per key
 }
 
 // readClosedLimits returns the closed limits, longest wait first. A short limit counts as closed if
@@ -56,6 +57,7 @@ func readClosedLimits(
 			switch l, found := resumable[limitKey{row.budget, u.Limit.ID()}]; {
 			case found && l.Limit.Long():
 				row.opensIn, row.afterResume = l.OpensIn, "open; may admit "+admittedTwice(l)+" twice"
+				row.perKey = l.Keyed
 			case found:
 				row.opensIn, row.afterResume = l.OpensIn, "opens within minutes"
 			case u.Left > 0 || u.Limit.Blocked || u.Limit.Long() && canResume || !isNew(row.budget):
@@ -93,6 +95,9 @@ func printClosedLimits(out io.Writer, closed []closedLimit, now time.Time) error
 	}
 	if !slices.ContainsFunc(closed, func(l closedLimit) bool { return l.afterResume != "" }) {
 		return nil
+	}
+	if slices.ContainsFunc(closed, func(l closedLimit) bool { return l.perKey }) {
+		fmt.Fprintf(out, "\n%s\n", perKeyBoundNote)
 	}
 	return cli.PrintLines(out, "",
 		"A budget that you create now waits too, because the old cluster may have had it. To open one",

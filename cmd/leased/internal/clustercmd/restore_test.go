@@ -173,7 +173,7 @@ func TestResumeAfterInterruptedRestore(t *testing.T) {
 		wantDoctor("is not complete, so no limit grants")
 		leased(t, backup, "cluster", "restore", "-").WantOut(t,
 			`.*quota +calls/30d +59d 2\dh +\S+Z +open; may admit 100 per key twice\n.*`+
-				`fast +calls/1s +\S+ +\S+Z +no change\n.*run 'leased cluster resume'.\n`)
+				`fast +calls/1s +\S+ +\S+Z +no change\n.*plan or override.*run 'leased cluster resume'.\n`)
 		leased(t, "", "cluster", "resume", "--dry-run").WantOut(t, "would resume 2 limits"+twiceTable)
 		wantDoctor("keeps 2 limits closed")
 		leased(t, "", "cluster", "resume").WantOut(t, "resumed 2 limits"+twiceTable)

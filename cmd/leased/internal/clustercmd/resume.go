@@ -134,10 +134,13 @@ func printResumed(out io.Writer, verb string, limits []admin.ClosedLimit) error 
 	if err := display.Table(out, rows); err != nil || !keyed {
 		return err
 	}
-	return cli.PrintLines(out, "",
-		"For each key, the bound is its own amount (plan or override) less its usage in the backup,",
-		"plus its unspent credit.")
+	_, err := fmt.Fprintf(out, "\n%s\n", perKeyBoundNote)
+	return err
 }
+
+// perKeyBoundNote explains the result of admittedTwice for a keyed limit.
+const perKeyBoundNote = "For each key, the bound is its own amount (plan or override) " +
+	"less its usage in the backup,\nplus its unspent credit."
 
 // admittedTwice formats the most that a limit may admit twice after a resume.
 func admittedTwice(l admin.ClosedLimit) string {

@@ -132,7 +132,7 @@ func Lines(d *overview.Document) (all []string) {
 // reasons describes the reasons for denials.
 var reasons = map[string]string{
 	"used_up": "exhausted", "shared": "remainder reserved for other tenants",
-	"opening": "new limit, waiting for older leases to expire", "too_large": "cost exceeds the limit",
+	"opening": "closed until older leases expire", "too_large": "cost exceeds the limit",
 }
 
 // shadowDenialsTitle names the unit, because limiters decide most requests without the cluster.
