@@ -270,6 +270,8 @@ func (w *chargeWorld) acquire(now budget.Instant, ss *chargedSession) {
 		_, r.Returns = w.someReturns(ss, func(*chargedLimit) bool { return true })
 	}
 	res := w.do(now, Command{Acquire: r})
+	fmt.Fprintf(&w.told, "  %v %+v\n", res.Code, res.Grants)
+	w.took(now, ss, r.Returns, r.Ended) // The holder gave them up, even if its session ends now.
 	switch res.Code {
 	case CodeUnknownSession:
 		ss.over = true
@@ -277,7 +279,6 @@ func (w *chargeWorld) acquire(now budget.Instant, ss *chargedSession) {
 	case CodeStale, CodeInvalid, CodeStaleEpoch, CodeVersion:
 		w.t.Fatalf("%s\ngot %+v", w.told.String(), res)
 	}
-	w.took(now, ss, r.Returns, r.Ended)
 	if res.Code == CodeChanged {
 		ss.revision, ss.knows = res.Revision, res.Lives
 	}

@@ -91,6 +91,20 @@ func (l *ledgerLimit) absorbs(a *admission, to *ledgerLimit) bool {
 	return l.largestBurst >= to.Burst && l.refillsFaster(to) && slices.Contains(l.beforeCreation, a)
 }
 
+// absorbers returns the retired buckets that absorb an admission for a new limit. A bucket
+// continues the accounts of one with the same period, and so keeps what was refilled for that one.
+func (w *editLedger) absorbers(a *admission, to *ledgerLimit) (all []*ledgerLimit) {
+	for _, old := range w.limits {
+		if old.absorbs(a, to) {
+			all = append(all, old)
+		}
+		if old.retired && to.Refills() && old.Per == to.Per {
+			all = append(all, old.absorbed[a]...)
+		}
+	}
+	return all
+}
+
 func (w *editLedger) do(c Command) Result {
 	res := w.apply(w.now, c)
 	switch {
@@ -167,8 +181,7 @@ func (w *editLedger) noteLimits(inForce []*ledger.Limit) {
 				return old.retired && old.counts(a, w.now) && slices.Contains(old.passesOn(l), a)
 			}) {
 				l.inherited = append(l.inherited, a)
-				l.absorbed[a] = slices.DeleteFunc(slices.Clone(w.limits),
-					func(old *ledgerLimit) bool { return !old.absorbs(a, l) })
+				l.absorbed[a] = w.absorbers(a, l)
 			}
 		}
 		w.limits = append(w.limits, l)
