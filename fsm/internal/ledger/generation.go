@@ -20,6 +20,9 @@ import (
 // retireGeneration retires limits of one budget together.
 func (ld *Ledger) retireGeneration(removed []*Limit) {
 	for _, l := range removed {
+		l.recordOverlaps()
+	}
+	for _, l := range removed {
 		l.extendPredecessors(ld.now)
 		covers := slices.ContainsFunc(removed, func(other *Limit) bool { return l.covers(other, ld.now) })
 		l.retire(l.spec.Refills() || covers && l.spec.Align == "")

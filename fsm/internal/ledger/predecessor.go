@@ -17,6 +17,8 @@ type predecessor struct {
 	// templateChanged is true if the key template has changed, and the successor does not match
 	// accounts by name. Each key then counts the charges of all keys.
 	templateChanged bool
+	// The successor omits the charges that end by omitUntil: see overlap.go.
+	omitUntil budget.Instant
 }
 
 // matchesByName reports whether each key of the limit counts only the charges of the key with the
@@ -39,7 +41,7 @@ func (l *Limit) findPredecessors() (preds []predecessor) {
 		if other.retirement.fullyCovered || other.retirement.lastSerial >= l.serial {
 			continue
 		}
-		p := predecessor{retirement: other.retirement}
+		p := predecessor{retirement: other.retirement, omitUntil: l.omitsUntil(other.retirement)}
 		if !l.matchesByName() {
 			p.templateChanged = other.keyspec.keyed != l.keyspec.keyed ||
 				other.keyspec.text != l.keyspec.text
@@ -59,6 +61,9 @@ func (l *Limit) findPredecessors() (preds []predecessor) {
 
 // chargedAfter returns key's charges that may be spent at t or later.
 func (p predecessor) chargedAfter(key string, t budget.Instant) (n budget.Credits) {
+	if p.omitUntil > 0 {
+		t = max(t, p.omitUntil)
+	}
 	if p.coveredFrom > 0 && t >= p.coveredFrom {
 		return 0
 	}
@@ -85,6 +90,9 @@ func (p predecessor) charges(key string) []budget.Out {
 	list := p.windowCharges(key)
 	for _, out := range p.timedCharges(key) {
 		list = append(list, budget.Out{Until: min(out.Until, p.lastChargeEnd()), N: out.N})
+	}
+	if p.omitUntil > 0 {
+		return slices.DeleteFunc(list, func(c budget.Out) bool { return c.Until <= p.omitUntil })
 	}
 	return list
 }

@@ -30,6 +30,8 @@ type retirement struct {
 	// coveredFrom is the instant from which they do, or 0.
 	fullyCovered bool
 	coveredFrom  budget.Instant
+	// outlivedBy has the serial numbers of the windows that stayed active, and have retired since.
+	outlivedBy []uint64
 	// total is the sum of the charges of all keys, and totalDeficit that of their buckets' deficits.
 	// They are computed once a successor has another key template.
 	total        *budget.Account
@@ -182,6 +184,11 @@ func (ld *Ledger) deleteRetired(r *retirement) {
 		other.updateLoad()
 		other.predecessors = slices.DeleteFunc(slices.Clone(other.predecessors),
 			func(p predecessor) bool { return p.retirement == r })
+		for i, p := range other.predecessors {
+			if p.omitUntil == r.retiredAt {
+				other.predecessors[i].omitUntil = other.omitsUntil(p.retirement)
+			}
+		}
 		if len(other.predecessors) == 0 {
 			other.predecessors = nil
 		}

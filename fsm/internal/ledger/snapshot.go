@@ -98,6 +98,7 @@ type retiredItem struct {
 	CoveredFrom budget.Instant `cbor:"13,keyasint,omitempty"`
 	Residual    budget.Out     `cbor:"14,keyasint,omitzero"`
 	NextSweep   budget.Instant `cbor:"15,keyasint,omitempty"`
+	OutlivedBy  []uint64       `cbor:"16,keyasint,omitempty"`
 }
 
 // LimitSnapshot is a point-in-time copy of a limit.
@@ -333,7 +334,7 @@ func (r *retirement) snapshot(frozen bool) retiredSnapshot {
 		Template: l.keyspec.text, RetiredAt: r.retiredAt, LeaseExpiry: r.leaseExpiry,
 		LastSerial: r.lastSerial, KeepUntil: r.keepUntil, NextGC: r.nextGC,
 		FullyCovered: r.fullyCovered, Generation: r.generation, CoveredFrom: r.coveredFrom,
-		Residual: r.residual, NextSweep: r.nextSweep}}
+		Residual: r.residual, NextSweep: r.nextSweep, OutlivedBy: r.outlivedBy}}
 }
 
 func (r retiredSnapshot) compare(q retiredSnapshot) int {

@@ -145,7 +145,7 @@ func (ld *Ledger) readRetired(in *codec.Reader) error {
 	l.retirement = &retirement{limit: l, retiredAt: item.RetiredAt, leaseExpiry: item.LeaseExpiry,
 		lastSerial: item.LastSerial, keepUntil: item.KeepUntil, fullyCovered: item.FullyCovered,
 		nextGC: item.NextGC, generation: item.Generation, coveredFrom: item.CoveredFrom,
-		residual: item.Residual, nextSweep: item.NextSweep}
+		residual: item.Residual, nextSweep: item.NextSweep, outlivedBy: item.OutlivedBy}
 	if err := l.readTables(in, item.State); err != nil {
 		return err
 	}

@@ -105,4 +105,16 @@ var creditMutants = []Mutant{
 		Test:  Test{"fsm", "TestAReplacedBucketKeepsTheRefillSinceItsLastUse"},
 		Edits: []Edit{{"fsm/internal/ledger.predecessor.appendTimed", "for", before("byWindow = true")}},
 	},
+	{
+		Name: "overlap-counted-twice", Rule: "Books", By: Tested,
+		Means: "a window counts usage twice if separate edits retire two limits that had it",
+		Test:  Test{"fsm", "TestUsageOfLimitsReplacedInTurnCountsOnce"},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.recordOverlaps", Body, "return"}},
+	},
+	{
+		Name: "overlap-of-any-window", Rule: "Books", By: Tested,
+		Means: "a window forgets usage that its shorter predecessor no longer had",
+		Test:  Test{"fsm", "TestOverlappingLimitsPassOnAllUsage"},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.hasWindowsOf", Body, "return true"}},
+	},
 }

@@ -1,0 +1,40 @@
+package ledger
+
+import (
+	"slices"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// Two limits that were active together were charged for the same admissions, so the one that stays
+// active does not count the charges of the one that retires. With Rules.NamedAccounts, neither does
+// an equal window that replaces it later, as after an edit of the key template. That window omits
+// only charges that had ended by then, so the bound for outstanding leases is not affected.
+
+// recordOverlaps adds l, which is about to retire, to the limits that retired while it was active.
+func (l *Limit) recordOverlaps() {
+	if !l.ledger.rules.NamedAccounts || l.spec.Lasts() {
+		return
+	}
+	for _, old := range l.ledger.retiredByName[limitName{l.budget, l.spec.Metric}] {
+		if r := old.retirement; l.serial <= r.lastSerial {
+			r.outlivedBy = append(slices.Clip(r.outlivedBy), l.serial) // a snapshot may share the slice
+		}
+	}
+}
+
+// omitsUntil returns the latest end of the charges of r that l does not count, or 0.
+func (l *Limit) omitsUntil(r *retirement) budget.Instant {
+	for _, serial := range r.outlivedBy {
+		other := l.ledger.limits[serial]
+		if other != nil && other.retirement != nil && l.hasWindowsOf(other) {
+			return other.retirement.retiredAt
+		}
+	}
+	return 0
+}
+
+// hasWindowsOf reports whether both limits count usage over the same period, in the same way.
+func (l *Limit) hasWindowsOf(other *Limit) bool {
+	return l.spec.ID() == other.spec.ID() && l.spec.FirstHit == other.spec.FirstHit
+}
