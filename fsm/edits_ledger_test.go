@@ -46,6 +46,8 @@ type ledgerLimit struct {
 	absorbed map[*admission][]*ledgerLimit
 	// These have the admissions of all limits.
 	beforeCreation, beforeRetirement []*admission
+	// outlivedBy has the limits that stayed in force when this one retired.
+	outlivedBy []*ledgerLimit
 }
 
 // counts reports whether an admission is in the interval that the limit bounds at now.
@@ -98,11 +100,30 @@ func (w *editLedger) absorbers(a *admission, to *ledgerLimit) (all []*ledgerLimi
 		if old.absorbs(a, to) {
 			all = append(all, old)
 		}
-		if old.retired && to.Refills() && old.Per == to.Per {
+		if old.retired && to.Refills() && old.Per == to.Per && old.keyed == to.keyed {
 			all = append(all, old.absorbed[a]...)
 		}
 	}
 	return all
+}
+
+// kept returns the limits that an edit has left in force.
+func (w *editLedger) kept(inForce []*ledger.Limit) []*ledgerLimit {
+	return slices.DeleteFunc(slices.Clone(w.limits), func(l *ledgerLimit) bool {
+		return !slices.ContainsFunc(inForce, func(m *ledger.Limit) bool { return m.Serial() == l.serial })
+	})
+}
+
+// predates reports whether a new window replaces an equal one that was added after the admission,
+// beside a limit that had it. An added limit starts unused, and replacing it does not change that.
+func (w *editLedger) predates(a *admission, to *ledgerLimit) bool {
+	startedWithout := func(l *ledgerLimit) bool {
+		return l.ID() == to.ID() && slices.Contains(l.beforeCreation, a) &&
+			!slices.Contains(l.inherited, a)
+	}
+	return !to.Refills() && slices.ContainsFunc(w.limits, func(old *ledgerLimit) bool {
+		return slices.Contains(old.own, a) && slices.ContainsFunc(old.outlivedBy, startedWithout)
+	})
 }
 
 func (w *editLedger) do(c Command) Result {
@@ -161,6 +182,9 @@ func (w *editLedger) noteLimits(inForce []*ledger.Limit) {
 		if !l.retired {
 			l.beforeRetirement = w.admissions
 		}
+		if !l.retired && i < 0 {
+			l.outlivedBy = w.kept(inForce)
+		}
 		if l.retired = i < 0; !l.retired && l.Limit != inForce[i].Spec() {
 			l.Limit = inForce[i].Spec()
 			l.noteSize()
@@ -177,7 +201,7 @@ func (w *editLedger) noteLimits(inForce []*ledger.Limit) {
 			absorbed: map[*admission][]*ledgerLimit{}, beforeCreation: w.admissions}
 		l.noteSize()
 		for _, a := range w.admissions {
-			if slices.ContainsFunc(w.limits, func(old *ledgerLimit) bool {
+			if !w.predates(a, l) && slices.ContainsFunc(w.limits, func(old *ledgerLimit) bool {
 				return old.retired && old.counts(a, w.now) && slices.Contains(old.passesOn(l), a)
 			}) {
 				l.inherited = append(l.inherited, a)

@@ -6,10 +6,10 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// Two limits that were active together were charged for the same admissions, so the one that stays
-// active does not count the charges of the one that retires. With Rules.NamedAccounts, neither does
-// an equal window that replaces it later, as after an edit of the key template. That window omits
-// only charges that had ended by then, so the bound for outstanding leases is not affected.
+// A limit does not count the charges of one that retires beside it: it has its own for the time
+// that both were active. With Rules.NamedAccounts, neither does an equal window that succeeds it,
+// as after an edit of the key template or a reverted edit. That window omits only charges that had
+// ended when the first one retired, so the bound for outstanding leases is not affected.
 
 // recordOverlaps adds l, which is about to retire, to the limits that retired while it was active.
 func (l *Limit) recordOverlaps() {
@@ -34,7 +34,7 @@ func (l *Limit) omitsUntil(r *retirement) budget.Instant {
 	return 0
 }
 
-// hasWindowsOf reports whether both limits count usage over the same period, in the same way.
+// hasWindowsOf reports whether both limits have the same kind of window, period and time zone.
 func (l *Limit) hasWindowsOf(other *Limit) bool {
 	return l.spec.ID() == other.spec.ID() && l.spec.FirstHit == other.spec.FirstHit
 }

@@ -184,7 +184,7 @@ func (ld *Ledger) deleteRetired(r *retirement) {
 		other.updateLoad()
 		other.predecessors = slices.DeleteFunc(slices.Clone(other.predecessors),
 			func(p predecessor) bool { return p.retirement == r })
-		for i, p := range other.predecessors {
+		for i, p := range other.predecessors { // A restored snapshot must give the same values.
 			if p.omitUntil == r.retiredAt {
 				other.predecessors[i].omitUntil = other.omitsUntil(p.retirement)
 			}
