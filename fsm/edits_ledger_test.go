@@ -114,16 +114,33 @@ func (w *editLedger) kept(inForce []*ledger.Limit) []*ledgerLimit {
 	})
 }
 
-// predates reports whether a new window replaces an equal one that was added after the admission,
+// predates reports whether a new limit replaces an equal one that was added after the admission,
 // beside a limit that had it. An added limit starts unused, and replacing it does not change that.
 func (w *editLedger) predates(a *admission, to *ledgerLimit) bool {
 	startedWithout := func(l *ledgerLimit) bool {
 		return l.ID() == to.ID() && slices.Contains(l.beforeCreation, a) &&
 			!slices.Contains(l.inherited, a)
 	}
-	return !to.Refills() && slices.ContainsFunc(w.limits, func(old *ledgerLimit) bool {
+	return slices.ContainsFunc(w.limits, func(old *ledgerLimit) bool {
+		if to.Refills() { // it continues the old bucket's accounts
+			return old.keyed == to.keyed && startedWithout(old)
+		}
 		return slices.Contains(old.own, a) && slices.ContainsFunc(old.outlivedBy, startedWithout)
 	})
+}
+
+// raisedBurst returns the credits that l gains from an earlier, smaller bucket with its period,
+// which had inherited the admission. That bucket started empty if it inherited more than its burst,
+// and a larger burst then adds the difference.
+func (w *editLedger) raisedBurst(
+	l *ledgerLimit, a *admission, inherited budget.Credits,
+) (gain budget.Credits) {
+	for _, old := range w.limits {
+		if l.Refills() && old.ID() == l.ID() && slices.Contains(old.inherited, a) {
+			gain = max(gain, min(l.Burst, inherited)-old.Burst)
+		}
+	}
+	return gain
 }
 
 func (w *editLedger) do(c Command) Result {
@@ -265,7 +282,7 @@ func (w *editLedger) check(l *ledgerLimit, key string) {
 			refill := math.Ceil(max(l.fastestRate, old.fastestRate) * float64(w.now-a.at))
 			most = max(most, max(old.largestBurst, l.Burst, inherited)+budget.Credits(refill))
 		}
-		if used > most {
+		if used > most+w.raisedBurst(l, a, inherited) {
 			w.t.Fatalf("%s\nlimit %d, %+v, has admitted %d for key %q since %v, want at most %d",
 				w.log.String(), l.serial, l.Limit, used, key, clock(a.at), most)
 		}
