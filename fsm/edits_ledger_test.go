@@ -26,6 +26,7 @@ type editLedger struct {
 	log        strings.Builder
 	limits     []*ledgerLimit
 	admissions []*admission
+	edits      int
 	inherited  int // checks that counted an admission of a replaced limit
 }
 
@@ -46,8 +47,10 @@ type ledgerLimit struct {
 	absorbed map[*admission][]*ledgerLimit
 	// These have the admissions of all limits.
 	beforeCreation, beforeRetirement []*admission
-	// outlivedBy has the limits that stayed in force when this one retired.
-	outlivedBy []*ledgerLimit
+	inheritedAtCreation              []*admission
+	// lastEdit numbers the latest edit that found the limit in force, together with its siblings.
+	lastEdit int
+	siblings []*ledgerLimit
 }
 
 // counts reports whether an admission is in the interval that the limit bounds at now.
@@ -107,38 +110,42 @@ func (w *editLedger) absorbers(a *admission, to *ledgerLimit) (all []*ledgerLimi
 	return all
 }
 
-// kept returns the limits that an edit has left in force.
-func (w *editLedger) kept(inForce []*ledger.Limit) []*ledgerLimit {
-	return slices.DeleteFunc(slices.Clone(w.limits), func(l *ledgerLimit) bool {
-		return !slices.ContainsFunc(inForce, func(m *ledger.Limit) bool { return m.Serial() == l.serial })
-	})
-}
-
 // predates reports whether a new limit replaces an equal one that was added after the admission,
 // beside a limit that had it. An added limit starts unused, and replacing it does not change that.
+// The cluster still counts outstanding leases, which TestCorrectedLimits checks.
 func (w *editLedger) predates(a *admission, to *ledgerLimit) bool {
-	startedWithout := func(l *ledgerLimit) bool {
-		return l.ID() == to.ID() && slices.Contains(l.beforeCreation, a) &&
-			!slices.Contains(l.inherited, a)
-	}
-	return slices.ContainsFunc(w.limits, func(old *ledgerLimit) bool {
-		if to.Refills() { // it continues the old bucket's accounts
-			return old.keyed == to.keyed && startedWithout(old)
+	for _, old := range w.limits {
+		if !old.retired || !slices.Contains(old.own, a) {
+			continue
 		}
-		return slices.Contains(old.own, a) && slices.ContainsFunc(old.outlivedBy, startedWithout)
-	})
+		for _, added := range old.siblings {
+			// A window counts a limit that retired together with the added one, and a bucket may not.
+			outlived := added.lastEdit > old.lastEdit || to.Refills()
+			if outlived && added.ID() == to.ID() && slices.Contains(added.beforeCreation, a) &&
+				!slices.Contains(added.inheritedAtCreation, a) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // raisedBurst returns the credits that l gains from an earlier, smaller bucket with its period,
-// which had inherited the admission. That bucket started empty if it inherited more than its burst,
+// created after the admission. That bucket started empty if it inherited more than its burst,
 // and a larger burst then adds the difference.
-func (w *editLedger) raisedBurst(
-	l *ledgerLimit, a *admission, inherited budget.Credits,
-) (gain budget.Credits) {
+func (w *editLedger) raisedBurst(l *ledgerLimit, a *admission) (gain budget.Credits) {
 	for _, old := range w.limits {
-		if l.Refills() && old.ID() == l.ID() && slices.Contains(old.inherited, a) {
-			gain = max(gain, min(l.Burst, inherited)-old.Burst)
+		if !l.Refills() || old.ID() != l.ID() || old.keyed != l.keyed ||
+			!slices.Contains(old.beforeCreation, a) {
+			continue
 		}
+		inherited := budget.Credits(0)
+		for _, other := range l.inherited {
+			if (!l.keyed || other.key == a.key) && slices.Contains(old.beforeCreation, other) {
+				inherited += other.n
+			}
+		}
+		gain = max(gain, min(l.Burst, inherited)-old.Burst)
 	}
 	return gain
 }
@@ -192,15 +199,15 @@ func (w *editLedger) edit() {
 }
 
 // noteLimits records which limits are in force. A new one inherits every admission that a retired
-// limit would still count.
+// limit would still count, unless the admission predates it.
 func (w *editLedger) noteLimits(inForce []*ledger.Limit) {
+	w.edits++
+	active := slices.DeleteFunc(slices.Clone(w.limits), func(l *ledgerLimit) bool { return l.retired })
 	for _, l := range w.limits {
 		i := slices.IndexFunc(inForce, func(m *ledger.Limit) bool { return m.Serial() == l.serial })
 		if !l.retired {
 			l.beforeRetirement = w.admissions
-		}
-		if !l.retired && i < 0 {
-			l.outlivedBy = w.kept(inForce)
+			l.lastEdit, l.siblings = w.edits, active
 		}
 		if l.retired = i < 0; !l.retired && l.Limit != inForce[i].Spec() {
 			l.Limit = inForce[i].Spec()
@@ -225,6 +232,7 @@ func (w *editLedger) noteLimits(inForce []*ledger.Limit) {
 				l.absorbed[a] = w.absorbers(a, l)
 			}
 		}
+		l.inheritedAtCreation = l.inherited
 		w.limits = append(w.limits, l)
 	}
 }
@@ -282,7 +290,7 @@ func (w *editLedger) check(l *ledgerLimit, key string) {
 			refill := math.Ceil(max(l.fastestRate, old.fastestRate) * float64(w.now-a.at))
 			most = max(most, max(old.largestBurst, l.Burst, inherited)+budget.Credits(refill))
 		}
-		if used > most+w.raisedBurst(l, a, inherited) {
+		if used > most+w.raisedBurst(l, a) {
 			w.t.Fatalf("%s\nlimit %d, %+v, has admitted %d for key %q since %v, want at most %d",
 				w.log.String(), l.serial, l.Limit, used, key, clock(a.at), most)
 		}
@@ -291,7 +299,7 @@ func (w *editLedger) check(l *ledgerLimit, key string) {
 
 // TestEditsAgainstLedger edits up to three limits of one metric at random, between reservations
 // with window leases and timed leases, and settlements. No limit admits more than its amount,
-// counting all that the limits it replaced would still count.
+// counting what it inherits: see noteLimits, absorbers and raisedBurst.
 func TestEditsAgainstLedger(t *testing.T) {
 	tier.Long(t)
 	runs, withSnapshots, base := sample(1000), sample(10), testseed.Get(t)

@@ -9,7 +9,7 @@ import (
 // A limit does not count the charges of one that retires beside it: it has its own for the time
 // that both were active. With Rules.NamedAccounts, neither does an equal window that succeeds it,
 // as after an edit of the key template or a reverted edit. That window omits only charges that had
-// ended when the first one retired, so the bound for outstanding leases is not affected.
+// ended when the earlier equal window retired, so the bound for outstanding leases still holds.
 
 // recordOverlaps adds l, which is about to retire, to the limits that retired while it was active.
 func (l *Limit) recordOverlaps() {
