@@ -47,8 +47,10 @@ type ledgerLimit struct {
 	absorbed map[*admission][]*ledgerLimit
 	// These have the admissions of all limits.
 	beforeCreation, beforeRetirement []*admission
-	inheritedAtCreation              []*admission
-	// lastEdit numbers the latest edit that found the limit in force, together with its siblings.
+	// inheritedAtCreation is kept when a bucket's resize clears inherited.
+	inheritedAtCreation []*admission
+	// lastEdit numbers the latest edit that found the limit in force. Siblings has all limits that
+	// were in force just before that edit.
 	lastEdit int
 	siblings []*ledgerLimit
 }
@@ -119,7 +121,7 @@ func (w *editLedger) predates(a *admission, to *ledgerLimit) bool {
 			continue
 		}
 		for _, added := range old.siblings {
-			// A window counts a limit that retired together with the added one, and a bucket may not.
+			// A window counts a limit that retired together with the added one, and a bucket might not.
 			outlived := added.lastEdit > old.lastEdit || to.Refills()
 			if outlived && added.ID() == to.ID() && slices.Contains(added.beforeCreation, a) &&
 				!slices.Contains(added.inheritedAtCreation, a) {
@@ -134,13 +136,17 @@ func (w *editLedger) predates(a *admission, to *ledgerLimit) bool {
 // created after the admission. That bucket started empty if it inherited more than its burst,
 // and a larger burst then adds the difference.
 func (w *editLedger) raisedBurst(l *ledgerLimit, a *admission) (gain budget.Credits) {
+	from := slices.Index(l.inherited, a)
+	if from < 0 {
+		return 0
+	}
 	for _, old := range w.limits {
 		if !l.Refills() || old.ID() != l.ID() || old.keyed != l.keyed ||
 			!slices.Contains(old.beforeCreation, a) {
 			continue
 		}
 		inherited := budget.Credits(0)
-		for _, other := range l.inherited {
+		for _, other := range l.inherited[from:] {
 			if (!l.keyed || other.key == a.key) && slices.Contains(old.beforeCreation, other) {
 				inherited += other.n
 			}
@@ -199,7 +205,7 @@ func (w *editLedger) edit() {
 }
 
 // noteLimits records which limits are in force. A new one inherits every admission that a retired
-// limit would still count, unless the admission predates it.
+// limit would still count, except those that predates excludes.
 func (w *editLedger) noteLimits(inForce []*ledger.Limit) {
 	w.edits++
 	active := slices.DeleteFunc(slices.Clone(w.limits), func(l *ledgerLimit) bool { return l.retired })
