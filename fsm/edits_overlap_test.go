@@ -106,3 +106,25 @@ func TestOverlappingLimitsPassOnAllUsage(t *testing.T) {
 		})
 	}
 }
+
+// A shorter limit covered a first-hit limit that was replaced with it, which ended a key's window.
+func TestRenameKeepsAFirstHitWindowBesideAnotherLimit(t *testing.T) {
+	firstHit := budget.Limit{Metric: "m", Amount: 100, Per: 5 * oneDay, FirstHit: true}
+	for _, short := range []budget.Limit{
+		limitOfKind(budget.KindWindow, 10, time.Second),
+		limitOfKind(budget.KindBucket, 10, time.Minute),
+		{Metric: "m", Amount: 10, Align: budget.AlignDay},
+		{Metric: "m", Amount: 10, Per: time.Hour, FirstHit: true},
+	} {
+		t.Run(fmt.Sprint(short), func(t *testing.T) {
+			f := newOverlapFixture(t, LatestVersion)
+			f.edit(4*oneDay+time.Hour, "user", short, firstHit)
+			f.spend(time.Hour, 1, 6)
+			f.edit(time.Hour, "id", short, firstHit)
+			f.wantLeft(94)
+			f.spend(0, 2, 10) // The short limit does not count the open window.
+			f.r.at(t, f.r.a.T().Add(7*oneDay))
+			f.wantLeft(100)
+		})
+	}
+}

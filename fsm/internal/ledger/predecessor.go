@@ -19,6 +19,27 @@ type predecessor struct {
 	templateChanged bool
 	// The successor omits the charges that end by omitUntil: see overlap.go.
 	omitUntil budget.Instant
+	// ignoresCover is true if the successor counts the charges even where another limit covers them.
+	ignoresCover bool
+}
+
+// predecessorOf returns r as l sees it, if l matches accounts by name.
+func (l *Limit) predecessorOf(r *retirement) predecessor {
+	return predecessor{retirement: r, omitUntil: l.omitsUntil(r),
+		ignoresCover: l.continuesFirstHit(r.limit)}
+}
+
+// coverStart returns the instant from which the successor counts another limit instead, or 0.
+func (p predecessor) coverStart() budget.Instant {
+	if p.ignoresCover {
+		return 0
+	}
+	return p.coveredFrom
+}
+
+// lastChargeEnd returns the end of the last charge that the successor counts.
+func (p predecessor) lastChargeEnd() budget.Instant {
+	return cmp.Or(p.coverStart(), p.lastLeaseExpiry())
 }
 
 // matchesByName reports whether each key of the limit counts only the charges of the key with the
@@ -38,10 +59,10 @@ func (l *Limit) SharesUsage() bool { return l.sharesUsage }
 // findPredecessors returns the retired limits whose charges l counts, ordered by generation.
 func (l *Limit) findPredecessors() (preds []predecessor) {
 	for _, other := range l.ledger.retiredByName[limitName{l.budget, l.spec.Metric}] {
-		if other.retirement.fullyCovered || other.retirement.lastSerial >= l.serial {
+		p := l.predecessorOf(other.retirement)
+		if p.fullyCovered && !p.ignoresCover || p.lastSerial >= l.serial {
 			continue
 		}
-		p := predecessor{retirement: other.retirement, omitUntil: l.omitsUntil(other.retirement)}
 		if !l.matchesByName() {
 			p.templateChanged = other.keyspec.keyed != l.keyspec.keyed ||
 				other.keyspec.text != l.keyspec.text
@@ -64,7 +85,7 @@ func (p predecessor) chargedAfter(key string, t budget.Instant) (n budget.Credit
 	if p.omitUntil > 0 {
 		t = max(t, p.omitUntil)
 	}
-	if p.coveredFrom > 0 && t >= p.coveredFrom {
+	if from := p.coverStart(); from > 0 && t >= from {
 		return 0
 	}
 	if p.templateChanged {
@@ -110,7 +131,7 @@ func (p predecessor) timedCharges(key string) []budget.Out {
 
 // windowCharges returns key's charges of leases that are not timed.
 func (p predecessor) windowCharges(key string) (list []budget.Out) {
-	last := cmp.Or(p.coveredFrom, never)
+	last := cmp.Or(p.coverStart(), never)
 	add := func(a *budget.Account, end budget.Instant) {
 		unsettled := a.Used
 		for _, out := range a.Out {

@@ -198,7 +198,7 @@ func (r *retirement) isCounted(u budget.Instant, successors []*Limit) bool {
 		if l.spec.Refills() && r.limit.spec.Timed() && u < r.retiredAt { // appendTimed may round up
 			end = min(r.limit.leaseExpiry(u-1), r.retiredAt)
 		}
-		return l.chargeExpiresAt(min(end, r.lastChargeEnd()), now) > now
+		return l.chargeExpiresAt(min(end, l.predecessorOf(r).lastChargeEnd()), now) > now
 	})
 }
 

@@ -154,7 +154,7 @@ func (ld *Ledger) retainUntil(r *retirement) budget.Instant {
 	until := max(r.lastLeaseExpiry(), r.keepUntil)
 	for _, l := range ld.byBudget[r.limit.budget] {
 		if slices.ContainsFunc(l.predecessors, func(p predecessor) bool { return p.retirement == r }) {
-			until = max(until, l.chargeExpiresAt(r.lastChargeEnd(), ld.now))
+			until = max(until, l.chargeExpiresAt(l.predecessorOf(r).lastChargeEnd(), ld.now))
 		}
 		// Parts slow the refill of everything that a token bucket has inherited.
 		if l.inheritsParts(r.limit) || l.spec.Refills() && l.spec.Metric == r.limit.spec.Metric {

@@ -65,3 +65,10 @@ func (l *Limit) importFirstHitWindow(key string, c budget.CarriedCharge) {
 	a.Peak = max(a.Peak, c.N)
 	l.counters.granted += c.N
 }
+
+// continuesFirstHit reports whether l keeps the open windows of a retired first-hit limit. No other
+// limit can cover those charges for l, because only they record when a key's window ends. A shorter
+// limit is excluded, since it may be the successor of a sibling.
+func (l *Limit) continuesFirstHit(old *Limit) bool {
+	return l.spec.FirstHit && old.spec.FirstHit && l.spec.Per >= old.spec.Per
+}

@@ -117,4 +117,10 @@ var creditMutants = []Mutant{
 		Test:  Test{"fsm", "TestOverlappingLimitsPassOnAllUsage"},
 		Edits: []Edit{{"fsm/internal/ledger.Limit.hasWindowsOf", Body, "return true"}},
 	},
+	{
+		Name: "edit-ends-first-hit-window", Rule: "Books", By: Tested,
+		Means: "an edit of two limits ends the open windows of the first-hit one",
+		Test:  Test{"fsm", "TestRenameKeepsAFirstHitWindowBesideAnotherLimit"},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.continuesFirstHit", Body, "return false"}},
+	},
 }
