@@ -27,7 +27,7 @@ type retirement struct {
 	// generation is the same for limits that retired together. It is 0 before version 7.
 	generation uint64
 	// fullyCovered is true if successors count another limit of the generation instead. Otherwise
-	// coveredFrom is the instant from which they do, or 0.
+	// coveredFrom is the instant from which they do, or 0. For the exception, see continuesFirstHit.
 	fullyCovered bool
 	coveredFrom  budget.Instant
 	// outlivedBy has the serial numbers of the windows that stayed active, and have retired since.

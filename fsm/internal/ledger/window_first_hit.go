@@ -66,9 +66,9 @@ func (l *Limit) importFirstHitWindow(key string, c budget.CarriedCharge) {
 	l.counters.granted += c.N
 }
 
-// continuesFirstHit reports whether l keeps the open windows of a retired first-hit limit. No other
-// limit can cover those charges for l, because only they record when a key's window ends. A shorter
-// limit is excluded, since it may be the successor of a sibling.
+// continuesFirstHit reports whether l counts the charges of a retired first-hit limit even where
+// they are covered, because only they record when a key's window ends. A successor with a shorter
+// period is excluded, since it may replace a sibling of that limit.
 func (l *Limit) continuesFirstHit(old *Limit) bool {
 	return l.spec.FirstHit && old.spec.FirstHit && l.spec.Per >= old.spec.Per
 }
