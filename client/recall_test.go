@@ -151,6 +151,42 @@ func TestUnspentLeasesAreRecalled(t *testing.T) {
 	}
 }
 
+// A limiter in debt recalled nothing, and its denials covered no caller. Decide therefore blocked
+// for a second without a decision, and a request that would fit was denied.
+func TestALimiterInDebtRecalls(t *testing.T) {
+	for _, c := range []struct {
+		kind budget.Kind
+		left int64
+	}{
+		{budget.KindWindow, 1}, {budget.KindWindow, 0}, {budget.KindWindow, -50},
+		{budget.KindSliding, 1}, {budget.KindSliding, 0}, {budget.KindSliding, -50},
+		{budget.KindBucket, 0}, {budget.KindBucket, -50}, // For 1, see the known issues.
+	} {
+		for _, name := range []string{"Decide with a lease", "Wait", "TryReserve"} {
+			t.Run(fmt.Sprint(c, "/", name), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					f := newRecallFleet(t, budget.Limit{Kind: c.kind, Per: 365 * 24 * time.Hour})
+					f.spend(100, 10*time.Millisecond, true)
+					if err := f.keys[0].Record(client.Cost{"items": f.left - c.left}); err != nil {
+						t.Fatal(err)
+					}
+					pause(time.Second) // until a token bucket is asked for the debt again
+					start := time.Now()
+					admitted, retry := recallPaths[name].ask(f, 1)
+					// After two partial grants, a sliding window's retry time is unknown.
+					unknown := retry == 0 && c.kind == budget.KindSliding
+					if admitted != (c.left > 0) || !admitted && !unknown && retry < time.Minute {
+						t.Errorf("got admitted %t, and a retry after %v", admitted, retry)
+					}
+					if took := time.Since(start); took > 10*time.Millisecond && name != "Wait" {
+						t.Errorf("the decision took %v", took)
+					}
+				})
+			})
+		}
+	}
+}
+
 // Decide awaits the recall, so a request that does not fit gets its true retry time. That denial
 // does not cover a smaller request, and nor does the denial of one that could never have fitted.
 func TestDenialsAfterARecall(t *testing.T) {

@@ -59,6 +59,25 @@ func TestADeniedStandbyPrefetchDeniesTheNextCaller(t *testing.T) {
 	r.asksNothing()
 }
 
+// The denial of a debt covers no caller if others have unspent credits, so a caller asks once more.
+func TestACallerBehindADebtRecallsOnce(t *testing.T) {
+	r := newRig(t, perMinute(1000)...)
+	denial := Answer{Outcome: Denied, Denial: &Denial{RetryAfter: 30 * time.Second, Unspent: true}}
+	r.h.Record(r.now, Cost{5})
+	if a := r.asks().Asks[0]; a.Need != 0 || a.Standby {
+		t.Fatalf("without a caller: got %+v, want an ask that recalls nothing", a)
+	}
+	r.answers(time.Millisecond, denial)
+	r.asksNothing()
+	r.admits(Pending, 1)
+	if a := r.asks().Asks[0]; a.Need != 1 || a.Due != 5 || !a.Standby {
+		t.Fatalf("got %+v, want a standby ask that needs 1 of 5", a)
+	}
+	r.answers(time.Millisecond, denial)
+	r.admits(Refused, 1)
+	r.asksNothing()
+}
+
 func TestAStandbyPrefetchLeasesWhatItRecalled(t *testing.T) {
 	r := newRig(t, perMinute(1000)...)
 	r.holds(time.Minute, 1)

@@ -172,6 +172,12 @@ var streamMutants = []Mutant{
 		Edits: []Edit{{"internal/cluster/unreplicated.registration.offers", Body, "return r.amount"}},
 	},
 	{
+		Name: "debt-recalls-nothing", Rule: "Books", By: Tested,
+		Means: "a limiter in debt makes no decision while others hold unspent leases",
+		Test:  Test{"client", "TestALimiterInDebtRecalls"},
+		Edits: []Edit{{"lease.denial.coversNoCaller", Body, "return false"}},
+	},
+	{
 		Name: "votes-asked-for-once", Rule: "Books", By: Tested,
 		Means: "a candidate asks for votes on connections that ended when the voter restarted",
 		Test:  Test{"node/internal/raftio", "TestVotesAfterARestart"},
