@@ -1,6 +1,8 @@
 package twin
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/leased-io/leased/trace"
@@ -120,6 +122,33 @@ func (m *model) refund(p *process, g *lease, e *trace.Event) *Violation {
 		m.counts.proved[g.limit.theorem()][admits] -= e.N
 	}
 	return nil
+}
+
+// discountOpenReservations refunds the open reservations of a process whose file is unfinished. The
+// process may have refunded and returned their credits after the file's last event, and others may
+// have spent them again. They count as leased, like the rest of their leases: see forget.
+func (m *model) discountOpenReservations(p *process) (v *Violation) {
+	for _, g := range m.leasesOf(func(g *lease) bool {
+		return g.session.process == p && g.state == leaseHeld && len(g.reserved) > 0
+	}) {
+		for _, id := range slices.Sorted(maps.Keys(g.reserved)) {
+			refund := trace.Event{Session: g.session.id, Reservation: id, N: g.reserved[id].n}
+			v = cmp.Or(v, m.refund(p, g, &refund))
+		}
+	}
+	for _, s := range m.sessions { // Refunds of different holders commute.
+		if s.process != p {
+			continue
+		}
+		for _, sp := range s.parts {
+			for _, id := range slices.Sorted(maps.Keys(sp.holder.reserved)) {
+				refund := trace.Event{Session: s.id, Reservation: id, N: sp.holder.reserved[id].n}
+				m.report.Unrecorded += refund.N
+				v = cmp.Or(v, m.refundParts(p, sp, &refund))
+			}
+		}
+	}
+	return v
 }
 
 // settleSpend applies a refund to the admission of n credits that its reservation made.

@@ -81,6 +81,44 @@ func TestCallsAreValid(t *testing.T) {
 	}
 }
 
+// A client's file ended after a reservation, and lacked its refund. The checker counted the credits
+// twice when another client had spent them again.
+func TestOpenReservationsOfAnUnfinishedFile(t *testing.T) {
+	for _, p := range []*policy{perWindow(10, second), perSlots(10), perBucket(10)} {
+		w := upgraded()
+		w.putPolicy(p, 0)
+		h := w.open(w.process("app"), "team", "")
+		l := h.acquire(10, p)[0]
+		h.admit(l, 2)
+		h.reserve(l, 1, 8)
+		h.file.complete = false
+		w.entry(func() { h.takeBack(l, 5) })
+		w.spendAll(p, 5)
+		if r := checkValid(t, w, 2+5, Options{}); r.Unrecorded != 3 {
+			t.Errorf("%q: got %d unrecorded credits, want the 3 that were not returned", p.shape,
+				r.Unrecorded)
+		}
+	}
+}
+
+func TestOpenReservationsOfPartsInAnUnfinishedFile(t *testing.T) {
+	w := directWorld()
+	s := w.sliding(30, 0)
+	east := w.region("east", s, slidingPeriod)
+	east.hold(20)
+	east.spend(20, 1)
+	east.file.complete = false
+	w.entry(func() { // the unrecorded release of parts that were never used
+		w.emit(trace.Event{Kind: trace.KindParts, Session: east.id, Limit: s.serial})
+		w.emit(trace.Event{Kind: trace.KindPartsCooldown, Session: east.id, Limit: s.serial, N: 20})
+	})
+	w.sleep(ms)
+	w.open(w.process("west"), "team", "").spendLease(30, s)
+	if r := checkValid(t, w, 30, Options{}); r.Unrecorded != 20 {
+		t.Errorf("got %d unrecorded credits, want 20", r.Unrecorded)
+	}
+}
+
 var plantedInCalls = []plantedViolation{
 	{"a reservation is refunded twice", Books, func(r *recording) {
 		r.twice(r.find(trace.KindRefund, 1, of(1)))

@@ -233,6 +233,11 @@ func (m *model) ends(p *process) *Violation {
 	if !p.ended && !p.skipped {
 		m.counts.step(crashes)
 	}
+	if !p.ended {
+		if v := m.discountOpenReservations(p); v != nil {
+			return v
+		}
+	}
 	if p.tellsAll() {
 		for _, g := range m.leasesOf(func(g *lease) bool {
 			return g.state == leaseHeld && g.session.process == p && g.session.closed

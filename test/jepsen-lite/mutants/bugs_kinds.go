@@ -323,6 +323,12 @@ var slotMutants = []Mutant{
 		Edits: []Edit{{"spec/twin.lease.reacquiredAs", "if 1 of 3 > condition", "$ || true"}},
 	},
 	{
+		Name: "checker-counts-lost-refunds", Rule: "Books", By: Tested,
+		Means: "the trace checker counts a reservation whose refund is missing from an unfinished file",
+		Test:  Test{"spec/twin", "TestOpenReservationsOfAnUnfinishedFile"},
+		Edits: []Edit{{"spec/twin.model.discountOpenReservations", Body, "return nil"}},
+	},
+	{
 		Name: "checker-moves-uncovered-slots", Rule: "Books", By: Tested,
 		Means: "the trace checker lets more slots move to a lease than it has room for",
 		Test:  Test{"spec/twin", "TestReacquiredSlots"},
