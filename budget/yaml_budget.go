@@ -67,6 +67,9 @@ func (r *fileReader) budget(n *yaml.Node, path string) {
 	if _, set := f.Values["keyed"]; set && !b.Keyed && b.Template != "" {
 		r.Refuse(f.PosOf("keyed"), f.At("keyed"), "false", "true, or omit the field, when key is set")
 	}
+	if _, set := f.Values["key"]; set && b.Template == "" && len(r.Problems) > before {
+		b.Keyed = true // A rejected key template must not also make plans and keys errors.
+	}
 	b.Weights = r.weights(f, at)
 	b.Sharing = r.sharing(f, at)
 	var bursts burstFields

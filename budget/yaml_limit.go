@@ -107,7 +107,8 @@ func (r *fileReader) slotPer(f yamlfile.Fields) time.Duration {
 	return per
 }
 
-// adviseAlign rejects a zone without align, and names the calendar unit that is closest to per.
+// adviseAlign rejects a zone without align, and names the calendar unit that is closest to per. If
+// per has no clear meaning, it leaves the zone to Validate, whose advice names no unit for it.
 func (r *fileReader) adviseAlign(f yamlfile.Fields, l Limit) {
 	unit, per := AlignDay, strings.TrimSpace(f.Values["per"].Value)
 	if ofMonths.MatchString(per) { // These periods are rejected, so l.Per is not set.
@@ -115,8 +116,11 @@ func (r *fileReader) adviseAlign(f yamlfile.Fields, l Limit) {
 	} else if unitWithout.MatchString(per) {
 		l.Per = nominalPeriod(Align(strings.ToLower(per)))
 	}
+	if l.Per <= 0 {
+		return
+	}
 	for _, a := range [...]Align{AlignMinute, AlignHour, AlignDay, AlignWeek, AlignMonth} {
-		if l.Per > 0 && (nominalPeriod(a)-l.Per).Abs() < (nominalPeriod(unit)-l.Per).Abs() {
+		if (nominalPeriod(a)-l.Per).Abs() < (nominalPeriod(unit)-l.Per).Abs() {
 			unit = a
 		}
 	}

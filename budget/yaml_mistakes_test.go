@@ -31,6 +31,7 @@ func TestFirstMistakes(t *testing.T) {
 			continue
 		}
 		text = strings.ReplaceAll(text, "OK", "{metric: requests, amount: 10, per: 1m}")
+		text = strings.ReplaceAll(text, `\n`, "\n")
 		message := "valid"
 		file := budget.File{Data: fmt.Appendf(nil, frames[level], text)}
 		if parsed, err := budget.ParseFiles(file); err != nil {

@@ -135,6 +135,13 @@ func (r *Reader) load(text []byte) *ParseError {
 	case at.Mark.Index >= utf8.RuneCount(text) && at.ContextMark.Line > 0:
 		return r.at(at.ContextMark.Line, at.ContextMark.Column).Problem(errors.New(
 			"YAML: unexpected end of file: unclosed bracket or quote"))
+	case at.Message == "did not find expected key",
+		at.Message == "did not find expected '-' indicator":
+		return r.at(at.Mark.Line, at.Mark.Column).Problem(errors.New("YAML: unexpected text: indent " +
+			"this line like the other fields or list items of its level, or quote the whole value"))
+	case strings.HasPrefix(at.Message, "mapping values are not allowed"):
+		return r.at(at.Mark.Line, at.Mark.Column).Problem(errors.New("YAML: unexpected colon: indent " +
+			`this line like the field above it, or quote a value that contains ": "`))
 	}
 	return r.at(at.Mark.Line, at.Mark.Column).Problem(errors.New("YAML: " + at.Message))
 }
