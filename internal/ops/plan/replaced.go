@@ -191,17 +191,31 @@ func (s Step) slotWarnings(usage []admin.LimitUsage) (lines []string) {
 // firstHitNotes names the first-hit limits that the step replaces. The new limit counts their
 // usage, so a shorter period does not shorten a lockout.
 func (s Step) firstHitNotes() (lines []string) {
-	next, replacements := s.stored(), s.replacements()
+	next := s.stored()
 	for _, old := range s.current.Limits {
-		i := slices.IndexFunc(replacements, func(l budget.Limit) bool { return l.Metric == old.Metric })
-		if old.FirstHit && !s.keeps(old) && i >= 0 && s.current.Keyed == next.Keyed {
-			counted := formatRecovery(replacements[i], countingTime(replacements[i]))
+		l, found := s.successor(old)
+		if old.FirstHit && !s.keeps(old) && found && s.current.Keyed == next.Keyed {
+			counted := formatRecovery(l, countingTime(l))
 			lines = append(lines, fmt.Sprintf("budget %s: usage of %s keeps counting until its "+
 				"first-hit window ends, and for up to %s more; 'leased key reset' ends a lockout",
 				next.Name, limitname.Title(old, s.current.Limits), counted))
 		}
 	}
 	return lines
+}
+
+// successor returns the replacement that equals an old limit, or else the one of its metric that
+// counts usage for the longest time.
+func (s Step) successor(old budget.Limit) (next budget.Limit, found bool) {
+	for _, l := range s.replacements() {
+		if l.Same(old) {
+			return l, true
+		}
+		if l.Metric == old.Metric && (!found || countingTime(l) > countingTime(next)) {
+			next, found = l, true
+		}
+	}
+	return next, found
 }
 
 // regionalWarnings says how late a change of a regional budget's limits may take effect.

@@ -96,6 +96,24 @@ func TestReplacingAFirstHitLimitIsDescribed(t *testing.T) {
 	}
 }
 
+// The note gave the period of the metric's first limit, which need not replace the first-hit one.
+func TestFirstHitNoteNamesItsOwnSuccessor(t *testing.T) {
+	file := func(label, firstHitPer string) *budget.Parsed {
+		return parsed(t, fmt.Sprintf("budgets: [{name: b, key: '{%s}', limits: ["+
+			"{metric: m, amount: 10, per: 1s}, {metric: m, amount: 99, per: 1d}, "+
+			"{metric: m, amount: 5, per: %s, first_hit: true}]}]", label, firstHitPer))
+	}
+	for per, want := range map[string]string{"1h": "up to 1h more", "2d": "up to 2d more"} {
+		p, err := newPlan(file("id", per), statusOf(file("user", "1h").Budgets), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(p.Notes, "; "); !strings.Contains(got, want) {
+			t.Errorf("per %s: got %q, want %q", per, got, want)
+		}
+	}
+}
+
 // A new period ended all held slots without a warning, even together with a larger amount.
 func TestReplacedConcurrencyLimitWarnsOfLostSlots(t *testing.T) {
 	for name, c := range map[string]struct {
