@@ -120,7 +120,7 @@ func (r *fileReader) adviseAlign(f yamlfile.Fields, l Limit) {
 		return
 	}
 	for _, a := range [...]Align{AlignMinute, AlignHour, AlignDay, AlignWeek, AlignMonth} {
-		if (nominalPeriod(a)-l.Per).Abs() < (nominalPeriod(unit)-l.Per).Abs() {
+		if (nominalPeriod(a) - l.Per).Abs() < (nominalPeriod(unit) - l.Per).Abs() {
 			unit = a
 		}
 	}
