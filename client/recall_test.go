@@ -155,12 +155,16 @@ func TestUnspentLeasesAreRecalled(t *testing.T) {
 // for a second without a decision, and a request that would fit was denied.
 func TestALimiterInDebtRecalls(t *testing.T) {
 	for _, c := range []struct {
-		kind budget.Kind
-		left int64
+		kind  budget.Kind
+		left  int64
+		pause time.Duration
 	}{
-		{budget.KindWindow, 1}, {budget.KindWindow, 0}, {budget.KindWindow, -50},
-		{budget.KindSliding, 1}, {budget.KindSliding, 0}, {budget.KindSliding, -50},
-		{budget.KindBucket, 0}, {budget.KindBucket, -50}, // For 1, see the known issues.
+		{budget.KindWindow, 1, 0}, {budget.KindWindow, 1, time.Second},
+		{budget.KindWindow, 0, 0}, {budget.KindWindow, -50, time.Second},
+		{budget.KindSliding, 1, 0}, {budget.KindSliding, 1, time.Second},
+		{budget.KindSliding, 0, 0}, {budget.KindSliding, -50, time.Second},
+		// For a token bucket that has credits left, see the known issues.
+		{budget.KindBucket, 0, time.Second}, {budget.KindBucket, -50, time.Second},
 	} {
 		for _, name := range []string{"Decide with a lease", "Wait", "TryReserve"} {
 			t.Run(fmt.Sprint(c, "/", name), func(t *testing.T) {
@@ -170,12 +174,12 @@ func TestALimiterInDebtRecalls(t *testing.T) {
 					if err := f.keys[0].Record(client.Cost{"items": f.left - c.left}); err != nil {
 						t.Fatal(err)
 					}
-					pause(time.Second) // until a token bucket is asked for the debt again
+					if c.pause > 0 { // Otherwise the caller arrives while the debt is asked for.
+						pause(c.pause)
+					}
 					start := time.Now()
 					admitted, retry := recallPaths[name].ask(f, 1)
-					// After two partial grants, a sliding window's retry time is unknown.
-					unknown := retry == 0 && c.kind == budget.KindSliding
-					if admitted != (c.left > 0) || !admitted && !unknown && retry < time.Minute {
+					if admitted != (c.left > 0) || !admitted && retry < time.Minute {
 						t.Errorf("got admitted %t, and a retry after %v", admitted, retry)
 					}
 					if took := time.Since(start); took > 10*time.Millisecond && name != "Wait" {

@@ -143,11 +143,19 @@ func (l *Limiter) decideBehindQueueLocked(
 // denied is the response's denial of head, or nil. The holder ignores one that a notice has
 // overtaken.
 func (l *Limiter) denyUnservedLocked(balances []lease.Balance, denied *lease.Denial, head *waiter) {
-	if l.queue.deciding == 0 || len(balances) != len(l.layout.Limits()) ||
-		denied != nil && denied.Recalling {
+	if l.queue.deciding == 0 || len(balances) != len(l.layout.Limits()) {
 		return
 	}
 	now, before, waived := l.clock.now(), l.queue.length, false
+	if l.holder.DebtAwaitsRecall(now) {
+		for w := l.queue.deciders.first(); w != nil; w = w.deciderPlace.after() {
+			w.passedOver = false
+		}
+		return
+	}
+	if denied != nil && denied.Recalling {
+		return
+	}
 	for w := l.queue.deciders.first(); w != nil && w.since <= l.sentAt; {
 		next := w.deciderPlace.after()
 		if i := lackingLimit(l.layout.Limits(), balances, w.cost); i >= 0 {

@@ -99,23 +99,20 @@ func (l *limitState) repay(rec *recorder) {
 // planDebts plans to ask for what is owed, and reports whether some of it may be had. An ask
 // without a need takes whatever is left, so that a large debt does not wait for a free window.
 //
-// Such an ask recalls nothing, so its denial covers no caller while other holders have unspent
-// credits. The next ask for a caller therefore needs one credit, and is due at once. Asks keep that
-// need during a recall, so that the leader reports a return that has overtaken their denial.
+// The leader recalls nothing for such an ask. If a caller has missed the limit, the ask therefore
+// needs one credit, and does not wait for a denial that covers no caller.
 func (h *Holder) planDebts(now Reading) bool {
 	for i := range h.states {
 		l := &h.states[i]
 		if l.debt == 0 {
 			continue
 		}
-		d := &l.denial
-		recalls := (d.unspent || l.policy.yields(l.view(now))) &&
-			h.hasMissed && h.missed[i] > 0 && (h.missedWaits || !h.missIsStale(now))
-		if d.left == 0 && h.askPaused(now, l) && (!recalls || !d.coversNoCaller()) {
+		missed := h.hasMissed && h.missed[i] > 0 && (h.missedWaits || !h.missIsStale(now))
+		if l.denial.left == 0 && h.askPaused(now, l) && (!missed || !l.denial.coversNoCaller()) {
 			continue
 		}
 		a := Ask{Limit: i, Want: l.debt, Due: l.debt, TTL: h.leaseTTL(l, l.debt, false)}
-		if recalls {
+		if missed {
 			a.Need, a.Standby = 1, !h.missedWaits
 		}
 		h.plan.asks = append(h.plan.asks, a)

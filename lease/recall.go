@@ -131,6 +131,22 @@ func (h *Holder) awaitsRecall(now Reading, d *denial) bool {
 	return d.recalling && h.missedWaits && !h.waits(now) && elapsed(h.since, now.Mono) < recallPatience
 }
 
+// DebtAwaitsRecall reports whether the head of the queue is behind a debt that recalled credits may
+// repay. They arrive in several grants, none of which shows that the account is exhausted.
+func (h *Holder) DebtAwaitsRecall(now Reading) bool {
+	if !h.missedWaits || elapsed(h.since, now.Mono) >= recallPatience {
+		return false
+	}
+	for i := range h.states {
+		l := &h.states[i]
+		recalling := l.policy.yielded && l.policy.yieldedAt >= h.since
+		if l.debt > 0 && (recalling || l.denial.coversNoCaller()) {
+			return true
+		}
+	}
+	return false
+}
+
 // yield notes a recall at a monotonic reading.
 func (p *leasePolicy) yield(now int64) { p.yielded, p.yieldedAt = true, now }
 
