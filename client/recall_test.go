@@ -191,6 +191,27 @@ func TestALimiterInDebtRecalls(t *testing.T) {
 	}
 }
 
+// A burst's prefetch took the account below a quarter, so the leader recalled it. The limiter then
+// returned it and leased it again, once per round trip.
+func TestABurstDoesNotLeaseWhatIsRecalledAtOnce(t *testing.T) {
+	for _, processes := range []int{1, 2, 3} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newRecallFleet(t, budget.Limit{Per: time.Hour})
+			const requests = recallLimit * 9 / 10
+			for i := range requests {
+				before := f.cluster.Commands()
+				if !f.decide(f.keys[i%processes], 1).Allowed() {
+					t.Fatalf("%d processes: request %d was rejected", processes, i)
+				}
+				pause(100 * time.Microsecond)
+				if n := f.cluster.Commands() - before; n > 20 {
+					t.Fatalf("%d processes: request %d caused %d commands", processes, i, n)
+				}
+			}
+		})
+	}
+}
+
 // Decide awaits the recall, so a request that does not fit gets its true retry time. That denial
 // does not cover a smaller request, and nor does the denial of one that could never have fitted.
 func TestDenialsAfterARecall(t *testing.T) {

@@ -138,6 +138,21 @@ func (p *leasePolicy) surplus(
 // forecast returns how many credits the holder's callers will spend soon, or 0 if leasing them
 // ahead does not pay.
 func (p *leasePolicy) forecast(v limitView, rtt time.Duration) budget.Credits {
+	n := p.demandForecast(v, rtt)
+	if n > 0 && p.inBurst(v) && v.unleased() > v.bound()/spareShares { // see isRecallable
+		n = min(n, creditsAboveRecall(v)/v.holders())
+	}
+	return n
+}
+
+// creditsAboveRecall returns how many recallable credits leave a quarter of the limit unleased. Any
+// more would be recalled at once, returned and leased again, without a pause.
+func creditsAboveRecall(v limitView) budget.Credits {
+	return max(0, v.unleased()+v.live()-v.bound()/spareShares-1)
+}
+
+// demandForecast is forecast without regard to recalls.
+func (p *leasePolicy) demandForecast(v limitView, rtt time.Duration) budget.Credits {
 	switch d := &p.demand; {
 	case v.strict() || v.concurrent() || p.idle(v):
 		return 0
@@ -286,10 +301,7 @@ func (p *leasePolicy) plenty(v limitView) budget.Credits {
 	if p.recalled && !v.hasReset() || !v.isHalfUnused() {
 		return 0
 	}
-	// A spare credit that takes the account down to that quarter would be recalled at once, returned
-	// and leased again, without a pause.
-	quarter := v.bound() / spareShares
-	return max(0, min(quarter/v.holders(), v.unleased()+v.live()-quarter-1))
+	return min(v.bound()/spareShares/v.holders(), creditsAboveRecall(v))
 }
 
 // idleSlots returns how many released slots a busy limit keeps for its next callers. Others must

@@ -178,6 +178,12 @@ var streamMutants = []Mutant{
 		Edits: []Edit{{"lease.denial.coversNoCaller", Body, "return false"}},
 	},
 	{
+		Name: "burst-leases-below-recall", Rule: "Books", By: Tested,
+		Means: "a limiter leases credits that are recalled at once, and repeats that without a pause",
+		Test:  Test{"client", "TestABurstDoesNotLeaseWhatIsRecalledAtOnce"},
+		Edits: []Edit{{"lease.leasePolicy.forecast", Body, "return p.demandForecast(v, rtt)"}},
+	},
+	{
 		Name: "votes-asked-for-once", Rule: "Books", By: Tested,
 		Means: "a candidate asks for votes on connections that ended when the voter restarted",
 		Test:  Test{"node/internal/raftio", "TestVotesAfterARestart"},
