@@ -232,6 +232,9 @@ func (c *checker) conclude() *Report {
 	switch {
 	case r.Entries == 0:
 		r.unknown("no log entry was recorded: nothing was checked")
+	case r.Credits == 0 && r.Admissions > 0:
+		r.unknown("no admission remains, because all were refunded or may have been: the log was " +
+			"checked, the bound was not")
 	case r.Credits == 0:
 		r.unknown("no admission was recorded: the log was checked, the bound was not")
 	}

@@ -13,6 +13,8 @@ type process struct {
 	waiting bool
 	// elsewhere counts the events of sessions of other clusters.
 	elsewhere int64
+	// unrecorded is its part of Report.Unrecorded.
+	unrecorded int64
 	// doubt is what the log violates if this file lacks an event. If not, that event stands behind
 	// the one that waits, which then waits in vain. What comes first tells: that it goes on,
 	// or the end of the log.

@@ -126,7 +126,7 @@ func (m *model) refund(p *process, g *lease, e *trace.Event) *Violation {
 
 // discountOpenReservations refunds the open reservations of a process whose file is unfinished. The
 // process may have refunded and returned their credits after the file's last event, and others may
-// have spent them again. They count as leased, like the rest of their leases: see forget.
+// have spent them again. The report lists those credits as leased, but not as admitted.
 func (m *model) discountOpenReservations(p *process) (v *Violation) {
 	for _, g := range m.leasesOf(func(g *lease) bool {
 		return g.session.process == p && g.state == leaseHeld && len(g.reserved) > 0
@@ -136,14 +136,17 @@ func (m *model) discountOpenReservations(p *process) (v *Violation) {
 			v = cmp.Or(v, m.refund(p, g, &refund))
 		}
 	}
-	for _, s := range m.sessions { // Refunds of different holders commute.
+	if p.gap { // The reservations of parts are unknown after a gap.
+		return v
+	}
+	for _, s := range m.sessions { // The order is irrelevant, since each spend becomes 0.
 		if s.process != p {
 			continue
 		}
 		for _, sp := range s.parts {
 			for _, id := range slices.Sorted(maps.Keys(sp.holder.reserved)) {
 				refund := trace.Event{Session: s.id, Reservation: id, N: sp.holder.reserved[id].n}
-				m.report.Unrecorded += refund.N
+				m.noteUnrecorded(p, refund.N)
 				v = cmp.Or(v, m.refundParts(p, sp, &refund))
 			}
 		}

@@ -101,6 +101,28 @@ func TestOpenReservationsOfAnUnfinishedFile(t *testing.T) {
 	}
 }
 
+func TestReportOfOnlyOpenReservations(t *testing.T) {
+	w := upgraded()
+	p := w.putPolicy(perWindow(10, second), 0)
+	w.process("idle").complete = false
+	h := w.open(w.process("app"), "team", "")
+	h.reserve(h.acquire(10, p)[0], 1, 8)
+	h.file.complete = false
+	r, err := checkFiles(t, w.files, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var text strings.Builder
+	if err := r.WriteText(&text); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"all were refunded or may have been", "(app", "10 credits still"} {
+		if !strings.Contains(text.String(), want) {
+			t.Errorf("got\n%swant %q", &text, want)
+		}
+	}
+}
+
 func TestOpenReservationsOfPartsInAnUnfinishedFile(t *testing.T) {
 	w := directWorld()
 	s := w.sliding(30, 0)

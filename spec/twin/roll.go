@@ -276,7 +276,7 @@ func (m *model) forget(g *lease) {
 		m.report.Untraced += unknown
 		g.untraced = true
 	case p.eof && !p.ended && !p.skipped:
-		m.report.Unrecorded += unknown
+		m.noteUnrecorded(p, unknown)
 		a.tally.Unrecorded += unknown
 	}
 	m.shrink(g)

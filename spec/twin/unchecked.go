@@ -32,6 +32,14 @@ func (m *model) noteUntraced(g *lease, unknown int64) {
 	}
 }
 
+// noteUnrecorded counts leased credits whose use the unfinished file of p does not show.
+func (m *model) noteUnrecorded(p *process, n int64) {
+	if !p.skipped {
+		m.report.Unrecorded += n
+		p.unrecorded += n
+	}
+}
+
 // noteSessionEnd counts a session that is being forgotten, or is open when the trace ends.
 func (m *model) noteSessionEnd(s *session) {
 	if s.process == nil && len(s.parts) > 0 {
@@ -91,9 +99,11 @@ func (c *checker) describeTruncated() string {
 }
 
 // listUnfinished names the client files that were not closed, and may lack events of the period.
+// Those with the most leased credits come first.
 func (c *checker) listUnfinished() {
 	var files []string
-	for _, p := range c.processes {
+	byCredits := func(p, q *process) int { return cmp.Compare(q.unrecorded, p.unrecorded) }
+	for _, p := range slices.SortedStableFunc(slices.Values(c.processes), byCredits) {
 		wall := p.wallAt(p.latest)
 		outside := c.period.isBefore(wall) || wall > c.period.end
 		if p.eof && !p.ended && !p.skipped && (!outside || c.report.Unrecorded > 0) {
