@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -67,8 +68,9 @@ func (r *fileReader) budget(n *yaml.Node, path string) {
 	if _, set := f.Values["keyed"]; set && !b.Keyed && b.Template != "" {
 		r.Refuse(f.PosOf("keyed"), f.At("keyed"), "false", "true, or omit the field, when key is set")
 	}
-	if _, set := f.Values["key"]; set && b.Template == "" && len(r.Problems) > before {
-		b.Keyed = true // A rejected key template must not also make plans and keys errors.
+	if f.Values["key"] != nil && b.Template == "" && len(r.Problems) > before {
+		// A rejected key template must not also make plans and keys errors.
+		b.Keyed = b.Keyed || cmp.Or(f.Values["plans"], f.Values["keys"], f.Values["keys_file"]) != nil
 	}
 	b.Weights = r.weights(f, at)
 	b.Sharing = r.sharing(f, at)
@@ -102,7 +104,7 @@ func (r *fileReader) template(f yamlfile.Fields) string {
 		return r.Text(f, "key", false)
 	}
 	r.Refuse(r.Position(n), f.At("key"), "a mapping",
-		"quotes, as in "+budget.Quote("{"+n.Content[0].Value+"}"))
+		"quotes, as in "+budget.Quote("{"+cmp.Or(n.Content[0].Value, "user")+"}"))
 	return ""
 }
 

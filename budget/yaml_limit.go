@@ -2,6 +2,7 @@ package budget
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -107,26 +108,27 @@ func (r *fileReader) slotPer(f yamlfile.Fields) time.Duration {
 	return per
 }
 
-// adviseAlign rejects a zone without align, and names the calendar unit that is closest to per. If
-// per has no clear meaning, it leaves the zone to Validate, whose advice names no unit for it.
+// adviseAlign rejects a zone without align. It names a calendar unit only if per is about as long,
+// because any other would change the limit's rate.
 func (r *fileReader) adviseAlign(f yamlfile.Fields, l Limit) {
-	unit, per := AlignDay, strings.TrimSpace(f.Values["per"].Value)
-	if ofMonths.MatchString(per) { // These periods are rejected, so l.Per is not set.
+	per := strings.TrimSpace(f.Values["per"].Value)
+	if m := ofMonths.FindStringSubmatch(per); m != nil && slices.Contains([]string{"", "1"},
+		strings.TrimSpace(m[1])) { // These periods are rejected, so l.Per is not set.
 		l.Per = nominalPeriod(AlignMonth)
 	} else if unitWithout.MatchString(per) {
 		l.Per = nominalPeriod(Align(strings.ToLower(per)))
 	}
-	if l.Per <= 0 {
-		return
-	}
-	for _, a := range [...]Align{AlignMinute, AlignHour, AlignDay, AlignWeek, AlignMonth} {
-		if (nominalPeriod(a) - l.Per).Abs() < (nominalPeriod(unit) - l.Per).Abs() {
-			unit = a
+	advice := "zone needs align: remove zone, or replace per with align and adjust the amount"
+	for _, unit := range [...]Align{AlignMinute, AlignHour, AlignDay, AlignWeek, AlignMonth} {
+		if nominal := nominalPeriod(unit); (nominal - l.Per).Abs() <= nominal/15 { // 28d to 32d
+			advice = fmt.Sprintf(`zone needs align: replace "per: %.40s" with "align: %s"`, per, unit)
 		}
 	}
+	if l.FirstHit {
+		advice = "zone conflicts with first_hit, whose windows do not follow the calendar: remove zone"
+	}
 	r.Advise(f.PosOf("zone"),
-		FieldError{Field: f.At("zone"), Value: budget.Quote(l.Zone), Allowed: "only with align"},
-		fmt.Sprintf(`zone needs align: replace "per: %.40s" with "align: %s"`, per, unit))
+		FieldError{Field: f.At("zone"), Value: budget.Quote(l.Zone), Allowed: "only with align"}, advice)
 }
 
 // fieldHomes says where each field of a budget or a limit belongs.

@@ -141,7 +141,8 @@ func (r *Reader) load(text []byte) *ParseError {
 			"this line like the other fields or list items of its level, or quote the whole value"))
 	case strings.HasPrefix(at.Message, "mapping values are not allowed"):
 		return r.at(at.Mark.Line, at.Mark.Column).Problem(errors.New("YAML: unexpected colon: indent " +
-			`this line like the field above it, or quote a value that contains ": "`))
+			`this line like the field above it, write that line as "field: value", ` +
+			`or quote a value that contains ": "`))
 	}
 	return r.at(at.Mark.Line, at.Mark.Column).Problem(errors.New("YAML: " + at.Message))
 }
