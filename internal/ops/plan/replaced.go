@@ -204,14 +204,15 @@ func (s Step) firstHitNotes() (lines []string) {
 	return lines
 }
 
-// successor returns the replacement that equals an old limit, or else the one of its metric that
-// counts usage for the longest time.
+// successor returns the replacement that equals an old limit, or else the new limit of its metric
+// that counts usage for the longest time. Limits that equal another old one replace that one.
 func (s Step) successor(old budget.Limit) (next budget.Limit, found bool) {
 	for _, l := range s.replacements() {
 		if l.Same(old) {
 			return l, true
 		}
-		if l.Metric == old.Metric && (!found || countingTime(l) > countingTime(next)) {
+		if l.Metric == old.Metric && !slices.ContainsFunc(s.current.Limits, l.Same) &&
+			(!found || countingTime(l) > countingTime(next)) {
 			next, found = l, true
 		}
 	}

@@ -103,7 +103,7 @@ func TestFirstHitNoteNamesItsOwnSuccessor(t *testing.T) {
 			"{metric: m, amount: 10, per: 1s}, {metric: m, amount: 99, per: 1d}, "+
 			"{metric: m, amount: 5, per: %s, first_hit: true}]}]", label, firstHitPer))
 	}
-	for per, want := range map[string]string{"1h": "up to 1h more", "2d": "up to 2d more"} {
+	for per, want := range map[string]string{"1h": "up to 1h more", "10m": "up to 10m more"} {
 		p, err := newPlan(file("id", per), statusOf(file("user", "1h").Budgets), nil)
 		if err != nil {
 			t.Fatal(err)
