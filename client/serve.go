@@ -141,7 +141,7 @@ func (l *Limiter) decideBehindQueueLocked(
 // during each round trip. The cluster then never denies a request, and the queue would grow without
 // bound. One response is not enough, because the next is usually a denial with an exact retry time.
 // denied is the response's denial of head, or nil. The holder ignores one that a notice has
-// overtaken.
+// overtaken. Partial grants that repay a debt during a recall do not count.
 func (l *Limiter) denyUnservedLocked(balances []lease.Balance, denied *lease.Denial, head *waiter) {
 	if l.queue.deciding == 0 || len(balances) != len(l.layout.Limits()) {
 		return

@@ -100,7 +100,7 @@ func (l *limitState) repay(rec *recorder) {
 // without a need takes whatever is left, so that a large debt does not wait for a free window.
 //
 // The leader recalls nothing for such an ask. If a caller has missed the limit, the ask therefore
-// needs one credit, and does not wait for a denial that covers no caller.
+// needs one credit, and the holder sends it at once if the cached denial triggered no recall.
 func (h *Holder) planDebts(now Reading) bool {
 	for i := range h.states {
 		l := &h.states[i]
@@ -108,7 +108,7 @@ func (h *Holder) planDebts(now Reading) bool {
 			continue
 		}
 		missed := h.hasMissed && h.missed[i] > 0 && (h.missedWaits || !h.missIsStale(now))
-		if l.denial.left == 0 && h.askPaused(now, l) && (!missed || !l.denial.coversNoCaller()) {
+		if l.denial.left == 0 && h.askPaused(now, l) && (!missed || !l.denial.skippedRecall()) {
 			continue
 		}
 		a := Ask{Limit: i, Want: l.debt, Due: l.debt, TTL: h.leaseTTL(l, l.debt, false)}

@@ -140,7 +140,7 @@ func (h *Holder) DebtAwaitsRecall(now Reading) bool {
 	for i := range h.states {
 		l := &h.states[i]
 		recalling := l.policy.yielded && l.policy.yieldedAt >= h.since
-		if l.debt > 0 && (recalling || l.denial.coversNoCaller()) {
+		if l.debt > 0 && h.missed[i] > 0 && (recalling || l.denial.skippedRecall()) {
 			return true
 		}
 	}

@@ -175,7 +175,7 @@ var streamMutants = []Mutant{
 		Name: "debt-recalls-nothing", Rule: "Books", By: Tested,
 		Means: "a limiter in debt makes no decision while others hold unspent leases",
 		Test:  Test{"client", "TestALimiterInDebtRecalls"},
-		Edits: []Edit{{"lease.denial.coversNoCaller", Body, "return false"}},
+		Edits: []Edit{{"lease.denial.skippedRecall", Body, "return false"}},
 	},
 	{
 		Name: "burst-leases-below-recall", Rule: "Books", By: Tested,
