@@ -13,7 +13,7 @@ type process struct {
 	waiting bool
 	// elsewhere counts the events of sessions of other clusters.
 	elsewhere int64
-	// unrecorded is its part of Report.Unrecorded.
+	// unrecorded is this process's share of Report.Unrecorded.
 	unrecorded int64
 	// doubt is what the log violates if this file lacks an event. If not, that event stands behind
 	// the one that waits, which then waits in vain. What comes first tells: that it goes on,

@@ -126,7 +126,7 @@ func (m *model) refund(p *process, g *lease, e *trace.Event) *Violation {
 
 // discountOpenReservations refunds the open reservations of a process whose file is unfinished. The
 // process may have refunded and returned their credits after the file's last event, and others may
-// have spent them again. The report lists those credits as leased, but not as admitted.
+// have spent them again. The report therefore does not count those credits as admitted.
 func (m *model) discountOpenReservations(p *process) (v *Violation) {
 	for _, g := range m.leasesOf(func(g *lease) bool {
 		return g.session.process == p && g.state == leaseHeld && len(g.reserved) > 0
@@ -146,7 +146,6 @@ func (m *model) discountOpenReservations(p *process) (v *Violation) {
 		for _, sp := range s.parts {
 			for _, id := range slices.Sorted(maps.Keys(sp.holder.reserved)) {
 				refund := trace.Event{Session: s.id, Reservation: id, N: sp.holder.reserved[id].n}
-				m.noteUnrecorded(p, refund.N)
 				v = cmp.Or(v, m.refundParts(p, sp, &refund))
 			}
 		}

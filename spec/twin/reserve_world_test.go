@@ -136,8 +136,8 @@ func TestOpenReservationsOfPartsInAnUnfinishedFile(t *testing.T) {
 	})
 	w.sleep(ms)
 	w.open(w.process("west"), "team", "").spendLease(30, s)
-	if r := checkValid(t, w, 30, Options{}); r.Unrecorded != 20 {
-		t.Errorf("got %d unrecorded credits, want 20", r.Unrecorded)
+	if r := checkValid(t, w, 30, Options{}); r.Unrecorded != 0 {
+		t.Errorf("got %d credits that are still leased, want none", r.Unrecorded)
 	}
 }
 

@@ -276,7 +276,8 @@ func (m *model) forget(g *lease) {
 		m.report.Untraced += unknown
 		g.untraced = true
 	case p.eof && !p.ended && !p.skipped:
-		m.noteUnrecorded(p, unknown)
+		m.report.Unrecorded += unknown
+		p.unrecorded += unknown
 		a.tally.Unrecorded += unknown
 	}
 	m.shrink(g)

@@ -32,14 +32,6 @@ func (m *model) noteUntraced(g *lease, unknown int64) {
 	}
 }
 
-// noteUnrecorded counts leased credits whose use the unfinished file of p does not show.
-func (m *model) noteUnrecorded(p *process, n int64) {
-	if !p.skipped {
-		m.report.Unrecorded += n
-		p.unrecorded += n
-	}
-}
-
 // noteSessionEnd counts a session that is being forgotten, or is open when the trace ends.
 func (m *model) noteSessionEnd(s *session) {
 	if s.process == nil && len(s.parts) > 0 {
