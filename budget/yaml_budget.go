@@ -103,8 +103,12 @@ func (r *fileReader) template(f yamlfile.Fields) string {
 		yamlfile.Shown(n.Content[1]) != "null" {
 		return r.Text(f, "key", false)
 	}
+	label := n.Content[0]
+	if len(label.Content) > 0 { // {{user}}
+		label = label.Content[0]
+	}
 	r.Refuse(r.Position(n), f.At("key"), "a mapping",
-		"quotes, as in "+budget.Quote("{"+cmp.Or(n.Content[0].Value, "user")+"}"))
+		"quotes, as in "+budget.Quote("{"+cmp.Or(label.Value, "user")+"}"))
 	return ""
 }
 

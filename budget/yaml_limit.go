@@ -120,7 +120,7 @@ func (r *fileReader) adviseAlign(f yamlfile.Fields, l Limit) {
 	}
 	advice := "zone needs align: remove zone, or replace per with align and adjust the amount"
 	for _, unit := range [...]Align{AlignMinute, AlignHour, AlignDay, AlignWeek, AlignMonth} {
-		if nominal := nominalPeriod(unit); (nominal - l.Per).Abs() <= nominal/15 { // 28d to 32d
+		if nominal := nominalPeriod(unit); (nominal - l.Per).Abs() <= nominal/15 { // month: 28d to 32d
 			advice = fmt.Sprintf(`zone needs align: replace "per: %.40s" with "align: %s"`, per, unit)
 		}
 	}

@@ -140,9 +140,8 @@ func (r *Reader) load(text []byte) *ParseError {
 		return r.at(at.Mark.Line, at.Mark.Column).Problem(errors.New("YAML: unexpected text: indent " +
 			"this line like the other fields or list items of its level, or quote the whole value"))
 	case strings.HasPrefix(at.Message, "mapping values are not allowed"):
-		return r.at(at.Mark.Line, at.Mark.Column).Problem(errors.New("YAML: unexpected colon: indent " +
-			`this line like the field above it, write that line as "field: value", ` +
-			`or quote a value that contains ": "`))
+		return r.at(at.Mark.Line, at.Mark.Column).Problem(errors.New("YAML: unexpected colon: check " +
+			`this line's indentation and the previous line's colon, or quote a value that contains ": "`))
 	}
 	return r.at(at.Mark.Line, at.Mark.Column).Problem(errors.New("YAML: " + at.Message))
 }
