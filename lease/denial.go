@@ -56,7 +56,9 @@ func (d *denial) stands(now Reading) bool { return d.set && now.Mono < d.until }
 
 // skippedRecall reports whether the denied ask recalled nothing, although a recall might help.
 // acceptDenial marks such a denial with the largest need.
-func (d *denial) skippedRecall() bool { return d.unspent && d.need >= budget.MaxAmount }
+func (d *denial) skippedRecall() bool {
+	return d.unspent && d.need >= budget.MaxAmount
+}
 
 // paused reports whether it is too early to ask again without a new caller.
 func (d *denial) paused(now Reading) bool { return d.set && now.Mono < d.retry }
