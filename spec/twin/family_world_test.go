@@ -210,3 +210,21 @@ func TestTemplateAroundThePlainKey(t *testing.T) {
 	h.admit(h.acquire(1, p)[0], 1)
 	checkValid(t, w, 1, Options{})
 }
+
+// A client's file began after debts that the levels capped differently. The checker expected equal
+// repayments on both levels.
+func TestRepaymentsOfDebtsBeforeTheFile(t *testing.T) {
+	w := newWorld(1)
+	w.elect(0)
+	org, team := w.put("org", "requests", 2, second, 0), w.put("team", "requests", 20, second, 0)
+	w.relate("org", "", "")
+	w.relate("team", "", "org")
+	h := w.openFor(w.process("app"), "team", "", "")
+	h.file.header.Segment, h.file.header.At = 2, w.now
+	own, above := h.acquire(5, team)[0], h.acquire(2, org)[0]
+	h.repay(own, 5)
+	h.repay(above, 2)
+	h.expire(own, above)
+	h.end()
+	checkValid(t, w, 5+2, Options{})
+}

@@ -318,6 +318,7 @@ func (m *model) reduceDebt(s *session, l *limit, n int64) *Violation {
 		d.n = max(0, d.n-n)
 		s.debts[of] = d
 	}
+	s.line = nil // as in owe, whose event may precede the file
 	m.counts.step(repays)
 	return nil
 }
