@@ -228,3 +228,24 @@ func TestRepaymentsOfDebtsBeforeTheFile(t *testing.T) {
 	h.end()
 	checkValid(t, w, 5+2, Options{})
 }
+
+// Two limits with one name excuse a repayment without a debt, but not unequal levels.
+func TestRepaymentInACompleteFileExcusesNoLevel(t *testing.T) {
+	w := newWorld(1)
+	w.elect(0)
+	w.put("org", "calls", 20, second, 0)
+	team := w.putPolicy(perWindow(20, second), 0)
+	w.putPolicy(perBucket(20), 0)
+	w.relate("org", "", "")
+	w.relate("team", "", "org")
+	h := w.openFor(w.process("app"), "team", "", "")
+	own := h.acquire(5, team)[0]
+	h.repay(own, 1)
+	h.admit(own, 4)
+	h.expire(own)
+	h.end()
+	r, err := checkFiles(t, w.files, Options{})
+	if err != nil || r.Violation == nil || r.Violation.Invariant != EveryLevel {
+		t.Errorf("got %v (%v), want a violation of EveryLevel", r.Violation, err)
+	}
+}

@@ -318,7 +318,9 @@ func (m *model) reduceDebt(s *session, l *limit, n int64) *Violation {
 		d.n = max(0, d.n-n)
 		s.debts[of] = d
 	}
-	s.line = nil // as in owe, whose event may precede the file
+	if m.mayLackDebt(s, of) { // Levels cap debts differently, and the owe event may precede the file.
+		s.line = nil
+	}
 	m.counts.step(repays)
 	return nil
 }

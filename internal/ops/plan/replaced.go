@@ -205,7 +205,7 @@ func (s Step) firstHitNotes() (lines []string) {
 }
 
 // successor returns the replacement that equals an old limit, or else the new limit of its metric
-// that counts usage for the longest time. It skips one that equals a different old limit.
+// that counts usage for the longest time. It skips those that equal other old limits.
 func (s Step) successor(old budget.Limit) (next budget.Limit, found bool) {
 	for _, l := range s.replacements() {
 		if l.Same(old) {
