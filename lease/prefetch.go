@@ -138,36 +138,17 @@ func (p *leasePolicy) surplus(
 // forecast returns how many credits the holder's callers will spend soon, or 0 if leasing them
 // ahead does not pay.
 func (p *leasePolicy) forecast(v limitView, rtt time.Duration) budget.Credits {
-	n := p.demandForecast(v, rtt)
-	if n > 0 && p.inBurst(v) && v.unleased() > v.bound()/spareShares { // see isRecallable
-		n = min(n, creditsAboveRecall(v)/v.holders())
-	}
-	return n
-}
-
-// creditsAboveRecall returns how many recallable credits leave a quarter of the limit unleased. Any
-// more would be recalled at once, returned and leased again, without a pause.
-func creditsAboveRecall(v limitView) budget.Credits {
-	return max(0, v.unleased()+v.live()-v.bound()/spareShares-1)
-}
-
-// demandForecast is forecast without regard to recalls.
-func (p *leasePolicy) demandForecast(v limitView, rtt time.Duration) budget.Credits {
 	switch d := &p.demand; {
 	case v.strict() || v.concurrent() || p.idle(v):
 		return 0
 	case p.sizer != nil:
 		return p.sizerTarget(v, rtt)
-	case p.inBurst(v) && (p.recalled || v.bound()/burstMinOffers < d.mean() ||
-		!v.isHalfUnused() && v.unleased()/burstExactOffers < d.mean() ||
-		p.ofKey && v.unleased() <= v.bound()/spareShares):
-		return 0
+	case p.inBurst(v):
+		return p.burstForecast(v, rtt)
 	case v.peakHolders() > 1 && !p.expectsNonBlocking(v) && p.busy(v) &&
 		v.share() >= worthOffers*d.mean():
-		most := max(minBurstCap, v.bound()/burstShares/v.peakHolders())
-		if !p.inBurst(v) { // steady traffic may need more of a short limit
-			most = max(most, v.accrues(time.Minute))
-		}
+		// Steady traffic may need more of a short limit than a burst gets.
+		most := max(minBurstCap, v.bound()/burstShares/v.peakHolders(), v.accrues(time.Minute))
 		return min(d.expected(p.lookahead(v, rtt)), most)
 	case !v.timed() && p.expectsNonBlocking(v): // in a fixed window, holding a credit costs nothing
 		return max(d.expected(max(p.lookahead(v, rtt), d.horizon/safetyParts)), p.sparseForecast(v))
@@ -177,6 +158,30 @@ func (p *leasePolicy) demandForecast(v limitView, rtt time.Duration) budget.Cred
 		return p.sparseForecast(v)
 	}
 	return 0
+}
+
+// burstForecast is forecast for a burst of blocking callers.
+func (p *leasePolicy) burstForecast(v limitView, rtt time.Duration) budget.Credits {
+	d, unleased, quarter := &p.demand, v.unleased(), v.bound()/spareShares
+	if p.recalled || v.bound()/burstMinOffers < d.mean() || p.ofKey && unleased <= quarter ||
+		unleased/burstExactOffers < d.mean() && !v.isHalfUnused() ||
+		!p.busy(v) || v.share() < worthOffers*d.mean() {
+		return 0
+	}
+	n := d.expected(p.lookahead(v, rtt))
+	if holders := v.peakHolders(); holders > 1 {
+		n = min(n, max(minBurstCap, v.bound()/burstShares/holders))
+	}
+	if unleased > quarter { // see isRecallable
+		n = min(n, aboveRecall(unleased+v.live(), quarter)/v.holders())
+	}
+	return n
+}
+
+// aboveRecall returns how many recallable credits of those left keep a quarter of the limit
+// unleased. Any more would be recalled at once, returned and leased again, without a pause.
+func aboveRecall(left, quarter budget.Credits) budget.Credits {
+	return max(0, left-quarter-1)
 }
 
 // pacedAhead is ahead for a paced limit: the credits for the callers of the next round trips.
@@ -301,7 +306,8 @@ func (p *leasePolicy) plenty(v limitView) budget.Credits {
 	if p.recalled && !v.hasReset() || !v.isHalfUnused() {
 		return 0
 	}
-	return min(v.bound()/spareShares/v.holders(), creditsAboveRecall(v))
+	quarter := v.bound() / spareShares
+	return min(quarter/v.holders(), aboveRecall(v.unleased()+v.live(), quarter))
 }
 
 // idleSlots returns how many released slots a busy limit keeps for its next callers. Others must

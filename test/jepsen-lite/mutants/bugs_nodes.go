@@ -181,7 +181,7 @@ var streamMutants = []Mutant{
 		Name: "burst-leases-below-recall", Rule: "Books", By: Tested,
 		Means: "a limiter leases credits that are recalled at once, and repeats that without a pause",
 		Test:  Test{"client", "TestABurstDoesNotLeaseWhatIsRecalledAtOnce"},
-		Edits: []Edit{{"lease.leasePolicy.forecast", Body, "return p.demandForecast(v, rtt)"}},
+		Edits: []Edit{{"lease.aboveRecall", Body, "return left"}},
 	},
 	{
 		Name: "votes-asked-for-once", Rule: "Books", By: Tested,
