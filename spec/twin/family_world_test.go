@@ -230,22 +230,30 @@ func TestRepaymentsOfDebtsBeforeTheFile(t *testing.T) {
 }
 
 // Two limits with one name excuse a repayment without a debt, but not unequal levels.
-func TestRepaymentInACompleteFileExcusesNoLevel(t *testing.T) {
-	w := newWorld(1)
-	w.elect(0)
-	w.put("org", "calls", 20, second, 0)
-	team := w.putPolicy(perWindow(20, second), 0)
-	w.putPolicy(perBucket(20), 0)
-	w.relate("org", "", "")
-	w.relate("team", "", "org")
-	h := w.openFor(w.process("app"), "team", "", "")
-	own := h.acquire(5, team)[0]
-	h.repay(own, 1)
-	h.admit(own, 4)
-	h.expire(own)
-	h.end()
-	r, err := checkFiles(t, w.files, Options{})
-	if err != nil || r.Violation == nil || r.Violation.Invariant != EveryLevel {
-		t.Errorf("got %v (%v), want a violation of EveryLevel", r.Violation, err)
+func TestEveryLevelIsCheckedIfNoDebtCanBeMissing(t *testing.T) {
+	for name, late := range map[string]bool{"complete file": false, "session newer than its file": true} {
+		t.Run(name, func(t *testing.T) {
+			w := directWorld()
+			w.put("org", "calls", 20, second, 0)
+			team := w.putPolicy(perWindow(20, second), 0)
+			w.putPolicy(perBucket(20), 0)
+			w.relate("org", "", "")
+			w.relate("team", "", "org")
+			app := w.process("app")
+			if late {
+				app.header.Segment, app.header.At = 2, w.now
+				w.sleep(5 * ms)
+			}
+			h := w.openFor(app, "team", "", "")
+			own := h.acquire(5, team)[0]
+			h.repay(own, 1)
+			h.admit(own, 4)
+			h.expire(own)
+			h.end()
+			r, err := checkFiles(t, w.files, Options{})
+			if err != nil || r.Violation == nil || r.Violation.Invariant != EveryLevel {
+				t.Errorf("got %v (%v), want a violation of EveryLevel", r.Violation, err)
+			}
+		})
 	}
 }
