@@ -178,8 +178,8 @@ func (p *leasePolicy) burstForecast(v limitView, rtt time.Duration) budget.Credi
 	return n
 }
 
-// aboveRecall returns how many recallable credits of those left keep a quarter of the limit
-// unleased. Any more would be recalled at once, returned and leased again, without a pause.
+// aboveRecall returns the largest lease out of left (unleased plus held credits) that keeps over a
+// quarter of the limit unleased. A larger one would be recalled and leased again in a busy loop.
 func aboveRecall(left, quarter budget.Credits) budget.Credits {
 	return max(0, left-quarter-1)
 }
