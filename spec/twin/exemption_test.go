@@ -272,6 +272,27 @@ func TestExemptionsNeedEvidence(t *testing.T) {
 	}
 }
 
+// The missing entries may have started and ended shadow mode, so the report blames no client.
+func TestShadowModeWithinMissingEntries(t *testing.T) {
+	r := newExemptRun()
+	before := *r.nodes[0]
+	r.sleep(2 * modeDelay)
+	r.setMode("api", true)
+	r.shadow(0)
+	r.setMode("api", false)
+	after := r.file(trace.RoleNode, before.header.Recorder)
+	after.header.Segment, after.header.Wall = 2, 1+r.now
+	r.record(after, trace.Event{Kind: trace.KindCheckpoint, Version: 1, Index: r.index, Term: r.term,
+		Epoch: r.epoch, T: r.t, Limit: r.lastLimit, Session: r.lastSession, Lease: r.lastLease})
+	r.record(after, trace.Event{Kind: trace.KindCheckpointEnd})
+
+	report := mustCheck(t, []*file{&before, after, r.client.file})
+	if report.Verdict != Unknown || len(report.Reasons) != 1 ||
+		!strings.Contains(report.Reasons[0], "lack the log between") {
+		t.Errorf("got %s for %q, want only the missing entries", report.Verdict, report.Reasons)
+	}
+}
+
 // TestSuccessorCoversItsSessionsOnly: a restore is no evidence for a session that the restored
 // cluster never opened.
 func TestSuccessorCoversItsSessionsOnly(t *testing.T) {

@@ -167,6 +167,7 @@ func (c *checker) reset() {
 			p.late, p.began = true, p.latest
 		}
 		p.uses, p.lostDebt, p.clientClock = make(map[uint64]*priorUse), nil, clientClock{}
+		clear(p.modes) // the missing entries may have changed them
 	}
 }
 

@@ -90,7 +90,7 @@ func (m *model) relinkShadowBudgets() {
 func (m *model) learnMode(p *process, s *session, index uint64, at int64) {
 	budget := s.owner.budget
 	mode := m.modes.byBudget[budget]
-	if mode.shadow || index <= max(mode.index, m.report.Checkpoint) ||
+	if mode.shadow || index <= max(mode.index, m.start.at.Event.Index) ||
 		s.mode.known && s.mode.index == mode.index {
 		return
 	}
@@ -199,7 +199,7 @@ func (m *model) rejectShadow(p *process, at *Located) {
 	}
 	// A client that ran before the checked log may have learned a mode that has ended since.
 	ranEarlier := m.successor.is && p.elsewhere > 0 ||
-		m.report.Checkpoint > 0 && (p.late || p.header.Wall <= m.start.wall+m.skewAtStart(p))
+		m.start.at.Line > 0 && (p.late || p.header.Wall <= m.start.wall+m.skewAtStart(p))
 	_, recorded := m.modes.byBudget[budget]
 	// e.Budget may have been a shadow ancestor of the session's budget then.
 	mayHaveBeenAncestor := budget != e.Budget && !m.knewEnforced(p, e, e.Budget)
