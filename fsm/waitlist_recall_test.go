@@ -101,6 +101,23 @@ func TestAStandbyHoldersGrantCountsBeforeItsResponse(t *testing.T) {
 	}
 }
 
+// A return ends the denial of an idle limiter's prefetch, so that limiter competes for the credits
+// that a recall has freed.
+func TestADeniedPrefetchersGrantCountsBeforeItsResponse(t *testing.T) {
+	l := newLeaderTest(t, put("b", hourly(100)))
+	id := l.open("")
+	res := l.want(CodeDone, l.next(id, 0, 1))
+	l.Waitlist().RecordHoldings(l.client,
+		[]Unspent{{Session: id, Revision: res.Revision, PrefetchDenied: true}})
+	l.now = l.now.Add(time.Second)
+	prefetch := l.next(id, 0, 1)
+	prefetch.Asks[0].Need, prefetch.Asks[0].Want = 0, 20
+	l.commit(Command{Acquire: prefetch})
+	if d, _ := l.recall(l.open(""), 99); !d.Recalling {
+		t.Errorf("got %+v, want a recall", d)
+	}
+}
+
 // The need of a non-blocking caller outlives that caller, so its grant may stay unspent too.
 func TestAStandbyNeedCountsBeforeItsResponse(t *testing.T) {
 	for standby, want := range []bool{false, true} {

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -182,9 +183,12 @@ func appendHoldings(
 		if granted {
 			amount = max(0, amount-credits(h.GetQueued()))
 		}
+		prefetchDenied := !granted && slices.ContainsFunc(req.GetAsks(), func(ask *leasedv1.Ask) bool {
+			return int(ask.GetLimit()) == i && ask.GetWant() > h.GetQueued()
+		})
 		all = append(all, fsm.Unspent{Session: lease.SessionID(cmp.Or(req.GetSession(), a.GetSession())),
 			Revision: max(req.GetRevision(), a.GetRevision()), Limit: i, Amount: amount,
-			Standby: credits(h.GetStandby()), Granted: grant})
+			Standby: credits(h.GetStandby()), Granted: grant, PrefetchDenied: prefetchDenied})
 	}
 	return all
 }

@@ -10,6 +10,7 @@ import (
 
 func TestHoldingsAfterAResponse(t *testing.T) {
 	req := &leasedv1.AcquireRequest{Session: 7, Revision: 3,
+		Asks:     []*leasedv1.Ask{{Want: 6}, {Limit: 1, Want: 6}},
 		Holdings: []*leasedv1.Holding{{Unspent: 2, Queued: 5, Standby: 1}, {Unspent: 4, Queued: 6}}}
 	got := appendHoldings(nil, req, &leasedv1.AcquireResponse{
 		Outcome: leasedv1.Outcome_OUTCOME_GRANTED, Grants: []*leasedv1.Grant{{Amount: 10}}})
@@ -19,6 +20,15 @@ func TestHoldingsAfterAResponse(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+
+	got = appendHoldings(nil, req, &leasedv1.AcquireResponse{Outcome: leasedv1.Outcome_OUTCOME_DENIED})
+	want = []fsm.Unspent{
+		{Session: 7, Revision: 3, Amount: 2, Standby: 1, PrefetchDenied: true},
+		{Session: 7, Revision: 3, Limit: 1, Amount: 4},
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("after a denial, got %+v, want %+v", got, want)
 	}
 }
 

@@ -34,6 +34,9 @@ type Holding struct {
 	Amount, Standby budget.Credits
 	// Granted is the amount that the response has granted.
 	Granted budget.Credits
+	// PrefetchDenied says that the request was denied, and asked for more than its callers need. The
+	// session's next request has a report too.
+	PrefetchDenied bool
 }
 
 // Shortfall is a denied need of an account.
@@ -129,6 +132,9 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 		case old.returnsSpare: // the holder may lease its spare credits again at once
 			old.until = min(old.until, tx.now.Add(recallWait))
 			w.holdings.add(tx.view, a.ID, old)
+		case h.PrefetchDenied: // it asks again as soon as another holder returns credits
+			r.until = tx.now.Add(denialMemory)
+			w.holdings.add(tx.view, a.ID, r)
 		default: // its next request may prefetch at once, for example after a return of another limit
 			r.until = tx.now.Add(recallWait)
 			w.holdings.add(tx.view, a.ID, r)
