@@ -201,6 +201,7 @@ func (f *FSM) apply(log *raft.Log, e Entry) (Applied, effects) {
 	if f.waitlist.queues.HasSpares() || f.waitlist.queues.HasHoldings() {
 		changed.low = append(changed.low, f.state.low...)
 		f.state.addGrantEffects(e.Commands, results, &changed)
+		f.waitlist.queues.QueueGrants(changed.grants)
 	}
 	return Applied{Results: results, T: f.state.T(), Epoch: f.state.Epoch(),
 		Index: f.state.Index(), Audit: f.state.audited}, changed

@@ -77,8 +77,10 @@ func isUncertain(d *lease.Denial, balances []lease.Balance) bool {
 
 // applied updates the queues after a log entry. The caller does not hold the state's lock.
 func (w *Waitlist) applied(e *Entry, results []Result, changed *effects) {
+	if len(changed.grants) > 0 {
+		w.queues.CountGrants()
+	}
 	w.queues.Recall(changed.low)
-	w.queues.AddGranted(changed.grants)
 	w.relayRecalls(e, results)
 	w.queues.Freed(changed.freed)
 	if changed.leapApplied {

@@ -84,6 +84,21 @@ func TestAGrantCountsBeforeItsResponse(t *testing.T) {
 	}
 }
 
+// The leader may check a denial between a grant's effect on the state and Apply's update of the
+// wait list.
+func TestAGrantCountsAsSoonAsTheStateShowsIt(t *testing.T) {
+	l := newLeaderTest(t, put("b", hourly(100)))
+	more := l.next(l.holdAhead(l.client), 0, 1)
+	more.Asks[0].Want = 20
+	denied := Command{Acquire: l.next(l.open(""), 0, 99)}
+	res := l.propose(denied)
+	e := Entry{Epoch: 1, Stamp: l.now, Commands: []Command{{Acquire: more}}}
+	l.apply(logOf(t, l.state.index+1, 1, e), e)
+	if l.Waitlist().Recall(denied, &res); !res.Denial.Recalling {
+		t.Errorf("got %+v, want a recall", *res.Denial)
+	}
+}
+
 // A holder without credits may prefetch those that were recalled for another request.
 func TestAStandbyHoldersGrantCountsBeforeItsResponse(t *testing.T) {
 	l := newLeaderTest(t, put("b", hourly(100)))

@@ -127,7 +127,7 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 		case old.recalled: // it stays for the denials that its return has overtaken
 			old.amount, old.standby, old.until = 0, h.Standby, tx.now.Add(recallWait)
 			w.holdings.add(tx.view, a.ID, old)
-		case h.Standby > 0: // it will prefetch, and AddGranted must know it by then
+		case h.Standby > 0: // it will prefetch, and only known holders have their grants counted
 			w.holdings.add(tx.view, a.ID, r)
 		case old.returnsSpare: // the holder may lease its spare credits again at once
 			old.until = min(old.until, tx.now.Add(recallWait))
@@ -156,15 +156,23 @@ func (tx *Tx) requestHoldings() {
 	}
 }
 
-// AddGranted raises the holdings of known holders by grants that were just applied. A denial may
-// follow those before their responses are recorded. A need counts as spent, unless it may be that
-// of a non-blocking caller, who has left. If it was a blocking one's, that costs one recall.
-func (w *Waitlist) AddGranted(grants []Grant) {
-	if len(grants) == 0 || !w.HasHoldings() {
-		return
-	}
+// QueueGrants takes the grants of a log entry while the caller holds the state's write lock, so no
+// Tx sees that entry without them. The caller then releases the lock, and calls CountGrants.
+func (w *Waitlist) QueueGrants(grants []Grant) { w.grants = grants }
+
+// CountGrants counts the queued grants, unless a Tx has done so.
+func (w *Waitlist) CountGrants() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.countGrantsLocked()
+}
+
+// countGrantsLocked raises the holdings of known holders by the queued grants. A denial may follow
+// those before their responses are recorded. A need counts as spent, unless it may be that of a
+// non-blocking caller, who has left. If it was a blocking one's, that costs one recall.
+func (w *Waitlist) countGrantsLocked() {
+	grants := w.grants
+	w.grants = nil
 	for _, g := range grants {
 		if r, known := w.holdings.byAccount[g.Account][g.Session]; known {
 			spent := min(max(0, g.Need-r.standby), g.Amount)

@@ -49,6 +49,9 @@ type Waitlist struct {
 	slotHolders, spareHolders, denied, directDenials registry
 	// holdings has the sessions that may have unspent credits: see unspent.go.
 	holdings registry
+	// grants are not yet counted in holdings. QueueGrants sets them under the state's write lock
+	// instead of mu, which is safe because a Tx holds both.
+	grants []Grant
 	// lateReports has those whose late report may have overtaken a denial: see latereport.go.
 	lateReports registry
 	// demoted has the earliest arrival time of the sessions that reserved credits and did not claim
@@ -165,6 +168,7 @@ func (w *Waitlist) begin() Tx {
 	now, epoch := w.clock()
 	w.mu.Lock()
 	tx := Tx{list: w, view: w.state.RLock()}
+	w.countGrantsLocked()
 	if leading := epoch != 0 && epoch == tx.view.Epoch(); leading != w.leading ||
 		tx.view.Epoch() != w.epoch {
 		w.epoch, w.leading, w.now = tx.view.Epoch(), leading, 0
