@@ -231,7 +231,7 @@ func TestRepaymentsOfDebtsBeforeTheFile(t *testing.T) {
 
 // Two limits with one name excuse a repayment without a debt, but not unequal levels.
 func TestEveryLevelIsCheckedIfNoDebtCanBeMissing(t *testing.T) {
-	for name, late := range map[string]bool{"complete file": false, "session newer than its file": true} {
+	for name, late := range map[string]bool{"complete file": false, "late file, new session": true} {
 		t.Run(name, func(t *testing.T) {
 			w := directWorld()
 			w.put("org", "calls", 20, second, 0)
