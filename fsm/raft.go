@@ -33,7 +33,8 @@ type FSM struct {
 	version atomic.Uint32
 
 	stopped chan struct{} // closed when the state takes no more entries
-	// These have their own locks, and are notified after mu is released.
+	// These have their own locks, and are notified after mu is released. Only
+	// QueueGrants is called under mu.
 	watches  *unreplicated.Watches
 	waitlist Waitlist
 }

@@ -84,6 +84,18 @@ func TestAGrantCountsBeforeItsResponse(t *testing.T) {
 	}
 }
 
+func TestGrantsOfConsecutiveEntriesAllCount(t *testing.T) {
+	l := newLeaderTest(t, put("b", hourly(100)))
+	for _, id := range []lease.SessionID{l.holdAhead(l.client), l.holdAhead(l.client)} {
+		more := l.next(id, 0, 1)
+		more.Asks[0].Want = 10
+		l.commit(Command{Acquire: more})
+	}
+	if d, _ := l.recall(l.open(""), 98); !d.Recalling {
+		t.Errorf("got %+v, want a recall", d)
+	}
+}
+
 // The leader may check a denial between a grant's effect on the state and Apply's update of the
 // wait list.
 func TestAGrantCountsAsSoonAsTheStateShowsIt(t *testing.T) {
@@ -118,18 +130,23 @@ func TestAStandbyHoldersGrantCountsBeforeItsResponse(t *testing.T) {
 
 // A return ends the denial of an idle limiter's prefetch, so that limiter competes for the credits
 // that a recall has freed.
-func TestADeniedPrefetchersGrantCountsBeforeItsResponse(t *testing.T) {
-	l := newLeaderTest(t, put("b", hourly(100)))
-	id := l.open("")
-	res := l.want(CodeDone, l.next(id, 0, 1))
-	l.Waitlist().RecordHoldings(l.client,
-		[]Unspent{{Session: id, Revision: res.Revision, PrefetchDenied: true}})
-	l.now = l.now.Add(time.Second)
-	prefetch := l.next(id, 0, 1)
-	prefetch.Asks[0].Need, prefetch.Asks[0].Want = 0, 20
-	l.commit(Command{Acquire: prefetch})
-	if d, _ := l.recall(l.open(""), 99); !d.Recalling {
-		t.Errorf("got %+v, want a recall", d)
+func TestAWokenPrefetchCountsBeforeItsResponse(t *testing.T) {
+	for _, prefetches := range []bool{false, true} {
+		l := newLeaderTest(t, put("b", hourly(10)))
+		idle, holder := l.open(""), l.open("")
+		res := l.want(CodeDone, l.next(holder, 0, 10))
+		l.client.Answered([]Reply{{Session: idle, Revision: res.Revision, Denied: true,
+			RetryAfter: time.Hour, Prefetches: prefetches}})
+		l.now = l.now.Add(time.Minute)
+		back, grant := l.next(holder, 0), res.Grants[0]
+		back.Returns = []lease.Return{{Lease: grant.Lease, Window: grant.Window, Amount: 4}}
+		l.want(CodeDone, back)
+		prefetch := l.next(idle, 0, 1)
+		prefetch.Asks[0].Need = 0
+		l.commit(Command{Acquire: prefetch})
+		if d, _ := l.recall(l.open(""), 4); d.Recalling != prefetches {
+			t.Errorf("prefetches %v: got %+v", prefetches, d)
+		}
 	}
 }
 

@@ -2,7 +2,6 @@ package transport
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -151,6 +150,9 @@ func replyTo(req *leasedv1.AcquireRequest, a *leasedv1.AcquireResponse) fsm.Repl
 	for _, ask := range req.GetAsks() {
 		if r.Denied && int(ask.GetLimit()) == r.Limit {
 			r.Need, r.Standby = budget.Credits(ask.GetNeed()), ask.GetStandby()
+			if holdings := req.GetHoldings(); r.Limit < len(holdings) {
+				r.Prefetches = ask.GetWant() > holdings[r.Limit].GetQueued()
+			}
 		}
 		// An ask that wants nothing only keeps slots.
 		r.Served = r.Served || !r.Denied && ask.GetWant() > 0 && granted
@@ -183,12 +185,9 @@ func appendHoldings(
 		if granted {
 			amount = max(0, amount-credits(h.GetQueued()))
 		}
-		prefetchDenied := !granted && slices.ContainsFunc(req.GetAsks(), func(ask *leasedv1.Ask) bool {
-			return int(ask.GetLimit()) == i && ask.GetWant() > h.GetQueued()
-		})
 		all = append(all, fsm.Unspent{Session: lease.SessionID(cmp.Or(req.GetSession(), a.GetSession())),
 			Revision: max(req.GetRevision(), a.GetRevision()), Limit: i, Amount: amount,
-			Standby: credits(h.GetStandby()), Granted: grant, PrefetchDenied: prefetchDenied})
+			Standby: credits(h.GetStandby()), Granted: grant})
 	}
 	return all
 }

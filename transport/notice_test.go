@@ -10,7 +10,6 @@ import (
 
 func TestHoldingsAfterAResponse(t *testing.T) {
 	req := &leasedv1.AcquireRequest{Session: 7, Revision: 3,
-		Asks:     []*leasedv1.Ask{{Want: 6}, {Limit: 1, Want: 6}},
 		Holdings: []*leasedv1.Holding{{Unspent: 2, Queued: 5, Standby: 1}, {Unspent: 4, Queued: 6}}}
 	got := appendHoldings(nil, req, &leasedv1.AcquireResponse{
 		Outcome: leasedv1.Outcome_OUTCOME_GRANTED, Grants: []*leasedv1.Grant{{Amount: 10}}})
@@ -21,24 +20,21 @@ func TestHoldingsAfterAResponse(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-
-	got = appendHoldings(nil, req, &leasedv1.AcquireResponse{Outcome: leasedv1.Outcome_OUTCOME_DENIED})
-	want = []fsm.Unspent{
-		{Session: 7, Revision: 3, Amount: 2, Standby: 1, PrefetchDenied: true},
-		{Session: 7, Revision: 3, Limit: 1, Amount: 4},
-	}
-	if !slices.Equal(got, want) {
-		t.Errorf("after a denial, got %+v, want %+v", got, want)
-	}
 }
 
 func TestAReplyDescribesTheDeniedAsk(t *testing.T) {
 	req := &leasedv1.AcquireRequest{
-		Asks: []*leasedv1.Ask{{Limit: 1, Need: 4, Standby: true}, {Limit: 2, Need: 9}}}
+		Asks: []*leasedv1.Ask{{Limit: 1, Need: 4, Want: 6, Standby: true}, {Limit: 2, Need: 9}}}
 	denial := &leasedv1.Denial{Limit: 1, RetryAfterNanos: 5}
 	got := replyTo(req, &leasedv1.AcquireResponse{Denial: denial})
 	want := fsm.Reply{Denied: true, Limit: 1, Need: 4, Standby: true, RetryAfter: 5}
 	if got != want {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+	for queued, prefetches := range map[int64]bool{4: true, 6: false} {
+		req.Holdings = []*leasedv1.Holding{{}, {Queued: queued}}
+		if got := replyTo(req, &leasedv1.AcquireResponse{Denial: denial}); got.Prefetches != prefetches {
+			t.Errorf("with %d credits queued, got %+v", queued, got)
+		}
 	}
 }

@@ -43,6 +43,9 @@ type Reply struct {
 	Need           budget.Credits
 	Standby        bool          // lease.Ask.Standby of the denied ask
 	RetryAfter     time.Duration // the longer of the denial's RetryAfter and Refilled
+	// Prefetches means that the denied ask wanted more than its callers need, and that the session
+	// reports its holdings.
+	Prefetches bool
 	// NoWait means that the client has said that it does not wait for credits.
 	NoWait bool
 	// Spare has one bit for each limit of which the session was granted spare credits.

@@ -91,6 +91,7 @@ func (tx *Tx) registerDenial(l *Listener, reply *Reply, a *Account) {
 		}
 	}
 	r := registration{session: id, listener: l, at: tx.now, forStandby: reply.Standby,
+		limit: reply.Limit, prefetches: reply.Prefetches,
 		until: tx.now.Add(min(reply.RetryAfter, denialMemory))}
 	if reply.Need > 0 || reply.Standby {
 		r.need = max(1, reply.Need) + a.Class.Withheld
@@ -109,6 +110,9 @@ func cachesDenial(view View, account AccountID, r registration) bool {
 func (tx *Tx) invalidateDenials(account AccountID) {
 	waits := func(id lease.SessionID) bool { return tx.list.waiters[id] != nil }
 	for _, r := range tx.list.denied.take(tx.view, account, waits) {
+		if r.prefetches {
+			tx.expectPrefetch(account, r)
+		}
 		tx.again(r.listener, r.session)
 	}
 	tx.invalidateDirectDenials(account)

@@ -34,7 +34,8 @@ type registration struct {
 	// returnsSpare says that the session was asked for its spare credits since it reported amount.
 	returnsSpare bool
 
-	forStandby bool // Reply.Standby of a denial
+	// A denial sets these, and limit, from its Reply.
+	forStandby, prefetches bool
 }
 
 func (r *registration) isClosed() bool { return r.listener != nil && r.listener.closed }

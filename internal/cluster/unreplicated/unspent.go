@@ -34,9 +34,6 @@ type Holding struct {
 	Amount, Standby budget.Credits
 	// Granted is the amount that the response has granted.
 	Granted budget.Credits
-	// PrefetchDenied says that the request was denied, and asked for more than its callers need. The
-	// session's next request has a report too.
-	PrefetchDenied bool
 }
 
 // Shortfall is a denied need of an account.
@@ -132,9 +129,6 @@ func (w *Waitlist) RecordHoldings(l *Listener, holdings []Holding) {
 		case old.returnsSpare: // the holder may lease its spare credits again at once
 			old.until = min(old.until, tx.now.Add(recallWait))
 			w.holdings.add(tx.view, a.ID, old)
-		case h.PrefetchDenied: // it asks again as soon as another holder returns credits
-			r.until = tx.now.Add(denialMemory)
-			w.holdings.add(tx.view, a.ID, r)
 		default: // its next request may prefetch at once, for example after a return of another limit
 			r.until = tx.now.Add(recallWait)
 			w.holdings.add(tx.view, a.ID, r)
@@ -156,8 +150,23 @@ func (tx *Tx) requestHoldings() {
 	}
 }
 
+// expectPrefetch makes a session a known holder when its prefetch's denial ends. It asks again at
+// once, and may get credits that were recalled for another request.
+func (tx *Tx) expectPrefetch(account AccountID, denial registration) {
+	r := tx.list.holdings.byAccount[account][denial.session]
+	switch {
+	case tx.now >= r.until:
+		r = registration{session: denial.session, listener: denial.listener, limit: denial.limit}
+	case r.amount > 0 || r.recalled: // a longer life would prolong a recall
+		return
+	}
+	r.until = max(r.until, tx.now.Add(RecallRetry))
+	tx.list.holdings.add(tx.view, account, r)
+}
+
 // QueueGrants takes the grants of a log entry while the caller holds the state's write lock, so no
-// Tx sees that entry without them. The caller then releases the lock, and calls CountGrants.
+// Tx sees that entry without them. The caller releases the lock, and calls CountGrants before it
+// applies another entry.
 func (w *Waitlist) QueueGrants(grants []Grant) { w.grants = grants }
 
 // CountGrants counts the queued grants, unless a Tx has done so.

@@ -50,7 +50,7 @@ type Waitlist struct {
 	// holdings has the sessions that may have unspent credits: see unspent.go.
 	holdings registry
 	// grants are not yet counted in holdings. QueueGrants sets them under the state's write lock
-	// instead of mu, which is safe because a Tx holds both.
+	// instead of mu. A Tx holds both, and CountGrants never overlaps QueueGrants.
 	grants []Grant
 	// lateReports has those whose late report may have overtaken a denial: see latereport.go.
 	lateReports registry
