@@ -131,21 +131,41 @@ func TestAStandbyHoldersGrantCountsBeforeItsResponse(t *testing.T) {
 // A return ends the denial of an idle limiter's prefetch, so that limiter competes for the credits
 // that a recall has freed.
 func TestAWokenPrefetchCountsBeforeItsResponse(t *testing.T) {
-	for _, prefetches := range []bool{false, true} {
-		l := newLeaderTest(t, put("b", hourly(10)))
+	for name, c := range map[string]struct {
+		limit                           budget.Limit
+		prefetches, returnsFirst, known bool
+		delay                           time.Duration // until the prefetch is granted
+		recalls                         bool
+	}{
+		"woken":                   {limit: hourly(10), prefetches: true, recalls: true},
+		"no prefetch":             {limit: hourly(10)},
+		"return before response":  {hourly(10), true, true, false, 0, true},
+		"known holder, slow link": {hourly(10), true, false, true, time.Second / 2, true},
+		"too late":                {limit: hourly(10), prefetches: true, delay: 2 * time.Second},
+		"slots have no reports":   {limit: slotsLimit(10), prefetches: true},
+	} {
+		l := newLeaderTest(t, put("b", c.limit))
 		idle, holder := l.open(""), l.open("")
 		res := l.want(CodeDone, l.next(holder, 0, 10))
-		l.client.Answered([]Reply{{Session: idle, Revision: res.Revision, Denied: true,
-			RetryAfter: time.Hour, Prefetches: prefetches}})
-		l.now = l.now.Add(time.Minute)
+		if c.known {
+			l.Waitlist().RecordHoldings(l.client, []Unspent{{Session: idle, Revision: res.Revision}})
+		}
+		denial := []Reply{{Session: idle, Revision: res.Revision, Denied: true, RetryAfter: time.Hour,
+			Prefetches: c.prefetches}}
+		if !c.returnsFirst {
+			l.client.Answered(denial)
+		}
 		back, grant := l.next(holder, 0), res.Grants[0]
 		back.Returns = []lease.Return{{Lease: grant.Lease, Window: grant.Window, Amount: 4}}
-		l.want(CodeDone, back)
+		if l.want(CodeDone, back); c.returnsFirst {
+			l.client.Answered(denial)
+		}
+		l.now = l.now.Add(c.delay)
 		prefetch := l.next(idle, 0, 1)
 		prefetch.Asks[0].Need = 0
 		l.commit(Command{Acquire: prefetch})
-		if d, _ := l.recall(l.open(""), 4); d.Recalling != prefetches {
-			t.Errorf("prefetches %v: got %+v", prefetches, d)
+		if d, _ := l.recall(l.open(""), 4); d.Recalling != c.recalls {
+			t.Errorf("%s: got %+v, want a recall: %v", name, d, c.recalls)
 		}
 	}
 }

@@ -43,8 +43,8 @@ type Reply struct {
 	Need           budget.Credits
 	Standby        bool          // lease.Ask.Standby of the denied ask
 	RetryAfter     time.Duration // the longer of the denial's RetryAfter and Refilled
-	// Prefetches means that the denied ask wanted more than its callers need, and that the session
-	// reports its holdings.
+	// Prefetches means that the request had a report of holdings, and that the denied ask wanted more
+	// than the reported callers need. It has no meaning for a concurrency limit.
 	Prefetches bool
 	// NoWait means that the client has said that it does not wait for credits.
 	NoWait bool

@@ -82,17 +82,17 @@ func (tx *Tx) registerHolder(l *Listener, reply *Reply) {
 // registerDenial records that a session caches a denial by an account.
 func (tx *Tx) registerDenial(l *Listener, reply *Reply, a *Account) {
 	w, id := tx.list, reply.Session
+	r := registration{session: id, listener: l, at: tx.now, forStandby: reply.Standby,
+		limit: reply.Limit, prefetches: reply.Prefetches && !a.Limit.Concurrent(), // see slotHolders
+		until: tx.now.Add(min(reply.RetryAfter, denialMemory))}
 	if w.leading && !a.Shared && w.waiters[id] == nil {
 		// Credits may have been returned since the denial.
 		left := tx.left(a, tx.now)
 		if left-w.queues[a.ID].reserved(a, tx.nextPosition(id, 0), left) >= max(1, reply.Need) {
-			tx.again(l, id)
+			tx.endDenial(a.ID, r)
 			return
 		}
 	}
-	r := registration{session: id, listener: l, at: tx.now, forStandby: reply.Standby,
-		limit: reply.Limit, prefetches: reply.Prefetches,
-		until: tx.now.Add(min(reply.RetryAfter, denialMemory))}
 	if reply.Need > 0 || reply.Standby {
 		r.need = max(1, reply.Need) + a.Class.Withheld
 	}
@@ -106,14 +106,19 @@ func cachesDenial(view View, account AccountID, r registration) bool {
 }
 
 // invalidateDenials notifies the sessions that an account has denied and that do not wait. They are
-// offered nothing, since they ask again only for a new caller.
+// offered nothing, since they ask again only for a new caller or to prefetch.
 func (tx *Tx) invalidateDenials(account AccountID) {
 	waits := func(id lease.SessionID) bool { return tx.list.waiters[id] != nil }
 	for _, r := range tx.list.denied.take(tx.view, account, waits) {
-		if r.prefetches {
-			tx.expectPrefetch(account, r)
-		}
-		tx.again(r.listener, r.session)
+		tx.endDenial(account, r)
 	}
 	tx.invalidateDirectDenials(account)
+}
+
+// endDenial tells a session that its denial no longer holds.
+func (tx *Tx) endDenial(account AccountID, denial registration) {
+	if denial.prefetches {
+		tx.expectPrefetch(account, denial)
+	}
+	tx.again(denial.listener, denial.session)
 }

@@ -157,7 +157,7 @@ func (tx *Tx) expectPrefetch(account AccountID, denial registration) {
 	switch {
 	case tx.now >= r.until:
 		r = registration{session: denial.session, listener: denial.listener, limit: denial.limit}
-	case r.amount > 0 || r.recalled: // a longer life would prolong a recall
+	case r.amount > 0 || r.recalled: // a longer life would prolong an old report or a recall
 		return
 	}
 	r.until = max(r.until, tx.now.Add(RecallRetry))
