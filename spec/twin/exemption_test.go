@@ -281,15 +281,15 @@ func TestShadowModeWithinMissingEntries(t *testing.T) {
 	r.shadow(0)
 	r.setMode("api", false)
 	after := r.file(trace.RoleNode, before.header.Recorder)
-	after.header.Segment, after.header.Wall = 2, 1+r.now
+	after.header.Segment, after.header.Wall = 2, 1+r.now-before.header.At
 	r.record(after, trace.Event{Kind: trace.KindCheckpoint, Version: 1, Index: r.index, Term: r.term,
 		Epoch: r.epoch, T: r.t, Limit: r.lastLimit, Session: r.lastSession, Lease: r.lastLease})
 	r.record(after, trace.Event{Kind: trace.KindCheckpointEnd})
 
 	report := mustCheck(t, []*file{&before, after, r.client.file})
-	if report.Verdict != Unknown || len(report.Reasons) != 1 ||
+	if report.Shadow != 5 || len(report.Reasons) != 1 ||
 		!strings.Contains(report.Reasons[0], "lack the log between") {
-		t.Errorf("got %s for %q, want only the missing entries", report.Verdict, report.Reasons)
+		t.Errorf("got %q, want 5 shadow admissions, and only the entries missing", report.Summary())
 	}
 }
 
