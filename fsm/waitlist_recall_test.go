@@ -147,13 +147,14 @@ func TestAWokenPrefetchCountsBeforeItsResponse(t *testing.T) {
 		l := newLeaderTest(t, put("b", c.limit))
 		idle, holder := l.open(""), l.open("")
 		res := l.want(CodeDone, l.next(holder, 0, 10))
-		if c.known {
-			l.Waitlist().RecordHoldings(l.client, []Unspent{{Session: idle, Revision: res.Revision}})
-		}
 		denial := []Reply{{Session: idle, Revision: res.Revision, Denied: true, RetryAfter: time.Hour,
 			Prefetches: c.prefetches}}
 		if !c.returnsFirst {
 			l.client.Answered(denial)
+			l.now = l.now.Add(2 * time.Second) // longer than the registration lasts
+		}
+		if c.known {
+			l.Waitlist().RecordHoldings(l.client, []Unspent{{Session: idle, Revision: res.Revision}})
 		}
 		back, grant := l.next(holder, 0), res.Grants[0]
 		back.Returns = []lease.Return{{Lease: grant.Lease, Window: grant.Window, Amount: 4}}
@@ -167,6 +168,25 @@ func TestAWokenPrefetchCountsBeforeItsResponse(t *testing.T) {
 		if d, _ := l.recall(l.open(""), 4); d.Recalling != c.recalls {
 			t.Errorf("%s: got %+v, want a recall: %v", name, d, c.recalls)
 		}
+	}
+}
+
+// A holder that has responded to a recall shortens denials only briefly, even if it is woken.
+func TestAWakeUpDoesNotProlongARecall(t *testing.T) {
+	l := newLeaderTest(t, put("b", hourly(10)))
+	holder, other := l.holdAhead(l.client), l.open("")
+	if d, _ := l.recall(other, 10); !d.Recalling {
+		t.Fatalf("got %+v, want a recall", d)
+	}
+	revision := l.next(holder, 0).Revision
+	l.Waitlist().RecordHoldings(l.client, []Unspent{{Session: holder, Revision: revision}})
+	l.client.Answered([]Reply{{Session: holder, Revision: revision, Denied: true, Prefetches: true}})
+	l.now = l.now.Add(time.Second / 2)
+	// Only a recent response to a recall shortens a denial whose need fits by now.
+	denial := *l.propose(Command{Acquire: l.next(other, 0, 10)}).Denial
+	c, res := Command{Acquire: l.next(other, 0, 6)}, Result{Denial: &denial, Revision: revision}
+	if l.Waitlist().Recall(c, &res); res.Denial.Recalling {
+		t.Errorf("got %+v, want no recall", *res.Denial)
 	}
 }
 
