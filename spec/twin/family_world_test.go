@@ -257,3 +257,56 @@ func TestEveryLevelIsCheckedIfNoDebtCanBeMissing(t *testing.T) {
 		})
 	}
 }
+
+// teamUnderOrg returns a session that holds 5 credits of its budget, and 5 of the parent.
+func teamUnderOrg() (h *holder, own, above *held) {
+	w := newWorld(1)
+	w.elect(0)
+	org, team := w.put("org", "requests", 20, second, 0), w.put("team", "requests", 20, second, 0)
+	w.relate("org", "", "")
+	w.relate("team", "", "org")
+	h = w.openFor(w.process("app"), "team", "", "")
+	leases := h.through(5, part{team, ""}, part{org, ""})
+	return h, leases[0], leases[1]
+}
+
+// The checker skipped a closed session if its client's file waited for a later log entry, as the
+// file of every running client does.
+func TestEveryLevelIsCheckedWhileTheClientRuns(t *testing.T) {
+	record := func(onParent int64) *world {
+		h, own, above := teamUnderOrg()
+		h.admit(own, 5)
+		h.admit(above, onParent)
+		h.expire(own, above)
+		h.end()
+		for range 5 {
+			h.w.sleep(60 * second)
+			h.w.entry(nil)
+		}
+		later := h.w.openFor(h.file, "team", "", "")
+		later.seq++
+		later.send()
+		return h.w
+	}
+	checkValid(t, record(5), 5+5, Options{})
+	r, err := checkFiles(t, record(4).files, Options{})
+	if err != nil || r.Violation == nil || r.Violation.Invariant != EveryLevel {
+		t.Errorf("got %v (%v), want a violation of EveryLevel", r.Violation, err)
+	}
+}
+
+// An event that the log lacks can stand between the two levels of an admission.
+func TestEveryLevelIsSkippedIfAnAdmissionIsUnread(t *testing.T) {
+	h, own, above := teamUnderOrg()
+	h.admit(own, 5)
+	unlogged := &holder{w: h.w, file: h.file, id: h.id + 1, seq: 1, sent: map[uint64]int64{}}
+	unlogged.send()
+	h.admit(above, 5)
+	h.expire(own, above)
+	h.end()
+	h.w.files[0].complete = false
+	r, err := checkFiles(t, h.w.files, Options{})
+	if err != nil || r.Violation != nil {
+		t.Errorf("got %v (%v), want no violation", r.Violation, err)
+	}
+}

@@ -40,12 +40,20 @@ func (g *lease) drew(at *Located) {
 	}
 }
 
-// everyLevel judges a session that its holder has closed, and of which all was told; unless its
-// line became another one since it was opened.
+// mayHaveUnreadAdmissions reports whether the checker may have read only some levels of an
+// admission. A client records a lease's admissions before the lease's end, so a file that waits for
+// the log hides nothing about leases that have ended.
+func (s *session) mayHaveUnreadAdmissions() bool {
+	return s.process.waiting &&
+		slices.ContainsFunc(s.held, func(g *lease) bool { return g.state != leaseGone })
+}
+
+// everyLevel checks a session that its client has closed, if all of its admissions were read and
+// its budgets have not changed since it was opened.
 func (m *model) everyLevel(s *session) *Violation {
 	n, p := s.line, s.process
 	s.line = nil
-	if n == nil || p == nil || p.waiting || !p.tellsAll() || len(n.drawn) == 0 ||
+	if n == nil || p == nil || !p.tellsAll() || s.mayHaveUnreadAdmissions() || len(n.drawn) == 0 ||
 		!slices.Equal(n.budgets, m.families.line(s.owner.budget)) ||
 		n.changes != m.changesOf(n.budgets) {
 		return nil

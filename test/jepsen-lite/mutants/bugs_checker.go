@@ -8,7 +8,7 @@ var (
 // allowOneMore loosens a comparison of admissions with their bound.
 const allowOneMore = "$1 <= $2+1"
 
-// checkerMutants loosen the comparisons of spec/twin/bound.go by one credit each.
+// checkerMutants make the trace checker accept a violation.
 var checkerMutants = []Mutant{
 	{
 		Name: "checker-window-one-more", Rule: "Books", By: Tested, Test: boundsTest,
@@ -39,5 +39,11 @@ var checkerMutants = []Mutant{
 		Name: "checker-burst-one-more", Rule: "Books", By: Tested, Test: boundsTest,
 		Means: "the trace checker computes the burst of a token bucket one credit too high",
 		Edits: []Edit{{"spec/twin.bucketJudge.bucketBurst", "return", "return $1 + 1"}},
+	},
+	{
+		Name: "checker-skips-levels-of-running-client", Rule: "Books", By: Tested,
+		Test:  Test{"spec/twin", "TestEveryLevelIsCheckedWhileTheClientRuns"},
+		Means: "the trace checker does not compare a session's levels if its client keeps running",
+		Edits: []Edit{{"spec/twin.session.mayHaveUnreadAdmissions", "return 1 of 2 > and", "$1"}},
 	},
 }
