@@ -192,7 +192,7 @@ const (
 	KindRefund Kind = "refund"
 	// KindOwe: Session owes N credits in all of the limit Metric per Per of Budget; empty: its own.
 	// They were used without a lease, beyond what was reserved. It admits nothing of that limit
-	// before they are repaid.
+	// before they are repaid. N can be 0 if the holder has capped an overrun.
 	KindOwe Kind = "owe"
 	// KindRepay: N credits of Lease were spent on what Session owes.
 	KindRepay Kind = "repay"

@@ -1,0 +1,58 @@
+package scenarios
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
+)
+
+// tokenBudget returns a budget with one window of tokens for each amount.
+func tokenBudget(name, parent string, amounts ...budget.Credits) budget.Budget {
+	b := budget.Budget{Name: name, Parent: parent}
+	for i, amount := range amounts {
+		per := time.Duration(i+1) * 10 * time.Second
+		limit := budget.Limit{Metric: "tokens", Amount: amount, Per: per}
+		b.Limits = append(b.Limits, limit.ZeroBlocks())
+	}
+	return b
+}
+
+// Record caps what it charges an ancestor. If leased credits covered all charges, the trace did not
+// show the cap, and the checker reported the unequal levels as a violation.
+func TestCappedRecordHasAValidTrace(t *testing.T) {
+	user := func(amount budget.Credits) budget.Budget { return tokenBudget("user", "team", amount) }
+	otherMetric, shadow := user(1000), user(1000)
+	otherMetric.Limits[0].Metric, shadow.Mode = "requests", budget.ModeShadow
+	for name, tc := range map[string]struct{ atReserve, atRecord budget.Budget }{
+		"no limit on the metric": {otherMetric, otherMetric},
+		"shadow mode":            {shadow, shadow},
+		"blocked":                {user(1000), user(0)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inTracedCluster(t, func(t *testing.T, w *nodesWorld, c *client.Client) {
+				w.Cluster.Put(tokenBudget("org", "", 10_000), tokenBudget("team", "org", 100, 1000),
+					tc.atReserve)
+				pass(25 * time.Second)
+				l, err := c.Limiter(t.Context(), "user")
+				if err != nil {
+					t.Fatal(err)
+				}
+				r, err := l.Reserve(within(t, time.Minute), client.Cost{"tokens": 80})
+				if err != nil {
+					t.Fatal(err)
+				}
+				w.Cluster.Put(tc.atRecord)
+				pass(300 * time.Millisecond)
+				// The refund leaves the limiter enough credits for Record.
+				err = errors.Join(r.Settle(client.Cost{"tokens": 1}), l.Record(client.Cost{"tokens": 60}),
+					l.Close(t.Context()))
+				if err != nil {
+					t.Fatal(err)
+				}
+			})
+		})
+	}
+}
