@@ -270,8 +270,7 @@ func teamUnderOrg() (h *holder, own, above *held) {
 	return h, leases[0], leases[1]
 }
 
-// The checker skipped a closed session if its client's file waited for a later log entry, as the
-// file of every running client does.
+// The checker skipped a closed session if its client's file waited for a later log entry.
 func TestEveryLevelIsCheckedWhileTheClientRuns(t *testing.T) {
 	record := func(onParent int64) *world {
 		h, own, above := teamUnderOrg()
@@ -286,6 +285,7 @@ func TestEveryLevelIsCheckedWhileTheClientRuns(t *testing.T) {
 		later := h.w.openFor(h.file, "team", "", "")
 		later.seq++
 		later.send()
+		h.file.complete = false
 		return h.w
 	}
 	checkValid(t, record(5), 5+5, Options{})
