@@ -248,7 +248,7 @@ func (h *Holder) Record(now Reading, cost Cost) bool {
 	for i, n := range h.capRecorded(cost) {
 		l := &h.states[i]
 		h.rec.corrections.add(l, cost[i]-n)
-		if n < cost[i] && l.debt == 0 {
+		if n < cost[i] && l.debt == 0 && !l.concurrent {
 			h.rec.owes(l) // the trace checker expects equal levels in a session without this event
 		}
 		if n == 0 || l.concurrent {

@@ -171,6 +171,6 @@ func (c *checker) listOutside() {
 	}
 	if c.counts.steps[owes] > 0 {
 		r.Outside = append(r.Outside,
-			"some requests used more than they had reserved; the excess became a debt")
+			"some requests used more than they had reserved; the excess became a debt or was capped")
 	}
 }
