@@ -266,6 +266,9 @@ func (w *world) failover(s step) {
 		if len(w.nodes) > 1 {
 			w.note("%s succeeds %s", w.cluster.Leader(), leader)
 			w.cluster.Heal()
+			if s.get("leader") == "partition" {
+				w.healedAt = time.Now()
+			}
 		}
 		w.startNodes()
 		w.awaitClients(s)

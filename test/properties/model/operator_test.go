@@ -22,15 +22,27 @@ func (w *world) operator() *admin.Client { return w.operators["operator"].Admin(
 func (w *world) command(do func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Second)
 	defer cancel()
-	start := w.clock.now()
+	start, allowed := w.clock.now(), prompt+w.forwardingDelay()
 	err := do(ctx)
-	if took := w.clock.now().Sub(start); took > prompt {
+	if took := w.clock.now().Sub(start); took > allowed {
 		w.violate("refusal", nil, "the command took %s: %v", took, err)
 	}
 	if err != nil {
 		w.note("%v", err)
 	}
 	return err
+}
+
+// forwardingDelay returns how long a command that starts now may wait at a follower.
+//
+// Exemption: just after a partition, a node's connection to the leader can be in reconnect backoff.
+// A command waits there until that backoff ends, or its client asks another node for the leader.
+func (w *world) forwardingDelay() time.Duration {
+	const (
+		maxPeerBackoff = 1200 * time.Millisecond // including jitter
+		redirectAfter  = 300 * time.Millisecond
+	)
+	return max(0, min(redirectAfter, time.Until(w.healedAt.Add(maxPeerBackoff))))
 }
 
 // changed gives connected clients the time to learn of a change, and verifies the configuration.

@@ -65,6 +65,7 @@ type world struct {
 
 	down             bool
 	lastEntry        time.Time     // during an outage: the earliest time that the log can end at
+	healedAt         time.Time     // when the last partition between nodes ended
 	allRebooted      bool          // during an outage: every host has rebooted
 	onlyLaggingHosts bool          // during an outage: see runningHostsLag
 	delay            time.Duration // see instant
