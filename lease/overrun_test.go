@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/trace"
 )
 
 // TestOverrunsOweLittleOfTheParent: a limiter owed a whole limit of the parent after one wrong
@@ -49,5 +50,24 @@ func TestOverrunsOweLittleOfTheParent(t *testing.T) {
 				t.Errorf("%v are owed, want %v", r.h.Owed(), c.want)
 			}
 		})
+	}
+}
+
+// An owe event exempts a session from the trace checker's comparison of levels. Record never
+// charges a parent's slots, so their cap must not cause one.
+func TestRecordOwesNoSlots(t *testing.T) {
+	limits := perMinute(100, 10)
+	limits[1].Kind = budget.KindSlots
+	r := newRig(t, limits...)
+	r.h.setLimits(limits, budget.Levels{{Budget: "team", Limits: 1}, {Budget: "org", Limits: 1}})
+	var owed []string
+	r.h.rec.sink = func(e trace.Event) {
+		if e.Kind == trace.KindOwe {
+			owed = append(owed, e.Metric)
+		}
+	}
+	r.h.Record(r.now, Cost{5, 1})
+	if want := []string{limits[0].Metric}; !slices.Equal(owed, want) {
+		t.Errorf("got owe events for %q, want %q", owed, want)
 	}
 }
