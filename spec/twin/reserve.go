@@ -183,13 +183,14 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 	var limit int64
 	var serial uint64
 	for _, l := range m.inForce {
+		if _, owed := s.debts[debtor{l.budget, l.metric, l.per}]; owed {
+			// An edit may have re-created a removed limit, whose new debt can be smaller.
+			m.markRemovedDebts(s, l, m.lastLimit)
+		}
 		if of.names(l) {
 			serial = l.serial
 			key, _ := m.families.key(s.owner, l.budget)
 			limit = max(limit, m.lowestDebtCap(l, key, s.debts[of]))
-		} else if _, moved := s.debts[debtor{l.budget, l.metric, l.per}]; moved {
-			// A later edit may bring the old name back, with a smaller debt.
-			m.markRemovedDebts(s, l, m.lastLimit)
 		}
 	}
 	before := s.debts[of]

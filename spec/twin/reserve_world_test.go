@@ -371,6 +371,22 @@ func TestDebtAfterALateGrant(t *testing.T) {
 	})
 }
 
+// TestSmallerDebtOnARecreatedLimit: a holder forgives a debt when its limit is removed. The checker
+// still expected that debt, unless the holder had accepted a lease since.
+func TestSmallerDebtOnARecreatedLimit(t *testing.T) {
+	checkEdge(t, "Owe.Forgotten", func(w *world, stays int64) {
+		owed, other := w.put("team", "calls", 9, second, 0), w.put("team", "bytes", 9, second, 0)
+		h := w.open(w.process("app"), "team", "")
+		h.owe(owed, 2)
+		if stays == 0 {
+			w.remove(owed)
+			owed = w.put("team", "calls", 9, second, 0)
+		}
+		h.owe(owed, 1)
+		h.admit(h.acquire(1, other)[0], 1) // no later entry can explain the debt
+	})
+}
+
 // TestDebtOnANewerLimit: a late grant does not excuse a debt on a limit that was created after it.
 func TestDebtOnANewerLimit(t *testing.T) {
 	checkEdge(t, "Admit.Owing", func(w *world, owed int64) {

@@ -56,3 +56,36 @@ func TestCappedRecordHasAValidTrace(t *testing.T) {
 		})
 	}
 }
+
+// A limiter forgives a debt when its limit is removed. If it had accepted no lease since, the
+// checker took a capped Record on the re-created limit for a loss of that debt.
+func TestCappedRecordOnARecreatedLimit(t *testing.T) {
+	inTracedCluster(t, func(t *testing.T, w *nodesWorld, c *client.Client) {
+		user, team := tokenBudget("user", "team", 1000), tokenBudget("team", "", 100, 1000)
+		user.Limits[0].Metric, team.Limits[1].Metric = "requests", "bytes"
+		noTokens := budget.Budget{Name: "team", Limits: team.Limits[1:]}
+		w.Cluster.Put(team, user)
+		pass(25 * time.Second)
+		l, err := c.Limiter(t.Context(), "user")
+		if err != nil {
+			t.Fatal(err)
+		}
+		record := func(n int64) {
+			if err := l.Record(client.Cost{"tokens": n}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for range 4 { // The debt exceeds what the window can repay.
+			record(50)
+			pass(100 * time.Millisecond)
+		}
+		for _, edit := range []budget.Budget{noTokens, team} {
+			w.Cluster.Put(edit)
+			pass(300 * time.Millisecond)
+		}
+		record(60)
+		if err := l.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
