@@ -181,22 +181,23 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 		of.budget = s.owner.budget
 	}
 	var limit int64
-	var serial uint64
+	var serial, lineage uint64
 	for _, l := range m.inForce {
-		if _, owed := s.debts[debtor{l.budget, l.metric, l.per}]; owed {
-			// An edit may have re-created a removed limit, whose new debt can be smaller.
-			m.markRemovedDebts(s, l, m.lastLimit)
-		}
 		if of.names(l) {
-			serial = l.serial
+			serial, lineage = l.serial, l.lineage
 			key, _ := m.families.key(s.owner, l.budget)
 			limit = max(limit, m.lowestDebtCap(l, key, s.debts[of]))
+		} else if _, moved := s.debts[debtor{l.budget, l.metric, l.per}]; moved {
+			// A later edit may bring the old name back, with a smaller debt.
+			m.markRemovedDebts(s, l, m.lastLimit)
 		}
 	}
 	before := s.debts[of]
 	// After an edit, the event may be about another limit with the same name.
 	ambiguous := before.ambiguous && s.lastLease <= before.lastLease || m.isAmbiguous(of)
-	known := !p.gap && !before.removed && !before.ambiguous && !ambiguous
+	// If the limit was created after the debt was recorded, that debt may be on a removed limit.
+	forgiven := before.removed || lineage > before.serial
+	known := !p.gap && !forgiven && !before.ambiguous && !ambiguous
 	if known && e.N < before.n && (limit == 0 || e.N < limit) {
 		return true, refuse("Owe", "Forgotten", "session %d owes %d %s of budget %s, and owed %d",
 			s.id, e.N, of.metric, of.budget, before.n)

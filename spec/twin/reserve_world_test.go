@@ -371,19 +371,38 @@ func TestDebtAfterALateGrant(t *testing.T) {
 	})
 }
 
-// TestSmallerDebtOnARecreatedLimit: a holder forgives a debt when its limit is removed. The checker
-// still expected that debt, unless the holder had accepted a lease since.
+// A holder forgives a debt when its limit is removed, even if it accepts no lease afterwards.
 func TestSmallerDebtOnARecreatedLimit(t *testing.T) {
-	checkEdge(t, "Owe.Forgotten", func(w *world, stays int64) {
-		owed, other := w.put("team", "calls", 9, second, 0), w.put("team", "bytes", 9, second, 0)
+	for _, readAhead := range []bool{false, true} {
+		checkEdge(t, "Owe.Forgotten", func(w *world, stays int64) {
+			owed, other := w.put("team", "calls", 9, second, 0), w.put("team", "bytes", 9, second, 0)
+			h := w.open(w.process("app"), "team", "")
+			if readAhead && stays == 0 { // The checker reads the debt before its limit's creation.
+				owed = w.put("team", "tokens", 9, second, 0)
+			}
+			h.owe(owed, 2)
+			if stays == 0 {
+				w.remove(owed)
+				owed = w.put("team", owed.metric, 9, second, 0)
+			}
+			h.owe(owed, 1)
+			h.admit(h.acquire(1, other)[0], 1) // no later entry can explain the debt
+		})
+	}
+}
+
+// A growing debt on one limit does not excuse a debt that was read before its limit's creation.
+func TestDebtOnANewerLimitBesideAnother(t *testing.T) {
+	checkEdge(t, "Admit.Owing", func(w *world, owed int64) {
+		older := w.put("team", "bytes", 9, second, 0)
 		h := w.open(w.process("app"), "team", "")
-		h.owe(owed, 2)
-		if stays == 0 {
-			w.remove(owed)
-			owed = w.put("team", "calls", 9, second, 0)
-		}
-		h.owe(owed, 1)
-		h.admit(h.acquire(1, other)[0], 1) // no later entry can explain the debt
+		h.owe(older, 1)
+		newer := w.put("team", "calls", 9, second, 0)
+		h.owe(newer, owed)
+		l := h.acquire(1, newer)[0]
+		h.owe(older, 2)
+		w.sleep(ms)
+		h.admit(l, 1)
 	})
 }
 

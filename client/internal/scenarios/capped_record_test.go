@@ -57,8 +57,8 @@ func TestCappedRecordHasAValidTrace(t *testing.T) {
 	}
 }
 
-// A limiter forgives a debt when its limit is removed. If it had accepted no lease since, the
-// checker took a capped Record on the re-created limit for a loss of that debt.
+// A limiter forgives a debt when its limit is removed, so a capped Record on the re-created limit
+// can report a smaller debt.
 func TestCappedRecordOnARecreatedLimit(t *testing.T) {
 	inTracedCluster(t, func(t *testing.T, w *nodesWorld, c *client.Client) {
 		user, team := tokenBudget("user", "team", 1000), tokenBudget("team", "", 100, 1000)
