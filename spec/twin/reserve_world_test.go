@@ -391,7 +391,20 @@ func TestSmallerDebtOnARecreatedLimit(t *testing.T) {
 	}
 }
 
-// A growing debt on one limit does not excuse a debt that was read before its limit's creation.
+// A debt that was read before its limit's creation may fall only once.
+func TestDebtOnANewerLimitFallsOnce(t *testing.T) {
+	checkEdge(t, "Owe.Forgotten", func(w *world, excess int64) {
+		older := w.put("team", "bytes", 9, second, 0)
+		h := w.open(w.process("app"), "team", "")
+		newer := w.put("team", "calls", 9, second, 0)
+		for _, n := range []int64{3, 2, 2 - excess} {
+			h.owe(newer, n)
+		}
+		h.admit(h.acquire(1, older)[0], 1)
+	})
+}
+
+// If a session owes two limits, a growing debt on the older one does not excuse the other.
 func TestDebtOnANewerLimitBesideAnother(t *testing.T) {
 	checkEdge(t, "Admit.Owing", func(w *world, owed int64) {
 		older := w.put("team", "bytes", 9, second, 0)
