@@ -99,25 +99,40 @@ func gapBeforeThePeriod(t *testing.T, rec recording) {
 	rec.want(t, twin.Invalid, opts)
 }
 
-// listedLeaseOverspent: neither its acceptance nor later events give a lease more than the
-// checkpoint lists.
-func listedLeaseOverspent(t *testing.T, rec recording) {
-	rec.node = rec.node[2:]
-	began := rec.node[0].find(ofKind(trace.KindCheckpoint)).At
-	var admit trace.Event
-	at := slices.IndexFunc(rec.client, func(f file) bool {
-		return nil != f.find(func(e *trace.Event) bool {
-			admit = *e
-			return e.Kind == trace.KindAdmit && e.First > began+int64(1500*time.Millisecond) &&
-				nil != rec.node[0].find(func(l *trace.Event) bool {
-					return l.Kind == trace.KindLease && !l.Direct && l.Lease == e.Lease
-				})
+// usedTimedLease returns a timed lease that a checkpoint lists, an admission on it that provably
+// follows the checkpoint, and the index of that admission's file. The admission is nil if there is
+// none.
+func (rec recording) usedTimedLease(checkpoint file) (listed, admit *trace.Event, at int) {
+	began := checkpoint.find(ofKind(trace.KindCheckpoint)).At
+	at = slices.IndexFunc(rec.client, func(f file) bool {
+		admit = f.find(func(e *trace.Event) bool {
+			if e.Kind != trace.KindAdmit || e.First <= began+int64(1500*time.Millisecond) {
+				return false
+			}
+			listed = checkpoint.find(func(l *trace.Event) bool {
+				return l.Kind == trace.KindLease && l.Timed && !l.Direct && l.Lease == e.Lease
+			})
+			return listed != nil
 		})
+		return admit != nil
 	})
-	if at < 0 {
-		t.Fatal("no listed lease is used after the checkpoint")
+	return listed, admit, at
+}
+
+// listedLeaseOverspent: neither its acceptance nor later events give a timed lease more than the
+// checkpoint lists. The goroutine schedule decides which checkpoints list one that is used later.
+func listedLeaseOverspent(t *testing.T, rec recording) {
+	first := slices.IndexFunc(rec.node[2:], func(f file) bool {
+		_, admit, _ := rec.usedTimedLease(f)
+		return admit != nil
+	})
+	if first < 0 {
+		t.Fatal("no listed timed lease is used after its checkpoint")
 	}
-	one := admit
+	rec.node = rec.node[2+first:]
+	listed, admit, at := rec.usedTimedLease(rec.node[0])
+	extra := listed.Amount + listed.Kept
+	one := *admit
 	one.N, one.Count, one.First = 1, 1, one.Last
 	for _, excuse := range []trace.Kind{trace.KindRelease, trace.KindRefund, trace.KindAccept} {
 		edited, events := rec.clone(), file{one}
@@ -127,11 +142,12 @@ func listedLeaseOverspent(t *testing.T, rec recording) {
 		for _, f := range edited.client {
 			isExcuse := func(e *trace.Event) bool { return e.Kind == excuse && e.Lease == one.Lease }
 			if e := f.find(isExcuse); e != nil && excuse == trace.KindAccept {
-				e.Amount += 20
+				e.Amount += extra
 			}
 		}
 		f := edited.client[at]
-		edited.client[at] = slices.Insert(f, slices.Index(f, admit)+1, slices.Repeat(events, 20)...)
+		events = slices.Repeat(events, int(extra))
+		edited.client[at] = slices.Insert(f, slices.Index(f, *admit)+1, events...)
 		edited.want(t, twin.Invalid, twin.Options{})
 	}
 }
