@@ -107,6 +107,65 @@ func TestTombstoneBoundsUnlistedLeases(t *testing.T) {
 	}
 }
 
+// TestSpendingAboveTheListedAmount: a timed lease has no more than the checkpoint lists. A window
+// lease may have kept credits that the checkpoint omits, up to the charge of its account.
+func TestSpendingAboveTheListedAmount(t *testing.T) {
+	const node = `{"kind":"header","at":1,"version":1,"run":"r","recorder":"n1","role":"node",
+	"clock":"virtual","segment":2}
+{"kind":"checkpoint","at":1000000000,"version":9,"index":7,"term":1,"epoch":1,"t":1000000000,
+	"hash":"07","limit":1,"session":1,"lease":1}
+{"kind":"limit","at":1000000000,"ok":true,"budget":"b","metric":"m","per":60000000000,"limit":1,
+	"amount":30%s}
+{"kind":"session","at":1000000000,"budget":"b","session":1,"seq":1}
+{"kind":"lease","at":1000000000,"limit":1,"amount":3,"until":30000000000,"session":1,"lease":1,
+	"timed":%t}
+{"kind":"account","at":1000000000,"limit":1,"amount":10%s}
+{"kind":"checkpoint_end","at":1000000000}
+{"kind":"entry","at":9000000000,"index":8,"term":1,"epoch":1,"stamp":9000000000,"t":9000000000,
+	"hash":"08","ok":true}
+{"kind":"end","at":9000000000}
+`
+	// The client's own record allows 20 credits, so only the checkpoint can refute an admission.
+	const client = `{"kind":"header","at":1,"version":1,"run":"r","recorder":"p","role":"fleet",
+	"clock":"virtual"}
+{"kind":"accept","at":2,"session":1,"seq":1,"attempt":1,"lease":1,"amount":20,"ttl":20000000000,
+	"life":10000000000}
+{"kind":"admit","at":5000000000,"session":1,"lease":1,"n":%d,"count":1,"first":5000000000,
+	"last":5000000000}
+{"kind":"end","at":9000000000}
+`
+	window := fmt.Sprintf(node, "", false, "")
+	bucket := fmt.Sprintf(node, `,"shape":"bucket","burst":30,"span":30000000000`, true,
+		`,"until":30000000000`)
+	for _, c := range []struct {
+		name, node           string
+		spent                int
+		violation, unchecked string
+	}{
+		{"window, as listed", window, 3, "", ""},
+		{"window, above the listed amount", window, 4, "", "4 credits admitted on leases"},
+		{"window, the whole charge", window, 10, "", "10 credits admitted on leases"},
+		{"window, above the charge", window, 11, "no charge of more than 10", ""},
+		{"timed, as listed", bucket, 3, "", ""},
+		{"timed, above the listed amount", bucket, 4, "at which it had 3", ""},
+	} {
+		r := checkTexts(t, c.node, fmt.Sprintf(client, c.spent))
+		if c.violation != "" {
+			if r.Verdict != Invalid || !strings.Contains(r.Violation.Text, c.violation) {
+				t.Errorf("%s: got %s (%v), want the violation %q", c.name, r.Verdict, r.Violation,
+					c.violation)
+			}
+			continue
+		}
+		unchecked := strings.Join(r.Unchecked, "; ")
+		if r.Verdict != Valid || (unchecked == "") != (c.unchecked == "") ||
+			!strings.Contains(unchecked, c.unchecked) {
+			t.Errorf("%s: got %s (%v, %v) with %q unchecked, want valid with %q", c.name, r.Verdict,
+				r.Violation, r.Reasons, unchecked, c.unchecked)
+		}
+	}
+}
+
 // checkTexts checks trace files with the given contents, in which a tab continues a line.
 func checkTexts(t *testing.T, texts ...string) *Report {
 	t.Helper()

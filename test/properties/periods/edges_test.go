@@ -2,6 +2,7 @@ package periods
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,10 +104,11 @@ func gapBeforeThePeriod(t *testing.T, rec recording) {
 // follows the checkpoint, and the index of that admission's file. The admission is nil if there is
 // none.
 func (rec recording) usedTimedLease(checkpoint file) (listed, admit *trace.Event, at int) {
-	began := checkpoint.find(ofKind(trace.KindCheckpoint)).At
+	// On separate hosts, only a later response proves the order. The client gets one every second.
+	after := checkpoint.find(ofKind(trace.KindCheckpoint)).At + int64(1500*time.Millisecond)
 	at = slices.IndexFunc(rec.client, func(f file) bool {
 		admit = f.find(func(e *trace.Event) bool {
-			if e.Kind != trace.KindAdmit || e.First <= began+int64(1500*time.Millisecond) {
+			if e.Kind != trace.KindAdmit || e.First <= after {
 				return false
 			}
 			listed = checkpoint.find(func(l *trace.Event) bool {
@@ -120,7 +122,8 @@ func (rec recording) usedTimedLease(checkpoint file) (listed, admit *trace.Event
 }
 
 // listedLeaseOverspent: neither its acceptance nor later events give a timed lease more than the
-// checkpoint lists. The goroutine schedule decides which checkpoints list one that is used later.
+// checkpoint lists. The goroutine schedule decides which checkpoints list a timed lease that is
+// used later.
 func listedLeaseOverspent(t *testing.T, rec recording) {
 	first := slices.IndexFunc(rec.node[2:], func(f file) bool {
 		_, admit, _ := rec.usedTimedLease(f)
@@ -134,7 +137,11 @@ func listedLeaseOverspent(t *testing.T, rec recording) {
 	extra := listed.Amount + listed.Kept
 	one := *admit
 	one.N, one.Count, one.First = 1, 1, one.Last
-	for _, excuse := range []trace.Kind{trace.KindRelease, trace.KindRefund, trace.KindAccept} {
+	for excuse, want := range map[trace.Kind]string{
+		trace.KindRelease: "has no slots",
+		trace.KindRefund:  "is refunded",
+		trace.KindAccept:  "at which it had",
+	} {
 		edited, events := rec.clone(), file{one}
 		if excuse != trace.KindAccept {
 			events = file{{Kind: excuse, At: one.At, Session: one.Session, Lease: one.Lease, N: 1}, one}
@@ -148,7 +155,10 @@ func listedLeaseOverspent(t *testing.T, rec recording) {
 		f := edited.client[at]
 		events = slices.Repeat(events, int(extra))
 		edited.client[at] = slices.Insert(f, slices.Index(f, *admit)+1, events...)
-		edited.want(t, twin.Invalid, twin.Options{})
+		v := edited.want(t, twin.Invalid, twin.Options{}).Violation
+		if !strings.Contains(v.Text, want) {
+			t.Errorf("with a false %s: got %v, want %q", excuse, v, want)
+		}
 	}
 }
 

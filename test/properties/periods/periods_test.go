@@ -199,7 +199,7 @@ func priorOverspent(t *testing.T, rec recording) {
 	}
 	for _, f := range rec.client {
 		if e := f.find(admitsListed); e != nil {
-			e.N += 100
+			e.N += 10_000 // more than any lease has
 		}
 	}
 	if v := rec.want(t, twin.Invalid, twin.Options{}).Violation; v.Invariant != twin.Books {
