@@ -32,12 +32,6 @@ func (s *stage) stallLeaderDisk(time.Duration) (string, *active) {
 	}) != nil {
 		return "", nil // the end of the round reports that
 	}
-	// After a restore, the client waits 5 s before it follows the new cluster. That wait starts with
-	// its first call, and is no part of the failover.
-	if err := s.put(s.ctx, s.w.Amount); err != nil {
-		s.fail(judgeLiveness, "the budget cannot be changed in a healed cluster: %v", err)
-		return "", nil
-	}
 	if m = s.leader(); m == nil || m.host.disk == nil {
 		return "", nil
 	}

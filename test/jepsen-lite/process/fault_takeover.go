@@ -122,7 +122,7 @@ func (s *stage) takeOver(file string) error {
 		return err
 	}
 	r.first = b.Last.Session + youngest
-	if err := s.connectWatcher(); err != nil {
+	if err := s.reconnect(); err != nil {
 		return err
 	}
 	if err := s.founders(); err != nil {

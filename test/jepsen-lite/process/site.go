@@ -199,12 +199,7 @@ func (s *stage) connect() error {
 	if s.history, err = CreateHistory(filepath.Join(s.histories(), "stage.jsonl")); err != nil {
 		return err
 	}
-	if err := s.connectWatcher(); err != nil {
-		return err
-	}
-	s.admin, err = client.New(s.endpoints(), s.secure(client.WithDialOptions(
-		s.history.DialOption()))...)
-	return err
+	return s.reconnect()
 }
 
 // secure adds the stage's own certificate to a client's options, if all speak TLS.
@@ -215,16 +210,26 @@ func (s *stage) secure(options ...client.Option) []client.Option {
 	return options
 }
 
-// connectWatcher makes the client that asks nodes for their status. It belongs to one cluster.
-func (s *stage) connectWatcher() (err error) {
-	if s.watcher != nil {
-		closing, cancel := context.WithTimeout(s.ctx, callTimeout)
-		defer cancel()
-		if err := s.watcher.Close(closing); err != nil {
+// reconnect replaces the status client and the admin client, which each belong to one cluster. An
+// older client would wait before it follows a restore, and that wait would count against the time
+// limit of the next fault. The fleet's clients keep running, and test that path.
+func (s *stage) reconnect() (err error) {
+	closing, cancel := context.WithTimeout(s.ctx, callTimeout)
+	defer cancel()
+	for _, c := range []*client.Client{s.watcher, s.admin} {
+		if c == nil {
+			continue
+		}
+		if err := c.Close(closing); err != nil {
 			return err
 		}
 	}
 	s.watcher, err = client.New(s.endpoints(), s.secure(client.WithCallTimeout(lookTimeout))...)
+	if err != nil {
+		return err
+	}
+	s.admin, err = client.New(s.endpoints(), s.secure(client.WithDialOptions(
+		s.history.DialOption()))...)
 	return err
 }
 
