@@ -108,7 +108,7 @@ func TestTombstoneBoundsUnlistedLeases(t *testing.T) {
 }
 
 // TestSpendingAboveTheListedAmount: a timed lease has no more than the checkpoint lists. A window
-// lease may have kept credits that the checkpoint omits, up to the charge of its account.
+// lease may have credits that the checkpoint omits, up to the budget's largest charge.
 func TestSpendingAboveTheListedAmount(t *testing.T) {
 	const node = `{"kind":"header","at":1,"version":1,"run":"r","recorder":"n1","role":"node",
 	"clock":"virtual","segment":2}
@@ -137,6 +137,7 @@ func TestSpendingAboveTheListedAmount(t *testing.T) {
 	window := fmt.Sprintf(node, "", false, "")
 	bucket := fmt.Sprintf(node, `,"shape":"bucket","burst":30,"span":30000000000`, true,
 		`,"until":30000000000`)
+	kept := strings.Replace(bucket, `"amount":3,`, `"amount":3,"kept":2,`, 1)
 	for _, c := range []struct {
 		name, node           string
 		spent                int
@@ -148,6 +149,8 @@ func TestSpendingAboveTheListedAmount(t *testing.T) {
 		{"window, above the charge", window, 11, "no charge of more than 10", ""},
 		{"timed, as listed", bucket, 3, "", ""},
 		{"timed, above the listed amount", bucket, 4, "at which it had 3", ""},
+		{"timed, with kept credits", kept, 5, "", ""},
+		{"timed, above the kept credits", kept, 6, "at which it had 5", ""},
 	} {
 		r := checkTexts(t, c.node, fmt.Sprintf(client, c.spent))
 		if c.violation != "" {
