@@ -138,7 +138,11 @@ func (s *stage) takeOver(file string) error {
 	for _, is := range b.Budgets {
 		r.given = append(r.given, linear.Op{Call: begin, Input: putOf(is), Settled: now()})
 	}
-	return nil
+	// A client belongs to the first cluster that responds. No stranger is running yet.
+	ctx, cancel := context.WithTimeout(s.ctx, s.o.elect())
+	defer cancel()
+	_, err = s.admin.Admin().Budgets(ctx)
+	return err
 }
 
 // putOf is the operation that creates a budget.
