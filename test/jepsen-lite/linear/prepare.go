@@ -23,6 +23,7 @@ func operations(h History) []porcupine.Operation {
 	for _, d := range due {
 		hasDeadline[d.op] = true
 	}
+	gapless := gaplessSpans(h)
 	postponeCloses(h)
 	all := make([]porcupine.Operation, 0, len(h))
 	settled := map[int64]*command{}
@@ -30,7 +31,7 @@ func operations(h History) []porcupine.Operation {
 		c := &command{Input: op.Input, number: i, until: op.until, horizon: horizon,
 			before: before(op), after: after[op.request()], earlier: [2]int{revisions(&op), instants(&op)},
 			claimed: claimed, latest: latest(&op), queued: waiters,
-			deadlines: due, hasDeadline: hasDeadline[i]}
+			deadlines: due, gaplessSpans: gapless, hasDeadline: hasDeadline[i]}
 		if op.at > 0 {
 			c.until = op.at
 		}

@@ -2,7 +2,9 @@ package linear
 
 import (
 	"cmp"
+	"maps"
 	"slices"
+	"sort"
 )
 
 // When porcupine orders an operation too early, it tries every interleaving of the concurrent
@@ -84,6 +86,45 @@ func (p progress) after(c *command) progress {
 // overdue reports whether cluster time t is past the deadline of a pending operation.
 func (p progress) overdue(all []deadline, t int64) bool {
 	return p.next < len(all) && all[p.next].at < t
+}
+
+// span is an interval of cluster time that excludes its end.
+type span struct{ start, end int64 }
+
+// gaplessSpans returns the spans in which no unanswered request was granted, earliest first. Lease
+// ids increase, so no other lease was granted between those with consecutive ids. Without this
+// rule, the pending requests of a killed client would explain a read that is ordered too early.
+func gaplessSpans(h History) (all []span) {
+	limits, windows := h.limitsByRevision(), map[uint64]span{} // by lease
+	for _, op := range h {
+		if op.Output == nil {
+			continue
+		}
+		for _, g := range op.Output.Grants {
+			if is := limits[op.Output.Revision]; g.Limit < len(is) {
+				per := is[g.Limit].Per
+				windows[g.Lease] = span{g.Window * per, (g.Window + 1) * per}
+			}
+		}
+	}
+	leases, first := slices.Sorted(maps.Keys(windows)), 0
+	for i, lease := range leases {
+		if i+1 < len(leases) && leases[i+1] == lease+1 {
+			continue
+		}
+		if start, end := windows[leases[first]].end, windows[lease].start; start < end {
+			all = append(all, span{start, end})
+		}
+		first = i + 1
+	}
+	return all
+}
+
+// gapless reports whether no unanswered request was granted in the current window of l.
+func (s *state) gapless(l *life) bool {
+	end := l.end(l.window(s.t))
+	i := sort.Search(len(s.gaplessSpans), func(i int) bool { return s.gaplessSpans[i].end >= end })
+	return i < len(s.gaplessSpans) && s.gaplessSpans[i].start <= end-l.Per
 }
 
 // postponeCloses moves the start of each close that refunds nothing to the first response that

@@ -45,6 +45,44 @@ func TestDeadlinePrunesSearch(t *testing.T) {
 	}
 }
 
+// TestUnansweredGrantNeedsALeaseID: a read of window 1 shows a credit that only the unanswered
+// request explains.
+func TestUnansweredGrantNeedsALeaseID(t *testing.T) {
+	for name, c := range map[string]struct {
+		leases [4]uint64 // of windows 0 to 3
+		want   Result
+	}{
+		"no gap":                   {[4]uint64{1, 2, 3, 4}, Invalid},
+		"gap before the window":    {[4]uint64{1, 3, 4, 5}, Valid},
+		"gap after the window":     {[4]uint64{1, 2, 4, 5}, Valid},
+		"gap between later leases": {[4]uint64{1, 2, 3, 5}, Invalid},
+	} {
+		s := begun().lost(ask(2, 1, 1, 1)).
+			did(ask(1, 1, 1, 1), granted(c.leases[0], 1, 100)).
+			did(ask(1, 2, 1, 1), granted(c.leases[1], 1, 1100)).
+			did(get, read(1, 10, 2, 1200)).
+			did(ask(1, 3, 1, 1), granted(c.leases[2], 1, 2100)).
+			did(ask(1, 4, 1, 1), granted(c.leases[3], 1, 3100))
+		if v := Check(s.ops, patience); v.Result != c.want {
+			t.Errorf("%s: got %s, want %s", name, v, c.want)
+		}
+	}
+}
+
+// TestReadWithPendingRequest: the read was called first but took effect after the grant. The search
+// must not explain it by the unanswered request, and then try every subset of the returns.
+func TestReadWithPendingRequest(t *testing.T) {
+	s := leased(100).lost(ask(2, 2, 1, 1)).did(ask(1, 2, 1, 1), granted(101, 1, 1100)).
+		did(get, read(1, 1000, 2, 1300)).did(ask(1, 3, 1, 1), granted(102, 1, 1200))
+	for session := uint64(3); session <= 100; session++ {
+		s.did(give(session, session, 0, 1), taken(0))
+	}
+	s.overlapping(100).did(get, read(1, 1000, 2, 1400)).did(ask(1, 4, 1, 1), granted(103, 1, 2100))
+	if v := Check(s.ops, patience); v.Result != Valid {
+		t.Errorf("got %s", v)
+	}
+}
+
 func TestCloseIsVisibleBeforeItsResponse(t *testing.T) {
 	s := begun().did(end(1), taken()).did(ask(1, 1, 1, 1), Output{Answer: NoSession}).
 		did(ask(2, 1, 1, 1), granted(1, 1, 100))

@@ -24,6 +24,8 @@ type state struct {
 	t int64
 	// until is the latest that it can have been when the command had its effect that is being done.
 	until int64
+	// gaplessSpans are those of the whole history.
+	gaplessSpans []span
 
 	lastSession, lastLease uint64
 	// revision is the budget's. It is 0 after a change that was not answered: then it is some

@@ -30,9 +30,10 @@ type command struct {
 	latest  uint64
 	// queued says that the leader may have withheld credits for waiters.
 	queued bool
-	// deadlines are those of the whole history.
-	deadlines   []deadline
-	hasDeadline bool
+	// deadlines and gaplessSpans are those of the whole history.
+	deadlines    []deadline
+	gaplessSpans []span
+	hasDeadline  bool
 	// settled are the lost calls that can have no effect any more, of a Settle.
 	settled []int
 	// end, if it is set, notes the states after all operations before it; more: and wants others.
@@ -73,7 +74,7 @@ func step(ctx context.Context, s *state, c *command, out *Output) []*state {
 // for changes of the budget alone, all those in which c had an effect. None of them is sealed.
 func (s *state) do(c *command, out *Output) []*state {
 	now := *s
-	now.until = c.until
+	now.until, now.gaplessSpans = c.until, c.gaplessSpans
 	s = &now
 	s.openChild(c)
 	switch c.Kind {
