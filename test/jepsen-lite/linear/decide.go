@@ -61,7 +61,7 @@ func (s *state) charged(i int, n int64) bool {
 	if s.bears(i, s.t) {
 		return n >= l.lo-less
 	}
-	if n < l.lo-less || n > l.hi+more || n > l.hi && s.gapless(l) {
+	if n < l.lo-less || n > l.hi+more {
 		return false
 	}
 	if n > l.hi { // by lost requests; if there is only one, it had its effect

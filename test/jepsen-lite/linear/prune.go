@@ -94,6 +94,7 @@ type span struct{ start, end int64 }
 // gaplessSpans returns the spans in which no unanswered request was granted, earliest first. Lease
 // ids increase, so no other lease was granted between those with consecutive ids. Without this
 // rule, the pending requests of a killed client would explain a read that is ordered too early.
+// Ids are global, so the grants of other accounts appear as gaps.
 func gaplessSpans(h History) (all []span) {
 	limits, windows := h.limitsByRevision(), map[uint64]span{} // by lease
 	for _, op := range h {
@@ -120,11 +121,16 @@ func gaplessSpans(h History) (all []span) {
 	return all
 }
 
-// gapless reports whether no unanswered request was granted in the current window of l.
-func (s *state) gapless(l *life) bool {
+// gapless reports whether the lease ids rule out an unanswered grant in limit i's current window.
+// Only reads use it, because a denial also counts the credits that are withheld for waiters.
+func (s *state) gapless(i int) bool {
+	l := &s.lives[i]
+	if s.bears(i, s.t) {
+		return false
+	}
 	end := l.end(l.window(s.t))
-	i := sort.Search(len(s.gaplessSpans), func(i int) bool { return s.gaplessSpans[i].end >= end })
-	return i < len(s.gaplessSpans) && s.gaplessSpans[i].start <= end-l.Per
+	at := sort.Search(len(s.gaplessSpans), func(j int) bool { return s.gaplessSpans[j].end >= end })
+	return at < len(s.gaplessSpans) && s.gaplessSpans[at].start <= end-l.Per
 }
 
 // postponeCloses moves the start of each close that refunds nothing to the first response that

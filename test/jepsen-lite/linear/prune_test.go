@@ -69,6 +69,21 @@ func TestUnansweredGrantNeedsALeaseID(t *testing.T) {
 	}
 }
 
+// TestWithheldCreditsNeedNoLeaseID: a replayed denial counts a waiter's credits as used.
+func TestWithheldCreditsNeedNoLeaseID(t *testing.T) {
+	waiter, parked := ask(2, 1, 5, 5), denied(2, 1150)
+	waiter.Waits, parked.Balances = true, true
+	retried := ask(3, 1, 3, 3)
+	next, grant := ask(1, 3, 1, 1), granted(3, 1, 2100)
+	next.Revision, grant.Revision = 2, 2
+	s := begun().did(ask(1, 1, 1, 1), granted(1, 1, 100)).did(ask(1, 2, 8, 8), granted(2, 8, 1100)).
+		did(waiter, parked).did(give(1, 2, 1, 4), taken(4)).
+		lost(retried).did(put(11), raised).did(retried, denied(1, 1500)).did(next, grant)
+	if v := Check(s.ops, patience); v.Result != Valid {
+		t.Errorf("got %s", v)
+	}
+}
+
 // TestReadWithPendingRequest: the read was called first but took effect after the grant. The search
 // must not explain it by the unanswered request, and then try every subset of the returns.
 func TestReadWithPendingRequest(t *testing.T) {

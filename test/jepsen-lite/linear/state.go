@@ -24,7 +24,7 @@ type state struct {
 	t int64
 	// until is the latest that it can have been when the command had its effect that is being done.
 	until int64
-	// gaplessSpans are those of the whole history.
+	// gaplessSpans are those of the account's history.
 	gaplessSpans []span
 
 	lastSession, lastLease uint64

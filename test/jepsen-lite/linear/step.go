@@ -30,7 +30,7 @@ type command struct {
 	latest  uint64
 	// queued says that the leader may have withheld credits for waiters.
 	queued bool
-	// deadlines and gaplessSpans are those of the whole history.
+	// deadlines and gaplessSpans are those of the account's history.
 	deadlines    []deadline
 	gaplessSpans []span
 	hasDeadline  bool
@@ -161,7 +161,7 @@ func (s *state) get(c *command, out *Output) []*state {
 		case now < n.t || now != first || l.window(now) != u.Window:
 			ok = false
 		case u.Window == l.window(n.t):
-			ok = ok && n.charged(i, u.Used)
+			ok = ok && (u.Used <= l.hi || !n.gapless(i)) && n.charged(i, u.Used)
 		default:
 			_, more := s.unsure(i)
 			ok = ok && (u.Used <= more+l.lateIn(u.Window) || s.bears(i, now))
