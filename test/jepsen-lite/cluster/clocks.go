@@ -43,13 +43,6 @@ func (w *wander) turn(now, ppm int64) {
 	w.base, w.at, w.ppm = w.readLocked(now), now, ppm
 }
 
-// set gives it another reading, as a reboot does.
-func (w *wander) set(now, reading int64) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.base, w.at = reading, now
-}
-
 // stop has it stand still, as in a suspend, or run again.
 func (w *wander) stop(now int64, stopped bool) {
 	w.mu.Lock()
@@ -79,16 +72,19 @@ func newSleeper(c *nodes, id string, seed uint64) *sleeper {
 	return &sleeper{c: c, id: id, rng: rng, wander: wander{ppm: drift(rng, c.o.DriftPPM)}}
 }
 
-func (s *sleeper) read() time.Duration {
-	now := s.c.clock.Now()
-	reading := s.wander.read(now)
-	if nap := s.nap(); nap > 0 && !s.c.clockPausesOff.Load() {
-		s.until.Store(now + int64(nap))
-		begun := s.c.now()
-		s.c.tally.lasted("nap", s.id, begun, begun+nap)
-		time.Sleep(nap)
+// withOffset returns the clock of one boot, whose readings are offset from those of s.
+func (s *sleeper) withOffset(offset int64) func() time.Duration {
+	return func() time.Duration {
+		now := s.c.clock.Now()
+		reading := s.read(now) + offset
+		if nap := s.nap(); nap > 0 && !s.c.clockPausesOff.Load() {
+			s.until.Store(now + int64(nap))
+			begun := s.c.now()
+			s.c.tally.lasted("nap", s.id, begun, begun+nap)
+			time.Sleep(nap)
+		}
+		return time.Duration(reading)
 	}
-	return time.Duration(reading)
 }
 
 // asleep returns how much longer someone sleeps.

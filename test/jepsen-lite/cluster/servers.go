@@ -21,14 +21,16 @@ type server struct {
 	id      string
 	founder bool
 	nap     *sleeper
-	// boots counts the reboots of its host. wallError is how far its wall clock is ahead.
-	boots, wallError atomic.Int64
+	// wallError is how far its host's wall clock is ahead.
+	wallError atomic.Int64
 
 	// The rest is guarded by the lock of nodes.
 	disk     *disk
 	role     role
 	voted    bool // it is a founder or was seen to have a vote, and has not been replaced since
 	starting bool // a life is about to begin: no two share a disk
+	// boots counts the reboots of its host. clockOffset is that of the last boot's monotonic clock.
+	boots, clockOffset int64
 }
 
 // role is what a server is to its cluster, as far as the cluster was asked.

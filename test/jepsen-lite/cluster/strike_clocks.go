@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -20,12 +21,22 @@ const (
 	lagTime = 4 * time.Second
 )
 
-// reboot gives the monotonic clock of a server that is down a new origin and ID.
+// reboot gives a server's monotonic clock a new origin and ID.
 func (c *nodes) reboot(id string, rng *rand.Rand) {
 	s := c.server(id)
-	s.boots.Add(1)
-	s.nap.set(c.clock.Now(), rng.Int64N(int64(maxUptime)))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s.boots++
+	s.clockOffset = rng.Int64N(int64(maxUptime)) - s.nap.read(c.clock.Now())
 	s.wallError.Store(c.o.wallError(rng))
+}
+
+// bootClock returns the monotonic clock of a server's current boot, and its ID. A later reboot does
+// not affect that clock, because a node that a concurrent fault is killing may still read it.
+func (c *nodes) bootClock(s *server) (clock func() time.Duration, id string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return s.nap.withOffset(s.clockOffset), fmt.Sprint(s.id, " boot ", s.boots)
 }
 
 // wallError draws how far a host's wall clock is off during one boot.

@@ -2,9 +2,31 @@ package cluster
 
 import (
 	"cmp"
+	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/leased-io/leased/trace"
 )
+
+func TestRebootKeepsTheClockOfADyingNode(t *testing.T) {
+	now := int64(3 * maxUptime)
+	c := &nodes{clock: trace.Clock{Now: func() int64 { return now }}}
+	s := &server{id: "n1", nap: newSleeper(c, "n1", 1)}
+	c.servers = append(c.servers, s)
+	old, oldID := c.bootClock(s)
+	before := old()
+
+	c.reboot(s.id, rand.New(rand.NewPCG(1, 1)))
+	next, nextID := c.bootClock(s)
+	if uptime := next(); uptime < 0 || uptime >= maxUptime || nextID == oldID {
+		t.Errorf("the next boot has uptime %s and ID %q, after %q", uptime, nextID, oldID)
+	}
+	now += int64(time.Second)
+	if elapsed := old() - before; elapsed != time.Second {
+		t.Errorf("the old boot's clock advanced by %s in a second", elapsed)
+	}
+}
 
 // TestClockFaults: the bound holds in true time across restarts and reboots, with clocks that drift
 // by 10 %. Wall clocks are hours off, unless the nodes count downtime by them.
