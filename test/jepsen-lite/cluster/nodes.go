@@ -125,8 +125,10 @@ func (c *nodes) start(ctx context.Context, id string) error {
 	return err
 }
 
-// reserve reports whether a life of a server may begin now.
+// reserve waits for any shutdown of a server's node, and reports whether another may start.
 func (c *nodes) reserve(s *server) bool {
+	s.stopping <- struct{}{}
+	defer func() { <-s.stopping }()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.role == ended || s.starting || c.byID[s.id] != nil {
@@ -143,21 +145,25 @@ func (c *nodes) life() life {
 	return c.run
 }
 
-// take removes a node from those that are up, for it to be ended.
-func (c *nodes) take(id string) *node.Node {
+// shutDown calls stop on a server's node, if it is up. If a concurrent fault is stopping that node,
+// shutDown waits for it.
+func (c *nodes) shutDown(id string, stop func(*node.Node)) {
+	s := c.server(id)
+	s.stopping <- struct{}{}
+	defer func() { <-s.stopping }()
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	n := c.byID[id]
 	delete(c.byID, id)
-	return n
+	c.mu.Unlock()
+	if n != nil {
+		stop(n)
+	}
 }
 
 // kill crashes a node: from one moment on nobody hears of it.
 func (c *nodes) kill(id string) {
 	c.cut(id)
-	if n := c.take(id); n != nil {
-		n.Kill()
-	}
+	c.shutDown(id, (*node.Node).Kill)
 }
 
 // up returns the nodes that are up.

@@ -23,6 +23,9 @@ type server struct {
 	nap     *sleeper
 	// wallError is how far its host's wall clock is ahead.
 	wallError atomic.Int64
+	// stopping is a lock that is held while its node stops. Waiting for a mutex would stop virtual
+	// time, so it is a channel of size 1.
+	stopping chan struct{}
 
 	// The rest is guarded by the lock of nodes.
 	disk     *disk
@@ -54,7 +57,7 @@ func (c *nodes) recruit(founder bool) string {
 	id := fmt.Sprintf("n%d", len(c.servers)+1)
 	seed := c.o.clockSeed(len(c.servers))
 	s := &server{id: id, founder: founder, voted: founder, disk: newDisk(c.o.NoSync),
-		nap: newSleeper(c, id, seed)}
+		nap: newSleeper(c, id, seed), stopping: make(chan struct{}, 1)}
 	s.wallError.Store(c.o.wallError(rand.New(rand.NewPCG(seed, 0xa11))))
 	c.servers = append(c.servers, s)
 	c.net.admit(id)

@@ -5,6 +5,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/node"
 )
 
 // TestMembers: servers come and go, and the addresses of those that went lead to others. One that
@@ -134,6 +138,32 @@ func TestOneLife(t *testing.T) {
 		}
 		if err := other.Close(ctx); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func TestFaultsWaitForAConcurrentShutdown(t *testing.T) {
+	inCluster(t, func(ctx context.Context, c *nodes, _ *admin) {
+		for id, fault := range map[string]func(id string) error{
+			"n1": func(id string) error { c.kill(id); return nil },
+			"n2": func(id string) error { return c.start(ctx, id) },
+		} {
+			stopped := make(chan struct{})
+			go c.shutDown(id, func(n *node.Node) {
+				pause(ctx, time.Minute)
+				n.Kill()
+				close(stopped)
+			})
+			synctest.Wait()
+			if err := fault(id); err != nil {
+				t.Errorf("%s: %v", id, err)
+			}
+			select {
+			case <-stopped:
+			default:
+				t.Errorf("%s: the fault did not wait for the shutdown", id)
+				<-stopped
+			}
 		}
 	})
 }

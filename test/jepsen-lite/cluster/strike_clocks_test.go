@@ -9,7 +9,7 @@ import (
 	"github.com/leased-io/leased/trace"
 )
 
-func TestRebootKeepsTheClockOfADyingNode(t *testing.T) {
+func TestRebootKeepsTheClockOfARunningNode(t *testing.T) {
 	now := int64(3 * maxUptime)
 	c := &nodes{clock: trace.Clock{Now: func() int64 { return now }}}
 	s := &server{id: "n1", nap: newSleeper(c, "n1", 1)}

@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"time"
+
+	"github.com/leased-io/leased/node"
 )
 
 // ofNodes are the faults of nodes and of their network.
@@ -183,10 +185,10 @@ func (s *storm) roll(ctx context.Context, rng *hand) {
 }
 
 func (s *storm) stopNode(id string) {
-	if n := s.c.take(id); n != nil {
+	s.c.shutDown(id, func(n *node.Node) {
 		s.failed(n.Stop(s.last))
 		s.c.disk(id).store.sync()
-	}
+	})
 }
 
 // rate gives every node's clock another rate, within the bound.
