@@ -160,7 +160,7 @@ func (c *nodes) shutDown(id string, stop func(*node.Node)) {
 	}
 }
 
-// kill crashes a node: from one moment on nobody hears of it.
+// kill disconnects a node and crashes it, or waits for its concurrent shutdown.
 func (c *nodes) kill(id string) {
 	c.cut(id)
 	c.shutDown(id, (*node.Node).Kill)

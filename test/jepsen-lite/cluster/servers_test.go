@@ -165,5 +165,12 @@ func TestFaultsWaitForAConcurrentShutdown(t *testing.T) {
 				<-stopped
 			}
 		}
+		var up []string
+		for _, n := range c.up() {
+			up = append(up, n.ID())
+		}
+		if want := []string{"n2", "n3"}; !slices.Equal(up, want) {
+			t.Errorf("up are %v, want %v", up, want)
+		}
 	})
 }

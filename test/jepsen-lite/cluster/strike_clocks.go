@@ -32,7 +32,7 @@ func (c *nodes) reboot(id string, rng *rand.Rand) {
 }
 
 // bootClock returns the monotonic clock of a server's current boot, and its ID. A later reboot does
-// not affect that clock, because a concurrent fault may have restarted the node that reads it.
+// not affect that clock, because a concurrent fault may be starting the node that reads it.
 func (c *nodes) bootClock(s *server) (clock func() time.Duration, id string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
