@@ -60,7 +60,7 @@ func (s *stage) endAll(all []*member) {
 	var ending sync.WaitGroup
 	ended := make([]error, len(all))
 	for i, m := range all {
-		ending.Go(func() { ended[i] = m.proc.end(stopBound) })
+		ending.Go(func() { ended[i] = s.terminate(m) })
 	}
 	ending.Wait()
 	for _, err := range ended {

@@ -200,7 +200,7 @@ func (s *stage) retire(m *member) {
 	m.unwatch()
 	m.gone = true
 	if !m.proc.ended() {
-		if err := m.proc.end(stopBound); err != nil {
+		if err := s.terminate(m); err != nil {
 			s.fail(judgeStop, "a server that was removed: %v", err)
 		}
 	}

@@ -121,7 +121,7 @@ func (s *stage) roll(change func(*member)) (string, *active) {
 		}
 	}
 	for i, m := range s.nodes {
-		if err := m.proc.end(stopBound); err != nil {
+		if err := s.terminate(m); err != nil {
 			s.fail(judgeStop, "in a rolling restart: %v", err)
 		}
 		m.forget() // it was asked while it stopped, too

@@ -3,13 +3,16 @@
 package process
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"sync"
@@ -18,6 +21,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/node"
 )
 
 const (
@@ -131,6 +135,23 @@ func (m *member) start(o Options, logs string) error {
 func (s *stage) said(m *member) []byte {
 	log, _ := os.ReadFile(filepath.Join(s.logs(), m.proc.name+".log"))
 	return log
+}
+
+// terminate stops a node gracefully. A node that a disk fault has hit may already be exiting with a
+// storage error. Any other error includes the end of the node's log.
+func (s *stage) terminate(m *member) error {
+	const logTail = 1000 // bytes
+	err := m.proc.end(stopBound)
+	if err == nil {
+		return nil
+	}
+	log := s.said(m)
+	var exit *exec.ExitError
+	if m.ailing && errors.As(err, &exit) && exit.ExitCode() == 1 &&
+		bytes.Contains(log, []byte(node.ErrStorage.Error())) {
+		return nil
+	}
+	return fmt.Errorf("%w; its log ends with %q", err, log[max(0, len(log)-logTail):])
 }
 
 // watch asks the node at address for its status that often, until ctx ends.
