@@ -243,6 +243,7 @@ func (s *Server) SetServing(serving bool) {
 	status := healthv1.HealthCheckResponse_NOT_SERVING
 	if serving {
 		status = healthv1.HealthCheckResponse_SERVING
+		s.leaderWait.reset() // an idle node gets no call that would find this leader
 	}
 	s.health.SetServingStatus("", status)
 	for name := range s.grpc.GetServiceInfo() {

@@ -46,11 +46,11 @@ func (s *Server) findLeader(
 	ctx context.Context, began time.Time,
 ) (Leader, *grpc.ClientConn, error) {
 	if l := s.cluster.Leader(); l.Self {
-		s.leaderWait.since.Store(0)
+		s.leaderWait.reset()
 		return l, nil, nil
 	}
 	forwarded := len(metadata.ValueFromIncomingContext(ctx, ForwardedHeader)) > 0
-	until := s.leaderWait.until(ctx, time.Now())
+	var until time.Time
 	for {
 		news := s.cluster.News() // before the leader is read, so that no later change is missed
 		if l := s.cluster.Leader(); forwarded && !l.Self && !l.Soon {
@@ -59,10 +59,13 @@ func (s *Server) findLeader(
 		l, conn, err := s.reach()
 		if err != nil || l.Self || conn != nil && conn.GetState() == connectivity.Ready {
 			if err == nil {
-				s.leaderWait.since.Store(0)
+				s.leaderWait.reset()
 				err = refuseStale(l, time.Since(began))
 			}
 			return l, conn, err
+		}
+		if until.IsZero() {
+			until = s.leaderWait.until(ctx, time.Now())
 		}
 		if s.leaderWait.wait(ctx, until, s.stopping, news, conn) {
 			continue
@@ -97,7 +100,10 @@ func (s *Server) reach() (Leader, *grpc.ClientConn, error) {
 	return l, conn, nil
 }
 
-// until returns how long a call may wait.
+// reset gives the next call that finds no leader the whole of maxLeaderless.
+func (w *leaderWait) reset() { w.since.Store(0) }
+
+// until returns how long a call that found no leader may wait.
 func (w *leaderWait) until(ctx context.Context, now time.Time) time.Time {
 	w.since.CompareAndSwap(0, max(1, int64(now.Sub(w.began))))
 	until := w.began.Add(time.Duration(w.since.Load()) + maxLeaderless)

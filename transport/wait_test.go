@@ -116,6 +116,37 @@ func TestHeldAtMost(t *testing.T) {
 	})
 }
 
+// TestHeldInALaterElection is a regression test: the wait for a leader outlived its election, so
+// an idle node rejected calls immediately in the next one.
+func TestHeldInALaterElection(t *testing.T) {
+	for name, earlier := range map[string]func(context.Context, *waiting){
+		"after a forwarded call": func(ctx context.Context, w *waiting) {
+			w.become(Leader{ID: "b", API: "b:1"})
+			w.call(metadata.AppendToOutgoingContext(ctx, ForwardedHeader, "1"))
+			<-w.failed
+		},
+		"after an election that outlasted its calls": func(ctx context.Context, w *waiting) {
+			w.call(ctx)
+			<-w.failed
+			w.become(Leader{ID: "b", API: "b:1"})
+			w.server.SetServing(true)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := startWaiting(t, nil)
+				earlier(t.Context(), w)
+				time.Sleep(time.Hour) //nolint:forbidigo // virtual time: a synctest bubble
+				w.become(Leader{})
+				w.server.SetServing(false)
+				began := time.Now()
+				w.call(t.Context())
+				w.is(t, began, maxLeaderless, wire.ReasonNotLeader, "")
+			})
+		})
+	}
+}
+
 // TestNotHeld: calls beyond the bound, calls that another node passed on, and those at a node that
 // will know no leader.
 func TestNotHeld(t *testing.T) {
