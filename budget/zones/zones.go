@@ -9,10 +9,13 @@ package zones
 import (
 	"archive/zip"
 	"bytes"
+	"cmp"
 	_ "embed" // of the database
 	"errors"
 	"fmt"
 	"io"
+	"path"
+	"strings"
 	"sync"
 
 	"github.com/leased-io/leased/budget/spelling"
@@ -49,13 +52,29 @@ func Find(name string) ([]byte, error) {
 		defer file.Close()
 		return io.ReadAll(io.LimitReader(file, budget.MaxZoneData))
 	}
+	return nil, unknownZone(name, names)
+}
+
+// unknownZone returns the error for a name that is not among names. It suggests an abbreviation
+// only to correct the case, because a similar one is a different zone: PST is not a typo of EST.
+func unknownZone(name string, names []string) *budget.FieldError {
 	unknown := &budget.FieldError{Field: "zone", Value: fmt.Sprintf("%.40q", name),
 		Allowed: "use the name of a zone in the time zone database " + Version +
 			", such as Europe/Berlin"}
-	if meant := spelling.Nearest(name, names); meant != "" {
+	switch meant := spelling.Nearest(name, names); {
+	case isAbbreviation(cmp.Or(meant, name)) && !strings.EqualFold(meant, name):
+		unknown.Allowed = "use an IANA time zone name, such as America/Los_Angeles, " +
+			"instead of an abbreviation or offset"
+	case meant != "":
 		unknown.Allowed = "did you mean " + meant + "? Otherwise " + unknown.Allowed
 	}
-	return nil, unknown
+	return unknown
+}
+
+// isAbbreviation reports whether a name ends in an abbreviation or offset, as EST and Etc/GMT+1 do.
+func isAbbreviation(name string) bool {
+	base := path.Base(name)
+	return base == strings.ToUpper(base) && base != strings.ToLower(base)
 }
 
 // Check returns a *budget.FieldError for the first limit with an unknown zone, or nil.

@@ -24,3 +24,21 @@ func TestUnknownZonesAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownZoneSuggestions(t *testing.T) {
+	const iana = "use an IANA time zone name, such as America/Los_Angeles"
+	for name, want := range map[string]string{
+		"PST": iana, "pst": iana, "CEST": iana, "AEDT": iana, "UTC+1": iana, "Etc/GMT+15": iana,
+		"utc":          "did you mean UTC?",
+		"Japn":         "did you mean Japan?",
+		"Europe/Berln": "did you mean Europe/Berlin?",
+		"EUROPE/BERLN": "did you mean Europe/Berlin?",
+		"Mars/Olympus": "use the name of a zone",
+	} {
+		_, err := Find(name)
+		fe, ok := errors.AsType[*budget.FieldError](err)
+		if !ok || !strings.HasPrefix(fe.Allowed, want) {
+			t.Errorf("Find(%q) = %v, want %q", name, err, want)
+		}
+	}
+}
