@@ -128,7 +128,7 @@ func (r *fileReader) validate(b Budget, from source, bursts burstFields, before 
 		if slices.ContainsFunc(reported, func(other string) bool {
 			return other == field || strings.HasPrefix(other, field+".") ||
 				strings.HasPrefix(field, other+".")
-		}) {
+		}) || r.refuseUnknownPeriod(fe, b, nil, from.path, from.places) {
 			continue
 		}
 		pos := from.places[fe.Field]

@@ -77,9 +77,10 @@ func (r *fileReader) amounts(
 	}
 	for i, item := range n.Content {
 		name := field + "[" + strconv.Itoa(i) + "]"
-		f, ok := r.Mapping(item, prefix+name, known...)
+		f, ok := r.Mapping(r.refuseInherited(item, prefix+name, known), prefix+name, known...)
 		var o KeyOverride
 		if ok {
+			at[name] = f.Pos
 			at.note(f, name+".", known...)
 			o = KeyOverride{LimitAmount: r.limitAmount(f), For: r.optionalPer(f, "for")}
 		}
@@ -147,7 +148,7 @@ func (r *fileReader) keySettings(f yamlfile.Fields, b Budget, valid bool) {
 		at := places{"": r.Position(value)}
 		k := r.key(key, value, path, at)
 		if valid && len(r.Problems) == before {
-			r.refuseAll(k.Validate(b), b, path, at)
+			r.validateKey(k, b, path, at)
 			keys = append(keys, k.Canonical(b))
 		}
 	})
@@ -169,14 +170,16 @@ func (r *fileReader) key(key string, n *yaml.Node, path string, at places) KeySe
 	return k
 }
 
-// refuseAll reports each *FieldError in err at the position of its field.
-func (r *fileReader) refuseAll(err error, b Budget, path string, at places) {
+// validateKey reports each validation error of k at the position of its field.
+func (r *fileReader) validateKey(k KeySettings, b Budget, path string, at places) {
+	err := k.Validate(b)
 	errs := []error{err}
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		errs = joined.Unwrap()
 	}
 	for _, err := range errs {
-		if fe, ok := errors.AsType[*FieldError](err); ok {
+		fe, ok := errors.AsType[*FieldError](err)
+		if ok && !r.refuseUnknownPeriod(fe, b, k.Overrides, path, at) {
 			pos, known := at[fe.Field]
 			if !known {
 				pos = at[""]
@@ -186,15 +189,18 @@ func (r *fileReader) refuseAll(err error, b Budget, path string, at places) {
 	}
 }
 
+// allowedOneLimit begins FieldError.Allowed if an amount selects no limit, or several.
+const allowedOneLimit = "the name of exactly one "
+
 // refuseField reports a validation error of b or of one of its keys.
 func (r *fileReader) refuseField(pos yamlfile.Place, path string, fe *FieldError, b Budget) {
 	if fe.Allowed == budget.AllowedAmount && strings.HasSuffix(fe.Field, ".amount") {
 		fe.Allowed = allowedAmount
 	}
-	if rest, found := strings.CutPrefix(fe.Allowed, "the name of exactly one "); found {
+	if rest, found := strings.CutPrefix(fe.Allowed, allowedOneLimit); found {
 		fe.Allowed = "a metric, with per, align or kind if necessary, that selects exactly one " + rest
 	}
-	limits := Budget{Limits: b.Limits[:min(len(b.Limits), budget.MaxLimits)]}.Canonical().Limits
+	limits := canonicalLimits(b)
 	r.Refuse(pos, path+"."+fe.Field, errtext.NameLimits(fe.Value, limits),
 		errtext.NameLimits(fe.Allowed, limits))
 }

@@ -1,0 +1,97 @@
+package budget
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/leased-io/leased/budget/yamlfile"
+	"github.com/leased-io/leased/core/budget"
+)
+
+// refuseInherited rejects the fields that a limit of a plan or key inherits from the budget's
+// limit. It returns a copy of n without them, so that Mapping does not report them as misplaced.
+func (r *fileReader) refuseInherited(n *yaml.Node, path string, known []string) *yaml.Node {
+	if !yamlfile.Is(n, yaml.MappingNode) {
+		return n
+	}
+	rest := *n
+	rest.Content = make([]*yaml.Node, 0, len(n.Content))
+	for i := 0; i+1 < len(n.Content); i += 2 {
+		key := n.Content[i]
+		if !slices.Contains(limitFieldNames, key.Value) || slices.Contains(known, key.Value) {
+			rest.Content = append(rest.Content, key, n.Content[i+1])
+			continue
+		}
+		r.Advise(r.Position(key), FieldError{Field: path + "." + budget.Quote(key.Value),
+			Value: "this field", Allowed: yamlfile.OneOf(key.Value, known)},
+			"plans and overrides inherit "+key.Value+" from the budget's limit: remove "+key.Value)
+	}
+	return &rest
+}
+
+// refuseUnknownPeriod handles fe if it says that a limit of a plan, or one of overrides, selects no
+// limit of b, and the period is the cause. It reports whether it did. Validation attributes this
+// error to the metric, and cannot change because state digests cover its text.
+func (r *fileReader) refuseUnknownPeriod(
+	fe *FieldError, b Budget, overrides []KeyOverride, path string, at places,
+) bool {
+	item, ok := strings.CutSuffix(fe.Field, ".metric")
+	if !ok || !strings.HasPrefix(fe.Allowed, allowedOneLimit) {
+		return false
+	}
+	a := amountAt(item, b.Plans, overrides)
+	if a.Per <= 0 {
+		return false
+	}
+	var periods []string
+	for _, l := range canonicalLimits(b) {
+		switch {
+		case l.Metric != a.Metric:
+		case l.Per == a.Per || l.Per <= 0: // The cause is the kind, or a period that was rejected.
+			return false
+		case l.Align != "":
+			periods = append(periods, strconv.Quote("align: "+string(l.Align)))
+		default:
+			periods = append(periods, strconv.Quote("per: "+budget.FormatPer(l.Per)))
+		}
+	}
+	if len(periods) == 0 {
+		return false
+	}
+	field, value := item+".per", budget.FormatPer(a.Per)
+	if at[field] == at[item] { // The file omits per, so the period comes from align.
+		for _, unit := range [...]Align{AlignMinute, AlignHour, AlignDay, AlignWeek, AlignMonth} {
+			if nominalPeriod(unit) == a.Per {
+				field, value = item+".align", budget.Quote(string(unit))
+			}
+		}
+	}
+	slices.Sort(periods)
+	allowed := strings.Join(slices.Compact(periods), " or ")
+	r.Advise(at[field], FieldError{Field: path + "." + field, Value: value, Allowed: allowed},
+		fmt.Sprintf("%s matches no limit of the metric %s: use %s", value, budget.Quote(a.Metric),
+			allowed))
+	return true
+}
+
+// amountAt returns the amount at a path that validation reported, "plans[i].limits[j]" or
+// "limits[j]". It returns the zero value for any other path.
+func amountAt(path string, plans []Plan, overrides []KeyOverride) LimitAmount {
+	var i, j int
+	if _, err := fmt.Sscanf(path, "plans[%d].limits[%d]", &i, &j); err == nil {
+		return plans[i].Limits[j]
+	}
+	if _, err := fmt.Sscanf(path, "limits[%d]", &j); err == nil && j < len(overrides) {
+		return overrides[j].LimitAmount
+	}
+	return LimitAmount{}
+}
+
+// canonicalLimits returns the first MaxLimits limits of b, which may be invalid, in canonical form.
+func canonicalLimits(b Budget) []Limit {
+	return Budget{Limits: b.Limits[:min(len(b.Limits), budget.MaxLimits)]}.Canonical().Limits
+}
