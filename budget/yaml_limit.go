@@ -65,9 +65,13 @@ func (r *fileReader) limit(n *yaml.Node, path string) (Limit, yamlfile.Fields) {
 	// The alignment implies the period. If the file has one too, they must agree.
 	_, aligned := f.Values["align"]
 	_, hasPer := f.Values["per"]
+	fixedWindow := l.Kind == "" || l.Kind == KindWindow
 	switch {
 	case l.Kind == KindSlots && !aligned:
 		l.Per = r.slotPer(f)
+	case l.Zone != "" && !aligned && !hasPer && !l.FirstHit && fixedWindow:
+		r.Refuse(f.Pos, f.At("align"), "", "minute, hour, day, week or month, because zone is set")
+		l.Per, l.Zone = time.Hour, "" // Adding align fixes both, so neither is reported.
 	case hasPer || !aligned:
 		l.Per = r.per(f, "per")
 	case l.Align == "":
@@ -75,7 +79,7 @@ func (r *fileReader) limit(n *yaml.Node, path string) (Limit, yamlfile.Fields) {
 	case l.FirstHit || l.Kind != "" && l.Kind != KindWindow:
 		l.Per = time.Minute // align is rejected, which must not also report a period of 0
 	}
-	if l.Zone != "" && !aligned && hasPer && (l.Kind == "" || l.Kind == KindWindow) {
+	if l.Zone != "" && !aligned && hasPer && fixedWindow {
 		r.adviseAlign(f, l)
 	}
 	l.Slots = int(r.optional(f, "slots", budget.AllowedSlots))
