@@ -231,7 +231,7 @@ func TestMonthIsCalledMonth(t *testing.T) {
 			}
 		}
 		expect(t, cli.ExitUsage, strings.Replace(file, "30d", "1h", 1), "budget apply -f -",
-			".*r/1m/window, r/month/window.*")
+			`.*use "align: month" or "per: 1m".*`)
 		wantLine(t, "key credit b ann 1 -o json", `.*"r/30d/window".*`)
 		for _, kind := range []string{"sliding", "bucket"} {
 			expect(t, cli.ExitUsage, "", "budget patch b --add s/month/"+kind+"=5", `.*align: "month".*`)
