@@ -88,6 +88,24 @@ func TestExemptOneCustomer(t *testing.T) {
 	})
 }
 
+// TestPatchSuggestsFlags runs the flags that the error for an ambiguous limit name suggests.
+func TestPatchSuggestsFlags(t *testing.T) {
+	clitest.InCluster(t, func(t *testing.T, _ *testcluster.Cluster) {
+		mustApply(t, "budgets: [{name: b, keyed: true, limits: [{metric: r, amount: 9, per: 1m}, "+
+			"{metric: r, amount: 99, per: 1h}, {metric: other, amount: 1, per: 1m}]}]")
+		for _, tc := range []struct{ command, flag, want string }{
+			{"budget patch b ", "--set r=5", "--set r/1m=5 --set r/1h=5"},
+			{"budget patch b --plan pro ", "--set r=7", "--set r/1m=7 --set r/1h=7"},
+			{"budget patch b --plan pro ", "--remove r", "--remove r/1m --remove r/1h"},
+			{"budget patch b ", "--remove r", "--remove r/1m --remove r/1h"},
+		} {
+			leased(t, "", strings.Fields(tc.command+tc.flag)...).WantError(t, cli.ExitUsage,
+				".*; to select all that match, write "+tc.want)
+			expect(t, cli.ExitOK, "", tc.command+tc.want, "budget b: changed")
+		}
+	})
+}
+
 func TestKeyCommands(t *testing.T) {
 	clitest.InCluster(t, func(t *testing.T, _ *testcluster.Cluster) {
 		applyPlannedBudget(t)

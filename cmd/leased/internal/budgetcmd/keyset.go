@@ -30,7 +30,7 @@ func newKeySet(target *cli.Target) *cobra.Command {
 		for _, text := range limits {
 			a, err := parseLimitAmount(b, text)
 			if err != nil {
-				return adviseLimitFlags(b, text, err)
+				return adviseLimitFlags("--limit", b.Limits, text, err)
 			}
 			k.Overrides = append(withoutOverride(k.Overrides, a),
 				budget.KeyOverride{LimitAmount: a, For: duration})
@@ -83,7 +83,7 @@ func newKeyClear(target *cli.Target) *cobra.Command {
 		for _, name := range limits {
 			a, err := findOverridable(b, name)
 			if err != nil {
-				return cli.UsageErrorf("--limit: %w", adviseLimitFlags(b, name, err))
+				return cli.UsageErrorf("--limit: %w", adviseLimitFlags("--limit", b.Limits, name, err))
 			}
 			k.Overrides = withoutOverride(k.Overrides, a)
 		}
@@ -176,25 +176,25 @@ func findOverridable(b budget.Budget, name string) (budget.LimitAmount, error) {
 	return keycsv.FindLimit(b, s)
 }
 
-// adviseLimitFlags adds the flags to write to the error for a value of --limit that selects several
-// limits. It returns other errors unchanged.
-func adviseLimitFlags(b budget.Budget, text string, err error) error {
+// adviseLimitFlags adds the flags to write to the error for a value of flagName that selects
+// several limits. It returns other errors unchanged.
+func adviseLimitFlags(flagName string, limits []budget.Limit, text string, err error) error {
 	nameText, amount, _ := strings.Cut(text, "=")
 	name, invalid := files.ParseSelector(nameText)
-	if _, notOne := name.Find(b.Limits); invalid != nil || notOne == nil {
+	if _, notOne := name.Find(limits); invalid != nil || notOne == nil {
 		return err
 	}
-	found, _ := name.Select(b.Limits)
-	ambiguous := func(i int) bool { return b.Limits[i].Ambiguous(b.Limits) }
+	found, _ := name.Select(limits)
+	ambiguous := func(i int) bool { return limits[i].Ambiguous(limits) }
 	if len(found) < 2 || slices.ContainsFunc(found, ambiguous) {
 		return err
 	}
 	var flags []string
 	for _, i := range found {
 		// The metric stays as the user wrote it, because "dollars" also sets the amount's unit.
-		_, suffix, _ := strings.Cut(b.Limits[i].ShortName(b.Limits), "/")
+		_, suffix, _ := strings.Cut(limits[i].ShortName(limits), "/")
 		flag, value := name.Metric+"/"+suffix, amount
-		if b.Limits[i].Kind != budget.KindBucket {
+		if limits[i].Kind != budget.KindBucket {
 			value, _, _ = strings.Cut(value, ":")
 		}
 		if value != "" {
@@ -203,7 +203,7 @@ func adviseLimitFlags(b budget.Budget, text string, err error) error {
 		if strings.Contains(value, "$") { // a shell would expand it
 			flag = "'" + flag + "'"
 		}
-		flags = append(flags, "--limit "+flag)
+		flags = append(flags, flagName+" "+flag)
 	}
 	return fmt.Errorf("%w; to select all that match, write %s", err, strings.Join(flags, " "))
 }

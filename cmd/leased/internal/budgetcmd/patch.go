@@ -125,7 +125,7 @@ func (p *patch) change(b *budget.Budget) error {
 		}
 		i, err := set.name.Find(b.Limits)
 		if err != nil {
-			return usageError(err)
+			return usageError(adviseLimitFlags("--set", b.Limits, text, err))
 		}
 		p.warnInexact("--set", text, b.Limits)
 		l := &b.Limits[i]
@@ -172,7 +172,7 @@ func (p *patch) findRemovable(limits []budget.Limit, text string) (int, error) {
 	}
 	i, err := name.Find(limits)
 	if err != nil {
-		return 0, usageError(err)
+		return 0, usageError(adviseLimitFlags("--remove", limits, text, err))
 	}
 	reason := "it only resembles the name of " + limitname.Title(limits[i], limits)
 	if !isProseFallback(name, limits[i]) {
@@ -278,7 +278,7 @@ func (p *patch) changePlan(b *budget.Budget) error {
 	for _, text := range p.remove {
 		a, err := findOverridable(*b, text)
 		if err != nil {
-			return cli.UsageErrorf("--remove: %w", err)
+			return cli.UsageErrorf("--remove: %w", adviseLimitFlags("--remove", b.Limits, text, err))
 		}
 		p.warnInexact("--remove", text, b.Limits)
 		remove(a)
@@ -286,7 +286,7 @@ func (p *patch) changePlan(b *budget.Budget) error {
 	for _, text := range slices.Concat(p.set, p.add) {
 		a, err := parseLimitAmount(*b, text)
 		if err != nil {
-			return err
+			return adviseLimitFlags("--set", b.Limits, text, err)
 		}
 		p.warnInexact("--set", text, b.Limits)
 		remove(a)
