@@ -38,7 +38,7 @@ again. The command needs the permission change on "virtual-keys".`,
 		Example: "  leased gateway key create alice --label team=search --model 'gpt-*' " +
 			"--expires-in 90d\n" +
 			"  leased gateway key create student --count 10000 -o csv > keys.csv",
-		Args:              cobra.MinimumNArgs(1),
+		Args:              cli.MinArgs("NAME"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if err := f.validate(cmd, names); err != nil {

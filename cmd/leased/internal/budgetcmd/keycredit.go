@@ -48,7 +48,7 @@ for a budget without keys. Parent budgets, concurrency limits, blocks and the us
 changed. The command needs the permission credit or change.` + limitHelp,
 		Example: "  leased key reset logins alice\n" +
 			"  leased key reset team --label org=acme --label team=red --limit tokens/1d",
-		Args:              cobra.RangeArgs(1, 2),
+		Args:              cli.MaxArgs(2, "BUDGET"),
 		ValidArgsFunction: target.Complete(cli.BudgetNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return flags.run(cmd, target, args, nil)
@@ -69,7 +69,7 @@ takes at most what the key has used. Omit KEY for a budget without keys. --limit
 budget has several metrics. The command needs the permission credit or change.` + limitHelp,
 		Example: "  leased key credit api acme 5000 --id ticket-4711\n" +
 			"  leased key credit llm 200_000 --limit tokens/1d",
-		Args:              cobra.RangeArgs(2, 3),
+		Args:              cli.MaxArgs(3, "BUDGET", "AMOUNT"),
 		ValidArgsFunction: target.Complete(cli.BudgetNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			last := len(args) - 1

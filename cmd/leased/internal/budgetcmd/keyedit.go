@@ -51,10 +51,10 @@ type keyEdit struct {
 // command completes cmd with the arguments and flags that all edits share.
 func (e *keyEdit) command(target *cli.Target, cmd *cobra.Command) *cobra.Command {
 	cmd.Args = func(_ *cobra.Command, args []string) error {
-		if len(args) == 0 || len(args) == 1 && e.names.secretFile == "" {
-			return fmt.Errorf("%s is missing", []string{"BUDGET", "KEY"}[len(args)])
+		if e.names.secretFile != "" {
+			return cli.RequireArgs(args, "BUDGET")
 		}
-		return nil
+		return cli.RequireArgs(args, "BUDGET", "KEY")
 	}
 	cmd.ValidArgsFunction = target.Complete(cli.BudgetNames)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -44,10 +44,10 @@ func newKeyGet(target *cli.Target) *cobra.Command {
 		Long: `Show a key's plan, overrides and block. For each limit, the output has the effective
 amount, the setting that it comes from, and the key's usage.`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 1 && names.secretFile != "" {
-				return nil
+			if names.secretFile != "" {
+				return cli.MaxArgs(2, "BUDGET")(cmd, args)
 			}
-			return cobra.ExactArgs(2)(cmd, args)
+			return cli.MaxArgs(2, "BUDGET", "KEY")(cmd, args)
 		},
 		ValidArgsFunction: target.Complete(cli.BudgetNames),
 		RunE: func(cmd *cobra.Command, args []string) error {

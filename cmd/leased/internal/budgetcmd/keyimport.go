@@ -59,7 +59,13 @@ The whole file, the permission and the capacity are checked before anything chan
 is interrupted, run it again.`,
 		Example: "  leased key import tenants customers.csv --dry-run",
 		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) == 0 || len(args)+len(im.files) != 2 {
+			switch {
+			case len(im.files) == 0 && len(args) < 2:
+				return fmt.Errorf("%w: name a CSV file, or - for stdin",
+					cli.RequireArgs(args, "BUDGET", "FILE"))
+			case len(args) == 0:
+				return cli.RequireArgs(args, "BUDGET")
+			case len(args)+len(im.files) != 2:
 				return errors.New("import needs a BUDGET and one FILE, or - for stdin")
 			}
 			return nil

@@ -46,7 +46,12 @@ func newSetLimit(target *cli.Target) *cobra.Command {
 		Example: "  leased budget set-limit llm tokens 300_000 --for 2h\n" +
 			"  leased budget set-limit llm requests/1m 0    # block all callers\n" +
 			"  leased budget set-limit llm requests/1m --clear",
-		Args:              cobra.RangeArgs(2, 3),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if set.Clear || len(args) == 2 { // RunE explains the choice of AMOUNT or --clear
+				return cli.MaxArgs(3, "NAME", "LIMIT")(cmd, args)
+			}
+			return cli.MaxArgs(3, "NAME", "LIMIT", "AMOUNT")(cmd, args)
+		},
 		ValidArgsFunction: target.Complete(cli.BudgetNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if set.Clear == (len(args) == 3) {

@@ -25,11 +25,39 @@ func OneArg(cmd *cobra.Command, args []string) error {
 	what := strings.Fields(cmd.Use)[1]
 	switch len(args) {
 	case 0:
-		return fmt.Errorf("%s is missing", what)
+		return RequireArgs(args, what)
 	case 1:
 		return nil
 	}
 	return extraArgError(cmd, "one argument, "+what, args[1])
+}
+
+// RequireArgs returns an error that names the missing arguments if there are fewer args than names.
+func RequireArgs(args []string, names ...string) error {
+	switch missing := names[min(len(args), len(names)):]; len(missing) {
+	case 0:
+		return nil
+	case 1:
+		return fmt.Errorf("%s is missing", missing[0])
+	default:
+		last := len(missing) - 1
+		return fmt.Errorf("%s and %s are missing", strings.Join(missing[:last], ", "), missing[last])
+	}
+}
+
+// MinArgs validates the arguments of a command that takes the named ones and any number more.
+func MinArgs(required ...string) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error { return RequireArgs(args, required...) }
+}
+
+// MaxArgs validates the arguments of a command that takes at most n, including the required ones.
+func MaxArgs(n int, required ...string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) > n {
+			return extraArgError(cmd, fmt.Sprintf("at most %d arguments", n), args[n])
+		}
+		return RequireArgs(args, required...)
+	}
 }
 
 // extraArgError reports an unexpected argument. The usual cause is a space in a flag's value.

@@ -36,7 +36,7 @@ Regional agents, gateways and clients are listed with their AUTONOMY: how long e
 serve its demand without the cluster.
 
 Press q or Ctrl-C to quit. If the output is not a terminal, the view is printed once.`,
-		Args:              cobra.MaximumNArgs(2),
+		Args:              cli.MaxArgs(2),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query := strings.Join(args, " ")

@@ -53,7 +53,7 @@ The exit code is the result: 0 valid, 1 violation, 3 unknown, 2 if the input is 
 --html also writes a self-contained HTML report, whatever the result.`,
 		Example: `  leased trace check trace
   leased trace check nodes clients --from 2026-03-14T12:00 --to 2026-03-14T18:00`,
-		Args: cobra.MinimumNArgs(1),
+		Args: cli.MinArgs("PATH"),
 		RunE: c.run,
 	}
 	flags := cmd.Flags()
