@@ -63,6 +63,18 @@ func TestUsageErrors(t *testing.T) {
 		{"budget put", `budget has no command "put": available commands: apply, diff, ` +
 			`validate, export, patch, set-limit, list, get, delete; see 'leased budget --help'`},
 		{"budget get", `NAME is missing; see 'leased budget get --help'`},
+		{"key get", `BUDGET and KEY are missing; see .*`},
+		{"key get b", `KEY is missing; see .*`},
+		{"key get b k x", `leased key get takes at most 2 arguments, but got "x": .*; see .*`},
+		{"key set", `BUDGET and KEY are missing; see .*`},
+		{"key reset", `BUDGET is missing; see .*`},
+		{"key credit b", `AMOUNT is missing; see .*`},
+		{"key import b", `FILE is missing: .*; see .*`},
+		{"key import -f keys.csv", `BUDGET is missing; see .*`},
+		{"budget set-limit", `NAME, LIMIT and AMOUNT are missing; see .*`},
+		{"budget set-limit b --clear", `LIMIT is missing; see .*`},
+		{"gateway key create", `NAME is missing; see .*`},
+		{"trace check", `PATH is missing; see .*`},
 		{"budget apply", `apply needs a budget file: -f FILE, or -f - for stdin`},
 		{"trace", `trace needs a command: check; see 'leased trace --help'`},
 		{"version --output yaml", `invalid argument "yaml" for "-o, --output" flag: want text or ` +
@@ -144,7 +156,8 @@ func TestUnreachable(t *testing.T) { clitest.InCluster(t, testUnreachable) }
 func testUnreachable(t *testing.T, c *testcluster.Cluster) {
 	c.Kill("n1")
 	addr := c.Endpoint("n1")
-	const hint = `start one with 'leased dev' .* --endpoints`
+	const hint = `check --endpoints, restart stopped nodes with their existing --data-dir, ` +
+		`or create a new cluster with 'leased dev' .*`
 	noNode := `no node is running at ` + addr + ` \(connection refused\): ` + hint
 	for _, line := range []string{
 		"budget list", "budget get llm", "budget delete llm --yes", "budget list --timeout 200ms",

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/certs"
 )
 
@@ -61,7 +62,7 @@ func (t *Target) cancelIfUnreachable(
 	})
 	after(startupGrace, func() {
 		stderr, _ := ctx.Value(stderrKey{}).(io.Writer)
-		switch err := t.probeNodes(ctx, options); {
+		switch err := noNodeError(ctx, t.Endpoints, t.probeNodes(ctx, options)); {
 		case err == nil:
 		case t.flagSet == nil || !t.flagSet.Changed("timeout"):
 			cancel(err)
@@ -77,45 +78,96 @@ func (t *Target) cancelIfUnreachable(
 }
 
 // StartHint says what to do if no node is running.
-const StartHint = "start one with 'leased dev' or 'leased serve --bootstrap-expect 1', or name " +
-	"another with --endpoints"
+const StartHint = "check --endpoints, restart stopped nodes with their existing --data-dir, or " +
+	"create a new cluster with 'leased dev' or 'leased serve --bootstrap-expect 1'"
 
 // errNoNode is returned when no endpoint accepts a connection.
 var errNoNode = errors.New("no node is running")
 
-// noNodeError has the text of a probe's error, and also matches the error of the request. A node
+// diagnosedError has the text of a diagnosis, and also matches the error of the request. A node
 // may have applied that request before it stopped.
-type noNodeError struct {
+type diagnosedError struct {
 	error
 	request error
 }
 
-func (e noNodeError) Unwrap() []error { return []error{e.error, e.request} }
+func (e diagnosedError) Unwrap() []error { return []error{e.error, e.request} }
 
-// probeNodes returns an error that matches errNoNode if no endpoint has a listener. It uses a new
-// client, because an existing one reports its last failure until it dials again.
-func (t *Target) probeNodes(ctx context.Context, options []client.Option) error {
+// probeNodes requests the status of every endpoint, and returns the errors in the same order. It
+// uses a new client, because an existing one reports its last failure until it dials again.
+func (t *Target) probeNodes(ctx context.Context, options []client.Option) []error {
+	errs := make([]error, len(t.Endpoints))
 	c, err := client.New(t.Endpoints, options...)
 	if err != nil {
-		return nil //nolint:nilerr // nothing is known about the nodes
+		return errs // nothing is known about the nodes
 	}
 	ctx, cancel := context.WithTimeout(ctx, nodeProbeTimeout)
 	defer cancel()
 	defer func() { _ = c.Close(ctx) }() // it has no leases to return
-	causes := make([]string, len(t.Endpoints))
 	var requests sync.WaitGroup
 	for i, endpoint := range t.Endpoints {
-		requests.Go(func() {
-			if _, err := c.Admin().Status(ctx, endpoint); err != nil {
-				causes[i] = noListener.FindString(err.Error())
-			}
-		})
+		requests.Go(func() { _, errs[i] = c.Admin().Status(ctx, endpoint) })
 	}
 	requests.Wait()
+	return errs
+}
+
+// noNodeError returns an error that matches errNoNode if the results of probeNodes show that no
+// endpoint has a listener, and otherwise nil.
+func noNodeError(ctx context.Context, endpoints []string, probed []error) error {
+	causes := make([]string, len(probed))
+	for i, err := range probed {
+		if err != nil {
+			causes[i] = noListener.FindString(err.Error())
+		}
+	}
 	if slices.Contains(causes, "") {
 		return nil
 	}
 	slices.Sort(causes)
-	return Errorf(ExitUnavailable, "%w at %s (%s): %s", errNoNode, strings.Join(t.Endpoints, ", "),
+	return Errorf(ExitUnavailable, "%w at %s (%s): %s", errNoNode, strings.Join(endpoints, ", "),
 		strings.Join(slices.Compact(causes), ", "), cmp.Or(standaloneHint(ctx), StartHint))
+}
+
+// explainUnavailable probes the endpoints to explain why a request failed with err. The result has
+// a line for each endpoint that is not an API address, and one for all others.
+func (t *Target) explainUnavailable(
+	ctx context.Context, options []client.Option, err error, timedOut bool,
+) error {
+	probed := t.probeNodes(ctx, options)
+	probeCtx, cancel := context.WithTimeout(ctx, nodeProbeTimeout)
+	defer cancel()
+	problems := make([]error, len(probed))
+	var probes sync.WaitGroup
+	for i, endpoint := range t.Endpoints {
+		probes.Go(func() {
+			if probed[i] != nil && isWrongPort(probeCtx, endpoint, probed[i]) {
+				problems[i] = wrongPortError(endpoint)
+			}
+		})
+	}
+	probes.Wait()
+	var others []string
+	var otherErrs []error
+	detail := " (" + describeRequestError(err) + ")"
+	for i, endpoint := range t.Endpoints {
+		if problems[i] == nil {
+			others, otherErrs = append(others, endpoint), append(otherErrs, probed[i])
+		} else if strings.Contains(detail, endpoint+": ") {
+			detail = "" // it is about an endpoint that has its own line
+		}
+	}
+	if len(others) > 0 {
+		why := ": is a majority of the cluster's nodes running?"
+		switch {
+		case ctx.Err() != nil:
+			why = " before the interrupt."
+		case timedOut:
+			why = " within " + budget.FormatPer(t.Timeout) + why
+		}
+		problems = append(problems, cmp.Or(noNodeError(ctx, others, otherErrs),
+			Errorf(ExitUnavailable, "no response from %s%s It is safe to retry%s",
+				strings.Join(others, ", "), why, detail)))
+	}
+	return diagnosedError{errors.Join(problems...), err}
 }

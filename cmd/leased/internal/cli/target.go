@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/certs"
 )
 
@@ -94,21 +93,10 @@ func (t *Target) CallWithin(
 	}
 	if errors.Is(cause, errNoNode) &&
 		(errors.Is(err, client.ErrUnavailable) || errors.Is(err, context.Canceled)) {
-		return noNodeError{cause, err}
+		return diagnosedError{cause, err}
 	}
 	if errors.Is(err, client.ErrUnavailable) {
-		if noNode := t.probeNodes(ctx, options); noNode != nil {
-			return noNodeError{noNode, err}
-		}
-		why := ": is a majority of the cluster's nodes running?"
-		switch {
-		case ctx.Err() != nil:
-			why = " before the interrupt."
-		case timedOut:
-			why = " within " + budget.FormatPer(t.Timeout) + why
-		}
-		return Errorf(ExitUnavailable, "no response from %s%s It is safe to retry (%w)",
-			strings.Join(t.Endpoints, ", "), why, err)
+		return t.explainUnavailable(ctx, options, err, timedOut)
 	}
 	return err
 }

@@ -229,5 +229,5 @@ func TestCommandsNameAStandaloneProcess(t *testing.T) {
 	want("for the standalone agent in leased-agent, pass --endpoints " + a.Addrs[1])
 	a.Stop(t)
 	cli.PublishAddress(cli.AgentDataDir, a.Addrs[1]) // as a killed agent leaves it
-	want("start one .*")
+	want("check --endpoints, .*")
 }
