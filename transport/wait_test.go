@@ -119,15 +119,15 @@ func TestHeldAtMost(t *testing.T) {
 // TestHeldInALaterElection is a regression test: the wait for a leader outlived its election, so
 // an idle node rejected calls immediately in the next one.
 func TestHeldInALaterElection(t *testing.T) {
-	for name, earlier := range map[string]func(context.Context, *waiting){
-		"after a forwarded call": func(ctx context.Context, w *waiting) {
+	for name, earlier := range map[string]func(*testing.T, *waiting){
+		"after a forwarded call": func(t *testing.T, w *waiting) {
 			w.become(Leader{ID: "b", API: "b:1"})
-			w.call(metadata.AppendToOutgoingContext(ctx, ForwardedHeader, "1"))
-			<-w.failed
+			w.call(metadata.AppendToOutgoingContext(t.Context(), ForwardedHeader, "1"))
+			w.is(t, time.Now(), 0, wire.ReasonNotLeader, "b:1")
 		},
-		"after an election that outlasted its calls": func(ctx context.Context, w *waiting) {
-			w.call(ctx)
-			<-w.failed
+		"after an election that outlasted its calls": func(t *testing.T, w *waiting) {
+			w.call(t.Context())
+			w.is(t, time.Now(), maxLeaderless, wire.ReasonNotLeader, "")
 			w.become(Leader{ID: "b", API: "b:1"})
 			w.server.SetServing(true)
 		},
@@ -135,11 +135,12 @@ func TestHeldInALaterElection(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := startWaiting(t, nil)
-				earlier(t.Context(), w)
+				earlier(t, w)
 				time.Sleep(time.Hour) //nolint:forbidigo // virtual time: a synctest bubble
 				w.become(Leader{})
 				w.server.SetServing(false)
 				began := time.Now()
+				w.trailer = nil
 				w.call(t.Context())
 				w.is(t, began, maxLeaderless, wire.ReasonNotLeader, "")
 			})
