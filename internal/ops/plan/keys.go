@@ -24,6 +24,8 @@ type keyChanges struct {
 	clears, sets map[budget.KeyFields][]budget.KeySettings
 	// records has the keys of which only the record changes.
 	records []budget.KeySettings
+	// superseded has the existing overrides that the files change or remove.
+	superseded map[keyLimit]bool
 
 	changed int // keys
 	reduced int // keys that lose a setting because of Prune or Unblock
@@ -31,11 +33,18 @@ type keyChanges struct {
 	diff    []string
 }
 
+// keyLimit identifies an override by its key and the index of a limit in the edited budget.
+type keyLimit struct {
+	key   string
+	limit int
+}
+
 // keyPlanner compares the keys of one budget with the list in the files.
 type keyPlanner struct {
 	writer     ownership.Writer
 	text       ownership.KeyText // with the fields that all keys have in common
 	hasSources bool
+	previous   budget.Budget
 	next       budget.Budget
 	template   budget.Template // of next
 	changes    keyChanges
@@ -52,7 +61,7 @@ type keyPlanner struct {
 func (p *Plan) planKeys(ctx context.Context, r *reader, s *Step, files *budget.Parsed) error {
 	name := s.Desired.Name
 	want, hasList := files.Keys[name]
-	k := keyPlanner{writer: s.writer, hasSources: r.hasSources, next: s.stored(),
+	k := keyPlanner{writer: s.writer, hasSources: r.hasSources, previous: s.current, next: s.stored(),
 		text: ownership.KeyText{IsRepeated: p.options.Reapplied[name]}, assigned: map[string]int{}}
 	k.template = k.next.KeyTemplate()
 	k.text.IsAdopted = s.writer.Guest && s.current.Name != "" && len(s.current.Sources) == 0
@@ -117,7 +126,7 @@ func (k *keyPlanner) compareAll(
 			w = want[i]
 			w.Key = stored.Key
 		}
-		k.compare(current, w, isListed, stored.Record)
+		k.compare(stored, current, w, isListed)
 		delete(records, stored.Key)
 		return err
 	}
@@ -158,8 +167,9 @@ func (s *Step) carryOver(
 	return k.Canonical(next), nil
 }
 
-// compare records the change of one key, if there is any. storedRecord is its record now.
-func (k *keyPlanner) compare(current, want budget.KeySettings, isListed bool, storedRecord string) {
+// compare records the change of one key, if there is any. current is stored, converted to the new
+// limits.
+func (k *keyPlanner) compare(stored, current, want budget.KeySettings, isListed bool) {
 	text := k.text
 	text.Settings, text.IsListed = want.Canonical(k.next), isListed
 	merge := func(prune, unblock bool) budget.KeySettings {
@@ -184,7 +194,7 @@ func (k *keyPlanner) compare(current, want budget.KeySettings, isListed bool, st
 		k.unlistedSettings++
 	}
 	fields := changedFields(current, next)
-	hasNewRecord := k.hasSources && next.Record != storedRecord
+	hasNewRecord := k.hasSources && next.Record != stored.Record
 	if fields == 0 {
 		if hasNewRecord {
 			k.changes.records = append(k.changes.records,
@@ -198,6 +208,15 @@ func (k *keyPlanner) compare(current, want budget.KeySettings, isListed bool, st
 		k.dropped.add(quoted)
 	}
 	k.changes.add(k.next, current, next, fields, hasNewRecord)
+	if k.changes.changed > maxKeysInDiff {
+		return
+	}
+	if !current.Empty() {
+		k.changes.diff = append(k.changes.diff, "- "+formatKey(k.previous, stored))
+	}
+	if !next.Empty() {
+		k.changes.diff = append(k.changes.diff, "+ "+formatKey(k.next, next))
+	}
 }
 
 func losesSetting(current, next budget.KeySettings) bool {
@@ -237,6 +256,7 @@ func (c *keyChanges) add(
 	if c.changed == 0 {
 		c.clears = map[budget.KeyFields][]budget.KeySettings{}
 		c.sets = map[budget.KeyFields][]budget.KeySettings{}
+		c.superseded = map[keyLimit]bool{}
 	}
 	batches := c.sets
 	switch {
@@ -250,14 +270,12 @@ func (c *keyChanges) add(
 		fields |= budget.KeyRecord
 	}
 	batches[fields] = append(batches[fields], budget.KeySettings{}.Merge(next, fields))
-	if c.changed++; c.changed > maxKeysInDiff {
-		return
-	}
-	if !current.Empty() {
-		c.diff = append(c.diff, "- "+formatKey(b, current))
-	}
-	if !next.Empty() {
-		c.diff = append(c.diff, "+ "+formatKey(b, next))
+	c.changed++
+	for _, o := range current.Overrides {
+		isKept := func(p budget.KeyOverride) bool { return p.LimitAmount == o.LimitAmount }
+		if i, err := o.Find(b.Limits); err == nil && !slices.ContainsFunc(next.Overrides, isKept) {
+			c.superseded[keyLimit{current.Key, i}] = true
+		}
 	}
 }
 

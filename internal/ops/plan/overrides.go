@@ -62,7 +62,8 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 		}
 	}
 	st.Budget.Template = s.carried().Template
-	e := effectsOf(st, counts, next, r.hasKeySettings)
+	converted, convertedCounts := withoutSuperseded(st, counts, next, s.keys.superseded)
+	e := effectsOf(converted, convertedCounts, next, r.hasKeySettings)
 	add := func(lines *[]string, n int, format string, items any) {
 		if n > 0 {
 			*lines = append(*lines, "budget "+s.Desired.Name+": "+fmt.Sprintf(format, items))
@@ -83,6 +84,24 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 	add(&p.Notes, e.common.total, "overrides for all keys take precedence over the files: %s; "+
 		"'leased budget set-limit --clear' ends one", &e.common)
 	return nil
+}
+
+// withoutSuperseded returns st and counts without the overrides that the files change or remove.
+// Their converted amounts do not last, and the diff shows the final ones.
+func withoutSuperseded(
+	st admin.BudgetStatus, counts admin.KeyCounts, next budget.Budget, superseded map[keyLimit]bool,
+) (admin.BudgetStatus, admin.KeyCounts) {
+	successors := core.CarryOver(st.Budget, next)
+	st.Overrides = slices.DeleteFunc(slices.Clone(st.Overrides), func(o admin.Override) bool {
+		return superseded[keyLimit{o.Key, successors[o.Limit]}]
+	})
+	counts.Overrides = slices.Clone(counts.Overrides)
+	for o := range superseded {
+		if i := slices.Index(successors, o.limit); i >= 0 && i < len(counts.Overrides) {
+			counts.Overrides[i]--
+		}
+	}
+	return st, counts
 }
 
 // ambiguityCaveat qualifies the advice to set overrides if b has limits that cannot have any.
