@@ -34,8 +34,8 @@ func (r *fileReader) refuseInherited(n *yaml.Node, path string, known []string) 
 }
 
 // refuseUnknownPeriod handles fe if it says that a limit of a plan, or one of overrides, selects no
-// limit of b, and the period is the cause. It reports whether it did. Validation attributes this
-// error to the metric, and cannot change because state digests cover its text.
+// single limit of b, and a wrong or missing period is the cause. It reports whether it did.
+// Validation attributes this error to the metric, and state digests cover its text.
 func (r *fileReader) refuseUnknownPeriod(
 	fe *FieldError, b Budget, overrides []KeyOverride, path string, at places,
 ) bool {
@@ -44,14 +44,13 @@ func (r *fileReader) refuseUnknownPeriod(
 		return false
 	}
 	a := amountAt(item, b.Plans, overrides)
-	if a.Per <= 0 {
-		return false
-	}
 	var periods []string
 	for _, l := range canonicalLimits(b) {
 		switch {
 		case l.Metric != a.Metric:
-		case l.Per == a.Per || l.Per <= 0: // The cause is the kind, or a period that was rejected.
+		case l.Per <= 0: // The limit's own period is reported, and may be the only mistake.
+			return len(r.Problems) > 0
+		case l.Per == a.Per: // The cause is the kind.
 			return false
 		case l.Align != "":
 			periods = append(periods, strconv.Quote("align: "+string(l.Align)))
@@ -59,8 +58,17 @@ func (r *fileReader) refuseUnknownPeriod(
 			periods = append(periods, strconv.Quote("per: "+budget.FormatPer(l.Per)))
 		}
 	}
-	if len(periods) == 0 {
+	slices.Sort(periods)
+	periods = slices.Compact(periods)
+	allowed := strings.Join(periods, " or ")
+	switch {
+	case len(periods) == 0, a.Per == 0 && len(periods) == 1:
 		return false
+	case a.Per == 0:
+		r.Advise(at[item], FieldError{Field: path + "." + item + ".per", Allowed: allowed},
+			fmt.Sprintf("missing, and the metric %s has several limits: add %s", budget.Quote(a.Metric),
+				allowed))
+		return true
 	}
 	field, value := item+".per", budget.FormatPer(a.Per)
 	if at[field] == at[item] { // The file omits per, so the period comes from align.
@@ -70,8 +78,6 @@ func (r *fileReader) refuseUnknownPeriod(
 			}
 		}
 	}
-	slices.Sort(periods)
-	allowed := strings.Join(slices.Compact(periods), " or ")
 	r.Advise(at[field], FieldError{Field: path + "." + field, Value: value, Allowed: allowed},
 		fmt.Sprintf("%s matches no limit of the metric %s: use %s", value, budget.Quote(a.Metric),
 			allowed))

@@ -121,6 +121,7 @@ func (r *fileReader) validate(b Budget, from source, bursts burstFields, before 
 		var fe *FieldError
 		if errors.As(p, &fe) {
 			reported = append(reported, fe.Field)
+			reported = append(reported, dependentFields(fe.Field)...)
 		}
 	}
 	for _, fe := range bursts.rename(b.Problems()) {
@@ -137,6 +138,20 @@ func (r *fileReader) validate(b Budget, from source, bursts burstFields, before 
 		}
 		r.refuseField(pos, from.path, fe, b)
 	}
+}
+
+// dependentFields returns the fields that validation rejects only because field was unreadable.
+// The period of a limit comes from its align, and a plan's period selects the limit of its metric.
+func dependentFields(field string) []string {
+	item, isAlign := strings.CutSuffix(field, ".align")
+	item, isPer := strings.CutSuffix(item, ".per")
+	switch {
+	case (isAlign || isPer) && strings.Contains(item, ".plans["):
+		return []string{item + ".metric"}
+	case isAlign:
+		return []string{item + ".per"}
+	}
+	return nil
 }
 
 // hierarchies adds what is wrong between budgets of the file and their parents. A parent that the

@@ -71,11 +71,11 @@ func (r *fileReader) limit(n *yaml.Node, path string) (Limit, yamlfile.Fields) {
 		l.Per = r.slotPer(f)
 	case l.Zone != "" && !aligned && !hasPer && !l.FirstHit && fixedWindow:
 		r.Refuse(f.Pos, f.At("align"), "", "minute, hour, day, week or month, because zone is set")
-		l.Per, l.Zone = time.Hour, "" // Adding align fixes both, so neither is reported.
+		l.Zone = "" // Adding align fixes it, so it is not reported.
 	case hasPer || !aligned:
 		l.Per = r.per(f, "per")
 	case l.Align == "":
-		l.Per, l.Zone = time.Hour, "" // nothing more is told of an alignment that was refused
+		l.Zone = "" // align was rejected, so the zone is not reported too
 	case l.FirstHit || l.Kind != "" && l.Kind != KindWindow:
 		l.Per = time.Minute // align is rejected, which must not also report a period of 0
 	}

@@ -63,8 +63,8 @@ func unknownZone(name string, names []string) *budget.FieldError {
 			", such as Europe/Berlin"}
 	switch meant := spelling.Nearest(name, names); {
 	case isAbbreviation(cmp.Or(meant, name)) && !strings.EqualFold(meant, name):
-		unknown.Allowed = "use an IANA time zone name, such as America/Los_Angeles, " +
-			"instead of an abbreviation or offset"
+		unknown.Allowed = "use your time zone's IANA name, such as America/Chicago, Europe/Berlin or " +
+			"Asia/Tokyo, instead of an abbreviation or offset"
 	case meant != "":
 		unknown.Allowed = "did you mean " + meant + "? Otherwise " + unknown.Allowed
 	}

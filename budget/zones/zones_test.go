@@ -26,7 +26,7 @@ func TestUnknownZonesAreRefused(t *testing.T) {
 }
 
 func TestUnknownZoneSuggestions(t *testing.T) {
-	const iana = "use an IANA time zone name, such as America/Los_Angeles"
+	const iana = "use your time zone's IANA name"
 	for name, want := range map[string]string{
 		"PST": iana, "pst": iana, "CEST": iana, "AEDT": iana, "UTC+1": iana, "Etc/GMT+15": iana,
 		"utc":          "did you mean UTC?",
