@@ -80,11 +80,35 @@ func TestExemptOneCustomer(t *testing.T) {
 		for _, args := range []string{"set api ann --limit requests=1e12",
 			"clear api ann --limit requests"} {
 			r := leased(t, "", strings.Fields("key "+args)...)
-			r.WantError(t, cli.ExitUsage, `.*; to select all that match, write( --limit \S+){3}`)
+			r.WantError(t, cli.ExitUsage, `.*; write one or more of these flags:( --limit \S+){3}`)
 			command, _, _ := strings.Cut(args, "--limit")
-			_, flags, _ := strings.Cut(r.Err, ", write ")
+			_, flags, _ := strings.Cut(r.Err, "these flags: ")
 			wantLine(t, "key "+command+flags, `key "ann": .* -> (requests/.*requests/.*|no settings)\n`)
 		}
+	})
+}
+
+// TestApplyReportsFinalOverrides is a regression test: after an edit of a period, apply reported
+// the converted amount of an override that the file then replaced.
+func TestApplyReportsFinalOverrides(t *testing.T) {
+	clitest.InCluster(t, func(t *testing.T, _ *testcluster.Cluster) {
+		const file = "budgets: [{name: b, keyed: true, limits: [{metric: r, amount: 9, per: 1h}], " +
+			"keys: {ann: {limits: [{metric: r, amount: 250}]}}}]"
+		mustApply(t, file)
+		wantLine(t, "key set b bob --limit r=30", ".*")
+		edited := strings.Replace(file, "1h", "2h", 1)
+		const converted = `converted to the new limits: r/1h=30 for key "bob" becomes r/2h=60` + "\n"
+		r := leased(t, edited, "budget", "apply", "-f", "-", "--dry-run")
+		if !strings.Contains(r.Out, `- key "ann": {limits: [{metric: r, amount: 250, per: 1h`) ||
+			strings.Contains(r.Out+r.Err, "500") || !strings.Contains(r.Out+r.Err, converted) {
+			t.Errorf("dry run: got %+v", r)
+		}
+		r = leased(t, edited, "budget", "apply", "-f", "-")
+		if r.Code != cli.ExitOK || !strings.Contains(r.Out+r.Err, converted) {
+			t.Errorf("apply: got %+v", r)
+		}
+		wantLine(t, "key get b ann", `(?s)key "ann": r/2h=250\n.*`)
+		wantLine(t, "key get b bob", `(?s)key "bob": r/2h=60\n.*`)
 	})
 }
 
@@ -100,7 +124,7 @@ func TestPatchSuggestsFlags(t *testing.T) {
 			{"budget patch b ", "--remove r", "--remove r/1m --remove r/1h"},
 		} {
 			leased(t, "", strings.Fields(tc.command+tc.flag)...).WantError(t, cli.ExitUsage,
-				".*; to select all that match, write "+tc.want)
+				".*; write one or more of these flags: "+tc.want)
 			expect(t, cli.ExitOK, "", tc.command+tc.want, "budget b: changed")
 		}
 	})

@@ -205,7 +205,7 @@ func adviseLimitFlags(flagName string, limits []budget.Limit, text string, err e
 		}
 		flags = append(flags, flagName+" "+flag)
 	}
-	return fmt.Errorf("%w; to select all that match, write %s", err, strings.Join(flags, " "))
+	return fmt.Errorf("%w; write one or more of these flags: %s", err, strings.Join(flags, " "))
 }
 
 func withoutOverride(overrides []budget.KeyOverride, a budget.LimitAmount) []budget.KeyOverride {

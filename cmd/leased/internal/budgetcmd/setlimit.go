@@ -55,7 +55,8 @@ func newSetLimit(target *cli.Target) *cobra.Command {
 		ValidArgsFunction: target.Complete(cli.BudgetNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if set.Clear == (len(args) == 3) {
-				return cli.UsageErrorf("set-limit requires either an AMOUNT or --clear, but not both")
+				return cli.UsageErrorf("set-limit requires NAME, LIMIT and either an AMOUNT or --clear, " +
+					"but not both")
 			}
 			if n, err := strconv.ParseInt(string(burst), 0, 64); set.Clear && (n != 0 || err != nil) {
 				return cli.UsageErrorf("--burst is not allowed with --clear")

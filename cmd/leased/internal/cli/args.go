@@ -34,18 +34,23 @@ func OneArg(cmd *cobra.Command, args []string) error {
 
 // RequireArgs returns an error that names the missing arguments if there are fewer args than names.
 func RequireArgs(args []string, names ...string) error {
-	switch missing := names[min(len(args), len(names)):]; len(missing) {
-	case 0:
+	if len(args) >= len(names) {
 		return nil
-	case 1:
-		return fmt.Errorf("%s is missing", missing[0])
-	default:
-		last := len(missing) - 1
-		return fmt.Errorf("%s and %s are missing", strings.Join(missing[:last], ", "), missing[last])
 	}
+	missing := names[len(args):]
+	last := len(missing) - 1
+	problem := missing[0] + " is missing"
+	if last > 0 {
+		problem = strings.Join(missing[:last], ", ") + " and " + missing[last] + " are missing"
+	}
+	if len(args) > 0 { // the user may have omitted an earlier argument instead
+		problem += fmt.Sprintf(" after %s %q", names[len(args)-1], args[len(args)-1])
+	}
+	return errors.New(problem)
 }
 
-// MinArgs validates the arguments of a command that takes the named ones and any number more.
+// MinArgs validates the arguments of a command that takes the required arguments and any
+// number of others.
 func MinArgs(required ...string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error { return RequireArgs(args, required...) }
 }
