@@ -116,9 +116,9 @@ func TestHeldAtMost(t *testing.T) {
 	})
 }
 
-// TestHeldInALaterElection is a regression test: the wait for a leader outlived its election, so
-// an idle node rejected calls immediately in the next one.
-func TestHeldInALaterElection(t *testing.T) {
+// TestWaitsForLeaderInLaterElection is a regression test: the wait outlived its election, so an
+// idle node rejected calls immediately in the next one.
+func TestWaitsForLeaderInLaterElection(t *testing.T) {
 	for name, earlier := range map[string]func(*testing.T, *waiting){
 		"after a forwarded call": func(t *testing.T, w *waiting) {
 			w.become(Leader{ID: "b", API: "b:1"})
