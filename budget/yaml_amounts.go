@@ -62,7 +62,7 @@ func (r *fileReader) refuseUnknownPeriod(
 	periods = slices.Compact(periods)
 	allowed := strings.Join(periods, " or ")
 	switch {
-	case len(periods) == 0, a.Per == 0 && len(periods) == 1:
+	case len(periods) == 0, a.Per == 0 && (len(periods) == 1 || a.Kind != ""):
 		return false
 	case a.Per == 0:
 		r.Advise(at[item], FieldError{Field: path + "." + item + ".per", Allowed: allowed},

@@ -75,6 +75,9 @@ func (r *fileReader) limit(n *yaml.Node, path string) (Limit, yamlfile.Fields) {
 	case hasPer || !aligned:
 		l.Per = r.per(f, "per")
 	case l.Align == "":
+		if n := f.Values["align"]; yamlfile.IsText(n) && n.Value == "" { // Choice accepts it
+			r.Refuse(f.PosOf("align"), f.At("align"), `""`, "minute, hour, day, week or month")
+		}
 		l.Zone = "" // align was rejected, so the zone is not reported too
 	case l.FirstHit || l.Kind != "" && l.Kind != KindWindow:
 		l.Per = time.Minute // align is rejected, which must not also report a period of 0
