@@ -167,8 +167,8 @@ func (s *Step) carryOver(
 	return k.Canonical(next), nil
 }
 
-// compare records the change of one key, if there is any. current is stored, converted to the new
-// limits.
+// compare records the change of one key, if there is any. current holds the stored settings,
+// converted to the new limits.
 func (k *keyPlanner) compare(stored, current, want budget.KeySettings, isListed bool) {
 	text := k.text
 	text.Settings, text.IsListed = want.Canonical(k.next), isListed
@@ -211,7 +211,7 @@ func (k *keyPlanner) compare(stored, current, want budget.KeySettings, isListed 
 	if k.changes.changed > maxKeysInDiff {
 		return
 	}
-	if !current.Empty() {
+	if !stored.Empty() {
 		k.changes.diff = append(k.changes.diff, "- "+formatKey(k.previous, stored))
 	}
 	if !next.Empty() {

@@ -87,7 +87,7 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 }
 
 // withoutSuperseded returns st and counts without the overrides that the files change or remove.
-// Their converted amounts do not last, and the diff shows the final ones.
+// Their converted amounts are overwritten, and the diff shows the final ones.
 func withoutSuperseded(
 	st admin.BudgetStatus, counts admin.KeyCounts, next budget.Budget, superseded map[keyLimit]bool,
 ) (admin.BudgetStatus, admin.KeyCounts) {
