@@ -176,7 +176,8 @@ func testSetLimit(t *testing.T, _ *testcluster.Cluster) {
 	mustRun(t, "", "budget tenants: unchanged\n", "budget", "set-limit", "tenants", "requests",
 		"--key", "acme", "--clear")
 	for want, args := range map[string][]string{
-		"set-limit requires NAME, LIMIT and either an AMOUNT or --clear, but not both": {"llm", "requests"},
+		"set-limit requires NAME, LIMIT and either an AMOUNT or --clear, but not both": {
+			"llm", "requests"},
 		`amount: "many" is not allowed; use a whole number in 0..9007199254740992`: {"llm",
 			"requests", "many"},
 		`limit: "requests/week" is not allowed.*`: {"llm",
