@@ -64,6 +64,9 @@ type leadership struct {
 	// start and prepare are Node.startEpoch and Node.prepareEpoch.
 	start   func(context.Context, fsm.Applied) (*epochClock, voterClocks)
 	prepare func(context.Context, voterClocks)
+	// initialized is closed when the components that start and prepare use are ready. Raft can elect
+	// the node before that.
+	initialized chan struct{}
 
 	// notify is raft's NotifyCh. It has no buffer, so raft waits until run has received a transition
 	// before it acts on it: none is dropped, and current is nil before raft can answer anything in a
@@ -92,12 +95,13 @@ type leadership struct {
 
 func newLeadership(log *slog.Logger, record trace.Sink, changed func()) *leadership {
 	l := &leadership{
-		log:       log,
-		record:    record,
-		changed:   changed,
-		notify:    make(chan bool),
-		observed:  make(chan raft.Observation, 1),
-		transfers: transfers{stuck: make(chan error, 1)},
+		log:         log,
+		record:      record,
+		changed:     changed,
+		notify:      make(chan bool),
+		observed:    make(chan raft.Observation, 1),
+		initialized: make(chan struct{}),
+		transfers:   transfers{stuck: make(chan error, 1)},
 	}
 	l.abandoned.Store(new(make(chan struct{})))
 	return l
@@ -214,6 +218,10 @@ func (l *leadership) close() {
 
 // openEpoch proposes the epoch command until it is applied or the leadership is over.
 func (l *leadership) openEpoch(ctx context.Context) {
+	select {
+	case <-l.initialized:
+	case <-ctx.Done():
+	}
 	for ctx.Err() == nil {
 		proposed := time.Now()
 		applied, err := l.propose()

@@ -292,7 +292,8 @@ func (n *Node) foundStatic(context.Context) error {
 	return n.members.bootstrap(servers)
 }
 
-// startMembership starts the loops that look after the members and the calendar.
+// startMembership starts the loops that maintain the members and the calendar. From then on, the
+// node may open an epoch.
 func (n *Node) startMembership(context.Context) error {
 	n.members.finder, n.members.recovery = n.finder, n.lastRecovery
 	ctx, cancel := context.WithCancel(context.Background())
@@ -313,6 +314,7 @@ func (n *Node) startMembership(context.Context) error {
 	if n.certs != nil {
 		n.looking.Go(func() { n.certs.Run(ctx) })
 	}
+	close(n.leadership.initialized)
 	return nil
 }
 

@@ -2,11 +2,19 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/base/memnet"
 )
 
 // TestStartErrors: each says in one line what is wrong and what to change, and leaves nothing
@@ -76,6 +84,41 @@ func TestStartIsCancelled(t *testing.T) {
 		n.Kill()
 		t.Fatal("started")
 	}
+}
+
+// slowContext delays Start, which checks its context before each step.
+type slowContext struct{ context.Context }
+
+func (c slowContext) Err() error {
+	time.Sleep(time.Minute)
+	return c.Context.Err()
+}
+
+// TestElectedDuringStart: Raft can elect a node before Start has initialized the components that an
+// epoch needs. The node then opens its epoch when they are ready.
+func TestElectedDuringStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := DefaultConfig()
+		cfg.ID, cfg.BootstrapExpect = "n1", 1
+		cfg.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
+		store := raft.NewInmemStore()
+		_, network := raft.NewInmemTransport("n1:raft")
+		cfg.Seams = Seams{
+			Stores:        &Stores{Logs: store, Stable: store, Snapshots: raft.NewInmemSnapshotStore()},
+			RaftTransport: network,
+			APIListener:   memnet.Listen(1 << 16),
+		}
+		n, err := Start(slowContext{t.Context()}, cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.Kill()
+		synctest.Wait()
+		if _, epoch := n.leadership.now(); epoch == 0 || n.rules() != fsm.LatestVersion {
+			t.Errorf("got epoch %d at cluster version %d, want an open epoch at version %d",
+				epoch, n.rules(), fsm.LatestVersion)
+		}
+	})
 }
 
 // TestListenerFails: a node that can no longer serve ends by itself, and says why.
