@@ -154,6 +154,24 @@ func TestAccessByCertificate(t *testing.T) {
 	}
 }
 
+// TestTLSErrorOfCancelledRequest: the TLS probe can cancel a request that has not seen the handshake
+// fail yet. The command still reports the certificate, and not an outage.
+func TestTLSErrorOfCancelledRequest(t *testing.T) {
+	s, _ := startTLS(t, func(*node.Config) {})
+	otherCA := issue(t, t.TempDir(), "n1")
+	target := cli.Target{Endpoints: s.Endpoints(), Timeout: time.Minute}
+	target.TLSDir = filepath.Join(otherCA, "client")
+	for _, requestErr := range []error{context.Canceled, client.ErrUnavailable} {
+		err := target.Call(t.Context(), func(ctx context.Context, _ *client.Client) error {
+			<-ctx.Done()
+			return requestErr
+		})
+		if err == nil || !strings.Contains(err.Error(), "the certificate of CN=n") {
+			t.Errorf("after %q: got %v, want an error about a node's certificate", requestErr, err)
+		}
+	}
+}
+
 // TestTokenAuth: with --tls-token-auth a CA and a token are enough at every node, but only while
 // access control is in force.
 func TestTokenAuth(t *testing.T) {

@@ -35,8 +35,8 @@ var noListener = regexp.MustCompile(`connection refused|actively refused|no such
 type stderrKey struct{}
 
 // cancelIfUnreachable returns a context that is cancelled early if TLS fails with every endpoint,
-// or if no node is running. With an explicit --timeout, it reports the latter and keeps waiting.
-// The caller must call done when the command has finished.
+// or if no node is running. Its cause says which. With an explicit --timeout, it reports the latter
+// and keeps waiting. The caller must call done when the command has finished.
 func (t *Target) cancelIfUnreachable(
 	ctx context.Context, c *client.Client, options []client.Option,
 ) (_ context.Context, done func()) {
@@ -52,13 +52,14 @@ func (t *Target) cancelIfUnreachable(
 		})
 	}
 	after(tlsProbeDelay, func() {
+		var err error
 		for _, endpoint := range t.Endpoints {
-			_, err := c.Admin().Status(ctx, endpoint)
+			_, err = c.Admin().Status(ctx, endpoint)
 			if _, ok := errors.AsType[*certs.Problem](err); !ok {
 				return
 			}
 		}
-		cancel(nil)
+		cancel(err)
 	})
 	after(startupGrace, func() {
 		stderr, _ := ctx.Value(stderrKey{}).(io.Writer)

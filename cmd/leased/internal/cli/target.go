@@ -87,12 +87,14 @@ func (t *Target) CallWithin(
 	done()
 	// The command has finished, so an error from closing idle connections is irrelevant.
 	_ = c.Close(callCtx)
-	if problem, ok := errors.AsType[*certs.Problem](err); ok {
+	if !errors.Is(err, client.ErrUnavailable) && !errors.Is(err, context.Canceled) {
+		cause = nil // the command did not fail because a probe cancelled it
+	}
+	if problem, ok := errors.AsType[*certs.Problem](errors.Join(err, cause)); ok {
 		return Errorf(ExitUnavailable, "no connection to %s: %w",
 			strings.Join(t.Endpoints, ", "), problem)
 	}
-	if errors.Is(cause, errNoNode) &&
-		(errors.Is(err, client.ErrUnavailable) || errors.Is(err, context.Canceled)) {
+	if errors.Is(cause, errNoNode) {
 		return diagnosedError{cause, err}
 	}
 	if errors.Is(err, client.ErrUnavailable) {
