@@ -92,6 +92,10 @@ func TestUsageErrors(t *testing.T) {
 			`clients 3 is not allowed: want at least 1, and no more than the number of limiters`},
 		{"bench --endpoints nonsense", `--endpoints: .*nonsense.*`},
 		{"demo --nodes 2", `2 nodes is not allowed: want 1, 3 or 5`},
+		{"key credit api acme", `amount: "acme" is not allowed; .*\nleased: if "acme" is the key, ` +
+			`add the amount after it`},
+		{"key credit api acme x", `amount: "x" is not allowed; use a whole number in 1..\d+`},
+		{"key credit api 0", `amount: "0" is not allowed; .*\nleased: if "0" is the key, .*`},
 		{"demo --nodes 1", `1 node with a kill is not allowed: .*--no-kill.*`},
 		{"demo --limiters 0 --speedup 0", `0 limiters is not allowed: want 1..2000\nleased: ` +
 			`a speed-up of 0 is not allowed: want more than 0`},
@@ -114,9 +118,20 @@ func TestNoLeader(t *testing.T) {
 		c.Kill("n1")
 		c.Kill("n2")
 		r := leased(t, "", "budget", "list")
-		r.WantError(t, cli.ExitUnavailable, `no response from .* within 10s: is a majority .*`)
+		r.WantError(t, cli.ExitUnavailable, `the node at `+c.Endpoints()[2]+
+			` is running, but the request did not complete within 10s: is a majority .*`)
 		if strings.Contains(r.Err, "rpc error") {
 			t.Errorf("the message has gRPC's wrapping: %s", r.Err)
+		}
+
+		const warning = "WARNING: no node that responded knows a leader"
+		if r := leased(t, "", "status"); r.Code != cli.ExitOK || !strings.Contains(r.Out, warning) {
+			t.Errorf("status without a majority: %+v", r)
+		}
+		c.Restart("n1")
+		c.WaitReady()
+		if r := leased(t, "", "status"); r.Code != cli.ExitOK || strings.Contains(r.Out, warning) {
+			t.Errorf("status with a majority: %+v", r)
 		}
 	})
 }

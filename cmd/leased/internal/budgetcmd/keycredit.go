@@ -91,7 +91,11 @@ func (f *creditFlags) run(
 		}
 	}
 	if amountText != nil { // report a malformed amount before any request
-		if _, err := parseCredit(name, impliedMetric(name, *amountText), *amountText); err != nil {
+		_, err := parseCredit(name, impliedMetric(name, *amountText), *amountText)
+		if err != nil && len(args) == 1 && len(f.labels) == 0 {
+			return cli.UsageErrorf("%w\nif %q is the key, add the amount after it", err, *amountText)
+		}
+		if err != nil {
 			return err
 		}
 	}

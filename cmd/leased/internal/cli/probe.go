@@ -100,7 +100,7 @@ func (t *Target) probeNodes(ctx context.Context, options []client.Option) []erro
 	errs := make([]error, len(t.Endpoints))
 	c, err := client.New(t.Endpoints, options...)
 	if err != nil {
-		return errs // nothing is known about the nodes
+		return slices.Repeat([]error{err}, len(errs))
 	}
 	ctx, cancel := context.WithTimeout(ctx, nodeProbeTimeout)
 	defer cancel()
@@ -166,9 +166,12 @@ func (t *Target) explainUnavailable(
 		case timedOut:
 			why = " within " + budget.FormatPer(t.Timeout) + why
 		}
+		what := "no response from " + strings.Join(others, ", ")
+		if i := slices.Index(otherErrs, nil); i >= 0 {
+			what = "the node at " + others[i] + " is running, but the request did not complete"
+		}
 		problems = append(problems, cmp.Or(noNodeError(ctx, others, otherErrs),
-			Errorf(ExitUnavailable, "no response from %s%s It is safe to retry%s",
-				strings.Join(others, ", "), why, detail)))
+			Errorf(ExitUnavailable, "%s%s It is safe to retry%s", what, why, detail)))
 	}
 	return diagnosedError{errors.Join(problems...), err}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
@@ -92,6 +93,10 @@ func printStatus(out io.Writer, views []nodestatus.Node) error {
 		for _, warning := range v.Warnings {
 			lines = append(lines, "WARNING: "+v.Node+": "+warning)
 		}
+	}
+	if !slices.ContainsFunc(views, func(v nodestatus.Node) bool { return v.Leader != "" }) {
+		lines = append(lines, "WARNING: no node that responded knows a leader. The cluster needs a "+
+			"majority of its nodes to grant leases: run 'leased doctor'.")
 	}
 	lines = append(lines, "Each line is that node's own view, which may be stale. Cluster time is "+
 		"the time of the last log entry.")
