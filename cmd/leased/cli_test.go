@@ -95,7 +95,8 @@ func TestUsageErrors(t *testing.T) {
 		{"key credit api acme", `amount: "acme" is not allowed; .*\nleased: if "acme" is the key, ` +
 			`add the amount after it`},
 		{"key credit api acme x", `amount: "x" is not allowed; use a whole number in 1..\d+`},
-		{"key credit api 0", `amount: "0" is not allowed; .*\nleased: if "0" is the key, .*`},
+		{"key credit api x --secret-file f", `amount: "x" is not allowed; use a whole number in 1..\d+`},
+		{"key credit api $x", `[^\n]*"\$x"[^\n]*`},
 		{"demo --nodes 1", `1 node with a kill is not allowed: .*--no-kill.*`},
 		{"demo --limiters 0 --speedup 0", `0 limiters is not allowed: want 1..2000\nleased: ` +
 			`a speed-up of 0 is not allowed: want more than 0`},

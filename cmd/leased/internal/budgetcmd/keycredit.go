@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -92,7 +93,8 @@ func (f *creditFlags) run(
 	}
 	if amountText != nil { // report a malformed amount before any request
 		_, err := parseCredit(name, impliedMetric(name, *amountText), *amountText)
-		if err != nil && len(args) == 1 && len(f.labels) == 0 {
+		hasKey := len(args) == 2 || len(f.labels) > 0 || f.names.secretFile != ""
+		if err != nil && !hasKey && !strings.HasPrefix(*amountText, "$") {
 			return cli.UsageErrorf("%w\nif %q is the key, add the amount after it", err, *amountText)
 		}
 		if err != nil {
