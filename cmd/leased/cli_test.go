@@ -96,6 +96,8 @@ func TestUsageErrors(t *testing.T) {
 			`add the amount after it`},
 		{"key credit api acme x", `amount: "x" is not allowed; use a whole number in 1..\d+`},
 		{"key credit api x --secret-file f", `amount: "x" is not allowed; use a whole number in 1..\d+`},
+		{"key credit api ann 5 --label a=b", `KEY is "ann", but must be omitted with --label`},
+		{"key credit api ann 5 6", `.* but got "6": check for a missing flag or comma before it; see .*`},
 		{"key credit api $x", `[^\n]*"\$x"[^\n]*`},
 		{"demo --nodes 1", `1 node with a kill is not allowed: .*--no-kill.*`},
 		{"demo --limiters 0 --speedup 0", `0 limiters is not allowed: want 1..2000\nleased: ` +

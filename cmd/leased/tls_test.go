@@ -172,6 +172,16 @@ func TestTLSErrorOfCancelledRequest(t *testing.T) {
 	}
 }
 
+// TestUntrustedClientCertificate: the error describes a certificate that has no host names.
+func TestUntrustedClientCertificate(t *testing.T) {
+	_, pki := startTLS(t, func(*node.Config) {})
+	dir := filepath.Join(issue(t, t.TempDir(), "n1"), "client")
+	clitest.WriteFile(t, filepath.Join(dir, certs.CAFile),
+		clitest.ReadFiles(t, filepath.Join(pki, "ca", certs.CAFile)))
+	leased(t, "", "status", "--tls-dir", dir).WantError(t, cli.ExitUnavailable,
+		`.*rejected this side's certificate \(of CN=client, for no host name, until .*`)
+}
+
 // TestTokenAuth: with --tls-token-auth a CA and a token are enough at every node, but only while
 // access control is in force.
 func TestTokenAuth(t *testing.T) {

@@ -171,5 +171,8 @@ func hostsOf(cert *x509.Certificate) string {
 	for _, ip := range cert.IPAddresses {
 		hosts = append(hosts, ip.String())
 	}
+	if len(hosts) == 0 {
+		return "no host name"
+	}
 	return strings.Join(hosts, ", ")
 }

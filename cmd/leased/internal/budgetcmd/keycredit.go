@@ -103,8 +103,11 @@ func (f *creditFlags) run(
 	}
 	account := admin.CreditTarget{Labels: f.labels, ID: cmp.Or(f.id, rand.Text())}
 	if len(args) == 2 {
-		if account.Key = args[1]; account.Key == "" || len(f.labels) > 0 {
-			return cli.UsageErrorf("KEY must not be empty, and must be omitted with --label")
+		switch account.Key = args[1]; {
+		case len(f.labels) > 0:
+			return cli.UsageErrorf("KEY is %q, but must be omitted with --label", account.Key)
+		case account.Key == "":
+			return cli.UsageErrorf("KEY is empty: name a key, or omit KEY for a budget without keys")
 		}
 	}
 	if err := f.names.resolve(cmd, target, &args[0], &account.Key, len(f.labels) > 0); err != nil {
@@ -133,6 +136,9 @@ func (f *creditFlags) run(
 		if errors.Is(err, admin.ErrUnavailable) {
 			fmt.Fprintf(cmd.ErrOrStderr(), "the request may have taken effect: retry it with --id %s\n",
 				display.Escape(account.ID))
+		}
+		if err != nil && strings.Contains(err.Error(), "metric: must be set") {
+			return fmt.Errorf("%w; select one with --limit", err) // digests cover the cluster's text
 		}
 		if err != nil {
 			return explainUnknownBudget(ctx, c, args[0], err)

@@ -376,7 +376,8 @@ func TestRejectionInventsNoZone(t *testing.T) {
 		mustApply(t, "budgets: [{name: z, keyed: true, limits: [{metric: x, amount: 9, per: 1m}, "+
 			"{metric: z, amount: 9, align: day, zone: Asia/Tokyo}, "+
 			"{metric: z, amount: 9, align: day, zone: Europe/Berlin}]}]")
-		expect(t, cli.ExitUsage, "", "key credit z ann 5", "x/1m/window, z/day/window, z/day/window")
+		expect(t, cli.ExitUsage, "", "key credit z ann 5",
+			"x/1m/window, z/day/window, z/day/window; select one with --limit")
 	})
 }
 

@@ -67,7 +67,7 @@ func MaxArgs(n int, required ...string) cobra.PositionalArgs {
 
 // extraArgError reports an unexpected argument. The usual cause is a space in a flag's value.
 func extraArgError(cmd *cobra.Command, takes, arg string) error {
-	return fmt.Errorf("%s takes %s, but got %q: is a flag or a comma missing before it?",
+	return fmt.Errorf("%s takes %s, but got %q: check for a missing flag or comma before it",
 		cmd.CommandPath(), takes, arg)
 }
 

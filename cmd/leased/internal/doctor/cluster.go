@@ -167,7 +167,7 @@ func checkQuorum(reports []report) (checks []Check) {
 	if changes >= flappingChanges {
 		checks = append(checks, finding("quorum", "", fmt.Sprintf("the leader changed %d times in %s",
 			changes, timetext.Format(flappingWindow)),
-			"check for slow disks, an overloaded host or network problems"))
+			"unless you restarted nodes, check for slow disks, an overloaded host or network problems"))
 	}
 	return checks
 }
