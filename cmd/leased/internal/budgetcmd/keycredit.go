@@ -107,7 +107,7 @@ func (f *creditFlags) run(
 		case len(f.labels) > 0:
 			return cli.UsageErrorf("KEY is %q, but must be omitted with --label", account.Key)
 		case account.Key == "":
-			return cli.UsageErrorf("KEY is empty: name a key, or omit KEY for a budget without keys")
+			return cli.UsageErrorf("KEY is empty: name a key, or omit the argument")
 		}
 	}
 	if err := f.names.resolve(cmd, target, &args[0], &account.Key, len(f.labels) > 0); err != nil {
@@ -137,8 +137,9 @@ func (f *creditFlags) run(
 			fmt.Fprintf(cmd.ErrOrStderr(), "the request may have taken effect: retry it with --id %s\n",
 				display.Escape(account.ID))
 		}
+		// Replica digests cover the state machine's error text, so the command appends the flag.
 		if err != nil && strings.Contains(err.Error(), "metric: must be set") {
-			return fmt.Errorf("%w; select one with --limit", err) // digests cover the cluster's text
+			return fmt.Errorf("%w; select one with --limit", err)
 		}
 		if err != nil {
 			return explainUnknownBudget(ctx, c, args[0], err)
