@@ -90,7 +90,7 @@ func TestStartIsCancelled(t *testing.T) {
 type slowContext struct{ context.Context }
 
 func (c slowContext) Err() error {
-	time.Sleep(time.Minute)
+	time.Sleep(time.Minute) //nolint:forbidigo // virtual time in a synctest bubble
 	return c.Context.Err()
 }
 

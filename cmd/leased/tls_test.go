@@ -154,8 +154,8 @@ func TestAccessByCertificate(t *testing.T) {
 	}
 }
 
-// TestTLSErrorOfCancelledRequest: the TLS probe can cancel a request that has not seen the handshake
-// fail yet. The command still reports the certificate, and not an outage.
+// TestTLSErrorOfCancelledRequest: the TLS probe can cancel a request that has not seen the
+// handshake fail yet. The command still reports the certificate, and not an outage.
 func TestTLSErrorOfCancelledRequest(t *testing.T) {
 	s, _ := startTLS(t, func(*node.Config) {})
 	otherCA := issue(t, t.TempDir(), "n1")
