@@ -21,9 +21,9 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "replace the traces in testdata")
 
-// maxDemoRuns bounds the search for demo runs that together have a place for every corruption. Some
-// corruptions need a retry of a request that the killed leader had committed.
-const maxDemoRuns = 20
+// maxRuns bounds the runs that are recorded for one set. Some corruptions need an event that depends
+// on timing, such as a denial in the log, or a retry of a request that a killed leader had committed.
+const maxRuns = 20
 
 // TestFreshTraces is TestCorruptedTraces for new recordings, which it makes in real time. With
 // -rewrite, they replace those in testdata/traces.
@@ -39,28 +39,12 @@ func TestFreshTraces(t *testing.T) {
 	}
 }
 
+// recordSet records runs until every corruption of the set applies to one of them.
 func recordSet(t *testing.T, set string) []*traceRun {
-	switch set {
-	case "restored":
-		_, restored := recordRestore(t)
-		return []*traceRun{restored}
-	case "kinds":
-		return []*traceRun{record(t, kindsBudgets, spendKinds)}
-	case "slots":
-		return []*traceRun{record(t, slotsBudget, useSlots)}
-	case "family":
-		return []*traceRun{record(t, clitest.HierarchyBudgets, spendHierarchy)}
-	}
 	var runs []*traceRun
-	missing := corruptions()
-	for seed := range testseed.Range(t, maxDemoRuns) {
-		cfg := demo.DefaultConfig()
-		cfg.Seed, cfg.Limiters, cfg.Speedup = seed, 14, 15 // a small trace
-		cfg.Duration, cfg.Window, cfg.TraceDir = 3*time.Second, recordedWindow, t.TempDir()
-		if _, err := demo.Run(t.Context(), cfg, io.Discard, false); err != nil {
-			t.Fatal(err)
-		}
-		run, before := readRun(t, cfg.TraceDir), len(missing)
+	missing := slices.Clone(corruptionSets[set])
+	for seed := range testseed.Range(t, maxRuns) {
+		run, before := recordRun(t, set, seed), len(missing)
 		missing = slices.DeleteFunc(missing,
 			func(c corruption) bool { return len(c.candidates(run)) > 0 })
 		if len(missing) < before {
@@ -71,6 +55,28 @@ func recordSet(t *testing.T, set string) []*traceRun {
 		}
 	}
 	return runs
+}
+
+// recordRun records the set's workload once. Only the demo takes a seed.
+func recordRun(t *testing.T, set string, seed uint64) *traceRun {
+	switch set {
+	case "restored":
+		_, restored := recordRestore(t)
+		return restored
+	case "kinds":
+		return record(t, kindsBudgets, spendKinds)
+	case "slots":
+		return record(t, slotsBudget, useSlots)
+	case "family":
+		return record(t, clitest.HierarchyBudgets, spendHierarchy)
+	}
+	cfg := demo.DefaultConfig()
+	cfg.Seed, cfg.Limiters, cfg.Speedup = seed, 14, 15 // a small trace
+	cfg.Duration, cfg.Window, cfg.TraceDir = 3*time.Second, recordedWindow, t.TempDir()
+	if _, err := demo.Run(t.Context(), cfg, io.Discard, false); err != nil {
+		t.Fatal(err)
+	}
+	return readRun(t, cfg.TraceDir)
 }
 
 func saveRuns(t *testing.T, dir string, runs []*traceRun) {
