@@ -97,7 +97,7 @@ var answerCorruptions = []corruption{
 		})
 	}},
 	{"a denial lasts a nanosecond longer", twin.TTL, func(r *traceRun) []func() {
-		return forEach(r.firstDenials(), func(l *line) {
+		return forEach(r.exactDenials(), func(l *line) {
 			r.change(l, func(e *trace.Event) { e.TTL++ })
 		})
 	}},

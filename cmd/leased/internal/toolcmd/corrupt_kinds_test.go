@@ -18,8 +18,7 @@ var kindCorruptions = []corruption{
 		func(e *trace.Event) { e.Amount += 1000 })},
 	{"a denial reports one credit more than the slots leave", twin.InBudget,
 		editDenial(twin.KindSliding, func(e *trace.Event) { e.Amount++ })},
-	{"the retry time of a sliding window is too early", twin.TTL, editDenial(twin.KindSliding,
-		func(e *trace.Event) { e.TTL-- })},
+	{"the retry time of a sliding window is too early", twin.TTL, shortenRetry(twin.KindSliding)},
 	{"a bucket has no burst", twin.Whole, editLimit(twin.KindBucket,
 		func(e *trace.Event) { e.Burst = 0 })},
 	{"a bucket is smaller than what was granted from it", twin.Whole, editLimit(twin.KindBucket,
@@ -84,6 +83,15 @@ func editGrant(kind string, edit func(*trace.Event)) func(*traceRun) []func() {
 func editDenial(kind string, edit func(*trace.Event)) func(*traceRun) []func() {
 	return func(r *traceRun) []func() {
 		return forEach(r.filterByKind(kind, r.firstDenials()), func(l *line) { r.change(l, edit) })
+	}
+}
+
+// shortenRetry takes a nanosecond from the retry time of a denial.
+func shortenRetry(kind string) func(*traceRun) []func() {
+	return func(r *traceRun) []func() {
+		return forEach(r.filterByKind(kind, r.exactDenials()), func(l *line) {
+			r.change(l, func(e *trace.Event) { e.TTL-- })
+		})
 	}
 }
 

@@ -131,3 +131,9 @@ func (r *traceRun) firstDenials() []*line {
 		return repeat
 	})
 }
+
+// exactDenials returns the first denials whose retry times the checker recomputes. It cannot do so
+// for a request behind others in the leader's queue.
+func (r *traceRun) exactDenials() []*line {
+	return slices.DeleteFunc(r.firstDenials(), func(l *line) bool { return l.event.Kept > 0 })
+}
