@@ -8,6 +8,10 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
+// maxPlays bounds the runs of one seed. A seed fixes the faults but not the scheduling, so a run
+// whose nodes are paused most of the time can end without a direct admission.
+const maxPlays = 10
+
 // TestDirectDecisions plays the next runs that have a keyed budget. Their first process decides
 // directly under the faults.
 func TestDirectDecisions(t *testing.T) {
@@ -17,8 +21,22 @@ func TestDirectDecisions(t *testing.T) {
 			continue
 		}
 		left--
-		if _, judged := Judge(t, o, t.TempDir()); !judged.OK() || judged.Trace.DirectAdmissions == 0 {
-			t.Errorf("seed %d: %+v; want no violation, and direct admissions", s, judged.verdicts())
+		checkDirectDecisions(t, o)
+	}
+}
+
+// checkDirectDecisions plays o until a run has direct admissions. Every run must be valid.
+func checkDirectDecisions(t *testing.T, o Options) {
+	t.Helper()
+	for range maxPlays {
+		_, judged := Judge(t, o, t.TempDir())
+		if !judged.OK() {
+			t.Errorf("seed %d: %+v; want no violation", o.Seed, judged.verdicts())
+			return
+		}
+		if judged.Trace.DirectAdmissions > 0 {
+			return
 		}
 	}
+	t.Errorf("seed %d: no direct admission in %d runs", o.Seed, maxPlays)
 }
