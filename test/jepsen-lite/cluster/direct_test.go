@@ -8,9 +8,9 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// maxPlays bounds the runs of one seed. A seed fixes the faults but not the scheduling, so a run
+// maxAttempts bounds the runs of one seed. A seed fixes the faults but not the scheduling, so a run
 // whose nodes are paused most of the time can end without a direct admission.
-const maxPlays = 10
+const maxAttempts = 10
 
 // TestDirectDecisions plays the next runs that have a keyed budget. Their first process decides
 // directly under the faults.
@@ -25,10 +25,10 @@ func TestDirectDecisions(t *testing.T) {
 	}
 }
 
-// checkDirectDecisions plays o until a run has direct admissions. Every run must be valid.
+// checkDirectDecisions runs o until a run has direct admissions. Every run must be valid.
 func checkDirectDecisions(t *testing.T, o Options) {
 	t.Helper()
-	for range maxPlays {
+	for range maxAttempts {
 		_, judged := Judge(t, o, t.TempDir())
 		if !judged.OK() {
 			t.Errorf("seed %d: %+v; want no violation", o.Seed, judged.verdicts())
@@ -38,5 +38,5 @@ func checkDirectDecisions(t *testing.T, o Options) {
 			return
 		}
 	}
-	t.Errorf("seed %d: no direct admission in %d runs", o.Seed, maxPlays)
+	t.Errorf("seed %d: no direct admission in %d runs", o.Seed, maxAttempts)
 }

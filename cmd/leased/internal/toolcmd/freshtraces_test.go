@@ -21,8 +21,9 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "replace the traces in testdata")
 
-// maxRuns bounds the runs that are recorded for one set. Some corruptions need an event that depends
-// on timing, such as a denial in the log, or a retry of a request that a killed leader had committed.
+// maxRuns bounds the runs that are recorded for one set. Some corruptions need an event that
+// depends on timing, such as a denial in the log, or a retry of a request that a killed leader had
+// committed.
 const maxRuns = 20
 
 // TestFreshTraces is TestCorruptedTraces for new recordings, which it makes in real time. With
