@@ -132,8 +132,8 @@ func (r *traceRun) firstDenials() []*line {
 	})
 }
 
-// exactDenials returns the first denials whose retry times the checker recomputes. It does not do so
-// if the leader's queue has reserved credits for earlier waiters.
+// exactDenials returns the first denials whose retry times the checker recomputes. The checker
+// skips that check if the leader's queue has reserved credits for earlier waiters.
 func (r *traceRun) exactDenials() []*line {
 	return slices.DeleteFunc(r.firstDenials(), func(l *line) bool { return l.event.Kept > 0 })
 }
