@@ -20,7 +20,7 @@ import (
 // corruptionSets maps each set of traces to the corruptions that apply to it.
 var corruptionSets = map[string][]corruption{
 	"demo": corruptions(), "restored": restoredCorruptions, "kinds": kindCorruptions,
-	"slots": slotCorruptions, "family": hierarchyCorruptions,
+	"slots": slotCorruptions, "family": hierarchyCorruptions, "retries": retryCorruptions,
 }
 
 // uncoveredInvariants cannot be violated in the recorded runs, which have no corrected limit, debt,

@@ -1,7 +1,6 @@
 package toolcmd
 
 import (
-	"slices"
 	"time"
 
 	"github.com/leased-io/leased/spec/twin"
@@ -36,26 +35,6 @@ var grantCorruptions = []corruption{
 				r.change(l, func(e *trace.Event) { e.Amount++ })
 			})
 		}},
-	{"a retry is charged again", twin.RequestOnce, func(r *traceRun) []func() {
-		byLease := r.leasesFromLog()
-		return forEach(r.logLines(trace.KindReplay), func(l *line) {
-			again := byLease[l.event.Lease].grant.event
-			again.Lease += unusedIDOffset
-			again.TTL = l.event.TTL
-			r.replace(l, again)
-		})
-	}},
-	{"a retry receives one credit more", twin.RequestOnce,
-		editLogged(trace.KindReplay, func(e *trace.Event) { e.Amount++ })},
-	{"a retry receives another session's lease", twin.RequestOnce, func(r *traceRun) []func() {
-		return forEach(r.logLines(trace.KindReplay), func(l *line) {
-			other := slices.IndexFunc(r.logLines(trace.KindGrant), func(g *line) bool {
-				return g.event.Session != l.event.Session
-			})
-			lease := r.logLines(trace.KindGrant)[other].event.Lease
-			r.change(l, func(e *trace.Event) { e.Lease = lease })
-		})
-	}},
 	{"a charged request is denied as well", twin.RequestOnce, func(r *traceRun) []func() {
 		return forEach(r.logLines(trace.KindGrant), func(l *line) {
 			e := l.event
@@ -89,13 +68,6 @@ var grantCorruptions = []corruption{
 var answerCorruptions = []corruption{
 	{"a TTL is a nanosecond longer", twin.TTL,
 		editLogged(trace.KindGrant, func(e *trace.Event) { e.TTL++ })},
-	{"a retry receives the first answer's TTL", twin.TTL, func(r *traceRun) []func() {
-		byLease := r.leasesFromLog()
-		later := func(e trace.Event) bool { return e.TTL < byLease[e.Lease].grant.event.TTL }
-		return forEach(r.logLines(trace.KindReplay, later), func(l *line) {
-			r.change(l, func(e *trace.Event) { e.TTL = byLease[e.Lease].grant.event.TTL })
-		})
-	}},
 	{"a denial lasts a nanosecond longer", twin.TTL, func(r *traceRun) []func() {
 		return forEach(r.exactDenials(), func(l *line) {
 			r.change(l, func(e *trace.Event) { e.TTL++ })

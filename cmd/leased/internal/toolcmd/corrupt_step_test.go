@@ -26,14 +26,6 @@ var stepCorruptions = []corruption{
 	{"a grant is omitted", twin.Behaviour, func(r *traceRun) []func() {
 		return forEach(r.grantsBeforeGrants(), r.drop)
 	}},
-	{"a retry receives one lease of two", twin.Behaviour, func(r *traceRun) []func() {
-		charged := map[request]int{}
-		for _, l := range r.logLines(trace.KindGrant) {
-			charged[requestOf(&l.event)]++
-		}
-		two := func(e trace.Event) bool { return charged[requestOf(&e)] == 2 }
-		return forEach(r.logLines(trace.KindReplay, two), r.drop)
-	}},
 }
 
 // grantsBeforeGrants returns the grants whose next decision is another grant. If one is dropped,

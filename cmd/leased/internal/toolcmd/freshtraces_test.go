@@ -22,8 +22,7 @@ import (
 var rewrite = flag.Bool("rewrite", false, "replace the traces in testdata")
 
 // maxRuns bounds the runs that are recorded for one set. Some corruptions need an event that
-// depends on timing, such as a denial in the log, or a retry of a request that a killed leader had
-// committed.
+// depends on timing, such as a denial in the log.
 const maxRuns = 20
 
 // TestFreshTraces is TestCorruptedTraces for new recordings, which it makes in real time. With
@@ -68,6 +67,8 @@ func recordRun(t *testing.T, set string, seed uint64) *traceRun {
 		return record(t, kindsBudgets, spendKinds)
 	case "slots":
 		return record(t, slotsBudget, useSlots)
+	case "retries":
+		return recordLostResponses(t)
 	case "family":
 		return record(t, clitest.HierarchyBudgets, spendHierarchy)
 	}

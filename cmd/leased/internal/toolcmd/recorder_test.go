@@ -32,7 +32,7 @@ type recorder struct {
 }
 
 // newRecorder starts a cluster named "first" with a budget file, and a client.
-func newRecorder(t *testing.T, budgets string, spares int) *recorder {
+func newRecorder(t *testing.T, budgets string, spares int, opts ...client.Option) *recorder {
 	t.Helper()
 	began := time.Now().Add(-24 * time.Hour) // corruptions move timestamps back
 	r := &recorder{t: t, dir: t.TempDir(),
@@ -45,10 +45,10 @@ func newRecorder(t *testing.T, budgets string, spares int) *recorder {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Client = c.Client(client.WithTrace(r.writer), client.WithDialOptions(grpc.WithContextDialer(
-		func(ctx context.Context, endpoint string) (net.Conn, error) {
-			return r.cluster.Load().Dial(ctx, endpoint)
-		})))
+	dialer := grpc.WithContextDialer(func(ctx context.Context, endpoint string) (net.Conn, error) {
+		return r.cluster.Load().Dial(ctx, endpoint)
+	})
+	r.Client = c.Client(append(opts, client.WithTrace(r.writer), client.WithDialOptions(dialer))...)
 	return r
 }
 
@@ -84,9 +84,9 @@ func (r *recorder) read(name string) *traceRun {
 type workload func(context.Context, *testing.T, *client.Client) error
 
 // record returns the trace of a workload on a single node.
-func record(t *testing.T, budgets string, work workload) *traceRun {
+func record(t *testing.T, budgets string, work workload, opts ...client.Option) *traceRun {
 	t.Helper()
-	r := newRecorder(t, budgets, 0)
+	r := newRecorder(t, budgets, 0, opts...)
 	ctx, cancel := context.WithTimeout(t.Context(), fleetTimeout)
 	defer cancel()
 	err := work(ctx, t, r.Client)

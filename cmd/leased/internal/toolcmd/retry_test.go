@@ -1,0 +1,80 @@
+package toolcmd
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/transport/leasedv1"
+)
+
+// retryBudget has two limits, so that one request receives two leases.
+const retryBudget = `budgets:
+- name: llm
+  limits:
+  - {metric: requests, amount: 1000, per: 1h}
+  - {metric: tokens, amount: 100000, per: 1h}
+`
+
+// recordLostResponses records a client that loses the first response to each lease request. The
+// cluster has then committed every request that the client retries.
+func recordLostResponses(t *testing.T) *traceRun {
+	t.Helper()
+	return record(t, retryBudget, spendBothLimits, client.WithUnaryCalls(),
+		client.WithDialOptions(grpc.WithChainUnaryInterceptor(loseFirstResponses())))
+}
+
+// loseFirstResponses replaces the first successful response to each lease request with an error.
+func loseFirstResponses() grpc.UnaryClientInterceptor {
+	var lost sync.Map // by session and sequence number
+	return func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn,
+		invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+	) error {
+		err := invoke(ctx, method, req, reply, conn, opts...)
+		batch, ok := req.(*leasedv1.AcquireBatchRequest)
+		if err != nil || !ok {
+			return err
+		}
+		for _, r := range batch.GetRequests() {
+			if _, retried := lost.LoadOrStore([2]uint64{r.GetSession(), r.GetSeq()}, true); !retried {
+				err = status.Error(codes.Unavailable, "the response was lost")
+			}
+		}
+		return err
+	}
+}
+
+// spendBothLimits admits one request on each of two limiters.
+func spendBothLimits(ctx context.Context, _ *testing.T, c *client.Client) error {
+	for range 2 {
+		l, err := c.Limiter(ctx, "llm")
+		if err != nil {
+			return err
+		}
+		if err := l.WaitCost(ctx, client.Cost{"requests": 1, "tokens": 10}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// TestLostResponsesAreRecorded checks that the trace of retried requests is valid, and that every
+// corruption of a retry applies to it. These corruptions once depended on a demo whose leader was
+// killed between a commit and its response, which 20 runs on a busy machine did not achieve.
+func TestLostResponsesAreRecorded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		run := recordLostResponses(t)
+		leased(t, "", "trace", "check", run.write(t)).WantOut(t, "VALID: .*")
+		for _, c := range retryCorruptions {
+			if len(c.candidates(run)) == 0 {
+				t.Errorf("%s: the trace has no place for it", c.name)
+			}
+		}
+	})
+}
