@@ -84,14 +84,19 @@ func (r *recorder) read(name string) *traceRun {
 type workload func(context.Context, *testing.T, *client.Client) error
 
 // record returns the trace of a workload on a single node.
-func record(t *testing.T, budgets string, work workload, opts ...client.Option) *traceRun {
+func record(t *testing.T, budgets string, work workload) *traceRun {
 	t.Helper()
-	r := newRecorder(t, budgets, 0, opts...)
-	ctx, cancel := context.WithTimeout(t.Context(), fleetTimeout)
+	return newRecorder(t, budgets, 0).run(work)
+}
+
+// run runs a workload, stops the recorder, and returns the trace of the first cluster.
+func (r *recorder) run(work workload) *traceRun {
+	r.t.Helper()
+	ctx, cancel := context.WithTimeout(r.t.Context(), fleetTimeout)
 	defer cancel()
-	err := work(ctx, t, r.Client)
+	err := work(ctx, r.t, r.Client)
 	if r.stop(); err != nil {
-		t.Fatal(err)
+		r.t.Fatal(err)
 	}
 	return r.read("first")
 }

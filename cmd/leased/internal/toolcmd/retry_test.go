@@ -3,6 +3,7 @@ package toolcmd
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -23,16 +24,26 @@ const retryBudget = `budgets:
 `
 
 // recordLostResponses records a client that loses the first response to each lease request. The
-// cluster has then committed every request that the client retries.
+// cluster has then committed every request that the client retries. The node restarts before the
+// first retry, so that this retry reaches the leader of a later term.
 func recordLostResponses(t *testing.T) *traceRun {
 	t.Helper()
-	return record(t, retryBudget, spendBothLimits, client.WithUnaryCalls(),
-		client.WithDialOptions(grpc.WithChainUnaryInterceptor(loseFirstResponses())))
+	var r *recorder
+	var restarted atomic.Bool
+	interceptor := loseFirstResponses(func() {
+		if c := r.cluster.Load(); !restarted.Swap(true) {
+			c.Restart(c.Leader())
+		}
+	})
+	r = newRecorder(t, retryBudget, 0, client.WithUnaryCalls(),
+		client.WithDialOptions(grpc.WithChainUnaryInterceptor(interceptor)))
+	return r.run(spendBothLimits)
 }
 
-// loseFirstResponses replaces the first successful response to each lease request with an error.
-func loseFirstResponses() grpc.UnaryClientInterceptor {
-	var lost sync.Map // by session and sequence number
+// loseFirstResponses replaces the first successful response to each lease request with an error,
+// and calls beforeRetry before it returns that error.
+func loseFirstResponses(beforeRetry func()) grpc.UnaryClientInterceptor {
+	var lost sync.Map // the session and sequence number of each request that lost its response
 	return func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn,
 		invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 	) error {
@@ -43,6 +54,7 @@ func loseFirstResponses() grpc.UnaryClientInterceptor {
 		}
 		for _, r := range batch.GetRequests() {
 			if _, retried := lost.LoadOrStore([2]uint64{r.GetSession(), r.GetSeq()}, true); !retried {
+				beforeRetry()
 				err = status.Error(codes.Unavailable, "the response was lost")
 			}
 		}
@@ -50,7 +62,8 @@ func loseFirstResponses() grpc.UnaryClientInterceptor {
 	}
 }
 
-// spendBothLimits admits one request on each of two limiters.
+// spendBothLimits admits one request on each of two limiters. One corruption needs the lease of a
+// second session.
 func spendBothLimits(ctx context.Context, _ *testing.T, c *client.Client) error {
 	for range 2 {
 		l, err := c.Limiter(ctx, "llm")
@@ -65,8 +78,8 @@ func spendBothLimits(ctx context.Context, _ *testing.T, c *client.Client) error 
 }
 
 // TestLostResponsesAreRecorded checks that the trace of retried requests is valid, and that every
-// corruption of a retry applies to it. These corruptions once depended on a demo whose leader was
-// killed between a commit and its response, which 20 runs on a busy machine did not achieve.
+// corruption of a retry applies to it. The demo cannot supply such a retry reliably: it has one
+// only if its leader is killed between a commit and the response.
 func TestLostResponsesAreRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		run := recordLostResponses(t)
