@@ -2,7 +2,6 @@ package toolcmd
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -12,7 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/transport/leasedv1"
 )
 
 // retryBudget has two limits, so that one request receives two leases.
@@ -23,14 +21,14 @@ const retryBudget = `budgets:
   - {metric: tokens, amount: 100000, per: 1h}
 `
 
-// recordLostResponses records a client that loses the first response to each lease request. The
+// recordLostResponses records a client that loses every other response to a lease request. The
 // cluster has then committed every request that the client retries. The node restarts before the
 // first retry, so that this retry reaches the leader of a later term.
 func recordLostResponses(t *testing.T) *traceRun {
 	t.Helper()
 	var r *recorder
 	var restarted atomic.Bool
-	interceptor := loseFirstResponses(func() {
+	interceptor := loseResponses(func() {
 		if c := r.cluster.Load(); !restarted.Swap(true) {
 			c.Restart(c.Leader())
 		}
@@ -40,25 +38,19 @@ func recordLostResponses(t *testing.T) *traceRun {
 	return r.run(spendBothLimits)
 }
 
-// loseFirstResponses replaces the first successful response to each lease request with an error,
-// and calls beforeRetry before it returns that error.
-func loseFirstResponses(beforeRetry func()) grpc.UnaryClientInterceptor {
-	var lost sync.Map // the session and sequence number of each request that lost its response
+// loseResponses replaces every other successful response to a lease request with an error,
+// starting with the first. It calls beforeRetry before it returns that error.
+func loseResponses(beforeRetry func()) grpc.UnaryClientInterceptor {
+	var responses atomic.Int64
 	return func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn,
 		invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 	) error {
 		err := invoke(ctx, method, req, reply, conn, opts...)
-		batch, ok := req.(*leasedv1.AcquireBatchRequest)
-		if err != nil || !ok {
+		if err != nil || method != "/leased.v1.Leases/AcquireBatch" || responses.Add(1)%2 == 0 {
 			return err
 		}
-		for _, r := range batch.GetRequests() {
-			if _, retried := lost.LoadOrStore([2]uint64{r.GetSession(), r.GetSeq()}, true); !retried {
-				beforeRetry()
-				err = status.Error(codes.Unavailable, "the response was lost")
-			}
-		}
-		return err
+		beforeRetry()
+		return status.Error(codes.Unavailable, "the response was lost")
 	}
 }
 
