@@ -187,9 +187,8 @@ var timeCorruptions = []corruption{
 		editLogged(trace.KindEntry, func(e *trace.Event) { e.OK = false }, isStamped)},
 	{"a leader stamps without opening its epoch", twin.EpochOnly, repeatLogged(0, trace.KindEpoch)},
 	{"a term goes back", twin.EpochOnly, func(r *traceRun) []func() {
-		epochs := r.epochs()
-		last := epochs[len(epochs)-1]
-		late := func(e trace.Event) bool { return isStamped(e) && e.Epoch == last }
+		epochs := r.usedEpochs() // a leadership transfer at shutdown opens an unused epoch
+		late := func(e trace.Event) bool { return isStamped(e) && e.Epoch > epochs[0] }
 		return forEach(r.logLines(trace.KindEntry, late), func(l *line) {
 			r.change(l, func(e *trace.Event) { e.Term = epochs[0] })
 		})
