@@ -115,6 +115,7 @@ type request struct {
 	closes     int           // when the call began
 	accounts   []accountName // when the call began
 	weight     int64         // when the call began
+	forwarding time.Duration // for a durable reservation: the forwardingDelay when the call began
 	refusal    refusal
 	queued     bool // other callers were waiting on the limiter
 	opening    bool // the limiter had no session
@@ -298,6 +299,7 @@ func (w *world) begin(r *request, method func(*request) error) (done chan struct
 	r.start = w.clock.now()
 	switch {
 	case r.is(durable):
+		r.forwarding = w.forwardingDelay()
 	case r.is(served):
 		// The service opens its own limiters, so the model cannot tell whether they have a session.
 		r.process.served[r.caller()], r.opening = true, true

@@ -208,9 +208,9 @@ func (w *world) judgeFallback(r *request, l budget.Limit) {
 
 // judgeRefusal checks the outcome of a request whose client knew the configuration throughout.
 func (w *world) judgeRefusal(r *request) {
-	patience := prompt
+	allowed := prompt + r.forwarding
 	if r.opening {
-		patience = retryTime
+		allowed = retryTime
 	}
 	switch took := r.end.Sub(r.start); {
 	case r.refusal == "" && r.queued && errors.Is(r.err, client.ErrBlocked):
@@ -224,7 +224,7 @@ func (w *world) judgeRefusal(r *request) {
 		r.err == nil && r.verdict == client.Shadowed && r.is(decides|waits|served|durable) &&
 			(r.refusal == blocked || r.refusal == tooLarge):
 		w.violate("limit", r, "admitted although %s", r.refusal)
-	case took > patience && (r.refusal != blocked || !r.is(waits)):
+	case took > allowed && (r.refusal != blocked || !r.is(waits)):
 		w.violate("refusal", r, "%s, but the call took %s: %v", r.refusal, took, r.err)
 	}
 }

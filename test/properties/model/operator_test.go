@@ -33,10 +33,10 @@ func (w *world) command(do func(context.Context) error) error {
 	return err
 }
 
-// forwardingDelay returns how long a command that starts now may wait at a follower.
+// forwardingDelay returns how long a call that starts now may wait at a follower.
 //
 // Exemption: just after a partition, a node's connection to the leader can be in reconnect backoff.
-// A command waits there until that backoff ends, or its client asks another node for the leader.
+// A call waits there until that backoff ends, or its client asks another node for the leader.
 func (w *world) forwardingDelay() time.Duration {
 	const (
 		maxPeerBackoff = 1200 * time.Millisecond // including jitter
