@@ -187,7 +187,8 @@ var timeCorruptions = []corruption{
 		editLogged(trace.KindEntry, func(e *trace.Event) { e.OK = false }, isStamped)},
 	{"a leader stamps without opening its epoch", twin.EpochOnly, repeatLogged(0, trace.KindEpoch)},
 	{"a term goes back", twin.EpochOnly, func(r *traceRun) []func() {
-		epochs := r.usedEpochs() // a leadership transfer at shutdown opens an unused epoch
+		epochs := r.epochs()
+		// The last epoch can have no stamped entries, so any epoch after the first qualifies.
 		late := func(e trace.Event) bool { return isStamped(e) && e.Epoch > epochs[0] }
 		return forEach(r.logLines(trace.KindEntry, late), func(l *line) {
 			r.change(l, func(e *trace.Event) { e.Term = epochs[0] })

@@ -76,6 +76,9 @@ func TestLostResponsesAreRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		run := recordLostResponses(t)
 		leased(t, "", "trace", "check", run.write(t)).WantOut(t, "VALID: .*")
+		if epochs := run.usedEpochs(); len(epochs) < 2 {
+			t.Errorf("got the epochs %v, want a second one for the first retry", epochs)
+		}
 		for _, c := range retryCorruptions {
 			if len(c.candidates(run)) == 0 {
 				t.Errorf("%s: the trace has no place for it", c.name)
