@@ -52,7 +52,7 @@ func TestExportedAPI(t *testing.T) {
 		return slices.DeleteFunc(broken, func(l string) bool { return slices.Contains(known, l) }), added
 	})
 	if t.Failed() {
-		t.Log("Keep the old name: an alias, constant or wrapper in deprecated.go of its package.")
+		t.Log("If the change is deliberate, list it in incompatible.txt and in the guide.")
 	}
 }
 

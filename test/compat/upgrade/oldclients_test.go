@@ -20,7 +20,7 @@ import (
 )
 
 // revisions has the API revision of each release.
-var revisions = map[string]int{"0.1.0": 1, "0.2.0": 2, "0.3.0": 3, "0.4.0": 4}
+var revisions = map[string]int{"0.1.0": 1, "0.2.0": 2, "0.3.0": 3, "0.4.0": 4, "0.5.0": 5}
 
 // checkOldCLI runs the CLI of a release against today's cluster. That of 0.2.0 removed the credit
 // permission from every client and wrote backups without plans or blocks, with exit code 0.

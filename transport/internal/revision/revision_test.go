@@ -50,7 +50,9 @@ func TestReleasedRevisionsAreFrozen(t *testing.T) {
 			counts[r]++
 		}
 	}
-	released := map[Revision]int{Release5ca54ca: 44, ReleaseAd3b822: 16, Release88e7013e: 34, 4: 10}
+	released := map[Revision]int{
+		Release5ca54ca: 44, ReleaseAd3b822: 16, Release88e7013e: 34, 4: 10, 5: 10,
+	}
 	for r, want := range released {
 		if counts[r] != want {
 			t.Errorf("revision %d has %d fields, and was released with %d: add a revision", r, counts[r],
