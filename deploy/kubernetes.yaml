@@ -185,7 +185,7 @@ spec:
             - --metrics-listen=:9090
             - --log-format=json
             - --token-file=/token/token
-          image: "localhost/leased:0.5.0"
+          image: "localhost/leased:0.6.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -292,7 +292,7 @@ spec:
             - --join=leased-0.leased.$(NAMESPACE).svc:7103,leased-1.leased.$(NAMESPACE).svc:7103,leased-2.leased.$(NAMESPACE).svc:7103
             - --log-format=json
             - --tls-token-auth
-          image: "localhost/leased:0.5.0"
+          image: "localhost/leased:0.6.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -395,7 +395,7 @@ spec:
             - remove
             - --raft-address=leased-4.leased.$(NAMESPACE).svc:7102,leased-3.leased.$(NAMESPACE).svc:7102
             - --timeout=10m
-          image: "localhost/leased:0.5.0"
+          image: "localhost/leased:0.6.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -428,7 +428,7 @@ spec:
             - --prune-tokens
             - --prune=false
             - --timeout=10m
-          image: "localhost/leased:0.5.0"
+          image: "localhost/leased:0.6.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -456,7 +456,7 @@ spec:
       containers:
         - name: members
           args: [cluster, members, --timeout=10m]
-          image: "localhost/leased:0.5.0"
+          image: "localhost/leased:0.6.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:

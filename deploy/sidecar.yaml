@@ -25,7 +25,7 @@ spec:
       initContainers:
         # With this restart policy, the agent starts before the application and stops after it.
         - name: leased
-          image: localhost/leased:0.5.0
+          image: localhost/leased:0.6.0
           imagePullPolicy: IfNotPresent
           restartPolicy: Always
           args:

@@ -14,7 +14,7 @@ import (
 )
 
 // nextRelease is the release that development builds precede. deploy/version.sh reads this line.
-const nextRelease = "v0.5.0"
+const nextRelease = "v0.6.0"
 
 // version is set by the release build (-ldflags -X main.version=...).
 var version = ""

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 # Builds without a version tag are development versions of this release.
-NEXT_RELEASE = "0.5.0"
+NEXT_RELEASE = "0.6.0"
 # What deploy/version.sh prints for such a build.
 _DEVELOPMENT = re.compile(rf"v?{re.escape(NEXT_RELEASE)}-dev(?:\.\d+\.g(.+))?")
 _TAGGED = re.compile(r"v?(\d+)\.(\d+)(?:\.(\d+))?(.*)")
