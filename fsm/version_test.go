@@ -62,8 +62,8 @@ func writeLogs(t *testing.T, logs []byte) {
 // TestOldLogsAreReplayed replays logs that earlier releases wrote. Every entry has the bytes that
 // it had there, and leads to the same digest and the same snapshot. Each line of a file is "log
 // NAME", or an entry: its index, its term, its bytes, the digest after it, and the hash of the
-// snapshot. The scripts have no parts and few edits, so version8.gz also has logs of 0.4.0's parts
-// tests and of its TestRandomLogs. Keep those if you record that file again.
+// snapshot. The scripts have no parts and few edits, so version8.gz and version9.gz also have logs
+// of their releases' TestRandomLogs, and the former those of the parts tests.
 func TestOldLogsAreReplayed(t *testing.T) {
 	files, err := filepath.Glob("testdata/version*.gz")
 	if err != nil || len(files) == 0 {
