@@ -15,7 +15,7 @@
 //  2. Cluster time T becomes the later of T and the entry's stamp (R4). Limits whose windows have
 //     ended roll. Sessions, reservations, debts, credits and overrides that are due expire.
 //  3. State.applyCommand runs each command in order. It rejects those that are malformed or need a
-//     later cluster version (features.go).
+//     later cluster version.
 //  4. An Acquire has one limit request (lease.Ask) for each limit that it needs credits from.
 //     State.acquire (acquire.go) finds the session, and answers a retry from the session's last
 //     decision (R8). Otherwise it applies the request's returns (leases.go).
@@ -66,15 +66,20 @@
 // # Changing the rules
 //
 // While a cluster is upgraded its members run different releases, and a restart replays entries
-// that an older release wrote. So whatever changes what an entry does comes with a new Version:
+// that an older release wrote. So whatever changes what an entry does applies only from a Version
+// that no release has yet, which is version 10. The features and gates in features.go belong to
+// versions 2 to 9, and get no additions.
 //
-//  1. Add the constant after the last version, and make it LatestVersion.
-//  2. Add a feature to features.go, and call Version.has where the old and the new rule differ. The
-//     old rule stays. A component takes the result as a boolean: see State.setVersion.
-//  3. New commands, and new fields of old ones, take the next CBOR key with omitempty. They and new
-//     values of enumerations need a row in gates and a line in testdata/command_fields.list.
-//  4. Leave new state out of a snapshot while it is empty, so that older states keep their bytes.
-//  5. Before the release, record logs of the new rules: go test ./fsm -run TestScripts -fsm.record.
+//  1. An addition needs no check in Apply. A new command or field takes the next CBOR key with
+//     omitempty, and a line in testdata/command_fields.list. The leader keeps it out of the log
+//     until the version is 10, in adaptToVersion9 (version10.go).
+//  2. A changed rule is a new command where possible, and the old handler moves whole to
+//     replay_v9.go. Otherwise Version.before10 selects the old rule, which moves there too.
+//  3. Upgrade converts the state (State.convertToVersion10), so that live code reads one shape.
+//     Leave new state out of a snapshot while it is empty, so that older states keep their bytes.
+//  4. The leader computes heuristics, and writes the numbers into the command. The digest covers
+//     codes, IDs and amounts, but no texts or hints (digest.go).
+//  5. Before a release, record logs of its rules: go test ./fsm -run TestScripts -fsm.record.
 //     TestOldLogsAreReplayed holds every later release to their digests.
 //
 // Nothing else is needed: the leader proposes an Upgrade once every member knows the version.

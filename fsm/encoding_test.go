@@ -253,7 +253,7 @@ func TestDigestRecord(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := s.appendDigestRecord(nil, results)
+		got, err := s.appendDigestRecordV9(nil, results)
 		if err != nil || !bytes.Equal(got, want) {
 			t.Fatalf("%+v:\n% x, %v, want\n% x", results, got, err, want)
 		}

@@ -13,7 +13,8 @@ import (
 )
 
 // feature is a change to the rules of the state machine. Its value is the cluster version that
-// introduced it. Other files call Version.has and never compare versions.
+// introduced it. Other files call Version.has and never compare versions. The list is closed: see
+// "Changing the rules" in the package comment.
 type feature Version
 
 const (
@@ -151,7 +152,7 @@ type gate struct {
 }
 
 // gates lists every command field that is newer than the command or field that contains it. The
-// first gate that rejects a command determines its result, so new gates go last.
+// first gate that rejects a command determines its result. The list ends with version 9.
 var gates = []gate{
 	{field: "PutBudget.Budget.Limits.Blocked", feature: featureBlocking,
 		subject: "an amount of 0, which blocks",
@@ -431,7 +432,7 @@ const (
 // checkGates returns the gate that rejects c in a cluster at version v, or nil. Only onProposal
 // modifies the command.
 func (v Version) checkGates(c Command, at stage) *gate {
-	if v == LatestVersion {
+	if v >= version9 { // the last version that has gates
 		return nil
 	}
 	relevant := gates
@@ -451,10 +452,13 @@ func (v Version) checkGates(c Command, at stage) *gate {
 }
 
 // rejection returns the result of a command that the gate rejects at version v.
-func (g *gate) rejection(v Version) Result {
+func (g *gate) rejection(v Version) Result { return needsVersion(g.subject, Version(g.feature), v) }
+
+// needsVersion returns the result of a command that needs a later version than the one in force.
+func needsVersion(subject string, needed, inForce Version) Result {
 	return Result{Code: CodeVersion, Detail: fmt.Sprintf(
 		"%s: needs version %d of the cluster's rules, and version %d is in force; "+
-			"upgrade every member first", g.subject, g.feature, v)}
+			"upgrade every member first", subject, needed, inForce)}
 }
 
 func hasKeep(returns []lease.Return) bool {

@@ -261,13 +261,17 @@ func TestCommandFieldsAreListed(t *testing.T) {
 	for _, field := range fieldsOf(reflect.TypeFor[Command](), "", newSources(t)) {
 		version := version1
 		for _, g := range gates {
-			if strings.HasPrefix(strings.ReplaceAll(field, "=", ".")+".",
-				strings.ReplaceAll(g.field, "=", ".")+".") {
+			if isWithin(field, g.field) {
 				version = max(version, Version(g.feature))
 			}
 		}
+		for added := range version10Commands() {
+			if isWithin(field, added) {
+				version = version10
+			}
+		}
 		if want, ok := listed[field]; !ok {
-			t.Errorf("%s is new: add a row to gates, and list the field with the new version", field)
+			t.Errorf("%s is new: handle it in adaptToVersion9, and list it with version 10", field)
 		} else if version != want {
 			t.Errorf("%s is of version %d, but passes the gates at version %d", field, want, version)
 		}
@@ -276,6 +280,12 @@ func TestCommandFieldsAreListed(t *testing.T) {
 	if len(listed) > 0 {
 		t.Errorf("old logs have fields that no longer exist: %q", slices.Sorted(maps.Keys(listed)))
 	}
+}
+
+// isWithin reports whether a path, in the form of gate.field, is outer or lies below it.
+func isWithin(path, outer string) bool {
+	return strings.HasPrefix(strings.ReplaceAll(path, "=", ".")+".",
+		strings.ReplaceAll(outer, "=", ".")+".")
 }
 
 // fieldsOf returns the paths of all encoded fields in a type, and of the values of enumerations:
@@ -307,7 +317,8 @@ func fieldsOf(typ reflect.Type, at string, src *sources) (paths []string) {
 }
 
 // TestVersionsAreComparedInOnePlace fails for a comparison of a Version with a constant outside
-// features.go, in the packages that propose or apply commands. It plants one to test itself.
+// features.go and replay_v9.go, in the packages that propose or apply commands. It plants one to
+// test itself.
 func TestVersionsAreComparedInOnePlace(t *testing.T) {
 	tier.Long(t)
 	src := newSources(t)
@@ -326,7 +337,7 @@ func TestVersionsAreComparedInOnePlace(t *testing.T) {
 		}
 	}
 	if len(found) != 1 || !strings.HasPrefix(found[0], "planted.go") {
-		t.Errorf("versions are compared at %q, want planted.go only: use a feature", found)
+		t.Errorf("versions are compared at %q, want planted.go only: use Version.before10", found)
 	}
 }
 
@@ -352,7 +363,8 @@ func (s *sources) comparesVersion(n ast.Node) bool {
 	case *ast.BinaryExpr:
 		rangeCheck := n.Op == token.GTR && types.ExprString(n.Y) == "LatestVersion"
 		return n.Op.Precedence() == token.EQL.Precedence() && !rangeCheck &&
-			filepath.Base(s.set.Position(n.Pos()).Filename) != "features.go" &&
+			!slices.Contains([]string{"features.go", "replay_v9.go"},
+				filepath.Base(s.set.Position(n.Pos()).Filename)) &&
 			(isBound(n.X) || isBound(n.Y)) && hasVersion(n)
 	}
 	return false

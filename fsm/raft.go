@@ -86,7 +86,14 @@ func (f *FSM) Rights() *access.Rights { return f.rights.Load() }
 // Gate adapts a command to the cluster version, and must be called before the command is proposed.
 // It clears optional fields, in place, that members of an older release could not decode. If the
 // command depends on such a field, Gate returns the result to send to the caller instead, and true.
-func (f *FSM) Gate(c Command) (rejection Result, is bool) { return f.checkGates(c, onProposal) }
+func (f *FSM) Gate(c Command) (rejection Result, is bool) {
+	if version := Version(f.version.Load()); version.before10() {
+		if unsupported := adaptToVersion9(c); unsupported != "" {
+			return needsVersion(unsupported, version10, version), true
+		}
+	}
+	return f.checkGates(c, onProposal)
+}
 
 // TooEarly returns the result with which the cluster version makes Apply reject a command, or false
 // if there is none. Unlike Gate, it does not modify the command.

@@ -88,8 +88,8 @@ func (c Code) String() string {
 // Result is what one command of an entry came to. It shares its slices with the state, so they are
 // read-only.
 //
-// Results are part of the digest: see State.Digest. Any change of them, even of the texts in
-// Detail, needs a new Version.
+// The digest covers a result's code, IDs and amounts: see appendOutcome. Before version 10 it
+// covers every encoded field, so the results of those versions never change, even in their texts.
 type Result struct {
 	Code Code `cbor:"1,keyasint"`
 	// Created is true if a PutBudget created the budget. Changed is true if a PutBudget, SetLimit,

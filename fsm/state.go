@@ -17,6 +17,7 @@ import (
 	"github.com/leased-io/leased/fsm/internal/usage"
 	"github.com/leased-io/leased/fsm/internal/virtualkeys"
 	"github.com/leased-io/leased/internal/cluster/compaction"
+	"github.com/leased-io/leased/internal/cluster/direct"
 	"github.com/leased-io/leased/internal/cluster/unreplicated"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
@@ -37,6 +38,7 @@ type State struct {
 	// next entry reuses the buffer.
 	digest       [digestSize]byte
 	digestRecord []byte
+	digestAnswer direct.Answer // scratch space for decoding the answers of direct decisions
 	// last holds the most recently issued serial numbers. No number is issued twice.
 	last Counters
 

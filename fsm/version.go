@@ -10,7 +10,7 @@ import (
 // entries before that are always replayed by the rules that they were written under.
 type Version uint32
 
-// features.go lists what each version introduced.
+// features.go lists what versions 2 to 9 introduced. Version 10 is in version10.go.
 const (
 	// version1 has the rules of the first release. A log or a snapshot without a version is of it.
 	version1 Version = 1 + iota
@@ -22,9 +22,10 @@ const (
 	version7
 	version8
 	version9
+	version10
 
 	// LatestVersion is the newest version that this binary knows.
-	LatestVersion = version9
+	LatestVersion = version10
 )
 
 // Version returns the version of the rules in force.
@@ -90,6 +91,7 @@ func (s *State) upgrade(c *Upgrade) Result {
 	startsCounting := !s.version.has(featureCountedLeases) && c.Version.has(featureCountedLeases)
 	startsLevelModes := !s.version.has(featureLevelModes) && c.Version.has(featureLevelModes)
 	startsCallerNames := !s.version.has(featureCallerNames) && c.Version.has(featureCallerNames)
+	startsVersion10 := s.version.before10() && !c.Version.before10()
 	s.setVersion(c.Version)
 	if startsCounting {
 		s.calendar.AssumeLeases(s.t, s.ledger.UncountedLeasesEnd())
@@ -100,6 +102,9 @@ func (s *State) upgrade(c *Upgrade) Result {
 	s.separateAccounts()
 	if startsLevelModes {
 		s.startLevelModes()
+	}
+	if startsVersion10 {
+		s.convertToVersion10()
 	}
 	s.upgraded = true
 	if s.cluster == "" {

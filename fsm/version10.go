@@ -1,0 +1,15 @@
+package fsm
+
+// adaptToVersion9 prepares a command for a cluster that may still have members of release 0.5.0,
+// which stop at an entry that they cannot decode. It is the only place that knows the commands and
+// fields of version 10. It clears those that are optional, in place, and returns a description of
+// one that the command depends on, or "".
+func adaptToVersion9(Command) (unsupported string) {
+	return ""
+}
+
+// convertToVersion10 converts the state once, when an Upgrade first reaches version 10.
+func (s *State) convertToVersion10() {
+	// The digest starts anew, so that it no longer depends on the texts and hints of older results.
+	s.digest = [digestSize]byte{}
+}

@@ -1,0 +1,104 @@
+package fsm
+
+import (
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/internal/cluster/spend"
+	"github.com/leased-io/leased/lease"
+)
+
+// version10Commands has a command for each command, field and value that version 10 has added. The
+// keys have the form of gate.field.
+func version10Commands() map[string]Command {
+	return map[string]Command{}
+}
+
+// TestVersion10StaysOutOfOlderLogs checks that a member of 0.5.0 gets no entry that it cannot read.
+func TestVersion10StaysOutOfOlderLogs(t *testing.T) {
+	for field := range version10Commands() {
+		for _, v := range []Version{version8, version9, version10} {
+			c := version10Commands()[field]
+			if !isSetAt(reflect.ValueOf(c), field) {
+				t.Fatalf("%s: the command does not set the field", field)
+			}
+			rejection, rejected := fsmOf(newState(upgradeTo(v))).Gate(c)
+			logged := !rejected && isSetAt(reflect.ValueOf(c), field)
+			if logged != (v == version10) || rejected && rejection.Code != CodeVersion {
+				t.Errorf("%s at version %d: reaches the log: %t, %s", field, v, logged, show(rejection))
+			}
+		}
+	}
+}
+
+// TestFeaturesAreFrozen fails if the list of features or of gates grows.
+func TestFeaturesAreFrozen(t *testing.T) {
+	const mostFeatures, mostGates = 84, 78
+	source, err := os.ReadFile("features.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	features := strings.Count(string(source), "= feature(")
+	if features > mostFeatures || len(gates) > mostGates {
+		t.Errorf("got %d features and %d gates, want at most %d and %d: see the package comment",
+			features, len(gates), mostFeatures, mostGates)
+	}
+}
+
+// TestDigestRestartsAtVersion10 checks that the texts of older results no longer affect the digest.
+func TestDigestRestartsAtVersion10(t *testing.T) {
+	a, b := newState(upgradeTo(version9)), newState(upgradeTo(version9))
+	a.applyAt(0, Command{})
+	b.applyAt(0, put("", hourly(1)))
+	if a.Digest() == b.Digest() {
+		t.Fatal("different errors have the same digest at version 9")
+	}
+	a.applyAt(0, upgradeTo(version10))
+	b.applyAt(0, upgradeTo(version10))
+	if a.Digest() != b.Digest() {
+		t.Errorf("got the digests %s and %s after the upgrade, want the same", a.Digest(), b.Digest())
+	}
+}
+
+func TestDigestCoversOutcomesButNoHints(t *testing.T) {
+	record := func(r Result) string { return string(New(nil).appendDigestRecord(nil, []Result{r})) }
+	decided := func(a direct.Answer) Result {
+		a.Balances = append(a.Balances, direct.Balance{})
+		return Result{Decided: &Decided{Answers: direct.AppendAnswer(nil, &a)}}
+	}
+	spent := func(d spend.Decision) Result {
+		return Result{Spend: &spend.Answer{Decisions: []spend.Decision{d}}}
+	}
+	var seen []string
+	for _, r := range []Result{
+		{}, {Code: CodeDenied}, {Session: 1}, {Revision: 1}, {Taken: []budget.Credits{1}},
+		{Grants: []lease.Grant{{Lease: 1}}}, {Grants: []lease.Grant{{Amount: 1}}},
+		{Grants: []lease.Grant{{TTL: 1}}}, {Parts: []lease.PartsGrant{{Size: 1}}},
+		{Reservation: &ReservationStatus{Seq: 1}}, {Reservation: &ReservationStatus{Used: []Cost{{N: 1}}}},
+		spent(spend.Decision{}), spent(spend.Decision{Amount: 1}),
+		decided(direct.Answer{Verdict: direct.Denied}), decided(direct.Answer{Verdict: direct.Granted}),
+		decided(direct.Answer{Verdict: direct.Granted, Duration: time.Second}),
+	} {
+		if slices.Contains(seen, record(r)) {
+			t.Errorf("%+v has the digest of another outcome", r)
+		}
+		seen = append(seen, record(r))
+	}
+	for _, pair := range [][2]Result{
+		{{}, {Detail: "text"}},
+		{{}, {Denial: &lease.Denial{RetryAfter: time.Second}}},
+		{spent(spend.Decision{}), spent(spend.Decision{Detail: "text", RetryAfter: time.Second})},
+		{decided(direct.Answer{Verdict: direct.Denied}), decided(direct.Answer{Verdict: direct.Denied,
+			Duration: time.Second, Balances: []direct.Balance{{Left: 1}}})},
+	} {
+		if record(pair[0]) != record(pair[1]) {
+			t.Errorf("the hints of %+v change the digest", pair[1])
+		}
+	}
+}
