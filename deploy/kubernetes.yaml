@@ -89,7 +89,7 @@ metadata:
 data:
   # In the pod template, this number would restart the nodes during a scale-down, and lose the quorum.
   replicas: "3"
-  podChecksum: "d2797cc93a73cfc4034542c057d60709880cc378c81846e97c395c99fc41683e"
+  podChecksum: "fad38ac75b53624c5cbc2c8de5b7fb6b3de3519e58bc17912b7055fed0a7907f"
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -352,7 +352,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: leased-setup-1-2d2b8ba2
+  name: leased-setup-1-f9dd5ade
   labels:
     app: leased-setup
     app.kubernetes.io/name: leased
