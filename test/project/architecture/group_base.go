@@ -9,6 +9,8 @@ var baseRows = []Row{
 		Purpose: "syncs a large file while it is written, so that it does not stall the disk"},
 	{Package: "internal/base/browserguard",
 		Purpose: "rejects the HTTP requests of web pages: cross-origin ones and DNS rebinding"},
+	{Package: "internal/base/listenpolicy",
+		Purpose: "the rule that a listener beyond loopback needs authentication"},
 	{Package: "internal/base/filelock",
 		Purpose: "advisory locks that mark files as being written"},
 	{Package: "internal/base/hostclock",
