@@ -138,7 +138,7 @@ func TestRollingUpgrade(t *testing.T) {
 func TestARestartedClusterReportsItsNewVersion(t *testing.T) {
 	for _, held := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			knows, holds := fsm.LatestVersion-1, false
+			knows, holds := fsm.Version(8), false // the last version without sources
 			c := startVirtual(t, 1, func(cfg *Config) { cfg.latestRules, cfg.HoldUpgrade = knows, holds })
 			c.rulesAre(knows)
 			c.kill("n1")
