@@ -144,23 +144,40 @@ func TestBadFilesAreRejectedWithLineAndCause(t *testing.T) {
 }
 
 var (
-	convertedKeys = []string{"=1+1", "+49", "-x", "@SUM(A1)", "007", "12345678901234567890", "1e5",
-		"1.23E+15", "2024-01-02", "12:30", "1/2", "SEPT2", "2-Sep", "TRUE", "$5", "50%", "#N/A", " a",
-		"a ", "'007", `="x"`, "10.0.0.1"}
-	plainKeys = []string{"acme", "'tis", "a,b", "a;=b", `a"b`, "müller", "key", "user-42", "mary",
-		"550e8400-e29b-41d4-a716-446655440000"}
+	formulaKeys = []string{"=1+1", "+1+1", "-x", "-2+3", "@SUM(A1)", `="x"`, " =1", "'=1", "＝1"}
+	plainKeys   = []string{"acme", "'tis", "a,b", "a;=b", `a"b`, "müller", "key", "user-42", "mary",
+		"550e8400-e29b-41d4-a716-446655440000", "1042", "007", "+15551234567", "-1001", "1e5", "$5",
+		"12345678901234567890", "2024-01-02", "12:30", "1/2", "SEPT2", "TRUE", "50%", "10.0.0.1"}
+	// markedKeys are no formulas, but an import would change or reject them without an apostrophe.
+	markedKeys = []string{"1.23E+15", "2-Sep", "#N/A", " a", "a ", "'007", "''007", "' a"}
 )
 
-func TestTextProtectsOnlyWhatASpreadsheetChanges(t *testing.T) {
-	for _, key := range slices.Concat(convertedKeys, plainKeys) {
+// Numeric IDs had an apostrophe, so scripts could not join a report with a table of customers.
+func TestOnlyFormulasAreEscaped(t *testing.T) {
+	for _, key := range slices.Concat(formulaKeys, plainKeys, markedKeys) {
 		want := key
-		if slices.Contains(convertedKeys, key) {
+		if slices.Contains(formulaKeys, key) {
 			want = "'" + key
 		}
 		if got := keycsv.Text(key); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
+	for _, key := range plainKeys {
+		var out bytes.Buffer
+		err := keycsv.Write(&out, tenants, []budget.KeySettings{{Key: key, Plan: "pro"}})
+		if err != nil || strings.Count(out.String(), "'") != strings.Count(key, "'") {
+			t.Errorf("the export of %q is %q, %v, want no further apostrophe", key, &out, err)
+		}
+	}
+}
+
+func TestKeysThatSeemRoundedRoundTrip(t *testing.T) {
+	var keys []budget.KeySettings
+	for _, digit := range "123456789" {
+		keys = append(keys, budget.KeySettings{Key: string(digit) + "2345678901234500", Plan: "pro"})
+	}
+	checkRoundTrip(t, keys)
 }
 
 func checkRoundTrip(t *testing.T, keys []budget.KeySettings) {
@@ -177,7 +194,7 @@ func checkRoundTrip(t *testing.T, keys []budget.KeySettings) {
 
 func TestRoundTrip(t *testing.T) {
 	var keys []budget.KeySettings
-	for _, key := range slices.Concat(convertedKeys, plainKeys) {
+	for _, key := range slices.Concat(formulaKeys, plainKeys, markedKeys) {
 		keys = append(keys, budget.KeySettings{Key: key, Plan: "pro"})
 	}
 	timed := budget.KeySettings{Key: "timed", Blocked: true, BlockedFor: 90 * time.Minute,

@@ -23,42 +23,50 @@ var damaged = regexp.MustCompile(`^(?:\d(?:[.,]\d+)?E[+-]\d{2,3}|` +
 	`\d{1,2}-(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)|` +
 	`#(?:NAME\?|VALUE!|REF!|DIV/0!|NUM!|N/A|ERROR!|##+))$`)
 
-// Text returns s as a cell that a spreadsheet keeps as text. It puts an apostrophe before text that
-// would be evaluated as a formula or converted, such as "=1+1", "007" or "1e5".
-// ReadFrom removes it.
+// signedNumber matches text that starts like a formula, but that a spreadsheet reads as a number.
+var signedNumber = regexp.MustCompile(`^[+-]\d+(?:\.\d+)?$`)
+
+// Text returns s as a cell that no spreadsheet runs. It puts an apostrophe before a formula, such
+// as "=1+1", and changes nothing else. ReadFrom removes the apostrophe.
 func Text(s string) string {
-	if needsApostrophe(s) {
+	if isFormula(s) {
 		return "'" + s
 	}
 	return s
 }
 
-// needsApostrophe ignores leading apostrophes, so that the key "'007" differs from the key "007".
-func needsApostrophe(s string) bool {
+// isFormula ignores leading apostrophes, so that the cells of the keys "'=1" and "=1" differ. It
+// ignores leading white space, because a spreadsheet may trim it.
+func isFormula(s string) bool {
+	s = trim(strings.TrimLeft(s, "'"))
+	first, _ := utf8.DecodeRuneInString(s)
+	return strings.ContainsRune("=+-@＝＋－＠", first) && !signedNumber.MatchString(s)
+}
+
+// keyText is Text for a key in an export. It also marks a key that ReadFrom would change or reject.
+func keyText(key string) string {
+	if read, _ := fromText(key); read != key || damaged.MatchString(key) ||
+		textfile.IsSummaryLabel(key) {
+		return "'" + key
+	}
+	return Text(key)
+}
+
+// mayBeMarked reports whether an apostrophe before s marks it as text, and so is not part of it.
+// People mark what a spreadsheet would run or convert, and what reads like a summary row's label.
+func mayBeMarked(s string) bool {
 	if s = strings.TrimLeft(s, "'"); s == "" {
 		return false
 	}
 	first, _ := utf8.DecodeRuneInString(s)
 	return strings.ContainsRune("=+-@#＝＋－＠", first) || unicode.Is(unicode.Sc, first) ||
-		trim(s) != s || converted.MatchString(s)
-}
-
-// keyText is Text for a key, which also gets an apostrophe if it reads like a summary row's label.
-func keyText(key string) string {
-	if keyNeedsApostrophe(key) {
-		return "'" + key
-	}
-	return key
-}
-
-func keyNeedsApostrophe(key string) bool {
-	return needsApostrophe(key) || textfile.IsSummaryLabel(strings.TrimLeft(key, "'"))
+		trim(s) != s || converted.MatchString(s) || textfile.IsSummaryLabel(s)
 }
 
 // fromText is the inverse of Text and keyText. It also reads ="007", which other programs write for
 // the same purpose. marked reports that the cell was marked as text in one of these ways.
 func fromText(cell string) (s string, marked bool) {
-	if rest, ok := strings.CutPrefix(cell, "'"); ok && keyNeedsApostrophe(rest) {
+	if rest, ok := strings.CutPrefix(cell, "'"); ok && mayBeMarked(rest) {
 		return rest, true
 	}
 	s = trim(cell)

@@ -58,9 +58,13 @@ func Write(w io.Writer, b budget.Budget, keys []budget.KeySettings) error {
 	if err := out.Write(row...); err != nil {
 		return err
 	}
+	markLong := seemRounded(keys)
 	for _, k := range keys {
 		clear(row)
 		row[0], row[1] = keyText(k.Key), Text(k.Plan)
+		if long, _ := longNumber(k.Key); long && markLong {
+			row[0] = "'" + k.Key
+		}
 		switch {
 		case k.BlockedFor > 0:
 			row[2] = formatDuration(k.BlockedFor)
@@ -79,6 +83,20 @@ func Write(w io.Writer, b budget.Budget, keys []budget.KeySettings) error {
 		}
 	}
 	return out.Flush()
+}
+
+// seemRounded reports whether ReadFrom would take the long numeric keys for rounded ones.
+func seemRounded(keys []budget.KeySettings) bool {
+	count := 0
+	for _, k := range keys {
+		switch long, rounded := longNumber(k.Key); {
+		case rounded:
+			count++
+		case long:
+			return false
+		}
+	}
+	return count >= minRounded
 }
 
 // FormatOverride returns an override as a cell: "AMOUNT[ burst N][ for DURATION]".

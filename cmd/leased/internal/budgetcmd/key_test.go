@@ -142,7 +142,7 @@ func TestKeyCommands(t *testing.T) {
 		wantLine(t, "key clear saas acme --limit tokens", `.* -> plan pro, calls/1d=7\n`)
 		wantLine(t, "key block saas acme 007 --for 1m", `key "007": .*key "acme": .*blocked for 1m, .*`)
 		wantLine(t, "key get saas acme -o json", `.*"blocked": true.*"source": "block".*`)
-		wantLine(t, "key export saas", "key,plan,blocked,calls,tokens\n'007,,1m,,\nacme,pro,1m,7,\n")
+		wantLine(t, "key export saas", "key,plan,blocked,calls,tokens\n007,,1m,,\nacme,pro,1m,7,\n")
 		wantLine(t, "budget get saas", `.*2 keys with settings, 2 blocked\n.*pro +1 +calls/1d=1000, .*`)
 		wantLine(t, "key unblock saas acme", `.* -> plan pro, calls/1d=7\n`)
 		clitest.Sleep(2 * time.Minute)

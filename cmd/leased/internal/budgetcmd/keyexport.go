@@ -19,8 +19,8 @@ func newKeyExport(target *cli.Target) *cobra.Command {
 		Use:   "export BUDGET",
 		Short: "Write the plans, limits and blocks of all keys as CSV",
 		Long: `Write the settings of all keys that have any, as the CSV that 'leased key import' reads.
-A key that a spreadsheet would evaluate or convert, such as 007, gets a leading apostrophe, which
-import removes. Nothing is written unless all keys could be read.`,
+A key that a spreadsheet would run, such as =1+1, gets a leading apostrophe, which import
+removes. Nothing is written unless all keys could be read.`,
 		Example:           "  leased key export tenants > tenants.csv",
 		Args:              cli.OneArg,
 		ValidArgsFunction: target.Complete(cli.BudgetNames),

@@ -71,7 +71,7 @@ func TestAddressesAsKeys(t *testing.T) {
 		expect(t, cli.ExitOK, "", "key list api --exact", "%2:192.0.2.1")
 		expect(t, cli.ExitOK, "", "key reset api 192.0.2.1", `calls/1d +3 `)
 		expect(t, cli.ExitOK, "", "budget set-limit api calls 5 --key 192.0.2.1", "")
-		expect(t, cli.ExitOK, "", "key export api", `\n'192.0.2.1,`)
+		expect(t, cli.ExitOK, "", "key export api", `\n192.0.2.1,`)
 	})
 }
 
