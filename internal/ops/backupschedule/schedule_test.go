@@ -196,70 +196,36 @@ func TestOnlyOwnFilesAreDeleted(t *testing.T) {
 	})
 }
 
-// Retention ran only after a successful write, so backups stopped for good on a full volume.
+// A full volume costs only the backups beyond Keep. The scheduler deleted others to make room.
 func TestFullVolume(t *testing.T) {
-	const other = "leased-19990101T000000Z-bbbbbbbb.json"
-	b, c, next := backupAt("010000"), backupAt("020000"), backupAt("030000")
+	const older = "leased-19990101T000000Z-aaaaaaaa.json"
+	a, b, c, next := backupAt("000000"), backupAt("010000"), backupAt("020000"), backupAt("030000")
 	for _, tc := range []struct {
-		name     string
-		extra    []string // empty files, beside the three backups
-		capacity int
-		want     []string
-		logged   int // deletions within Keep
+		name           string
+		extra          []string // empty files, beside the three backups
+		capacity, keep int
+		want           []string
 	}{
-		{"surplus", []string{"leased-19990101T000000Z-aaaaaaaa.json"}, 4, []string{b, c, next}, 0},
-		{"exactly full", nil, 3, []string{b, c, next}, 1},
-		{"full before Keep", nil, 2, []string{c, next}, 2},
-		{"recent temporary file", []string{"." + backupAt("025900") + ".1"}, 4,
-			[]string{"." + backupAt("025900") + ".1", b, c, next}, 1},
-		{"room for one", nil, 1, []string{c}, 2},
-		{"newest is damaged", []string{c}, 1, []string{b}, 2},
-		{"another cluster", []string{other}, 2, []string{other, c}, 2},
+		{"surplus", []string{older}, 4, 3, []string{b, c, next}},
+		{"lower Keep", nil, 3, 2, []string{c, next}},
+		{"exactly full", nil, 3, 3, []string{a, b, c}},
+		{"full before Keep", nil, 3, 6, []string{a, b, c}},
+		{"another writer", []string{older}, 1, 3, []string{a, b, c}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			inBubble(t, func(f *fixture) {
 				f.run(3*time.Hour - time.Second)
 				f.create(tc.extra...)
-				f.capacity = tc.capacity
-				f.run(time.Minute)
+				f.capacity, f.keep = tc.capacity, tc.keep
+				f.run(10 * time.Minute)
 				f.wantFiles(tc.want...)
-				if got := strings.Count(f.log.String(), "volume is full"); got != tc.logged {
-					f.t.Errorf("got %d logged deletions, want %d:\n%s", got, tc.logged, &f.log)
+				failed := !slices.Contains(tc.want, next)
+				if got := strings.Contains(f.log.String(), "one more than --keep"); got != failed {
+					f.t.Errorf("the log names the full volume: %t, want %t:\n%s", got, failed, &f.log)
 				}
 			})
 		})
 	}
-}
-
-// If another writer consumed each freed block, the scheduler deleted all backups but one.
-func TestFullVolumeWithAnotherWriter(t *testing.T) {
-	inBubble(t, func(f *fixture) {
-		f.keep = 6
-		f.run(6*time.Hour - time.Second)
-		f.capacity = 1
-		f.run(10 * time.Minute)
-		f.run(10 * time.Minute) // a restart does not reset the bound
-		kept := []string{backupAt("020000"), backupAt("030000"), backupAt("040000"), backupAt("050000")}
-		f.wantFiles(append(kept, fullMarker)...)
-		f.capacity = 0
-		f.run(time.Second)
-		f.wantFiles(append(kept, backupAt("061959"))...)
-	})
-}
-
-// After another writer had stopped and kept its files, the marker prevented all later backups.
-func TestFullVolumeRecoversAfterAnotherWriter(t *testing.T) {
-	inBubble(t, func(f *fixture) {
-		f.keep = 6
-		f.run(6*time.Hour - time.Second)
-		f.capacity = 1
-		f.run(10 * time.Minute)
-		f.capacity = 5 // the marker takes one place
-		f.run(fullPause + time.Minute)
-		if _, err := os.Stat(filepath.Join(f.dir, fullMarker)); err == nil {
-			f.t.Errorf("no backup has succeeded:\n%s", &f.log)
-		}
-	})
 }
 
 // A failed attempt deleted the backup that was taken in the same second, under the same name.

@@ -41,9 +41,9 @@ func newScheduleBackups(target *cli.Target) *cobra.Command {
 		Use:   "schedule-backups DIRECTORY",
 		Short: "Back up the cluster at an interval, and delete old backups",
 		Long: `Write a backup to DIRECTORY at each --interval, until a stop signal arrives. Each file is
-verified, and the oldest backups beyond --keep are deleted. If the volume is full, further backups
-are deleted with a warning. The newest intact backup, backups of other clusters, and files with
-other names are never deleted. A failed backup is retried every 30 seconds.
+verified, and only the oldest backups beyond --keep are deleted, so the volume must hold one more.
+The newest intact backup, backups of other clusters, and files with other names are never deleted.
+A failed backup is retried every 30 seconds.
 
 With --once, the command takes one backup, deletes old ones and exits, for cron or a CronJob.`,
 		Example: "  leased cluster schedule-backups /backups --metrics-listen :7105\n" +
