@@ -12,8 +12,9 @@ import (
 
 // The default data directories of the embedded nodes, relative to the working directory.
 const (
-	AgentDataDir   = "leased-agent"
-	GatewayDataDir = "leased-gateway"
+	AgentDataDir       = "leased-agent"
+	GatewayDataDir     = "leased-gateway"
+	ThrottleKitDataDir = "leased-throttlekit"
 )
 
 const (
@@ -41,7 +42,7 @@ func PublishAddress(dataDir, address string) (remove func()) {
 // meant for a cluster that is down.
 func standaloneHint(ctx context.Context) string {
 	for _, process := range []struct{ name, dir string }{
-		{"gateway", GatewayDataDir}, {"agent", AgentDataDir},
+		{"gateway", GatewayDataDir}, {"agent", AgentDataDir}, {"agent", ThrottleKitDataDir},
 	} {
 		text, _ := ReadFile(filepath.Join(process.dir, addressFile), nil, maxAddressBytes)
 		address, err := netip.ParseAddrPort(string(text))

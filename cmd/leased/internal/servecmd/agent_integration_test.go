@@ -169,24 +169,30 @@ func TestServeHTTPAPIWithTLS(t *testing.T) {
 
 func TestThrottleKitCommand(t *testing.T) {
 	t.Chdir(t.TempDir())
-	t.Setenv("TMPDIR", t.TempDir())
 	t.Setenv(monitorSecretEnv, "secret")
 	clitest.WriteFile(t, "p.yaml",
 		[]byte("version: 1\nlimiters: {api: {strategy: gcra, limit: 1, period: 24h}}"))
-	a := program.Start(t, `agent is ready: grpc (127.0.0.1:\d+), http s, cluster \S+`,
-		"throttlekit", "-c", "p.yaml", "-p", "0", "--http-listen", "unix:s", "--fail", "closed")
-	conn, err := grpc.NewClient(a.Addrs[0], grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
+	start := func() (*clitest.Daemon, *grpc.ClientConn) {
+		a := program.Start(t, `agent is ready: grpc (127.0.0.1:\d+), http s, cluster \S+`,
+			"throttlekit", "-c", "p.yaml", "-p", "0", "--http-listen", "unix:s", "--fail", "closed")
+		conn, err := grpc.NewClient(a.Addrs[0], grpc.WithTransportCredentials(insecure.NewCredentials()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		return a, conn
 	}
-	defer conn.Close()
-	for _, want := range []bool{true, false} {
+	check := func(conn *grpc.ClientConn, key string, want bool) {
+		t.Helper()
 		r, err := pb.NewRateLimiterClient(conn).Check(t.Context(),
-			&pb.CheckRequest{Policy: "api", Key: "k", Cost: 1})
+			&pb.CheckRequest{Policy: "api", Key: key, Cost: 1})
 		if err != nil || r.GetDecision().GetAllowed() != want {
-			t.Errorf("got %v, %v, want allowed: %t", r, err, want)
+			t.Errorf("%s: got %v, %v, want allowed: %t", key, r, err, want)
 		}
 	}
+	a, conn := start()
+	check(conn, "k", true)
+	check(conn, "k", false)
 	for secret, want := range map[string]codes.Code{"": codes.Unauthenticated, "secret": codes.OK} {
 		ctx := metadata.AppendToOutgoingContext(t.Context(), "x-monitor-secret", secret)
 		_, err := pb.NewMonitorClient(conn).GetSnapshot(ctx, &pb.GetSnapshotRequest{})
@@ -196,9 +202,11 @@ func TestThrottleKitCommand(t *testing.T) {
 	}
 	apiCaller{t: t}.want(404, checkA)
 	a.Stop(t)
-	if left, err := os.ReadDir(os.TempDir()); err != nil || len(left) > 0 {
-		t.Errorf("the temporary directory has %v, %v", left, err)
-	}
+
+	a, conn = start() // a restart keeps the counts
+	check(conn, "other", true)
+	check(conn, "k", false)
+	a.Stop(t)
 }
 
 func TestAgentTLSFlags(t *testing.T) {

@@ -29,11 +29,11 @@ func NewThrottleKit(endpoints string) *cobra.Command {
 		Short: "Run an agent in place of ThrottleKit's server",
 		Long: `Run an agent with the policy file and the flags of ThrottleKit's server. With --endpoints,
 any number of agents share all counts and concurrency limits. Otherwise the agent runs an embedded
-node, whose counts end with the process unless --data-dir is set.`,
+node, which keeps its counts in --data-dir.`,
 		Example:           "  leased throttlekit --config policies.yaml --host 127.0.0.1 --port 50051",
 		Args:              cli.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			if f.cfg.ThrottleKitFile == "" {
 				return cli.UsageErrorf("--config is required: the policy file")
 			}
@@ -46,12 +46,6 @@ node, whose counts end with the process unless --data-dir is set.`,
 				f.cfg.Listeners = append(f.cfg.Listeners,
 					agent.Listener{Flag: "--http-listen", Kind: agent.HTTP, TLS: f.tls, Address: httpAddress})
 			}
-			if f.dataDir == "" && len(f.endpoints) == 0 {
-				if f.dataDir, err = os.MkdirTemp("", "leased-throttlekit-"); err != nil {
-					return err
-				}
-				defer os.RemoveAll(f.dataDir) //nolint:errcheck // the cleanup is best effort
-			}
 			return f.run(cmd)
 		},
 	}
@@ -61,7 +55,7 @@ node, whose counts end with the process unless --data-dir is set.`,
 	flags.IntVarP(&port, "port", "p", 50051, "`port` to listen on")
 	flags.StringVar(&httpAddress, "http-listen", "",
 		"`address` for the HTTP decision API, metrics and probes (default: none)")
-	f.addFlags(flags, endpoints, "")
+	f.addFlags(flags, endpoints, cli.ThrottleKitDataDir)
 	return cmd
 }
 
