@@ -14,8 +14,7 @@ import (
 )
 
 const (
-	// calendarEvery is how often a leader reads the voters' wall clocks, once any limit follows the
-	// calendar.
+	// calendarEvery is how often a leader reads the voters' wall clocks.
 	calendarEvery = 5 * time.Second
 	// zonesEvery is how many of these rounds lie between two checks of the time zones' rules.
 	zonesEvery = 12
@@ -32,7 +31,7 @@ const (
 
 // calendarKeeper has calendar time follow the wall clocks, while this node leads. Safety does not
 // depend on it, even if clocks are wrong: the state machine takes corrections in safe steps only
-// (CalendarLeap.tla). It does nothing in a cluster in which no limit follows the calendar.
+// (CalendarLeap.tla). Its readings also keep the node's majorityClock.
 type calendarKeeper struct {
 	n   *Node
 	log *slog.Logger
@@ -52,11 +51,16 @@ func (k *calendarKeeper) run(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
+		var clocks voterClocks
+		if k.n.IsLeader() {
+			clocks = k.n.readClocks(ctx, 0)
+			k.n.majorityClock.update(clocks.median)
+		}
 		if !k.isNeeded() {
 			k.noteLead(0)
 			continue
 		}
-		if err := k.correct(ctx); err != nil {
+		if err := k.correctBy(ctx, clocks); err != nil {
 			k.log.Warn("calendar not corrected", "error", err)
 		}
 		if round%zonesEvery == 0 {

@@ -154,7 +154,8 @@ type Config struct {
 	// Wall is the wall clock, for calendar limits and the usage history; nil means time.Now.
 	Wall func() time.Time
 	// CountDowntime makes limits count the time while every host was off, which only wall clocks know.
-	// The bound then assumes that the wall clocks are correct before and after such a time.
+	// The bound then assumes that a majority of the voters' wall clocks is correct before and after
+	// such a time. DefaultConfig sets it.
 	CountDowntime bool
 	// AccountMemory is the estimated memory that all accounts may take, in bytes. The leader's value
 	// applies to the cluster. 0 means DefaultAccountMemory.
@@ -208,6 +209,7 @@ func DefaultConfig() Config {
 		Run:                "default",
 		DriftPPM:           lease.DefaultMaxClockDriftPPM,
 		MaxCalls:           transport.MaxCalls,
+		CountDowntime:      true,
 		HeartbeatTimeout:   400 * time.Millisecond,
 		LeaderLeaseTimeout: 250 * time.Millisecond,
 		CommitTimeout:      20 * time.Millisecond,

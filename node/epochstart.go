@@ -28,8 +28,8 @@ const (
 // the log's cluster time, plus the time since then: see logAge and Config.CountDowntime. It also
 // returns the voters' clocks, if it has read them.
 //
-// This node's wall clock only decides whether to ask the voters, which delays a failover by a round
-// trip. It agrees with this node's own proof unless time would be lost.
+// Asking the voters delays a failover by a round trip. The node skips that if it has proved the
+// log's whole age, and its wall clock agrees with that proof.
 func (n *Node) startEpoch(ctx context.Context, opened fsm.Applied) (*epochClock, voterClocks) {
 	var loggedWall time.Time
 	var calendar fsm.CalendarStatus
@@ -40,10 +40,16 @@ func (n *Node) startEpoch(ctx context.Context, opened fsm.Applied) (*epochClock,
 	calendarLags := calendar.Set && budget.CalendarOf(wall).Sub(calendar.Time)-age > calendarTolerance
 
 	var voters voterClocks
-	if opened.T > 0 && unproven.Abs() > 2*usageClockTolerance || calendarLags {
+	mayBeDowntime := partial && n.cfg.CountDowntime
+	if opened.T > 0 && (mayBeDowntime || unproven.Abs() > 2*usageClockTolerance) || calendarLags {
 		voters = n.awaitClocks(ctx, opened.Epoch)
 		age, partial = n.ageWith(voters, opened.Epoch)
 	}
+	var logAhead time.Duration // of this node's wall clock; it settles a tie between two voters
+	if voters.count > 0 && !partial && !loggedWall.IsZero() {
+		logAhead = loggedWall.Add(age).Sub(n.cfg.Wall())
+	}
+	n.majorityClock.set(voters.median, logAhead)
 	start := max(opened.T.Add(age), n.cfg.Isolation.epochStart(opened.T))
 	if loggedWall.IsZero() {
 		return startClock(opened.Epoch, start, n.cfg.Clock), voters

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -168,7 +169,7 @@ func TestFollowerThatCaughtUpProvesTime(t *testing.T) {
 	}
 }
 
-func TestEpochCountsDowntimeOnRequest(t *testing.T) {
+func TestEpochCountsDowntime(t *testing.T) {
 	const margin = 3 * time.Second
 	for name, tt := range map[string]struct {
 		count         bool
@@ -203,6 +204,45 @@ func TestEpochCountsDowntimeOnRequest(t *testing.T) {
 			})
 		}
 	}
+}
+
+// With the default settings, one wrong wall clock of three changes the counted downtime neither
+// way. The log had the leader's own wall time, so a leader whose clock was behind added that error.
+func TestDowntimeFollowsTheMajority(t *testing.T) {
+	for _, off := range []time.Duration{-day, -night, day} {
+		for _, when := range []string{"before", "after", "always"} {
+			for _, wrong := range []string{"n1", "n2", "n3"} {
+				t.Run(fmt.Sprint(wrong, " ", off, " ", when), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) { outageWithWrongClock(t, wrong, off, when) })
+				})
+			}
+		}
+	}
+}
+
+func outageWithWrongClock(t *testing.T, wrong string, off time.Duration, when string) {
+	h := &hosts{t: t}
+	h.Cluster = testcluster.New(t, testcluster.Config{Nodes: 3, Configure: func(c *node.Config) {
+		if c.ID == wrong {
+			c.Wall = func() time.Time { return time.Now().Add(time.Duration(h.wallOff.Load())) }
+		}
+	}})
+	h.zero = time.Now().Add(-h.clusterTime())
+	if when != "after" {
+		h.wallOff.Store(int64(off))
+	}
+	sleep(21 * time.Second)
+	h.Close()
+	h.wallOff.Store(int64(off))
+	if when == "before" {
+		h.wallOff.Store(0)
+	}
+	sleep(night)
+	for _, id := range []string{"n1", "n2", "n3"} {
+		h.Reboot(id)
+		h.Start(id)
+	}
+	h.wantLost(0, 3*time.Second)
 }
 
 // A monotonic clock that proves the downtime takes precedence over wrong wall clocks, also if it is

@@ -173,7 +173,8 @@ func (n *Node) startRaft(context.Context) (err error) {
 	}
 	n.committer = newCommitter(n.leadership, n.recorder)
 	n.committer.metrics, n.committer.spans = n.metrics, newSpans(n.cfg.Tracing)
-	n.committer.usage = usageClock{wall: n.cfg.Wall, fsm: n.fsm}
+	n.majorityClock.wall = n.cfg.Wall
+	n.committer.usage = usageClock{wall: n.majorityClock.now, fsm: n.fsm}
 	n.lastCommand = lastCommandOf(n.data.Logs)
 	audit := &n.committer.audit
 	audit.log = n.log

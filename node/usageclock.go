@@ -7,10 +7,10 @@ import (
 	"github.com/leased-io/leased/fsm"
 )
 
-// usageClockTolerance is how far the log's wall time may drift from the leader's wall clock.
+// usageClockTolerance is how far the log's wall time may drift from the voters' wall clocks.
 const usageClockTolerance = 250 * time.Millisecond
 
-// usageClock adds the leader's wall time to log entries, so that the usage history can name its
+// usageClock adds the voters' wall time to log entries, so that the usage history can name its
 // hours and a later leader can measure downtime. Only the committer's goroutine uses it.
 type usageClock struct {
 	wall func() time.Time

@@ -22,6 +22,8 @@ import (
 var changedDefaults = strings.NewReplacer(
 	`--log-store string "boltdb"`, `--log-store string ""`,
 	`demo --limiters int "50"`, `demo --limiters int "200"`,
+	`serve --count-downtime bool "false"`, `serve --count-downtime bool "true"`,
+	`throttlekit --data-dir string ""`, `throttlekit --data-dir string "leased-throttlekit"`,
 )
 
 // TestPromises compares what scripts may rely on with testdata/promises.txt, which has that of

@@ -107,7 +107,7 @@ func (c *cluster) addNode(ctx context.Context, o *options) error {
 	}
 	// The empty --tls-dir overrides the environment, which may be set up for another cluster.
 	n.config.Command = []string{program, "serve", "--http-listen", n.ui, "--tls-dir=",
-		"--count-downtime", "--trace-dir=" + o.traceDir}
+		"--trace-dir=" + o.traceDir}
 	c.nodes = append(c.nodes, n)
 	return nil
 }

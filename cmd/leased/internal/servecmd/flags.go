@@ -17,7 +17,7 @@ import (
 
 const (
 	countDowntimeFlag  = "count-downtime"
-	countDowntimeUsage = "trust the wall clock for the time while every host was off"
+	countDowntimeUsage = "count the time while every host was off"
 )
 
 // clusterFlags select the cluster of a front end: a remote one, or an embedded node.

@@ -114,7 +114,7 @@ func (f *serveFlags) addFlags(flags *pflag.FlagSet) {
 		"do not raise the cluster version, so rollback stays possible")
 	flags.Int64Var(&cfg.DriftPPM, "max-clock-drift", cfg.DriftPPM,
 		"maximum clock drift, in `ppm`")
-	flags.BoolVar(&cfg.CountDowntime, countDowntimeFlag, false, countDowntimeUsage)
+	flags.BoolVar(&cfg.CountDowntime, countDowntimeFlag, cfg.CountDowntime, countDowntimeUsage)
 	addAccountMemoryFlag(flags, &cfg.AccountMemory, "memory for all accounts, as a `size`")
 	f.trace.addFlags(flags)
 	flags.StringVar(&f.otlpEndpoint, "otlp-endpoint", "",
