@@ -114,6 +114,9 @@ func (c *Cluster) attempt(ctx context.Context, call func(context.Context, *Node)
 
 // judge says what a failure means, and learns from it which node to call next.
 func (c *Cluster) judge(ctx context.Context, addr, leader string, err error) error {
+	if isForeignRefusal(err) {
+		return c.judgeForeignRefusal(addr, err)
+	}
 	result := outcome(addr, c.credentials.Explain(addr, err))
 	undecided, ok := errors.AsType[*Undecided](result)
 	if !ok {

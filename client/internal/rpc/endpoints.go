@@ -37,6 +37,8 @@ type endpoints struct {
 type avoidance struct {
 	fails int // in a row
 	until time.Time
+	// refused says that the latest failure was the refusal of a proxy or of another server.
+	refused bool
 }
 
 // pick returns the address to call now.
@@ -88,9 +90,26 @@ func (e *endpoints) answered(addr, leader string, now time.Time) bool {
 func (e *endpoints) failed(addr string, now time.Time) bool {
 	a := e.avoid[addr]
 	a.fails++
+	a.refused = false
 	a.until = now.Add(min(avoidMin<<min(a.fails-1, 10), avoidMax))
 	e.avoid[addr] = a
 	return slices.ContainsFunc(e.configured, func(other string) bool { return !e.avoided(other, now) })
+}
+
+// refused is failed for an address at which something other than a node has refused a call. It also
+// reports whether that was the latest result of most endpoints.
+func (e *endpoints) refused(addr string, now time.Time) (hasOther, most bool) {
+	hasOther = e.failed(addr, now)
+	a := e.avoid[addr]
+	a.refused = true
+	e.avoid[addr] = a
+	n := 0
+	for _, other := range e.configured {
+		if e.avoid[other].refused {
+			n++
+		}
+	}
+	return hasOther, 2*n > len(e.configured)
 }
 
 // skip notes a fruitless answer from addr. The next call goes to another endpoint if there is one.

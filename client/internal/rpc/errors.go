@@ -172,8 +172,8 @@ type Undecided struct {
 	TooFast bool
 	// Untrusted says that TLS fails with most endpoints, as certs.ErrUntrusted. It implies Busy.
 	Untrusted bool
-	// Busy says that the cluster has responded, but has no capacity or support for the call now, or
-	// that this process has no file descriptor for a connection. Neither is an outage.
+	// Busy says that the failure is no outage: the cluster or a proxy has no capacity or support for
+	// the call now, or this process has no file descriptor for a connection.
 	Busy  bool
 	Cause error
 }
@@ -230,7 +230,7 @@ func outcome(endpoint string, err error) error {
 	}
 	undecided.Busy = undecided.NoRoom || undecided.TooFast ||
 		info.GetReason() == wire.ReasonOverloaded || info.GetReason() == wire.ReasonVersion ||
-		info == nil && isOutOfDescriptors(st.Message())
+		info == nil && !isOutage(st)
 	return undecided
 }
 

@@ -5,8 +5,10 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"strings"
 	"sync"
 
@@ -235,13 +237,24 @@ func refusesPlain(first []byte) error {
 	switch {
 	case len(first) == 0:
 	case first[0] == 'H' && whole && !bytes.HasPrefix(says, []byte(errSpeaksPlain.Error())):
-		return problemf(nil, "the address belongs to a web server, such as a node's web UI: clients "+
-			"connect to the port of --listen, which is 7101 by default")
+		problem := problemf(nil, "the address belongs to a web server, such as a node's web UI: "+
+			"clients connect to the port of --listen, which is 7101 by default")
+		var version string
+		var status int
+		_, _ = fmt.Sscan(string(first), &version, &status) // it stays 0 if the response is not HTTP
+		problem.Untrusted = !IsOutageStatus(status)
+		return problem
 	case first[0] == 'H' || first[0] == alert:
 		return untrustedf(nil, "the node requires TLS: give this client certificates (--tls-dir, or "+
 			"client.WithTLS)")
 	}
 	return nil
+}
+
+// IsOutageStatus reports whether the status of an HTTP response that is not a node's means that a
+// proxy has reached no node. Every other such response is misconfiguration.
+func IsOutageStatus(status int) bool {
+	return status >= http.StatusInternalServerError || status == http.StatusRequestTimeout
 }
 
 // heard is a client's connection up to the first answer, which says whether it was taken.

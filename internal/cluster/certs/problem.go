@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -22,9 +23,8 @@ var ErrUntrusted = errors.New("the client and the cluster do not trust each othe
 type Problem struct {
 	Text  string
 	Cause error // may be nil
-	// Untrusted says that a peer is running, and that one side does not accept the other's
-	// certificate or the lack of one. A peer counts as down if its certificate chain is outside its
-	// validity period, although the cause may also be this side's clock or an expired CA file.
+	// Untrusted says that a peer is running, and that one side does not accept the other's protocol,
+	// its certificate or the lack of one. That is misconfiguration, and no outage.
 	Untrusted bool
 }
 
@@ -72,7 +72,17 @@ func (s *set) explain(err error, by role) error {
 	if isOver(err) {
 		return err
 	}
-	return problemf(err, "%s", nameOf(err.Error()))
+	if isInterrupted(err) {
+		return problemf(err, "%s", nameOf(err.Error()))
+	}
+	return untrustedf(err, "%s", nameOf(err.Error()))
+}
+
+// isInterrupted reports whether a timeout or the network has ended a handshake.
+func isInterrupted(err error) bool {
+	op, isNetwork := errors.AsType[*net.OpError](err)
+	return isNetwork && (op.Op == "read" || op.Op == "write") ||
+		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 
 // isOver reports whether the other side has gone, or said nothing more.
@@ -96,12 +106,13 @@ func (s *set) explainCert(err error, cert *x509.Certificate) error {
 	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
 	switch {
 	case ok && invalid.Reason == x509.Expired && time.Now().Before(invalid.Cert.NotBefore):
-		return problemf(err, "%s is not valid before %s, and this machine's clock says %s",
+		return untrustedf(err, "%s is not valid before %s, and this machine's clock says %s",
 			who, day(invalid.Cert.NotBefore), day(time.Now()))
 	case ok && invalid.Reason == x509.Expired && invalid.Cert != cert:
-		return problemf(err, "%s was issued by a CA that expired at %s", who, day(invalid.Cert.NotAfter))
+		return untrustedf(err, "%s was issued by a CA that expired at %s", who,
+			day(invalid.Cert.NotAfter))
 	case ok && invalid.Reason == x509.Expired:
-		return problemf(err, "%s expired at %s", who, day(cert.NotAfter))
+		return untrustedf(err, "%s expired at %s", who, day(cert.NotAfter))
 	case ok && invalid.Reason == x509.IncompatibleUsage:
 		return untrustedf(err, "%s is not for this side of a connection: members need the extended "+
 			"key usages 'server auth' and 'client auth', clients the latter, and so do their CAs", who)

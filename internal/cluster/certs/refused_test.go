@@ -41,14 +41,26 @@ func TestExpiredMeanwhile(t *testing.T) {
 	})
 }
 
-func TestOnlyACertificateOutsideItsValidityCountsAsDown(t *testing.T) {
-	cert := &x509.Certificate{}
-	for reason, want := range map[x509.InvalidReason]bool{
-		x509.Expired: false, x509.IncompatibleUsage: true, x509.NotAuthorizedToSign: true,
+// An expired CA file or a wrong clock once counted as an outage, so clients failed open.
+func TestEveryInvalidCertificateIsMisconfiguration(t *testing.T) {
+	leaf, ca := &x509.Certificate{}, &x509.Certificate{}
+	for _, invalid := range []x509.CertificateInvalidError{
+		{Cert: leaf, Reason: x509.Expired}, {Cert: ca, Reason: x509.Expired},
+		{Cert: &x509.Certificate{NotBefore: time.Now().Add(time.Hour)}, Reason: x509.Expired},
+		{Cert: leaf, Reason: x509.IncompatibleUsage}, {Cert: leaf, Reason: x509.NotAuthorizedToSign},
 	} {
-		err := new(set).explainCert(x509.CertificateInvalidError{Cert: cert, Reason: reason}, cert)
+		err := new(set).explainCert(invalid, leaf)
+		if p, ok := errors.AsType[*Problem](err); !ok || !p.Untrusted {
+			t.Errorf("%v: want Untrusted", err)
+		}
+	}
+}
+
+func TestOnlyAProxyWithoutANodeCountsAsDown(t *testing.T) {
+	for status, want := range map[string]bool{"403": true, "407": true, "408": false, "503": false} {
+		err := refusesPlain([]byte("HTTP/1.1 " + status + " Text\r\n\r\n"))
 		if p, ok := errors.AsType[*Problem](err); !ok || p.Untrusted != want {
-			t.Errorf("%v: want Untrusted to be %t", err, want)
+			t.Errorf("status %s: got %v, want Untrusted to be %t", status, err, want)
 		}
 	}
 }

@@ -1,0 +1,54 @@
+package rpc
+
+import (
+	"regexp"
+	"strconv"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/transport/wire"
+)
+
+// This file classifies the failures that no node has sent: those of the network, and the responses
+// of a proxy or of another server. Only those that isOutage lists let a caller fail open.
+
+// httpStatus matches gRPC's message for a response that is not gRPC. Its code loses the
+// difference between 407 and 500, and between 429 and 503.
+var httpStatus = regexp.MustCompile(`^unexpected HTTP status code received from server: (\d{3})`)
+
+// isOutage reports whether a status without an ErrorInfo says that no node was reached, or that
+// the connection broke or timed out.
+func isOutage(st *status.Status) bool {
+	if match := httpStatus.FindStringSubmatch(st.Message()); match != nil {
+		code, _ := strconv.Atoi(match[1]) // it has three digits
+		return certs.IsOutageStatus(code)
+	}
+	switch st.Code() {
+	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled, codes.Internal, codes.Unknown:
+		return !isOutOfDescriptors(st.Message())
+	}
+	return false
+}
+
+// isForeignRefusal reports whether something other than a node has refused a call.
+func isForeignRefusal(err error) bool {
+	st := status.Convert(err)
+	return wire.InfoOf(err) == nil && !isOutage(st) && (httpStatus.MatchString(st.Message()) ||
+		st.Code() == codes.PermissionDenied || st.Code() == codes.Unauthenticated)
+}
+
+// judgeForeignRefusal is judge for such a refusal. It counts once most endpoints refuse, because a
+// misconfigured minority must neither fail calls nor hide an outage of the others.
+func (c *Cluster) judgeForeignRefusal(addr string, err error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	redirected, most := c.endpoints.refused(addr, time.Now())
+	if !most {
+		return &Undecided{Endpoint: addr, Harmless: true, Redirected: redirected, Cause: err}
+	}
+	return &Refusal{Err: ErrNotAllowed, Message: "a proxy or another server at " + addr +
+		" has refused the request: " + status.Convert(err).Message()}
+}
