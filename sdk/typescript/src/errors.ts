@@ -66,7 +66,10 @@ export class InvalidError extends LeasedError {
   override name = "InvalidError";
 }
 
-/** A token or certificate is rejected, or lacks a permission. It may be the agent's own. */
+/**
+ * A token or certificate is rejected, or lacks a permission. It may be the agent's own. A proxy's
+ * refusal has this type too.
+ */
 export class UnauthorizedError extends LeasedError {
   override name = "UnauthorizedError";
 }

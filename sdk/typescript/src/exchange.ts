@@ -3,7 +3,13 @@ import type { Socket } from "node:net";
 
 import type { ApiResponse, Body } from "./decision.js";
 import type { Endpoint } from "./endpoint.js";
-import { handshakeError, isRefused, isUntrusted, SchemeError } from "./failure.js";
+import {
+  foreignError,
+  handshakeError,
+  isRefused,
+  isUntrusted,
+  MisconfigurationError,
+} from "./failure.js";
 import { afterIO, setPeerTimeout } from "./timer.js";
 
 /** Far above the API's largest response. */
@@ -144,7 +150,7 @@ export class Exchange {
     const finish = (json: string): void => {
       const response = parseResponse(message, json);
       if (response) resolve(response);
-      else reject(new Error(`HTTP ${message.statusCode ?? 0} is not a response of the leased API`));
+      else reject(foreignError(message.statusCode ?? 0));
     };
     const onData = (chunk: string): void => {
       text += chunk;
@@ -154,7 +160,8 @@ export class Exchange {
         this.ended = this.#watch(message, text.slice(newline).trim());
         finish(text.slice(0, newline));
       } else if (message.statusCode === 400 && text.startsWith(TLS_REQUIRED)) {
-        reject(new SchemeError("the server uses TLS, so the endpoint must start with https://"));
+        const detail = "the server uses TLS, so the endpoint must start with https://";
+        reject(new MisconfigurationError(detail));
         this.close();
       } else if (text.length > MAX_BODY_LENGTH) {
         this.close(new Error(`the response exceeds ${MAX_BODY_LENGTH} bytes`));

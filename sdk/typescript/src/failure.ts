@@ -8,15 +8,23 @@ import { subcodeOf } from "./legacy.js";
 /** The errors of a host that is out of descriptors, memory or ports, or has a full backlog. */
 const EXHAUSTED = ["EMFILE", "ENFILE", "ENOBUFS", "ENOMEM", "EAGAIN", "EADDRNOTAVAIL"];
 
-/** Only one side of a connection uses TLS. */
-export class SchemeError extends Error {}
+/** Only one side uses TLS, or a proxy or another server has responded in the agent's place. */
+export class MisconfigurationError extends Error {}
 
-/** Returns the error of a TLS handshake, or a `SchemeError` if the response was not TLS. */
+/** Returns the error for a response that is not the agent's. Only a proxy without one is down. */
+export function foreignError(status: number): Error {
+  const message = `HTTP ${status} is not a response of the leased API`;
+  return status >= 500 || status === 408 ? new Error(message) : new MisconfigurationError(message);
+}
+
+/** Returns the error of a TLS handshake, which is misconfiguration if the protocols differ. */
 export function handshakeError(cause: Error): Error {
   // The text depends on the version of OpenSSL.
   const pattern = /wrong version number|record layer failure|packet length too long/;
   const text = pattern.exec(cause.message);
-  return text ? new SchemeError(`the server does not use TLS: ${text[0]}`, { cause }) : cause;
+  if (text) return new MisconfigurationError(`the server does not use TLS: ${text[0]}`, { cause });
+  const { code } = cause as NodeJS.ErrnoException;
+  return code === "EPROTO" ? new MisconfigurationError(cause.message, { cause }) : cause;
 }
 
 /** Returns the error for an agent that does not respond. */
@@ -51,13 +59,13 @@ export function connectionError(url: string, cause: unknown): UnavailableError {
 }
 
 /**
- * Reports whether one side has rejected the other's certificate, or only one side uses TLS. As in
- * the Go client, a server whose certificate is outside its validity period counts as down.
+ * Reports whether TLS, a proxy or another server has refused a request before the agent read it.
+ * That is misconfiguration. An expired certificate is too: the cause may be a CA file or a clock.
  */
 export function isUntrusted(error: unknown): boolean {
-  if (error instanceof SchemeError) return true;
+  if (error instanceof MisconfigurationError) return true;
   const { code = "" } = (error ?? {}) as Partial<NodeJS.ErrnoException>;
-  if (code === "CERT_HAS_EXPIRED" || code === "CERT_NOT_YET_VALID") return false;
+  if (code === "HPE_INVALID_CONSTANT") return true; // the response is not HTTP
   return /CERT|UNKNOWN_CA|UNABLE_TO_VERIFY|INVALID_(CA|PURPOSE)|PATH_LENGTH/.test(code);
 }
 

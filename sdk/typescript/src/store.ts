@@ -6,7 +6,13 @@ import { Client } from "./client.js";
 import { type Count, Counter, DENIED, HEADROOM } from "./counter.js";
 import { type Decision, decisionOf, retryDelay } from "./decision.js";
 import type { Limit } from "./declaration.js";
-import { checkOptions, invalid, OverloadedError, UnavailableError } from "./errors.js";
+import {
+  checkOptions,
+  invalid,
+  OverloadedError,
+  UnauthorizedError,
+  UnavailableError,
+} from "./errors.js";
 import { FirstHit } from "./first-hit.js";
 import type { Call } from "./transport.js";
 
@@ -67,6 +73,7 @@ export class LeasedStore {
   #counter: Counter | undefined;
   readonly #firstHit = new FirstHit();
   #charges = new Charges(0, "any");
+  #hasWarned = false;
 
   constructor(options: StoreOptions) {
     checkOptions(options, ["name", "client", "kind", "budget"]);
@@ -102,11 +109,7 @@ export class LeasedStore {
       return await call();
     } catch (error) {
       // With passOnStoreError, the middleware would admit the request after any error.
-      if (!(error instanceof UnavailableError) || !this.#middleware?.passOnStoreError) throw error;
-      const known =
-        error instanceof OverloadedError
-          ? { count: (this.#limit ?? MAX_LIMIT) + 1, resetMs: OVERLOAD_RETRY_MS }
-          : this.#counter?.lastKnown(escaped);
+      const known = this.#middleware?.passOnStoreError && this.#countAfter(error, escaped);
       if (!known) throw error;
       this.#charges.deny(escaped, known.resetMs ?? 0);
       return hitsOf(known);
@@ -145,6 +148,18 @@ export class LeasedStore {
       if (!("more" in body && body.more)) return;
     }
     throw new OverloadedError(`keys are still in use after ${MAX_RESET_CALLS} rounds of resets`);
+  }
+
+  /** Returns the count to report in place of an error, so that only an outage fails open. */
+  #countAfter(error: unknown, key: string): Count | undefined {
+    if (error instanceof UnauthorizedError && !this.#hasWarned) {
+      this.#hasWarned = true;
+      process.emitWarning(`the store denies requests: ${error.message}`, "LeasedWarning");
+    }
+    if (error instanceof OverloadedError || error instanceof UnauthorizedError) {
+      return { count: (this.#limit ?? MAX_LIMIT) + 1, resetMs: OVERLOAD_RETRY_MS };
+    }
+    return error instanceof UnavailableError ? this.#counter?.lastKnown(key) : undefined;
   }
 
   async #increment(key: string): Promise<Hits> {

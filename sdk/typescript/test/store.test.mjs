@@ -469,6 +469,15 @@ test("a limit that cannot be enforced is an error", async (t) => {
   }
 });
 
+test("a rejected token admits nothing with passOnStoreError", async (t) => {
+  const warn = t.mock.method(process, "emitWarning", () => undefined);
+  const { url } = await fakeAgent(t, (_, r) => reply(r, 401, { code: "unauthenticated" }));
+  const store = newStore(t, { client: connect(t, url) });
+  const { get } = await serve(t, { store, limit: 2, passOnStoreError: true });
+  assert.deepEqual([(await get()).status, (await get()).status], [429, 429]);
+  assert.equal(warn.mock.callCount(), 1);
+});
+
 test("overload admits nothing, whatever fails open", async (t) => {
   const { url } = await fakeAgent(t, (_, r) => reply(r, 503, { code: "overloaded" }));
   const client = connect(t, url, { failOpen: true, retries: 0 });

@@ -88,8 +88,7 @@ for (const [name, respond] of Object.entries(responsesToExpect)) {
 
 const foreignResponses = {
   "a proxy's 503": (response) => response.writeHead(503).end("<h1>upstream reset</h1>"),
-  "a proxy's 429": (response) => response.writeHead(429).end('{"message": "slow down"}'),
-  "another service's 200": (response) => response.end("{}"),
+  "a proxy's 408": (response) => response.writeHead(408).end(),
   "an oversized body": (response) => response.end(`{"allowed": true}${" ".repeat(2 << 20)}`),
   "a truncated body": (response) => response.write('{"allowed": tr', () => response.destroy()),
 };
@@ -102,6 +101,16 @@ for (const [name, respond] of Object.entries(foreignResponses)) {
     assert.equal((await api.decide()).allowed, true);
   });
 }
+
+test("a proxy's refusal, or another service, does not fail open", async (t) => {
+  const responses = [200, 302, 401, 403, 404, 407, 429].map((n) => (r) => r.writeHead(n).end("{}"));
+  responses.push((response) => response.socket.end("-ERR unknown command\r\n"));
+  for (const respond of responses) {
+    const { url } = await fakeAgent(t, (_, r) => respond(r));
+    const api = connect(t, url, { failOpen: true }).budget("api");
+    await assert.rejects(api.decide(), { name: "UnauthorizedError" });
+  }
+});
 
 test("every call has a deadline", async (t) => {
   const api = connect(t, (await fakeAgent(t, hang)).url, { timeoutMs: 20 }).budget("api");
@@ -287,15 +296,14 @@ test("a real agent serves mutual TLS, and its certificate is verified", async (t
     await assert.rejects(anonymous.decide(1, { key }), untrusted);
   }
 
-  // Only a certificate outside its validity period is an outage.
+  // An expired CA file or a wrong clock is no outage either.
   const failWith = (code) => {
     const checkServerIdentity = () => Object.assign(new Error("bad certificate"), { code });
     return decide({ ca: readFileSync(ca), ...identity, checkServerIdentity }, true);
   };
-  for (const code of ["CERT_HAS_EXPIRED", "CERT_NOT_YET_VALID"]) {
-    assert.equal((await failWith(code)).failedOpen, true);
+  for (const code of ["CERT_HAS_EXPIRED", "CERT_NOT_YET_VALID", "INVALID_PURPOSE"]) {
+    await assert.rejects(failWith(code), untrusted);
   }
-  await assert.rejects(failWith("INVALID_PURPOSE"), untrusted);
 
   // Only a majority of untrusted agents hides an outage of the others.
   const noCluster = await fakeAgent(t, (_, r) => reply(r, 503, { code: "unavailable" }));

@@ -79,7 +79,8 @@ class UnknownBudget(Invalid):
 class Unauthorized(LeasedError):
     """A token or certificate is rejected ("unauthenticated"), or lacks a permission ("forbidden").
 
-    With "forbidden", that may be the agent's own. It never fails open.
+    With "forbidden", that may be the agent's own. A proxy's refusal is "unauthenticated". It never
+    fails open.
     """
 
     code = "unauthenticated"

@@ -51,7 +51,6 @@ _LENGTH = re.compile(rb"\r\ncontent-length:[ \t]*(\d{1,9})[ \t]*\r\n")
 _CHUNKED = re.compile(rb"\r\ntransfer-encoding:[ \t]*chunked")
 _CLOSE = re.compile(rb"\r\nconnection:[ \t]*close")
 _CHUNK_SIZE = re.compile(rb"([0-9a-fA-F]{1,8})(;.*)?\r\n")
-_CERT_OUTSIDE_VALIDITY = (9, 10)  # OpenSSL's codes for a certificate not yet valid, and expired
 # What OpenSSL's versions report for a response that is not TLS. `SSLError.reason` can be None.
 _NOT_TLS = re.compile("wrong version number|record layer failure|packet length too long")
 _TLS_REQUIRED = b"Client sent an HTTP request to an HTTPS server"  # from Go's net/http
@@ -79,8 +78,17 @@ class Closed(TransportError):
     """The peer has closed the connection."""
 
 
-class WrongScheme(TransportError):
-    """Only one side uses TLS."""
+class Misconfigured(TransportError):
+    """Only one side uses TLS, or a proxy or another server has responded in the agent's place."""
+
+
+def _foreign(status: int, detail: str) -> TransportError:
+    """Return the error for a response that is not the agent's.
+
+    It is an outage only if a proxy has reached no agent.
+    """
+    kind = TransportError if status >= 500 or status == 408 else Misconfigured
+    return kind(f"status {status} is not from leased: {detail}")
 
 
 def _remaining(deadline: float, error: type[TransportError] = TimedOut) -> float:
@@ -153,7 +161,7 @@ class Connection:
                 write = isinstance(error, ssl.SSLWantWriteError)
             except ssl.SSLError as error:
                 if _NOT_TLS.search(str(error)):
-                    raise WrongScheme(f"the server does not use TLS: {error}") from error
+                    raise Misconfigured(f"the server does not use TLS: {error}") from error
                 raise
             await self._wait(write, deadline)
 
@@ -255,7 +263,7 @@ class Connection:
         except (ValueError, TypeError, KeyError, RecursionError):
             valid = False
         if not valid:
-            raise TransportError(f"status {int(status)} is not from leased: {body[:80]!r}")
+            raise _foreign(int(status), repr(body[:80]))
         if self.streaming:
             self._buffer = body.partition(b"\n")[2] + self._buffer
         self.reusable, self.used_at = reusable, monotonic()
@@ -263,6 +271,8 @@ class Connection:
 
     async def _read_response(self, deadline: float) -> tuple[bytes, bytes, bytes, bool]:
         """Return the status, head and body, and whether the connection can be used again."""
+        if not b"HTTP/".startswith(self._buffer[:5]):
+            raise Misconfigured(f"the response is not HTTP: {self._buffer[:40]!r}")
         head = await self._read_until(b"\r\n\r\n", deadline)
         if _CONTINUE.match(head):  # it has arrived after CONTINUE_TIMEOUT
             head = await self._read_until(b"\r\n\r\n", deadline)
@@ -275,9 +285,9 @@ class Connection:
             self.streaming = status[1] == b"200" and b"application/x-ndjson" in lower
             body = await self._read_chunks(deadline)
         elif status[1] == b"400" and self._buffer.startswith(_TLS_REQUIRED):
-            raise WrongScheme("the server uses TLS, so the endpoint must start with https://")
+            raise Misconfigured("the server uses TLS, so the endpoint must start with https://")
         else:
-            raise TransportError(f"status {int(status[1])} without a content length")
+            raise _foreign(int(status[1]), "it has no content length")
         return status[1], head, body, not (self.streaming or self._buffer or _CLOSE.search(lower))
 
     def read_available(self) -> bytes:
@@ -490,16 +500,14 @@ def is_exhausted(error: OSError) -> bool:
 
 
 def is_untrusted(error: BaseException | None) -> bool:
-    """Report whether one side has rejected the other's certificate, or only one side uses TLS.
+    """Report whether TLS, a proxy or another server has refused a request before the agent read it.
 
-    As in the Go client, a server whose certificate is outside its validity period counts as down.
+    That is misconfiguration. An expired certificate is too: the cause may be a CA file or a clock.
     """
-    if isinstance(error, ssl.SSLCertVerificationError):
-        return error.verify_code not in _CERT_OUTSIDE_VALIDITY
-    if isinstance(error, WrongScheme):
+    if isinstance(error, ssl.SSLCertVerificationError | Misconfigured):
         return True
     reason = getattr(error, "reason", None) if isinstance(error, ssl.SSLError) else None
-    return any(x in (reason or "") for x in ("CERTIFICATE", "UNKNOWN_CA"))
+    return any(x in (reason or "") for x in ("CERTIFICATE", "UNKNOWN_CA", "HANDSHAKE", "PROTOCOL"))
 
 
 def is_congestion(error: OSError) -> bool:

@@ -10,7 +10,7 @@ from typing import Literal, NamedTuple, TypeVar
 from ._budget import AsyncBudget
 from ._check_all import check_all
 from ._client import AsyncClient, Budget, Client, session_of
-from ._errors import Invalid, LeasedError, Overloaded, Unavailable
+from ._errors import Invalid, LeasedError, Overloaded, Unauthorized, Unavailable
 from ._limits import Limit
 from ._middleware import LOG_INTERVAL
 from ._results import Decision
@@ -70,8 +70,8 @@ class Strategies:
         charged = min(cost, limit + 1)
         try:
             decision = await self._call(account, "window", lambda b: b.decide(charged, key=key))
-        except Overloaded as error:
-            decision = self._deny_overload(error)
+        except (Overloaded, Unauthorized) as error:
+            decision = self._deny(error)
         if not decision.allowed:
             return max(limit + 1, limit - (decision.remaining or 0) + cost)
         if decision.remaining is None:
@@ -97,8 +97,8 @@ class Strategies:
         decide = self._decide_weighted if weighted else self._decide
         try:
             decision = await decide(account, cost)
-        except Overloaded as error:
-            decision = self._deny_overload(error)
+        except (Overloaded, Unauthorized) as error:
+            decision = self._deny(error)
         sliding = decision.results[0] if decision.results else decision
         if sliding:
             self._room_at.pop(account, None)
@@ -156,6 +156,9 @@ class Strategies:
                     return limit, 1.0
                 raise
             return (0, 0.0) if decisions[0] else (limit, decisions[0].retry_after or 0.0)
+        except Unauthorized as error:
+            self._deny(error)
+            return limit, 1.0
         session.fallback.record_outcome(body, d, sent_at)
         if d and d.remaining is None:  # the agent has failed open
             return 0, 0.0
@@ -182,7 +185,7 @@ class Strategies:
                 since = await self._period_count(current) or 0
                 if before * left / account.per + since >= count:
                     return before, left, since, left + account.per
-        except Overloaded:
+        except (Overloaded, Unauthorized):
             count, reset = account.limit, 1.0
         return 0, 0.0, count, min(reset, account.per - 0.001)  # `limits` takes it modulo the period
 
@@ -252,11 +255,11 @@ class Strategies:
             )
         return await call(self._budget(account, kind))
 
-    def _deny_overload(self, error: Overloaded) -> Decision:
+    def _deny(self, error: LeasedError) -> Decision:
         """With swallow_errors or an in-memory fallback, an exception would admit the request."""
         if time.monotonic() - self._logged_at >= LOG_INTERVAL:
             self._logged_at = time.monotonic()
-            log.error("denying requests because of overload: %s", error)
+            log.error("denying requests because of overload or misconfiguration: %s", error)
         return Decision(False)
 
 

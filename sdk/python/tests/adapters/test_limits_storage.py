@@ -95,14 +95,15 @@ def test_flask_limiter_in_an_outage(options, storage_options, want, dead_url):
 @pytest.mark.parametrize(
     "options", [{"swallow_errors": True}, {"in_memory_fallback_enabled": True}]
 )
-def test_overload_is_a_denial(options, url, monkeypatch, caplog):
-    async def overloaded(*_):
-        raise leased.Overloaded("the queue is full")
+@pytest.mark.parametrize("error", [leased.Overloaded, leased.Unauthorized])
+def test_overload_and_misconfiguration_are_denials(options, error, url, monkeypatch, caplog):
+    async def fail(*_):
+        raise error("the cause")
 
-    monkeypatch.setattr("leased._transport.Transport.call", overloaded)
+    monkeypatch.setattr("leased._transport.Transport.call", fail)
     client = flask_client(storage_url(url), storage_options={"fail_open": True}, **options)
     assert [client.get("/").status_code for _ in range(2)] == [429, 429]
-    assert caplog.text.count("the queue is full") == 1
+    assert caplog.text.count("the cause") == 1
 
 
 def test_a_denial_of_test_holds_in_an_outage(url, unique, monkeypatch):

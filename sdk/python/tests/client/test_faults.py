@@ -262,13 +262,29 @@ def test_name_resolution_and_tls_handshakes_have_a_deadline(connect, monkeypatch
     "data",
     [
         b"-ERR unknown command\r\n\r\n",
+        b"HTTP/1.0 401 Unauthorized\r\n\r\n",
+        b"HTTP/1.1 403 Forbidden\r\nContent-Length: 6\r\n\r\n<html>",
+        b"HTTP/1.1 407 Proxy Authentication Required\r\nContent-Length: 0\r\n\r\n",
+        b"HTTP/1.1 302 Found\r\nContent-Length: 0\r\n\r\n",
         b"HTTP/1.1 200 OK\r\n\r\n",
         b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n[]",
         b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n\xff\xff",
         b"HTTP/1.1 200 OK\r\nContent-Length: 99999\r\n\r\n" + b"[" * 99999,
-        b"HTTP/1.1 503 Unavailable\r\nContent-Length: 6\r\n\r\n<html>",
         response(429, allowed=True),
         response(allowed="yes"),
+    ],
+    ids=lambda data: repr(data[:50]),
+)
+def test_a_foreign_refusal_does_not_fail_open(connect, serve, data):
+    with pytest.raises(leased.Unauthorized):
+        connect(serve(data).url, fail_open=True, retries=0).budget("b").decide()
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        b"HTTP/1.1 503 Unavailable\r\nContent-Length: 6\r\n\r\n<html>",
+        b"HTTP/1.1 408 Request Timeout\r\nContent-Length: 0\r\n\r\n",
         b"HTTP/1.1 200 OK\r\nX: " + b"x" * MAX_RESPONSE,
         b"HTTP/1.1 200 OK\r\nContent-Length: 999999999\r\n\r\n" + b"x" * MAX_RESPONSE,
         CHUNKED + b"\r\n" + chunk(b"x" * 1024) * 1024,
@@ -276,7 +292,7 @@ def test_name_resolution_and_tls_handshakes_have_a_deadline(connect, monkeypatch
     ],
     ids=lambda data: repr(data[:50]),
 )
-def test_a_foreign_response_is_unavailable_and_not_retried(connect, serve, data):
+def test_a_broken_response_is_unavailable_and_not_retried(connect, serve, data):
     server = serve(data)
     with pytest.raises(leased.Unavailable) as error:
         connect(server.url).budget("b").decide()

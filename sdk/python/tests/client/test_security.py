@@ -76,10 +76,8 @@ def test_tls_verifies_both_sides(connect, tls_url, certs, monkeypatch):
         connect(url, ssl=context(certs))
 
 
-@pytest.mark.parametrize(("verify_code", "outage"), [(9, True), (10, True), (26, False)])
-def test_only_a_certificate_outside_its_validity_is_an_outage(
-    connect, monkeypatch, verify_code, outage
-):
+@pytest.mark.parametrize("verify_code", [9, 10, 26])
+def test_an_invalid_certificate_is_no_outage(connect, monkeypatch, verify_code):
     async def fail(*_):
         error = ssl.SSLCertVerificationError(1, "certificate verify failed")
         error.verify_code = verify_code  # not yet valid, expired, wrong purpose
@@ -88,8 +86,8 @@ def test_only_a_certificate_outside_its_validity_is_an_outage(
     monkeypatch.setattr("leased._http.Endpoint.connect", fail)
     with refusing_url() as url:
         api = connect(url, retries=0, fail_open=True).budget("b")
-        with contextlib.nullcontext() if outage else pytest.raises(leased.Unauthorized):
-            assert api.decide().failed_open
+        with pytest.raises(leased.Unauthorized):
+            api.decide()
 
 
 def test_https_to_a_plaintext_agent_is_no_outage(connect, agent):
