@@ -96,8 +96,12 @@ func TestAColdStartAdmitsNoUnverifiedCallerWhereTokensAreRequired(t *testing.T) 
 			s.SetConfigured("files",
 				admission.Configured{Budgets: []budget.Budget{withRules("open", failsOpen)}})
 			for _, r.Caller = range []authz.Caller{{}, authz.TokenCaller("guess")} {
-				if d := s.Check(t.Context(), r); d.Outcome != admission.Unavailable {
-					t.Errorf("%s: got %s, want unavailable", name, d.Outcome)
+				want := admission.Unavailable
+				if config.RequireToken && !r.Caller.HasToken {
+					want = admission.Forbidden
+				}
+				if d := s.Check(t.Context(), r); d.Outcome != want {
+					t.Errorf("%s: got %s, want %s", name, d.Outcome, want)
 				}
 			}
 		})

@@ -72,7 +72,7 @@ type Config struct {
 	AllowedHosts []string
 	// MaxConnectionAge makes gRPC clients reconnect, so that they find new agents. 0 means never.
 	MaxConnectionAge time.Duration
-	// Admission configures the service, except for its Client, Offline and Observe.
+	// Admission configures the service, except for its Client and Observe.
 	Admission admission.Config
 
 	// The files are read at the start, and again whenever they change.
@@ -167,9 +167,6 @@ func (a *Agent) open(
 	config := a.config.Admission
 	config.Logger = a.config.Logger
 	config.Client, config.Observe = c, a.observe
-	if config.Offline, err = a.newOfflineClient(c); err != nil {
-		return nil, err
-	}
 	if a.service, err = admission.New(config); err != nil {
 		return nil, err
 	}
@@ -186,9 +183,6 @@ func (a *Agent) open(
 	reloader := daemon.NewReloader()
 	background, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var tasks sync.WaitGroup
-	if config.Offline != nil {
-		tasks.Go(func() { a.service.RunOffline(background) })
-	}
 	if err := a.storeAtStart(ctx, d); err != nil {
 		cancel()
 		tasks.Wait()

@@ -115,7 +115,7 @@ func TestCallerTokens(t *testing.T) {
 		f.withEnvoy()
 		f.start()
 		service := rlsv3.NewRateLimitServiceClient(f.grpc())
-		want := func(token string, httpStatus int, code codes.Code) {
+		want := func(token string, httpStatus int) {
 			t.Helper()
 			f.want(httpStatus, "", "/v1/check", checkAPI, "Authorization", "Bearer "+token)
 			if httpStatus == 200 {
@@ -125,18 +125,25 @@ func TestCallerTokens(t *testing.T) {
 			}
 			f.want(httpStatus, "", "/json", checkEnvoy, "X-Leased-Token", token)
 			ctx := metadata.AppendToOutgoingContext(t.Context(), "x-leased-token", token)
-			if _, err := service.ShouldRateLimit(ctx, envoyRequest("v")); status.Code(err) != code {
-				t.Errorf("token %q: got %v, want %s", token, err, code)
+			// Envoy would admit the request after an error.
+			response, err := service.ShouldRateLimit(ctx, envoyRequest("v"))
+			if allowed := response.GetOverallCode() == rlsv3.RateLimitResponse_OK; err != nil ||
+				allowed != (httpStatus == 200) {
+				t.Errorf("token %q: got %v, %v", token, response, err)
 			}
 		}
-		want("", 401, codes.Unauthenticated)
-		want("unknown", 401, codes.Unauthenticated)
-		want("other", 403, codes.PermissionDenied)
-		want("web", 200, codes.OK) // it takes the whole budget, so the others were not charged
+		want("", 401)
+		want("unknown", 401)
+		want("other", 403)
+		want("web", 200) // it takes the whole budget, so the others were not charged
 		f.want(200, "ok", "/readyz", "")
 		f.putAccess(other)
 		sleep(authz.PolicyInterval + time.Second)
-		want("web", 401, codes.Unauthenticated)
+		want("web", 401)
+		f.wantMetric(`leased_agent_envoy_misconfigured_total{code="Unauthenticated"} 6`)
+		if log := f.log.String(); strings.Count(log, "respond with OVER_LIMIT") != 1 {
+			t.Errorf("want the cause in the log once, got\n%s", log)
+		}
 	})
 }
 
@@ -206,7 +213,7 @@ descriptors:
 			}
 		}
 		synctest.Wait()
-		if n := strings.Count(log.String(), "the cluster rejects the agent"); n != 2 {
+		if n := strings.Count(log.String(), "respond with OVER_LIMIT"); n != 2 {
 			t.Errorf("got %d records, want one for each cause:\n%s", n, &log)
 		}
 	})
@@ -368,7 +375,7 @@ func TestOversizedRequests(t *testing.T) {
 		f.want(413, "at most", "/json", large)
 		f.want(431, "", "/v1/check", checkAPI, "Cookie", large)
 		_, err := rlsv3.NewRateLimitServiceClient(f.grpc()).ShouldRateLimit(t.Context(),
-			envoyRequest(large))
+			envoyRequest(strings.Repeat("x", maxEnvoyMessageBytes)))
 		if status.Code(err) != codes.ResourceExhausted {
 			t.Errorf("gRPC: got %v", err)
 		}

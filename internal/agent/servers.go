@@ -37,6 +37,9 @@ const (
 	// maxMessageBytes bounds a gRPC request, and maxStreams the requests of one connection.
 	maxMessageBytes = 256 << 10
 	maxStreams      = 256
+	// maxEnvoyMessageBytes replaces maxMessageBytes if the agent serves Envoy, which admits a request
+	// whose call is too large. It fits Envoy's 60 KiB of headers in each of 256 descriptors.
+	maxEnvoyMessageBytes = 16 << 20
 	// streamWorkers is the number of goroutines that are kept for gRPC requests, with their stacks.
 	streamWorkers = 128
 	// maxAbortTime is the part of the stop timeout in which cancelled requests send their responses.
@@ -159,7 +162,7 @@ func GRPCOptions(maxConnectionAge time.Duration) []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.ConnectionTimeout(readTimeout), grpc.MaxRecvMsgSize(maxMessageBytes),
 		grpc.MaxHeaderListSize(maxHeaderBytes), grpc.MaxConcurrentStreams(maxStreams),
-		grpc.NumStreamWorkers(streamWorkers),
+		grpc.NumStreamWorkers(streamWorkers), grpc.ForceServerCodecV2(newRawStringCodec()),
 		// An idle connection keeps its read buffer.
 		grpc.ReadBufferSize(4 << 10),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: time.Minute,
@@ -178,6 +181,9 @@ type grpcServer struct {
 
 func (a *Agent) newGRPCServer(tlsConfig *tls.Config) daemon.Server {
 	options := GRPCOptions(a.config.MaxConnectionAge)
+	if a.envoy != nil {
+		options = append(options, grpc.MaxRecvMsgSize(maxEnvoyMessageBytes))
+	}
 	if tlsConfig != nil {
 		options = append(options, grpc.Creds(credentials.NewTLS(tlsConfig)))
 	}

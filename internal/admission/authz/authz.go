@@ -89,6 +89,9 @@ func New(c Config) *Authorizer {
 func (a *Authorizer) Authenticate(ctx context.Context, c Caller) (access.Grants, error) {
 	var rights *access.Rights // nil rights allow everything
 	if !c.self {
+		if a.cfg.RequireToken && !c.HasToken { // this needs no policy, so it holds in an outage too
+			return access.Grants{}, ErrUnauthenticated
+		}
 		var err error
 		if rights, err = a.rights(ctx, c.Caller); err != nil && !a.admitsUnverified(err) {
 			return access.Grants{}, err
@@ -106,13 +109,8 @@ func (a *Authorizer) Authenticate(ctx context.Context, c Caller) (access.Grants,
 // control were disabled. It does if nothing suggests otherwise. Its client then has no credentials,
 // so a caller can do no more through it than an anonymous client could do by itself.
 func (a *Authorizer) admitsUnverified(err error) bool {
-	return a.IsColdStart(err) && !a.cfg.Client.HasCredentials()
-}
-
-// IsColdStart reports whether a caller is unverified only because the cluster has never responded,
-// and is not known to need a token.
-func (a *Authorizer) IsColdStart(err error) bool {
-	return errors.Is(err, ErrUnverified) && !a.HasResponse() && !a.cfg.RequireToken
+	return errors.Is(err, ErrUnverified) && !a.answered.Load() && !a.cfg.RequireToken &&
+		!a.cfg.Client.HasCredentials()
 }
 
 // AuthorizeLease checks that a caller may lease from an account. It returns the caller's name,
@@ -161,19 +159,11 @@ func (a *Authorizer) IsOpen(ctx context.Context) (bool, error) {
 	return grants.Operates(), err
 }
 
-// StartPolling starts reading the policy in the background, with retries.
-func (a *Authorizer) StartPolling() {
-	_, _ = a.join(access.Caller{}) // on error, polling is impossible or already runs
-}
-
 // WaitForPolicy returns nil if there is a usable policy. It may block for one read.
 func (a *Authorizer) WaitForPolicy(ctx context.Context) error {
 	_, err := a.rights(ctx, access.Caller{})
 	return err
 }
-
-// HasResponse reports whether the cluster has ever responded to a read of the policy.
-func (a *Authorizer) HasResponse() bool { return a.answered.Load() }
 
 // Forbidden returns the error for an action on a budget. The action has one verb for the name.
 func Forbidden(grants access.Grants, action, name string) error {

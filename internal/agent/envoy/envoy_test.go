@@ -147,7 +147,7 @@ func TestMatchingAndCharging(t *testing.T) {
 			huge=x,hits=4294967294 huge=x huge=x > !OK 1 0 !0
 			huge=y,hits=9223372036854775807 > !OK !0
 			user=a,limit=1 user=a,limit=1 > !OK 0 !0
-			user=c user=c,limit=0 > InvalidArgument
+			user=c user=c,limit=0 > !OK !0 !0
 			user=c > OK 1`)
 		w.load(strings.Replace(rules, "requests_per_unit: 2", "requests_per_unit: 3", 1))
 		time.Sleep(200 * time.Millisecond) //nolint:forbidigo // in a bubble, for the notification

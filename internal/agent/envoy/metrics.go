@@ -10,6 +10,7 @@ import (
 // come from the configuration, never from a request.
 type metrics struct {
 	total, within, near, over, shadow           *prometheus.CounterVec
+	misconfigured                               *prometheus.CounterVec
 	globalShadow, unknownDomain, negative, late prometheus.Counter
 	lateCharged, lateDropped                    prometheus.Counter
 }
@@ -33,6 +34,11 @@ func newMetrics() *metrics {
 		over:   byRule("over_limit", "Hits over the limit."),
 		shadow: byRule("shadow_mode", "Hits over the limit of a rule in shadow mode."),
 
+		misconfigured: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "leased_agent_envoy_misconfigured_total",
+			Help: "Requests without a decision because of a token, a permission or a malformed request.",
+		}, []string{"code"}),
+
 		globalShadow:  counter("shadowed_total", "Requests that only SHADOW_MODE has allowed."),
 		unknownDomain: counter("unknown_domain_total", "Requests for a domain without configuration."),
 		negative:      counter("negative_hits_total", "Descriptors whose negative hits were ignored."),
@@ -45,7 +51,7 @@ func newMetrics() *metrics {
 // Collectors returns the server's metrics.
 func (s *Server) Collectors() []prometheus.Collector {
 	m := s.metrics
-	return []prometheus.Collector{m.total, m.within, m.near, m.over, m.shadow,
+	return []prometheus.Collector{m.total, m.within, m.near, m.over, m.shadow, m.misconfigured,
 		m.globalShadow, m.unknownDomain, m.negative, m.late, m.lateCharged, m.lateDropped}
 }
 

@@ -3,6 +3,7 @@ package envoy
 import (
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -105,7 +106,7 @@ func (s *Server) metadata(request *rlsv3.RateLimitRequest, checks []check) *stru
 	for i, d := range request.GetDescriptors() {
 		entries := []any{}
 		for _, e := range d.GetEntries() {
-			entries = append(entries, e.GetKey()+"="+e.GetValue())
+			entries = append(entries, strings.ToValidUTF8(e.GetKey()+"="+e.GetValue(), "\uFFFD"))
 		}
 		echo := map[string]any{"entries": entries}
 		if d.GetLimit() != nil {

@@ -30,8 +30,6 @@ const (
 	HealthService = "ratelimit"
 	// maxDescriptors bounds the work of one request.
 	maxDescriptors = 256
-	// logInterval is the least time between two log records of forbidden requests.
-	logInterval = 10 * time.Second
 )
 
 // Settings are the options that envoyproxy/ratelimit reads from the environment.
@@ -85,13 +83,16 @@ func (s *Server) RegisterGRPC(r grpc.ServiceRegistrar) {
 	rlsv3.RegisterRateLimitServiceServer(r, s)
 }
 
-// ShouldRateLimit implements the gRPC service.
+// ShouldRateLimit implements the gRPC service. It returns an error only in an outage.
 func (s *Server) ShouldRateLimit(
 	ctx context.Context, request *rlsv3.RateLimitRequest,
 ) (*rlsv3.RateLimitResponse, error) {
 	response, err := s.decide(ctx, grpcapi.Caller(ctx), request)
 	if ctx.Err() != nil && !overload.Shed(ctx) {
 		s.metrics.late.Inc()
+	}
+	if code := status.Code(err); code != codes.OK && code != codes.Unavailable {
+		return s.failClosed(request), nil
 	}
 	return response, err
 }
@@ -132,6 +133,11 @@ func (c *check) isFailClosed() bool {
 	return c.decision.Outcome == admission.Overloaded || c.decision.IsServiceForbidden()
 }
 
+// isMisconfigured reports whether there is no decision, although there is no outage or overload.
+func (c *check) isMisconfigured() bool {
+	return c.err != nil && c.decision.Outcome != admission.Unavailable
+}
+
 // outlivesCall reports whether the hits count even if the call ends without a decision. A report
 // after the response looks like any other call, but it names its cost, or Envoy has stopped waiting
 // for it.
@@ -152,6 +158,7 @@ func (s *Server) decide(
 	s.noteIgnored(request)
 	checks, err := s.match(request)
 	if err != nil {
+		s.reportFailure(codes.InvalidArgument, err)
 		return nil, err
 	}
 	var requests []admission.Request
@@ -165,11 +172,11 @@ func (s *Server) decide(
 	s.chargeAll(ctx, limited, requests, refundable)
 
 	rejected := s.isRejected(checks)
-	for _, c := range limited {
-		shadow := c.rule.shadow || s.settings.ShadowMode && c.decision.Outcome == admission.Unavailable
-		if !shadow && !rejected { // Envoy admits after an error, so a rejection comes first
-			err = cmp.Or(err, c.err)
-		}
+	if i := slices.IndexFunc(limited, (*check).isMisconfigured); i >= 0 {
+		s.reportFailure(grpcapi.Code(limited[i].err), limited[i].err)
+	}
+	if !rejected { // Envoy admits in an outage, so a rejection comes first
+		err = s.firstError(limited)
 	}
 	refund := refundable && rejected && slices.ContainsFunc(limited, (*check).isDenied)
 	for i, c := range limited {
@@ -184,6 +191,21 @@ func (s *Server) decide(
 		return nil, grpcapi.Error(err)
 	}
 	return s.respond(request, checks, rejected), nil
+}
+
+// firstError returns the error of an enforced rule, or nil. An outage comes last, so that it hides
+// no misconfiguration.
+func (s *Server) firstError(limited []*check) (outage error) {
+	for _, c := range limited {
+		switch {
+		case c.rule.shadow:
+		case c.isMisconfigured():
+			return c.err
+		case !s.settings.ShadowMode:
+			outage = cmp.Or(outage, c.err)
+		}
+	}
+	return outage
 }
 
 // match finds the rule of each descriptor.
@@ -275,18 +297,7 @@ func (s *Server) charge(ctx context.Context, c *check, r admission.Request, refu
 	default:
 		if c.err = d.Err; d.IsServiceForbidden() {
 			c.over = !c.rule.shadow
-			s.logForbidden(r.Budget, d.Err)
 		}
-	}
-}
-
-// logForbidden logs an error that Envoy does not see, at most once in logInterval.
-func (s *Server) logForbidden(name string, err error) {
-	last := s.loggedAt.Load()
-	due := last == nil || time.Since(*last) >= logInterval
-	if due && s.loggedAt.CompareAndSwap(last, new(time.Now())) {
-		s.log.Error("the cluster rejects the agent, so enforced Envoy rules respond with OVER_LIMIT",
-			"budget", name, "error", err)
 	}
 }
 

@@ -90,6 +90,7 @@ func (s *stats) record(p *policy, key, axis string, d *pb.Decision, began time.T
 	if len(key) > maxKeyLen {
 		key = strings.Clone(strings.ToValidUTF8(key[:maxKeyLen], ""))
 	}
+	key = strings.ToValidUTF8(key, "\uFFFD") // the Monitor could not encode its response
 	now := time.Now()
 	took := now.Sub(began).Seconds() * 1000
 	s.mu.Lock()

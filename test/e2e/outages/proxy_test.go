@@ -17,13 +17,14 @@ import (
 // an HTTP status or, if that is 200, a gRPC status.
 func clientOfProxy(t *testing.T, status int, code codes.Code) *client.Client {
 	t.Helper()
-	proxy := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	respond := func(w http.ResponseWriter, _ *http.Request) {
 		if status == http.StatusOK {
 			w.Header().Set("Content-Type", "application/grpc")
 			w.Header().Set("Grpc-Status", strconv.Itoa(int(code)))
 		}
 		w.WriteHeader(status)
-	}))
+	}
+	proxy := httptest.NewUnstartedServer(http.HandlerFunc(respond))
 	proxy.Config.Protocols = new(http.Protocols)
 	proxy.Config.Protocols.SetUnencryptedHTTP2(true)
 	proxy.Start()
