@@ -30,7 +30,8 @@ type (
 const (
 	// MaxActorText bounds each text of an Actor, in bytes. It fits a client's name.
 	MaxActorText = audit.MaxActorText
-	// MaxAuditRecords and MaxAuditBytes bound each category. The oldest records are evicted first.
+	// MaxAuditRecords and MaxAuditBytes bound what a category keeps of operators, and again what it
+	// keeps of applications. The categories with batches have more bytes.
 	MaxAuditRecords = audit.MaxRecords
 	MaxAuditBytes   = audit.MaxBytes
 )
@@ -47,6 +48,10 @@ const (
 	AuditDerived    = audit.CategoryDerived    // budgets that agents derive
 	AuditVirtualKey = audit.CategoryVirtualKey // virtual keys of the LLM gateway
 )
+
+// AuditActionDrop is the action of a record that stands for evicted records. Its Target is their
+// action, and Omitted is their number.
+const AuditActionDrop = audit.ActionDrop
 
 // AuditActions returns the actions that records may have, in alphabetical order.
 func AuditActions() []string { return audit.Actions() }

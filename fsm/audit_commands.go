@@ -69,7 +69,7 @@ func (s *State) describeCommand(c *Command) describer {
 	case c.CreateVirtualKeys != nil:
 		last := s.virtualKeys.Log().Created
 		return func(Result) []AuditRecord {
-			return virtualKeyChanges(s.virtualKeys.Log().KeysAfter(last), true)
+			return s.virtualKeyChanges(s.virtualKeys.Log().KeysAfter(last), true)
 		}
 	case c.RevokeVirtualKeys != nil:
 		return s.describeRevocation(c.RevokeVirtualKeys)
@@ -171,6 +171,9 @@ func (s *State) describeKeys(c *SetKeys) describer {
 				}
 			}
 		}
+		if s.version.before10() {
+			return audit.KeyChangesV9(c.Budget, len(old), changed, changeAt)
+		}
 		return audit.KeyChanges(c.Budget, len(old), changed, changeAt)
 	}
 }
@@ -205,13 +208,16 @@ func (s *State) describeRevocation(c *RevokeVirtualKeys) describer {
 			keys, seen[hash] = append(keys, k), true
 		}
 	}
-	return func(Result) []AuditRecord { return virtualKeyChanges(keys, false) }
+	return func(Result) []AuditRecord { return s.virtualKeyChanges(keys, false) }
 }
 
-func virtualKeyChanges(stored []*StoredVirtualKey, created bool) []AuditRecord {
+func (s *State) virtualKeyChanges(stored []*StoredVirtualKey, created bool) []AuditRecord {
 	keys := make([]access.VirtualKey, len(stored))
 	for i, k := range stored {
 		keys[i] = k.Key
+	}
+	if s.version.before10() {
+		return audit.VirtualKeyChangesV9(keys, created)
 	}
 	return audit.VirtualKeyChanges(keys, created)
 }

@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 )
 
-// listedKeys is the number of keys that the record of a batch lists.
+// listedKeys is the number of keys that the record of a batch lists before version 10.
 const listedKeys = 16
 
 // auditText has a line for each record of the last entry.
@@ -120,10 +121,10 @@ func TestAuditBeforeVersion7(t *testing.T) {
 	}
 }
 
-func TestAuditOfABatch(t *testing.T) {
+func TestAuditOfABatchBeforeVersion10(t *testing.T) {
 	s := newState(upgradeTo(version7), keyed(put("b", hourly(10))))
 	s.applyAt(0, blockKeys("b", true, auditKeys(100)...))
-	found := s.Audit(AuditQuery{Key: "k3"})
+	found := s.Audit(AuditQuery{Action: "key.batch"})
 	if len(found) != 1 || found[0].Omitted != 100-listedKeys ||
 		found[0].Changes[0].New != "100" || found[0].Changes[4].New != "blocked=true" {
 		t.Errorf("got %+v", found)
@@ -131,6 +132,46 @@ func TestAuditOfABatch(t *testing.T) {
 	s.applyAt(0, blockKeys("b", true, auditKeys(101)...))
 	if got, want := auditText(t, s), "key.update b k100 [blocked: (none) -> true]"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// TestAuditAcrossVersion10: the upgrade reports what version 9 has evicted, and protects the rest.
+func TestAuditAcrossVersion10(t *testing.T) {
+	s := newState(upgradeTo(version9), keyed(put("b", hourly(10))))
+	resets := 0
+	reset := func(n int, key string, by Actor) {
+		for range n {
+			resets++
+			s.applyAt(0, Command{Actor: &by,
+				Credit: &Credit{ID: fmt.Sprint(resets), Budget: "b", Key: key, Reset: true}})
+		}
+	}
+	reset(MaxAuditRecords+4, "user", Actor{})
+	reset(1, "acme", Actor{Client: "alice"})
+	s.applyAt(0, upgradeTo(version10))
+	s = restored(t, s, nil)
+	drops := s.Audit(AuditQuery{Action: AuditActionDrop, Dropped: true})
+	if len(drops) != 1 || drops[0].Omitted != 5 {
+		t.Errorf("got %+v, want 5 dropped records", drops)
+	}
+	reset(2*MaxAuditRecords, "user", Actor{ForClient: "login", Application: true})
+	s.applyAt(0, blockKeys("b", true, auditKeys(MaxKeysPerCommand)...))
+	s = restored(t, s, nil)
+	for _, key := range append(auditKeys(MaxKeysPerCommand), "acme") {
+		if got := s.Audit(AuditQuery{Key: key}); len(got) != 1 {
+			t.Fatalf("key %s: got %+v, want one record", key, got)
+		}
+	}
+}
+
+// TestAuditOfABackupFitsVersion9: a member of 0.5.0 would reject what the leader has accepted.
+func TestAuditOfABackupFitsVersion9(t *testing.T) {
+	batch := &backup.Batch{Ledger: backup.Ledger{Audit: []backup.AuditRecord{
+		{ID: 1, Category: "dropped"},
+		{ID: 2, Category: "import", Changes: make([]backup.AuditChange, 100)}}}}
+	fsmOf(newState(upgradeTo(version9))).Gate(Command{Load: &Load{Batch: batch}})
+	if got := batch.Ledger.Audit; len(got) != 1 || len(got[0].Changes) != 64 || got[0].Omitted != 36 {
+		t.Errorf("got %+v", got)
 	}
 }
 

@@ -298,7 +298,8 @@ func TestRestoreKeepsHistoryOfAnEarlyBudget(t *testing.T) {
 // not evict them.
 func TestRestoreKeepsTheAuditLog(t *testing.T) {
 	old := newLedgerRun(t, recoveryDate, nil)
-	for i := range MaxAuditRecords + 5 {
+	isFull := func() bool { return len(old.s.Audit(AuditQuery{Action: "budget"})) == MaxAuditRecords }
+	for i := 0; i <= MaxAuditRecords || !isFull(); i++ {
 		c := putKeyedB(budget.Limit{Per: time.Hour})
 		c.PutBudget.Budget.Limits[0].Amount += budget.Credits(i)
 		c.Actor = &Actor{Client: "alice", Address: "10.0.0.1", Program: "leased", Wall: int64(i + 1)}
@@ -309,7 +310,7 @@ func TestRestoreKeepsTheAuditLog(t *testing.T) {
 	r.restoreFrom(old, 0)
 	*field[int](r.s.ledger, "accounts") -= 100
 	restored(t, r.s, nil)
-	got, want := r.s.Audit(AuditQuery{}), old.s.Audit(AuditQuery{})
+	got, want := r.s.Audit(AuditQuery{Dropped: true}), old.s.Audit(AuditQuery{Dropped: true})
 	if len(got) != len(want)+2 || !reflect.DeepEqual(got[2:], want) ||
 		got[0].Action != "cluster.restore" || got[1].Action != "cluster.restore" {
 		t.Errorf("got %d records from %+v on, want the restore's 2 and %d", len(got), got[0], len(want))

@@ -69,6 +69,9 @@ func (s *State) finishRestore() {
 	o := *s.origin // a snapshot may be reading the old one
 	o.Restoring = false
 	s.origin = &o
+	if !s.version.before10() {
+		s.audit.CountMissing() // the backup may be of an older version
+	}
 	if s.sink != nil {
 		s.emit(trace.Event{Kind: trace.KindResume, OK: true})
 	}

@@ -61,6 +61,7 @@ func (s *State) newLedger() *ledger.Ledger {
 // setVersion activates the rules of cluster version v.
 func (s *State) setVersion(v Version) {
 	s.version = v
+	s.audit.Version9 = v.before10()
 	if v.has(featureCountedLeases) {
 		s.calendar.TrackLeases()
 	}

@@ -64,9 +64,9 @@ func (s *State) readItems(in *codec.Reader) error {
 	if err := (SetCapacity{h.AccountMemory}).Validate(); err != nil && h.AccountMemory != 0 {
 		return fmt.Errorf("header: %w", err)
 	}
+	s.audit = audit.Restore(h.Audit)
 	s.setVersion(max(h.Rules, version1))
 	s.ledger.Roll(h.T)
-	s.audit = audit.Restore(h.Audit)
 	if h.Access != nil {
 		s.access = newAccessItem(h.Access.Revision, h.Access.Clients)
 	}

@@ -1,10 +1,18 @@
 package fsm
 
+import "github.com/leased-io/leased/fsm/internal/audit"
+
 // adaptToVersion9 prepares a command for a cluster that may still have members of release 0.5.0,
 // which stop at an entry that they cannot decode. It is the only place that knows the commands and
 // fields of version 10. It clears those that are optional, in place, and returns a description of
 // one that the command depends on, or "".
-func adaptToVersion9(Command) (unsupported string) {
+func adaptToVersion9(c Command) (unsupported string) {
+	if a := c.Actor; a != nil {
+		a.ForClient, a.ForAddress, a.Application = "", "", false
+	}
+	if c.Load != nil && c.Load.Batch != nil {
+		c.Load.Batch.Ledger.Audit = audit.ImportableByV9(c.Load.Batch.Ledger.Audit)
+	}
 	return ""
 }
 
@@ -12,4 +20,7 @@ func adaptToVersion9(Command) (unsupported string) {
 func (s *State) convertToVersion10() {
 	// The digest starts anew, so that it no longer depends on the texts and hints of older results.
 	s.digest = [digestSize]byte{}
+	if !s.Restoring() { // otherwise finishRestore does it, when all records have arrived
+		s.audit.CountMissing()
+	}
 }

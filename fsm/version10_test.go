@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/leased-io/leased/core/backup"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -17,7 +19,23 @@ import (
 // version10Commands has a command for each command, field and value that version 10 has added. The
 // keys have the form of gate.field.
 func version10Commands() map[string]Command {
-	return map[string]Command{}
+	relayed := func() Command {
+		c := blockKeys("b", true, "k")
+		c.Actor = &Actor{ForClient: "alice", ForAddress: "10.0.0.1", Application: true}
+		return c
+	}
+	imported := func() Command {
+		records := []backup.AuditRecord{{ForClient: "alice", ForAddress: "10.0.0.1", Application: true}}
+		return Command{Load: &Load{Batch: &backup.Batch{Ledger: backup.Ledger{Audit: records}}}}
+	}
+	return map[string]Command{
+		"Actor.ForClient":                     relayed(),
+		"Actor.ForAddress":                    relayed(),
+		"Actor.Application":                   relayed(),
+		"Load.Batch.Ledger.Audit.ForClient":   imported(),
+		"Load.Batch.Ledger.Audit.ForAddress":  imported(),
+		"Load.Batch.Ledger.Audit.Application": imported(),
+	}
 }
 
 // TestVersion10StaysOutOfOlderLogs checks that a member of 0.5.0 gets no entry that it cannot read.

@@ -112,7 +112,7 @@ func TestVirtualKeysAreAudited(t *testing.T) {
 	for _, r := range s.Audit(AuditQuery{Action: "virtualkey"}) {
 		got = append(got, fmt.Sprint(r.Action, " ", r.Target, ": ", r.Changes[0], ", ", r.Omitted))
 	}
-	want := `virtualkey.create : count: (none) -> 100, 84
+	want := `virtualkey.create : count: (none) -> 100, 0
 virtualkey.revoke a: labels: org="o",team="a" -> (none), 0
 virtualkey.create a: labels: (none) -> org="o",team="a", 0`
 	if strings.Join(got, "\n") != want {

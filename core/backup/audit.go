@@ -8,9 +8,10 @@ import (
 const (
 	// MaxAuditID keeps the numbers of audit records exact in readers of JSON that use doubles.
 	MaxAuditID = 1 << 52
-	// maxAuditChanges and maxText are the bounds of the state machine's audit records.
-	maxAuditChanges = 64
-	maxText         = 1024
+	// MaxAuditKeys bounds the keys that the record of a batch lists, after their count.
+	MaxAuditKeys = 1000
+	// maxText bounds each text of the state machine's audit records.
+	maxText = 1024
 )
 
 // AuditRecord is a record of the audit log: see fsm.AuditRecord and fsm.Actor.
@@ -28,6 +29,10 @@ type AuditRecord struct {
 	Target    string        `json:"target,omitempty" cbor:"11,keyasint,omitempty"`
 	Changes   []AuditChange `json:"changes,omitempty" cbor:"12,keyasint,omitempty"`
 	Omitted   int           `json:"omitted,omitempty" cbor:"13,keyasint,omitempty"`
+
+	ForClient   string `json:"for_client,omitempty" cbor:"14,keyasint,omitempty"`
+	ForAddress  string `json:"for_address,omitempty" cbor:"15,keyasint,omitempty"`
+	Application bool   `json:"application,omitempty" cbor:"16,keyasint,omitempty"`
 }
 
 // AuditChange is the old and the new value of a field.
@@ -40,12 +45,13 @@ type AuditChange struct {
 // Validate returns the first field that is out of its range.
 func (r AuditRecord) Validate() error {
 	textLen := max(len(r.Client), len(r.Address), len(r.Program), len(r.Node), len(r.Category),
-		len(r.Action), len(r.Budget), len(r.Key), len(r.Target))
+		len(r.Action), len(r.Budget), len(r.Key), len(r.Target), len(r.ForClient),
+		len(r.ForAddress))
 	for _, c := range r.Changes {
 		textLen = max(textLen, len(c.Field), len(c.Old), len(c.New))
 	}
 	return cmp.Or(inRange("id", r.ID, 1, MaxAuditID),
 		inRange("the length of the longest text", textLen, 1, maxText),
-		inRange("len(changes)", len(r.Changes), 0, maxAuditChanges),
+		inRange("len(changes)", len(r.Changes), 0, 1+MaxAuditKeys),
 		inRange("omitted", r.Omitted, 0, math.MaxInt32))
 }

@@ -64,8 +64,9 @@ func TestBatchesFitARequest(t *testing.T) {
 		h.Series = append(h.Series, Series{hour, used, used})
 	}
 	l.History = []History{h, h, h}
+	const changes = 64
 	l.Audit[1].Changes = slices.Repeat([]AuditChange{{"f", text(maxText), text(maxText)}},
-		maxAuditChanges)
+		changes)
 
 	var got Ledger
 	for _, sent := range slices.AppendSeq(slices.Collect(l.HistoryBatches()), l.BalanceBatches()) {
@@ -80,7 +81,7 @@ func TestBatchesFitARequest(t *testing.T) {
 		got.Append(b.Ledger)
 	}
 	cut := &got.Audit[1]
-	if cut.Omitted == 0 || len(cut.Changes)+cut.Omitted != maxAuditChanges {
+	if cut.Omitted == 0 || len(cut.Changes)+cut.Omitted != changes {
 		t.Errorf("got %d changes and %d omitted", len(cut.Changes), cut.Omitted)
 	}
 	if *cut = l.Audit[1]; !reflect.DeepEqual(got, l) {

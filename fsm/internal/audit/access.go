@@ -91,34 +91,29 @@ func clientFields(c access.Client) fields {
 	return f
 }
 
-// VirtualKeyChanges returns a record for each virtual key that was created or revoked. For more
-// than maxListedKeys, it returns one record with their count and the first of them, so that a bulk
-// change does not evict other records.
+// VirtualKeyChanges returns a record for each virtual key that was created or revoked or, if there
+// are more than maxListedKeys, a batch.
 func VirtualKeyChanges(keys []access.VirtualKey, created bool) (records []Record) {
 	r := Record{Category: CategoryVirtualKey, Action: "virtualkey.revoke"}
 	if created {
 		r.Action = "virtualkey.create"
 	}
-	add := func(f fields) {
+	var batch []Change
+	for _, k := range keys {
+		before, after := virtualKeyFields(k), fields(nil)
 		if created {
-			records = appendDiff(records, r, nil, f)
-		} else {
-			records = appendDiff(records, r, f, nil)
+			before, after = after, before
 		}
-	}
-	if len(keys) <= maxListedKeys {
-		for _, k := range keys {
-			r.Target = k.Name
-			add(virtualKeyFields(k))
+		if len(keys) > maxListedKeys {
+			batch = append(batch, newChange(batchKeyPrefix+k.Name, before.String(), after.String()))
+			continue
 		}
-		return records
+		r.Target = k.Name
+		records = appendDiff(records, r, before, after)
 	}
-	batch := fields{"count": strconv.Itoa(len(keys))}
-	for _, k := range keys[:maxListedKeys] {
-		batch[batchKeyPrefix+k.Name] = virtualKeyFields(k).String()
+	if len(batch) > 0 {
+		return batchRecords(r, "count", batch)
 	}
-	r.Omitted = len(keys) - maxListedKeys
-	add(batch)
 	return records
 }
 

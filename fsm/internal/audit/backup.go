@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -64,16 +63,10 @@ func (l *Log) ReserveIDs(n uint64) {
 // Import stores a validated backup record under its own ID, which must be reserved. It does nothing
 // if that ID is in use.
 func (l *Log) Import(in backup.AuditRecord) {
-	r := fromBackup(in)
-	byID := func(a, b *Record) int { return cmp.Compare(a.ID, b.ID) }
-	for _, queue := range l.queues {
-		if _, found := slices.BinarySearchFunc(queue, r, byID); found {
-			return
-		}
+	if r := fromBackup(in); !l.has(r.ID) {
+		l.insert(r)
+		l.trim(r)
 	}
-	queue := l.queues[r.Category]
-	i, _ := slices.BinarySearchFunc(queue, r, byID)
-	l.setQueue(r, slices.Concat(queue[:i], []*Record{r}, queue[i:]))
 }
 
 // EvictsImported reports whether r should be dropped during a restore, because appending it would
@@ -85,15 +78,15 @@ func (l *Log) EvictsImported(r Record, lastImported uint64) bool {
 		return false
 	}
 	queue := l.queues[r.Category]
-	return len(queue) > 0 && queue[0].ID <= lastImported &&
-		(len(queue) >= MaxRecords || l.bytes[r.Category]+r.size() > MaxBytes)
+	return len(queue) > 0 && queue[0].ID <= lastImported && !l.hasRoom(&r, poolSize{1, r.size()})
 }
 
 func toBackup(r *Record) backup.AuditRecord {
 	a := r.Actor
 	out := backup.AuditRecord{ID: r.ID, UnixNanos: a.Wall, Client: a.Client, Address: a.Address,
 		Program: a.Program, Node: a.Node, Category: r.Category.String(), Action: r.Action,
-		Budget: r.Budget, Key: r.Key, Target: r.Target, Omitted: r.Omitted}
+		Budget: r.Budget, Key: r.Key, Target: r.Target, Omitted: r.Omitted,
+		ForClient: a.ForClient, ForAddress: a.ForAddress, Application: a.Application}
 	for _, c := range r.Changes {
 		out.Changes = append(out.Changes, backup.AuditChange(c))
 	}
@@ -102,7 +95,8 @@ func toBackup(r *Record) backup.AuditRecord {
 
 func fromBackup(in backup.AuditRecord) *Record {
 	actor := Actor{Client: in.Client, Address: in.Address, Program: in.Program, Node: in.Node,
-		Wall: in.UnixNanos}
+		Wall: in.UnixNanos, ForClient: in.ForClient, ForAddress: in.ForAddress,
+		Application: in.Application}
 	r := &Record{ID: in.ID, Actor: actor.Bounded(), Category: categoryNamed(in.Category),
 		Action: in.Action, Budget: in.Budget, Key: in.Key, Target: in.Target, Omitted: in.Omitted}
 	for _, c := range in.Changes {

@@ -1,8 +1,9 @@
 // Package audit keeps the audit log: who changed the cluster's configuration, and how.
 //
 // A [Log] owns the stored records, their IDs and bounds, and the cluster configuration that was
-// recorded last. It also owns their form in snapshots and backups. Each [Category] has its own
-// bounded queue, so frequent changes never evict rare ones.
+// recorded last. It also owns their form in snapshots and backups. Each [Category] has a queue,
+// with separate bounds for the records of operators and of applications (retention.go). Evicted
+// records are counted (dropped.go).
 //
 // The package also defines the text of every record. Functions such as [BudgetChanges] compare a
 // value before and after a command, and return records without ID and actor. Records are
@@ -13,7 +14,7 @@
 // [Log.Check] verifies the first two.
 //
 //   - A queue holds only records of its category, with increasing IDs of at most [Log.LastID].
-//   - A queue has at most [MaxRecords] records and [MaxBytes] bytes.
+//   - Each pool is within its bounds.
 //   - No stored record or queue element is overwritten, so a [History] or [Snapshot] stays valid
 //     while the log changes.
 //   - No record contains a token or the hash of one.

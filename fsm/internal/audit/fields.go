@@ -8,8 +8,11 @@ import (
 )
 
 const (
-	// maxListedKeys bounds the keys of one command whose old and new values are recorded.
+	// maxListedKeys bounds the keys of one command that get a record each. More make a batch.
 	maxListedKeys = 16
+	// maxBatchBytes is the size at which a batch continues in another record, so that each record fits
+	// a request of a restore.
+	maxBatchBytes = 128 << 10
 	// batchKeyPrefix precedes the key in the field names of a batch's record.
 	batchKeyPrefix = "keys."
 )

@@ -2,40 +2,55 @@ package audit
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 )
 
+// KeyAt returns key i of a command, with its old and new settings.
+type KeyAt func(i int) (key string, before, after budget.KeySettings)
+
 // KeyChanges describes a command that names n keys of a budget, and has changed the given number of
-// them. It returns a record for each changed key or, if there are more than maxListedKeys, one
-// record with their count and the first of them. The function at returns key i of the command with
-// its old and new settings.
-func KeyChanges(
-	name string, n, changed int, at func(i int) (key string, before, after budget.KeySettings),
-) (records []Record) {
+// them. It returns a record for each changed key or, if there are more than maxListedKeys, a batch.
+func KeyChanges(name string, n, changed int, at KeyAt) (records []Record) {
 	category := CategoryKey
 	if n > maxListedKeys {
 		category = CategoryImport
 	}
-	batch := Record{Category: CategoryImport, Action: "key.batch", Budget: name}
-	batch.addChange("changed_keys", "", strconv.Itoa(changed))
-	for i, listed := 0, 0; i < n && listed < min(changed, maxListedKeys); i++ {
+	var batch []Change
+	for i, listed := 0, 0; i < n && listed < changed; i++ {
 		key, before, after := at(i)
 		if after.Equal(before) {
 			continue
 		}
 		listed++
 		if changed > maxListedKeys {
-			batch.addChange(batchKeyPrefix+key, keyFields(before).String(), keyFields(after).String())
+			batch = append(batch,
+				newChange(batchKeyPrefix+key, keyFields(before).String(), keyFields(after).String()))
 			continue
 		}
 		r := Record{Category: category, Action: "key.update", Budget: name, Key: key}
 		records = appendDiff(records, r, keyFields(before), keyFields(after))
 	}
 	if changed > maxListedKeys {
-		batch.Omitted = changed - maxListedKeys
-		return []Record{batch}
+		r := Record{Category: CategoryImport, Action: "key.batch", Budget: name}
+		return batchRecords(r, "changed_keys", batch)
+	}
+	return records
+}
+
+// batchRecords returns as many copies of r as it takes to list every key, and at least one. The
+// first change of each is the number of its keys.
+func batchRecords(r Record, countField string, keys []Change) (records []Record) {
+	for len(keys) > 0 || len(records) == 0 {
+		n := 0
+		for size := 0; n < min(len(keys), backup.MaxAuditKeys) && size < maxBatchBytes; n++ {
+			size += keys[n].size()
+		}
+		r.Changes = slices.Concat([]Change{{Field: countField, New: strconv.Itoa(n)}}, keys[:n])
+		records, keys = append(records, r), keys[n:]
 	}
 	return records
 }

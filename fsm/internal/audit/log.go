@@ -1,42 +1,66 @@
 package audit
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
-)
-
-// MaxRecords and MaxBytes bound each category. The oldest records are evicted first.
-const (
-	MaxRecords = 2000
-	MaxBytes   = 1 << 20
+	"slices"
 )
 
 // Log is the audit log. The zero value is empty. It is not safe for concurrent use.
 type Log struct {
+	// Version9 selects the rules of replay_v9.go.
+	Version9 bool
+
 	lastID  uint64
 	queues  [numCategories][]*Record // the oldest record first
-	bytes   [numCategories]int       // the total size of each queue's records
+	pools   pools
 	cluster Cluster
 }
 
-// Append stores a record under the next ID, which it returns. It may evict the oldest records of
-// the same category.
+// Append stores a record under the next ID, which it returns. It may evict records of the same
+// pool.
 func (l *Log) Append(r Record) uint64 {
 	l.lastID++
 	r.ID = l.lastID
-	l.setQueue(&r, append(l.queues[r.Category], &r))
+	l.insert(&r)
+	l.trim(&r)
 	return r.ID
 }
 
-// setQueue replaces the queue of a new record's category by queue, which includes that record, and
-// trims it to the bounds.
-func (l *Log) setQueue(added *Record, queue []*Record) {
-	size := l.bytes[added.Category] + added.size()
-	for len(queue) > MaxRecords || size > MaxBytes {
-		queue, size = queue[1:], size-queue[0].size()
+// insert adds a record to its queue, in order of ID.
+func (l *Log) insert(r *Record) {
+	queue := l.queues[r.Category]
+	if i, _ := slices.BinarySearchFunc(queue, r, byID); i < len(queue) {
+		queue = slices.Concat(queue[:i], []*Record{r}, queue[i:])
+	} else {
+		queue = append(queue, r)
 	}
-	l.queues[added.Category], l.bytes[added.Category] = queue, size
+	l.queues[r.Category] = queue
+	l.pools.add(r, 1)
 }
+
+// remove deletes records of one queue, which must be in order of ID.
+func (l *Log) remove(records ...*Record) {
+	queue := &l.queues[records[0].Category]
+	*queue = slices.DeleteFunc(slices.Clone(*queue), func(r *Record) bool {
+		_, found := slices.BinarySearchFunc(records, r, byID)
+		return found
+	})
+	for _, r := range records {
+		l.pools.add(r, -1)
+	}
+}
+
+// has reports whether a stored record has an ID.
+func (l *Log) has(id uint64) bool {
+	return slices.ContainsFunc(l.queues[:], func(queue []*Record) bool {
+		_, found := slices.BinarySearchFunc(queue, &Record{ID: id}, byID)
+		return found
+	})
+}
+
+func byID(a, b *Record) int { return cmp.Compare(a.ID, b.ID) }
 
 // LastID returns the highest ID that was assigned, or 0.
 func (l *Log) LastID() uint64 { return l.lastID }
@@ -64,9 +88,10 @@ func (l *Log) SetCluster(c Cluster) { l.cluster = c }
 
 // Snapshot is the form of a log in a snapshot. The caller only encodes and decodes it.
 type Snapshot struct {
-	LastID  uint64                   `cbor:"1,keyasint"`
-	Queues  [numCategories][]*Record `cbor:"2,keyasint"`
-	Cluster Cluster                  `cbor:"3,keyasint"`
+	LastID  uint64                     `cbor:"1,keyasint"`
+	Queues  [CategoryDropped][]*Record `cbor:"2,keyasint"`
+	Cluster Cluster                    `cbor:"3,keyasint"`
+	Dropped []*Record                  `cbor:"4,keyasint,omitempty"` // the last queue
 }
 
 // Snapshot returns an immutable copy of the log in constant time, or nil if the log is empty.
@@ -74,7 +99,8 @@ func (l *Log) Snapshot() *Snapshot {
 	if l.lastID == 0 {
 		return nil
 	}
-	return &Snapshot{l.lastID, l.queues, l.cluster}
+	return &Snapshot{l.lastID, [CategoryDropped][]*Record(l.queues[:]), l.cluster,
+		l.queues[CategoryDropped]}
 }
 
 // Restore returns the log of a snapshot, which may be nil. It does not check the invariants.
@@ -82,12 +108,12 @@ func Restore(snap *Snapshot) Log {
 	if snap == nil {
 		return Log{}
 	}
-	l := Log{lastID: snap.LastID, queues: snap.Queues, cluster: snap.Cluster}
-	for category, queue := range l.queues {
-		for _, r := range queue {
-			if r != nil { // Check rejects nil
-				l.bytes[category] += r.size()
-			}
+	l := Log{lastID: snap.LastID, cluster: snap.Cluster}
+	copy(l.queues[:], snap.Queues[:])
+	l.queues[CategoryDropped] = snap.Dropped
+	for _, r := range slices.Concat(l.queues[:]...) {
+		if r != nil && r.Category < numCategories { // Check rejects others
+			l.pools.add(r, 1)
 		}
 	}
 	return l
@@ -95,19 +121,23 @@ func Restore(snap *Snapshot) Log {
 
 // Check returns an error if an invariant of the log is broken.
 func (l *Log) Check() error {
+	var counted pools
 	for category, queue := range l.queues {
-		size, last := 0, uint64(0)
+		last := uint64(0)
 		for _, r := range queue {
 			if r == nil || int(r.Category) != category || r.ID <= last || r.ID > l.lastID {
 				return fmt.Errorf("audit queue %d has %+v after record %d of %d",
 					category, r, last, l.lastID)
 			}
-			size, last = size+r.size(), r.ID
+			if !l.hasRoom(r, poolSize{}) {
+				return fmt.Errorf("the audit pool of record %d has %+v", r.ID, *l.pools.of(r))
+			}
+			counted.add(r, 1)
+			last = r.ID
 		}
-		if len(queue) > MaxRecords || size > MaxBytes || size != l.bytes[category] {
-			return fmt.Errorf("audit queue %d has %d records of %d bytes, and %d bytes are counted",
-				category, len(queue), size, l.bytes[category])
-		}
+	}
+	if counted != l.pools {
+		return fmt.Errorf("the audit pools have %v, and %v are counted", counted, l.pools)
 	}
 	return nil
 }

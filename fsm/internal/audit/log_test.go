@@ -87,8 +87,9 @@ func TestImportKeepsIDs(t *testing.T) {
 		}
 	}
 	l = Restore(l.Snapshot())
-	got, want := l.History().Find(Query{}), source.History().Find(Query{})
-	if err := l.Check(); err != nil || pages != 2 || len(want) != 4 || got[0].ID != 6 ||
+	all := Query{Dropped: true}
+	got, want := l.History().Find(all), source.History().Find(all)
+	if err := l.Check(); err != nil || pages != 2 || len(want) != 5 || got[0].ID != 6 ||
 		!reflect.DeepEqual(got[1:], want) {
 		t.Errorf("got %d records in %d pages, the newest with ID %d: %v", len(got), pages, got[0].ID, err)
 	}
@@ -102,7 +103,7 @@ func TestImportKeepsIDs(t *testing.T) {
 
 func TestCheckFindsCorruption(t *testing.T) {
 	for name, corrupt := range map[string]func(*Log){
-		"a wrong byte count": func(l *Log) { l.bytes[CategoryKey]++ },
+		"a wrong byte count": func(l *Log) { l.pools[CategoryKey].operators.bytes++ },
 		"an unassigned ID":   func(l *Log) { l.lastID-- },
 		"a wrong order":      func(l *Log) { slices.Reverse(l.queues[CategoryCluster]) },
 		"a wrong category":   func(l *Log) { l.queues[CategoryCluster][0].Category++ },

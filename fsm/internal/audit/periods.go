@@ -56,8 +56,8 @@ func (r Record) withCalendarUnits(edits []Record, field, value string, id uint64
 	})
 }
 
-// definition returns a metric's limits after the record with an ID, or "" if edits lacks them. The
-// log evicts a budget's oldest edits first, so no later edit is missing.
+// definition returns a metric's limits after the record with an ID, or "" if edits lacks them. It
+// assumes that no later edit was evicted.
 func definition(edits []Record, budgetName, metric string, id uint64) string {
 	for _, e := range edits {
 		if e.Budget != budgetName || e.ID > id {

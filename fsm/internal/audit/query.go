@@ -13,11 +13,11 @@ import (
 // Query selects records. A zero field selects all.
 type Query struct {
 	Budget string
-	// Key selects a key's records, and batches that list the key.
+	// Key selects a key's records, and batches that list the key, without their other keys.
 	Key string
 	// BudgetWide adds to a key's records the changes that apply to all keys of its budget.
 	BudgetWide bool
-	// Client is the actor's client name, address or program.
+	// Client is the actor's client name, address or program, or the caller for which it acted.
 	Client string
 	// Action is an action such as "budget.update", or its noun.
 	Action string
@@ -27,6 +27,8 @@ type Query struct {
 	Before uint64
 	// Limit is the maximum number of records.
 	Limit int
+	// Dropped adds the ActionDrop records that may stand for matching records.
+	Dropped bool
 	// View returns a record as the reader may see it, or false if the reader may not see it. The other
 	// fields select from its results.
 	View func(Record) (Record, bool)
@@ -58,9 +60,8 @@ func (h History) Find(q Query) (found []Record) {
 		if q.View != nil {
 			r, visible = q.View(r)
 		}
-		if a := r.Actor; visible &&
-			(q.Client == "" || q.Client == a.Client || q.Client == a.Address || q.Client == a.Program) {
-			found = append(found, r)
+		if visible && q.matchesActor(&r) {
+			found = append(found, q.withoutOtherKeys(r))
 		}
 	}
 	return found
@@ -68,22 +69,50 @@ func (h History) Find(q Query) (found []Record) {
 
 // matchesChange applies the filters that do not depend on Query.View.
 func (q *Query) matchesChange(r *Record) bool {
-	noun, _, _ := strings.Cut(r.Action, ".")
 	switch {
-	case q.Before != 0 && r.ID >= q.Before,
-		q.Budget != "" && r.Budget != q.Budget,
-		q.Action != "" && q.Action != r.Action && q.Action != noun,
-		!q.Since.IsZero() && r.Actor.Time().Before(q.Since),
+	case q.Before != 0 && r.ID >= q.Before, !q.Since.IsZero() && r.Actor.Time().Before(q.Since):
+		return false
+	case r.Category == CategoryDropped: // its keys and its earliest time are unknown
+		return q.Dropped && (q.Budget == "" || r.Budget == "" || r.Budget == q.Budget) &&
+			(r.Target == "" || q.matchesAction(r.Target) || q.matchesAction(r.Action))
+	case q.Budget != "" && r.Budget != q.Budget, !q.matchesAction(r.Action),
 		!q.Until.IsZero() && !r.Actor.Time().Before(q.Until):
 		return false
-	case q.Key == "" || r.Key == q.Key || keymatch.Display(r.Key) == q.Key:
+	case q.Key == "" || q.matchesKey(r.Key):
 		return true
-	case r.Category == CategoryImport:
-		return slices.ContainsFunc(r.Changes, func(c Change) bool {
-			return c.Field == batchKeyPrefix+q.Key
-		})
+	case r.Category.hasBatches():
+		return r.Target == q.Key || slices.ContainsFunc(r.Changes, q.listsKey)
 	}
 	return q.BudgetWide && r.Key == "" && r.Budget != ""
+}
+
+func (q *Query) matchesAction(action string) bool {
+	noun, _, _ := strings.Cut(action, ".")
+	return q.Action == "" || q.Action == action || q.Action == noun
+}
+
+func (q *Query) matchesKey(key string) bool {
+	return key == q.Key || keymatch.Display(key) == q.Key
+}
+
+func (q *Query) listsKey(c Change) bool {
+	key, isKey := strings.CutPrefix(c.Field, batchKeyPrefix)
+	return isKey && q.matchesKey(key)
+}
+
+func (q *Query) matchesActor(r *Record) bool {
+	a := &r.Actor
+	return r.Category == CategoryDropped || slices.Contains(
+		[]string{"", a.Client, a.Address, a.Program, a.ForClient, a.ForAddress}, q.Client)
+}
+
+// withoutOtherKeys reduces a batch to the changes of Query.Key.
+func (q *Query) withoutOtherKeys(r Record) Record {
+	if q.Key != "" && r.Category.hasBatches() && slices.ContainsFunc(r.Changes, q.listsKey) {
+		isOther := func(c Change) bool { return !q.listsKey(c) }
+		r.Changes, r.Omitted = slices.DeleteFunc(slices.Clone(r.Changes), isOther), 0
+	}
+	return r
 }
 
 // ViewOf returns the Query.View of a reader. Operators see everything. Others see the
@@ -93,9 +122,11 @@ func ViewOf(g access.Grants) func(Record) (Record, bool) {
 	readsAll := g.MayReadAll()
 	return func(r Record) (Record, bool) {
 		if !readsAll {
-			r.Actor.Address = ""
+			r.Actor.Address, r.Actor.ForAddress = "", ""
 		}
 		switch {
+		case r.Category == CategoryDropped: // it names no key and no actor
+			return r, g.MaySee(r.Budget) || r.Budget == "" && g.MaySeeAny()
 		case r.Category == CategoryAccess, r.Category == CategoryCluster:
 			return r, g.Operates()
 		case r.Category == CategoryVirtualKey:

@@ -14,7 +14,7 @@ const (
 	MaxActorText = 256
 	// MaxText bounds a field's name and each of its values, in bytes.
 	MaxText = 1024
-	// maxChanges bounds the changed fields that one record lists.
+	// maxChanges bounds the changed fields that a record lists, unless it is a batch.
 	maxChanges = 64
 )
 
@@ -32,17 +32,19 @@ type Record struct {
 	Key     string   `cbor:"6,keyasint,omitempty"`
 	Target  string   `cbor:"7,keyasint,omitempty"`
 	Changes []Change `cbor:"8,keyasint,omitempty"`
-	// Omitted counts further changes that Changes does not list.
+	// Omitted counts further changes that Changes does not list, or the records of an ActionDrop.
 	Omitted int `cbor:"9,keyasint,omitempty"`
 }
 
 // size approximates the memory that a record takes, in bytes.
 func (r *Record) size() int {
-	const recordOverhead, changeOverhead = 192, 48
-	n := recordOverhead + len(r.Actor.Client) + len(r.Actor.Address) + len(r.Actor.Program) +
-		len(r.Actor.Node) + len(r.Action) + len(r.Budget) + len(r.Key) + len(r.Target)
+	const overhead = 192
+	n := overhead + len(r.Action) + len(r.Budget) + len(r.Key) + len(r.Target)
+	for _, text := range r.Actor.texts() {
+		n += len(*text)
+	}
 	for _, c := range r.Changes {
-		n += changeOverhead + len(c.Field) + len(c.Old) + len(c.New)
+		n += c.size()
 	}
 	return n
 }
@@ -53,8 +55,7 @@ func (r *Record) addChange(field, before, after string) {
 		r.Omitted++
 		return
 	}
-	r.Changes = append(r.Changes, Change{truncate(field, MaxText),
-		truncate(before, MaxText), truncate(after, MaxText)})
+	r.Changes = append(r.Changes, newChange(field, before, after))
 }
 
 // Change is the old and the new value of a field. An empty value means that it was not set.
@@ -62,6 +63,15 @@ type Change struct {
 	Field string `cbor:"1,keyasint" json:"field"`
 	Old   string `cbor:"2,keyasint,omitempty" json:"old,omitempty"`
 	New   string `cbor:"3,keyasint,omitempty" json:"new,omitempty"`
+}
+
+func newChange(field, before, after string) Change {
+	return Change{truncate(field, MaxText), truncate(before, MaxText), truncate(after, MaxText)}
+}
+
+func (c Change) size() int {
+	const overhead = 48
+	return overhead + len(c.Field) + len(c.Old) + len(c.New)
 }
 
 // String returns the change as "field: old -> new", with money in dollars.
@@ -82,18 +92,37 @@ type Actor struct {
 	Node string `cbor:"4,keyasint,omitempty"`
 	// Wall is the leader's wall clock in Unix nanoseconds, or 0 if it is unknown. No decision uses it.
 	Wall int64 `cbor:"5,keyasint,omitempty"`
+	// ForClient and ForAddress are the name and the host of the caller for which the sender, such as
+	// an agent, says that it acted. They are not verified.
+	ForClient  string `cbor:"6,keyasint,omitempty"`
+	ForAddress string `cbor:"7,keyasint,omitempty"`
+	// Application is false for the changes of an operator's commands and of the nodes themselves, and
+	// for all changes before version 10. It selects the pool that keeps the record.
+	Application bool `cbor:"8,keyasint,omitempty"`
+}
+
+func (a *Actor) texts() [6]*string {
+	return [...]*string{&a.Client, &a.Address, &a.Program, &a.Node, &a.ForClient, &a.ForAddress}
 }
 
 // Bounded returns a with texts that are valid UTF-8 of at most MaxActorText bytes.
 func (a Actor) Bounded() Actor {
-	for _, text := range []*string{&a.Client, &a.Address, &a.Program, &a.Node} {
+	for _, text := range a.texts() {
 		*text = truncate(*text, MaxActorText)
 	}
 	return a
 }
 
-// Name returns the best available name of the actor, for display.
+// Name returns the best available name of the actor, for display. The sender comes first,
+// because the rest is only its claim.
 func (a Actor) Name() string {
+	if caller := cmp.Or(a.ForClient, a.ForAddress); caller != "" {
+		return a.sender() + " (for " + caller + ")"
+	}
+	return a.sender()
+}
+
+func (a Actor) sender() string {
 	switch {
 	case a.Client != "":
 		return a.Client
@@ -127,13 +156,16 @@ const (
 	CategoryCredit                     // resets and credits
 	CategoryDerived                    // budgets that agents derive
 	CategoryVirtualKey                 // virtual keys of the LLM gateway
+	CategoryDropped                    // the counts of evicted records: see ActionDrop
 	numCategories
 )
 
+func (c Category) hasBatches() bool { return c == CategoryImport || c == CategoryVirtualKey }
+
 // String returns the category's name in lower case.
 func (c Category) String() string {
-	names := [numCategories]string{
-		"cluster", "access", "budget", "override", "key", "import", "credit", "derived", "virtualkey"}
+	names := [numCategories]string{"cluster", "access", "budget", "override", "key", "import",
+		"credit", "derived", "virtualkey", "dropped"}
 	if c >= numCategories {
 		return fmt.Sprintf("category %d", uint8(c))
 	}
@@ -150,7 +182,7 @@ func categoryNamed(name string) (c Category) {
 
 // Actions returns the actions that records may have, in alphabetical order.
 func Actions() []string {
-	return strings.Fields(`access.disable access.enable account.credit account.reset
+	return strings.Fields(`access.disable access.enable account.credit account.reset audit.drop
 		budget.create budget.delete budget.update client.create client.delete client.update
 		cluster.members cluster.recover cluster.restore cluster.resume cluster.upgrade
 		key.batch key.update member.join member.promote member.remove member.update
