@@ -46,7 +46,9 @@ func (s *Service) createAndRetry(ctx context.Context, r Request, h handler, d De
 		case r.readOnly && r.Limit != nil && s.authorizer.AuthorizeChange(ctx, r.Caller, r.Budget) != nil:
 			return d
 		case r.Declared != nil:
-			err = s.retry(ctx, r, func() error { return s.budgets.create(ctx, *r.Declared) })
+			err = s.retry(ctx, r, func() error {
+				return s.budgets.create(s.onBehalfOf(ctx, r.Caller), *r.Declared)
+			})
 		default:
 			return d
 		}

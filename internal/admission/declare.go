@@ -199,7 +199,7 @@ func (s *Service) writeDeclaration(
 		e.mode == DeclareRenew && (status.Held[other] || !status.Complete):
 		return none, nil
 	}
-	return ops.PutBudget(ctx, e.Budget, condition)
+	return ops.PutBudget(s.onBehalfOf(ctx, caller), e.Budget, condition)
 }
 
 // declaredBudgets bounds the budgets that callers create. The cluster does not record who created a

@@ -33,7 +33,9 @@ var (
 type Caller struct {
 	// Caller has the credentials that the front end has verified or received.
 	access.Caller
-	self bool
+	// Address is the remote address of an HTTP request, for the audit log. It grants nothing.
+	Address string
+	self    bool
 }
 
 // Self returns the caller for the service's own process. Its permissions are those of the limiter's

@@ -86,11 +86,13 @@ func reject(w http.ResponseWriter, status int, code, detail string) {
 }
 
 func callerOf(r *http.Request) authz.Caller {
+	var caller authz.Caller
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	if !strings.EqualFold(scheme, "Bearer") {
-		return authz.Caller{}
+	if strings.EqualFold(scheme, "Bearer") {
+		caller = authz.TokenCaller(strings.TrimSpace(token))
 	}
-	return authz.TokenCaller(strings.TrimSpace(token))
+	caller.Address = r.RemoteAddr
+	return caller
 }
 
 // accountBody is the body of a request that names an account.

@@ -15,7 +15,7 @@ var admissionRows = []Row{
 			"internal/cluster/claims internal/cluster/errtext internal/cluster/queuedepth " +
 			"internal/cluster/ownership internal/cluster/shadow internal/limiter/confirmed " +
 			"internal/limiter/cost internal/limiter/hierarchy internal/limiter/recorder " +
-			"internal/limiter/verdict internal/limiter/wallet",
+			"internal/limiter/verdict internal/limiter/wallet transport/wire",
 		Tests: "client/clienttest internal/admission/admissiontest internal/ops/summary " +
 			"transport/leasedv1"},
 	{Package: "internal/admission/authz",
