@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -20,12 +21,27 @@ type auditLog struct {
 	raft     atomic.Pointer[raftio.Raft] // nil until Raft has started
 }
 
-// write logs a record.
+// maxLoggedChanges bounds the changes of one log line, because collectors cut long lines.
+const maxLoggedChanges = 64
+
+// write logs a record. A batch of keys may take several lines.
 func (a *auditLog) write(r fsm.AuditRecord) {
-	attrs := []slog.Attr{slog.String("action", r.Action)}
+	if len(r.Changes) <= maxLoggedChanges {
+		a.writeLine(r)
+		return
+	}
+	for i, part := range slices.Collect(slices.Chunk(r.Changes, maxLoggedChanges)) {
+		r.Changes = part
+		a.writeLine(r, slog.Int("part", i+1))
+	}
+}
+
+func (a *auditLog) writeLine(r fsm.AuditRecord, attrs ...slog.Attr) {
+	attrs = append(attrs, slog.String("action", r.Action))
 	for _, pair := range [][2]string{{"client", r.Actor.Client}, {"address", r.Actor.Address},
-		{"program", r.Actor.Program}, {"by_node", r.Actor.Node}, {"budget", r.Budget}, {"key", r.Key},
-		{"target", r.Target}} {
+		{"program", r.Actor.Program}, {"for_client", r.Actor.ForClient},
+		{"for_address", r.Actor.ForAddress}, {"by_node", r.Actor.Node}, {"budget", r.Budget},
+		{"key", r.Key}, {"target", r.Target}} {
 		if pair[1] != "" {
 			attrs = append(attrs, slog.String(pair[0], pair[1]))
 		}

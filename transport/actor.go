@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 // addressHeader has the host of the client for which a node forwards a call. It is trusted like
@@ -22,11 +23,23 @@ const addressHeader = "leased-address"
 func ActorOf(ctx context.Context, rights *access.Rights) fsm.Actor {
 	by := provenOf(ctx)
 	g, _ := rights.Of(by) // an unknown token has no name
-	actor := fsm.Actor{Client: cmp.Or(g.Name, by.Name), Address: addressOf(ctx)}
+	actor := fsm.Actor{Client: cmp.Or(g.Name, by.Name), Address: addressOf(ctx),
+		ForClient:  unescapedHeader(ctx, wire.ForClientHeader),
+		ForAddress: unescapedHeader(ctx, wire.ForAddressHeader)}
+	_, remote := peer.FromContext(ctx)
+	actor.Application = remote && !hasHeader(ctx, wire.OperatorHeader)
 	if source := SourceOf(ctx); source != nil {
 		actor.Program = source.Program
 	}
 	return actor.Bounded()
+}
+
+// unescapedHeader returns the first value of a header, or "" if it is missing or malformed.
+func unescapedHeader(ctx context.Context, name string) (value string) {
+	if values := metadata.ValueFromIncomingContext(ctx, name); len(values) > 0 {
+		value, _ = url.QueryUnescape(values[0]) // empty on error
+	}
+	return value
 }
 
 // addressOf returns the host that a call first came from, or "" if that is unknown.
@@ -50,8 +63,9 @@ func addressOf(ctx context.Context) string {
 	return ""
 }
 
-// forwardAddress adds the caller's address to a call to the leader.
-func forwardAddress(ctx context.Context) context.Context {
+// forwardActor adds the caller's address, and what it says about itself, to a call to the leader.
+func forwardActor(ctx context.Context) context.Context {
+	ctx = forwardHeaders(ctx, wire.OperatorHeader, wire.ForClientHeader, wire.ForAddressHeader)
 	return metadata.AppendToOutgoingContext(ctx, addressHeader, url.QueryEscape(addressOf(ctx)))
 }
 

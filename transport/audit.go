@@ -70,7 +70,7 @@ func (s *auditServer) ListAuditRecords(
 
 func parseAuditQuery(req *leasedv1.ListAuditRecordsRequest) fsm.AuditQuery {
 	q := fsm.AuditQuery{Budget: req.GetBudget(), Key: req.GetKey(), Client: req.GetClient(),
-		Action: req.GetAction(), Before: req.GetBefore(), Limit: maxAuditPage}
+		Action: req.GetAction(), Before: req.GetBefore(), Limit: maxAuditPage, Dropped: true}
 	if n := req.GetLimit(); n > 0 && n < maxAuditPage {
 		q.Limit = int(n)
 	}
@@ -93,7 +93,8 @@ func auditPage(records []fsm.AuditRecord, size int) *leasedv1.ListAuditRecordsRe
 		}
 		m := &leasedv1.AuditRecord{Id: r.ID, UnixNanos: r.Actor.Wall, Client: r.Actor.Client,
 			Address: r.Actor.Address, Program: r.Actor.Program, Node: r.Actor.Node, Action: r.Action,
-			Budget: r.Budget, Key: r.Key, Target: r.Target, Omitted: uint32(r.Omitted)}
+			Budget: r.Budget, Key: r.Key, Target: r.Target, Omitted: uint32(r.Omitted),
+			ForClient: r.Actor.ForClient, ForAddress: r.Actor.ForAddress}
 		for _, c := range r.Changes {
 			m.Changes = append(m.Changes, &leasedv1.AuditChange{Field: c.Field, Old: c.Old, New: c.New})
 		}

@@ -50,7 +50,12 @@ func isThirdParty(ctx context.Context) bool {
 
 // forwardRevision adds to a call to the leader what its client knows, and whether it exports.
 func forwardRevision(ctx context.Context) context.Context {
-	for _, name := range [...]string{wire.RevisionHeader, wire.PlansHeader, wire.ExportHeader} {
+	return forwardHeaders(ctx, wire.RevisionHeader, wire.PlansHeader, wire.ExportHeader)
+}
+
+// forwardHeaders copies the first value of some headers to a call to the leader.
+func forwardHeaders(ctx context.Context, names ...string) context.Context {
+	for _, name := range names {
 		if values := metadata.ValueFromIncomingContext(ctx, name); len(values) > 0 {
 			ctx = metadata.AppendToOutgoingContext(ctx, name, values[0])
 		}

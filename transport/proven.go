@@ -66,7 +66,7 @@ func provenFrom(ctx context.Context, header metadata.MD) (c access.Caller) {
 func passOn(ctx context.Context) context.Context {
 	ctx = metadata.AppendToOutgoingContext(ctx, ForwardedHeader, CallerOf(ctx).String())
 	ctx = forwardSource(ctx)
-	ctx = forwardAddress(ctx)
+	ctx = forwardActor(ctx)
 	ctx = forwardRevision(ctx)
 	by := provenOf(ctx)
 	if by.Name != "" {

@@ -13,8 +13,8 @@ import (
 // AuditQuery selects the audit records that match every field that is set.
 type AuditQuery struct {
 	Budget string // also a deleted one
-	Key    string // a batch of keys matches if its record lists the key
-	Client string // the actor's client name, address or program
+	Key    string // the record of a batch is returned without its other keys
+	Client string // the actor's client name, address or program, or the caller that it acted for
 	Action string // an action such as "budget.update", or its noun
 	// Since and Until select the records with Since <= Time < Until.
 	Since, Until time.Time
@@ -22,6 +22,10 @@ type AuditQuery struct {
 }
 
 // AuditRecord describes one change of the cluster's configuration.
+//
+// A record with the action "audit.drop" stands for records that the cluster no longer has, and that
+// may have matched the query. Target is their action, Omitted their number, and Time the latest of
+// their times. An empty Target or Budget means any.
 type AuditRecord struct {
 	ID   uint64    `json:"id"`            // numbers a cluster's records from 1
 	Time time.Time `json:"time,omitzero"` // by the leader's wall clock, in UTC
@@ -31,6 +35,10 @@ type AuditRecord struct {
 	Address string `json:"address,omitempty"`
 	// Program is the name that the calling program gave itself. It is not verified.
 	Program string `json:"program,omitempty"`
+	// ForClient and ForAddress are the name and the host of the caller for which the sender, such as
+	// an agent, says that it acted. The cluster does not verify them.
+	ForClient  string `json:"for_client,omitempty"`
+	ForAddress string `json:"for_address,omitempty"`
 	// Node is the ID of the leader, if it made the change by itself.
 	Node   string `json:"node,omitempty"`
 	Action string `json:"action"` // a noun and a verb, such as "budget.update"
@@ -98,7 +106,8 @@ func auditBound(t time.Time) int64 {
 func toAuditRecord(m *leasedv1.AuditRecord) AuditRecord {
 	r := AuditRecord{ID: m.GetId(), Client: m.GetClient(), Address: m.GetAddress(),
 		Program: m.GetProgram(), Node: m.GetNode(), Action: m.GetAction(), Budget: m.GetBudget(),
-		Key: m.GetKey(), Target: m.GetTarget(), Omitted: int(m.GetOmitted())}
+		Key: m.GetKey(), Target: m.GetTarget(), Omitted: int(m.GetOmitted()),
+		ForClient: m.GetForClient(), ForAddress: m.GetForAddress()}
 	if nanos := m.GetUnixNanos(); nanos != 0 {
 		r.Time = time.Unix(0, nanos).UTC()
 	}

@@ -28,9 +28,9 @@ type ListAuditRecordsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of a budget, which may have been deleted.
 	Budget string `protobuf:"bytes,1,opt,name=budget,proto3" json:"budget,omitempty"`
-	// A key. A batch of keys matches if its record lists the key.
+	// A key. The record of a batch is returned without the changes of other keys.
 	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	// The client name, address or program of the actor.
+	// The client name, address or program of the actor, or of the caller for which it acted.
 	Client string `protobuf:"bytes,3,opt,name=client,proto3" json:"client,omitempty"`
 	// An action such as `budget.update`, or its noun.
 	Action string `protobuf:"bytes,4,opt,name=action,proto3" json:"action,omitempty"`
@@ -213,7 +213,12 @@ type AuditRecord struct {
 	// The fields that changed.
 	Changes []*AuditChange `protobuf:"bytes,11,rep,name=changes,proto3" json:"changes,omitempty"`
 	// The number of further changes that are not listed.
-	Omitted       uint32 `protobuf:"varint,12,opt,name=omitted,proto3" json:"omitted,omitempty"`
+	Omitted uint32 `protobuf:"varint,12,opt,name=omitted,proto3" json:"omitted,omitempty"`
+	// The client for which the sender, such as an agent, says that it acted. The cluster does not
+	// verify it.
+	ForClient string `protobuf:"bytes,13,opt,name=for_client,json=forClient,proto3" json:"for_client,omitempty"`
+	// The host of that caller, which is also the sender's claim. It is shown like `address`.
+	ForAddress    string `protobuf:"bytes,14,opt,name=for_address,json=forAddress,proto3" json:"for_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -332,6 +337,20 @@ func (x *AuditRecord) GetOmitted() uint32 {
 	return 0
 }
 
+func (x *AuditRecord) GetForClient() string {
+	if x != nil {
+		return x.ForClient
+	}
+	return ""
+}
+
+func (x *AuditRecord) GetForAddress() string {
+	if x != nil {
+		return x.ForAddress
+	}
+	return ""
+}
+
 // AuditChange is the old and the new value of a field, as text.
 type AuditChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -413,7 +432,7 @@ const file_transport_leasedv1_audit_proto_rawDesc = "" +
 	"\x18ListAuditRecordsResponse\x120\n" +
 	"\arecords\x18\x01 \x03(\v2\x16.leased.v1.AuditRecordR\arecords\x12\x1f\n" +
 	"\vnext_before\x18\x02 \x01(\x04R\n" +
-	"nextBefore\"\xc2\x02\n" +
+	"nextBefore\"\x82\x03\n" +
 	"\vAuditRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1d\n" +
 	"\n" +
@@ -428,7 +447,11 @@ const file_transport_leasedv1_audit_proto_rawDesc = "" +
 	"\x06target\x18\n" +
 	" \x01(\tR\x06target\x120\n" +
 	"\achanges\x18\v \x03(\v2\x16.leased.v1.AuditChangeR\achanges\x12\x18\n" +
-	"\aomitted\x18\f \x01(\rR\aomitted\"G\n" +
+	"\aomitted\x18\f \x01(\rR\aomitted\x12\x1d\n" +
+	"\n" +
+	"for_client\x18\r \x01(\tR\tforClient\x12\x1f\n" +
+	"\vfor_address\x18\x0e \x01(\tR\n" +
+	"forAddress\"G\n" +
 	"\vAuditChange\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x10\n" +
 	"\x03old\x18\x02 \x01(\tR\x03old\x12\x10\n" +

@@ -31,7 +31,8 @@ const (
 // Audit reads the history of changes to budgets, keys, access control and membership.
 type AuditClient interface {
 	// ListAuditRecords returns one page of records, the newest first. It omits the records that the
-	// caller has no permission to read. It needs cluster version 7.
+	// caller has no permission to read. A record with the action `audit.drop` counts dropped records
+	// that may have matched. It needs cluster version 7.
 	ListAuditRecords(ctx context.Context, in *ListAuditRecordsRequest, opts ...grpc.CallOption) (*ListAuditRecordsResponse, error)
 }
 
@@ -60,7 +61,8 @@ func (c *auditClient) ListAuditRecords(ctx context.Context, in *ListAuditRecords
 // Audit reads the history of changes to budgets, keys, access control and membership.
 type AuditServer interface {
 	// ListAuditRecords returns one page of records, the newest first. It omits the records that the
-	// caller has no permission to read. It needs cluster version 7.
+	// caller has no permission to read. A record with the action `audit.drop` counts dropped records
+	// that may have matched. It needs cluster version 7.
 	ListAuditRecords(context.Context, *ListAuditRecordsRequest) (*ListAuditRecordsResponse, error)
 	mustEmbedUnimplementedAuditServer()
 }

@@ -18,6 +18,7 @@
 //	refusal      A permanent refusal is immediate, and no other request gets one.
 //	idempotency  Any service instance can repeat a reservation without a charge, and can close it.
 //	audit        Each accepted change has an audit record that names its client, and no other has.
+//	             The records of an import name every changed key.
 //	usage        The usage history has what was admitted, and marks the rest: see reports_test.go.
 //	report       All ways to read and list a budget's keys agree.
 //	trace        The trace checker finds no violation. See trace_test.go.

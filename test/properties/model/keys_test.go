@@ -101,10 +101,11 @@ func (w *world) setKeys(
 	p *policy, as string, fields budget.KeyFields, keys ...budget.KeySettings,
 ) (ok bool) {
 	c := w.operators[as].Admin()
-	err := w.change(p.Name, as, func(ctx context.Context) (bool, error) {
+	before, changed := w.latestRecord(p.Name).ID, 0
+	err := w.change(p.Name, as, func(ctx context.Context) (_ bool, err error) {
 		predicted, dryErr := c.SetKeys(ctx, p.Name, keys,
 			admin.SetKeysOptions{Fields: fields, DryRun: true})
-		changed, err := c.SetKeys(ctx, p.Name, keys, admin.SetKeysOptions{Fields: fields})
+		changed, err = c.SetKeys(ctx, p.Name, keys, admin.SetKeysOptions{Fields: fields})
 		if predicted != changed || (dryErr == nil) != (err == nil) {
 			w.violate("dry-run", nil, "predicted %d changed keys (%v), but got %d (%v)",
 				predicted, dryErr, changed, err)
@@ -114,6 +115,7 @@ func (w *world) setKeys(
 	if err != nil {
 		return false
 	}
+	w.checkKeysAudited(p.Name, before, changed)
 	for _, k := range keys {
 		own := p.keys[k.Key]
 		if fields&budget.KeyPlan != 0 {

@@ -33,6 +33,25 @@ func (w *world) change(name, as string, do func(context.Context) (changed bool, 
 	return err
 }
 
+// checkKeysAudited checks that the records after an ID name as many keys as have changed.
+func (w *world) checkKeysAudited(name string, id uint64, changed int) {
+	records, err := w.operator().Audit(w.t.Context(), admin.AuditQuery{Budget: name, Action: "key"})
+	w.check(err)
+	named := 0
+	for _, r := range records {
+		switch {
+		case r.ID <= id:
+		case r.Action == "key.batch":
+			named += len(r.Changes) - 1 // the first one is their number
+		default:
+			named++
+		}
+	}
+	if named != changed {
+		w.violate("audit", nil, "%d keys have changed, but the records name %d", changed, named)
+	}
+}
+
 // latestRecord returns the latest audit record of a budget, or of anything if the name is empty. It
 // skips the records of inline budgets, which a pending call may create at any time.
 func (w *world) latestRecord(name string) admin.AuditRecord {

@@ -78,6 +78,13 @@ func (a *auditCommand) run(cmd *cobra.Command) error {
 			records = records[:n]
 			defer fmt.Fprintln(cmd.ErrOrStderr(), "older records are not shown: use --limit 0 to see all")
 		}
+		dropped, err := countDropped(ctx, c.Admin(), q)
+		if err != nil {
+			return err
+		} else if dropped > 0 {
+			defer fmt.Fprintf(cmd.ErrOrStderr(), "warning: the audit log was full, and has dropped %d "+
+				"records that may have matched: see --action %s\n", dropped, fsm.AuditActionDrop)
+		}
 		for i := range records {
 			records[i].Key = keymatch.Display(records[i].Key)
 		}
@@ -91,8 +98,25 @@ func (a *auditCommand) run(cmd *cobra.Command) error {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning: calendar units are shown as durations:", err)
 			}
 		}
-		return printAudit(cmd.OutOrStdout(), records, edits, q.Key != "")
+		return printAudit(cmd.OutOrStdout(), records, edits)
 	})
+}
+
+// countDropped returns the number of dropped records that may have matched q, whatever its limit.
+func countDropped(ctx context.Context, c *admin.Client, q admin.AuditQuery) (n int, err error) {
+	drops, err := c.Audit(ctx,
+		admin.AuditQuery{Budget: q.Budget, Action: fsm.AuditActionDrop, Since: q.Since})
+	for _, r := range drops {
+		if r.Target == "" || q.Action == "" || hasAction(r.Target, q.Action) {
+			n += r.Omitted
+		}
+	}
+	return n, err
+}
+
+// hasAction reports whether an action is the wanted one, or has that noun.
+func hasAction(action, wanted string) bool {
+	return action == wanted || strings.HasPrefix(action, wanted+".")
 }
 
 // parse returns the query of the flags. It asks for one more record than --limit, which shows
@@ -105,7 +129,7 @@ func (a *auditCommand) parse(now time.Time) (q admin.AuditQuery, err error) {
 	}
 	actions := fsm.AuditActions()
 	if q.Action != "" && !slices.ContainsFunc(actions, func(action string) bool {
-		return action == q.Action || strings.HasPrefix(action, q.Action+".")
+		return hasAction(action, q.Action)
 	}) {
 		return q, cli.UsageErrorf("--action is %q: it must be one of these, or the part before "+
 			"the dot: %s", q.Action, strings.Join(actions, ", "))
@@ -130,9 +154,9 @@ func parseAuditTime(flag, text string, now time.Time) (time.Time, error) {
 	return cli.ParseTime(flag, text, now)
 }
 
-// printAudit writes a table with a line for each changed field. It shortens batches of keys unless
-// allKeys is set, because an import has hundreds of them. The edits of budgets name their limits.
-func printAudit(out io.Writer, records, edits []admin.AuditRecord, allKeys bool) error {
+// printAudit writes a table with a line for each changed field. It shortens batches of keys,
+// because an import has thousands of them. The edits of budgets name their limits.
+func printAudit(out io.Writer, records, edits []admin.AuditRecord) error {
 	const batchLines = 3
 	if len(records) == 0 {
 		return cli.PrintLines(out, "no audit records match")
@@ -143,13 +167,16 @@ func printAudit(out io.Writer, records, edits []admin.AuditRecord, allKeys bool)
 	}
 	rows := [][]string{{"ID", "TIME", "ACTOR", "ACTION", "OBJECT", "CHANGE"}}
 	for _, r := range records {
-		actor := fsm.Actor{Client: r.Client, Address: r.Address, Program: r.Program, Node: r.Node}
+		actor := fsm.Actor{Client: r.Client, Address: r.Address, Program: r.Program, Node: r.Node,
+			ForClient: r.ForClient, ForAddress: r.ForAddress}
 		when, object := "unknown", cmp.Or(r.Budget, r.Target, "cluster")
 		if !r.Time.IsZero() {
 			when = r.Time.Format(time.RFC3339)
 		}
 		if r.Key != "" {
 			object += " " + strconv.Quote(r.Key)
+		} else if r.Budget != "" && r.Target != "" {
+			object += " " + r.Target
 		}
 		row := []string{strconv.FormatUint(r.ID, 10), when, actor.Name(), r.Action, object}
 		addLine := func(change string) {
@@ -159,7 +186,11 @@ func printAudit(out io.Writer, records, edits []admin.AuditRecord, allKeys bool)
 			}
 			rows, row = append(rows, row), make([]string, len(row)-1)
 		}
-		if n := len(r.Changes) - batchLines; r.Action == "key.batch" && !allKeys && n > 0 {
+		if r.Action == fsm.AuditActionDrop {
+			addLine(fmt.Sprintf("dropped %d records until this time", r.Omitted))
+			continue
+		}
+		if n := len(r.Changes) - batchLines; n > 0 && isBatch(r) {
 			r.Changes, r.Omitted = r.Changes[:batchLines], r.Omitted+n
 		}
 		for _, line := range changesOf(r).Describe(definitions) {
@@ -170,6 +201,11 @@ func printAudit(out io.Writer, records, edits []admin.AuditRecord, allKeys bool)
 		}
 	}
 	return display.Table(out, rows)
+}
+
+// isBatch reports whether a record lists many keys or virtual keys.
+func isBatch(r admin.AuditRecord) bool {
+	return r.Action == "key.batch" || hasAction(r.Action, "virtualkey") && r.Target == ""
 }
 
 // changesOf converts the fields of a record that fsm.AuditRecord.Describe reads.

@@ -2,9 +2,11 @@ package accesscmd
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -19,6 +21,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -119,6 +122,68 @@ func TestAuditSurvivesFailoverAndRestart(t *testing.T) {
 		t.Setenv(cli.TokenEnv, "")
 		leased(t, "", "audit").WantError(t, cli.ExitNotAllowed,
 			".*lacks the permission to see any budget.*")
+	})
+}
+
+// TestAuditAfterRoutineTraffic: resets after logins used to evict an operator's record, silently.
+func TestAuditAfterRoutineTraffic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clitest.StartCluster(t, testcluster.Config{Nodes: 3})
+		b := auditedBudget("logins", 10)
+		b.Keyed = true
+		c.Put(b)
+		follower := leasedv1.NewCreditsClient(c.Conn(c.Follower()))
+		reset := func(ctx context.Context, key string) {
+			_, err := follower.CreditAccount(ctx,
+				&leasedv1.CreditAccountRequest{Id: "1", Budget: "logins", Key: key, ResetUsage: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		reset(wire.AsOperator(t.Context()), "acme")
+		for i := range fsm.MaxAuditRecords + 1 { // they differ from it only in that mark
+			reset(t.Context(), fmt.Sprint("user-", i))
+		}
+		reset(wire.OnBehalfOf(t.Context(), "alïce", "192.0.2.1"), "relayed")
+
+		r := leased(t, "", "audit", "--key", "acme")
+		want := `(?s)audit.drop +logins account.reset +dropped 62 records.*account.reset +logins "acme"`
+		if !regexp.MustCompile(want).MatchString(r.Out) {
+			t.Errorf("got %+v, want %s", r, want)
+		}
+		r = leased(t, "", "audit", "--limit", "1", "-o", "json")
+		if !strings.Contains(r.Err, "dropped 62 records") ||
+			!strings.Contains(r.Out, `"for_address": "192.0.2.1"`) {
+			t.Errorf("got %+v, want the relayed record and a warning", r)
+		}
+		if r = leased(t, "", "audit", "--client", "alïce"); !strings.Contains(r.Out, " (for alïce) ") {
+			t.Errorf("got %+v, want the relay's claim", r)
+		}
+		leased(t, "", "audit", "--action", "budget").WantOut(t, `(?s).*budget.create.*`)
+	})
+}
+
+func TestAuditListsEveryKeyOfAnImport(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log clusterLog
+		c := clitest.StartCluster(t, testcluster.Config{Configure: log.configure})
+		b := auditedBudget("api", 10)
+		b.Keyed = true
+		c.Put(b)
+		keys := make([]budget.KeySettings, 100)
+		for i := range keys {
+			keys[i] = budget.KeySettings{Key: fmt.Sprint("k", i), Blocked: true}
+		}
+		_, err := c.Admin().SetKeys(t.Context(), "api", keys, admin.SetKeysOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		leased(t, "", "audit", "--action", "key").WantOut(t,
+			`(?s).*changed_keys: \(none\) -> 100\n.*and 98 more\n`)
+		leased(t, "", "audit", "--key", "k99").WantOut(t,
+			`[^\n]*\n[^\n]*key.batch +api +keys.k99: \(none\) -> blocked=true\n`)
+		log.wantLines(t, `"field":"keys.k`, len(keys))
+		log.wantLines(t, `"part":2`, 1)
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 const (
@@ -82,7 +83,7 @@ func (t *Target) CallWithin(
 		return err
 	}
 	callCtx, done := t.cancelIfUnreachable(callCtx, c, options)
-	err = f(callCtx, c)
+	err = f(wire.AsOperator(callCtx), c)
 	timedOut, cause := callCtx.Err() != nil, context.Cause(callCtx)
 	done()
 	// The command has finished, so an error from closing idle connections is irrelevant.
