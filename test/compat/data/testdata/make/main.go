@@ -22,6 +22,12 @@ import (
 	"github.com/leased-io/leased/node"
 )
 
+// binary is the release's command, which make.sh has built.
+const binary = "bin/leased"
+
+// pastDays is how long before the present a cluster begins: see usePastDays.
+const pastDays = 3
+
 func main() {
 	out := os.Args[1]
 	for _, c := range []struct {
@@ -47,6 +53,7 @@ func main() {
 		"backup":       writeFormat2Backup(out),
 		"restore":      writeRestoredBackup(out),
 		"violations":   writeViolations(out),
+		"older":        writeOlder(out),
 	} {
 		if err != nil {
 			fmt.Fprintf(os.Stderr, "make: %s: %v\n", name, err)
@@ -59,17 +66,19 @@ func main() {
 // is as of one instant.
 type clocks struct {
 	began   time.Time
-	stopped atomic.Int64 // nanoseconds since began; 0: they run
+	behind  time.Duration // how far the wall clock is behind began at first
+	skipped atomic.Int64  // nanoseconds by which both clocks were moved forward
+	stopped atomic.Int64  // the reading of since; 0: they run
 }
 
 func (c *clocks) since() time.Duration {
 	if at := c.stopped.Load(); at != 0 {
 		return time.Duration(at)
 	}
-	return time.Since(c.began)
+	return time.Since(c.began) + time.Duration(c.skipped.Load())
 }
 
-func (c *clocks) wall() time.Time { return c.began.Add(c.since()) }
+func (c *clocks) wall() time.Time { return c.began.Add(c.since() - c.behind) }
 
 // expected is what a later version is to find, as of the instant at which the clocks stopped.
 type expected struct {
@@ -84,6 +93,7 @@ type expected struct {
 	Accounts []account             `json:"accounts"`
 	Version7 *version7State        `json:"version7,omitempty"`
 	Version8 *version8State        `json:"version8,omitempty"`
+	Version9 *version9State        `json:"version9,omitempty"`
 }
 
 // outstanding is a lease that a session holds.
@@ -103,10 +113,13 @@ type account struct {
 
 // write has a cluster do its work, stops it as a crash would, and leaves its data in out/name.
 func write(out, name string, stores []string, snapshots bool) error {
-	ctx, c := context.Background(), &clocks{began: time.Now()}
+	ctx, c := context.Background(), &clocks{began: time.Now(), behind: pastDays * 24 * time.Hour}
 	dir := filepath.Join(out, name)
 	nodes, err := start(dir, "", c, stores, snapshots)
 	if err != nil {
+		return err
+	}
+	if err := usePastDays(ctx, nodes[0].APIAddr(), c); err != nil {
 		return err
 	}
 	admin, err := connect(nodes[0].APIAddr())
@@ -118,7 +131,15 @@ func write(out, name string, stores []string, snapshots bool) error {
 	if want.Leases, err = lease(ctx, admin, nodes[0].APIAddr()); err != nil {
 		return err
 	}
-	c.stopped.Store(int64(time.Since(c.began)))
+	return want.finish(dir, c, nodes, stores, admin)
+}
+
+// finish stops the clocks, reads the state, kills the nodes, and packs their data.
+func (want *expected) finish(
+	dir string, c *clocks, nodes []*node.Node, stores []string, admin *client.Client,
+) error {
+	ctx, out, name := context.Background(), filepath.Dir(dir), filepath.Base(dir)
+	c.stopped.Store(int64(c.since()))
 	want.Wall = c.wall()
 	if err := want.read(ctx, admin, nodes[0].APIAddr()); err != nil {
 		return err
@@ -149,6 +170,9 @@ func write(out, name string, stores []string, snapshots bool) error {
 			return fmt.Errorf("replayed to %d %s %s, want %+v", index, digest, hash, want)
 		}
 		want.Hash = hash
+	}
+	if err := want.Version9.settleCopy(dir, c, stores); err != nil {
+		return err
 	}
 	data, err := json.MarshalIndent(want, "", " ")
 	if err != nil {
@@ -204,9 +228,12 @@ func start(
 		config.TraceDir, config.Run = traces, "fixture"
 		config.Seams.RaftTransport, config.Seams.Directory = networks[i], directory
 		if snapshots {
-			config.SnapshotInterval, config.SnapshotThreshold = 20*time.Millisecond, 100
-			config.TrailingLogs = node.MinTrailingLogs
+			// The last snapshot of n1 is near the end of the log, that of n2 is between the two
+			// rounds of work, and n3 has none.
+			config.SnapshotThreshold = []uint64{100, 1_300, 1 << 20}[i]
+			config.SnapshotInterval, config.TrailingLogs = 20*time.Millisecond, node.MinTrailingLogs
 		}
+		configureVersion9(&config)
 		n, err := node.Start(context.Background(), config)
 		if err != nil {
 			return nil, err
@@ -241,6 +268,9 @@ func (e *expected) read(ctx context.Context, admin *client.Client, address strin
 		return err
 	}
 	if e.Version8, err = readVersion8(ctx, admin); err != nil {
+		return err
+	}
+	if e.Version9, err = readVersion9(ctx, admin); err != nil {
 		return err
 	}
 	b, err := admin.Backup(ctx)

@@ -13,14 +13,14 @@ import (
 	"github.com/leased-io/leased/node"
 )
 
+// quiet outlasts the timers after which a leader changes the state by itself, as when it charges
+// the holds of a silent gateway. None of them may fire between the reading and the kill.
+const quiet = 30 * time.Second
+
 // serve leaves what the release's own command writes: a node that talks over the network, with an
 // address in its data, on the machine's clocks.
 func serve(dir string) error {
-	ctx, binary := context.Background(), filepath.Join(os.TempDir(), "leased-fixture")
-	if err := exec.Command("go", "build", "-trimpath", "-o", binary, "./cmd/leased").Run(); err != nil {
-		return err
-	}
-	defer os.Remove(binary)
+	ctx := context.Background()
 	cmd := exec.Command(binary, "serve", "--id", "n1", "--data-dir", filepath.Join(dir, "n1"),
 		"--bootstrap-expect", "1", "--listen", "127.0.0.1:0", "--raft-listen", "127.0.0.1:0",
 		"--gossip-listen", "127.0.0.1:0")
@@ -45,6 +45,7 @@ func serve(dir string) error {
 	if want.Leases, err = lease(ctx, admin, address); err != nil {
 		return err
 	}
+	time.Sleep(quiet)
 	want.Wall = time.Now()
 	if err := want.read(ctx, admin, address); err != nil {
 		return err
@@ -53,11 +54,9 @@ func serve(dir string) error {
 		return err
 	}
 	_ = cmd.Wait() // it was killed
-	store := node.LogStoreBolt
-	if _, err := os.Stat(filepath.Join(dir, "n1", "wal")); err == nil { // the default since 0.4.0
-		store = node.LogStoreWAL
-	}
-	_, _, want.Hash, err = replay(filepath.Join(dir, "n1"), store)
+	// An idle leader may have appended an entry since the reading.
+	n1 := filepath.Join(dir, "n1")
+	want.Index, want.Digest, want.Hash, err = replay(n1, storeOf(n1))
 	if err != nil {
 		return err
 	}
@@ -66,4 +65,12 @@ func serve(dir string) error {
 		return err
 	}
 	return pack(dir, "expected.json", data)
+}
+
+// storeOf returns the log store of a data directory.
+func storeOf(dir string) string {
+	if _, err := os.Stat(filepath.Join(dir, "wal")); err == nil { // the default since 0.4.0
+		return node.LogStoreWAL
+	}
+	return node.LogStoreBolt
 }

@@ -54,8 +54,10 @@ func record(dir string) error {
 	time.Sleep(time.Second)
 	leader := slices.IndexFunc(nodes, (*node.Node).IsLeader)
 	nodes[leader].Kill()
+	survivor := endpoints[(leader+1)%len(nodes)]
 	err = errors.Join(fleet.Wait(), traceLaterVersions(ctx, admin),
-		useVersion8(ctx, admin, endpoints[(leader+1)%len(nodes)], "early"), admin.Close(ctx))
+		useVersion8(ctx, admin, survivor, "early"), useVersion9(ctx, admin, survivor, "early"),
+		admin.Close(ctx))
 	if err != nil {
 		return err
 	}

@@ -102,11 +102,14 @@ func useLaterVersions(
 	if err := useVersion8(ctx, c, address, "early"); err != nil {
 		return nil, err
 	}
+	if err := useVersion9(ctx, c, address, "early"); err != nil {
+		return nil, err
+	}
 	if err := randomCommands(ctx, c, address); err != nil {
 		return nil, err
 	}
 	err = errors.Join(script(ctx, c, "late"), useVersion7(ctx, c, h, "late"),
-		useVersion8(ctx, c, address, "late"))
+		useVersion8(ctx, c, address, "late"), useVersion9(ctx, c, address, "late"))
 	return h.out, err
 }
 
