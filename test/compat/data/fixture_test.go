@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/transport/leasedv1"
 )
 
 // each runs a test on the files of every release that match a pattern, in parallel.
@@ -29,7 +30,7 @@ func each(t *testing.T, pattern string, test func(t *testing.T, file string)) {
 }
 
 // inMemory are the data of clusters whose nodes talked to each other in memory.
-var inMemory = []string{"boltdb*.tar.zst", "wal*.tar.zst", "three.tar.zst"}
+var inMemory = []string{"boltdb*.tar.zst", "wal*.tar.zst", "three.tar.zst", "upgraded*.tar.zst"}
 
 // eachCluster does so for the data of clusters, and reads what they said of it.
 func eachCluster(
@@ -41,7 +42,7 @@ func eachCluster(
 			dir := unpack(t, file)
 			var want expected
 			readJSON(t, filepath.Join(dir, "expected.json"), &want)
-			if want.Version8 == nil {
+			if want.Version8 == nil && want.Budgets != nil { // an agent lists no budgets
 				want.correctRaisedBuckets()
 			}
 			test(t, dir, want)
@@ -58,20 +59,30 @@ type expected struct {
 	Hash     string        `json:"hash"`
 	Sessions uint64        `json:"sessions"`
 	Last     admin.Serials `json:"last"`
-	Leases   []struct {
-		Session uint64 `json:"session"`
-		Lease   uint64 `json:"lease"`
-		Window  int64  `json:"window"`
-		Amount  int64  `json:"amount"`
-		Token   string `json:"token"`
-	} `json:"leases"`
-	Budgets  any `json:"budgets"`
+	Leases   []outstanding `json:"leases"`
+	Budgets  any           `json:"budgets"`
 	Accounts []struct {
 		Labels map[string]string `json:"labels"`
 		Status any               `json:"status"`
 	} `json:"accounts"`
 	Version7 *version7State `json:"version7"` // nil in earlier releases
 	Version8 *version8State `json:"version8"` // nil in earlier releases
+	Version9 *version9State `json:"version9"` // nil in earlier releases
+}
+
+// outstanding is a lease that a session holds.
+type outstanding struct {
+	Session uint64 `json:"session"`
+	Lease   uint64 `json:"lease"`
+	Window  int64  `json:"window"`
+	Amount  int64  `json:"amount"`
+	Token   string `json:"token"` // of the session's owner
+}
+
+// returnRequest returns the whole lease.
+func (l outstanding) returnRequest() *leasedv1.ReturnRequest {
+	return &leasedv1.ReturnRequest{Session: l.Session,
+		Returns: []*leasedv1.Return{{Lease: l.Lease, Window: l.Window, Amount: l.Amount}}}
 }
 
 func readJSON(t *testing.T, file string, into any) {

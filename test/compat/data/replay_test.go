@@ -18,7 +18,7 @@ import (
 // TestReplay reads each node's last snapshot and the log behind it, and compares digest and state
 // with those of the release that wrote them: replicas of both releases agree.
 func TestReplay(t *testing.T) {
-	eachCluster(t, append(inMemory, served), func(t *testing.T, dir string, want expected) {
+	eachCluster(t, append(inMemory, served, agents), func(t *testing.T, dir string, want expected) {
 		for _, id := range nodesIn(t, dir) {
 			replay(t, filepath.Join(dir, id)).View(func(s *fsm.State) {
 				if s.Index() != want.Index || s.Digest() != want.Digest || s.Hash() != want.Hash {

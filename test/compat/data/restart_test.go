@@ -11,6 +11,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/internal/testing/tier"
 	"github.com/leased-io/leased/node"
@@ -75,6 +76,7 @@ func dropFields(value any, names ...string) {
 func check(t *testing.T, cluster *testcluster.Cluster, want expected) {
 	t.Helper()
 	c, leader := operator(cluster), cluster.Leader()
+	awaitUpgrade(t, c, cluster.Endpoint(leader))
 	budgets, err := c.Budgets(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -104,11 +106,24 @@ func check(t *testing.T, cluster *testcluster.Cluster, want expected) {
 		checkVersion7(t, c, want.Version7)
 		checkCredits(t, c, want.Version7)
 	}
+	if want.Version9 != nil {
+		checkVersion9(t, c, want.Version9)
+		checkSettled(t, cluster, want.Version9)
+	}
 	if want.Version8 != nil {
 		checkVersion8(t, c, b, want.Version8)
 		checkSpendJobs(t, c, leasedv1.NewSpendClient(cluster.Conn(leader)))
 	}
 	giveBack(t, leasedv1.NewLeasesClient(cluster.Conn(leader)), want)
+}
+
+// awaitUpgrade waits until a node has converted its state to the latest cluster version.
+func awaitUpgrade(t *testing.T, c *admin.Client, endpoint string) {
+	t.Helper()
+	testcluster.Eventually(t, "the cluster is upgraded", func() bool {
+		status, err := c.Status(t.Context(), endpoint)
+		return err == nil && status.RulesVersion == int(fsm.LatestVersion)
+	})
 }
 
 func giveBack(t *testing.T, leases leasedv1.LeasesClient, want expected) {
@@ -118,10 +133,7 @@ func giveBack(t *testing.T, leases leasedv1.LeasesClient, want expected) {
 		if l.Token != "" {
 			ctx = metadata.AppendToOutgoingContext(ctx, wire.TokenHeader, l.Token)
 		}
-		answer, err := leases.Return(ctx, &leasedv1.ReturnRequest{
-			Session: l.Session,
-			Returns: []*leasedv1.Return{{Lease: l.Lease, Window: l.Window, Amount: l.Amount}},
-		})
+		answer, err := leases.Return(ctx, l.returnRequest())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -145,6 +145,7 @@ func TestBackupFormats(t *testing.T) {
 		version7Release + "/backup-format2.json": 2,
 		version7Release + "/backup.json":         3,
 		version8Release + "/backup.json":         4,
+		version9Release + "/backup.json":         5,
 	} {
 		var file struct {
 			Version int `json:"version"`
@@ -227,8 +228,11 @@ func checkUsage(t *testing.T, original, restored admin.Backup) {
 	}
 	for a, n := range want {
 		i := slices.IndexFunc(original.Budgets, func(b budget.Budget) bool { return b.Name == a.budget })
-		isBucket := original.Budgets[i].Limits[a.limit].Kind == budget.KindBucket
-		if got[a] < n || got[a] > n && !isBucket {
+		limit := original.Budgets[i].Limits[a.limit]
+		if limit.Kind == budget.KindSlots { // it may have inherited more usage than it has slots
+			n = min(n, limit.Amount)
+		}
+		if got[a] < n || got[a] > n && limit.Kind != budget.KindBucket {
 			t.Errorf("%+v has used %d, want %d", a, got[a], n)
 		}
 	}

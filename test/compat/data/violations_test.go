@@ -42,10 +42,7 @@ func TestNodeWithViolationsStartsAndIsRepaired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := start(t, testcluster.InMemory, dir, time.Now())
 		c := cluster.Admin()
-		testcluster.Eventually(t, "the cluster is upgraded", func() bool {
-			status, err := c.Status(t.Context(), cluster.Endpoint("n1"))
-			return err == nil && status.RulesVersion == int(fsm.LatestVersion)
-		})
+		awaitUpgrade(t, c, cluster.Endpoint("n1"))
 		b, err := c.Backup(t.Context())
 		if err != nil {
 			t.Fatal(err)

@@ -1,0 +1,201 @@
+package data
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/transport/leasedv1"
+)
+
+// version9Release is the first release with cluster version 9 and backup format 5. The names in
+// this file are those of testdata/make/version9.go and edits.go.
+const version9Release = "7f04b8db"
+
+// version9State is what a cluster reported of the state that cluster version 9 added.
+type version9State struct {
+	Callers    map[string]any `json:"callers"`
+	KeyRecords []any          `json:"key_records"`
+	LocalDays  []any          `json:"local_days"`
+	// Accounts has the usage, leases, credits and debts of every account, by budget.
+	Accounts map[string][]any `json:"accounts"`
+	// Reservations and Leases are open. Settled has the accounts after the release had restarted,
+	// settled each reservation with one token, and returned each lease. It is nil if the clocks ran.
+	Reservations []client.ReservationID `json:"reservations"`
+	Leases       []outstanding          `json:"leases"`
+	Settled      map[string][]any       `json:"settled"`
+}
+
+// checkVersion9 compares the settings of callers, their sources, the local days of the usage
+// history, and the accounts of edited budgets.
+func checkVersion9(t *testing.T, c *admin.Client, want *version9State) {
+	t.Helper()
+	for key, settings := range want.Callers {
+		got, err := c.ResolveKey(t.Context(), "callers", key)
+		compareRecords(t, "caller "+key, []any{settings}, []any{got}, err)
+	}
+	var records []budget.KeySettings
+	for record, err := range c.KeyRecords(t.Context(), "callers") {
+		if err != nil {
+			t.Fatal(err)
+		}
+		records = append(records, record)
+	}
+	compareRecords(t, "key records", want.KeyRecords, records, nil)
+	days, err := c.Usage(t.Context(), "daily", admin.UsageQuery{Zone: "Asia/Kolkata"})
+	compareRecords(t, "local days", want.LocalDays, days.Rows, err)
+	checkAccounts(t, c, "accounts", want.Accounts)
+}
+
+func checkAccounts(t *testing.T, c *admin.Client, what string, want map[string][]any) {
+	t.Helper()
+	for name, accounts := range want {
+		page, err := c.Accounts(t.Context(), name, admin.AccountQuery{})
+		compareRecords(t, what+" of "+name, accounts, page.Accounts, err)
+	}
+}
+
+// checkSettled ends the reservations and leases that were open during the edits. Each refund must
+// reach the same account as it did in the release.
+func checkSettled(t *testing.T, cluster *testcluster.Cluster, want *version9State) {
+	t.Helper()
+	if want.Settled == nil {
+		return
+	}
+	c := cluster.Client(client.WithToken(operatorToken), client.TokenInPlainText())
+	for _, id := range want.Reservations {
+		if _, err := c.Reservations().Settle(t.Context(), id, client.Cost{"tokens": 1}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	leases := leasedv1.NewLeasesClient(cluster.Conn(cluster.Leader()))
+	for _, l := range want.Leases {
+		if _, err := leases.Return(t.Context(), l.returnRequest()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	checkAccounts(t, c.Admin(), "settled accounts", want.Settled)
+}
+
+func unpackVersion9(t *testing.T, name string) string {
+	t.Helper()
+	return unpack(t, filepath.Join("testdata", version9Release, name+".tar.zst"))
+}
+
+// TestSnapshotPositionsDiffer checks that the three nodes reach their state in different ways: from
+// a late snapshot, from one between the two edits of each budget, and from the log alone.
+func TestSnapshotPositionsDiffer(t *testing.T) {
+	dir := unpackVersion9(t, "three")
+	var positions []uint64
+	for _, id := range nodesIn(t, dir) {
+		machine := fsm.NewFSM(nil)
+		positions = append(positions, restore(t, filepath.Join(dir, id), machine))
+		if id != "n2" {
+			continue
+		}
+		machine.View(func(s *fsm.State) {
+			edited, _ := s.Budget("bucket-amount", "")
+			if len(edited.Budget.Limits) == 0 || edited.Budget.Limits[0].Amount != 300 {
+				t.Errorf("the snapshot of n2 has %+v, want it after the first edit", edited.Budget)
+			}
+		})
+	}
+	if positions[0] <= positions[1] || positions[2] != 0 {
+		t.Errorf("the snapshots are at %v, want a late one, an earlier one and none", positions)
+	}
+}
+
+// TestEditedAccountsHaveEveryState checks that each kind of limit has usage, leases and debts after
+// each edit. Otherwise a conversion of accounts could lose them unnoticed.
+func TestEditedAccountsHaveEveryState(t *testing.T) {
+	var want struct {
+		Version9 struct{ Accounts map[string][]admin.Account }
+	}
+	readJSON(t, filepath.Join(unpackVersion9(t, "three"), "expected.json"), &want)
+	for kind := range strings.FieldsSeq("window quota sliding bucket first-hit") {
+		for edit := range strings.FieldsSeq("amount period kind template") {
+			if edit == "kind" && kind == "bucket" { // it has become a concurrency limit
+				continue
+			}
+			var total admin.AccountLimit
+			for _, account := range want.Version9.Accounts[kind+"-"+edit] {
+				l := account.Limits[0]
+				total.Spent, total.Leased, total.Debt =
+					total.Spent+l.Spent, total.Leased+l.Leased, total.Debt+l.Debt
+			}
+			if total.Spent == 0 || total.Leased == 0 || total.Debt == 0 {
+				t.Errorf("%s-%s has %+v", kind, edit, total)
+			}
+		}
+	}
+}
+
+// TestUpgradedLogsHaveOldEntries checks that the directories which 0.5.0 took over from 0.2.0 still
+// need the rules of cluster version 6.
+func TestUpgradedLogsHaveOldEntries(t *testing.T) {
+	for _, name := range []string{"upgraded", "upgraded-snapshot"} {
+		dir, machine := filepath.Join(unpackVersion9(t, name), "n1"), fsm.NewFSM(nil)
+		index, versions := restore(t, dir, machine), []fsm.Version{}
+		for _, entry := range readLog(t, openLog(t, dir)) {
+			if entry.Index > index && entry.Type == raft.LogCommand {
+				machine.Apply(&entry)
+				machine.View(func(s *fsm.State) { versions = append(versions, s.Version()) })
+			}
+		}
+		if versions = slices.Compact(versions); !slices.Contains(versions, 6) ||
+			versions[len(versions)-1] != 9 {
+			t.Errorf("%s has entries of the versions %v, want 6 and 9", name, versions)
+		}
+	}
+}
+
+// TestBackupSources restores the backups of format 5, and finds their records in the new cluster.
+func TestBackupSources(t *testing.T) {
+	const unchanged = "budgets key_records overrides keys virtual_keys object_secrets " +
+		"object_owners credit_ids"
+	for _, file := range []string{"backup.json", "backup-restored.json"} {
+		t.Run(file, func(t *testing.T) {
+			want, got := checkBackupRecords(t, version9Release+"/"+file, unchanged)
+			for _, name := range []string{"credits", "debts"} {
+				records, _ := want[name].([]any)
+				dropFields(records, "for_ns") // their ends follow from the new cluster's windows
+				compareRecords(t, name, records, got[name], nil)
+			}
+			was, is := usageOf(want["history"]), usageOf(got["history"])
+			if at := differs("history", was, is); at != "" || len(was) != len(is) {
+				t.Errorf("the history had %d amounts and has %d: %s", len(was), len(is), at)
+			}
+			audit, _ := want["audit"].([]any)
+			restored, _ := got["audit"].([]any) // a restore adds records
+			compareRecords(t, "audit", audit, restored[:min(len(audit), len(restored))], nil)
+		})
+	}
+}
+
+// usageOf returns the usage in a backup's history by budget, day, metric, key and hour. A restored
+// cluster groups the same usage into other records.
+func usageOf(history any) map[string]any {
+	usage := map[string]any{}
+	for _, item := range history.([]any) {
+		record := item.(map[string]any)
+		for _, item := range record["series"].([]any) {
+			series := item.(map[string]any)
+			for i, used := range series["used"].([]any) {
+				if used != 0.0 {
+					usage[fmt.Sprintf("%v/%v/%v/%v/%v", record["budget"], record["day"], record["metric"],
+						record["keys"].([]any)[i], series["hour"])] = used
+				}
+			}
+		}
+	}
+	return usage
+}
