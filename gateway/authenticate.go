@@ -117,11 +117,24 @@ func (c *caller) authorizeBody() *dialect.Denial {
 			return modelDenial(c.key, model)
 		}
 	}
+	if denial := authorizeFallback(c.key, &c.request); denial != nil {
+		return denial
+	}
 	if c.call.Format == dialect.Bedrock && selectsBedrockProject(c.body.data) {
 		return &dialect.Denial{Reason: dialect.Forbidden, Message: fmt.Sprintf("virtual key %q may not "+
 			"select a project: omit projectIdentifier", c.key.Name)}
 	}
 	return nil
+}
+
+// authorizeFallback returns a denial if the provider could choose a model outside the key's list.
+func authorizeFallback(key *virtualkey.Key, request *dialect.Request) *dialect.Denial {
+	if !request.UnnamedFallback || key.AllowsAllModels() {
+		return nil
+	}
+	return &dialect.Denial{Reason: dialect.Forbidden, Message: fmt.Sprintf("virtual key %q has a "+
+		`model list, so it must name its fallback models, as in "fallbacks": [{"model": "NAME"}]`,
+		key.Name)}
 }
 
 func modelDenial(key *virtualkey.Key, model string) *dialect.Denial {

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -41,7 +42,8 @@ func (a *attempt) authorizeJob(r *http.Request, call *metering.Call) *dialect.De
 	switch route := call.Route; {
 	case route.Format == dialect.OpenAI, route.Format == dialect.Anthropic:
 		call.AuthorizeJobRequest = func(request dialect.Request) *dialect.Denial {
-			return a.authorizeJobModels(append(request.DelegatedModels(), request.Model)...)
+			return cmp.Or(authorizeFallback(a.caller.key, &request),
+				a.authorizeJobModels(append(request.DelegatedModels(), request.Model)...))
 		}
 		return nil
 	case strings.HasPrefix(route.Path, "*"): // Gemini runs all requests on the model in the URL

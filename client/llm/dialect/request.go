@@ -34,6 +34,8 @@ type Request struct {
 	Items      int64 // inputs of an embeddings request
 	// SearchesWeb means that the request lists the provider's own tools, whose results become input.
 	SearchesWeb bool
+	// UnnamedFallback means that the provider may choose a fallback model, as with "default".
+	UnnamedFallback bool
 	// Continues is the ID of the context, stored at the provider, that precedes the input.
 	Continues string
 

@@ -50,6 +50,8 @@ func (r *requestReader) billingValue(path []byte, v jsonscan.Value) {
 		b.service.request(serviceRegion, string(v.Text))
 	case "prompt_cache_options/ttl", "prompt_cache_retention":
 		b.longCache = b.longCache || bytes.HasSuffix(v.Text, []byte("h"))
+	case "fallbacks", "fallbacks/*":
+		r.UnnamedFallback = r.UnnamedFallback || v.Kind == '"'
 	case "fallbacks/*/model":
 		addName(&b.models, string(v.Text))
 	case "toolConfig/tools/*/systemTool/name":
