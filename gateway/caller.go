@@ -73,6 +73,9 @@ func (c *caller) end() {
 	if c.body != nil {
 		c.body.drop()
 	}
+	if c.scope != nil {
+		c.scope.Close()
+	}
 	for _, f := range c.onEnd {
 		f()
 	}

@@ -54,8 +54,8 @@ type Config struct {
 	// PlainObjectIDs gives the objects that virtual keys store at providers from now on the provider's
 	// ID instead of an encrypted one. Only those in the cluster's index of owners are then isolated.
 	PlainObjectIDs bool
-	// LegacyObjectTeams are the teams whose lists show the objects that are older than the cluster's
-	// index of owners. Nil means all teams, and an empty list none.
+	// LegacyObjectTeams are the teams that may use the objects that have no owner, such as those that
+	// are older than the gateway. In a name, * matches any text. Empty means no team.
 	LegacyObjectTeams []string
 	// AllowedOrigins are the origins, such as https://app.example, whose web pages may use the
 	// gateway's provider credentials without VirtualKeys; "*" allows all. Other pages get status 403.

@@ -242,8 +242,7 @@ func (g *Gateway) prepare(r *http.Request, c *caller) (denial *dialect.Denial) {
 	var route objects.Route
 	if c.key != nil {
 		route = c.objectRoute(r)
-		c.scope = g.owners.NewScope(r.Context(), g.keys.ObjectSecrets(), c.key, route,
-			objects.Policy{PlainIDs: c.routing.PlainObjectIDs, LegacyTeams: c.routing.LegacyObjectTeams})
+		c.scope = c.newScope(r, route)
 	}
 	if c.call.Class == dialect.Metered || c.call.Class == dialect.Counting {
 		if c.body, denial = g.bodies.read(r); denial != nil {

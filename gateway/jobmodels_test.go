@@ -54,6 +54,7 @@ func TestModelListAppliesToInputFiles(t *testing.T) {
 	withAndWithoutDollars(t, func(_ *testing.T, s *site) {
 		s.deploy("a", "openai").Rename = map[string]string{"fast": "small"}
 		key, unrestricted := s.batchKey("k", "fast"), s.batchKey("u")
+		s.cfg.LegacyObjectTeams = []string{"*"} // the files are not uploaded through the gateway
 		s.start()
 		serve := func(file string) {
 			s.serveBodies("a", map[string]string{"batches": `{"id":"b"}`, "files/in/content": file})
@@ -124,6 +125,24 @@ func TestModelListAppliesToAdvisorsAndFallbacks(t *testing.T) {
 			s.expect(403, "", "/v1/messages/batches", `{"requests":[{"params":`+denied+`}]}`, key)
 			s.expect(200, "a", "/v1/messages", allowed, key)
 		}
+	})
+}
+
+// With "default" the provider chooses the fallback, which once could be outside the key's list.
+func TestModelListCoversDefaultFallbacks(t *testing.T) {
+	inSite(t, func(_ *testing.T, s *site) {
+		s.deploy("a", "anthropic")
+		s.handle("a", respond(200, `{"id":"b"}`))
+		key, unrestricted := s.batchKey("k", "small*"), s.batchKey("u")
+		s.start()
+		for _, member := range []string{`"fallbacks":"default"`, `"f\u0061llbacks":"default"`,
+			`"fallbacks":[{"model":"small"},"default"]`} {
+			body := `{"model":"small",` + member + `}`
+			s.expect(403, "", "/v1/messages", body, key)
+			s.expect(403, "", "/v1/messages/batches", `{"requests":[{"params":`+body+`}]}`, key)
+			s.expect(200, "a", "/v1/messages", body, unrestricted)
+		}
+		s.expect(200, "a", "/v1/messages", `{"model":"small","fallbacks":null}`, key)
 	})
 }
 

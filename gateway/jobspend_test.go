@@ -96,6 +96,7 @@ func TestDeferredWorkUnderALimitOnARenamedModel(t *testing.T) {
 		s.cfg.Limits = []gateway.Limit{{Models: []string{"alias"},
 			Budget: s.put("spend", "{model}", hourly("microdollars", 1e6))}}
 		key := s.teamKey("k", "t")
+		s.cfg.LegacyObjectTeams = []string{"*"}
 		s.start()
 		create := func(hosts, path, body string, headers ...string) string {
 			return strings.Split(s.expect(200, hosts, path, body, append(headers, key)...), `"`)[3]
@@ -106,7 +107,7 @@ func TestDeferredWorkUnderALimitOnARenamedModel(t *testing.T) {
 		const atB = gateway.DeploymentHeader + ": b"
 		s.expect(400, "b", "/v1/batches", `{"input_file_id":"unreadable"}`, key, atB)
 		job := create("b b", "/v1/batches", `{"endpoint":"/v1/chat/completions","input_file_id":"`+
-			create("b", "/v1/files", "{}", atB)+`"}`)
+			create("b", "/v1/files", uploadForm("batch", "{}"), formType, atB)+`"}`)
 		response := create("b", "/v1/responses",
 			`{"model":"alias","background":true,"max_output_tokens":500}`)
 		s.replaceProcess()
@@ -131,6 +132,7 @@ func TestPolledJobGivesItsFilesAnOwner(t *testing.T) {
 		inSite(t, func(t *testing.T, s *site) {
 			s.deploy("a", "openai")
 			red, blue := s.teamKey("ann", "red"), s.teamKey("eve", "blue")
+			s.cfg.LegacyObjectTeams = []string{"red"} // for the input file
 			s.cfg.Prices = priceTable(t, jobPrices)
 			s.cfg.Limits = []gateway.Limit{{Budget: s.put("all", "", hourly("microdollars", 1e6))}}
 			s.start()

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/leased-io/leased/client/admin"
 )
@@ -73,6 +72,7 @@ func TestReferencesHaveTheObjectsOwnID(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		s.deployRoundRobin("openai")
 		red := s.teamKey("ann", "red")
+		s.cfg.LegacyObjectTeams = []string{"*"}
 		s.handle("a", respond(200, `{"id":"file-new"}`))
 		s.start()
 		id := "file-" + encryptedPart.FindString(s.expect(200, "a", "/v1/files", "{}", red))
@@ -82,11 +82,9 @@ func TestReferencesHaveTheObjectsOwnID(t *testing.T) {
 		created := s.expect(200, "b", "/v1/responses", `{"model":"m","previous_response_id":"resp_old"}`,
 			red, "X-Leased-Deployment: b")
 		next := "resp_" + encryptedPart.FindString(created)
-		s.restart()
-		read := s.expect(200, "b", "/v1/responses/"+next, "", red)
 		want := strings.NewReplacer("resp_2", next, "file-new", id).Replace(response)
-		if created != want || read != want {
-			t.Errorf("got %s and then %s, want %s", created, read, want)
+		if created != want {
+			t.Errorf("got %s, want %s", created, want)
 		}
 	})
 }
@@ -118,9 +116,10 @@ func TestDeletionFreesThePlainObjectsEntry(t *testing.T) {
 	})
 }
 
-// All teams can read a vector store without an owner, but not the files that one of them has added.
+// Legacy teams can read a vector store without an owner, but not the files that others have added.
 func TestReferencesGiveNoAccessToOtherTeamsFiles(t *testing.T) {
 	inSite(t, func(_ *testing.T, s *site) {
+		s.cfg.LegacyObjectTeams = []string{"*"}
 		a := s.listedAccount(listAPIs[0])
 		a.create(a.red)
 		s.handle("a", respond(200, `{"file_id":"file-raw0"}`))
@@ -129,7 +128,7 @@ func TestReferencesGiveNoAccessToOtherTeamsFiles(t *testing.T) {
 	})
 }
 
-// The gateway once checked only the start of a body that it does not buffer, and no batch file.
+// The gateway once checked only the start of a body that it does not buffer.
 func TestRawIDsAreCheckedThroughoutLargeBodies(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		s.deployRoundRobin("openai")
@@ -139,27 +138,19 @@ func TestRawIDsAreCheckedThroughoutLargeBodies(t *testing.T) {
 		s.start()
 		s.expect(200, "a", "/v1/files", "{}", red)
 		s.handle("a", respond(200, "{}"))
-		const line = `{"custom_id":"1","method":"POST","body":{"file_id":"file-@"}}` + "\n"
-		lines := strings.Repeat(strings.Replace(line, "@", "old", 1), 2000) +
-			strings.Replace(line, "@", "1", 1)
 		document := `{"name":"` + strings.Repeat("a", 100<<10) + `","file_ids":["file-1"]}`
-		for _, c := range []struct{ path, body, contentType string }{
-			{"/v1/vector_stores", document, "application/json"},
-			{"/v1/batches", document, "application/json"},
-			{"/v1/files", lines, "multipart/form-data; boundary=b"},
-		} {
-			header := "Content-Type: " + c.contentType
-			if resp, text := s.call(c.path, c.body, blue, header); resp.StatusCode != 404 {
-				t.Errorf("%s: another team got %d %s, want 404", c.path, resp.StatusCode, text)
+		for _, path := range []string{"/v1/vector_stores", "/v1/containers"} {
+			if resp, text := s.call(path, document, blue); resp.StatusCode != 404 {
+				t.Errorf("%s: another team got %d %s, want 404", path, resp.StatusCode, text)
 			}
 			synctest.Wait()
 			s.expect(200, "a", "/v1/responses", ask("m"), red) // a is not in a cooldown
-			s.expect(200, "a", c.path, c.body, red, header)
+			s.expect(200, "a", path, document, red)
 		}
 	})
 }
 
-// The output of a tool is not indexed, so only a list that is filtered by its ID has it.
+// A list that is filtered by its ID has the output of a tool, even if the index does not.
 func TestListsFilteredByID(t *testing.T) {
 	for _, plain := range []bool{false, true} {
 		inSite(t, func(t *testing.T, s *site) {
@@ -169,10 +160,11 @@ func TestListsFilteredByID(t *testing.T) {
 			s.handle("a", respond(200, `{"content":[{"file_id":"file_output"}]}`))
 			id := strings.Split(a.request(a.red, "/v1/messages",
 				`{"model":"m","tools":[{"name":"code_execution"}]}`), `"`)[5]
+			synctest.Wait()
 			s.handle("a", respond(200,
 				`{"data":[{"id":"file_raw0"},{"id":"file_output"},{"id":"file_other"}]}`))
 			want := `{"data":[{"id":"` + id + `"}]}` + "\n"
-			for _, query := range []string{"ids%5B%5D=file_raw0&ids%5B%5D=", "ids=file_raw0%2C"} {
+			for _, query := range []string{"ids%5B%5D=file_raw0&ids%5B%5D=", "ids=file_other%2C"} {
 				if got := a.request(a.red, "/v1/files?"+query+id, ""); got != want {
 					t.Errorf("%s: got %s, want %s", query, got, want)
 				}
@@ -181,26 +173,7 @@ func TestListsFilteredByID(t *testing.T) {
 	}
 }
 
-func TestOldConversationsHaveOldAndNewItems(t *testing.T) {
-	inSite(t, func(t *testing.T, s *site) {
-		s.deploy("a", "openai")
-		red := s.teamKey("ann", "red")
-		s.handle("a", respond(200, `{"output":[{"id":"msg_new"}]}`))
-		s.start()
-		id := "msg_" + encryptedPart.FindString(
-			s.expect(200, "a", "/v1/responses", `{"model":"m","conversation":"conv_old"}`, red))
-		s.restart()
-		const items = `{"data":[{"id":"msg_old"},{"id":"msg_new"}],"last_id":"msg_new"}`
-		s.handle("a", respond(200, items))
-		got := s.expect(200, "a", "/v1/conversations/conv_old/items", "", red)
-		if want := strings.ReplaceAll(items, "msg_new", id); got != want {
-			t.Errorf("got %s, want %s", got, want)
-		}
-	})
-}
-
-// Release 0.4.0 encrypted the IDs of older files in citations, and indexed no background response.
-// Its binary issued these IDs to team red for deployment a, under this secret.
+// The binary of release 0.4.0 issued these IDs to team red for deployment a, under this secret.
 func TestIDsOf040(t *testing.T) {
 	const (
 		file     = "file-zlsd0lgi6vp9j9zfc3327tmgcfzmvm"
@@ -214,27 +187,18 @@ func TestIDsOf040(t *testing.T) {
 			t.Fatal(err)
 		}
 		backup.ObjectSecrets = append(backup.ObjectSecrets, secret)
-		backup.Objects.SinceUnix = time.Now().Unix()
 		_, err = s.client.Admin().RestoreWith(t.Context(), backup, admin.RestoreOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		red := s.teamKey("ann", "red")
 		s.start()
-		for _, c := range []struct {
-			path, providerID, want string
-			age                    time.Duration
-		}{
-			{"/v1/files/" + file, "file-1", file, 0},
-			{"/v1/files/" + file, "file-1", "file-1", time.Hour},
-			{"/v1/responses/" + response, "resp_1", response, 0},
-			{"/v1/responses/resp_1", "resp_1", response, 0},
-			{"/v1/responses/resp_1", "resp_1", "resp_1", time.Hour},
+		for _, c := range []struct{ path, providerID, id string }{
+			{"/v1/files/", "file-1", file}, {"/v1/responses/", "resp_1", response},
 		} {
-			s.handle("a", respond(200, fmt.Sprintf(`{"id":%q,"background":true,"created_at":%d}`,
-				c.providerID, time.Now().Add(-c.age).Unix())))
-			if got := s.expect(200, "a", c.path, "", red); !strings.Contains(got, `"`+c.want+`"`) {
-				t.Errorf("%s at an age of %v: got %s, want the ID %s", c.path, c.age, got, c.want)
+			s.handle("a", respond(200, fmt.Sprintf(`{"id":%q}`, c.providerID)))
+			if got := s.expect(200, "a", c.path+c.id, "", red); !strings.Contains(got, c.id) {
+				t.Errorf("got %s, want the ID %s", got, c.id)
 			}
 		}
 	})

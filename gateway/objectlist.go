@@ -44,6 +44,7 @@ func (c *caller) listObjects(r *http.Request) (*http.Response, error) {
 			}
 			return resp, nil
 		}
+		c.scope.SetProvider(a.deployment.serves(dialect.Gemini))
 		if body, err = list.Add(r.Context(), body, a.deployment.home); err != nil {
 			return nil, listError(err)
 		}

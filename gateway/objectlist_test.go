@@ -163,6 +163,7 @@ func (a *listedAccount) wantList(key string, want ...string) {
 func TestListsHaveOwnAndEarlierObjects(t *testing.T) {
 	for _, api := range listAPIs {
 		inSite(t, func(t *testing.T, s *site) {
+			s.cfg.LegacyObjectTeams = []string{"*"}
 			a := s.listedAccount(api)
 			keys, want := map[rune]string{'r': a.red, 'b': a.blue}, map[rune][]string{}
 			for _, team := range "bbbbrbrrbbbb?orbbbb" {
@@ -232,6 +233,7 @@ func TestListsPageBackward(t *testing.T) {
 
 func TestListsFailClosed(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
+		s.cfg.LegacyObjectTeams = []string{"*"}
 		a := s.listedAccount(listAPIs[0])
 		s.expect(200, "a", "/v1/files/file-known", "", a.blue)
 		s.fleet.Stop()
@@ -275,6 +277,7 @@ func TestListsFailClosed(t *testing.T) {
 
 func TestRawIDsOfIndexedObjectsHaveAnOwner(t *testing.T) {
 	inSite(t, func(_ *testing.T, s *site) {
+		s.cfg.LegacyObjectTeams = []string{"*"}
 		a := s.listedAccount(listAPIs[0])
 		id := "file-" + encryptedPart.FindString(a.create(a.red))
 		s.handle("a", respond(200, "{}"))
@@ -287,7 +290,7 @@ func TestRawIDsOfIndexedObjectsHaveAnOwner(t *testing.T) {
 		}
 		s.deleteObject("/v1/files/"+id, a.red)
 		s.restart()
-		s.expect(200, "a", "/v1/files/file-raw0", "", a.blue) // Gemini's callers reuse names
+		s.expect(200, "a", "/v1/files/file-raw0", "", a.blue) // it has no owner any more
 	})
 }
 

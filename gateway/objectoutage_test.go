@@ -9,6 +9,7 @@ import (
 // A file whose owner could not be read got an encrypted ID, which gave any team access to it.
 func TestAnOutageGrantsNoAccessToACitedFile(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
+		s.cfg.LegacyObjectTeams = []string{"*"}
 		a := s.listedAccount(listAPIs[0])
 		a.create(a.red)
 		s.restart()

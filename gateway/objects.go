@@ -10,6 +10,7 @@ import (
 
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/internal/llm/objects"
+	"github.com/leased-io/leased/internal/llm/virtualkey"
 )
 
 // Object IDs are translated here, above the metering engine, which sees only those of providers.
@@ -27,6 +28,30 @@ func (c *caller) objectRoute(r *http.Request) objects.Route {
 		route.Access = objects.NeedsFiles
 	}
 	return route
+}
+
+// newScope returns the scope of a request with a virtual key.
+func (c *caller) newScope(r *http.Request, route objects.Route) *objects.Scope {
+	g, rt := c.gateway, c.routing
+	caller := objects.Caller{Key: c.key, Keys: g.keys, Qualifiers: c.teamQualifiers(),
+		HasOldToken: len(c.key.Labels) == 0 && virtualkey.IsOldToken(tokenOf(r))}
+	return g.owners.NewScope(r.Context(), g.keys.ObjectSecrets(), caller, route,
+		objects.Policy{PlainIDs: rt.PlainObjectIDs, LegacyTeams: rt.LegacyObjectTeams})
+}
+
+// teamQualifiers returns the labels before "team" in the limits' key templates. It omits those that
+// the gateway sets, so that objects outlive a key's rotation and are not tied to a model.
+func (c *caller) teamQualifiers() (names []string) {
+	for _, l := range c.routing.limits {
+		labels := c.gateway.labelsOf(l).required
+		for _, name := range labels[:max(0, slices.Index(labels, objects.TeamLabel))] {
+			if name != labelKey && name != labelModel && name != labelDeployment &&
+				!slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
 }
 
 // decryptRequest replaces the IDs in the URL, and in a body that is not buffered. It returns a
@@ -61,6 +86,7 @@ func (b checkedBody) Read(p []byte) (int, error) {
 
 // encryptResponse binds the IDs in a response to the caller's team and to a deployment.
 func (c *caller) encryptResponse(resp *http.Response, d *deployment) {
+	c.scope.SetProvider(d.serves(dialect.Gemini))
 	c.scope.EncryptResponse(resp, d.home)
 	for _, name := range locationHeaders {
 		// A redirect may lead to signed storage, which the caller reads without the gateway.
@@ -121,7 +147,7 @@ func indexOfHome(deployments []*deployment, home objects.Home) int {
 func (c *caller) nextTurn(r *route) int {
 	const turns = 1 << 30
 	if c.key != nil && c.call.Class == dialect.Session && !c.call.Converses() {
-		return int(crc32.ChecksumIEEE([]byte(objects.Owner(c.key))) % turns)
+		return int(crc32.ChecksumIEEE([]byte(objects.Owner(c.key, nil))) % turns)
 	}
 	return int((r.turn.Add(1) - 1) % turns)
 }

@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/internal/llm/websocket"
 )
 
@@ -20,12 +19,7 @@ func (s *site) teamKey(name, team string) string {
 	s.t.Helper()
 	key, token := admin.NewVirtualKey(name)
 	key.Labels = map[string]string{"team": team, "user": name}
-	key.AllowFiles, key.AllowBatches, s.cfg.VirtualKeys = true, true, true
-	err := s.client.Admin().CreateVirtualKeys(s.t.Context(), []access.VirtualKey{key}, nil)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	return "Authorization: Bearer " + token
+	return s.addKey(key, token)
 }
 
 func (s *site) deployRoundRobin(provider string) {
@@ -92,6 +86,7 @@ func TestObjectsHaveAnOwnerAndAHome(t *testing.T) {
 		inSite(t, func(t *testing.T, s *site) {
 			s.deployRoundRobin(object.provider)
 			ann, bob, eve := s.teamKey("ann", "red"), s.teamKey("bob", "red"), s.teamKey("eve", "blue")
+			s.cfg.LegacyObjectTeams = []string{"*"} // for the IDs that end in "old"
 			s.handle("a", respond(404, "{}"))
 			s.handle("b", respond(200, strings.ReplaceAll(object.response, "@", providerID)))
 			s.start()
@@ -123,6 +118,7 @@ func TestObjectsInOutagesAndAfterChanges(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		s.deployRoundRobin("openai")
 		red := s.teamKey("ann", "red")
+		s.cfg.LegacyObjectTeams = []string{"*"}
 		s.handle("a", respond(404, "{}"))
 		s.handle("b", respond(200, `{"id":"resp_1"}`))
 		s.start()

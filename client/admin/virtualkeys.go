@@ -20,7 +20,9 @@ const VirtualKeyPrefix = "sk-leased-"
 // NewVirtualKey returns a key for CreateVirtualKeys, and its cryptographically random token. The
 // cluster stores only the token's hash.
 func NewVirtualKey(name string) (key access.VirtualKey, token string) {
-	token = VirtualKeyPrefix + strings.ToLower(rand.Text()+rand.Text())
+	// The version tells gateways that the key does not own the stored objects of an earlier key with
+	// its name. The 44 characters after it have 220 random bits.
+	token = VirtualKeyPrefix + "version2" + strings.ToLower(rand.Text() + rand.Text())[:44]
 	return access.VirtualKey{Name: name, Hash: access.HashToken(token),
 		CreatedUnix: time.Now().Unix()}, token
 }

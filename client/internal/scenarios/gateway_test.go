@@ -87,6 +87,7 @@ func openGateway(
 	check(err)
 	cfg := gateway.DefaultConfig()
 	cfg.Client, cfg.VirtualKeys, cfg.Base = c, true, provider.Pipe(t, upstream)
+	cfg.LegacyObjectTeams = []string{"*"}
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	cfg.Deployments = []gateway.Deployment{
 		{Name: "a", Provider: openai, Upstream: &url.URL{Scheme: "http", Host: "a"}}}

@@ -45,7 +45,7 @@ type File struct {
 	AllowUnpriced             []string
 	PassUnknown               bool
 	PlainObjectIDs            bool
-	LegacyObjectTeams         []string // nil if omitted
+	LegacyObjectTeams         []string
 
 	Deployments []Deployment
 	Routes      []gateway.Route
@@ -149,7 +149,6 @@ func (r reader) settings(f yamlfile.Fields) {
 	file.PassUnknown = r.Boolean(f, "pass_unknown")
 	file.PlainObjectIDs = yamlfile.Choice(r.Reader, f, "object_ids", "encrypted", "plain") == "plain"
 	if _, given := f.Values["legacy_object_teams"]; given {
-		file.LegacyObjectTeams = []string{} // which, unlike nil, means none
 		teams, _ := r.List(f, "legacy_object_teams")
 		for i, team := range teams {
 			file.LegacyObjectTeams = append(file.LegacyObjectTeams,

@@ -18,7 +18,7 @@ tls: {cert_file: c, key_file: k}
 access_log: stdout
 max_wait: 0s
 object_ids: plain
-legacy_object_teams: []
+legacy_object_teams: [search]
 labels: {user: "header:X-User"}
 deployments:
   - {name: a, upstream: "https://api.anthropic.com", key_file: a.key, response_timeout: 1m,
@@ -38,7 +38,7 @@ limits: [{budget: spend, models: [o3], missing_label: skip}]
 		a.ResponseTimeout != time.Minute || b.AWSCredentials != "default" || b.Rename["x"] != "y" ||
 		len(b.APIs) != 1 || !f.Routes[0].RoundRobin || a.Headers["anthropic-workspace-id"] != "w" ||
 		f.Limits[0].MissingLabel != gateway.MissingLabelSkip ||
-		!f.PlainObjectIDs || f.LegacyObjectTeams == nil {
+		!f.PlainObjectIDs || len(f.LegacyObjectTeams) != 1 {
 		t.Errorf("got %+v", f)
 	}
 }

@@ -23,16 +23,18 @@ type encrypter struct {
 
 func (s *Scope) encrypter(parent object) *rewriter {
 	e := &encrypter{Scope: s, parent: parent}
-	return &rewriter{replace: e.replace, resolve: e.resolve}
+	return &rewriter{replace: e.replace, resolve: e.resolve, operation: s.route.resourceNames}
 }
 
 var (
-	// quotedID matches the IDs that OpenAI's errors name although the request does not, such as that
-	// of a missing reasoning item.
-	quotedID      = regexp.MustCompile(`^(?:resp|conv|rs|msg|fc)_[0-9a-f]{32,}$`)
+	// quotedID matches the ID of a missing reasoning item, which OpenAI's errors name although the
+	// request does not.
+	quotedID      = regexp.MustCompile(`^rs_[0-9a-f]{32,}$`)
 	batchFilename = regexp.MustCompile(`^(batch_\w+)(_(?:output|error)\.jsonl)$`)
 )
 
+// replace must encrypt no ID that a caller can write into a response, because that would give it
+// access to any object whose raw ID it knows.
 func (e *encrypter) replace(parent, f field, text string) string {
 	switch {
 	case f == fieldMessage:
@@ -43,18 +45,19 @@ func (e *encrypter) replace(parent, f field, text string) string {
 			return e.asPresented(before, word)
 		})
 	case f == fieldIDOrKeyword,
+		f == fieldName && (!e.route.resourceNames || parent == fieldOther || parent == fieldInput),
 		f.isResource() && !e.route.resourceNames && !strings.Contains(text, ":"):
 		return replaceWords(text, e.asPresented)
 	case f == fieldFilename:
 		if m := batchFilename.FindStringSubmatch(text); m != nil {
-			return e.part(m[1]) + m[2]
+			return e.reference(m[1]) + m[2]
 		}
 		return text
 	case f == fieldID && !e.isStored(parent), f.namesObject() && isKeyword(text):
 		return text
 	case f == fieldResourceRef:
 		return e.resource(text, e.reference)
-	case f == fieldResource, strings.Contains(text, "/"):
+	case f.isResource(), strings.Contains(text, "/"):
 		if name := e.resource(text, e.part); name != text || f != fieldID {
 			return name
 		}
@@ -74,9 +77,6 @@ func (e *encrypter) id(parent, f field, id string) string {
 	if f == fieldID {
 		f = parent
 	}
-	if f == fieldObject && e.onItemID != nil {
-		e.onItemID(id)
-	}
 	if (f == fieldRoot || f == fieldObject) && id != "" && e.onRootID != nil {
 		e.onRootID(id)
 		e.onRootID = nil
@@ -84,19 +84,17 @@ func (e *encrypter) id(parent, f field, id string) string {
 	isItem := f == fieldRoot || f == fieldObject || f == fieldItemID
 	toolOutput := e.route.toolFiles && parent != fieldCitation && strings.HasPrefix(id, "file") ||
 		strings.HasPrefix(id, "cfile")
-	switch {
-	case f == fieldReference && !toolOutput, isItem && e.route.storeFiles:
+	if f == fieldReference && !toolOutput || isItem && e.route.storeFiles {
 		return e.reference(id)
-	case f == fieldContext && e.route.id != "" && !e.parent.plain,
-		isItem && isConversation(e.route.id) && e.parent.plain:
-		if _, fixed := e.presentedAs(id); !fixed {
-			if entry, _ := e.entry(exceptionKey + id); entry.Owner != 0 {
-				return e.encrypt(objectOf(id, entry))
-			}
-		}
 	}
 	o := e.parent
 	o.id, o.batchOutput = id, f == fieldBatchOutput
+	if o.plain && !o.unowned && !isItem && f != fieldContext && id != "" {
+		if _, fixed := e.presentedAs(id); !fixed { // only an entry can prove the owner of a raw ID
+			e.present(o)
+			e.record(e.entryOf(o, !o.batchOutput))
+		}
+	}
 	return e.encrypt(o)
 }
 
@@ -106,12 +104,11 @@ func (e *encrypter) reference(id string) string {
 	if callerID, fixed := e.presentedAs(id); fixed || id == "" {
 		return callerID
 	}
-	switch entry, known := e.entry(id); {
-	case known && (e.owns(entry) || entry.Owner == deletedOwner):
-		return e.encrypt(objectOf(id, entry))
-	default: // an encrypted ID would give the caller access to another team's object
-		return id
+	entry := e.entry(id)
+	if o, owned := e.owned(id, entry); owned || entry.Owner == deletedOwner {
+		return e.encrypt(o)
 	}
+	return id // an encrypted ID would give the caller access to another team's object
 }
 
 // resource replaces the IDs in a resource name, URL or ARN.
@@ -128,12 +125,12 @@ func (e *encrypter) resource(name string, replace func(id string) string) string
 }
 
 // entry returns an entry of the index if it has been looked up, and otherwise requests it.
-func (e *encrypter) entry(key string) (_ access.ObjectOwner, known bool) {
+func (e *encrypter) entry(key string) access.ObjectOwner {
 	entry, known := e.entries[key]
 	if !known && e.entries == nil {
 		e.missing = append(e.missing, key)
 	}
-	return entry, known
+	return entry
 }
 
 // resolve implements rewriter.resolve. After a failure it uses only the cache, so that an outage

@@ -13,10 +13,11 @@ const (
 	fieldRoot           // the body, event or line itself
 	fieldUserData       // the caller or the model chooses its members, so none is rewritten
 	fieldMetadata       // user data, except that it has the resource names of an operation of Google
-	fieldInput          // the items of a request, or the arguments of one of Anthropic's tool calls
+	fieldInput          // the items of a request, or else the arguments or the result of a tool call
 	fieldObject         // a stored object, or a list of them
 	fieldThread         // makes Anthropic store the conversation under the ID of the response
 	fieldCitation       // one of Anthropic's citations, or a list of them
+	fieldJobInput       // the source of the requests of one of Google's batch jobs
 
 	// The strings of the following fields are rewritten.
 
@@ -27,6 +28,7 @@ const (
 	fieldItemID      // an item, a cursor, or another ID that does not decide the deployment
 	fieldBatchOutput // the ID or resource name of a batch job's results
 	fieldResource    // a resource name, URL or ARN that may contain IDs
+	fieldName        // the resource name of one of Google's objects, or else the caller's text
 	fieldResourceRef // the resource name of an object that was created by a request of its own
 	fieldIDOrKeyword // in a request, an ID or a word such as "browser" or "latest"
 	fieldFilename    // OpenAI names output files after their batch
@@ -37,7 +39,9 @@ func (f field) namesObject() bool {
 	return f == fieldReference || f == fieldContext || f == fieldPart
 }
 
-func (f field) isResource() bool { return f == fieldResource || f == fieldResourceRef }
+func (f field) isResource() bool {
+	return f == fieldResource || f == fieldName || f == fieldResourceRef
+}
 
 // fieldOf covers all providers. Google accepts its names in both spellings.
 func fieldOf(name []byte) field {
@@ -45,10 +49,14 @@ func fieldOf(name []byte) field {
 	case "metadata":
 		return fieldMetadata
 	case "arguments", "args", "parameters", "schema", "input_schema", "attributes", "labels",
-		"functionResponse", "function_response", "json", "headers":
+		"functionResponse", "function_response", "json", "headers", "input_examples", "inputSchema",
+		"parametersJsonSchema", "parameters_json_schema", "responseJsonSchema", "response_json_schema",
+		"properties":
 		return fieldUserData
-	case "input":
+	case "input", "result":
 		return fieldInput
+	case "inputConfig", "input_config":
+		return fieldJobInput
 	case "response", "interaction", "item", "items", "data", "output", "body":
 		return fieldObject
 	case "id":
@@ -70,7 +78,9 @@ func fieldOf(name []byte) field {
 		return fieldItemID
 	case "output_file_id", "error_file_id", "responsesFile":
 		return fieldBatchOutput
-	case "name", "uri", "downloadUri", "operationName", "operation_name", "results_url", "jobArn":
+	case "name":
+		return fieldName
+	case "uri", "downloadUri", "operationName", "operation_name", "results_url", "jobArn":
 		return fieldResource
 	case "parent", "fileUri", "file_uri", "fileName", "file_name", "documentName",
 		"cachedContent", "cached_content",

@@ -53,6 +53,8 @@ type object struct {
 	home        Home
 	batchOutput bool // it is a file of responses, which have IDs themselves
 	plain       bool // callers see the provider's ID
+	unowned     bool // nothing proves that it is the caller's
+	owner       int  // see Scope.ownerLocked
 }
 
 // idCipher encrypts the IDs of one owner under one secret.

@@ -24,6 +24,8 @@ const (
 	// cacheSlots bounds the cached entries, and cacheTTL their age while the cluster responds.
 	// Owners can change, because callers choose and reuse the names of Gemini's files.
 	cacheSlots, cacheTTL = 1 << 15, time.Minute
+	// absenceTTL is short, because another gateway may be about to record the object.
+	absenceTTL = time.Second
 )
 
 // Index is a gateway's access to the cluster's index of object owners. It is safe for concurrent
@@ -34,7 +36,6 @@ type Index struct {
 	queue   chan access.ObjectOwner
 	dropped atomic.Int64
 	cache   entryCache
-	since   atomic.Int64 // the start of the index in Unix seconds; 0 until the first lookup
 }
 
 // NewIndex returns an index. The caller must call Run.
@@ -116,9 +117,6 @@ func (x *Index) find(
 		hashes[i] = indexHash(id)
 	}
 	found, err := x.admin.FindObjectOwners(ctx, hashes)
-	if err == nil {
-		x.since.Store(found.SinceUnix)
-	}
 	owners := make(map[uint64]access.ObjectOwner, len(found.Owners))
 	for _, o := range found.Owners {
 		owners[o.Object] = o
@@ -139,7 +137,7 @@ func (x *Index) lookUp(
 		if c != nil {
 			entries[id] = c.ObjectOwner
 		}
-		if cached = cached && c != nil; c == nil || time.Since(c.at) > cacheTTL {
+		if cached = cached && c != nil; c == nil || time.Now().After(c.expires) {
 			missing = append(missing, id)
 		}
 	}
@@ -154,7 +152,7 @@ func (x *Index) lookUp(
 	case err != nil && cached:
 		for _, id := range missing {
 			if ctx.Err() == nil { // renew the entry, so that an outage does not delay every request
-				x.cache.put(entries[id])
+				x.cache.putFor(entries[id], cacheTTL)
 			}
 		}
 		return entries, nil
@@ -176,7 +174,7 @@ type entryCache [cacheSlots]atomic.Pointer[cachedEntry]
 
 type cachedEntry struct {
 	access.ObjectOwner
-	at time.Time
+	expires time.Time
 }
 
 func (c *entryCache) get(hash uint64) *cachedEntry {
@@ -187,5 +185,13 @@ func (c *entryCache) get(hash uint64) *cachedEntry {
 }
 
 func (c *entryCache) put(e access.ObjectOwner) {
-	c[e.Object%cacheSlots].Store(&cachedEntry{e, time.Now()})
+	if e.Owner == 0 {
+		c.putFor(e, absenceTTL)
+	} else {
+		c.putFor(e, cacheTTL)
+	}
+}
+
+func (c *entryCache) putFor(e access.ObjectOwner, ttl time.Duration) {
+	c[e.Object%cacheSlots].Store(&cachedEntry{e, time.Now().Add(ttl)})
 }

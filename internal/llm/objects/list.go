@@ -43,13 +43,13 @@ type List struct {
 }
 
 // NewList returns the list for a request with a decrypted query. It returns nil if the cluster's
-// version gives objects no owners, so that the provider's list needs no filter.
+// version gives objects no owners and the caller may use those, so that the list needs no filter.
 func (x *Index) NewList(
 	ctx context.Context, s *Scope, api dialect.Format, query url.Values,
 ) (*List, error) {
 	if len(s.secrets) == 0 { // other gateways may have one
 		switch _, _, err := x.find(ctx, indexTimeout, ""); {
-		case errors.Is(err, admin.ErrUnsupported):
+		case errors.Is(err, admin.ErrUnsupported) && s.isLegacy():
 			return nil, nil
 		case err != nil:
 			return nil, err
@@ -122,24 +122,25 @@ func (l *List) filter(ctx context.Context, texts []json.RawMessage) error {
 	if err != nil {
 		return err
 	}
-	teams := l.scope.policy.LegacyTeams
-	listsLegacy := teams == nil || slices.Contains(teams, l.scope.key.Labels["team"])
+	s, isLegacy := l.scope, l.scope.isLegacy()
 	for i, e := range entries {
-		owner, owned := owners[indexHash(e.id())]
-		if !owned {
-			owner, owned = owners[indexHash(e.batchID())]
+		owner, indexed := owners[indexHash(e.id())]
+		inherited := !indexed
+		if inherited {
+			owner, indexed = owners[indexHash(e.batchID())]
 		}
-		switch {
-		case owned && l.scope.owns(owner):
-			o := objectOf(e.id(), owner)
-			o.batchOutput = e.isBatchOutput()
-			l.scope.present(o)
-			w := l.scope.encrypter(object{home: o.home, plain: o.plain})
-			l.visible = append(l.visible, w.all(texts[i]))
-		case !owned && (listsLegacy && e.createdBefore(since) || isKeyword(e.ID)):
+		switch o, owned := s.owned(e.id(), owner); {
+		case owned:
+			if o.batchOutput = e.isBatchOutput(); inherited {
+				s.record(s.entryOf(o, false))
+			}
+			s.present(o)
+			l.visible = append(l.visible, s.encrypter(o).all(texts[i]))
+		case !indexed && (isLegacy && e.createdBefore(since) || isKeyword(e.ID)):
 			l.visible = append(l.visible, texts[i])
-		case !owned && l.filtersBy(e.id()): // such as the output of a tool
-			l.visible = append(l.visible, l.scope.encrypter(object{plain: true}).all(texts[i]))
+		case !indexed && l.filtersBy(e.id()) && (isLegacy || s.asPresented("", e.id()) != e.id()):
+			// The request has proved the owner, for example of a tool's output, by an encrypted ID.
+			l.visible = append(l.visible, s.encrypter(object{plain: true, unowned: true}).all(texts[i]))
 		}
 	}
 	return nil

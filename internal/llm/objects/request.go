@@ -1,30 +1,32 @@
 package objects
 
 import (
-	"bufio"
 	"bytes"
-	"errors"
 	"io"
 	"net/http"
 	"net/url"
 	"regexp"
 	"strings"
 
+	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/internal/llm/httpbody"
 )
 
-const (
-	// maxPeek is how much of an unbuffered body is read before the request is routed.
-	maxPeek = 64 << 10
-	// maxBatchLine bounds a request in an uploaded batch file whose IDs are decrypted.
-	maxBatchLine = 256 << 10
-)
+// maxPeek is how much of an unbuffered body is read before the request is routed.
+const maxPeek = 64 << 10
 
 // DecryptURL returns a URL with the provider's IDs in its path and query. It does not modify u.
 func (s *Scope) DecryptURL(u *url.URL) *url.URL {
 	if id := s.route.id; id != "" && !isEncrypted(id) {
 		s.path = object{id: id, plain: true} // unless the index has it
-		s.noteRawID(id, s.route.indexed || s.route.Access == AnyKey)
+		if !s.route.public {
+			s.noteRawID(id, s.route.idKind())
+		}
+	}
+	if s.route.upload {
+		for _, session := range u.Query()["upload_id"] {
+			s.noteRawID(session, unindexedObject)
+		}
 	}
 	if !strings.Contains(u.Path, marker) && !strings.Contains(u.RawQuery, marker) {
 		return u
@@ -39,7 +41,8 @@ func (s *Scope) DecryptURL(u *url.URL) *url.URL {
 // DecryptBody replaces the IDs of a JSON or multipart body in place. The result may be shorter.
 // It parses only a body that appears to have an ID.
 func (s *Scope) DecryptBody(header http.Header, body []byte) []byte {
-	if isMultipart(header) {
+	if s.checkEncoding(header); isMultipart(header) {
+		s.denyMalformed(s.checkForm(header, bytes.NewReader(body)))
 		return body[:copy(body, s.decryptForm(body))]
 	}
 	found := scanKeys(body)
@@ -52,7 +55,7 @@ func (s *Scope) DecryptBody(header http.Header, body []byte) []byte {
 		s.runsContainer = found.container || bytes.Contains(body, []byte(`"code_execution`)) ||
 			bytes.Contains(body, []byte(`"web_`))
 	}
-	if !found.reference && !found.thread && !bytes.Contains(body, []byte(marker)) {
+	if !found.mayNameObject() && !bytes.Contains(body, []byte(marker)) {
 		return body
 	}
 	w := s.decrypter()
@@ -74,9 +77,6 @@ func (s *Scope) decryptForm(body []byte) []byte {
 		return body
 	}
 	return formID.ReplaceAllFunc(body, func(field []byte) []byte {
-		m := formID.FindSubmatch(field)
-		s.noteRawID(string(m[2]), bytes.Contains(m[1], []byte("file")) ||
-			bytes.Contains(m[1], []byte("video")))
 		return []byte(s.decryptText(string(field), false))
 	})
 }
@@ -88,74 +88,70 @@ func (s *Scope) DecryptStream(r *http.Request) {
 	if r.Body == nil || r.ContentLength == 0 {
 		return
 	}
-	if !isMultipart(r.Header) && !s.route.upload {
-		r.Body = &rewrittenBody{ReadCloser: r.Body, rewriter: s.decrypter()}
-		httpbody.Peek(&r.Body, maxPeek)
+	if s.route.upload {
+		s.denyMalformed(s.decryptUpload(r))
 		return
 	}
-	r.Body = &batchFile{Closer: r.Body, scope: s, lines: bufio.NewReaderSize(r.Body, maxBatchLine)}
-	start := httpbody.Peek(&r.Body, maxPeek)
-	if isMultipart(r.Header) && formID.Match(start) {
-		_, _ = io.CopyN(io.Discard, r.Body, int64(len(start))) // these bytes are in memory
-		form := s.decryptForm(start)
-		r.Body = httpbody.ReadCloser{Reader: io.MultiReader(bytes.NewReader(form), r.Body),
-			Closer: r.Body}
-		if r.ContentLength > 0 {
-			r.ContentLength -= int64(len(start) - len(form))
-		}
+	if s.checkEncoding(r.Header); isMultipart(r.Header) {
+		s.denyMalformed(s.decryptLargeForm(r))
+		return
+	}
+	r.Body = &rewrittenBody{ReadCloser: r.Body, rewriter: s.decrypter()}
+	httpbody.Peek(&r.Body, maxPeek)
+}
+
+// decryptLargeForm checks the IDs in all fields of a form, and decrypts those near its start.
+func (s *Scope) decryptLargeForm(r *http.Request) error {
+	body, err := s.spool(r)
+	if err != nil {
+		return err
+	}
+	start, _ := io.ReadAll(io.LimitReader(r.Body, maxPeek)) // checkForm reports the error
+	form := s.decryptForm(start)
+	r.Body = httpbody.ReadCloser{Reader: io.MultiReader(bytes.NewReader(form), r.Body), Closer: r.Body}
+	if r.ContentLength > 0 {
+		r.ContentLength -= int64(len(start) - len(form))
+	}
+	return s.checkForm(r.Header, body)
+}
+
+// checkEncoding denies a body that is still compressed, because its IDs cannot be read.
+func (s *Scope) checkEncoding(header http.Header) {
+	if encoding := header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
+		s.deny(dialect.Malformed, "the gateway cannot read object IDs with Content-Encoding %.100q on "+
+			"this route: send the body uncompressed", encoding)
+	}
+}
+
+func (s *Scope) denyMalformed(err error) {
+	if err != nil {
+		s.deny(dialect.Malformed, "%v", err)
 	}
 }
 
 func (s *Scope) decrypter() *rewriter {
-	return &rewriter{pad: true, replace: func(parent, f field, text string) string {
+	replace := func(parent, f field, text string) string {
 		s.noteRawIDs(parent, f, text)
-		if f == fieldMessage || f == fieldFilename || !strings.Contains(text, marker) ||
-			f.isResource() && !strings.Contains(text, "/") { // a display name
-			return text
+		if f != fieldMessage && f != fieldFilename && strings.Contains(text, marker) &&
+			(!f.isResource() || strings.Contains(text, "/")) { // which a display name lacks
+			text = s.decryptText(text, f == fieldItemID || f == fieldID && !parent.namesObject())
 		}
-		return s.decryptText(text, f == fieldItemID || f == fieldID && !parent.namesObject())
-	}}
+		if s.route.job && (f == fieldReference && parent == fieldRoot ||
+			f == fieldResourceRef && parent == fieldJobInput) {
+			name := string(unescape([]byte(text)))
+			s.noteRawID(name[strings.LastIndexByte(name, '/')+1:], jobInput)
+		}
+		return text
+	}
+	w := &rewriter{pad: true, replace: replace}
+	if !s.route.resourceNames || s.route.Access != NeedsModel { // Gemini's input has no references
+		w.onItemReference = func(id string) {
+			s.noteRawID(string(unescape([]byte(id))), unindexedObject)
+		}
+	}
+	return w
 }
 
 func (s *Scope) decryptText(text string, isItem bool) string {
 	return replaceWords(text, func(_, word string) string { return s.decrypt(word, isItem) })
-}
-
-// batchFile decrypts the IDs in the lines of an upload that are requests of a batch job. It keeps
-// the length of each line, on which the offsets of a resumable upload depend.
-type batchFile struct {
-	io.Closer
-	scope *Scope
-	lines *bufio.Reader
-	line  []byte // not returned yet
-	err   error  // follows line
-}
-
-// Read implements io.Reader.
-func (b *batchFile) Read(p []byte) (n int, _ error) {
-	for n < len(p) {
-		if len(b.line) == 0 {
-			if b.err != nil {
-				return n, b.err
-			}
-			if b.line, b.err = b.lines.ReadSlice('\n'); errors.Is(b.err, bufio.ErrBufferFull) {
-				b.err = nil
-			}
-			if isBatchRequest(b.line) {
-				b.line = b.scope.decrypter().all(b.line)
-			}
-		}
-		copied := copy(p[n:], b.line)
-		n, b.line = n+copied, b.line[copied:]
-	}
-	return n, nil
-}
-
-// isBatchRequest reports whether a line is a request to OpenAI or Google with an object ID.
-func isBatchRequest(line []byte) bool {
-	line = bytes.TrimLeft(bytes.TrimPrefix(line, []byte("\uFEFF")), " \t\r")
-	has := func(text string) bool { return bytes.Contains(line, []byte(text)) }
-	return bytes.HasPrefix(line, []byte("{")) &&
-		(has(`"custom_id"`) && has(`"method"`) || has(`"request"`) && has(`"contents"`)) &&
-		(has(marker) || scanKeys(line).reference)
 }

@@ -6,6 +6,12 @@ import (
 	"strings"
 )
 
+// SetProvider says whether the deployment that has responded serves Google's API. A caller can
+// claim that API by a header, and the objects of other providers have names that it chooses.
+func (s *Scope) SetProvider(isGoogle bool) {
+	s.route.resourceNames = s.route.resourceNames && isGoogle
+}
+
 // EncryptResponse replaces the provider's IDs in the body of a deployment's response as it is read.
 // It does not wrap the body of a request that can neither create nor name an object.
 func (s *Scope) EncryptResponse(resp *http.Response, home Home) {

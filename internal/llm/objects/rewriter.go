@@ -24,6 +24,10 @@ type rewriter struct {
 	// resolve, if set, loads what replace has lacked since the last call, and reports whether there
 	// was any. The chunk is then rewritten again, so that all its IDs cost one call to the cluster.
 	resolve func() bool
+	// onItemReference, if set, gets the ID of each item without content, which the provider loads.
+	onItemReference func(id string)
+	// operation means that the outermost metadata is Google's. All other metadata is user data.
+	operation bool
 
 	hasThread bool // the outermost object has one
 
@@ -47,7 +51,9 @@ type rewriter struct {
 type level struct {
 	field              field
 	array              bool
-	userData, metadata bool // it is, or is within, such a field
+	userData, metadata bool   // it is, or is within, such a field
+	id                 string // of a request's object
+	hasContent         bool   // it has a member that a reference to an item lacks
 }
 
 // structural has the bytes that matter outside strings.
@@ -102,6 +108,7 @@ func (w *rewriter) rewriteOnce(out, in []byte) []byte {
 		case w.wantKey:
 			if w.pad {
 				text = unescape(text)
+				w.noteMember(text)
 			}
 			w.field, w.wantKey, w.held = fieldOf(text), false, w.held[:0]
 		default:
@@ -109,6 +116,15 @@ func (w *rewriter) rewriteOnce(out, in []byte) []byte {
 		}
 	}
 	return append(out, in[copied:]...)
+}
+
+// noteMember notes the name of a member of the current object, whose depth is within maxDepth.
+func (w *rewriter) noteMember(name []byte) {
+	switch string(name) {
+	case "id", "type", "status", "summary":
+	default:
+		w.levels[w.depth].hasContent = true
+	}
 }
 
 // limit returns the length of the longest string to replace. Requests have the longer IDs.
@@ -156,9 +172,10 @@ func (w *rewriter) token(c byte) {
 		}
 		w.hasThread = w.hasThread || w.depth == 1 && w.field == fieldThread
 		toolInput := w.field == fieldInput && c == '{' && !top.array && w.depth > 1
+		userMetadata := w.field == fieldMetadata && (!w.operation || w.depth > 1)
 		if w.depth++; w.depth < maxDepth {
 			w.levels[w.depth] = level{field: w.field, array: c == '[',
-				userData: top.userData || w.field == fieldUserData || toolInput,
+				userData: top.userData || w.field == fieldUserData || toolInput || userMetadata,
 				metadata: top.metadata || w.field == fieldMetadata}
 		}
 		w.wantKey = c == '{'
@@ -173,6 +190,9 @@ func (w *rewriter) token(c byte) {
 	case c == ',':
 		w.field, w.wantKey = top.field, !top.array
 	default:
+		if top.id != "" && !top.hasContent && (top.field == fieldInput || top.field == fieldObject) {
+			w.onItemReference(top.id)
+		}
 		w.depth--
 	}
 }
@@ -190,6 +210,9 @@ func (w *rewriter) appendValue(out, text []byte) []byte {
 	if last.from != string(text) || last.field != w.field || last.parent != parent {
 		last.parent, last.field, last.from = parent, w.field, string(text)
 		last.to = w.replace(parent, w.field, last.from)
+	}
+	if w.field == fieldID && w.onItemReference != nil {
+		w.levels[w.depth].id = last.from
 	}
 	out = append(append(out, last.to...), '"')
 	for n := len(last.to); w.pad && n < len(text); n++ {

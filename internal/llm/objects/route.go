@@ -29,13 +29,25 @@ type Route struct {
 	lists   bool   // the provider returns the objects of all teams
 	indexed bool   // the Index gets every object of the collection in the path
 	id      string // of the outermost object in the path; empty if there is none
-	upload  bool   // the body may be a file
+	public  bool   // that object is one of the provider's own skills
+	upload  bool   // the body is a file or describes one, and names no other object
+	job     bool   // the request creates a batch job
 
-	retrieves  bool // the response describes the object in the path
 	storeFiles bool // the response's objects are a vector store's files, and have the files' IDs
 	toolFiles  bool // a file in the response, unless it is cited, is the output of a tool
 	// resourceNames is set for Google's APIs. In others, a name such as "files/a" is only text.
 	resourceNames bool
+}
+
+// idKind returns what the ID in the path names.
+func (r Route) idKind() claimKind {
+	switch {
+	case r.indexed:
+		return indexedObject
+	case r.Access == AnyKey:
+		return partlyIndexed
+	}
+	return unindexedObject
 }
 
 // returns says when a successful response has IDs, besides those of the request.
@@ -121,7 +133,7 @@ func classify(r *http.Request, call dialect.Call) Route {
 	case dialect.Unknown:
 		return Route{}
 	case dialect.Queued:
-		return Route{Access: NeedsBatches, returns: returnsObject, effect: creates}
+		return Route{Access: NeedsBatches, returns: returnsObject, effect: creates, job: true}
 	case dialect.Metered, dialect.Counting, dialect.Session:
 		route := Route{Access: NeedsModel, returns: modelRouteReturns(call.Path)}
 		first, _, _ := strings.Cut(call.Path, "/")
@@ -162,7 +174,7 @@ func classify(r *http.Request, call dialect.Call) Route {
 // route classifies a request by the path segments after the collection's name.
 func (c collection) route(r *http.Request, name string, rest []string) Route {
 	route := Route{Access: c.access, returns: returnsObject,
-		indexed: !slices.Contains(unindexed, name), upload: strings.Contains(r.URL.Path, "/upload/")}
+		indexed: !slices.Contains(unindexed, name), upload: name == "files" && len(rest) == 0}
 	if len(rest) == 0 {
 		switch {
 		case r.Method == http.MethodGet:
@@ -178,7 +190,9 @@ func (c collection) route(r *http.Request, name string, rest []string) Route {
 	if m == nil || len(rest) > 1 && !slices.Contains(strings.Fields(c.parts), rest[1]) {
 		return Route{}
 	}
-	route.id, route.retrieves = m[1], len(rest) == 1 && r.Method == http.MethodGet
+	route.id, route.public = m[1], name == "skills" && isKeyword(m[1])
+	route.upload = name == "uploads" && slices.Contains(rest, "parts") ||
+		m[2] == "uploadToFileSearchStore"
 	route.storeFiles = name == "vector_stores" && slices.Contains(rest[1:], "files")
 	switch {
 	case len(rest) == 1 && r.Method == http.MethodDelete && route.indexed:

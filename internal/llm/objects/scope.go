@@ -4,42 +4,30 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/internal/llm/virtualkey"
 )
 
 // maxPresented bounds the IDs of a request whose form a scope remembers for the response.
 const maxPresented = 4096
 
-// Owner returns the owner of a key's objects: its team, or else the set of its labels, or else the
-// key's name. The result is part of every encrypted ID, so its format must not change.
-func Owner(key *virtualkey.Key) string {
-	switch team := key.Labels["team"]; {
-	case team != "":
-		return "team " + team
-	case len(key.Labels) > 0:
-		return fmt.Sprintf("labels %q", key.Labels) // in the order of their names
-	}
-	return "key " + key.Name
-}
-
 // Policy has the operator's settings.
 type Policy struct {
 	// PlainIDs gives new objects the provider's ID.
 	PlainIDs bool
-	// LegacyTeams, unless it is nil, are the only teams that list objects older than the Index.
+	// LegacyTeams are patterns of the teams that may use objects without an owner.
 	LegacyTeams []string
 }
 
 // Scope translates the IDs of one request or WebSocket. It is safe for concurrent use.
 type Scope struct {
 	secrets []access.ObjectSecret // the last one encrypts
-	key     *virtualkey.Key
+	caller  Caller
 	route   Route
 	policy  Policy
 	// lookUp is Index.lookUp for the duration of the request.
@@ -47,29 +35,32 @@ type Scope struct {
 	// runsContainer is set if the request has a tool that Anthropic runs in a container.
 	runsContainer bool
 	hasThread     bool // the ID of Anthropic's response names a stored conversation
-	// onRootID, if set, gets the provider's ID of the response's object once, and onItemID those of
-	// its items, possibly several times.
-	onRootID, onItemID func(id string)
+	// onRootID, if set, gets the provider's ID of the response's object once.
+	onRootID func(id string)
+	// record queues entries for the index.
+	record      func(...access.ObjectOwner)
+	parsedInput bool      // the request uploads an input file, all of whose IDs are checked
+	spooled     io.Closer // the stored copy of the body; may be nil
 
 	mu          sync.Mutex
-	ciphers     []idCipher        // one for each secret; derived on first use
+	owners      []*owner          // see ownerLocked
 	presented   map[string]string // the caller's form of known IDs, by the provider's form
 	translates  bool              // the two forms of such an ID differ
 	path        object            // the object in the path
 	ownsPath    bool
-	rawIDs      []string // the request's unencrypted IDs that are not checked yet
-	rawContext  string   // the unencrypted ID of what the request continues
-	denied      string   // the first ID that is not the owner's
+	claims      []claim         // those that are not checked yet
+	denial      *dialect.Denial // the first since TakeDenial
 	required    Home
 	preferred   Home
 	batchOutput bool // the request names the output file of a batch job
 }
 
-// NewScope returns the scope of a request. Without secrets it encrypts and checks nothing.
+// NewScope returns the scope of a request. Without secrets it encrypts nothing, and no object has
+// an owner.
 func (x *Index) NewScope(
-	ctx context.Context, secrets []access.ObjectSecret, key *virtualkey.Key, route Route, p Policy,
+	ctx context.Context, secrets []access.ObjectSecret, c Caller, route Route, p Policy,
 ) *Scope {
-	return &Scope{secrets: secrets, key: key, route: route, policy: p,
+	return &Scope{secrets: secrets, caller: c, route: route, policy: p, record: x.enqueue,
 		lookUp: func(limit time.Duration, ids ...string) (map[string]access.ObjectOwner, error) {
 			return x.lookUp(ctx, limit, ids...)
 		}}
@@ -87,24 +78,34 @@ func (s *Scope) Homes() (required, preferred Home) {
 }
 
 // TakeDenial returns a denial if an ID since the last call was not the owner's, or nil. It waits
-// for the cluster if one of them is a raw ID that is not cached.
+// for the cluster if it needs an index entry that is not cached.
 func (s *Scope) TakeDenial() *dialect.Denial {
-	if denial := s.checkRawIDs(); denial != nil {
-		return denial
-	}
+	s.checkClaims()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	id := s.denied
-	switch s.denied = ""; {
-	case id == "":
-		return nil
-	case len(s.secrets) == 0:
-		return &dialect.Denial{Reason: dialect.Unavailable, Message: fmt.Sprintf(
-			"the gateway cannot decrypt the ID %.200q: it has not loaded the cluster's secret", id)}
+	denial := s.denial
+	s.denial = nil
+	return denial
+}
+
+func (s *Scope) deny(reason dialect.Reason, format string, args ...any) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.denial == nil {
+		s.denial = &dialect.Denial{Reason: reason, Message: fmt.Sprintf(format, args...)}
 	}
-	return &dialect.Denial{Reason: dialect.NotFound, Message: fmt.Sprintf(
-		"object %.200q was not found: virtual key %q can use only the objects of its own team",
-		id, s.key.Name)}
+}
+
+// denyID gives the same denial for an object of another owner and for one without an owner.
+func (s *Scope) denyID(id string) {
+	if len(s.secrets) == 0 {
+		s.deny(dialect.Unavailable, "the gateway cannot check the owner of object %.200q: it has not "+
+			"loaded the cluster's secret", id)
+		return
+	}
+	s.deny(dialect.NotFound, "object %.200q was not found: virtual key %q can use only the objects "+
+		"that its team has created through the gateway, and older ones if legacy_object_teams names "+
+		"the team", id, s.caller.Key.Name)
 }
 
 // decrypt returns the provider's form of the owner's ID, and any other word unchanged.
@@ -112,27 +113,43 @@ func (s *Scope) decrypt(id string, isItem bool) string {
 	if !isEncrypted(id) {
 		return id
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, c := range slices.Backward(s.ciphersLocked()) {
-		o, ok := c.decrypt(id)
-		if !ok {
-			continue
-		}
-		if isItem {
-			s.preferred = o.home
-		} else {
-			s.useLocked(o, id)
-		}
-		s.presentLocked(o.id, id)
-		return o.id
+	o, ok := s.decryptObject(id)
+	if !ok {
+		s.denyID(id)
+		return id
 	}
-	s.denied = cmp.Or(s.denied, id)
-	return id
+	s.use(o, id, isItem)
+	return o.id
 }
 
-// useLocked notes that the request names one of the owner's objects by an ID.
-func (s *Scope) useLocked(o object, id string) {
+// decryptObject tries each owner and secret, unless the request is denied already.
+func (s *Scope) decryptObject(id string) (object, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := 0; s.denial == nil && s.ownerLocked(i) != nil; i++ {
+		for _, c := range slices.Backward(s.ciphersLocked(s.owners[i])) {
+			if o, ok := c.decrypt(id); ok {
+				o.owner = i
+				return o, true
+			}
+		}
+	}
+	return object{}, false
+}
+
+// use notes that the request names one of the owner's objects or items by an ID.
+func (s *Scope) use(o object, id string, isItem bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if id == o.id {
+		s.presentLocked(id, s.callerIDLocked(o))
+	} else {
+		s.presentLocked(o.id, id)
+	}
+	if isItem {
+		s.preferred = o.home
+		return
+	}
 	s.required = cmp.Or(s.required, o.home)
 	s.batchOutput = s.batchOutput || o.batchOutput
 	if id == s.route.id {
@@ -177,31 +194,23 @@ func (s *Scope) callerIDLocked(o object) string {
 	if o.plain || o.id == "" || isEncrypted(o.id) {
 		return o.id
 	}
-	return s.ciphersLocked()[len(s.secrets)-1].encrypt(o)
+	return s.ciphersLocked(s.ownerLocked(o.owner))[len(s.secrets)-1].encrypt(o)
 }
 
-// parent returns the object from which the parts in a deployment's response inherit their form and
-// home: the one in the path, or else a new one.
+// parent returns the object from which the parts in a deployment's response inherit their form,
+// home and owner: the one in the path, or else a new one.
 func (s *Scope) parent(home Home) object {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.route.id == "" {
 		return object{home: home, plain: s.policy.PlainIDs}
 	}
-	return object{home: cmp.Or(s.path.home, home), plain: s.path.plain}
+	return object{home: cmp.Or(s.path.home, home), plain: s.path.plain, owner: s.path.owner,
+		unowned: !s.ownsPath}
 }
 
 // asPresented returns the caller's form of an ID of the request, and any other word unchanged.
 func (s *Scope) asPresented(_, word string) string {
 	id, _ := s.presentedAs(word)
 	return cmp.Or(id, word)
-}
-
-func (s *Scope) ciphersLocked() []idCipher {
-	if s.ciphers == nil {
-		for _, secret := range s.secrets {
-			s.ciphers = append(s.ciphers, newIDCipher(secret, Owner(s.key)))
-		}
-	}
-	return s.ciphers
 }

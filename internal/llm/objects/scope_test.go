@@ -36,8 +36,9 @@ func scopeOf(team, request string) *Scope {
 	method, path, _ := strings.Cut(request, " ")
 	r := httptest.NewRequest(method, path, nil)
 	s := &Scope{secrets: []access.ObjectSecret{secret}, lookUp: lookUpNew,
-		key:   &virtualkey.Key{Labels: map[string]string{"team": team}},
-		route: Classify(r, (&dialect.Provider{}).Call(r))}
+		caller: Caller{Key: &virtualkey.Key{Labels: map[string]string{"team": team}}},
+		route:  Classify(r, (&dialect.Provider{}).Call(r))}
+	s.route.resourceNames = strings.HasPrefix(path, "/v1beta/")
 	s.DecryptURL(r.URL)
 	return s
 }
@@ -55,18 +56,23 @@ func encrypted(s *Scope, body io.Reader) string {
 
 // Callers store IDs, so a later release must produce the same ones.
 func TestIDFormat(t *testing.T) {
-	for _, c := range []struct {
-		key      virtualkey.Key
-		id, want string
-	}{
-		{virtualkey.Key{Name: "k", Labels: map[string]string{"team": "red", "user": "ann"}},
-			"resp_" + strings.Repeat("0f", 25),
-			"resp_zlsd1FwpSDnJ9LOr3fvMkVFamhJPpJLCloNxeXUjRnOK8l3Vg8HcTpc6g3L"},
-		{virtualkey.Key{Name: "k", Labels: map[string]string{"org": "a", "app": "b"}}, "file-AbC",
-			"file-zlsd0wddia68ur8lpqlp9nw1cr8mcf55s"},
-		{virtualkey.Key{Name: "k"}, "abc123", "zlsd0br704386c5wo05mmvqekwatwglly1tnbx"},
+	team := &virtualkey.Key{Labels: map[string]string{"team": "red", "org": "a", "user": "ann"}}
+	for got, want := range map[string]string{
+		Owner(team, []string{"org", "env"}):    `tenant map["env":"" "org":"a" "team":"red"]`,
+		Owner(&virtualkey.Key{Name: "k"}, nil): "token " + strings.Repeat("00", 32),
 	} {
-		got := newIDCipher(secret, Owner(&c.key)).encrypt(object{id: c.id, home: HomeOf("east")})
+		if got != want {
+			t.Errorf("got the owner %s, want %s", got, want)
+		}
+	}
+	for _, c := range []struct{ owner, id, want string }{
+		{Owner(team, nil), "resp_" + strings.Repeat("0f", 25),
+			"resp_zlsd1FwpSDnJ9LOr3fvMkVFamhJPpJLCloNxeXUjRnOK8l3Vg8HcTpc6g3L"},
+		{Owner(&virtualkey.Key{Labels: map[string]string{"org": "a", "app": "b"}}, nil), "file-AbC",
+			"file-zlsd0wddia68ur8lpqlp9nw1cr8mcf55s"},
+		{"key k", "abc123", "zlsd0br704386c5wo05mmvqekwatwglly1tnbx"},
+	} {
+		got := newIDCipher(secret, c.owner).encrypt(object{id: c.id, home: HomeOf("east")})
 		if got != c.want || len(got) > 64 {
 			t.Errorf("got %s, want %s, within 64 characters", got, c.want)
 		}
@@ -112,7 +118,14 @@ var responses = []struct{ request, body string }{
 		`{"content":[{"id":"toolu_1","input":{"file_id":"mine"}},{"file_id":"<file_1>"},` +
 			`{"citations":[{"file_id":"file_old"},{"file_id":"<file_new>"}]}]}`},
 	{"GET /v1/files/file-old", `{"id":"file-old","filename":"batch_1_output.jsonl"}`},
-	{"GET /v1/files/" + redID("file-1"), `{"id":"<file-1>","filename":"<batch_1>_output.jsonl"}`},
+	{"GET /v1/files/" + redID("file-1"), `{"id":"<file-1>","filename":"<batch_new>_output.jsonl"}`},
+	// A caller once got the encrypted form of any ID that it could have a response repeat.
+	{"GET /v1/files/" + redID("file-1"), `{"id":"<file-1>","filename":"batch_1_output.jsonl"}`},
+	{create, `{"metadata":{"output_file_id":"file-1","uri":"https://a/v1/files/file-1"},` +
+		`"name":"https://a/v1/files/file-1","error":{"message":"resp_` +
+		strings.Repeat("0f", 25) + `"}}`},
+	{"GET /v1beta/batches/" + redID("job"),
+		`{"response":{"a":[{"metadata":{"uri":"files/a"},"functionCall":{"name":"files/a"}}]}}`},
 	{"GET /v1/vector_stores/vs_old/files", `{"data":[{"id":"file-old","vector_store_id":"vs_old"},` +
 		`{"id":"<file-new>"}],"first_id":"file-old","last_id":"<file-new>"}`},
 	{"GET /v1/responses/resp_old",
@@ -171,10 +184,13 @@ func TestPromptsMayQuoteAnyID(t *testing.T) {
 }
 
 func TestRawIDsAreCheckedInEveryEncoding(t *testing.T) {
-	many := `{"file_ids":["file-a"` + strings.Repeat(`,"file-b","file-a"`, 1000) + `,"file-new"]}`
+	many := `{"file_ids":["new-a"` + strings.Repeat(`,"new-b","new-a"`, 1000) + `,"file-new"]}`
 	for _, body := range []string{`{"file_id" : "file-new"}`, `{"file_id":"file-n\u0065w"}`,
 		`{"file\u005fid":"file-new"}`, `{"previous_response_id":"resp_new"}`, many,
-		"--b\r\nContent-Disposition: form-data; name=\"video[id]\"\r\n\r\nvideo_new\r\n--b"} {
+		`{"thread":{"previous_message_id":"msg_new"}}`, `{"container_id":"cntr_new"}`,
+		`{"input":[{"id":"msg_new","type":"item_reference"}]}`, `{"fileUri":"files\/new"}`,
+		"--b\r\nContent-Disposition: form-data; name=file_id\r\nA: b\r\nC: d\r\n\r\nnew\r\n--b--",
+		"--b\r\nContent-Disposition: form-data; name=\"video[id]\"\r\n\r\nvideo_new\r\n--b--"} {
 		header := http.Header{}
 		if body[0] != '{' {
 			header.Set("Content-Type", "multipart/form-data; boundary=b")
@@ -189,23 +205,45 @@ func TestRawIDsAreCheckedInEveryEncoding(t *testing.T) {
 	}
 }
 
-func TestUploads(t *testing.T) {
-	const part = "--b\r\nContent-Disposition: form-data; name=\"file_id\"\r\n\r\n@\r\n--b"
-	id := redID("file-1")
-	other := "\n{\"file_id\":\"" + id + "\"}\n" + strings.Repeat("a", 2*maxBatchLine)
-	const line = `{"custom_id":"1","method":"POST","body":{"file_id":"@"}}`
-	for _, body := range []string{part, line, "\uFEFF" + line, " \t" + line, "\uFEFF\r " + line} {
-		for team, want := range map[string]string{"red": "file-1", "blue": id} {
-			r := httptest.NewRequest("POST", "/", strings.NewReader(strings.ReplaceAll(body, "@", id)+other))
+// Every raw ID without an owner is denied, so text that only resembles one must not count.
+func TestTextIsNoRawID(t *testing.T) {
+	for _, member := range []string{
+		`"input":[{"id":"msg_1","role":"assistant","content":"Hi"}]`,
+		`"input":[{"type":"reasoning","encrypted_content":"x","id":"rs_1","summary":[]}]`,
+		`"input":[{"type":"function_result","result":{"file_id":"7"}}]`,
+		`"diagnostics":{"previous_message_id":"msg_1"}`,
+		`"name":"videos/intro","metadata":{"output_file_id":"7"}`,
+		`"tools":[{"input_examples":[{"file":"a"}],"parametersJsonSchema":{"default":{"file":"a"}}}]`,
+		`"file_id":"https://a.example/b","fileUri":"https://a.example/v1/files/b.pdf"`,
+		`"video":["data:video/mp4;base64,AAAA"],"skill_id":"pptx"`,
+	} {
+		s := scopeOf("red", create)
+		s.DecryptBody(nil, []byte(`{"container":"auto",`+member+`}`))
+		if denial := s.TakeDenial(); denial != nil {
+			t.Errorf("%s: got %q, want no denial", member, denial.Message)
+		}
+	}
+}
+
+func TestFormsOfUnbufferedRoutes(t *testing.T) {
+	field := func(name, value string) string {
+		return "--b\r\nContent-Disposition: form-data; name=\"" + name + "\"\r\n\r\n" + value + "\r\n"
+	}
+	padding := field("a", strings.Repeat("a", 2*maxPeek))
+	for form, want := range map[string]string{
+		field("file_id", redID("file-1")) + padding: field("file_id", "file-1") + padding,
+		padding + field("file_id", "file-new"):      padding + field("file_id", "file-new"),
+	} {
+		for _, team := range []string{"red", "blue"} {
+			r := httptest.NewRequest("POST", "/", strings.NewReader(form+"--b--"))
 			r.Header.Set("Content-Type", "multipart/form-data; boundary=b")
-			s := scopeOf(team, "POST /v1/files")
+			s := scopeOf(team, "POST /v1/containers")
 			s.DecryptStream(r)
 			denied := s.TakeDenial() != nil
 			got, _ := io.ReadAll(r.Body)
-			start, intact := strings.CutSuffix(string(got), other)
-			if !intact || !strings.Contains(start, want) || denied != (team == "blue") ||
+			if denied != (team == "blue") || !denied && string(got) != want+"--b--" ||
 				int64(len(got)) != r.ContentLength {
-				t.Errorf("%s: got %.200q, denied %t, want the ID %s", team, got, denied, want)
+				t.Errorf("%s: got %.100q and denied %t, want %.100q", team, got, denied, want)
 			}
 		}
 	}
@@ -232,7 +270,7 @@ func TestWebSocket(t *testing.T) {
 		id, foreign := redID("resp_1"), scopeOf("blue", create).encrypt(object{id: "resp_2"})
 		exchange(provider, websocket.Message([]byte(`{"response":{"id":"resp_1"}}`)), caller, id)
 		exchange(caller, continues(foreign), caller, `"status":404`)
-		exchange(caller, continues("resp_old"), provider, `"resp_old"`)
+		exchange(caller, continues("resp_old"), caller, `"status":404`)
 		exchange(caller, continues(id), provider, `"resp_1"`)
 	})
 }

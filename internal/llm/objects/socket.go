@@ -43,7 +43,7 @@ func newSocket(scope *Scope, conn io.ReadWriteCloser, home Home) *socket {
 }
 
 func (s *socket) forward(frames, text []byte) (err error) {
-	if bytes.Contains(text, []byte(marker)) || scanKeys(text).reference {
+	if bytes.Contains(text, []byte(marker)) || scanKeys(text).mayNameObject() {
 		frames = websocket.Replace(frames, s.scope.decrypter().all(text))
 	}
 	if denial := s.scope.TakeDenial(); denial != nil {

@@ -4,8 +4,11 @@ package virtualkey
 
 import (
 	"errors"
+	"strings"
 	"time"
 
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/internal/llm/wildcard"
 )
 
@@ -22,6 +25,7 @@ var (
 // Key is a virtual key without its token. It is shared between requests, and read-only.
 type Key struct {
 	Name    string
+	Hash    access.TokenHash
 	Labels  map[string]string // never "key" or "model", which the gateway sets
 	Models  []string          // patterns of the allowed models; empty allows all
 	Expires time.Time         // zero: never
@@ -29,6 +33,11 @@ type Key struct {
 	Batch bool
 	// Files and Batches allow the provider's file and batch APIs.
 	Files, Batches bool
+}
+
+// IsOldToken reports whether a token is from release 0.5.0 or earlier: see admin.NewVirtualKey.
+func IsOldToken(token string) bool {
+	return !strings.HasPrefix(token, admin.VirtualKeyPrefix+"version2")
 }
 
 // AllowsModel reports whether the key may use a model. In a pattern, * matches any text.

@@ -27,8 +27,8 @@ func (s *Store) readPage(ctx context.Context) (admin.VirtualKeyChanges, error) {
 		}
 	}
 	if err == nil && page.Restart && len(page.ObjectSecrets) == 0 {
-		s.log.Warn("objects stored at providers get no owner: that needs cluster version 8, and " +
-			"the permission to read all virtual keys")
+		s.log.Warn("objects stored at providers get no owner, so only legacy_object_teams can use " +
+			"them: owners need cluster version 8, and the permission to read all virtual keys")
 	}
 	return page, err
 }

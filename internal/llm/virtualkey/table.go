@@ -25,8 +25,8 @@ func (t *table) apply(page admin.VirtualKeyChanges) {
 		}
 	}
 	for serial, k := range page.Created {
-		key := &Key{Name: k.Name, Labels: k.Labels, Models: k.Models, Batch: k.LowPriority,
-			Files: k.AllowFiles, Batches: k.AllowBatches}
+		key := &Key{Name: k.Name, Hash: k.Hash, Labels: k.Labels, Models: k.Models,
+			Batch: k.LowPriority, Files: k.AllowFiles, Batches: k.AllowBatches}
 		if k.ExpiresUnix != 0 {
 			key.Expires = time.Unix(k.ExpiresUnix, 0)
 		}

@@ -56,6 +56,7 @@ async function startProbe(t, keys) {
   })
   const url = await startGateway(t, {
     dollars: 1000, key: '{account}', labels: { account: 'header:X-Account' }, prices,
+    legacy_object_teams: ['owner'], // the samples have invented IDs
     deployments: [{ provider: 'compatible', apis: Object.keys(classes), upstream }]
   })
   return async (path, model, { $path = path, $headers, ...body }, team = 'owner') => {

@@ -21,7 +21,7 @@ export function createKey(team) {
  * Returns the URL of a gateway that runs until the test ends. Its budget `spend` gives each account
  * `dollars` a month. `prices` is the text of a price file.
  */
-export async function startGateway(t, { dollars, key = '{team}', prices, deployments, labels }) {
+export async function startGateway(t, { dollars, key = '{team}', prices, deployments, ...rest }) {
   const directory = mkdtempSync(join(tmpdir(), 'leased-'))
   t.after(() => rmSync(directory, { recursive: true }))
   const file = (name, text) => {
@@ -30,7 +30,7 @@ export async function startGateway(t, { dollars, key = '{team}', prices, deploym
   }
   const limits = [{ metric: 'microdollars', amount: dollars * 1e6, align: 'month' }]
   const config = file('gateway.yaml', JSON.stringify({
-    listen: '127.0.0.1:0', labels, limits: [{ budget: 'spend' }],
+    listen: '127.0.0.1:0', limits: [{ budget: 'spend' }], ...rest,
     prices: file('prices.yaml', prices),
     budgets: file('budgets.yaml', JSON.stringify({ budgets: [{ name: 'spend', key, limits }] })),
     deployments: deployments.map((deployment) =>

@@ -6,11 +6,11 @@ var objectMutants = []Mutant{
 		Name: "teams-share-object-ids", Rule: "Books", By: Tested,
 		Means: "one team can decrypt the object IDs of another",
 		Test:  Test{"gateway", "TestObjectsHaveAnOwnerAndAHome"},
-		Edits: []Edit{{"internal/llm/objects.Owner", "return 1 of 3", `team = ""; $`}},
+		Edits: []Edit{{"internal/llm/objects.Owner", "return 1 of 4", `team = ""; $`}},
 	},
 	{
 		Name: "unindexed-objects-are-listed", Rule: "Books", By: Tested,
-		Means: "an object whose index entry is lost appears in every team's list",
+		Means: "an object whose index entry is lost appears in a legacy team's list",
 		Test:  Test{"gateway", "TestListsHaveOwnAndEarlierObjects"},
 		Edits: []Edit{{"internal/llm/objects.entry.createdBefore", "return", "at = 1; $"}},
 	},

@@ -57,7 +57,7 @@ var gatewayRows = []Row{
 		Purpose: "binds stored objects to a team and a " +
 			"deployment",
 		Imports: "client/admin client/llm/dialect core/access internal/llm/httpbody " +
-			"internal/llm/virtualkey internal/llm/websocket",
+			"internal/llm/virtualkey internal/llm/websocket internal/llm/wildcard",
 		Tests: "client/clienttest"},
 	{Package: "internal/llm/virtualkey",
 		Purpose: "a gateway's copy of the cluster's virtual keys",

@@ -142,6 +142,7 @@ func (p *platform) startGateway(slot int) {
 	upstream := provider.Pipe(p.t, http.HandlerFunc(p.serveProvider))
 	upstream.DialContext = g.httpLink.wrap(upstream.DialContext)
 	g.config.Base, g.config.VirtualKeys, g.config.MaxWait = upstream, true, p.MaxWait
+	g.config.LegacyObjectTeams = []string{"*"} // the calls have invented file IDs
 	g.config.Client = p.cluster.Client(client.WithDialOptions(grpc.WithContextDialer(
 		func(ctx context.Context, endpoint string) (net.Conn, error) {
 			if g.clusterLink.is(linkDown) {

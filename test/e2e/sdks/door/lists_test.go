@@ -59,6 +59,7 @@ func openLists(t *testing.T) (address, token string) {
 	t.Cleanup(fleet.Close)
 	config := gateway.DefaultConfig()
 	config.Client, config.VirtualKeys = fleet.Client(), true
+	config.LegacyObjectTeams = []string{"*"} // the visible entries are older than the gateway
 	for _, name := range []string{"openai", "anthropic", "gemini"} {
 		d := gateway.Deployment{Name: name}
 		d.Provider, _ = dialect.Named(name)

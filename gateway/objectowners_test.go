@@ -1,0 +1,233 @@
+package gateway_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/gateway"
+)
+
+// addKey gives a new key all permissions, creates it, and returns the header that sends it.
+func (s *site) addKey(key access.VirtualKey, token string) string {
+	s.t.Helper()
+	key.Hash = access.HashToken(token)
+	key.AllowFiles, key.AllowBatches, s.cfg.VirtualKeys = true, true, true
+	err := s.client.Admin().CreateVirtualKeys(s.t.Context(), []access.VirtualKey{key}, nil)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return "Authorization: Bearer " + token
+}
+
+func idOf(entry string) string { return strings.Split(entry, `"`)[3] }
+
+// Any team could use an object that was older than the gateway, or whose index entry was lost.
+func TestObjectsWithoutAnOwnerAreOnlyForLegacyTeams(t *testing.T) {
+	for _, object := range storedObjects {
+		inSite(t, func(_ *testing.T, s *site) {
+			s.deploy("a", object.provider)
+			red, blue := s.teamKey("ann", "red"), s.teamKey("eve", "blue")
+			s.cfg.LegacyObjectTeams = []string{"red"}
+			s.handle("a", respond(200, "{}"))
+			s.start()
+			for _, use := range object.uses {
+				if !strings.Contains(use, "diagnostics") { // it may name any message, and loads none
+					path, body, _ := strings.Cut(strings.ReplaceAll(use, "@", "7f3a"), " ")
+					s.expect(200, "a", path, body, red)
+					s.expect(404, "", path, body, blue)
+				}
+			}
+		})
+	}
+}
+
+func TestALostEntryHidesAnObject(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		a := s.listedAccount(listAPIs[0])
+		a.add(time.Now().Add(-time.Hour))
+		s.fleet.Stop()
+		id := idOf(a.create(a.red))
+		_ = s.Close(t.Context()) // with the entry in its queue
+		s.fleet.Start()
+		time.Sleep(time.Minute) //nolint:forbidigo // in a synctest bubble
+		s.start()
+		a.wantList(a.blue)
+		s.expect(404, "", "/v1/files/file-raw1", "", a.blue)
+		s.expect(200, "a", "/v1/files/"+id, "", a.red)
+	})
+}
+
+func TestPlainIDsOpenOnlyUnindexedKinds(t *testing.T) {
+	inSite(t, func(_ *testing.T, s *site) {
+		s.cfg.PlainObjectIDs = true
+		a := s.listedAccount(listAPIs[1])
+		a.create(a.red)
+		s.handle("a", respond(200, `{"data":[{"id":"batch_raw0","output_file_id":"file-out"}]}`))
+		a.request(a.red, "/v1/batches", "")
+		s.handle("a", respond(200, `{"id":"resp_1","output":[{"container_id":"cntr_1"}]}`))
+		a.request(a.red, "/v1/responses", ask("m"))
+		s.restart()
+		for _, path := range []string{"/v1/files/file-out/content", "/v1/containers/cntr_1/files"} {
+			s.expect(200, "a", path, "", a.red)
+			s.expect(404, "", path, "", a.blue)
+		}
+		s.expect(404, "", "/v1/files/file-old", "", a.red)
+		s.expect(200, "a", "/v1/responses/resp_1", "", a.red)
+		s.expect(200, "a", "/v1/responses", `{"model":"m","previous_response_id":"resp_1"}`, a.red)
+	})
+}
+
+// Two organizations' teams of one name once shared their objects.
+func TestOwnerIncludesTheLabelsBeforeTeam(t *testing.T) {
+	inSite(t, func(_ *testing.T, s *site) {
+		keyOf := func(org string) string {
+			key, token := admin.NewVirtualKey(org)
+			key.Labels = map[string]string{"org": org, "team": "data"}
+			return s.addKey(key, token)
+		}
+		north := keyOf("north")
+		s.cfg.LegacyObjectTeams = []string{"south/data"}
+		a := s.listedAccount(listAPIs[0])
+		old, earlier := a.add(time.Now().Add(-time.Hour)), a.create(north)
+		s.cfg.Limits = []gateway.Limit{{Budget: s.put("all", "{org}/{team}", hourly("requests", 1e6))}}
+		s.restart()
+		own := a.create(north)
+		a.wantList(north, earlier, own)
+
+		south := keyOf("south")
+		a.wantList(south, old)
+		a.wantList(north, own) // the earlier entry now fits both
+		s.expect(200, "a", "/v1/files/"+idOf(earlier), "", north)
+		for _, id := range []string{idOf(own), "file-raw1", "file-raw2"} {
+			s.expect(404, "", "/v1/files/"+id, "", south)
+		}
+
+		s.cfg.Limits = nil
+		s.restart()
+		s.expect(200, "a", "/v1/files/"+idOf(own), "", north)
+		s.expect(404, "", "/v1/files/"+idOf(own), "", south)
+	})
+}
+
+// The objects of a key without labels once belonged to its name.
+func TestAReusedKeyNameInheritsNothing(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		key, token := admin.NewVirtualKey("k")
+		first := s.addKey(key, token)
+		a := s.listedAccount(listAPIs[0])
+		file := a.create(first)
+		a.wantList(first, file)
+		if err := s.client.Admin().RevokeVirtualKeys(t.Context(), key.Hash); err != nil {
+			t.Fatal(err)
+		}
+		second := s.addKey(admin.NewVirtualKey("k"))
+		a.wantList(second)
+		s.expect(404, "", "/v1/files/"+idOf(file), "", second)
+	})
+}
+
+// Earlier releases issued this ID to a key named k, under a secret of zeros.
+func TestOnlyAnOldKeyOwnsTheObjectsOfItsName(t *testing.T) {
+	const path = "/v1/files/zlsd0br704386c5wo05mmvqekwatwglly1tnbx"
+	for _, isOld := range []bool{false, true} {
+		inSite(t, func(t *testing.T, s *site) {
+			backup, err := s.client.Admin().Backup(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			backup.ObjectSecrets = append(backup.ObjectSecrets, make([]byte, access.ObjectSecretLen))
+			_, err = s.client.Admin().RestoreWith(t.Context(), backup, admin.RestoreOptions{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			key, token := admin.NewVirtualKey("k")
+			status, hosts := 404, ""
+			if isOld {
+				token, status, hosts = admin.VirtualKeyPrefix+strings.Repeat("a", 52), 200, "a"
+			}
+			header := s.addKey(key, token)
+			s.listedAccount(listAPIs[0])
+			s.expect(status, hosts, path, "", header)
+		})
+	}
+}
+
+const formType = "Content-Type: multipart/form-data; boundary=b"
+
+// uploadForm has the purpose after the file, as the SDK for Node sends it.
+func uploadForm(purpose, file string) string {
+	const part = "--b\r\nContent-Disposition: form-data; name="
+	return part + `"file"; filename="a[{.jsonl"` + "\r\n\r\n" + file + "\r\n" +
+		part + `"purpose"` + "\r\n\r\n" + purpose + "\r\n--b--\r\n"
+}
+
+// Long lines and escaped names once passed without a check.
+func TestEveryLineOfAnInputFileIsChecked(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		a := s.listedAccount(listAPIs[0])
+		id := idOf(a.create(a.red))
+		s.handle("a", respond(200, `{"id":"file-in"}`))
+		const line = `{"custom_id":"1","method":"POST","body":{"file_id":"@"}}` + "\n"
+		for _, file := range []string{
+			line, "\uFEFF " + line + "\r\n", strings.Repeat("{}\n", 50_000) + line,
+			`{"body":{"input":"` + strings.Repeat("a", 9<<20) + `","file_id":"@"}}`,
+			`{"\u0063ustom_id":"1","body":{"file\u005fid":"@"}}`,
+		} {
+			form := func(id string) string { return uploadForm("batch", strings.Replace(file, "@", id, 1)) }
+			for _, foreign := range []string{id, "file-raw0", "file-old"} {
+				s.expect(404, "", "/v1/files", form(foreign), a.blue, formType)
+			}
+			s.expect(200, "a", "/v1/files", form(id), a.red, formType)
+			got := s.received[0].body
+			if strings.ReplaceAll(got, " ", "") != strings.ReplaceAll(form("file-raw0"), " ", "") {
+				t.Errorf("the provider got %.300q, want the provider's ID", got)
+			}
+		}
+		for _, file := range []string{"garbage", "{}\n{\n}", "{}{}", "{}\n[]", "{'file_id':'a'}"} {
+			s.expect(400, "", "/v1/files", uploadForm("batch", file), a.red, formType)
+			s.expect(200, "a", "/v1/files", uploadForm("user_data", file), a.red, formType)
+		}
+		s.expect(400, "", "/v1/vector_stores", "{}", a.red, "Content-Encoding: gzip")
+	})
+}
+
+func TestJobsAcceptOnlyParsedInputFiles(t *testing.T) {
+	const (
+		request = `{"key":"1","request":{"contents":[]}}`
+		whole   = "X-Goog-Upload-Command: upload, finalize"
+	)
+	for _, c := range []struct {
+		provider, path, body string
+		headers              []string
+		status               int
+	}{
+		{"openai", "/v1/files", uploadForm("batch", "{}"), []string{formType}, 200},
+		{"openai", "/v1/files", uploadForm("user_data", "{}"), []string{formType}, 400},
+		{"openai", "/v1/uploads", `{"purpose":"batch"}`, nil, 400},
+		{"gemini", "/upload/v1beta/files", request, []string{whole, "X-Goog-Upload-Offset: 0"}, 200},
+		{"gemini", "/upload/v1beta/files", request, []string{whole, "X-Goog-Upload-Offset: 9"}, 400},
+		{"gemini", "/upload/v1beta/files", "{\n}", []string{whole, "X-Goog-Upload-Offset: 0"}, 400},
+	} {
+		inSite(t, func(_ *testing.T, s *site) {
+			s.deploy("a", c.provider)
+			red, blue := s.teamKey("ann", "red"), s.teamKey("eve", "blue")
+			path, job, file := "/v1/batches", `{"input_file_id":%q}`, `{"id":"file-1"}`
+			if c.provider == "gemini" {
+				path, job = "/v1beta/models/m:batchGenerateContent", `{"batch":{"inputConfig":{"fileName":%q}}}`
+				file = `{"name":"files/a1"}`
+			}
+			s.handle("a", respond(200, file))
+			s.start()
+			job = fmt.Sprintf(job, idOf(s.expect(200, "a", c.path, c.body, append(c.headers, red)...)))
+			synctest.Wait()
+			s.restart()
+			s.expect(404, "", path, job, blue)
+			s.expect(c.status, map[int]string{200: "a"}[c.status], path, job, red)
+		})
+	}
+}
