@@ -32,7 +32,7 @@ var epochStartMutants = []Mutant{
 		Name: "downtime-always-counted", Rule: "R2", By: Tested, Test: clockFaults,
 		Ablation: "C_abl_wall",
 		Means:    "a leader counts downtime by the wall clocks although the setting is off",
-		Edits:    []Edit{{"node.Node.startEpoch", "if 4 of 5 > condition", "partial && voters.knowsLow"}},
+		Edits:    []Edit{{"node.Node.startEpoch", "if 5 of 6 > condition", "partial && voters.knowsLow"}},
 	},
 	{
 		Name: "idle-time-not-recorded", Rule: "R2", By: Tested,
