@@ -34,10 +34,11 @@ const backedUp = `
 	receipt.ID receipt.Request receipt.Credited
 	LimitCredit.Limit LimitCredit.Credited LimitCredit.Debt LimitCredit.Before LimitCredit.Left
 	accessItem.Clients HeaderItem.Keys StoredKey.Key
-	Snapshot.LastID Snapshot.Queues
+	Snapshot.LastID Snapshot.Queues Snapshot.Dropped
 	Record.ID Record.Actor Record.Category Record.Action Record.Budget
 	Record.Key Record.Target Record.Changes Record.Omitted
 	Actor.Client Actor.Address Actor.Program Actor.Node Actor.Wall
+	Actor.ForClient Actor.ForAddress Actor.Application
 	LimitItem.Phase Origin.Phase Origin.Removed origin.Origin origin.Wall origin.HistoryUntil
 	origin.Lineage`
 
