@@ -83,8 +83,8 @@ func TestChangeOfANameOutdatesItsSessions(t *testing.T) {
 // own implementation of the rules, while settings change and the cluster is upgraded.
 func TestTraceCheckerResolvesNames(t *testing.T) {
 	accounts := []string{"k", "%2:k", "%2:192.0.2.1", "2001:db8::/64", "%3:2001:db8::/48"}
-	names := append([]string{"192.0.2.1", "192.0.2.0/24", "192.0.0.0/8", "2001:db8::1",
-		"2001:DB8::2", "2001:db8::/32"}, accounts...)
+	names := append([]string{"192.0.2.1", "192.0.2.0/24", "192.0.2.9/24", "192.0.0.0/8",
+		"2001:db8::1", "2001:DB8::2", "2001:db8::/32"}, accounts...)
 	for seed := range testseed.Range(t, 60) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		sink, checkTrace := CheckedTrace(t)
@@ -92,10 +92,12 @@ func TestTraceCheckerResolvesNames(t *testing.T) {
 		s.Apply(1, 1, Entry{Open: true})
 		s.applyAt(0, upgradeTo(version8))
 		s.applyAt(0, putWithPro(600, limit))
-		for step := range int64(80) {
+		for step := range int64(120) {
 			now, name := sec(step), names[random.IntN(len(names))]
-			if step == 20 {
+			if step == 20 && seed%3 > 0 {
 				s.applyAt(now, upgradeTo(version9))
+			} else if step == 40 {
+				s.applyAt(now, upgradeTo(version10))
 			}
 			s.applyAt(now, []Command{assignKeys("pro", name), assignKeys("", name),
 				overrideKey(name, 120), setKeysOf("b", budget.KeyAll, budget.KeySettings{Key: name}),

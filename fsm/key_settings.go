@@ -12,10 +12,13 @@ import (
 )
 
 // changeKey replaces a key's settings. The caller must revise the budget.
-func (s *State) changeKey(p *policy, key string, next *keys.Settings) {
+func (s *State) changeKey(p *policy, key string, next *keys.Settings, addresses addressIndex) {
 	old, accounts := p.settings.Get(key), []string{key}
 	if s.version.has(featureCallerNames) {
 		accounts = append(accounts, p.bucketsOf(key)...)
+	}
+	if !s.version.before10() && !old.SameAmounts(next) {
+		accounts = append(accounts, addresses.bucketsIn(p, key)...)
 	}
 	s.adaptAccounts(p, accounts, func() { s.keys.Put(p.settings, key, next) })
 	if s.sink != nil && (old.Plan() != next.Plan() || old.Block() != next.Block()) {
@@ -74,10 +77,13 @@ func (s *State) startCallerNames() {
 	}
 }
 
-// resolveByName passes the budget's template to its key table, from version 9 on.
+// resolveByName tells the budget's key table how the cluster's version resolves settings.
 func (s *State) resolveByName(p *policy) {
 	if s.version.has(featureCallerNames) {
 		p.settings.ResolveByName(p.template)
+	}
+	if !s.version.before10() {
+		p.settings.ResolveByNetwork()
 	}
 }
 

@@ -110,7 +110,7 @@ func TestKeyPrecedence(t *testing.T) {
 		r.mustApply(t, 0, overrideKey("", 20))
 		checkAmounts(t, r.a, 0, "none=20 plan=100 own=7 blocked=0")
 		r.mustApply(t, sec(60), overrideKey("", 0))
-		checkAmounts(t, r.a, 0, "none=0 plan=0 own=7 blocked=8")
+		checkAmounts(t, r.a, 0, "none=0 plan=0 own=0 blocked=0")
 		l.Blocked = true
 		r.mustApply(t, sec(60), Command{SetLimit: &SetLimit{Budget: "b", Metric: "m", Clear: true}},
 			putWithPro(200, l))

@@ -100,6 +100,8 @@ func (s *State) setVersion(v Version) {
 		SmoothedDemand:    v.has(featureSmoothedDemand),
 		ResizedBuckets:    v.has(featureResizedBuckets),
 		ReservedParts:     v.has(featureReservedParts),
+
+		BlocksOutrankOverrides: !v.before10(),
 	})
 }
 

@@ -26,7 +26,7 @@ type SetLimit struct {
 	Amount budget.Credits `cbor:"5,keyasint,omitempty"`
 	Burst  budget.Credits `cbor:"6,keyasint,omitempty"`
 	// Key is the key that the override is for. The empty key stands for all that have none of their
-	// own.
+	// own, and with Block for all.
 	Key string `cbor:"7,keyasint,omitempty"`
 	// For is how long the override lasts, in cluster time: 0..MaxFor. It lasts until it is cleared if
 	// this is 0.

@@ -179,6 +179,9 @@ func (s *State) reserve(c *Reserve, waived bool) Result {
 		return refused
 	}
 	asks := withNeed(named)
+	if len(asks) == 0 && !s.version.before10() {
+		asks = at.blockedAsk()
+	}
 	for i := range asks {
 		asks[i].TTL = c.leaseTTL(at.limits[asks[i].Limit])
 	}

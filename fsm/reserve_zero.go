@@ -9,9 +9,9 @@ import (
 	"github.com/leased-io/leased/lease"
 )
 
-// From version 7 on, a reservation may name a cost of 0. That needs no lease, so no limit denies
-// it. But its settlement may report usage, which is an overrun like any other. So the reservation
-// keeps a placeholder among its leases, which names the limit and has no id and no credits.
+// From version 7 on, a reservation may name a cost of 0. That needs no lease, so only a block
+// denies it. But its settlement may report usage, which is an overrun like any other. So the
+// reservation keeps a placeholder among its leases, which names the limit and has no id or credits.
 
 func isPlaceholder(h ledger.Lease) bool { return h.ID == 0 }
 
@@ -46,6 +46,20 @@ func namesZero(cost []Cost, by []budget.Weight) bool {
 // withNeed returns a copy of the asks that need a lease.
 func withNeed(asks []lease.Ask) []lease.Ask {
 	return slices.DeleteFunc(slices.Clone(asks), func(a lease.Ask) bool { return a.Need == 0 })
+}
+
+// blockedAsk returns an ask that is certain to be denied if every limit of some level is blocked
+// for the session's key, and otherwise nil. A cost of 0 needs it in place of its own asks.
+func (sc *scope) blockedAsk() []lease.Ask {
+	var open [budget.MaxLevels]bool
+	for i, level := range sc.policyIndex {
+		l, key := sc.limit(i)
+		open[level] = open[level] || !l.ForKey(key).Blocked || sc.isWaivable(i)
+	}
+	if i := slices.IndexFunc(sc.policyIndex, func(level int) bool { return !open[level] }); i >= 0 {
+		return []lease.Ask{{Limit: i, Need: 1, Want: 1}}
+	}
+	return nil
 }
 
 // withPlaceholders adds a placeholder for each ask of 0 to the leases of the other asks, in order.

@@ -130,9 +130,9 @@ func (s *State) changeKeys(p *policy, changes []keys.Change, limits ...*ledger.L
 			return tableFull(resource, bound)
 		}
 	}
-	changed := make([]string, len(changes))
+	changed, addresses := make([]string, len(changes)), addressIndex{}
 	for i, c := range changes {
-		s.changeKey(p, c.Key, c.Settings)
+		s.changeKey(p, c.Key, c.Settings, addresses)
 		changed[i] = c.Key
 	}
 	s.reviseKeys(p, changed)

@@ -26,7 +26,7 @@ type BudgetStatus struct {
 // OverrideStatus describes an active override.
 type OverrideStatus struct {
 	Limit  int            // the index in Budget.Limits
-	Key    string         // empty if it applies to all keys without their own override
+	Key    string         // empty if it applies to all keys
 	Amount budget.Credits // 0 blocks
 	Burst  budget.Credits // 0 unless the limit is a bucket
 	Until  budget.Instant // 0 if it lasts until it is cleared

@@ -20,6 +20,9 @@ func adaptToVersion9(c Command) (unsupported string) {
 func (s *State) convertToVersion10() {
 	// The digest starts anew, so that it no longer depends on the texts and hints of older results.
 	s.digest = [digestSize]byte{}
+	for _, name := range s.BudgetNames() {
+		s.convertKeySettings(s.budgets[name])
+	}
 	if !s.Restoring() { // otherwise finishRestore does it, when all records have arrived
 		s.audit.CountMissing()
 	}

@@ -238,7 +238,7 @@ type LimitSetting struct {
 	Per    time.Duration
 	Kind   budget.Kind
 	// Key restricts the override to one key of a keyed budget. If it is empty, the override applies to
-	// all keys whose own override or plan does not set the limit. An Amount of 0 also blocks plans.
+	// all keys whose own override or plan does not set the limit. An Amount of 0 blocks every key.
 	Key string
 	// Amount must be in 0..budget.MaxAmount; 0 blocks the limit (see ErrBlocked in package client).
 	// Burst is the size of a token bucket; 0 scales it in proportion to Amount.

@@ -9,11 +9,11 @@ import (
 
 // KeySettings are all settings of one key of a budget. With only Key set, the key has none.
 //
-// A limit has the first amount in this order for the key: a block of the key, the key's override, a
-// block for everybody, the plan's amount, an override for everybody, the budget's amount.
+// A limit has the first amount in this order for the key: a block of the key, a block for
+// everybody, the key's override, the plan's amount, an override for everybody, the budget's amount.
 //
-// From cluster version 9, the settings of a key apply in every alternative of a rule, those of an
-// IPv6 address apply to the network that counts it, and the block of a network to its members.
+// The settings of a key apply in every alternative of a rule, those of an IPv6 address apply to the
+// network that counts it, and those of a network to its members.
 type KeySettings struct {
 	Key string `json:"key" cbor:"1,keyasint"`
 	// Plan names a plan of the budget. Empty means none.

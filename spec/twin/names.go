@@ -2,6 +2,7 @@ package twin
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -10,10 +11,14 @@ import (
 
 // From version 9, an account also has the settings of other keys: those of its name, which lacks
 // the prefix "%2:" to "%9:", and those of the addresses in it. It has the blocks of the networks
-// around it. Events name the key that stores a setting, so the checker resolves them itself.
+// around it, and from version 10 their plans and overrides. Events name the key that stores a
+// setting, so the checker resolves them itself.
 
 // resolvesNames is the version of the rules from which this file applies.
 const resolvesNames = 9
+
+// inheritsAmounts is the version of the rules from which the members of a network have its amounts.
+const inheritsAmounts = 10
 
 // addressKeys has the keys of a budget that are addresses or networks and have ever had settings.
 type addressKeys struct {
@@ -22,13 +27,14 @@ type addressKeys struct {
 }
 
 // setVersion puts a version in force at the instant of an entry, which m.T has not reached yet. The
-// upgrade to resolvesNames changes the rates of accounts.
+// upgrades to resolvesNames and inheritsAmounts change the rates of accounts.
 func (m *model) setVersion(version int, at int64) {
 	defer func(previous int64) { m.T = previous }(m.T)
 	m.T = at
 	starts := m.version < resolvesNames && version >= resolvesNames
+	inherits := m.version < inheritsAmounts && version >= inheritsAmounts
 	for _, l := range m.inForce {
-		if b, is := l.kind.(*bucketLimit); is && starts && b.perKey {
+		if l.hasKeyRates() && (starts || inherits && m.names[l.budget] != nil) {
 			defer m.changeRates(l, "")()
 		}
 	}
@@ -153,8 +159,44 @@ func (l *limit) firstKey(account string, has func(key string) bool) string {
 		if i := slices.IndexFunc(index.inside[name], has); i >= 0 {
 			return index.inside[name][i]
 		}
+		return cmp.Or(l.firstNetwork(account, name, has), account)
 	}
 	return account
+}
+
+// firstNetwork returns the key of the smallest network around an account that has a setting, or "".
+// The search ends at the first key with a plan.
+func (l *limit) firstNetwork(account, name string, has func(key string) bool) string {
+	index := l.m.names[l.budget]
+	hasPlan := func(key string) bool { return l.m.keys[l.budget][key].plan != "" }
+	member, ok := parseNetwork(name)
+	if !ok || l.m.version < inheritsAmounts || hasPlan(account) || hasPlan(name) ||
+		slices.ContainsFunc(index.inside[name], hasPlan) {
+		return ""
+	}
+	for bits := member.Bits() - 1; bits >= 0; bits-- {
+		for _, key := range index.networks[netip.PrefixFrom(member.Addr(), bits).Masked()] {
+			if has(key) {
+				return key
+			} else if hasPlan(key) {
+				return ""
+			}
+		}
+	}
+	return ""
+}
+
+// membersOf returns the accounts with a bucket or a watch that inherit the amounts of a network.
+func (l *bucketLimit) membersOf(key string) (members []string) {
+	network, ok := parseNetwork(key)
+	if !ok || network.IsSingleIP() || l.m.version < inheritsAmounts {
+		return nil
+	}
+	accounts := slices.AppendSeq(slices.Collect(maps.Keys(l.buckets)), maps.Keys(l.watches))
+	return slices.DeleteFunc(accounts, func(account string) bool {
+		member, ok := parseNetwork(l.nameOf(account))
+		return !ok || !network.Contains(member.Addr())
+	})
 }
 
 // overriddenBy returns the key whose override of l applies to an account.

@@ -6,12 +6,15 @@ import (
 	"github.com/leased-io/leased/trace"
 )
 
-// A key's amount is, in this order: none if the key is blocked, that of its own override, that of
-// its plan, and the limit's. A plan edit is one event for each limit, so the checker looks up a
+// A key's amount is, in this order: none if it or all keys are blocked, that of its override, that
+// of its plan, and the limit's. A plan edit is one event for each limit, so the checker looks up a
 // key's plan whenever it needs the key's amount.
 
 // hasPlans is the version of the rules from which keys have plans, and token buckets of their own.
 const hasPlans = 7
+
+// blocksOverrides is the version of the rules from which a block of all keys outranks overrides.
+const blocksOverrides = 10
 
 // A key's bucket fills in at least minFill nanoseconds, and at most maxFillRatio times as slowly as
 // the limit's.
@@ -64,14 +67,14 @@ func (l *limit) planOf(key string) (keyAmount, bool) {
 }
 
 // blocks reports whether l surely grants nothing to key. An override that blocks all keys also
-// blocks keys on a plan, and a budget's amount of 0 does not. The trace tells the two apart only if
-// the override expires.
+// blocks keys with a plan or an override, and a budget's amount of 0 does not. The trace tells the
+// two apart only if the override expires.
 func (l *limit) blocks(key string) bool {
 	if k := l.settingsOf(key); k.blocked && (k.lapse == 0 || l.m.T < k.lapse) {
 		return true
 	}
 	if own, has := l.own[l.overriddenBy(key)]; has {
-		return own.amount == 0
+		return own.amount == 0 || l.m.version >= blocksOverrides && l.blocked && l.lapses[""] > 0
 	}
 	if a, has := l.planOf(key); has {
 		return a.amount == 0 || l.blocked && l.lapses[""] > 0
@@ -82,7 +85,7 @@ func (l *limit) blocks(key string) bool {
 // mayBlock reports whether a denial of key may be due to a block.
 func (l *limit) mayBlock(key string) bool {
 	_, has := l.own[l.overriddenBy(key)]
-	return l.blocks(key) || l.blocked && !has
+	return l.blocks(key) || l.blocked && (!has || l.m.version >= blocksOverrides)
 }
 
 // setPlan gives the keys on a plan another amount of one limit.
@@ -119,7 +122,7 @@ func (m *model) setKey(e *trace.Event) *Violation {
 	}
 	m.indexName(e.Budget, e.Key)
 	for _, l := range m.inForce {
-		if l.budget == e.Budget && len(l.plans) > 0 {
+		if l.budget == e.Budget && (len(l.plans) > 0 || len(l.own) > 0 && m.names[e.Budget] != nil) {
 			defer m.changeRates(l, e.Key)()
 		}
 	}
@@ -213,7 +216,7 @@ func (l *bucketLimit) beforeChange(key string) map[string]keyAmount {
 		was[key] = keyAmount{l.amountOf(key), l.burstOf(key)}
 	}
 	if key != "" {
-		for _, account := range l.accountsOf(key) {
+		for _, account := range append(l.accountsOf(key), l.membersOf(key)...) {
 			if l.buckets[account] != nil || l.watches[account] != nil {
 				note(account)
 			}

@@ -159,6 +159,9 @@ func (b Budget) ForKey(
 	for _, o := range s.Overrides {
 		if applies(o.LimitAmount) && (o.For == 0 || age < o.For) {
 			limit.KeyBlocked = o.Amount == 0 && l.Mode == budget.ModeShadow
+			if limit.Blocked && !l.Limits[index].Blocked { // the cluster's block outranks the override
+				return limit, 0
+			}
 			return limit.With(o.Resolve(limit)), max(0, o.For-age)
 		}
 	}

@@ -13,6 +13,9 @@ import (
 type resolution struct {
 	byName   bool // false before cluster version 9, when an account has only its own settings
 	template budget.Template
+	// byNetwork is false before cluster version 10, when only the block of a network applies to its
+	// members.
+	byNetwork bool
 	// pinnedAccount has the settings pinned in place of its effective ones: see Pin.
 	pinnedAccount string
 	pinned        *Settings
@@ -21,6 +24,9 @@ type resolution struct {
 // ResolveByName makes the settings of names and networks apply to their accounts, in a budget with
 // the given key template.
 func (t *Table) ResolveByName(template budget.Template) { t.byName, t.template = true, template }
+
+// ResolveByNetwork makes the plans and overrides of networks apply to their members.
+func (t *Table) ResolveByNetwork() { t.byNetwork = true }
 
 // Effective returns the settings that apply to an account, or nil. The table may be nil.
 func (t *Table) Effective(account string) *Settings {
@@ -34,7 +40,8 @@ func (t *Table) Effective(account string) *Settings {
 	}
 	k := t.index[account]
 	for _, source := range t.names.AppendSources(make([]keymatch.Source, 0, 4), t.template, account) {
-		k = k.inherit(t.index[source.Key], source)
+		amounts := source.HasAmounts(k.Plan()) && (t.byNetwork || !source.Wider)
+		k = k.inherit(t.index[source.Key], source.Block, amounts)
 	}
 	return k
 }
@@ -50,7 +57,7 @@ func (t *Table) Name(account string) string {
 // Sources returns the other keys whose settings apply to an account, in order of precedence.
 func (t *Table) Sources(account string) (keys []string) {
 	for _, source := range t.names.AppendSources(nil, t.template, account) {
-		if t.byName && t.index[source.Key] != nil {
+		if t.byName && t.index[source.Key] != nil && (t.byNetwork || !source.Wider || source.Block) {
 			keys = append(keys, source.Key)
 		}
 	}
@@ -64,21 +71,22 @@ func (t *Table) Pin(account string, k *Settings) { t.pinnedAccount, t.pinned = a
 // Unpin reverses Pin.
 func (t *Table) Unpin() { t.pinnedAccount, t.pinned = "", nil }
 
-// inherit returns k with the fields that it lacks taken from other, and with the longer block.
-func (k *Settings) inherit(other *Settings, source keymatch.Source) *Settings {
+// inherit returns k with the fields that it lacks taken from other, and with the longer block. It
+// ignores the block of other unless blocks is set, and its plan and overrides unless amounts is.
+func (k *Settings) inherit(other *Settings, blocks, amounts bool) *Settings {
 	switch {
 	case other == nil:
 		return k
-	case k == nil && (source.Block || other.block == nil) &&
-		(source.Amounts || other.plan == "" && len(other.overrides) == 0):
+	case k == nil && (blocks || other.block == nil) &&
+		(amounts || other.plan == "" && len(other.overrides) == 0):
 		return other
 	}
 	block := k.Block()
-	if b := other.block; source.Block && b != nil &&
+	if b := other.block; blocks && b != nil &&
 		(block == nil || block.until != 0 && (b.until == 0 || b.until > block.until)) {
 		block = b
 	}
-	if !source.Amounts {
+	if !amounts {
 		return NewSettings(k.Plan(), block, k.Overrides())
 	}
 	overrides := slices.Clone(k.Overrides())

@@ -79,8 +79,12 @@ func (k *Settings) With(lineage uint64, o *Override) *Settings {
 
 // Equal compares blocks and overrides by identity: a command reuses those that it does not change.
 func (k *Settings) Equal(other *Settings) bool {
-	return k.Plan() == other.Plan() && k.Block() == other.Block() &&
-		slices.Equal(k.Overrides(), other.Overrides())
+	return k.Block() == other.Block() && k.SameAmounts(other)
+}
+
+// SameAmounts is like Equal, but ignores blocks.
+func (k *Settings) SameAmounts(other *Settings) bool {
+	return k.Plan() == other.Plan() && slices.Equal(k.Overrides(), other.Overrides())
 }
 
 // all yields the block and the overrides.

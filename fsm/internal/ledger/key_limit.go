@@ -18,10 +18,11 @@ func (l *Limit) ForKey(key string) budget.Limit {
 	spec := l.spec
 	if plan := l.plans[settings.Plan()]; plan.hasAmount {
 		spec = spec.With(plan.amount)
-		spec.Blocked = spec.Blocked || l.defaultOverride != nil && l.defaultOverride.Amount() == 0
+		spec.Blocked = spec.Blocked || l.BlocksAllKeys()
 	}
 	if o := l.keyOverride(settings); o != nil {
 		spec = spec.With(l.resolveOverride(o))
+		spec.Blocked = spec.Blocked || l.blockOverOverrides() != nil
 	}
 	if spec.Refills() && (spec.Amount != l.spec.Amount || spec.Burst != l.spec.Burst) {
 		blocked := spec.Blocked
@@ -31,6 +32,20 @@ func (l *Limit) ForKey(key string) budget.Limit {
 	}
 	spec.Blocked = spec.Blocked || settings.Block().InForce(l.asOf)
 	return l.lower(spec)
+}
+
+// BlocksAllKeys reports whether the limit's override for all keys is 0. An amount of 0 in the
+// budget itself is only the default, which plans and overrides replace.
+func (l *Limit) BlocksAllKeys() bool {
+	return l.defaultOverride != nil && l.defaultOverride.Amount() == 0
+}
+
+// blockOverOverrides returns the override for all keys if it outranks those of single keys, or nil.
+func (l *Limit) blockOverOverrides() *keys.Override {
+	if l.BlocksAllKeys() && l.ledger.rules.BlocksOutrankOverrides {
+		return l.defaultOverride
+	}
+	return nil
 }
 
 // IsKeyBlocked reports whether the key itself is blocked or has an override of 0, as opposed to an
@@ -99,7 +114,8 @@ func (l *Limit) blockedUntil(key string) (until budget.Instant) {
 	}
 	settings := l.settings.Effective(key)
 	plan := l.plans[settings.Plan()]
-	overrides := [...]*keys.Override{settings.Block(), settings.Override(l.lineage), l.defaultOverride}
+	overrides := [...]*keys.Override{settings.Block(), l.blockOverOverrides(),
+		settings.Override(l.lineage), l.defaultOverride}
 	for _, o := range overrides {
 		switch {
 		case !o.InForce(max(until, l.asOf)), o == l.defaultOverride && o.Amount() > 0 && plan.hasAmount:

@@ -130,6 +130,17 @@ func (l *Limit) StoresAccount(key string) bool {
 		func(other *Limit) bool { return other.stores(key) })
 }
 
+// VisitStoredKeys calls visit for each key for which StoresAccount is true, perhaps repeatedly.
+func (l *Limit) VisitStoredKeys(visit func(key string)) {
+	for _, other := range l.budgetMemory.limits {
+		for _, t := range other.tables() {
+			for key := range t.all() {
+				visit(key)
+			}
+		}
+	}
+}
+
 // beginRateChange refills key's bucket up to t at the rate of its old settings, if the next ones
 // may give it another rate. It returns the account, or nil if there is nothing to do.
 func (l *Limit) beginRateChange(

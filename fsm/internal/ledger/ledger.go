@@ -107,6 +107,8 @@ type Rules struct {
 	WindowPhases, NamedAccounts, ResizedBuckets, ReservedParts                  bool
 	RekeyedCredits, InheritedRates, PacedBuckets, CompactCharges                bool
 	RecordedAmounts, FirstPeriodDemand, SmoothedDemand                          bool
+	// BlocksOutrankOverrides has no feature: it is set from version 10.
+	BlocksOutrankOverrides bool
 }
 
 // never is an instant after all others.

@@ -23,9 +23,10 @@ const (
 type Index struct {
 	// contained has each field of a key once for each account name that contains the key.
 	contained sortedSet
-	// blocked has the sorted keys that block a network, and lengths counts them by prefix length.
-	blocked map[netip.Prefix][]string
-	lengths []int
+	// networks has the fields of the keys that spell each network, as entries without a name.
+	// lengths counts the networks by prefix length.
+	networks map[netip.Prefix]sortedSet
+	lengths  []int
 }
 
 // Set records whether a key has a field.
@@ -33,76 +34,74 @@ func (x *Index) Set(key string, field Field, present bool) {
 	if !IsIndexed(key) {
 		return
 	}
-	if x.blocked == nil {
-		x.blocked, x.lengths = map[netip.Prefix][]string{}, make([]int, 129)
-	}
 	for _, name := range containers(key) {
-		if present {
-			x.contained.add(entry{name, field, key})
-		} else {
-			x.contained.remove(entry{name, field, key})
-		}
+		x.contained.set(entry{name, field, key}, present)
 	}
-	if network, _ := Network(key); field == Block && !network.IsSingleIP() {
-		x.lengths[network.Bits()] += setMember(x.blocked, network, key, present)
+	network, _ := Network(key)
+	if network.IsSingleIP() {
+		return
 	}
-}
-
-// setMember adds a key to a sorted set or removes it, and returns the change of the set's size.
-func setMember(sets map[netip.Prefix][]string, id netip.Prefix, key string, present bool) int {
-	i, found := slices.BinarySearch(sets[id], key)
-	switch {
-	case present == found:
-		return 0
-	case present:
-		sets[id] = slices.Insert(sets[id], i, key)
-		return 1
+	if x.networks == nil {
+		x.networks, x.lengths = map[netip.Prefix]sortedSet{}, make([]int, 129)
 	}
-	if sets[id] = slices.Delete(sets[id], i, i+1); len(sets[id]) == 0 {
-		delete(sets, id)
+	before, fields := len(x.networks), x.networks[network]
+	fields.set(entry{field: field, key: key}, present)
+	x.networks[network] = fields
+	if len(fields) == 0 {
+		delete(x.networks, network)
 	}
-	return -1
+	x.lengths[network.Bits()] += len(x.networks) - before
 }
 
 // Source is a key whose settings apply to an account, if it has any.
 type Source struct {
 	Key string
-	// Block says that the key's block applies, and Amounts that its plan and overrides do.
-	Block, Amounts bool
+	// Block says that the key's block applies.
+	Block bool
+	// Wider says that the key is a network that contains the account.
+	Wider bool
 }
+
+// HasAmounts reports whether the key's plan and overrides apply to an account that has the given
+// plan, or "", from the earlier sources.
+func (s Source) HasAmounts(plan string) bool { return !s.Wider || plan == "" }
 
 // AppendSources appends the sources of an account other than its own key, in order of precedence.
 // The budget has the template t.
 func (x *Index) AppendSources(sources []Source, t budget.Template, account string) []Source {
 	name := Name(t, account)
 	if name != account {
-		sources = append(sources, Source{name, true, true})
+		sources = append(sources, Source{Key: name, Block: true})
 	}
+	sources = x.contained.appendLowest(sources, name, false)
+	if len(x.networks) == 0 {
+		return sources
+	}
+	if member, ok := Network(name); ok {
+		for bits := member.Bits() - 1; bits >= 0; bits-- {
+			if x.lengths[bits] > 0 {
+				fields := x.networks[netip.PrefixFrom(member.Addr(), bits).Masked()]
+				sources = fields.appendLowest(sources, "", true)
+			}
+		}
+	}
+	return sources
+}
+
+// appendLowest appends the lowest key of each field among the entries with a name, in key order.
+func (s sortedSet) appendLowest(sources []Source, name string, wider bool) []Source {
 	lowest, blocker := make([]string, 0, 4), "" // the lowest key of each field, and that of Block
-	for e := x.contained.ceiling(entry{name: name}); e != nil && e.name == name; {
+	for e := s.ceiling(entry{name: name}); e != nil && e.name == name; {
 		if lowest = append(lowest, e.key); e.field == Block {
 			blocker = e.key
 		} else if e.field == Plan { // the last field
 			break
 		}
-		e = x.contained.ceiling(entry{name: name, field: e.field + 1})
+		e = s.ceiling(entry{name: name, field: e.field + 1})
 	}
 	slices.Sort(lowest)
 	for _, key := range slices.Compact(lowest) {
-		sources = append(sources, Source{key, key == blocker, true})
-	}
-	if len(x.blocked) == 0 {
-		return sources
-	}
-	if member, ok := Network(name); ok {
-		for bits := member.Bits() - 1; bits >= 0; bits-- {
-			if x.lengths[bits] == 0 {
-				continue
-			}
-			if keys := x.blocked[netip.PrefixFrom(member.Addr(), bits).Masked()]; keys != nil {
-				sources = append(sources, Source{Key: keys[0], Block: true})
-			}
-		}
+		sources = append(sources, Source{key, key == blocker, wider})
 	}
 	return sources
 }

@@ -8,9 +8,10 @@
 //     for "%2:192.0.2.1".
 //  3. If the name is an address or a network, those of its other spellings. If it is an IPv6
 //     network of a usual size, also those of the addresses and networks in it. The lowest key wins.
-//  4. The blocks of the networks that contain it.
+//  4. Those of the networks that contain it, the smallest first.
 //
-// The plan and each override come from the first of these keys that has one. Any block applies.
+// The plan and each override come from the first of these keys that has one, except that a plan
+// also hides the overrides of wider networks. Any block applies.
 //
 // The package is pure. Its results are part of the state machine's rules, so changing one needs a
 // new cluster version.
@@ -82,6 +83,7 @@ func Alternatives(labels budget.Labels) (all []budget.Labels) {
 }
 
 // Accounts returns the accounts that the plan and overrides of a key can apply to, the key first.
+// It omits the members of a network.
 func Accounts(t budget.Template, key string) []string {
 	names := append([]string{key}, containers(key)...)
 	accounts := slices.Clone(names)

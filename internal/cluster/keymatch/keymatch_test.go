@@ -43,7 +43,8 @@ func TestResolve(t *testing.T) {
 		{Key: "%2:2001:db8::/64", Plan: "first", Blocked: true},
 		{Key: "2001:db8::1/128", Plan: "first"}, {Key: "2001:db8:0:1::/64"},
 		{Key: "192.0.2.1", Plan: "mapped"}, {Key: "header:10.0.0.1"},
-		{Key: "10.0.0.1", Plan: "pro", Blocked: true}, {Key: "%2:10.0.0.2", Blocked: true},
+		{Key: "10.0.0.1", Plan: "pro", Blocked: true},
+		{Key: "%2:10.0.0.2", Plan: "network", Blocked: true},
 	} {
 		if got, _ := r.Resolve(want.Key); !got.Equal(want) {
 			t.Errorf("got %+v, want %+v", got, want)
@@ -57,7 +58,7 @@ func TestIndexForgetsRemovedKeys(t *testing.T) {
 		x.Set("2001:db8::/64", Block, present)
 		x.Set("2001:db8::1", Plan, present)
 	}
-	if len(x.contained)+len(x.blocked)+slices.Max(x.lengths) > 0 {
+	if len(x.contained)+len(x.networks)+slices.Max(x.lengths) > 0 {
 		t.Errorf("got %+v, want an empty index", x)
 	}
 }
@@ -90,7 +91,7 @@ func TestIndexFindsTheLowestOfManyKeys(t *testing.T) {
 	slices.Sort(keys)
 	for _, key := range keys {
 		got := x.AppendSources(nil, budget.Template{}, "2001:db8::/48")
-		if want := []Source{{Key: key, Amounts: true}}; !slices.Equal(got, want) {
+		if want := []Source{{Key: key}}; !slices.Equal(got, want) {
 			t.Fatalf("got %v, want %v", got, want)
 		}
 		x.Set(key, Plan, false)

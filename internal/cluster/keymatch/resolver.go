@@ -41,7 +41,7 @@ func (r *Resolver) field(o budget.KeyOverride) Field {
 // Resolve returns the effective settings of an account, and the keys that they come from.
 func (r *Resolver) Resolve(account string) (effective budget.KeySettings, from []string) {
 	effective.Key = account
-	sources := append(make([]Source, 0, 4), Source{account, true, true})
+	sources := append(make([]Source, 0, 4), Source{Key: account, Block: true})
 	for _, source := range r.index.AppendSources(sources, r.template, account) {
 		k := r.settings[source.Key]
 		if k.Empty() {
@@ -52,7 +52,7 @@ func (r *Resolver) Resolve(account string) (effective budget.KeySettings, from [
 			effective.BlockedFor > 0 && (k.BlockedFor == 0 || k.BlockedFor > effective.BlockedFor)) {
 			effective.Blocked, effective.BlockedFor = true, k.BlockedFor
 		}
-		if !source.Amounts {
+		if !source.HasAmounts(effective.Plan) {
 			continue
 		}
 		if effective.Plan == "" {

@@ -45,6 +45,15 @@ func (s sortedSet) ceiling(e entry) *entry {
 	return nil
 }
 
+// set adds or removes an entry.
+func (s *sortedSet) set(e entry, present bool) {
+	if present {
+		s.add(e)
+	} else {
+		s.remove(e)
+	}
+}
+
 func (s *sortedSet) add(e entry) {
 	if len(*s) == 0 {
 		*s = sortedSet{{e}}

@@ -103,8 +103,8 @@ func TestNetworkWarning(t *testing.T) {
 		bits      int
 		warns     bool
 	}{
-		{"192.0.2.0/24", "", 64, false}, {"192.0.2.0/24", "pro", 64, true},
-		{"2001:db8::/48", "", 64, false}, {"2001:db8::/48", "pro", 64, true},
+		{"192.0.2.0/24", "", 64, false}, {"192.0.2.0/24", "pro", 64, false},
+		{"2001:db8::/48", "", 64, false}, {"2001:db8::/48", "pro", 64, false},
 		{"2001:db8::/48", "pro", 48, false}, {"2001:db8::1", "pro", 56, false},
 		{"2001:db8::1", "pro", 128, false}, {"2001:db8::1", "", 60, true},
 	} {

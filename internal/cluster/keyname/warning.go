@@ -41,34 +41,20 @@ func plainWarning(text string) string {
 	return ""
 }
 
-// NetworkWarning says which settings of an address or a network apply to no account, or returns "".
-// The budget counts IPv6 clients by networks of the given prefix lengths. Without any, only IPv4
-// keys are checked.
+// NetworkWarning says that the settings of an IPv6 address or network apply to no account, or
+// returns "". The budget counts IPv6 clients by networks of the given prefix lengths.
 func NetworkWarning(k budget.KeySettings, ipv6Prefixes []int) string {
 	network, ok := keymatch.Network(k.Key)
-	hasAmounts := k.Plan != "" || len(k.Overrides) > 0
-	if !ok || k.Empty() {
-		return ""
-	}
-	if network.Addr().Is4() && hasAmounts && !network.IsSingleIP() {
-		return fmt.Sprintf("key %q is an IPv4 network, and each address has its own account: only a "+
-			"block applies to a network's members", k.Key)
-	}
-	if network.Addr().Is4() || len(ipv6Prefixes) == 0 {
+	if !ok || k.Empty() || network.Addr().Is4() || len(ipv6Prefixes) == 0 {
 		return ""
 	}
 	accounts := keymatch.Accounts(budget.Template{}, k.Key)
 	for _, bits := range ipv6Prefixes {
-		if bits > network.Bits() && !hasAmounts ||
-			bits <= network.Bits() && slices.Contains(accounts, accountkey.Address(network.Addr(), bits)) {
+		if bits > network.Bits() || slices.Contains(accounts, accountkey.Address(network.Addr(), bits)) {
 			return ""
 		}
 	}
 	bits := ipv6Prefixes[0]
-	advice := "only a block applies to a network's members"
-	if bits < network.Bits() {
-		advice = fmt.Sprintf("write %q", accountkey.Address(network.Addr(), bits))
-	}
 	return fmt.Sprintf("key %q matches no account while the budget counts IPv6 clients by /%d "+
-		"network: %s", k.Key, bits, advice)
+		"network: write %q", k.Key, bits, accountkey.Address(network.Addr(), bits))
 }

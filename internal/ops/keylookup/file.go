@@ -26,10 +26,7 @@ func Lint(b budget.Budget, keys []budget.KeySettings) []string {
 		if _, ok := template.Match(k.Key); !ok && !keyname.IsCredential(k.Key) {
 			return templateWarning(b, k.Key)
 		}
-		if warning := keyname.Parse(b.Name, k.Key).Warning; warning != "" {
-			return warning
-		}
-		return keyname.NetworkWarning(k, nil)
+		return keyname.Parse(b.Name, k.Key).Warning
 	})
 }
 

@@ -89,17 +89,17 @@ func settingOf(status fsm.BudgetStatus, key budget.KeySettings, i int, now budge
 	if key.Blocked {
 		return timed("key blocked", key.BlockedFor)
 	}
-	for _, o := range key.Overrides {
-		if names(o.LimitAmount) {
-			return timed("override", o.For)
-		}
-	}
+	own := slices.IndexFunc(key.Overrides,
+		func(o budget.KeyOverride) bool { return names(o.LimitAmount) })
 	plan, _ := status.Budget.Plan(key.Plan)
 	inPlan := slices.ContainsFunc(plan.Limits, names)
 	for _, o := range status.Overrides {
-		if o.Limit == i && o.Key == "" && (o.Amount == 0 || !inPlan) {
+		if o.Limit == i && o.Key == "" && (o.Amount == 0 || own < 0 && !inPlan) {
 			return timed("budget-wide override", o.Until.Sub(now))
 		}
+	}
+	if own >= 0 {
+		return timed("override", key.Overrides[own].For)
 	}
 	if inPlan {
 		return "plan " + plan.Name

@@ -109,9 +109,6 @@ func (e *keyEdit) warnings(
 		if network, ok := keymatch.Network(keymatch.Display(k.Key)); ok && !network.IsSingleIP() {
 			networks = append(networks, k)
 		}
-		if warning := keyname.NetworkWarning(k, nil); warning != "" {
-			lines = append(lines, "warning: "+warning)
-		}
 	}
 	for _, caller := range callers {
 		if _, isAddress := keymatch.Network(settingsKey(caller)); !isAddress || e.dryRun {

@@ -124,10 +124,10 @@ func amountSource(status admin.BudgetStatus, k budget.KeySettings, i int) string
 	switch {
 	case k.Blocked:
 		return "block"
+	case forAll >= 0 && (!overridden && !inPlan || status.Overrides[forAll].Amount == 0):
+		return "override for all"
 	case overridden:
 		return "override"
-	case forAll >= 0 && (!inPlan || status.Overrides[forAll].Amount == 0):
-		return "override for all"
 	case inPlan:
 		return "plan"
 	}

@@ -81,8 +81,8 @@ func TestNetworkBlocks(t *testing.T) {
 		wantLine(t, "key block api 203.0.113.0/24", `key "203.0.113.0/24": no settings -> blocked\n`)
 		expect(t, cli.ExitOK, "", "key get api 203.0.113.9", `: blocked\n.*"203.0.113.0/24"`)
 		expect(t, cli.ExitOK, "", "key unblock api 203.0.113.9", `stays blocked.*203.0.113.0/24`)
-		expect(t, cli.ExitOK, "", "key set api 10.0.0.0/8 --limit calls=5", "only a block applies")
-		expect(t, cli.ExitOK, "key,calls\n2001:db8::/48,5\n", "key import api -", "by /64 network")
+		expect(t, cli.ExitOK, "", "key set api 10.0.0.0/8 --limit calls=5", "10.0.0.0/8")
+		expect(t, cli.ExitOK, "", "key get api 10.1.2.3", `(?s)"10.0.0.0/8".* 5 .*override`)
 	})
 }
 

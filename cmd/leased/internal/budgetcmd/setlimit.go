@@ -26,8 +26,8 @@ the override, except that a new amount ends an override for all accounts. 'lease
 shows the overrides and when they expire.
 
 An override for all accounts does not apply to keys whose plan sets the limit; change a plan with
-'leased budget patch --plan'. An AMOUNT of 0 blocks all requests, including those of plans, or all
-requests for that key. A key with its own override keeps it when the whole limit is blocked.
+'leased budget patch --plan'. An AMOUNT of 0 blocks the limit for every key, whatever its plan,
+override or credits, or with --key for that key. Their settings apply again when the block ends.
 
 For single keys, prefer 'leased key set' and 'leased key block'.` + limitHelp
 
