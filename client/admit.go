@@ -3,13 +3,12 @@ package client
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/leased-io/leased/client/internal/inside"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/queuedepth"
+	"github.com/leased-io/leased/internal/limiter/cost"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -22,6 +21,9 @@ type held struct {
 	reservation *Reservation
 	slot        *Slot
 }
+
+// isAdmitted reports whether a cost of 0 passes a block: see cost.AlreadyAdmitted.
+func (h held) isAdmitted() bool { return h.reservation != nil && h.reservation.admitted }
 
 // caller is what a request keeps from its first wait to its last. It may wait for direct decisions,
 // and then in a Limiter's queue.
@@ -84,6 +86,9 @@ func (l *Limiter) admitSlow(
 		c.span = l.spanOf(ctx)
 	}
 	c.deadline, _ = ctx.Deadline()
+	if h.reservation != nil {
+		h.reservation.admitted = cost.IsAlreadyAdmitted(ctx)
+	}
 	if r.Wait.waitsForCredits() {
 		c.depthTicket = queuedepth.TicketOf(ctx)
 	}
@@ -222,13 +227,16 @@ func (l *Limiter) enforceLocked(now lease.Reading, r Request, h held) Decision {
 	if l.budgetUnknown {
 		return l.decideWithoutBudgetLocked(now, r, h)
 	}
-	if err := l.layout.resolve(l.scratch, r, h); err != nil {
+	if err := l.resolveCostLocked(l.scratch, r, h); err != nil {
 		return l.invalid(err)
+	}
+	if isFree(l.scratch) && !h.isAdmitted() {
+		return l.decideFreeLocked(now, l.scratch)
 	}
 	return l.enforceCostLocked(now, r)
 }
 
-// enforceCostLocked is enforceLocked for the cost in scratch.
+// enforceCostLocked is enforceLocked for the cost in scratch, which a waiver may have made free.
 func (l *Limiter) enforceCostLocked(now lease.Reading, r Request) Decision {
 	if isFree(l.scratch) {
 		return l.allowedFreeLocked(now)
@@ -251,9 +259,4 @@ func (l *Limiter) spendLocked(now lease.Reading, r Request) lease.Verdict {
 		return l.holder.Admit(now, l.scratch)
 	}
 	return l.holder.AdmitBlocking(now, l.scratch)
-}
-
-// isFree reports whether a cost draws on no limit: it is zero, or has only unlimited metrics.
-func isFree(cost lease.Cost) bool {
-	return !slices.ContainsFunc(cost, func(n budget.Credits) bool { return n > 0 })
 }

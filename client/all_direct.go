@@ -82,7 +82,7 @@ func (p *part) directPath(ctx context.Context) (path *directPath) {
 }
 
 // decideWithoutRequest resolves the cost of a direct part. It decides on the part if that is
-// invalid or free, or was denied recently.
+// invalid or wholly waived, or was denied recently. It leaves a free cost to the part's Limiter.
 func (p *part) decideWithoutRequest() {
 	path, now := p.path, p.owner.clock.now()
 	p.cost = make(lease.Cost, len(path.exhausted))
@@ -93,7 +93,9 @@ func (p *part) decideWithoutRequest() {
 	if p.would.Verdict != 0 && !path.terms.layout.DropShadow(p.cost) {
 		p.would = Decision{} // the modes have changed
 	}
-	if isFree(p.cost) {
+	if isFree(p.cost) && p.would.Verdict == 0 {
+		p.path, p.needsLimiter = nil, true
+	} else if isFree(p.cost) {
 		p.result.Decision = path.allowedFree(p.key(), now)
 	} else if denial, found := path.cachedDenial(p.key(), p.cost, now); found {
 		p.result.Decision = path.denied(denial)

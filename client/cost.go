@@ -17,7 +17,8 @@ import (
 //
 // Each amount must be in 0..budget.MaxAmount, and so must the weighted total for each limit. A Cost
 // must have at least one name, and only names that the budget or one of its ancestors declares. A
-// cost of 0 is admitted regardless of the remaining credits.
+// cost of 0 is admitted regardless of the remaining credits, unless the key is blocked: see
+// ErrBlocked.
 type Cost map[string]int64
 
 // emptyCost replaces a nil Cost. It is never modified.

@@ -185,8 +185,8 @@ func (p *directPath) decide(
 	switch invalid := p.terms.layout.resolve(cost, r, held{}); {
 	case invalid != nil:
 		d = p.invalid(invalid)
-	case isFree(cost):
-		d = p.allowedFree(key, now)
+	case isFree(cost) && p.keys == nil: // a standalone Limiter knows whether it is blocked
+		step = stepUseLimiter
 	default:
 		d, step, err = p.askOrAwait(ctx, key, cost, r.Wait, c, now)
 	}
@@ -266,6 +266,9 @@ func (p *directPath) ask(
 		return p.noRoom(res.Answer), stepDone, nil
 	case direct.Invalid, direct.Forbidden:
 		return p.refusal(res.Answer), stepDone, nil
+	}
+	if isFree(cost) && p.mayBeBlocked(res.Balances) {
+		return Decision{}, stepUseLimiter, nil
 	}
 	step := stepDone
 	if p.recent.Record(key, cost, recent.Observation{Answer: res.Answer, Sent: res.Sent.Mono,

@@ -16,6 +16,9 @@ import (
 func (p *directPath) answered(a *direct.Answer, cost lease.Cost) Decision {
 	switch a.Verdict {
 	case direct.Granted:
+		if isFree(cost) {
+			cost = nil
+		}
 		return p.allowed(a.Balances, cost)
 	case direct.TooLarge:
 		by := p.newDecider(a.Limit, &a.Balances[a.Limit])

@@ -55,6 +55,9 @@ func (l *Limiter) explainForLocked(
 // outageDecisionLocked decides on a cost during an outage. A block or a denial that is not over
 // still applies, so that an outage does not open an exhausted limit.
 func (l *Limiter) outageDecisionLocked(now lease.Reading, cost lease.Cost) Decision {
+	if !l.budgetUnknown && isFree(cost) {
+		return l.freeInOutageLocked(now, cost)
+	}
 	if !l.budgetUnknown && l.holder.Denies(now, cost) {
 		return l.explainLocked(now, lease.Refused, cost)
 	}

@@ -329,12 +329,12 @@ func (l *Limiter) requeueLocked() {
 		w.deciderPlace, w.would = link[waiter]{}, Decision{}
 		w.deciding, w.denied, w.overtakes = l.decidesOnlyLocked(w.request.Wait), false, false
 		w.cost = make(lease.Cost, len(l.layout.Limits()))
-		err := l.layout.resolve(w.cost, w.request, w.held)
+		err := l.resolveCostLocked(w.cost, w.request, w.held)
 		l.queue.push(w)
 		switch {
 		case err != nil:
 			l.resolveLocked(now, w, l.invalid(err))
-		case isFree(w.cost): // its metrics are unlimited now
+		case isFree(w.cost) && l.hasOwnLimitsLocked():
 			l.resolveLocked(now, w, l.allowedLocked(now, nil))
 		case l.exceededLocked(w.cost) >= 0:
 			if d := l.explainLocked(now, lease.Oversized, w.cost); !d.shadow {

@@ -55,10 +55,7 @@ func (q Quota) Known() bool { return q.Metric != "" }
 // that is the limit that rejected the cost. With Allowed, it is the limit that allows the fewest
 // further requests of this cost or, on the lock-free path, of the limiter's average cost. With
 // Shadowed, the quota is that of Would. With all other verdicts, and for a budget without limits,
-// it is unknown.
-//
-// A zero cost is admitted without asking the cluster, so its quota is unknown until the cluster has
-// responded to another request for the key. The admin client's GetBudget reads any key's account.
+// it is unknown. The admin client's GetBudget reads any key's account.
 func (d Decision) Quota() Quota { return d.balance.quota(d.Decider) }
 
 // Quota returns the state of the limit with the smallest fraction remaining. It spends nothing and

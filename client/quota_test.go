@@ -122,18 +122,14 @@ func TestQuotaIsUnknownWithoutALimit(t *testing.T) {
 	})
 }
 
-// A zero cost is admitted locally, so it cannot learn the limits of a new key.
-func TestQuotaOfZeroCostIsUnknownForNewKey(t *testing.T) {
+func TestQuotaOfZeroCostIsKnownForNewKey(t *testing.T) {
 	for _, keyed := range []bool{false, true} {
 		withAdmitter(t, keyed, false, func(t *testing.T, a admitter) {
-			for i, step := range []struct {
-				jobs  int64
-				known bool
-			}{{0, !keyed}, {1, true}, {0, true}} {
-				res, err := a.Admit(t.Context(), Request{Cost: Cost{"jobs": step.jobs}})
-				if err != nil || res.Verdict != Allowed || res.Quota().Known() != step.known {
-					t.Errorf("keyed %t, request %d: got %v, %+v, %v; want Allowed and Known() == %t",
-						keyed, i, res.Verdict, res.Quota(), err, step.known)
+			for i, jobs := range []int64{0, 1, 0} {
+				res, err := a.Admit(t.Context(), Request{Cost: Cost{"jobs": jobs}})
+				if err != nil || res.Verdict != Allowed || !res.Quota().Known() {
+					t.Errorf("keyed %t, request %d: got %v, %+v, %v; want Allowed and a quota",
+						keyed, i, res.Verdict, res.Quota(), err)
 				}
 			}
 		})

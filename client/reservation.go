@@ -39,6 +39,7 @@ type Reservation struct {
 	noSlots bool
 	// rejectsSlots marks a part of AdmitAll whose Hold is rejectSlots.
 	rejectsSlots bool
+	admitted     bool // see cost.AlreadyAdmitted
 
 	// Guarded by the limiter's mu.
 	placeholder bool     // see all_wait.go

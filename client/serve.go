@@ -84,6 +84,9 @@ func (l *Limiter) offerLocked(now lease.Reading, w *waiter) Decision {
 	if w.would.Verdict != 0 && isFree(w.cost) {
 		return l.allowedEnforcedLocked(now, w.cost)
 	}
+	if isFree(w.cost) {
+		return l.decideFreeLocked(now, w.cost)
+	}
 	var v lease.Verdict
 	if w.held.reservation != nil {
 		v = l.holder.ReserveWaiting(now, w.cost, &l.reservations.next().taken)

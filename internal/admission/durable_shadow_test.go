@@ -73,8 +73,8 @@ func TestBlockInAShadowConcurrencyBudgetDeniesDurableReservations(t *testing.T) 
 			reserve("bob", admission.Allowed)
 			_, err = c.Reservations().TryReserve(t.Context(), client.NewReservationID(), "child",
 				client.Cost{"requests": 0}, client.WithKey("ann"))
-			if err != nil {
-				t.Errorf("child mode %q: got %v for a cost of 0, which no limit denies", childMode, err)
+			if !errors.Is(err, client.ErrBlocked) {
+				t.Errorf("child mode %q: got %v for a cost of 0, want a block", childMode, err)
 			}
 
 			trial.Mode = budget.ModeLeased // an enforced concurrency limit needs a local reservation

@@ -72,7 +72,7 @@ func (s *Service) resolveAndCall(ctx context.Context, r Request, h handler) Deci
 			return classifyShed(ctx, rejection(err))
 		}
 	}
-	d := s.unlessKeyBlocked(ctx, r, h)
+	d := h(ctx, r)
 	if d.Outcome == UnknownBudget {
 		d = s.createAndRetry(ctx, r, h, d)
 	}

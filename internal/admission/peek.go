@@ -110,15 +110,12 @@ func (s *Service) readAccount(
 	ctx context.Context, r Request, labels budget.Labels,
 ) (usage, budget.Budget, error) {
 	var levels []admin.BudgetStatus
-	var blocking []string
 	err := callCluster(ctx, s.client, callTimeout, func(ctx context.Context) (err error) {
 		if levels, err = readHierarchy(ctx, s.client.Admin(), r.Budget, r.Labels); err == nil {
 			err = checkLabels(levels, labels)
 		}
 		for i := 0; err == nil && i < len(levels); i++ {
-			if resolveBlocks(ctx, s.client.Admin(), levels[i], labels) {
-				blocking = append(blocking, levels[i].Budget.Name)
-			}
+			resolveBlocks(ctx, s.client.Admin(), levels[i], labels)
 		}
 		return err
 	})
@@ -131,9 +128,7 @@ func (s *Service) readAccount(
 		local = entry.limiterFor(r).Status()
 		entry.release()
 	}
-	u := newUsage(levels, local)
-	u.blockingBudgets = blocking
-	return u, levels[0].Budget, nil
+	return newUsage(levels, local), levels[0].Budget, nil
 }
 
 // readHierarchy reads the accounts that labels select in a budget and in each of its ancestors.
@@ -154,10 +149,10 @@ func readHierarchy(
 // resolveBlocks sets OpensIn of each blocked limit to the remaining duration of the block, or to 0
 // if an operator must clear it. The cluster's value is no earlier than the end of the window, and
 // stays as an upper bound if the key's settings cannot be read. In shadow mode, it also sets
-// KeyBlocked. It reports whether the key's settings block it.
+// KeyBlocked.
 func resolveBlocks(
 	ctx context.Context, c *admin.Client, b admin.BudgetStatus, labels budget.Labels,
-) (keyBlocked bool) {
+) {
 	var key string
 	var sources []string
 	applies := func(o admin.Override) bool {
@@ -177,7 +172,6 @@ func resolveBlocks(
 			continue
 		}
 		settings, err := readKey() // if that fails, the block may be an amount of 0
-		keyBlocked = settings.Blocked
 		if b.Budget.Mode == budget.ModeShadow {
 			u.Limit.KeyBlocked = settings.Blocked || slices.ContainsFunc(b.Overrides,
 				func(o admin.Override) bool { return o.Limit == i && o.Amount == 0 && applies(o) })
@@ -199,7 +193,6 @@ func resolveBlocks(
 			u.OpensIn = min(u.OpensIn, ends)
 		}
 	}
-	return keyBlocked
 }
 
 // checkLabels applies the rule of a session: the labels are those of the key template, and

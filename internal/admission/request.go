@@ -215,3 +215,13 @@ func decisionOf(verdict client.Decision, err error) Decision {
 	}
 	return d
 }
+
+// hasZeroCost reports whether a request names a cost, and all of its amounts are 0.
+func (r Request) hasZeroCost() bool {
+	for _, n := range r.Cost {
+		if n != 0 {
+			return false
+		}
+	}
+	return len(r.Cost) > 0
+}

@@ -24,8 +24,6 @@ type usage struct {
 	quotas    []client.Quota // one for each limit of layout
 	// accounts has the cluster's view of each limit of layout.
 	accounts []admin.LimitUsage
-	// blockingBudgets names the levels in which an operator has blocked the key as a whole.
-	blockingBudgets []string
 	// waiting is the number of requests that wait for the account in this process.
 	waiting int
 }
@@ -129,8 +127,11 @@ func (u usage) decideNeeds(needs []budget.Credits) Decision {
 }
 
 // keyBlock returns the first shadow limit that a request draws on although its key is blocked, or
-// -1.
+// the blocked limit that denies a cost of 0, or -1.
 func (u usage) keyBlock(needs []budget.Credits) int {
+	if !slices.ContainsFunc(needs, func(n budget.Credits) bool { return n > 0 }) {
+		return u.layout.BlockedLevel(u.layout.Limits(), u.shadow)
+	}
 	for i, limit := range u.layout.Limits() {
 		if needs[i] > 0 && limit.KeyBlocked {
 			return i

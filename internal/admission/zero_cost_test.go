@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/admission/overload"
 )
 
 // withBlockedKeys runs a test with the budget "api", in which "evil" is blocked, "timed" is blocked
@@ -58,7 +59,7 @@ func TestZeroCostDoesNotPassAKeysBlock(t *testing.T) {
 		} {
 			for _, level := range []string{"api", "child"} {
 				for _, metric := range []string{admission.OnlyMetric, "requests"} {
-					for key, blocked := range map[string]bool{"evil": true, "ann": false, "empty": false} {
+					for key, blocked := range map[string]bool{"evil": true, "ann": false, "empty": true} {
 						d := call(t.Context(), zeroCost(level, key, metric))
 						if errors.Is(d.Err, client.ErrBlocked) != blocked || !blocked && d.Err != nil {
 							t.Errorf("%s of %q for %s in %s: got %v", name, metric, key, level, d.Err)
@@ -161,5 +162,31 @@ func TestZeroCostAtTheStartOfAnOutage(t *testing.T) {
 		wantWithin(plain, 0)
 		wantWithin(keyed, client.DefaultUnavailableAfter)
 		wantWithin(keyed, 0)
+	})
+}
+
+// An overloaded or disconnected service admitted a cost of 0 of a key that it had just denied.
+func TestZeroCostStaysBlockedWithoutTheCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newCluster(t, withRules("api", failsOpen))
+		c := cluster.Client()
+		_, err := c.Admin().SetKeys(t.Context(), "api",
+			[]budget.KeySettings{{Key: "evil", Blocked: true}}, admin.SetKeysOptions{Fields: budget.KeyAll})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, r := serviceOf(t, admission.DefaultConfig(c)), zeroCost("api", "evil", "requests")
+		durable := r
+		durable.Local = false
+		want(t, s.Check(t.Context(), r), admission.Denied)
+		for _, idle := range []time.Duration{0, 30 * time.Second} {
+			sleep(idle)
+			want(t, s.Check(overload.NonBlocking(t.Context()), r), admission.Denied)
+		}
+		cluster.Stop()
+		want(t, s.Check(t.Context(), r), admission.Denied)
+		want(t, s.Reserve(t.Context(), r), admission.Denied)
+		want(t, s.Reserve(t.Context(), durable), admission.Denied)
+		want(t, s.Check(t.Context(), zeroCost("api", "ann", "requests")), admission.Allowed)
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/limiter/cost"
 	"github.com/leased-io/leased/internal/limiter/wallet"
 )
 
@@ -173,8 +174,8 @@ func (m *meter) cancel() {
 func (m *meter) chargeUnreserved(ctx context.Context, result dialect.Result) {
 	m.estimate = dialect.Estimate{}
 	m.accounts = slices.DeleteFunc(m.accounts, func(a *account) bool {
-		a.cost = m.cost(a, dialect.Usage{}, 0) // every limiter admits a cost of 0
-		err := m.reserveOne(ctx, a, false)
+		a.cost = m.cost(a, dialect.Usage{}, 0)
+		err := m.reserveOne(cost.AlreadyAdmitted(ctx), a, false)
 		if err != nil {
 			_ = a.reserveFunds(ctx, false) // of 0, which cannot fail
 			m.refunded = append(m.refunded, a)

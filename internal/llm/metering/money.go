@@ -6,6 +6,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/internal/limiter/cost"
 	"github.com/leased-io/leased/internal/limiter/wallet"
 )
 
@@ -32,6 +33,9 @@ func (a *account) reserve(ctx context.Context, wait bool) (err error) {
 	if price, priced := a.cost[dialect.Microdollars]; priced && a.funds != nil {
 		a.cost[dialect.Microdollars] = 0
 		defer func() { a.cost[dialect.Microdollars] = price }()
+	}
+	if a.funds != nil && a.money.Amount > 0 { // the spend ledger denies a blocked key
+		ctx = cost.AlreadyAdmitted(ctx)
 	}
 	if wait {
 		a.reservation, err = a.limiter.Reserve(ctx, a.cost)

@@ -207,7 +207,7 @@ func (w *world) verifyConfiguration() {
 func (w *world) verifyOverrides(p *policy) {
 	keys := []string{""}
 	if p.Keyed {
-		keys = parameters["key"]
+		keys = p.callers()
 	}
 	for _, key := range keys {
 		status, account := w.getBudget(p, key), accountKey(p.Budget, key)

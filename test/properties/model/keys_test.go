@@ -50,7 +50,7 @@ func plansField(s step) string {
 
 // planned returns what the plan of a key sets the limit to.
 func (l *limit) planned(key string) (o override, ok bool) {
-	plan, _ := l.policy.Plan(l.policy.keys[key].plan)
+	plan, _ := l.policy.Plan(l.policy.settingsOf(key).plan)
 	for _, a := range plan.Limits {
 		if a.Metric == l.Metric && a.Per == l.Per && a.Kind == l.Kind {
 			if l.Refills() && a.Burst == 0 && a.Amount > 0 {

@@ -124,7 +124,7 @@ func edit(old *policy, b budget.Budget, removed []*limit, now instant) (*policy,
 		}
 		l := &limit{Limit: def, policy: next, overrides: map[string]override{},
 			accounts: map[string]*account{}, created: now.Time}
-		for _, key := range parameters["key"] {
+		for _, key := range append([]string{address}, parameters["key"]...) {
 			l.accounts[accountKey(b, key)] = &account{}
 		}
 		for _, from := range removed {
@@ -174,16 +174,16 @@ func (l *limit) inherit(from *limit, now instant) {
 
 // setting returns the size of the limit for a key.
 func (l *limit) setting(key string) setting {
-	o, set := l.overrides[key]
+	o, set := l.overrideOf(key)
 	common, hasCommon := l.overrides[""]
-	if !set && (!hasCommon || common.amount > 0) {
+	if !set {
 		o, set = l.planned(key)
 	}
 	if !set {
 		o, set = common, hasCommon
 	}
 	switch {
-	case l.policy.keys[key].blocked, !set && l.Blocked:
+	case l.policy.settingsOf(key).blocked, hasCommon && common.amount == 0, !set && l.Blocked:
 		return setting{per: l.Per}
 	case set:
 		return setting{amount: o.amount, burst: cmp.Or(o.burst, o.amount), per: l.Per}
@@ -193,13 +193,16 @@ func (l *limit) setting(key string) setting {
 
 // blocksKey reports whether a key has a block or an override of 0, which holds in every mode.
 func (l *limit) blocksKey(key string) bool {
-	o, exists := l.overrides[key]
-	return key != "" && (l.policy.keys[key].blocked || exists && o.amount == 0)
+	o, exists := l.overrideOf(key)
+	return key != "" && (l.policy.settingsOf(key).blocked || exists && o.amount == 0)
 }
 
 // resize precedes a change of the limit's size for a key, or for all keys if it is empty. The
 // change may end by itself after some time.
 func (l *limit) resize(key string, now instant, leasesLast, lasts time.Duration) {
+	if slices.Contains(networks, key) {
+		key = address
+	}
 	if key == "" || l.accounts[key] != nil {
 		l.retire(now.Add(leasesLast))
 	}
@@ -366,6 +369,16 @@ func (h hierarchy) blocksSlots(key string) bool {
 	})
 }
 
+// blocksAll reports whether all limits of some level block a caller's key, even at a cost of 0.
+func (h hierarchy) blocksAll(caller string) bool {
+	return slices.ContainsFunc(h, func(p *policy) bool {
+		key := accountKey(p.Budget, caller)
+		return !slices.ContainsFunc(p.limits, func(l *limit) bool {
+			return l.setting(key).amount > 0 || l.isShadow() && !l.blocksKey(key)
+		})
+	})
+}
+
 // A refusal is why a request cannot be admitted under the present configuration.
 type refusal string
 
@@ -387,7 +400,9 @@ func (h hierarchy) refusal(r *request) (reason refusal) {
 	case r.is(durable) && h.blocksSlots(r.step.get("key")):
 		return blocked
 	}
+	isFree := true
 	h.each(r, func(l *limit, key string, weight int64) {
+		isFree = false
 		switch s := l.setting(key); {
 		case l.isShadow() && !l.blocksKey(key):
 		case s.amount == 0:
@@ -396,5 +411,8 @@ func (h hierarchy) refusal(r *request) (reason refusal) {
 			reason = tooLarge
 		}
 	})
+	if isFree && !r.is(records|metered) && h.blocksAll(r.step.get("key")) {
+		return blocked
+	}
 	return reason
 }

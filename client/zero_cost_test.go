@@ -1,0 +1,187 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/clienttest"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/limiter/cost"
+)
+
+// zeroCoster is a Limiter or a Key.
+type zeroCoster interface {
+	AllowCost(client.Cost) client.Decision
+	Admit(context.Context, client.Request) (client.Result, error)
+}
+
+// blockedWorld has a keyed budget that fails open, and a limiter for its key "k".
+type blockedWorld struct {
+	*testing.T
+	cluster  *clienttest.Coordinator
+	operator *admin.Client
+	limiter  zeroCoster
+	part     client.Part
+}
+
+// withBlockedWorld runs a test with a Limiter and with a Key, in each of the modes.
+func withBlockedWorld(t *testing.T, test func(blockedWorld), modes ...budget.Mode) {
+	for _, mode := range modes {
+		for _, via := range []string{"limiter", "key"} {
+			t.Run(string(mode)+" "+via, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { test(newBlockedWorld(t, mode, via)) })
+			})
+		}
+	}
+}
+
+func newBlockedWorld(t *testing.T, mode budget.Mode, via string) blockedWorld {
+	b := budget.Budget{Name: "api", Keyed: true,
+		Limits: []budget.Limit{{Metric: "jobs", Amount: 100, Per: time.Hour}}}
+	b.Mode, b.Degraded = mode, budget.DegradedOpen
+	w := blockedWorld{T: t, cluster: clienttest.NewCoordinator(b)}
+	t.Cleanup(w.cluster.Close)
+	w.operator = w.cluster.Client().Admin()
+	c := w.cluster.Client()
+	if via == "key" {
+		k, err := c.Keyed(t.Context(), "api")
+		w.check(err)
+		w.limiter, w.part.Key = k.For("k"), k.For("k")
+		return w
+	}
+	l, err := c.Limiter(t.Context(), "api", client.WithKey("k"))
+	w.check(err)
+	w.limiter, w.part.Limiter = l, l
+	return w
+}
+
+func (w blockedWorld) check(err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w blockedWorld) setKey(k budget.KeySettings) {
+	w.Helper()
+	_, err := w.operator.SetKeys(w.Context(), "api", []budget.KeySettings{k},
+		admin.SetKeysOptions{Fields: budget.KeyAll})
+	w.check(err)
+	time.Sleep(time.Second) // for the notice
+}
+
+// wantCalls makes every kind of call with a cost, and checks whether it is denied by a block.
+func (w blockedWorld) wantCalls(jobs int64, blocked bool) {
+	w.Helper()
+	costs := client.Cost{"jobs": jobs}
+	want := func(call string, err error) {
+		w.Helper()
+		if errors.Is(err, client.ErrBlocked) != blocked || !blocked && err != nil {
+			w.Errorf("%s of %d: got %v, want a block: %t", call, jobs, err, blocked)
+		}
+	}
+	for _, r := range []client.Request{{}, {Wait: client.WaitForCredits},
+		{Hold: client.HoldReservation}, {Wait: client.WaitForCredits, Hold: client.HoldReservation}} {
+		ctx, cancel := context.WithTimeout(w.Context(), 30*time.Second)
+		r.Cost = costs
+		res, err := w.limiter.Admit(ctx, r)
+		if cancel(); err == nil {
+			err = res.Err()
+		}
+		want(r.Wait.String()+" "+r.Hold.String(), err)
+	}
+	w.part.Request.Cost = costs
+	_, err := client.AdmitAll(w.Context(), w.part)
+	want("AdmitAll", err)
+	w.limiter.AllowCost(costs) // it may be Pending
+	time.Sleep(time.Second)
+	want("Allow", w.limiter.AllowCost(costs).Err())
+}
+
+// A blocked key could reserve 0, and then settle any amount.
+func TestBlockedKeyIsDeniedAtZeroCost(t *testing.T) {
+	withBlockedWorld(t, func(w blockedWorld) {
+		for _, blocked := range []bool{true, false, true} {
+			w.setKey(budget.KeySettings{Key: "k", Blocked: blocked})
+			w.wantCalls(0, blocked)
+		}
+		w.cluster.Stop()
+		w.wantCalls(0, true)
+	}, budget.ModeLeased, budget.ModeStrict, budget.ModeShadow)
+}
+
+func TestFirstAllowOfABlockedKeyIsNotAdmittedAtZeroCost(t *testing.T) {
+	withBlockedWorld(t, func(w blockedWorld) {
+		w.setKey(budget.KeySettings{Key: "k", Blocked: true})
+		if d := w.limiter.AllowCost(client.Cost{"jobs": 0}); d.Allowed() {
+			w.Errorf("got %s", d.Verdict)
+		}
+	}, budget.ModeLeased)
+}
+
+func TestExhaustedKeyIsAdmittedAtZeroCost(t *testing.T) {
+	withBlockedWorld(t, func(w blockedWorld) {
+		for _, want := range []bool{true, false} {
+			res, err := w.limiter.Admit(w.Context(), client.Request{N: 100})
+			if w.check(err); res.Allowed() != want {
+				w.Fatalf("got %s, want an admission: %t", res.Verdict, want)
+			}
+		}
+		w.wantCalls(0, false)
+		w.cluster.Stop()
+		w.wantCalls(0, false)
+	}, budget.ModeLeased, budget.ModeStrict)
+}
+
+func TestZeroCostIsNotChargedAfterItsBlock(t *testing.T) {
+	withBlockedWorld(t, func(w blockedWorld) {
+		w.setKey(budget.KeySettings{Key: "k", Blocked: true, BlockedFor: time.Minute})
+		began := time.Now()
+		_, err := w.limiter.Admit(w.Context(),
+			client.Request{Cost: client.Cost{"jobs": 0}, Wait: client.WaitForCredits})
+		w.check(err)
+		if took := time.Since(began); took < 59*time.Second || took > 61*time.Second {
+			w.Errorf("the wait ended after %s, want 1m", took)
+		}
+		if res, err := w.limiter.Admit(w.Context(), client.Request{N: 100}); !res.Allowed() {
+			w.Errorf("the whole limit: got %s, %v", res.Verdict, err)
+		}
+	}, budget.ModeLeased, budget.ModeStrict)
+}
+
+// A block of all keys used to spare those with overrides.
+func TestBlockOfAllKeysStopsARunningKeyWithAnOverride(t *testing.T) {
+	withBlockedWorld(t, func(w blockedWorld) {
+		for _, step := range []struct {
+			setting admin.LimitSetting
+			blocked bool
+		}{
+			{admin.LimitSetting{Metric: "jobs", Key: "k", Amount: 5000}, false},
+			{admin.LimitSetting{Metric: "jobs"}, true},
+			{admin.LimitSetting{Metric: "jobs", Clear: true}, false},
+		} {
+			_, err := w.operator.SetLimit(w.Context(), "api", step.setting)
+			w.check(err)
+			time.Sleep(time.Second) // for the notice
+			w.wantCalls(101, step.blocked)
+			w.wantCalls(0, step.blocked)
+		}
+	}, budget.ModeLeased)
+}
+
+// The gateway charges a response that has already been generated through a reservation of 0.
+func TestAdmittedWorkOfABlockedKeyCanBeSettled(t *testing.T) {
+	withBlockedWorld(t, func(w blockedWorld) {
+		w.setKey(budget.KeySettings{Key: "k", Blocked: true})
+		w.wantCalls(0, true)
+		res, err := w.limiter.Admit(cost.AlreadyAdmitted(w.Context()),
+			client.Request{Cost: client.Cost{"jobs": 0}, Hold: client.HoldReservation})
+		w.check(errors.Join(err, res.Err()))
+		w.check(res.Reservation.Settle(client.Cost{"jobs": 5}))
+	}, budget.ModeLeased)
+}
