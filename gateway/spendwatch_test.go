@@ -135,8 +135,13 @@ func (g *watchedGateway) wantAlerts(warnings int, want ...string) {
 	var got []string
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
-			if f.GetName() == "leased_gateway_spend_alert_ratio" {
-				got = append(got, fmt.Sprint(m.GetLabel()[0].GetValue(), " ", m.GetGauge().GetValue()))
+			if name, ok := strings.CutPrefix(f.GetName(), "leased_gateway_spend_alert_"); ok {
+				got = append(got, fmt.Sprint(name, " ", m.GetGauge().GetValue()))
+			}
+			for _, l := range m.GetLabel() { // anyone can read metrics, and they once named the teams
+				if strings.HasPrefix(l.GetValue(), "red") {
+					g.t.Errorf("%s names the account %s", f.GetName(), l.GetValue())
+				}
 			}
 		}
 	}
@@ -176,21 +181,36 @@ func TestSpendAlertFiresOncePerAccountAndPeriod(t *testing.T) {
 		settle := g.reserve("red", 10)
 		g.wantAlerts(0) // a reservation is not spend
 		settle(8)
-		g.wantAlerts(1, "red 0.8")
+		g.wantAlerts(1, "accounts 1", "ratio 0.8")
 		_, err := g.cfg.Client.Admin().SetLimit(t.Context(), "team",
 			admin.LimitSetting{Metric: dialect.Microdollars, Key: "red2", Amount: 7e6})
 		g.must(err)
-		g.wantAlerts(1, "red 0.8", "red2 1")
+		g.wantAlerts(1, "accounts 2", "ratio 1")
 		g.cluster.DisconnectClients()
-		g.wantAlerts(0, "red 0.8", "red2 1")
+		g.wantAlerts(0, "accounts 2", "ratio 1")
 		g.cluster.Heal()
 		<-time.After(2 * time.Minute) // into the next window
 		g.wantAlerts(0)
 		g.reserve("red", 9)(9)
-		g.wantAlerts(1, "red 0.9")
+		g.wantAlerts(1, "accounts 1", "ratio 0.9")
 		g.cfg.SpendAlertPercent = 95
 		g.must(g.Reload(t.Context(), g.cfg))
 		g.wantAlerts(0)
+	})
+}
+
+// The status showed the gateway's traffic to callers without a virtual key.
+func TestStatusNeedsAVirtualKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newWatchedGateway(t)
+		for token, want := range map[string]int{"": 401, "wrong": 401, g.tokens["red"]: 200} {
+			r, w := httptest.NewRequest("GET", "/-/leased/status", nil), httptest.NewRecorder()
+			r.Header.Set("X-Api-Key", token)
+			g.ServeHTTP(w, r)
+			if w.Code != want || strings.Contains(w.Body.String(), `"calls"`) != (want == 200) {
+				t.Errorf("token %q: got %d %s, want %d", token, w.Code, w.Body, want)
+			}
+		}
 	})
 }
 

@@ -56,12 +56,25 @@ func (g *Gateway) own(w http.ResponseWriter, r *http.Request) {
 	case ownPaths + "live":
 		_, _ = w.Write([]byte("live\n"))
 	case ownPaths + "status":
-		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(g.Status())
+		g.serveStatus(w, r)
 	case ownPaths + "spend":
 		g.serveSpend(w, r)
 	default:
 		http.Error(w, "not found: the gateway serves "+ownPaths+"ready, "+ownPaths+"live, "+
 			ownPaths+"status and "+ownPaths+"spend", http.StatusNotFound)
 	}
+}
+
+// serveStatus responds with the counters. Like the API, it needs a virtual key if there are any.
+func (g *Gateway) serveStatus(w http.ResponseWriter, r *http.Request) {
+	if g.keys != nil {
+		if _, denial := authenticate(r, g.keys); denial != nil {
+			c := &caller{gateway: g, routing: g.routing.Load()}
+			c.call.Format = dialect.OpenAI // of errors
+			c.refuse(w, r, *denial)
+			return
+		}
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(g.Status()) // the caller may be gone
 }

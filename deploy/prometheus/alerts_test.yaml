@@ -203,20 +203,17 @@ tests:
           - {labels: '{alertname="LeasedAgentConfigDrift", job="edited"}', value: 1}
           - {labels: '{alertname="LeasedAgentConfigNotApplied", job="invalid"}', value: 1}
 
-  - name: two gateways report one team, and another team's window has ended
+  - name: two gateways report one budget, and another budget's window has ended
     interval: 1m
     input_series:
-      - {series: 'leased_gateway_spend_alert_ratio{instance="a", budget="b", account="red"}', values: 0.8x10}
-      - {series: 'leased_gateway_spend_alert_ratio{instance="b", budget="b", account="red"}', values: 0.9x10}
-      - {series: 'leased_gateway_spend_alert_ratio{instance="a", budget="b", account="blue"}', values: 1 1 stale}
-      - {series: 'leased_gateway_spend_alerts_omitted{budget="b"}', values: 0x10}
-      - {series: 'leased_gateway_spend_alerts_omitted{budget="large"}', values: 3x10}
+      - {series: 'leased_gateway_spend_alert_ratio{instance="a", budget="b"}', values: 0.8x10}
+      - {series: 'leased_gateway_spend_alert_ratio{instance="b", budget="b"}', values: 0.9x10}
+      - {series: 'leased_gateway_spend_alert_ratio{instance="a", budget="ended"}', values: 1 1 stale}
     promql_expr_test:
-      - expr: count by (alertname, account) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, budget) (ALERTS{alertstate="firing"})
         eval_time: 10m
         exp_samples:
-          - {labels: '{alertname="LeasedSpendHigh", account="red"}', value: 1}
-          - {labels: '{alertname="LeasedSpendAlertsOmitted"}', value: 1}
+          - {labels: '{alertname="LeasedSpendHigh", budget="b"}', value: 1}
 
   - name: one region lacks parts, one is cut off, one has just started, and two are unused
     interval: 1m

@@ -26,7 +26,7 @@ const (
 var errTooManyAccounts = errors.New("only the first 100,000 accounts of a budget are checked")
 
 // Alerter finds the accounts whose spend has reached a share of their limit. It logs each of them
-// once per period, and exports them as Prometheus metrics.
+// once per period, and exports their number as a Prometheus metric.
 type Alerter struct {
 	cluster Cluster
 	log     *slog.Logger

@@ -18,7 +18,9 @@ import (
 	"github.com/leased-io/leased/internal/base/money"
 )
 
-// exhausted is a cluster whose budgets have two pages of maxSeries exhausted accounts.
+const accountsPerPage = 100
+
+// exhausted is a cluster whose budgets have two pages of exhausted accounts.
 type exhausted struct{ reads atomic.Int64 }
 
 func (c *exhausted) GetBudget(_ context.Context, name, _ string) (admin.BudgetStatus, error) {
@@ -31,7 +33,7 @@ func (c *exhausted) GetBudget(_ context.Context, name, _ string) (admin.BudgetSt
 func (*exhausted) Accounts(
 	_ context.Context, _ string, q admin.AccountQuery,
 ) (page admin.AccountPage, _ error) {
-	for i := range maxSeries {
+	for i := range accountsPerPage {
 		page.Accounts = append(page.Accounts, admin.Account{Key: q.Cursor + strconv.Itoa(i),
 			Limits: []admin.AccountLimit{{Metric: money.Metric, Kind: budget.KindWindow,
 				Per: time.Hour, Amount: budget.MaxAmount, Spent: budget.MaxAmount}}})
@@ -69,8 +71,8 @@ func TestEveryAccountIsLoggedButSeriesAreBounded(t *testing.T) {
 	if err := a.check(t.Context(), []string{"b", "b"}, 100); err != nil {
 		t.Fatal(err)
 	}
-	series := make(chan prometheus.Metric, 5*maxSeries)
-	if a.Collect(series); len(series) != maxSeries+1 || len(a.quietUntil) != 2*maxSeries {
+	series := make(chan prometheus.Metric, 5*accountsPerPage)
+	if a.Collect(series); len(series) != 2 || len(a.quietUntil) != 2*accountsPerPage {
 		t.Errorf("got %d series and %d warnings", len(series), len(a.quietUntil))
 	}
 }

@@ -1,22 +1,14 @@
 package spendwatch
 
-import (
-	"cmp"
-	"slices"
+import "github.com/prometheus/client_golang/prometheus"
 
-	"github.com/prometheus/client_golang/prometheus"
-)
-
-// maxSeries bounds the alerts of one budget that have their own series.
-const maxSeries = 100
-
+// No label names an account, because metrics are served without authentication.
 var (
 	ratioDesc = prometheus.NewDesc("leased_gateway_spend_alert_ratio",
-		"Spend divided by the limit, for accounts that have reached the alert threshold.",
-		[]string{"budget", "account", "kind", "per"}, nil)
-	omittedDesc = prometheus.NewDesc("leased_gateway_spend_alerts_omitted",
-		"Spend alerts that have no series of their own, to bound cardinality.",
-		[]string{"budget"}, nil)
+		"Highest ratio of spend to limit among the accounts that have reached the alert threshold.",
+		[]string{"budget", "kind", "per"}, nil)
+	accountsDesc = prometheus.NewDesc("leased_gateway_spend_alert_accounts",
+		"Accounts that have reached the alert threshold.", []string{"budget", "kind", "per"}, nil)
 )
 
 var _ prometheus.Collector = (*Alerter)(nil)
@@ -24,20 +16,22 @@ var _ prometheus.Collector = (*Alerter)(nil)
 // Describe implements prometheus.Collector.
 func (*Alerter) Describe(ch chan<- *prometheus.Desc) {
 	ch <- ratioDesc
-	ch <- omittedDesc
+	ch <- accountsDesc
 }
 
-// Collect implements prometheus.Collector. It exports the highest ratios of the last check.
+// Collect implements prometheus.Collector. It summarizes the last check for each limit.
 func (a *Alerter) Collect(ch chan<- prometheus.Metric) {
-	for name, alerts := range *a.firing.Load() {
-		alerts = slices.SortedStableFunc(slices.Values(alerts),
-			func(x, y alert) int { return cmp.Compare(y.ratio, x.ratio) })
-		shown := alerts[:min(len(alerts), maxSeries)]
-		for _, x := range shown {
-			ch <- prometheus.MustNewConstMetric(ratioDesc, prometheus.GaugeValue, x.ratio,
-				name, x.account, x.kind, x.per)
+	type summary struct{ ratio, accounts float64 }
+	limits := map[limitID]summary{}
+	for _, alerts := range *a.firing.Load() {
+		for _, x := range alerts {
+			id := limitID{budget: x.budget, kind: x.kind, per: x.per}
+			limits[id] = summary{max(limits[id].ratio, x.ratio), limits[id].accounts + 1}
 		}
-		ch <- prometheus.MustNewConstMetric(omittedDesc, prometheus.GaugeValue,
-			float64(len(alerts)-len(shown)), name)
+	}
+	for id, s := range limits {
+		labels := []string{id.budget, id.kind, id.per}
+		ch <- prometheus.MustNewConstMetric(ratioDesc, prometheus.GaugeValue, s.ratio, labels...)
+		ch <- prometheus.MustNewConstMetric(accountsDesc, prometheus.GaugeValue, s.accounts, labels...)
 	}
 }
