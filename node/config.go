@@ -80,11 +80,15 @@ type Config struct {
 	// TLSTokenAuth accepts API clients that have a token and no certificate, while access control is
 	// in force. Nodes still authenticate each other by certificate. It needs TLSDir.
 	TLSTokenAuth bool
+	// Insecure lets the node listen beyond loopback although it does not require TLS, so that anyone
+	// who can connect has full access. Without it, Start refuses such addresses.
+	Insecure bool
 	// AdminToken, if set, returns the token that clients must send while access control is off. It is
 	// called once with the API address, after the node has locked DataDir and before it serves. It
 	// needs Isolation.
 	AdminToken func(apiAddress string) (string, error)
-	// ListenHTTP is where /livez and /readyz are served, for probes; empty: nowhere.
+	// ListenHTTP serves the probes and metrics to anyone, and the web UI to the callers that the API
+	// accepts; empty: it is off.
 	ListenHTTP string
 	// AllowedHosts are the host names that ListenHTTP serves on a loopback address, besides
 	// localhost. "*" stands for all. Other names are rejected, which defeats DNS rebinding.

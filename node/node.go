@@ -34,6 +34,7 @@ type Node struct {
 	recorder    recorder
 	fsm         *fsm.FSM
 	apiListener net.Listener
+	adminToken  string // the result of Config.AdminToken; empty: there is none
 	apiAddress  string
 	conns       *raftio.Conns    // raft's, and other nodes' calls; nil with Seams.RaftTransport
 	standing    *raftio.Standing // nil with Seams.RaftTransport

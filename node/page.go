@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"crypto/subtle"
 	"errors"
 	"net"
 	"net/http"
@@ -13,11 +14,13 @@ import (
 	"github.com/leased-io/leased/transport"
 )
 
-// addPage serves the page for people, which shows each what he may see.
+// addPage serves the web UI, which shows a viewer what the API would show the same credentials.
 func (n *Node) addPage(mux *http.ServeMux) {
 	log := certs.NewQuietLog(n.log)
-	page.Site{TLS: n.certs != nil, Document: func(by page.Viewer, find string) ([]byte, error) {
-		grants, err := mayLook(n.fsm.Rights(), by)
+	auth := viewerAuth{required: n.cfg.requiresTLS(), adminToken: n.adminToken,
+		certificateOnly: n.cfg.requiresTLS() && !n.cfg.TLSTokenAuth}
+	document := func(by page.Viewer, find string) ([]byte, error) {
+		grants, err := auth.authorize(n.fsm.Rights(), by)
 		if err == nil {
 			return n.overview(viewerContext(by), transport.OverviewQuery{By: grants, Find: find})
 		}
@@ -25,7 +28,8 @@ func (n *Node) addPage(mux *http.ServeMux) {
 			log.Warn("request rejected", certs.Web.Name, net.TCPAddrFromAddrPort(from), err)
 		}
 		return nil, err
-	}}.Add(mux)
+	}
+	page.Site{TLS: n.certs != nil, CertificateOnly: auth.certificateOnly, Document: document}.Add(mux)
 }
 
 // viewerContext returns the context in which a follower queries the leader for a viewer.
@@ -34,22 +38,41 @@ func viewerContext(by page.Viewer) context.Context {
 	if by.Token != "" {
 		ctx = context.WithValue(ctx, webTokenKey{}, true)
 	}
+	ctx = transport.WithWebCertificate(ctx, by.Name, by.Member)
 	host, _, _ := net.SplitHostPort(by.From) // empty on error
 	return transport.WithWebViewer(ctx, host, by.Token)
 }
 
-const plainToken = "the token was sent in plain text, so others on the network may have it: " +
-	"rotate it, and use https"
+const (
+	plainToken = "the token was sent in plain text, so others on the network may have it: " +
+		"rotate it, and use https"
+	needsCertificate = "this node requires a client certificate: import one into your browser and " +
+		"use https, or run 'leased top'"
+	needsAdminToken = "this node requires its admin token"
+)
 
-// mayLook returns what somebody may see, or a *page.Refusal. Tokens are as long as keys, so nobody
-// finds one by trying.
-func mayLook(rights *access.Rights, by page.Viewer) (access.Grants, error) {
-	caller := access.Caller{}
+// viewerAuth has the credentials that the node's API requires, which the web UI requires too.
+type viewerAuth struct {
+	required        bool   // a viewer needs a certificate or a known token
+	certificateOnly bool   // a token does not replace the certificate
+	adminToken      string // needed while access control is off; empty: there is none
+}
+
+// authorize returns what a viewer may see, or a *page.Refusal. Tokens are as long as keys, so
+// nobody finds one by trying.
+func (a viewerAuth) authorize(rights *access.Rights, by page.Viewer) (access.Grants, error) {
+	caller := access.Caller{Name: by.Name, Member: by.Member, TokenOnly: a.required && by.Name == ""}
 	if by.Token != "" {
 		caller.Token, caller.HasToken = access.HashToken(by.Token), true
 	}
-	if rights != nil && caller.HasToken && !by.Private {
+	switch {
+	case rights != nil && caller.HasToken && !by.Private:
 		return access.Grants{}, &page.Refusal{Status: http.StatusForbidden, Why: plainToken}
+	case a.certificateOnly && by.Name == "":
+		return access.Grants{}, &page.Refusal{Status: http.StatusUnauthorized, Why: needsCertificate}
+	case rights == nil && a.adminToken != "" &&
+		subtle.ConstantTimeCompare([]byte(by.Token), []byte(a.adminToken)) != 1:
+		return access.Grants{}, &page.Refusal{Status: http.StatusUnauthorized, Why: needsAdminToken}
 	}
 	grants, err := transport.MayLook(rights, caller)
 	switch {

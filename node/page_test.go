@@ -23,7 +23,9 @@ import (
 // and by TLS from anywhere, and the probes are for everybody as before.
 func TestPageAsksWhoLooks(t *testing.T) {
 	certDir := certstest.Member(t, "127.0.0.1")
-	n := startSingle(t, func(cfg *Config) { cfg.ListenHTTP, cfg.TLSDir = "127.0.0.1:0", certDir })
+	n := startSingle(t, func(cfg *Config) {
+		cfg.ListenHTTP, cfg.TLSDir, cfg.TLSTokenAuth = "127.0.0.1:0", certDir, true
+	})
 	for _, name := range []string{"team-a", "team-b"} {
 		propose(t, n, fsm.Command{PutBudget: &fsm.PutBudget{Budget: budget.Budget{Name: name,
 			Limits: []budget.Limit{{Metric: "requests", Amount: 5, Per: time.Minute}}}}})
@@ -75,8 +77,7 @@ func TestPageAsksWhoLooks(t *testing.T) {
 			{"", "/", http.StatusOK, "<title>leased</title>", "team"},
 			{"", "/livez", http.StatusOK, "ok", ""},
 			{"Bearer t-old", "/metrics", http.StatusOK, "leased_ready", ""},
-			{"", "/overview.json", http.StatusUnauthorized, "lacks the permission to see any budget",
-				"team"},
+			{"", "/overview.json", http.StatusUnauthorized, "needs a token", "team"},
 			{"Bearer t-ops", "/overview.json", http.StatusOK, `"team-b"`, `"partial"`},
 			{"Bearer t-a", "/overview.json", http.StatusOK, `"team-a"`, "team-b"},
 			{"Basic t-a", "/overview.json", http.StatusOK, `"client":"a"`, "team-b"},
@@ -105,9 +106,36 @@ func TestTokenInPlainText(t *testing.T) {
 		private bool
 		ok      bool
 	}{{rights, true, true}, {rights, false, false}, {nil, false, true}} {
-		g, err := mayLook(tc.rights, page.Viewer{Token: "t", Private: tc.private})
+		g, err := viewerAuth{}.authorize(tc.rights, page.Viewer{Token: "t", Private: tc.private})
 		if (err == nil) != tc.ok || g.Operates() != tc.ok {
 			t.Errorf("%+v: got %+v, %v", tc, g, err)
+		}
+	}
+}
+
+// The web UI of a cluster with mutual TLS showed all keys to callers without a certificate.
+func TestViewersNeedTheCredentialsOfTheAPI(t *testing.T) {
+	all := []access.Scope{{Budget: "*"}}
+	rights := access.NewRights([]access.Client{{Name: access.Everybody, Read: all},
+		{Name: "ops", Operate: true, Tokens: []access.TokenHash{access.HashToken("t")}}})
+	mutual, tokens := viewerAuth{required: true, certificateOnly: true}, viewerAuth{required: true}
+	admin := viewerAuth{adminToken: "admin"}
+	for _, tc := range []struct {
+		auth        viewerAuth
+		rights      *access.Rights
+		name, token string
+		ok          bool
+	}{
+		{mutual, nil, "", "", false}, {mutual, nil, "", "t", false}, {mutual, nil, "web", "", true},
+		{mutual, rights, "", "", false}, {mutual, rights, "", "t", false},
+		{mutual, rights, "web", "", true}, {mutual, rights, "web", "wrong", false},
+		{tokens, nil, "", "t", false}, {tokens, rights, "", "", false}, {tokens, rights, "", "t", true},
+		{admin, nil, "", "", false}, {admin, nil, "", "admin", true}, {admin, rights, "", "t", true},
+		{viewerAuth{}, nil, "", "", true}, {viewerAuth{}, rights, "", "", true},
+	} {
+		_, err := tc.auth.authorize(tc.rights, page.Viewer{Name: tc.name, Token: tc.token, Private: true})
+		if (err == nil) != tc.ok {
+			t.Errorf("%+v: got %v", tc, err)
 		}
 	}
 }

@@ -52,7 +52,7 @@ const (
 // leader is known; ctx bounds the start only. An error says what to change, and leaves nothing
 // running.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
-	if err := cfg.Validate(); err != nil {
+	if err := errors.Join(cfg.Validate(), cfg.CheckListeners(ctx)); err != nil {
 		return nil, err
 	}
 	cfg = cfg.withClocks()
@@ -81,9 +81,6 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		}
 	}
 	n.serve()
-	if warning := n.plainWarning(); warning != "" {
-		n.log.Warn("this node is not secure on a shared network", "reason", warning)
-	}
 	n.log.Info("node started", "api", n.APIAddr(), "raft", n.RaftAddr(), "gossip", n.GossipAddr())
 	return n, nil
 }
@@ -164,9 +161,10 @@ func (n *Node) startRaft(context.Context) (err error) {
 	n.fsm.Waitlist().SetClock(n.leadership.now)
 	server := n.transportConfig()
 	if n.cfg.AdminToken != nil {
-		if server.AdminToken, err = n.cfg.AdminToken(n.apiAddress); err != nil {
+		if n.adminToken, err = n.cfg.AdminToken(n.apiAddress); err != nil {
 			return err
 		}
+		server.AdminToken = n.adminToken
 	}
 	if n.server, err = transport.New(server); err != nil {
 		return err

@@ -34,7 +34,7 @@ func (n *Node) ReloadCertificates() {
 // plainText returns where this node takes plain text from other machines. It is empty if all ports
 // take TLS only, or nobody but this machine reaches them.
 func (n *Node) plainText() (exposed []string) {
-	if n.certs != nil && !n.cfg.TLSOptional {
+	if n.cfg.requiresTLS() {
 		return nil
 	}
 	at := func(what string, address net.Addr) {

@@ -74,6 +74,12 @@ func WithWebViewer(ctx context.Context, host, token string) context.Context {
 	return WithCaller(ctx, Caller{Name: host})
 }
 
+// WithWebCertificate adds the name in a web viewer's verified client certificate to a context for
+// ReadLeaderOverview. The name may be empty. member says that it is a node's certificate.
+func WithWebCertificate(ctx context.Context, name string, member bool) context.Context {
+	return withProven(ctx, access.Caller{Name: name, Member: member})
+}
+
 // ReadDenials is ReadLeaderOverview without a search.
 func (s *Server) ReadDenials(ctx context.Context, address string) ([]byte, error) {
 	return s.ReadLeaderOverview(ctx, address, "")

@@ -86,7 +86,7 @@ func TestUsageErrors(t *testing.T) {
 		{"serve --max-clock-drift -1", `--max-clock-drift: is "-1": must be 0..200000`},
 		{"serve --listen here", `--listen: is "here": must be host:port`},
 		{"serve --listen :7101", `--listen: is ":7101": has no host that others can reach: set ` +
-			`--advertise-host`},
+			`--advertise-host\nleased: --listen is ":7101", .*set --tls-dir .*, or set --insecure .*`},
 		{"bench --rate 0", `rate 0 is not allowed: want 1..1000000 per second`},
 		{"bench --clients 3 --limiters 2",
 			`clients 3 is not allowed: want at least 1, and no more than the number of limiters`},

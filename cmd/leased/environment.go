@@ -16,6 +16,7 @@ var environmentTable = slices.Concat([]cli.EnvVar{
 	{cli.TLSDirEnv, "The default of --tls-dir."},
 	{cli.TLSClusterEnv, "The default of --tls-cluster."},
 	{cli.TokenEnv, "The access token itself. --token-file takes precedence."},
+	{cli.InsecureEnv, "The default of --insecure: true or false."},
 	{"AWS_ACCESS_KEY_ID", "The access key ID, for the gateway's --aws-credentials env or default."},
 	{"AWS_SECRET_ACCESS_KEY", "The secret access key that belongs to AWS_ACCESS_KEY_ID."},
 	{"AWS_SESSION_TOKEN", "The session token that belongs to AWS_ACCESS_KEY_ID."},

@@ -4,6 +4,9 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
 	"io"
 	"net/http"
 	"path/filepath"
@@ -16,6 +19,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/internal/cluster/overview"
 	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/node"
 )
@@ -152,6 +156,34 @@ func TestAccessByCertificate(t *testing.T) {
 			t.Errorf("%s: got %s: %.80s", path, resp.Status, text)
 		}
 	}
+	for _, id := range []string{"n1", "n2", "n3"} { // followers pass the name on to the leader
+		d := overviewFor(t, s.Node(id).HTTPAddr(), filepath.Join(pki, "web"))
+		if d.Client != "web" || d.Total.Budgets != 1 || d.DenialsError != "" {
+			t.Errorf("the web UI of %s shows %+v", id, d)
+		}
+	}
+}
+
+// overviewFor returns what a node's web UI shows a browser with the certificate in a directory.
+func overviewFor(t *testing.T, address, dir string) (d overview.Document) {
+	t.Helper()
+	own, err := tls.LoadX509KeyPair(filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := &tls.Config{Certificates: []tls.Certificate{own}, RootCAs: x509.NewCertPool()}
+	config.RootCAs.AppendCertsFromPEM(clitest.ReadFiles(t, filepath.Join(dir, "ca.crt")))
+	browser := http.Client{Transport: &http.Transport{TLSClientConfig: config}}
+	defer browser.CloseIdleConnections()
+	resp, err := browser.Get("https://" + address + "/overview.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if err := json.NewDecoder(resp.Body).Decode(&d); err != nil {
+		t.Fatalf("got %s: %v", resp.Status, err)
+	}
+	return d
 }
 
 // TestTLSErrorOfCancelledRequest: the TLS probe can cancel a request that has not seen the

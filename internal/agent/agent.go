@@ -190,7 +190,6 @@ func (a *Agent) open(
 		a.closeSources()
 		return nil, errors.Join(err, a.service.Close(ctx))
 	}
-	tasks.Go(func() { a.warnIfOpen(background, d) })
 	if len(a.sources) > 0 {
 		tasks.Go(func() { reloader.Run(background.Done(), pollInterval, a.reload) })
 	}

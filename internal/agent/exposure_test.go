@@ -3,11 +3,7 @@ package agent
 import (
 	"context"
 	"net"
-	"strings"
 	"testing"
-	"time"
-
-	"github.com/leased-io/leased/client"
 )
 
 type addressedListener struct {
@@ -46,32 +42,4 @@ func TestAWebPageCannotSpend(t *testing.T) {
 			"Sec-Fetch-Site", "cross-site")
 		f.want(200, `"remaining":0`, own+"/v1/check", checkAPI)
 	})
-}
-
-func TestOpenListenersAreLoggedOnce(t *testing.T) {
-	for _, c := range []struct {
-		ip                   string
-		requireToken, access bool
-		warnings             int
-	}{
-		{ip: "0.0.0.0", warnings: 2}, {ip: "::1"},
-		{ip: "0.0.0.0", requireToken: true}, {ip: "0.0.0.0", access: true},
-	} {
-		inBubble(t, func(t *testing.T, f *fixture) {
-			f.listenAt(c.ip)
-			if f.config.Admission.RequireToken = c.requireToken; c.access {
-				f.putAccess()
-				f.options = []client.Option{client.WithToken("ops"), client.TokenInPlainText()}
-			}
-			f.cluster.Stop()
-			f.start()
-			sleep(10 * time.Second)
-			f.cluster.Start()
-			sleep(time.Minute)
-			if log := f.log.String(); strings.Count(log, "has no access control") != c.warnings ||
-				strings.Count(log, "--require-token") != c.warnings {
-				t.Errorf("%+v: got\n%s", c, log)
-			}
-		})
-	}
 }

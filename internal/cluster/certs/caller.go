@@ -2,6 +2,7 @@ package certs
 
 import (
 	"crypto/sha256"
+	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"slices"
@@ -19,10 +20,18 @@ const maxIdentity = 256
 // clusters in the handshake, so a node certificate is that of a member.
 func CallerOf(info credentials.AuthInfo) (name string, member bool) {
 	secure, ok := info.(credentials.TLSInfo)
-	if !ok || len(secure.State.PeerCertificates) == 0 {
+	if !ok {
 		return "", false
 	}
-	return bounded(identityOf(secure.State.PeerCertificates[0])), isNode(&secure.State)
+	return PeerOf(&secure.State)
+}
+
+// PeerOf is CallerOf for the state of a connection, which is nil for plain text.
+func PeerOf(state *tls.ConnectionState) (name string, member bool) {
+	if state == nil || len(state.PeerCertificates) == 0 {
+		return "", false
+	}
+	return bounded(identityOf(state.PeerCertificates[0])), isNode(state)
 }
 
 // WithoutCertificate reports whether a connection uses TLS and its client presented no certificate.

@@ -44,7 +44,8 @@ type Port struct {
 	web bool
 }
 
-// Web is the port that browsers and probes call. Browsers use TLS where they bring a secret.
+// Web is the port that browsers and probes call. Browsers use TLS to present a token or a
+// client certificate.
 var Web = Port{Name: "http", Refusal: api.Refusal, web: true}
 
 // Members is a port of members only.
@@ -191,7 +192,7 @@ func (s *set) server(port Port, tokenAuth bool) *tls.Config {
 	}
 	switch {
 	case port.web:
-		c.ClientAuth, c.NextProtos = tls.NoClientCert, []string{"http/1.1"}
+		c.ClientAuth, c.NextProtos = tls.VerifyClientCertIfGiven, []string{"http/1.1"}
 	case port.members:
 		c.MinVersion, c.NextProtos = tls.VersionTLS13, nil
 		c.VerifyConnection = s.checkMember

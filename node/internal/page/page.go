@@ -51,6 +51,8 @@ type Site struct {
 	Document func(by Viewer, find string) ([]byte, error)
 	// TLS says that the port also takes TLS.
 	TLS bool
+	// CertificateOnly says that a viewer needs a client certificate, even with a token.
+	CertificateOnly bool
 }
 
 // Add serves the page at /, its data at /overview.json, /sign-in and /conceal.

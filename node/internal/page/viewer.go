@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+
+	"github.com/leased-io/leased/internal/cluster/certs"
 )
 
 // Viewer is who looks at the page.
@@ -13,6 +15,10 @@ type Viewer struct {
 	Token string // what he shows to prove who he is; empty: nothing
 	// Private says that nobody else can have read the token on its way.
 	Private bool
+	// Name is that of the viewer's verified client certificate; empty: there is none. Member says that
+	// it is a node's certificate.
+	Name   string
+	Member bool
 }
 
 // Refusal is why somebody is shown nothing.
@@ -28,6 +34,7 @@ func (r *Refusal) Error() string { return r.Why }
 // of any user.
 func viewerOf(r *http.Request) Viewer {
 	by := Viewer{From: r.RemoteAddr, Private: r.TLS != nil || isThisMachine(r.RemoteAddr)}
+	by.Name, by.Member = certs.PeerOf(r.TLS)
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if _, password, basic := r.BasicAuth(); basic {
 		by.Token = password
@@ -48,6 +55,10 @@ func isThisMachine(address string) bool {
 func (s Site) signIn(w http.ResponseWriter, r *http.Request) {
 	by := viewerOf(r)
 	switch {
+	case s.CertificateOnly && by.Name == "": // the browser offers its certificates in the handshake
+		w.Header().Set("Location", "https://"+r.Host+"/")
+		w.WriteHeader(http.StatusSeeOther)
+		return
 	case !by.Private && s.TLS:
 		w.Header().Set("Location", "https://"+r.Host+r.URL.Path)
 		w.WriteHeader(http.StatusSeeOther)

@@ -99,8 +99,8 @@ func (l *levels) addAll(process string, is Levels) {
 }
 
 // scrape asks a node for its metrics as Prometheus does, and for its page's data, until ctx ends.
-func (l *levels) scrape(ctx context.Context, m *member, raftPorts []int) {
-	prometheus := &http.Client{Timeout: scrapeTimeout, Transport: &http.Transport{}}
+func (l *levels) scrape(ctx context.Context, m *member, raftPorts []int, web *http.Transport) {
+	prometheus := &http.Client{Timeout: scrapeTimeout, Transport: web}
 	defer prometheus.CloseIdleConnections()
 	tick := time.NewTicker(scrapeEvery)
 	defer tick.Stop()
@@ -113,7 +113,7 @@ func (l *levels) scrape(ctx context.Context, m *member, raftPorts []int) {
 		}
 		is, err := values(ctx, prometheus, "http://"+m.http()+"/metrics")
 		if err == nil {
-			_, err = values(ctx, prometheus, "http://"+m.http()+"/overview.json?find=")
+			_, err = values(ctx, prometheus, "https://"+m.http()+"/overview.json?find=")
 		}
 		if err != nil || time.Since(sampled) < sampleEvery-scrapeEvery/2 {
 			continue // a node may be down

@@ -4,9 +4,13 @@ package process
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,7 +39,12 @@ func (s *stage) openPage() {
 		s.without("an open page: there is no chromium on PATH")
 		return
 	}
-	s.page, err = s.browse(chromium, "http://"+s.nodes[0].http()+"/")
+	// A headless browser cannot be given a client certificate, so a proxy presents it.
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "https", Host: s.nodes[0].http()})
+	proxy.Transport = s.webTransport()
+	server := httptest.NewServer(proxy)
+	context.AfterFunc(s.ctx, server.Close)
+	s.page, err = s.browse(chromium, server.URL)
 	if err == nil {
 		err = s.await(s.ctx, pageTimeout, "the page to have its data", func() (bool, string) {
 			words, _, err := s.page.shows()
@@ -55,7 +64,7 @@ func hasBudget(words string) bool {
 	})
 }
 
-func (s *stage) browse(chromium, url string) (*page, error) {
+func (s *stage) browse(chromium, address string) (*page, error) {
 	profile := filepath.Join(s.o.Scratch, "browser")
 	argv := []string{chromium, "--headless", "--remote-debugging-pipe", "--disable-gpu",
 		"--disable-quic", "--no-first-run", "--disable-background-networking",
@@ -89,7 +98,7 @@ func (s *stage) browse(chromium, url string) (*page, error) {
 		return nil, err
 	}
 	var target struct{ TargetID, SessionID string }
-	err = is.call("Target.createTarget", map[string]any{"url": url}, &target)
+	err = is.call("Target.createTarget", map[string]any{"url": address}, &target)
 	if err == nil {
 		err = is.call("Target.attachToTarget",
 			map[string]any{"targetId": target.TargetID, "flatten": true}, &target)

@@ -139,7 +139,7 @@ func (s *stage) play(ctx context.Context) error {
 		every := lookEvery
 		if s.o.Soak {
 			every = soakEvery
-			s.watches.Go(func() { s.levels.scrape(ctx, m, s.raftPorts()) })
+			s.watches.Go(func() { s.levels.scrape(ctx, m, s.raftPorts(), s.webTransport()) })
 		}
 		s.watches.Go(func() { m.watch(ctx, with, at, every) })
 	}

@@ -144,7 +144,7 @@ var clusterRows = []Row{
 	{Package: "node",
 		Purpose: "one cluster member: Raft, gossip, cluster clock and group commit",
 		Imports: "budget/zones core/access core/budget fsm internal/base/browserguard " +
-			"internal/base/hostclock internal/base/timetext " +
+			"internal/base/hostclock internal/base/listenpolicy internal/base/timetext " +
 			"internal/cluster/autonomy internal/cluster/certs internal/cluster/direct " +
 			"internal/cluster/overview internal/cluster/spend lease node/internal/gossipio " +
 			"node/internal/metrics node/internal/page node/internal/raftio node/internal/search " +
@@ -180,8 +180,9 @@ var clusterRows = []Row{
 			"internal/cluster/keyname internal/cluster/overview lease"},
 	{Package: "node/internal/page",
 		Purpose: "the web UI",
-		Imports: "internal/base/look internal/cluster/keyname internal/cluster/overview",
-		Tests:   "core/budget"},
+		Imports: "internal/base/look internal/cluster/certs internal/cluster/keyname " +
+			"internal/cluster/overview",
+		Tests: "core/budget"},
 	{Package: "internal/cluster/overview",
 		Purpose: "a node's view of its cluster, as one JSON document",
 		Imports: "core/budget internal/base/money internal/base/timetext internal/cluster/keymatch " +

@@ -21,7 +21,8 @@ var commandRows = []Row{
 			"client/metrics cmd/leased/internal/cli cmd/leased/internal/display " +
 			"cmd/leased/internal/doctor gateway internal/admission internal/admission/authz " +
 			"internal/agent internal/agent/configsync internal/agent/localagent " +
-			"internal/agent/throttlekit internal/base/browserguard internal/cluster/certs " +
+			"internal/agent/throttlekit internal/base/browserguard " +
+			"internal/base/listenpolicy internal/cluster/certs " +
 			"internal/limiter/wallet internal/llm/gatewayconfig internal/llm/journal " +
 			"internal/llm/prices/importer internal/ops/daemon internal/ops/keycsv " +
 			"internal/ops/nodeproc internal/ops/plan node trace",
@@ -64,8 +65,8 @@ var commandRows = []Row{
 	{Package: "cmd/leased/internal/devcmd",
 		Purpose: "`leased dev`: supervises local node processes behind fixed addresses",
 		Imports: "budget client client/admin cmd/leased/internal/cli cmd/leased/internal/display " +
-			"core/budget internal/agent internal/base/filelock internal/ops/daemon " +
-			"internal/ops/keycsv internal/ops/nodeproc internal/ops/plan trace",
+			"core/budget internal/agent internal/base/filelock internal/base/listenpolicy " +
+			"internal/ops/daemon internal/ops/keycsv internal/ops/nodeproc internal/ops/plan trace",
 		Tests: "cmd/leased/internal/clitest internal/testing/testcluster"},
 	{Package: "cmd/leased/internal/toolcmd",
 		Purpose: "the commands `demo`, `bench` and `trace`",

@@ -14,6 +14,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -29,7 +30,11 @@ const (
 	TLSDirEnv     = "LEASED_TLS_DIR"     // the default of --tls-dir
 	TLSClusterEnv = "LEASED_TLS_CLUSTER" // the default of --tls-cluster
 	TokenEnv      = "LEASED_TOKEN"       // the access token, unless --token-file is set
+	InsecureEnv   = "LEASED_INSECURE"    // the default of --insecure
 )
+
+// InsecureFlag lets a server listen beyond loopback without authentication.
+const InsecureFlag = "insecure"
 
 // EnvVar documents an environment variable. It is an alias so that tables can omit field names.
 type EnvVar = struct{ Name, Meaning string }
@@ -43,8 +48,14 @@ func Run(
 	root := newRoot(os.Getenv(EndpointsEnv))
 	setDefault(root, TLSDirFlag, os.Getenv(TLSDirEnv))
 	setDefault(root, tlsClusterFlag, os.Getenv(TLSClusterEnv))
+	setDefault(root, InsecureFlag, os.Getenv(InsecureEnv))
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
 		started = true
+		if f := cmd.Flags().Lookup(InsecureFlag); f != nil {
+			if _, err := strconv.ParseBool(f.DefValue); err != nil {
+				return UsageErrorf("%s is %q: want true or false", InsecureEnv, f.DefValue)
+			}
+		}
 		return rejectEmptyValues(cmd, args)
 	}
 	root.SetArgs(args)
@@ -77,7 +88,7 @@ func Run(
 func setDefault(cmd *cobra.Command, name, value string) {
 	for _, flags := range []*pflag.FlagSet{cmd.Flags(), cmd.PersistentFlags()} {
 		if f := flags.Lookup(name); f != nil && value != "" {
-			_ = f.Value.Set(value) // string flags accept any value
+			_ = f.Value.Set(value) // strings are always valid, and Run checks the one boolean
 			f.DefValue = value
 		}
 	}

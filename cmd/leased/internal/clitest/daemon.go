@@ -32,6 +32,7 @@ func (p Program) Start(t *testing.T, ready string, args ...string) *Daemon {
 		d.done <- Result{Code: code, Err: stderr.String()}
 	}()
 	line, _ := bufio.NewReader(out).ReadString('\n')
+	go func() { _, _ = io.Copy(io.Discard, out) }() // until the command ends, which must not block
 	match := regexp.MustCompile("^leased: " + ready + "\n$").FindStringSubmatch(line)
 	if match == nil {
 		cancel()

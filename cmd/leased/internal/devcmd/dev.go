@@ -23,6 +23,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/internal/base/listenpolicy"
 )
 
 const (
@@ -112,7 +113,7 @@ func withHangup(ctx context.Context) (context.Context, context.CancelFunc) {
 
 // run validates the input, claims the fixed addresses, and serves until ctx is cancelled.
 func (o *options) run(ctx context.Context, cmd *cobra.Command) (err error) {
-	if err := o.validate(cmd.Flags().Changed("nodes")); err != nil {
+	if err := o.validate(ctx, cmd.Flags().Changed("nodes")); err != nil {
 		return err
 	}
 	log, err := o.Logger(cmd.ErrOrStderr())
@@ -175,7 +176,7 @@ func (o *options) serve(ctx context.Context, cmd *cobra.Command, c *cluster, h *
 func (o *options) addresses() []*address { return []*address{&o.api, &o.http, &o.ui} }
 
 // validate checks the flags. Without --nodes, it takes the size of the cluster in --data-dir.
-func (o *options) validate(nodesSet bool) error {
+func (o *options) validate(ctx context.Context, nodesSet bool) error {
 	if o.nodes != 3 && o.nodes != 5 {
 		return cli.UsageErrorf("--nodes is %d: it must be 3 or 5", o.nodes)
 	}
@@ -184,9 +185,9 @@ func (o *options) validate(nodesSet bool) error {
 			o.restartDelay)
 	}
 	for _, a := range o.addresses() {
-		host, port, _ := net.SplitHostPort(a.value) // both are empty after an error
+		_, port, _ := net.SplitHostPort(a.value) // it is empty after an error
 		_, err := strconv.ParseUint(port, 10, 16)
-		if err != nil || host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		if err != nil || !listenpolicy.IsLocal(ctx, a.value) {
 			return cli.UsageErrorf("--%s is %q: want a loopback host and a port in 0..65535, such as "+
 				"127.0.0.1:9000", a.flag, a.value)
 		}

@@ -179,6 +179,9 @@ func (f *agentFlags) run(cmd *cobra.Command) (err error) {
 	if err := f.check(); err != nil {
 		return err
 	}
+	if err := f.checkListeners(cmd.Context()); err != nil {
+		return err
+	}
 	if f.cfg.MaxHTTPConnections = f.cfg.MaxConnections; !cmd.Flags().Changed("max-connections") {
 		f.cfg.MaxHTTPConnections = f.cfg.SufficientConnections()
 		f.cfg.MaxConnections = max(f.cfg.MaxConnections, f.cfg.MaxHTTPConnections)

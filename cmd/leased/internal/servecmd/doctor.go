@@ -23,7 +23,7 @@ leaves no files behind.`,
 		Args:              cli.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cfg, err := f.config(cmd.Root().Version, io.Discard)
+			cfg, err := f.config(cmd.Context(), cmd.Root().Version, io.Discard)
 			if err != nil {
 				return err
 			}

@@ -3,6 +3,7 @@ package servecmd
 import (
 	"context"
 	"log/slog"
+	"net"
 	"strings"
 	"time"
 
@@ -25,6 +26,7 @@ type clusterFlags struct {
 	endpoints []string // empty selects an embedded node
 	cli.AuthFlags
 	regional      bool
+	insecure      bool // applies to all listeners of the process
 	dataDir       string
 	nodeListen    string
 	countDowntime bool
@@ -42,6 +44,7 @@ func (c *clusterFlags) addClusterFlags(flags *pflag.FlagSet, fromEnv, dataDir st
 	flags.StringSliceVar(&c.endpoints, "endpoints", endpoints,
 		"API `addresses` of a cluster (env "+cli.EndpointsEnv+"; default: an embedded node)")
 	c.AddAuthFlags(flags)
+	addInsecureFlag(flags, &c.insecure)
 	flags.BoolVar(&c.regional, "regional", false,
 		"keep serving regional budgets while the cluster is unreachable")
 	flags.StringVar(&c.dataDir, "data-dir", dataDir, "data `directory` of the embedded node")
@@ -78,6 +81,11 @@ func (c *clusterFlags) daemonConfig(
 		n.DataDir, n.ListenAPI, n.ListenRaft = c.dataDir, c.nodeListen, "127.0.0.1:0"
 		n.BootstrapExpect, n.Version, n.TLSDir = 1, c.version, c.TLSDir
 		n.CountDowntime, n.AccountMemory = c.countDowntime, c.accountMemory
+		n.Insecure = c.insecure
+		host, _, _ := net.SplitHostPort(c.nodeListen) // the node reports a malformed address
+		if host == "" || net.ParseIP(host).IsUnspecified() {
+			n.AdvertiseHost = "127.0.0.1" // only this process uses the advertised address
+		}
 		c.trace.configure(&n)
 		if c.adminToken != nil && c.TLSDir == "" { // with TLS, clients need a certificate
 			adminToken = c.adminToken.protect(&n, log)

@@ -80,6 +80,9 @@ keys, and applies several budgets at once. SIGHUP reloads the file.`,
 			if err := f.parse(); err != nil {
 				return err
 			}
+			if err := f.checkListeners(cmd.Context()); err != nil {
+				return err
+			}
 			if f.checkOnly {
 				if f.file == nil && f.startTimeout == 0 && f.budget.isMissing() {
 					return f.budget.missingError(cli.ExitUsage)

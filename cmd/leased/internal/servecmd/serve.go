@@ -45,7 +45,7 @@ node forms a cluster. Three nodes tolerate one node failure, and five nodes tole
 		Args:              cli.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cfg, err := f.config(cmd.Root().Version, cmd.ErrOrStderr())
+			cfg, err := f.config(cmd.Context(), cmd.Root().Version, cmd.ErrOrStderr())
 			if err == nil && f.httpAPIListen != "" {
 				err = addHTTPAPI(cmd.Context(), &cfg, f.httpAPIListen, &f.trace)
 			}
@@ -98,6 +98,7 @@ func (f *serveFlags) addFlags(flags *pflag.FlagSet) {
 		"also accept plaintext, while migrating a cluster to TLS")
 	flags.BoolVar(&cfg.TLSTokenAuth, "tls-token-auth", false,
 		"allow token authentication without a client certificate")
+	addInsecureFlag(flags, &cfg.Insecure)
 	flags.StringVar(&cfg.ListenHTTP, "http-listen", "",
 		"`address` for the web UI, metrics and probes only (default: none)")
 	flags.StringVar(&f.httpAPIListen, "http-api-listen", "",
@@ -130,13 +131,15 @@ var serveFlagNames = strings.NewReplacer(
 	"AdvertiseGossip", "--gossip-advertise", "ListenHTTP", "--http-listen",
 	"TLSOptional", "--tls-optional", "TLSDir", "--tls-dir", "TLSTokenAuth", "--tls-token-auth",
 	"MaxConnections", "--max-connections", "MaxCalls", "--max-calls",
-	"AllowedHosts", "--allow-host",
+	"AllowedHosts", "--allow-host", "Insecure", "--insecure",
 	"BootstrapExpect", "--bootstrap-expect", "DataDir", "--data-dir",
 	"DriftPPM", "--max-clock-drift", "LogStore", "--log-store", "Join", "--join", "ID:", "--id:",
 )
 
 // config validates the flags and returns the configuration of a node without front ends.
-func (f *serveFlags) config(version string, stderr io.Writer) (daemon.Config, error) {
+func (f *serveFlags) config(
+	ctx context.Context, version string, stderr io.Writer,
+) (daemon.Config, error) {
 	cfg := daemon.Config{Node: &f.cfg, ExitWithNode: true, ReloadOnSIGHUP: true}
 	var err error
 	if cfg.Logger, err = f.Logger(stderr); err != nil {
@@ -151,7 +154,7 @@ func (f *serveFlags) config(version string, stderr io.Writer) (daemon.Config, er
 	}
 	cfg.Node.Version = version
 	f.trace.configure(cfg.Node)
-	if err := cfg.Node.Validate(); err != nil {
+	if err := errors.Join(cfg.Node.Validate(), f.checkListeners(ctx)); err != nil {
 		return cfg, cli.UsageErrorf("%s", serveFlagNames.Replace(err.Error()))
 	}
 	return cfg, nil
@@ -183,7 +186,7 @@ func serve(ctx context.Context, cfg daemon.Config, out io.Writer) error {
 func ignoredEnvVars(flags *pflag.FlagSet) (names []string) {
 	flags.VisitAll(func(f *pflag.Flag) {
 		name := "LEASED_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
-		if name != cli.TLSDirEnv && os.Getenv(name) != "" && !f.Changed {
+		if name != cli.TLSDirEnv && name != cli.InsecureEnv && os.Getenv(name) != "" && !f.Changed {
 			names = append(names, name)
 		}
 	})

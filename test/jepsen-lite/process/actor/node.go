@@ -26,6 +26,7 @@ func serve(ctx context.Context, s process.NodeScript) error {
 	cfg.ID, cfg.DataDir = s.ID, s.DataDir
 	cfg.ListenAPI, cfg.ListenRaft = address(s.APIPort), address(s.RaftPort)
 	cfg.ListenGossip = address(s.GossipPort)
+	cfg.Insecure = true // the stage's network is private
 	cfg.BootstrapExpect, cfg.Join = s.Expect, s.Join
 	cfg.LogStore = cmp.Or(s.LogStore, cfg.LogStore)
 	cfg.DriftPPM = process.DriftPPM
