@@ -1,8 +1,10 @@
 # The image contains only the binary and the CA certificates that the gateway needs:
 #
 #   docker build -f deploy/Dockerfile --build-arg VERSION=$(deploy/version.sh) -t leased .
-#   docker run -p 7101:7101 -v leased:/data leased serve --listen :7101 \
-#     --advertise-host 127.0.0.1 --bootstrap-expect 1
+#   docker run -v leased:/data leased cert n1
+#   docker run --name leased -p 7101:7101 -v leased:/data \
+#     leased serve --listen :7101 --advertise-host 127.0.0.1 --tls-dir certs/n1 --bootstrap-expect 1
+#   docker cp leased:/data/certs/client .   # the certificate for clients
 FROM golang:1.26 AS build
 ARG VERSION=
 WORKDIR /src

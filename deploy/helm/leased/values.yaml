@@ -51,6 +51,10 @@ node:
     limits: {memory: 4Gi}
   extraArgs: []
 
+# Lets pods serve callers without authentication. tls.enabled=false needs it, and so does a gateway
+# with "authentication: none". It disables no authentication that is configured.
+insecure: false
+
 tls:
   enabled: true
   # A Secret with the nodes' ca.crt, tls.crt and tls.key. Without it, the chart generates a CA.

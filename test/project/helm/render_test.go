@@ -67,7 +67,7 @@ func TestGeneratedFiles(t *testing.T) {
 
 const (
 	openShift = "global.compatibility.openshift.adaptSecurityContext"
-	plaintext = "--set=tls.enabled=false,access.enabled=false"
+	plaintext = "--set=tls.enabled=false,access.enabled=false,insecure=true"
 	existing  = "--set=tls.existingSecret=a,access.existingSecret=b,agent.tls.existingSecret=c," +
 		"gateway.tls.existingSecret=d,backup.existingClaim=e"
 )
@@ -208,6 +208,9 @@ func TestInvalidValues(t *testing.T) {
 		"access.tokens={wbe}":              "not a name in access.clients",
 		"access.clients[0].name=admin":     "reserved",
 		"gateway.config.deployments=null":  "at least one entry",
+
+		"tls.enabled=false,access.enabled=false": "or insecure=true",
+		"gateway.config.authentication=none":     "or set insecure=true",
 	} {
 		_, err := s.try("helm", "template", "leased", chart, fullValues, "--set", value)
 		wantError(t, err, want)

@@ -127,6 +127,9 @@ env:
   {{- if $.Values.tls.enabled }}
   - {name: LEASED_TLS_DIR, value: /tls}
   {{- end }}
+  {{- if and $.Values.insecure (has $component (list "node" "agent" "gateway")) }}
+  - {name: LEASED_INSECURE, value: "true"}
+  {{- end }}
   {{- if ne $component "agent" }}{{/* The agent sets its own limit. */}}
   - name: GOMEMLIMIT
     valueFrom: {resourceFieldRef: {resource: limits.memory}}

@@ -4,6 +4,12 @@
 {{- if and .access.enabled (not .tls.enabled) }}
 {{- fail "access.enabled needs tls.enabled, because clients send tokens only over TLS" }}
 {{- end }}
+{{- if not (or .tls.enabled .insecure) }}
+{{- fail "without TLS, every pod that can connect has full access: set tls.enabled=true, or insecure=true" }}
+{{- end }}
+{{- if and .gateway.enabled (eq (toString .gateway.config.authentication) "none") (not .insecure) }}
+{{- fail "every pod that can connect could use the gateway: remove gateway.config.authentication, or set insecure=true" }}
+{{- end }}
 {{- if and .tls.enabled (not .access.enabled) $components }}
 {{- fail (printf "with TLS, %s.enabled needs access.enabled, because its pods authenticate with a token" (first $components)) }}
 {{- end }}
