@@ -54,14 +54,20 @@ func (o oldCLI) must(_ any, err error) {
 	}
 }
 
-// run runs a command through a follower. Below the revision that it needs, it must be rejected.
-func (o oldCLI) run(needs int, args ...string) {
-	o.t.Helper()
+// command runs a command through a follower, and returns its output.
+func (o oldCLI) command(args ...string) (string, error) {
 	cmd := exec.CommandContext(o.t.Context(), o.binary, append(args, "--timeout", patience.String(),
 		"--endpoints", o.cluster.Endpoint(o.cluster.Follower()))...)
 	cmd.Env = append(os.Environ(), "LEASED_TOKEN="+operatorToken)
 	out, err := cmd.CombinedOutput()
-	rejected := err != nil && strings.Contains(string(out), "invalid argument: upgrade this client")
+	return string(out), err
+}
+
+// run runs a command. Below the revision that it needs, it must be rejected.
+func (o oldCLI) run(needs int, args ...string) {
+	o.t.Helper()
+	out, err := o.command(args...)
+	rejected := err != nil && strings.Contains(out, "invalid argument: upgrade this client")
 	if o.revision >= needs && err != nil || o.revision < needs && !rejected {
 		o.t.Errorf("%s needs revision %d: got %v: %s", args, needs, err, out)
 	}
@@ -71,6 +77,16 @@ func (o oldCLI) run(needs int, args ...string) {
 func (o oldCLI) backUp(needs int) {
 	o.t.Helper()
 	file := filepath.Join(o.t.TempDir(), "backup.json")
+	if o.revision == 4 || o.revision == 5 {
+		// These releases back up the audit log, but do not know what its records gained at cluster
+		// version 10. They must say so instead of writing a backup without it.
+		out, err := o.command("cluster", "backup", file)
+		_, statErr := os.Stat(file)
+		if err == nil || !strings.Contains(out, "use the cluster's release") || statErr == nil {
+			o.t.Errorf("got %v: %s, want a refusal and no file", err, out)
+		}
+		return
+	}
 	o.run(needs, "cluster", "backup", file)
 	data, err := os.ReadFile(file)
 	if written := err == nil; written != (o.revision >= needs) {
