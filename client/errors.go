@@ -19,8 +19,8 @@ var (
 	// has the details.
 	ErrDenied = errors.New("leased: denied")
 	// ErrBlocked is returned when a limit is blocked (its amount is 0), for all keys or for the
-	// limiter's key. The error also matches ErrDenied. If all limits of a budget are blocked for a key,
-	// even a cost of 0 is denied.
+	// limiter's key. The error also matches ErrDenied. If all limits of a budget are blocked for a
+	// key, even a cost of 0 is denied.
 	ErrBlocked = errors.New("leased: blocked")
 	// ErrTooLarge is returned when a cost exceeds a limit's amount, so that it can never be admitted.
 	// A *TooLargeError has the details.

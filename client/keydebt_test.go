@@ -112,8 +112,11 @@ func TestAnEvictedKeyWithItsOwnAmountRepays(t *testing.T) {
 	for _, amount := range []budget.Credits{10, 0} {
 		bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 			k := openHourly(t, f, c, MaxKeys(1))
-			for key, n := range map[string]budget.Credits{"": amount, "heavy": 100, "other": 100} {
-				set := admin.LimitSetting{Metric: "requests", Key: key, Amount: n}
+			limit := perHour(10)
+			limit.Blocked = amount == 0
+			f.PutKeyed("llm", limit)
+			for _, key := range []string{"heavy", "other"} {
+				set := admin.LimitSetting{Metric: "requests", Key: key, Amount: 100}
 				if _, err := c.Admin().SetLimit(t.Context(), "llm", set); err != nil {
 					t.Fatal(err)
 				}
