@@ -203,6 +203,7 @@ func TestSpendAlertFiresOncePerAccountAndPeriod(t *testing.T) {
 func TestStatusNeedsAVirtualKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newWatchedGateway(t)
+		<-time.After(5 * time.Second) // the gateway loads the virtual keys
 		for token, want := range map[string]int{"": 401, "wrong": 401, g.tokens["red"]: 200} {
 			r, w := httptest.NewRequest("GET", "/-/leased/status", nil), httptest.NewRecorder()
 			r.Header.Set("X-Api-Key", token)
