@@ -145,10 +145,8 @@ func (s *searcher) changes(accounts []fsm.AccountKey) (changes []overview.Change
 	s.view(func(st *fsm.State) { history = st.AuditHistory() }) // searched without the state's lock
 	for _, a := range accounts {
 		name := s.accountName(a)
-		for _, r := range history.Find(fsm.AuditQuery{Budget: a.Budget, Key: name, BudgetWide: true,
-			Limit: overview.MaxChanges, View: visible}) {
-			records = append(records, changesOfKey(r, name))
-		}
+		records = append(records, history.Find(fsm.AuditQuery{Budget: a.Budget, Key: name,
+			BudgetWide: true, Limit: overview.MaxChanges, View: visible})...)
 		edits = append(edits,
 			history.Find(fsm.AuditQuery{Budget: a.Budget, Action: "budget", View: visible})...)
 	}
@@ -159,15 +157,6 @@ func (s *searcher) changes(accounts []fsm.AccountKey) (changes []overview.Change
 			WallMS: time.Duration(r.Actor.Wall).Milliseconds()})
 	}
 	return changes
-}
-
-// changesOfKey drops the changes of other keys from the record of a batch.
-func changesOfKey(r fsm.AuditRecord, key string) fsm.AuditRecord {
-	if r.Category == fsm.AuditImport {
-		r.Changes, r.Omitted = slices.DeleteFunc(slices.Clone(r.Changes),
-			func(c fsm.AuditChange) bool { return c.Field != "keys."+key }), 0
-	}
-	return r
 }
 
 // describeRecord formats an audit record as one line.
