@@ -29,6 +29,7 @@ func (s *Service) reset(ctx context.Context, r Request) Decision {
 	case s.client == nil:
 		return rejection(errs.ErrNoClient)
 	}
+	ctx = s.onBehalfOf(ctx, r.Caller)
 	err = callCluster(ctx, s.client, callTimeout, func(ctx context.Context) error {
 		// The cluster checks that these are exactly the labels of the key.
 		_, err := s.client.Admin().ResetAccount(ctx, r.Budget,
