@@ -40,8 +40,8 @@ type Config struct {
 	RejectGRPC func(context.Context, Rejection) error
 	// OmitHeaders omits RateLimit and RateLimit-Policy from responses. Retry-After is still set.
 	OmitHeaders bool
-	// Logger gets the reason why a server could not decide a request, which its caller is not told,
-	// and the warning of the key Route. The default is slog.Default().
+	// Logger gets the reason why a server could not decide a request, which its caller is not told.
+	// The default is slog.Default().
 	Logger *slog.Logger
 	// Rules are further limits. A request is charged to all limits or to none. There are at most 16,
 	// including that of Budget.

@@ -35,9 +35,8 @@ type Request struct {
 	// RemoteAddr is the peer of a server, as host:port.
 	RemoteAddr string
 
-	outgoing    bool   // the application sends the request
-	warnNoRoute func() // set if the limiter cannot see the route
-	subtree     string // the pattern that hides the route, if there is one
+	outgoing     bool // the application sends the request
+	routeUnknown bool // the limiter cannot see the router
 }
 
 // Key derives an account's key from a request. Text that is not a valid key is hashed. Spellings
@@ -222,8 +221,10 @@ func Join(keys ...Key) Key {
 	})
 }
 
-// FirstOf returns the first of the keys that a request has, such as an API key or else the client's
-// address. Each alternative has its own accounts, and the settings of a name apply in all of them.
+// FirstOf returns the first of the keys that a request has, such as an authenticated user or else
+// the client's address. Each alternative has its own accounts, and the settings of a name apply in
+// all of them. A client can invent a header to leave its address's account, so limit an API key and
+// the address with two Rules instead.
 func FirstOf(keys ...Key) Key {
 	keys = slices.Clone(keys)
 	return combine(keys, func(r *Request) (text string, err error) {

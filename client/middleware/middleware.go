@@ -1,8 +1,9 @@
 // Package middleware applies budgets to HTTP and gRPC requests, in servers and in clients.
 //
-//	limit, err := middleware.New(c, middleware.Config{
-//		Budget: "users", Key: middleware.Hashed(middleware.Header("Api-Key")),
-//	})
+//	limit, err := middleware.New(c, middleware.Config{Rules: []middleware.Rule{
+//		{Budget: "users", Key: middleware.ClientIP(0)},
+//		{Budget: "users", Key: middleware.Hashed(middleware.Header("Api-Key")), Optional: true},
+//	}})
 //	if err != nil {
 //		return err
 //	}
@@ -24,7 +25,6 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -43,13 +43,12 @@ const logEvery = 10 * time.Second
 
 // Limiter applies the limits of a Config. It is safe for concurrent use.
 type Limiter struct {
-	config      Config // rules and exempt replace its limits and exemptions
-	rules       []Rule
-	budgets     string // of the rules, for the log
-	exempt      exemption.Set
-	service     *admission.Service
-	loggedAt    atomic.Int64 // Unix nanoseconds
-	warnNoRoute func()       // logs once
+	config   Config // rules and exempt replace its limits and exemptions
+	rules    []Rule
+	budgets  string // of the rules, for the log
+	exempt   exemption.Set
+	service  *admission.Service
+	loggedAt atomic.Int64 // Unix nanoseconds
 }
 
 // New returns a limiter. It does not contact the cluster, so a server can start during an outage.
@@ -77,11 +76,6 @@ func New(c *client.Client, config Config) (*Limiter, error) {
 		budgets[i] = rule.Budget
 	}
 	l := &Limiter{config: config, rules: rules, budgets: strings.Join(budgets, ","), exempt: exempt}
-	l.warnNoRoute = sync.OnceFunc(func() {
-		config.Logger.Warn("middleware.Route() cannot see the router, so all routes share one key: "+
-			"set Config.Route, such as to middleware.MuxRoute(mux), or use middleware.Path()",
-			"budget", l.budgets)
-	})
 	l.service, err = admission.New(serviceConfig)
 	return l, err
 }
@@ -108,6 +102,9 @@ func (l *Limiter) enter(
 	for _, rule := range l.rules {
 		each.Caller, each.Budget, each.Cost = authz.Self(), rule.Budget, nil
 		each.Labels, err = Labels(rule.Labels, r)
+		if errors.Is(err, errNoRouter) { // the program's mistake, and not the request's
+			return admission.Decision{Outcome: admission.Invalid, Err: err}, func() {}, nil
+		}
 		absent := errors.Is(err, ErrNoKey)
 		if rule.Optional && absent ||
 			err != nil && l.service.AdmitsWithoutKey(r.Context, each.Caller, rule.Budget) {

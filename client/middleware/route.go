@@ -2,23 +2,31 @@ package middleware
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"reflect"
 	"strings"
+
+	"github.com/leased-io/leased/client"
 )
 
 const maxNestedMuxes = 8 // bounds how deep MuxRoute looks
 
+var errNoRouter = fmt.Errorf("%w: middleware.Route() cannot see the router: set Config.Route, "+
+	"such as to middleware.MuxRoute(mux), or pass the *http.ServeMux directly to Handler",
+	client.ErrInvalid)
+
 // Route returns the key that is the request's route: the result of Config.Route, the pattern of the
 // http.ServeMux that Handler wraps, http.Request.Pattern, or the full method of a gRPC call.
-// Requests that match no route share the key "unmatched". With a wrapped ServeMux, another router
-// or Transport, all requests share the key "unknown", and the limiter logs one warning, as it does
-// if Request.Pattern is a subtree such as "/". Set Config.Route then.
+// Requests that match no route share the key "unmatched".
+//
+// A ServeMux behind other middleware, another router and Transport need Config.Route. So does a
+// Request.Pattern that is a subtree such as "/", which may hide a router. Without it, a server logs
+// an error and responds with 500, and Transport returns an error that matches client.ErrInvalid.
 func Route() Key {
 	return KeyFunc(func(r *Request) (string, error) {
-		if r.warnNoRoute != nil {
-			r.warnNoRoute()
-			return cmp.Or(r.subtree, "unknown"), nil
+		if r.routeUnknown {
+			return "", errNoRouter
 		}
 		return cmp.Or(r.Route, "unmatched"), nil
 	})
@@ -51,14 +59,13 @@ func MuxRoute(mux *http.ServeMux) func(*http.Request) string {
 }
 
 // routedRequest is httpRequest with the result of route or, if route is nil, with pattern.
-func (l *Limiter) routedRequest(r *http.Request, route func(*http.Request) string,
-	pattern string) *Request {
+func routedRequest(r *http.Request, route func(*http.Request) string, pattern string) *Request {
 	request := httpRequest(r)
 	request.Route = cmp.Or(pattern, request.Path)
 	if route != nil {
 		request.Route = route(r)
 	} else if pattern == "" || strings.HasSuffix(pattern, "/") || strings.HasSuffix(pattern, "...}") {
-		request.warnNoRoute, request.subtree = l.warnNoRoute, pattern
+		request.routeUnknown = true
 	}
 	return request
 }

@@ -2,6 +2,7 @@ package middleware_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/middleware"
 	"github.com/leased-io/leased/internal/admission/admissiontest"
 )
@@ -27,8 +29,8 @@ func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return admissiontest.Serve(h, r).Result(), nil
 }
 
-// Behind any handler but a ServeMux, each path had its own account, and nothing was logged.
-func TestRouteNeverGivesEachPathAnAccount(t *testing.T) {
+// Without a visible router, each path once had its own account, and later all routes shared one.
+func TestRouteNeedsARouter(t *testing.T) {
 	type limiter = *middleware.Limiter
 	mux := newMux("/api/orders/{id}", ok)
 	mux.Handle("/api/users/{id}", ok)
@@ -36,16 +38,19 @@ func TestRouteNeverGivesEachPathAnAccount(t *testing.T) {
 	transport := func(l limiter) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			response, err := l.Transport(handlerTransport{mux}).RoundTrip(r)
-			if err != nil || response.Body.Close() != nil {
+			if errors.Is(err, client.ErrInvalid) {
+				http.Error(w, err.Error(), http.StatusInternalServerError)
+			} else if err != nil || response.Body.Close() != nil {
 				w.WriteHeader(http.StatusTooManyRequests)
 			}
 		})
 	}
 	route := middleware.Route()
 	for name, c := range map[string]struct {
-		config             middleware.Config
-		handler            func(limiter) http.Handler
-		accounts, warnings int
+		config   middleware.Config
+		handler  func(limiter) http.Handler
+		accounts int
+		rejects  bool
 	}{
 		"mux": {handler: func(l limiter) http.Handler { return l.Handler(mux) }, accounts: 3},
 		"nested muxes": {accounts: 3,
@@ -61,44 +66,49 @@ func TestRouteNeverGivesEachPathAnAccount(t *testing.T) {
 			outer.Handle("/api/{kind}/{id}", l.Handler(ok))
 			return outer
 		}},
-		"routers under subtrees": {accounts: 2, warnings: 1, handler: func(l limiter) http.Handler {
+		"routers under subtrees": {rejects: true, handler: func(l limiter) http.Handler {
 			outer := newMux("/api/orders/", wrapped(l))
 			outer.Handle("/", wrapped(l))
 			return outer
 		}},
-		"router under a wildcard": {accounts: 1, warnings: 1,
+		"router under a wildcard": {rejects: true,
 			handler: func(l limiter) http.Handler { return newMux("/{rest...}", wrapped(l)) }},
-		"Transport in a proxy": {accounts: 1, warnings: 1,
+		"Transport in a proxy": {rejects: true,
 			handler: func(l limiter) http.Handler { return newMux("/api/{kind}/{id}", transport(l)) }},
-		"wrapped mux": {handler: wrapped, accounts: 1, warnings: 1},
+		"wrapped mux": {handler: wrapped, rejects: true},
 		"wrapped mux with Config.Route": {handler: wrapped, accounts: 3,
 			config: middleware.Config{Route: middleware.MuxRoute(mux)}},
-		"combined key": {handler: wrapped, accounts: 1, warnings: 1, config: middleware.Config{
+		"combined key": {handler: wrapped, rejects: true, config: middleware.Config{
 			Key: middleware.Hashed(middleware.Join(middleware.Method(), middleware.FirstOf(route)))}},
-		"rule": {handler: wrapped, accounts: 1, warnings: 1, config: middleware.Config{
+		"rule": {handler: wrapped, rejects: true, config: middleware.Config{
 			Key: middleware.Path(), Rules: []middleware.Rule{{Budget: "api", Key: route}}}},
+		"optional rule that fails open": {handler: wrapped, rejects: true, config: middleware.Config{
+			FailOpen: true, Rules: []middleware.Rule{{Budget: "api", Key: route, Optional: true}}}},
 		"Path":      {handler: wrapped, accounts: 9, config: middleware.Config{Key: middleware.Path()}},
-		"Transport": {handler: transport, accounts: 1, warnings: 1},
+		"Transport": {handler: transport, rejects: true},
 		"Transport with Config.Route": {handler: transport, accounts: 3,
 			config: middleware.Config{Route: middleware.MuxRoute(mux)}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var log bytes.Buffer
 			c.config.Logger, c.config.MaxWait = slog.New(slog.NewTextHandler(&log, nil)), 1
-			if name != "combined key" && name != "rule" && name != "Path" {
+			if name != "combined key" && name != "Path" && c.config.Rules == nil {
 				c.config.Key = route
 			}
 			h, admitted := c.handler(limited(t, onePerMinute, c.config, true)), 0
 			for i := range 9 {
 				path := fmt.Sprintf("/api/%s/%d", []string{"orders", "users", "other"}[i%3], i)
-				code := admissiontest.Serve(h, httptest.NewRequest(http.MethodGet, path, nil)).Code
-				if code == http.StatusOK || code == http.StatusNotFound {
+				w := admissiontest.Serve(h, httptest.NewRequest(http.MethodGet, path, nil))
+				if w.Code == http.StatusOK || w.Code == http.StatusNotFound {
 					admitted++
 				}
+				explained := strings.Contains(log.String()+w.Body.String(), "Config.Route")
+				if c.rejects != explained || c.rejects != (w.Code == http.StatusInternalServerError) {
+					t.Errorf("%s: got status %d and the log %q", name, w.Code, &log)
+				}
 			}
-			if n := strings.Count(log.String(), "Config.Route"); admitted != c.accounts || n != c.warnings {
-				t.Errorf("%s: got %d admissions and the log %q, want %d and %d warnings", name, admitted,
-					&log, c.accounts, c.warnings)
+			if admitted != c.accounts {
+				t.Errorf("%s: got %d admissions, want %d", name, admitted, c.accounts)
 			}
 		})
 	}
