@@ -19,8 +19,8 @@ http:
         customRequestHeaders: {X-Forwarded-Method: "", X-Forwarded-Uri: "", X-Forwarded-Host: ""}
     leased:
       forwardAuth:
-        # The agent hashes the API key, but does not verify it.
-        address: http://127.0.0.1:8080/v1/auth/api/key=secret:X-Api-Key,ip/exempt.method=OPTIONS
+        # The agent does not verify API keys, so every request also counts against its address.
+        address: http://127.0.0.1:8080/v1/auth/api/key=ip/+/api/key=secret:X-Api-Key/optional=true
         trustForwardHeader: true  # the entry point removes the headers of untrusted peers
   routers:
     app:

@@ -1,6 +1,7 @@
-// Handler is a web server with a rate limit per user that all of its replicas share. The Api-Key
-// header identifies the user. docs/integrations/go.md describes the middleware. The arguments are
-// API addresses; the default is that of leased dev, whose example budgets include "users".
+// Handler is a web server with a rate limit per user that all of its replicas share. Each request
+// counts against its address, and against its Api-Key header if it has one. docs/integrations/go.md
+// describes the middleware. The arguments are API addresses; the default is that of leased dev,
+// whose example budgets include "users".
 //
 //	leased dev
 //	go run ./examples/handler
@@ -30,7 +31,11 @@ func main() {
 	}
 	// The web UI and the usage history show keys, so a secret must be hashed.
 	apiKey := middleware.Hashed(middleware.Header("Api-Key"))
-	users, err := middleware.New(c, middleware.Config{Budget: "users", Key: apiKey})
+	users, err := middleware.New(c, middleware.Config{Rules: []middleware.Rule{
+		// A client can invent API keys, but not addresses. Behind proxies, pass their number.
+		{Budget: "users", Key: middleware.ClientIP(0)},
+		{Budget: "users", Key: apiKey, Optional: true},
+	}})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -4,7 +4,7 @@
 // The headers and the query of a subrequest come from the end user. So the budget, the key's source
 // and the cost are in its path, which only the proxy's configuration sets:
 //
-//	/v1/auth/BUDGET/key=secret:X-Api-Key,ip/cost=2
+//	/v1/auth/BUDGET/key=ip/cost=2
 //
 // The segment "+" starts a further limit of the same decision:
 //

@@ -27,7 +27,7 @@ var (
 	flask = framework{"python", "app.py", `app.add_url_rule("/", "index", lambda: "")`,
 		"python3 -m flask run --port $PORT"}
 	fastAPI = framework{"python", "app.py", `app.add_api_route("/", lambda: "")`,
-		"python3 -m uvicorn app:app --port $PORT"}
+		"python3 -m uvicorn app:app --no-proxy-headers --port $PORT"}
 	django = framework{"python", "app.py", `from django.http import HttpResponse
 from django.urls import path
 urlpatterns = [path("", lambda _: HttpResponse())]`,
@@ -71,13 +71,21 @@ func (f framework) serve(d *deployment, snippet string) string {
 	return "http://" + address
 }
 
+// trustOneProxy makes the edits that the manual describes for an application behind one proxy.
+var trustOneProxy = strings.NewReplacer("trusted_hops=0", "trusted_hops=1",
+	`"trust proxy", 0`, `"trust proxy", 1`, "limiter = Limiter(",
+	`from werkzeug.middleware.proxy_fix import ProxyFix
+app.wsgi_app = ProxyFix(app.wsgi_app, x_for=1)
+limiter = Limiter(`).Replace
+
 func flaskWithBudgetFile(d *deployment) service {
-	url := flask.serve(d, snippets(d.t, rolloutGuide, "Connect the service", "python")[0])
+	url := flask.serve(d,
+		trustOneProxy(snippets(d.t, rolloutGuide, "Connect the service", "python")[0]))
 	return service{url: url, admitted: http.StatusOK, apiKeyHeader: "X-Api-Key"}
 }
 
 func expressWithBudgetFile(d *deployment) service {
-	url := express.serve(d, snippets(d.t, rolloutGuide, "Connect the service", "js")[0])
+	url := express.serve(d, trustOneProxy(snippets(d.t, rolloutGuide, "Connect the service", "js")[0]))
 	return service{url: url, admitted: http.StatusOK}
 }
 
@@ -109,10 +117,10 @@ var (
 		headings: []string{"Several limits and exemptions"}, budget: "addresses", amount: 600,
 		apiKeyBudget: "tokens", apiKeyHeader: "Authorization"}
 	fastAPIMiddleware = example{framework: fastAPI, page: pythonGuide,
-		headings: []string{"FastAPI and Starlette"}, budget: "users", amount: 100,
+		headings: []string{"FastAPI and Starlette"}, budget: "addresses", amount: 600,
 		apiKeyBudget: "users", apiKeyHeader: "Api-Key"}
 	djangoMiddleware = example{framework: django, page: pythonGuide, headings: []string{"Django"},
-		budget: "users", amount: 100, apiKeyBudget: "users", apiKeyHeader: "Api-Key"}
+		budget: "addresses", amount: 600, apiKeyBudget: "users", apiKeyHeader: "Api-Key"}
 	expressMiddleware = example{framework: express, page: typescriptGuide,
 		headings: []string{"Install", "Several checks in one call"}, budget: "addresses", amount: 600,
 		apiKeyBudget: "api-keys", apiKeyHeader: "X-Api-Key"}
@@ -139,15 +147,30 @@ func (e example) account(t *testing.T, address string) string {
 	return replace(t, match[1], user, address)
 }
 
+// program returns the example's code.
+func (e example) program(t *testing.T) (code string) {
+	for _, heading := range e.headings {
+		code += snippets(t, e.page, heading, e.language)[0]
+	}
+	// Client.local() would start an agent of its own.
+	return strings.ReplaceAll(code, "Client.local()", "new Client()")
+}
+
+// testDirectClients runs an example as it is. A blocked client used to get a new account by sending
+// X-Forwarded-For or an API key.
+func (e example) testDirectClients(t *testing.T) {
+	d := newDeployment(t)
+	url := e.serve(d, e.program(t)) + e.path
+	s := service{url, cmp.Or(e.admitted, http.StatusOK), cmp.Or(e.apiKeyHeader, "X-Api-Key")}
+	s.await(t, s.admitted, user) // this creates the budget
+	d.checkBlock(s, "leased key block "+e.account(t, "127.0.0.1"), user, s.apiKey("invented")...)
+}
+
 // testSupport runs an example as a newcomer does, and then takes the guide's support steps for a
 // user behind a proxy.
 func (e example) testSupport(t *testing.T) {
-	d, program := newDeployment(t), ""
-	for _, heading := range e.headings {
-		program += snippets(t, e.page, heading, e.language)[0]
-	}
-	// Client.local() would start an agent of its own.
-	url := e.serve(d, strings.ReplaceAll(program, "Client.local()", "new Client()")) + e.path
+	d := newDeployment(t)
+	url := e.serve(d, trustOneProxy(e.program(t))) + e.path
 	s := service{url, cmp.Or(e.admitted, http.StatusOK), e.apiKeyHeader}
 	// Examples that trust a proxy used to respond with 400 to a request without X-Forwarded-For.
 	if got := get(url).StatusCode; got != s.admitted {
@@ -157,9 +180,7 @@ func (e example) testSupport(t *testing.T) {
 	if e.apiKeyHeader != "" {
 		wantDenials(t, "one request too many for the API key",
 			s.sendAll(t, burst(apiKeyAmount+1, user), s.apiKey("example-secret-2")...), denials{user: 1})
-		if e.apiKeyBudget != e.budget {
-			left -= apiKeyAmount // both limits apply, and the denied request is charged to neither
-		}
+		left -= apiKeyAmount // both limits apply, and the denied request is charged to neither
 	}
 	wantDenials(t, "one request too many for the address",
 		s.sendAll(t, append(burst(left+1, user), scraper)), denials{user: 1})

@@ -39,6 +39,12 @@ func TestJourney(t *testing.T) {
 		"FastAPI/middleware":   fastAPIMiddleware.testSupport,
 		"Django/middleware":    djangoMiddleware.testSupport,
 
+		"Flask/direct clients":         flaskMiddleware.testDirectClients,
+		"Flask-Limiter/direct clients": flaskLimiter.testDirectClients,
+		"FastAPI/direct clients":       fastAPIMiddleware.testDirectClients,
+		"Django/direct clients":        djangoMiddleware.testDirectClients,
+		"Express/direct clients":       expressMiddleware.testDirectClients,
+
 		"Express/rollout":    rollout(expressWithBudgetFile),
 		"Express/middleware": expressMiddleware.testSupport,
 		"Express/store":      expressStore.testSupport,

@@ -19,7 +19,7 @@ import (
 func (p proxy) testLoadBalancer(t *testing.T) {
 	d := newDeployment(t, "-f", writeFile(t, t.TempDir(), "budgets.yaml", twoRequests))
 	url := p.start(t, d.agent.http, serve(t, http.HandlerFunc(echo)), slices.Concat(p.loadBalancer,
-		[]string{"secret:X-Api-Key,ip", "ip+host/exempt.path=/health"})...)
+		[]string{"key=ip/", "key=ip+host/exempt.path=/health/exempt.method=OPTIONS/"})...)
 	for _, client := range []string{"192.0.2.1", "192.0.2.2"} {
 		for i, want := range []int{200, 200, 429} {
 			r := get(url, "X-Forwarded-For", fmt.Sprintf("198.51.100.%d, %s", i, client),
@@ -60,7 +60,8 @@ func testInternalRedirects(t *testing.T) {
 		if name == "index" {
 			target = "/"
 		}
-		url := nginx.start(t, d.agent.http, "", "proxy_pass http://127.0.0.1:9000;",
+		// All cases come from one address, so each counts by its API key alone.
+		url := nginx.start(t, d.agent.http, "", "api/key=ip/+/", "", "proxy_pass http://127.0.0.1:9000;",
 			"root "+site+"; "+directives, "location @rejected {",
 			"location @app { auth_request /_ratelimit; root "+site+"; try_files /index.html =404; }"+
 				"location @rejected {")
@@ -85,8 +86,8 @@ func (p proxy) testDirectClients(t *testing.T) {
 	}))
 	d := newDeployment(t, "-f", writeFile(t, t.TempDir(), "budgets.yaml", twoRequests))
 	url := p.start(t, d.agent.http, app,
-		"/exempt.method=OPTIONS", "/exempt.method=OPTIONS/exempt.path=/health,/static/*"+
-			"/exempt.network=192.0.2.0/24/+/api/key=cookie:sid/optional=true")
+		"optional=true", "optional=true/exempt.method=OPTIONS/exempt.path=/health,/static/*"+
+			"/exempt.network=192.0.2.0/24")
 	reached.Store(0)
 
 	want := func(what string, status int, method, target string, headers ...string) http.Header {
@@ -106,18 +107,19 @@ func (p proxy) testDirectClients(t *testing.T) {
 		t.Errorf("over the limit: got the headers %v", h)
 	}
 	want("a path that looks like an option", 429, "GET", "/cost=0", "X-Api-Key", "ann")
-	for i, status := range []int{200, 200, 429} {
-		want("a forged address", status, "GET", "/", "X-Forwarded-For", fmt.Sprint("192.0.2.", i))
-	}
-	want("a key that names the address", 200, "GET", "/", "X-Api-Key", "%2:127.0.0.1")
+	want("a forged address", 429, "GET", "/", "X-Forwarded-For", "192.0.2.2")
+	want("an invented API key", 429, "GET", "/", "X-Api-Key", "invented")
 	want("a preflight", 200, "OPTIONS", "/", "Origin", "https://app.example",
 		"Access-Control-Request-Method", "GET", "Sec-Fetch-Site", "cross-site")
 	want("an exempt path", 200, "GET", "/static/a.css?v=1")
-	admitted := 9 + checkAmbiguousPaths(t, url)
-	for i, status := range []int{200, 200, 429} {
-		want("a second limit", status, "GET", "/", "X-Api-Key", fmt.Sprint(i), "Cookie", "sid=s",
-			"Origin", "https://app.example", "Sec-Fetch-Site", "cross-site", "Sec-Fetch-Mode", "cors")
+	admitted := 5 + checkAmbiguousPaths(t, url)
+	if r := send("POST", "http://"+d.agent.http+"/v1/reset",
+		`{"budget": "api", "key": "127.0.0.1"}`); r.StatusCode != http.StatusOK {
+		t.Fatalf("the reset of the address: got status %d", r.StatusCode)
 	}
+	want("the API key's own limit", 429, "GET", "/", "X-Api-Key", "ann")
+	want("another API key", 200, "GET", "/", "X-Api-Key", "cy",
+		"Origin", "https://app.example", "Sec-Fetch-Site", "cross-site", "Sec-Fetch-Mode", "cors")
 	d.cluster.Close()
 	want("an outage of the cluster", 503, "GET", "/", "X-Api-Key", "bob")
 	_ = d.agent.stop(syscall.SIGKILL) // the error is the signal

@@ -53,7 +53,7 @@ var caddy = proxy{
 	},
 	ready: listens,
 	loadBalancer: []string{"#trusted_proxies 10.0.0.0/8", "trusted_proxies 127.0.0.1",
-		"#header_up", "header_up", "=OPTIONS", "=OPTIONS/hops=2"},
+		"#header_up", "header_up", "optional=true", "optional=true/hops=2"},
 	failOpen: []string{"#import", "import"},
 	timeout:  []string{"header_timeout 3s", "header_timeout 20ms"},
 	hops:     2,

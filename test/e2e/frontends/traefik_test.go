@@ -18,11 +18,12 @@ func traefik(flags ...string) proxy {
 			return append([]string{"traefik", "--entrypoints.web.address=" + address,
 				"--providers.file.filename=" + config, "--global.checknewversion=false"}, flags...)
 		},
-		// Traefik responds with 404 until it has loaded its routes. The method is exempt.
+		// Traefik responds with 404 until it has loaded its routes. The agent rejects this spelling
+		// of the header, and charges nothing.
 		ready: func(address string) bool {
-			return send(http.MethodOptions, "http://"+address, "").StatusCode == http.StatusOK
+			return get("http://"+address, "X_Api_Key", "a").StatusCode == http.StatusBadRequest
 		},
-		loadBalancer: []string{"=OPTIONS", "=OPTIONS/hops=2"},
+		loadBalancer: []string{"optional=true", "optional=true/hops=2"},
 		hops:         2,
 	}
 }

@@ -149,9 +149,10 @@ leased serve --bootstrap-expect 1 >node.log 2>&1 &
 echo 'budgets: [{name: users, keyed: true, limits: [{metric: requests, amount: 1, per: 1h}]}]' |
   leased budget apply -f - --timeout 30s
 handler 127.0.0.1:7101 >handler.log 2>&1 &
-until curl -s 127.0.0.1:8081; do kill -0 $!; sleep 0.1; done
-curl -s -H 'Api-Key: ann' 127.0.0.1:8081 | grep hello
+until curl -s -H 'Api-Key: ann' 127.0.0.1:8081 >first; do kill -0 $!; sleep 0.1; done
+grep hello first
 curl -s -H 'Api-Key: ann' 127.0.0.1:8081 | grep '"status":429'
+curl -s -H 'Api-Key: new' -H 'X-Forwarded-For: 192.0.2.1' 127.0.0.1:8081 | grep '"status":429'
 embed -budget users -key bob -trace embed.jsonl 127.0.0.1:7101 >embed.log 2>&1 &
 until grep -s '^1 admitted' embed.log; do kill -0 $!; sleep 0.1; done
 kill $(jobs -p)
