@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/base/money"
@@ -89,38 +90,65 @@ func (s *budgetsServer) GetBudget(
 	}
 	decide := func(ctx context.Context) (*leasedv1.GetBudgetResponse, error) {
 		var resp *leasedv1.GetBudgetResponse
-		var misfit error
+		var refused error
 		g, err := s.grants(ctx)
 		if err != nil {
 			return nil, err
 		}
 		err = s.coordinator.Read(ctx, func(st *fsm.State, now budget.Instant) {
-			account, err := accountOf(st, name, key, labels)
-			if misfit = err; err != nil {
-				return
-			}
-			if b, ok := st.BudgetAt(name, account, now); ok {
-				if !g.MayRead(name, nil) { // but one key of it, or less
-					b.Overrides = slices.DeleteFunc(b.Overrides,
-						func(o fsm.OverrideStatus) bool { return o.Key != "" && o.Key != account })
-					b.OverrideCount = len(b.Overrides)
-				}
-				resp = statusOf(b, now)
-			}
+			resp, refused = getBudget(st, g, req, labels, now)
 		})
+		if err == nil && errors.Is(refused, errAccountHidden) {
+			_, err = s.coordinator.refuse(ctx, finding{what: "see the account that this name has"})
+		}
 		if err != nil {
 			return nil, toStatus(err)
 		}
-		if misfit != nil {
-			return nil, invalid(misfit)
-		}
-		if resp == nil {
-			unknown := fsm.Result{Code: fsm.CodeUnknownBudget}
-			return nil, refusal(unknown, fmt.Sprintf("get budget %q", name))
-		}
-		return resp, nil
+		return resp, refused
 	}
 	return call(ctx, s.Server, leasedv1.Budgets_GetBudget_FullMethodName, req, decide)
+}
+
+// errAccountHidden says that a caller's permissions cover a name, but not the name's account.
+var errAccountHidden = errors.New("the account is outside the caller's scope")
+
+// getBudget responds to a valid request of a caller that may read the requested key.
+func getBudget(
+	st *fsm.State, g access.Grants, req *leasedv1.GetBudgetRequest, labels budget.Labels,
+	now budget.Instant,
+) (*leasedv1.GetBudgetResponse, error) {
+	name := req.GetName()
+	key, err := accountOf(st, name, req.GetKey(), labels)
+	if err != nil {
+		return nil, invalid(err)
+	}
+	var accounts []*leasedv1.AccountID
+	if req.GetByName() {
+		accounts = findAccounts(st, name, key, now)
+		// An unknown budget gets its error below.
+		if _, keyed := st.KeyTemplate(name); keyed && req.GetAccountsOnly() {
+			return &leasedv1.GetBudgetResponse{Accounts: accounts, Resolved: true}, nil
+		}
+	}
+	if len(accounts) > 0 && accounts[0].GetKey() != key {
+		key = accounts[0].GetKey()
+		if !mayReadAccount(g, st, name, key, nil) {
+			return nil, errAccountHidden
+		}
+	}
+	b, ok := st.BudgetAt(name, key, now)
+	if !ok {
+		unknown := fsm.Result{Code: fsm.CodeUnknownBudget}
+		return nil, refusal(unknown, fmt.Sprintf("get budget %q", name))
+	}
+	if !g.MayRead(name, nil) { // but one key of it, or less
+		b.Overrides = slices.DeleteFunc(b.Overrides,
+			func(o fsm.OverrideStatus) bool { return o.Key != "" && o.Key != key })
+		b.OverrideCount = len(b.Overrides)
+	}
+	resp := statusOf(b, now)
+	resp.Accounts, resp.Resolved = accounts, req.GetByName()
+	return resp, nil
 }
 
 // listedAtOnce is how many budgets a list reads at a time: entries wait meanwhile.

@@ -80,11 +80,17 @@ func parsePutBudget(req *leasedv1.PutBudgetRequest) (budget.Budget, error) {
 // accountOf returns the key of the account that a caller names: the key itself, or what the
 // budget's template makes of the labels.
 func accountOf(st *fsm.State, name, key string, labels budget.Labels) (string, error) {
-	b, ok := st.Budget(name, "")
-	if labels == nil || !ok { // an unknown budget is refused as such
+	if labels == nil {
 		return key, nil
 	}
-	t := b.Budget.KeyTemplate()
+	t, keyed := st.KeyTemplate(name)
+	if !keyed {
+		b, ok := st.Budget(name, "")
+		if !ok { // an unknown budget is refused as such
+			return key, nil
+		}
+		t = b.Budget.KeyTemplate()
+	}
 	if err := t.Fits(labels); err != nil {
 		return "", err
 	}

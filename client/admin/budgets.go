@@ -40,6 +40,9 @@ type BudgetStatus struct {
 	// Idle reports that no key has usage that still counts, or an override. It is always false if the
 	// leader runs an older release.
 	Idle bool
+	// Accounts is the result of FindAccounts for the requested key. If it has any, the status is that
+	// of the first. It is empty for a client from Exact.
+	Accounts []AccountID
 }
 
 // LimitUsage is the usage of one limit for one key.
@@ -140,8 +143,9 @@ func (c *Client) DeleteBudget(ctx context.Context, name string, conditions ...Co
 	return rpc.Named("delete budget", name, asConflict(err))
 }
 
-// GetBudget reads a budget and the account of key, confirmed by the leader. Errors match
-// ErrUnknownBudget, ErrInvalid, ErrClosed, or ErrUnavailable together with ctx's error.
+// GetBudget reads a budget and the account of key, confirmed by the leader. The key is a caller's
+// name: see FindAccounts. Errors match ErrUnknownBudget, ErrInvalid, ErrNotAllowed, ErrClosed, or
+// ErrUnavailable together with ctx's error.
 func (c *Client) GetBudget(ctx context.Context, name, key string) (BudgetStatus, error) {
 	if err := budget.ValidateKey(key != "", key); err != nil {
 		return BudgetStatus{}, rpc.Named("get budget", name, rpc.Invalidf("%w", err))
@@ -153,6 +157,7 @@ func (c *Client) getBudget(
 	ctx context.Context, req *leasedv1.GetBudgetRequest,
 ) (BudgetStatus, error) {
 	var result BudgetStatus
+	req.ByName = !c.exact && (req.GetKey() != "" || len(req.GetLabels()) > 0)
 	err := c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		resp, err := node.Budgets().GetBudget(ctx, req)
 		if err != nil {
@@ -202,7 +207,8 @@ func toBudgetStatus(in *leasedv1.GetBudgetResponse) (BudgetStatus, error) {
 	if err != nil {
 		return BudgetStatus{}, err
 	}
-	b := BudgetStatus{Budget: put, Revision: in.GetRevision(), Idle: in.GetIdle()}
+	b := BudgetStatus{Budget: put, Revision: in.GetRevision(), Idle: in.GetIdle(),
+		Accounts: toAccountIDs(in.GetAccounts())}
 	if len(in.GetLimits()) != len(put.Limits) {
 		return BudgetStatus{}, fmt.Errorf("budget %q: %d accounts for %d limits",
 			put.Name, len(in.GetLimits()), len(put.Limits))

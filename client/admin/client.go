@@ -15,6 +15,7 @@ import (
 type Client struct {
 	cluster *rpc.Cluster
 	owned   bool // its connections are of nobody else
+	exact   bool // see Exact
 	closing sync.Once
 }
 

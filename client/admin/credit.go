@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/client/internal/rpc"
@@ -16,8 +18,8 @@ import (
 
 // CreditTarget selects the account and the limits of a reset or credit.
 type CreditTarget struct {
-	// Key names the account. Labels may be set instead, and must be exactly those of the budget's key
-	// template. Both are empty for a budget without keys.
+	// Key is the caller's name or a stored key: see FindAccounts. Labels may be set instead, and must
+	// be exactly those of the budget's key template. Both are empty for a budget without keys.
 	Key    string
 	Labels map[string]string
 	// Metric, Per and Kind select limits, and match any limit if they are zero. Every selected limit
@@ -25,9 +27,9 @@ type CreditTarget struct {
 	Metric string
 	Per    time.Duration
 	Kind   budget.Kind
-	// ID is the idempotency key, at most 128 bytes. A later call with the same budget, key and ID has
-	// no effect and returns the first result, for 24 hours or until the cluster has seen 100,000 later
-	// IDs. If ID is empty, a random one covers the retries within the call.
+	// ID is the idempotency key, at most 128 bytes. A later call with the same budget, account and ID
+	// has no effect and returns the first result, for 24 hours or until the cluster has seen 100,000
+	// later IDs. If ID is empty, a random one covers the retries within the call.
 	ID string
 }
 
@@ -48,9 +50,10 @@ type LimitCredit struct {
 	Before, Left budget.Credits
 }
 
-// ResetAccount cancels the usage and debt of one account of the named budget, so that its whole
-// limits are available again. It does not reset parent budgets, lift a block, or change the usage
-// history. Limiters that have denied the key are notified.
+// ResetAccount cancels the usage and debt of one caller in the named budget, so that its whole
+// limits are available again. It resets each account that FindAccounts returns, and reports the
+// first. It does not reset parent budgets, lift a block, or change the usage history. Limiters that
+// have denied the key are notified.
 //
 // It needs the permission credit or change, and blocks until the change is committed or rejected,
 // or ctx is done. Errors match ErrInvalid, ErrUnknownBudget, ErrNotAllowed, ErrFull,
@@ -59,23 +62,55 @@ type LimitCredit struct {
 func (c *Client) ResetAccount(
 	ctx context.Context, name string, of CreditTarget,
 ) (CreditResult, error) {
-	req := of.request(name)
-	req.ResetUsage = true
-	result, err := c.credit(ctx, req)
+	var result CreditResult
+	targets, err := c.resolveTarget(ctx, name, of)
+	for i := len(targets) - 1; i >= 0 && err == nil; i-- {
+		req := targets[i].request(name)
+		req.ResetUsage = true
+		result, err = c.credit(ctx, req)
+	}
 	return result, rpc.Named("reset an account of budget", name, err)
 }
 
-// CreditAccount gives one account of the named budget more credits, after cancelling debt. A fixed
+// CreditAccount gives a caller's first account more credits, after cancelling debt. A fixed
 // window takes the whole amount, until the window ends. A sliding window or a token bucket takes at
 // most what the key has used: see LimitCredit.Credited. The selected limits must have one metric.
 // Otherwise CreditAccount works like ResetAccount.
 func (c *Client) CreditAccount(
 	ctx context.Context, name string, of CreditTarget, amount budget.Credits,
 ) (CreditResult, error) {
-	req := of.request(name)
-	req.Amount = int64(amount)
-	result, err := c.credit(ctx, req)
+	var result CreditResult
+	targets, err := c.resolveTarget(ctx, name, of)
+	if err == nil {
+		req := targets[0].request(name)
+		req.Amount = int64(amount)
+		result, err = c.credit(ctx, req)
+	}
 	return result, rpc.Named("credit an account of budget", name, err)
+}
+
+// resolveTarget returns a target for each account of the caller that of names, or else of itself.
+func (c *Client) resolveTarget(
+	ctx context.Context, name string, of CreditTarget,
+) ([]CreditTarget, error) {
+	if c.exact || of.Key == "" && len(of.Labels) == 0 {
+		return []CreditTarget{of}, nil
+	}
+	accounts, err := c.FindAccounts(ctx, name, of.Key, of.Labels)
+	// The cluster rejects such a credit too, in its own terms. An older leader takes stored keys.
+	if err != nil && !errors.Is(err, ErrInvalid) && !errors.Is(err, ErrUnknownBudget) &&
+		!errors.Is(err, ErrNotAllowed) && !errors.Is(err, ErrUnsupported) {
+		return nil, err
+	}
+	targets := slices.Repeat([]CreditTarget{of}, max(1, len(accounts)))
+	for i, a := range accounts {
+		if of.Key != "" { // a permission's scope is in terms of either keys or labels
+			targets[i].Key = a.Key
+		} else {
+			targets[i].Labels = a.Labels
+		}
+	}
+	return targets, nil
 }
 
 func (t CreditTarget) request(name string) *leasedv1.CreditAccountRequest {

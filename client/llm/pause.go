@@ -25,7 +25,7 @@ func Pause(
 	ctx context.Context, fleet *admin.Client, name, key string, d time.Duration,
 ) (resume func(context.Context) error, err error) {
 	resume = func(context.Context) error { return nil }
-	status, err := fleet.GetBudget(ctx, name, key)
+	status, err := fleet.Exact().GetBudget(ctx, name, key)
 	if err != nil {
 		return nil, err
 	}

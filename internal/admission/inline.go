@@ -207,7 +207,7 @@ func (s *Service) resetCarried(ctx context.Context, r Request) error {
 		if r.ID != "" {
 			target.ID = HashKey(name + "\x00" + r.ID)
 		}
-		_, err := s.client.Admin().ResetAccount(ctx, name, target)
+		_, err := s.client.Admin().Exact().ResetAccount(ctx, name, target)
 		if err != nil && !errors.Is(err, client.ErrUnknownBudget) {
 			return err
 		}

@@ -3,6 +3,7 @@ package admission
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -27,10 +28,16 @@ const callTimeout = 2 * time.Second
 // waiting requests are ignored. RetryAfter is an estimate: for a sliding window it is the time
 // until the whole limit is available. During an outage, Peek reports a known denial or else the
 // budget's policy, without regard to what is left of a share.
+//
+// The labels may name a caller, such as an IP address: see admin.Client.FindAccounts.
 func (s *Service) Peek(ctx context.Context, r Request) Decision {
-	r.readOnly = true
+	r.readOnly, r.byName = true, r.namesCaller()
 	return s.run(ctx, OpPeek, r, s.peek)
 }
+
+// namesCaller reports whether a request's account may have been charged by another front end, under
+// a key that it derived. Only requests that carry an inline limit charge that limit.
+func (r Request) namesCaller() bool { return r.Limit == nil && len(r.Labels) > 0 }
 
 func (s *Service) peek(ctx context.Context, r Request) Decision {
 	u, err := s.readAsReader(ctx, r)
@@ -62,14 +69,14 @@ type AccountStatus struct {
 // Status reads a request's account as Peek does, and ignores its cost. The status is valid if the
 // outcome is Allowed, which it is even if the account has no credits left.
 func (s *Service) Status(ctx context.Context, r Request) (status AccountStatus, d Decision) {
-	r.readOnly = true
+	r.readOnly, r.byName = true, r.namesCaller()
 	d = s.run(ctx, OpStatus, r, func(ctx context.Context, r Request) Decision {
 		u, err := s.readAsReader(ctx, r)
 		if err != nil {
 			return rejection(err)
 		}
 		status = AccountStatus{Budget: u.budget, Limits: u.quotas, Waiting: u.waiting,
-			labels: budget.LabelsOf(r.Labels)}
+			labels: u.labels}
 		return Decision{Outcome: Allowed}
 	})
 	return status, d
@@ -110,12 +117,17 @@ func (s *Service) readAccount(
 	ctx context.Context, r Request, labels budget.Labels,
 ) (usage, budget.Budget, error) {
 	var levels []admin.BudgetStatus
+	c := s.client.Admin()
+	if !r.byName {
+		c = c.Exact()
+	}
 	err := callCluster(ctx, s.client, callTimeout, func(ctx context.Context) (err error) {
-		if levels, err = readHierarchy(ctx, s.client.Admin(), r.Budget, r.Labels); err == nil {
+		if levels, r.Labels, err = readHierarchy(ctx, c, r.Budget, r.Labels); err == nil {
+			labels = budget.LabelsOf(r.Labels)
 			err = checkLabels(levels, labels)
 		}
 		for i := 0; err == nil && i < len(levels); i++ {
-			resolveBlocks(ctx, s.client.Admin(), levels[i], labels)
+			resolveBlocks(ctx, c, levels[i], labels)
 		}
 		return err
 	})
@@ -128,22 +140,30 @@ func (s *Service) readAccount(
 		local = entry.limiterFor(r).Status()
 		entry.release()
 	}
-	return newUsage(levels, local), levels[0].Budget, nil
+	u := newUsage(levels, local)
+	u.labels = labels
+	return u, levels[0].Budget, nil
 }
 
-// readHierarchy reads the accounts that labels select in a budget and in each of its ancestors.
+// readHierarchy reads the accounts that labels select in a budget and in each of its ancestors. It
+// also returns their labels, which differ from the given ones if those are a caller's name.
 func readHierarchy(
 	ctx context.Context, c *admin.Client, name string, labels map[string]string,
-) ([]admin.BudgetStatus, error) {
+) ([]admin.BudgetStatus, map[string]string, error) {
 	// Usually the labels are exactly those of the budget's key, and one read is enough.
 	b, err := c.GetBudgetOf(ctx, name, labels)
 	if errors.Is(err, client.ErrInvalid) {
 		b, err = hierarchy.ReadAccount(ctx, c, name, labels)
 	}
 	if err != nil {
-		return nil, err
+		return nil, labels, err
 	}
-	return hierarchy.Read(ctx, c, b, labels)
+	if len(b.Accounts) > 0 {
+		labels = maps.Clone(labels)
+		maps.Copy(labels, b.Accounts[0].Labels)
+	}
+	levels, err := hierarchy.Read(ctx, c, b, labels)
+	return levels, labels, err
 }
 
 // resolveBlocks sets OpensIn of each blocked limit to the remaining duration of the block, or to 0

@@ -41,6 +41,9 @@ func (s *Service) readAsReader(ctx context.Context, r Request) (usage, error) {
 	if outcome, _ := Classify(err); outcome == Unavailable || outcome == Overloaded {
 		return usage{}, err // the key template is unknown
 	}
+	if err == nil {
+		labels = u.labels
+	}
 	allowed := grants.MayRead(r.Budget, labels)
 	if b.Keyed && !grants.MayLease(r.Budget, labels) {
 		// Only the key counts: the caller could add a sharing label to the key of another tenant.

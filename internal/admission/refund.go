@@ -59,7 +59,8 @@ func (s *Service) creditOne(ctx context.Context, r Request) (credited bool, err 
 		}
 		target := admin.CreditTarget{Labels: r.Labels, Metric: q.Metric, Per: q.Per, Kind: q.Kind}
 		err = callCluster(ctx, s.client, callTimeout, func(ctx context.Context) error {
-			_, err := s.client.Admin().CreditAccount(s.onBehalfOf(ctx, r.Caller), r.Budget, target, 1)
+			_, err := s.client.Admin().Exact().CreditAccount(
+				s.onBehalfOf(ctx, r.Caller), r.Budget, target, 1)
 			return err
 		})
 		if err != nil {

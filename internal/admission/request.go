@@ -73,6 +73,8 @@ type Request struct {
 	mayNotHold bool
 	// readOnly says that the request charges nothing, so its caller needs only to read the account.
 	readOnly bool
+	// byName says that the labels name a caller, whose account may have another key.
+	byName bool
 	// exactLabels says that CompleteLabels does not apply to the request.
 	exactLabels bool
 	// waitUntil is the end of MaxWait, once startWait has set it.

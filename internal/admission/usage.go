@@ -16,7 +16,8 @@ import (
 // usage is a snapshot of an account and its ancestors, on which Peek decides.
 type usage struct {
 	budget string
-	shadow bool // every level is in shadow mode
+	labels budget.Labels // of the account that was read
+	shadow bool          // every level is in shadow mode
 	// hasPolicy says that the budget admits requests during an outage.
 	hasPolicy bool
 	keyed     bool

@@ -5738,7 +5738,12 @@ type GetBudgetRequest struct {
 	// The account's key, as in OpenSessionRequest.
 	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// The account's labels. Mutually exclusive with `key`.
-	Labels        map[string]string `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Labels map[string]string `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The key or the labels name a caller, such as an IP address. The response lists the caller's
+	// accounts and describes the first, or the account of the key itself if there is none.
+	ByName bool `protobuf:"varint,4,opt,name=by_name,json=byName,proto3" json:"by_name,omitempty"`
+	// With `by_name`: the response may omit all but `accounts` and `resolved`.
+	AccountsOnly  bool `protobuf:"varint,5,opt,name=accounts_only,json=accountsOnly,proto3" json:"accounts_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5794,6 +5799,75 @@ func (x *GetBudgetRequest) GetLabels() map[string]string {
 	return nil
 }
 
+func (x *GetBudgetRequest) GetByName() bool {
+	if x != nil {
+		return x.ByName
+	}
+	return false
+}
+
+func (x *GetBudgetRequest) GetAccountsOnly() bool {
+	if x != nil {
+		return x.AccountsOnly
+	}
+	return false
+}
+
+// AccountID identifies an account as the cluster stores it.
+type AccountID struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The stored key.
+	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// The labels that the key is made of.
+	Labels        map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccountID) Reset() {
+	*x = AccountID{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccountID) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccountID) ProtoMessage() {}
+
+func (x *AccountID) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccountID.ProtoReflect.Descriptor instead.
+func (*AccountID) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
+}
+
+func (x *AccountID) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *AccountID) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
 // LimitStatus is the usage of one limit by one account.
 type LimitStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5823,7 +5897,7 @@ type LimitStatus struct {
 
 func (x *LimitStatus) Reset() {
 	*x = LimitStatus{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5835,7 +5909,7 @@ func (x *LimitStatus) String() string {
 func (*LimitStatus) ProtoMessage() {}
 
 func (x *LimitStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5848,7 +5922,7 @@ func (x *LimitStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitStatus.ProtoReflect.Descriptor instead.
 func (*LimitStatus) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *LimitStatus) GetLimit() *Limit {
@@ -5930,13 +6004,17 @@ type GetBudgetResponse struct {
 	Idle bool `protobuf:"varint,5,opt,name=idle,proto3" json:"idle,omitempty"`
 	// The number of overrides, including those that `overrides` omits. Older nodes do not set it.
 	OverridesTotal uint64 `protobuf:"varint,6,opt,name=overrides_total,json=overridesTotal,proto3" json:"overrides_total,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// With `by_name`: the caller's accounts that have usage now, or else in the usage history.
+	Accounts []*AccountID `protobuf:"bytes,7,rep,name=accounts,proto3" json:"accounts,omitempty"`
+	// The node has applied `by_name`. Older nodes ignore it, and take the key for a stored one.
+	Resolved      bool `protobuf:"varint,8,opt,name=resolved,proto3" json:"resolved,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetBudgetResponse) Reset() {
 	*x = GetBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5948,7 +6026,7 @@ func (x *GetBudgetResponse) String() string {
 func (*GetBudgetResponse) ProtoMessage() {}
 
 func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5961,7 +6039,7 @@ func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetResponse.ProtoReflect.Descriptor instead.
 func (*GetBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *GetBudgetResponse) GetBudget() *Budget {
@@ -6006,6 +6084,20 @@ func (x *GetBudgetResponse) GetOverridesTotal() uint64 {
 	return 0
 }
 
+func (x *GetBudgetResponse) GetAccounts() []*AccountID {
+	if x != nil {
+		return x.Accounts
+	}
+	return nil
+}
+
+func (x *GetBudgetResponse) GetResolved() bool {
+	if x != nil {
+		return x.Resolved
+	}
+	return false
+}
+
 // ListBudgetsRequest has no fields.
 type ListBudgetsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6015,7 +6107,7 @@ type ListBudgetsRequest struct {
 
 func (x *ListBudgetsRequest) Reset() {
 	*x = ListBudgetsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6027,7 +6119,7 @@ func (x *ListBudgetsRequest) String() string {
 func (*ListBudgetsRequest) ProtoMessage() {}
 
 func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6040,7 +6132,7 @@ func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsRequest.ProtoReflect.Descriptor instead.
 func (*ListBudgetsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
 }
 
 // ListBudgetsResponse is the result of ListBudgets.
@@ -6054,7 +6146,7 @@ type ListBudgetsResponse struct {
 
 func (x *ListBudgetsResponse) Reset() {
 	*x = ListBudgetsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6066,7 +6158,7 @@ func (x *ListBudgetsResponse) String() string {
 func (*ListBudgetsResponse) ProtoMessage() {}
 
 func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6079,7 +6171,7 @@ func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsResponse.ProtoReflect.Descriptor instead.
 func (*ListBudgetsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListBudgetsResponse) GetBudgets() []*GetBudgetResponse {
@@ -6098,7 +6190,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6110,7 +6202,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6123,7 +6215,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
 }
 
 // Member is one node, as the called node sees it.
@@ -6149,7 +6241,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6161,7 +6253,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6174,7 +6266,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Member) GetId() string {
@@ -6287,7 +6379,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6299,7 +6391,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6312,7 +6404,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *StatusResponse) GetNode() string {
@@ -6505,7 +6597,7 @@ type ReadClockRequest struct {
 
 func (x *ReadClockRequest) Reset() {
 	*x = ReadClockRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6517,7 +6609,7 @@ func (x *ReadClockRequest) String() string {
 func (*ReadClockRequest) ProtoMessage() {}
 
 func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6530,7 +6622,7 @@ func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockRequest.ProtoReflect.Descriptor instead.
 func (*ReadClockRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ReadClockRequest) GetOnlyMono() bool {
@@ -6572,7 +6664,7 @@ type ReadClockResponse struct {
 
 func (x *ReadClockResponse) Reset() {
 	*x = ReadClockResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6584,7 +6676,7 @@ func (x *ReadClockResponse) String() string {
 func (*ReadClockResponse) ProtoMessage() {}
 
 func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6597,7 +6689,7 @@ func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockResponse.ProtoReflect.Descriptor instead.
 func (*ReadClockResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ReadClockResponse) GetWallNanos() int64 {
@@ -6639,7 +6731,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6651,7 +6743,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6664,7 +6756,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *OverviewRequest) GetFind() string {
@@ -6685,7 +6777,7 @@ type OverviewResponse struct {
 
 func (x *OverviewResponse) Reset() {
 	*x = OverviewResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6697,7 +6789,7 @@ func (x *OverviewResponse) String() string {
 func (*OverviewResponse) ProtoMessage() {}
 
 func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6710,7 +6802,7 @@ func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewResponse.ProtoReflect.Descriptor instead.
 func (*OverviewResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{80}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *OverviewResponse) GetJson() []byte {
@@ -6731,7 +6823,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6743,7 +6835,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6756,7 +6848,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{81}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RemoveMemberRequest) GetId() string {
@@ -6777,7 +6869,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6789,7 +6881,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6802,7 +6894,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{82}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RemoveMemberResponse) GetRemoved() bool {
@@ -6829,7 +6921,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6841,7 +6933,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6854,7 +6946,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{83}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Counters) GetSession() uint64 {
@@ -6894,7 +6986,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6906,7 +6998,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6919,7 +7011,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{84}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{85}
 }
 
 // BackupResponse is a backup of the cluster.
@@ -6950,7 +7042,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6962,7 +7054,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6975,7 +7067,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{85}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *BackupResponse) GetLast() *Counters {
@@ -7056,7 +7148,7 @@ type RemovedLimit struct {
 
 func (x *RemovedLimit) Reset() {
 	*x = RemovedLimit{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7068,7 +7160,7 @@ func (x *RemovedLimit) String() string {
 func (*RemovedLimit) ProtoMessage() {}
 
 func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7081,7 +7173,7 @@ func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedLimit.ProtoReflect.Descriptor instead.
 func (*RemovedLimit) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{86}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RemovedLimit) GetBudget() string {
@@ -7124,7 +7216,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7136,7 +7228,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7149,7 +7241,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{87}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RestoreRequest) GetBackup() string {
@@ -7198,7 +7290,7 @@ type RestoreResponse struct {
 
 func (x *RestoreResponse) Reset() {
 	*x = RestoreResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7210,7 +7302,7 @@ func (x *RestoreResponse) String() string {
 func (*RestoreResponse) ProtoMessage() {}
 
 func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7223,7 +7315,7 @@ func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResponse.ProtoReflect.Descriptor instead.
 func (*RestoreResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{88}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RestoreResponse) GetAlready() bool {
@@ -7246,7 +7338,7 @@ type AccessScope struct {
 
 func (x *AccessScope) Reset() {
 	*x = AccessScope{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7258,7 +7350,7 @@ func (x *AccessScope) String() string {
 func (*AccessScope) ProtoMessage() {}
 
 func (x *AccessScope) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7271,7 +7363,7 @@ func (x *AccessScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessScope.ProtoReflect.Descriptor instead.
 func (*AccessScope) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{89}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *AccessScope) GetBudget() string {
@@ -7314,7 +7406,7 @@ type AccessClient struct {
 
 func (x *AccessClient) Reset() {
 	*x = AccessClient{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7326,7 +7418,7 @@ func (x *AccessClient) String() string {
 func (*AccessClient) ProtoMessage() {}
 
 func (x *AccessClient) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7339,7 +7431,7 @@ func (x *AccessClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessClient.ProtoReflect.Descriptor instead.
 func (*AccessClient) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{90}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *AccessClient) GetName() string {
@@ -7412,7 +7504,7 @@ type GetAccessRequest struct {
 
 func (x *GetAccessRequest) Reset() {
 	*x = GetAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7424,7 +7516,7 @@ func (x *GetAccessRequest) String() string {
 func (*GetAccessRequest) ProtoMessage() {}
 
 func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7437,7 +7529,7 @@ func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessRequest.ProtoReflect.Descriptor instead.
 func (*GetAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{91}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *GetAccessRequest) GetByToken() bool {
@@ -7469,7 +7561,7 @@ type GetAccessResponse struct {
 
 func (x *GetAccessResponse) Reset() {
 	*x = GetAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[92]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7481,7 +7573,7 @@ func (x *GetAccessResponse) String() string {
 func (*GetAccessResponse) ProtoMessage() {}
 
 func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[92]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7494,7 +7586,7 @@ func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessResponse.ProtoReflect.Descriptor instead.
 func (*GetAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{92}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *GetAccessResponse) GetRevision() uint64 {
@@ -7533,7 +7625,7 @@ type PutAccessRequest struct {
 
 func (x *PutAccessRequest) Reset() {
 	*x = PutAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[93]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7545,7 +7637,7 @@ func (x *PutAccessRequest) String() string {
 func (*PutAccessRequest) ProtoMessage() {}
 
 func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[93]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7558,7 +7650,7 @@ func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessRequest.ProtoReflect.Descriptor instead.
 func (*PutAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{93}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *PutAccessRequest) GetExpect() uint64 {
@@ -7595,7 +7687,7 @@ type PutAccessResponse struct {
 
 func (x *PutAccessResponse) Reset() {
 	*x = PutAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[94]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7607,7 +7699,7 @@ func (x *PutAccessResponse) String() string {
 func (*PutAccessResponse) ProtoMessage() {}
 
 func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[94]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7620,7 +7712,7 @@ func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessResponse.ProtoReflect.Descriptor instead.
 func (*PutAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{94}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *PutAccessResponse) GetRevision() uint64 {
@@ -7655,7 +7747,7 @@ type WatchResponse_Revision struct {
 
 func (x *WatchResponse_Revision) Reset() {
 	*x = WatchResponse_Revision{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[103]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7667,7 +7759,7 @@ func (x *WatchResponse_Revision) String() string {
 func (*WatchResponse_Revision) ProtoMessage() {}
 
 func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[103]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8147,11 +8239,19 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x14\n" +
 	"\x05since\x18\x03 \x01(\x04R\x05since\x12)\n" +
-	"\x04keys\x18\x04 \x03(\v2\x15.leased.v1.ChangedKeyR\x04keys\"\xb4\x01\n" +
+	"\x04keys\x18\x04 \x03(\v2\x15.leased.v1.ChangedKeyR\x04keys\"\xf2\x01\n" +
 	"\x10GetBudgetRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12?\n" +
-	"\x06labels\x18\x03 \x03(\v2'.leased.v1.GetBudgetRequest.LabelsEntryR\x06labels\x1a9\n" +
+	"\x06labels\x18\x03 \x03(\v2'.leased.v1.GetBudgetRequest.LabelsEntryR\x06labels\x12\x17\n" +
+	"\aby_name\x18\x04 \x01(\bR\x06byName\x12#\n" +
+	"\raccounts_only\x18\x05 \x01(\bR\faccountsOnly\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x92\x01\n" +
+	"\tAccountID\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x128\n" +
+	"\x06labels\x18\x02 \x03(\v2 .leased.v1.AccountID.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa7\x02\n" +
@@ -8164,14 +8264,16 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x0eopens_in_nanos\x18\x06 \x01(\x03R\fopensInNanos\x12+\n" +
 	"\x11credited_accounts\x18\a \x01(\x04R\x10creditedAccounts\x12#\n" +
 	"\rkeeps_credits\x18\b \x01(\bR\fkeepsCredits\x12\x14\n" +
-	"\x05parts\x18\t \x01(\x03R\x05parts\"\xfa\x01\n" +
+	"\x05parts\x18\t \x01(\x03R\x05parts\"\xc8\x02\n" +
 	"\x11GetBudgetResponse\x12)\n" +
 	"\x06budget\x18\x01 \x01(\v2\x11.leased.v1.BudgetR\x06budget\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12.\n" +
 	"\x06limits\x18\x03 \x03(\v2\x16.leased.v1.LimitStatusR\x06limits\x121\n" +
 	"\toverrides\x18\x04 \x03(\v2\x13.leased.v1.OverrideR\toverrides\x12\x12\n" +
 	"\x04idle\x18\x05 \x01(\bR\x04idle\x12'\n" +
-	"\x0foverrides_total\x18\x06 \x01(\x04R\x0eoverridesTotal\"\x14\n" +
+	"\x0foverrides_total\x18\x06 \x01(\x04R\x0eoverridesTotal\x120\n" +
+	"\baccounts\x18\a \x03(\v2\x14.leased.v1.AccountIDR\baccounts\x12\x1a\n" +
+	"\bresolved\x18\b \x01(\bR\bresolved\"\x14\n" +
 	"\x12ListBudgetsRequest\"M\n" +
 	"\x13ListBudgetsResponse\x126\n" +
 	"\abudgets\x18\x01 \x03(\v2\x1c.leased.v1.GetBudgetResponseR\abudgets\"\x0f\n" +
@@ -8352,7 +8454,7 @@ func file_transport_leasedv1_leased_proto_rawDescGZIP() []byte {
 }
 
 var file_transport_leasedv1_leased_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 106)
+var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 108)
 var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(Outcome)(0),                   // 0: leased.v1.Outcome
 	(ReservationState)(0),          // 1: leased.v1.ReservationState
@@ -8426,42 +8528,44 @@ var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(*ChangedKey)(nil),             // 69: leased.v1.ChangedKey
 	(*WatchResponse)(nil),          // 70: leased.v1.WatchResponse
 	(*GetBudgetRequest)(nil),       // 71: leased.v1.GetBudgetRequest
-	(*LimitStatus)(nil),            // 72: leased.v1.LimitStatus
-	(*GetBudgetResponse)(nil),      // 73: leased.v1.GetBudgetResponse
-	(*ListBudgetsRequest)(nil),     // 74: leased.v1.ListBudgetsRequest
-	(*ListBudgetsResponse)(nil),    // 75: leased.v1.ListBudgetsResponse
-	(*StatusRequest)(nil),          // 76: leased.v1.StatusRequest
-	(*Member)(nil),                 // 77: leased.v1.Member
-	(*StatusResponse)(nil),         // 78: leased.v1.StatusResponse
-	(*ReadClockRequest)(nil),       // 79: leased.v1.ReadClockRequest
-	(*ReadClockResponse)(nil),      // 80: leased.v1.ReadClockResponse
-	(*OverviewRequest)(nil),        // 81: leased.v1.OverviewRequest
-	(*OverviewResponse)(nil),       // 82: leased.v1.OverviewResponse
-	(*RemoveMemberRequest)(nil),    // 83: leased.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),   // 84: leased.v1.RemoveMemberResponse
-	(*Counters)(nil),               // 85: leased.v1.Counters
-	(*BackupRequest)(nil),          // 86: leased.v1.BackupRequest
-	(*BackupResponse)(nil),         // 87: leased.v1.BackupResponse
-	(*RemovedLimit)(nil),           // 88: leased.v1.RemovedLimit
-	(*RestoreRequest)(nil),         // 89: leased.v1.RestoreRequest
-	(*RestoreResponse)(nil),        // 90: leased.v1.RestoreResponse
-	(*AccessScope)(nil),            // 91: leased.v1.AccessScope
-	(*AccessClient)(nil),           // 92: leased.v1.AccessClient
-	(*GetAccessRequest)(nil),       // 93: leased.v1.GetAccessRequest
-	(*GetAccessResponse)(nil),      // 94: leased.v1.GetAccessResponse
-	(*PutAccessRequest)(nil),       // 95: leased.v1.PutAccessRequest
-	(*PutAccessResponse)(nil),      // 96: leased.v1.PutAccessResponse
-	nil,                            // 97: leased.v1.OpenSessionRequest.LabelsEntry
-	nil,                            // 98: leased.v1.Open.LabelsEntry
-	nil,                            // 99: leased.v1.ReserveRequest.LabelsEntry
-	nil,                            // 100: leased.v1.ReserveRequest.CostEntry
-	nil,                            // 101: leased.v1.Reservation.CostEntry
-	nil,                            // 102: leased.v1.Reservation.UsedEntry
-	nil,                            // 103: leased.v1.SettleRequest.UsedEntry
-	nil,                            // 104: leased.v1.ChangedKey.LabelsEntry
-	(*WatchResponse_Revision)(nil), // 105: leased.v1.WatchResponse.Revision
-	nil,                            // 106: leased.v1.GetBudgetRequest.LabelsEntry
-	nil,                            // 107: leased.v1.AccessScope.LabelsEntry
+	(*AccountID)(nil),              // 72: leased.v1.AccountID
+	(*LimitStatus)(nil),            // 73: leased.v1.LimitStatus
+	(*GetBudgetResponse)(nil),      // 74: leased.v1.GetBudgetResponse
+	(*ListBudgetsRequest)(nil),     // 75: leased.v1.ListBudgetsRequest
+	(*ListBudgetsResponse)(nil),    // 76: leased.v1.ListBudgetsResponse
+	(*StatusRequest)(nil),          // 77: leased.v1.StatusRequest
+	(*Member)(nil),                 // 78: leased.v1.Member
+	(*StatusResponse)(nil),         // 79: leased.v1.StatusResponse
+	(*ReadClockRequest)(nil),       // 80: leased.v1.ReadClockRequest
+	(*ReadClockResponse)(nil),      // 81: leased.v1.ReadClockResponse
+	(*OverviewRequest)(nil),        // 82: leased.v1.OverviewRequest
+	(*OverviewResponse)(nil),       // 83: leased.v1.OverviewResponse
+	(*RemoveMemberRequest)(nil),    // 84: leased.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),   // 85: leased.v1.RemoveMemberResponse
+	(*Counters)(nil),               // 86: leased.v1.Counters
+	(*BackupRequest)(nil),          // 87: leased.v1.BackupRequest
+	(*BackupResponse)(nil),         // 88: leased.v1.BackupResponse
+	(*RemovedLimit)(nil),           // 89: leased.v1.RemovedLimit
+	(*RestoreRequest)(nil),         // 90: leased.v1.RestoreRequest
+	(*RestoreResponse)(nil),        // 91: leased.v1.RestoreResponse
+	(*AccessScope)(nil),            // 92: leased.v1.AccessScope
+	(*AccessClient)(nil),           // 93: leased.v1.AccessClient
+	(*GetAccessRequest)(nil),       // 94: leased.v1.GetAccessRequest
+	(*GetAccessResponse)(nil),      // 95: leased.v1.GetAccessResponse
+	(*PutAccessRequest)(nil),       // 96: leased.v1.PutAccessRequest
+	(*PutAccessResponse)(nil),      // 97: leased.v1.PutAccessResponse
+	nil,                            // 98: leased.v1.OpenSessionRequest.LabelsEntry
+	nil,                            // 99: leased.v1.Open.LabelsEntry
+	nil,                            // 100: leased.v1.ReserveRequest.LabelsEntry
+	nil,                            // 101: leased.v1.ReserveRequest.CostEntry
+	nil,                            // 102: leased.v1.Reservation.CostEntry
+	nil,                            // 103: leased.v1.Reservation.UsedEntry
+	nil,                            // 104: leased.v1.SettleRequest.UsedEntry
+	nil,                            // 105: leased.v1.ChangedKey.LabelsEntry
+	(*WatchResponse_Revision)(nil), // 106: leased.v1.WatchResponse.Revision
+	nil,                            // 107: leased.v1.GetBudgetRequest.LabelsEntry
+	nil,                            // 108: leased.v1.AccountID.LabelsEntry
+	nil,                            // 109: leased.v1.AccessScope.LabelsEntry
 }
 var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	2,   // 0: leased.v1.Budget.limits:type_name -> leased.v1.Limit
@@ -8477,7 +8581,7 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	10,  // 10: leased.v1.Sharing.guaranteed:type_name -> leased.v1.Portion
 	11,  // 11: leased.v1.Level.weights:type_name -> leased.v1.Weight
 	14,  // 12: leased.v1.Rules.regional:type_name -> leased.v1.Regional
-	97,  // 13: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
+	98,  // 13: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
 	2,   // 14: leased.v1.OpenSessionResponse.limits:type_name -> leased.v1.Limit
 	12,  // 15: leased.v1.OpenSessionResponse.levels:type_name -> leased.v1.Level
 	13,  // 16: leased.v1.OpenSessionResponse.rules:type_name -> leased.v1.Rules
@@ -8488,7 +8592,7 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	30,  // 21: leased.v1.AcquireRequest.corrections:type_name -> leased.v1.Correction
 	21,  // 22: leased.v1.AcquireRequest.parts:type_name -> leased.v1.PartsAsk
 	18,  // 23: leased.v1.AcquireRequest.holdings:type_name -> leased.v1.Holding
-	98,  // 24: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
+	99,  // 24: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
 	0,   // 25: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
 	25,  // 26: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
 	26,  // 27: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
@@ -8531,98 +8635,100 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	51,  // 64: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
 	48,  // 65: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
 	52,  // 66: leased.v1.Notice.recalled:type_name -> leased.v1.Recall
-	99,  // 67: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
-	100, // 68: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
+	100, // 67: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
+	101, // 68: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
 	1,   // 69: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
-	101, // 70: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
-	102, // 71: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
+	102, // 70: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
+	103, // 71: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
 	54,  // 72: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
 	56,  // 73: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
 	56,  // 74: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
 	2,   // 75: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
-	103, // 76: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
+	104, // 76: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
 	54,  // 77: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
 	54,  // 78: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
 	3,   // 79: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
-	104, // 80: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
-	105, // 81: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
-	106, // 82: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
-	2,   // 83: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
-	3,   // 84: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
-	72,  // 85: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
-	67,  // 86: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
-	73,  // 87: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
-	77,  // 88: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
-	85,  // 89: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
-	3,   // 90: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
-	88,  // 91: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
-	92,  // 92: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
-	85,  // 93: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
-	88,  // 94: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
-	92,  // 95: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
-	107, // 96: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
-	91,  // 97: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
-	91,  // 98: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
-	91,  // 99: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
-	91,  // 100: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
-	92,  // 101: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
-	92,  // 102: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
-	69,  // 103: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
-	15,  // 104: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
-	20,  // 105: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
-	29,  // 106: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
-	36,  // 107: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
-	33,  // 108: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
-	39,  // 109: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
-	49,  // 110: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
-	68,  // 111: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
-	46,  // 112: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
-	61,  // 113: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
-	63,  // 114: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
-	65,  // 115: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
-	71,  // 116: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
-	74,  // 117: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
-	53,  // 118: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
-	57,  // 119: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
-	59,  // 120: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
-	76,  // 121: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
-	83,  // 122: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
-	86,  // 123: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
-	89,  // 124: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
-	79,  // 125: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
-	81,  // 126: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
-	93,  // 127: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
-	95,  // 128: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
-	16,  // 129: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
-	28,  // 130: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
-	31,  // 131: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
-	38,  // 132: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
-	35,  // 133: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
-	41,  // 134: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
-	50,  // 135: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
-	70,  // 136: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
-	48,  // 137: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
-	62,  // 138: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
-	64,  // 139: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
-	66,  // 140: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
-	73,  // 141: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
-	75,  // 142: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
-	55,  // 143: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
-	58,  // 144: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
-	60,  // 145: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
-	78,  // 146: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
-	84,  // 147: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
-	87,  // 148: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
-	90,  // 149: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
-	80,  // 150: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
-	82,  // 151: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
-	94,  // 152: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
-	96,  // 153: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
-	129, // [129:154] is the sub-list for method output_type
-	104, // [104:129] is the sub-list for method input_type
-	104, // [104:104] is the sub-list for extension type_name
-	104, // [104:104] is the sub-list for extension extendee
-	0,   // [0:104] is the sub-list for field type_name
+	105, // 80: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
+	106, // 81: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
+	107, // 82: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
+	108, // 83: leased.v1.AccountID.labels:type_name -> leased.v1.AccountID.LabelsEntry
+	2,   // 84: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
+	3,   // 85: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
+	73,  // 86: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
+	67,  // 87: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
+	72,  // 88: leased.v1.GetBudgetResponse.accounts:type_name -> leased.v1.AccountID
+	74,  // 89: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
+	78,  // 90: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
+	86,  // 91: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
+	3,   // 92: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
+	89,  // 93: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
+	93,  // 94: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
+	86,  // 95: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
+	89,  // 96: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
+	93,  // 97: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
+	109, // 98: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
+	92,  // 99: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
+	92,  // 100: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
+	92,  // 101: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
+	92,  // 102: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
+	93,  // 103: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
+	93,  // 104: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
+	69,  // 105: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
+	15,  // 106: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
+	20,  // 107: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
+	29,  // 108: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
+	36,  // 109: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
+	33,  // 110: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
+	39,  // 111: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
+	49,  // 112: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
+	68,  // 113: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
+	46,  // 114: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
+	61,  // 115: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
+	63,  // 116: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
+	65,  // 117: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
+	71,  // 118: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
+	75,  // 119: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
+	53,  // 120: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
+	57,  // 121: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
+	59,  // 122: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
+	77,  // 123: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
+	84,  // 124: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
+	87,  // 125: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
+	90,  // 126: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
+	80,  // 127: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
+	82,  // 128: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
+	94,  // 129: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
+	96,  // 130: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
+	16,  // 131: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
+	28,  // 132: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
+	31,  // 133: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
+	38,  // 134: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
+	35,  // 135: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
+	41,  // 136: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
+	50,  // 137: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
+	70,  // 138: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
+	48,  // 139: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
+	62,  // 140: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
+	64,  // 141: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
+	66,  // 142: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
+	74,  // 143: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
+	76,  // 144: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
+	55,  // 145: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
+	58,  // 146: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
+	60,  // 147: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
+	79,  // 148: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
+	85,  // 149: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
+	88,  // 150: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
+	91,  // 151: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
+	81,  // 152: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
+	83,  // 153: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
+	95,  // 154: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
+	97,  // 155: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
+	131, // [131:156] is the sub-list for method output_type
+	106, // [106:131] is the sub-list for method input_type
+	106, // [106:106] is the sub-list for extension type_name
+	106, // [106:106] is the sub-list for extension extendee
+	0,   // [0:106] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_leased_proto_init() }
@@ -8666,7 +8772,7 @@ func file_transport_leasedv1_leased_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_leased_proto_rawDesc), len(file_transport_leasedv1_leased_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   106,
+			NumMessages:   108,
 			NumExtensions: 0,
 			NumServices:   5,
 		},

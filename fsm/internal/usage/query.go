@@ -120,6 +120,23 @@ func (s *Store) config(name string, budgets Lookup) (Config, bool) {
 	return Config{}, false
 }
 
+// HasKey reports whether a budget's history has a key. A key whose last day has expired remains
+// until compaction releases it.
+func (s *Store) HasKey(name, key string) bool {
+	h := s.histories[name]
+	if h == nil {
+		return false
+	}
+	if h.dict != nil {
+		if _, found := h.dict.find(key); found {
+			return true
+		}
+	}
+	return slices.ContainsFunc(h.days, func(d *day) bool {
+		return d.keys.recent.Len() > 0 && d.row(key) != noRow
+	})
+}
+
 // KeysToday yields the keys of a budget that have a row in the current day at the time of the call.
 // The caller may iterate after releasing the state's lock.
 func (s *Store) KeysToday(name string) iter.Seq[string] {

@@ -18,7 +18,7 @@ func ResetEmulated(ctx context.Context, c *admin.Client, name, key string) error
 	per, invalid := budget.ParsePer(strings.TrimSuffix(rest, inline.Suffix))
 	id := ID{Name: namespace, Per: per}
 	if invalid == nil && id.budget().Name == name && key != "" {
-		return id.reset(ctx, c, key)
+		return id.reset(ctx, c.Exact(), key)
 	}
 	return nil
 }

@@ -124,7 +124,7 @@ func (d *Directory) readCount(
 	defer stop()
 	reading, cancel := context.WithTimeout(reading, callTimeout)
 	defer cancel()
-	b, err := d.client.Admin().GetBudget(reading, a.budget, a.key)
+	b, err := d.client.Admin().Exact().GetBudget(reading, a.budget, a.key)
 	switch {
 	case err == nil:
 		return carriedFrom(b, amount), nil

@@ -6,7 +6,8 @@
 //   - Name.Keys has only keys of the named caller. A key that may be another's is in Name.Similar.
 //   - Neither the keys nor the warning of a secret contain it.
 //
-// The command line and the search of the web UI call it.
+// The leader resolves names to accounts with it. The command line calls it to store settings, and
+// the web UI to search.
 package keyname
 
 import (

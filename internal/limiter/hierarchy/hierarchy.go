@@ -22,7 +22,7 @@ func Read(
 ) (levels []admin.BudgetStatus, err error) {
 	levels = append(levels, b)
 	for b.Budget.Parent != "" && len(levels) < budget.MaxLevels {
-		if b, err = ReadAccount(ctx, c, b.Budget.Parent, labels); err != nil {
+		if b, err = ReadAccount(ctx, c.Exact(), b.Budget.Parent, labels); err != nil {
 			return nil, err
 		}
 		levels = append(levels, b)

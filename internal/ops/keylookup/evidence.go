@@ -7,10 +7,11 @@ import (
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/keyname"
 )
 
 const (
-	// maxReads bounds the optional reads of one command. A new key takes about 30.
+	// maxReads bounds the optional reads of one command. A new key takes about 10.
 	maxReads = 1000
 	// maxListed bounds the keys that are read for one prefix.
 	maxListed = 5000
@@ -71,7 +72,7 @@ func (e *evidence) try(read func() error) {
 // isUsed reports whether a key has usage, in a current window or in the history.
 func (e *evidence) isUsed(ctx context.Context, name, key string) (used bool) {
 	e.try(func() error {
-		status, err := e.client.GetBudget(ctx, name, key)
+		status, err := e.client.Exact().GetBudget(ctx, name, key)
 		used = slices.ContainsFunc(status.Limits, func(u admin.LimitUsage) bool { return u.Used > 0 })
 		if used || err != nil {
 			return err
@@ -82,6 +83,21 @@ func (e *evidence) isUsed(ctx context.Context, name, key string) (used bool) {
 		return err
 	})
 	return used
+}
+
+// accounts returns the stored keys of a caller's accounts that have usage.
+func (e *evidence) accounts(ctx context.Context, b budget.Budget, text string) (keys []string) {
+	e.try(func() error {
+		found, err := e.client.FindAccounts(ctx, b.Name, text, nil)
+		if errors.Is(err, admin.ErrUnsupported) { // the leader is not upgraded yet
+			keys, err = e.used(ctx, b, keyname.Parse(b.Name, text).Keys), nil
+		}
+		for _, account := range found {
+			keys = append(keys, account.Key)
+		}
+		return err
+	})
+	return keys
 }
 
 // used returns those of the keys that have usage.

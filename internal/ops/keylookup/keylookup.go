@@ -1,5 +1,5 @@
-// Package keylookup finds the accounts of a caller whom an operator names. It combines the keys
-// that package keyname derives with what the cluster knows about them.
+// Package keylookup finds the keys that store the settings of a caller whom an operator names, and
+// warns of names that match no request. The leader finds the accounts: see keyname.Resolve.
 //
 // A Lookup lives for one command or reload, and only reads. Its invariants:
 //
@@ -11,7 +11,6 @@
 package keylookup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,6 +40,8 @@ func New(c *admin.Client, warn func(string), progress func()) *Lookup {
 // Caller has the possible accounts of one caller.
 type Caller struct {
 	Budget string
+	// Text is the name to send to the cluster. It conceals a secret, and is empty for an exact key.
+	Text string
 	// Keys has at least one key, the most likely first.
 	Keys []string
 	// Literal is the name as it was given, if that is among Keys.
@@ -68,7 +69,7 @@ func (l *Lookup) Find(ctx context.Context, name, text string) (Caller, error) {
 		return Caller{Budget: name, Keys: []string{text}, Literal: text}, nil
 	}
 	n := keyname.Parse(b.Name, text)
-	c := Caller{Budget: b.Name, Keys: n.Keys}
+	c := Caller{Budget: b.Name, Text: text, Keys: n.Keys}
 	keepText := false
 	switch n.Kind {
 	case keyname.Plain:
@@ -84,7 +85,10 @@ func (l *Lookup) Find(ctx context.Context, name, text string) (Caller, error) {
 	case keyname.Secret:
 		l.warn("the key is a credential, so its hashes are used: " + secretAdvice)
 		keepText, n.Warning = l.hasInClearText(ctx, b.Name, text), ""
-		c.Name = l.usedHash(ctx, b, n)
+		c.Name = l.usedName(ctx, b, keyname.Conceal(text))
+		if !keepText {
+			c.Text = keyname.Conceal(text)
+		}
 	case keyname.Descriptor:
 		keepText = text == n.Keys[0] || l.isKnown(ctx, b.Name, text)
 		if n.Warning == "" && !keyname.FitsRule(b.Name, text) && !l.isUsed(ctx, b.Name, text) {
@@ -133,12 +137,13 @@ func (l *Lookup) FindSecret(ctx context.Context, name, secret string) (Caller, e
 	} else {
 		l.checkFormat(ctx, b, keyname.ParseSecret(secret))
 	}
-	return Caller{Budget: name, Keys: keys, Name: l.usedHash(ctx, b, keyname.ParseSecret(secret))}, nil
+	text := keyname.Conceal(secret)
+	return Caller{Budget: name, Text: text, Keys: keys, Name: l.usedName(ctx, b, text)}, nil
 }
 
-// usedHash returns the hash by which the budget counts a secret, or "" if none has usage.
-func (l *Lookup) usedHash(ctx context.Context, b budget.Budget, n keyname.Name) string {
-	if used := l.used(ctx, b, n.Keys); len(used) > 0 {
+// usedName returns the name by which the budget counts a caller, or "" if it has no usage.
+func (l *Lookup) usedName(ctx context.Context, b budget.Budget, text string) string {
+	if used := l.accounts(ctx, b, text); len(used) > 0 {
 		return keymatch.Name(b.KeyTemplate(), used[0])
 	}
 	return ""
@@ -158,7 +163,7 @@ func fits(b budget.Budget, key string) bool {
 func (l *Lookup) findPlain(
 	ctx context.Context, b budget.Budget, text string, n keyname.Name,
 ) Caller {
-	c := Caller{Budget: b.Name, Keys: n.Keys, Literal: text, IsPlain: true}
+	c := Caller{Budget: b.Name, Text: text, Keys: n.Keys, Literal: text, IsPlain: true}
 	if budget.ValidateKey(true, text) == nil && !fits(b, text) {
 		c.Keys = c.Keys[:1]
 		l.warn(templateWarning(b, text))
@@ -168,12 +173,12 @@ func (l *Lookup) findPlain(
 		accounts := keymatch.Accounts(b.KeyTemplate(), text)
 		c.Keys = accounts[:min(len(accounts), len(n.Keys))]
 	}
-	if slices.ContainsFunc(c.Keys, func(key string) bool { return l.isUsed(ctx, b.Name, key) }) {
+	used := l.usedName(ctx, b, text)
+	if used == keymatch.Name(b.KeyTemplate(), text) {
 		return c
 	}
-	secret := keyname.ParseSecret(text)
-	hashed := secret.Keys
-	if c.Name = l.usedHash(ctx, b, secret); c.Name != "" || l.hasSettings(ctx, b.Name, hashed[0]) {
+	hashed := keyname.ParseSecret(text).Keys
+	if c.Name = used; c.Name != "" || l.hasSettings(ctx, b.Name, hashed[0]) {
 		l.warn("the budget counts this caller by a hash, so its hashes are used: " + secretAdvice)
 		if !l.hasSettings(ctx, b.Name, text) {
 			c.Keys, c.Literal = nil, ""
@@ -209,34 +214,29 @@ func templateWarning(b budget.Budget, key string) string {
 		b.Name, b.KeyTemplate())
 }
 
-// Choose returns one of a caller's accounts, for a command that works on one: the first with usage,
-// or else the first with settings, or else the first.
-func (l *Lookup) Choose(ctx context.Context, c Caller) string {
-	b, accounts := l.budgets[c.Budget], c.Keys
-	if len(accounts) == 1 {
-		return accounts[0]
+// Accounts returns a caller's accounts that have usage. Without any, it returns the first of its
+// keys that has settings, or else the first.
+func (l *Lookup) Accounts(ctx context.Context, c Caller) []string {
+	if len(c.Keys) == 1 {
+		return c.Keys
 	}
-	used := l.used(ctx, b, accounts)
-	if len(used) == 0 { // Keys omits rare alternatives and prefix lengths
-		used = l.used(ctx, b, slices.DeleteFunc(
-			keymatch.Accounts(b.KeyTemplate(), cmp.Or(c.Name, accounts[0])),
-			func(key string) bool { return slices.Contains(accounts, key) }))
-	}
+	b := l.budgets[c.Budget]
+	used := l.accounts(ctx, b, c.Text)
 	if len(used) == 0 {
-		key := accounts[max(0, slices.IndexFunc(accounts,
+		key := c.Keys[max(0, slices.IndexFunc(c.Keys,
 			func(key string) bool { return l.hasSettings(ctx, c.Budget, key) }))]
 		if name := keymatch.Name(b.KeyTemplate(), key); name != c.Literal {
 			l.warn(fmt.Sprintf("none of the caller's possible accounts has usage, so %q is used", name))
 		}
-		return key
+		return []string{key}
 	}
 	if len(used) > 1 {
-		l.warn(fmt.Sprintf("the caller has %d accounts, and the first is used: 'leased key list %s "+
+		l.warn(fmt.Sprintf("the caller has %d accounts, and the first is shown: 'leased key list %s "+
 			"--exact' shows their keys", len(used), c.Budget))
 	} else if name := keymatch.Name(b.KeyTemplate(), used[0]); name != c.Literal {
 		l.warn(fmt.Sprintf("the caller's account is %q, which is used", name))
 	}
-	return used[0]
+	return used
 }
 
 // SettingsKey returns the key that should store the settings of an account: its name, unless the

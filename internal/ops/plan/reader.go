@@ -91,7 +91,7 @@ func (r *reader) overriddenLimits(
 ) ([]int, error) {
 	var indexed []admin.Override
 	if _, ambiguous := k.SplitAmbiguous(b.Limits); len(ambiguous) > 0 {
-		status, err := r.client.GetBudget(ctx, b.Name, k.Key)
+		status, err := r.client.Exact().GetBudget(ctx, b.Name, k.Key)
 		if err != nil {
 			return nil, err
 		}

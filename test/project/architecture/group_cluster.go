@@ -138,6 +138,7 @@ var clusterRows = []Row{
 		Imports: "budget/zones core/access core/backup core/budget fsm internal/base/money " +
 			"internal/cluster/autonomy internal/cluster/certs internal/cluster/claims " +
 			"internal/cluster/direct internal/cluster/errtext internal/cluster/keymatch " +
+			"internal/cluster/keyname " +
 			"internal/cluster/queuedepth internal/cluster/shadow internal/cluster/shadow/shadowwire " +
 			"internal/cluster/spend internal/cluster/spend/spendwire lease " +
 			"transport/internal/revision transport/leasedv1 transport/wire"},

@@ -71,9 +71,9 @@ func getWithAncestors(
 	}
 	var b admin.BudgetStatus
 	if len(labels) > 0 {
-		b, err = c.Admin().GetBudgetOf(ctx, name, labels)
+		b, err = c.Admin().Exact().GetBudgetOf(ctx, name, labels)
 	} else {
-		b, err = c.Admin().GetBudget(ctx, name, key)
+		b, err = c.Admin().Exact().GetBudget(ctx, name, key)
 	}
 	if err != nil {
 		return nil, explainUnknownBudget(ctx, c, name, err)

@@ -126,12 +126,13 @@ func (f *creditFlags) run(
 	}
 	return target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) (err error) {
 		var result admin.CreditResult
+		a, caller := f.names.creditTarget(c, account)
 		if amount == 0 {
-			if result, err = c.Admin().ResetAccount(ctx, args[0], account); err == nil {
+			if result, err = a.ResetAccount(ctx, args[0], caller); err == nil {
 				err = firsthit.ResetEmulated(ctx, c.Admin(), args[0], account.Key)
 			}
 		} else {
-			result, err = c.Admin().CreditAccount(ctx, args[0], account, amount)
+			result, err = a.CreditAccount(ctx, args[0], caller, amount)
 		}
 		if errors.Is(err, admin.ErrUnavailable) {
 			fmt.Fprintf(cmd.ErrOrStderr(), "the request may have taken effect: retry it with --id %s\n",
@@ -148,7 +149,7 @@ func (f *creditFlags) run(
 			return cli.PrintJSON(cmd.OutOrStdout(), newCreditJSON(account.ID, result))
 		}
 		// The caller may lack the permission to read the budget.
-		status, _ := c.Admin().GetBudget(ctx, args[0], account.Key)
+		status, _ := a.GetBudget(ctx, args[0], account.Key)
 		return printCredit(cmd.OutOrStdout(), result, amount, status.Budget.Limits)
 	})
 }

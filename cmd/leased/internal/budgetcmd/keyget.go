@@ -56,7 +56,7 @@ amount, the setting that it comes from, and the key's usage.`,
 				return err
 			}
 			return target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-				status, err := c.Admin().GetBudget(ctx, args[0], args[1])
+				status, err := c.Admin().Exact().GetBudget(ctx, args[0], args[1])
 				if err != nil {
 					return explainUnknownBudget(ctx, c, args[0], err)
 				}

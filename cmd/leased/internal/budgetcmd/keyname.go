@@ -28,6 +28,8 @@ type nameFlags struct {
 	secret     string // the content of secretFile, after read
 	// setsAmount says that the command changes a setting, which belongs to the account's name.
 	setsAmount bool
+	// name is set by resolve if the caller has several accounts. It names all of them.
+	name string
 }
 
 func (f *nameFlags) addFlags(cmd *cobra.Command) {
@@ -93,12 +95,27 @@ func (f *nameFlags) resolve(
 			if err != nil {
 				return explainUnknownBudget(ctx, c, *name, err)
 			}
-			*name, *key = caller.Budget, l.Choose(ctx, caller)
+			accounts := l.Accounts(ctx, caller)
+			*name, *key = caller.Budget, accounts[0]
+			if len(accounts) > 1 {
+				f.name = caller.Text
+			}
 			if f.setsAmount && *key != caller.Literal {
 				*key = l.SettingsKey(ctx, *name, *key)
 			}
 			return ctx.Err()
 		})
+}
+
+// creditTarget returns the client and the target for a reset or credit, after resolve.
+func (f *nameFlags) creditTarget(
+	c *client.Client, t admin.CreditTarget,
+) (*admin.Client, admin.CreditTarget) {
+	if f.exact || t.Key != "" && f.name == "" {
+		return c.Admin().Exact(), t
+	}
+	t.Key = f.name
+	return c.Admin(), t
 }
 
 // resolveFilter is resolve for the key of a filter.

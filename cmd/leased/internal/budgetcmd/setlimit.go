@@ -103,7 +103,7 @@ func newSetLimit(target *cli.Target) *cobra.Command {
 // setLimitPreview checks that the limit exists, and warns if the setting blocks all keys.
 func setLimitPreview(name string, set admin.LimitSetting, limit budget.Selector) previewer {
 	return func(ctx context.Context, c *client.Client, _ func()) ([]string, error) {
-		status, err := c.Admin().GetBudget(ctx, name, set.Key)
+		status, err := c.Admin().Exact().GetBudget(ctx, name, set.Key)
 		if err != nil {
 			return nil, explainUnknownBudget(ctx, c, name, err)
 		}

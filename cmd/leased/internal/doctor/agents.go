@@ -82,7 +82,7 @@ func recentUser(
 		if h.Budget != name || h.AskedAgoMS >= window.Milliseconds() {
 			continue
 		}
-		key, err := c.GetBudget(ctx, name, h.Key)
+		key, err := c.Exact().GetBudget(ctx, name, h.Key)
 		if err == nil && len(key.Limits) > 0 &&
 			key.Limits[0].Limit.InForce() == b.Budget.Limits[0].Amount {
 			return fmt.Sprintf("an agent on host %q", h.Host)
