@@ -39,7 +39,7 @@ func TestResolve(t *testing.T) {
 		{what: "one label", template: "{ip}", name: "2001:db8::1", current: "2001:db8::/64",
 			want: "2001:db8::/64"},
 		{what: "several labels", template: "{org}/{ip}", name: "acme/192.0.2.1",
-			current: "acme/%252:192.0.2.1 other/192.0.2.1", want: "acme/%252:192.0.2.1"},
+			current: "acme/%252%3A192.0.2.1 other/192.0.2.1", want: "acme/%252%3A192.0.2.1"},
 	} {
 		in := func(keys string) func(string) bool {
 			return func(key string) bool { return slices.Contains(strings.Fields(keys), key) }

@@ -75,6 +75,17 @@ func TestAddressesAsKeys(t *testing.T) {
 	})
 }
 
+func TestAResetCoversEveryAccountOfAnAddress(t *testing.T) {
+	used := []string{"%2:2001:db8::/64", "%3:2001:db8::/64"}
+	inCallerCluster(t, used, func(t *testing.T, _ *testcluster.Cluster) {
+		expect(t, cli.ExitOK, "", "key reset api 2001:db8::/64 --exact", `calls/1d +0 `)
+		expect(t, cli.ExitOK, "", "key reset api 2001:db8::1", `calls/1d +3 `)
+		for _, key := range used {
+			expect(t, cli.ExitOK, "", "key reset api --exact "+key, `calls/1d +0 `)
+		}
+	})
+}
+
 // The block of a network used to be stored, and to match no request.
 func TestNetworkBlocks(t *testing.T) {
 	inCallerCluster(t, nil, func(t *testing.T, _ *testcluster.Cluster) {
@@ -152,14 +163,17 @@ func TestNewKeyOfABudgetOfHashesStandsForItself(t *testing.T) {
 // These blocks succeeded without a warning, and had no effect.
 func TestNamesThatCannotMatchGetAWarning(t *testing.T) {
 	const mismatch = "may match no request"
+	manyNames := "api"
+	for i := range 200 {
+		manyNames += fmt.Sprint(" user", i)
+	}
 	for used, warnings := range map[string]map[string]string{
 		"2001:db8::/64": {"api 2001:db8::/48": "", "api 203.0.113.999": "neither",
 			"api 203.0.113.9:80": "has a port", "api --secret-file -": mismatch,
 			"api 2001:db8:1::/64": "", "api 203.0.113.9": ""},
 		"%2:2001:db8::/64": {"api 2001:db8::/48": "", "api ann": "", "api --secret-file -": ""},
 		"192.0.2.1": {"api 2001:db8::/48": "", "team 192.0.2.1": "have the form",
-			"api " + strings.Join(strings.Split("abcdefghijklmnopqrstuvwxyz"+
-				"ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789", ""), " "): "too many names"},
+			manyNames: "too many names"},
 		"192.0.2.1|/login": {"api 192.0.2.1": "combine several", "api 192.0.2.2|/login": ""},
 		accountkey.Cookie("a"): {"api sid=a": "--secret-file", "api 192.0.2.1": mismatch,
 			"api --secret-file -": ""},
