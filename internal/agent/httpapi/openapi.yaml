@@ -253,6 +253,7 @@ paths:
       summary: Cancel the usage of an account
       description: >-
         Makes the account's whole limits available again, for example after a successful login.
+        As in a peek and a status, the key may be a caller's name, such as an IP address.
         Parent budgets, concurrency limits and blocks are not changed. The caller and the agent both
         need the permission `credit` or `change`.
       requestBody:

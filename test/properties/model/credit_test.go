@@ -94,6 +94,11 @@ func (w *world) creditAccount(s step, amount budget.Credits) {
 	}
 	w.creditRequests = append(w.creditRequests,
 		creditRequest{p.Budget, target, amount, result, w.clock.now()})
+	// The model's keys are stored keys, and each is another caller.
+	found, _ := c.FindAccounts(w.t.Context(), p.Name, target.Key, target.Labels)
+	if slices.ContainsFunc(found, func(a admin.AccountID) bool { return a.Key != key }) {
+		w.violate("idempotency", nil, "key %q names the accounts %v", key, found)
+	}
 	again, err := send(w.t.Context())
 	if !again.Repeated || !slices.Equal(again.Limits, result.Limits) {
 		w.violate("idempotency", nil, "got %+v, and then %+v: %v", result, again, err)

@@ -209,7 +209,7 @@ var operations = []operation{
 	keyOperation("unblock-key", 1, "", budget.KeyBlock),
 	keyOperation("set-key", 2, "plan limit amount for", budget.KeyAll),
 	keyOperation("clear-key", 1, "", budget.KeyAll),
-	{"reset", 3, "budget key as", (*world).reset, "admin.ResetAccount"},
+	{"reset", 3, "budget key as", (*world).reset, "admin.ResetAccount admin.FindAccounts"},
 	{"credit", 3, "budget key limit gift as", (*world).credit, "admin.CreditAccount"},
 	{"accounts", 1, "budget", (*world).listAccounts, "admin.Accounts admin.GetKey admin.KeyCounts"},
 	{"usage", 1, "", (*world).checkUsage, "admin.Usage"},
@@ -238,7 +238,7 @@ var withoutOperation = map[string]string{
 		admin.Keys admin.Audit`,
 	"they return local state and decide nothing": `Client.Calls KeyedLimiter.Key Meter.Total Slot.Lost
 		Limiter.Reservations Key.Reservations Reservation.Cost Reservations.Closed
-		HeldReservation.BeginWithin Reservation.Quota Slot.Quota`,
+		HeldReservation.BeginWithin Reservation.Quota Slot.Quota admin.Exact`,
 	"test/jepsen-lite covers membership and node status": `admin.Members admin.RemoveMember
 		admin.Status admin.Overview admin.Close`,
 	"internal/admission covers the tokens of callers":  `admin.LookupTokens`,
