@@ -185,7 +185,7 @@ func (a *attempt) RoundTrip(r *http.Request) (*http.Response, error) {
 		status = a.effectiveStatus(resp)
 		a.outcome = a.outcomeOf(status)
 	}
-	if err == nil || r.Context().Err() == nil && a.caller.bodyDenial.Load() == nil {
+	if err == nil || r.Context().Err() == nil {
 		a.recordHealth(status)
 	}
 	return resp, err

@@ -94,7 +94,7 @@ func authorize(
 	}
 	switch {
 	case overridesMethod(r):
-		return forbidden("may not override the HTTP method")
+		return forbidden("may not override the HTTP method or headers")
 	case need == objects.Unclassified:
 		return forbidden("may not use %s %.200q: the gateway does not know whose data this route "+
 			"accesses", r.Method, r.URL.Path)
@@ -142,8 +142,8 @@ func modelDenial(key *virtualkey.Key, model string) *dialect.Denial {
 		"use model %.200q: its allowed models are %s", key.Name, model, strings.Join(key.Models, ", "))}
 }
 
-// overridesMethod reports whether a request asks the server to use another method. That would turn
-// the creation of an object into a list of all objects.
+// overridesMethod reports whether a request asks the server to use another method or content type.
+// That would turn the creation of an object into a list of all objects, or hide a body's IDs.
 func overridesMethod(r *http.Request) bool {
 	for _, name := range [...]string{"X-Http-Method-Override", "X-Http-Method", "X-Method-Override"} {
 		if r.Header[name] != nil {
@@ -151,5 +151,6 @@ func overridesMethod(r *http.Request) bool {
 		}
 	}
 	query := r.URL.Query()
-	return query.Has("$httpMethod") || query.Has("$httpHeaders") || query.Has("_method")
+	return query.Has("$httpMethod") || query.Has("$httpHeaders") || query.Has("$ct") ||
+		query.Has("_method")
 }

@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
@@ -47,8 +46,6 @@ type caller struct {
 
 	scope     *objects.Scope       // translates object IDs; nil without virtual keys
 	misrouted objects.Conversation // set once a deployment could not read it
-	// bodyDenial is set if an unbuffered body was cut off because of an object ID.
-	bodyDenial atomic.Pointer[dialect.Denial]
 
 	candidates []*deployment
 	attempt    *attempt      // the one whose response or error the caller gets

@@ -130,11 +130,6 @@ func (g *Gateway) newDeployment(c Config, d Deployment, previous *routing) *depl
 		Overshoot: metering.Overshoot(c.Overshoot), Prices: c.pricesOf(d.Name), Logger: g.log,
 		Poller: &observedUpstream{base: base, metrics: g.telemetry.metrics, deployment: d.Name}}
 	config.Drainer, config.KeepSlots = &g.drainer, true
-	config.OnJobFiles = func(job string, files []string) {
-		if g.owners != nil { // which is set after the first deployments are created
-			g.owners.RecordJobFiles(job, files)
-		}
-	}
 	if len(c.Deployments) == 0 {
 		config.UpstreamBudget = c.attachedBudget()
 	}

@@ -99,7 +99,7 @@ func TestModelListAndRenameApplyToInlineJobs(t *testing.T) {
 			text, "large-4-0") {
 			t.Errorf("the denial does not name the model: %s", text)
 		}
-		s.expect(403, "", path, inlineJob("fast")[:30], key)
+		s.expect(400, "", path, inlineJob("fast")[:30], key)
 		for _, k := range []string{key, unrestricted} {
 			s.expect(200, "a", path, inlineJob("fast", "small", "fast"), k)
 			if got, want := s.received[0].body, inlineJob("small", "small", "small"); got != want {

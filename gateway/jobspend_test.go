@@ -124,8 +124,8 @@ func TestDeferredWorkUnderALimitOnARenamedModel(t *testing.T) {
 	})
 }
 
-// The files of a job that the gateway had polled had no owner until the team read the job.
-func TestPolledJobGivesItsFilesAnOwner(t *testing.T) {
+// Any team could once read the files of a job that its owner had not read yet.
+func TestAJobsFilesAreOnlyForItsOwner(t *testing.T) {
 	const job = `{"id":"batch_1","status":"completed","output_file_id":"file-out",` +
 		`"error_file_id":"file-err"}`
 	for _, listedByOtherTeam := range []bool{false, true} {
@@ -149,6 +149,8 @@ func TestPolledJobGivesItsFilesAnOwner(t *testing.T) {
 			}
 			s.wantCharged(map[string]budget.Credits{"all": 7})
 			for _, path := range []string{"/v1/files/file-out/content", "/v1/files/file-err/content"} {
+				s.expect(404, "", path, "", blue)
+				s.call("/v1/batches/batch_1", "", red)
 				s.expect(404, "", path, "", blue)
 				s.expect(200, "a", path, "", red)
 			}

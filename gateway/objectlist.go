@@ -14,13 +14,7 @@ const maxObjectPage = 16 << 20
 
 // listObjects returns the entries of a provider account's list that the caller's team may see.
 func (c *caller) listObjects(r *http.Request) (*http.Response, error) {
-	list, err := c.gateway.owners.NewList(r.Context(), c.scope, c.api, r.URL.Query())
-	if err != nil {
-		return nil, listError(err)
-	}
-	if list == nil {
-		return c.failOver(r)
-	}
+	list := c.gateway.owners.NewList(c.scope, c.api, r.URL.Query())
 	r = r.Clone(r.Context())
 	for _, name := range []string{"Accept-Encoding", "Range", "If-None-Match", "If-Modified-Since"} {
 		r.Header.Del(name)

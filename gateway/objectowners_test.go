@@ -199,6 +199,7 @@ func TestEveryLineOfAnInputFileIsChecked(t *testing.T) {
 func TestJobsAcceptOnlyParsedInputFiles(t *testing.T) {
 	const (
 		request = `{"key":"1","request":{"contents":[]}}`
+		session = "/upload/v1beta/files?upload_id="
 		whole   = "X-Goog-Upload-Command: upload, finalize"
 	)
 	for _, c := range []struct {
@@ -209,9 +210,9 @@ func TestJobsAcceptOnlyParsedInputFiles(t *testing.T) {
 		{"openai", "/v1/files", uploadForm("batch", "{}"), []string{formType}, 200},
 		{"openai", "/v1/files", uploadForm("user_data", "{}"), []string{formType}, 400},
 		{"openai", "/v1/uploads", `{"purpose":"batch"}`, nil, 400},
-		{"gemini", "/upload/v1beta/files", request, []string{whole, "X-Goog-Upload-Offset: 0"}, 200},
-		{"gemini", "/upload/v1beta/files", request, []string{whole, "X-Goog-Upload-Offset: 9"}, 400},
-		{"gemini", "/upload/v1beta/files", "{\n}", []string{whole, "X-Goog-Upload-Offset: 0"}, 400},
+		{"gemini", session, request, []string{whole, "X-Goog-Upload-Offset: 0"}, 200},
+		{"gemini", session, request, []string{whole, "X-Goog-Upload-Offset: 9"}, 400},
+		{"gemini", session, "{\n}", []string{whole, "X-Goog-Upload-Offset: 0"}, 400},
 	} {
 		inSite(t, func(_ *testing.T, s *site) {
 			s.deploy("a", c.provider)
@@ -223,6 +224,9 @@ func TestJobsAcceptOnlyParsedInputFiles(t *testing.T) {
 			}
 			s.handle("a", respond(200, file))
 			s.start()
+			if c.path == session {
+				c.path += strings.TrimPrefix(idOf(s.expect(200, "a", session, "{}", red)), "files/")
+			}
 			job = fmt.Sprintf(job, idOf(s.expect(200, "a", c.path, c.body, append(c.headers, red)...)))
 			synctest.Wait()
 			s.restart()
@@ -230,4 +234,95 @@ func TestJobsAcceptOnlyParsedInputFiles(t *testing.T) {
 			s.expect(c.status, map[int]string{200: "a"}[c.status], path, job, red)
 		})
 	}
+}
+
+// A file that was named like another team's object once gave its creator a valid ID for that.
+func TestCallersCannotChooseAFilesName(t *testing.T) {
+	const (
+		upload  = "/upload/v1beta/files"
+		named   = `{"file":{"name":"files/raw0"}}`
+		related = "Content-Type: multipart/related; boundary=b"
+	)
+	form := func(description string) string {
+		return "--b\r\n\r\n" + description + "\r\n--b\r\n\r\n" + named + "\r\n--b--"
+	}
+	inSite(t, func(t *testing.T, s *site) {
+		a := s.listedAccount(listAPIs[8])
+		cache := a.create(a.red)
+		s.handle("a", respond(200, named))
+		if resp, file := s.call(upload, named, a.blue); resp.StatusCode != 400 {
+			id := encryptedPart.FindString(file)
+			resp, _ = s.call("/v1beta/cachedContents/"+id, "", a.blue)
+			t.Fatalf("got %s, and status %d for another team's cache by that ID", file, resp.StatusCode)
+		}
+		for _, body := range []string{
+			`{"file":{"n\u0061me":"raw0"}}`, `{"file":{"name":"raw0","name":""}}`, `{"file":{"name":7}}`,
+			`{"file":{"name":"raw0"},"file":{}}`, `{file:{'name':'raw0'}}`,
+			strings.Repeat(" ", 70_000) + named,
+		} {
+			s.expect(400, "", upload, body, a.blue)
+			s.expect(400, "", upload, body, a.blue, "Content-Type: image/png")
+			s.expect(400, "", upload, form(body), a.blue, related)
+			s.expect(400, "", "/v1/files", body, a.blue, "X-Leased-Deployment: a")
+		}
+		s.expect(400, "", upload+"?file.name=files/raw0", "{}", a.blue)
+		s.expect(200, "a", "/v1beta/"+idOf(cache), "", a.red)
+
+		s.handle("a", respond(200, `{"file":{"name":"files/new"}}`))
+		s.expect(200, "a", upload, form(`{"file":{"displayName":"a"}}`), a.blue, related)
+		file := s.expect(200, "a", upload, `{"file":{"displayName":"a","name":null}}`, a.blue)
+		session := upload + "?upload_id=" + encryptedPart.FindString(file)
+		s.expect(200, "a", session, named, a.blue, "X-Goog-Upload-Command: upload")
+		s.expect(400, "", session, named, a.blue, "X-Goog-Upload-Command: start")
+	})
+}
+
+// Google's parser accepts JSON in which the gateway saw no IDs.
+func TestBodiesMustBeStandardJSON(t *testing.T) {
+	inSite(t, func(_ *testing.T, s *site) {
+		a := s.listedAccount(listAPIs[7])
+		a.create(a.red)
+		s.handle("a", respond(200, "{}"))
+		for _, path := range []string{
+			"/v1beta/models/m:generateContent", "/v1beta/fileSearchStores", // buffered, and not
+		} {
+			for _, body := range []string{
+				`{'fileUri':'files/raw0'}`, `{fileUri:"files/raw0"}`, `{"file\Uri":"files/raw0"}`,
+				`{"a":1,}`, `{"a":[1,]}`, `{"a":1`, `{} {}`, `{}]`, `/**/{}`, `fileUri=files/raw0`,
+				`{"a":"` + strings.Repeat("a", 100<<10) + `",'b':1}`, strings.Repeat("[", 20_000),
+			} {
+				s.expect(400, "", path, body, a.blue)
+			}
+			s.expect(400, "", path, `{'a':1}`, a.blue, "Content-Type: audio/wav")
+			s.expect(400, "", path, "{'a':'\r\n--b\r\n\r\n\r\n--b--\r\n'}", a.blue, formType)
+			s.expect(403, "", path+"?$ct=application/x-protobuf", "a", a.blue, "Content-Type: audio/wav")
+			s.expect(400, "", path, "a", a.blue, "Content-Type: audio/wav", "Content-Encoding: br")
+			s.expect(200, "a", path, "RIFF", a.blue, "Content-Type: audio/wav")
+			for _, body := range []string{
+				`{"fileUri":"files/raw0","fileUri":""}`, `{"fileUri":"","fileUri":"files/raw0"}`,
+				`{"file\u0055ri":"files\/r\u0061w0"}`, ` {"a":1e999,"fileUri":"files/raw0"}` + "\n",
+			} {
+				s.expect(404, "", path, body, a.blue)
+				s.expect(200, "a", path, body, a.red)
+			}
+		}
+	})
+}
+
+// A response or its list of input items would repeat these IDs in encrypted form.
+func TestItemsCannotHaveAProvidersID(t *testing.T) {
+	inSite(t, func(_ *testing.T, s *site) {
+		a := s.listedAccount(listAPIs[0])
+		for _, member := range []string{
+			`"input":[{"id":"msg_@","role":"user","content":"Hi"}]`,
+			`"input":[{"id":"rs_@","id":"","type":"reasoning","encrypted_content":null}]`,
+			`"prompt_cache_options":{"comparison_response_id":"resp_@"}`,
+		} {
+			body := `{"model":"m","prompt":{"id":"pmpt_` + strings.Repeat("0f", 25) + `"},` + member + "}"
+			s.expect(404, "", "/v1/responses", strings.Replace(body, "@", strings.Repeat("0f", 25), 1),
+				a.blue)
+			s.expect(200, "a", "/v1/responses", strings.Replace(body, "@", strings.Repeat("0f", 16), 1),
+				a.blue)
+		}
+	})
 }

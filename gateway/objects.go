@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"hash/crc32"
-	"io"
 	"net/http"
 	"slices"
 
@@ -58,30 +57,10 @@ func (c *caller) teamQualifiers() (names []string) {
 // denial if the request names an object of another team.
 func (c *caller) decryptRequest(r *http.Request) *dialect.Denial {
 	r.URL = c.scope.DecryptURL(r.URL)
-	if c.body == nil {
+	if c.body == nil && r.Body != nil && r.ContentLength != 0 {
 		c.scope.DecryptStream(r)
-		if r.Body != nil && r.ContentLength != 0 {
-			r.Body = checkedBody{r.Body, c}
-		}
 	}
 	return c.scope.TakeDenial()
-}
-
-// checkedBody ends an unbuffered body before the first ID that the caller may not use.
-type checkedBody struct {
-	io.ReadCloser
-	caller *caller
-}
-
-// Read implements io.Reader.
-func (b checkedBody) Read(p []byte) (int, error) {
-	const maxRead = 64 << 10 // one check accepts a limited number of IDs
-	n, err := b.ReadCloser.Read(p[:min(len(p), maxRead)])
-	if denial := cmp.Or(b.caller.bodyDenial.Load(), b.caller.scope.TakeDenial()); denial != nil {
-		b.caller.bodyDenial.Store(denial)
-		return 0, deniedError{*denial}
-	}
-	return n, err
 }
 
 // encryptResponse binds the IDs in a response to the caller's team and to a deployment.

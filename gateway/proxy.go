@@ -35,12 +35,6 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 		return c.listObjects(r)
 	}
 	resp, err := c.failOver(r)
-	if denial := c.bodyDenial.Load(); denial != nil {
-		if err == nil {
-			_ = resp.Body.Close()
-		}
-		return nil, deniedError{*denial}
-	}
 	if err == nil {
 		c.gateway.owners.Record(r.Context(), c.scope, resp, c.attempt.deployment.home)
 	}

@@ -12,8 +12,7 @@ import (
 )
 
 func (c *Call) upstream() deferred.Upstream {
-	return deferred.Upstream{Provider: c.Provider, Base: c.Base, Poller: c.Poller, Logger: c.Logger,
-		OnJobFiles: c.OnJobFiles}
+	return deferred.Upstream{Provider: c.Provider, Base: c.Base, Poller: c.Poller, Logger: c.Logger}
 }
 
 // forTracker converts accounts for package deferred, in the same order.

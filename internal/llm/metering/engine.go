@@ -61,9 +61,6 @@ type Config struct {
 	// Poller sends the polls of batch jobs and background responses, which belong to no caller's
 	// request; nil means Call.Base.
 	Poller http.RoundTripper
-	// OnJobFiles, if set, gets the output and error files of a batch job that is being tracked,
-	// possibly several times. It may block for a few seconds.
-	OnJobFiles func(job string, files []string)
 	// Drainer, if set, replaces the engine's own, so that a shutdown can wait for several engines.
 	Drainer *Drainer
 }

@@ -6,6 +6,7 @@
 // invariants are:
 //   - a request names an object only by an ID that decrypts for its owner, or that the Index gives
 //     to its owner; the Policy's legacy teams may also name objects that have no owner;
+//   - only the provider chooses an ID, so a response encrypts none that the caller wrote;
 //   - a batch job's input file was parsed whole when it was uploaded;
 //   - only the owner's requests turn an encrypted ID back into the provider's;
 //   - the same owner, home and ID always give the same encrypted ID;

@@ -23,28 +23,17 @@ type encrypter struct {
 
 func (s *Scope) encrypter(parent object) *rewriter {
 	e := &encrypter{Scope: s, parent: parent}
-	return &rewriter{replace: e.replace, resolve: e.resolve, operation: s.route.resourceNames}
+	return &rewriter{replace: e.replace, resolve: e.resolve,
+		operation: s.route.resourceNames && s.route.returns != returnsContent}
 }
 
-var (
-	// quotedID matches the ID of a missing reasoning item, which OpenAI's errors name although the
-	// request does not.
-	quotedID      = regexp.MustCompile(`^rs_[0-9a-f]{32,}$`)
-	batchFilename = regexp.MustCompile(`^(batch_\w+)(_(?:output|error)\.jsonl)$`)
-)
+var batchFilename = regexp.MustCompile(`^(batch_\w+)(_(?:output|error)\.jsonl)$`)
 
 // replace must encrypt no ID that a caller can write into a response, because that would give it
 // access to any object whose raw ID it knows.
 func (e *encrypter) replace(parent, f field, text string) string {
 	switch {
-	case f == fieldMessage:
-		return replaceWords(text, func(before, word string) string {
-			if quotedID.MatchString(word) {
-				return e.part(word)
-			}
-			return e.asPresented(before, word)
-		})
-	case f == fieldIDOrKeyword,
+	case f == fieldMessage, f == fieldIDOrKeyword,
 		f == fieldName && (!e.route.resourceNames || parent == fieldOther || parent == fieldInput),
 		f.isResource() && !e.route.resourceNames && !strings.Contains(text, ":"):
 		return replaceWords(text, e.asPresented)

@@ -23,7 +23,6 @@ type entry struct {
 		CreateTime unixTime `json:"createTime"`
 	} `json:"metadata"`
 
-	Background   bool   `json:"background"`
 	Purpose      string `json:"purpose"`
 	Filename     string `json:"filename"`
 	OutputFileID string `json:"output_file_id"`

@@ -22,7 +22,7 @@ const (
 	// maxQueued bounds the changes that wait for the cluster. Further ones are dropped.
 	maxQueued = 16 << 10
 	// cacheSlots bounds the cached entries, and cacheTTL their age while the cluster responds.
-	// Owners can change, because callers choose and reuse the names of Gemini's files.
+	// Entries expire because other gateways delete objects.
 	cacheSlots, cacheTTL = 1 << 15, time.Minute
 	// absenceTTL is short, because another gateway may be about to record the object.
 	absenceTTL = time.Second

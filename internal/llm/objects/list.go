@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/llm/dialect"
 )
 
@@ -42,20 +41,8 @@ type List struct {
 	visible      []json.RawMessage // in the direction of paging
 }
 
-// NewList returns the list for a request with a decrypted query. It returns nil if the cluster's
-// version gives objects no owners and the caller may use those, so that the list needs no filter.
-func (x *Index) NewList(
-	ctx context.Context, s *Scope, api dialect.Format, query url.Values,
-) (*List, error) {
-	if len(s.secrets) == 0 { // other gateways may have one
-		switch _, _, err := x.find(ctx, indexTimeout, ""); {
-		case errors.Is(err, admin.ErrUnsupported) && s.isLegacy():
-			return nil, nil
-		case err != nil:
-			return nil, err
-		}
-		return nil, errors.New("it has not loaded the cluster's secret yet")
-	}
+// NewList returns the list for a request with a decrypted query.
+func (x *Index) NewList(s *Scope, api dialect.Format, query url.Values) *List {
 	after, before := "after", "before"
 	if api == dialect.Anthropic {
 		after, before = "after_id", "before_id"
@@ -72,7 +59,7 @@ func (x *Index) NewList(
 			l.hiddenCursor = true
 		}
 	}
-	return l, nil
+	return l
 }
 
 // Query returns the query for the provider's next page. If it has a cursor that is hidden from the
@@ -123,6 +110,9 @@ func (l *List) filter(ctx context.Context, texts []json.RawMessage) error {
 		return err
 	}
 	s, isLegacy := l.scope, l.scope.isLegacy()
+	if len(s.secrets) == 0 {
+		return errors.New("it has not loaded the cluster's secret yet")
+	}
 	for i, e := range entries {
 		owner, indexed := owners[indexHash(e.id())]
 		inherited := !indexed

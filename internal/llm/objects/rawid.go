@@ -3,6 +3,7 @@ package objects
 import (
 	"bytes"
 	"encoding/json"
+	"regexp"
 	"strings"
 
 	"github.com/leased-io/leased/client/llm/dialect"
@@ -13,8 +14,8 @@ import (
 // the ID of an object that was created without encryption. It gives access only if the Index gives
 // the object to the caller, or if the object has no owner and the caller is a legacy team.
 
-// maxClaims bounds the claims of a request, or of a WebSocket event.
-const maxClaims = 16 << 10
+// maxClaims is how many claims wait for one lookup in the Index.
+const maxClaims = 1 << 10
 
 // claim is a provider's ID in a request that the Index must confirm.
 type claim struct {
@@ -38,6 +39,7 @@ type keys struct {
 	reference, container, thread bool
 	id, input                    bool // an item of the input may be a reference
 	store, background            bool // with the value true
+	name                         bool // with a value that is not empty
 }
 
 func (k keys) mayNameObject() bool { return k.reference || k.thread || k.id && k.input }
@@ -70,14 +72,17 @@ func scanKeys(body []byte) (found keys) {
 			found.container, found.reference = true, true
 		case "conversation", "video":
 			found.reference = true
+		case "name":
+			found.name = found.name || !begins("null") && !begins(`""`)
 		case "id":
 			found.id = true
 		case "input":
 			found.input = found.input || begins("[")
 		default:
-			if f := fieldOf(name); f.namesObject() || f.isResource() || f == fieldBatchOutput {
+			if f := fieldOf(name); f.namesObject() || f.isResource() || f == fieldBatchOutput ||
+				f == fieldItemID {
 				// An object would be a property of a tool's schema.
-				found.reference = found.reference || f != fieldName && (begins(`"`) || begins("["))
+				found.reference = found.reference || begins(`"`) || begins("[")
 			}
 		}
 	}
@@ -93,15 +98,21 @@ func unescape(text []byte) []byte {
 	return []byte(value)
 }
 
+// openAIID matches the IDs that OpenAI gives to responses and items. Callers may invent other IDs
+// for their items, but a response would repeat one of these in encrypted form.
+var openAIID = regexp.MustCompile(`^[a-z]+_[0-9a-f]{48,}$`)
+
 // noteRawIDs collects the raw IDs in a string of the request.
 func (s *Scope) noteRawIDs(parent, f field, text string) {
 	if f == fieldID && parent.namesObject() {
 		f = parent
 	}
 	text = string(unescape([]byte(text)))
+	isItem := f == fieldItemID || f == fieldID && (parent == fieldInput || parent == fieldObject)
 	switch {
 	case f == fieldName: // no request selects an object by this field
-	case f.isResource(), f.namesObject() && isURL(text):
+	case f.isResource(),
+		f.namesObject() && (strings.Contains(text, "://") || strings.HasPrefix(text, "data:")):
 		replaceWords(text, func(before, word string) string {
 			// A word with a dot is the name of a file on some web server.
 			if before != "" && !strings.Contains(word, ".") && beforeID.MatchString(before) {
@@ -114,13 +125,9 @@ func (s *Scope) noteRawIDs(parent, f field, text string) {
 		s.noteRawID(strings.TrimPrefix(text, "files/"), indexedObject)
 	case f == fieldPart:
 		s.noteRawID(text, partlyIndexed)
-	case f == fieldContext, f == fieldItemID && parent == fieldThread:
+	case f == fieldContext, isItem && (parent == fieldThread || openAIID.MatchString(text)):
 		s.noteRawID(text, unindexedObject)
 	}
-}
-
-func isURL(text string) bool {
-	return strings.Contains(text, "://") || strings.HasPrefix(text, "data:")
 }
 
 func (s *Scope) noteRawID(id string, kind claimKind) {
@@ -128,12 +135,16 @@ func (s *Scope) noteRawID(id string, kind claimKind) {
 		return
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	if _, known := s.presented[id]; !known {
 		s.presentLocked(id, id) // unless the index has it
 	}
-	if (kind != unindexedObject || !s.policy.PlainIDs) && len(s.claims) <= maxClaims {
+	if kind != unindexedObject || !s.policy.PlainIDs {
 		s.claims = append(s.claims, claim{id, kind})
+	}
+	isFull := len(s.claims) >= maxClaims
+	s.mu.Unlock()
+	if isFull {
+		s.checkClaims()
 	}
 }
 
@@ -144,11 +155,6 @@ func (s *Scope) checkClaims() {
 	s.claims = nil
 	s.mu.Unlock()
 	if len(claims) == 0 || denied {
-		return
-	}
-	if len(claims) > maxClaims {
-		s.deny(dialect.Malformed, "the request has too many unencrypted object IDs: the maximum is %d",
-			maxClaims)
 		return
 	}
 	var ids []string
@@ -176,7 +182,9 @@ func (s *Scope) checkClaim(c claim, e access.ObjectOwner) {
 	case unowned && s.isLegacy() && (c.kind != jobInput || callerID == c.id):
 	case c.kind == jobInput:
 		s.deny(dialect.Malformed, "the gateway has not parsed the input file %.200q: upload it again "+
-			"through the gateway, in one request and with the purpose batch", callerID)
+			"through the gateway in one request, with POST /files and the purpose batch at OpenAI. "+
+			"Google's SDKs send only files of up to 8 MiB in one request, so split a larger file",
+			callerID)
 	case owned:
 		s.use(o, c.id, false)
 	case !unowned || c.kind == indexedObject || !s.policy.PlainIDs:

@@ -98,16 +98,3 @@ func (x *Index) Record(ctx context.Context, s *Scope, resp *http.Response, home 
 		x.enqueue(changes...)
 	}
 }
-
-// RecordJobFiles gives the output and error files of a batch job the job's owner, unless they have
-// an entry. The IDs are the provider's.
-func (x *Index) RecordJobFiles(job string, files []string) {
-	entries, _ := x.lookUp(context.Background(), indexTimeout, append(files, job)...) // it logs errors
-	e := entries[job]
-	for _, id := range files {
-		if e.Owner > deletedOwner && entries[id].Owner == 0 {
-			e.Object, e.Home = indexHash(id), e.Home|flagBatchOutput
-			x.enqueue(e)
-		}
-	}
-}

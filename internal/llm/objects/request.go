@@ -2,17 +2,17 @@ package objects
 
 import (
 	"bytes"
+	"encoding/json"
 	"io"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/internal/llm/httpbody"
 )
 
-// maxPeek is how much of an unbuffered body is read before the request is routed.
+// maxPeek is how much of an unbuffered body is read to recognize its kind.
 const maxPeek = 64 << 10
 
 // DecryptURL returns a URL with the provider's IDs in its path and query. It does not modify u.
@@ -26,6 +26,9 @@ func (s *Scope) DecryptURL(u *url.URL) *url.URL {
 	if s.route.upload {
 		for _, session := range u.Query()["upload_id"] {
 			s.noteRawID(session, unindexedObject)
+		}
+		if u.Query().Has("file.name") { // Google's APIs can take a body's fields from the query
+			s.denyMalformed(errChosenName)
 		}
 	}
 	if !strings.Contains(u.Path, marker) && !strings.Contains(u.RawQuery, marker) {
@@ -42,8 +45,10 @@ func (s *Scope) DecryptURL(u *url.URL) *url.URL {
 // It parses only a body that appears to have an ID.
 func (s *Scope) DecryptBody(header http.Header, body []byte) []byte {
 	if s.checkEncoding(header); isMultipart(header) {
-		s.denyMalformed(s.checkForm(header, bytes.NewReader(body)))
-		return body[:copy(body, s.decryptForm(body))]
+		return body[:copy(body, s.decryptForm(header, bytes.NewReader(body), body))]
+	}
+	if len(body) > 0 && !isMedia(header, body) && !json.Valid(body) {
+		s.denyMalformed(errNotJSON)
 	}
 	found := scanKeys(body)
 	switch {
@@ -64,55 +69,41 @@ func (s *Scope) DecryptBody(header http.Header, body []byte) []byte {
 	return body
 }
 
-// formID matches a field of a multipart form whose value is an ID, such as video[id].
-var formID = regexp.MustCompile(
-	`; name="(video|[\w\[\]]*ids?[\[\]]*)"\r\n(?:.+\r\n)?\r\n([\w-]+)\r\n`)
-
 func isMultipart(header http.Header) bool {
 	return strings.HasPrefix(strings.ToLower(header.Get("Content-Type")), "multipart/")
 }
 
-func (s *Scope) decryptForm(body []byte) []byte {
-	if !formID.Match(body) { // its literal prefix makes this fast
-		return body
-	}
-	return formID.ReplaceAllFunc(body, func(field []byte) []byte {
-		return []byte(s.decryptText(string(field), false))
-	})
-}
-
-// DecryptStream replaces the body of a request that is not buffered, and may shorten ContentLength.
-// Homes and TakeDenial then cover the IDs in the first maxPeek bytes. For later IDs, the caller
-// must call TakeDenial after each read.
+// DecryptStream checks all IDs in the body of a request that is not buffered, and replaces the
+// body. It may shorten ContentLength.
 func (s *Scope) DecryptStream(r *http.Request) {
-	if r.Body == nil || r.ContentLength == 0 {
-		return
+	head := httpbody.Peek(&r.Body, maxPeek)
+	switch {
+	case len(head) == 0, isMedia(r.Header, head):
+	case s.route.upload:
+		s.denyMalformed(s.decryptUpload(r, head))
+	default:
+		s.checkEncoding(r.Header)
+		s.denyMalformed(s.decryptSpooled(r, head))
 	}
-	if s.route.upload {
-		s.denyMalformed(s.decryptUpload(r))
-		return
-	}
-	if s.checkEncoding(r.Header); isMultipart(r.Header) {
-		s.denyMalformed(s.decryptLargeForm(r))
-		return
-	}
-	r.Body = &rewrittenBody{ReadCloser: r.Body, rewriter: s.decrypter()}
-	httpbody.Peek(&r.Body, maxPeek)
 }
 
-// decryptLargeForm checks the IDs in all fields of a form, and decrypts those near its start.
-func (s *Scope) decryptLargeForm(r *http.Request) error {
+// decryptSpooled checks the IDs in a whole body. Of a form, it decrypts only those in the head.
+func (s *Scope) decryptSpooled(r *http.Request, head []byte) error {
 	body, err := s.spool(r)
 	if err != nil {
 		return err
 	}
-	start, _ := io.ReadAll(io.LimitReader(r.Body, maxPeek)) // checkForm reports the error
-	form := s.decryptForm(start)
-	r.Body = httpbody.ReadCloser{Reader: io.MultiReader(bytes.NewReader(form), r.Body), Closer: r.Body}
-	if r.ContentLength > 0 {
-		r.ContentLength -= int64(len(start) - len(form))
+	if !isMultipart(r.Header) {
+		r.Body = &rewrittenBody{ReadCloser: r.Body, rewriter: s.decrypter()}
+		return s.checkJSON(body)
 	}
-	return s.checkForm(r.Header, body)
+	form := s.decryptForm(r.Header, body, head)
+	rest := io.NewSectionReader(body, int64(len(head)), body.Size())
+	r.Body = httpbody.ReadCloser{Reader: io.MultiReader(bytes.NewReader(form), rest), Closer: r.Body}
+	if r.ContentLength > 0 {
+		r.ContentLength -= int64(len(head) - len(form))
+	}
+	return nil
 }
 
 // checkEncoding denies a body that is still compressed, because its IDs cannot be read.

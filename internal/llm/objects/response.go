@@ -42,7 +42,7 @@ func (s *Scope) mayHaveIDs(resp *http.Response) bool {
 	case s.route.lists: // List has encrypted them
 		return false
 	case s.route.returns == returnsContent:
-		return s.batchOutput && resp.StatusCode == http.StatusOK
+		return s.path.batchOutput && resp.StatusCode == http.StatusOK
 	case s.route.returns == returnsObject:
 		return true
 	case !s.translates && !s.runsContainer && !s.hasThread:

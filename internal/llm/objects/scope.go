@@ -42,17 +42,16 @@ type Scope struct {
 	parsedInput bool      // the request uploads an input file, all of whose IDs are checked
 	spooled     io.Closer // the stored copy of the body; may be nil
 
-	mu          sync.Mutex
-	owners      []*owner          // see ownerLocked
-	presented   map[string]string // the caller's form of known IDs, by the provider's form
-	translates  bool              // the two forms of such an ID differ
-	path        object            // the object in the path
-	ownsPath    bool
-	claims      []claim         // those that are not checked yet
-	denial      *dialect.Denial // the first since TakeDenial
-	required    Home
-	preferred   Home
-	batchOutput bool // the request names the output file of a batch job
+	mu         sync.Mutex
+	owners     []*owner          // see ownerLocked
+	presented  map[string]string // the caller's form of known IDs, by the provider's form
+	translates bool              // the two forms of such an ID differ
+	path       object            // the object in the path
+	ownsPath   bool
+	claims     []claim         // those that are not checked yet
+	denial     *dialect.Denial // the first since TakeDenial
+	required   Home
+	preferred  Home
 }
 
 // NewScope returns the scope of a request. Without secrets it encrypts nothing, and no object has
@@ -151,7 +150,6 @@ func (s *Scope) use(o object, id string, isItem bool) {
 		return
 	}
 	s.required = cmp.Or(s.required, o.home)
-	s.batchOutput = s.batchOutput || o.batchOutput
 	if id == s.route.id {
 		s.path, s.ownsPath = o, true
 	}

@@ -103,6 +103,8 @@ func FuzzID(f *testing.F) {
 	})
 }
 
+var redOutputID = scopeOf("red", create).encrypt(object{id: "out", home: 1, batchOutput: true})
+
 // responses have their IDs in angle brackets.
 var responses = []struct{ request, body string }{
 	{create, `{"id" : "<resp_1>","prompt":{"id":"pmpt_1"},"output":[{"text":"\\\"id\":\"a\\",` +
@@ -133,7 +135,10 @@ var responses = []struct{ request, body string }{
 	{"GET /v1/batches/" + redID("batch_1"),
 		`{"id":"<batch_1>","input_file_id":"file-old","output_file_id":""}`},
 	{"GET /v1/files/" + redID("file-1") + "/content", `{"file_id":"file-1"}`},
-	{create, `{"error":{"message":"Item '<rs_` + strings.Repeat("0f", 25) + `>' is required."}}`},
+	{create, `{"error":{"message":"Invalid value: 'rs_` + strings.Repeat("0f", 25) + `'."}}`},
+	{"GET /v1/files/" + redID("file-1") + "/content?a=" + redOutputID, `{"response_id":"resp_2"}`},
+	{"GET /v1beta/files/" + redOutputID + ":download",
+		`{"metadata":{"uri":"files/a"},"response":{"uri":"files/<b>"}}`},
 	{"POST /v1/chat/completions", `{"id":"chatcmpl-1"}`},
 	{"GET /v1beta/batches/" + redID("job"), `{"metadata":{"inputConfig":{"fileName":"files/old"},` +
 		`"output":{"responsesFile":"files/<batch-1>"}},"a":[{"fileUri":"files/<new>"},` +
@@ -271,6 +276,7 @@ func TestWebSocket(t *testing.T) {
 		exchange(provider, websocket.Message([]byte(`{"response":{"id":"resp_1"}}`)), caller, id)
 		exchange(caller, continues(foreign), caller, `"status":404`)
 		exchange(caller, continues("resp_old"), caller, `"status":404`)
+		exchange(caller, continues(`a",'b':"`), caller, `"status":400`)
 		exchange(caller, continues(id), provider, `"resp_1"`)
 	})
 }

@@ -2,6 +2,7 @@ package objects
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 
@@ -43,7 +44,9 @@ func newSocket(scope *Scope, conn io.ReadWriteCloser, home Home) *socket {
 }
 
 func (s *socket) forward(frames, text []byte) (err error) {
-	if bytes.Contains(text, []byte(marker)) || scanKeys(text).mayNameObject() {
+	if !json.Valid(text) {
+		s.scope.deny(dialect.Malformed, "the event must be standard JSON (RFC 8259)")
+	} else if bytes.Contains(text, []byte(marker)) || scanKeys(text).mayNameObject() {
 		frames = websocket.Replace(frames, s.scope.decrypter().all(text))
 	}
 	if denial := s.scope.TakeDenial(); denial != nil {

@@ -20,14 +20,18 @@ import (
 // gateway therefore parses such a file whole before it forwards it, and the Index records that.
 
 const (
-	// maxSpooled bounds a form or an input file that is stored for parsing.
+	// maxSpooled bounds a body that is stored for parsing.
 	maxSpooled = 1 << 30
 	// maxBatchLine bounds a request in an input file, as the metering engine does.
-	maxBatchLine  = 64 << 20
+	maxBatchLine = 64 << 20
+	// maxFormIDs bounds the IDs in a form, because each replacement copies it.
+	maxFormIDs    = 64
 	byteOrderMark = "\uFEFF"
 )
 
 var (
+	errChosenName = errors.New("a virtual key cannot choose a file's name: set displayName instead")
+
 	// jsonFile matches an upload up to the brace that begins its file, with or without a form.
 	jsonFile = regexp.MustCompile(`(?:^|; ?filename\*?=.*\r\n(?:.+\r\n)*?\r\n)\x{FEFF}?\s*\{`)
 	// batchPurpose matches the form field that declares an input file.
@@ -36,11 +40,14 @@ var (
 	formReference = regexp.MustCompile(`^video$|(?:file|video).*ids?[\[\]]*$`)
 )
 
-// decryptUpload checks and decrypts the IDs in an upload, if it is a whole input file. Any other
-// upload passes unchanged, and no job accepts it.
-func (s *Scope) decryptUpload(r *http.Request) error {
-	isForm, head := isMultipart(r.Header), httpbody.Peek(&r.Body, maxPeek)
-	start := jsonFile.FindIndex(head)
+// decryptUpload checks the description of a file, and decrypts the IDs in a whole input file. Any
+// other content passes unchanged, and no job accepts it.
+func (s *Scope) decryptUpload(r *http.Request, head []byte) error {
+	toGoogle := strings.Contains(r.URL.Path, "/upload/")
+	if err := checkDescription(r, head, toGoogle); err != nil {
+		return err
+	}
+	isForm, start := isMultipart(r.Header), jsonFile.FindIndex(head)
 	isWhole := isForm || r.Header.Get("X-Goog-Upload-Offset") == "0" &&
 		strings.Contains(r.Header.Get("X-Goog-Upload-Command"), "finalize")
 	if !isWhole || start == nil && !(isForm && batchPurpose.Match(head)) {
@@ -52,7 +59,7 @@ func (s *Scope) decryptUpload(r *http.Request) error {
 	}
 	reread := func() io.Reader { return io.NewSectionReader(body, 0, body.Size()) }
 	switch {
-	case isForm && hasBatchPurpose(r.Header, reread()):
+	case isForm && !toGoogle && hasBatchPurpose(r.Header, reread()):
 		err = eachPart(r.Header, reread(), func(part *multipart.Part) error {
 			if part.FormName() != "file" && part.FileName() == "" {
 				return nil
@@ -71,6 +78,31 @@ func (s *Scope) decryptUpload(r *http.Request) error {
 			Reader: io.MultiReader(io.LimitReader(r.Body, int64(start[1]-1)), rest)}
 	}
 	return err
+}
+
+// checkDescription rejects a name in the description with which an upload to Google begins. The
+// name would become an ID of the caller's, even if it is that of another team's object.
+func checkDescription(r *http.Request, head []byte, toGoogle bool) error {
+	command := strings.ToLower(strings.Join(r.Header.Values("X-Goog-Upload-Command"), ","))
+	isChunk := toGoogle && r.URL.Query().Get("upload_id") != "" && !strings.Contains(command, "start")
+	switch isForm := isMultipart(r.Header); {
+	case isForm && !toGoogle, !isForm && isChunk:
+		return nil // the body is content
+	case isForm:
+		var first []byte
+		_ = eachPart(r.Header, bytes.NewReader(head), func(part *multipart.Part) error {
+			first, _ = io.ReadAll(part) // a truncated description is not JSON
+			return io.EOF
+		})
+		head = first
+	}
+	if !json.Valid(head) {
+		return errors.New("the upload must be a form, or begin with a description in standard JSON")
+	}
+	if scanKeys(head).name {
+		return errChosenName
+	}
+	return nil
 }
 
 // spool stores the body of a request until Close, and returns a second reader for it.
@@ -116,9 +148,7 @@ func (s *Scope) parseInput(file io.Reader) error {
 			return fmt.Errorf("line %d of the batch file is not a JSON object: write one request on "+
 				"each line", number)
 		}
-		if s.decrypter().all(line); len(s.claims) > maxClaims/16 { // one call checks many lines
-			s.checkClaims()
-		}
+		s.decrypter().all(line)
 	}
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {
 		return fmt.Errorf("line %d of the batch file exceeds %d MiB", number, maxBatchLine>>20)
@@ -132,23 +162,37 @@ func newLineScanner(file io.Reader) *bufio.Scanner {
 	return lines
 }
 
-// checkForm notes the raw IDs in the fields of a form.
-func (s *Scope) checkForm(header http.Header, form io.Reader) error {
-	return eachPart(header, form, func(part *multipart.Part) error {
+// decryptForm checks the IDs in all fields of a form, and returns its head with the provider's IDs.
+func (s *Scope) decryptForm(header http.Header, form io.Reader, head []byte) []byte {
+	fields := 0
+	s.denyMalformed(eachPart(header, form, func(part *multipart.Part) error {
 		if part.FileName() != "" || !formReference.MatchString(part.FormName()) {
 			return nil
 		}
 		if s.route.job {
 			return errors.New("the request that creates a batch job must be JSON")
 		}
-		s.noteRawID(valueOf(part), indexedObject)
+		if fields++; fields > maxFormIDs {
+			return fmt.Errorf("the form has more than %d object IDs", maxFormIDs)
+		}
+		id := valueOf(part)
+		s.noteRawID(id, indexedObject)
+		if raw := s.decrypt(id, false); raw != id {
+			head = bytes.Replace(head, []byte("\r\n\r\n"+id+"\r\n"), []byte("\r\n\r\n"+raw+"\r\n"), 1)
+		}
 		return nil
-	})
+	}))
+	return head
 }
 
 func eachPart(header http.Header, form io.Reader, visit func(*multipart.Part) error) error {
 	_, params, _ := mime.ParseMediaType(header.Get("Content-Type")) // NextPart needs a boundary
-	for parts := multipart.NewReader(form, params["boundary"]); ; {
+	buffered := bufio.NewReader(form)
+	start, _ := buffered.Peek(len("\r\n--"))
+	if !bytes.HasPrefix(bytes.TrimSpace(start), []byte("--")) {
+		return errNotJSON // a provider could read the preamble as JSON
+	}
+	for parts := multipart.NewReader(buffered, params["boundary"]); ; {
 		part, err := parts.NextPart()
 		if err == io.EOF { //nolint:errorlint // a wrapped EOF means that the form is truncated
 			return nil

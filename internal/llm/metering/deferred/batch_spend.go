@@ -148,11 +148,8 @@ func (t *Tracker) settleEnded(up Upstream, r *http.Request, billing Billing, job
 			}
 		}
 		if bill != nil {
-			get := batchAPIGet(r, "batches", job.ID) // the submitter's key may have been rotated
-			downloads.Go(func() {                    // for downloadTimeout at most
-				up.reportFiles(job)
-				bill.settle(get, job)
-			})
+			get := batchAPIGet(r, "batches", job.ID)       // the submitter's key may have been rotated
+			downloads.Go(func() { bill.settle(get, job) }) // for downloadTimeout at most
 		}
 	}
 	go func() {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"net/http"
 	"path"
-	"slices"
 
 	"github.com/leased-io/leased/client"
 )
@@ -20,7 +19,6 @@ type jobStatus struct {
 	Processing string `json:"processing_status"` // Anthropic's name for Status
 	File       string `json:"input_file_id"`     // Anthropic's requests are in the body instead
 	Output     string `json:"output_file_id"`
-	ErrorFile  string `json:"error_file_id"`
 	Endpoint   string
 	Counts     requestCounts `json:"request_counts"`
 	Data       []jobStatus   // the items of a list
@@ -35,15 +33,6 @@ func (j jobStatus) ended() bool {
 		return true
 	}
 	return false
-}
-
-// reportFiles calls OnJobFiles if a job has output or error files.
-func (u Upstream) reportFiles(job jobStatus) {
-	files := slices.DeleteFunc([]string{job.Output, job.ErrorFile},
-		func(id string) bool { return id == "" })
-	if len(files) > 0 && u.OnJobFiles != nil {
-		u.OnJobFiles(job.ID, files)
-	}
 }
 
 // IsBatchStatusRequest reports whether r reads, lists or cancels batch jobs, so that the response

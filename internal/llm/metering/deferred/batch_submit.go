@@ -106,7 +106,6 @@ func (j *Job) track(id string) {
 		var job jobStatus
 		deleted := j.upstream.polling().getJSON(context.Background(), j.request, &job) ==
 			http.StatusNotFound
-		j.upstream.reportFiles(job)
 		age := time.Since(began)
 		switch {
 		case !unsettled():

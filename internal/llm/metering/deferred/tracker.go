@@ -44,15 +44,13 @@ type Tracker struct {
 	downloads map[spend.JobID]bool             // the jobs whose results are being read
 }
 
-// Upstream is how a Tracker reaches the provider. Poller and OnJobFiles are optional.
+// Upstream is how a Tracker reaches the provider. Poller is optional.
 type Upstream struct {
 	Provider *dialect.Provider
 	// Base sends the tracker's own requests, which have the credentials of a caller's request.
 	Base   http.RoundTripper
 	Poller http.RoundTripper // replaces Base for polls
 	Logger *slog.Logger
-	// OnJobFiles gets the output and error files of a tracked job. The job may be another caller's.
-	OnJobFiles func(job string, files []string)
 }
 
 // polling returns the upstream for polls.
