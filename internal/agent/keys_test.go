@@ -80,7 +80,10 @@ func TestKeySettingsWithoutEffectAreLogged(t *testing.T) {
 				warnings += line
 			}
 		}
-		for _, want := range []string{"has a port", "by /64 network", `unblocked: \"x\", \"y\"`} {
+		if strings.Contains(warnings, "2001:db8::") {
+			t.Errorf("got a warning about the override of a network:\n%s", warnings)
+		}
+		for _, want := range []string{"has a port", `unblocked: \"x\", \"y\"`} {
 			if !strings.Contains(warnings, want) {
 				t.Errorf("no warning contains %q:\n%s", want, warnings)
 			}
