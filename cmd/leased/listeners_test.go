@@ -56,6 +56,7 @@ type listenerRow struct {
 	auth, weak []string
 	// anonymous reports whether a caller without credentials is served.
 	anonymous func(t *testing.T, address string) bool
+	hasAPI    bool // it serves the HTTP decision API
 }
 
 func listenerTable() []listenerRow {
@@ -81,10 +82,10 @@ func listenerTable() []listenerRow {
 		{command: "serve", set: "--http-listen" + at, auth: node, weak: notNode,
 			anonymous: httpProbe("/overview.json", "")},
 		{command: "serve", set: "--http-api-listen" + at, auth: []string{nodeTLS, optional},
-			anonymous: inline},
+			anonymous: inline, hasAPI: true},
 
 		{command: "agent", set: "--http-listen" + at, with: "-f budgets.yaml", auth: agent,
-			weak: notAgent, anonymous: check},
+			weak: notAgent, anonymous: check, hasAPI: true},
 		{command: "agent", set: "--listen" + at, with: envoy, auth: agent, weak: notAgent,
 			anonymous: envoyProbe},
 		{command: "agent", set: "--listen" + at, with: kit, auth: agent,
@@ -103,7 +104,7 @@ func listenerTable() []listenerRow {
 		{command: "throttlekit", set: "--host=$HOST --port=$PORT", name: "--host and --port",
 			auth: agent, weak: notAgent, anonymous: throttleKitProbe},
 		{command: "throttlekit", set: "--http-listen" + at, auth: agent[:2], weak: notAgent,
-			anonymous: inline},
+			anonymous: inline, hasAPI: true},
 		{command: "throttlekit", set: "--node-listen" + at, auth: embedded, anonymous: apiProbe},
 		{command: "throttlekit", set: "--metrics-listen" + at, policy: metricsOnly},
 
@@ -237,6 +238,19 @@ func (l listenerTest) run(t *testing.T) {
 	l.start(t, "0.0.0.0", "--insecure", wantServed(true))
 	for _, auth := range l.auth {
 		l.start(t, "0.0.0.0", auth, wantServed(false))
+	}
+	if l.hasAPI {
+		l.start(t, "0.0.0.0", "--insecure", wantDeclared(false))
+		l.start(t, "0.0.0.0", "--insecure --caller-permission=change", wantDeclared(true))
+	}
+}
+
+func wantDeclared(want bool) func(*testing.T, string) {
+	const body = `{"budget":{"name":"new","limits":[{"metric":"requests","amount":1,"per":"1m"}]}}`
+	return func(t *testing.T, address string) {
+		if got := httpProbe("/v1/declare", body)(t, address); got != want {
+			t.Errorf("an anonymous caller declares a budget: got %t, want %t", got, want)
+		}
 	}
 }
 

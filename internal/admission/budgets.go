@@ -43,7 +43,7 @@ func (s *Service) createAndRetry(ctx context.Context, r Request, h handler, d De
 		switch k := s.keeperOf(r.Budget); {
 		case k != nil:
 			err = s.retry(ctx, r, func() error { return s.createConfigured(ctx, k, r.Budget) })
-		case r.readOnly && r.Limit != nil && s.authorizer.AuthorizeChange(ctx, r.Caller, r.Budget) != nil:
+		case r.Limit != nil && !s.mayCreateInline(ctx, r):
 			return d
 		case r.Declared != nil:
 			err = s.retry(ctx, r, func() error {
@@ -63,6 +63,13 @@ func (s *Service) createAndRetry(ctx context.Context, r Request, h handler, d De
 		}
 	}
 	return rejection(errs.Errorf(client.ErrOverloaded, "budget %q is being created", r.Budget))
+}
+
+// mayCreateInline reports whether a caller may create the budget of its inline limit. Deciding
+// includes that, because the name determines the definition.
+func (s *Service) mayCreateInline(ctx context.Context, r Request) bool {
+	_, err := s.authorizer.AuthorizeLease(ctx, r.Caller, r.Budget, r.Labels)
+	return err == nil || s.authorizer.MayChange(ctx, r.Caller, r.Budget)
 }
 
 // budgetCreator creates budgets on demand, and bounds those of inline limits.
@@ -144,7 +151,8 @@ func (c *budgetCreator) claimInline(ctx context.Context, name string) error {
 	return nil
 }
 
-// recount lists the cluster's inline limits. If they are at the maximum, it deletes the idle ones.
+// recount lists the cluster's inline limits. If they are at the maximum, it deletes the idle ones,
+// except those that an operator has edited: any caller could otherwise undo the edit.
 // A limit that is deleted just as it is used loses no count: creating it revives the accounts.
 func (c *budgetCreator) recount(ctx context.Context) error {
 	all, err := c.client.Admin().Budgets(ctx)
@@ -155,7 +163,7 @@ func (c *budgetCreator) recount(ctx context.Context) error {
 	var idle []admin.BudgetStatus
 	for _, b := range all {
 		if inline.Is(b.Budget) {
-			if c.inline[b.Budget.Name] = true; b.Idle {
+			if c.inline[b.Budget.Name] = true; b.Idle && inline.IsUnedited(b.Budget) {
 				idle = append(idle, b)
 			}
 		}

@@ -55,14 +55,15 @@ func TestInlineLimitsAreSharedAndCapped(t *testing.T) {
 	})
 }
 
-func TestInlineLimitsNeedThePermissionToChange(t *testing.T) {
+func TestInlineLimitsNeedOnlyThePermissionToLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newCluster(t)
 		s, r := newService(t, admission.DefaultConfig(enableAccess(t, cluster, "app"))), inline(3, "")
-		r.Caller = authz.TokenCaller("app")
+		r.Caller = authz.Caller{}
 		want(t, s.Check(t.Context(), r), admission.Forbidden)
-		r.Caller = authz.TokenCaller("ops")
+		r.Caller = authz.TokenCaller("app")
 		want(t, s.Check(t.Context(), r), admission.Allowed)
+		want(t, s.Reset(t.Context(), r), admission.Forbidden)
 	})
 }
 

@@ -34,7 +34,9 @@ func (s *Service) runFirstHit(ctx context.Context, op Operation, r Request, h ha
 	} else if resolved.amount.asked == 0 {
 		return s.dispatch(ctx, r, h)
 	}
-	state := s.firstHit.State(ctx, firsthit.ID{Name: r.Budget, Per: r.Limit.Per, ReadOnly: r.readOnly})
+	// Converting an existing budget changes the windows of all its callers.
+	readOnly := r.readOnly || !s.authorizer.MayChange(ctx, r.Caller, resolved.Budget)
+	state := s.firstHit.State(ctx, firsthit.ID{Name: r.Budget, Per: r.Limit.Per, ReadOnly: readOnly})
 	if !state.Known && !isDown(s.client) { // the key may have a count that this would miss
 		return classifyShed(ctx, rejection(cmp.Or(ctx.Err(), errs.ErrSlow)))
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission/errs"
+	"github.com/leased-io/leased/internal/admission/firsthit"
 	"github.com/leased-io/leased/internal/admission/inline"
 	"github.com/leased-io/leased/internal/cluster/errtext"
 )
@@ -86,19 +87,19 @@ func (s *Service) awaitShares(ctx context.Context, r Request) (bool, error) {
 	}
 }
 
-// useInline returns a request for an inline budget. Unless the request only reads, its caller must
-// be allowed to create that budget.
+// useInline returns a request for an inline budget. The operation checks the caller's permission
+// for the account, as for any other budget.
 func (s *Service) useInline(ctx context.Context, r Request, b budget.Budget) (Request, error) {
 	if err := b.Validate(); err != nil {
 		return r, invalidf("limit: %s", errtext.Reword(err.Error()))
 	}
 	r.Budget, r.Declared = b.Name, &b
 	return r, s.retry(ctx, r, func() error {
-		if r.readOnly {
-			_, err := s.authorizeReader(ctx, r)
-			return err
+		if !r.isMarker && firsthit.IsStartLimit(b.Name) { // a new marker would reset another limit
+			return s.authorizer.AuthorizeChange(ctx, r.Caller, b.Name)
 		}
-		return s.authorizer.AuthorizeChange(ctx, r.Caller, b.Name)
+		_, err := s.authorizeReader(ctx, r)
+		return err
 	})
 }
 

@@ -36,6 +36,8 @@ type Config struct {
 	MaxDeclaredBudgets int
 	// RequireToken rejects callers without a known token, even if access control is disabled.
 	RequireToken bool
+	// CallerPermission is what callers other than Self may do while access control is disabled.
+	CallerPermission authz.Permission
 	// FailOpen opens limiters with client.FailOpen, so that an outage admits requests whatever the
 	// budget's policy is.
 	FailOpen bool
@@ -91,6 +93,8 @@ func (c Config) Validate() error {
 	check(c.MaxCallerHandles >= 1, "MaxCallerHandles: is %d, must be 1 or more", c.MaxCallerHandles)
 	check(c.MaxPolicyAge >= authz.PolicyInterval,
 		"MaxPolicyAge: is %s, must be at least %s", c.MaxPolicyAge, authz.PolicyInterval)
+	err := c.CallerPermission.Validate()
+	check(err == nil, "CallerPermission: %v", err)
 	return errors.Join(problems...)
 }
 
@@ -124,7 +128,7 @@ func New(c Config) (*Service, error) {
 	}
 	authorizer := authz.New(authz.Config{
 		Client: c.Client, RequireToken: c.RequireToken, MaxPolicyAge: c.MaxPolicyAge,
-		Timeout: callTimeout, ClassifyError: explainNoDecision,
+		Timeout: callTimeout, ClassifyError: explainNoDecision, CallerPermission: c.CallerPermission,
 	})
 	return &Service{
 		client: c.Client, authorizer: authorizer, limiters: newLimiterCache(c),
@@ -167,10 +171,6 @@ func (s *Service) Ready(ctx context.Context) error {
 func (s *Service) AuthorizeRead(ctx context.Context, c authz.Caller, name string) error {
 	return s.authorizer.AuthorizeRead(ctx, c, name)
 }
-
-// IsOpen reports whether a caller without a token may do everything. It fails until the cluster has
-// responded.
-func (s *Service) IsOpen(ctx context.Context) (bool, error) { return s.authorizer.IsOpen(ctx) }
 
 // Close closes the limiters that the service has opened, but not its client. Their waiting requests
 // and all later requests get Unavailable. Open reservations count as fully used. Slots in use stay

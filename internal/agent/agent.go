@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/admission/authz"
 	"github.com/leased-io/leased/internal/admission/overload"
 	"github.com/leased-io/leased/internal/agent/configsync"
 	"github.com/leased-io/leased/internal/agent/envoy"
@@ -72,7 +74,8 @@ type Config struct {
 	AllowedHosts []string
 	// MaxConnectionAge makes gRPC clients reconnect, so that they find new agents. 0 means never.
 	MaxConnectionAge time.Duration
-	// Admission configures the service, except for its Client and Observe.
+	// Admission configures the service, except for its Client and Observe. If its CallerPermission is
+	// empty, that is authz.Lease for an HTTP listener beyond loopback.
 	Admission admission.Config
 
 	// The files are read at the start, and again whenever they change.
@@ -166,6 +169,9 @@ func (a *Agent) open(
 ) (stop func(context.Context) error, err error) {
 	config := a.config.Admission
 	config.Logger = a.config.Logger
+	if config.CallerPermission == "" && a.servesHTTPBeyondLoopback(d) {
+		config.CallerPermission = authz.Lease
+	}
 	config.Client, config.Observe = c, a.observe
 	if a.service, err = admission.New(config); err != nil {
 		return nil, err
@@ -210,6 +216,17 @@ func (a *Agent) open(
 		}
 		return nil
 	}, nil
+}
+
+// servesHTTPBeyondLoopback reports whether other hosts can reach the HTTP API, which is the only
+// front end that can reset or define anything.
+func (a *Agent) servesHTTPBeyondLoopback(d *daemon.Daemon) bool {
+	for i, l := range a.config.Listeners {
+		if tcp, isTCP := d.Addr(i).(*net.TCPAddr); l.Kind == HTTP && isTCP && !tcp.IP.IsLoopback() {
+			return true
+		}
+	}
+	return false
 }
 
 // storeAtStart writes the configuration's budgets to the cluster.

@@ -56,6 +56,8 @@ type Config struct {
 	Client *client.Client
 	// RequireToken rejects callers without a known token, even if access control is disabled.
 	RequireToken bool
+	// CallerPermission is what callers other than Self may do while access control is disabled.
+	CallerPermission Permission
 	// MaxPolicyAge is how long the last policy stays in use while the cluster is unavailable.
 	MaxPolicyAge time.Duration
 	// Timeout bounds one read of the policy.
@@ -104,6 +106,9 @@ func (a *Authorizer) Authenticate(ctx context.Context, c Caller) (access.Grants,
 	if !known {
 		return grants, ErrUnauthenticated
 	}
+	if rights == nil && !c.self {
+		grants = a.cfg.CallerPermission.restrict(grants)
+	}
 	return grants, nil
 }
 
@@ -139,6 +144,12 @@ func (a *Authorizer) AuthorizeChange(ctx context.Context, c Caller, name string)
 	return Forbidden(grants, "change budget %.128q", name)
 }
 
+// MayChange is AuthorizeChange for a request that can do without the permission.
+func (a *Authorizer) MayChange(ctx context.Context, c Caller, name string) bool {
+	grants, err := a.Authenticate(ctx, c)
+	return err == nil && grants.MayChange(name, "")
+}
+
 // AuthorizeRead checks that a caller may see how all keys use a budget.
 func (a *Authorizer) AuthorizeRead(ctx context.Context, c Caller, name string) error {
 	grants, err := a.Authenticate(ctx, c)
@@ -146,19 +157,6 @@ func (a *Authorizer) AuthorizeRead(ctx context.Context, c Caller, name string) e
 		return err
 	}
 	return Forbidden(grants, "read budget %.128q", name)
-}
-
-// IsOpen reports whether a caller without a token may do everything. It fails until the cluster has
-// responded.
-func (a *Authorizer) IsOpen(ctx context.Context) (bool, error) {
-	if err := a.WaitForPolicy(ctx); err != nil {
-		return false, err
-	}
-	grants, err := a.Authenticate(ctx, Caller{})
-	if errors.Is(err, ErrUnauthenticated) {
-		return false, nil
-	}
-	return grants.Operates(), err
 }
 
 // WaitForPolicy returns nil if there is a usable policy. It may block for one read.
@@ -169,6 +167,11 @@ func (a *Authorizer) WaitForPolicy(ctx context.Context) error {
 
 // Forbidden returns the error for an action on a budget. The action has one verb for the name.
 func Forbidden(grants access.Grants, action, name string) error {
+	if isRestricted(grants) {
+		return errs.Errorf(client.ErrNotAllowed, "callers lack the permission to "+action+
+			": start the server with --caller-permission credit (to reset and refund keys) or change "+
+			"(to declare budgets and reset all keys too), or use access control", name)
+	}
 	if grants.Name == "" {
 		return ErrUnauthenticated
 	}

@@ -71,6 +71,17 @@ func StartLimit(name string, per time.Duration, amount budget.Credits) (string, 
 	return name + startInfix + budget.FormatPer(per), sliding(shortened, amount)
 }
 
+// IsStartLimit reports whether an inline budget has a namespace that StartLimit returns.
+func IsStartLimit(name string) bool {
+	i := strings.LastIndex(name, startInfix)
+	if i < 0 {
+		return false
+	}
+	period, _, _ := strings.Cut(name[i+len(startInfix):], "/")
+	_, err := budget.ParsePer(period)
+	return err == nil
+}
+
 // CountLimit returns the namespace and the inline limit that hold the counts. The extra half period
 // covers requests that are in flight when their window ends.
 func CountLimit(name string, per time.Duration, amount budget.Credits) (string, *budget.Limit) {

@@ -58,6 +58,16 @@ func Is(b budget.Budget) bool {
 	return b.Name == shared.Name || b.Name == PerAmount(namespace, b.Limits[0]).Name
 }
 
+// IsUnedited reports whether a budget is exactly a result of PerAmount or Shared.
+func IsUnedited(b budget.Budget) bool {
+	namespace, found := namespaceOf(b)
+	if !found {
+		return false
+	}
+	shared, _ := Shared(namespace, b.Limits[0])
+	return b.Equal(shared) || b.Equal(PerAmount(namespace, b.Limits[0]))
+}
+
 // Successor returns the name of the shared budget that replaces a result of PerAmount, or "".
 func Successor(b budget.Budget) string {
 	namespace, found := namespaceOf(b)

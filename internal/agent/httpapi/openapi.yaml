@@ -535,7 +535,7 @@ components:
       description: >-
         A limit per key that needs no budget file. Windows of one name, kind and period share one
         count per key, whatever their amounts. A token bucket has a count for each amount and burst.
-        The caller needs the permissions `lease` and `change` for `NAME/*`, or `read` for
+        The caller needs the permission `lease` for `NAME/*`, or `read` for
         `/v1/status` and `/v1/peek`.
       type: object
       required: [amount]

@@ -237,11 +237,11 @@ func refusesPlain(first []byte) error {
 	switch {
 	case len(first) == 0:
 	case first[0] == 'H' && whole && !bytes.HasPrefix(says, []byte(errSpeaksPlain.Error())):
-		problem := problemf(nil, "the address belongs to a web server, such as a node's web UI: "+
-			"clients connect to the port of --listen, which is 7101 by default")
 		var version string
 		var status int
 		_, _ = fmt.Sscan(string(first), &version, &status) // it stays 0 if the response is not HTTP
+		problem := problemf(nil, "the address belongs to a web server, such as a proxy or a node's web "+
+			"UI (status %d): clients connect to the port of --listen, which is 7101 by default", status)
 		problem.Untrusted = !IsOutageStatus(status)
 		return problem
 	case first[0] == 'H' || first[0] == alert:

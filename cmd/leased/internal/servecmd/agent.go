@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/internal/admission/authz"
 	"github.com/leased-io/leased/internal/agent"
 	"github.com/leased-io/leased/internal/base/browserguard"
 	"github.com/leased-io/leased/internal/ops/daemon"
@@ -114,6 +115,7 @@ func (f *agentFlags) addFlags(flags *pflag.FlagSet, endpoints, dataDir string) {
 		"further `address` that serves only metrics and probes, without TLS")
 	flags.BoolVar(&f.cfg.Admission.RequireToken, "require-token", false,
 		"reject callers without a token of the cluster's access control")
+	addCallerPermissionFlag(flags, &f.cfg.Admission.CallerPermission)
 	flags.IntVar(&f.cfg.Admission.MaxKeys, "max-keys", f.cfg.Admission.MaxKeys,
 		"keep at most `n` keys of each budget in memory")
 	flags.IntVar(&f.cfg.MaxConnections, "max-connections", f.cfg.MaxConnections,
@@ -131,6 +133,14 @@ func (f *agentFlags) addFlags(flags *pflag.FlagSet, endpoints, dataDir string) {
 func addAllowHostFlag(flags *pflag.FlagSet, hosts *[]string) {
 	flags.StringSliceVar(hosts, "allow-host", nil,
 		"further host `names` of loopback HTTP addresses; * for any")
+}
+
+func addCallerPermissionFlag(flags *pflag.FlagSet, p *authz.Permission) {
+	const usage = "`name` for callers without access control: lease, credit, change"
+	flags.Func("caller-permission", usage, func(text string) error {
+		*p = authz.Permission(text)
+		return p.Validate()
+	})
 }
 
 // agentFlagNames replaces the field names in the errors of admission.Config with flag names.

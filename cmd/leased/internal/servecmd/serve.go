@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/internal/admission/authz"
 	"github.com/leased-io/leased/internal/ops/daemon"
 	"github.com/leased-io/leased/internal/ops/nodeproc"
 	"github.com/leased-io/leased/node"
@@ -22,9 +23,10 @@ type serveFlags struct {
 	trace traceFlags
 	cfg   node.Config
 	cli.LogFlags
-	httpAPIListen string
-	otlpEndpoint  string
-	exitOnEOF     bool
+	httpAPIListen    string
+	callerPermission authz.Permission
+	otlpEndpoint     string
+	exitOnEOF        bool
 }
 
 // NewServe returns the "serve" command.
@@ -47,7 +49,7 @@ node forms a cluster. Three nodes tolerate one node failure, and five nodes tole
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := f.config(cmd.Context(), cmd.Root().Version, cmd.ErrOrStderr())
 			if err == nil && f.httpAPIListen != "" {
-				err = addHTTPAPI(cmd.Context(), &cfg, f.httpAPIListen, &f.trace)
+				err = f.addHTTPAPI(cmd.Context(), &cfg)
 			}
 			if err != nil {
 				return err
@@ -103,6 +105,7 @@ func (f *serveFlags) addFlags(flags *pflag.FlagSet) {
 		"`address` for the web UI, metrics and probes only (default: none)")
 	flags.StringVar(&f.httpAPIListen, "http-api-listen", "",
 		"`address` for the HTTP decision API, as on an agent (default: none)")
+	addCallerPermissionFlag(flags, &f.callerPermission)
 	addAllowHostFlag(flags, &cfg.AllowedHosts)
 	flags.IntVar(&cfg.MaxConnections, "max-connections", 0,
 		"at most `n` client connections; 0: based on the open file limit")

@@ -18,8 +18,8 @@ const nodeMaxWaiting = 16_384
 // addHTTPAPI makes a node serve the agent's HTTP front ends. With TLS, the node's own client has
 // every permission, so the API requires a token from each caller. Without TLS, that client needs a
 // token from the environment once access control is enabled.
-func addHTTPAPI(ctx context.Context, cfg *daemon.Config, address string, trace *traceFlags) error {
-	log := cfg.Logger
+func (f *serveFlags) addHTTPAPI(ctx context.Context, cfg *daemon.Config) error {
+	log, address := cfg.Logger, f.httpAPIListen
 	listener := agent.Listener{Flag: "--http-api-listen", Address: address, Kind: agent.HTTP}
 	if err := cli.CheckListenAddress(listener.Flag, address); err != nil {
 		return err
@@ -31,7 +31,7 @@ func addHTTPAPI(ctx context.Context, cfg *daemon.Config, address string, trace *
 		c.Admission.RequireToken = true
 	}
 	c.Logger, c.Listeners, c.AllowedHosts = log, []agent.Listener{listener}, cfg.Node.AllowedHosts
-	c.Admission.MaxWaiting = nodeMaxWaiting
+	c.Admission.MaxWaiting, c.Admission.CallerPermission = nodeMaxWaiting, f.callerPermission
 	c.MaxHTTPConnections = c.SufficientConnections()
 	c.MaxConnections = c.MaxHTTPConnections
 	a, err := agent.New(c)
@@ -42,7 +42,7 @@ func addHTTPAPI(ctx context.Context, cfg *daemon.Config, address string, trace *
 	a.Configure(cfg)
 	options := (&cli.AuthFlags{TLSDir: dir}).ClientOptions(ctx)
 	cfg.NewClient = func(endpoints []string) (*client.Client, error) {
-		return trace.newClient("agent", endpoints, append(options, client.WithLogger(log))...)
+		return f.trace.newClient("agent", endpoints, append(options, client.WithLogger(log))...)
 	}
 	return nil
 }
