@@ -107,6 +107,12 @@ def test_a_request_without_a_valid_key(server, url):
     assert (invalid.status, json.loads(invalid.body)["code"]) == (400, "invalid")
 
 
+def test_every_header_value_has_its_own_account(server, url, unique):
+    limited = server(url, unique, {"rpm": 1, "keyed": True}, key=API_KEY)
+    for value in ("caf\xe9", "caf\xe8", "a\x00", "\x7f", "x" * 5000, "x" * 5001):
+        assert [limited.get(api_key=value).status for _ in range(2)] == [200, 429]
+
+
 def test_shadow_mode_admits_a_request_without_a_key(server, url, unique):
     trial = {"rpm": 1, "keyed": True, "mode": "shadow"}
     limited = server(url, unique, trial, key=API_KEY)
