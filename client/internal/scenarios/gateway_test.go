@@ -47,7 +47,9 @@ func TestStoredObjectsAtVersion7AndAfterTheUpgrade(t *testing.T) {
 			}
 		}
 		old := call("red", http.MethodPost, "/v1/files")
-		expect("blue", "/v1/files", `{"data":[`+old+`],"total":1}`)
+		if got := call("blue", http.MethodGet, "/v1/files"); !strings.Contains(got, "cannot list") {
+			t.Errorf("got %s without an index of owners, want an error", got)
+		}
 		expect("blue", "/v1/files/file-0", old)
 
 		time.Sleep(time.Second) //nolint:forbidigo // in a synctest bubble
