@@ -29,7 +29,7 @@ import (
 const (
 	backupForm = "leased backup"
 	// BackupVersion is the file format version that all releases can read. A backup uses version 2
-	// to 5 only if its content needs that. ParseBackup rejects any other version.
+	// to 6 only if its content needs that. ParseBackup rejects any other version.
 	BackupVersion = 1
 	// blocksVersion is the version of the form that marks blocked limits.
 	blocksVersion = 2
@@ -41,6 +41,8 @@ const (
 	// sourcesVersion is the version with budgets' sources and default metrics, keys' records,
 	// windows' phases, the lineage, and the key table of the usage history.
 	sourcesVersion = 5
+	// auditVersion is the version with the audit records of cluster version 10.
+	auditVersion = 6
 	// MaxBackupSize is the maximum size of a backup file before version 3, in bytes. It fits 10,000
 	// budgets of 16 limits.
 	MaxBackupSize = 64 << 20
@@ -97,7 +99,17 @@ func (b Backup) file() backupFile {
 		slices.ContainsFunc(b.Ledger.CreditIDs, backup.CreditID.HasFirstHit) {
 		f.Version, f.Taken, f.HistoryUntil = sourcesVersion, b.Taken, b.Ledger.Until
 	}
+	if slices.ContainsFunc(b.Ledger.Audit, needsAuditVersion) {
+		f.Version = auditVersion
+	}
 	return f
+}
+
+// needsAuditVersion reports whether a record has what the readers of sourcesVersion reject.
+func needsAuditVersion(r backup.AuditRecord) bool {
+	const maxChanges = 64
+	return r.ForClient != "" || r.ForAddress != "" || r.Application || len(r.Changes) > maxChanges ||
+		r.Action == "audit.drop"
 }
 
 // needsRecordsVersion reports whether a budget has fields that earlier releases do not know.
@@ -226,7 +238,7 @@ func plainText(data []byte) ([]byte, error) {
 
 // supportedHeader matches the beginning of a file as Encode writes it.
 var supportedHeader = regexp.MustCompile(fmt.Sprintf(
-	`^\s*\{\s*"form":\s*%q,\s*"version":\s*[%d-%d],`, backupForm, BackupVersion, sourcesVersion))
+	`^\s*\{\s*"form":\s*%q,\s*"version":\s*[%d-%d],`, backupForm, BackupVersion, auditVersion))
 
 // maxPrecheckedSize is the largest backup whose JSON syntax is checked before it is decoded.
 const maxPrecheckedSize = 8 << 20
@@ -252,9 +264,9 @@ func checkKind(data []byte) error {
 		return fmt.Errorf("not a backup: form is %.40q, must be %q", strings.Trim(form, `"`), backupForm)
 	}
 	version := string(kind.Version)
-	if n, _ := strconv.Atoi(version); n < BackupVersion || n > sourcesVersion {
+	if n, _ := strconv.Atoi(version); n < BackupVersion || n > auditVersion {
 		return fmt.Errorf("version: is %.40q, supported versions are %d to %d",
-			version, BackupVersion, sourcesVersion)
+			version, BackupVersion, auditVersion)
 	}
 	return nil
 }

@@ -102,6 +102,24 @@ func TestPhasesInBackups(t *testing.T) {
 	}
 }
 
+// A backup with audit records that 0.5.0 cannot read must not claim that release's format.
+func TestNewAuditRecordsRaiseTheFormat(t *testing.T) {
+	for i, r := range []backup.AuditRecord{
+		{}, {ForClient: "ann"}, {ForAddress: "192.0.2.1"}, {Application: true}, {Action: "audit.drop"},
+		{Changes: make([]backup.AuditChange, 65)},
+	} {
+		r.ID, r.Category = 1, "budget"
+		b := Backup{DriftPPM: 5000, Ledger: backup.Ledger{Audit: []backup.AuditRecord{r}}}
+		want := auditVersion
+		if i == 0 {
+			want = ledgerVersion
+		}
+		if got, err := ParseBackup(b.Encode()); err != nil || got.file().Version != want {
+			t.Errorf("%+v: got version %d and %v, want %d", r, got.file().Version, err, want)
+		}
+	}
+}
+
 // TestBackupHasAWholeLedgerOrFails: a backup starts again after a stale cursor, and does not drop
 // the records of a newer release.
 func TestBackupHasAWholeLedgerOrFails(t *testing.T) {

@@ -66,7 +66,7 @@ func TestRecordsSurviveARestore(t *testing.T) {
 			if err == nil {
 				want, err = ParseBackup(want.Encode())
 			}
-			if err != nil || len(want.KeyRecords) != len(keys) || want.file().Version != sourcesVersion {
+			if err != nil || len(want.KeyRecords) != len(keys) || want.file().Version < sourcesVersion {
 				t.Fatalf("got %d records in format %d, and %v", len(want.KeyRecords), want.file().Version, err)
 			}
 			want.Cluster = "" // both fake clusters have the same ID

@@ -105,7 +105,7 @@ func TestVerifyBackup(t *testing.T) {
 			`The backup was taken at 2000-01-01T00:\S+ and is 1h old.\n`)
 		for before, after := range map[string]string{
 			`"n":400`: `"n":4000`, `"used":[100]`: `"used":[10]`, `order-1`: `order-2`,
-			`"version": 4`: `"version": 3`, `"request":"`: `"request":"0`, "\n  ]\n}": "",
+			`"version": 6`: `"version": 3`, `"request":"`: `"request":"0`, "\n  ]\n}": "",
 			`"history_until_unix_ms": `: `"history_until_unix_ms": 1`,
 		} {
 			if !strings.Contains(file, before) {

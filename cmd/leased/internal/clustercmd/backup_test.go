@@ -84,7 +84,7 @@ func TestInvalidBackups(t *testing.T) {
 	for want, file := range map[string]string{
 		refused + `not a backup: missing form "leased backup"`: "budgets: []\n",
 		refused + "not a backup, or corrupted: .*":             `{"form":"leased backup"`,
-		refused + `version: is "7", supported versions are 1 to 5`: `{"version":7,` +
+		refused + `version: is "7", supported versions are 1 to 6`: `{"version":7,` +
 			`"form":"leased backup"}`,
 		refused + `unknown field "x"`: `{"form":"leased backup","version":1,"x":1}`,
 		refused + `checksum: is "", but the content has checksum \S+: the file was modified or ` +
