@@ -166,12 +166,14 @@ func TestAuditAcrossVersion10(t *testing.T) {
 
 // TestAuditOfABackupFitsVersion9: a member of 0.5.0 would reject what the leader has accepted.
 func TestAuditOfABackupFitsVersion9(t *testing.T) {
-	batch := &backup.Batch{Ledger: backup.Ledger{Audit: []backup.AuditRecord{
+	for _, r := range []backup.AuditRecord{
 		{ID: 1, Category: "dropped"},
-		{ID: 2, Category: "import", Changes: make([]backup.AuditChange, 100)}}}}
-	fsmOf(newState(upgradeTo(version9))).Gate(Command{Load: &Load{Batch: batch}})
-	if got := batch.Ledger.Audit; len(got) != 1 || len(got[0].Changes) != 64 || got[0].Omitted != 36 {
-		t.Errorf("got %+v", got)
+		{ID: 2, Category: "import", Changes: make([]backup.AuditChange, 100)},
+	} {
+		load := importOf(backup.Batch{Ledger: backup.Ledger{Audit: []backup.AuditRecord{r}}})
+		if res, _ := fsmOf(newState(upgradeTo(version9))).Gate(load); res.Code != CodeVersion {
+			t.Errorf("record %d: got %s, want a refusal", r.ID, show(res))
+		}
 	}
 }
 

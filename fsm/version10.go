@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/leased-io/leased/fsm/internal/audit"
+import (
+	"slices"
+
+	"github.com/leased-io/leased/core/backup"
+)
 
 // adaptToVersion9 prepares a command for a cluster that may still have members of release 0.5.0,
 // which stop at an entry that they cannot decode. It is the only place that knows the commands and
@@ -10,8 +14,9 @@ func adaptToVersion9(c Command) (unsupported string) {
 	if a := c.Actor; a != nil {
 		a.ForClient, a.ForAddress, a.Application = "", "", false
 	}
-	if c.Load != nil && c.Load.Batch != nil {
-		c.Load.Batch.Ledger.Audit = audit.ImportableByV9(c.Load.Batch.Ledger.Audit)
+	if c.Load != nil && c.Load.Batch != nil &&
+		slices.ContainsFunc(c.Load.Batch.Ledger.Audit, backup.AuditRecord.NeedsVersion10) {
+		return "the audit log of this backup"
 	}
 	return ""
 }

@@ -99,17 +99,10 @@ func (b Backup) file() backupFile {
 		slices.ContainsFunc(b.Ledger.CreditIDs, backup.CreditID.HasFirstHit) {
 		f.Version, f.Taken, f.HistoryUntil = sourcesVersion, b.Taken, b.Ledger.Until
 	}
-	if slices.ContainsFunc(b.Ledger.Audit, needsAuditVersion) {
+	if slices.ContainsFunc(b.Ledger.Audit, backup.AuditRecord.NeedsVersion10) {
 		f.Version = auditVersion
 	}
 	return f
-}
-
-// needsAuditVersion reports whether a record has what the readers of sourcesVersion reject.
-func needsAuditVersion(r backup.AuditRecord) bool {
-	const maxChanges = 64
-	return r.ForClient != "" || r.ForAddress != "" || r.Application || len(r.Changes) > maxChanges ||
-		r.Action == "audit.drop"
 }
 
 // needsRecordsVersion reports whether a budget has fields that earlier releases do not know.

@@ -105,10 +105,10 @@ func TestPhasesInBackups(t *testing.T) {
 // A backup with audit records that 0.5.0 cannot read must not claim that release's format.
 func TestNewAuditRecordsRaiseTheFormat(t *testing.T) {
 	for i, r := range []backup.AuditRecord{
-		{}, {ForClient: "ann"}, {ForAddress: "192.0.2.1"}, {Application: true}, {Action: "audit.drop"},
+		{}, {ForClient: "ann"}, {ForAddress: "192.0.2.1"}, {Application: true}, {Category: "dropped"},
 		{Changes: make([]backup.AuditChange, 65)},
 	} {
-		r.ID, r.Category = 1, "budget"
+		r.ID, r.Action = 1, "budget.create"
 		b := Backup{DriftPPM: 5000, Ledger: backup.Ledger{Audit: []backup.AuditRecord{r}}}
 		want := auditVersion
 		if i == 0 {
@@ -118,6 +118,24 @@ func TestNewAuditRecordsRaiseTheFormat(t *testing.T) {
 			t.Errorf("%+v: got version %d and %v, want %d", r, got.file().Version, err, want)
 		}
 	}
+}
+
+// The restore of such a backup into a cluster of 0.5.0 failed halfway, and left its limits closed.
+func TestNewAuditRecordsNeedVersion10(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := alteredCluster(t, func(response any) error {
+			if r, is := response.(*leasedv1.StatusResponse); is {
+				r.RulesVersion = auditClusterVersion - 1
+			}
+			return nil
+		})
+		b := Backup{DriftPPM: 5000, Ledger: backup.Ledger{Audit: []backup.AuditRecord{
+			{ID: 1, Category: "budget", Action: "budget.create", Application: true}}}}
+		_, err := c.RestoreWith(t.Context(), b, RestoreOptions{})
+		if !strings.Contains(fmt.Sprint(err), "nothing was restored: the backup needs cluster version") {
+			t.Errorf("got %v, want a refusal before any change", err)
+		}
+	})
 }
 
 // TestBackupHasAWholeLedgerOrFails: a backup starts again after a stale cursor, and does not drop

@@ -261,6 +261,8 @@ func (r *restorer) awaitVersion(ctx context.Context) (*leasedv1.StatusResponse, 
 // with only budgets fits the clusters that predate staged restores.
 func (r *restorer) neededVersion() uint32 {
 	switch format := r.backup.file().Version; {
+	case format >= auditVersion:
+		return auditClusterVersion
 	case format >= ledgerVersion:
 		return ledgerClusterVersion
 	case format == recordsVersion, r.options.ResumeUsage:
@@ -268,6 +270,9 @@ func (r *restorer) neededVersion() uint32 {
 	}
 	return 1
 }
+
+// auditClusterVersion is the first cluster version that imports every audit record.
+const auditClusterVersion = 10
 
 // lineageClusterVersion is the first cluster version that records its lineage.
 const lineageClusterVersion = 9

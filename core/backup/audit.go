@@ -42,6 +42,13 @@ type AuditChange struct {
 	New   string `json:"new,omitempty" cbor:"3,keyasint,omitempty"`
 }
 
+// NeedsVersion10 reports whether the record has anything that release 0.5.0 rejects.
+func (r AuditRecord) NeedsVersion10() bool {
+	const maxChanges = 64
+	return r.ForClient != "" || r.ForAddress != "" || r.Application || len(r.Changes) > maxChanges ||
+		r.Category == "dropped"
+}
+
 // Validate returns the first field that is out of its range.
 func (r AuditRecord) Validate() error {
 	textLen := max(len(r.Client), len(r.Address), len(r.Program), len(r.Node), len(r.Category),

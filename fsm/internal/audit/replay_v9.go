@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/backup"
 )
 
 // This file has the rules that cluster version 10 has replaced. They never change.
@@ -44,18 +43,4 @@ func VirtualKeyChangesV9(keys []access.VirtualKey, created bool) []Record {
 	}
 	r.Action = "virtualkey.revoke"
 	return appendDiff(nil, r, batch, nil)
-}
-
-// ImportableByV9 returns the records of a backup without what release 0.5.0 rejects.
-func ImportableByV9(records []backup.AuditRecord) (importable []backup.AuditRecord) {
-	for _, r := range records {
-		r.ForClient, r.ForAddress, r.Application = "", "", false
-		if excess := len(r.Changes) - maxChanges; excess > 0 {
-			r.Changes, r.Omitted = r.Changes[:maxChanges], r.Omitted+excess
-		}
-		if r.Category != CategoryDropped.String() {
-			importable = append(importable, r)
-		}
-	}
-	return importable
 }
