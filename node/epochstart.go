@@ -45,11 +45,11 @@ func (n *Node) startEpoch(ctx context.Context, opened fsm.Applied) (*epochClock,
 		voters = n.awaitClocks(ctx, opened.Epoch)
 		age, partial = n.ageWith(voters, opened.Epoch)
 	}
-	var logAhead time.Duration // of this node's wall clock; it settles a tie between two voters
+	guess := n.cfg.Wall().Round(0)
 	if voters.count > 0 && !partial && !loggedWall.IsZero() {
-		logAhead = loggedWall.Add(age).Sub(n.cfg.Wall())
+		guess = loggedWall.Add(age)
 	}
-	n.majorityClock.set(voters.median, logAhead)
+	n.majorityClock.set(voters.median, guess)
 	start := max(opened.T.Add(age), n.cfg.Isolation.epochStart(opened.T))
 	if loggedWall.IsZero() {
 		return startClock(opened.Epoch, start, n.cfg.Clock), voters

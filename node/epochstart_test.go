@@ -210,7 +210,7 @@ func TestEpochCountsDowntime(t *testing.T) {
 // way. The log had the leader's own wall time, so a leader whose clock was behind added that error.
 func TestDowntimeFollowsTheMajority(t *testing.T) {
 	for _, off := range []time.Duration{-day, -night, day} {
-		for _, when := range []string{"before", "after", "always"} {
+		for _, when := range []string{"before", "after", "always", "just before", "without a voter"} {
 			for _, wrong := range []string{"n1", "n2", "n3"} {
 				t.Run(fmt.Sprint(wrong, " ", off, " ", when), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) { outageWithWrongClock(t, wrong, off, when) })
@@ -228,10 +228,16 @@ func outageWithWrongClock(t *testing.T, wrong string, off time.Duration, when st
 		}
 	}})
 	h.zero = time.Now().Add(-h.clusterTime())
+	if when == "without a voter" {
+		h.Stop(h.Follower())
+	}
 	if when != "after" {
 		h.wallOff.Store(int64(off))
 	}
-	sleep(21 * time.Second)
+	if when != "just before" || off > 0 { // a step forward stays in the log until the next reading
+		sleep(21 * time.Second)
+	}
+	h.clusterTime()
 	h.Close()
 	h.wallOff.Store(int64(off))
 	if when == "before" {

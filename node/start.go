@@ -171,7 +171,7 @@ func (n *Node) startRaft(context.Context) (err error) {
 	}
 	n.committer = newCommitter(n.leadership, n.recorder)
 	n.committer.metrics, n.committer.spans = n.metrics, newSpans(n.cfg.Tracing)
-	n.majorityClock.wall = n.cfg.Wall
+	n.majorityClock.wall, n.majorityClock.mono = n.cfg.Wall, n.cfg.Clock
 	n.committer.usage = usageClock{wall: n.majorityClock.now, fsm: n.fsm}
 	n.lastCommand = lastCommandOf(n.data.Logs)
 	audit := &n.committer.audit
