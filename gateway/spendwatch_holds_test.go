@@ -69,7 +69,7 @@ func TestSpendViewsFollowTheLedger(t *testing.T) {
 		g.wantRed(2, 7)
 		upstream <- 13_000
 		g.wantRed(15, 0)
-		g.wantAlerts(1, "red 1.5")
+		g.wantAlerts(1, "accounts 1", "ratio 1.5")
 	})
 }
 
