@@ -97,20 +97,54 @@ func TestOwnerIncludesTheLabelsBeforeTeam(t *testing.T) {
 		s.cfg.Limits = []gateway.Limit{{Budget: s.put("all", "{org}/{team}", hourly("requests", 1e6))}}
 		s.restart()
 		own := a.create(north)
-		a.wantList(north, earlier, own)
+		a.wantList(north, own) // nothing proves which organization has created the earlier file
+		s.expect(200, "a", "/v1/files/"+idOf(earlier), "", north)
+		s.expect(404, "", "/v1/files/file-raw1", "", north)
 
 		south := keyOf("south")
-		a.wantList(south, old)
-		a.wantList(north, own) // the earlier entry now fits both
-		s.expect(200, "a", "/v1/files/"+idOf(earlier), "", north)
-		for _, id := range []string{idOf(own), "file-raw1", "file-raw2"} {
+		a.wantList(south, old, earlier) // as a legacy team
+		for _, id := range []string{idOf(own), "file-raw2"} {
 			s.expect(404, "", "/v1/files/"+id, "", south)
 		}
 
 		s.cfg.Limits = nil
 		s.restart()
+		a.wantList(north, earlier, own)
 		s.expect(200, "a", "/v1/files/"+idOf(own), "", north)
 		s.expect(404, "", "/v1/files/"+idOf(own), "", south)
+	})
+}
+
+// An organization once gained the earlier files of a team whose last key was revoked.
+func TestNobodyInheritsFromADepartedTenant(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		northKey, northToken := admin.NewVirtualKey("north")
+		southKey, southToken := admin.NewVirtualKey("south")
+		northKey.Labels = map[string]string{"org": "north", "team": "data"}
+		southKey.Labels = map[string]string{"org": "south", "team": "data"}
+		north, south := s.addKey(northKey, northToken), s.addKey(southKey, southToken)
+		a := s.listedAccount(listAPIs[0])
+		a.create(south)
+		if err := s.client.Admin().RevokeVirtualKeys(t.Context(), southKey.Hash); err != nil {
+			t.Fatal(err)
+		}
+		s.cfg.Limits = []gateway.Limit{{Budget: s.put("all", "{org}/{team}", hourly("requests", 1e6))}}
+		s.restart()
+		a.wantList(north)
+		s.expect(404, "", "/v1/files/file-raw0", "", north)
+	})
+}
+
+func TestOnlyURLsOfProvidersAndTheGatewayNameObjects(t *testing.T) {
+	inSite(t, func(_ *testing.T, s *site) {
+		a := s.listedAccount(listAPIs[7])
+		a.create(a.red)
+		s.handle("a", respond(200, "{}"))
+		const path, body = "/v1beta/models/m:generateContent", `{"fileUri":"https://%s/v1/files/raw0"}`
+		s.expect(200, "a", path, fmt.Sprintf(body, "cdn.example.com/api"), a.blue)
+		for _, host := range []string{"a", "generativelanguage.googleapis.com", "gw.example:8443"} {
+			s.expect(404, "", path, fmt.Sprintf(body, host), a.blue, "X-Forwarded-Host: gw.example:8443")
+		}
 	})
 }
 

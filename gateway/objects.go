@@ -5,11 +5,14 @@ import (
 	"cmp"
 	"hash/crc32"
 	"net/http"
+	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/internal/llm/objects"
 	"github.com/leased-io/leased/internal/llm/virtualkey"
+	"github.com/leased-io/leased/internal/llm/wildcard"
 )
 
 // Object IDs are translated here, above the metering engine, which sees only those of providers.
@@ -32,10 +35,25 @@ func (c *caller) objectRoute(r *http.Request) objects.Route {
 // newScope returns the scope of a request with a virtual key.
 func (c *caller) newScope(r *http.Request, route objects.Route) *objects.Scope {
 	g, rt := c.gateway, c.routing
-	caller := objects.Caller{Key: c.key, Keys: g.keys, Qualifiers: c.teamQualifiers(),
+	caller := objects.Caller{Key: c.key, Qualifiers: c.teamQualifiers(),
+		Host:        (&url.URL{Host: cmp.Or(r.Header.Get("X-Forwarded-Host"), r.Host)}).Hostname(),
 		HasOldToken: len(c.key.Labels) == 0 && virtualkey.IsOldToken(tokenOf(r))}
 	return g.owners.NewScope(r.Context(), g.keys.ObjectSecrets(), caller, route,
-		objects.Policy{PlainIDs: rt.PlainObjectIDs, LegacyTeams: rt.LegacyObjectTeams})
+		objects.Policy{PlainIDs: rt.PlainObjectIDs, LegacyTeams: rt.LegacyObjectTeams,
+			IsProviderHost: rt.isProviderHost})
+}
+
+// isProviderHost reports whether a host is a deployment's or a known provider's. Google serves its
+// files under several names.
+func (rt *routing) isProviderHost(host string) bool {
+	for _, h := range hosts {
+		if wildcard.Match(h.pattern, host) {
+			return true
+		}
+	}
+	return wildcard.MatchAny([]string{"*.googleapis.com", "*.google.com"}, host) ||
+		slices.ContainsFunc(rt.deployments,
+			func(d *deployment) bool { return strings.EqualFold(d.Upstream.Hostname(), host) })
 }
 
 // teamQualifiers returns the labels before "team" in the limits' key templates. It omits those that

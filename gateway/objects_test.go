@@ -71,7 +71,7 @@ var storedObjects = []struct {
 			`/v1beta/models/m:fetchPredictOperation {"operationName":"models/m/operations/@"}`}},
 	{"gemini", "/upload/v1beta/files {}",
 		`{"file":{"name":"files/@","uri":"https://b/v1beta/files/@"}}`, []string{"/v1beta/files/@",
-			`/v1beta/models/m:generateContent {"contents":[{"fileUri":"https://b/v1beta/files/@"}]}`}},
+			`/v1beta/models/m:generateContent {"fileUri":"https://g.googleapis.com/v1beta/files/@"}`}},
 	{"gemini", `/v1beta/cachedContents {"model":"models/m"}`, `{"name":"cachedContents/@"}`,
 		[]string{`/v1beta/models/m:generateContent {"cachedContent":"cachedContents/@"}`}},
 	{"gemini", `/v1beta/interactions {"model":"m"}`, `{"id":"@"}`, []string{"/v1beta/interactions/@",

@@ -23,7 +23,7 @@ type encrypter struct {
 
 func (s *Scope) encrypter(parent object) *rewriter {
 	e := &encrypter{Scope: s, parent: parent}
-	return &rewriter{replace: e.replace, resolve: e.resolve,
+	return &rewriter{replace: e.replace, resolve: e.resolve, stateless: s.route.stateless,
 		operation: s.route.resourceNames && s.route.returns != returnsContent}
 }
 
@@ -44,7 +44,7 @@ func (e *encrypter) replace(parent, f field, text string) string {
 		return text
 	case f == fieldID && !e.isStored(parent), f.namesObject() && isKeyword(text):
 		return text
-	case f == fieldResourceRef:
+	case f == fieldResourceRef, e.foreignHost(text) != "":
 		return e.resource(text, e.reference)
 	case f.isResource(), strings.Contains(text, "/"):
 		if name := e.resource(text, e.part); name != text || f != fieldID {

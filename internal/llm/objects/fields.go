@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"bytes"
 	"regexp"
 	"strings"
 )
@@ -9,15 +10,16 @@ import (
 type field uint8
 
 const (
-	fieldOther    field = iota
-	fieldRoot           // the body, event or line itself
-	fieldUserData       // the caller or the model chooses its members, so none is rewritten
-	fieldMetadata       // user data, except that it has the resource names of an operation of Google
-	fieldInput          // the items of a request, or else the arguments or the result of a tool call
-	fieldObject         // a stored object, or a list of them
-	fieldThread         // makes Anthropic store the conversation under the ID of the response
-	fieldCitation       // one of Anthropic's citations, or a list of them
-	fieldJobInput       // the source of the requests of one of Google's batch jobs
+	fieldOther     field = iota
+	fieldRoot            // the body, event or line itself
+	fieldUserData        // the caller or the model chooses its members, so none is rewritten
+	fieldMetadata        // user data, except that it has the resource names of an operation of Google
+	fieldInput           // the items of a request, or else the arguments or the result of a tool call
+	fieldObject          // a stored object, or a list of them
+	fieldThread          // makes Anthropic store the conversation under the ID of the response
+	fieldCitation        // one of Anthropic's citations, or a list of them
+	fieldJobInput        // the source of the requests of one of Google's batch jobs
+	fieldVariables       // the caller names its members, whose values are text or items of content
 
 	// The strings of the following fields are rewritten.
 
@@ -48,11 +50,12 @@ func fieldOf(name []byte) field {
 	switch string(name) {
 	case "metadata":
 		return fieldMetadata
-	case "arguments", "args", "parameters", "schema", "input_schema", "attributes", "labels",
-		"functionResponse", "function_response", "json", "headers", "input_examples", "inputSchema",
-		"parametersJsonSchema", "parameters_json_schema", "responseJsonSchema", "response_json_schema",
-		"properties":
+	case "arguments", "args", "parameters", "attributes", "labels", "functionResponse",
+		"function_response", "json", "guided_json", "headers", "input_examples", "properties", "$defs",
+		"response_format", "chat_template_kwargs", "client_metadata", "requestMetadata", "partMetadata":
 		return fieldUserData
+	case "variables", "promptVariables":
+		return fieldVariables
 	case "input", "result":
 		return fieldInput
 	case "inputConfig", "input_config":
@@ -68,7 +71,7 @@ func fieldOf(name []byte) field {
 	case "file", "file_id", "file_ids", "input_file_id", "batch_id", "skill_id",
 		"vector_store_id", "vector_store_ids", "video", "video_id", "remixed_from_video_id":
 		return fieldReference
-	case "previous_response_id", "previous_interaction_id", "conversation", "conversation_id":
+	case "previous_response_id", "previous_interaction_id", "conversation":
 		return fieldContext
 	case "response_id", "interaction_id", "environment_id", "upload_id", "part_ids",
 		"container", "container_id", "latest_version_id":
@@ -93,7 +96,45 @@ func fieldOf(name []byte) field {
 	case "message":
 		return fieldMessage
 	}
+	if bytes.HasSuffix(name, []byte("schema")) || bytes.HasSuffix(name, []byte("Schema")) {
+		return fieldUserData
+	}
 	return fieldOther
+}
+
+// fieldIn returns the meaning of a member at its position. It must be the same for requests and
+// responses, or a response would encrypt an ID that the request has passed unchecked.
+func fieldIn(parent field, name []byte, stateless bool) field {
+	if parent == fieldVariables {
+		return fieldOther
+	}
+	switch string(name) {
+	case "file", "video", "conversation":
+		if stateless || parent != fieldRoot && parent != fieldObject {
+			return fieldOther
+		}
+	case "video_id", "batch_id", "response_id", "interaction_id", "upload_id":
+		if stateless {
+			return fieldOther
+		}
+	case "documents", "document":
+		if stateless {
+			return fieldUserData
+		}
+	}
+	return fieldOf(name)
+}
+
+// plainURL matches a URL whose host every parser reads in the same way.
+var plainURL = regexp.MustCompile(`^https?://([\w.-]*\w)(?::\d+)?/`)
+
+// foreignHost returns the host of a URL that is certainly not a provider's, or else "".
+func (s *Scope) foreignHost(text string) string {
+	m := plainURL.FindStringSubmatch(text)
+	if m == nil || s.policy.IsProviderHost(strings.ToLower(m[1])) {
+		return ""
+	}
+	return m[1]
 }
 
 // beforeID matches the part of a resource name, API URL or ARN that precedes an object's ID. It

@@ -20,7 +20,8 @@ type Caller struct {
 	Qualifiers []string
 	// HasOldToken is set for a key without labels whose objects once belonged to its name.
 	HasOldToken bool
-	Keys        *virtualkey.Store
+	// Host is the gateway's host name, as the caller has addressed it.
+	Host string
 }
 
 // Owner returns the owner of a key's new objects: its team with the qualifiers, or else the set of
@@ -58,7 +59,6 @@ type owner struct {
 	name       string
 	qualifiers []string
 	ciphers    []idCipher // one for each secret; derived on first use
-	shared     *bool      // whether it fits several current owners; nil until that is needed
 }
 
 // ownerLocked returns the caller's current owner for 0, and then the earlier ones, or nil after the
@@ -102,29 +102,20 @@ func (s *Scope) ciphersLocked(o *owner) []idCipher {
 // hash returns the owner's form in the index, whose lowest bit is free.
 func (o *owner) hash() uint64 { return indexHash(o.name) << 1 }
 
-// owned returns the object of an index entry, and whether the entry gives it to the caller.
+// owned returns the object of an index entry, and whether the entry gives it to the caller. An
+// earlier owner that lacks a current qualifier may have been another tenant, so its entries are
+// only for legacy teams.
 func (s *Scope) owned(id string, e access.ObjectOwner) (object, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o := objectOf(id, e)
 	for i := 0; e.Owner > deletedOwner && s.ownerLocked(i) != nil; i++ {
 		if candidate := s.owners[i]; candidate.hash() == e.Owner&^1 {
+			lacks := func(name string) bool { return !slices.Contains(candidate.qualifiers, name) }
 			o.owner = i
-			return o, i == 0 || !s.isSharedLocked(candidate)
+			return o, i == 0 || s.caller.Key.Labels[TeamLabel] == "" ||
+				!slices.ContainsFunc(s.caller.Qualifiers, lacks) || s.isLegacy()
 		}
 	}
 	return o, false
-}
-
-// isSharedLocked reports whether an earlier owner also fits the key of another current owner.
-func (s *Scope) isSharedLocked(o *owner) bool {
-	own := s.caller.Key.Labels
-	if o.shared == nil {
-		o.shared = new(own[TeamLabel] != "" && s.caller.Keys.Any(func(k *virtualkey.Key) bool {
-			differs := func(name string) bool { return k.Labels[name] != own[name] }
-			return !differs(TeamLabel) && !slices.ContainsFunc(o.qualifiers, differs) &&
-				slices.ContainsFunc(s.caller.Qualifiers, differs)
-		}))
-	}
-	return *o.shared
 }

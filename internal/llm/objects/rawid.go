@@ -109,8 +109,9 @@ func (s *Scope) noteRawIDs(parent, f field, text string) {
 	}
 	text = string(unescape([]byte(text)))
 	isItem := f == fieldItemID || f == fieldID && (parent == fieldInput || parent == fieldObject)
-	switch {
+	switch host := s.foreignHost(text); {
 	case f == fieldName: // no request selects an object by this field
+	case host != "" && !strings.EqualFold(host, s.caller.Host): // the provider downloads it
 	case f.isResource(),
 		f.namesObject() && (strings.Contains(text, "://") || strings.HasPrefix(text, "data:")):
 		replaceWords(text, func(before, word string) string {

@@ -134,7 +134,7 @@ func (s *Scope) decrypter() *rewriter {
 		}
 		return text
 	}
-	w := &rewriter{pad: true, replace: replace}
+	w := &rewriter{pad: true, replace: replace, stateless: s.route.stateless}
 	if !s.route.resourceNames || s.route.Access != NeedsModel { // Gemini's input has no references
 		w.onItemReference = func(id string) {
 			s.noteRawID(string(unescape([]byte(id))), unindexedObject)

@@ -28,6 +28,7 @@ type rewriter struct {
 	onItemReference func(id string)
 	// operation means that the outermost metadata is Google's. All other metadata is user data.
 	operation bool
+	stateless bool // see Route
 
 	hasThread bool // the outermost object has one
 
@@ -110,7 +111,7 @@ func (w *rewriter) rewriteOnce(out, in []byte) []byte {
 				text = unescape(text)
 				w.noteMember(text)
 			}
-			w.field, w.wantKey, w.held = fieldOf(text), false, w.held[:0]
+			w.field, w.wantKey, w.held = fieldIn(w.top().field, text, w.stateless), false, w.held[:0]
 		default:
 			out, copied, w.held = w.appendValue(out, text), at+1, w.held[:0]
 		}

@@ -37,6 +37,9 @@ type Route struct {
 	toolFiles  bool // a file in the response, unless it is cited, is the output of a tool
 	// resourceNames is set for Google's APIs. In others, a name such as "files/a" is only text.
 	resourceNames bool
+	// stateless is set for the APIs that have no conversations, videos or jobs. Their providers accept
+	// members of the caller's, which may have such names.
+	stateless bool
 }
 
 // idKind returns what the ID in the path names.
@@ -75,6 +78,8 @@ const (
 
 // unindexed are the collections that providers do not list.
 var unindexed = []string{"responses", "interactions", "conversations", "uploads"}
+
+var statelessPaths = []string{"chat/completions", "completions", "embeddings", "rerank"}
 
 // collection is a path under which a provider stores objects.
 type collection struct {
@@ -125,6 +130,7 @@ func Classify(r *http.Request, call dialect.Call) Route {
 	route := classify(r, call)
 	route.resourceNames = call.Format == dialect.Gemini
 	route.toolFiles = call.Format == dialect.Anthropic
+	route.stateless = slices.Contains(statelessPaths, call.Path) && route.Access == NeedsModel
 	return route
 }
 

@@ -22,6 +22,8 @@ type Policy struct {
 	PlainIDs bool
 	// LegacyTeams are patterns of the teams that may use objects without an owner.
 	LegacyTeams []string
+	// IsProviderHost reports whether the URLs of a lower-case host name may name stored objects.
+	IsProviderHost func(host string) bool
 }
 
 // Scope translates the IDs of one request or WebSocket. It is safe for concurrent use.

@@ -36,7 +36,8 @@ func scopeOf(team, request string) *Scope {
 	method, path, _ := strings.Cut(request, " ")
 	r := httptest.NewRequest(method, path, nil)
 	s := &Scope{secrets: []access.ObjectSecret{secret}, lookUp: lookUpNew,
-		caller: Caller{Key: &virtualkey.Key{Labels: map[string]string{"team": team}}},
+		caller: Caller{Key: &virtualkey.Key{Labels: map[string]string{"team": team}}, Host: "gw"},
+		policy: Policy{IsProviderHost: func(host string) bool { return host == "g" }},
 		route:  Classify(r, (&dialect.Provider{}).Call(r))}
 	s.route.resourceNames = strings.HasPrefix(path, "/v1beta/")
 	s.DecryptURL(r.URL)
@@ -48,7 +49,8 @@ const create = "POST /v1/responses"
 func redID(id string) string { return scopeOf("red", create).encrypt(object{id: id, home: 1}) }
 
 func encrypted(s *Scope, body io.Reader) string {
-	resp := &http.Response{StatusCode: 200, Header: http.Header{}, Body: io.NopCloser(body)}
+	resp := &http.Response{StatusCode: 200, Body: io.NopCloser(body),
+		Header: http.Header{"Content-Type": {"application/json"}}}
 	s.EncryptResponse(resp, 1)
 	text, _ := io.ReadAll(resp.Body)
 	return string(text)
@@ -140,6 +142,12 @@ var responses = []struct{ request, body string }{
 	{"GET /v1beta/files/" + redOutputID + ":download",
 		`{"metadata":{"uri":"files/a"},"response":{"uri":"files/<b>"}}`},
 	{"POST /v1/chat/completions", `{"id":"chatcmpl-1"}`},
+	// A request passes these values unchecked.
+	{create, `{"prompt":{"variables":{"conversation":"conv_1","container_id":"cntr_1",` +
+		`"data":{"id":"resp_1"},"a":{"file_id":"<file-new>"}}},"a":{"conversation":"conv_1"}}`},
+	{"POST /v1/rerank?a=" + redID("a"), `{"results":[{"document":{"container_id":"cntr_1"}}]}`},
+	{"GET /v1beta/interactions/" + redID("a"),
+		`{"a":[{"uri":"https://cdn/v1/files/b"},{"uri":"https://gw/v1/files/b"}]}`},
 	{"GET /v1beta/batches/" + redID("job"), `{"metadata":{"inputConfig":{"fileName":"files/old"},` +
 		`"output":{"responsesFile":"files/<batch-1>"}},"a":[{"fileUri":"files/<new>"},` +
 		`{"uri":"https://g/v1beta/files/<a1>:download?alt=media"},{"uri":"gs://b/files/a"},` +
@@ -194,6 +202,10 @@ func TestRawIDsAreCheckedInEveryEncoding(t *testing.T) {
 		`{"file\u005fid":"file-new"}`, `{"previous_response_id":"resp_new"}`, many,
 		`{"thread":{"previous_message_id":"msg_new"}}`, `{"container_id":"cntr_new"}`,
 		`{"input":[{"id":"msg_new","type":"item_reference"}]}`, `{"fileUri":"files\/new"}`,
+		`{"prompt":{"variables":{"a":{"file_id":"new"}}}}`, `{"body":{"conversation":"new"}}`,
+		`{"prompt":{"variables":{"metadata":{"file_id":"new"}}}}`, `{"video":{"id":"new"}}`,
+		`{"fileUri":"https://G:443/v1/files/new"}`, `{"fileUri":"https://gw:80/v1/files/new"}`,
+		`{"fileUri":"https://cdn@g/v1/files/new"}`, `{"fileUri":"https://g./v1/files/new"}`,
 		"--b\r\nContent-Disposition: form-data; name=file_id\r\nA: b\r\nC: d\r\n\r\nnew\r\n--b--",
 		"--b\r\nContent-Disposition: form-data; name=\"video[id]\"\r\n\r\nvideo_new\r\n--b--"} {
 		header := http.Header{}
@@ -221,11 +233,33 @@ func TestTextIsNoRawID(t *testing.T) {
 		`"tools":[{"input_examples":[{"file":"a"}],"parametersJsonSchema":{"default":{"file":"a"}}}]`,
 		`"file_id":"https://a.example/b","fileUri":"https://a.example/v1/files/b.pdf"`,
 		`"video":["data:video/mp4;base64,AAAA"],"skill_id":"pptx"`,
+		`"prompt":{"variables":{"conversation":"User: hi","video":"a","file":"b","file_id":"c"}}`,
+		`"conversation_id":"7","input":[{"type":"function_result","result":[{"file":"a.txt"}]}]`,
+		`"fileUri":"https://cdn.example.com/api/v1/files/123"`,
+		`"tools":[{"output_schema":{"examples":[{"file_id":"7"}]}}],"client_metadata":{"file_id":"7"}`,
+		`"response_format":{"default":{"file_id":"7"}},"responseSchema":{"example":{"file_id":"7"}}`,
 	} {
 		s := scopeOf("red", create)
 		s.DecryptBody(nil, []byte(`{"container":"auto",`+member+`}`))
 		if denial := s.TakeDenial(); denial != nil {
 			t.Errorf("%s: got %q, want no denial", member, denial.Message)
+		}
+	}
+}
+
+func TestStatelessAPIsAcceptTheCallersMembers(t *testing.T) {
+	const text = `{"conversation":"a","conversation_id":"b","video":"c","batch_id":"d",` +
+		`"documents":[{"file":"a.txt","file_id":"7"}],"user":{"response_id":"e"}}`
+	for _, request := range []string{"POST /v1/chat/completions", "POST /v1/rerank"} {
+		for body, want := range map[string]bool{text: false,
+			`{"messages":[{"content":[{"file":{"file_id":"file-new"}}]}]}`:      true,
+			`{"extra_body":{"google":{"cached_content":"cachedContents/new"}}}`: true,
+		} {
+			s := scopeOf("blue", request)
+			s.DecryptBody(nil, []byte(body))
+			if denied := s.TakeDenial() != nil; denied != want {
+				t.Errorf("%s %s: got denied %t, want %t", request, body, denied, want)
+			}
 		}
 	}
 }

@@ -81,18 +81,6 @@ func (s *Store) Authenticate(ctx context.Context, token string) (*Key, error) {
 	return key, err
 }
 
-// Any reports whether a key satisfies a condition. It may visit every key.
-func (s *Store) Any(matches func(*Key) bool) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	for _, key := range s.keys.byHash {
-		if matches(key) {
-			return true
-		}
-	}
-	return false
-}
-
 // lookup also returns a channel if the next refresh may find the key.
 func (s *Store) lookup(hash access.TokenHash) (_ *Key, refreshed <-chan struct{}, _ error) {
 	now := time.Now()

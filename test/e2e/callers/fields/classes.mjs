@@ -25,7 +25,7 @@ const image = (body) => ({ $path: '/v1/images/generations', model: 'media', ...b
 export const openai = {
   path: '/v1/responses',
   object: words(`approval_request_id container container_id conversation conversation.id
-    conversation_id file_id file_ids input.id input_file_id items.id part_ids previous_response_id
+    file_id file_ids input.id input_file_id items.id part_ids previous_response_id
     skill_id vector_store_id vector_store_ids version video.id`),
   removed: words(`header:api-key header:openai-organization header:openai-project
     header:x-api-key`),
