@@ -101,7 +101,8 @@ func TestTraceCheckerResolvesNames(t *testing.T) {
 			}
 			s.applyAt(now, []Command{assignKeys("pro", name), assignKeys("", name),
 				overrideKey(name, 120), setKeysOf("b", budget.KeyAll, budget.KeySettings{Key: name}),
-				blockWholeKey(name, time.Duration(random.IntN(4))*5*time.Second)}[random.IntN(5)])
+				blockWholeKey(name, time.Duration(random.IntN(4))*5*time.Second),
+				overrideKey(name, 0)}[random.IntN(6)])
 			account := accounts[random.IntN(len(accounts))]
 			opened := s.applyAt(now, sessionOn("b", account))[0]
 			limits, _ := s.Use("b", account, now)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/keymatch"
@@ -12,9 +13,18 @@ import (
 // When a network's plan or override changes, the token buckets of its members must be refilled at
 // their old rates first. Accounts are not stored by address, so finding them takes a scan.
 
-// addressIndex has the accounts of budgets that are addresses or networks, sorted by address. It is
-// filled on demand and lasts for one command, so that a batch of keys shares one scan.
-type addressIndex map[*policy][]addressAccount
+// addressIndex has the results of a command's scans, each sorted by address.
+type addressIndex map[addressScan][]addressAccount
+
+// addressScan selects a budget's accounts in a network, or in all networks if that is zero.
+type addressScan struct {
+	policy  *policy
+	network netip.Prefix
+}
+
+// maxNetworkScans is the number of networks that a command scans for separately. Further ones share
+// one scan, which costs more because it parses and sorts every address.
+const maxNetworkScans = 4
 
 type addressAccount struct {
 	network netip.Prefix
@@ -24,13 +34,18 @@ type addressAccount struct {
 // bucketsIn returns the accounts with token buckets inside the network that a key names, if any.
 func (x addressIndex) bucketsIn(p *policy, key string) (members []string) {
 	network, ok := keymatch.Network(key)
-	if !ok || network.IsSingleIP() || !slices.ContainsFunc(p.Limits, budget.Limit.Refills) {
+	if !ok || network.IsSingleIP() || !slices.ContainsFunc(p.Limits, budget.Limit.Refills) ||
+		network.Addr().Is6() && !p.states[0].MayStoreIPv6(network.Bits()) {
 		return nil
 	}
-	accounts, found := x[p]
+	scan := addressScan{policy: p}
+	if len(x) < maxNetworkScans {
+		scan.network = network
+	}
+	accounts, found := x[scan]
 	if !found {
-		accounts = p.addressAccounts()
-		x[p] = accounts
+		accounts = scan.run()
+		x[scan] = accounts
 	}
 	i, _ := slices.BinarySearchFunc(accounts, network.Addr(),
 		func(a addressAccount, start netip.Addr) int { return a.network.Addr().Compare(start) })
@@ -42,9 +57,18 @@ func (x addressIndex) bucketsIn(p *policy, key string) (members []string) {
 	return members
 }
 
-func (p *policy) addressAccounts() (accounts []addressAccount) {
-	p.states[0].VisitStoredKeys(func(key string) {
-		if network, ok := keymatch.Network(keymatch.Name(p.template, key)); ok {
+func (s addressScan) run() (accounts []addressAccount) {
+	start := "" // the whole octets of an IPv4 network, which rule out most names without a parse
+	if s.network.Addr().Is4() {
+		start = strings.Join(strings.SplitAfter(s.network.String(), ".")[:s.network.Bits()/8], "")
+	}
+	s.policy.states[0].VisitStoredKeys(func(key string) {
+		name := keymatch.Name(s.policy.template, key)
+		if !strings.HasPrefix(name, start) && !strings.Contains(name, ":") {
+			return
+		}
+		network, ok := keymatch.Network(name)
+		if ok && (!s.network.IsValid() || s.network.Contains(network.Addr())) {
 			accounts = append(accounts, addressAccount{network, key})
 		}
 	})

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -48,6 +49,67 @@ func TestAmountOfANetworkResizesItsBuckets(t *testing.T) {
 		}
 		r.mustApply(t, sec(30), upgradeTo(version10))
 		checkAmounts(t, r.a, sec(30), member+"=60")
+	}
+}
+
+// Every way of finding a network's members must find the same ones.
+func TestScansFindTheMembersOfANetwork(t *testing.T) {
+	r := openReplicas(t)
+	r.mustApply(t, 0, upgradeTo(version10), putWithPro(600, perMinuteBucket(60)))
+	for _, key := range []string{"10.1.2.3", "%2:10.1.2.200", "10.1.20.3", "::ffff:a01:204",
+		"10.1.2.0/25", "2001:db8::/64", "%2:2001:db8:0:1::/64", "2001:db9::/48", "user:1:a"} {
+		drain(t, r, key, 0, 0)
+	}
+	for _, s := range []*State{r.a, restored(t, r.a, nil)} {
+		shared := addressIndex{}
+		for network, want := range map[string]int{"10.1.2.0/24": 4, "10.1.2.0/25": 2, "10.1.0.0/20": 4,
+			"0.0.0.0/0": 5, "11.0.0.0/8": 0, "2001:db8::/63": 2, "2001:db8::/64": 0, "::/0": 3} {
+			for _, x := range []addressIndex{{}, shared} {
+				if got := x.bucketsIn(s.budgets["b"], network); len(got) != want {
+					t.Errorf("%s: got %q, want %d members", network, got, want)
+				}
+			}
+		}
+	}
+}
+
+// The ordinary key of an IPv6 customer used to scan every account of the budget.
+func TestNetworkWithoutNarrowerAccountsIsNotScanned(t *testing.T) {
+	r := openReplicas(t)
+	r.mustApply(t, 0, upgradeTo(version10), putWithPro(600, perMinuteBucket(60)))
+	for _, key := range []string{"192.0.2.1", "%2:user:1:a", "%2:2001:db8::/64", "2001:db8::1"} {
+		drain(t, r, key, 0, 0)
+		x := addressIndex{}
+		x.bucketsIn(r.a.budgets["b"], "2001:db8::/64")
+		if got, want := len(x) > 0, key == "2001:db8::1"; got != want {
+			t.Errorf("after %s: got a scan: %t, want %t", key, got, want)
+		}
+	}
+}
+
+// A network's override of 0 used to spare members with a plan or an override.
+func TestZeroOfANetworkOutranksItsMembers(t *testing.T) {
+	block := overrideKey("10.0.0.9/8", 0)
+	block.SetLimit.For = time.Minute
+	amounts := func(n ...any) string {
+		return fmt.Sprintf("10.0.0.1=%d %%2:10.0.0.2=%d 10.1.0.1=%d 10.2.0.1=%d 11.0.0.1=10", n...)
+	}
+	for _, limit := range []budget.Limit{hourly(10), perMinuteBucket(10)} {
+		r := openReplicas(t)
+		r.mustApply(t, 0, upgradeTo(version9), putWithPro(100, limit), assignKeys("pro", "10.0.0.1"),
+			overrideKey("10.0.0.2", 7), overrideKey("10.1.0.0/16", 8), overrideKey("10.0.0.0/8", 9), block)
+		checkAmounts(t, r.a, 0, amounts(100, 7, 10, 10))
+		r.mustApply(t, 0, upgradeTo(version10))
+		for _, s := range []*State{r.a, restored(t, r.a, nil)} {
+			checkAmounts(t, s, 0, amounts(0, 0, 0, 0))
+		}
+		opened := r.at(t, 0, sessionOn("b", "10.0.0.2"))[0]
+		got := r.at(t, 0, ask(opened.Session, 1, opened.Revision, 1))[0]
+		if got.Code != CodeDenied || got.Denial.RetryAfter != time.Minute {
+			t.Errorf("%s: got %s, want a denial for 1m", limit.Kind, show(got))
+		}
+		r.mustApply(t, sec(60), upgradeTo(version10))
+		checkAmounts(t, r.a, sec(60), amounts(100, 7, 8, 9))
 	}
 }
 

@@ -47,7 +47,9 @@ func (s *State) adaptAccounts(p *policy, accounts []string, change func()) {
 	for i, account := range accounts {
 		after := p.settings.Effective(account)
 		p.settings.Pin(account, before[i])
-		s.ledger.ChangeKey(p.Name, account, before[i], after, p.settings.Unpin)
+		s.ledger.ChangeKey(p.Name, account, before[i], after,
+			func() { p.settings.Pin(account, after) }) // the ledger reads them many times
+		p.settings.Unpin()
 	}
 }
 

@@ -34,7 +34,7 @@ func (c *Client) GetKey(ctx context.Context, budgetName, key string) (budget.Key
 type ResolvedKey struct {
 	// Stored is the result of GetKey.
 	Stored budget.KeySettings
-	// Effective includes the settings of the account's name, and the blocks of networks that contain
+	// Effective includes the settings of the account's name, and those of the networks that contain
 	// it. Sources are those other keys, in order of precedence.
 	Effective budget.KeySettings
 	Sources   []string

@@ -13,7 +13,8 @@ import (
 // everybody, the key's override, the plan's amount, an override for everybody, the budget's amount.
 //
 // The settings of a key apply in every alternative of a rule, those of an IPv6 address apply to the
-// network that counts it, and those of a network to its members.
+// network that counts it, and those of a network to its members. A network's override of 0
+// outranks their own amounts.
 type KeySettings struct {
 	Key string `json:"key" cbor:"1,keyasint"`
 	// Plan names a plan of the budget. Empty means none.

@@ -169,21 +169,30 @@ func (l *limit) firstKey(account string, has func(key string) bool) string {
 func (l *limit) firstNetwork(account, name string, has func(key string) bool) string {
 	index := l.m.names[l.budget]
 	hasPlan := func(key string) bool { return l.m.keys[l.budget][key].plan != "" }
-	member, ok := parseNetwork(name)
-	if !ok || l.m.version < inheritsAmounts || hasPlan(account) || hasPlan(name) ||
-		slices.ContainsFunc(index.inside[name], hasPlan) {
+	if hasPlan(account) || hasPlan(name) || slices.ContainsFunc(index.inside[name], hasPlan) {
 		return ""
 	}
-	for bits := member.Bits() - 1; bits >= 0; bits-- {
-		for _, key := range index.networks[netip.PrefixFrom(member.Addr(), bits).Masked()] {
-			if has(key) {
-				return key
-			} else if hasPlan(key) {
-				return ""
-			}
+	for _, key := range l.networksAround(name) {
+		if has(key) {
+			return key
+		} else if hasPlan(key) {
+			break
 		}
 	}
 	return ""
+}
+
+// networksAround returns the keys of the networks whose amounts a name inherits, smallest first.
+func (l *limit) networksAround(name string) (keys []string) {
+	index := l.m.names[l.budget]
+	if index == nil || l.m.version < inheritsAmounts {
+		return nil
+	}
+	member, ok := parseNetwork(name)
+	for bits := member.Bits() - 1; ok && bits >= 0; bits-- {
+		keys = append(keys, index.networks[netip.PrefixFrom(member.Addr(), bits).Masked()]...)
+	}
+	return keys
 }
 
 // membersOf returns the accounts with a bucket or a watch that inherit the amounts of a network.
@@ -199,12 +208,19 @@ func (l *bucketLimit) membersOf(key string) (members []string) {
 	})
 }
 
-// overriddenBy returns the key whose override of l applies to an account.
+// overriddenBy returns the key whose override of l applies to an account. A network's override of 0
+// outranks any positive amount.
 func (l *limit) overriddenBy(account string) string {
 	if len(l.own) == 0 {
 		return account
 	}
-	return l.firstKey(account, func(key string) bool { _, has := l.own[key]; return has })
+	first := l.firstKey(account, func(key string) bool { _, has := l.own[key]; return has })
+	for _, key := range append([]string{first}, l.networksAround(l.nameOf(account))...) {
+		if own, has := l.own[key]; has && own.amount == 0 {
+			return key
+		}
+	}
+	return first
 }
 
 // settingsOf returns the plan of an account, and the longest of its blocks.

@@ -42,6 +42,9 @@ func (t *Table) Effective(account string) *Settings {
 	for _, source := range t.names.AppendSources(make([]keymatch.Source, 0, 4), t.template, account) {
 		amounts := source.HasAmounts(k.Plan()) && (t.byNetwork || !source.Wider)
 		k = k.inherit(t.index[source.Key], source.Block, amounts)
+		if source.Wider && t.byNetwork {
+			k = k.withZerosOf(t.index[source.Key])
+		}
 	}
 	return k
 }
@@ -98,12 +101,22 @@ func (k *Settings) inherit(other *Settings, blocks, amounts bool) *Settings {
 	return NewSettings(cmp.Or(k.Plan(), other.plan), block, overrides)
 }
 
+// withZerosOf returns k with a network's overrides of 0, which outrank any positive amount.
+func (k *Settings) withZerosOf(network *Settings) *Settings {
+	for _, o := range network.Overrides() {
+		if own := k.Override(o.lineage); o.amount == 0 && (own == nil || own.amount > 0) {
+			k = k.With(o.lineage, o)
+		}
+	}
+	return k
+}
+
 // indexFields adds the fields of a key's settings to the index of names, or removes them.
 func (t *Table) indexFields(key string, k *Settings, present bool) {
 	if k.Plan() != "" {
 		t.names.Set(key, keymatch.Plan, present)
 	}
 	for o := range k.all() {
-		t.names.Set(key, keymatch.Field(o.lineage), present) // a block has the lineage 0
+		t.names.Set(key, keymatch.Override(o.lineage, o.amount), present) // or keymatch.Block
 	}
 }

@@ -134,11 +134,20 @@ func (l *Limit) StoresAccount(key string) bool {
 func (l *Limit) VisitStoredKeys(visit func(key string)) {
 	for _, other := range l.budgetMemory.limits {
 		for _, t := range other.tables() {
-			for key := range t.all() {
-				visit(key)
+			for row := range int32(t.len()) {
+				visit(t.rows.Key(row))
 			}
 		}
 	}
+}
+
+// MayStoreIPv6 returns false only if StoresAccount is false for every IPv6 address or network with
+// a prefix of more than bits. It reads no account. A result of true may differ between replicas.
+func (l *Limit) MayStoreIPv6(bits int) bool {
+	return slices.ContainsFunc(l.budgetMemory.limits, func(other *Limit) bool {
+		return slices.ContainsFunc(other.tables(),
+			func(t *table) bool { return t != nil && t.rows.MaxIPv6Bits() > bits })
+	})
 }
 
 // beginRateChange refills key's bucket up to t at the rate of its old settings, if the next ones

@@ -8,8 +8,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// Field identifies one setting of a key. Each value other than Block and Plan is the override of
-// one limit, in the caller's numbering.
+// Field identifies one setting of a key. It is Block, Plan or a result of Override.
 type Field uint64
 
 // The settings that are not overrides.
@@ -17,6 +16,12 @@ const (
 	Block Field = 0
 	Plan  Field = math.MaxUint64
 )
+
+// Override returns the field of an override. The caller numbers the limits from 1. An amount of 0
+// has its own field, so that another spelling of a network cannot hide it.
+func Override(limit uint64, amount budget.Credits) Field {
+	return Field(2*limit + uint64(min(amount, 1)))
+}
 
 // Index finds the address and network keys whose settings apply to an account. It stores only the
 // keys for which IsIndexed is true. The zero value is empty.
@@ -63,7 +68,7 @@ type Source struct {
 }
 
 // HasAmounts reports whether the key's plan and overrides apply to an account that has the given
-// plan, or "", from the earlier sources.
+// plan, or "", from the earlier sources. An override of 0 in a wider network applies regardless.
 func (s Source) HasAmounts(plan string) bool { return !s.Wider || plan == "" }
 
 // AppendSources appends the sources of an account other than its own key, in order of precedence.

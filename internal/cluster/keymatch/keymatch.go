@@ -11,7 +11,8 @@
 //  4. Those of the networks that contain it, the smallest first.
 //
 // The plan and each override come from the first of these keys that has one, except that a plan
-// also hides the overrides of wider networks. Any block applies.
+// also hides the overrides of wider networks. Any block applies, and so does any override of 0 in
+// a wider network.
 //
 // The package is pure. Its results are part of the state machine's rules, so changing one needs a
 // new cluster version.
@@ -122,6 +123,20 @@ func Network(key string) (network netip.Prefix, ok bool) {
 		network = netip.PrefixFrom(address.Unmap(), network.Bits()-96)
 	}
 	return network.Masked(), err == nil
+}
+
+// MaxIPv6Bits returns an upper bound on the prefix length of an account's name, if that is an IPv6
+// address or network. It does not parse the key, because it is called for each new account.
+func MaxIPv6Bits(account string) int {
+	if !strings.Contains(account, "::") && strings.Count(account, ":") < 6 {
+		return 0
+	}
+	if n := len(account); n > 3 && account[n-3] == '/' {
+		if tens, ones := account[n-2]-'0', account[n-1]-'0'; tens <= 9 && ones <= 9 {
+			return int(10*tens + ones)
+		}
+	}
+	return 128
 }
 
 // IsIndexed reports whether the settings of a key can apply to accounts with another name. Such a

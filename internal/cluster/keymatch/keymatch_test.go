@@ -29,6 +29,22 @@ func TestNameIsTheInverseOfAccounts(t *testing.T) {
 	}
 }
 
+func TestZeroOfANetworkOutranksItsMembers(t *testing.T) {
+	amount := func(n budget.Credits) []budget.KeyOverride {
+		return []budget.KeyOverride{{LimitAmount: budget.LimitAmount{Metric: "m", Amount: n}}}
+	}
+	b := budget.Budget{Keyed: true, Limits: []budget.Limit{{Metric: "m", Amount: 1, Per: time.Hour}}}
+	r := NewResolver(b, []budget.KeySettings{
+		{Key: "10.0.0.1", Plan: "pro"}, {Key: "10.0.0.2", Overrides: amount(7)},
+		{Key: "10.0.0.0/8", Overrides: amount(9)}, {Key: "10.0.0.9/8", Overrides: amount(0)},
+	})
+	for _, key := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"} {
+		if got, _ := r.Resolve(key); !slices.Equal(got.Overrides, amount(0)) {
+			t.Errorf("%s: got %+v, want an override of 0", key, got)
+		}
+	}
+}
+
 func TestResolve(t *testing.T) {
 	r := NewResolver(budget.Budget{Keyed: true}, []budget.KeySettings{
 		{Key: "ann", Plan: "pro", Blocked: true, BlockedFor: time.Hour},

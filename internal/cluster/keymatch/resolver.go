@@ -27,15 +27,15 @@ func NewResolver(b budget.Budget, keys []budget.KeySettings) *Resolver {
 			r.index.Set(k.Key, Block, true)
 		}
 		for _, o := range k.Overrides {
-			r.index.Set(k.Key, r.field(o), true)
+			r.index.Set(k.Key, Override(r.limitOf(o), o.Amount), true)
 		}
 	}
 	return r
 }
 
-func (r *Resolver) field(o budget.KeyOverride) Field {
+func (r *Resolver) limitOf(o budget.KeyOverride) uint64 {
 	i, _ := o.Find(r.limits) // the settings are valid
-	return Field(i + 1)
+	return uint64(i + 1)
 }
 
 // Resolve returns the effective settings of an account, and the keys that they come from.
@@ -52,16 +52,17 @@ func (r *Resolver) Resolve(account string) (effective budget.KeySettings, from [
 			effective.BlockedFor > 0 && (k.BlockedFor == 0 || k.BlockedFor > effective.BlockedFor)) {
 			effective.Blocked, effective.BlockedFor = true, k.BlockedFor
 		}
-		if !source.HasAmounts(effective.Plan) {
-			continue
-		}
+		amounts := source.HasAmounts(effective.Plan)
 		if effective.Plan == "" {
 			effective.Plan = k.Plan
 		}
 		for _, o := range k.Overrides {
-			if !slices.ContainsFunc(effective.Overrides,
-				func(p budget.KeyOverride) bool { return r.field(p) == r.field(o) }) {
+			i := slices.IndexFunc(effective.Overrides,
+				func(p budget.KeyOverride) bool { return r.limitOf(p) == r.limitOf(o) })
+			if outranks := source.Wider && o.Amount == 0; i < 0 && (amounts || outranks) {
 				effective.Overrides = append(effective.Overrides, o)
+			} else if outranks && effective.Overrides[i].Amount > 0 {
+				effective.Overrides[i] = o
 			}
 		}
 	}

@@ -71,7 +71,7 @@ var clusterRows = []Row{
 			"internal/cluster/direct lease"},
 	{Package: "fsm/internal/accounts",
 		Purpose: "the accounts of one window by key, packed without pointers",
-		Imports: "core/budget fsm/internal/cow"},
+		Imports: "core/budget fsm/internal/cow internal/cluster/keymatch"},
 	{Package: "fsm/internal/cow",
 		Purpose: "containers: copy-on-write lists, a list of keys with a hash index, and a heap"},
 	{Package: "fsm/internal/codec",

@@ -37,8 +37,14 @@ func (p *policy) settingsOf(key string) (k keySettings) {
 	return k
 }
 
-// overrideOf returns the override that applies to an account. A plan hides those of wider networks.
+// overrideOf returns the override that applies to an account. A plan hides those of wider networks,
+// but nothing hides an override of 0.
 func (l *limit) overrideOf(key string) (o override, exists bool) {
+	for _, source := range sourcesOf(key) {
+		if o, exists = l.overrides[source]; exists && o.amount == 0 {
+			return o, true
+		}
+	}
 	for _, source := range sourcesOf(key) {
 		if o, exists = l.overrides[source]; exists || l.policy.keys[source].plan != "" {
 			break
