@@ -103,6 +103,10 @@ func (l *Limiter) enter(
 		each.Caller, each.Budget, each.Cost = authz.Self(), rule.Budget, nil
 		each.Labels, err = Labels(rule.Labels, r)
 		if errors.Is(err, errNoRouter) { // the program's mistake, and not the request's
+			if l.service.AdmitsWithoutKey(r.Context, each.Caller, rule.Budget) {
+				l.logUndecided(err)
+				continue
+			}
 			return admission.Decision{Outcome: admission.Invalid, Err: err}, func() {}, nil
 		}
 		absent := errors.Is(err, ErrNoKey)

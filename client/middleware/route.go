@@ -20,9 +20,9 @@ var errNoRouter = fmt.Errorf("%w: middleware.Route() cannot see the router: set 
 // http.ServeMux that Handler wraps, http.Request.Pattern, or the full method of a gRPC call.
 // Requests that match no route share the key "unmatched".
 //
-// A ServeMux behind other middleware, another router and Transport need Config.Route. So does a
-// Request.Pattern that is a subtree such as "/", which may hide a router. Without it, a server logs
-// an error and responds with 500, and Transport returns an error that matches client.ErrInvalid.
+// A ServeMux behind other middleware, another router and Transport need Config.Route. Without any
+// route, a server logs an error and responds with 500, and Transport returns an error that matches
+// client.ErrInvalid. A budget in shadow mode only logs the error.
 func Route() Key {
 	return KeyFunc(func(r *Request) (string, error) {
 		if r.routeUnknown {
@@ -64,7 +64,7 @@ func routedRequest(r *http.Request, route func(*http.Request) string, pattern st
 	request.Route = cmp.Or(pattern, request.Path)
 	if route != nil {
 		request.Route = route(r)
-	} else if pattern == "" || strings.HasSuffix(pattern, "/") || strings.HasSuffix(pattern, "...}") {
+	} else if pattern == "" {
 		request.routeUnknown = true
 	}
 	return request

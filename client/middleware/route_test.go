@@ -10,7 +10,9 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/middleware"
 	"github.com/leased-io/leased/internal/admission/admissiontest"
@@ -66,12 +68,13 @@ func TestRouteNeedsARouter(t *testing.T) {
 			outer.Handle("/api/{kind}/{id}", l.Handler(ok))
 			return outer
 		}},
-		"routers under subtrees": {rejects: true, handler: func(l limiter) http.Handler {
-			outer := newMux("/api/orders/", wrapped(l))
-			outer.Handle("/", wrapped(l))
+		"subtrees": {accounts: 3, handler: func(l limiter) http.Handler {
+			outer := newMux("/api/orders/", l.Handler(ok))
+			outer.Handle("GET /api/users/{path...}", l.Handler(ok))
+			outer.Handle("/", l.Handler(ok))
 			return outer
 		}},
-		"router under a wildcard": {rejects: true,
+		"router under a wildcard": {accounts: 1,
 			handler: func(l limiter) http.Handler { return newMux("/{rest...}", wrapped(l)) }},
 		"Transport in a proxy": {rejects: true,
 			handler: func(l limiter) http.Handler { return newMux("/api/{kind}/{id}", transport(l)) }},
@@ -111,6 +114,19 @@ func TestRouteNeedsARouter(t *testing.T) {
 				t.Errorf("%s: got %d admissions, want %d", name, admitted, c.accounts)
 			}
 		})
+	}
+}
+
+func TestShadowModeOnlyLogsAMissingRouter(t *testing.T) {
+	cluster := twoBudgets(t)
+	cluster.Put(budget.Budget{Name: "trial", Keyed: true, Rules: budget.Rules{Mode: budget.ModeShadow},
+		Limits: []budget.Limit{{Metric: "requests", Amount: 1, Per: time.Hour}}})
+	var log bytes.Buffer
+	l := newLimiter(t, cluster.Client(), middleware.Config{Budget: "trial", Key: middleware.Route(),
+		Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	w := admissiontest.Serve(l.Handler(ok), httptest.NewRequest(http.MethodGet, "/", nil))
+	if w.Code != http.StatusOK || !strings.Contains(log.String(), "Config.Route") {
+		t.Errorf("got status %d and the log %q, want 200 and an error", w.Code, &log)
 	}
 }
 
