@@ -179,11 +179,15 @@ func (s *State) describeKeys(c *SetKeys) describer {
 }
 
 func (s *State) describeCredit(c *Credit) describer {
+	key, _ := s.CreditKey(c) // if it fails, so does the command
+	if _, hasSettings := s.KeySettings(c.Budget, key, s.t); c.Reset && key != "" && !hasSettings &&
+		!s.HasAccount(c.Budget, key) && !s.HasUsageHistory(c.Budget, key) && !s.version.before10() {
+		key = "(no account)" // the name may be a secret
+	}
 	return func(res Result) []AuditRecord {
 		if !res.Changed { // a retry
 			return nil
 		}
-		key, _ := s.CreditKey(c) // it cannot fail, since the command has succeeded
 		limits := make([]audit.LimitCredit, len(res.Credited))
 		for i, l := range res.Credited {
 			limits[i] = audit.LimitCredit(l)

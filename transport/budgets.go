@@ -124,7 +124,7 @@ func getBudget(
 	}
 	var accounts []*leasedv1.AccountID
 	if req.GetByName() {
-		accounts = findAccounts(st, name, key, now)
+		accounts = findAccounts(st, req, key, now)
 		// An unknown budget gets its error below.
 		if _, keyed := st.KeyTemplate(name); keyed && req.GetAccountsOnly() {
 			return &leasedv1.GetBudgetResponse{Accounts: accounts, Resolved: true}, nil

@@ -17,6 +17,8 @@ type Client struct {
 	owned   bool // its connections are of nobody else
 	exact   bool // see Exact
 	closing sync.Once
+
+	anyAlternative bool // see AnyAlternative
 }
 
 // Option configures a Client.

@@ -45,6 +45,9 @@ func (s *Service) reset(ctx context.Context, r Request) Decision {
 	ctx = s.onBehalfOf(ctx, r.Caller)
 	err = callCluster(ctx, s.client, callTimeout, func(ctx context.Context) (err error) {
 		for i := 0; i < len(accounts) && err == nil; i++ {
+			if accounts[i].Unused { // the log must not get the name, which may be a secret
+				continue
+			}
 			// The cluster checks that these are exactly the labels of the key.
 			_, err = s.client.Admin().Exact().ResetAccount(ctx, r.Budget,
 				admin.CreditTarget{Labels: accounts[i].Labels, ID: r.ID})
@@ -60,7 +63,8 @@ func (s *Service) reset(ctx context.Context, r Request) Decision {
 	return Decision{Outcome: Allowed}
 }
 
-// accountsOf returns the accounts of the caller that a request names, or else the request's own.
+// accountsOf returns the accounts of the caller that a request names. An inline limit, a budget
+// without keys and an older leader use the request's own labels.
 func (s *Service) accountsOf(ctx context.Context, r Request) (found []admin.AccountID, err error) {
 	if r.byName {
 		err = callCluster(ctx, s.client, callTimeout, func(ctx context.Context) (err error) {

@@ -5740,12 +5740,14 @@ type GetBudgetRequest struct {
 	// The account's labels. Mutually exclusive with `key`.
 	Labels map[string]string `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The key or the labels name a caller, such as an IP address. The response lists the caller's
-	// accounts and describes the first, or the account of the key itself if there is none.
+	// accounts and describes the first.
 	ByName bool `protobuf:"varint,4,opt,name=by_name,json=byName,proto3" json:"by_name,omitempty"`
 	// With `by_name`: the response may omit all but `accounts` and `resolved`.
-	AccountsOnly  bool `protobuf:"varint,5,opt,name=accounts_only,json=accountsOnly,proto3" json:"accounts_only,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	AccountsOnly bool `protobuf:"varint,5,opt,name=accounts_only,json=accountsOnly,proto3" json:"accounts_only,omitempty"`
+	// With `by_name`: plain text may name an account in a later alternative of a rule.
+	AnyAlternative bool `protobuf:"varint,6,opt,name=any_alternative,json=anyAlternative,proto3" json:"any_alternative,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *GetBudgetRequest) Reset() {
@@ -5813,13 +5815,22 @@ func (x *GetBudgetRequest) GetAccountsOnly() bool {
 	return false
 }
 
+func (x *GetBudgetRequest) GetAnyAlternative() bool {
+	if x != nil {
+		return x.AnyAlternative
+	}
+	return false
+}
+
 // AccountID identifies an account as the cluster stores it.
 type AccountID struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The stored key.
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// The labels that the key is made of.
-	Labels        map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Labels map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The budget has not counted the caller, and this is the account that it would most likely get.
+	Unused        bool `protobuf:"varint,3,opt,name=unused,proto3" json:"unused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5866,6 +5877,13 @@ func (x *AccountID) GetLabels() map[string]string {
 		return x.Labels
 	}
 	return nil
+}
+
+func (x *AccountID) GetUnused() bool {
+	if x != nil {
+		return x.Unused
+	}
+	return false
 }
 
 // LimitStatus is the usage of one limit by one account.
@@ -6004,7 +6022,7 @@ type GetBudgetResponse struct {
 	Idle bool `protobuf:"varint,5,opt,name=idle,proto3" json:"idle,omitempty"`
 	// The number of overrides, including those that `overrides` omits. Older nodes do not set it.
 	OverridesTotal uint64 `protobuf:"varint,6,opt,name=overrides_total,json=overridesTotal,proto3" json:"overrides_total,omitempty"`
-	// With `by_name`: the caller's accounts that have usage now, or else in the usage history.
+	// With `by_name`: the caller's accounts.
 	Accounts []*AccountID `protobuf:"bytes,7,rep,name=accounts,proto3" json:"accounts,omitempty"`
 	// The node has applied `by_name`. Older nodes ignore it, and take the key for a stored one.
 	Resolved      bool `protobuf:"varint,8,opt,name=resolved,proto3" json:"resolved,omitempty"`
@@ -8239,19 +8257,21 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x14\n" +
 	"\x05since\x18\x03 \x01(\x04R\x05since\x12)\n" +
-	"\x04keys\x18\x04 \x03(\v2\x15.leased.v1.ChangedKeyR\x04keys\"\xf2\x01\n" +
+	"\x04keys\x18\x04 \x03(\v2\x15.leased.v1.ChangedKeyR\x04keys\"\x9b\x02\n" +
 	"\x10GetBudgetRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12?\n" +
 	"\x06labels\x18\x03 \x03(\v2'.leased.v1.GetBudgetRequest.LabelsEntryR\x06labels\x12\x17\n" +
 	"\aby_name\x18\x04 \x01(\bR\x06byName\x12#\n" +
-	"\raccounts_only\x18\x05 \x01(\bR\faccountsOnly\x1a9\n" +
+	"\raccounts_only\x18\x05 \x01(\bR\faccountsOnly\x12'\n" +
+	"\x0fany_alternative\x18\x06 \x01(\bR\x0eanyAlternative\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x92\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaa\x01\n" +
 	"\tAccountID\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x128\n" +
-	"\x06labels\x18\x02 \x03(\v2 .leased.v1.AccountID.LabelsEntryR\x06labels\x1a9\n" +
+	"\x06labels\x18\x02 \x03(\v2 .leased.v1.AccountID.LabelsEntryR\x06labels\x12\x16\n" +
+	"\x06unused\x18\x03 \x01(\bR\x06unused\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa7\x02\n" +

@@ -18,6 +18,7 @@ func TestAuditNamesTheCaller(t *testing.T) {
 		connect := newLogins(t, budget.KindSliding)
 		mux := newMux(t, admission.DefaultConfig(connect("ops")))
 		for _, c := range []struct{ token, path, body string }{
+			{"app", "check", `{"budget":"logins","key":"alice"}`},
 			{"app", "reset", `{"budget":"logins","key":"alice"}`},
 			{"ops", "check", `{"budget":"search","key":"k","limit":{"amount":5,"per":"1m"}}`},
 		} {

@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/admission/admissiontest"
+	"github.com/leased-io/leased/internal/cluster/accountkey"
 )
 
 // wantStatus sends a request for a key of the budget logins, and returns the body.
@@ -97,7 +99,8 @@ func TestANameDoesNotWidenAScope(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		connect := newLogins(t, budget.KindWindow)
 		mux := newMux(t, admission.DefaultConfig(connect("ops")))
-		exhaust(t, mux, "%2:ann")
+		account := accountkey.Secret("ann")
+		exhaust(t, mux, account)
 		wantStatus(t, mux, "app", "reset", "ann", 403)
 		_, err := connect("app").Admin().ResetAccount(t.Context(), "logins",
 			admin.CreditTarget{Key: "ann"})
@@ -117,6 +120,74 @@ func TestANameDoesNotWidenAScope(t *testing.T) {
 		if !errors.Is(err, admin.ErrNotAllowed) {
 			t.Errorf("GetBudget: got %v, want ErrNotAllowed", err)
 		}
-		wantStatus(t, mux, "ops", "check", "%2:ann", 429)
+		wantStatus(t, mux, "ops", "check", account, 429)
+	})
+}
+
+// Once the /64 had no usage, a retry found the /48, which other callers share.
+func TestARepeatedResetKeepsItsAccount(t *testing.T) {
+	for _, kind := range []budget.Kind{budget.KindWindow, budget.KindSliding, budget.KindBucket} {
+		synctest.Test(t, func(t *testing.T) {
+			ops := newLogins(t, kind)("ops")
+			mux := newMux(t, admission.DefaultConfig(ops))
+			exhaust(t, mux, "2001:db8:7:1::/64")
+			exhaust(t, mux, "2001:db8:7::/48")
+			target := admin.CreditTarget{Key: "2001:db8:7:1::9", ID: "same"}
+			for i := range 3 {
+				r, err := ops.Admin().CreditAccount(t.Context(), "logins", target, 3)
+				if err != nil || r.Repeated != (i > 0) {
+					t.Errorf("%s, credit %d: got %+v, %v", kind, i, r, err)
+				}
+				wantStatus(t, mux, "ops", "reset", target.Key, 200)
+				wantStatus(t, mux, "ops", "peek", "2001:db8:7::/48", 429)
+				time.Sleep(10 * time.Second)
+			}
+		})
+	}
+}
+
+// A user's name found the exhausted account of a client with the same name.
+func TestPlainTextNamesNoLaterAlternative(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mux := newMux(t, admission.DefaultConfig(newLogins(t, budget.KindWindow)("ops")))
+		exhaust(t, mux, "%2:dave")
+		wantStatus(t, mux, "ops", "peek", "dave", 200)
+		wantStatus(t, mux, "ops", "reset", "dave", 200)
+		wantStatus(t, mux, "ops", "check", "%2:dave", 429)
+	})
+}
+
+// A name without usage stood for its own text, which no rule charges or blocks.
+func TestANameWithoutUsage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ops := newLogins(t, budget.KindWindow)("ops")
+		mux, c := newMux(t, admission.DefaultConfig(ops)), ops.Admin()
+		if _, err := c.SetKeys(t.Context(), "logins", []budget.KeySettings{
+			{Key: accountkey.Secret("s3cret"), Blocked: true}, {Key: "2001:db8::1", Blocked: true},
+		}, admin.SetKeysOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		wantStatus(t, mux, "ops", "peek", "s3cret", 429)
+		wantStatus(t, mux, "ops", "peek", "2001:db8::2", 429)
+
+		_, err := c.CreditAccount(t.Context(), "logins", admin.CreditTarget{Key: "2001:db8:1::9"}, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantStatus(t, mux, "ops", "check", "2001:db8:1::/64", 200)
+		exhaust(t, mux, "2001:db8:1::/64")
+
+		for _, secret := range []string{"s3cret", "other-s3cret"} {
+			wantStatus(t, mux, "ops", "reset", secret, 200)
+			_, err := c.ResetAccount(t.Context(), "logins", admin.CreditTarget{Key: secret})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		page, err := c.Audit(t.Context(), admin.AuditQuery{})
+		if log := fmt.Sprint(page); err != nil || strings.Contains(log, "s3cret") ||
+			!strings.Contains(log, "(no account)") {
+			t.Errorf("got the audit log %s and %v, want resets without the secret", log, err)
+		}
 	})
 }

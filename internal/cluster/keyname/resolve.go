@@ -1,7 +1,6 @@
 package keyname
 
 import (
-	"iter"
 	"slices"
 	"strings"
 
@@ -13,73 +12,110 @@ import (
 // maxAlternative is the last alternative of a rule that keymatch gives a name.
 const maxAlternative = 9
 
-// Usage says which stored keys of one budget have usage. Both functions are point lookups.
-type Usage struct {
-	// Current reports usage or debt that still counts, and Past a row in the usage history.
-	Current, Past func(key string) bool
+// maxLookups bounds a search. An IPv6 address takes about 1,200 for each spelling of other labels.
+const maxLookups = 8192
+
+// Query is a caller's name in a budget, with point lookups of the budget's stored keys.
+type Query struct {
+	Budget   string
+	Template budget.Template
+	Name     string
+	// AnyAlternative lets plain text name an account in a later alternative of a rule. That may be
+	// another caller's, such as a client with the name of a user, so it is meant for operators.
+	AnyAlternative bool
+
+	HasAccount, HasHistory, HasSettings func(key string) bool
 }
 
-// Resolve returns the stored keys of the accounts of the caller with a name, or nil if none has
-// usage. The leader calls it for every API that reads, resets or credits an account by name.
+// Resolve returns the stored keys of a caller's accounts, and whether the budget has counted it.
+// The leader calls it for every API that reads, resets or credits an account by name.
 //
-// The first spelling of the name that has usage wins, and the name itself is the first. So a stored
-// key names its own account, and an IPv6 address names only the smallest network that counts it.
-// An address or a hash is the same caller in every alternative of a rule. Other text may be a user
-// in one alternative and a client's header in the next, so it has only its first account.
-func Resolve(budgetName string, t budget.Template, text string, u Usage) []string {
-	n := Parse(budgetName, text)
-	if n.Kind == Plain && !IsHash(text) {
-		found := n.firstUsed(t, text, func(key string) bool { return u.Current(key) || u.Past(key) })
-		return found[:min(len(found), 1)]
+// The first spelling that the budget has counted wins, or else the first with settings, or else the
+// usual one. The amount of usage does not matter, so a name has the same account after a reset or a
+// credit. The result is empty only if the name does not fit the template.
+func Resolve(q Query) (keys []string, counted bool) {
+	labels, ok := q.Template.Match(q.Name)
+	if !ok {
+		return nil, false
 	}
-	if found := n.firstUsed(t, text, u.Current); len(found) > 0 {
-		return found
+	var all, usual []spelledLabel
+	for _, l := range labels {
+		n := Parse(q.Budget, l.Value)
+		all = append(all, spelledLabel{l.Name, n.spellings(l.Value)})
+		usual = append(usual, spelledLabel{l.Name, n.Keys[:1]})
 	}
-	return n.firstUsed(t, text, u.Past)
+	keys = q.search(all, func(key string) bool { return q.HasAccount(key) || q.HasHistory(key) })
+	if len(keys) > 0 {
+		if slices.ContainsFunc(keys, q.HasAccount) { // the others may be from an earlier rule
+			keys = slices.DeleteFunc(keys, func(key string) bool { return !q.HasAccount(key) })
+		}
+		return keys, true
+	}
+	for i, l := range usual {
+		if _, ok := keymatch.Network(l.values[0]); ok { // an address's settings apply to its network
+			all[i] = l
+		}
+	}
+	if keys = q.search(all, q.HasSettings); len(keys) == 0 {
+		keys = q.search(usual, func(string) bool { return true })
+	}
+	return keys[:min(len(keys), 1)], false
 }
 
-// firstUsed returns the used accounts of the first spelling that has any.
-func (n Name) firstUsed(t budget.Template, text string, isUsed func(string) bool) []string {
-	isUnused := func(key string) bool { return !isUsed(key) }
-	if labels := t.Labels(); len(labels) != 1 || t.String() != "{"+labels[0]+"}" {
-		// Addresses and hashes are whole keys, so only the alternatives of a label apply.
-		return slices.DeleteFunc(keymatch.Accounts(t, text), func(key string) bool {
-			return key != text && keymatch.Name(t, key) != text || isUnused(key)
-		})
-	}
-	var keys [maxAlternative]string
-	for spelling := range n.spellings(text) {
-		for i := range keys {
-			keys[i] = accountkey.Alternative(i+1, spelling)
-		}
-		if used := slices.DeleteFunc(keys[:], isUnused); len(used) > 0 {
-			return used
-		}
-	}
-	return nil
+// spelledLabel is a label of a name, with the values that a front end may have derived from it.
+type spelledLabel struct {
+	name   string
+	values []string
 }
 
-// spellings yields the text of a name, and then the keys that a front end can derive from it.
-func (n Name) spellings(text string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		if !yield(text) {
-			return
+// search returns the matching keys of the first combination of spellings that has any.
+func (q Query) search(name []spelledLabel, matches func(key string) bool) (keys []string) {
+	// The label with the most spellings varies fastest, so that the bound cuts off no network.
+	name = slices.SortedStableFunc(slices.Values(name),
+		func(a, b spelledLabel) int { return len(b.values) - len(a.values) })
+	labels := make(budget.Labels, len(name))
+	for combination, lookups := 0, 0; len(keys) == 0 && lookups < maxLookups; combination++ {
+		rest := combination
+		for i, l := range name {
+			labels[i] = budget.Label{Name: l.name, Value: l.values[rest%len(l.values)]}
+			rest /= len(l.values)
 		}
-		others := []string{n.SettingsKey()}
-		if n.Kind == Secret {
-			others = n.Keys
-		} else if n.Kind == Plain && !strings.HasPrefix(text, "%") {
-			others = Hashes(text)
+		if rest > 0 {
+			break
 		}
-		for _, key := range others {
-			if key != text && key == keymatch.Display(key) && !yield(key) {
-				return
+		try := func() {
+			lookups++
+			if key, err := q.Template.Key(labels); err == nil && matches(key) {
+				keys = append(keys, key)
 			}
 		}
-		for bits := n.address.BitLen(); bits > 0 && n.address.Is6(); bits-- {
-			if !yield(accountkey.Address(n.address, bits)) {
-				return
+		try()
+		for i, l := range labels {
+			// An address or a hash is the same caller in every alternative, but plain text is not.
+			_, isAddress := keymatch.Network(l.Value)
+			isUnique := isAddress || IsHash(l.Value)
+			for n := 2; n <= maxAlternative && (isUnique || q.AnyAlternative && len(keys) == 0); n++ {
+				labels[i].Value = accountkey.Alternative(n, l.Value)
+				try()
 			}
+			labels[i] = l
 		}
 	}
+	return keys
+}
+
+// spellings returns the text of a name, and then the keys that a front end can derive from it.
+func (n Name) spellings(text string) []string {
+	keys := []string{text, n.SettingsKey()}
+	if n.Kind == Secret {
+		keys = append(keys, n.Keys...)
+	} else if n.Kind == Plain && !strings.HasPrefix(text, "%") {
+		keys = append(keys, Hashes(text)...)
+	}
+	keys = slices.DeleteFunc(distinct(keys),
+		func(key string) bool { return key != text && key != keymatch.Display(key) })
+	for bits := n.address.BitLen(); bits > 0 && n.address.Is6(); bits-- {
+		keys = append(keys, accountkey.Address(n.address, bits))
+	}
+	return keys
 }

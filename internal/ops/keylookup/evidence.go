@@ -85,19 +85,22 @@ func (e *evidence) isUsed(ctx context.Context, name, key string) (used bool) {
 	return used
 }
 
-// accounts returns the stored keys of a caller's accounts that have usage.
-func (e *evidence) accounts(ctx context.Context, b budget.Budget, text string) (keys []string) {
+// accounts returns the stored keys of a caller's accounts, and whether the budget has counted it.
+func (e *evidence) accounts(
+	ctx context.Context, b budget.Budget, text string,
+) (keys []string, counted bool) {
 	e.try(func() error {
-		found, err := e.client.FindAccounts(ctx, b.Name, text, nil)
+		found, err := e.client.AnyAlternative().FindAccounts(ctx, b.Name, text, nil)
 		if errors.Is(err, admin.ErrUnsupported) { // the leader is not upgraded yet
 			keys, err = e.used(ctx, b, keyname.Parse(b.Name, text).Keys), nil
 		}
 		for _, account := range found {
 			keys = append(keys, account.Key)
 		}
+		counted = len(keys) > 0 && (len(found) == 0 || !found[0].Unused)
 		return err
 	})
-	return keys
+	return keys, counted
 }
 
 // used returns those of the keys that have usage.

@@ -143,7 +143,7 @@ func (l *Lookup) FindSecret(ctx context.Context, name, secret string) (Caller, e
 
 // usedName returns the name by which the budget counts a caller, or "" if it has no usage.
 func (l *Lookup) usedName(ctx context.Context, b budget.Budget, text string) string {
-	if used := l.accounts(ctx, b, text); len(used) > 0 {
+	if used, counted := l.accounts(ctx, b, text); counted {
 		return keymatch.Name(b.KeyTemplate(), used[0])
 	}
 	return ""
@@ -214,21 +214,15 @@ func templateWarning(b budget.Budget, key string) string {
 		b.Name, b.KeyTemplate())
 }
 
-// Accounts returns a caller's accounts that have usage. Without any, it returns the first of its
-// keys that has settings, or else the first.
+// Accounts returns a caller's accounts, or its first key if the leader does not resolve the name.
 func (l *Lookup) Accounts(ctx context.Context, c Caller) []string {
 	if len(c.Keys) == 1 {
 		return c.Keys
 	}
 	b := l.budgets[c.Budget]
-	used := l.accounts(ctx, b, c.Text)
+	used, _ := l.accounts(ctx, b, c.Text)
 	if len(used) == 0 {
-		key := c.Keys[max(0, slices.IndexFunc(c.Keys,
-			func(key string) bool { return l.hasSettings(ctx, c.Budget, key) }))]
-		if name := keymatch.Name(b.KeyTemplate(), key); name != c.Literal {
-			l.warn(fmt.Sprintf("none of the caller's possible accounts has usage, so %q is used", name))
-		}
-		return []string{key}
+		used = c.Keys[:1]
 	}
 	if len(used) > 1 {
 		l.warn(fmt.Sprintf("the caller has %d accounts, and the first is shown: 'leased key list %s "+

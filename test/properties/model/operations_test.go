@@ -238,7 +238,8 @@ var withoutOperation = map[string]string{
 		admin.Keys admin.Audit`,
 	"they return local state and decide nothing": `Client.Calls KeyedLimiter.Key Meter.Total Slot.Lost
 		Limiter.Reservations Key.Reservations Reservation.Cost Reservations.Closed
-		HeldReservation.BeginWithin Reservation.Quota Slot.Quota admin.Exact`,
+		HeldReservation.BeginWithin Reservation.Quota Slot.Quota admin.Exact
+		admin.AnyAlternative`,
 	"test/jepsen-lite covers membership and node status": `admin.Members admin.RemoveMember
 		admin.Status admin.Overview admin.Close`,
 	"internal/admission covers the tokens of callers":  `admin.LookupTokens`,

@@ -140,6 +140,11 @@ func TestAuditAfterRoutineTraffic(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		// A record names only a key that the budget knows.
+		known := []budget.KeySettings{{Key: "acme", Blocked: true}}
+		if _, err := c.Admin().SetKeys(t.Context(), "logins", known, admin.SetKeysOptions{}); err != nil {
+			t.Fatal(err)
+		}
 		reset(wire.AsOperator(t.Context()), "acme")
 		for i := range fsm.MaxAuditRecords + 1 { // they differ from it only in that mark
 			reset(t.Context(), fmt.Sprint("user-", i))

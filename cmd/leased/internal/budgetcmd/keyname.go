@@ -3,6 +3,7 @@ package budgetcmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -99,6 +100,9 @@ func (f *nameFlags) resolve(
 			*name, *key = caller.Budget, accounts[0]
 			if len(accounts) > 1 {
 				f.name = caller.Text
+			}
+			if f.setsAmount && len(caller.Networks) > 0 && !slices.Contains(caller.Keys, *key) {
+				*key = caller.Name // the budget counts by smaller networks, so the /64 has other callers
 			}
 			if f.setsAmount && *key != caller.Literal {
 				*key = l.SettingsKey(ctx, *name, *key)
