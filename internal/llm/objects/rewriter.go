@@ -170,6 +170,8 @@ func (w *rewriter) token(c byte) {
 	case c == '{' || c == '[':
 		if w.depth == 0 {
 			w.field = fieldRoot
+		} else if c == '[' && w.field == fieldVariables { // only an object has the caller's names
+			w.field = fieldOther
 		}
 		w.hasThread = w.hasThread || w.depth == 1 && w.field == fieldThread
 		toolInput := w.field == fieldInput && c == '{' && !top.array && w.depth > 1

@@ -204,6 +204,7 @@ func TestRawIDsAreCheckedInEveryEncoding(t *testing.T) {
 		`{"input":[{"id":"msg_new","type":"item_reference"}]}`, `{"fileUri":"files\/new"}`,
 		`{"prompt":{"variables":{"a":{"file_id":"new"}}}}`, `{"body":{"conversation":"new"}}`,
 		`{"prompt":{"variables":{"metadata":{"file_id":"new"}}}}`, `{"video":{"id":"new"}}`,
+		`{"prompt":{"variables":[{"file_id":"new"}]}}`,
 		`{"fileUri":"https://G:443/v1/files/new"}`, `{"fileUri":"https://gw:80/v1/files/new"}`,
 		`{"fileUri":"https://cdn@g/v1/files/new"}`, `{"fileUri":"https://g./v1/files/new"}`,
 		"--b\r\nContent-Disposition: form-data; name=file_id\r\nA: b\r\nC: d\r\n\r\nnew\r\n--b--",
