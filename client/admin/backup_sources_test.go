@@ -63,10 +63,11 @@ func TestRecordsSurviveARestore(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			lost, b, keys := clusterWithSources(t)
 			want, err := lost.Backup(t.Context())
+			want.Ledger.Audit = nil // it needs a later cluster version
 			if err == nil {
 				want, err = ParseBackup(want.Encode())
 			}
-			if err != nil || len(want.KeyRecords) != len(keys) || want.file().Version < sourcesVersion {
+			if err != nil || len(want.KeyRecords) != len(keys) || want.file().Version != sourcesVersion {
 				t.Fatalf("got %d records in format %d, and %v", len(want.KeyRecords), want.file().Version, err)
 			}
 			want.Cluster = "" // both fake clusters have the same ID
