@@ -20,7 +20,7 @@ func (l *Limiter) Handler(next http.Handler) http.Handler {
 		route = MuxRoute(mux)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		d, exit, err := l.serve(routedRequest(r, route, r.Pattern), r.URL.EscapedPath())
+		d, exit, err := l.serve(l.routedRequest(r, route, r.Pattern), r.URL.EscapedPath())
 		if err == nil {
 			defer exit()
 			if ratelimithttp.SetHeaders(w.Header(), l.forHeaders(d)); d.Outcome == admission.Allowed {
@@ -80,7 +80,7 @@ type transport struct {
 
 // RoundTrip implements http.RoundTripper.
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	request := routedRequest(r, t.limiter.config.Route, "") // r.Pattern is inbound
+	request := t.limiter.routedRequest(r, t.limiter.config.Route, "") // r.Pattern is inbound
 	exit, err := t.limiter.send(request, r.URL.EscapedPath())
 	if err != nil {
 		if r.Body != nil {

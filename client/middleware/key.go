@@ -35,8 +35,9 @@ type Request struct {
 	// RemoteAddr is the peer of a server, as host:port.
 	RemoteAddr string
 
-	outgoing     bool // the application sends the request
-	routeUnknown bool // the limiter cannot see the router
+	outgoing     bool   // the application sends the request
+	routeUnknown bool   // the limiter cannot see the router
+	warnSubtree  func() // set if the route is a subtree, which may hide a router
 }
 
 // Key derives an account's key from a request. Text that is not a valid key is hashed. Spellings

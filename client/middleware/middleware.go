@@ -25,6 +25,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -43,12 +44,13 @@ const logEvery = 10 * time.Second
 
 // Limiter applies the limits of a Config. It is safe for concurrent use.
 type Limiter struct {
-	config   Config // rules and exempt replace its limits and exemptions
-	rules    []Rule
-	budgets  string // of the rules, for the log
-	exempt   exemption.Set
-	service  *admission.Service
-	loggedAt atomic.Int64 // Unix nanoseconds
+	config      Config // rules and exempt replace its limits and exemptions
+	rules       []Rule
+	budgets     string // of the rules, for the log
+	exempt      exemption.Set
+	service     *admission.Service
+	loggedAt    atomic.Int64 // Unix nanoseconds
+	warnSubtree func()       // logs once
 }
 
 // New returns a limiter. It does not contact the cluster, so a server can start during an outage.
@@ -76,6 +78,10 @@ func New(c *client.Client, config Config) (*Limiter, error) {
 		budgets[i] = rule.Budget
 	}
 	l := &Limiter{config: config, rules: rules, budgets: strings.Join(budgets, ","), exempt: exempt}
+	l.warnSubtree = sync.OnceFunc(func() {
+		config.Logger.Warn("middleware.Route() gives all requests below a subtree pattern one key: "+
+			"if a router is behind it, set Config.Route", "budget", l.budgets)
+	})
 	l.service, err = admission.New(serviceConfig)
 	return l, err
 }

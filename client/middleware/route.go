@@ -22,11 +22,15 @@ var errNoRouter = fmt.Errorf("%w: middleware.Route() cannot see the router: set 
 //
 // A ServeMux behind other middleware, another router and Transport need Config.Route. Without any
 // route, a server logs an error and responds with 500, and Transport returns an error that matches
-// client.ErrInvalid. A budget in shadow mode only logs the error.
+// client.ErrInvalid. A budget in shadow mode only logs the error. The pattern "/" matches every
+// request, so it is no route. A subtree such as "/api/" is one, but logs a warning once.
 func Route() Key {
 	return KeyFunc(func(r *Request) (string, error) {
 		if r.routeUnknown {
 			return "", errNoRouter
+		}
+		if r.warnSubtree != nil {
+			r.warnSubtree()
 		}
 		return cmp.Or(r.Route, "unmatched"), nil
 	})
@@ -59,13 +63,21 @@ func MuxRoute(mux *http.ServeMux) func(*http.Request) string {
 }
 
 // routedRequest is httpRequest with the result of route or, if route is nil, with pattern.
-func routedRequest(r *http.Request, route func(*http.Request) string, pattern string) *Request {
+func (l *Limiter) routedRequest(r *http.Request, route func(*http.Request) string,
+	pattern string) *Request {
 	request := httpRequest(r)
 	request.Route = cmp.Or(pattern, request.Path)
-	if route != nil {
+	subtree := pattern
+	if strings.HasSuffix(pattern, "...}") {
+		subtree = pattern[:strings.LastIndexByte(pattern, '/')+1]
+	}
+	switch {
+	case route != nil:
 		request.Route = route(r)
-	} else if pattern == "" {
+	case subtree == "" || subtree == "/":
 		request.routeUnknown = true
+	case strings.HasSuffix(subtree, "/"):
+		request.warnSubtree = l.warnSubtree
 	}
 	return request
 }

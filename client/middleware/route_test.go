@@ -53,6 +53,7 @@ func TestRouteNeedsARouter(t *testing.T) {
 		handler  func(limiter) http.Handler
 		accounts int
 		rejects  bool
+		warns    bool
 	}{
 		"mux": {handler: func(l limiter) http.Handler { return l.Handler(mux) }, accounts: 3},
 		"nested muxes": {accounts: 3,
@@ -68,13 +69,15 @@ func TestRouteNeedsARouter(t *testing.T) {
 			outer.Handle("/api/{kind}/{id}", l.Handler(ok))
 			return outer
 		}},
-		"subtrees": {accounts: 3, handler: func(l limiter) http.Handler {
+		"subtrees": {accounts: 3, warns: true, handler: func(l limiter) http.Handler {
 			outer := newMux("/api/orders/", l.Handler(ok))
 			outer.Handle("GET /api/users/{path...}", l.Handler(ok))
-			outer.Handle("/", l.Handler(ok))
+			outer.Handle("/api/", l.Handler(ok))
 			return outer
 		}},
-		"router under a wildcard": {accounts: 1,
+		"router under the root": {rejects: true,
+			handler: func(l limiter) http.Handler { return newMux("/", wrapped(l)) }},
+		"router under a wildcard": {rejects: true,
 			handler: func(l limiter) http.Handler { return newMux("/{rest...}", wrapped(l)) }},
 		"Transport in a proxy": {rejects: true,
 			handler: func(l limiter) http.Handler { return newMux("/api/{kind}/{id}", transport(l)) }},
@@ -106,7 +109,8 @@ func TestRouteNeedsARouter(t *testing.T) {
 					admitted++
 				}
 				explained := strings.Contains(log.String()+w.Body.String(), "Config.Route")
-				if c.rejects != explained || c.rejects != (w.Code == http.StatusInternalServerError) {
+				if (c.rejects || c.warns) != explained ||
+					c.rejects != (w.Code == http.StatusInternalServerError) {
 					t.Errorf("%s: got status %d and the log %q", name, w.Code, &log)
 				}
 			}
