@@ -8,7 +8,7 @@ var agentRows = []Row{
 			"internal/admission/ratelimithttp " +
 			"internal/cluster/queuedepth internal/limiter/cost internal/llm/metering",
 		Tests: "client/admin client/clienttest client/llm core/access " +
-			"internal/admission/admissiontest"},
+			"internal/admission/admissiontest internal/cluster/accountkey"},
 	{Package: "internal/agent/forwardauth",
 		Purpose: "forward authentication for reverse proxies",
 		Imports: "client client/middleware core/budget internal/admission internal/admission/authz " +

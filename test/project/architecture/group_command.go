@@ -47,7 +47,7 @@ var commandRows = []Row{
 		Purpose: "the commands `access`, `audit`, `cert` and `gateway key`",
 		Imports: "budget budget/spelling client client/admin cmd/leased/accessfile " +
 			"cmd/leased/internal/cli cmd/leased/internal/display core/access core/budget fsm " +
-			"internal/cluster/certs internal/cluster/keymatch transport/wire",
+			"internal/cluster/certs internal/cluster/keymatch internal/cluster/keyname transport/wire",
 		Tests: "cmd/leased/internal/budgetcmd cmd/leased/internal/clitest " +
 			"cmd/leased/internal/clustercmd internal/testing/testcluster node " +
 			"transport/leasedv1"},

@@ -19,6 +19,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/cluster/keymatch"
+	"github.com/leased-io/leased/internal/cluster/keyname"
 )
 
 // defaultAuditLimit is the default of --limit.
@@ -70,7 +71,7 @@ func (a *auditCommand) run(cmd *cobra.Command) error {
 		return err
 	}
 	return a.target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-		records, err := c.Admin().Audit(ctx, q)
+		records, err := readAudit(ctx, c.Admin(), q)
 		if err != nil {
 			return err
 		}
@@ -100,6 +101,23 @@ func (a *auditCommand) run(cmd *cobra.Command) error {
 		}
 		return printAudit(cmd.OutOrStdout(), records, edits)
 	})
+}
+
+// readAudit returns the records that match q, the newest first. Changes to an address are recorded
+// under its usual key, such as its /64, so it reads those too.
+func readAudit(
+	ctx context.Context, c *admin.Client, q admin.AuditQuery,
+) ([]admin.AuditRecord, error) {
+	records, err := c.Audit(ctx, q)
+	name := keyname.Parse(q.Budget, q.Key)
+	if err != nil || name.Kind != keyname.Address || name.Keys[0] == q.Key {
+		return records, err
+	}
+	q.Key = name.Keys[0]
+	more, err := c.Audit(ctx, q)
+	records = append(records, more...)
+	slices.SortFunc(records, func(a, b admin.AuditRecord) int { return cmp.Compare(b.ID, a.ID) })
+	return slices.CompactFunc(records, func(a, b admin.AuditRecord) bool { return a.ID == b.ID }), err
 }
 
 // countDropped returns the number of dropped records that may have matched q, whatever its limit.

@@ -189,6 +189,12 @@ func TestAuditListsEveryKeyOfAnImport(t *testing.T) {
 			`[^\n]*\n[^\n]*key.batch +api +keys.k99: \(none\) -> blocked=true\n`)
 		log.wantLines(t, `"field":"keys.k`, len(keys))
 		log.wantLines(t, `"part":2`, 1)
+
+		network := []budget.KeySettings{{Key: "2001:db8::/64", Blocked: true}}
+		if _, err = c.Admin().SetKeys(t.Context(), "api", network, admin.SetKeysOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		leased(t, "", "audit", "--key", "2001:db8::1").WantOut(t, `(?s).*2001:db8::/64.*blocked.*`)
 	})
 }
 
