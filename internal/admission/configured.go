@@ -45,4 +45,8 @@ func (s *Service) SetConfigured(source string, c Configured) {
 	}
 	_ = s.client.Assume(budgets, keys) // it fails only if a budget is invalid
 	s.limiters.forgetOutage()
+	if s.offline != nil && !s.authorizer.HasResponse() {
+		_ = s.offline.client.Assume(budgets, keys)
+		s.offline.forgetOutage()
+	}
 }

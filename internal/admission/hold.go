@@ -207,7 +207,7 @@ func (s *Service) find(
 		return nil, ErrUnknownHandle
 	}
 	grants, err := s.authorizer.Authenticate(ctx, caller)
-	if err != nil {
+	if err != nil && !s.servesOffline(err) {
 		return nil, err
 	}
 	return s.handles.findNamed(handleKey{handle: h, named: true, owner: grants.Name}, end)
@@ -290,7 +290,7 @@ func (s *Service) renew(ctx context.Context, caller authz.Caller, h Handle) Deci
 		return rejection(invalidf("id: belongs to a reservation, must belong to a slot"))
 	}
 	_, err := s.authorizer.AuthorizeLease(ctx, caller, held.budget, held.labels)
-	if err != nil {
+	if err != nil && !s.servesOffline(err) {
 		return rejection(err)
 	}
 	if err := held.slot.Err(); err != nil {

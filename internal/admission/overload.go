@@ -31,7 +31,7 @@ func (s *Service) runLong(ctx context.Context, r Request, h handler) Decision {
 	if !overload.IsNonBlocking(ctx) {
 		if n := s.long.count.Add(1); s.long.limit == 0 || n <= s.long.limit {
 			defer s.long.count.Add(-1)
-			return s.resolveAndCall(ctx, r.startWait(), h)
+			return s.waitOffline(ctx, r.startWait(), h)
 		}
 		s.long.count.Add(-1)
 	}

@@ -20,6 +20,10 @@ type Config struct {
 	// Client opens limiters and looks up the callers' permissions. If it is nil, the service serves
 	// only Self and only attached limiters, and cannot Peek.
 	Client *client.Client
+	// Offline is nil, or a client that can reach no cluster. After a start during an outage, it
+	// decides on the budgets of SetConfigured for callers that cannot be verified, unless RequireToken
+	// is set. The service's user must call RunOffline.
+	Offline *client.Client
 	// MaxLimiters bounds the cached limiters. A budget needs one, or one for each set of labels if
 	// it is shared and has no keys.
 	MaxLimiters int
@@ -103,6 +107,7 @@ type Service struct {
 	client     *client.Client
 	authorizer *authz.Authorizer
 	limiters   *limiterCache
+	offline    *limiterCache // of Config.Offline; may be nil
 	handles    *handleTable
 	budgets    *budgetCreator
 	inline     *inline.Directory
@@ -134,7 +139,7 @@ func New(c Config) (*Service, error) {
 		client: c.Client, authorizer: authorizer, limiters: newLimiterCache(c),
 		handles: newHandleTable(c), budgets: newBudgetCreator(c), declared: newDeclaredBudgets(c),
 		observer: c.Observe, inline: inline.NewDirectory(c.Client),
-		long:     longRequests{limit: int64(c.MaxWaiting)},
+		long: longRequests{limit: int64(c.MaxWaiting)}, offline: newOfflineLimiters(c),
 		versions: versionClaims{client: c.Client}, firstHit: firsthit.NewTracker(c.Client),
 		resetListing: make(chan struct{}, 1),
 	}, nil

@@ -65,19 +65,23 @@ func CompleteAll[V any](ctx context.Context, s *Service, r *Request, configured 
 func (s *Service) openBudget(
 	ctx context.Context, caller authz.Caller, name string,
 ) (*cacheEntry, error) {
-	if _, err := s.authorizer.Authenticate(ctx, caller); err != nil {
+	_, err := s.authorizer.Authenticate(ctx, caller)
+	cache := s.limiters
+	if s.servesOffline(err) {
+		cache = s.offline
+	} else if err != nil {
 		return nil, err
 	}
 	if _, err := validateAccount(name, nil); err != nil {
 		return nil, err
 	}
 	id := limiterID{budget: name, keyed: true}
-	if entry := s.limiters.find(id); entry != nil {
+	if entry := cache.find(id); entry != nil {
 		return entry, nil
 	}
-	entry, err := s.limiters.open(ctx, id, nil)
+	entry, err := cache.open(ctx, id, nil)
 	if errors.Is(err, client.ErrInvalid) { // the budget has no keys
-		return s.limiters.open(ctx, limiterID{budget: name, idle: true}, nil)
+		return cache.open(ctx, limiterID{budget: name, idle: true}, nil)
 	}
 	return entry, err
 }

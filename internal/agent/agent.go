@@ -74,8 +74,8 @@ type Config struct {
 	AllowedHosts []string
 	// MaxConnectionAge makes gRPC clients reconnect, so that they find new agents. 0 means never.
 	MaxConnectionAge time.Duration
-	// Admission configures the service, except for its Client and Observe. If its CallerPermission is
-	// empty, that is authz.Lease for an HTTP listener beyond loopback.
+	// Admission configures the service, except for its Client, Offline and Observe. If its
+	// CallerPermission is empty, that is authz.Lease for an HTTP listener beyond loopback.
 	Admission admission.Config
 
 	// The files are read at the start, and again whenever they change.
@@ -173,6 +173,9 @@ func (a *Agent) open(
 		config.CallerPermission = authz.Lease
 	}
 	config.Client, config.Observe = c, a.observe
+	if config.Offline, err = a.newOfflineClient(c); err != nil {
+		return nil, err
+	}
 	if a.service, err = admission.New(config); err != nil {
 		return nil, err
 	}
@@ -189,6 +192,9 @@ func (a *Agent) open(
 	reloader := daemon.NewReloader()
 	background, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var tasks sync.WaitGroup
+	if config.Offline != nil {
+		tasks.Go(func() { a.service.RunOffline(background) })
+	}
 	if err := a.storeAtStart(ctx, d); err != nil {
 		cancel()
 		tasks.Wait()

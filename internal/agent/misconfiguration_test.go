@@ -4,37 +4,13 @@ import (
 	"bytes"
 	"strings"
 	"testing"
-	"time"
 
 	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/access"
 	pb "github.com/leased-io/leased/internal/agent/throttlekit/throttlekitv1"
 )
-
-// An agent with credentials once applied the outage policy to callers that it could not verify.
-func TestAColdStartSkipsNoToken(t *testing.T) {
-	for _, required := range []bool{false, true} {
-		inBubble(t, func(t *testing.T, f *fixture) {
-			write(t, f.path(), budgetsOf("open=4 degraded: open"))
-			f.putAccess(access.Client{Name: "web", Lease: []access.Scope{{Budget: "*"}}})
-			f.options = []client.Option{client.WithToken("ops"), client.TokenInPlainText()}
-			f.config.Admission.RequireToken = required
-			f.cluster.Stop()
-			f.start()
-			check := checkOf("open", "ann")
-			f.want(map[bool]int{false: 503, true: 401}[required], "", "/v1/check", check)
-			f.want(503, "cannot authorize", "/v1/check", check, "Authorization", "Bearer guess")
-			f.cluster.Start()
-			sleep(10 * time.Second)
-			f.want(401, "", "/v1/check", check)
-			f.want(200, `"remaining":3`, "/v1/check", check, "Authorization", "Bearer web")
-		})
-	}
-}
 
 // byteCodec replaces text in an encoded request, as no Go client can encode a string that is not
 // UTF-8. Both texts have the same length.

@@ -116,8 +116,13 @@ func (a *Authorizer) Authenticate(ctx context.Context, c Caller) (access.Grants,
 // control were disabled. It does if nothing suggests otherwise. Its client then has no credentials,
 // so a caller can do no more through it than an anonymous client could do by itself.
 func (a *Authorizer) admitsUnverified(err error) bool {
-	return errors.Is(err, ErrUnverified) && !a.answered.Load() && !a.cfg.RequireToken &&
-		!a.cfg.Client.HasCredentials()
+	return a.IsColdStart(err) && !a.cfg.Client.HasCredentials()
+}
+
+// IsColdStart reports whether a caller is unverified only because the cluster has never responded,
+// and is not known to need a token.
+func (a *Authorizer) IsColdStart(err error) bool {
+	return errors.Is(err, ErrUnverified) && !a.HasResponse() && !a.cfg.RequireToken
 }
 
 // AuthorizeLease checks that a caller may lease from an account. It returns the caller's name,
@@ -158,6 +163,14 @@ func (a *Authorizer) AuthorizeRead(ctx context.Context, c Caller, name string) e
 	}
 	return Forbidden(grants, "read budget %.128q", name)
 }
+
+// StartPolling starts reading the policy in the background, with retries.
+func (a *Authorizer) StartPolling() {
+	_, _ = a.join(access.Caller{}) // on error, polling is impossible or already runs
+}
+
+// HasResponse reports whether the cluster has ever responded to a read of the policy.
+func (a *Authorizer) HasResponse() bool { return a.answered.Load() }
 
 // WaitForPolicy returns nil if there is a usable policy. It may block for one read.
 func (a *Authorizer) WaitForPolicy(ctx context.Context) error {
