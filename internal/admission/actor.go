@@ -22,5 +22,5 @@ func (s *Service) onBehalfOf(ctx context.Context, c authz.Caller) context.Contex
 	if err != nil && address != "" {
 		host = "unix socket"
 	}
-	return wire.OnBehalfOf(ctx, grants.Name, host)
+	return wire.OnBehalfOf(ctx, c.AuditName(grants), host)
 }

@@ -248,7 +248,7 @@ func (s *Service) closeDurably(
 	if err != nil {
 		return rejection(err)
 	}
-	id, err := durableID(grants.Name, h)
+	id, err := durableID(caller.Owner(grants), h)
 	if err != nil {
 		return rejection(err)
 	}

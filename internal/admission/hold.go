@@ -210,7 +210,7 @@ func (s *Service) find(
 	if err != nil && !s.servesOffline(err) {
 		return nil, err
 	}
-	return s.handles.findNamed(handleKey{handle: h, named: true, owner: grants.Name}, end)
+	return s.handles.findNamed(handleKey{handle: h, named: true, owner: caller.Owner(grants)}, end)
 }
 
 func (s *Service) closeHolding(

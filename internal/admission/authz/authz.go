@@ -10,7 +10,9 @@
 package authz
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -20,6 +22,7 @@ import (
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission/errs"
+	"github.com/leased-io/leased/internal/cluster/certs"
 )
 
 var (
@@ -35,7 +38,32 @@ type Caller struct {
 	access.Caller
 	// Address is the remote address of an HTTP request, for the audit log. It grants nothing.
 	Address string
-	self    bool
+	// certificate is the identity of a verified client certificate, or empty. It grants nothing.
+	certificate string
+	self        bool
+}
+
+// WithCertificate returns the caller with the identity of its connection's client certificate, if
+// the handshake has verified one. state is nil for plain text.
+func (c Caller) WithCertificate(state *tls.ConnectionState) Caller {
+	if state != nil && len(state.VerifiedChains) > 0 {
+		c.certificate, _ = certs.PeerOf(state)
+	}
+	return c
+}
+
+// AuditName returns the name of the caller's token or else of its certificate, or "".
+func (c Caller) AuditName(grants access.Grants) string {
+	return cmp.Or(grants.Name, c.certificate)
+}
+
+// Owner returns who owns the caller's reservations and slots, or "" for an anonymous caller. A
+// certificate never owns those of a token with its name, because another CA may have issued it.
+func (c Caller) Owner(grants access.Grants) string {
+	if grants.Name == "" && c.certificate != "" {
+		return "certificate:" + c.certificate
+	}
+	return grants.Name
 }
 
 // Self returns the caller for the service's own process. Its permissions are those of the limiter's
@@ -125,8 +153,7 @@ func (a *Authorizer) IsColdStart(err error) bool {
 	return errors.Is(err, ErrUnverified) && !a.HasResponse() && !a.cfg.RequireToken
 }
 
-// AuthorizeLease checks that a caller may lease from an account. It returns the caller's name,
-// which is empty if the caller is not authenticated.
+// AuthorizeLease checks that a caller may lease from an account. It returns the caller's Owner.
 func (a *Authorizer) AuthorizeLease(
 	ctx context.Context, c Caller, name string, labels map[string]string,
 ) (string, error) {
@@ -135,7 +162,7 @@ func (a *Authorizer) AuthorizeLease(
 	case err != nil:
 		return "", err
 	case grants.Operates() || grants.MayLease(name, budget.LabelsOf(labels)):
-		return grants.Name, nil
+		return c.Owner(grants), nil
 	}
 	return "", Forbidden(grants, "lease from budget %.128q with these labels", name)
 }

@@ -1,4 +1,4 @@
-// Package grpcapi has what the gRPC front ends share: the caller's token and the status codes.
+// Package grpcapi has what the gRPC front ends share: the caller's identity and the status codes.
 package grpcapi
 
 import (
@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"github.com/leased-io/leased/internal/admission"
@@ -19,7 +21,13 @@ const tokenKey = "x-leased-token"
 
 // Caller returns the sender of a request.
 func Caller(ctx context.Context) authz.Caller {
-	return authz.TokenCaller(Value(ctx, tokenKey))
+	caller := authz.TokenCaller(Value(ctx, tokenKey))
+	if from, found := peer.FromContext(ctx); found {
+		if secure, isTLS := from.AuthInfo.(credentials.TLSInfo); isTLS {
+			return caller.WithCertificate(&secure.State)
+		}
+	}
+	return caller
 }
 
 // Value returns the first value of a key in a request's metadata, or "".

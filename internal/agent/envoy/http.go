@@ -29,7 +29,7 @@ func (s *Server) RegisterHTTP(mux *http.ServeMux) {
 }
 
 func httpCaller(r *http.Request) authz.Caller {
-	return authz.TokenCaller(r.Header.Get("X-Leased-Token"))
+	return authz.TokenCaller(r.Header.Get("X-Leased-Token")).WithCertificate(r.TLS)
 }
 
 func (s *Server) serveJSON(w http.ResponseWriter, r *http.Request) {

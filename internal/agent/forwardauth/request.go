@@ -25,7 +25,8 @@ const (
 func (r *rule) requests(
 	s *admission.Service, sub *http.Request, to []admission.Request,
 ) ([]admission.Request, error) {
-	original, caller := originalRequest(sub), authz.TokenCaller(sub.Header.Get(tokenHeader))
+	original := originalRequest(sub)
+	caller := authz.TokenCaller(sub.Header.Get(tokenHeader)).WithCertificate(sub.TLS)
 	for _, l := range r.limits {
 		labels, err := middleware.Labels(l.keys, original)
 		err = cmp.Or(rejectAliases(sub.Header, l.headers), err)

@@ -92,7 +92,7 @@ func callerOf(r *http.Request) authz.Caller {
 		caller = authz.TokenCaller(strings.TrimSpace(token))
 	}
 	caller.Address = r.RemoteAddr
-	return caller
+	return caller.WithCertificate(r.TLS)
 }
 
 // accountBody is the body of a request that names an account.
