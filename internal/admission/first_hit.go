@@ -34,9 +34,11 @@ func (s *Service) runFirstHit(ctx context.Context, op Operation, r Request, h ha
 	} else if resolved.amount.asked == 0 {
 		return s.dispatch(ctx, r, h)
 	}
-	// Converting an existing budget changes the windows of all its callers.
-	readOnly := r.readOnly || !s.authorizer.MayChange(ctx, r.Caller, resolved.Budget)
-	state := s.firstHit.State(ctx, firsthit.ID{Name: r.Budget, Per: r.Limit.Per, ReadOnly: readOnly})
+	state := s.firstHit.State(ctx,
+		firsthit.ID{Name: r.Budget, Per: r.Limit.Per, Access: s.firstHitAccess(ctx, op, resolved)})
+	if state.Forbidden != nil { // a common window could end a lockout just after it began
+		return rejection(state.Forbidden)
+	}
 	if !state.Known && !isDown(s.client) { // the key may have a count that this would miss
 		return classifyShed(ctx, rejection(cmp.Or(ctx.Err(), errs.ErrSlow)))
 	}
@@ -48,4 +50,18 @@ func (s *Service) runFirstHit(ctx context.Context, op Operation, r Request, h ha
 		return s.emulateFirstHit(ctx, op, r, h)
 	}
 	return s.dispatch(ctx, r, h)
+}
+
+// firstHitAccess returns what may be written on behalf of a resolved request. Converting an
+// existing budget changes the windows of all its callers.
+func (s *Service) firstHitAccess(ctx context.Context, op Operation, r Request) firsthit.Access {
+	switch {
+	case r.readOnly:
+		return firsthit.ReadOnly
+	case s.authorizer.MayChange(ctx, r.Caller, r.Budget):
+		return firsthit.Change
+	case (op == OpCheck || op == OpReserve) && s.mayCreateInline(ctx, r):
+		return firsthit.Decide
+	}
+	return firsthit.ReadOnly
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission/errs"
 	"github.com/leased-io/leased/internal/admission/inline"
 )
 
@@ -35,14 +36,30 @@ type State struct {
 	Emulated bool
 	// MayHaveEmulated says that some keys may still be in an emulated window.
 	MayHaveEmulated bool
+	// Forbidden is nil, or why the budget may not be converted and still has common windows.
+	Forbidden error
 }
+
+// isFinal reports whether the cluster is known to be upgraded, and no conversion is forbidden.
+func (s State) isFinal() bool { return s.Known && !s.Emulated && s.Forbidden == nil }
+
+// Access is what the tracker may write on behalf of a caller.
+type Access int
+
+const (
+	// ReadOnly writes nothing.
+	ReadOnly Access = iota
+	// Decide converts a budget that no operator has edited.
+	Decide
+	// Change converts any budget, and deletes the emulation's budgets.
+	Change
+)
 
 // ID identifies an inline limit by its namespace and period.
 type ID struct {
 	Name string
 	Per  time.Duration
-	// ReadOnly says that the caller may not change budgets, so nothing is written on its behalf.
-	ReadOnly bool
+	Access Access
 }
 
 // Tracker follows the upgrade of each inline limit from emulated windows to those of the cluster.
@@ -72,8 +89,8 @@ func NewTracker(c *client.Client) *Tracker {
 	return &Tracker{client: c, stop: make(chan struct{})}
 }
 
-// State returns the state of a limit. Until the cluster is known to be upgraded, it waits for a
-// check that is due, unless there is an outage or ctx ends.
+// State returns the state of a limit. It waits for a check that is due, unless the state is
+// final, there is an outage or ctx ends.
 func (t *Tracker) State(ctx context.Context, id ID) State {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -87,10 +104,10 @@ func (t *Tracker) State(ctx context.Context, id ID) State {
 	}
 	if l.checking == nil && !t.closed && !time.Now().Before(l.nextCheck) && t.client.Outage() == 0 {
 		l.checking = make(chan struct{})
-		mayDelete := !id.ReadOnly && time.Since(l.usedAt) >= minIdle
+		mayDelete := id.Access == Change && time.Since(l.usedAt) >= minIdle
 		t.checks.Go(func() { t.refresh(id, l, mayDelete) })
 	}
-	if done := l.checking; done != nil && (!l.state.Known || l.state.Emulated) {
+	if done := l.checking; done != nil && !l.state.isFinal() {
 		t.mu.Unlock()
 		select {
 		case <-done:
@@ -138,7 +155,7 @@ func (t *Tracker) refresh(id ID, l *tracked, mayDelete bool) {
 	switch {
 	case !l.state.Known: // requests are rejected until a check succeeds
 		l.nextCheck = now
-	case state.Emulated, err != nil && !errors.Is(err, client.ErrNotAllowed):
+	case !l.state.isFinal(), err != nil && !errors.Is(err, client.ErrNotAllowed):
 		l.nextCheck = now.Add(retryAfter)
 	default:
 		l.nextCheck = now.Add(recheckAfter)
@@ -174,19 +191,27 @@ func (t *Tracker) check(
 			state.MayHaveEmulated = true
 		}
 	}
-	if state.Known = true; !id.ReadOnly {
+	if state.Known = true; id.Access != ReadOnly {
 		err = t.convert(ctx, id, base)
+	}
+	if errors.Is(err, client.ErrNotAllowed) {
+		state.Forbidden = err
 	}
 	return state, inUse, err
 }
 
 // convert sets FirstHit in a budget that an earlier release, or a request without FirstHit, has
-// created. The edit keeps the usage, the settings of keys and an operator's changes.
+// created. The edit keeps the usage, the settings of keys and an operator's changes. Usage
+// counts until its old window ends, so no key gains credits.
 func (t *Tracker) convert(ctx context.Context, id ID, stored admin.BudgetStatus) error {
 	b, own := stored.Budget, id.budget().Limits[0].ID()
 	i := slices.IndexFunc(b.Limits, func(l budget.Limit) bool { return l.ID() == own })
 	if i < 0 || b.Limits[i].FirstHit {
 		return nil
+	}
+	if id.Access != Change && !inline.IsUnedited(b) {
+		return errs.Errorf(client.ErrNotAllowed, "limit.first_hit: an operator has edited budget %q, "+
+			"so converting its windows needs the permission change", b.Name)
 	}
 	b.Limits = slices.Clone(b.Limits)
 	if b.Limits[i].FirstHit = true; b.Validate() != nil {
