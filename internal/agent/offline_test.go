@@ -109,12 +109,12 @@ func TestUnverifiedCallersCanOnlyDecide(t *testing.T) {
 		for path, body := range map[string]string{
 			"/v1/reset":     checkOf("open", "ann"),
 			"/v1/status":    checkOf("open", "ann"),
-			"/v1/refund":    `{"budget": "open", "key": "ann", "cost": 1}`,
+			"/v1/refund":    checkOf("open", "ann"),
 			"/v1/reset-all": `{"budget": "open"}`,
 			"/v1/declare": `{"budget": {"name": "open", ` +
 				`"limits": [{"metric": "requests", "amount": 9, "per": "1m"}]}}`,
 		} {
-			f.want(503, "cannot authorize", path, body)
+			f.want(503, "unavailable", path, body)
 		}
 	})
 }

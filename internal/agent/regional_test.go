@@ -21,8 +21,6 @@ const regionalBudgets = `budgets:
 - {name: plain, limits: [{metric: requests, kind: sliding, amount: 100, per: 1s}]}
 `
 
-var asWeb = []string{"Authorization", "Bearer web"}
-
 // inRegion runs a test with a started agent behind a link. Its callers must send asWeb.
 func inRegion(
 	t *testing.T, survive time.Duration, test func(*fixture, *testcluster.Link), opts ...client.Option,
