@@ -407,7 +407,7 @@ func (c Config) validateTiming() (problems []error) {
 
 // bad is one problem of a Config.
 func bad(field string, value any, rule string) error {
-	return fmt.Errorf("config: %s: is %q: %s", field, fmt.Sprint(value), rule)
+	return fmt.Errorf("config: %s is %q: it %s", field, fmt.Sprint(value), rule)
 }
 
 // validID reports whether id has 1..maxIDLen bytes that are plain in paths, logs and gossip.

@@ -80,7 +80,7 @@ func TestConfigValidate(t *testing.T) {
 				t.Errorf("got %v", err)
 			case tc.field != "" && err == nil:
 				t.Errorf("%s was let through", tc.field)
-			case tc.field != "" && !strings.Contains(err.Error(), "config: "+tc.field+": "):
+			case tc.field != "" && !strings.Contains(err.Error(), "config: "+tc.field+" "):
 				t.Errorf("%q does not name %s", err, tc.field)
 			}
 		})

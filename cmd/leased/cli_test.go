@@ -83,9 +83,9 @@ func TestUsageErrors(t *testing.T) {
 		{"status --endpoints nonsense", `--endpoints: .*nonsense.*`},
 		{"serve --log-level loud", `--log-level is "loud": want debug, info, warn or error`},
 		{"serve --log-format xml", `--log-format is "xml": want text or json`},
-		{"serve --max-clock-drift -1", `--max-clock-drift: is "-1": must be 0..200000`},
-		{"serve --listen here", `--listen: is "here": must be host:port`},
-		{"serve --listen :7101", `--listen: is ":7101": has no host that others can reach: set ` +
+		{"serve --max-clock-drift -1", `--max-clock-drift is "-1": it must be 0..200000`},
+		{"serve --listen here", `--listen is "here": it must be host:port`},
+		{"serve --listen :7101", `--listen is ":7101": it has no host that others can reach: set ` +
 			`--advertise-host\nleased: --listen is ":7101", .*set --tls-dir .*, or set --insecure .*`},
 		{"bench --rate 0", `rate 0 is not allowed: want 1..1000000 per second`},
 		{"bench --clients 3 --limiters 2",

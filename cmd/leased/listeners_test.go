@@ -101,7 +101,8 @@ func listenerTable() []listenerRow {
 		{command: "agent", set: "PROMETHEUS_ADDR" + at, with: envoy + " USE_PROMETHEUS=true",
 			policy: metricsOnly},
 
-		{command: "throttlekit", set: "--host=$HOST --port=$PORT", name: "--host and --port",
+		{command: "throttlekit", set: "--host=$HOST --port=$PORT",
+			name: "the address of --host and --port",
 			auth: agent, weak: notAgent, anonymous: throttleKitProbe},
 		{command: "throttlekit", set: "--http-listen" + at, auth: agent[:2], weak: notAgent,
 			anonymous: inline, hasAPI: true},

@@ -452,7 +452,10 @@ func TestResetAllNeedsThePermissionToChangeTheWholeName(t *testing.T) {
 		r.Caller = authz.TokenCaller("app")
 		want(t, s.Check(ctx, r), admission.Allowed)
 		for _, c := range clients[2:] {
-			want(t, resetAs(c.Name), admission.Forbidden)
+			d := want(t, resetAs(c.Name), admission.Forbidden)
+			if !strings.Contains(d.Err.Error(), `"web/*"`) {
+				t.Errorf("got %v, want the name that the permission must cover", d.Err)
+			}
 			want(t, s.Check(ctx, r), admission.Denied)
 		}
 		want(t, resetAs("app"), admission.Allowed)

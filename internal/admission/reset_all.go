@@ -51,7 +51,7 @@ func (s *Service) resetAll(ctx context.Context, r Request) (progress ResetProgre
 		return progress, errs.ErrNoClient
 	}
 	// This comes before the list, so that the response does not reveal whether budgets exist.
-	if err = s.authorizer.AuthorizeChange(ctx, r.Caller, r.Budget+"/"+inline.Suffix); err != nil {
+	if err = s.authorizer.AuthorizeChange(ctx, r.Caller, r.Budget+"/*"); err != nil {
 		return progress, err
 	}
 	var all []admin.BudgetStatus

@@ -14,6 +14,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,6 +29,9 @@ import (
 var (
 	// ErrUnauthenticated is returned when a caller's token is unknown, or is required and missing.
 	ErrUnauthenticated = errors.New("leased: the token is missing or unknown")
+	// errNoAccessControl is ErrUnauthenticated while tokens are required and none can be valid.
+	errNoAccessControl = fmt.Errorf("%w: no token is valid until 'leased access apply' enables the "+
+		"cluster's access control", ErrUnauthenticated)
 	// ErrUnverified is returned for a caller whose permissions are unknown during an outage.
 	ErrUnverified = errs.Errorf(errs.ErrOutage, "cannot authorize callers: %v", errs.ErrOutage)
 )
@@ -131,7 +135,9 @@ func (a *Authorizer) Authenticate(ctx context.Context, c Caller) (access.Grants,
 		c.TokenOnly = a.cfg.RequireToken
 	}
 	grants, known := rights.Of(c.Caller)
-	if !known {
+	if !known && rights == nil {
+		return grants, errNoAccessControl
+	} else if !known {
 		return grants, ErrUnauthenticated
 	}
 	if rights == nil && !c.self {

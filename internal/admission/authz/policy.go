@@ -169,8 +169,7 @@ func (a *Authorizer) read(ctx context.Context, tokens map[access.TokenHash]bool)
 	}
 	switch cause := a.cfg.ClassifyError(a.cfg.Client, err); {
 	case isRejection(err):
-		return &policy{err: errs.Errorf(errs.ErrOwnCredentials,
-			"the agent's own credentials do not work: %v", err)}, err
+		return &policy{err: a.explainRejection(err)}, err
 	case errors.Is(cause, errs.ErrOutage):
 		return &policy{err: ErrUnverified}, err
 	case errors.Is(cause, errs.ErrSlow), errors.Is(cause, client.ErrNoRoom):
@@ -188,6 +187,18 @@ func (a *Authorizer) read(ctx context.Context, tokens map[access.TokenHash]bool)
 // isRejection reports whether the service's own token, permissions or certificates are at fault.
 func isRejection(err error) bool {
 	return errors.Is(err, client.ErrNotAllowed) || errors.Is(err, certs.ErrUntrusted)
+}
+
+// explainRejection returns the error for all callers after the cluster has rejected a read.
+func (a *Authorizer) explainRejection(err error) error {
+	const prefix = "the agent's own credentials do not work: "
+	switch {
+	case errors.Is(err, certs.ErrUntrusted):
+		return errs.Errorf(errs.ErrOwnCredentials, prefix+"%v", err)
+	case !a.cfg.Client.HasCredentials():
+		return errs.Errorf(errs.ErrOwnCredentials, prefix+"it has none; %s", errs.OwnCredentialsAdvice)
+	}
+	return errs.Errorf(errs.ErrOwnCredentials, prefix+"%v; %s", err, errs.OwnCredentialsAdvice)
 }
 
 // CheckReachable returns nil if a recent read has succeeded. WaitForPolicy must have succeeded.

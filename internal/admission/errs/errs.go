@@ -9,6 +9,11 @@ import (
 	"github.com/leased-io/leased/client"
 )
 
+// OwnCredentialsAdvice says how to repair credentials of the service that the cluster rejects.
+const OwnCredentialsAdvice = "the agent needs a token with only the permissions lease and change " +
+	"on its budgets, even for an embedded node: create it with 'leased access token', and pass it " +
+	"in --token-file or LEASED_TOKEN"
+
 var (
 	// ErrOutage is matched by the error of a call that an outage has ended.
 	ErrOutage = fmt.Errorf("%w: it does not respond", client.ErrUnavailable)

@@ -57,8 +57,8 @@ const (
 
 // ID identifies an inline limit by its namespace and period.
 type ID struct {
-	Name string
-	Per  time.Duration
+	Name   string
+	Per    time.Duration
 	Access Access
 }
 

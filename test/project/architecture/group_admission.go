@@ -28,8 +28,8 @@ var admissionRows = []Row{
 		Imports: "client"},
 	{Package: "internal/admission/firsthit",
 		Purpose: "upgrades first-hit windows from their emulation in older clusters",
-		Imports: "client client/admin core/budget internal/admission/inline " +
-			"internal/cluster/accountkey"},
+		Imports: "client client/admin core/budget internal/admission/errs " +
+			"internal/admission/inline internal/cluster/accountkey"},
 	{Package: "internal/admission/inline",
 		Purpose: "the budgets of limits in requests, and their counts from before an upgrade",
 		Imports: "client client/admin core/budget"},

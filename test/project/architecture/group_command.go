@@ -20,6 +20,7 @@ var commandRows = []Row{
 		Imports: "budget budget/spelling client client/llm client/llm/dialect client/llm/tokens " +
 			"client/metrics cmd/leased/internal/cli cmd/leased/internal/display " +
 			"cmd/leased/internal/doctor gateway internal/admission internal/admission/authz " +
+			"internal/admission/errs " +
 			"internal/agent internal/agent/configsync internal/agent/localagent " +
 			"internal/agent/throttlekit internal/base/browserguard " +
 			"internal/base/listenpolicy internal/cluster/certs " +

@@ -13,8 +13,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/admission/authz"
+	"github.com/leased-io/leased/internal/admission/errs"
 	"github.com/leased-io/leased/internal/agent"
 	"github.com/leased-io/leased/internal/base/browserguard"
 	"github.com/leased-io/leased/internal/ops/daemon"
@@ -230,12 +232,18 @@ func (f *agentFlags) serve(cmd *cobra.Command, a *agent.Agent) error {
 	if stopped := ctx.Err(); stopped != nil && errors.Is(err, stopped) {
 		return nil
 	}
+	if errors.Is(err, client.ErrNotAllowed) {
+		return fmt.Errorf("%w; %s", err, errs.OwnCredentialsAdvice)
+	}
 	if err != nil {
 		return err
 	}
 	if cfg.Node != nil {
 		defer cli.PublishAddress(cfg.Node.DataDir, d.Node().APIAddr())()
 		d.WaitForUpgrade(ctx) // without files, the start has not waited for the embedded node
+	}
+	if f.cfg.Admission.RequireToken {
+		a.WarnIfNoTokenWorks(ctx)
 	}
 	printAgentReady(cmd.OutOrStdout(), d, f.cfg.Listeners)
 	return f.local.wait(ctx, d, a)

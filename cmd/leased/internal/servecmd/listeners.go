@@ -14,6 +14,10 @@ import (
 // tlsDirRemedy says how a node gets authentication.
 const tlsDirRemedy = "set --tls-dir to certificates from 'leased cert'"
 
+// agentRemedy says how an agent gets authentication.
+const agentRemedy = "set --require-token with --token-file and access control, or --tls-ca with " +
+	"--tls-cert and --tls-key"
+
 func addInsecureFlag(flags *pflag.FlagSet, insecure *bool) {
 	flags.BoolVar(insecure, cli.InsecureFlag, false,
 		"serve other hosts without authentication (env "+cli.InsecureEnv+")")
@@ -46,7 +50,7 @@ func (f *agentFlags) checkListeners(ctx context.Context) error {
 		if l.Kind != agent.Metrics {
 			listeners = append(listeners, listenpolicy.Listener{Name: l.Flag, Address: l.Address,
 				Authenticated: f.cfg.Admission.RequireToken || l.TLS.ClientCA != "",
-				Remedy:        "set --require-token, or --tls-ca with --tls-cert and --tls-key"})
+				Remedy:        agentRemedy})
 		}
 	}
 	return checkListeners(ctx, f.insecure, append(listeners, f.nodeListener())...)

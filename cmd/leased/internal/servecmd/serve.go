@@ -136,7 +136,7 @@ var serveFlagNames = strings.NewReplacer(
 	"MaxConnections", "--max-connections", "MaxCalls", "--max-calls",
 	"AllowedHosts", "--allow-host", "Insecure", "--insecure",
 	"BootstrapExpect", "--bootstrap-expect", "DataDir", "--data-dir",
-	"DriftPPM", "--max-clock-drift", "LogStore", "--log-store", "Join", "--join", "ID:", "--id:",
+	"DriftPPM", "--max-clock-drift", "LogStore", "--log-store", "Join", "--join", "ID is", "--id is",
 )
 
 // config validates the flags and returns the configuration of a node without front ends.

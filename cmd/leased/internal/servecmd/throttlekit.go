@@ -40,8 +40,8 @@ node, which keeps its counts in --data-dir.`,
 			if port < 0 || port > 65535 {
 				return cli.UsageErrorf("--port is %d: it must be in 0..65535", port)
 			}
-			f.cfg.Listeners = []agent.Listener{{Flag: "--host and --port", Kind: agent.GRPC, TLS: f.tls,
-				Address: net.JoinHostPort(host, strconv.Itoa(port))}}
+			f.cfg.Listeners = []agent.Listener{{Flag: "the address of --host and --port",
+				Kind: agent.GRPC, TLS: f.tls, Address: net.JoinHostPort(host, strconv.Itoa(port))}}
 			if httpAddress != "" {
 				f.cfg.Listeners = append(f.cfg.Listeners,
 					agent.Listener{Flag: "--http-listen", Kind: agent.HTTP, TLS: f.tls, Address: httpAddress})
