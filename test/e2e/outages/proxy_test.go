@@ -1,80 +1,116 @@
+//go:build sdkclients
+
 package outages
 
 import (
-	"errors"
-	"net/http"
-	"net/http/httptest"
-	"strconv"
+	"context"
+	"io"
+	"net"
+	"sync"
 	"testing"
-
-	"google.golang.org/grpc/codes"
-
-	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/admission"
+	"time"
 )
 
-// clientOfProxy returns a client whose only endpoint is an HTTP/2 server that gives every request
-// an HTTP status or, if that is 200, a gRPC status.
-func clientOfProxy(t *testing.T, status int, code codes.Code) *client.Client {
-	t.Helper()
-	respond := func(w http.ResponseWriter, _ *http.Request) {
-		if status == http.StatusOK {
-			w.Header().Set("Content-Type", "application/grpc")
-			w.Header().Set("Grpc-Status", strconv.Itoa(int(code)))
-		}
-		w.WriteHeader(status)
-	}
-	proxy := httptest.NewUnstartedServer(http.HandlerFunc(respond))
-	proxy.Config.Protocols = new(http.Protocols)
-	proxy.Config.Protocols.SetUnencryptedHTTP2(true)
-	proxy.Start()
-	t.Cleanup(proxy.Close)
-	c, err := client.New([]string{proxy.Listener.Addr().String()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close(t.Context()) }) // it has no credits to return
-	return c
+// link is a TCP proxy in front of a node, which can be slow, hang, or refuse connections.
+type link struct {
+	t               *testing.T
+	address, target string
+
+	mu      sync.Mutex
+	delay   time.Duration
+	running chan struct{}      // closed unless the link hangs
+	cancel  context.CancelFunc // closes the listener and its connections; nil while it is down
+	workers sync.WaitGroup
 }
 
-// A proxy's refusal has no ErrorInfo, and so once counted as an outage.
-func TestOnlyAProxyWithoutANodeFailsOpen(t *testing.T) {
-	for name, test := range map[string]struct {
-		status int
-		code   codes.Code
-		want   error
-	}{
-		"permission denied": {200, codes.PermissionDenied, client.ErrNotAllowed},
-		"unauthenticated":   {200, codes.Unauthenticated, client.ErrNotAllowed},
-		"unavailable":       {200, codes.Unavailable, nil},
-		"401":               {status: 401, want: client.ErrNotAllowed},
-		"403":               {status: 403, want: client.ErrNotAllowed},
-		"404":               {status: 404, want: client.ErrNotAllowed},
-		"407":               {status: 407, want: client.ErrNotAllowed},
-		"429":               {status: 429, want: client.ErrNotAllowed},
-		"503":               {status: 503},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c := clientOfProxy(t, test.status, test.code)
-			l, err := c.Limiter(t.Context(), "api", client.FailOpen())
-			if err == nil {
-				err = l.Wait(t.Context(), 1)
-			}
-			if !errors.Is(err, test.want) {
-				t.Errorf("a limiter: got %v, want %v", err, test.want)
-			}
-			config := admission.DefaultConfig(c)
-			config.FailOpen = true
-			service, err := admission.New(config)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer service.Close(t.Context())
-			d := service.Check(t.Context(), admission.Request{Budget: "api"})
-			if !errors.Is(d.Err, test.want) {
-				t.Errorf("a front end: got %s (%v), want %v", d.Outcome, d.Err, test.want)
-			}
-		})
+func newLink(t *testing.T, address, target string) *link {
+	l := &link{t: t, address: address, target: target, running: make(chan struct{})}
+	l.heal()
+	t.Cleanup(l.refuse)
+	return l
+}
+
+// heal ends every fault.
+func (l *link) heal() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	select {
+	case <-l.running:
+	default:
+		close(l.running)
+	}
+	if l.delay = 0; l.cancel != nil {
+		return
+	}
+	var ctx context.Context
+	ctx, l.cancel = context.WithCancel(context.Background())
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", l.address)
+	must(l.t, err)
+	context.AfterFunc(ctx, func() { _ = listener.Close() })
+	l.workers.Go(func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			l.workers.Go(func() { l.forward(ctx, conn) })
+		}
+	})
+}
+
+func (l *link) refuse() {
+	l.mu.Lock()
+	if l.cancel != nil {
+		l.cancel()
+		l.cancel = nil
+	}
+	l.mu.Unlock()
+	l.workers.Wait()
+}
+
+func (l *link) hang() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.running = make(chan struct{})
+}
+
+// slow delays everything that the node sends.
+func (l *link) slow(delay time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.delay = delay
+}
+
+func (l *link) forward(ctx context.Context, caller net.Conn) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	context.AfterFunc(ctx, func() { _ = caller.Close() })
+	node, err := new(net.Dialer).DialContext(ctx, "tcp", l.target)
+	if err != nil {
+		return
+	}
+	context.AfterFunc(ctx, func() { _ = node.Close() })
+	l.workers.Go(func() {
+		defer cancel()
+		_, _ = io.Copy(node, caller)
+	})
+	for buffer := make([]byte, 1<<16); ; {
+		n, err := node.Read(buffer)
+		if err != nil || !l.pause(ctx) {
+			return
+		}
+		if _, err := caller.Write(buffer[:n]); err != nil {
+			return
+		}
+	}
+}
+
+// pause waits as long as the present fault requires, and reports whether ctx is still alive.
+func (l *link) pause(ctx context.Context) bool {
+	l.mu.Lock()
+	running, delay := l.running, l.delay
+	l.mu.Unlock()
+	select {
+	case <-running:
+		<-time.After(delay)
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
