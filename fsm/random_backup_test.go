@@ -1,8 +1,10 @@
 package fsm_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"reflect"
 	"slices"
 	"testing"
@@ -29,9 +31,23 @@ func checkBackup(t *testing.T, source *fsm.State) {
 	if err != nil {
 		failf("%v", err)
 	}
+	if source.Version() == 9 { // a restore applies the settings of networks, as an upgrade does
+		source = upgradedCopy(source)
+	}
 	for _, compare := range comparisons {
 		compare(source, restored)
 	}
+}
+
+// upgradedCopy returns a copy of s at the latest version.
+func upgradedCopy(s *fsm.State) *fsm.State {
+	upgraded, err := fsm.Restore(bytes.NewReader(snapshotBytes(s)), nil)
+	if err != nil {
+		failf("restore: %v", err)
+	}
+	upgraded.Apply(s.Index()+1, math.MaxUint32, fsm.Entry{Epoch: s.Epoch(), Stamp: s.T(),
+		Commands: []fsm.Command{upgradeCommand(fsm.LatestVersion, "c")}})
+	return upgraded
 }
 
 // newClusterLike returns an empty cluster of the latest version with the clocks of s.
