@@ -8,7 +8,8 @@ var agentRows = []Row{
 			"internal/admission/ratelimithttp " +
 			"internal/cluster/queuedepth internal/limiter/cost internal/llm/metering",
 		Tests: "client/admin client/clienttest client/llm core/access " +
-			"internal/admission/admissiontest internal/cluster/accountkey"},
+			"internal/admission/admissiontest internal/admission/grpcapi " +
+			"internal/cluster/accountkey"},
 	{Package: "internal/agent/forwardauth",
 		Purpose: "forward authentication for reverse proxies",
 		Imports: "client client/middleware core/budget internal/admission internal/admission/authz " +
@@ -47,7 +48,7 @@ var agentRows = []Row{
 		Purpose: "the agent: serves the front ends, with TLS, health " +
 			"checks and metrics",
 		Imports: "budget client client/metrics internal/admission internal/admission/authz " +
-			"internal/admission/overload internal/admission/ratelimithttp " +
+			"internal/admission/errs internal/admission/overload internal/admission/ratelimithttp " +
 			"internal/agent/configsync internal/agent/envoy internal/agent/forwardauth " +
 			"internal/agent/httpapi internal/agent/ignored internal/agent/throttlekit " +
 			"internal/agent/throttlekit/throttlekitv1 internal/base/browserguard " +
