@@ -72,7 +72,7 @@ func (w blockedWorld) setKey(k budget.KeySettings) {
 	_, err := w.operator.SetKeys(w.Context(), "api", []budget.KeySettings{k},
 		admin.SetKeysOptions{Fields: budget.KeyAll})
 	w.check(err)
-	time.Sleep(time.Second) // for the notice
+	pass(time.Second) // for the notice
 }
 
 // wantCalls makes every kind of call with a cost, and checks whether it is denied by a block.
@@ -99,7 +99,7 @@ func (w blockedWorld) wantCalls(jobs int64, blocked bool) {
 	_, err := client.AdmitAll(w.Context(), w.part)
 	want("AdmitAll", err)
 	w.limiter.AllowCost(costs) // it may be Pending
-	time.Sleep(time.Second)
+	pass(time.Second)
 	want("Allow", w.limiter.AllowCost(costs).Err())
 }
 
@@ -167,7 +167,7 @@ func TestBlockOfAllKeysStopsARunningKeyWithAnOverride(t *testing.T) {
 		} {
 			_, err := w.operator.SetLimit(w.Context(), "api", step.setting)
 			w.check(err)
-			time.Sleep(time.Second) // for the notice
+			pass(time.Second) // for the notice
 			w.wantCalls(101, step.blocked)
 			w.wantCalls(0, step.blocked)
 		}

@@ -6,10 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/leased-io/leased/core/backup"
 	"time"
 
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/direct"
 	"github.com/leased-io/leased/internal/cluster/spend"

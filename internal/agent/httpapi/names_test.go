@@ -140,7 +140,7 @@ func TestARepeatedResetKeepsItsAccount(t *testing.T) {
 				}
 				wantStatus(t, mux, "ops", "reset", target.Key, 200)
 				wantStatus(t, mux, "ops", "peek", "2001:db8:7::/48", 429)
-				time.Sleep(10 * time.Second)
+				time.Sleep(10 * time.Second) //nolint:forbidigo // virtual time
 			}
 		})
 	}

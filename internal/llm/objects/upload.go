@@ -50,7 +50,8 @@ func (s *Scope) decryptUpload(r *http.Request, head []byte) error {
 	isForm, start := isMultipart(r.Header), jsonFile.FindIndex(head)
 	isWhole := isForm || r.Header.Get("X-Goog-Upload-Offset") == "0" &&
 		strings.Contains(r.Header.Get("X-Goog-Upload-Command"), "finalize")
-	if !isWhole || start == nil && !(isForm && batchPurpose.Match(head)) {
+	mayFeedJob := start != nil || isForm && batchPurpose.Match(head)
+	if !isWhole || !mayFeedJob {
 		return nil
 	}
 	body, err := s.spool(r)
@@ -194,7 +195,7 @@ func eachPart(header http.Header, form io.Reader, visit func(*multipart.Part) er
 	}
 	for parts := multipart.NewReader(buffered, params["boundary"]); ; {
 		part, err := parts.NextPart()
-		if err == io.EOF { //nolint:errorlint // a wrapped EOF means that the form is truncated
+		if err == io.EOF { // a wrapped EOF means that the form is truncated
 			return nil
 		}
 		if err != nil {

@@ -112,8 +112,8 @@ func (s *Schedule) firstWait(ctx context.Context) time.Duration {
 }
 
 // BackUp takes one backup. It deletes the cluster's oldest backups beyond Config.Keep before and
-// after the write, and no others, even if the volume is full. It returns both a path and an error if
-// only the deletion failed.
+// after the write, and no others, even if the volume is full. It returns both a path and an error
+// if only the deletion failed.
 func (s *Schedule) BackUp(ctx context.Context) (path string, err error) {
 	defer func() {
 		if err != nil {

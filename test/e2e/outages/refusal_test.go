@@ -70,7 +70,7 @@ func TestOnlyAProxyWithoutANodeFailsOpen(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer service.Close(t.Context())
+			defer func() { _ = service.Close(t.Context()) }()
 			d := service.Check(t.Context(), admission.Request{Budget: "api"})
 			if !errors.Is(d.Err, test.want) {
 				t.Errorf("a front end: got %s (%v), want %v", d.Outcome, d.Err, test.want)
