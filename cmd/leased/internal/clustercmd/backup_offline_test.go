@@ -88,5 +88,5 @@ func TestOfflineBackupHasSourcesAndKeyRecords(t *testing.T) {
 	}
 	c.Stop("n1")
 	leased(t, "", "cluster", "backup", "-", "--data-dir", c.DataDir("n1")).WantOut(t,
-		`.*"version": 5,.*"of the budget".*"key_records".*"of the key".*`)
+		`.*"version": 6,.*"of the budget".*"key_records".*"of the key".*`)
 }
