@@ -205,6 +205,9 @@ func (w *world) withActor(c fsm.Command) fsm.Command {
 	if c.Administrative() && w.isVersion7() && w.oneIn(2) {
 		c.Actor = pick(w, &fsm.Actor{Node: "n1"}, &fsm.Actor{Client: "ops", Address: "192.0.2.1",
 			Program: "leased", Wall: startOfTest.UnixNano() + int64(w.now)})
+		if w.state.Version() >= 10 && w.oneIn(2) {
+			c.Actor.ForClient, c.Actor.ForAddress, c.Actor.Application = "web", "192.0.2.2", true
+		}
 	}
 	return c
 }
