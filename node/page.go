@@ -59,7 +59,7 @@ type viewerAuth struct {
 }
 
 // authorize returns what a viewer may see, or a *page.Refusal. Tokens are as long as keys, so
-// nobody finds one by trying.
+// they cannot be guessed.
 func (a viewerAuth) authorize(rights *access.Rights, by page.Viewer) (access.Grants, error) {
 	caller := access.Caller{Name: by.Name, Member: by.Member, TokenOnly: a.required && by.Name == ""}
 	if by.Token != "" {

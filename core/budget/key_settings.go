@@ -9,8 +9,8 @@ import (
 
 // KeySettings are all settings of one key of a budget. With only Key set, the key has none.
 //
-// A limit has the first amount in this order for the key: a block of the key, a block for
-// everybody, the key's override, the plan's amount, an override for everybody, the budget's amount.
+// A limit has the first amount in this order for the key: a block of the key, a block for all
+// keys, the key's override, the plan's amount, an override for all keys, the budget's amount.
 //
 // The settings of a key apply in every alternative of a rule, those of an IPv6 address apply to the
 // network that counts it, and those of a network to its members. A network's override of 0
