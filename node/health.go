@@ -49,9 +49,10 @@ func (n *Node) conditions() []overview.Condition {
 			fmt.Sprintf("access control keeps rejecting requests (%v)", err),
 			"replace the client's token, or grant the permission with 'leased access apply'"))
 	}
-	if warning := n.plainWarning(); warning != "" {
-		message, action, _ := strings.Cut(warning, ": ")
-		all = append(all, overview.NewCondition(overview.Plaintext, message, action))
+	if n.exposed {
+		all = append(all, overview.NewCondition(overview.Plaintext,
+			"plain text connections from other hosts are accepted, which can read and change all data",
+			"create certificates with 'leased cert', and remove --insecure"))
 	}
 	return all
 }

@@ -33,5 +33,11 @@ func (c Config) CheckListeners(ctx context.Context) error {
 		listener("ListenGossip", c.ListenGossip), listener("ListenHTTP", c.ListenHTTP))
 }
 
+// isExposed reports whether the node has a listener that only Insecure permits.
+func (c Config) isExposed(ctx context.Context) bool {
+	c.Insecure = false
+	return c.CheckListeners(ctx) != nil
+}
+
 // requiresTLS reports whether every caller needs a certificate or, with TLSTokenAuth, a token.
 func (c Config) requiresTLS() bool { return c.TLSDir != "" && !c.TLSOptional }

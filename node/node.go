@@ -35,6 +35,7 @@ type Node struct {
 	fsm         *fsm.FSM
 	apiListener net.Listener
 	adminToken  string // the result of Config.AdminToken; empty: there is none
+	exposed     bool   // see Config.isExposed
 	apiAddress  string
 	conns       *raftio.Conns    // raft's, and other nodes' calls; nil with Seams.RaftTransport
 	standing    *raftio.Standing // nil with Seams.RaftTransport

@@ -58,6 +58,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	cfg = cfg.withClocks()
 	n := &Node{
 		cfg:        cfg,
+		exposed:    cfg.Insecure && cfg.isExposed(ctx),
 		wallWatch:  newWallWatch(cfg),
 		stopFollow: make(chan struct{}),
 		stopLook:   func() {},
