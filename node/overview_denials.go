@@ -4,12 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
-	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/base/listenpolicy"
 	"github.com/leased-io/leased/internal/cluster/overview"
 	"github.com/leased-io/leased/node/internal/search"
 	"github.com/leased-io/leased/transport"
@@ -35,7 +34,7 @@ func (n *Node) leaderLists(ctx context.Context, q transport.OverviewQuery) *over
 		return failed("only the leader counts them, and this node knows no leader")
 	case leader.API == "":
 		return failed("this node does not know the address of the leader %s", leader.ID)
-	case ctx.Value(webTokenKey{}) != nil && n.certs == nil && !isLoopbackAddress(leader.API):
+	case ctx.Value(webTokenKey{}) != nil && n.certs == nil && !listenpolicy.IsLoopback(leader.API):
 		return failed("without TLS, this node does not send your token to the leader %s", leader.ID)
 	}
 	ctx, cancel := context.WithTimeout(ctx, denialsTimeout)
@@ -49,12 +48,6 @@ func (n *Node) leaderLists(ctx context.Context, q transport.OverviewQuery) *over
 		return failed("this node cannot query the leader %s (%v)", leader.ID, err)
 	}
 	return d
-}
-
-func isLoopbackAddress(address string) bool {
-	host, _, _ := net.SplitHostPort(address) // empty on error
-	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
 // ownLeaderLists is leaderLists from this node's memory. A denial does not record its key, so it

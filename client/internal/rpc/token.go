@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/netip"
 	"os"
 	"strings"
 	"sync"
@@ -15,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 
+	"github.com/leased-io/leased/internal/base/listenpolicy"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -121,7 +120,7 @@ var _ credentials.PerRPCCredentials = tokenFor{}
 
 // GetRequestMetadata returns what is added to a call, unless others could read it on the way.
 func (t tokenFor) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
-	if !t.InPlainText && !isLocal(t.addr) {
+	if !t.InPlainText && !listenpolicy.IsLoopback(t.addr) {
 		info, _ := credentials.RequestInfoFromContext(ctx)
 		if credentials.CheckSecurityLevel(info.AuthInfo, credentials.PrivacyAndIntegrity) != nil {
 			return nil, wire.DecodeFailure(&leasedv1.Failure{Code: uint32(codes.PermissionDenied),
@@ -135,21 +134,8 @@ func (t tokenFor) GetRequestMetadata(ctx context.Context, _ ...string) (map[stri
 // RequireTransportSecurity reports false, since GetRequestMetadata sees to it where it matters.
 func (tokenFor) RequireTransportSecurity() bool { return false }
 
-// isLocal reports whether what is sent to an address stays on this machine.
-func isLocal(addr string) bool {
-	if strings.HasPrefix(addr, "unix:") {
-		return true
-	}
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		return false
-	}
-	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && ip.IsLoopback()
-}
-
 // mayFollow reports whether calls may go to a leader that another node names. Where it would not be
 // shown the token, that node passes them on.
 func (c *Cluster) mayFollow(leader string) bool {
-	return c.token == nil || c.token.InPlainText || c.secured || isLocal(leader)
+	return c.token == nil || c.token.InPlainText || c.secured || listenpolicy.IsLoopback(leader)
 }

@@ -3,9 +3,9 @@ package page
 import (
 	"errors"
 	"net/http"
-	"net/netip"
 	"strings"
 
+	"github.com/leased-io/leased/internal/base/listenpolicy"
 	"github.com/leased-io/leased/internal/cluster/certs"
 )
 
@@ -33,7 +33,7 @@ func (r *Refusal) Error() string { return r.Why }
 // viewerOf returns who makes a request. Programs show a token as "Bearer", browsers as the password
 // of any user.
 func viewerOf(r *http.Request) Viewer {
-	by := Viewer{From: r.RemoteAddr, Private: r.TLS != nil || isThisMachine(r.RemoteAddr)}
+	by := Viewer{From: r.RemoteAddr, Private: r.TLS != nil || listenpolicy.IsLoopback(r.RemoteAddr)}
 	by.Name, by.Member = certs.PeerOf(r.TLS)
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if _, password, basic := r.BasicAuth(); basic {
@@ -42,12 +42,6 @@ func viewerOf(r *http.Request) Viewer {
 		by.Token = strings.TrimSpace(token)
 	}
 	return by
-}
-
-// isThisMachine reports whether what comes from an address has crossed no network.
-func isThisMachine(address string) bool {
-	from, err := netip.ParseAddrPort(address)
-	return err == nil && from.Addr().Unmap().IsLoopback()
 }
 
 // signIn has a browser ask for a token, which it then shows with each request to this node until it

@@ -10,7 +10,7 @@ var baseRows = []Row{
 	{Package: "internal/base/browserguard",
 		Purpose: "rejects the HTTP requests of web pages: cross-origin ones and DNS rebinding"},
 	{Package: "internal/base/listenpolicy",
-		Purpose: "the rule that a listener beyond loopback needs authentication"},
+		Purpose: "which addresses are loopback, and the rule that other listeners need authentication"},
 	{Package: "internal/base/filelock",
 		Purpose: "advisory locks that mark files as being written"},
 	{Package: "internal/base/hostclock",

@@ -51,9 +51,10 @@ var clientRows = []Row{
 		Tests: "budget client/admin client/internal/scenarios"},
 	{Package: "client/internal/rpc",
 		Purpose: "connections to the cluster: leader discovery, retries and streams",
-		Imports: "client/internal/inside client/internal/outage core/budget internal/cluster/certs " +
-			"internal/cluster/direct internal/cluster/errtext internal/cluster/keymatch " +
-			"internal/limiter/confirmed lease transport/leasedv1 transport/wire",
+		Imports: "client/internal/inside client/internal/outage core/budget " +
+			"internal/base/listenpolicy internal/cluster/certs internal/cluster/direct " +
+			"internal/cluster/errtext internal/cluster/keymatch internal/limiter/confirmed lease " +
+			"transport/leasedv1 transport/wire",
 		Tests: "client/internal/fake core/backup fsm"},
 	{Package: "client/internal/pipeline",
 		Purpose: "sends one session's direct decisions in batches: serials, retries and refunds",

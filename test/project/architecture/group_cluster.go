@@ -181,8 +181,8 @@ var clusterRows = []Row{
 			"internal/cluster/keyname internal/cluster/overview lease"},
 	{Package: "node/internal/page",
 		Purpose: "the web UI",
-		Imports: "internal/base/look internal/cluster/certs internal/cluster/keyname " +
-			"internal/cluster/overview",
+		Imports: "internal/base/listenpolicy internal/base/look internal/cluster/certs " +
+			"internal/cluster/keyname internal/cluster/overview",
 		Tests: "core/budget"},
 	{Package: "internal/cluster/overview",
 		Purpose: "a node's view of its cluster, as one JSON document",
