@@ -30,10 +30,8 @@ type (
 const (
 	// MaxActorText bounds each text of an Actor, in bytes. It fits a client's name.
 	MaxActorText = audit.MaxActorText
-	// MaxAuditRecords and MaxAuditBytes bound what a category keeps of operators, and again what it
-	// keeps of applications. The categories with batches have more bytes.
+	// MaxAuditRecords bounds what a category keeps of operators, and again of applications.
 	MaxAuditRecords = audit.MaxRecords
-	MaxAuditBytes   = audit.MaxBytes
 )
 
 // These are the categories.

@@ -38,9 +38,9 @@ func viewerContext(by page.Viewer) context.Context {
 	if by.Token != "" {
 		ctx = context.WithValue(ctx, webTokenKey{}, true)
 	}
-	ctx = transport.WithWebCertificate(ctx, by.Name, by.Member)
 	host, _, _ := net.SplitHostPort(by.From) // empty on error
-	return transport.WithWebViewer(ctx, host, by.Token)
+	return transport.WithWebViewer(ctx, host, by.Token,
+		access.Caller{Name: by.Name, Member: by.Member})
 }
 
 const (

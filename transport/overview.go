@@ -58,31 +58,22 @@ func (s *clusterServer) Overview(
 		return nil, err
 	}
 	json, err := s.overview(ctx, OverviewQuery{By: by, Find: req.GetFind(),
-		OnlyDenials: len(metadata.ValueFromIncomingContext(ctx, onlyDenialsHeader)) > 0})
+		OnlyDenials: hasHeader(ctx, onlyDenialsHeader)})
 	if err != nil {
 		return nil, toStatus(err)
 	}
 	return &leasedv1.OverviewResponse{Json: json}, nil
 }
 
-// WithWebViewer returns a context in which ReadDenials acts for a viewer of the web UI, who calls
-// from an address with a token. The token may be empty.
-func WithWebViewer(ctx context.Context, host, token string) context.Context {
+// WithWebViewer returns a context in which ReadLeaderOverview acts for a viewer of the web UI, who
+// calls from a host with a token and the identity of a verified certificate. Both may be empty.
+func WithWebViewer(
+	ctx context.Context, host, token string, certificate access.Caller,
+) context.Context {
 	if token != "" {
 		ctx = metadata.NewIncomingContext(ctx, metadata.Pairs(wire.TokenHeader, token))
 	}
-	return WithCaller(ctx, Caller{Name: host})
-}
-
-// WithWebCertificate adds the name in a web viewer's verified client certificate to a context for
-// ReadLeaderOverview. The name may be empty. member says that it is a node's certificate.
-func WithWebCertificate(ctx context.Context, name string, member bool) context.Context {
-	return withProven(ctx, access.Caller{Name: name, Member: member})
-}
-
-// ReadDenials is ReadLeaderOverview without a search.
-func (s *Server) ReadDenials(ctx context.Context, address string) ([]byte, error) {
-	return s.ReadLeaderOverview(ctx, address, "")
+	return WithCaller(withProven(ctx, certificate), Caller{Name: host})
 }
 
 // ReadLeaderOverview asks the leader, at an API address, for an overview with its denials and the
