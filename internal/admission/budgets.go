@@ -68,8 +68,9 @@ func (s *Service) createAndRetry(ctx context.Context, r Request, h handler, d De
 // mayCreateInline reports whether a caller may create the budget of its inline limit. Deciding
 // includes that, because the name determines the definition.
 func (s *Service) mayCreateInline(ctx context.Context, r Request) bool {
-	_, err := s.authorizer.AuthorizeLease(ctx, r.Caller, r.Budget, r.Labels)
-	return err == nil || s.authorizer.MayChange(ctx, r.Caller, r.Budget)
+	grants, err := s.authorizer.Authenticate(ctx, r.Caller)
+	return err == nil &&
+		(grants.MayChange(r.Budget, "") || grants.MayLease(r.Budget, budget.LabelsOf(r.Labels)))
 }
 
 // budgetCreator creates budgets on demand, and bounds those of inline limits.

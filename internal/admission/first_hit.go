@@ -55,12 +55,12 @@ func (s *Service) runFirstHit(ctx context.Context, op Operation, r Request, h ha
 // firstHitAccess returns what may be written on behalf of a resolved request. Converting an
 // existing budget changes the windows of all its callers.
 func (s *Service) firstHitAccess(ctx context.Context, op Operation, r Request) firsthit.Access {
-	switch {
-	case r.readOnly:
+	switch grants, err := s.authorizer.Authenticate(ctx, r.Caller); {
+	case err != nil, r.readOnly:
 		return firsthit.ReadOnly
-	case s.authorizer.MayChange(ctx, r.Caller, r.Budget):
+	case grants.MayChange(r.Budget, ""):
 		return firsthit.Change
-	case (op == OpCheck || op == OpReserve) && s.mayCreateInline(ctx, r):
+	case (op == OpCheck || op == OpReserve) && grants.MayLease(r.Budget, budget.LabelsOf(r.Labels)):
 		return firsthit.Decide
 	}
 	return firsthit.ReadOnly

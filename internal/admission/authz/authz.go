@@ -182,12 +182,6 @@ func (a *Authorizer) AuthorizeChange(ctx context.Context, c Caller, name string)
 	return Forbidden(grants, "change budget %.128q", name)
 }
 
-// MayChange is AuthorizeChange for a request that can do without the permission.
-func (a *Authorizer) MayChange(ctx context.Context, c Caller, name string) bool {
-	grants, err := a.Authenticate(ctx, c)
-	return err == nil && grants.MayChange(name, "")
-}
-
 // AuthorizeRead checks that a caller may see how all keys use a budget.
 func (a *Authorizer) AuthorizeRead(ctx context.Context, c Caller, name string) error {
 	grants, err := a.Authenticate(ctx, c)
