@@ -67,9 +67,9 @@ func (l *Limiter) routedRequest(r *http.Request, route func(*http.Request) strin
 	pattern string) *Request {
 	request := httpRequest(r)
 	request.Route = cmp.Or(pattern, request.Path)
-	subtree := pattern
-	if strings.HasSuffix(pattern, "...}") {
-		subtree = pattern[:strings.LastIndexByte(pattern, '/')+1]
+	subtree := pattern[max(0, strings.IndexByte(pattern, '/')):] // without a method or host
+	if strings.HasSuffix(subtree, "...}") {
+		subtree = subtree[:strings.LastIndexByte(subtree, '/')+1]
 	}
 	switch {
 	case route != nil:
