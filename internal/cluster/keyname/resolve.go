@@ -30,9 +30,9 @@ type Query struct {
 // Resolve returns the stored keys of a caller's accounts, and whether the budget has counted it.
 // The leader calls it for every API that reads, resets or credits an account by name.
 //
-// The first spelling that the budget has counted wins, or else the first with settings, or else the
-// usual one. The amount of usage does not matter, so a name has the same account after a reset or a
-// credit. The result is empty only if the name does not fit the template.
+// The first spelling with an account wins, or else the first with a usage history, or else the first
+// with settings, or else the usual one. The amount of usage does not matter, so a name has the same
+// account after a reset or a credit. The result is empty only if the name does not fit the template.
 func Resolve(q Query) (keys []string, counted bool) {
 	labels, ok := q.Template.Match(q.Name)
 	if !ok {
@@ -44,12 +44,10 @@ func Resolve(q Query) (keys []string, counted bool) {
 		all = append(all, spelledLabel{l.Name, n.spellings(l.Value)})
 		usual = append(usual, spelledLabel{l.Name, n.Keys[:1]})
 	}
-	keys = q.search(all, func(key string) bool { return q.HasAccount(key) || q.HasHistory(key) })
-	if len(keys) > 0 {
-		if slices.ContainsFunc(keys, q.HasAccount) { // the others may be from an earlier rule
-			keys = slices.DeleteFunc(keys, func(key string) bool { return !q.HasAccount(key) })
+	for _, isCounted := range []func(string) bool{q.HasAccount, q.HasHistory} {
+		if keys = q.search(all, isCounted); len(keys) > 0 {
+			return keys, true
 		}
-		return keys, true
 	}
 	for i, l := range usual {
 		if _, ok := keymatch.Network(l.values[0]); ok { // an address's settings apply to its network
