@@ -34,7 +34,7 @@ var batchFilename = regexp.MustCompile(`^(batch_\w+)(_(?:output|error)\.jsonl)$`
 func (e *encrypter) replace(parent, f field, text string) string {
 	switch {
 	case f == fieldMessage, f == fieldIDOrKeyword,
-		f == fieldName && (!e.route.resourceNames || parent == fieldOther || parent == fieldInput),
+		f == fieldName && (!e.route.resourceNames || parent == fieldOther || parent.isInput()),
 		f.isResource() && !e.route.resourceNames && !strings.Contains(text, ":"):
 		return replaceWords(text, e.asPresented)
 	case f == fieldFilename:

@@ -14,7 +14,8 @@ const (
 	fieldRoot            // the body, event or line itself
 	fieldUserData        // the caller or the model chooses its members, so none is rewritten
 	fieldMetadata        // user data, except that it has the resource names of an operation of Google
-	fieldInput           // the items of a request, or else the arguments or the result of a tool call
+	fieldInput           // the items of a request, or else the arguments of a tool call
+	fieldResult          // the result of a tool call
 	fieldObject          // a stored object, or a list of them
 	fieldThread          // makes Anthropic store the conversation under the ID of the response
 	fieldCitation        // one of Anthropic's citations, or a list of them
@@ -41,6 +42,8 @@ func (f field) namesObject() bool {
 	return f == fieldReference || f == fieldContext || f == fieldPart
 }
 
+func (f field) isInput() bool { return f == fieldInput || f == fieldResult }
+
 func (f field) isResource() bool {
 	return f == fieldResource || f == fieldName || f == fieldResourceRef
 }
@@ -56,8 +59,10 @@ func fieldOf(name []byte) field {
 		return fieldUserData
 	case "variables", "promptVariables":
 		return fieldVariables
-	case "input", "result":
+	case "input":
 		return fieldInput
+	case "result":
+		return fieldResult
 	case "inputConfig", "input_config":
 		return fieldJobInput
 	case "response", "interaction", "item", "items", "data", "output", "body":
@@ -110,7 +115,8 @@ func fieldIn(parent field, name []byte, stateless bool) field {
 	}
 	switch string(name) {
 	case "file", "video", "conversation":
-		if stateless || parent != fieldRoot && parent != fieldObject {
+		// An item of the input is read back as the root, or in a list.
+		if stateless || parent != fieldRoot && parent != fieldObject && parent != fieldInput {
 			return fieldOther
 		}
 	case "video_id", "batch_id", "response_id", "interaction_id", "upload_id":

@@ -108,7 +108,7 @@ func (s *Scope) noteRawIDs(parent, f field, text string) {
 		f = parent
 	}
 	text = string(unescape([]byte(text)))
-	isItem := f == fieldItemID || f == fieldID && (parent == fieldInput || parent == fieldObject)
+	isItem := f == fieldItemID || f == fieldID && (parent.isInput() || parent == fieldObject)
 	switch host := s.foreignHost(text); {
 	case f == fieldName: // no request selects an object by this field
 	case host != "" && !strings.EqualFold(host, s.caller.Host): // the provider downloads it

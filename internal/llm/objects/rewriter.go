@@ -174,7 +174,7 @@ func (w *rewriter) token(c byte) {
 			w.field = fieldOther
 		}
 		w.hasThread = w.hasThread || w.depth == 1 && w.field == fieldThread
-		toolInput := w.field == fieldInput && c == '{' && !top.array && w.depth > 1
+		toolInput := w.field.isInput() && c == '{' && !top.array && w.depth > 1
 		userMetadata := w.field == fieldMetadata && (!w.operation || w.depth > 1)
 		if w.depth++; w.depth < maxDepth {
 			w.levels[w.depth] = level{field: w.field, array: c == '[',
@@ -193,7 +193,7 @@ func (w *rewriter) token(c byte) {
 	case c == ',':
 		w.field, w.wantKey = top.field, !top.array
 	default:
-		if top.id != "" && !top.hasContent && (top.field == fieldInput || top.field == fieldObject) {
+		if top.id != "" && !top.hasContent && (top.field.isInput() || top.field == fieldObject) {
 			w.onItemReference(top.id)
 		}
 		w.depth--

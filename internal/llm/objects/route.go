@@ -130,7 +130,9 @@ func Classify(r *http.Request, call dialect.Call) Route {
 	route := classify(r, call)
 	route.resourceNames = call.Format == dialect.Gemini
 	route.toolFiles = call.Format == dialect.Anthropic
-	route.stateless = slices.Contains(statelessPaths, call.Path) && route.Access == NeedsModel
+	if slices.Contains(statelessPaths, call.Path) && route.Access == NeedsModel {
+		route.stateless = true
+	}
 	return route
 }
 
@@ -180,7 +182,8 @@ func classify(r *http.Request, call dialect.Call) Route {
 // route classifies a request by the path segments after the collection's name.
 func (c collection) route(r *http.Request, name string, rest []string) Route {
 	route := Route{Access: c.access, returns: returnsObject,
-		indexed: !slices.Contains(unindexed, name), upload: name == "files" && len(rest) == 0}
+		indexed: !slices.Contains(unindexed, name), upload: name == "files" && len(rest) == 0,
+		stateless: name == "completions"} // like the request that stored it
 	if len(rest) == 0 {
 		switch {
 		case r.Method == http.MethodGet:

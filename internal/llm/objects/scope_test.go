@@ -248,6 +248,33 @@ func TestTextIsNoRawID(t *testing.T) {
 	}
 }
 
+// A member that was passed unchecked was encrypted when it was read back, which granted access.
+func TestStoredMembersAreCheckedOrStayRaw(t *testing.T) {
+	raw := "resp_" + strings.Repeat("0f", 25)
+	for _, api := range []struct{ store, list, read string }{
+		{"POST /v1/chat/completions", "messages", "/v1/chat/completions/" + redID("c") + "/messages"},
+		{create, "input", "/v1/responses/" + redID("resp_1") + "/input_items"},
+		{create, "input", "/v1/conversations/" + redID("conv_1") + "/items/" + redID("msg_1")},
+	} {
+		for _, member := range strings.Fields("file video conversation video_id batch_id " +
+			"response_id interaction_id upload_id file_id") {
+			for _, text := range []string{`"M":"V"`, `"document":{"M":"V"}`, `"result":[{"M":"V"}]`} {
+				item := `{"content":"x",` + strings.NewReplacer("M", member, "V", raw).Replace(text) + "}"
+				s := scopeOf("red", api.store)
+				s.DecryptBody(nil, []byte(`{"store":true,"`+api.list+`":[`+item+`]}`))
+				if s.TakeDenial() != nil {
+					continue
+				}
+				for _, body := range []string{item, `{"data":[` + item + `]}`} {
+					if got := encrypted(scopeOf("red", "GET "+api.read), strings.NewReader(body)); got != body {
+						t.Errorf("%s passed %s, and reading it gave %s", api.store, item, got)
+					}
+				}
+			}
+		}
+	}
+}
+
 func TestStatelessAPIsAcceptTheCallersMembers(t *testing.T) {
 	const text = `{"conversation":"a","conversation_id":"b","video":"c","batch_id":"d",` +
 		`"documents":[{"file":"a.txt","file_id":"7"}],"user":{"response_id":"e"}}`
