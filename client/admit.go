@@ -158,7 +158,7 @@ func (l *Limiter) decideOrQueue(
 	// loads the grant, which cannot change while the lock is held.
 	now := l.clock.now()
 	sinceLast := time.Duration(now.Mono - l.usage.last)
-	if c != nil && c.returning.exchangesLocked(l) && l.layout.resolve(l.scratch, r, h) == nil &&
+	if c != nil && c.returning.exchangesLocked(l) && l.resolveCostLocked(l.scratch, r, h) == nil &&
 		!isFree(l.scratch) && !l.closed { // the queue decides, after the placeholder's refund
 		l.usage.last = now.Mono
 		w, err := l.queueLocked(now, r, h, c, Pending)

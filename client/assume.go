@@ -66,7 +66,7 @@ func (l *Limiter) rulesLocked() budget.Rules {
 }
 
 // outageLimitsLocked returns the account's limits during an outage, in the order of the layout. If
-// a cost draws on a blocked one, it returns the denial. A nil cost draws on all.
+// a block denies a cost, it returns the denial. A nil cost draws on all.
 func (l *Limiter) outageLimitsLocked(
 	now lease.Reading, cost lease.Cost,
 ) (limits []budget.Limit, denial Decision, blocked bool) {
@@ -77,26 +77,31 @@ func (l *Limiter) outageLimitsLocked(
 	if assumes {
 		limits, labels = slices.Clone(limits), l.account.sortedLabels()
 	}
-	for i := range limits {
-		var blockedFor time.Duration
-		if owner := l.layout.Owner(i, l.budget); assumes {
-			if reloaded {
-				wasBlocked := limits[i].Blocked && l.session != 0 // only the cluster lifts its block
-				keyBlocked := limits[i].KeyBlocked
-				limits[i] = b.Defined(owner, limits[i])
-				limits[i].KeyBlocked = keyBlocked
-				limits[i].Blocked = limits[i].Blocked || wasBlocked
-			}
-			limits[i], blockedFor = b.ForKey(owner, limits[i], labels, now.Mono)
-			if owner == l.budget {
-				limits[i] = l.account.lowerLimit(limits[i])
-			}
+	var blockedFor [budget.MaxLimits]time.Duration
+	for i := 0; assumes && i < len(limits); i++ {
+		owner := l.layout.Owner(i, l.budget)
+		if reloaded {
+			wasBlocked := limits[i].Blocked && l.session != 0 // only the cluster lifts its block
+			keyBlocked := limits[i].KeyBlocked
+			limits[i] = b.Defined(owner, limits[i])
+			limits[i].KeyBlocked = keyBlocked
+			limits[i].Blocked = limits[i].Blocked || wasBlocked
 		}
+		limits[i], blockedFor[i] = b.ForKey(owner, limits[i], labels, now.Mono)
+		if owner == l.budget {
+			limits[i] = l.account.lowerLimit(limits[i])
+		}
+	}
+	if len(cost) > 0 {
+		cost = slices.Clone(cost)
+		l.layout.DrawOnBlock(cost, limits, l.shadowModeLocked())
+	}
+	for i := range limits {
 		if limits[i].Blocked && (cost == nil || cost[i] > 0) {
 			by := l.decider(i)
 			by.limit, by.Amount, by.Blocked = &limits[i], limits[i].Bound(), true
 			by.shadow = by.shadow && !limits[i].KeyBlocked
-			return nil, Decision{Verdict: Denied, Decider: by, RetryAfter: blockedFor}, true
+			return nil, Decision{Verdict: Denied, Decider: by, RetryAfter: blockedFor[i]}, true
 		}
 	}
 	return limits, Decision{}, false

@@ -19,8 +19,8 @@ var (
 	// has the details.
 	ErrDenied = errors.New("leased: denied")
 	// ErrBlocked is returned when a limit is blocked (its amount is 0), for all keys or for the
-	// limiter's key. The error also matches ErrDenied. If all limits of a budget are blocked for a
-	// key, even a cost of 0 is denied.
+	// limiter's key. The error also matches ErrDenied. A key that is blocked in a budget or in one of
+	// its ancestors is denied whatever the cost, even 0.
 	ErrBlocked = errors.New("leased: blocked")
 	// ErrTooLarge is returned when a cost exceeds a limit's amount, so that it can never be admitted.
 	// A *TooLargeError has the details.
@@ -96,8 +96,8 @@ type DeniedError struct {
 	// Blocked reports that the limit's amount is 0. RetryAfter is then the remaining duration of the
 	// block, or 0 if an operator must clear it.
 	Blocked bool
-	// KeyBlocked is set with Blocked if the limit is in shadow mode, and denies the request anyway
-	// because the key itself is blocked.
+	// KeyBlocked is set with Blocked if the key itself is blocked, or has an override of 0. Such a
+	// limit denies the request even in shadow mode.
 	KeyBlocked bool
 	// StillReserved reports that the ID of a durable reservation was granted earlier, too long ago to
 	// start the work now. That reservation is still open, and counts as fully used when it expires.

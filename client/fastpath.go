@@ -110,6 +110,10 @@ func (f *fastPath) setDurations(d *Decision, now lease.Reading) {
 
 // renewFastLocked installs a new fast path if the holder has credits or a denial to share.
 func (l *Limiter) renewFastLocked(now lease.Reading) {
+	if from, to := l.layout.BlockedLevel(l.layout.Limits(), false, false); from < to &&
+		to-from < len(l.layout.Limits()) {
+		return // a pool would admit the costs that draw only on other levels
+	}
 	pool := l.holder.CheckOut(now, busyTickInterval, l.client.maxShards)
 	if pool == nil {
 		return

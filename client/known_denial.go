@@ -107,7 +107,8 @@ func (p *directPath) rememberAnswer(
 		p.client.denials.EndIf(p.accountOf(key), func(old knownDenial) bool {
 			i := p.terms.layout.indexOf(old.Limit, p.budget)
 			_, amount, _ := amounts.Split(key)
-			return at > old.At && (i < 0 || cost[i] > 0) && !outlivesGrant(old, p.budget, amount)
+			lifted := i < 0 || cost[i] > 0 || old.Blocked && !a.Balances[i].Blocked
+			return at > old.At && lifted && !outlivesGrant(old, p.budget, amount)
 		})
 	case direct.Denied:
 		p.rememberDenial(key, knownDenial{Limit: d.Decider, Need: cost[a.Limit], Left: d.Left,
@@ -160,7 +161,8 @@ func (r Reservations) rememberAnswer(req *leasedv1.ReserveRequest, refused *refu
 		Key: account{key: req.GetKey(), labels: req.GetLabels()}.id()}
 	if refused == nil {
 		r.client.denials.EndIf(of, func(old knownDenial) bool {
-			return req.GetCost()[old.Limit.Metric] > 0 && !outlivesGrant(old, of.Budget, r.amount)
+			lifted := req.GetCost()[old.Limit.Metric] > 0 || old.Need == 0
+			return lifted && !outlivesGrant(old, of.Budget, r.amount)
 		})
 		return
 	}
@@ -171,9 +173,12 @@ func (r Reservations) rememberAnswer(req *leasedv1.ReserveRequest, refused *refu
 	by := &Decider{Budget: of.Budget, LimitOf: cmp.Or(refused.GetBudget(), of.Budget),
 		Metric: limit.Metric, Kind: limit.Kind, Per: limit.Per, Zone: limit.Zone, Amount: limit.Bound(),
 		Blocked: limit.Blocked, limit: &limit}
-	now := r.client.clock.now().Mono
+	now, need := r.client.clock.now().Mono, budget.Credits(refused.GetNeed())
+	if limit.Blocked && req.GetCost()[limit.Metric] == 0 { // it denies every cost: see blocks.go
+		need = 0
+	}
 	// The budget's own amount is not known here, so raising it does not end the denial.
-	r.client.denials.Put(of, knownDenial{Limit: by, Need: budget.Credits(refused.GetNeed()),
+	r.client.denials.Put(of, knownDenial{Limit: by, Need: need,
 		Left: budget.Credits(refused.GetLeft()), Amount: cmp.Or(r.amount, budget.MaxAmount), At: now,
 		Until: now + int64(min(refused.wait, budget.MaxPer)), Guess: refused.GetGuess(),
 		Blocked: limit.Blocked}, epoch)

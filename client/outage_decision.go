@@ -55,17 +55,19 @@ func (l *Limiter) explainForLocked(
 // outageDecisionLocked decides on a cost during an outage. A block or a denial that is not over
 // still applies, so that an outage does not open an exhausted limit.
 func (l *Limiter) outageDecisionLocked(now lease.Reading, cost lease.Cost) Decision {
-	if !l.budgetUnknown && isFree(cost) {
-		return l.freeInOutageLocked(now, cost)
-	}
-	if !l.budgetUnknown && l.holder.Denies(now, cost) {
+	free := !l.budgetUnknown && isFree(cost)
+	if !l.budgetUnknown && !free && l.holder.Denies(now, cost) {
 		return l.explainLocked(now, lease.Refused, cost)
 	}
 	if d, denied := l.knownDenialLocked(now, cost); denied {
 		return d
 	}
 	limits, d, blocked := l.outageLimitsLocked(now, cost)
-	if !blocked {
+	switch {
+	case blocked:
+	case free: // it needs no credits, whatever the outage policy
+		d = l.allowedFreeLocked(now)
+	default:
 		d = l.inOutage(l.failOpenLocked(now, cost, limits))
 	}
 	if d.Verdict != Unavailable {

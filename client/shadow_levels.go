@@ -42,7 +42,7 @@ func (l *Limiter) decideMixedLocked(now lease.Reading, r Request, h held, d Deci
 		return l.admitMixedLocked(now, r, h, l.scratch, d, would)
 	}
 	if would.Verdict != 0 { // a caller joins the queue with its whole cost
-		_ = l.layout.resolve(l.scratch, r, h) // it was valid just now
+		_ = l.resolveCostLocked(l.scratch, r, h) // it was valid just now
 	}
 	return d
 }
@@ -108,7 +108,7 @@ func (l *Limiter) stopAwaitingShadowLocked(w *waiter) {
 	l.serveLocked()
 }
 
-// keyBlockLocked returns the denial of a cost that draws on a shadow limit of a blocked key.
+// keyBlockLocked returns the denial of a cost that draws on a limit in which the key is blocked.
 func (l *Limiter) keyBlockLocked(cost lease.Cost) (Decision, bool) {
 	for i, n := range cost {
 		if n > 0 && l.layout.Limits()[i].KeyBlocked {

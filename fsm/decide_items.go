@@ -208,6 +208,7 @@ func (d *decider) collectDraws() (verdict direct.Verdict, detail string) {
 				verdict = direct.NeedsLease
 			}
 		}
+		bs.scope.drawOnBlock(d.draws[len(d.draws)-len(p.Cost):], p.Cost)
 	}
 	d.applyReserved()
 	if len(d.parts) > 1 {
@@ -308,11 +309,12 @@ func (d *decider) markWaivable() (enforced bool) {
 	for i := range d.draws {
 		w := &d.draws[i]
 		isShadow := w.limit.policy.Mode == budget.ModeShadow
-		if sc := &d.sessions[d.parts[w.part].Session].scope; !sc.levelModes {
+		sc := &d.sessions[d.parts[w.part].Session].scope
+		if !sc.levelModes {
 			w.waivable = sc.isShadow()
 			continue
 		}
-		w.keyBlocked = isShadow && w.limit.IsKeyBlocked(w.Key)
+		w.keyBlocked = (isShadow || sc.levelBlocks) && w.limit.IsKeyBlocked(w.Key)
 		w.waivable = isShadow && !w.keyBlocked
 		enforced = enforced || !w.waivable && (w.TooLarge || w.Need > w.Left)
 	}

@@ -33,6 +33,8 @@ type hierarchy struct {
 	rules  *budget.Rules // of the first policy; nil for the default rules
 	// levelModes says that each level has its own mode, and mixed that only some are in shadow mode.
 	levelModes, mixed bool
+	// levelBlocks says that a level can deny requests that do not draw on it: see blocks.go.
+	levelBlocks bool
 }
 
 // newHierarchy returns the hierarchy of a budget and its ancestors. Without ancestors, it shares
@@ -199,6 +201,7 @@ func (s *State) rebuildHierarchies(name string) {
 			policies = append(policies, ancestor)
 		}
 		p.hierarchy = newHierarchy(policies)
+		p.hierarchy.levelBlocks = !s.version.before10()
 		if s.version.has(featureLevelModes) {
 			p.hierarchy.applyModes()
 		}

@@ -178,10 +178,7 @@ func (s *State) reserve(c *Reserve, waived bool) Result {
 	if refused, is := s.checkDebtCapacity(&at, named); is {
 		return refused
 	}
-	asks := withNeed(named)
-	if len(asks) == 0 && !s.version.before10() {
-		asks = at.blockedAsk()
-	}
+	asks := at.asksOrBlock(withNeed(named))
 	for i := range asks {
 		asks[i].TTL = c.leaseTTL(at.limits[asks[i].Limit])
 	}

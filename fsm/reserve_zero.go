@@ -48,20 +48,6 @@ func withNeed(asks []lease.Ask) []lease.Ask {
 	return slices.DeleteFunc(slices.Clone(asks), func(a lease.Ask) bool { return a.Need == 0 })
 }
 
-// blockedAsk returns an ask that is certain to be denied if every limit of some level is blocked
-// for the session's key, and otherwise nil. A cost of 0 needs it in place of its own asks.
-func (sc *scope) blockedAsk() []lease.Ask {
-	var open [budget.MaxLevels]bool
-	for i, level := range sc.policyIndex {
-		l, key := sc.limit(i)
-		open[level] = open[level] || !l.ForKey(key).Blocked || sc.isWaivable(i)
-	}
-	if i := slices.IndexFunc(sc.policyIndex, func(level int) bool { return !open[level] }); i >= 0 {
-		return []lease.Ask{{Limit: i, Need: 1, Want: 1}}
-	}
-	return nil
-}
-
 // withPlaceholders adds a placeholder for each ask of 0 to the leases of the other asks, in order.
 func (sc *scope) withPlaceholders(leases []ledger.Lease, asks []lease.Ask) []ledger.Lease {
 	for i, a := range asks {

@@ -77,31 +77,12 @@ func (h *hierarchy) isShadowLimit(i int) bool {
 	return h.levelModes && h.policies[h.policyIndex[i]].Mode == budget.ModeShadow
 }
 
-// isKeyBlocked reports whether i is a shadow limit on which an operator has blocked the key.
-func (sc *scope) isKeyBlocked(i int) bool {
-	if !sc.isShadowLimit(i) {
-		return false
-	}
-	l, key := sc.view(i)
-	return l.IsKeyBlocked(key)
-}
-
 // isWaivable reports whether a request proceeds although limit i denies it.
 func (sc *scope) isWaivable(i int) bool {
 	if !sc.levelModes {
 		return sc.isShadow()
 	}
 	return sc.isShadowLimit(i) && !sc.isKeyBlocked(i)
-}
-
-// hasKeyBlock reports whether isKeyBlocked is true of some limit.
-func (sc *scope) hasKeyBlock() bool {
-	for i := range sc.states {
-		if sc.isKeyBlocked(i) {
-			return true
-		}
-	}
-	return false
 }
 
 // waivesFor reports whether the state machine applies shadow mode to a reservation. Agents and

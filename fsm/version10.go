@@ -26,7 +26,12 @@ func (s *State) convertToVersion10() {
 	// The digest starts anew, so that it no longer depends on the texts and hints of older results.
 	s.digest = [digestSize]byte{}
 	for _, name := range s.BudgetNames() {
-		s.convertKeySettings(s.budgets[name])
+		p := s.budgets[name]
+		s.convertKeySettings(p)
+		p.hierarchy.levelBlocks = true
+		if p.settings.Len() > 0 && (p.Parent != "" || len(s.children[name]) > 0) {
+			s.revise(p) // so that open sessions learn which levels block their keys
+		}
 	}
 	if !s.Restoring() { // otherwise finishRestore does it, when all records have arrived
 		s.audit.CountMissing()

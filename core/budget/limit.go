@@ -34,8 +34,8 @@ type Limit struct {
 	// amount of 0, and a client that puts a budget can do the same. Accounts keep following the
 	// previous amount, which takes effect again only when the limit is unblocked.
 	Blocked bool `json:"blocked,omitempty" cbor:"10,keyasint,omitempty"`
-	// KeyBlocked is set with Blocked when the cluster reports a shadow limit for a key that is
-	// blocked, or has an override of 0. Shadow mode enforces that. A definition ignores the field.
+	// KeyBlocked is set with Blocked when the cluster reports a limit for a key that is blocked,
+	// or has an override of 0. Shadow mode enforces that. A definition ignores the field.
 	KeyBlocked bool `json:"-" cbor:"-"`
 	// FirstHit starts each key's fixed window at its first request, like a counter with a TTL. A reset
 	// ends the window. It excludes Align, and needs cluster version 9.

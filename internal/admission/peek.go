@@ -168,8 +168,7 @@ func readHierarchy(
 
 // resolveBlocks sets OpensIn of each blocked limit to the remaining duration of the block, or to 0
 // if an operator must clear it. The cluster's value is no earlier than the end of the window, and
-// stays as an upper bound if the key's settings cannot be read. In shadow mode, it also sets
-// KeyBlocked.
+// stays as an upper bound if the key's settings cannot be read. It also sets KeyBlocked.
 func resolveBlocks(
 	ctx context.Context, c *admin.Client, b admin.BudgetStatus, labels budget.Labels,
 ) {
@@ -192,10 +191,8 @@ func resolveBlocks(
 			continue
 		}
 		settings, err := readKey() // if that fails, the block may be an amount of 0
-		if b.Budget.Mode == budget.ModeShadow {
-			u.Limit.KeyBlocked = settings.Blocked || slices.ContainsFunc(b.Overrides,
-				func(o admin.Override) bool { return o.Limit == i && o.Amount == 0 && applies(o) })
-		}
+		u.Limit.KeyBlocked = settings.Blocked || slices.ContainsFunc(b.Overrides,
+			func(o admin.Override) bool { return o.Limit == i && o.Amount == 0 && applies(o) })
 		if u.OpensIn >= budget.MaxPer {
 			u.OpensIn = 0
 			continue

@@ -90,6 +90,7 @@ func (u usage) decide(r Request) Decision {
 	if err != nil {
 		return rejection(err)
 	}
+	u.layout.DrawOnBlock(needs, u.layout.Limits(), u.shadow)
 	d := u.decideNeeds(needs)
 	if u.layout.DropShadow(needs) {
 		waived := d.Outcome != Allowed
@@ -127,12 +128,8 @@ func (u usage) decideNeeds(needs []budget.Credits) Decision {
 	return Decision{Outcome: Allowed, Quota: u.tightest(needs)}
 }
 
-// keyBlock returns the first shadow limit that a request draws on although its key is blocked, or
-// the blocked limit that denies a cost of 0, or -1.
+// keyBlock returns the first limit that a request draws on although its key is blocked, or -1.
 func (u usage) keyBlock(needs []budget.Credits) int {
-	if !slices.ContainsFunc(needs, func(n budget.Credits) bool { return n > 0 }) {
-		return u.layout.BlockedLevel(u.layout.Limits(), u.shadow)
-	}
 	for i, limit := range u.layout.Limits() {
 		if needs[i] > 0 && limit.KeyBlocked {
 			return i

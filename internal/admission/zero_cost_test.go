@@ -15,13 +15,16 @@ import (
 )
 
 // withBlockedKeys runs a test with the budget "api", in which "evil" is blocked, "timed" is blocked
-// for a minute, and "empty" has an amount of 0. The budget "child" has it as its parent.
+// for a minute, and "empty" has an amount of 0. The budgets "child" and "jobs", which limits another
+// metric, have it as their parent.
 func withBlockedKeys(t *testing.T, mode budget.Mode, test func(*testing.T, *admission.Service)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		api, child := perMinute("api", 5), perMinute("child", 5)
 		api.Keyed, api.Mode, child.Keyed, child.Parent = true, mode, true, "api"
-		c := newCluster(t, api, child).Client()
+		jobs := budget.Budget{Name: "jobs", Keyed: true, Parent: "api",
+			Limits: []budget.Limit{{Metric: "jobs", Amount: 100, Per: time.Minute}}}
+		c := newCluster(t, api, child, jobs).Client()
 		_, err := c.Admin().SetKeys(t.Context(), "api", []budget.KeySettings{
 			{Key: "evil", Blocked: true}, {Key: "timed", Blocked: true, BlockedFor: time.Minute},
 		}, admin.SetKeysOptions{Fields: budget.KeyAll})
@@ -65,6 +68,14 @@ func TestZeroCostDoesNotPassAKeysBlock(t *testing.T) {
 							t.Errorf("%s of %q for %s in %s: got %v", name, metric, key, level, d.Err)
 						}
 					}
+				}
+			}
+			for key, blocked := range map[string]bool{"evil": true, "ann": false} {
+				r := zeroCost("jobs", key, "jobs")
+				r.Cost["jobs"] = 1 // and 0 of the parent
+				d := call(t.Context(), r)
+				if errors.Is(d.Err, client.ErrBlocked) != blocked || !blocked && d.Err != nil {
+					t.Errorf("%s of a job for %s: got %v", name, key, d.Err)
 				}
 			}
 		}

@@ -192,8 +192,8 @@ type Limit struct {
 	// For a paced "bucket", the burst that each limiter enforces. `burst` is then the larger capacity
 	// that bounds the fleet. A request can also give the small burst in `burst`.
 	PacedBurst int64 `protobuf:"varint,11,opt,name=paced_burst,json=pacedBurst,proto3" json:"paced_burst,omitempty"`
-	// Set with `blocked` on a shadow limit if the key itself is blocked, which shadow mode enforces.
-	// Set in responses only.
+	// Set with `blocked` if the key itself is blocked, which shadow mode enforces. Set in responses
+	// only, and before cluster version 10 only on shadow limits.
 	KeyBlocked bool `protobuf:"varint,12,opt,name=key_blocked,json=keyBlocked,proto3" json:"key_blocked,omitempty"`
 	// For "window" without `align`, each key's window starts at its first request. Needs cluster
 	// version 9.

@@ -153,12 +153,12 @@ func (b Budget) ForKey(
 		return err == nil && at == index
 	}
 	if s.Blocked && (s.BlockedFor == 0 || age < s.BlockedFor) {
-		limit.Blocked, limit.KeyBlocked = true, l.Mode == budget.ModeShadow
+		limit.Blocked, limit.KeyBlocked = true, true
 		return limit, max(0, s.BlockedFor-age)
 	}
 	for _, o := range s.Overrides {
 		if applies(o.LimitAmount) && (o.For == 0 || age < o.For) {
-			limit.KeyBlocked = o.Amount == 0 && l.Mode == budget.ModeShadow
+			limit.KeyBlocked = o.Amount == 0
 			if limit.Blocked && !l.Limits[index].Blocked { // the cluster's block outranks the override
 				return limit, 0
 			}

@@ -108,8 +108,10 @@ func (t *Table) deny(
 	if !e.denial.guess {
 		d.RetryAfter = time.Duration(e.denial.until - now)
 	}
-	return d, n > 0 && (a.Blocked || n >= a.cost ||
-		!t.limits[i].Timed() && !e.denial.unspent && n > a.Left)
+	if a.Blocked { // a block may have denied a cost that does not draw on the limit
+		return d, n > 0 || a.cost == 0
+	}
+	return d, n > 0 && (n >= a.cost || !t.limits[i].Timed() && !e.denial.unspent && n > a.Left)
 }
 
 // Apply returns a limit as it applies to the key of a balance.

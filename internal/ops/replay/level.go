@@ -197,9 +197,13 @@ func (k *key) tier(l *limit, c *clock) (t *tier, blocked bool) {
 		if o := k.custom.tiers[l.index]; o != nil && c.active(o.lasts) {
 			t = o
 		}
-		blocked = k.custom.Blocked && c.active(k.custom.BlockedFor)
 	}
-	return t, blocked || t.spec.Blocked
+	return t, k.isBlocked(c) || t.spec.Blocked
+}
+
+// isBlocked reports whether the key is blocked as a whole.
+func (k *key) isBlocked(c *clock) bool {
+	return k.custom != nil && k.custom.Blocked && c.active(k.custom.BlockedFor)
 }
 
 // windowEnd returns the end of the fixed window that all keys share.

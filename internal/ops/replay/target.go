@@ -107,14 +107,16 @@ func (t *target) assignPlan(name []byte) {
 	t.unknownPlans.add(name)
 }
 
-// collectDraws finds the cost, tier and account of each draw, and reports whether one is blocked.
+// collectDraws finds the cost, tier and account of each draw, and reports whether a block
+// denies the request.
 func (t *target) collectDraws(r *request) (anyBlocked bool) {
 	for i := range t.draws {
 		d := &t.draws[i]
+		k := t.keys[d.level]
 		if d.cost = d.weigh(r.costs); d.cost == 0 {
+			anyBlocked = anyBlocked || k.isBlocked(&t.engine.clock)
 			continue
 		}
-		k := t.keys[d.level]
 		d.coarse = r.tick > 0
 		var blocked bool
 		d.tier, blocked = k.tier(d.limit, &t.engine.clock)

@@ -369,12 +369,13 @@ func (h hierarchy) blocksSlots(key string) bool {
 	})
 }
 
-// blocksAll reports whether all limits of some level block a caller's key, even at a cost of 0.
-func (h hierarchy) blocksAll(caller string) bool {
+// blocksAll reports whether some level denies a caller's request without being drawn on. It does so
+// if the key itself is blocked in all its limits. For a free request, any enforced 0 counts.
+func (h hierarchy) blocksAll(caller string, isFree bool) bool {
 	return slices.ContainsFunc(h, func(p *policy) bool {
 		key := accountKey(p.Budget, caller)
 		return !slices.ContainsFunc(p.limits, func(l *limit) bool {
-			return l.setting(key).amount > 0 || l.isShadow() && !l.blocksKey(key)
+			return !l.blocksKey(key) && (!isFree || l.isShadow() || l.setting(key).amount > 0)
 		})
 	})
 }
@@ -411,7 +412,7 @@ func (h hierarchy) refusal(r *request) (reason refusal) {
 			reason = tooLarge
 		}
 	})
-	if isFree && !r.is(records|metered) && h.blocksAll(r.step.get("key")) {
+	if !r.is(records|metered) && h.blocksAll(r.step.get("key"), isFree) {
 		return blocked
 	}
 	return reason

@@ -23,6 +23,9 @@ type zeroCoster interface {
 // blockedWorld has a keyed budget that fails open, and a limiter for its key "k".
 type blockedWorld struct {
 	*testing.T
+	budget   string // whose key settings the test changes
+	strict   bool   // so that Allow may have no credits
+	caller   *client.Client
 	cluster  *clienttest.Coordinator
 	operator *admin.Client
 	limiter  zeroCoster
@@ -31,23 +34,36 @@ type blockedWorld struct {
 
 // withBlockedWorld runs a test with a Limiter and with a Key, in each of the modes.
 func withBlockedWorld(t *testing.T, test func(blockedWorld), modes ...budget.Mode) {
+	withParent(t, nil, test, modes...)
+}
+
+// withParent is withBlockedWorld for a budget with a parent, whose key settings the test changes.
+func withParent(t *testing.T, parent *budget.Budget, test func(blockedWorld), modes ...budget.Mode) {
 	for _, mode := range modes {
 		for _, via := range []string{"limiter", "key"} {
 			t.Run(string(mode)+" "+via, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { test(newBlockedWorld(t, mode, via)) })
+				synctest.Test(t, func(t *testing.T) { test(newBlockedWorld(t, parent, mode, via)) })
 			})
 		}
 	}
 }
 
-func newBlockedWorld(t *testing.T, mode budget.Mode, via string) blockedWorld {
+func newBlockedWorld(
+	t *testing.T, parent *budget.Budget, mode budget.Mode, via string,
+) blockedWorld {
 	b := budget.Budget{Name: "api", Keyed: true,
 		Limits: []budget.Limit{{Metric: "jobs", Amount: 100, Per: time.Hour}}}
 	b.Mode, b.Degraded = mode, budget.DegradedOpen
-	w := blockedWorld{T: t, cluster: clienttest.NewCoordinator(b)}
+	budgets := []budget.Budget{b}
+	if parent != nil {
+		b.Parent = parent.Name
+		budgets = []budget.Budget{*parent, b}
+	}
+	w := blockedWorld{T: t, budget: budgets[0].Name, cluster: clienttest.NewCoordinator(budgets...)}
 	t.Cleanup(w.cluster.Close)
 	w.operator = w.cluster.Client().Admin()
 	c := w.cluster.Client()
+	w.caller, w.strict = c, mode == budget.ModeStrict
 	if via == "key" {
 		k, err := c.Keyed(t.Context(), "api")
 		w.check(err)
@@ -69,7 +85,7 @@ func (w blockedWorld) check(err error) {
 
 func (w blockedWorld) setKey(k budget.KeySettings) {
 	w.Helper()
-	_, err := w.operator.SetKeys(w.Context(), "api", []budget.KeySettings{k},
+	_, err := w.operator.SetKeys(w.Context(), w.budget, []budget.KeySettings{k},
 		admin.SetKeysOptions{Fields: budget.KeyAll})
 	w.check(err)
 	pass(time.Second) // for the notice
@@ -100,7 +116,88 @@ func (w blockedWorld) wantCalls(jobs int64, blocked bool) {
 	want("AdmitAll", err)
 	w.limiter.AllowCost(costs) // it may be Pending
 	pass(time.Second)
-	want("Allow", w.limiter.AllowCost(costs).Err())
+	if d := w.limiter.AllowCost(costs); d.Verdict != client.Pending || jobs == 0 || !w.strict {
+		want("Allow", d.Err())
+	}
+}
+
+// wantDurable is wantCalls for a durable reservation.
+func (w blockedWorld) wantDurable(jobs int64, blocked bool) {
+	w.Helper()
+	_, err := w.caller.Reservations().TryReserve(w.Context(), client.NewReservationID(), "api",
+		client.Cost{"jobs": jobs}, client.WithKey("k"))
+	if errors.Is(err, client.ErrBlocked) != blocked || !blocked && err != nil {
+		w.Errorf("durable reservation of %d: got %v, want a block: %t", jobs, err, blocked)
+	}
+}
+
+// org returns a parent that limits other metrics than its child.
+func org(mode budget.Mode) *budget.Budget {
+	b := budget.Budget{Name: "org", Keyed: true, Limits: []budget.Limit{
+		{Metric: "gpu", Amount: 100, Per: time.Hour}, {Metric: "tokens", Amount: 100, Per: time.Hour}},
+		Plans: []budget.Plan{{Name: "free",
+			Limits: []budget.LimitAmount{{Metric: "gpu"}, {Metric: "tokens"}}}}}
+	b.Mode, b.Degraded = mode, budget.DegradedOpen
+	return &b
+}
+
+// A key that was blocked in a parent passed with a cost that drew only on the child.
+func TestBlockInAParentDeniesEveryCost(t *testing.T) {
+	for _, mode := range []budget.Mode{budget.ModeLeased, budget.ModeShadow} {
+		withParent(t, org(mode), func(w blockedWorld) {
+			for _, blocked := range []bool{true, false, true} {
+				w.setKey(budget.KeySettings{Key: "k", Blocked: blocked})
+				for _, jobs := range []int64{1, 0} {
+					w.wantCalls(jobs, blocked)
+					w.wantDurable(jobs, blocked)
+				}
+			}
+			w.cluster.Stop()
+			w.wantCalls(1, true)
+		}, budget.ModeLeased, budget.ModeStrict, budget.ModeShadow)
+	}
+}
+
+// A limiter keeps the child's credits through the block, and must not spend them without its lock.
+func TestBlockInAParentStopsABusyKey(t *testing.T) {
+	parent := org(budget.ModeLeased)
+	withParent(t, parent, func(w blockedWorld) {
+		for range 5 {
+			w.wantCalls(1, false)
+		}
+		w.setKey(budget.KeySettings{Key: "k", Blocked: true})
+		for range 1000 {
+			if d := w.limiter.AllowCost(client.Cost{"jobs": 1}); d.Allowed() {
+				w.Fatalf("got %s", d.Verdict)
+			}
+			pass(time.Microsecond)
+		}
+	}, budget.ModeLeased)
+}
+
+func TestAmountOfZeroInAParentDeniesOnlyItsMetric(t *testing.T) {
+	withParent(t, org(budget.ModeLeased), func(w blockedWorld) {
+		for _, k := range []budget.KeySettings{
+			{Key: "k", Plan: "free"},
+			{Key: "k", Overrides: []budget.KeyOverride{{LimitAmount: budget.LimitAmount{Metric: "gpu"}}}},
+		} {
+			w.setKey(k)
+			w.wantCalls(1, false)
+			w.wantDurable(1, false)
+		}
+	}, budget.ModeLeased, budget.ModeStrict)
+}
+
+// A client that remembered the block would deny the key in the next outage.
+func TestLiftedBlockInAParentIsForgotten(t *testing.T) {
+	withParent(t, org(budget.ModeLeased), func(w blockedWorld) {
+		for _, blocked := range []bool{true, false} {
+			w.setKey(budget.KeySettings{Key: "k", Blocked: blocked})
+			w.wantDurable(1, blocked)
+		}
+		w.cluster.Stop()
+		w.wantCalls(1, false)
+	}, budget.ModeLeased, budget.ModeStrict)
 }
 
 // A blocked key could reserve 0, and then settle any amount.
