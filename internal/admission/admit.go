@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/internal/admission/errs"
 	"github.com/leased-io/leased/internal/limiter/cost"
 )
@@ -135,7 +134,7 @@ func (s *Service) prepareOnce(ctx context.Context, r Request) (string, *cacheEnt
 		err = r.carriedDenial()
 	} else if r.MaxWait == 0 && s.servesOffline(err) { // waitOffline serves those that wait
 		entry, err := s.offline.acquire(ctx, r.Budget, r.Labels)
-		return r.Caller.Owner(access.Grants{}), entry, err
+		return r.Caller.UnverifiedOwner(), entry, err
 	}
 	if err != nil {
 		return "", nil, err

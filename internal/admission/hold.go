@@ -210,7 +210,12 @@ func (s *Service) find(
 	if err != nil && !s.servesOffline(err) {
 		return nil, err
 	}
-	return s.handles.findNamed(handleKey{handle: h, named: true, owner: caller.Owner(grants)}, end)
+	key := handleKey{handle: h, named: true, owner: caller.Owner(grants)}
+	coldStart := handleKey{handle: h, named: true, owner: caller.UnverifiedOwner()}
+	if err != nil || !s.handles.knows(key) && s.handles.knows(coldStart) {
+		key = coldStart
+	}
+	return s.handles.findNamed(key, end)
 }
 
 func (s *Service) closeHolding(

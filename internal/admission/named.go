@@ -112,6 +112,14 @@ func (t *handleTable) finish(key handleKey, own *pendingReservation) (released b
 	return own.released
 }
 
+// knows reports whether a named holding is open, or has ended recently.
+func (t *handleTable) knows(key handleKey) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_, ended := t.tombstones.get(key, time.Now())
+	return ended || t.open[key] != nil
+}
+
 // findNamed returns the open reservation that a request wants to close. If there is none, it
 // handles the request: the error is nil if the request repeats the one that closed the reservation,
 // or cancels a reservation that is waiting.

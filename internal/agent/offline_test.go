@@ -72,6 +72,9 @@ func TestUnverifiedCallersSpendNothingInTheCluster(t *testing.T) {
 		handle := fmt.Sprintf(`{"id": %q}`, slot.ID)
 		f.want(200, "", "/v1/renew", handle, asWeb...)
 		f.want(200, failedOpen, "/v1/check", checkOf("open", "ann"))
+		f.want(200, failedOpen, "/v1/reserve",
+			`{"budget": "open", "key": "a", "local": true, "id": "x"}`, asWeb...)
+		f.want(404, "", "/v1/settle", `{"id": "local:x", "used": 1}`)
 		var waits sync.WaitGroup
 		waits.Go(func() { f.want(401, "", "/v1/wait", waitOf("closed")) })
 		waits.Go(func() { f.want(200, "", "/v1/wait", waitOf("closed"), asWeb...) })
@@ -83,6 +86,9 @@ func TestUnverifiedCallersSpendNothingInTheCluster(t *testing.T) {
 		f.want(200, `"remaining":3`, "/v1/check", checkOf("open", "ann"), asWeb...)
 		f.want(200, `"remaining":2`, "/v1/check", checkOf("closed", "ann"), asWeb...)
 		f.want(200, "", "/v1/renew", handle, asWeb...)
+		for range 2 { // the owner's name was not known when it reserved
+			f.want(200, "", "/v1/settle", `{"id": "local:x", "used": 1}`, asWeb...)
+		}
 
 		f.cluster.Stop() // the agent now knows that callers need permission
 		sleep(5 * time.Second)

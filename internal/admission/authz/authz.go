@@ -70,6 +70,15 @@ func (c Caller) Owner(grants access.Grants) string {
 	return grants.Name
 }
 
+// UnverifiedOwner is Owner during a cold start, when no token can be checked. All tokens share one
+// owner then, whose name no client can have.
+func (c Caller) UnverifiedOwner() string {
+	if c.HasToken && c.certificate == "" {
+		return "\x00unverified"
+	}
+	return c.Owner(access.Grants{})
+}
+
 // Self returns the caller for the service's own process. Its permissions are those of the limiter's
 // client, and the cluster enforces them.
 func Self() Caller { return Caller{self: true} }
