@@ -189,3 +189,22 @@ func TestABlockedCallerIsRejectedOnEveryRoute(t *testing.T) {
 		}
 	})
 }
+
+// The spend ledger sees only the limits on money, so it cannot deny this key.
+func TestABlockInAParentWithoutMoneyRejectsARequest(t *testing.T) {
+	team := keyed(budgetOf("team", perDay("microdollars", 1_000_000)))
+	team.Parent = "org"
+	budgets := []budget.Budget{keyed(budgetOf("org", perDay("audio_seconds", 100))), team}
+	inCluster(t, budgets, func(t *testing.T, c *cluster) {
+		g := c.gateway("team/")
+		g.Prices = centPerToken{}
+		_, err := g.client.Admin().SetKeys(t.Context(), "org",
+			[]budget.KeySettings{{Key: "banned", Blocked: true}},
+			admin.SetKeysOptions{Fields: budget.KeyBlock})
+		if err != nil {
+			t.Fatal(err)
+		}
+		g.chat(c.as("team/banned"), 1).want(t, 429, "blocked")
+		g.chat(c.as("team/alice"), 1).want(t, 200)
+	})
+}

@@ -80,6 +80,10 @@ var runCases = []struct {
     x: {blocked: true, blocked_for: 10s},
     y: {limits: [{metric: requests, amount: 5, for: 10s}]}}}]`,
 		csvLog("key", "0,x 1,y 2,y 10,x 11,y"), Options{}, "a 2/5 =3", ""},
+	{"a block in a parent", `[{name: p, keyed: true, keys: {x: {blocked: true}},
+    limits: [{metric: tokens, amount: 1, per: 1m}]}, {name: a, parent: p, keyed: true, ` +
+		onePerMinute + "}]", csvLog("key,n", "0,x,0 1,y,1"),
+		Options{Costs: map[string]string{"tokens": "n"}}, "a 1/2 =1 =1", ""},
 	{"bad keys", "[{name: a, keyed: true, " + onePerMinute + "}]",
 		csvLog("key", "0,x 1, 2,"+strings.Repeat("k", 300)), Options{}, "a 0/1 =1", "Skipped 2 requests"},
 	{"no durations", oneSlot, csvLog("took", "5,1 7,1 10,9"), Options{}, "a 0/3 =0", "--duration"},

@@ -6,7 +6,7 @@ var accountingMutants = []Mutant{
 		Name: "late-retry-removes-first", Rule: "Books", By: Tested,
 		Means: "a late retry removes its reservation, also if it is then rejected",
 		Test:  Test{"test/properties/model", "TestRegressions"},
-		Edits: []Edit{{"fsm.State.reserve", "if 5 of 14 > condition", always}},
+		Edits: []Edit{{"fsm.State.reserve", "if 5 of 13 > condition", always}},
 	},
 	{
 		Name: "limit-id-without-kind", Rule: "Books", By: Tested,

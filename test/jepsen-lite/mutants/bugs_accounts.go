@@ -171,7 +171,7 @@ var familyMutants = []Mutant{
 	{
 		Name: "parent-not-drawn-on", Rule: "Books", By: Pure,
 		Means: "a session takes credits of its own budget alone, not of the parent",
-		Edits: []Edit{{"fsm.State.rebuildHierarchies", "assign 5 of 6", drop}},
+		Edits: []Edit{{"fsm.State.rebuildHierarchies", "assign 5 of 7", drop}},
 	},
 	{
 		Name: "parent-not-charged", Rule: "Books", By: Pure,

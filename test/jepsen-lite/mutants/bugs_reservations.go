@@ -52,7 +52,7 @@ var reservationMutants = []Mutant{
 		Name: "reserved-again", Rule: "Books", By: Tested,
 		Means: "a reservation whose answer was lost is charged a second time",
 		Test:  Test{"fsm", "TestRandomReservations"},
-		Edits: []Edit{{"fsm.State.reserve", "if 2 of 14 > condition", never}},
+		Edits: []Edit{{"fsm.State.reserve", "if 2 of 13 > condition", never}},
 	},
 	{
 		Name: "settled-again", Rule: "Books", By: Tested,

@@ -18,7 +18,7 @@ var outageMutants = []Mutant{
 		Name: "outage-forgets-denials", Rule: "Books", By: Tested,
 		Test:  Test{"client", "TestKnownDenialsOutliveKeysAndRevisions"},
 		Means: "an outage admits a blocked or exhausted key that was evicted",
-		Edits: []Edit{{"client.Limiter.outageDecisionLocked", "if 3 of 7", drop}},
+		Edits: []Edit{{"client.Limiter.outageDecisionLocked", "if 2 of 5", drop}},
 	},
 	{
 		Name: "errors-fail-open", Rule: "Books", By: Tested,
