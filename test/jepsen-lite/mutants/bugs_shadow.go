@@ -33,6 +33,24 @@ var shadowMutants = []Mutant{
 		Edits: []Edit{{"fsm.scope.isKeyBlocked", Body, "return false"}},
 	},
 	{
+		Name: "cluster-misses-a-parents-block", Rule: "Books", By: Tested,
+		Means: "a direct decision admits a key that is blocked in a parent with other metrics",
+		Test:  Test{"test/properties/model", "TestBlocks"},
+		Edits: []Edit{{"fsm.scope.blockedLevel", Body, "return -1"}},
+	},
+	{
+		Name: "limiter-misses-a-parents-block", Rule: "Books", By: Tested,
+		Means: "a limiter admits a key that is blocked in a parent with other metrics",
+		Test:  Test{"test/properties/model", "TestBlocks"},
+		Edits: []Edit{{"internal/limiter/cost.Layout.DrawOnBlock", Body, "return"}},
+	},
+	{
+		Name: "fast-path-misses-a-parents-block", Rule: "Books", By: Tested,
+		Means: "a blocked key spends the credits of a child without the limiter's lock",
+		Test:  Test{"client", "TestBlockInAParentStopsABusyKey"},
+		Edits: []Edit{{"client.Limiter.renewFastLocked", "if 1 of 5", drop}},
+	},
+	{
 		Name: "shadow-child-requires-its-label", Rule: "Books", By: Tested,
 		Means: "a request is rejected for a missing label that only a shadow level needs",
 		Test:  Test{"fsm", "TestSessionWithoutTheLabelOfAShadowChild"},

@@ -45,6 +45,8 @@ func (h hierarchy) cost(r *request) client.Cost {
 	case r.is(metered|byNumber) || !h.hasMetric("tok"):
 	case r.step.get("tok") == "0":
 		cost["tok"] = 0
+	case r.step.get("tok") == "only":
+		cost = client.Cost{"tok": r.n}
 	default:
 		cost["tok"] = r.n
 	}

@@ -340,7 +340,9 @@ func (w *world) judgeQuota(r *request) {
 	if !r.is(decides) {
 		return
 	}
-	named := false
+	// Where some level is enforced, quotas omit shadow limits, so a request may have none.
+	named := !q.Known() && slices.ContainsFunc(h, func(p *policy) bool { return !isShadow(p.Budget) })
+	h.each(r, func(l *limit, _ string, _ int64) { named = named && l.isShadow() })
 	h.each(r, func(l *limit, key string, _ int64) {
 		if p := w.policies[q.Budget]; p == nil || !slices.Contains(p.limits, l) ||
 			l.Metric != q.Metric || l.Kind != q.Kind || l.Per != q.Per {

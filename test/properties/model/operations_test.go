@@ -51,7 +51,7 @@ var parameters = map[string][]string{
 	"option":   {"none", "background", "expiring", "sizing", "priority"},
 	"n":        {"1", "2", "2", "3", "3", "5"},
 	"used":     {"0", "1", "4", "50"},
-	"tok":      {"n", "n", "0"}, // the cost in the metric tok
+	"tok":      {"n", "n", "0"}, // the cost in the metric tok; generateBlocks adds "only"
 	"want":     {"any"},         // a regression script may require "admitted"
 	"deadline": {"2s", "250ms", "12s"},
 	"async":    {"no", "yes"},
