@@ -1,7 +1,7 @@
 package fsm
 
 import (
-	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -13,84 +13,94 @@ import (
 // When a network's plan or override changes, the token buckets of its members must be refilled at
 // their old rates first. Accounts are not stored by address, so finding them takes a scan.
 
-// addressIndex has the results of a command's scans, each sorted by address.
-type addressIndex map[addressScan][]addressAccount
+// memberIndex has the accounts inside some networks. Each list is sorted, because replicas store
+// accounts in different orders.
+type memberIndex map[netip.Prefix][]string
 
-// addressScan selects a budget's accounts in a network, or in all networks if that is zero.
-type addressScan struct {
-	policy  *policy
-	network netip.Prefix
+// members returns the accounts inside the network that a key names, if the index has it.
+func (x memberIndex) members(key string) []string {
+	network, _ := keymatch.Network(key)
+	return x[network]
 }
 
-// maxNetworkScans is the number of networks that a command scans for separately. Further ones share
-// one scan, which costs more because it parses and sorts every address.
-const maxNetworkScans = 4
-
-type addressAccount struct {
-	network netip.Prefix
-	key     string
-}
-
-// bucketsIn returns the accounts with token buckets inside the network that a key names, if any.
-func (x addressIndex) bucketsIn(p *policy, key string) (members []string) {
-	network, ok := keymatch.Network(key)
-	if !ok || network.IsSingleIP() || !slices.ContainsFunc(p.Limits, budget.Limit.Refills) ||
-		network.Addr().Is6() && !p.states[0].MayStoreIPv6(network.Bits()) {
+// indexMembers finds the accounts inside the networks that some keys name, in one scan. It scans
+// only if such an account may have a token bucket that depends on its network.
+func (s *State) indexMembers(p *policy, keys []string) memberIndex {
+	if s.version.before10() || !slices.ContainsFunc(p.Limits, budget.Limit.Refills) {
 		return nil
 	}
-	scan := addressScan{policy: p}
-	if len(x) < maxNetworkScans {
-		scan.network = network
-	}
-	accounts, found := x[scan]
-	if !found {
-		accounts = scan.run()
-		x[scan] = accounts
-	}
-	i, _ := slices.BinarySearchFunc(accounts, network.Addr(),
-		func(a addressAccount, start netip.Addr) int { return a.network.Addr().Compare(start) })
-	for ; i < len(accounts) && network.Contains(accounts[i].network.Addr()); i++ {
-		if accounts[i].network.Bits() > network.Bits() {
-			members = append(members, accounts[i].key)
+	index := memberIndex{}
+	for _, key := range keys {
+		if n, ok := keymatch.Network(key); ok && !n.IsSingleIP() &&
+			(n.Addr().Is4() || p.states[0].MayStoreIPv6(n.Bits())) {
+			index[n] = nil
 		}
 	}
-	return members
+	if len(index) > 0 {
+		index.scan(p)
+	}
+	return index
 }
 
-func (s addressScan) run() (accounts []addressAccount) {
-	start := "" // the whole octets of an IPv4 network, which rule out most names without a parse
-	if s.network.Addr().Is4() {
-		start = strings.Join(strings.SplitAfter(s.network.String(), ".")[:s.network.Bits()/8], "")
+// indexExpiredNetworks returns the members of the networks with expired overrides, by budget.
+func (s *State) indexExpiredNetworks() map[string]memberIndex {
+	if next := s.keys.NextExpiring(); next == nil || next.InForce(s.t) {
+		return nil // most entries allocate nothing
 	}
-	s.policy.states[0].VisitStoredKeys(func(key string) {
-		name := keymatch.Name(s.policy.template, key)
-		if !strings.HasPrefix(name, start) && !strings.Contains(name, ":") {
+	indexes := map[string]memberIndex{}
+	for name, keys := range s.keys.KeysWithExpiredOverrides(s.t) { // in any order
+		indexes[name] = s.indexMembers(s.budgets[name], keys)
+	}
+	return indexes
+}
+
+// scan adds each account of a budget to those networks of the index that contain it.
+func (x memberIndex) scan(p *policy) {
+	var lengths []int
+	octets := ""       // the whole octets of a single IPv4 network rule out most names without a parse
+	for n := range x { // in any order
+		if !slices.Contains(lengths, n.Bits()) {
+			lengths = append(lengths, n.Bits())
+		}
+		if len(x) == 1 && n.Addr().Is4() {
+			octets = strings.Join(strings.SplitAfter(n.String(), ".")[:n.Bits()/8], "")
+		}
+	}
+	p.states[0].VisitStoredKeys(func(account string) {
+		name := keymatch.Name(p.template, account)
+		if !strings.HasPrefix(name, octets) && !strings.Contains(name, ":") {
 			return
 		}
-		network, ok := keymatch.Network(name)
-		if ok && (!s.network.IsValid() || s.network.Contains(network.Addr())) {
-			accounts = append(accounts, addressAccount{network, key})
+		member, ok := keymatch.Network(name)
+		for _, bits := range lengths {
+			if ok && bits < member.Bits() {
+				n := netip.PrefixFrom(member.Addr(), bits).Masked()
+				if members, found := x[n]; found {
+					x[n] = append(members, account)
+				}
+			}
 		}
 	})
-	slices.SortFunc(accounts, func(a, b addressAccount) int {
-		return cmp.Or(a.network.Addr().Compare(b.network.Addr()), cmp.Compare(a.key, b.key))
-	})
-	return slices.Compact(accounts)
+	for n, members := range x { // in any order
+		slices.Sort(members)
+		x[n] = slices.Compact(members)
+	}
 }
 
 // convertKeySettings follows the upgrade to version 10. It applies the amounts of networks to their
 // members, and revises the budget if that may change the limits of a session. So may a block for
 // all keys, which now outranks overrides.
 func (s *State) convertKeySettings(p *policy) {
-	var members []string
-	addresses, changed := addressIndex{}, false
+	var networks []string
 	for key, k := range p.settings.After("") {
 		if network, ok := keymatch.Network(key); ok && !network.IsSingleIP() && !k.SameAmounts(nil) {
-			members, changed = append(members, addresses.bucketsIn(p, key)...), true
+			networks = append(networks, key)
 		}
 	}
+	members := slices.Concat(slices.Collect(maps.Values(s.indexMembers(p, networks)))...)
 	slices.Sort(members)
 	s.adaptAccounts(p, slices.Compact(members), p.settings.ResolveByNetwork)
+	changed := len(networks) > 0
 	for _, l := range p.states {
 		changed = changed || l.BlocksAllKeys() && p.settings.Overrides(l.Lineage()) > 0
 	}

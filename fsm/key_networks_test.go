@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -52,7 +53,27 @@ func TestAmountOfANetworkResizesItsBuckets(t *testing.T) {
 	}
 }
 
-// Every way of finding a network's members must find the same ones.
+// One entry ends the overrides of many networks, while others last. Each member has refilled at
+// its network's rate, which is ten times that of the budget.
+func TestOverridesOfNetworksExpireTogether(t *testing.T) {
+	const networks = 12
+	r := openReplicas(t)
+	r.mustApply(t, 0, upgradeTo(version10), putWithPro(600, perMinuteBucket(60)))
+	for i := range networks {
+		timed := overrideKey(fmt.Sprintf("10.%d.0.0/%d", i, 16+i), 600)
+		timed.SetLimit.For = [...]time.Duration{time.Hour, 20 * time.Second, 19 * time.Second}[i%3]
+		r.mustApply(t, 0, timed)
+		drain(t, r, fmt.Sprintf("10.%d.0.1", i), 0, 0)
+	}
+	for i := range networks {
+		got := drain(t, r, fmt.Sprintf("10.%d.0.1", i), sec(20), 0)
+		if expired := i%3 > 0; expired && got != 60 || !expired && got < 150 {
+			t.Errorf("network %d: got %d, want 60 after its expiry, and otherwise at least 150", i, got)
+		}
+	}
+}
+
+// The members of a network must not depend on the other keys of its batch.
 func TestScansFindTheMembersOfANetwork(t *testing.T) {
 	r := openReplicas(t)
 	r.mustApply(t, 0, upgradeTo(version10), putWithPro(600, perMinuteBucket(60)))
@@ -61,12 +82,21 @@ func TestScansFindTheMembersOfANetwork(t *testing.T) {
 		drain(t, r, key, 0, 0)
 	}
 	for _, s := range []*State{r.a, restored(t, r.a, nil)} {
-		shared := addressIndex{}
-		for network, want := range map[string]int{"10.1.2.0/24": 4, "10.1.2.0/25": 2, "10.1.0.0/20": 4,
-			"0.0.0.0/0": 5, "11.0.0.0/8": 0, "2001:db8::/63": 2, "2001:db8::/64": 0, "::/0": 3} {
-			for _, x := range []addressIndex{{}, shared} {
-				if got := x.bucketsIn(s.budgets["b"], network); len(got) != want {
-					t.Errorf("%s: got %q, want %d members", network, got, want)
+		members := map[string]int{"10.1.2.0/24": 4, "10.1.2.0/25": 2, "10.1.0.0/20": 4, "0.0.0.0/0": 5,
+			"10.1.20.9/24": 1, "11.0.0.0/8": 0, "2001:db8::/63": 2, "2001:db8::/64": 0, "::/0": 3,
+			"::ffff:10.1.2.0/120": 4, "10.1.2.3": 0, "10.1.2.0/33": 0, "user": 0}
+		networks := slices.Sorted(maps.Keys(members))
+		for subset := range 1 << len(networks) {
+			var batch []string
+			for i, network := range networks {
+				if subset>>i&1 == 1 {
+					batch = append(batch, network)
+				}
+			}
+			index := s.indexMembers(s.budgets["b"], batch)
+			for _, network := range batch {
+				if got, want := index.members(network), members[network]; len(got) != want {
+					t.Fatalf("%s among %q: got %q, want %d members", network, batch, got, want)
 				}
 			}
 		}
@@ -79,9 +109,8 @@ func TestNetworkWithoutNarrowerAccountsIsNotScanned(t *testing.T) {
 	r.mustApply(t, 0, upgradeTo(version10), putWithPro(600, perMinuteBucket(60)))
 	for _, key := range []string{"192.0.2.1", "%2:user:1:a", "%2:2001:db8::/64", "2001:db8::1"} {
 		drain(t, r, key, 0, 0)
-		x := addressIndex{}
-		x.bucketsIn(r.a.budgets["b"], "2001:db8::/64")
-		if got, want := len(x) > 0, key == "2001:db8::1"; got != want {
+		index := r.a.indexMembers(r.a.budgets["b"], []string{"2001:db8::/64"})
+		if got, want := len(index) > 0, key == "2001:db8::1"; got != want {
 			t.Errorf("after %s: got a scan: %t, want %t", key, got, want)
 		}
 	}

@@ -5,20 +5,22 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm/internal/cow"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/trace"
 )
 
-// changeKey replaces a key's settings. The caller must revise the budget.
-func (s *State) changeKey(p *policy, key string, next *keys.Settings, addresses addressIndex) {
+// changeKey replaces a key's settings. If the key names a network whose amounts change, the index
+// must have its members. The caller must revise the budget.
+func (s *State) changeKey(p *policy, key string, next *keys.Settings, index memberIndex) {
 	old, accounts := p.settings.Get(key), []string{key}
 	if s.version.has(featureCallerNames) {
 		accounts = append(accounts, p.bucketsOf(key)...)
 	}
-	if !s.version.before10() && !old.SameAmounts(next) {
-		accounts = append(accounts, addresses.bucketsIn(p, key)...)
+	if !old.SameAmounts(next) {
+		accounts = append(accounts, index.members(key)...)
 	}
 	s.adaptAccounts(p, accounts, func() { s.keys.Put(p.settings, key, next) })
 	if s.sink != nil && (old.Plan() != next.Plan() || old.Block() != next.Block()) {
@@ -44,12 +46,32 @@ func (s *State) adaptAccounts(p *policy, accounts []string, change func()) {
 		before[i] = p.settings.Effective(account)
 	}
 	change()
+	var prefetcher cow.Prefetcher
 	for i, account := range accounts {
+		if i%prefetchBatch == 0 && len(accounts)-i >= prefetchBatch {
+			p.prefetchBuckets(&prefetcher, accounts[i:i+prefetchBatch])
+		}
 		after := p.settings.Effective(account)
 		p.settings.Pin(account, before[i])
 		s.ledger.ChangeKey(p.Name, account, before[i], after,
 			func() { p.settings.Pin(account, after) }) // the ledger reads them many times
 		p.settings.Unpin()
+	}
+}
+
+// prefetchBatch is a number of accounts that fit into the CPU's cache together.
+const prefetchBatch = 256
+
+// prefetchBuckets loads the token buckets of some accounts into the CPU's cache.
+func (p *policy) prefetchBuckets(prefetcher *cow.Prefetcher, accounts []string) {
+	prefetcher.Reset()
+	for _, account := range accounts {
+		prefetcher.Add(account)
+	}
+	for i, l := range p.states {
+		if p.Limits[i].Refills() {
+			l.Prefetch(prefetcher)
+		}
 	}
 }
 

@@ -130,9 +130,15 @@ func (s *State) changeKeys(p *policy, changes []keys.Change, limits ...*ledger.L
 			return tableFull(resource, bound)
 		}
 	}
-	changed, addresses := make([]string, len(changes)), addressIndex{}
+	var resized []string
+	for _, c := range changes {
+		if !p.settings.Get(c.Key).SameAmounts(c.Settings) {
+			resized = append(resized, c.Key)
+		}
+	}
+	changed, index := make([]string, len(changes)), s.indexMembers(p, resized)
 	for i, c := range changes {
-		s.changeKey(p, c.Key, c.Settings, addresses)
+		s.changeKey(p, c.Key, c.Settings, index)
 		changed[i] = c.Key
 	}
 	s.reviseKeys(p, changed)

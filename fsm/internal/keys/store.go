@@ -21,6 +21,7 @@ package keys
 import (
 	"cmp"
 
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/cow"
 )
 
@@ -110,6 +111,21 @@ func (s *Store) NextExpiring() *Override {
 		return nil
 	}
 	return s.timers[0]
+}
+
+// KeysWithExpiredOverrides returns the keys with an override that has expired by t, by budget and
+// in any order. It reads only the expired timers, and their children in the heap.
+func (s *Store) KeysWithExpiredOverrides(t budget.Instant) map[string][]string {
+	keys := map[string][]string{}
+	for queue := []int{0}; len(queue) > 0; queue = queue[1:] {
+		if i := queue[0]; i < len(s.timers) && !s.timers[i].InForce(t) {
+			queue = append(queue, 2*i+1, 2*i+2)
+			if o := s.timers[i]; o.key != "" && o.lineage != 0 {
+				keys[o.budget] = append(keys[o.budget], o.key)
+			}
+		}
+	}
+	return keys
 }
 
 // Capacity has one number for each bounded resource.

@@ -30,10 +30,14 @@ func (l *Limit) reportedUsage(a *budget.Account, key string, t budget.Instant) b
 // baselineAt returns the baseline of key's bucket at t.
 func (l *Limit) baselineAt(key string, t budget.Instant) baseline {
 	spec, rates := l.ForKey(key), l.keyRateHistory(key)
-	unused, b := unusedBucket(&spec, rates, t), l.accounts.baseline(key)
+	b := l.accounts.baseline(key)
 	for i := 0; b == nil && i < len(l.past); i++ {
 		b = l.past[i].baseline(key)
 	}
+	if b == nil && len(rates) == 0 {
+		return baseline{Tokens: spec.Capacity(), At: t}
+	}
+	unused := unusedBucket(&spec, rates, t)
 	if b != nil {
 		unused = budget.Account{Tokens: b.Tokens, Parts: b.Parts, At: b.At}
 	}

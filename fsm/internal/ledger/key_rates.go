@@ -169,7 +169,7 @@ func (l *Limit) beginRateChange(
 	} else if o != nil {
 		l.recordRate(l.resolveOverride(o))
 	}
-	if a, _ := l.findAccount(key); a != nil {
+	if l.locate(key).table != nil {
 		return l.writableAccount(key, t)
 	}
 	if l.ledger.rules.InheritedRates && l.ledger.accounts < l.ledger.maxAccounts() &&

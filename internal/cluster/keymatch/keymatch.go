@@ -45,12 +45,12 @@ func isPlain(t budget.Template) bool { return t.String() == "" || t.String() == 
 // Name returns the name of an account in a budget with the template t. If several labels have the
 // prefix of an alternative, only the first in the template loses it.
 func Name(t budget.Template, account string) string {
+	if !strings.Contains(account, "%") {
+		return account
+	}
 	if isPlain(t) {
 		name, _ := cutAlternative(account)
 		return name
-	}
-	if !strings.Contains(account, "%") {
-		return account
 	}
 	labels, _ := t.Match(account)
 	for _, label := range t.Labels() {
@@ -107,8 +107,7 @@ func Accounts(t budget.Template, key string) []string {
 
 // Network returns the addresses that a key names: one address, or a network in CIDR notation.
 func Network(key string) (network netip.Prefix, ok bool) {
-	// A parse error would allocate.
-	if !strings.ContainsAny(key, ".:") || strings.Trim(key, "0123456789abcdefABCDEF.:/") != "" {
+	if !mayBeAddress(key) { // a parse error would allocate
 		return network, false
 	}
 	var err error
@@ -123,6 +122,20 @@ func Network(key string) (network netip.Prefix, ok bool) {
 		network = netip.PrefixFrom(address.Unmap(), network.Bits()-96)
 	}
 	return network.Masked(), err == nil
+}
+
+// mayBeAddress reports whether a key has a dot or a colon, and only the characters of a network.
+func mayBeAddress(key string) (separated bool) {
+	for _, c := range []byte(key) {
+		switch {
+		case c == '.', c == ':':
+			separated = true
+		case '0' <= c && c <= '9', 'a' <= c && c <= 'f', 'A' <= c && c <= 'F', c == '/':
+		default:
+			return false
+		}
+	}
+	return separated
 }
 
 // MaxIPv6Bits returns an upper bound on the prefix length of an account's name, if that is an IPv6

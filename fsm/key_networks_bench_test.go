@@ -1,0 +1,62 @@
+package fsm
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/direct"
+)
+
+// stateWithAddresses returns a state in which the first n addresses of 10.0.0.0/8 have each taken
+// one token from their bucket in the last 30 seconds, in random order.
+func stateWithAddresses(b *testing.B, n int) *State {
+	s := newState(upgradeTo(LatestVersion), putWithPro(600, perMinuteBucket(60)), parentOn("b"))
+	batch, order := batchOf(0, 1), rand.New(rand.NewPCG(1, 2)).Perm(n)
+	for i := 0; i < n; {
+		batch.Serial, batch.Floor, batch.Items = batch.Serial+1, batch.Serial+1, nil
+		for end := min(n, i+loadBatchItems); i < end; i++ {
+			key := fmt.Sprintf("10.%d.%d.%d", order[i]>>16, byte(order[i]>>8), byte(order[i]))
+			batch.Items = direct.AppendItem(batch.Items, direct.Part{Key: key, Cost: []budget.Credits{1}})
+		}
+		at := budget.Instant(30 * time.Second * time.Duration(i) / time.Duration(n))
+		if res := s.applyAt(at, Command{Decide: batch})[0]; res.Code != CodeDone {
+			b.Fatalf("got %s, want done", show(res))
+		}
+	}
+	return s
+}
+
+// BenchmarkChangeNetwork measures the log entry that changes the amounts of networks in a budget
+// with 500,000 token buckets. Each iteration builds a new state, so use -benchtime=5x.
+func BenchmarkChangeNetwork(b *testing.B) {
+	var unused []string // networks of nine sizes, without members
+	for i := range MaxKeysPerCommand {
+		unused = append(unused, fmt.Sprintf("%d.%d.0.0/%d", 11+i>>8, byte(i), 16+i%9))
+	}
+	for _, c := range []struct {
+		name   string
+		change Command
+	}{
+		{"override/members=500000", overrideKey("10.0.0.0/8", 600)},
+		{"plan/members=500000", assignKeys("pro", "10.0.0.0/8")},
+		{"plan/members=256", assignKeys("pro", "10.1.2.0/24")},
+		{"import/members=0", assignKeys("pro", unused...)},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				b.StopTimer()
+				s := stateWithAddresses(b, 500_000)
+				runtime.GC()
+				b.StartTimer()
+				if res := s.applyAt(s.t, c.change)[0]; !res.Changed {
+					b.Fatalf("got %s, want a change", show(res))
+				}
+			}
+		})
+	}
+}
