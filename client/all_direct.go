@@ -337,6 +337,12 @@ func (all sessionOwners) responded(session int, outcome lease.Outcome) {
 // sliding window is unknown.
 func (p *directPath) answerFrom(balances []direct.Balance, cost lease.Cost) direct.Answer {
 	a := direct.Answer{Verdict: direct.Granted, Balances: balances}
+	limits := make([]budget.Limit, len(balances))
+	for i := range balances {
+		limits[i] = recent.Apply(p.terms.layout.Limits()[i], &balances[i])
+	}
+	cost = slices.Clone(cost)
+	p.terms.layout.DrawOnBlock(cost, limits, p.terms.Rules.Mode == budget.ModeShadow)
 	for i, n := range cost {
 		if n > 0 && balances[i].KeyBlocked { // it must not be waived with another limit's denial
 			return direct.Answer{Verdict: direct.Denied, Limit: i, Duration: balances[i].Reset,
@@ -348,11 +354,10 @@ func (p *directPath) answerFrom(balances []direct.Balance, cost lease.Cost) dire
 		if n == 0 || n <= b.Left && !b.Blocked {
 			continue
 		}
-		limit := recent.Apply(p.terms.layout.Limits()[i], b)
-		if n > limit.Bound() && !b.Blocked {
+		if n > limits[i].Bound() && !b.Blocked {
 			return direct.Answer{Verdict: direct.TooLarge, Limit: i, Balances: balances}
 		}
-		if retry := retryTime(limit, n-b.Left, b.Reset); a.Verdict == direct.Granted ||
+		if retry := retryTime(limits[i], n-b.Left, b.Reset); a.Verdict == direct.Granted ||
 			retry > a.Duration {
 			a.Verdict, a.Limit, a.Duration, a.Guess = direct.Denied, i, retry, retry == 0
 		}

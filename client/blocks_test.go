@@ -182,10 +182,68 @@ func TestAmountOfZeroInAParentDeniesOnlyItsMetric(t *testing.T) {
 			{Key: "k", Overrides: []budget.KeyOverride{{LimitAmount: budget.LimitAmount{Metric: "gpu"}}}},
 		} {
 			w.setKey(k)
-			w.wantCalls(1, false)
-			w.wantDurable(1, false)
+			for _, jobs := range []int64{1, 0} {
+				w.wantCalls(jobs, false)
+				w.wantDurable(jobs, false)
+			}
 		}
 	}, budget.ModeLeased, budget.ModeStrict)
+}
+
+// The denial of one metric used to count as a block of the whole key during an outage.
+func TestAmountOfZeroStaysWithItsMetricInAnOutage(t *testing.T) {
+	withParent(t, org(budget.ModeLeased), func(w blockedWorld) {
+		w.setKey(budget.KeySettings{Key: "k", Plan: "free"})
+		res, err := w.limiter.Admit(w.Context(), client.Request{Cost: client.Cost{"gpu": 1}})
+		if w.check(err); !res.Blocked {
+			w.Fatalf("got %s, want a block", res.Verdict)
+		}
+		w.cluster.Stop()
+		w.wantCalls(1, false)
+	}, budget.ModeLeased)
+}
+
+// A waiver left nothing to charge, so a key without a session was admitted despite its known block.
+func TestShadowChildDoesNotLiftABlockInItsParent(t *testing.T) {
+	withParent(t, org(budget.ModeLeased), func(w blockedWorld) {
+		w.wantDurable(100, false)
+		w.setKey(budget.KeySettings{Key: "k", Blocked: true})
+		for _, jobs := range []int64{1, 101, 1, 101} {
+			costs := client.Cost{"jobs": jobs}
+			res, err := w.limiter.Admit(w.Context(),
+				client.Request{Cost: costs, Hold: client.HoldReservation})
+			w.check(err)
+			pass(2 * time.Second)
+			if d := w.limiter.AllowCost(costs); res.Allowed() || d.Allowed() {
+				w.Errorf("%d jobs: got %s and %s, want no admission", jobs, res.Verdict, d.Verdict)
+			}
+			pass(2 * time.Second)
+		}
+	}, budget.ModeShadow)
+}
+
+// AdmitAll took the blocked part for one that passes alone, and did not remember its block.
+func TestAdmitAllNamesABlockInAParent(t *testing.T) {
+	for _, mode := range []budget.Mode{budget.ModeLeased, budget.ModeShadow} {
+		withParent(t, org(mode), func(w blockedWorld) {
+			other := budget.Budget{Name: "other", Keyed: true, Limits: org(mode).Limits[:1]}
+			other.Mode = budget.ModeShadow
+			w.cluster.Put(other)
+			k, err := w.caller.Keyed(w.Context(), "other")
+			w.check(err)
+			w.setKey(budget.KeySettings{Key: "k", Blocked: true})
+			w.part.Request.Cost = client.Cost{"jobs": 1}
+			for range 2 {
+				ctx, cancel := context.WithTimeout(w.Context(), 30*time.Second)
+				res, err := client.AdmitAll(ctx, w.part,
+					client.Part{Key: k.For("k"), Request: client.Request{N: 1}})
+				if cancel(); !errors.Is(err, client.ErrBlocked) || !res[0].Blocked {
+					w.Errorf("got %s, %v, want a block of the first part", res[0].Verdict, err)
+				}
+				w.cluster.Stop()
+			}
+		}, budget.ModeLeased, budget.ModeShadow)
+	}
 }
 
 // A client that remembered the block would deny the key in the next outage.

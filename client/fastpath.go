@@ -7,6 +7,7 @@ import (
 	"unsafe"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/blocks"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -110,8 +111,8 @@ func (f *fastPath) setDurations(d *Decision, now lease.Reading) {
 
 // renewFastLocked installs a new fast path if the holder has credits or a denial to share.
 func (l *Limiter) renewFastLocked(now lease.Reading) {
-	if from, to := l.layout.BlockedLevel(l.layout.Limits(), false, false); from < to &&
-		to-from < len(l.layout.Limits()) {
+	from, to := blocks.Level(l.layout.Limits(), l.layout.Levels())
+	if from < to && to-from < len(l.layout.Limits()) {
 		return // a pool would admit the costs that draw only on other levels
 	}
 	pool := l.holder.CheckOut(now, busyTickInterval, l.client.maxShards)

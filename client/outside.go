@@ -159,13 +159,8 @@ func (l *Limiter) applyShadowModeLocked(now lease.Reading, d Decision, cost leas
 	if block, blocked := l.keyBlockLocked(cost); blocked {
 		return block
 	}
-	if !l.hasSessionLocked() { // only a session's limits show that the key is blocked
-		if block, blocked := l.knownKeyBlock(l.key.id); blocked {
-			l.wakeLocked() // the session will show which limits are still blocked
-			if !l.mayEscapeBlockLocked(now, block, cost) {
-				return block
-			}
-		}
+	if block, blocked := l.rememberedBlockLocked(now, cost); blocked {
+		return block
 	}
 	for i, n := range cost {
 		l.outsideLocked().shadowed[i].add(now, n)

@@ -82,6 +82,9 @@ func (l *Limiter) offerLocked(now lease.Reading, w *waiter) Decision {
 		return l.decideWithoutBudgetLocked(now, w.request, w.held)
 	}
 	if w.would.Verdict != 0 && isFree(w.cost) {
+		if block, blocked := l.rememberedBlockLocked(now, w.cost); blocked {
+			return block
+		}
 		return l.allowedEnforcedLocked(now, w.cost)
 	}
 	if isFree(w.cost) {

@@ -36,7 +36,11 @@ func (d Decision) withWaiver(would Decision) Decision {
 func (l *Limiter) decideMixedLocked(now lease.Reading, r Request, h held, d Decision) Decision {
 	var would Decision
 	if l.layout.waive(l.scratch, d) {
-		would, d = d, l.enforceCostLocked(now, r)
+		if block, blocked := l.rememberedBlockLocked(now, l.scratch); blocked && isFree(l.scratch) {
+			would, d = d, block
+		} else {
+			would, d = d, l.enforceCostLocked(now, r)
+		}
 	}
 	if d.Allowed() {
 		return l.admitMixedLocked(now, r, h, l.scratch, d, would)

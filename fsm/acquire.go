@@ -66,7 +66,7 @@ func (s *State) acquire(r *lease.Request) Result {
 	if len(r.Parts) > 0 {
 		res.Parts = s.askParts(ss, &sc, r)
 	}
-	ss.Seq, ss.Decided = r.Seq, decision{At: s.t, Result: compactResult(&res)}
+	ss.Seq, ss.Decided = r.Seq, s.newDecision(&res)
 	s.addBalances(&res, &sc)
 	return res // may be shared, since decision.answer returns a copy
 }
@@ -79,7 +79,7 @@ func (s *State) replay(ss *session, sc *scope) Result {
 	s.emitReplay(ss, res.Grants)
 	if sc.hierarchy != nil && sc.isCurrent(res.Revision) { // otherwise the indexes may differ
 		s.addBalances(&res, sc)
-		if len(res.Limits) > 0 && sc.hasKeyBlock() { // snapshots omit Limit.KeyBlocked
+		if len(res.Limits) > 0 && sc.hasKeyBlock() { // before version 10, snapshots omit KeyBlocked
 			res.Limits = sc.limitsForKeys()
 		}
 	}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
@@ -46,5 +47,22 @@ func TestUpgradeToVersion10TellsSessionsOfABlockInAParent(t *testing.T) {
 	got := s.applyAt(0, upgradeTo(version10), ask(opened.Session, 1, opened.Revision, 1))[1]
 	if opened.Limits[1].KeyBlocked || got.Code != CodeChanged || !got.Limits[1].KeyBlocked {
 		t.Errorf("got %s, and then %s, want the key's block only then", show(opened), show(got))
+	}
+}
+
+// Snapshots omitted Limit.KeyBlocked, so only a restored replica found the session outdated.
+func TestRestoredReplicaKnowsWhichBlocksASessionWasTold(t *testing.T) {
+	s := newState(upgradeTo(version10), keyed(put("b", hourly(10))))
+	opened := s.applyAt(0, sessionOn("b", "k"))[0]
+	told := s.applyAt(0, blockKeys("b", true, "k"), ask(opened.Session, 1, opened.Revision, 1))[1]
+	for i := range maxKeyChanges + 1 {
+		s.applyAt(0, blockKeys("b", true, strconv.Itoa(i)))
+	}
+	for _, replica := range []*State{restored(t, s, nil), s} {
+		got := replica.applyAt(0, ask(opened.Session, 1, opened.Revision, 1),
+			ask(opened.Session, 2, told.Revision, 1))
+		if !got[0].Limits[0].KeyBlocked || got[1].Code != CodeDenied {
+			t.Errorf("got %s for a retry, and then %s, want the block", show(got[0]), show(got[1]))
+		}
 	}
 }

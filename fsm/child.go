@@ -56,7 +56,7 @@ func (s *State) acquireForKey(r *lease.Request) Result {
 	if ss.ID == 0 {
 		s.uncountHolder(ss)
 	} else {
-		ss.Seq, ss.Decided = r.Seq, decision{At: s.t, Result: compactResult(&res)}
+		ss.Seq, ss.Decided = r.Seq, s.newDecision(&res)
 	}
 	res.Session = ss.ID
 	s.addBalances(&res, &at)

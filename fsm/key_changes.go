@@ -88,8 +88,15 @@ func (s *State) reviseKeys(p *policy, keys []string) {
 // session would otherwise never be current.
 func (ss *session) knowsLimits(at *scope, revision uint64) bool {
 	told := &ss.Decided.Result
-	return told.Code == CodeChanged && told.Revision == revision && revision >= at.common &&
-		revision < at.since && slices.Equal(told.Limits, at.limitsForKeys())
+	if told.Code != CodeChanged || told.Revision != revision || revision < at.common ||
+		revision >= at.since {
+		return false
+	}
+	limits := told.Limits
+	if at.levelBlocks {
+		limits = ss.Decided.limits()
+	}
+	return slices.Equal(limits, at.limitsForKeys())
 }
 
 // isCurrent reports whether a session that was told its limits at a revision has those in force.

@@ -11,6 +11,28 @@ import (
 type decision struct {
 	At     budget.Instant `cbor:"1,keyasint"`
 	Result acquireResult  `cbor:"2,keyasint"`
+	// KeyBlocks has bit i set if Result.Limits[i].KeyBlocked is, which a limit's encoding omits. It is
+	// 0 before version 10.
+	KeyBlocks uint64 `cbor:"3,keyasint,omitempty"`
+}
+
+func (s *State) newDecision(r *Result) decision {
+	d := decision{At: s.t, Result: compactResult(r)}
+	for i := range r.Limits {
+		if r.Limits[i].KeyBlocked && !s.version.before10() {
+			d.KeyBlocks |= 1 << i
+		}
+	}
+	return d
+}
+
+// limits returns the limits that the session was told, which are the same on a restored replica.
+func (d decision) limits() []budget.Limit {
+	limits := slices.Clone(d.Result.Limits)
+	for i := range limits {
+		limits[i].KeyBlocked = d.KeyBlocks>>i&1 == 1
+	}
+	return limits
 }
 
 // acquireResult has the fields of Result that a decision can set, with the same encoding. Every
@@ -45,6 +67,9 @@ func (r *acquireResult) expand() Result {
 func (d decision) answer(t budget.Instant) Result {
 	passed := t.Sub(d.At)
 	r := d.Result.expand()
+	if d.KeyBlocks != 0 {
+		r.Limits = d.limits()
+	}
 	r.Grants = slices.Clone(r.Grants)
 	for i := range r.Grants {
 		r.Grants[i].TTL -= passed

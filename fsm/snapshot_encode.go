@@ -166,12 +166,14 @@ func appendSession(b []byte, ss *session) ([]byte, error) {
 	b = codec.AppendUintField(b, start, 4, ss.Seq)
 	b[start] += 2
 	b = append(b, 5, codec.Map+2, 1)
+	decisionStart := len(b) - 2
 	b = codec.AppendInt(b, int64(ss.Decided.At))
 	var err error
 	decided := ss.Decided.Result.expand()
 	if b, err = appendResult(append(b, 2), &decided); err != nil {
 		return nil, err
 	}
+	b = codec.AppendUintField(b, decisionStart, 3, ss.Decided.KeyBlocks)
 	b = codec.AppendInt(append(b, 6), int64(ss.Touched))
 	if len(ss.Asked) > 0 {
 		b[start]++

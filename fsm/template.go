@@ -73,6 +73,6 @@ func (s *State) drainMisfit(ss *session, r *lease.Request) Result {
 	if len(parts) > 0 {
 		res.Parts = parts
 	}
-	ss.Seq, ss.Decided = r.Seq, decision{At: s.t, Result: compactResult(&res)}
+	ss.Seq, ss.Decided = r.Seq, s.newDecision(&res)
 	return res
 }

@@ -194,13 +194,14 @@ func TestABlockedCallerIsRejectedOnEveryRoute(t *testing.T) {
 func TestABlockInAParentWithoutMoneyRejectsARequest(t *testing.T) {
 	team := keyed(budgetOf("team", perDay("microdollars", 1_000_000)))
 	team.Parent = "org"
-	budgets := []budget.Budget{keyed(budgetOf("org", perDay("audio_seconds", 100))), team}
-	inCluster(t, budgets, func(t *testing.T, c *cluster) {
+	org := keyed(budgetOf("org", perDay("audio_seconds", 100)))
+	org.Plans = []budget.Plan{{Name: "free", Limits: []budget.LimitAmount{{Metric: "audio_seconds"}}}}
+	inCluster(t, []budget.Budget{org, team}, func(t *testing.T, c *cluster) {
 		g := c.gateway("team/")
 		g.Prices = centPerToken{}
 		_, err := g.client.Admin().SetKeys(t.Context(), "org",
-			[]budget.KeySettings{{Key: "banned", Blocked: true}},
-			admin.SetKeysOptions{Fields: budget.KeyBlock})
+			[]budget.KeySettings{{Key: "banned", Blocked: true}, {Key: "alice", Plan: "free"}},
+			admin.SetKeysOptions{Fields: budget.KeyAll})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -34,7 +34,7 @@ func (a *account) reserve(ctx context.Context, wait bool) (err error) {
 		a.cost[dialect.Microdollars] = 0
 		defer func() { a.cost[dialect.Microdollars] = price }()
 	}
-	if a.onlyFunds() && a.money.Amount > 0 { // the spend ledger denies a blocked key
+	if a.onlyFunds() && a.money.Amount > 0 { // the spend ledger sees every level, and its blocks
 		ctx = cost.AlreadyAdmitted(ctx)
 	}
 	if wait {

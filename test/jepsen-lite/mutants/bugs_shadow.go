@@ -36,7 +36,7 @@ var shadowMutants = []Mutant{
 		Name: "cluster-misses-a-parents-block", Rule: "Books", By: Tested,
 		Means: "a direct decision admits a key that is blocked in a parent with other metrics",
 		Test:  Test{"test/properties/model", "TestBlocks"},
-		Edits: []Edit{{"fsm.scope.blockedLevel", Body, "return -1"}},
+		Edits: []Edit{{"fsm.scope.blockedLimit", Body, "return -1"}},
 	},
 	{
 		Name: "limiter-misses-a-parents-block", Rule: "Books", By: Tested,

@@ -12,7 +12,7 @@ var clientRows = []Row{
 			"client/internal/outage client/internal/pipeline client/internal/recent " +
 			"client/internal/rpc client/internal/tentative core/budget internal/base/money " +
 			"internal/base/timetext internal/cluster/autonomy internal/cluster/certs " +
-			"internal/cluster/direct " +
+			"internal/cluster/blocks internal/cluster/direct " +
 			"internal/cluster/limitname internal/cluster/queuedepth internal/cluster/shadow " +
 			"internal/cluster/shadow/shadowwire internal/cluster/spend " +
 			"internal/cluster/spend/spendwire internal/limiter/confirmed " +
@@ -31,7 +31,7 @@ var clientRows = []Row{
 		Imports: "client/admin client/internal/machine fsm lease"},
 	{Package: "internal/limiter/cost",
 		Purpose: "resolves a request's cost against a budget's limits and weights",
-		Imports: "core/budget"},
+		Imports: "core/budget internal/cluster/blocks"},
 	{Package: "internal/limiter/hierarchy",
 		Purpose: "reads a budget's ancestors and their accounts",
 		Imports: "client/admin core/budget",

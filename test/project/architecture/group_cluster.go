@@ -34,6 +34,9 @@ var clusterRows = []Row{
 	{Package: "internal/cluster/shadow",
 		Purpose: "the messages and stored series of shadow mode",
 		Imports: "core/budget"},
+	{Package: "internal/cluster/blocks",
+		Purpose: "decides whether a block denies a request that draws on no blocked limit",
+		Imports: "core/budget"},
 	{Package: "internal/cluster/compaction",
 		Purpose: "the bounds at which the charges of an account are packed and rounded",
 		Imports: "core/budget"},
@@ -47,10 +50,10 @@ var clusterRows = []Row{
 	{Package: "fsm",
 		Purpose: "the replicated state machine: commands, results, sessions, version gates, " +
 			"snapshots and the Raft adapter",
-		Imports: "core/access core/backup core/budget fsm/internal/... internal/cluster/compaction " +
-			"internal/cluster/direct internal/cluster/keymatch internal/cluster/parts " +
-			"internal/cluster/shadow internal/cluster/spend internal/cluster/unreplicated lease " +
-			"trace",
+		Imports: "core/access core/backup core/budget fsm/internal/... internal/cluster/blocks " +
+			"internal/cluster/compaction internal/cluster/direct internal/cluster/keymatch " +
+			"internal/cluster/parts internal/cluster/shadow internal/cluster/spend " +
+			"internal/cluster/unreplicated lease trace",
 		Tests: "budget/zones client/admin internal/cluster/impact internal/testing/fakenode " +
 			"spec/twin"},
 	{Package: "fsm/internal/ledger",

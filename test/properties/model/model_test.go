@@ -369,15 +369,25 @@ func (h hierarchy) blocksSlots(key string) bool {
 	})
 }
 
-// blocksAll reports whether some level denies a caller's request without being drawn on. It does so
-// if the key itself is blocked in all its limits. For a free request, any enforced 0 counts.
-func (h hierarchy) blocksAll(caller string, isFree bool) bool {
+// blocksAll reports whether a caller's key is itself blocked in all limits of some level.
+func (h hierarchy) blocksAll(caller string) bool {
 	return slices.ContainsFunc(h, func(p *policy) bool {
-		key := accountKey(p.Budget, caller)
-		return !slices.ContainsFunc(p.limits, func(l *limit) bool {
-			return !l.blocksKey(key) && (!isFree || l.isShadow() || l.setting(key).amount > 0)
-		})
+		return !slices.ContainsFunc(p.limits,
+			func(l *limit) bool { return !l.blocksKey(accountKey(p.Budget, caller)) })
 	})
+}
+
+// blocksEveryMetric reports whether each metric has a limit that enforces an amount of 0 on a caller.
+func (h hierarchy) blocksEveryMetric(caller string) bool {
+	isBlocked := map[string]bool{}
+	for _, p := range h {
+		key := accountKey(p.Budget, caller)
+		for _, l := range p.limits {
+			isBlocked[l.Metric] = isBlocked[l.Metric] || l.blocksKey(key) ||
+				!l.isShadow() && l.setting(key).amount == 0
+		}
+	}
+	return !h.has(func(l budget.Limit) bool { return !isBlocked[l.Metric] })
 }
 
 // A refusal is why a request cannot be admitted under the present configuration.
@@ -412,7 +422,8 @@ func (h hierarchy) refusal(r *request) (reason refusal) {
 			reason = tooLarge
 		}
 	})
-	if !r.is(records|metered) && h.blocksAll(r.step.get("key"), isFree) {
+	caller := r.step.get("key")
+	if !r.is(records|metered) && (h.blocksAll(caller) || isFree && h.blocksEveryMetric(caller)) {
 		return blocked
 	}
 	return reason
