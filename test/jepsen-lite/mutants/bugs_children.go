@@ -49,7 +49,7 @@ var waiterMutants = []Mutant{
 		Name: "waiter-admitted-without-budget", Rule: "R10", By: Tested,
 		Means: "a limiter admits its waiters while it does not know the budget",
 		Test:  Test{"client", "TestNextWaiterNeedsAKnownBudget"},
-		Edits: []Edit{{"client.Limiter.offerLocked", "if 1 of 4", drop}},
+		Edits: []Edit{{"client.Limiter.offerLocked", "if 1 of 5", drop}},
 	},
 	{
 		Name: "return-loses-retry-time", Rule: "Books", By: Tested,

@@ -103,7 +103,7 @@ var nodeMutants = []Mutant{
 	{
 		Name: "cluster-retry-told-first-ttl", Rule: "R5", By: Cluster, Ablation: "W_abl_vi_rearm",
 		Means: "the answer to a retry repeats the duration of the first answer",
-		Edits: []Edit{{"fsm.decision.answer", "assign 4 of 10", "$1 -= 0 * $2"}},
+		Edits: []Edit{{"fsm.decision.answer", "assign 5 of 11", "$1 -= 0 * $2"}},
 	},
 }
 

@@ -111,7 +111,7 @@ var timeMutants = []Mutant{
 	{
 		Name: "retry-told-first-ttl", Rule: "R5", By: Pure, Ablation: "W_abl_vi_rearm",
 		Means: "the answer to a retry repeats the duration of the first answer",
-		Edits: []Edit{{"fsm.decision.answer", "assign 4 of 10", "$1 -= 0 * $2"}},
+		Edits: []Edit{{"fsm.decision.answer", "assign 5 of 11", "$1 -= 0 * $2"}},
 	},
 	{
 		Name: "ttl-one-too-long", Rule: "R5", By: Pure,
@@ -133,7 +133,7 @@ var timeMutants = []Mutant{
 	{
 		Name: "retry-loses-time-twice", Rule: "R5", By: Pure,
 		Means: "a remembered decision has no time, so the answer to a retry is too short",
-		Edits: []Edit{{"fsm.State.acquire", "assign 14 of 14 > element 1 of 2", drop}},
+		Edits: []Edit{{"fsm.State.newDecision", "assign 1 of 3 > element 1 of 2", drop}},
 	},
 }
 
