@@ -133,7 +133,7 @@ var timeMutants = []Mutant{
 	{
 		Name: "retry-loses-time-twice", Rule: "R5", By: Pure,
 		Means: "a remembered decision has no time, so the answer to a retry is too short",
-		Edits: []Edit{{"fsm.State.newDecision", "assign 1 of 3 > element 1 of 2", drop}},
+		Edits: []Edit{{"fsm.State.newDecision", "assign 1 of 2 > element 1 of 2", drop}},
 	},
 }
 
