@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/client/internal/recent"
 	"github.com/leased-io/leased/client/internal/tentative"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/blocks"
 	"github.com/leased-io/leased/internal/cluster/direct"
 	"github.com/leased-io/leased/lease"
 )
@@ -343,11 +344,9 @@ func (p *directPath) answerFrom(balances []direct.Balance, cost lease.Cost) dire
 	}
 	cost = slices.Clone(cost)
 	p.terms.layout.DrawOnBlock(cost, limits, p.terms.Rules.Mode == budget.ModeShadow)
-	for i, n := range cost {
-		if n > 0 && balances[i].KeyBlocked { // it must not be waived with another limit's denial
-			return direct.Answer{Verdict: direct.Denied, Limit: i, Duration: balances[i].Reset,
-				Guess: balances[i].Reset == 0, Balances: balances}
-		}
+	if i := blocks.KeyBlock(limits, cost); i >= 0 {
+		return direct.Answer{Verdict: direct.Denied, Limit: i, Duration: balances[i].Reset,
+			Guess: balances[i].Reset == 0, Balances: balances}
 	}
 	for i, n := range cost {
 		b := &balances[i]

@@ -190,16 +190,22 @@ func TestAmountOfZeroInAParentDeniesOnlyItsMetric(t *testing.T) {
 	}, budget.ModeLeased, budget.ModeStrict)
 }
 
-// The denial of one metric used to count as a block of the whole key during an outage.
-func TestAmountOfZeroStaysWithItsMetricInAnOutage(t *testing.T) {
+// A denial names one limit, which may be another than the one with the key's block.
+func TestDenialByAnAmountOfZeroKeepsABlockInAnOutage(t *testing.T) {
 	withParent(t, org(budget.ModeLeased), func(w blockedWorld) {
+		w.cluster.Put(budget.Budget{Name: "api", Parent: "org", Keyed: true,
+			Rules: budget.Rules{Degraded: budget.DegradedOpen}, Limits: []budget.Limit{
+				{Metric: "gpu", Amount: 9, Per: time.Hour}, {Metric: "jobs", Amount: 9, Per: time.Hour}},
+			Plans: []budget.Plan{{Name: "free", Limits: []budget.LimitAmount{{Metric: "gpu"}}}}})
+		w.setKey(budget.KeySettings{Key: "k", Blocked: true})
+		w.budget = "api"
 		w.setKey(budget.KeySettings{Key: "k", Plan: "free"})
 		res, err := w.limiter.Admit(w.Context(), client.Request{Cost: client.Cost{"gpu": 1}})
 		if w.check(err); !res.Blocked {
 			w.Fatalf("got %s, want a block", res.Verdict)
 		}
 		w.cluster.Stop()
-		w.wantCalls(1, false)
+		w.wantCalls(1, true)
 	}, budget.ModeLeased)
 }
 

@@ -263,10 +263,8 @@ func decisionOfKnown(known knownDenial, now lease.Reading) Decision {
 // gradually, a smaller cost than the denied one may fit at any time.
 func (s *setup) covers(d knownDenial, y *layout, ceiling budget.Credits, cost lease.Cost) bool {
 	i := y.indexOf(d.Limit, s.budget)
-	if d.Blocked {
-		// The key's own block may be on all limits, unless y shows which limits are blocked.
-		mayDenyAll := d.Limit.limit.KeyBlocked || isFree(cost)
-		return i < 0 || cost == nil || cost[i] > 0 || mayDenyAll && !y.Limits()[i].Blocked
+	if d.Blocked { // it may be on all limits of the key, unless y shows which limits are blocked
+		return i < 0 || cost == nil || cost[i] > 0 || !y.Limits()[i].Blocked
 	}
 	if i < 0 || min(y.Limits()[i].Amount, ceiling) > d.Amount {
 		return false

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/blocks"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -156,8 +157,8 @@ func (l *Limiter) applyShadowModeLocked(now lease.Reading, d Decision, cost leas
 	if !final.Allowed() {
 		return d
 	}
-	if block, blocked := l.keyBlockLocked(cost); blocked {
-		return block
+	if i := blocks.KeyBlock(l.layout.Limits(), cost); i >= 0 {
+		return Decision{Verdict: Denied, Decider: l.decider(i)}
 	}
 	if block, blocked := l.rememberedBlockLocked(now, cost); blocked {
 		return block

@@ -112,16 +112,6 @@ func (l *Limiter) stopAwaitingShadowLocked(w *waiter) {
 	l.serveLocked()
 }
 
-// keyBlockLocked returns the denial of a cost that draws on a limit in which the key is blocked.
-func (l *Limiter) keyBlockLocked(cost lease.Cost) (Decision, bool) {
-	for i, n := range cost {
-		if n > 0 && l.layout.Limits()[i].KeyBlocked {
-			return Decision{Verdict: Denied, Decider: l.decider(i)}, true
-		}
-	}
-	return Decision{}, false
-}
-
 // isKeyBlock reports whether d is the denial of a blocked key, which shadow mode enforces.
 func (d Decision) isKeyBlock() bool {
 	return d.Verdict == Denied && d.Decider != nil && d.limit != nil && d.limit.KeyBlocked

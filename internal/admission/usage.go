@@ -9,6 +9,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/blocks"
 	"github.com/leased-io/leased/internal/cluster/shadow"
 	"github.com/leased-io/leased/internal/limiter/cost"
 )
@@ -102,7 +103,7 @@ func (u usage) decide(r Request) Decision {
 
 // decideNeeds is decide for the credits that a request draws from each limit.
 func (u usage) decideNeeds(needs []budget.Credits) Decision {
-	if i := u.keyBlock(needs); i >= 0 {
+	if i := blocks.KeyBlock(u.layout.Limits(), needs); i >= 0 {
 		return u.denyBlocked(i)
 	}
 	var denying client.Quota
@@ -126,16 +127,6 @@ func (u usage) decideNeeds(needs []budget.Credits) Decision {
 			Kind: q.Kind, Per: q.Per, Zone: q.Zone, Left: q.Remaining, RetryAfter: retry})
 	}
 	return Decision{Outcome: Allowed, Quota: u.tightest(needs)}
-}
-
-// keyBlock returns the first limit that a request draws on although its key is blocked, or -1.
-func (u usage) keyBlock(needs []budget.Credits) int {
-	for i, limit := range u.layout.Limits() {
-		if needs[i] > 0 && limit.KeyBlocked {
-			return i
-		}
-	}
-	return -1
 }
 
 func (u usage) denyBlocked(i int) Decision {

@@ -2,8 +2,8 @@
 // peeks and the state machine share its two rules:
 //
 //   - A key that is itself blocked in every limit of a level is denied whatever the cost.
-//   - A cost of 0 is denied if every metric has a blocked limit, so that any other cost would be.
-//     Otherwise the key could reserve 0, and then settle any amount.
+//   - A cost of 0 is denied if any other cost would be, because each of its valid names draws on a
+//     blocked limit. Otherwise the key could reserve 0, and then settle any amount.
 //
 // Such a request counts as one credit of a blocked limit, and is then denied like any other.
 //
@@ -25,25 +25,37 @@ func Limit(limits []budget.Limit, levels budget.Levels, shadow bool, cost []budg
 	switch {
 	case from < to && IsFree(cost[from:to]):
 		return from
-	case !IsFree(cost):
-		return -1
+	case IsFree(cost):
+		return everyCostBlocked(limits, levels, shadow)
 	}
+	return -1
+}
+
+// everyCostBlocked returns the first enforced limit that is blocked, if each name of a cost draws on
+// such a limit. Otherwise it returns -1.
+func everyCostBlocked(limits []budget.Limit, levels budget.Levels, shadow bool) int {
 	// Levels have a mode only if some are enforced.
 	allShadow := shadow && !slices.ContainsFunc(levels, func(l budget.Level) bool { return l.Shadow })
-	blockedIn := func(metric string) int {
-		for i, l := range limits {
-			level, _ := levels.Of(i)
-			if l.Metric == metric && (l.KeyBlocked || l.Blocked && !level.Shadow && !allShadow) {
-				return i
+	first := -1
+	var blockedNames []string
+	for i, l := range limits {
+		if level, _ := levels.Of(i); l.KeyBlocked || l.Blocked && !level.Shadow && !allShadow {
+			for _, w := range levels.Draws(i, l.Metric) {
+				blockedNames = append(blockedNames, w.Cost)
+			}
+			if first < 0 {
+				first = i
 			}
 		}
-		return -1
 	}
-	if len(limits) == 0 ||
-		slices.ContainsFunc(limits, func(l budget.Limit) bool { return blockedIn(l.Metric) < 0 }) {
-		return -1
+	for i := 0; first >= 0 && i < len(limits); i++ {
+		for _, w := range levels.Draws(i, limits[i].Metric) {
+			if !slices.Contains(blockedNames, w.Cost) {
+				return -1
+			}
+		}
 	}
-	return blockedIn(limits[0].Metric)
+	return first
 }
 
 // Level returns the limits from..to-1 of the first level in which the key itself is blocked in every
@@ -61,6 +73,17 @@ func Level(limits []budget.Limit, levels budget.Levels) (from, to int) {
 		}
 	}
 	return 0, 0
+}
+
+// KeyBlock returns the first limit that a cost draws on although the key itself is blocked in it, or
+// -1. Shadow mode does not waive that limit, so a denial must name it before any other.
+func KeyBlock(limits []budget.Limit, cost []budget.Credits) int {
+	for i, n := range cost {
+		if n > 0 && limits[i].KeyBlocked {
+			return i
+		}
+	}
+	return -1
 }
 
 // IsFree reports whether a cost draws on no limit: it is zero, or has only unlimited metrics.

@@ -21,6 +21,15 @@ func parse(text string) (limits []budget.Limit, levels budget.Levels) {
 	return limits, levels
 }
 
+// A cost of 0 passed, because the child's own metric had no blocked limit.
+func TestLimitFollowsWeights(t *testing.T) {
+	limits, levels := parse("a|b0")
+	levels[1].Weights = []budget.Weight{{Metric: "b", Cost: "a", Times: 2}}
+	if got := Limit(limits, levels, false, []budget.Credits{0, 0}); got != 1 {
+		t.Errorf("got %d, want 1", got)
+	}
+}
+
 func TestLimit(t *testing.T) {
 	type cost = []budget.Credits
 	for _, c := range []struct {
