@@ -25,6 +25,7 @@ var (
 	resetScripts  = flag.Uint64("reset-scripts", 500, "likewise for TestNightlyResets")
 	editScripts   = flag.Uint64("edit-scripts", 2000, "likewise for TestNightlyEdits")
 	recallScripts = flag.Uint64("recall-scripts", 500, "likewise for TestNightlyRecalls")
+	blockScripts  = flag.Uint64("block-scripts", 500, "likewise for TestNightlyBlocks")
 )
 
 const (
@@ -69,6 +70,16 @@ func TestNightlyEdits(t *testing.T) { search(t, *editScripts, generateEdits) }
 
 // TestNightlyRecalls is TestNightly for the scripts of TestRecalls.
 func TestNightlyRecalls(t *testing.T) { search(t, *recallScripts, generateRecalls) }
+
+// TestNightlyBlocks is TestNightly for the scripts of TestBlocks and TestNetworks.
+func TestNightlyBlocks(t *testing.T) {
+	search(t, *blockScripts, func(seed uint64) script {
+		if seed%2 == 0 {
+			return generateNetworks(seed)
+		}
+		return generateBlocks(seed)
+	})
+}
 
 func search(t *testing.T, n uint64, generate func(seed uint64) script) {
 	reported := map[string]bool{}
