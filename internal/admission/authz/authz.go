@@ -70,11 +70,11 @@ func (c Caller) Owner(grants access.Grants) string {
 	return grants.Name
 }
 
-// UnverifiedOwner is Owner during a cold start, when no token can be checked. All tokens share one
-// owner then, whose name no client can have.
+// UnverifiedOwner is Owner during a cold start, when no token can be checked. All tokens then count
+// as one, whose owner has a name that no client can have.
 func (c Caller) UnverifiedOwner() string {
-	if c.HasToken && c.certificate == "" {
-		return "\x00unverified"
+	if c.HasToken {
+		return "\x00unverified " + c.certificate
 	}
 	return c.Owner(access.Grants{})
 }
