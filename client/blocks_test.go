@@ -114,8 +114,10 @@ func (w blockedWorld) wantCalls(jobs int64, blocked bool) {
 	w.part.Request.Cost = costs
 	_, err := client.AdmitAll(w.Context(), w.part)
 	want("AdmitAll", err)
-	w.limiter.AllowCost(costs) // it may be Pending
-	pass(time.Second)
+	for range 2 { // one call may open a session, and the next ask when the block ends
+		w.limiter.AllowCost(costs)
+		pass(time.Second)
+	}
 	if d := w.limiter.AllowCost(costs); d.Verdict != client.Pending || jobs == 0 || !w.strict {
 		want("Allow", d.Err())
 	}

@@ -48,7 +48,7 @@ var shadowMutants = []Mutant{
 		Name: "fast-path-misses-a-parents-block", Rule: "Books", By: Tested,
 		Means: "a blocked key spends the credits of a child without the limiter's lock",
 		Test:  Test{"client", "TestBlockInAParentStopsABusyKey"},
-		Edits: []Edit{{"client.Limiter.renewFastLocked", "if 1 of 5", drop}},
+		Edits: []Edit{{"client.Limiter.renewFastLocked", "if 1 of 5 > condition", "($) && false"}},
 	},
 	{
 		Name: "shadow-child-requires-its-label", Rule: "Books", By: Tested,
