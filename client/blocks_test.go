@@ -254,6 +254,22 @@ func TestAdmitAllNamesABlockInAParent(t *testing.T) {
 	}
 }
 
+// Any grant of a durable reservation ended the denial of another metric.
+func TestDurableGrantKeepsTheDenialOfAnotherMetric(t *testing.T) {
+	withParent(t, org(budget.ModeLeased), func(w blockedWorld) {
+		w.setKey(budget.KeySettings{Key: "k", Plan: "free"})
+		gpu := client.Cost{"gpu": 1}
+		_, err := w.caller.Reservations().TryReserve(w.Context(), client.NewReservationID(), "api", gpu,
+			client.WithKey("k"))
+		w.wantDurable(1, false)
+		w.cluster.Stop()
+		res, _ := w.limiter.Admit(w.Context(), client.Request{Cost: gpu})
+		if !errors.Is(err, client.ErrBlocked) || res.Verdict != client.Denied {
+			w.Errorf("got %v, and %s in the outage, want two denials", err, res.Verdict)
+		}
+	}, budget.ModeLeased)
+}
+
 // A client that remembered the block would deny the key in the next outage.
 func TestLiftedBlockInAParentIsForgotten(t *testing.T) {
 	withParent(t, org(budget.ModeLeased), func(w blockedWorld) {

@@ -173,8 +173,8 @@ func (r Reservations) rememberAnswer(req *leasedv1.ReserveRequest, refused *refu
 	by := &Decider{Budget: of.Budget, LimitOf: cmp.Or(refused.GetBudget(), of.Budget),
 		Metric: limit.Metric, Kind: limit.Kind, Per: limit.Per, Zone: limit.Zone, Amount: limit.Bound(),
 		Blocked: limit.Blocked, limit: &limit}
-	now, need := r.client.clock.now().Mono, budget.Credits(refused.GetNeed())
-	if limit.Blocked && req.GetCost()[limit.Metric] == 0 { // it denies every cost: see blocks.go
+	now, need := r.client.clock.now().Mono, budget.Credits(1) // the response does not say how much
+	if limit.KeyBlocked && req.GetCost()[limit.Metric] == 0 { // so any grant ends the denial
 		need = 0
 	}
 	// The budget's own amount is not known here, so raising it does not end the denial.
