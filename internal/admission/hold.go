@@ -91,7 +91,7 @@ func (s *Service) newHolding(ctx context.Context, r Request) (*holding, error) {
 	if r.ID == "" {
 		held.key = handleKey{handle: Handle(localPrefix + rand.Text())}
 	} else {
-		held.key = handleKey{handle: Handle(localPrefix + r.ID), named: true, owner: owner}
+		held.key = s.handles.namedKey(Handle(localPrefix+r.ID), owner, r.Caller.UnverifiedOwner())
 		held.request = hashRequest(r)
 	}
 	return held, nil
@@ -210,12 +210,11 @@ func (s *Service) find(
 	if err != nil && !s.servesOffline(err) {
 		return nil, err
 	}
-	key := handleKey{handle: h, named: true, owner: caller.Owner(grants)}
-	coldStart := handleKey{handle: h, named: true, owner: caller.UnverifiedOwner()}
-	if err != nil || !s.handles.knows(key) && s.handles.knows(coldStart) {
-		key = coldStart
+	owner := caller.Owner(grants)
+	if err != nil {
+		owner = caller.UnverifiedOwner()
 	}
-	return s.handles.findNamed(key, end)
+	return s.handles.findNamed(s.handles.namedKey(h, owner, caller.UnverifiedOwner()), end)
 }
 
 func (s *Service) closeHolding(

@@ -112,12 +112,18 @@ func (t *handleTable) finish(key handleKey, own *pendingReservation) (released b
 	return own.released
 }
 
-// knows reports whether a named holding is open, or has ended recently.
-func (t *handleTable) knows(key handleKey) bool {
+// namedKey returns the key of an owner's named holding. If that is known only from a cold start, it
+// has the owner that the caller had then.
+func (t *handleTable) namedKey(h Handle, owner, unverified string) handleKey {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	_, ended := t.tombstones.get(key, time.Now())
-	return ended || t.open[key] != nil
+	for _, name := range []string{owner, unverified} {
+		key := handleKey{handle: h, named: true, owner: name}
+		if _, ended := t.tombstones.get(key, time.Now()); ended || t.open[key] != nil {
+			return key
+		}
+	}
+	return handleKey{handle: h, named: true, owner: owner}
 }
 
 // findNamed returns the open reservation that a request wants to close. If there is none, it

@@ -86,6 +86,8 @@ func TestUnverifiedCallersSpendNothingInTheCluster(t *testing.T) {
 		f.want(200, `"remaining":3`, "/v1/check", checkOf("open", "ann"), asWeb...)
 		f.want(200, `"remaining":2`, "/v1/check", checkOf("closed", "ann"), asWeb...)
 		f.want(200, "", "/v1/renew", handle, asWeb...)
+		f.want(200, failedOpen, "/v1/reserve", // a retry
+			`{"budget": "open", "key": "a", "local": true, "id": "x"}`, asWeb...)
 		for range 2 { // the owner's name was not known when it reserved
 			f.want(200, "", "/v1/settle", `{"id": "local:x", "used": 1}`, asWeb...)
 		}
