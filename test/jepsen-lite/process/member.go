@@ -120,8 +120,7 @@ func (m *member) start(o Options, logs string) error {
 	if err != nil {
 		return err
 	}
-	// The stage's network is private. Earlier releases ignore the variable, but would reject the flag.
-	limited := fmt.Sprintf(`ulimit -n %d && export LEASED_INSECURE=true && exec "$0" "$@"`, maxFiles)
+	limited := fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, maxFiles)
 	argv = append([]string{"sh", "-c", limited}, argv...)
 	m.life++
 	m.stopped, m.ailing = false, false

@@ -63,6 +63,8 @@ func newProc(logs, name string, argv []string) (*proc, *os.File, error) {
 	}
 	// Its life is the stage's affair: no context ends it.
 	cmd := exec.CommandContext(context.Background(), argv[0], argv[1:]...)
+	// The stage's network is private. Earlier releases ignore the variable, but would reject the flag.
+	cmd.Env = append(os.Environ(), "LEASED_INSECURE=true")
 	p := &proc{name: name, cmd: cmd, done: make(chan struct{})}
 	p.cmd.Stderr = log
 	return p, log, nil
