@@ -24,6 +24,9 @@ var comparisons = []func(source, restored *fsm.State){compareAccess, compareBudg
 // checkBackup backs up a state through the API, restores the file into a new cluster, and compares
 // the two. Time stands still meanwhile.
 func checkBackup(t *testing.T, source *fsm.State) {
+	if source.Version() == 9 { // drops what is overdue, as the upgrade below would
+		source = upgradedCopy(source, 9)
+	}
 	restored := newClusterLike(source)
 	var err error
 	synctest.Test(t, func(t *testing.T) { err = backUpAndRestore(t.Context(), source, restored) })
@@ -32,21 +35,21 @@ func checkBackup(t *testing.T, source *fsm.State) {
 		failf("%v", err)
 	}
 	if source.Version() == 9 { // a restore applies the settings of networks, as an upgrade does
-		source = upgradedCopy(source)
+		source = upgradedCopy(source, fsm.LatestVersion)
 	}
 	for _, compare := range comparisons {
 		compare(source, restored)
 	}
 }
 
-// upgradedCopy returns a copy of s at the latest version.
-func upgradedCopy(s *fsm.State) *fsm.State {
+// upgradedCopy returns a copy of s after an upgrade to a version, which may be its own.
+func upgradedCopy(s *fsm.State, to fsm.Version) *fsm.State {
 	upgraded, err := fsm.Restore(bytes.NewReader(snapshotBytes(s)), nil)
 	if err != nil {
 		failf("restore: %v", err)
 	}
 	upgraded.Apply(s.Index()+1, math.MaxUint32, fsm.Entry{Epoch: s.Epoch(), Stamp: s.T(),
-		Commands: []fsm.Command{upgradeCommand(fsm.LatestVersion, "c")}})
+		Commands: []fsm.Command{upgradeCommand(to, "c")}})
 	return upgraded
 }
 
