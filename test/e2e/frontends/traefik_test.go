@@ -4,8 +4,12 @@ package frontends
 
 import (
 	"net/http"
+	"os"
 	"testing"
 )
+
+// probeRouter responds with status 418, without a call of the agent that would be charged.
+const probeRouter = "    probe: {rule: 'Path(`/probe`)', priority: 1000, service: noop@internal}\n"
 
 // traefik returns the example for Traefik, with further flags.
 //
@@ -14,14 +18,19 @@ import (
 func traefik(flags ...string) proxy {
 	return proxy{
 		file: "traefik-dynamic.yaml",
-		command: func(_ *testing.T, _, config, address string) []string {
+		command: func(t *testing.T, dir, config, address string) []string {
+			example, err := os.ReadFile(config)
+			if err != nil {
+				t.Fatal(err)
+			}
+			config = writeFile(t, dir, "with-probe.yaml",
+				replace(t, string(example), "  routers:\n", "  routers:\n"+probeRouter))
 			return append([]string{"traefik", "--entrypoints.web.address=" + address,
 				"--providers.file.filename=" + config, "--global.checknewversion=false"}, flags...)
 		},
-		// Traefik responds with 404 until it has loaded its routes. The agent rejects this spelling
-		// of the header, and charges nothing.
+		// Traefik responds with 404 until it has loaded its routes.
 		ready: func(address string) bool {
-			return get("http://"+address, "X_Api_Key", "a").StatusCode == http.StatusBadRequest
+			return get("http://"+address+"/probe").StatusCode == http.StatusTeapot
 		},
 		loadBalancer: []string{"optional=true", "optional=true/hops=2"},
 		hops:         2,
