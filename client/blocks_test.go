@@ -38,7 +38,9 @@ func withBlockedWorld(t *testing.T, test func(blockedWorld), modes ...budget.Mod
 }
 
 // withParent is withBlockedWorld for a budget with a parent, whose key settings the test changes.
-func withParent(t *testing.T, parent *budget.Budget, test func(blockedWorld), modes ...budget.Mode) {
+func withParent(
+	t *testing.T, parent *budget.Budget, test func(blockedWorld), modes ...budget.Mode,
+) {
 	for _, mode := range modes {
 		for _, via := range []string{"limiter", "key"} {
 			t.Run(string(mode)+" "+via, func(t *testing.T) {

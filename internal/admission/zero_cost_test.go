@@ -15,8 +15,8 @@ import (
 )
 
 // withBlockedKeys runs a test with the budget "api", in which "evil" is blocked, "timed" is blocked
-// for a minute, and "empty" has an amount of 0. The budgets "child" and "jobs", which limits another
-// metric, have it as their parent.
+// for a minute, and "empty" has an amount of 0. The budgets "child" and "jobs", which limits
+// another metric, have it as their parent.
 func withBlockedKeys(t *testing.T, mode budget.Mode, test func(*testing.T, *admission.Service)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {

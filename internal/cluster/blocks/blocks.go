@@ -31,8 +31,8 @@ func Limit(limits []budget.Limit, levels budget.Levels, shadow bool, cost []budg
 	return -1
 }
 
-// everyCostBlocked returns the first enforced limit that is blocked, if each name of a cost draws on
-// such a limit. Otherwise it returns -1.
+// everyCostBlocked returns the first enforced limit that is blocked, if each name of a cost draws
+// on such a limit. Otherwise it returns -1.
 func everyCostBlocked(limits []budget.Limit, levels budget.Levels, shadow bool) int {
 	// Levels have a mode only if some are enforced.
 	allShadow := shadow && !slices.ContainsFunc(levels, func(l budget.Level) bool { return l.Shadow })
@@ -58,8 +58,8 @@ func everyCostBlocked(limits []budget.Limit, levels budget.Levels, shadow bool) 
 	return first
 }
 
-// Level returns the limits from..to-1 of the first level in which the key itself is blocked in every
-// limit, or an empty range.
+// Level returns the limits from..to-1 of the first level in which the key itself is blocked in
+// every limit, or an empty range.
 func Level(limits []budget.Limit, levels budget.Levels) (from, to int) {
 	for ; from < len(limits); from = to {
 		level, _ := levels.Of(from)
@@ -75,8 +75,8 @@ func Level(limits []budget.Limit, levels budget.Levels) (from, to int) {
 	return 0, 0
 }
 
-// KeyBlock returns the first limit that a cost draws on although the key itself is blocked in it, or
-// -1. Shadow mode does not waive that limit, so a denial must name it before any other.
+// KeyBlock returns the first limit that a cost draws on although the key itself is blocked in it,
+// or -1. Shadow mode does not waive that limit, so a denial must name it before any other.
 func KeyBlock(limits []budget.Limit, cost []budget.Credits) int {
 	for i, n := range cost {
 		if n > 0 && limits[i].KeyBlocked {

@@ -7,8 +7,8 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// parse reads levels that are separated by "|". A limit is its metric, followed by "0" for an amount
-// of 0 or by "!" for the key's block. A level that starts with "~" is in shadow mode.
+// parse reads levels that are separated by "|". A limit is its metric, followed by "0" for an
+// amount of 0 or by "!" for the key's block. A level that starts with "~" is in shadow mode.
 func parse(text string) (limits []budget.Limit, levels budget.Levels) {
 	for level := range strings.SplitSeq(text, "|") {
 		level, shadow := strings.CutPrefix(level, "~")

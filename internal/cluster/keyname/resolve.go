@@ -30,9 +30,10 @@ type Query struct {
 // Resolve returns the stored keys of a caller's accounts, and whether the budget has counted it.
 // The leader calls it for every API that reads, resets or credits an account by name.
 //
-// The first spelling with an account wins, or else the first with a usage history, or else the first
-// with settings, or else the usual one. The amount of usage does not matter, so a name has the same
-// account after a reset or a credit. The result is empty only if the name does not fit the template.
+// The first spelling with an account wins, or else the first with a usage history, or else the
+// first with settings, or else the usual one. The amount of usage does not matter, so a name has
+// the same account after a reset or a credit. The result is empty only if the name does not fit the
+// template.
 func Resolve(q Query) (keys []string, counted bool) {
 	labels, ok := q.Template.Match(q.Name)
 	if !ok {

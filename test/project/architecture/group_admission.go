@@ -12,8 +12,8 @@ var admissionRows = []Row{
 		Imports: "client client/admin core/access core/budget internal/admission/authz " +
 			"internal/admission/errs internal/admission/firsthit internal/admission/inline " +
 			"internal/admission/overload internal/cluster/accountkey internal/cluster/blocks " +
-			"internal/cluster/certs " +
-			"internal/cluster/claims internal/cluster/errtext internal/cluster/queuedepth " +
+			"internal/cluster/certs internal/cluster/claims internal/cluster/errtext " +
+			"internal/cluster/queuedepth " +
 			"internal/cluster/ownership internal/cluster/shadow internal/limiter/confirmed " +
 			"internal/limiter/cost internal/limiter/hierarchy internal/limiter/recorder " +
 			"internal/limiter/verdict internal/limiter/wallet transport/wire",

@@ -377,7 +377,7 @@ func (h hierarchy) blocksAll(caller string) bool {
 	})
 }
 
-// blocksEveryMetric reports whether each metric has a limit that enforces an amount of 0 on a caller.
+// blocksEveryMetric reports whether each metric has a limit that enforces 0 on a caller.
 func (h hierarchy) blocksEveryMetric(caller string) bool {
 	isBlocked := map[string]bool{}
 	for _, p := range h {
