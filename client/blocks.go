@@ -15,7 +15,7 @@ func isFree(cost lease.Cost) bool { return blocks.IsFree(cost) }
 // resolveCostLocked is layout.resolve, but the request of a blocked key draws on a blocked limit.
 func (l *Limiter) resolveCostLocked(dst lease.Cost, r Request, h held) error {
 	err := l.layout.resolve(dst, r, h)
-	if err == nil && !h.isAdmitted() && l.hasOwnLimitsLocked() {
+	if err == nil && l.layout.HasBlocked() && !h.isAdmitted() && l.hasOwnLimitsLocked() {
 		l.layout.DrawOnBlock(dst, l.layout.Limits(), l.shadowModeLocked())
 	}
 	return err

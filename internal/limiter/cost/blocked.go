@@ -7,6 +7,9 @@ import (
 	"github.com/leased-io/leased/internal/cluster/blocks"
 )
 
+// HasBlocked reports whether at least one limit is blocked.
+func (l *Layout) HasBlocked() bool { return l.blocked }
+
 // DrawOnBlock adds the credit that denies a blocked key to a resolved cost: see package blocks.
 // limits are those of the layout as they apply to the key.
 func (l *Layout) DrawOnBlock(cost []budget.Credits, limits []budget.Limit, shadow bool) {

@@ -24,6 +24,7 @@ type Layout struct {
 	inputs    []input  // one for each valid name, the unlimited ones first
 	slots     bool     // at least one limit is a concurrency limit
 	mixed     bool     // at least one level has Shadow set
+	blocked   bool     // at least one limit is blocked
 
 	defaultMetric string // budget.Rules.DefaultMetric
 	defaultInput  int    // the index in inputs that a default cost counts, or -1
@@ -52,6 +53,7 @@ func NewLayout(limits []budget.Limit, levels budget.Levels, rules budget.Rules) 
 	}
 	for i, limit := range limits {
 		l.slots = l.slots || limit.Kind == budget.KindSlots
+		l.blocked = l.blocked || limit.Blocked
 		for _, w := range levels.Draws(i, limit.Metric) {
 			in := l.addInput(w.Cost)
 			in.draws = append(in.draws, draw{limit: i, weight: w})
