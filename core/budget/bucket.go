@@ -42,6 +42,8 @@ type Pace struct {
 	// Largest is Burst, or the largest of them if several paces were merged into this one. It is 0 if
 	// the change at Until does not Resize the accounts.
 	Largest Credits `cbor:"4,keyasint,omitempty"`
+	// Merged is set if several paces were merged into this one, from cluster version 10.
+	Merged bool `cbor:"5,keyasint,omitempty"`
 }
 
 func (bucketKind) complete(l Limit) Limit {

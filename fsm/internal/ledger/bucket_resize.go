@@ -52,12 +52,17 @@ func unusedBucket(spec *budget.Limit, rates []budget.Pace, t budget.Instant) bud
 func advanceResizing(
 	spec *budget.Limit, a budget.Account, history, rates []budget.Pace, end, t budget.Instant,
 ) budget.Account {
+	merged := false
 	for _, p := range history {
 		if p.Until < a.At || p.Until == a.At && a.Size != nil {
 			continue
 		}
 		if p.Largest > 0 {
 			resize(&a, p.Largest, p.Burst, p.Amount)
+		}
+		if p.Merged {
+			merged = true
+			resetExcessRate(&a)
 		}
 		// Inherited charges that empty the smallest burst of a merged entry may empty its largest too.
 		if p.Largest > p.Burst && emptyUntil(rates, p.Until) > a.At {
@@ -68,9 +73,22 @@ func advanceResizing(
 			}
 		}
 		a = spec.Advance(a, rates, end, min(p.Until, t))
+		if merged {
+			resetExcessRate(&a)
+		}
 	}
 	resize(&a, spec.Capacity(), spec.Capacity(), spec.Amount)
 	return spec.Advance(a, rates, end, t)
+}
+
+// resetExcessRate makes a bucket's excess refill at the current rate. A merged entry overstates the
+// excess, which would then last longer, and carry a high rate to where the exact history has none.
+func resetExcessRate(a *budget.Account) {
+	if a.Size != nil && a.Size.Rate > a.Size.Amount {
+		size := *a.Size
+		size.Rate = size.Amount
+		a.Size = &size
+	}
 }
 
 // emptyUntil returns the end of the last rate up to t that has no burst, or 0.

@@ -107,8 +107,8 @@ type Rules struct {
 	WindowPhases, NamedAccounts, ResizedBuckets, ReservedParts                  bool
 	RekeyedCredits, InheritedRates, PacedBuckets, CompactCharges                bool
 	RecordedAmounts, FirstPeriodDemand, SmoothedDemand                          bool
-	// BlocksOutrankOverrides has no feature: it is set from version 10.
-	BlocksOutrankOverrides bool
+	// These have no feature: they are set from version 10.
+	BlocksOutrankOverrides, MarkedMerges bool
 }
 
 // never is an instant after all others.

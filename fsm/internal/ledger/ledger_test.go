@@ -25,7 +25,7 @@ type fixture struct {
 
 var latestRules = Rules{true, true, true, true, true, true, true, true, true, true, true, true,
 	true, true, true, true, true, true, true, true, true, true, true, true, true, true, true,
-	true, true, true, true}
+	true, true, true, true, true}
 
 func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t, budgets: map[string]budget.Budget{}, settings: keys.NewTable("b"), key: "k"}

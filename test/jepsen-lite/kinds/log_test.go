@@ -50,6 +50,11 @@ func TestManyResizesAfterAReplacement(t *testing.T) {
 	logGenerator{"PlayExtended", PlayExtended}.check(t, 700231, 1)
 }
 
+// TestManyResizesOfAnIdleBucket: the merged rate history refilled an excess at too high a rate.
+func TestManyResizesOfAnIdleBucket(t *testing.T) {
+	logGenerator{"Play", Play}.check(t, 105279, 1)
+}
+
 // TestCheckpointAtTimeZero: the trace checker dropped the buckets of such a checkpoint.
 func TestCheckpointAtTimeZero(t *testing.T) {
 	logGenerator{"PlayPlans", PlayPlans}.check(t, 700240, 1)

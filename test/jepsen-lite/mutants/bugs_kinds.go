@@ -175,12 +175,12 @@ var bucketMutants = []Mutant{
 	{
 		Name: "bucket-of-many-changes-is-fast", Rule: "Books", By: Pure,
 		Means: "of more changes than are remembered, the oldest two merge into one with the higher rate",
-		Edits: []Edit{{"fsm/internal/ledger.mergeOldest", "assign 2 of 4 > call", toMore}},
+		Edits: []Edit{{"fsm/internal/ledger.mergeOldest", "assign 2 of 5 > call", toMore}},
 	},
 	{
 		Name: "bucket-of-many-changes-is-large", Rule: "Books", By: Pure,
 		Means: "of more changes than are remembered, the oldest two merge into one with the larger burst",
-		Edits: []Edit{{"fsm/internal/ledger.mergeOldest", "assign 3 of 4 > call", toMore}},
+		Edits: []Edit{{"fsm/internal/ledger.mergeOldest", "assign 3 of 5 > call", toMore}},
 	},
 	{
 		Name: "bucket-changes-forgotten", Rule: "Books", By: Pure,

@@ -1,0 +1,48 @@
+package fsm
+
+import (
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// TestMergedRatesAddNoCredits: an exhausted bucket's rate is halved, and its burst is then lowered
+// and raised many times. Once those edits were merged, it refilled at the rate from before them.
+func TestMergedRatesAddNoCredits(t *testing.T) {
+	for _, plan := range []string{"", "pro"} {
+		for _, edits := range []int{4, maxRateHistory + 4} {
+			// The lease ends after 0.25 s, which leaves 3.75 s at 5 credits per second.
+			if got, err := leftAfterResizes(t, LatestVersion, plan, edits); got != 18 || err != nil {
+				t.Errorf("plan %q, %d edits: got %d credits, want 18; trace: %v", plan, edits, got, err)
+			}
+		}
+		if got, _ := leftAfterResizes(t, 9, plan, maxRateHistory+4); got != 37 {
+			t.Errorf("plan %q at version 9: got %d credits, want 37 as in its logs", plan, got)
+		}
+	}
+}
+
+// leftAfterResizes returns what an exhausted key of a plan has left after a number of edits, and
+// the verdict of the trace checker.
+func leftAfterResizes(t *testing.T, v Version, plan string, edits int) (int, error) {
+	r, check := tracedReplicas(t, v, nil)
+	edit := func(after time.Duration, amount, burst budget.Credits) {
+		c := putWithPro(amount, budget.Limit{Metric: "m", Kind: budget.KindBucket, Amount: amount,
+			Per: time.Second, Burst: burst})
+		c.PutBudget.Budget.Plans[0].Limits[0].Burst = burst
+		r.mustApply(t, r.a.T().Add(after), c)
+	}
+	edit(0, 10, 99)
+	r.mustApply(t, 0, assignKeys(plan, "k"))
+	edit(time.Second, 10, 100) // an account that is used at an edit records its rate
+	drain(t, r, "k", r.a.T(), 0)
+	for i := range edits {
+		pause := time.Microsecond
+		if i == 3 {
+			pause = 4 * time.Second
+		}
+		edit(pause, 5, []budget.Credits{50, 100}[i%2])
+	}
+	return drain(t, r, "k", r.a.T(), 0), check()
+}
