@@ -1,7 +1,9 @@
 package client
 
 import (
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/blocks"
+	"github.com/leased-io/leased/internal/cluster/direct"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -19,6 +21,17 @@ func (l *Limiter) resolveCostLocked(dst lease.Cost, r Request, h held) error {
 		l.layout.DrawOnBlock(dst, l.layout.Limits(), l.shadowModeLocked())
 	}
 	return err
+}
+
+// hasBlockedLevel reports whether a key's balances are blocked in every limit of a level. Before
+// version 10, the cluster grants a free cost even then, so the key's Limiter has to decide on it.
+func (p *directPath) hasBlockedLevel(balances []direct.Balance) bool {
+	var limits [budget.MaxLimits]budget.Limit
+	for i := range balances {
+		limits[i].KeyBlocked = balances[i].Blocked
+	}
+	from, to := blocks.Level(limits[:len(balances)], p.terms.layout.Levels())
+	return from < to
 }
 
 // hasOwnLimitsLocked reports whether the layout has the settings of the limiter's key. A key

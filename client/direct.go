@@ -267,6 +267,9 @@ func (p *directPath) ask(
 	case direct.Invalid, direct.Forbidden:
 		return p.refusal(res.Answer), stepDone, nil
 	}
+	if isFree(cost) && res.Verdict == direct.Granted && p.hasBlockedLevel(res.Balances) {
+		return Decision{}, stepUseLimiter, nil
+	}
 	step := stepDone
 	if p.recent.Record(key, cost, recent.Observation{Answer: res.Answer, Sent: res.Sent.Mono,
 		At: res.At.Mono, Order: res.Order, Epoch: epoch, Refunding: res.Refunding}) {

@@ -94,6 +94,9 @@ func upgrade(t *testing.T, old, now binaries, withWAL bool) {
 		if version >= replaceVersion {
 			c.useReservations()
 		}
+		if version >= zeroCostVersion {
+			c.checkBlockedKey()
+		}
 	}
 	replace("n1", now.leased, "--hold-upgrade")
 	replace("n2", now.leased)
