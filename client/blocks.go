@@ -57,7 +57,11 @@ func (l *Limiter) rememberedBlockLocked(now lease.Reading, cost lease.Cost) (Dec
 	if l.hasSessionLocked() {
 		return Decision{}, false
 	}
-	block, blocked := l.knownKeyBlock(l.key.id)
+	var drawn lease.Cost // a waiver may have made the cost free
+	if !isFree(cost) {
+		drawn = cost
+	}
+	block, blocked := l.knownKeyBlock(l.key.id, l.layout, drawn)
 	if blocked {
 		l.wakeLocked() // the session will show which limits are still blocked
 	}

@@ -99,6 +99,7 @@ func (c *Client) Keyed(
 	}
 	if !opened.offline {
 		c.catchUpOpened(ctx, k, version)
+		k.recheck(c.denials.Blocked(name))
 	}
 	return k, nil
 }
@@ -213,6 +214,7 @@ func (k *KeyedLimiter) changed(revision uint64) {
 // keysChanged notifies the keys whose overrides have changed.
 func (k *KeyedLimiter) keysChanged(keys []budget.Labels) {
 	k.forgetDirect(keys)
+	k.recheckBlocks(keys)
 	for l := range k.table.all() {
 		l.keysChanged(keys)
 	}

@@ -132,7 +132,7 @@ func (s *Service) reserveInOutage(ctx context.Context, r Request) Decision {
 	l := entry.limiterFor(r)
 	d := s.peekLimiter(l)
 	switch {
-	case d.Outcome != Allowed:
+	case d.Outcome != Allowed && !errors.Is(d.Err, client.ErrBlocked): // a block depends on the cost
 		return d
 	case !d.Shadowed && s.outlasts(r):
 		return rejection(errs.ErrOutage)

@@ -8,7 +8,8 @@
 //   - The Table has a fixed capacity. A block is displaced only if no other denial is found.
 //   - No admission within the budget's bound depends on it.
 //
-// Each client.Client has one Table. Its limiters read it when the cluster does not respond.
+// Each client.Client has one Table for denials, and one for the blocked limits of each account. Its
+// limiters read them when the cluster does not respond.
 package denials
 
 import (
@@ -53,9 +54,9 @@ type Table[L any] struct {
 	seed     maphash.Seed
 	filter   [filterSize]atomic.Int32 // counts the entries by the hash of their key
 	epoch    atomic.Uint64
+	size     atomic.Int64 // written under mu
 
 	mu      sync.Mutex
-	size    int
 	budgets map[string]*accounts[L] // none is empty
 }
 
@@ -74,6 +75,9 @@ func (t *Table[L]) counter(key string) *atomic.Int32 {
 	return &t.filter[maphash.String(t.seed, key)%filterSize]
 }
 
+// IsEmpty reports whether the table has no entries. It takes no lock.
+func (t *Table[L]) IsEmpty() bool { return t.size.Load() == 0 }
+
 // Epoch returns a number that each call of Changed increases.
 func (t *Table[L]) Epoch() uint64 { return t.epoch.Load() }
 
@@ -89,10 +93,10 @@ func (t *Table[L]) Put(a Account, d Denial[L], epoch uint64) {
 	switch {
 	case found && old.At > d.At:
 		return
-	case !found && t.size >= t.capacity && !t.displaceLocked(d):
+	case !found && int(t.size.Load()) >= t.capacity && !t.displaceLocked(d):
 		return
 	case !found:
-		t.size++
+		t.size.Add(1)
 		t.counter(a.Key).Add(1)
 	}
 	of := t.budgets[a.Budget]
@@ -143,7 +147,7 @@ func (t *Table[L]) removeLocked(a Account) {
 	if delete(of.byKey, a.Key); len(of.byKey) == 0 {
 		delete(t.budgets, a.Budget)
 	}
-	t.size--
+	t.size.Add(-1)
 	t.counter(a.Key).Add(-1)
 }
 
@@ -202,6 +206,20 @@ func (t *Table[L]) Changed(name string, sets []budget.Labels) (blocked []string)
 		}
 	}
 	return blocked
+}
+
+// Blocked returns the keys of a budget's blocks.
+func (t *Table[L]) Blocked(name string) (keys []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if of := t.budgets[name]; of != nil {
+		for key, d := range of.byKey {
+			if d.Blocked {
+				keys = append(keys, key)
+			}
+		}
+	}
+	return keys
 }
 
 // matches reports whether encoded labels include all labels of one of the sets.
