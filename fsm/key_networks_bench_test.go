@@ -43,7 +43,6 @@ func BenchmarkChangeNetwork(b *testing.B) {
 	}{
 		{"override/members=500000", overrideKey("10.0.0.0/8", 600)},
 		{"plan/members=500000", assignKeys("pro", "10.0.0.0/8")},
-		{"plan/members=256", assignKeys("pro", "10.1.2.0/24")},
 		{"import/members=0", assignKeys("pro", unused...)},
 	} {
 		b.Run(c.name, func(b *testing.B) {
@@ -57,6 +56,36 @@ func BenchmarkChangeNetwork(b *testing.B) {
 					b.Fatalf("got %s, want a change", show(res))
 				}
 			}
+		})
+	}
+}
+
+// BenchmarkDecideForMembers measures a decision for an address in a budget with a token bucket.
+func BenchmarkDecideForMembers(b *testing.B) {
+	for _, c := range []struct {
+		name   string
+		change Command
+	}{
+		{"no network", assignKeys("pro", "11.0.0.1")},
+		{"plan", assignKeys("pro", "10.0.0.0/8")},
+		{"override", overrideKey("10.0.0.0/8", 600)},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			s := newState(upgradeTo(LatestVersion), putWithPro(600, perMinuteBucket(60)), parentOn("b"))
+			batch := batchOf(0, 1)
+			batch.Sessions[0].Revision = s.applyAt(sec(1), c.change)[0].Revision
+			batch.Items = nil
+			for i := range loadBatchItems {
+				part := direct.Part{Key: fmt.Sprintf("10.0.%d.%d", i>>8, byte(i)), Cost: []budget.Credits{1}}
+				batch.Items = direct.AppendItem(batch.Items, part)
+			}
+			for b.Loop() {
+				batch.Serial, batch.Floor = batch.Serial+1, batch.Serial+1
+				if res := s.applyAt(s.t+1e6, Command{Decide: batch})[0]; res.Code != CodeDone {
+					b.Fatalf("got %s, want done", show(res))
+				}
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(b.N*loadBatchItems), "ns/decision")
 		})
 	}
 }

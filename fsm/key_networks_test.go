@@ -2,12 +2,12 @@ package fsm
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm/internal/ledger"
 )
 
 // The plan and the overrides of a network used to be stored, and to apply to no account.
@@ -69,49 +69,6 @@ func TestOverridesOfNetworksExpireTogether(t *testing.T) {
 		got := drain(t, r, fmt.Sprintf("10.%d.0.1", i), sec(20), 0)
 		if expired := i%3 > 0; expired && got != 60 || !expired && got < 150 {
 			t.Errorf("network %d: got %d, want 60 after its expiry, and otherwise at least 150", i, got)
-		}
-	}
-}
-
-// The members of a network must not depend on the other keys of its batch.
-func TestScansFindTheMembersOfANetwork(t *testing.T) {
-	r := openReplicas(t)
-	r.mustApply(t, 0, upgradeTo(version10), putWithPro(600, perMinuteBucket(60)))
-	for _, key := range []string{"10.1.2.3", "%2:10.1.2.200", "10.1.20.3", "::ffff:a01:204",
-		"10.1.2.0/25", "2001:db8::/64", "%2:2001:db8:0:1::/64", "2001:db9::/48", "user:1:a"} {
-		drain(t, r, key, 0, 0)
-	}
-	for _, s := range []*State{r.a, restored(t, r.a, nil)} {
-		members := map[string]int{"10.1.2.0/24": 4, "10.1.2.0/25": 2, "10.1.0.0/20": 4, "0.0.0.0/0": 5,
-			"10.1.20.9/24": 1, "11.0.0.0/8": 0, "2001:db8::/63": 2, "2001:db8::/64": 0, "::/0": 3,
-			"::ffff:10.1.2.0/120": 4, "10.1.2.3": 0, "10.1.2.0/33": 0, "user": 0}
-		networks := slices.Sorted(maps.Keys(members))
-		for subset := range 1 << len(networks) {
-			var batch []string
-			for i, network := range networks {
-				if subset>>i&1 == 1 {
-					batch = append(batch, network)
-				}
-			}
-			index := s.indexMembers(s.budgets["b"], batch)
-			for _, network := range batch {
-				if got, want := index.members(network), members[network]; len(got) != want {
-					t.Fatalf("%s among %q: got %q, want %d members", network, batch, got, want)
-				}
-			}
-		}
-	}
-}
-
-// The ordinary key of an IPv6 customer used to scan every account of the budget.
-func TestNetworkWithoutNarrowerAccountsIsNotScanned(t *testing.T) {
-	r := openReplicas(t)
-	r.mustApply(t, 0, upgradeTo(version10), putWithPro(600, perMinuteBucket(60)))
-	for _, key := range []string{"192.0.2.1", "%2:user:1:a", "%2:2001:db8::/64", "2001:db8::1"} {
-		drain(t, r, key, 0, 0)
-		index := r.a.indexMembers(r.a.budgets["b"], []string{"2001:db8::/64"})
-		if got, want := len(index) > 0, key == "2001:db8::1"; got != want {
-			t.Errorf("after %s: got a scan: %t, want %t", key, got, want)
 		}
 	}
 }
@@ -198,5 +155,52 @@ func TestBlockedKeyCannotReserveZero(t *testing.T) {
 				t.Errorf("version %d, %s: got %s, want %s", version, key, show(got), want)
 			}
 		}
+	}
+}
+
+// A change of a network used to rewrite the bucket of each member, which paused all budgets.
+func TestChangeOfANetworkWritesNoAccount(t *testing.T) {
+	r := openReplicas(t)
+	r.mustApply(t, 0, upgradeTo(version10), putWithPro(600, perMinuteBucket(60)))
+	drain(t, r, "10.0.0.1", 0, 0)
+	r.mustApply(t, sec(40), assignKeys("pro", "10.0.0.0/8"))
+	if _, item := limitItemOf(r.a); item.Accounts != 0 || item.NetworkChanges != 1 {
+		t.Errorf("got %+v, want one change, and no account in the current window", item)
+	}
+	r.mustApply(t, sec(600), upgradeTo(version10))
+	if n := r.a.ledger.NetworkChanges(); n != 0 {
+		t.Errorf("got %d changes after all buckets have filled, want 0", n)
+	}
+}
+
+func limitItemOf(s *State) (budget.Limit, ledger.LimitItem) {
+	snapshot := s.budgets["b"].states[0].Snapshot(false)
+	return snapshot.Item()
+}
+
+func TestChangesOfNetworksAreBounded(t *testing.T) {
+	s := newState(upgradeTo(version10), putWithPro(600, perMinuteBucket(60)))
+	s.keys.SetMaxKeys(20)
+	toggle := func(i int, at budget.Instant) Code {
+		return s.applyAt(at, assignKeys([]string{"pro", ""}[i%2], "10.0.0.0/8"))[0].Code
+	}
+	for i := range 100 { // old changes make room for new ones
+		if code := toggle(i, budget.Instant(i)*sec(10)); code != CodeDone {
+			t.Fatalf("change %d: got %s, want done", i, code)
+		}
+	}
+	for i := range 40 {
+		toggle(i, sec(2000))
+	}
+	if code := toggle(0, sec(2000)); code != CodeFull {
+		t.Errorf("got %s after 40 changes, want full", code)
+	}
+	for _, c := range []Command{blockWholeKey("10.0.0.0/8", 0), assignKeys("pro", "10.0.0.1")} {
+		if res := s.applyAt(sec(2000), c)[0]; !res.Changed {
+			t.Errorf("got %s, want a change", show(res))
+		}
+	}
+	if code := toggle(0, sec(3000)); code != CodeDone {
+		t.Errorf("got %s after the buckets have filled, want done", code)
 	}
 }

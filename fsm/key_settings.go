@@ -5,24 +5,21 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/fsm/internal/cow"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/trace"
 )
 
-// changeKey replaces a key's settings. If the key names a network whose amounts change, the index
-// must have its members. The caller must revise the budget.
-func (s *State) changeKey(p *policy, key string, next *keys.Settings, index memberIndex) {
+// changeKey replaces a key's settings. The caller must revise the budget.
+func (s *State) changeKey(p *policy, key string, next *keys.Settings) {
 	old, accounts := p.settings.Get(key), []string{key}
 	if s.version.has(featureCallerNames) {
 		accounts = append(accounts, p.bucketsOf(key)...)
 	}
-	if !old.SameAmounts(next) {
-		accounts = append(accounts, index.members(key)...)
-	}
-	s.adaptAccounts(p, accounts, func() { s.keys.Put(p.settings, key, next) })
+	s.ledger.ChangeNetworks(p.Name, appendNetwork(nil, key), func() {
+		s.adaptAccounts(p, accounts, func() { s.keys.Put(p.settings, key, next) })
+	})
 	if s.sink != nil && (old.Plan() != next.Plan() || old.Block() != next.Block()) {
 		s.emit(keyEvent(p.Name, key, next))
 	}
@@ -39,39 +36,17 @@ func (p *policy) bucketsOf(key string) []string {
 }
 
 // adaptAccounts calls change, which modifies the budget's key settings, and adapts distinct
-// accounts to their new effective settings.
+// accounts to their own new settings.
 func (s *State) adaptAccounts(p *policy, accounts []string, change func()) {
 	before := make([]*keys.Settings, len(accounts))
 	for i, account := range accounts {
-		before[i] = p.settings.Effective(account)
+		before[i] = p.settings.Own(account)
 	}
 	change()
-	var prefetcher cow.Prefetcher
 	for i, account := range accounts {
-		if i%prefetchBatch == 0 && len(accounts)-i >= prefetchBatch {
-			p.prefetchBuckets(&prefetcher, accounts[i:i+prefetchBatch])
-		}
-		after := p.settings.Effective(account)
+		after := p.settings.Own(account)
 		p.settings.Pin(account, before[i])
-		s.ledger.ChangeKey(p.Name, account, before[i], after,
-			func() { p.settings.Pin(account, after) }) // the ledger reads them many times
-		p.settings.Unpin()
-	}
-}
-
-// prefetchBatch is a number of accounts that fit into the CPU's cache together.
-const prefetchBatch = 256
-
-// prefetchBuckets loads the token buckets of some accounts into the CPU's cache.
-func (p *policy) prefetchBuckets(prefetcher *cow.Prefetcher, accounts []string) {
-	prefetcher.Reset()
-	for _, account := range accounts {
-		prefetcher.Add(account)
-	}
-	for i, l := range p.states {
-		if p.Limits[i].Refills() {
-			l.Prefetch(prefetcher)
-		}
+		s.ledger.ChangeKey(p.Name, account, before[i], after, p.settings.Unpin)
 	}
 }
 

@@ -27,14 +27,13 @@ func (s *State) clearDefaultOverride(p *policy, i int) {
 // command sees an expired override.
 func (s *State) expireOverrides() {
 	var changed []string // keys that expire together get one revision
-	indexes := s.indexExpiredNetworks()
 	for o := s.keys.NextExpiring(); o != nil && o.Until() <= s.t; o = s.keys.NextExpiring() {
 		p := s.budgets[o.Budget()]
 		if o.Key() == "" {
 			s.clearDefaultOverride(p, p.limitIndex(o.Lineage()))
 			continue
 		}
-		s.changeKey(p, o.Key(), p.settings.Get(o.Key()).With(o.Lineage(), nil), indexes[p.Name])
+		s.changeKey(p, o.Key(), p.settings.Get(o.Key()).With(o.Lineage(), nil))
 		changed = append(changed, o.Key())
 		next := s.keys.NextExpiring()
 		if !s.version.has(featureKeySettings) || len(changed) == MaxKeysPerCommand ||

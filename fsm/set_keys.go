@@ -130,15 +130,13 @@ func (s *State) changeKeys(p *policy, changes []keys.Change, limits ...*ledger.L
 			return tableFull(resource, bound)
 		}
 	}
-	var resized []string
-	for _, c := range changes {
-		if !p.settings.Get(c.Key).SameAmounts(c.Settings) {
-			resized = append(resized, c.Key)
-		}
+	if bound := s.keys.MaxNetworkChanges(); p.changesNetworkAmounts(changes) &&
+		s.ledger.NetworkChanges() >= bound {
+		return tableFull("recent changes of networks", bound)
 	}
-	changed, index := make([]string, len(changes)), s.indexMembers(p, resized)
+	changed := make([]string, len(changes))
 	for i, c := range changes {
-		s.changeKey(p, c.Key, c.Settings, index)
+		s.changeKey(p, c.Key, c.Settings)
 		changed[i] = c.Key
 	}
 	s.reviseKeys(p, changed)

@@ -223,6 +223,23 @@ func (l *limit) overriddenBy(account string) string {
 	return first
 }
 
+// sizedBy returns the key whose override of l gives an account its size, if that is positive.
+func (l *limit) sizedBy(account string) string {
+	if len(l.own) == 0 {
+		return account
+	}
+	around := l.networksAround(l.nameOf(account))
+	first := l.firstKey(account, func(key string) bool {
+		_, has := l.own[key]
+		return has && !slices.Contains(around, key)
+	})
+	if l.own[first].amount > 0 || len(around) == 0 {
+		return first
+	}
+	isPositive := func(key string) bool { return l.own[key].amount > 0 }
+	return cmp.Or(l.firstNetwork(account, l.nameOf(account), isPositive), first)
+}
+
 // settingsOf returns the plan of an account, and the longest of its blocks.
 func (l *limit) settingsOf(account string) keySettings {
 	keys := l.m.keys[l.budget]

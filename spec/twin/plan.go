@@ -45,10 +45,9 @@ type override struct {
 	grown bool
 }
 
-// sizeOf returns the amount and burst of key. An amount of 0 blocks the key without resizing it, so
-// a key with an override of 0 keeps the size of its plan.
+// sizeOf returns the amount and burst of key. An amount of 0 blocks the key without resizing it.
 func (l *limit) sizeOf(key string) keyAmount {
-	if own := l.own[l.overriddenBy(key)]; own.amount > 0 {
+	if own := l.own[l.sizedBy(key)]; own.amount > 0 {
 		return own.keyAmount
 	}
 	if a, _ := l.planOf(key); a.amount > 0 {
@@ -216,7 +215,9 @@ func (l *bucketLimit) beforeChange(key string) map[string]keyAmount {
 		was[key] = keyAmount{l.amountOf(key), l.burstOf(key)}
 	}
 	if key != "" {
-		for _, account := range append(l.accountsOf(key), l.membersOf(key)...) {
+		members := l.membersOf(key)
+		l.edits += min(1, len(members)) // the nodes merge the old rates of a network, like a plan's
+		for _, account := range append(l.accountsOf(key), members...) {
 			if l.buckets[account] != nil || l.watches[account] != nil {
 				note(account)
 			}

@@ -23,7 +23,6 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/cow"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
 )
 
 // Table has accounts by key. Its rows are numbered from 0.
@@ -41,7 +40,6 @@ type Table struct {
 	usedSum, timedSum budget.Credits
 	hadHolders        bool  // an account was closed or loaded with Account.Askers above 0
 	bytes             int64 // see Bytes; without the extraBytes of the open account
-	ipv6Bits          int   // see MaxIPv6Bits
 }
 
 // NewTable returns an empty table. It can pack the timed charges whose expiry is a multiple of
@@ -65,10 +63,6 @@ func (t *Table) Totals() (used, timed budget.Credits) {
 
 // HasHolders returns false only if Account.Askers is 0 in every account.
 func (t *Table) HasHolders() bool { return t.hadHolders || t.open.Askers > 0 }
-
-// MaxIPv6Bits returns at least keymatch.MaxIPv6Bits of each key that Put has added. Removed keys
-// count, so the result differs between replicas.
-func (t *Table) MaxIPv6Bits() int { return t.ipv6Bits }
 
 // SetHint sets a row that lookups try before the index, until an account is opened. A wrong hint
 // is harmless.
@@ -209,7 +203,6 @@ func (t *Table) Put(key string, a *budget.Account) *budget.Account {
 	t.close()
 	row := t.keys.Add(key, cow.HashOf(key))
 	t.rows.Push(packed{})
-	t.ipv6Bits = max(t.ipv6Bits, keymatch.MaxIPv6Bits(key))
 	t.bytes += NewAccountBytes(key)
 	t.openRow, t.openKey, t.hintRow = row+1, t.Key(row), -1
 	t.open = *a

@@ -16,7 +16,7 @@ type resolution struct {
 	// byNetwork is false before cluster version 10, when only the block of a network applies to its
 	// members.
 	byNetwork bool
-	// pinnedAccount has the settings pinned in place of its effective ones: see Pin.
+	// pinnedAccount has the settings pinned in place of its own: see Pin.
 	pinnedAccount string
 	pinned        *Settings
 }
@@ -30,20 +30,29 @@ func (t *Table) ResolveByNetwork() { t.byNetwork = true }
 
 // Effective returns the settings that apply to an account, or nil. The table may be nil.
 func (t *Table) Effective(account string) *Settings {
-	switch {
-	case t == nil:
+	if t == nil {
 		return nil
-	case t.pinnedAccount == account && account != "":
-		return t.pinned
-	case !t.byName || len(t.index) == 0:
-		return t.index[account]
 	}
-	k := t.index[account]
+	return t.resolve(account, t.byNetwork)
+}
+
+// Own is Effective without the plans and overrides of the networks that contain the account.
+func (t *Table) Own(account string) *Settings { return t.resolve(account, false) }
+
+func (t *Table) resolve(account string, byNetwork bool) *Settings {
+	k, pinned := t.index[account], t.pinnedAccount == account && account != ""
+	if pinned {
+		k = t.pinned
+	}
+	if !t.byName || len(t.index) == 0 {
+		return k
+	}
 	for _, source := range t.names.AppendSources(make([]keymatch.Source, 0, 4), t.template, account) {
-		amounts := source.HasAmounts(k.Plan()) && (t.byNetwork || !source.Wider)
-		k = k.inherit(t.index[source.Key], source.Block, amounts)
-		if source.Wider && t.byNetwork {
-			k = k.withZerosOf(t.index[source.Key])
+		switch other := t.index[source.Key]; {
+		case source.Wider && byNetwork:
+			k = k.inherit(other, source.Block, source.HasAmounts(k.Plan())).withZerosOf(other)
+		case !pinned:
+			k = k.inherit(other, source.Block, !source.Wider)
 		}
 	}
 	return k
@@ -67,7 +76,7 @@ func (t *Table) Sources(account string) (keys []string) {
 	return keys
 }
 
-// Pin makes Effective return k for one account until Unpin. After a change of the table, it lets
+// Pin makes Own return k for one account until Unpin. After a change of the table, it lets
 // the ledger refill each affected token bucket at its previous rate.
 func (t *Table) Pin(account string, k *Settings) { t.pinnedAccount, t.pinned = account, k }
 

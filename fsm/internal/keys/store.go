@@ -21,7 +21,6 @@ package keys
 import (
 	"cmp"
 
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/cow"
 )
 
@@ -113,21 +112,6 @@ func (s *Store) NextExpiring() *Override {
 	return s.timers[0]
 }
 
-// KeysWithExpiredOverrides returns the keys with an override that has expired by t, by budget and
-// in any order. It reads only the expired timers, and their children in the heap.
-func (s *Store) KeysWithExpiredOverrides(t budget.Instant) map[string][]string {
-	keys := map[string][]string{}
-	for queue := []int{0}; len(queue) > 0; queue = queue[1:] {
-		if i := queue[0]; i < len(s.timers) && !s.timers[i].InForce(t) {
-			queue = append(queue, 2*i+1, 2*i+2)
-			if o := s.timers[i]; o.key != "" && o.lineage != 0 {
-				keys[o.budget] = append(keys[o.budget], o.key)
-			}
-		}
-	}
-	return keys
-}
-
 // Capacity has one number for each bounded resource.
 type Capacity struct {
 	Keys        int // keys with settings
@@ -143,6 +127,9 @@ func (s *Store) bounds() Capacity {
 	n := cmp.Or(s.capacity, MaxKeys)
 	return Capacity{n, n + n/(MaxKeys/ExtraBlocked), n * (MaxOverrides / MaxKeys)}
 }
+
+// MaxNetworkChanges returns the number of changes of networks that token buckets may remember.
+func (s *Store) MaxNetworkChanges() int { return s.bounds().Overrides }
 
 // Available returns the unused capacity.
 func (s *Store) Available() Capacity {

@@ -20,9 +20,9 @@ func (l *Limit) ForKey(key string) budget.Limit {
 		spec = spec.With(plan.amount)
 		spec.Blocked = spec.Blocked || l.BlocksAllKeys()
 	}
-	if o := l.keyOverride(settings); o != nil {
+	if o := l.positiveOverride(key, settings); o != nil {
 		spec = spec.With(l.resolveOverride(o))
-		spec.Blocked = spec.Blocked || l.blockOverOverrides() != nil
+		spec.Blocked = l.blockOverOverrides() != nil
 	}
 	if spec.Refills() && (spec.Amount != l.spec.Amount || spec.Burst != l.spec.Burst) {
 		blocked := spec.Blocked
@@ -30,7 +30,7 @@ func (l *Limit) ForKey(key string) budget.Limit {
 		spec = spec.Adopt(l.spec)
 		spec.Blocked = blocked
 	}
-	spec.Blocked = spec.Blocked || settings.Block().InForce(l.asOf)
+	spec.Blocked = spec.Blocked || l.blocksKey(settings)
 	return l.lower(spec)
 }
 
@@ -50,11 +50,9 @@ func (l *Limit) blockOverOverrides() *keys.Override {
 
 // IsKeyBlocked reports whether the key itself is blocked or has an override of 0, as opposed to an
 // amount of 0 in the budget or a plan.
-func (l *Limit) IsKeyBlocked(key string) bool {
-	settings := l.settings.Effective(key)
-	if settings == nil {
-		return false
-	}
+func (l *Limit) IsKeyBlocked(key string) bool { return l.blocksKey(l.settings.Effective(key)) }
+
+func (l *Limit) blocksKey(settings *keys.Settings) bool {
 	o := l.keyOverride(settings)
 	return settings.Block().InForce(l.asOf) || o != nil && o.Amount() == 0
 }
@@ -80,6 +78,19 @@ func (l *Limit) keyOverride(settings *keys.Settings) *keys.Override {
 		return o
 	}
 	return nil
+}
+
+// positiveOverride returns the override that sets the amount and burst of a key with the given
+// effective settings, or nil. An override of 0 blocks the key, but does not resize it.
+func (l *Limit) positiveOverride(key string, settings *keys.Settings) *keys.Override {
+	o := settings.Override(l.lineage)
+	if o != nil && o.Amount() == 0 {
+		o = l.settings.RateOf(key, l.lineage).Override
+	}
+	if !o.InForce(l.asOf) {
+		return nil
+	}
+	return o
 }
 
 // resolveOverride returns an override, which may have been set on a predecessor, as an amount of

@@ -10,7 +10,8 @@ import (
 
 // Plans and keys may give a token bucket their own rates. When one key's settings change, its
 // account is refilled up to that instant, and needs no history. When a plan changes, the plan
-// records its earlier rate, and no account is touched (ADR 0037).
+// records its earlier rate, and no account is touched (ADR 0037). So does a network: see
+// network_rates.go.
 
 // maxKeyPastWindows bounds the windows that a bucket keeps for its slowest key. The limit's own
 // bucket fills in at most 64 windows. The rest allows for rounding.
@@ -61,11 +62,14 @@ func (l *Limit) keyPastWindows() int {
 // keyRateHistory returns the earlier rates and sizes of key's bucket, oldest first.
 func (l *Limit) keyRateHistory(key string) (rates []budget.Pace) {
 	settings := l.settings.Effective(key)
-	if settings == nil {
+	if l.networks != nil {
+		rates = l.networks.history(l.settings.RateOf(key, l.lineage))
+	}
+	if settings == nil && rates == nil {
 		return l.rateHistory
 	}
-	if o := l.keyOverride(settings); o == nil || o.Amount() == 0 {
-		rates = l.planRateHistory(settings.Plan())
+	if l.positiveOverride(key, settings) == nil {
+		rates = continueRates(rates, l.planRateHistory(settings.Plan()))
 	}
 	if at := l.drainedAt(); at > 0 && !l.rates.DeferDrain {
 		// Before version 8, a key loses its drain once the limit fills as slowly as the key does.
@@ -79,19 +83,23 @@ func (l *Limit) keyRateHistory(key string) (rates []budget.Pace) {
 // planRateHistory returns the earlier rates of a plan's keys. While a plan has no rate of its own,
 // its keys follow the limit's changes.
 func (l *Limit) planRateHistory(name string) []budget.Pace {
-	switch plan := l.plans[name]; {
-	case plan.amount.Amount > 0:
+	plan := l.plans[name]
+	if plan.amount.Amount > 0 {
 		return plan.rateHistory
-	case len(plan.rateHistory) == 0:
-		return l.rateHistory
-	default:
-		last := plan.rateHistory[len(plan.rateHistory)-1]
-		return slices.Concat(plan.rateHistory, ratesAfter(l.rateHistory, last.Until))
 	}
+	return continueRates(plan.rateHistory, l.rateHistory)
+}
+
+// continueRates returns a rate history, followed by those entries of another that end later.
+func continueRates(rates, later []budget.Pace) []budget.Pace {
+	if len(rates) == 0 {
+		return later
+	}
+	return append(slices.Clip(rates), ratesAfter(later, rates[len(rates)-1].Until)...)
 }
 
 // ChangeKey adapts the accounts of a key of a budget to a change of its settings from old to next.
-// It calls store, which makes next the key's effective settings, after it has refilled the key's
+// It calls store, which makes next the key's own settings, after it has refilled the key's
 // token buckets at their old rates.
 func (ld *Ledger) ChangeKey(name, key string, old, next *keys.Settings, store func()) {
 	var buckets [budget.MaxLimits]*budget.Account
@@ -128,26 +136,6 @@ func (ld *Ledger) EmitOverrides(name, key string, old, next *keys.Settings) {
 func (l *Limit) StoresAccount(key string) bool {
 	return slices.ContainsFunc(l.budgetMemory.limits,
 		func(other *Limit) bool { return other.stores(key) })
-}
-
-// VisitStoredKeys calls visit for each key for which StoresAccount is true, perhaps repeatedly.
-func (l *Limit) VisitStoredKeys(visit func(key string)) {
-	for _, other := range l.budgetMemory.limits {
-		for _, t := range other.tables() {
-			for row := range int32(t.len()) {
-				visit(t.rows.Key(row))
-			}
-		}
-	}
-}
-
-// MayStoreIPv6 returns false only if StoresAccount is false for every IPv6 address or network with
-// a prefix of more than bits. It reads no account. A result of true may differ between replicas.
-func (l *Limit) MayStoreIPv6(bits int) bool {
-	return slices.ContainsFunc(l.budgetMemory.limits, func(other *Limit) bool {
-		return slices.ContainsFunc(other.tables(),
-			func(t *table) bool { return t != nil && t.rows.MaxIPv6Bits() > bits })
-	})
 }
 
 // beginRateChange refills key's bucket up to t at the rate of its old settings, if the next ones

@@ -63,6 +63,8 @@ type Limit struct {
 	// slice is immutable, because plans and copies of the limit share it.
 	rateHistory []budget.Pace
 	rates       keyRates
+	// networks has the earlier rates of networks. It is nil if no account needs any.
+	networks *networkLog
 	// defaultOverride is the override for all keys, or nil. If it is set, spec includes it, and
 	// definition is the limit as the budget defines it.
 	defaultOverride *keys.Override

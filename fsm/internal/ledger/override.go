@@ -126,7 +126,7 @@ func (l *Limit) clearDefaultOverride() {
 // detachOverrides separates a limit that is being removed from its overrides and plans.
 func (l *Limit) detachOverrides() {
 	l.clearDefaultOverride()
-	l.settings, l.plans, l.lineage = nil, nil, l.serial
+	l.settings, l.plans, l.networks, l.lineage = nil, nil, nil, l.serial
 }
 
 // FitSpan returns a definition of the token bucket whose window span accepts the restored override

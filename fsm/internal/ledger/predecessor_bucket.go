@@ -15,7 +15,11 @@ import (
 // and raised by credits. The bucket thus does not refill what those leases may still spend. Parts
 // reduce both the burst and the rate.
 func (l *Limit) effectiveRates(key string) []budget.Pace {
-	history := l.keyRateHistory(key)
+	return l.effectiveRatesOf(key, l.keyRateHistory(key))
+}
+
+// effectiveRatesOf is effectiveRates for a caller that has the key's history.
+func (l *Limit) effectiveRatesOf(key string, history []budget.Pace) []budget.Pace {
 	if len(l.predecessors) == 0 && l.offsetOf(key) == nil || !l.spec.Refills() {
 		if l.load != nil {
 			return l.ratesWithParts(key, history)

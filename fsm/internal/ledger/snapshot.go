@@ -15,7 +15,7 @@ import (
 )
 
 // In a snapshot, each LimitItem is followed by one accountItem for each account of the limit: by
-// window from the current one back, and then by key.
+// window from the current one back, and then by key. Then come its networkChanges, oldest first.
 
 // LimitItem is the encoded form of a limit, without its accounts. Its fields correspond to those of
 // Limit.
@@ -45,6 +45,8 @@ type LimitItem struct {
 	Phase         time.Duration  `cbor:"51,keyasint,omitempty"`
 	SharesUsage   bool           `cbor:"52,keyasint,omitempty"`
 	DroppedUntil  budget.Instant `cbor:"60,keyasint,omitempty"`
+	// NetworkChanges is the number of items that follow the accounts.
+	NetworkChanges int `cbor:"61,keyasint,omitempty"`
 }
 
 type accountItem struct {
@@ -107,6 +109,8 @@ type LimitSnapshot struct {
 	limit  budget.Limit // as the budget defines it
 	debts  map[string]debt
 	tables []tableSnapshot // of the current window, and of each before it that has accounts
+
+	networks []networkChange
 }
 
 type tableSnapshot struct {
@@ -129,6 +133,9 @@ func (l *Limit) Snapshot(frozen bool) LimitSnapshot {
 	snap.item.Overrides, snap.item.Keys = l.defaultOverrideItems(), l.keysItem()
 	snap.item.ExtendedUntil, snap.item.Rebase = l.extendedUntil, l.rebase
 	snap.item.Parts, snap.item.Phase = l.parts, l.phase
+	if l.networks != nil {
+		snap.networks, snap.item.NetworkChanges = l.networks.changes, len(l.networks.changes)
+	}
 	snap.addTable(l.accounts, frozen)
 	for _, tbl := range l.past {
 		snap.item.Past = append(snap.item.Past, tbl.len())
@@ -197,10 +204,15 @@ func debtItems(all map[string]debt) (items []debtItem) {
 	return items
 }
 
-// WriteAccounts writes the accounts that follow the limit's item.
+// WriteAccounts writes the accounts and the changes of networks that follow the limit's item.
 func (s *LimitSnapshot) WriteAccounts(out *codec.Writer) error {
 	for i := range s.tables {
 		if err := writeTable(out, &s.tables[i]); err != nil {
+			return err
+		}
+	}
+	for _, change := range s.networks {
+		if err := out.Encode(change); err != nil {
 			return err
 		}
 	}

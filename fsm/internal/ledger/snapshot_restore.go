@@ -41,6 +41,9 @@ func (ld *Ledger) ReadLimits(
 		if err := l.readTables(in, item); err != nil {
 			return nil, err
 		}
+		if err := l.readNetworkChanges(in, item.NetworkChanges); err != nil {
+			return nil, err
+		}
 		limits = append(limits, l)
 		ld.limits[l.serial] = l
 		l.registerAccounts()
@@ -188,6 +191,21 @@ func (l *Limit) readTables(in *codec.Reader, item LimitItem) (err error) {
 		}
 	}
 	l.counters.granted = l.totalCharged()
+	return nil
+}
+
+// readNetworkChanges reads the n items that follow the accounts of an active limit.
+func (l *Limit) readNetworkChanges(in *codec.Reader, n int) error {
+	for i := range n {
+		var c networkChange
+		if err := in.Decode(&c); err != nil {
+			return fmt.Errorf("change %d of %d of networks: %w", i, n, err)
+		}
+		if !c.Network.IsValid() || len(c.RateHistory) == 0 || len(c.RateHistory) > maxRateHistory {
+			return fmt.Errorf("network %s has %d earlier rates", c.Network, len(c.RateHistory))
+		}
+		l.logNetworkChange(c)
+	}
 	return nil
 }
 

@@ -85,11 +85,18 @@ func (l *Limit) roll(t budget.Instant) (released []*table) {
 	if !l.Closed() {
 		l.rates, l.closedUntil = l.ratesAfterOpening(), 0
 	}
-	// Every remaining account was used after this instant, and a bucket without an account is full.
-	// So earlier rates are not needed.
-	cutoff := l.cutoffWithParts(l.endOf(w - budget.Window(keep) - 1))
+	cutoff := l.rateCutoff(keep)
 	l.rateHistory = ratesAfter(l.rateHistory, cutoff)
+	if l.networks != nil && l.networks.lastChange() <= cutoff {
+		l.networks = nil
+	}
 	return l.deactivatedTables(wasActive)
+}
+
+// rateCutoff returns the instant up to which a limit that keeps some past windows needs no rates.
+// Every remaining account was used after it, and a bucket without an account is full.
+func (l *Limit) rateCutoff(keep int) budget.Instant {
+	return l.cutoffWithParts(l.endOf(l.window - budget.Window(keep) - 1))
 }
 
 // deactivatedTables returns the tables in wasActive that are no longer active.

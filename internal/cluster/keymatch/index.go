@@ -82,12 +82,15 @@ func (x *Index) AppendSources(sources []Source, t budget.Template, account strin
 	if len(x.networks) == 0 {
 		return sources
 	}
-	if member, ok := Network(name); ok {
-		for bits := member.Bits() - 1; bits >= 0; bits-- {
-			if x.lengths[bits] > 0 {
-				fields := x.networks[netip.PrefixFrom(member.Addr(), bits).Masked()]
-				sources = fields.appendLowest(sources, "", true)
-			}
+	return x.AppendNetworks(sources, Enclosing(name))
+}
+
+// AppendNetworks appends the keys of a network and of those that contain it, the smallest first.
+func (x *Index) AppendNetworks(sources []Source, network netip.Prefix) []Source {
+	for bits := network.Bits(); bits >= 0 && len(x.networks) > 0; bits-- {
+		if x.lengths[bits] > 0 {
+			fields := x.networks[netip.PrefixFrom(network.Addr(), bits).Masked()]
+			sources = fields.appendLowest(sources, "", true)
 		}
 	}
 	return sources

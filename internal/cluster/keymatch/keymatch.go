@@ -124,6 +124,16 @@ func Network(key string) (network netip.Prefix, ok bool) {
 	return network.Masked(), err == nil
 }
 
+// Enclosing returns the smallest network that contains the address or network of a name, and more.
+// If there is none, the result's length is -1.
+func Enclosing(name string) netip.Prefix {
+	member, ok := Network(name)
+	if !ok {
+		return netip.Prefix{}
+	}
+	return netip.PrefixFrom(member.Addr(), member.Bits()-1).Masked()
+}
+
 // mayBeAddress reports whether a key has a dot or a colon, and only the characters of a network.
 func mayBeAddress(key string) (separated bool) {
 	for _, c := range []byte(key) {
@@ -136,20 +146,6 @@ func mayBeAddress(key string) (separated bool) {
 		}
 	}
 	return separated
-}
-
-// MaxIPv6Bits returns an upper bound on the prefix length of an account's name, if that is an IPv6
-// address or network. It does not parse the key, because it is called for each new account.
-func MaxIPv6Bits(account string) int {
-	if !strings.Contains(account, "::") && strings.Count(account, ":") < 6 {
-		return 0
-	}
-	if n := len(account); n > 3 && account[n-3] == '/' {
-		if tens, ones := account[n-2]-'0', account[n-1]-'0'; tens <= 9 && ones <= 9 {
-			return int(10*tens + ones)
-		}
-	}
-	return 128
 }
 
 // IsIndexed reports whether the settings of a key can apply to accounts with another name. Such a

@@ -74,7 +74,7 @@ var clusterRows = []Row{
 			"internal/cluster/direct lease"},
 	{Package: "fsm/internal/accounts",
 		Purpose: "the accounts of one window by key, packed without pointers",
-		Imports: "core/budget fsm/internal/cow internal/cluster/keymatch"},
+		Imports: "core/budget fsm/internal/cow"},
 	{Package: "fsm/internal/cow",
 		Purpose: "containers: copy-on-write lists, a list of keys with a hash index, and a heap"},
 	{Package: "fsm/internal/codec",
