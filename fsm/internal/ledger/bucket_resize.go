@@ -15,7 +15,8 @@ import (
 func (l *Limit) advanceBucketAt(
 	key string, spec *budget.Limit, a *budget.Account, end, t budget.Instant,
 ) budget.Account {
-	history, rates := l.keyRateHistory(key), l.effectiveRates(key)
+	history := l.keyRateHistory(key)
+	rates := l.effectiveRatesOf(key, history)
 	// The burst of an override follows that of the limit, and has no history.
 	keepSize := l.ledger.rules.ResizedBuckets && l.keyOverride(l.settings.Effective(key)) != nil
 	if a == nil {

@@ -35,7 +35,7 @@ var loadMutants = []Mutant{
 	{
 		Name: "credit-exceeds-largest-bucket", Rule: "Books", By: Tested, Test: randomLogs,
 		Means: "a credit lets a bucket refill beyond the largest amount",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.effectiveRates", "if 4 of 5 > condition", never}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.effectiveRatesOf", "if 4 of 5 > condition", never}},
 	},
 	{
 		Name: "paces-edited-in-place", Rule: "Books", By: Tested, Test: randomLogs,
