@@ -60,7 +60,7 @@ var leftOut = map[string]string{
 		HeaderItem.Revocations StoredKey.Serial`,
 	"a backup has each account as it is now, without its earlier rates and bounds": `
 		LimitItem.RateHistory LimitItem.Keys Account.Peak TableItem.SweepCursor accountItem.Baseline
-		Account.Size LimitItem.SharesUsage`,
+		Account.Size LimitItem.SharesUsage LimitItem.NetworkChanges`,
 	"the new cluster has its own memory, and only the accounts of active limits": `
 		header.AccountMemory header.Sweep LimitItem.DroppedUntil`,
 	"demand only sizes and shares leases": `Account.Askers Account.PrevAskers Account.Tenants`,

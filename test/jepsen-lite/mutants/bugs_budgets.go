@@ -101,7 +101,7 @@ var budgetMutants = []Mutant{
 	{
 		Name: "full-at-the-first-roll", Rule: "Books", By: Pure,
 		Means: "a limit is no longer empty once it rolls, though its tombstone lasts longer",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.roll", "if 2 of 2", "l.closedUntil = 0"}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.roll", "if 2 of 3", "l.closedUntil = 0"}},
 	},
 	{
 		Name: "created-in-window-zero", Rule: "Books", By: Pure,
@@ -132,7 +132,7 @@ var overrideMutants = []Mutant{
 	{
 		Name: "snapshot-without-overrides", Rule: "Books", By: Pure,
 		Means: "a restored limit has lost its overrides",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 3 of 9",
+		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 3 of 10",
 			"snap.item.Keys = l.keysItem()"}},
 	},
 	{

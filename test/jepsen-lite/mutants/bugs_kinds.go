@@ -34,12 +34,12 @@ var slidingMutants = []Mutant{
 	{
 		Name: "far-roll-is-a-near-one", Rule: "R4", By: Pure,
 		Means: "after a roll over several windows, the earlier windows are taken for the last ones",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.roll", "assign 5 of 13 > call 2 of 3", nothing}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.roll", "assign 5 of 14 > call 2 of 3", nothing}},
 	},
 	{
 		Name: "roll-is-a-far-one", Rule: "R4", By: Pure,
 		Means: "each roll moves the earlier windows back by one too many",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.roll", "assign 5 of 13 > sum 1 of 2", left}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.roll", "assign 5 of 14 > sum 1 of 2", left}},
 	},
 	{
 		Name: "roll-forgets-the-window", Rule: "R4", By: Pure,
@@ -185,7 +185,7 @@ var bucketMutants = []Mutant{
 	{
 		Name: "bucket-changes-forgotten", Rule: "Books", By: Pure,
 		Means: "with each roll a bucket forgets the rates that it had before it was changed",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.roll", "assign 13 of 13",
+		Edits: []Edit{{"fsm/internal/ledger.Limit.roll", "assign 13 of 14",
 			"$1 = ratesAfter(l.rateHistory, max(cutoff, t))"}},
 	},
 	{
@@ -222,7 +222,7 @@ var bucketMutants = []Mutant{
 	{
 		Name: "snapshot-without-bucket-changes", Rule: "Books", By: Pure,
 		Means: "a restored bucket does not know the rates that it had before it was changed",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 2 of 9 > call 3 of 3",
+		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 2 of 10 > call 3 of 3",
 			"$1($2[:0])"}},
 	},
 }

@@ -40,7 +40,7 @@ var loadMutants = []Mutant{
 	{
 		Name: "paces-edited-in-place", Rule: "Books", By: Tested, Test: randomLogs,
 		Means: "a limit prunes paces that a plan shares, unless the replica has restarted",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.roll", "assign 13 of 13",
+		Edits: []Edit{{"fsm/internal/ledger.Limit.roll", "assign 13 of 14",
 			"$1 = slices.DeleteFunc($1, func(p budget.Pace) bool { return p.Until <= cutoff })"}},
 	},
 	{

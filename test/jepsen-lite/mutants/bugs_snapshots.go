@@ -62,7 +62,7 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "snapshot-without-emptiness", Rule: "Books", By: Pure,
 		Means: "a restored limit does not know that it has to stay empty for now",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 2 of 9 > element 6 of 13",
+		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 2 of 10 > element 6 of 13",
 			"$1: 0 * $2"}},
 	},
 	{
@@ -86,7 +86,7 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "snapshot-without-forgotten", Rule: "Books", By: Pure,
 		Means: "a restored limit does not count the credits of forgotten leases",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 2 of 9 > element 8 of 13", drop}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 2 of 10 > element 8 of 13", drop}},
 	},
 	{
 		Name: "restore-without-purge", Rule: "Books", By: Pure,

@@ -93,12 +93,12 @@ var timeMutants = []Mutant{
 	{
 		Name: "roll-keeps-accounts", Rule: "R4", By: Pure,
 		Means: "a limit that rolls keeps the accounts of its last window",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.roll", "assign 9 of 13", "_, $2, $3 = $4, 0, $6"}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.roll", "assign 9 of 14", "_, $2, $3 = $4, 0, $6"}},
 	},
 	{
 		Name: "roll-keeps-forgotten", Rule: "R4", By: Pure,
 		Means: "credits of forgotten leases of the last window still count in the next one",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.roll", "assign 9 of 13", "$1, $3 = $4, $6"}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.roll", "assign 9 of 14", "$1, $3 = $4, $6"}},
 	},
 	{
 		Name: "roll-at-every-entry", Rule: "R4", By: Pure,
