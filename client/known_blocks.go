@@ -173,3 +173,20 @@ func (k *KeyedLimiter) recheckBlocks(keys []budget.Labels) {
 	}
 	k.recheck(ids)
 }
+
+// KeyBlocked reports whether the cluster has last shown the limiter's key as blocked in every limit
+// of the budget or of a parent, which denies every cost. It does not ask the cluster.
+func (l *Limiter) KeyBlocked() bool {
+	return l.setup != nil && l.isKnownAsBlocked("", l.declared.Load())
+}
+
+// KeyBlocked is Limiter.KeyBlocked for the key. It does not open the key.
+func (k Key) KeyBlocked() bool {
+	return k.of.opens() && k.of.isKnownAsBlocked(k.id, k.of.parent.terms.Load().layout)
+}
+
+func (s *setup) isKnownAsBlocked(key string, y *layout) bool {
+	limits, _ := s.withKnownBlocks(key, y, s.clock.now())
+	from, to := blocks.Level(limits, y.Levels())
+	return from < to
+}

@@ -215,14 +215,14 @@ func decide(
 		}
 	case n == 0:
 		d := decideZero(ctx, l, wait)
-		d.OnOutage = l.OutagePolicy()
+		d.setPolicy(l)
 		return resource{}, d
 	default:
 		request.N = n
 	}
 	res, err := l.Admit(ctx, request)
 	d := decisionOf(res.Decision, err)
-	d.setPolicy(l.OutagePolicy())
+	d.setPolicy(l)
 	return resource{reservation: res.Reservation, slot: res.Slot}, d
 }
 

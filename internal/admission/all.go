@@ -233,7 +233,7 @@ func (j *joint) record(results []client.Result, err error) {
 		default:
 			j.each[i] = j.members[i].restate(decisionOf(res.Decision, nil))
 		}
-		if j.each[i].setPolicy(l.OutagePolicy()); res.Slot != nil {
+		if j.each[i].setPolicy(l); res.Slot != nil {
 			j.slots = append(j.slots, res.Slot)
 		}
 	}

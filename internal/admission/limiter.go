@@ -21,6 +21,7 @@ type limiter interface {
 	Quotas() []client.Quota
 	Status() client.Status
 	OutagePolicy() *client.OutagePolicy
+	KeyBlocked() bool
 }
 
 var (

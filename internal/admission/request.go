@@ -153,6 +153,8 @@ type Decision struct {
 	// Shadowed reports that the request was allowed only because the budget is in shadow mode, and
 	// FailedOpen that it was allowed without credits during an outage.
 	Shadowed, FailedOpen bool
+	// KeyBlocked reports that a block of the key denies every other cost too.
+	KeyBlocked bool
 	// OnOutage is the budget's policy for outages. It is nil if the budget fails closed or is unknown.
 	OnOutage *client.OutagePolicy
 	// Handle identifies an allowed reservation or slot. It expires after TTL.
@@ -179,8 +181,9 @@ func (d *Decision) AsEnforced() Decision { return *cmp.Or(d.denial, d) }
 
 // setPolicy completes the decision of a limiter. If its hierarchy has an enforced level, that has
 // admitted the request, so AsEnforced must not deny it.
-func (d *Decision) setPolicy(p *client.OutagePolicy) {
-	d.OnOutage = p
+func (d *Decision) setPolicy(l limiter) {
+	d.OnOutage = l.OutagePolicy()
+	d.KeyBlocked = d.KeyBlocked || d.Outcome == Denied && l.KeyBlocked()
 	if !d.InShadowMode() {
 		d.denial = nil
 	}

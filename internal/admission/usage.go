@@ -163,8 +163,14 @@ func refillTime(account admin.LimitUsage, n budget.Credits) time.Duration {
 
 func (u usage) deny(q client.Quota, err error) Decision {
 	d := rejection(err)
-	d.Quota = q
+	d.Quota, d.KeyBlocked = q, u.isKeyBlocked()
 	return d.final(u.shadow, false)
+}
+
+// isKeyBlocked reports whether the key itself is blocked in every limit of a level.
+func (u usage) isKeyBlocked() bool {
+	from, to := blocks.Level(u.layout.Limits(), u.layout.Levels())
+	return from < to
 }
 
 // tightest returns the quota that allows the fewest further requests with these needs.

@@ -27,7 +27,7 @@ func (s *Service) hiddenBlock(ctx context.Context, l limiter, r Request) (Decisi
 		if !slices.ContainsFunc(limits, isOpen) {
 			u, _ := s.readUsage(ctx, r)
 			d, blocked := s.awaitUnblock(ctx, r, u)
-			d.setPolicy(l.OutagePolicy())
+			d.setPolicy(l)
 			return d, blocked
 		}
 	}

@@ -64,8 +64,9 @@ func TestZeroCostDoesNotPassAKeysBlock(t *testing.T) {
 				for _, metric := range []string{admission.OnlyMetric, "requests"} {
 					for key, blocked := range map[string]bool{"evil": true, "ann": false, "empty": true} {
 						d := call(t.Context(), zeroCost(level, key, metric))
-						if errors.Is(d.Err, client.ErrBlocked) != blocked || !blocked && d.Err != nil {
-							t.Errorf("%s of %q for %s in %s: got %v", name, metric, key, level, d.Err)
+						if errors.Is(d.Err, client.ErrBlocked) != blocked || !blocked && d.Err != nil ||
+							d.KeyBlocked != blocked {
+							t.Errorf("%s of %q for %s in %s: got %+v", name, metric, key, level, d)
 						}
 					}
 				}
@@ -74,8 +75,9 @@ func TestZeroCostDoesNotPassAKeysBlock(t *testing.T) {
 				r := zeroCost("jobs", key, "jobs")
 				r.Cost["jobs"] = 1 // and 0 of the parent
 				d := call(t.Context(), r)
-				if errors.Is(d.Err, client.ErrBlocked) != blocked || !blocked && d.Err != nil {
-					t.Errorf("%s of a job for %s: got %v", name, key, d.Err)
+				if errors.Is(d.Err, client.ErrBlocked) != blocked || !blocked && d.Err != nil ||
+					d.KeyBlocked != blocked {
+					t.Errorf("%s of a job for %s: got %+v", name, key, d)
 				}
 			}
 		}
@@ -199,5 +201,26 @@ func TestZeroCostStaysBlockedWithoutTheCluster(t *testing.T) {
 		want(t, s.Reserve(t.Context(), r), admission.Denied)
 		want(t, s.Reserve(t.Context(), durable), admission.Denied)
 		want(t, s.Check(t.Context(), zeroCost("api", "ann", "requests")), admission.Allowed)
+	})
+}
+
+// A library that is told of a key's block denies every cost while the agent is down.
+func TestZeroInOneOfTwoLimitsIsNoBlockOfTheKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api := perMinute("api", 5)
+		api.Keyed = true
+		api.Limits = append(api.Limits, budget.Limit{Metric: "gpu", Amount: 5, Per: time.Minute})
+		c := newCluster(t, api).Client()
+		_, err := c.Admin().SetLimit(t.Context(), "api", admin.LimitSetting{Metric: "gpu", Key: "ann"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, r := newService(t, admission.DefaultConfig(c)), zeroCost("api", "ann", "gpu")
+		r.Cost["gpu"] = 1
+		for _, d := range []admission.Decision{s.Check(t.Context(), r), s.Peek(t.Context(), r)} {
+			if !errors.Is(d.Err, client.ErrBlocked) || d.KeyBlocked {
+				t.Errorf("got %+v, want a block of one limit", d)
+			}
+		}
 	})
 }

@@ -26,7 +26,7 @@ func TestAStartRenewsNoTemporarySetting(t *testing.T) {
 		f.writeKeys("x: {blocked: true, blocked_for: 30s}, " +
 			"y: {limits: [{metric: requests, amount: 50, for: 30s}]}")
 		f.start()
-		f.want(429, "blocked", "/v1/check", blocked)
+		f.want(429, `"key_blocked":true`, "/v1/check", blocked)
 		f.want(200, `"limit":50,`, "/v1/check", raised)
 		sleep(time.Minute)
 

@@ -15,6 +15,7 @@ type result struct {
 
 	Subcode     string           `json:"subcode,omitempty"`
 	RetryAfter  int64            `json:"retry_after_ms,omitempty"`
+	KeyBlocked  bool             `json:"key_blocked,omitempty"`
 	Shadowed    bool             `json:"shadowed,omitempty"`
 	FailedOpen  bool             `json:"failed_open,omitempty"`
 	ID          admission.Handle `json:"id,omitempty"`
@@ -75,6 +76,7 @@ func resultOf(d *admission.Decision) result {
 		OnOutage: outagePolicyOf(d.OnOutage), QueuePosition: d.QueuePosition}
 	if !r.Allowed {
 		r.Problem, r.Subcode = new(ratelimithttp.ProblemOf(d)), subcodeOf(d)
+		r.KeyBlocked = d.KeyBlocked
 	}
 	if d.Known() {
 		r.quota = new(quotaOf(d.Quota))

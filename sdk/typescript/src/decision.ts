@@ -75,6 +75,7 @@ export interface Body {
   remaining?: number;
   reset_ms?: number;
   retry_after_ms?: number;
+  key_blocked?: boolean;
   shadowed?: boolean;
   failed_open?: boolean;
   on_outage?: Policy;

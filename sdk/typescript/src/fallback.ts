@@ -310,6 +310,8 @@ function covers(denial: Demand & { body: Body }, { cost = 1, amount }: Demand): 
   const all = [denied, cost].flatMap((c) => (typeof c === "number" ? [] : Object.keys(c)));
   const names = all.length === 0 ? [""] : all.filter((name) => name === body.metric);
   const compared = names.length > 0 ? names : all;
-  if (body.code === "blocked") return compared.some((name) => of(cost, name) > 0);
+  const draws = (c: Cost): boolean => compared.some((name) => of(c, name) > 0);
+  // Only a block of every cost denies a request that draws nothing from the blocked limit.
+  if (body.code === "blocked") return body.key_blocked === true || !draws(denied) || draws(cost);
   return amount <= denial.amount && compared.every((name) => of(cost, name) >= of(denied, name));
 }

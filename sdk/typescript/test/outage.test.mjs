@@ -315,6 +315,20 @@ describe("what an agent has said before an outage", { concurrency: true }, () =>
     assert.equal((await api.wait(1, { key: "brief" })).failedOpen, true);
   });
 
+  test("only the block of a key holds for every cost", async (t) => {
+    const handle = ({ body }, r) =>
+      reply(r, 429, { code: "blocked", metric: "gpu", key_blocked: body.key === "eve" });
+    const { api, stop } = await setUp(t, handle, { failOpen: true });
+    const first = { eve: { gpu: 1 }, basic: { gpu: 1 }, unlisted: { gpu: 0 } };
+    for (const [key, cost] of Object.entries(first)) await api.decide(cost, { key });
+    stop();
+    for (const cost of [0, { requests: 1 }]) {
+      const codes = [];
+      for (const key of Object.keys(first)) codes.push((await api.decide(cost, { key })).code);
+      assert.deepEqual(codes, ["blocked", undefined, "blocked"]);
+    }
+  });
+
   test("shadow mode keeps a known block, but no denial", async (t) => {
     const agent = await setUp(t, (_, r) => reply(r, 429, { code: "blocked" }));
     await outcomes(agent.api, "bad");

@@ -126,7 +126,9 @@ class Fallback:
             )
             account, cost, now = account_of(body), _cost(body, decision.metric), monotonic()
             if decision.code == "blocked":
-                self._put(self._blocks, account, _Denial(decision, 1, math.inf, now, now + retry))
+                least = 0 if decision._key_blocked else min(1, cost)
+                block = _Denial(decision, least, math.inf, now, now + retry)
+                self._put(self._blocks, account, block)
                 return
             table = self._denials if decision.code == "denied" else self._too_large
             if table is self._denials:
@@ -305,7 +307,8 @@ def _cost(body: Body, metric: str | None) -> int:
 
 def _covers(known: _Denial, body: Body) -> bool:
     cost = _cost(body, known.decision.metric)
-    return cost >= max(1, known.cost) and _amount(body) <= known.amount
+    least = known.cost if known.decision.code == "blocked" else max(1, known.cost)
+    return cost >= least and _amount(body) <= known.amount
 
 
 def _disprove(body: Body, sent_at: float, *tables: "OrderedDict[Hashable, _Denial]") -> None:
