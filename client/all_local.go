@@ -26,7 +26,7 @@ func (j *joint) reserve(ctx context.Context) error {
 		if v := p.result.Verdict; (err != nil || v == TooManyKeys) && p.isInShadowMode() {
 			undecided := Decision{Verdict: cmp.Or(v, Pending), Decider: p.owner.by}
 			// TooManyKeys ignores cached blocks, because the client cannot open a session to refresh them.
-			if block, blocked := p.knownKeyBlock(); blocked && err != nil {
+			if block, blocked := p.owner.knownKeyBlock(p.key()); blocked && err != nil {
 				undecided = block
 			}
 			p.result.Decision = undecided.withShadowMode(true)
@@ -285,12 +285,4 @@ func (l *Limiter) refundOutsideLocked(cost lease.Cost, named Cost) {
 	for i, limit := range l.own {
 		out.own[i].used = max(0, out.own[i].used-amount(limit.Metric))
 	}
-}
-
-// knownKeyBlock is setup.knownKeyBlock for the part's account.
-func (p *part) knownKeyBlock() (Decision, bool) {
-	if p.Limiter != nil {
-		return p.owner.knownKeyBlock("", p.Limiter.declared.Load(), nil)
-	}
-	return p.owner.knownKeyBlock(p.key(), p.owner.keys.parent.terms.Load().layout, nil)
 }

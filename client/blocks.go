@@ -1,9 +1,7 @@
 package client
 
 import (
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/blocks"
-	"github.com/leased-io/leased/internal/cluster/direct"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -21,17 +19,6 @@ func (l *Limiter) resolveCostLocked(dst lease.Cost, r Request, h held) error {
 		l.layout.DrawOnBlock(dst, l.layout.Limits(), l.shadowModeLocked())
 	}
 	return err
-}
-
-// hasBlockedLevel reports whether a key's balances are blocked in every limit of a level. Before
-// version 10, the cluster grants a free cost even then, so the key's Limiter has to decide on it.
-func (p *directPath) hasBlockedLevel(balances []direct.Balance) bool {
-	var limits [budget.MaxLimits]budget.Limit
-	for i := range balances {
-		limits[i].KeyBlocked = balances[i].Blocked
-	}
-	from, to := blocks.Level(limits[:len(balances)], p.terms.layout.Levels())
-	return from < to
 }
 
 // hasOwnLimitsLocked reports whether the layout has the settings of the limiter's key. A key
@@ -57,11 +44,7 @@ func (l *Limiter) rememberedBlockLocked(now lease.Reading, cost lease.Cost) (Dec
 	if l.hasSessionLocked() {
 		return Decision{}, false
 	}
-	var drawn lease.Cost // a waiver may have made the cost free
-	if !isFree(cost) {
-		drawn = cost
-	}
-	block, blocked := l.knownKeyBlock(l.key.id, l.layout, drawn)
+	block, blocked := l.knownKeyBlock(l.key.id)
 	if blocked {
 		l.wakeLocked() // the session will show which limits are still blocked
 	}

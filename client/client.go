@@ -51,7 +51,6 @@ type Client struct {
 	autonomy  *autonomy.Reporter // nil unless the client is regional
 	detector  *outage.Detector
 	denials   *denials.Table[*Decider]
-	blocks    *denials.Table[blockedLevel]
 	clock     *clock
 	driftPPM  int64
 	regional  bool
@@ -110,7 +109,6 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		clock:     clock,
 		detector:  detector,
 		denials:   denials.New[*Decider](maxKnownDenials),
-		blocks:    denials.New[blockedLevel](maxKnownDenials),
 		driftPPM:  o.driftPPM,
 		regional:  o.regional,
 		maxShards: maxShards(),
@@ -303,7 +301,6 @@ func (c *Client) budgetChanged(budget string, revision uint64) {
 	c.spend.Invalidate(budget)
 	if revision == 0 {
 		c.denials.Deleted(budget)
-		c.blocks.Deleted(budget)
 		c.known.Delete(budget)
 	}
 	for _, l := range c.limitersOn(budget) {
@@ -317,8 +314,10 @@ func (c *Client) keysChanged(name string, keys []budget.Labels) {
 	blocked := c.denials.Changed(name, keys)
 	for _, l := range c.limitersOn(name) {
 		l.keysChanged(keys)
+		if k, keyed := l.(*KeyedLimiter); keyed {
+			k.recheck(blocked)
+		}
 	}
-	c.eachKeyed(name, func(k *KeyedLimiter) { k.recheck(blocked) })
 }
 
 // Close closes all limiters concurrently, as Limiter.Close does, and then closes the connections.

@@ -267,8 +267,9 @@ func (p *directPath) ask(
 	case direct.Invalid, direct.Forbidden:
 		return p.refusal(res.Answer), stepDone, nil
 	}
-	if isFree(cost) && res.Verdict == direct.Granted && p.hasBlockedLevel(res.Balances) {
-		return Decision{}, stepUseLimiter, nil
+	if isFree(cost) && res.Verdict == direct.Granted &&
+		p.terms.layout.hasBlockedLevel(p.limitsOf(res.Answer)) {
+		return Decision{}, stepUseLimiter, nil // before version 10, the cluster grants this to any key
 	}
 	step := stepDone
 	if p.recent.Record(key, cost, recent.Observation{Answer: res.Answer, Sent: res.Sent.Mono,

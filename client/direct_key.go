@@ -72,7 +72,7 @@ func (k Key) decideByLimiter(ctx context.Context, r Request, c *caller) (Decisio
 		return l.admitSlow(ctx, r, held{}, nil, c)
 	})
 	if d.Verdict == TooManyKeys && shadow {
-		if block, blocked := k.of.knownKeyBlock(k.id, k.of.parent.terms.Load().layout, nil); blocked {
+		if block, blocked := k.of.knownKeyBlock(k.id); blocked {
 			return block, nil
 		}
 		d = d.withShadowMode(true)
@@ -221,7 +221,10 @@ func (k *KeyedLimiter) forgetDirect(keys []budget.Labels) {
 	}
 	var known []string
 	for _, labels := range keys {
-		id := idOf(labels)
+		id, plain := labels.Key()
+		if !plain {
+			id = direct.EncodeLabels(labels)
+		}
 		if p != nil {
 			p.recent.Forget(id)
 		}

@@ -99,7 +99,6 @@ func (c *Client) Keyed(
 	}
 	if !opened.offline {
 		c.catchUpOpened(ctx, k, version)
-		k.recheck(c.denials.Blocked(name))
 	}
 	return k, nil
 }
@@ -209,12 +208,12 @@ func (k *KeyedLimiter) changed(revision uint64) {
 			return l.holder.NotifyRevision(now, revision)
 		})
 	}
+	k.recheck(k.client.denials.Blocked(k.budget, maxRechecks)) // a network may have been unblocked
 }
 
 // keysChanged notifies the keys whose overrides have changed.
 func (k *KeyedLimiter) keysChanged(keys []budget.Labels) {
 	k.forgetDirect(keys)
-	k.recheckBlocks(keys)
 	for l := range k.table.all() {
 		l.keysChanged(keys)
 	}

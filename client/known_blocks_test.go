@@ -6,153 +6,127 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/client/clienttest"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/admission"
 )
 
-// family is an admission service with the budget "org", keyed by organization, and its children
-// "api" and "batch", keyed by user. All fail open.
-type family struct {
-	blockedWorld
-	call operation
+// outageWorld is an admission service with the budget "org" and its child "api". Both fail open.
+type outageWorld struct {
+	*testing.T
+	cluster  *fake.Cluster
+	operator *admin.Client
+	call     operation
 }
 
-// withFamily runs a test with each operation of the service.
-func withFamily(t *testing.T, test func(family)) {
-	for name := range operationsOf(nil) {
+// withOutageWorld runs a test with checks, and with each kind of reservation.
+func withOutageWorld(t *testing.T, version fsm.Version, test func(outageWorld)) {
+	for _, name := range []string{"check", "local reservation", "durable reservation"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				budgets := []budget.Budget{*org(budget.ModeLeased)}
-				budgets[0].Template = "{org}"
-				budgets[0].Plans[0].Limits = budgets[0].Plans[0].Limits[:1] // only gpu is 0
-				for _, child := range []string{"api", "batch"} {
-					budgets = append(budgets, budget.Budget{Name: child, Parent: "org", Keyed: true,
-						Template: "{org}/{user}", Rules: budget.Rules{Degraded: budget.DegradedOpen},
-						Limits: []budget.Limit{{Metric: "jobs", Amount: 100, Per: time.Hour}}})
+				parent, f := org(budget.ModeLeased), fake.NewAtVersion(t, 1, version)
+				parent.Plans[0].Limits = parent.Plans[0].Limits[:1] // only gpu is 0
+				f.EnableWatch()
+				f.PutBudget(*parent)
+				f.PutBudget(budget.Budget{Name: "api", Parent: "org", Keyed: true,
+					Rules:  budget.Rules{Degraded: budget.DegradedOpen},
+					Limits: []budget.Limit{{Metric: "jobs", Amount: 100, Per: time.Hour}}})
+				c, err := client.New(f.Addrs(), client.WithDialOptions(grpc.WithContextDialer(f.Dial)))
+				if err != nil {
+					t.Fatal(err)
 				}
-				w := blockedWorld{T: t, budget: "org", cluster: clienttest.NewCoordinator(budgets...)}
-				t.Cleanup(w.cluster.Close)
-				w.operator = w.cluster.Client().Admin()
-				s, err := admission.New(admission.DefaultConfig(w.cluster.Client()))
-				w.check(err)
+				defer c.Close(t.Context()) //nolint:errcheck // the test is over
+				s, err := admission.New(admission.DefaultConfig(c))
+				if err != nil {
+					t.Fatal(err)
+				}
 				defer s.Close(t.Context()) //nolint:errcheck // the test is over
-				f := family{w, operationsOf(s)[name]}
-				if name == "enter-all" {
-					f.call = s.Check
+				w := outageWorld{t, f, c.Admin(), operationsOf(s)[name]}
+				if w.call == nil {
+					w.call = s.Check
 				}
-				test(f)
+				test(w)
 			})
 		})
 	}
 }
 
-// want makes a request of a user in the organization, or of the organization itself.
-func (f family) want(name, org, user string, cost client.Cost, blocked bool) {
-	f.Helper()
-	r := admission.Request{Budget: name, Labels: map[string]string{"org": org}, Cost: cost}
-	if user != "" {
-		r.Labels["user"] = user
-	}
-	d := f.call(f.Context(), r)
-	if errors.Is(d.Err, client.ErrBlocked) != blocked || !blocked && d.Err != nil {
-		f.Errorf("%s, %v, %v: got %v, want a block: %t", name, r.Labels, cost, d.Err, blocked)
+func (w outageWorld) setKey(k budget.KeySettings) {
+	w.Helper()
+	_, err := w.operator.SetKeys(w.Context(), "org", []budget.KeySettings{k},
+		admin.SetKeysOptions{Fields: budget.KeyAll})
+	if err != nil {
+		w.Fatal(err)
 	}
 }
 
-// openAll has the service open all budgets for another organization.
-func (f family) openAll() {
-	f.Helper()
-	f.want("org", "other", "", client.Cost{"gpu": 1}, false)
-	f.want("api", "other", "ann", client.Cost{"gpu": 1}, false)
-	f.want("batch", "other", "ann", client.Cost{"gpu": 1}, false)
+func (w outageWorld) want(name, key string, cost client.Cost, blocked bool) {
+	w.Helper()
+	d := w.call(w.Context(),
+		admission.Request{Budget: name, Labels: map[string]string{"key": key}, Cost: cost})
+	if errors.Is(d.Err, client.ErrBlocked) != blocked || !blocked && d.Err != nil {
+		w.Errorf("%s, %s, %v: got %v, want a block: %t", name, key, cost, d.Err, blocked)
+	}
 }
 
 // stop begins an outage after the client has closed its idle sessions.
-func (f family) stop() {
-	pass(30 * time.Second)
-	f.cluster.Stop()
+func (w outageWorld) stop() {
+	pass(20 * time.Minute)
+	w.cluster.Node(w.cluster.Addrs()[0]).Kill()
 	pass(time.Minute)
 }
 
 // A denial by one limit's amount of 0 was taken for a block of the whole key.
 func TestAmountOfZeroDeniesOnlyItsLimitInAnOutage(t *testing.T) {
 	for _, k := range []budget.KeySettings{
-		{Key: "acme", Plan: "free"},
-		{Key: "acme", Overrides: []budget.KeyOverride{{LimitAmount: budget.LimitAmount{Metric: "gpu"}}}},
+		{Key: "ann", Plan: "free"},
+		{Key: "ann", Overrides: []budget.KeyOverride{{LimitAmount: budget.LimitAmount{Metric: "gpu"}}}},
 	} {
-		withFamily(t, func(f family) {
-			f.setKey(k)
-			for range 2 {
-				f.want("api", "acme", "ann", client.Cost{"gpu": 1}, true)
-				pass(time.Second)
+		withOutageWorld(t, fsm.LatestVersion, func(w outageWorld) {
+			w.setKey(k)
+			w.want("org", "ann", client.Cost{"gpu": 1}, true)
+			w.want("org", "ann", client.Cost{"tokens": 1}, false)
+			w.stop()
+			w.want("org", "ann", client.Cost{"tokens": 1}, false)
+			w.want("org", "ann", client.Cost{"gpu": 0}, false)
+			w.want("org", "ann", client.Cost{"gpu": 1}, true)
+		})
+	}
+}
+
+func TestBlockInAParentCoversEveryCostInAnOutage(t *testing.T) {
+	for _, version := range []fsm.Version{9, fsm.LatestVersion} {
+		withOutageWorld(t, version, func(w outageWorld) {
+			w.setKey(budget.KeySettings{Key: "evil", Blocked: true})
+			w.want("api", "evil", client.Cost{"gpu": 1}, true)
+			w.stop()
+			for _, cost := range []client.Cost{{"gpu": 1}, {"tokens": 1}, {"jobs": 0}, {"jobs": 1}} {
+				w.want("api", "evil", cost, true)
 			}
-			f.stop()
-			f.want("api", "acme", "ann", client.Cost{"tokens": 1}, false)
-			f.want("api", "acme", "ann", client.Cost{"jobs": 0}, false)
-			f.want("api", "acme", "ann", client.Cost{"gpu": 1}, true)
+			w.want("api", "ann", client.Cost{"jobs": 1}, false)
 		})
 	}
 }
 
-// A block held only for the budget and the labels of the request that it had denied.
-func TestBlockInAParentHoldsForAllItsChildrenInAnOutage(t *testing.T) {
-	for _, seen := range [][2]string{{"org", ""}, {"api", "ann"}} {
-		withFamily(t, func(f family) {
-			f.openAll()
-			f.setKey(budget.KeySettings{Key: "acme", Blocked: true})
-			f.want(seen[0], "acme", seen[1], client.Cost{"gpu": 1}, true)
-			f.stop()
-			f.want("org", "acme", "", client.Cost{"tokens": 0}, true)
-			f.want("api", "acme", "bob", client.Cost{"jobs": 1}, true)
-			f.want("batch", "acme", "ann", client.Cost{"jobs": 0}, true)
-			f.want("batch", "other", "ann", client.Cost{"jobs": 1}, false)
-		})
-	}
-}
-
-func TestBlockInAParentEndsForAllItsChildren(t *testing.T) {
-	for _, timed := range []time.Duration{0, 10 * time.Second} {
-		withFamily(t, func(f family) {
-			f.openAll()
-			f.setKey(budget.KeySettings{Key: "acme", Blocked: true, BlockedFor: timed})
-			f.want("api", "acme", "ann", client.Cost{"gpu": 1}, true)
-			if pass(20 * time.Second); timed == 0 {
-				f.setKey(budget.KeySettings{Key: "acme"})
-			}
-			f.stop()
-			f.want("org", "acme", "", client.Cost{"gpu": 1}, false)
-			f.want("api", "acme", "ann", client.Cost{"gpu": 1}, false)
-			f.want("batch", "acme", "bob", client.Cost{"gpu": 1}, false)
-		})
-	}
-}
-
-func TestTimedBlockInAParentEndsDuringAnOutage(t *testing.T) {
-	withFamily(t, func(f family) {
-		f.openAll()
-		f.setKey(budget.KeySettings{Key: "acme", Blocked: true, BlockedFor: 5 * time.Minute})
-		f.want("api", "acme", "ann", client.Cost{"gpu": 1}, true)
-		f.stop()
-		for _, blocked := range []bool{true, false} {
-			f.want("api", "acme", "ann", client.Cost{"gpu": 1}, blocked)
-			f.want("batch", "acme", "bob", client.Cost{"jobs": 1}, blocked)
-			pass(5 * time.Minute)
+// The end of a network's block names no key, so its addresses stayed blocked in a later outage.
+func TestLiftedBlockDoesNotReturnInAnOutage(t *testing.T) {
+	const address = "203.0.113.9"
+	for _, key := range []string{address, "203.0.113.0/24"} {
+		for _, lasts := range []time.Duration{0, 10 * time.Minute} {
+			withOutageWorld(t, fsm.LatestVersion, func(w outageWorld) {
+				w.setKey(budget.KeySettings{Key: key, Blocked: true, BlockedFor: lasts})
+				w.want("api", address, client.Cost{"gpu": 1}, true)
+				if pass(time.Second); lasts == 0 {
+					w.setKey(budget.KeySettings{Key: key})
+				}
+				w.stop()
+				w.want("api", address, client.Cost{"gpu": 1}, false)
+			})
 		}
-	})
-}
-
-// The first response to show the end of a block may be a grant in another budget.
-func TestGrantInAChildEndsItsParentsBlock(t *testing.T) {
-	withFamily(t, func(f family) {
-		f.openAll()
-		f.setKey(budget.KeySettings{Key: "acme", Blocked: true})
-		f.want("org", "acme", "", client.Cost{"gpu": 1}, true)
-		f.setKey(budget.KeySettings{Key: "acme", Blocked: true, BlockedFor: time.Hour})
-		pass(2 * time.Hour)
-		f.want("batch", "acme", "bob", client.Cost{"jobs": 1}, false)
-		f.stop()
-		f.want("org", "acme", "", client.Cost{"gpu": 1}, false)
-	})
+	}
 }

@@ -3,13 +3,13 @@ package client
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/leased-io/leased/client/internal/amounts"
 	"github.com/leased-io/leased/client/internal/denials"
-	"github.com/leased-io/leased/client/internal/recent"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/direct"
 	"github.com/leased-io/leased/lease"
@@ -18,12 +18,10 @@ import (
 )
 
 // This file writes the cluster's denials to the client's table, and reads them in an outage or
-// under overload. Blocks have their own table: see known_blocks.go. This one has a block only from
-// a refusal that names a single limit, until a session or a direct answer shows all limits.
+// under overload.
 
 const (
-	// maxKnownDenials bounds the accounts whose denials a client remembers, which take about 5 MB.
-	// The same bound applies to its blocks.
+	// maxKnownDenials bounds the accounts whose denials a client remembers. They take about 5 MB.
 	maxKnownDenials = 32_768
 	// maxRechecks bounds the blocked keys that one notice makes a KeyedLimiter ask about. The others
 	// stay blocked in an outage unless they are used before it.
@@ -35,18 +33,14 @@ type knownDenial = denials.Denial[*Decider]
 
 // id returns the account as a key of a KeyedLimiter would have it.
 func (a account) id() string {
-	if len(a.labels) > 0 {
-		return idOf(budget.LabelsOf(a.labels))
-	}
-	return a.key
-}
-
-// idOf is account.id for sorted labels.
-func idOf(labels budget.Labels) string {
+	labels := budget.LabelsOf(a.labels)
 	if key, plain := labels.Key(); plain {
 		return key
 	}
-	return direct.EncodeLabels(labels)
+	if len(labels) > 0 {
+		return direct.EncodeLabels(labels)
+	}
+	return a.key
 }
 
 // accountOf returns the account of a key. A standalone limiter has only its own, and all amounts of
@@ -108,29 +102,22 @@ func (p *directPath) rememberAnswer(
 			return a.Balances[i].Amount, a.Balances[i].Burst
 		})
 	}
-	known := knownDenial{At: at}
-	if a.Verdict == direct.Denied {
-		known = knownDenial{Limit: d.Decider, Need: cost[a.Limit], Left: d.Left,
-			At: at, Until: at + int64(min(a.Duration, budget.MaxPer)), Guess: a.Guess}
-	}
-	if !p.client.blocks.IsEmpty() ||
-		slices.ContainsFunc(a.Balances, func(b direct.Balance) bool { return b.Blocked }) {
-		var limits [budget.MaxLimits]budget.Limit
-		for i := range a.Balances {
-			limits[i] = recent.Apply(p.terms.layout.Limits()[i], &a.Balances[i])
-		}
-		p.rememberBlocks(key, p.terms.layout, limits[:len(a.Balances)], known)
-	}
-	switch {
-	case a.Verdict == direct.Granted:
+	layout, limits := p.terms.layout, func() []budget.Limit { return p.limitsOf(a) }
+	switch a.Verdict {
+	case direct.Granted:
+		p.updateBlock(key, layout, at, limits)
 		// The callers of one batch return in any order.
 		p.client.denials.EndIf(p.accountOf(key), func(old knownDenial) bool {
-			i := p.terms.layout.indexOf(old.Limit, p.budget)
+			i := layout.indexOf(old.Limit, p.budget)
 			_, amount, _ := amounts.Split(key)
-			lifted := i < 0 || cost[i] > 0 || old.Blocked
-			return at > old.At && lifted && !outlivesGrant(old, p.budget, amount)
+			return at > old.At && (i < 0 || cost[i] > 0) && !outlivesGrant(old, p.budget, amount)
 		})
-	case a.Verdict == direct.Denied && !d.Blocked:
+	case direct.Denied:
+		known := knownDenial{Limit: d.Decider, Need: cost[a.Limit], Left: d.Left,
+			At: at, Until: at + int64(min(a.Duration, budget.MaxPer)), Guess: a.Guess}
+		if d.Blocked {
+			known.Scope = p.scopeOf(layout, limits())
+		}
 		p.rememberDenial(key, known, epoch)
 	}
 }
@@ -156,10 +143,9 @@ func (l *Limiter) rememberAnswerLocked(r lease.Request, a lease.Answer, epoch ui
 			known := knownDenial{Limit: l.decider(d.Limit), Need: max(1, ask.Need),
 				Left: max(0, d.Left), At: now, Until: now + int64(wait), Guess: d.Guess}
 			if known.Limit.Blocked {
-				l.rememberBlocks(l.key.id, l.layout, l.layout.Limits(), known)
-			} else {
-				l.rememberDenial(l.key.id, known, epoch)
+				known.Scope = l.scopeOf(l.layout, l.layout.Limits())
 			}
+			l.rememberDenial(l.key.id, known, epoch)
 		}
 	}
 }
@@ -184,12 +170,16 @@ func (r Reservations) rememberAnswer(req *leasedv1.ReserveRequest, refused *refu
 	of := denials.Account{Budget: req.GetBudget(),
 		Key: account{key: req.GetKey(), labels: req.GetLabels()}.id()}
 	if refused == nil {
-		r.client.denials.EndIf(of, func(old knownDenial) bool {
-			return req.GetCost()[old.Limit.Metric] > 0 && !outlivesGrant(old, of.Budget, r.amount)
+		r.client.denials.Update(of, func(d knownDenial) (_ knownDenial, stands bool) {
+			// The grant shows that no block covers every cost. Before version 10, which lacks KeyBlocked,
+			// that holds only for a positive cost in the blocked level.
+			if d.Scope.Metrics == nil &&
+				(d.Limit.limit.KeyBlocked || d.Limit.LimitOf == of.Budget && isPositive(req.GetCost())) {
+				d.Scope = denials.Scope{
+					Metrics: []denials.Metric{{Budget: d.Limit.LimitOf, Name: d.Limit.Metric}}}
+			}
+			return d, req.GetCost()[d.Limit.Metric] == 0 || outlivesGrant(d, of.Budget, r.amount)
 		})
-		if !r.client.blocks.IsEmpty() {
-			r.client.eachKeyed(of.Budget, func(k *KeyedLimiter) { k.recheckGranted(of.Key, req.GetCost()) })
-		}
 		return
 	}
 	limit, err := wire.DecodeLimit(refused.GetLimit())
@@ -205,36 +195,25 @@ func (r Reservations) rememberAnswer(req *leasedv1.ReserveRequest, refused *refu
 		Left: budget.Credits(refused.GetLeft()), Amount: cmp.Or(r.amount, budget.MaxAmount), At: now,
 		Until: now + int64(min(refused.wait, budget.MaxPer)), Guess: refused.GetGuess(),
 		Blocked: limit.Blocked}, epoch)
-	if limit.Blocked {
-		r.client.eachKeyed(of.Budget, func(k *KeyedLimiter) { k.recheck([]string{of.Key}) })
-	}
 }
 
-// eachKeyed calls f for each open KeyedLimiter of a budget.
-func (c *Client) eachKeyed(name string, f func(*KeyedLimiter)) {
-	for _, l := range c.limitersOn(name) {
-		if k, keyed := l.(*KeyedLimiter); keyed {
-			f(k)
-		}
-	}
+func isPositive(cost map[string]int64) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(cost)), func(n int64) bool { return n > 0 })
 }
 
-// recheck opens sessions for keys whose settings have changed or are only partly known. Their
-// limits have the new amounts, and say which are blocked.
+// recheck opens sessions for keys whose settings have changed. Their limits have the new amounts,
+// and say whether blocks were lifted.
 func (k *KeyedLimiter) recheck(ids []string) {
 	for _, id := range ids[:min(len(ids), maxRechecks)] {
 		Key{of: k, id: strings.Clone(id), labeled: direct.HasLabels(id)}.openSession()
 	}
 }
 
-// knownDenialLocked returns the account's block or latest denial, if that is not over and covers a
-// cost. A nil cost stands for the one that was denied.
+// knownDenialLocked returns the account's latest denial, if that is not over and covers a cost. A
+// nil cost stands for the one that was denied.
 func (l *Limiter) knownDenialLocked(now lease.Reading, cost lease.Cost) (Decision, bool) {
-	if d, blocked := l.knownBlock(l.key.id, l.layout, now, cost); blocked {
-		return d, true
-	}
 	known, found := l.client.denials.Get(l.accountOf(l.key.id), now.Mono)
-	if !found || !l.covers(l.key.id, known, l.layout, budget.MaxAmount, cost) {
+	if !found || !l.covers(known, l.layout, budget.MaxAmount, cost) {
 		return Decision{}, false
 	}
 	return decisionOfKnown(known, now), true
@@ -245,15 +224,12 @@ func (l *Limiter) knownDenialLocked(now lease.Reading, cost lease.Cost) (Decisio
 // applies only to overload.
 func (p *directPath) denialAfterError(key string, cost lease.Cost, err error) (Decision, bool) {
 	if p.terms.Rules.Mode == budget.ModeShadow {
-		return p.knownKeyBlock(key, p.terms.layout, cost)
+		return p.knownKeyBlock(key)
 	}
 	if !errors.Is(err, ErrOverloaded) {
 		return Decision{}, false
 	}
 	now := p.clock.now()
-	if d, blocked := p.knownBlock(key, p.terms.layout, now, cost); blocked {
-		return d, true
-	}
 	known, found := p.client.denials.Get(p.accountOf(key), now.Mono)
 	if !found {
 		return Decision{}, false
@@ -262,7 +238,7 @@ func (p *directPath) denialAfterError(key string, cost lease.Cost, err error) (D
 	if _, own, found := amounts.Split(key); found && i >= 0 && takesAmount(p.terms.Session, i) {
 		ceiling = own
 	}
-	if !p.covers(key, known, p.terms.layout, ceiling, cost) {
+	if !p.covers(known, p.terms.layout, ceiling, cost) {
 		return Decision{}, false
 	}
 	return decisionOfKnown(known, now), true
@@ -270,13 +246,10 @@ func (p *directPath) denialAfterError(key string, cost lease.Cost, err error) (D
 
 // knownKeyBlock returns the denial of a key that was blocked at the cluster's last response. It
 // applies to a request that shadow mode would admit without a decision.
-func (s *setup) knownKeyBlock(key string, y *layout, cost lease.Cost) (Decision, bool) {
+func (s *setup) knownKeyBlock(key string) (Decision, bool) {
 	now := s.clock.now()
-	if d, _ := s.knownBlock(key, y, now, cost); d.isKeyBlock() {
-		return d, true
-	}
 	known, found := s.client.denials.Get(s.accountOf(key), now.Mono)
-	if !found || !s.covers(key, known, y, budget.MaxAmount, cost) {
+	if !found {
 		return Decision{}, false
 	}
 	d := decisionOfKnown(known, now)
@@ -297,15 +270,11 @@ func decisionOfKnown(known knownDenial, now lease.Reading) Decision {
 // covers reports whether a denial applies to a cost, under the limits of y lowered to a ceiling. An
 // edit of the budget ends it only if it removes or raises the limit. Where credits come back
 // gradually, a smaller cost than the denied one may fit at any time.
-func (s *setup) covers(
-	key string, d knownDenial, y *layout, ceiling budget.Credits, cost lease.Cost,
-) bool {
-	i := y.indexOf(d.Limit, s.budget)
-	if d.Blocked { // it may be on all limits of the key, unless another response has shown them
-		limits, _ := s.withKnownBlocks(key, y, s.clock.now())
-		return i < 0 || cost == nil || cost[i] > 0 ||
-			!y.Limits()[i].Blocked && (limits == nil || !limits[i].Blocked)
+func (s *setup) covers(d knownDenial, y *layout, ceiling budget.Credits, cost lease.Cost) bool {
+	if d.Blocked {
+		return s.blockCovers(d, y, cost)
 	}
+	i := y.indexOf(d.Limit, s.budget)
 	if i < 0 || min(y.Limits()[i].Amount, ceiling) > d.Amount {
 		return false
 	}

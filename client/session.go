@@ -137,7 +137,7 @@ func (l *Limiter) layOutLocked() {
 	l.outside = l.outside.withLimits(old, l.layout.Limits())
 	l.denial, l.tooLarge = denial{}, 0
 	if l.holder.Session() != 0 {
-		l.rememberBlocks(l.key.id, l.layout, l.layout.Limits(), knownDenial{At: l.clock.now().Mono})
+		l.updateBlock(l.key.id, l.layout, l.clock.now().Mono, l.layout.Limits)
 		if l.keys != nil {
 			l.rememberLimitsLocked()
 		}

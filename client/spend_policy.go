@@ -38,9 +38,6 @@ func (p *spendPolicy) Decide(
 		p.client.denials.EndIf(p.accountOf(p.key.id), func(old knownDenial) bool {
 			return old.Limit.Metric == spend.Cost && (old.Blocked || amount > old.Left)
 		})
-		if p.keys != nil && !p.client.blocks.IsEmpty() {
-			p.keys.recheckGranted(p.key.id, Cost{spend.Cost: int64(amount)})
-		}
 		return nil, nil
 	}
 	decide := func(l *Limiter) (d Decision, err error) {
@@ -104,10 +101,6 @@ func (p *spendPolicy) explainLocked(
 	case !rejected:
 		return l.undecided(), rpc.Named("budget", p.budget, cause)
 	case r.Outcome == spend.Denied, r.Outcome == spend.TooLarge:
-		if r.Balances[r.Limit].Limit.Blocked && l.keys != nil && !l.hasSessionLocked() {
-			l.key.promoted = true // a session shows all blocked limits
-			l.wakeLocked()
-		}
 		return p.limitDecision(now, r), nil
 	case r.Outcome == spend.UnknownBudget:
 		return Decision{Verdict: UnknownBudget, Decider: l.by}, nil

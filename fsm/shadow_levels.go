@@ -33,23 +33,7 @@ func (h *hierarchy) applyModes() {
 		// Clients of 0.4.0 and earlier ignore Level.Shadow, and would otherwise enforce this budget.
 		rules.Mode = budget.ModeShadow
 		h.rules = &rules
-		return
 	}
-	for i := range levels {
-		levels[i].KeyLabels = nil // results omit them: see WithKeyLabels
-	}
-}
-
-// WithKeyLabels returns the levels of a result, each with its KeyLabels. A result has them only if
-// its first level is in shadow mode.
-func (s *State) WithKeyLabels(levels budget.Levels) budget.Levels {
-	levels = slices.Clone(levels)
-	for i, l := range levels {
-		if p := s.budgets[l.Budget]; p != nil && l.KeyLabels == nil {
-			levels[i].KeyLabels = p.template.Labels()
-		}
-	}
-	return levels
 }
 
 // startLevelModes follows the upgrade to version 9. Open sessions learn the modes of their levels

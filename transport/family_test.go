@@ -49,9 +49,8 @@ func TestFamilyOnTheWire(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantLevels := []*leasedv1.Level{
-		{Budget: "team", Limits: 1, Weights: team.Weights, KeyLabels: []string{"org", "team"}},
-		{Budget: "org", Limits: 1, KeyLabels: []string{"org"}}}
+	wantLevels := []*leasedv1.Level{{Budget: "team", Limits: 1, Weights: team.Weights},
+		{Budget: "org", Limits: 1}}
 	if len(opened.Limits) != 2 || !slices.EqualFunc(opened.Levels, wantLevels, equalLevels) {
 		t.Errorf("got %v", opened)
 	}

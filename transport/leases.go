@@ -46,14 +46,8 @@ func (s *Server) opened(
 	direct := false
 	s.coordinator.View(func(st *fsm.State) { direct = st.HasDirectDecisions() })
 	return wire.EncodeSession(wire.Session{ID: res.Session, Revision: res.Revision,
-		Limits: res.Limits, Lives: res.Lives, Levels: s.withKeyLabels(res.Levels), Rules: rulesOf(res),
+		Limits: res.Limits, Lives: res.Lives, Levels: res.Levels, Rules: rulesOf(res),
 		DriftPPM: s.driftPPM, Parent: open.Parent, Template: res.Template, Direct: direct}), nil
-}
-
-// withKeyLabels adds the labels by which a client finds a key's blocks in each level.
-func (s *Server) withKeyLabels(levels budget.Levels) (labeled budget.Levels) {
-	s.coordinator.View(func(st *fsm.State) { labeled = st.WithKeyLabels(levels) })
-	return labeled
 }
 
 // rulesOf returns the rules that a result tells. The default ones are left out of it.
@@ -103,9 +97,6 @@ func (s *Server) acquired(
 		return nil, refusal(res, fmt.Sprintf("acquire of session %d", acquire.Session))
 	}
 	turn := s.turn(ctx, &acquire, &res)
-	if len(res.Levels) > 0 {
-		res.Levels = s.withKeyLabels(res.Levels)
-	}
 	return wire.EncodeAnswer(lease.Answer{Outcome: outcome, Grants: res.Grants, Denial: res.Denial,
 		Revision: res.Revision, Limits: res.Limits, Lives: res.Lives, Levels: res.Levels,
 		Rules: rulesOf(res), Limit: res.Limit, DriftPPM: s.driftPPM, Session: res.Session,

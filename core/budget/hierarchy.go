@@ -20,9 +20,9 @@ type Level struct {
 	// Shadow reports that this budget is in shadow mode, and another level is not. If all levels are,
 	// it is false, and the Rules have ModeShadow.
 	Shadow bool `json:"shadow,omitempty" cbor:"4,keyasint,omitempty"`
-	// KeyLabels has the labels of the budget's key template. If the first level has Shadow set, the
-	// lowest enforced level also has the fair sharing labels from there up, and a request may omit the
-	// labels that no enforced level has. Nodes of 0.5.0 send them only in that case.
+	// KeyLabels has the labels of the budget's key template. The lowest enforced level also has the
+	// fair sharing labels from there up. It is set only if the first level has Shadow set. A request
+	// may then omit the labels that no enforced level has.
 	KeyLabels []string `json:"key_labels,omitempty" cbor:"5,keyasint,omitempty"`
 }
 

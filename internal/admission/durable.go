@@ -83,7 +83,6 @@ func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision
 	}
 	// The cluster's response has no quota. Reading it also authorizes a caller that has waited again.
 	u, readErr := read()
-	u.hasPolicy = u.hasPolicy || errors.Is(err, client.ErrBlocked) // a limiter learns the whole block
 	policy := s.learnOutagePolicy(ctx, r, u)
 	if err != nil {
 		d := u.refuseReservation(r, err, s.appliesShadowMode(ctx, u, err))

@@ -1026,9 +1026,9 @@ type Level struct {
 	// the client asks again with a cost of 0 for all shadow limits. It ignores the mode "shadow" in
 	// the rules. Needs cluster version 9.
 	Shadow bool `protobuf:"varint,4,opt,name=shadow,proto3" json:"shadow,omitempty"`
-	// The labels of the budget's key template. Nodes of 0.5.0 send them only if the first level has
-	// shadow set. In that case, the lowest enforced level also has the fair sharing labels from there
-	// up, and for a missing label that no enforced level has, the client sends the value "(missing)".
+	// The labels of the budget's key template, if the first level has shadow set. The lowest enforced
+	// level also has the fair sharing labels from there up. For a missing label that no enforced
+	// level has, the client sends the value "(missing)". Needs cluster version 9.
 	KeyLabels     []string `protobuf:"bytes,5,rep,name=key_labels,json=keyLabels,proto3" json:"key_labels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

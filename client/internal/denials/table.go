@@ -8,8 +8,7 @@
 //   - The Table has a fixed capacity. A block is displaced only if no other denial is found.
 //   - No admission within the budget's bound depends on it.
 //
-// Each client.Client has one Table for denials, and one for the blocked limits of each account. Its
-// limiters read them when the cluster does not respond.
+// Each client.Client has one Table. Its limiters read it when the cluster does not respond.
 package denials
 
 import (
@@ -44,7 +43,20 @@ type Denial[L any] struct {
 	At, Until int64
 	// Guess says that Until is only when to ask again. A block then has no end.
 	Guess, Blocked bool
+	// Scope is what a block covers.
+	Scope Scope
 }
+
+// Scope says which requests a block covers. The zero value covers all of them.
+type Scope struct {
+	// Metrics, unless it is nil, has all metrics that are blocked. It is immutable.
+	Metrics []Metric
+	// WholeKey says that the key itself is known to be blocked, whatever a request costs.
+	WholeKey bool
+}
+
+// Metric identifies a metric by the budget that limits it.
+type Metric struct{ Budget, Name string }
 
 func (d *Denial[L]) stands(now int64) bool { return now < d.Until || d.Blocked && d.Guess }
 
@@ -54,9 +66,9 @@ type Table[L any] struct {
 	seed     maphash.Seed
 	filter   [filterSize]atomic.Int32 // counts the entries by the hash of their key
 	epoch    atomic.Uint64
-	size     atomic.Int64 // written under mu
 
 	mu      sync.Mutex
+	size    int
 	budgets map[string]*accounts[L] // none is empty
 }
 
@@ -75,9 +87,6 @@ func (t *Table[L]) counter(key string) *atomic.Int32 {
 	return &t.filter[maphash.String(t.seed, key)%filterSize]
 }
 
-// IsEmpty reports whether the table has no entries. It takes no lock.
-func (t *Table[L]) IsEmpty() bool { return t.size.Load() == 0 }
-
 // Epoch returns a number that each call of Changed increases.
 func (t *Table[L]) Epoch() uint64 { return t.epoch.Load() }
 
@@ -93,10 +102,10 @@ func (t *Table[L]) Put(a Account, d Denial[L], epoch uint64) {
 	switch {
 	case found && old.At > d.At:
 		return
-	case !found && int(t.size.Load()) >= t.capacity && !t.displaceLocked(d):
+	case !found && t.size >= t.capacity && !t.displaceLocked(d):
 		return
 	case !found:
-		t.size.Add(1)
+		t.size++
 		t.counter(a.Key).Add(1)
 	}
 	of := t.budgets[a.Budget]
@@ -147,7 +156,7 @@ func (t *Table[L]) removeLocked(a Account) {
 	if delete(of.byKey, a.Key); len(of.byKey) == 0 {
 		delete(t.budgets, a.Budget)
 	}
-	t.size.Add(-1)
+	t.size--
 	t.counter(a.Key).Add(-1)
 }
 
@@ -162,17 +171,42 @@ func (t *Table[L]) Get(a Account, now int64) (Denial[L], bool) {
 	return d, found && d.stands(now)
 }
 
-// EndIf removes an account's denial if ended, which is called with the lock held, says so. For most
-// accounts without a denial it takes no lock.
+// EndIf removes an account's denial if ended, which is called with the lock held, says so.
 func (t *Table[L]) EndIf(a Account, ended func(Denial[L]) bool) {
+	t.Update(a, func(d Denial[L]) (Denial[L], bool) { return d, !ended(d) })
+}
+
+// Update removes an account's denial, or replaces its block, as update says. It calls update with
+// the lock held. For most accounts without a denial it takes no lock.
+func (t *Table[L]) Update(a Account, update func(Denial[L]) (next Denial[L], stands bool)) {
 	if t.counter(a.Key).Load() == 0 {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if d, found := t.getLocked(a); found && ended(d) {
-		t.removeLocked(a)
+	old, found := t.getLocked(a)
+	if !found {
+		return
 	}
+	if next, stands := update(old); !stands {
+		t.removeLocked(a)
+	} else if next.Blocked {
+		t.budgets[a.Budget].byKey[strings.Clone(a.Key)] = next
+	}
+}
+
+// Blocked returns the keys of up to n blocks of a budget.
+func (t *Table[L]) Blocked(name string, n int) (keys []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if of := t.budgets[name]; of != nil {
+		for key, d := range of.byKey {
+			if d.Blocked && len(keys) < n {
+				keys = append(keys, key)
+			}
+		}
+	}
+	return keys
 }
 
 // Changed ends the denials of the accounts that have all labels of one of the sets, which an
@@ -206,20 +240,6 @@ func (t *Table[L]) Changed(name string, sets []budget.Labels) (blocked []string)
 		}
 	}
 	return blocked
-}
-
-// Blocked returns the keys of a budget's blocks.
-func (t *Table[L]) Blocked(name string) (keys []string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if of := t.budgets[name]; of != nil {
-		for key, d := range of.byKey {
-			if d.Blocked {
-				keys = append(keys, key)
-			}
-		}
-	}
-	return keys
 }
 
 // matches reports whether encoded labels include all labels of one of the sets.

@@ -31,7 +31,7 @@ func TestWhenADenialEnds(t *testing.T) {
 			t.Errorf("%s: want it to stand before its time, and after it: %t", key, want)
 		}
 	}
-	if table.Deleted("api"); has(table, "blocked", 0) || !table.IsEmpty() || len(table.budgets) != 0 {
+	if table.Deleted("api"); has(table, "blocked", 0) || table.size != 0 || len(table.budgets) != 0 {
 		t.Error("a deleted budget has left entries")
 	}
 }
@@ -50,8 +50,8 @@ func TestAFloodOfDenialsDisplacesNoBlock(t *testing.T) {
 			t.Errorf("block %d was displaced", i)
 		}
 	}
-	if table.size.Load() != capacity || !has(table, strconv.Itoa(20*capacity-1), 0) {
-		t.Errorf("got %d entries, want %d with the latest denial", table.size.Load(), capacity)
+	if table.size != capacity || !has(table, strconv.Itoa(20*capacity-1), 0) {
+		t.Errorf("got %d entries, want %d with the latest denial", table.size, capacity)
 	}
 }
 

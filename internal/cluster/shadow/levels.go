@@ -16,12 +16,13 @@ func Hierarchy(chain []*budget.Budget) (levels budget.Levels, rules budget.Rules
 		func(b *budget.Budget) bool { return b.Mode != budget.ModeShadow })
 	for _, b := range chain {
 		levels = append(levels, budget.Level{Budget: b.Name, Limits: len(b.Limits), Weights: b.Weights,
-			Shadow: enforced >= 0 && b.Mode == budget.ModeShadow, KeyLabels: b.KeyTemplate().Labels()})
+			Shadow: enforced >= 0 && b.Mode == budget.ModeShadow})
 	}
 	if rules = chain[0].Rules; enforced > 0 {
 		rules.Mode = budget.ModeLeased
 		rules.Degraded, rules.Share = chain[enforced].Degraded, chain[enforced].Share
 		for i, b := range chain {
+			levels[i].KeyLabels = b.KeyTemplate().Labels()
 			if i >= enforced && b.Sharing != nil { // a placeholder would be a tenant with its own share
 				levels[enforced].KeyLabels = append(slices.Clip(levels[enforced].KeyLabels), b.Sharing.By)
 			}
