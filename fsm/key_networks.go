@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"net/netip"
-	"slices"
 
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/internal/cluster/keymatch"
@@ -16,11 +15,17 @@ func appendNetwork(networks []netip.Prefix, key string) []netip.Prefix {
 	return networks
 }
 
-// changesNetworkAmounts reports whether any change concerns the plan or overrides of a network.
-func (p *policy) changesNetworkAmounts(changes []keys.Change) bool {
-	return slices.ContainsFunc(changes, func(c keys.Change) bool {
-		return appendNetwork(nil, c.Key) != nil && !c.Settings.SameAmounts(p.settings.Get(c.Key))
-	})
+// changesNetworkRate reports whether any change gives the token buckets of a network another rate.
+func (p *policy) changesNetworkRate(changes []keys.Change) bool {
+	for _, c := range changes {
+		for i, l := range p.states {
+			if p.Limits[i].Refills() && appendNetwork(nil, c.Key) != nil &&
+				!c.Settings.SameRate(p.settings.Get(c.Key), l.Lineage()) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // convertKeySettings follows the upgrade to version 10. It applies the amounts of networks to their

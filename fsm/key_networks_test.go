@@ -195,12 +195,36 @@ func TestChangesOfNetworksAreBounded(t *testing.T) {
 	if code := toggle(0, sec(2000)); code != CodeFull {
 		t.Errorf("got %s after 40 changes, want full", code)
 	}
-	for _, c := range []Command{blockWholeKey("10.0.0.0/8", 0), assignKeys("pro", "10.0.0.1")} {
+	for _, c := range []Command{
+		blockWholeKey("10.0.0.0/8", 0), overrideKey("11.0.0.0/8", 0), assignKeys("pro", "10.0.0.1"),
+	} {
 		if res := s.applyAt(sec(2000), c)[0]; !res.Changed {
 			t.Errorf("got %s, want a change", show(res))
 		}
 	}
 	if code := toggle(0, sec(3000)); code != CodeDone {
 		t.Errorf("got %s after the buckets have filled, want done", code)
+	}
+}
+
+// The merged rates of a network or a plan used to count as the usage of keys without an account.
+func TestManyChangesLeaveAnUnusedBucketFull(t *testing.T) {
+	for name, change := range map[string]func(budget.Credits) Command{
+		"network": func(n budget.Credits) Command { return overrideKey("10.0.0.0/8", n) },
+		"plan":    func(n budget.Credits) Command { return putWithPro(n, perMinuteBucket(60)) },
+	} {
+		r, check := tracedReplicas(t, version10, nil)
+		r.mustApply(t, 0, putWithPro(600, perMinuteBucket(60)), assignKeys("pro", "10.0.0.0/8"))
+		now := sec(1)
+		for i := range 20 {
+			now = now.Add(100 * time.Millisecond)
+			r.mustApply(t, now, change([]budget.Credits{60, 600}[i%2]))
+		}
+		if got := drain(t, r, "10.0.0.1", now+1, 0); got != 600 {
+			t.Errorf("%s: got %d credits, want 600", name, got)
+		}
+		if err := check(); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
 	}
 }

@@ -130,7 +130,7 @@ func (s *State) changeKeys(p *policy, changes []keys.Change, limits ...*ledger.L
 			return tableFull(resource, bound)
 		}
 	}
-	if bound := s.keys.MaxNetworkChanges(); p.changesNetworkAmounts(changes) &&
+	if bound := s.keys.MaxNetworkChanges(); p.changesNetworkRate(changes) &&
 		s.ledger.NetworkChanges() >= bound {
 		return tableFull("recent changes of networks", bound)
 	}

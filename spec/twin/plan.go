@@ -216,7 +216,9 @@ func (l *bucketLimit) beforeChange(key string) map[string]keyAmount {
 	}
 	if key != "" {
 		members := l.membersOf(key)
-		l.edits += min(1, len(members)) // the nodes merge the old rates of a network, like a plan's
+		for _, account := range members {
+			l.bucket(account).networkEdits++
+		}
 		for _, account := range append(l.accountsOf(key), members...) {
 			if l.buckets[account] != nil || l.watches[account] != nil {
 				note(account)

@@ -23,6 +23,8 @@ type resizing struct {
 	// largest is the largest burst that the bucket has had. Its usage is never more, so due credits of
 	// a still larger burst are certain to be there, even if the model's tokens are an upper bound.
 	largest, due int64
+	// networkEdits counts the changes of the key's networks, whose rates the nodes merge like a plan's.
+	networkEdits int
 }
 
 // resize gives a bucket another size, and returns the tokens that it gains, rounded up.
@@ -96,7 +98,8 @@ func (b *bucket) refillExcess(l *bucketLimit, key string, tokens, old wide, d in
 func (l *limit) leastLeft(key string) int64 {
 	k, is := l.kind.(*bucketLimit)
 	if !is || k.buckets[key] == nil || k.buckets[key].inexact || k.startedLate || k.changedOften ||
-		k.edits > exactChanges || l.m.successor.is || l.m.hadParts[grave{l.budget, l.metric}] {
+		k.edits+k.buckets[key].networkEdits > exactChanges || l.m.successor.is ||
+		l.m.hadParts[grave{l.budget, l.metric}] {
 		return 0
 	}
 	return k.buckets[key].due

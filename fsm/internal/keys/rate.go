@@ -25,6 +25,13 @@ func (k *Settings) rate(lineage uint64) (Rate, bool) {
 	return Rate{Plan: k.Plan()}, k.Plan() != ""
 }
 
+// SameRate reports whether two settings give the limit with a lineage the same rate.
+func (k *Settings) SameRate(other *Settings, lineage uint64) bool {
+	a, _ := k.rate(lineage)
+	b, _ := other.rate(lineage)
+	return a == b
+}
+
 // RateOf returns the rate of an account in the limit with a lineage.
 func (t *Table) RateOf(account string, lineage uint64) Rate {
 	if rate, found := t.Own(account).rate(lineage); found {

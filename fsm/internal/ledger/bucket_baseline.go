@@ -37,7 +37,7 @@ func (l *Limit) baselineAt(key string, t budget.Instant) baseline {
 	if b == nil && len(rates) == 0 {
 		return baseline{Tokens: spec.Capacity(), At: t}
 	}
-	unused := unusedBucket(&spec, rates, t)
+	unused := unusedBucket(&spec, rates, rates, t)
 	if b != nil {
 		unused = budget.Account{Tokens: b.Tokens, Parts: b.Parts, At: b.At}
 	}

@@ -22,7 +22,7 @@ func (l *Limit) advanceBucketAt(
 	if a == nil {
 		unused, inherited := l.inheritedBucket(key)
 		if !inherited {
-			unused = unusedBucket(spec, rates, t)
+			unused = unusedBucket(spec, history, rates, t)
 		}
 		a, end = &unused, 0
 	}
@@ -41,11 +41,17 @@ func (l *Limit) advanceBucketAt(
 }
 
 // unusedBucket returns a bucket without an account, at the start of its rates or at t.
-func unusedBucket(spec *budget.Limit, rates []budget.Pace, t budget.Instant) budget.Account {
+func unusedBucket(
+	spec *budget.Limit, history, rates []budget.Pace, t budget.Instant,
+) budget.Account {
 	if len(rates) > 0 {
 		t = min(t, rates[0].Until)
 	}
-	return spec.NewAccount(rates, t)
+	a := spec.NewAccount(rates, t)
+	if len(history) > 0 && history[0].Merged { // or it would lack the difference to the largest burst
+		a.Size = &budget.BucketSize{Burst: history[0].Burst, Amount: history[0].Amount}
+	}
+	return a
 }
 
 // advanceResizing is spec.Advance with rates, and resizes the bucket at each change in its history.
