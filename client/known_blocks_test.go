@@ -12,7 +12,6 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/admission"
 )
 
@@ -25,11 +24,17 @@ type outageWorld struct {
 }
 
 // withOutageWorld runs a test with checks, and with each kind of reservation.
-func withOutageWorld(t *testing.T, version fsm.Version, test func(outageWorld)) {
+func withOutageWorld(t *testing.T, upgraded bool, test func(outageWorld)) {
 	for _, name := range []string{"check", "local reservation", "durable reservation"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				parent, f := org(budget.ModeLeased), fake.NewAtVersion(t, 1, version)
+				var f *fake.Cluster
+				if upgraded {
+					f = fake.NewAtVersion(t, 1, 10)
+				} else {
+					f = fake.NewAtVersion(t, 1, 9)
+				}
+				parent := org(budget.ModeLeased)
 				parent.Plans[0].Limits = parent.Plans[0].Limits[:1] // only gpu is 0
 				f.EnableWatch()
 				f.PutBudget(*parent)
@@ -87,7 +92,7 @@ func TestAmountOfZeroDeniesOnlyItsLimitInAnOutage(t *testing.T) {
 		{Key: "ann", Plan: "free"},
 		{Key: "ann", Overrides: []budget.KeyOverride{{LimitAmount: budget.LimitAmount{Metric: "gpu"}}}},
 	} {
-		withOutageWorld(t, fsm.LatestVersion, func(w outageWorld) {
+		withOutageWorld(t, true, func(w outageWorld) {
 			w.setKey(k)
 			w.want("org", "ann", client.Cost{"gpu": 1}, true)
 			w.want("org", "ann", client.Cost{"tokens": 1}, false)
@@ -100,8 +105,8 @@ func TestAmountOfZeroDeniesOnlyItsLimitInAnOutage(t *testing.T) {
 }
 
 func TestBlockInAParentCoversEveryCostInAnOutage(t *testing.T) {
-	for _, version := range []fsm.Version{9, fsm.LatestVersion} {
-		withOutageWorld(t, version, func(w outageWorld) {
+	for _, upgraded := range []bool{false, true} {
+		withOutageWorld(t, upgraded, func(w outageWorld) {
 			w.setKey(budget.KeySettings{Key: "evil", Blocked: true})
 			w.want("api", "evil", client.Cost{"gpu": 1}, true)
 			w.stop()
@@ -118,7 +123,7 @@ func TestLiftedBlockDoesNotReturnInAnOutage(t *testing.T) {
 	const address = "203.0.113.9"
 	for _, key := range []string{address, "203.0.113.0/24"} {
 		for _, lasts := range []time.Duration{0, 10 * time.Minute} {
-			withOutageWorld(t, fsm.LatestVersion, func(w outageWorld) {
+			withOutageWorld(t, true, func(w outageWorld) {
 				w.setKey(budget.KeySettings{Key: key, Blocked: true, BlockedFor: lasts})
 				w.want("api", address, client.Cost{"gpu": 1}, true)
 				if pass(time.Second); lasts == 0 {

@@ -190,11 +190,13 @@ func (r Reservations) rememberAnswer(req *leasedv1.ReserveRequest, refused *refu
 		Metric: limit.Metric, Kind: limit.Kind, Per: limit.Per, Zone: limit.Zone, Amount: limit.Bound(),
 		Blocked: limit.Blocked, limit: &limit}
 	now, need := r.client.clock.now().Mono, budget.Credits(1) // the response does not say how much
+	old, stands := r.client.denials.Get(of, now)
+	scope := denials.Scope{WholeKey: stands && old.Scope.WholeKey && limit.Blocked}
 	// The budget's own amount is not known here, so raising it does not end the denial.
 	r.client.denials.Put(of, knownDenial{Limit: by, Need: need,
 		Left: budget.Credits(refused.GetLeft()), Amount: cmp.Or(r.amount, budget.MaxAmount), At: now,
 		Until: now + int64(min(refused.wait, budget.MaxPer)), Guess: refused.GetGuess(),
-		Blocked: limit.Blocked}, epoch)
+		Blocked: limit.Blocked, Scope: scope}, epoch)
 }
 
 func isPositive(cost map[string]int64) bool {
