@@ -20,7 +20,7 @@ func (p *policy) changesNetworkRate(changes []keys.Change) bool {
 	for _, c := range changes {
 		for i, l := range p.states {
 			if p.Limits[i].Refills() && appendNetwork(nil, c.Key) != nil &&
-				!c.Settings.SameRate(p.settings.Get(c.Key), l.Lineage()) {
+				c.Settings.Rate(l.Lineage()) != p.settings.Get(c.Key).Rate(l.Lineage()) {
 				return true
 			}
 		}

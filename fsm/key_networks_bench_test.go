@@ -31,7 +31,7 @@ func stateWithAddresses(b *testing.B, n int) *State {
 }
 
 // BenchmarkChangeNetwork measures the log entry that changes the amounts of networks in a budget
-// with 500,000 token buckets. Each iteration builds a new state, so use -benchtime=5x.
+// with 500,000 token buckets. Each iteration builds a new state, so use -benchtime=1x.
 func BenchmarkChangeNetwork(b *testing.B) {
 	var unused []string // networks of nine sizes, without members
 	for i := range MaxKeysPerCommand {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/fsm/internal/ledger"
 )
 
 // The plan and the overrides of a network used to be stored, and to apply to no account.
@@ -164,18 +163,14 @@ func TestChangeOfANetworkWritesNoAccount(t *testing.T) {
 	r.mustApply(t, 0, upgradeTo(version10), putWithPro(600, perMinuteBucket(60)))
 	drain(t, r, "10.0.0.1", 0, 0)
 	r.mustApply(t, sec(40), assignKeys("pro", "10.0.0.0/8"))
-	if _, item := limitItemOf(r.a); item.Accounts != 0 || item.NetworkChanges != 1 {
+	snapshot := r.a.budgets["b"].states[0].Snapshot(false)
+	if _, item := snapshot.Item(); item.Accounts != 0 || item.NetworkChanges != 1 {
 		t.Errorf("got %+v, want one change, and no account in the current window", item)
 	}
 	r.mustApply(t, sec(600), upgradeTo(version10))
 	if n := r.a.ledger.NetworkChanges(); n != 0 {
 		t.Errorf("got %d changes after all buckets have filled, want 0", n)
 	}
-}
-
-func limitItemOf(s *State) (budget.Limit, ledger.LimitItem) {
-	snapshot := s.budgets["b"].states[0].Snapshot(false)
-	return snapshot.Item()
 }
 
 func TestChangesOfNetworksAreBounded(t *testing.T) {

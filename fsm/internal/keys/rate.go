@@ -17,24 +17,17 @@ type Rate struct {
 	ToBits int
 }
 
-// rate returns the rate that the settings give a limit, and whether they give it any.
-func (k *Settings) rate(lineage uint64) (Rate, bool) {
+// Rate returns the rate that the settings give the limit with a lineage, or the zero value.
+func (k *Settings) Rate(lineage uint64) Rate {
 	if o := k.Override(lineage); o != nil && o.amount > 0 {
-		return Rate{Override: o}, true
+		return Rate{Override: o}
 	}
-	return Rate{Plan: k.Plan()}, k.Plan() != ""
-}
-
-// SameRate reports whether two settings give the limit with a lineage the same rate.
-func (k *Settings) SameRate(other *Settings, lineage uint64) bool {
-	a, _ := k.rate(lineage)
-	b, _ := other.rate(lineage)
-	return a == b
+	return Rate{Plan: k.Plan()}
 }
 
 // RateOf returns the rate of an account in the limit with a lineage.
 func (t *Table) RateOf(account string, lineage uint64) Rate {
-	if rate, found := t.Own(account).rate(lineage); found {
+	if rate := t.Own(account).Rate(lineage); rate != (Rate{}) {
 		return rate
 	}
 	return t.NetworkRate(keymatch.Enclosing(t.Name(account)), lineage)
@@ -43,7 +36,7 @@ func (t *Table) RateOf(account string, lineage uint64) Rate {
 // NetworkRate returns the rate of those members of a network that have no narrower setting.
 func (t *Table) NetworkRate(network netip.Prefix, lineage uint64) Rate {
 	for _, source := range t.names.AppendNetworks(make([]keymatch.Source, 0, 4), network) {
-		if rate, found := t.index[source.Key].rate(lineage); found && t.byNetwork {
+		if rate := t.index[source.Key].Rate(lineage); rate != (Rate{}) && t.byNetwork {
 			owner, _ := keymatch.Network(source.Key)
 			rate.From, rate.ToBits = network, owner.Bits()
 			return rate

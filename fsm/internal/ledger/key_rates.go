@@ -146,13 +146,8 @@ func (l *Limit) beginRateChange(
 	if !l.spec.Refills() {
 		return nil
 	}
-	rateOf := func(settings *keys.Settings) *keys.Override {
-		if o := settings.Override(l.lineage); o != nil && o.Amount() > 0 {
-			return o
-		}
-		return nil
-	}
-	if o := rateOf(next); o == rateOf(old) && old.Plan() == next.Plan() {
+	if o := next.Rate(l.lineage).Override; o == old.Rate(l.lineage).Override &&
+		old.Plan() == next.Plan() {
 		return nil
 	} else if o != nil {
 		l.recordRate(l.resolveOverride(o))
