@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/client/internal/recent"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/cluster/blocks"
 	"github.com/leased-io/leased/internal/cluster/direct"
 	"github.com/leased-io/leased/lease"
 )
@@ -268,7 +269,7 @@ func (p *directPath) ask(
 		return p.refusal(res.Answer), stepDone, nil
 	}
 	if isFree(cost) && res.Verdict == direct.Granted &&
-		p.terms.layout.hasBlockedLevel(p.limitsOf(res.Answer)) {
+		blocks.HasBlockedLevel(p.limitsOf(res.Answer), p.terms.layout.Levels()) {
 		return Decision{}, stepUseLimiter, nil // before version 10, the cluster grants this to any key
 	}
 	step := stepDone

@@ -14,35 +14,23 @@ import (
 // A denial names one limit, but the key may be blocked in others too. So a remembered block covers
 // every cost, unless a response has shown which metrics are blocked.
 
-// scopeOf returns what the blocks in a key's limits cover. The limits are those of y.
-func (s *setup) scopeOf(y *layout, limits []budget.Limit) (scope denials.Scope) {
-	from, to := blocks.Level(limits, y.Levels())
-	scope.WholeKey = from < to
-	free := make(lease.Cost, len(limits))
-	if y.hasBlockedLevel(limits) || blocks.Limit(limits, y.Levels(), false, free) >= 0 {
-		return scope
+// blockedMetrics returns the metrics that are blocked in a key's limits, which are those of y. It
+// returns nil if the blocks may deny every cost.
+func (s *setup) blockedMetrics(y *layout, limits []budget.Limit) (metrics []denials.Metric) {
+	levels, free := y.Levels(), make(lease.Cost, len(limits))
+	if blocks.HasBlockedLevel(limits, levels) || blocks.Limit(limits, levels, false, free) >= 0 {
+		return nil
 	}
 	for i, limit := range limits {
 		if limit.Blocked {
-			scope.Metrics = append(scope.Metrics, s.metricOf(y, i))
+			metrics = append(metrics, s.metricOf(y, i))
 		}
 	}
-	return scope
+	return metrics
 }
 
 func (s *setup) metricOf(y *layout, i int) denials.Metric {
 	return denials.Metric{Budget: y.Owner(i, s.budget), Name: y.Limits()[i].Metric}
-}
-
-// hasBlockedLevel reports whether all of a key's limits in some level are blocked. Before version
-// 10, a response does not say whether the key itself is.
-func (y *layout) hasBlockedLevel(limits []budget.Limit) bool {
-	limits = slices.Clone(limits)
-	for i := range limits {
-		limits[i].KeyBlocked = limits[i].Blocked
-	}
-	from, to := blocks.Level(limits, y.Levels())
-	return from < to
 }
 
 // limitsOf returns the limits of the key that a direct decision was made for.
@@ -62,7 +50,7 @@ func (s *setup) updateBlock(key string, y *layout, at int64, limitsOf func() []b
 			return d, true
 		}
 		limits, i := limitsOf(), y.indexOf(d.Limit, s.budget)
-		d.Scope = s.scopeOf(y, limits)
+		d.Metrics = s.blockedMetrics(y, limits)
 		return d, i >= 0 && limits[i].Blocked
 	})
 }
@@ -71,25 +59,31 @@ func (s *setup) updateBlock(key string, y *layout, at int64, limitsOf func() []b
 func (s *setup) blockCovers(d knownDenial, y *layout, cost lease.Cost) bool {
 	if i := y.indexOf(d.Limit, s.budget); cost == nil || i >= 0 && cost[i] > 0 {
 		return true
-	} else if d.Scope.Metrics == nil {
+	} else if d.Metrics == nil {
 		return i < 0 || !y.Limits()[i].Blocked // otherwise y shows all blocked limits
 	}
 	for i, n := range cost {
-		if n > 0 && slices.Contains(d.Scope.Metrics, s.metricOf(y, i)) {
+		if n > 0 && slices.Contains(d.Metrics, s.metricOf(y, i)) {
 			return true
 		}
 	}
 	return false
 }
 
-// KeyBlocked reports whether the cluster's last denial has shown the limiter's key as blocked in
-// every limit of the budget or of a parent, which denies every cost. It does not ask the cluster.
-func (l *Limiter) KeyBlocked() bool { return l.setup != nil && l.isKnownAsBlocked("") }
+// KeyBlocked reports whether the limiter knows a block that would deny every cost in an outage. It
+// does not ask the cluster.
+func (l *Limiter) KeyBlocked() bool {
+	return l.setup != nil && l.blocksEveryCost("", l.declared.Load())
+}
 
 // KeyBlocked is Limiter.KeyBlocked for the key. It does not open the key.
-func (k Key) KeyBlocked() bool { return k.of.opens() && k.of.isKnownAsBlocked(k.id) }
+func (k Key) KeyBlocked() bool {
+	return k.of.opens() && k.of.blocksEveryCost(k.id, k.of.parent.terms.Load().layout)
+}
 
-func (s *setup) isKnownAsBlocked(key string) bool {
-	d, found := s.client.denials.Get(s.accountOf(key), s.clock.now().Mono)
-	return found && d.Scope.WholeKey
+func (s *setup) blocksEveryCost(key string, y *layout) bool {
+	if d, found := s.client.denials.Get(s.accountOf(key), s.clock.now().Mono); found && d.Blocked {
+		return d.Metrics == nil
+	}
+	return blocks.HasBlockedLevel(y.Limits(), y.Levels())
 }

@@ -116,7 +116,7 @@ func (p *directPath) rememberAnswer(
 		known := knownDenial{Limit: d.Decider, Need: cost[a.Limit], Left: d.Left,
 			At: at, Until: at + int64(min(a.Duration, budget.MaxPer)), Guess: a.Guess}
 		if d.Blocked {
-			known.Scope = p.scopeOf(layout, limits())
+			known.Metrics = p.blockedMetrics(layout, limits())
 		}
 		p.rememberDenial(key, known, epoch)
 	}
@@ -143,7 +143,7 @@ func (l *Limiter) rememberAnswerLocked(r lease.Request, a lease.Answer, epoch ui
 			known := knownDenial{Limit: l.decider(d.Limit), Need: max(1, ask.Need),
 				Left: max(0, d.Left), At: now, Until: now + int64(wait), Guess: d.Guess}
 			if known.Limit.Blocked {
-				known.Scope = l.scopeOf(l.layout, l.layout.Limits())
+				known.Metrics = l.blockedMetrics(l.layout, l.layout.Limits())
 			}
 			l.rememberDenial(l.key.id, known, epoch)
 		}
@@ -173,10 +173,9 @@ func (r Reservations) rememberAnswer(req *leasedv1.ReserveRequest, refused *refu
 		r.client.denials.Update(of, func(d knownDenial) (_ knownDenial, stands bool) {
 			// The grant shows that no block covers every cost. Before version 10, which lacks KeyBlocked,
 			// that holds only for a positive cost in the blocked level.
-			if d.Scope.Metrics == nil &&
+			if d.Metrics == nil &&
 				(d.Limit.limit.KeyBlocked || d.Limit.LimitOf == of.Budget && isPositive(req.GetCost())) {
-				d.Scope = denials.Scope{
-					Metrics: []denials.Metric{{Budget: d.Limit.LimitOf, Name: d.Limit.Metric}}}
+				d.Metrics = []denials.Metric{{Budget: d.Limit.LimitOf, Name: d.Limit.Metric}}
 			}
 			return d, req.GetCost()[d.Limit.Metric] == 0 || outlivesGrant(d, of.Budget, r.amount)
 		})
@@ -190,13 +189,11 @@ func (r Reservations) rememberAnswer(req *leasedv1.ReserveRequest, refused *refu
 		Metric: limit.Metric, Kind: limit.Kind, Per: limit.Per, Zone: limit.Zone, Amount: limit.Bound(),
 		Blocked: limit.Blocked, limit: &limit}
 	now, need := r.client.clock.now().Mono, budget.Credits(1) // the response does not say how much
-	old, stands := r.client.denials.Get(of, now)
-	scope := denials.Scope{WholeKey: stands && old.Scope.WholeKey && limit.Blocked}
 	// The budget's own amount is not known here, so raising it does not end the denial.
 	r.client.denials.Put(of, knownDenial{Limit: by, Need: need,
 		Left: budget.Credits(refused.GetLeft()), Amount: cmp.Or(r.amount, budget.MaxAmount), At: now,
 		Until: now + int64(min(refused.wait, budget.MaxPer)), Guess: refused.GetGuess(),
-		Blocked: limit.Blocked, Scope: scope}, epoch)
+		Blocked: limit.Blocked}, epoch)
 }
 
 func isPositive(cost map[string]int64) bool {

@@ -278,7 +278,7 @@ func (u usage) refuseReservation(r Request, err error, shadow bool) Decision {
 	}
 	d := rejection(err)
 	if denied, ok := errors.AsType[*client.DeniedError](err); ok {
-		d.KeyBlocked = denied.Blocked && u.isKeyBlocked()
+		d.KeyBlocked = denied.Blocked && (len(u.quotas) == 0 || u.isKeyBlocked())
 		for _, q := range u.quotas {
 			if q.Budget == deniedBy(err) && q.LimitID() == denied.LimitID() {
 				d.Quota = q

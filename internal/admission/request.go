@@ -153,7 +153,7 @@ type Decision struct {
 	// Shadowed reports that the request was allowed only because the budget is in shadow mode, and
 	// FailedOpen that it was allowed without credits during an outage.
 	Shadowed, FailedOpen bool
-	// KeyBlocked reports that a block of the key denies every other cost too.
+	// KeyBlocked reports that a block may deny every other cost of the key too.
 	KeyBlocked bool
 	// OnOutage is the budget's policy for outages. It is nil if the budget fails closed or is unknown.
 	OnOutage *client.OutagePolicy

@@ -167,10 +167,9 @@ func (u usage) deny(q client.Quota, err error) Decision {
 	return d.final(u.shadow, false)
 }
 
-// isKeyBlocked reports whether the key itself is blocked in every limit of a level.
+// isKeyBlocked is Decision.KeyBlocked for the account.
 func (u usage) isKeyBlocked() bool {
-	from, to := blocks.Level(u.layout.Limits(), u.layout.Levels())
-	return from < to
+	return blocks.HasBlockedLevel(u.layout.Limits(), u.layout.Levels())
 }
 
 // tightest returns the quota that allows the fewest further requests with these needs.

@@ -43,16 +43,8 @@ type Denial[L any] struct {
 	At, Until int64
 	// Guess says that Until is only when to ask again. A block then has no end.
 	Guess, Blocked bool
-	// Scope is what a block covers.
-	Scope Scope
-}
-
-// Scope says which requests a block covers. The zero value covers all of them.
-type Scope struct {
-	// Metrics, unless it is nil, has all metrics that are blocked. It is immutable.
+	// Metrics has the metrics that a block covers, or is nil if it covers every cost. It is immutable.
 	Metrics []Metric
-	// WholeKey says that the key itself is known to be blocked, whatever a request costs.
-	WholeKey bool
 }
 
 // Metric identifies a metric by the budget that limits it.

@@ -756,7 +756,7 @@ components:
           type: integer
           minimum: 1
           description: The position in the fleet's queue on arrival, if the request waited for credits.
-        key_blocked: {type: boolean, description: A block of the key denies every other cost too.}
+        key_blocked: {type: boolean, description: Whether a block may deny every other cost of the key too.}
         shadowed: {type: boolean, description: Only shadow mode has allowed the request.}
         failed_open: {type: boolean, description: The request was allowed during an outage.}
         on_outage:

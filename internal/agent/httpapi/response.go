@@ -1,6 +1,8 @@
 package httpapi
 
 import (
+	"errors"
+
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
@@ -15,7 +17,7 @@ type result struct {
 
 	Subcode     string           `json:"subcode,omitempty"`
 	RetryAfter  int64            `json:"retry_after_ms,omitempty"`
-	KeyBlocked  bool             `json:"key_blocked,omitempty"`
+	KeyBlocked  *bool            `json:"key_blocked,omitempty"` // nil without a block
 	Shadowed    bool             `json:"shadowed,omitempty"`
 	FailedOpen  bool             `json:"failed_open,omitempty"`
 	ID          admission.Handle `json:"id,omitempty"`
@@ -76,7 +78,9 @@ func resultOf(d *admission.Decision) result {
 		OnOutage: outagePolicyOf(d.OnOutage), QueuePosition: d.QueuePosition}
 	if !r.Allowed {
 		r.Problem, r.Subcode = new(ratelimithttp.ProblemOf(d)), subcodeOf(d)
-		r.KeyBlocked = d.KeyBlocked
+		if errors.Is(d.Err, client.ErrBlocked) {
+			r.KeyBlocked = new(d.KeyBlocked)
+		}
 	}
 	if d.Known() {
 		r.quota = new(quotaOf(d.Quota))

@@ -75,6 +75,17 @@ func Level(limits []budget.Limit, levels budget.Levels) (from, to int) {
 	return 0, 0
 }
 
+// HasBlockedLevel reports whether all limits of some level are blocked, for any reason. Before
+// cluster version 10, a response does not say whether the key itself is.
+func HasBlockedLevel(limits []budget.Limit, levels budget.Levels) bool {
+	var marked [budget.MaxLimits]budget.Limit
+	for i := range limits {
+		marked[i].KeyBlocked = limits[i].Blocked
+	}
+	from, to := Level(marked[:len(limits)], levels)
+	return from < to
+}
+
 // KeyBlock returns the first limit that a cost draws on although the key itself is blocked in it,
 // or -1. Shadow mode does not waive that limit, so a denial must name it before any other.
 func KeyBlock(limits []budget.Limit, cost []budget.Credits) int {

@@ -69,6 +69,8 @@ class _Denial:
     """The largest inline amount to which it applies."""
     received_at: float
     until: float
+    named_only: bool = False
+    """It applies only to the costs that name its metric."""
 
 
 @dataclass(slots=True)
@@ -127,7 +129,9 @@ class Fallback:
             account, cost, now = account_of(body), _cost(body, decision.metric), monotonic()
             if decision.code == "blocked":
                 least = 0 if decision._key_blocked else min(1, cost)
-                block = _Denial(decision, least, math.inf, now, now + retry)
+                narrow = decision._key_blocked is False and least > 0
+                named_only = narrow and _names(body, decision.metric)
+                block = _Denial(decision, least, math.inf, now, now + retry, named_only)
                 self._put(self._blocks, account, block)
                 return
             table = self._denials if decision.code == "denied" else self._too_large
@@ -305,7 +309,15 @@ def _cost(body: Body, metric: str | None) -> int:
     return n
 
 
+def _names(body: Body, metric: str | None) -> bool:
+    """Report whether a cost names a metric. A plain number may stand for any."""
+    cost = body.get("cost", 1)
+    return isinstance(cost, int) or metric in cost
+
+
 def _covers(known: _Denial, body: Body) -> bool:
+    if known.named_only and not _names(body, known.decision.metric):
+        return False
     cost = _cost(body, known.decision.metric)
     least = known.cost if known.decision.code == "blocked" else max(1, known.cost)
     return cost >= least and _amount(body) <= known.amount

@@ -42,7 +42,7 @@ class Decision:
     _slots: tuple[tuple[Hashable, int], ...] = field(default=(), repr=False, compare=False)
     queue_position: int = field(default=0, repr=False, compare=False)
     """The call's position in the queue when it arrived, from 1. It is 0 if it did not wait."""
-    _key_blocked: bool = field(default=False, repr=False, compare=False)
+    _key_blocked: bool | None = field(default=None, repr=False, compare=False)
 
     def __bool__(self) -> bool:
         return self.allowed
@@ -74,7 +74,7 @@ def parse_decision(body: dict[str, Any], head: bytes) -> Decision:
         (),
         (),
         get("queue_position", 0),
-        get("key_blocked", False),
+        get("key_blocked"),
     )
 
 

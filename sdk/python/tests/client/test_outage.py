@@ -322,12 +322,15 @@ def test_known_blocks_and_denials_hold(connect, serve, monkeypatch):
 
 def test_only_the_block_of_a_key_holds_for_every_cost(connect, serve):
     whole = response(429, code="blocked", metric="gpu", key_blocked=True)
-    one_limit = response(429, code="blocked", metric="gpu")
-    api = connect(serve(whole, one_limit, one_limit, BAD_GATEWAY).url, fail_open=True).budget("b")
+    one_limit = response(429, code="blocked", metric="gpu", key_blocked=False)
+    server = serve(whole, one_limit, one_limit, OK, BAD_GATEWAY)
+    api = connect(server.url, fail_open=True).budget("b")
     first = {"eve": {"gpu": 1}, "basic": {"gpu": 1}, "unlisted": {"gpu": 0}}
     assert not any(api.decide(cost, key=key) for key, cost in first.items())
-    for cost in 0, {"gpu": 0, "requests": 1}:
+    assert api.decide({"requests": 1}, key="basic")
+    for cost in 0, {"requests": 1}:
         assert [api.decide(cost, key=key).code for key in first] == ["blocked", None, "blocked"]
+    assert api.decide({"gpu": 1}, key="basic").code == "blocked"
 
 
 def test_known_denials_keep_their_ratelimit_headers(connect, serve, monkeypatch):
