@@ -314,10 +314,8 @@ func (c *Client) keysChanged(name string, keys []budget.Labels) {
 	blocked := c.denials.Changed(name, keys)
 	for _, l := range c.limitersOn(name) {
 		l.keysChanged(keys)
-		if k, keyed := l.(*KeyedLimiter); keyed {
-			k.recheck(blocked)
-		}
 	}
+	c.recheck(name, blocked)
 }
 
 // Close closes all limiters concurrently, as Limiter.Close does, and then closes the connections.

@@ -208,7 +208,7 @@ func (k *KeyedLimiter) changed(revision uint64) {
 			return l.holder.NotifyRevision(now, revision)
 		})
 	}
-	k.recheck(k.client.denials.Blocked(k.budget, maxRechecks)) // a network may have been unblocked
+	k.recheckAddresses()
 }
 
 // keysChanged notifies the keys whose overrides have changed.

@@ -118,6 +118,21 @@ func TestBlockInAParentCoversEveryCostInAnOutage(t *testing.T) {
 	}
 }
 
+// The retry of an earlier reservation is granted, which says nothing about the block.
+func TestRetriedReservationKeepsABlockInAnOutage(t *testing.T) {
+	withOutageWorld(t, true, func(w outageWorld) {
+		r := zeroCost("org", "evil", "tokens")
+		r.ID, r.Cost["tokens"] = "job", 1
+		w.call(w.Context(), r)
+		w.setKey(budget.KeySettings{Key: "evil", Blocked: true})
+		pass(time.Second)
+		w.want("org", "evil", client.Cost{"gpu": 1}, true)
+		w.call(w.Context(), r)
+		w.stop()
+		w.want("org", "evil", client.Cost{"tokens": 1}, true)
+	})
+}
+
 // The end of a network's block names no key, so its addresses stayed blocked in a later outage.
 func TestLiftedBlockDoesNotReturnInAnOutage(t *testing.T) {
 	const address = "203.0.113.9"

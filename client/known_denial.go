@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -170,15 +169,15 @@ func (r Reservations) rememberAnswer(req *leasedv1.ReserveRequest, refused *refu
 	of := denials.Account{Budget: req.GetBudget(),
 		Key: account{key: req.GetKey(), labels: req.GetLabels()}.id()}
 	if refused == nil {
-		r.client.denials.Update(of, func(d knownDenial) (_ knownDenial, stands bool) {
-			// The grant shows that no block covers every cost. Before version 10, which lacks KeyBlocked,
-			// that holds only for a positive cost in the blocked level.
-			if d.Metrics == nil &&
-				(d.Limit.limit.KeyBlocked || d.Limit.LimitOf == of.Budget && isPositive(req.GetCost())) {
-				d.Metrics = []denials.Metric{{Budget: d.Limit.LimitOf, Name: d.Limit.Metric}}
-			}
-			return d, req.GetCost()[d.Limit.Metric] == 0 || outlivesGrant(d, of.Budget, r.amount)
+		unclear := false
+		r.client.denials.EndIf(of, func(old knownDenial) bool {
+			lifted := req.GetCost()[old.Limit.Metric] > 0 && !outlivesGrant(old, of.Budget, r.amount)
+			unclear = !lifted && old.Blocked && old.Metrics == nil
+			return lifted
 		})
+		if unclear { // the block seems not to cover every cost, but only a session shows what it does
+			r.client.recheck(of.Budget, []string{of.Key})
+		}
 		return
 	}
 	limit, err := wire.DecodeLimit(refused.GetLimit())
@@ -196,8 +195,13 @@ func (r Reservations) rememberAnswer(req *leasedv1.ReserveRequest, refused *refu
 		Blocked: limit.Blocked}, epoch)
 }
 
-func isPositive(cost map[string]int64) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(cost)), func(n int64) bool { return n > 0 })
+// recheck calls KeyedLimiter.recheck for each open one of a budget.
+func (c *Client) recheck(name string, ids []string) {
+	for _, l := range c.limitersOn(name) {
+		if k, keyed := l.(*KeyedLimiter); keyed {
+			k.recheck(ids)
+		}
+	}
 }
 
 // recheck opens sessions for keys whose settings have changed. Their limits have the new amounts,

@@ -187,13 +187,13 @@ func (t *Table[L]) Update(a Account, update func(Denial[L]) (next Denial[L], sta
 	}
 }
 
-// Blocked returns the keys of up to n blocks of a budget.
-func (t *Table[L]) Blocked(name string, n int) (keys []string) {
+// Blocked returns the keys of the blocks in a budget.
+func (t *Table[L]) Blocked(name string) (keys []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if of := t.budgets[name]; of != nil {
 		for key, d := range of.byKey {
-			if d.Blocked && len(keys) < n {
+			if d.Blocked {
 				keys = append(keys, key)
 			}
 		}

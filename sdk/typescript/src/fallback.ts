@@ -127,7 +127,7 @@ export class Fallback {
       if (code === body.code) {
         const receivedAt = performance.now();
         // The denial of a smaller cost covers more requests.
-        const current = known && known.endsAt > receivedAt ? known : undefined;
+        const current = code !== "blocked" && known && known.endsAt > receivedAt && known;
         const policyHeader = headers["ratelimit-policy"];
         const denial = { body: { ...body, policyHeader }, cost, amount };
         if (current && covers(current, denial) && !covers(denial, current)) continue;

@@ -329,6 +329,16 @@ describe("what an agent has said before an outage", { concurrency: true }, () =>
     }
   });
 
+  test("a narrower block replaces that of a key", async (t) => {
+    const handle = ({ body: { cost } }, r) =>
+      reply(r, 429, { code: "blocked", metric: Object.keys(cost)[0], key_blocked: !cost.gpu });
+    const { api, stop } = await setUp(t, handle, { failOpen: true });
+    await api.decide({ tokens: 1 });
+    await api.decide({ gpu: 1 });
+    stop();
+    assert.equal((await api.decide({ tokens: 1 })).failedOpen, true);
+  });
+
   test("shadow mode keeps a known block, but no denial", async (t) => {
     const agent = await setUp(t, (_, r) => reply(r, 429, { code: "blocked" }));
     await outcomes(agent.api, "bad");
