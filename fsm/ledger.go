@@ -102,7 +102,7 @@ func (s *State) setVersion(v Version) {
 		ReservedParts:     v.has(featureReservedParts),
 
 		BlocksOutrankOverrides: !v.before10(),
-		MarkedMerges:           !v.before10(),
+		ConservativeResizes:    !v.before10(),
 	})
 }
 

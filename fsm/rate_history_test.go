@@ -46,3 +46,49 @@ func leftAfterResizes(t *testing.T, v Version, plan string, edits int) (int, err
 	}
 	return drain(t, r, "k", r.a.T(), 0), check()
 }
+
+// A remainder of inherited usage passed its high rate on to the next excess, so a key that had
+// spent more ended up with 598 credits instead of 198.
+func TestEarlierUsageAddsNoCreditsAfterResizes(t *testing.T) {
+	left := map[bool]int{}
+	for _, spends := range []bool{false, true} {
+		r, check := tracedReplicas(t, LatestVersion, nil)
+		edit := func(ms int, amount, burst budget.Credits) {
+			r.mustApply(t, budget.Instant(ms)*1e6, keyed(put("b", budget.Limit{Metric: "m",
+				Kind: budget.KindBucket, Amount: amount, Per: time.Second, Burst: burst})))
+		}
+		if edit(0, 100, 100); spends {
+			drain(t, r, "k", 0, 0)
+		}
+		edit(900, 10, 1000) // replaces the bucket
+		edit(910, 40, 1000)
+		edit(920, 10, 800)
+		drain(t, r, "k", sec(2), 0)
+		edit(2010, 10, 400)
+		edit(26250, 10, 800)
+		if left[spends] = drain(t, r, "k", r.a.T(), 0); check() != nil {
+			t.Error(check())
+		}
+	}
+	if left[true] > left[false] || left[false] != 198 {
+		t.Errorf("got %d credits after earlier usage and %d without, want at most 198", left[true],
+			left[false])
+	}
+}
+
+// Usage refills at the rate of its time, also through several lower amounts.
+func TestSteppingDownKeepsTheRefillOfEarlierUsage(t *testing.T) {
+	r := openReplicas(t)
+	edit := func(at time.Duration, amount budget.Credits) {
+		r.mustApply(t, budget.Instant(at), upgradeTo(LatestVersion), keyed(put("b",
+			budget.Limit{Metric: "m", Kind: budget.KindBucket, Amount: amount, Per: time.Hour})))
+	}
+	edit(0, 1000)
+	drain(t, r, "k", 0, 0)
+	edit(time.Minute, 400)
+	edit(2*time.Minute, 300)
+	edit(50*time.Minute, 1000)
+	if got := drain(t, r, "k", r.a.T(), 0); got != 766 {
+		t.Errorf("got %d credits, want 766", got)
+	}
+}

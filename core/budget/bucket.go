@@ -127,6 +127,7 @@ func (bucketKind) advance(l *Limit, a *Account, was []Pace, end, t Instant) {
 			to = min(to, max(a.At, a.Timed.First().Until))
 		}
 		if a.Size != nil && a.Size.Rate > 0 {
+			to = a.slowDown(to)
 			a.refillWithExcess(&pace, was, to)
 		} else {
 			a.refill(&pace, to)

@@ -16,6 +16,9 @@ type BucketSize struct {
 	Excess Credits `cbor:"3,keyasint,omitempty"`
 	Parts  uint64  `cbor:"4,keyasint,omitempty"`
 	Rate   Credits `cbor:"5,keyasint,omitempty"`
+	// Rate falls to SlowRate at SlowsAt, unless that is 0: see ScheduleSlowdown.
+	SlowsAt  Instant `cbor:"6,keyasint,omitempty"`
+	SlowRate Credits `cbor:"7,keyasint,omitempty"`
 }
 
 // Resize gives a token bucket another capacity and rate from a.At on. a.Size must be set.
@@ -27,10 +30,43 @@ func (a *Account) Resize(burst, amount Credits) {
 	if s.Rate == 0 {
 		s.Parts = a.Parts
 	}
-	s = BucketSize{burst, amount, s.Excess + s.Burst - burst, s.Parts, max(s.Rate, s.Amount, amount)}
+	s.Excess, s.Rate = s.Excess+s.Burst-burst, max(s.Rate, s.Amount, amount)
+	if s.Burst, s.Amount = burst, amount; s.SlowsAt > 0 {
+		s.SlowRate = max(s.SlowRate, amount)
+	}
 	if !a.storeSize(s) {
 		a.Tokens, a.Parts = max(a.Tokens, min(a.Tokens-s.Excess, MaxAmount-a.Charged())), s.Parts
 	}
+}
+
+// ScheduleSlowdown prepares a bucket of l for a Resize. If that adds to an excess, the old excess
+// keeps its higher rate only until that has made up for it. Otherwise the new excess would refill
+// at that rate too, and a key with more usage would end up with more credits.
+func (a *Account) ScheduleSlowdown(l Limit, burst, amount Credits) {
+	s, rate := *a.Size, max(a.Size.Amount, amount)
+	if burst >= s.Burst || s.Rate <= rate {
+		return
+	}
+	l.Amount, l.Burst = s.Rate-rate, s.Excess
+	at := a.At.Add(l.RefillTime(max(0, s.Excess-1)) - 1) // rounded down, because of Parts
+	if s.SlowsAt > 0 {
+		at, rate = min(at, s.SlowsAt), min(rate, s.SlowRate)
+	}
+	s.SlowsAt, s.SlowRate = max(1, at), rate
+	a.Size = &s
+}
+
+// slowDown applies a slowdown that is due, and returns t or the earlier instant of the next one.
+func (a *Account) slowDown(t Instant) Instant {
+	switch {
+	case a.Size.SlowsAt > a.At:
+		return min(t, a.Size.SlowsAt)
+	case a.Size.SlowsAt > 0:
+		s := *a.Size
+		s.Rate, s.SlowsAt, s.SlowRate = min(s.Rate, s.SlowRate), 0, 0
+		a.Size = &s
+	}
+	return t
 }
 
 // ReduceExcess deducts n returned credits that did not fit into a lowered burst from the excess.

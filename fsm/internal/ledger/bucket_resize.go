@@ -28,7 +28,7 @@ func (l *Limit) advanceBucketAt(
 	}
 	if n := len(history); keepSize || a.Size != nil ||
 		n > 0 && history[n-1].Largest > 0 && history[n-1].Until >= a.At {
-		cur := advanceResizing(spec, *a, history, rates, end, t)
+		cur := l.ledger.rules.advanceResizing(spec, *a, history, rates, end, t)
 		// A burst that was lowered before Rules.ResizedBuckets has no excess for the leases above it.
 		room := max(0, spec.Capacity()+l.offsetAmount(key, t)-cur.Charged())
 		cur.Tokens = min(cur.Tokens, room+cur.Size.Excess)
@@ -48,7 +48,8 @@ func unusedBucket(
 		t = min(t, rates[0].Until)
 	}
 	a := spec.NewAccount(rates, t)
-	if len(history) > 0 && history[0].Merged { // or it would lack the difference to the largest burst
+	// Without a size, it would lack the difference between the bursts of a merged entry.
+	if len(history) > 0 && history[0].Merged && emptyUntil(rates, history[0].Until) == 0 {
 		a.Size = &budget.BucketSize{Burst: history[0].Burst, Amount: history[0].Amount}
 	}
 	return a
@@ -56,7 +57,7 @@ func unusedBucket(
 
 // advanceResizing is spec.Advance with rates, and resizes the bucket at each change in its history.
 // The result has a Size.
-func advanceResizing(
+func (r *Rules) advanceResizing(
 	spec *budget.Limit, a budget.Account, history, rates []budget.Pace, end, t budget.Instant,
 ) budget.Account {
 	merged := false
@@ -65,7 +66,7 @@ func advanceResizing(
 			continue
 		}
 		if p.Largest > 0 {
-			resize(&a, p.Largest, p.Burst, p.Amount)
+			r.resize(spec, &a, p.Largest, p.Burst, p.Amount)
 		}
 		if p.Merged {
 			merged = true
@@ -76,7 +77,7 @@ func advanceResizing(
 			a = spec.Advance(a, rates, end, min(emptyUntil(rates, p.Until), t))
 			if a.Size.Excess < p.Largest-p.Burst {
 				a.Size = nil
-				resize(&a, p.Largest, p.Burst, p.Amount)
+				r.resize(spec, &a, p.Largest, p.Burst, p.Amount)
 			}
 		}
 		a = spec.Advance(a, rates, end, min(p.Until, t))
@@ -84,7 +85,7 @@ func advanceResizing(
 			resetExcessRate(&a)
 		}
 	}
-	resize(&a, spec.Capacity(), spec.Capacity(), spec.Amount)
+	r.resize(spec, &a, spec.Capacity(), spec.Capacity(), spec.Amount)
 	return spec.Advance(a, rates, end, t)
 }
 
@@ -108,10 +109,13 @@ func emptyUntil(rates []budget.Pace, t budget.Instant) (until budget.Instant) {
 	return until
 }
 
-// resize gives a bucket a burst and a rate. If it has recorded no size, its burst was from.
-func resize(a *budget.Account, from, burst, amount budget.Credits) {
+// resize gives a bucket of l a burst and a rate. If it has recorded no size, its burst was from.
+func (r *Rules) resize(l *budget.Limit, a *budget.Account, from, burst, amount budget.Credits) {
 	if a.Size == nil {
 		a.Size = &budget.BucketSize{Burst: from, Amount: amount}
+	}
+	if r.ConservativeResizes {
+		a.ScheduleSlowdown(*l, burst, amount)
 	}
 	a.Resize(burst, amount)
 }
@@ -119,8 +123,8 @@ func resize(a *budget.Account, from, burst, amount budget.Credits) {
 // resizeForKey resizes key's bucket after its settings have changed. Old was its limit before.
 func (l *Limit) resizeForKey(key string, a *budget.Account, old budget.Limit) {
 	spec := l.ForKey(key)
-	resize(a, old.Capacity(), old.Capacity(), old.Amount)
-	a.Resize(spec.Capacity(), spec.Amount)
+	l.ledger.rules.resize(&spec, a, old.Capacity(), old.Capacity(), old.Amount)
+	l.ledger.rules.resize(&spec, a, old.Capacity(), spec.Capacity(), spec.Amount)
 	a.Peak = max(a.Peak, spec.Capacity(), a.Tokens)
 }
 

@@ -79,7 +79,7 @@ func mergeOldest(rates []budget.Pace) []budget.Pace {
 
 // unmarkBefore10 clears the mark that mergeOldest has just set, unless the cluster version has it.
 func (ld *Ledger) unmarkBefore10(rates []budget.Pace) {
-	if !ld.rules.MarkedMerges && len(rates) > 0 && rates[0].Merged {
+	if !ld.rules.ConservativeResizes && len(rates) > 0 && rates[0].Merged {
 		rates[0].Merged = false
 	}
 }

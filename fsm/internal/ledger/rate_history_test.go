@@ -22,7 +22,7 @@ func TestMergedHistoryNeverGivesMore(t *testing.T) {
 		account, lastUse := budget.Account{Tokens: spec.Burst}, rng.IntN(5)
 		for edit := range 3 * maxRateHistory {
 			if edit == lastUse {
-				account = advanceResizing(&spec, account, exact, exact, 0, now)
+				account = latestRules.advanceResizing(&spec, account, exact, exact, 0, now)
 				account.Used = budget.Credits(rng.Int64N(int64(account.Tokens) + 1))
 				account.Tokens -= account.Used
 				leasesEnd = now.Add(randomPause(rng))
@@ -39,13 +39,60 @@ func TestMergedHistoryNeverGivesMore(t *testing.T) {
 			spec.Burst = budget.Credits(100 + rng.Int64N(bursts))
 			now = now.Add(randomPause(rng))
 
-			got := advanceResizing(&spec, account, merged, merged, leasesEnd, now)
-			most := advanceResizing(&spec, account, exact, exact, leasesEnd, now)
+			got := latestRules.advanceResizing(&spec, account, merged, merged, leasesEnd, now)
+			most := latestRules.advanceResizing(&spec, account, exact, exact, leasesEnd, now)
 			if got.Tokens > most.Tokens || got.Tokens-got.Size.Excess > most.Tokens-most.Size.Excess {
 				t.Fatalf("seed %d, edit %d: got %d tokens and %+v, want at most %d and %+v",
 					seed, edit, got.Tokens, *got.Size, most.Tokens, *most.Size)
 			}
 		}
+	}
+}
+
+// An account may overstate its usage, as after a replacement. It must then get no more than the
+// true account does under the most generous rule, which is that of the trace checker.
+func TestOverstatedUsageNeverGivesMore(t *testing.T) {
+	for seed := range testseed.Range(t, 20000) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		spec := budget.Limit{Kind: budget.KindBucket, Per: time.Second, Amount: 500, Burst: 1000}
+		light := budget.Account{Tokens: budget.Credits(rng.IntN(1001))}
+		heavy := budget.Account{Tokens: budget.Credits(rng.Int64N(int64(light.Tokens) + 1))}
+		var now budget.Instant
+		for edit := range 12 {
+			history := appendRate(spec, nil, now, true)
+			spec.Amount, spec.Burst = budget.Credits(1+rng.IntN(500)), budget.Credits(100+rng.IntN(900))
+			now = now.Add(1 + randomPause(rng))
+			light = new(Rules).advanceResizing(&spec, light, history, history, 0, now)
+			heavy = latestRules.advanceResizing(&spec, heavy, history, history, 0, now)
+			if heavy.Tokens > light.Tokens {
+				t.Fatalf("seed %d, edit %d: got %d tokens after more usage, want at most %d",
+					seed, edit, heavy.Tokens, light.Tokens)
+			}
+			spent := budget.Credits(rng.Int64N(int64(heavy.Tokens) + 1))
+			light.Tokens, heavy.Tokens = light.Tokens-spent, heavy.Tokens-spent
+		}
+	}
+}
+
+// A charge that emptied the smallest burst of a merged entry was forgotten in its largest.
+func TestMergedHistoryKeepsInheritedCharges(t *testing.T) {
+	f := newFixture(t)
+	f.now = f.now.Add(time.Hour)
+	f.grant(f.put("b", budget.KindWindow, time.Second), 100, 0)
+	spec := budget.Limit{Metric: "m", Kind: budget.KindBucket, Amount: 100, Per: time.Hour}
+	b := budget.Budget{Name: "b", Keyed: true, Limits: []budget.Limit{spec}}.Canonical()
+	limits, _, _ := f.Put(f.budgets["b"], b, f.settings)
+	l, original := limits[0], limits[0].spec
+	f.now = f.now.Add(5 * time.Second)
+	for i := range maxRateHistory + 4 {
+		smaller := original
+		smaller.Amount, smaller.Burst = 100+budget.Credits(i%2), 10
+		l.setSpec(smaller, f.now)
+		f.now = f.now.Add(time.Second)
+	}
+	l.setSpec(original, f.now)
+	if got := l.Available("k", f.now); got != 0 {
+		t.Errorf("got %d tokens, want 0", got)
 	}
 }
 

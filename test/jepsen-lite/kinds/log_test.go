@@ -50,9 +50,10 @@ func TestManyResizesAfterAReplacement(t *testing.T) {
 	logGenerator{"PlayExtended", PlayExtended}.check(t, 700231, 1)
 }
 
-// TestManyResizesOfAnIdleBucket: the merged rate history refilled an excess at too high a rate.
+// TestManyResizesOfAnIdleBucket: overstated usage made an excess refill at too high a rate.
 func TestManyResizesOfAnIdleBucket(t *testing.T) {
 	logGenerator{"Play", Play}.check(t, 105279, 1)
+	logGenerator{"Play", Play}.check(t, 200926, 1)
 }
 
 // TestCheckpointAtTimeZero: the trace checker dropped the buckets of such a checkpoint.

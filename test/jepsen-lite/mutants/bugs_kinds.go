@@ -145,12 +145,12 @@ var bucketMutants = []Mutant{
 	{
 		Name: "bucket-does-not-stop", Rule: "Books", By: Pure,
 		Means: "expired leases make no room in a bucket until it is next looked at",
-		Edits: []Edit{{"core/budget.bucketKind.advance", "assign 5 of 8 > call", "$1($2, max($2, $3))"}},
+		Edits: []Edit{{"core/budget.bucketKind.advance", "assign 5 of 9 > call", "$1($2, max($2, $3))"}},
 	},
 	{
 		Name: "bucket-leases-never-expire", Rule: "Books", By: Pure,
 		Means: "credits that are out on leases of a bucket stay out for ever",
-		Edits: []Edit{{"core/budget.bucketKind.advance", "assign 7 of 8", "$1 += 0"}},
+		Edits: []Edit{{"core/budget.bucketKind.advance", "assign 8 of 9", "$1 += 0"}},
 	},
 	{
 		Name: "bucket-charge-leaves-tokens", Rule: "Books", By: Pure,
