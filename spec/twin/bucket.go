@@ -23,6 +23,9 @@ type bucketLimit struct {
 	edits                  int  // counts the changes that may concern all keys
 	startedLate            bool // it may have begun with less than it must
 	resumed                bool // it was loaded from a checkpoint
+	// loweredBeforeSlowdowns: after an upgrade, the nodes schedule a slowdown for an earlier edit if
+	// they have not advanced a bucket past it yet.
+	loweredBeforeSlowdowns bool
 	// perKey: plans or keys have had rates of their own. The model's buckets are upper bounds then.
 	perKey bool
 	// outUntil is when the timed leases expire that were granted before the latest change.
@@ -122,6 +125,12 @@ func (b *bucket) pour(l *bucketLimit, key string, old wide, t int64) (capped boo
 	}
 	if t == b.at {
 		return false
+	}
+	if at := b.slowsAt; at > 0 && at < t && l.isExact(b) {
+		b.slowsAt = 0
+		capped = b.pour(l, key, old, max(at, b.at))
+		b.rate = min(b.rate, b.slowRate)
+		return b.pour(l, key, old, t) || capped
 	}
 	if b.excess != (wide{}) {
 		defer b.refillExcess(l, key, b.tokens, old, t-b.at)
@@ -291,7 +300,10 @@ const exactChanges = 15
 func (l *bucketLimit) loose() bool { return l.someInexact || l.allInexact() }
 
 // allInexact reports whether the tokens of every bucket are only an upper bound.
-func (l *bucketLimit) allInexact() bool { return l.changedOften || l.startedLate || l.perKey }
+func (l *bucketLimit) allInexact() bool {
+	return l.changedOften || l.startedLate || l.perKey ||
+		l.loweredBeforeSlowdowns && l.m.version >= slowsExcess
+}
 
 // isExact reports whether b has exactly the tokens and the excess that the nodes have.
 func (l *bucketLimit) isExact(b *bucket) bool { return !b.inexact && !l.allInexact() }

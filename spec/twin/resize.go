@@ -1,5 +1,7 @@
 package twin
 
+import "time"
+
 // From resizesBuckets on, a change of a bucket's burst keeps its usage. A larger burst adds its
 // difference to the tokens. A smaller burst only caps them, and the bucket remembers the rest of
 // its usage as an excess, which the next larger burst deducts.
@@ -7,12 +9,18 @@ package twin
 // resizesBuckets is the cluster version from which a larger burst adds tokens.
 const resizesBuckets = 9
 
+// From the cluster version slowsExcess, a second lowering schedules a slowdown, at most
+// latestSlowdown ahead.
+const slowsExcess, latestSlowdown = 10, int64(400 * 24 * time.Hour)
+
 // resizing is what a bucket remembers of its earlier sizes.
 type resizing struct {
 	// If all usage counted, the bucket would hold its tokens less excess. That level refills at rate,
 	// the highest since the burst was lowered.
 	excess wide
 	rate   int64
+	// rate falls to slowRate at slowsAt, unless that is 0. An upper bound ignores that.
+	slowsAt, slowRate int64
 	// guessed says that the burst is an upper bound (growBursts). The nodes may then still have an
 	// excess, so the tokens refill at rate too.
 	guessed bool
@@ -23,15 +31,16 @@ type resizing struct {
 	// largest is the largest burst that the bucket has had. Its usage is never more, so due credits of
 	// a still larger burst are certain to be there, even if the model's tokens are an upper bound.
 	largest, due int64
-	// networkEdits counts the changes of the key's networks, whose rates the nodes merge like a plan's.
+	// networkEdits counts the changes of the key's networks, whose old rates the nodes merge too.
 	networkEdits int
 }
 
 // resize gives a bucket another size, and returns the tokens that it gains, rounded up.
 func (l *bucketLimit) resize(b *bucket, from, to keyAmount) int64 {
 	if b.excess == (wide{}) && l.isExact(b) {
-		b.rate = 0
+		b.rate, b.slowsAt = 0, 0
 	}
+	l.scheduleSlowdown(b, from, to)
 	b.rate, b.largest = max(b.rate, from.amount, to.amount), max(b.largest, from.burst)
 	b.due = max(0, to.burst-b.largest)
 	b.excess = b.excess.plus(product(from.burst, l.pace())).minus(product(to.burst, l.pace()))
@@ -50,6 +59,26 @@ func (l *bucketLimit) resize(b *bucket, from, to keyAmount) int64 {
 		b.excess = wide{}
 	}
 	return 0
+}
+
+// scheduleSlowdown precedes a resize. If that adds to an excess, the higher rate of the old excess
+// lasts only until it has made up for all but one of its credits.
+func (l *bucketLimit) scheduleSlowdown(b *bucket, from, to keyAmount) {
+	rate := max(from.amount, to.amount)
+	switch {
+	case !l.isExact(b) || to.burst >= from.burst || b.rate <= rate:
+	case l.m.version < slowsExcess:
+		l.loweredBeforeSlowdowns = true
+	default:
+		level := b.tokens.minus(b.excess).plus(product(mostCredits, l.pace())) // not negative
+		credits := b.tokens.floor(l.pace()) + mostCredits - level.floor(l.pace())
+		at := l.m.T + min(product(max(0, credits-1), l.pace()).ceil(b.rate-rate), latestSlowdown) - 1
+		if b.slowsAt > 0 {
+			at, rate = min(at, b.slowsAt), min(rate, b.slowRate)
+		}
+		b.slowsAt, b.slowRate = max(1, at), rate
+	}
+	b.slowRate = max(b.slowRate, to.amount)
 }
 
 // hasSettled reports whether the nodes' bucket is certainly as full as b, which is full.
