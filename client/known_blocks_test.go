@@ -118,6 +118,17 @@ func TestBlockInAParentCoversEveryCostInAnOutage(t *testing.T) {
 	}
 }
 
+// A key stayed open for other costs if its block followed a denial by an amount of 0.
+func TestBlockOfAKeyWidensAKnownBlockInAnOutage(t *testing.T) {
+	withOutageWorld(t, true, func(w outageWorld) {
+		w.setKey(budget.KeySettings{Key: "ann", Plan: "free"})
+		w.want("org", "ann", client.Cost{"gpu": 1}, true)
+		w.setKey(budget.KeySettings{Key: "ann", Plan: "free", Blocked: true})
+		w.stop()
+		w.want("org", "ann", client.Cost{"tokens": 1}, true)
+	})
+}
+
 // The retry of an earlier reservation is granted, which says nothing about the block.
 func TestRetriedReservationKeepsABlockInAnOutage(t *testing.T) {
 	withOutageWorld(t, true, func(w outageWorld) {

@@ -52,7 +52,6 @@ func (l *Limit) nextPlans(b budget.Budget, i int, t budget.Instant) map[string]p
 		if l.ledger.rules.BucketRepairs { // planRateHistory may have added the limit's history
 			next.rateHistory = trimRates(next.rateHistory)
 		}
-		l.ledger.unmarkBefore10(next.rateHistory)
 		if len(next.rateHistory) > 0 {
 			if plans == nil {
 				plans = map[string]planLimit{}

@@ -18,7 +18,6 @@ const maxRateHistory = 16
 func (l *Limit) setSpec(target budget.Limit, t budget.Instant) {
 	if l.spec.Refills() && (l.spec.Amount != target.Amount || l.spec.Burst != target.Burst) {
 		l.rateHistory = appendRate(l.spec, l.rateHistory, t, l.ledger.rules.ResizedBuckets)
-		l.ledger.unmarkBefore10(l.rateHistory)
 		if l.ledger.rules.ResizedBuckets {
 			l.rates.MinPast = max(l.rates.MinPast, l.spec.Past())
 		}
@@ -73,15 +72,7 @@ func mergeOldest(rates []budget.Pace) []budget.Pace {
 	if merged[0].Largest > 0 {
 		merged[0].Largest = max(merged[0].Largest, rates[0].Largest, rates[0].Burst)
 	}
-	merged[0].Merged = true
 	return merged
-}
-
-// unmarkBefore10 clears the mark that mergeOldest has just set, unless the cluster version has it.
-func (ld *Ledger) unmarkBefore10(rates []budget.Pace) {
-	if !ld.rules.ConservativeResizes && len(rates) > 0 && rates[0].Merged {
-		rates[0].Merged = false
-	}
 }
 
 // ratesAfter returns the entries of a rate history that end after t.
@@ -111,7 +102,6 @@ func (ld *Ledger) repairBuckets() {
 		l.plans = maps.Clone(l.plans)
 		for name, plan := range l.plans { // in any order
 			plan.rateHistory = trimRates(plan.rateHistory)
-			ld.unmarkBefore10(plan.rateHistory)
 			l.plans[name] = plan
 		}
 	}

@@ -129,10 +129,7 @@ class Fallback:
             account, cost, now = account_of(body), _cost(body, decision.metric), monotonic()
             if decision.code == "blocked":
                 least = 0 if decision._key_blocked else min(1, cost)
-                narrow = decision._key_blocked is False and least > 0
-                named_only = narrow and _names(body, decision.metric)
-                block = _Denial(decision, least, math.inf, now, now + retry, named_only)
-                self._put(self._blocks, account, block)
+                self._record_block(body, _Denial(decision, least, math.inf, now, now + retry))
                 return
             table = self._denials if decision.code == "denied" else self._too_large
             if table is self._denials:
@@ -143,6 +140,15 @@ class Fallback:
                 self._put(table, account, new)
         elif (self._denials or self._blocks or self._too_large) and not decision.failed_open:
             _disprove(body, sent_at, self._blocks, self._too_large, self._denials)
+
+    def _record_block(self, body: Body, block: _Denial) -> None:
+        """Store a block. It is narrow if the agent says so, and no other metric is blocked."""
+        cost, metric, account = body.get("cost", 1), block.decision.metric, account_of(body)
+        old = self._blocks.get(account)
+        alone = not old or (old.named_only and old.decision.metric == metric)
+        named = isinstance(cost, Mapping) and bool(cost.get(metric))
+        narrow = block.decision._key_blocked is False and named and alone
+        self._put(self._blocks, account, replace(block, named_only=narrow))
 
     def forget_denial(self, body: Body) -> None:
         """Drop the denial of an account whose usage was reset."""
@@ -309,14 +315,9 @@ def _cost(body: Body, metric: str | None) -> int:
     return n
 
 
-def _names(body: Body, metric: str | None) -> bool:
-    """Report whether a cost names a metric. A plain number may stand for any."""
-    cost = body.get("cost", 1)
-    return isinstance(cost, int) or metric in cost
-
-
 def _covers(known: _Denial, body: Body) -> bool:
-    if known.named_only and not _names(body, known.decision.metric):
+    asked = body.get("cost", 1)
+    if known.named_only and isinstance(asked, Mapping) and known.decision.metric not in asked:
         return False
     cost = _cost(body, known.decision.metric)
     least = known.cost if known.decision.code == "blocked" else max(1, known.cost)

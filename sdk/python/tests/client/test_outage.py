@@ -333,6 +333,14 @@ def test_only_the_block_of_a_key_holds_for_every_cost(connect, serve):
     assert api.decide({"gpu": 1}, key="basic").code == "blocked"
 
 
+@pytest.mark.parametrize("second", [{"tokens": 1}, 1])
+def test_a_second_block_does_not_narrow_the_first(connect, serve, second):
+    blocks = [response(429, code="blocked", metric=m, key_blocked=False) for m in ("gpu", "tokens")]
+    api = connect(serve(*blocks, BAD_GATEWAY).url, fail_open=True).budget("b")
+    assert not api.decide({"gpu": 1}) and not api.decide(second)
+    assert [api.decide({m: 1}).code for m in ("gpu", "tokens")] == ["blocked", "blocked"]
+
+
 def test_known_denials_keep_their_ratelimit_headers(connect, serve, monkeypatch):
     denial = {"allowed": False, "code": "denied", "retry_after_ms": 3_600_000}
     results = [
