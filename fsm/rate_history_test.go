@@ -92,3 +92,28 @@ func TestSteppingDownKeepsTheRefillOfEarlierUsage(t *testing.T) {
 		t.Errorf("got %d credits, want 766", got)
 	}
 }
+
+// The upgrade applied the slowdown to earlier edits, and so took credits from idle keys.
+func TestUpgradeKeepsTheRulesOfEarlierResizes(t *testing.T) {
+	left := map[Version]int{}
+	for _, v := range []Version{version9, version10} {
+		r, check := tracedReplicas(t, version9, nil)
+		edit := func(at time.Duration, amount, burst budget.Credits) {
+			r.mustApply(t, budget.Instant(at), keyed(put("b", budget.Limit{Metric: "m",
+				Kind: budget.KindBucket, Amount: amount, Per: time.Hour, Burst: burst})))
+		}
+		edit(0, 1000, 1000)
+		drain(t, r, "k", 0, 0)
+		edit(time.Minute, 400, 950)
+		edit(2*time.Minute, 400, 400)
+		edit(40*time.Minute, 1000, 1000)
+		r.mustApply(t, sec(41*60), upgradeTo(v))
+		left[v] = drain(t, r, "k", r.a.T(), 0)
+		if drain(t, r, "k", r.a.T(), 0); check() != nil {
+			t.Error(check())
+		}
+	}
+	if left[version10] != left[version9] {
+		t.Errorf("got %d credits after the upgrade, want %d", left[version10], left[version9])
+	}
+}

@@ -42,8 +42,10 @@ type Pace struct {
 	// Largest is Burst, or the largest of them if several paces were merged into this one. It is 0 if
 	// the change at Until does not Resize the accounts.
 	Largest Credits `cbor:"4,keyasint,omitempty"`
-	// Merged is set if several paces were merged into this one, from cluster version 10.
-	Merged bool `cbor:"5,keyasint,omitempty"`
+	// Slows says that the change at Until calls Account.ScheduleSlowdown, and Merged that several
+	// paces were merged into this one. Both are false before cluster version 10.
+	Slows  bool `cbor:"5,keyasint,omitempty"`
+	Merged bool `cbor:"6,keyasint,omitempty"`
 }
 
 func (bucketKind) complete(l Limit) Limit {

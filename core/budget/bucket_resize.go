@@ -43,10 +43,10 @@ func (a *Account) Resize(burst, amount Credits) {
 // keeps its higher rate only until that has made up for it. Otherwise the new excess would refill
 // at that rate too, and a key with more usage would end up with more credits.
 func (a *Account) ScheduleSlowdown(l Limit, burst, amount Credits) {
-	s, rate := *a.Size, max(a.Size.Amount, amount)
-	if burst >= s.Burst || s.Rate <= rate {
+	if a.Size == nil || burst >= a.Size.Burst || a.Size.Rate <= max(a.Size.Amount, amount) {
 		return
 	}
+	s, rate := *a.Size, max(a.Size.Amount, amount)
 	l.Amount, l.Burst = s.Rate-rate, s.Excess
 	at := a.At.Add(l.RefillTime(max(0, s.Excess-1)) - 1) // rounded down, because of Parts
 	if s.SlowsAt > 0 {

@@ -23,9 +23,6 @@ type bucketLimit struct {
 	edits                  int  // counts the changes that may concern all keys
 	startedLate            bool // it may have begun with less than it must
 	resumed                bool // it was loaded from a checkpoint
-	// loweredBeforeSlowdowns: after an upgrade, the nodes schedule a slowdown for an earlier edit if
-	// they have not advanced a bucket past it yet.
-	loweredBeforeSlowdowns bool
 	// perKey: plans or keys have had rates of their own. The model's buckets are upper bounds then.
 	perKey bool
 	// outUntil is when the timed leases expire that were granted before the latest change.
@@ -300,10 +297,7 @@ const exactChanges = 15
 func (l *bucketLimit) loose() bool { return l.someInexact || l.allInexact() }
 
 // allInexact reports whether the tokens of every bucket are only an upper bound.
-func (l *bucketLimit) allInexact() bool {
-	return l.changedOften || l.startedLate || l.perKey ||
-		l.loweredBeforeSlowdowns && l.m.version >= slowsExcess
-}
+func (l *bucketLimit) allInexact() bool { return l.changedOften || l.startedLate || l.perKey }
 
 // isExact reports whether b has exactly the tokens and the excess that the nodes have.
 func (l *bucketLimit) isExact(b *bucket) bool { return !b.inexact && !l.allInexact() }

@@ -65,11 +65,7 @@ func (l *bucketLimit) resize(b *bucket, from, to keyAmount) int64 {
 // lasts only until it has made up for all but one of its credits.
 func (l *bucketLimit) scheduleSlowdown(b *bucket, from, to keyAmount) {
 	rate := max(from.amount, to.amount)
-	switch {
-	case !l.isExact(b) || to.burst >= from.burst || b.rate <= rate:
-	case l.m.version < slowsExcess:
-		l.loweredBeforeSlowdowns = true
-	default:
+	if l.m.version >= slowsExcess && l.isExact(b) && to.burst < from.burst && b.rate > rate {
 		level := b.tokens.minus(b.excess).plus(product(mostCredits, l.pace())) // not negative
 		credits := b.tokens.floor(l.pace()) + mostCredits - level.floor(l.pace())
 		at := l.m.T + min(product(max(0, credits-1), l.pace()).ceil(b.rate-rate), latestSlowdown) - 1

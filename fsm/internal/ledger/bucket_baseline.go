@@ -41,7 +41,7 @@ func (l *Limit) baselineAt(key string, t budget.Instant) baseline {
 	if b != nil {
 		unused = budget.Account{Tokens: b.Tokens, Parts: b.Parts, At: b.At}
 	}
-	unused = l.ledger.rules.advanceResizing(&spec, unused, rates, rates, 0, t)
+	unused = advanceResizing(&spec, unused, rates, rates, 0, t)
 	return baseline{Tokens: min(unused.Tokens, spec.Capacity()), Parts: unused.Parts, At: t}
 }
 

@@ -28,7 +28,7 @@ func (l *Limit) advanceBucketAt(
 	}
 	if n := len(history); keepSize || a.Size != nil ||
 		n > 0 && history[n-1].Largest > 0 && history[n-1].Until >= a.At {
-		cur := l.ledger.rules.advanceResizing(spec, *a, history, rates, end, t)
+		cur := advanceResizing(spec, *a, history, rates, end, t)
 		// A burst that was lowered before Rules.ResizedBuckets has no excess for the leases above it.
 		room := max(0, spec.Capacity()+l.offsetAmount(key, t)-cur.Charged())
 		cur.Tokens = min(cur.Tokens, room+cur.Size.Excess)
@@ -57,16 +57,20 @@ func unusedBucket(
 
 // advanceResizing is spec.Advance with rates, and resizes the bucket at each change in its history.
 // The result has a Size.
-func (r *Rules) advanceResizing(
+func advanceResizing(
 	spec *budget.Limit, a budget.Account, history, rates []budget.Pace, end, t budget.Instant,
 ) budget.Account {
-	merged := false
+	merged, slows := false, false // slows is that of the entry that has just ended
 	for _, p := range history {
 		if p.Until < a.At || p.Until == a.At && a.Size != nil {
+			slows = p.Slows
 			continue
 		}
-		if p.Largest > 0 {
-			r.resize(spec, &a, p.Largest, p.Burst, p.Amount)
+		if slows {
+			a.ScheduleSlowdown(*spec, p.Burst, p.Amount)
+		}
+		if slows = p.Slows; p.Largest > 0 {
+			resize(&a, p.Largest, p.Burst, p.Amount)
 		}
 		if p.Merged {
 			merged = true
@@ -77,7 +81,7 @@ func (r *Rules) advanceResizing(
 			a = spec.Advance(a, rates, end, min(emptyUntil(rates, p.Until), t))
 			if a.Size.Excess < p.Largest-p.Burst {
 				a.Size = nil
-				r.resize(spec, &a, p.Largest, p.Burst, p.Amount)
+				resize(&a, p.Largest, p.Burst, p.Amount)
 			}
 		}
 		a = spec.Advance(a, rates, end, min(p.Until, t))
@@ -85,7 +89,10 @@ func (r *Rules) advanceResizing(
 			resetExcessRate(&a)
 		}
 	}
-	r.resize(spec, &a, spec.Capacity(), spec.Capacity(), spec.Amount)
+	if slows {
+		a.ScheduleSlowdown(*spec, spec.Capacity(), spec.Amount)
+	}
+	resize(&a, spec.Capacity(), spec.Capacity(), spec.Amount)
 	return spec.Advance(a, rates, end, t)
 }
 
@@ -109,13 +116,10 @@ func emptyUntil(rates []budget.Pace, t budget.Instant) (until budget.Instant) {
 	return until
 }
 
-// resize gives a bucket of l a burst and a rate. If it has recorded no size, its burst was from.
-func (r *Rules) resize(l *budget.Limit, a *budget.Account, from, burst, amount budget.Credits) {
+// resize gives a bucket a burst and a rate. If it has recorded no size, its burst was from.
+func resize(a *budget.Account, from, burst, amount budget.Credits) {
 	if a.Size == nil {
 		a.Size = &budget.BucketSize{Burst: from, Amount: amount}
-	}
-	if r.ConservativeResizes {
-		a.ScheduleSlowdown(*l, burst, amount)
 	}
 	a.Resize(burst, amount)
 }
@@ -123,8 +127,11 @@ func (r *Rules) resize(l *budget.Limit, a *budget.Account, from, burst, amount b
 // resizeForKey resizes key's bucket after its settings have changed. Old was its limit before.
 func (l *Limit) resizeForKey(key string, a *budget.Account, old budget.Limit) {
 	spec := l.ForKey(key)
-	l.ledger.rules.resize(&spec, a, old.Capacity(), old.Capacity(), old.Amount)
-	l.ledger.rules.resize(&spec, a, old.Capacity(), spec.Capacity(), spec.Amount)
+	resize(a, old.Capacity(), old.Capacity(), old.Amount)
+	if l.ledger.rules.ConservativeResizes {
+		a.ScheduleSlowdown(spec, spec.Capacity(), spec.Amount)
+	}
+	a.Resize(spec.Capacity(), spec.Amount)
 	a.Peak = max(a.Peak, spec.Capacity(), a.Tokens)
 }
 

@@ -79,7 +79,7 @@ func (l *Limit) endNetworkRate(old keys.Rate) {
 		}
 	}
 	cutoff := l.rateCutoff(max(l.retainedWindows(), len(l.past)))
-	rates = appendRate(spec, ratesAfter(rates, cutoff), l.now(), l.ledger.rules.ResizedBuckets)
+	rates = appendRate(spec, ratesAfter(rates, cutoff), l.now(), l.ledger.rules)
 	l.logNetworkChange(networkChange{old.From, trimRates(rates)})
 	l.networks.dropExpired(cutoff)
 }

@@ -46,8 +46,7 @@ func (l *Limit) nextPlans(b budget.Budget, i int, t budget.Instant) map[string]p
 			if old.amount.Amount > 0 {
 				prev = prev.With(old.amount)
 			}
-			next.rateHistory = appendRate(prev, l.planRateHistory(plan.Name), t,
-				l.ledger.rules.ResizedBuckets)
+			next.rateHistory = appendRate(prev, l.planRateHistory(plan.Name), t, l.ledger.rules)
 		}
 		if l.ledger.rules.BucketRepairs { // planRateHistory may have added the limit's history
 			next.rateHistory = trimRates(next.rateHistory)

@@ -17,7 +17,7 @@ const maxRateHistory = 16
 // setSpec gives the limit another amount or burst, or blocks it, from t on.
 func (l *Limit) setSpec(target budget.Limit, t budget.Instant) {
 	if l.spec.Refills() && (l.spec.Amount != target.Amount || l.spec.Burst != target.Burst) {
-		l.rateHistory = appendRate(l.spec, l.rateHistory, t, l.ledger.rules.ResizedBuckets)
+		l.rateHistory = appendRate(l.spec, l.rateHistory, t, l.ledger.rules)
 		if l.ledger.rules.ResizedBuckets {
 			l.rates.MinPast = max(l.rates.MinPast, l.spec.Past())
 		}
@@ -35,19 +35,19 @@ func (l *Limit) canChangeTo(target budget.Limit, t budget.Instant, rules Rules) 
 	if !l.spec.Same(target) || !l.spec.Refills() {
 		return l.spec.Same(target)
 	}
-	past := slowestSpec(target, appendRate(l.spec, l.rateHistory, t, false)).Past()
+	past := slowestSpec(target, appendRate(l.spec, l.rateHistory, t, Rules{})).Past()
 	return past <= maxPastWindows && (past >= 0 || !rules.OverflowCheck)
 }
 
 // appendRate returns a copy of a rate history with the rate of l, which ends at t. If the history
-// is full, it merges the oldest two entries. Resizes is Rules.ResizedBuckets.
-func appendRate(l budget.Limit, rates []budget.Pace, t budget.Instant, resizes bool) []budget.Pace {
+// is full, it merges the oldest two entries.
+func appendRate(l budget.Limit, rates []budget.Pace, t budget.Instant, rules Rules) []budget.Pace {
 	if n := len(rates); n > 0 && rates[n-1].Until == t { // l applied for a zero duration
 		return rates
 	}
 	rates = append(slices.Clone(rates), budget.Pace{Until: t, Amount: l.Amount, Burst: l.Capacity()})
-	if resizes {
-		rates[len(rates)-1].Largest = l.Capacity()
+	if last := &rates[len(rates)-1]; rules.ResizedBuckets {
+		last.Largest, last.Slows = l.Capacity(), rules.ConservativeResizes
 	}
 	if len(rates) > maxRateHistory {
 		return mergeOldest(rates)
@@ -72,6 +72,7 @@ func mergeOldest(rates []budget.Pace) []budget.Pace {
 	if merged[0].Largest > 0 {
 		merged[0].Largest = max(merged[0].Largest, rates[0].Largest, rates[0].Burst)
 	}
+	merged[0].Merged = rates[len(rates)-1].Slows // the last entry tells the cluster version
 	return merged
 }
 

@@ -22,7 +22,7 @@ func TestMergedHistoryNeverGivesMore(t *testing.T) {
 		account, lastUse := budget.Account{Tokens: spec.Burst}, rng.IntN(5)
 		for edit := range 3 * maxRateHistory {
 			if edit == lastUse {
-				account = latestRules.advanceResizing(&spec, account, exact, exact, 0, now)
+				account = advanceResizing(&spec, account, exact, exact, 0, now)
 				account.Used = budget.Credits(rng.Int64N(int64(account.Tokens) + 1))
 				account.Tokens -= account.Used
 				leasesEnd = now.Add(randomPause(rng))
@@ -32,15 +32,15 @@ func TestMergedHistoryNeverGivesMore(t *testing.T) {
 			}
 			now = now.Add(randomPause(rng))
 			if len(exact) == 0 || exact[len(exact)-1].Until < now {
-				exact = append(exact, appendRate(spec, nil, now, true)...)
+				exact = append(exact, appendRate(spec, nil, now, latestRules)...)
 			}
-			merged = appendRate(spec, merged, now, true)
+			merged = appendRate(spec, merged, now, latestRules)
 			spec.Amount = budget.Credits(1 + rng.Int64N(200))
 			spec.Burst = budget.Credits(100 + rng.Int64N(bursts))
 			now = now.Add(randomPause(rng))
 
-			got := latestRules.advanceResizing(&spec, account, merged, merged, leasesEnd, now)
-			most := latestRules.advanceResizing(&spec, account, exact, exact, leasesEnd, now)
+			got := advanceResizing(&spec, account, merged, merged, leasesEnd, now)
+			most := advanceResizing(&spec, account, exact, exact, leasesEnd, now)
 			if got.Tokens > most.Tokens || got.Tokens-got.Size.Excess > most.Tokens-most.Size.Excess {
 				t.Fatalf("seed %d, edit %d: got %d tokens and %+v, want at most %d and %+v",
 					seed, edit, got.Tokens, *got.Size, most.Tokens, *most.Size)
@@ -59,11 +59,12 @@ func TestOverstatedUsageNeverGivesMore(t *testing.T) {
 		heavy := budget.Account{Tokens: budget.Credits(rng.Int64N(int64(light.Tokens) + 1))}
 		var now budget.Instant
 		for edit := range 12 {
-			history := appendRate(spec, nil, now, true)
+			history := appendRate(spec, nil, now, latestRules)
+			generous := appendRate(spec, nil, now, Rules{ResizedBuckets: true})
 			spec.Amount, spec.Burst = budget.Credits(1+rng.IntN(500)), budget.Credits(100+rng.IntN(900))
 			now = now.Add(1 + randomPause(rng))
-			light = new(Rules).advanceResizing(&spec, light, history, history, 0, now)
-			heavy = latestRules.advanceResizing(&spec, heavy, history, history, 0, now)
+			light = advanceResizing(&spec, light, generous, generous, 0, now)
+			heavy = advanceResizing(&spec, heavy, history, history, 0, now)
 			if heavy.Tokens > light.Tokens {
 				t.Fatalf("seed %d, edit %d: got %d tokens after more usage, want at most %d",
 					seed, edit, heavy.Tokens, light.Tokens)
