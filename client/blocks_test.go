@@ -18,6 +18,7 @@ import (
 type zeroCoster interface {
 	AllowCost(client.Cost) client.Decision
 	Admit(context.Context, client.Request) (client.Result, error)
+	KeyBlocked() bool
 }
 
 // blockedWorld has a keyed budget that fails open, and a limiter for its key "k".

@@ -161,3 +161,18 @@ func TestLiftedBlockDoesNotReturnInAnOutage(t *testing.T) {
 		}
 	}
 }
+
+func TestKeyBlockedTellsABlockFromAnAmountOfZero(t *testing.T) {
+	gpu := []budget.KeyOverride{{LimitAmount: budget.LimitAmount{Metric: "gpu"}}}
+	withParent(t, org(budget.ModeLeased), func(w blockedWorld) {
+		for _, k := range []budget.KeySettings{
+			{Key: "k"}, {Key: "k", Overrides: gpu}, {Key: "k", Blocked: true}, {Key: "k"},
+		} {
+			w.setKey(k)
+			_, err := w.limiter.Admit(w.Context(), client.Request{Cost: client.Cost{"gpu": 1}})
+			if w.check(err); w.limiter.KeyBlocked() != k.Blocked {
+				w.Errorf("%+v: got %t, want %t", k, !k.Blocked, k.Blocked)
+			}
+		}
+	}, budget.ModeLeased, budget.ModeStrict)
+}

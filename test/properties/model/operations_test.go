@@ -246,8 +246,9 @@ var withoutOperation = map[string]string{
 	"internal/llm/virtualkey covers the object secret": `admin.EnsureObjectSecret`,
 	"gateway covers the index of object owners":        `admin.SetObjectOwners admin.FindObjectOwners`,
 	"internal/agent covers the claims of agents":       `admin.ReportClaims`,
-	"the tests of package client cover outage detection": `Client.Assume Client.Outage
-		Client.UntilOutage Client.HasCredentials Limiter.OutagePolicy Key.OutagePolicy`,
+	"the tests of package client cover outages and known blocks": `Client.Assume Client.Outage
+		Client.UntilOutage Client.HasCredentials Limiter.OutagePolicy Key.OutagePolicy
+		Limiter.KeyBlocked Key.KeyBlocked`,
 	"admin.Resume calls it, for all budgets":                        `admin.ResumeBudget`,
 	"the operations of sources call it":                             `admin.KeyRecords`,
 	"the key commands and fsm cover the names of callers":           `admin.ResolveKey`,
