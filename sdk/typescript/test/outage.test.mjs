@@ -352,21 +352,21 @@ describe("what an agent has said before an outage", { concurrency: true }, () =>
     const all = await agent.client.decideAll([{ budget: open }, { budget: agent.api }]);
     assert.deepEqual([all.failedOpen, all.shadowed], [true, true]);
   });
+});
 
-  test("the budget's policy applies", async (t) => {
-    const policies = {
-      closed: [{}, ["unavailable", "unavailable", "unavailable"]],
-      open: [{ on_outage: { policy: "open" } }, ["open", "open", "open"]],
-      shadow: [{ on_outage: { policy: "shadow" } }, ["shadow", "shadow", "shadow"]],
-      share: [{ on_outage: { policy: "share", limits } }, ["open", "unavailable", "open"]],
-    };
-    const agent = await setUp(t, ({ body }, r) => reply(r, 200, policies[body.budget][0]));
-    for (const name of Object.keys(policies)) await agent.client.budget(name).decide();
-    agent.stop();
-    for (const [name, [, expected]] of Object.entries(policies)) {
-      assert.deepEqual(await outcomes(agent.client.budget(name), ..."aab"), expected, name);
-    }
-  });
+test("the budget's last known policy applies in an outage", async (t) => {
+  const policies = {
+    closed: [{}, ["unavailable", "unavailable", "unavailable"]],
+    open: [{ on_outage: { policy: "open" } }, ["open", "open", "open"]],
+    shadow: [{ on_outage: { policy: "shadow" } }, ["shadow", "shadow", "shadow"]],
+    share: [{ on_outage: { policy: "share", limits } }, ["open", "unavailable", "open"]],
+  };
+  const agent = await setUp(t, ({ body }, r) => reply(r, 200, policies[body.budget][0]));
+  for (const name of Object.keys(policies)) await agent.client.budget(name).decide();
+  agent.stop();
+  for (const [name, [, expected]] of Object.entries(policies)) {
+    assert.deepEqual(await outcomes(agent.client.budget(name), ..."aab"), expected, name);
+  }
 });
 
 test("blocks and denials outlast a change of an inline amount", async (t) => {
