@@ -50,8 +50,8 @@ func (m method) decidesKeyDirectly() bool { return directMethods.MatchString(m.n
 
 // notAdmissions are the methods that ask for no admission. Meter is tested by its Spend.
 var notAdmissions = []string{
-	"Close", "For", "ForLabels", "Key", "Meter", "OutagePolicy", "Quota", "Quotas", "Record",
-	"Reservations", "Status", "WithAmount",
+	"Close", "For", "ForLabels", "Key", "KeyBlocked", "Meter", "OutagePolicy", "Quota", "Quotas",
+	"Record", "Reservations", "Status", "WithAmount",
 }
 
 // allMethods returns every exported method of the limiters that asks for an admission.
