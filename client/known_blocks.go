@@ -8,7 +8,6 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/blocks"
 	"github.com/leased-io/leased/internal/cluster/direct"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -54,15 +53,6 @@ func (s *setup) updateBlock(key string, y *layout, at int64, limitsOf func() []b
 		d.Metrics = s.blockedMetrics(y, limits)
 		return d, i >= 0 && limits[i].Blocked
 	})
-}
-
-// recheckAddresses asks about blocked addresses after a revision, because the end of a network's
-// block names no key.
-func (k *KeyedLimiter) recheckAddresses() {
-	k.recheck(slices.DeleteFunc(k.client.denials.Blocked(k.budget), func(id string) bool {
-		_, isAddress := keymatch.Network(keymatch.Display(id))
-		return !isAddress
-	}))
 }
 
 // blockCovers reports whether a remembered block applies to a cost under the limits of y.

@@ -61,10 +61,9 @@ func withOutageWorld(t *testing.T, upgraded bool, test func(outageWorld)) {
 	}
 }
 
-func (w outageWorld) setKey(k budget.KeySettings) {
+func (w outageWorld) setKey(keys ...budget.KeySettings) {
 	w.Helper()
-	_, err := w.operator.SetKeys(w.Context(), "org", []budget.KeySettings{k},
-		admin.SetKeysOptions{Fields: budget.KeyAll})
+	_, err := w.operator.SetKeys(w.Context(), "org", keys, admin.SetKeysOptions{Fields: budget.KeyAll})
 	if err != nil {
 		w.Fatal(err)
 	}
@@ -127,6 +126,22 @@ func TestBlockOfAKeyWidensAKnownBlockInAnOutage(t *testing.T) {
 		w.stop()
 		w.want("org", "ann", client.Cost{"tokens": 1}, true)
 	})
+}
+
+// The notice of an edit names no key if it includes a network, or if the client has just connected.
+func TestEditThatNamesNoKeyUpdatesAKnownBlockInAnOutage(t *testing.T) {
+	free, blocked := budget.KeySettings{Key: "ann", Plan: "free"},
+		budget.KeySettings{Key: "ann", Plan: "free", Blocked: true}
+	for _, edit := range [][2]budget.KeySettings{{free, blocked}, {blocked, free}} {
+		withOutageWorld(t, true, func(w outageWorld) {
+			w.setKey(edit[0])
+			w.want("org", "ann", client.Cost{"gpu": 1}, true)
+			pass(time.Second)
+			w.setKey(edit[1], budget.KeySettings{Key: "203.0.113.0/24", Blocked: true})
+			w.stop()
+			w.want("org", "ann", client.Cost{"tokens": 1}, edit[1].Blocked)
+		})
+	}
 }
 
 // The retry of an earlier reservation is granted, which says nothing about the block.
