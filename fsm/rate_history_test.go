@@ -117,3 +117,24 @@ func TestUpgradeKeepsTheRulesOfEarlierResizes(t *testing.T) {
 		t.Errorf("got %d credits after the upgrade, want %d", left[version10], left[version9])
 	}
 }
+
+// The limit's burst caps that of an override. Lowering and raising it passed the high rate of an
+// earlier excess on to the new one, which gave 6,403 credits instead of 3.
+func TestCapOfAnOverrideAddsNoCredits(t *testing.T) {
+	r, check := tracedReplicas(t, LatestVersion, nil)
+	setBurst := func(at int64, burst budget.Credits) {
+		r.mustApply(t, sec(at), keyed(put("b", budget.Limit{Metric: "m", Kind: budget.KindBucket,
+			Amount: 1000, Per: time.Hour, Burst: burst})))
+	}
+	setBurst(0, 1000)
+	r.mustApply(t, 0, overrideBucket("k", 4000, 32000))
+	drain(t, r, "k", 0, time.Second)
+	r.mustApply(t, sec(27000), overrideBucket("k", 1000, 16000))
+	drain(t, r, "k", sec(27001), time.Second)
+	setBurst(27005, 600) // caps the key at 9,600
+	drain(t, r, "k", sec(37800), time.Second)
+	setBurst(37810, 1000)
+	if got := drain(t, r, "k", sec(37811), 0); got != 3 || check() != nil {
+		t.Errorf("got %d credits, want 3; trace: %v", got, check())
+	}
+}

@@ -25,6 +25,9 @@ func (l *Limit) advanceBucketAt(
 			unused = unusedBucket(spec, history, rates, t)
 		}
 		a, end = &unused, 0
+	} else if keepSize && l.hasLoweredOverride(a, spec, history) {
+		a = new(*a)
+		resetExcessRate(a)
 	}
 	if n := len(history); keepSize || a.Size != nil ||
 		n > 0 && history[n-1].Largest > 0 && history[n-1].Until >= a.At {
@@ -38,6 +41,16 @@ func (l *Limit) advanceBucketAt(
 		return cur
 	}
 	return spec.Advance(*a, rates, end, t)
+}
+
+// hasLoweredOverride reports whether an edit of version 10 has lowered a key's burst to that of
+// spec since its account a was stored, without an entry in the key's history.
+func (l *Limit) hasLoweredOverride(
+	a *budget.Account, spec *budget.Limit, history []budget.Pace,
+) bool {
+	n := len(l.rateHistory)
+	return a.Size != nil && spec.Capacity() < a.Size.Burst && n > 0 && l.rateHistory[n-1].Slows &&
+		len(ratesAfter(history, a.At-1)) == 0
 }
 
 // unusedBucket returns a bucket without an account, at the start of its rates or at t.
@@ -96,8 +109,8 @@ func advanceResizing(
 	return spec.Advance(a, rates, end, t)
 }
 
-// resetExcessRate makes a bucket's excess refill at the current rate. A merged entry overstates the
-// excess, which would then last longer, and carry a high rate to where the exact history has none.
+// resetExcessRate makes a bucket's excess refill at the current rate. Without an exact history, the
+// excess may be overstated. It would then last longer, and carry a high rate to where none is due.
 func resetExcessRate(a *budget.Account) {
 	if a.Size != nil && a.Size.Rate > a.Size.Amount {
 		size := *a.Size
