@@ -208,7 +208,7 @@ func (k *KeyedLimiter) changed(revision uint64) {
 			return l.holder.NotifyRevision(now, revision)
 		})
 	}
-	k.recheck(k.client.denials.Blocked(k.budget)) // the change may end or widen any block
+	k.recheckBlocks()
 }
 
 // keysChanged notifies the keys whose overrides have changed.

@@ -8,6 +8,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/blocks"
 	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/internal/cluster/keymatch"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -43,16 +44,32 @@ func (p *directPath) limitsOf(a *direct.Answer) []budget.Limit {
 }
 
 // updateBlock compares a remembered block with the limits that a response has shown for its key at
-// a Mono. It ends the block, or corrects what it covers.
+// a Mono. It ends the block, or learns its metrics. Only a denial tells when a wider block ends.
 func (s *setup) updateBlock(key string, y *layout, at int64, limitsOf func() []budget.Limit) {
 	s.client.denials.Update(s.accountOf(key), func(d knownDenial) (_ knownDenial, stands bool) {
 		if !d.Blocked || at < d.At {
 			return d, true
 		}
 		limits, i := limitsOf(), y.indexOf(d.Limit, s.budget)
-		d.Metrics = s.blockedMetrics(y, limits)
+		if metrics := s.blockedMetrics(y, limits); metrics != nil {
+			d.Metrics = metrics
+		}
 		return d, i >= 0 && limits[i].Blocked
 	})
+}
+
+// recheckBlocks asks about the remembered blocks after a revision, which may have lifted any.
+// Addresses come first, because the end of a network's block never names its keys.
+func (k *KeyedLimiter) recheckBlocks() {
+	var addresses, others []string
+	for _, id := range k.client.denials.Blocked(k.budget) {
+		if _, isAddress := keymatch.Network(keymatch.Display(id)); isAddress {
+			addresses = append(addresses, id)
+		} else {
+			others = append(others, id)
+		}
+	}
+	k.recheck(append(addresses, others...))
 }
 
 // blockCovers reports whether a remembered block applies to a cost under the limits of y.

@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -117,31 +118,79 @@ func TestBlockInAParentCoversEveryCostInAnOutage(t *testing.T) {
 	}
 }
 
-// A key stayed open for other costs if its block followed a denial by an amount of 0.
+// A denial by the block of a key replaces that by an amount of 0, and tells when the block ends.
 func TestBlockOfAKeyWidensAKnownBlockInAnOutage(t *testing.T) {
+	for _, lasts := range []time.Duration{0, 10 * time.Minute} {
+		withOutageWorld(t, true, func(w outageWorld) {
+			w.setKey(budget.KeySettings{Key: "ann", Plan: "free"})
+			w.want("org", "ann", client.Cost{"gpu": 1}, true)
+			w.setKey(budget.KeySettings{Key: "ann", Plan: "free", Blocked: true, BlockedFor: lasts})
+			pass(time.Second)
+			w.want("org", "ann", client.Cost{"tokens": 1}, true)
+			w.stop()
+			w.want("org", "ann", client.Cost{"tokens": 1}, lasts == 0)
+		})
+	}
+}
+
+// denyFreeKeys has an amount of 0 deny more keys than a client asks about after one edit.
+func (w outageWorld) denyFreeKeys() (keys []budget.KeySettings) {
+	for i := range 200 {
+		keys = append(keys, budget.KeySettings{Key: fmt.Sprint("k", i), Plan: "free"})
+	}
+	w.setKey(keys...)
+	pass(time.Second)
+	for _, k := range keys {
+		w.want("org", k.Key, client.Cost{"tokens": 1}, false)
+		w.want("org", k.Key, client.Cost{"gpu": 1}, true)
+		w.want("org", k.Key, client.Cost{"tokens": 1}, false)
+	}
+	return keys
+}
+
+// Any edit of a key was taken for a block of every cost.
+func TestBulkEditWidensNoBlockInAnOutage(t *testing.T) {
 	withOutageWorld(t, true, func(w outageWorld) {
-		w.setKey(budget.KeySettings{Key: "ann", Plan: "free"})
-		w.want("org", "ann", client.Cost{"gpu": 1}, true)
-		w.setKey(budget.KeySettings{Key: "ann", Plan: "free", Blocked: true})
+		keys := w.denyFreeKeys()
+		for i := range keys {
+			keys[i].Overrides = []budget.KeyOverride{
+				{LimitAmount: budget.LimitAmount{Metric: "tokens", Amount: 500}}}
+		}
+		w.setKey(keys...)
 		w.stop()
-		w.want("org", "ann", client.Cost{"tokens": 1}, true)
+		for _, k := range keys {
+			w.want("org", k.Key, client.Cost{"tokens": 1}, false)
+		}
+	})
+}
+
+// The blocks of other keys used up the requests that follow the end of a network's block.
+func TestOtherBlocksKeepNoNetworkBlockedInAnOutage(t *testing.T) {
+	withOutageWorld(t, true, func(w outageWorld) {
+		w.setKey(budget.KeySettings{Key: "203.0.113.0/24", Blocked: true})
+		w.denyFreeKeys()
+		for i := range 10 {
+			w.want("org", fmt.Sprint("203.0.113.", i), client.Cost{"gpu": 1}, true)
+		}
+		pass(20 * time.Minute)
+		w.setKey(budget.KeySettings{Key: "203.0.113.0/24"})
+		w.stop()
+		for i := range 10 {
+			w.want("org", fmt.Sprint("203.0.113.", i), client.Cost{"gpu": 1}, false)
+		}
 	})
 }
 
 // The notice of an edit names no key if it includes a network, or if the client has just connected.
-func TestEditThatNamesNoKeyUpdatesAKnownBlockInAnOutage(t *testing.T) {
-	free, blocked := budget.KeySettings{Key: "ann", Plan: "free"},
-		budget.KeySettings{Key: "ann", Plan: "free", Blocked: true}
-	for _, edit := range [][2]budget.KeySettings{{free, blocked}, {blocked, free}} {
-		withOutageWorld(t, true, func(w outageWorld) {
-			w.setKey(edit[0])
-			w.want("org", "ann", client.Cost{"gpu": 1}, true)
-			pass(time.Second)
-			w.setKey(edit[1], budget.KeySettings{Key: "203.0.113.0/24", Blocked: true})
-			w.stop()
-			w.want("org", "ann", client.Cost{"tokens": 1}, edit[1].Blocked)
-		})
-	}
+func TestEditThatNamesNoKeyLiftsABlockInAnOutage(t *testing.T) {
+	withOutageWorld(t, true, func(w outageWorld) {
+		w.setKey(budget.KeySettings{Key: "ann", Blocked: true})
+		w.want("org", "ann", client.Cost{"gpu": 1}, true)
+		pass(time.Second)
+		w.setKey(budget.KeySettings{Key: "ann"}, budget.KeySettings{Key: "203.0.113.0/24", Blocked: true})
+		w.stop()
+		w.want("org", "ann", client.Cost{"gpu": 1}, false)
+	})
 }
 
 // The retry of an earlier reservation is granted, which says nothing about the block.

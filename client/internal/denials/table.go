@@ -202,8 +202,8 @@ func (t *Table[L]) Blocked(name string) (keys []string) {
 }
 
 // Changed ends the denials of the accounts that have all labels of one of the sets, which an
-// operator has reset or edited. Their blocks stay, and cover every cost, because the change may be
-// a block itself. Changed returns the keys of those.
+// operator has reset or edited. Their blocks stay, because the change may be the block itself.
+// Changed returns the keys of those.
 func (t *Table[L]) Changed(name string, sets []budget.Labels) (blocked []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -214,8 +214,7 @@ func (t *Table[L]) Changed(name string, sets []budget.Labels) (blocked []string)
 	}
 	end := func(key string) {
 		if d, found := of.byKey[key]; d.Blocked {
-			d.Metrics = nil
-			of.byKey[strings.Clone(key)], blocked = d, append(blocked, key)
+			blocked = append(blocked, key)
 		} else if found {
 			t.removeLocked(Account{name, key})
 		}

@@ -12,7 +12,7 @@ var clientRows = []Row{
 			"client/internal/outage client/internal/pipeline client/internal/recent " +
 			"client/internal/rpc client/internal/tentative core/budget internal/base/money " +
 			"internal/base/timetext internal/cluster/autonomy internal/cluster/certs " +
-			"internal/cluster/blocks internal/cluster/direct " +
+			"internal/cluster/blocks internal/cluster/direct internal/cluster/keymatch " +
 			"internal/cluster/limitname internal/cluster/queuedepth internal/cluster/shadow " +
 			"internal/cluster/shadow/shadowwire internal/cluster/spend " +
 			"internal/cluster/spend/spendwire internal/limiter/confirmed " +
