@@ -4,6 +4,7 @@ import math
 from collections import OrderedDict
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import product
 from time import monotonic
 from typing import Any
 
@@ -142,13 +143,14 @@ class Fallback:
             _disprove(body, sent_at, self._blocks, self._too_large, self._denials)
 
     def _record_block(self, body: Body, block: _Denial) -> None:
-        """Store a block. It is narrow if the agent says so, and no other metric is blocked."""
+        """Store a block for its account, and a narrow one also for the metric that it names."""
         cost, metric, account = body.get("cost", 1), block.decision.metric, account_of(body)
-        old = self._blocks.get(account)
-        alone = not old or (old.named_only and old.decision.metric == metric)
-        named = isinstance(cost, Mapping) and bool(cost.get(metric))
-        narrow = block.decision._key_blocked is False and named and alone
-        self._put(self._blocks, account, replace(block, named_only=narrow))
+        named = isinstance(cost, Mapping) and metric in cost
+        if block.decision._key_blocked is False and block.cost and (named or isinstance(cost, int)):
+            block = replace(block, named_only=True)
+            if named:
+                self._put(self._blocks, (account, metric), block)
+        self._put(self._blocks, account, block)
 
     def forget_denial(self, body: Body) -> None:
         """Drop the denial of an account whose usage was reset."""
@@ -210,10 +212,10 @@ class Fallback:
     ) -> Decision | None:
         policy = self._policy(ask)
         kind = policy.get("policy")
-        account = account_of(ask.body)
         denials = () if kind == "shadow" else (self._too_large, self._denials)
-        for table in (self._blocks, *denials):  # a block holds in every mode
-            known = table.get(account)
+        tables = self._blocks, *denials  # a block holds in every mode
+        for table, key in product(tables, _keys_of(ask.body)):
+            known = table.get(key)
             if known and now < known.until and _covers(known, ask.body):
                 return _repeat(known, now)
         if kind == "shadow":
@@ -315,6 +317,12 @@ def _cost(body: Body, metric: str | None) -> int:
     return n
 
 
+def _keys_of(body: Body) -> list[Hashable]:
+    """Return the keys of the denials that may apply: the account, alone and with each metric."""
+    account, cost = account_of(body), body.get("cost", 1)
+    return [account, *((account, name) for name in (cost if isinstance(cost, Mapping) else ()))]
+
+
 def _covers(known: _Denial, body: Body) -> bool:
     asked = body.get("cost", 1)
     if known.named_only and isinstance(asked, Mapping) and known.decision.metric not in asked:
@@ -326,11 +334,10 @@ def _covers(known: _Denial, body: Body) -> bool:
 
 def _disprove(body: Body, sent_at: float, *tables: "OrderedDict[Hashable, _Denial]") -> None:
     """Drop the denials that would have applied to a request to which they did not."""
-    account = account_of(body)
-    for table in tables:
+    for table, key in product(tables, _keys_of(body)):
         # The response to an earlier request may have been decided before the denial.
-        if (known := table.get(account)) and known.received_at <= sent_at and _covers(known, body):
-            table.pop(account, None)
+        if (known := table.get(key)) and known.received_at <= sent_at and _covers(known, body):
+            table.pop(key, None)
 
 
 def _repeat(known: _Denial, now: float) -> Decision:
