@@ -138,3 +138,21 @@ func TestCapOfAnOverrideAddsNoCredits(t *testing.T) {
 		t.Errorf("got %d credits, want 3; trace: %v", got, check())
 	}
 }
+
+// An idle key keeps what its higher rate has refilled before the limit lowers its cap.
+func TestCapOfAnOverrideTakesNoCredits(t *testing.T) {
+	r, check := tracedReplicas(t, LatestVersion, nil)
+	setBurst := func(at int64, burst budget.Credits) {
+		r.mustApply(t, sec(at), keyed(put("b", budget.Limit{Metric: "m", Kind: budget.KindBucket,
+			Amount: 1000, Per: time.Hour, Burst: burst})))
+	}
+	setBurst(0, 1000)
+	r.mustApply(t, 0, overrideBucket("k", 4000, 32000))
+	drain(t, r, "k", 0, time.Second)
+	r.mustApply(t, sec(10), overrideBucket("k", 1000, 16000))
+	setBurst(28800, 999)
+	r.mustApply(t, sec(28810), overrideBucket("k", 4000, 32000))
+	if got := drain(t, r, "k", sec(28811), 0); got != 23968 || check() != nil {
+		t.Errorf("got %d credits, want 23968; trace: %v", got, check())
+	}
+}

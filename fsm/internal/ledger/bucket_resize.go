@@ -25,9 +25,8 @@ func (l *Limit) advanceBucketAt(
 			unused = unusedBucket(spec, history, rates, t)
 		}
 		a, end = &unused, 0
-	} else if keepSize && l.hasLoweredOverride(a, spec, history) {
-		a = new(*a)
-		resetExcessRate(a)
+	} else if keepSize && len(ratesAfter(history, a.At-1)) == 0 {
+		a = l.advanceToLowerCap(spec, a, rates, end, t)
 	}
 	if n := len(history); keepSize || a.Size != nil ||
 		n > 0 && history[n-1].Largest > 0 && history[n-1].Until >= a.At {
@@ -43,14 +42,24 @@ func (l *Limit) advanceBucketAt(
 	return spec.Advance(*a, rates, end, t)
 }
 
-// hasLoweredOverride reports whether an edit of version 10 has lowered a key's burst to that of
-// spec since its account a was stored, without an entry in the key's history.
-func (l *Limit) hasLoweredOverride(
-	a *budget.Account, spec *budget.Limit, history []budget.Pace,
-) bool {
-	n := len(l.rateHistory)
-	return a.Size != nil && spec.Capacity() < a.Size.Burst && n > 0 && l.rateHistory[n-1].Slows &&
-		len(ratesAfter(history, a.At-1)) == 0
+// advanceToLowerCap prepares the bucket of an override whose burst the limit has lowered to that of
+// spec. The earliest edit of version 10 that may have done so ends the higher rate of its excess.
+func (l *Limit) advanceToLowerCap(
+	spec *budget.Limit, a *budget.Account, rates []budget.Pace, end, t budget.Instant,
+) *budget.Account {
+	if a.Size == nil || a.Size.Rate <= a.Size.Amount || a.Size.Burst <= spec.Capacity() {
+		return a
+	}
+	for _, edit := range ratesAfter(l.rateHistory, a.At-1) {
+		if edit.Slows {
+			before := *spec
+			before.Burst = a.Size.Burst
+			a = new(before.Advance(*a, rates, end, min(edit.Until, t)))
+			resetExcessRate(a)
+			break
+		}
+	}
+	return a
 }
 
 // unusedBucket returns a bucket without an account, at the start of its rates or at t.
