@@ -44,16 +44,14 @@ func (p *directPath) limitsOf(a *direct.Answer) []budget.Limit {
 }
 
 // updateBlock compares a remembered block with the limits that a response has shown for its key at
-// a Mono. It ends the block, or learns its metrics. Only a denial tells when a wider block ends.
+// a Mono. It ends the block, or corrects what it covers. Only a denial tells when that ends.
 func (s *setup) updateBlock(key string, y *layout, at int64, limitsOf func() []budget.Limit) {
 	s.client.denials.Update(s.accountOf(key), func(d knownDenial) (_ knownDenial, stands bool) {
 		if !d.Blocked || at < d.At {
 			return d, true
 		}
 		limits, i := limitsOf(), y.indexOf(d.Limit, s.budget)
-		if metrics := s.blockedMetrics(y, limits); metrics != nil {
-			d.Metrics = metrics
-		}
+		d.Metrics = s.blockedMetrics(y, limits)
 		return d, i >= 0 && limits[i].Blocked
 	})
 }

@@ -133,6 +133,21 @@ func TestBlockOfAKeyWidensAKnownBlockInAnOutage(t *testing.T) {
 	}
 }
 
+// A session showed the block of the key, but that was forgotten with the session.
+func TestBlockThatFirstDeniesInAnOutage(t *testing.T) {
+	withOutageWorld(t, true, func(w outageWorld) {
+		w.setKey(budget.KeySettings{Key: "ann", Plan: "free"})
+		w.want("org", "ann", client.Cost{"gpu": 1}, true)
+		w.setKey(budget.KeySettings{Key: "ann", Plan: "free", Blocked: true})
+		pass(time.Second)
+		w.cluster.Node(w.cluster.Addrs()[0]).Kill()
+		for range 2 {
+			pass(20 * time.Minute)
+			w.want("org", "ann", client.Cost{"tokens": 1}, true)
+		}
+	})
+}
+
 // denyFreeKeys has an amount of 0 deny more keys than a client asks about after one edit.
 func (w outageWorld) denyFreeKeys() (keys []budget.KeySettings) {
 	for i := range 200 {
