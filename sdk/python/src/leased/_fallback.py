@@ -4,7 +4,6 @@ import math
 from collections import OrderedDict
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from itertools import product
 from time import monotonic
 from typing import Any
 
@@ -16,6 +15,8 @@ MAX_ENTRIES = 4096
 """The size of each table. Those of policies, plans, blocks and denials drop their oldest entry."""
 MAX_SHARES = 16384
 """The accounts whose use of a share is counted. Further ones fail closed."""
+MAX_BLOCKS = 16
+"""The blocked metrics that are remembered for one account."""
 UNKNOWN_RETRY = 1.0
 """The seconds for which a denial without a retry time holds, as its Retry-After header says."""
 MAX_HEADER_INTEGER = 999_999_999_999_999
@@ -97,7 +98,8 @@ class Fallback:
         self._policies: OrderedDict[Hashable, Policy] = OrderedDict()
         self._key_amounts: OrderedDict[Hashable, Mapping[Hashable, int]] = OrderedDict()
         """By account and limit, the undivided amounts of the keys' plans and overrides."""
-        self._blocks: OrderedDict[Hashable, _Denial] = OrderedDict()
+        self._blocks: OrderedDict[Hashable, list[_Denial]] = OrderedDict()
+        """By account, the latest block of each metric. The lists are replaced, never changed."""
         self._too_large: OrderedDict[Hashable, _Denial] = OrderedDict()
         self._denials: OrderedDict[Hashable, _Denial] = OrderedDict()
         self._shares: dict[Hashable, _Window] = {}
@@ -134,23 +136,39 @@ class Fallback:
                 return
             table = self._denials if decision.code == "denied" else self._too_large
             if table is self._denials:
-                _disprove(body, sent_at, self._blocks, self._too_large)
+                self._disprove(body, sent_at, self._too_large)
             old, new = table.get(account), _Denial(decision, cost, _amount(body), now, now + retry)
             # Keep the denial of a smaller cost, which covers more requests.
             if not (old and old.cost < cost and old.amount >= new.amount and old.until > now):
                 self._put(table, account, new)
         elif (self._denials or self._blocks or self._too_large) and not decision.failed_open:
-            _disprove(body, sent_at, self._blocks, self._too_large, self._denials)
+            self._disprove(body, sent_at, self._too_large, self._denials)
 
     def _record_block(self, body: Body, block: _Denial) -> None:
-        """Store a block for its account, and a narrow one also for the metric that it names."""
+        """Store a block. It replaces that of the same metric, and that of the whole key."""
         cost, metric, account = body.get("cost", 1), block.decision.metric, account_of(body)
-        named = isinstance(cost, Mapping) and metric in cost
-        if block.decision._key_blocked is False and block.cost and (named or isinstance(cost, int)):
-            block = replace(block, named_only=True)
-            if named:
-                self._put(self._blocks, (account, metric), block)
-        self._put(self._blocks, account, block)
+        if block.decision._key_blocked is False and block.cost:
+            block = replace(block, named_only=isinstance(cost, int) or metric in cost)
+        others = [
+            old
+            for old in self._blocks.get(account, ())
+            if old.decision._key_blocked is False and old.decision.metric != metric
+        ]
+        self._put(self._blocks, account, [block, *others][:MAX_BLOCKS])
+
+    def _disprove(
+        self, body: Body, sent_at: float, *tables: "OrderedDict[Hashable, _Denial]"
+    ) -> None:
+        """Drop the blocks and denials that would have applied to a request, but did not."""
+        account = account_of(body)
+        for table in tables:
+            if (known := table.get(account)) and _is_disproved(known, body, sent_at):
+                table.pop(account, None)
+        blocks = self._blocks.get(account, ())
+        if not (kept := [block for block in blocks if not _is_disproved(block, body, sent_at)]):
+            self._blocks.pop(account, None)
+        elif len(kept) < len(blocks):
+            self._put(self._blocks, account, kept)
 
     def forget_denial(self, body: Body) -> None:
         """Drop the denial of an account whose usage was reset."""
@@ -212,10 +230,10 @@ class Fallback:
     ) -> Decision | None:
         policy = self._policy(ask)
         kind = policy.get("policy")
+        account = account_of(ask.body)
         denials = () if kind == "shadow" else (self._too_large, self._denials)
-        tables = self._blocks, *denials  # a block holds in every mode
-        for table, key in product(tables, _keys_of(ask.body)):
-            known = table.get(key)
+        blocks = self._blocks.get(account, ())  # they hold in every mode
+        for known in (*blocks, *(table.get(account) for table in denials)):
             if known and now < known.until and _covers(known, ask.body):
                 return _repeat(known, now)
         if kind == "shadow":
@@ -317,12 +335,6 @@ def _cost(body: Body, metric: str | None) -> int:
     return n
 
 
-def _keys_of(body: Body) -> list[Hashable]:
-    """Return the keys of the denials that may apply: the account, alone and with each metric."""
-    account, cost = account_of(body), body.get("cost", 1)
-    return [account, *((account, name) for name in (cost if isinstance(cost, Mapping) else ()))]
-
-
 def _covers(known: _Denial, body: Body) -> bool:
     asked = body.get("cost", 1)
     if known.named_only and isinstance(asked, Mapping) and known.decision.metric not in asked:
@@ -332,12 +344,9 @@ def _covers(known: _Denial, body: Body) -> bool:
     return cost >= least and _amount(body) <= known.amount
 
 
-def _disprove(body: Body, sent_at: float, *tables: "OrderedDict[Hashable, _Denial]") -> None:
-    """Drop the denials that would have applied to a request to which they did not."""
-    for table, key in product(tables, _keys_of(body)):
-        # The response to an earlier request may have been decided before the denial.
-        if (known := table.get(key)) and known.received_at <= sent_at and _covers(known, body):
-            table.pop(key, None)
+def _is_disproved(known: _Denial, body: Body, sent_at: float) -> bool:
+    # The response to an earlier request may have been decided before the denial.
+    return known.received_at <= sent_at and _covers(known, body)
 
 
 def _repeat(known: _Denial, now: float) -> Decision:

@@ -333,11 +333,12 @@ def test_only_the_block_of_a_key_holds_for_every_cost(connect, serve):
     assert api.decide({"gpu": 1}, key="basic").code == "blocked"
 
 
+@pytest.mark.parametrize("first", [{"gpu": 1}, 1])
 @pytest.mark.parametrize("second", [{"tokens": 1}, 1])
-def test_each_blocked_metric_is_remembered(connect, serve, second):
+def test_each_blocked_metric_is_remembered(connect, serve, first, second):
     blocks = [response(429, code="blocked", metric=m, key_blocked=False) for m in ("gpu", "tokens")]
     api = connect(serve(*blocks, OK, BAD_GATEWAY).url, fail_open=True).budget("b")
-    assert not api.decide({"gpu": 1}) and not api.decide(second) and api.decide({"jobs": 1})
+    assert not api.decide(first) and not api.decide(second) and api.decide({"jobs": 1})
     codes = [api.decide({m: 1}).code for m in ("gpu", "tokens", "jobs")]
     assert codes == ["blocked", "blocked", None]
 
@@ -349,10 +350,11 @@ def test_a_narrower_block_replaces_that_of_a_key(connect, serve):
     assert [api.decide({m: 1}).code for m in ("gpu", "tokens")] == ["blocked", None]
 
 
-def test_a_grant_ends_the_block_of_its_metric(connect, serve):
+@pytest.mark.parametrize("cost", [{"gpu": 1}, 1])
+def test_a_grant_ends_the_block_of_its_metric(connect, serve, cost):
     block = response(429, code="blocked", metric="gpu", key_blocked=False)
     api = connect(serve(block, OK, BAD_GATEWAY).url, fail_open=True).budget("b")
-    assert not api.decide({"gpu": 1}) and api.decide({"gpu": 1})
+    assert not api.decide({"gpu": 1}) and api.decide(cost)
     assert api.decide({"gpu": 1}).failed_open
 
 
