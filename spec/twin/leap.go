@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"math"
 	"slices"
 
 	"github.com/leased-io/leased/trace"
@@ -163,10 +164,10 @@ func (m *model) rebaseLimits(at int64) {
 func (m *model) upgrading() bool { return m.entry.at.Event.Version > 0 }
 
 // staleAt returns when calendar time plus the announced leap reaches the end of the limit's window,
-// or never. From then on the window is stale, and grants nothing (CalendarLeap!Stale: K7).
+// or MaxInt64. From then on the window is stale, and grants nothing (CalendarLeap!Stale: K7).
 func (l *limit) staleAt() int64 {
 	if l.zone == nil || l.calendar.by <= 0 || l.m.version < countsLeases {
-		return never
+		return math.MaxInt64
 	}
 	return l.end() - l.calendar.by
 }

@@ -56,6 +56,11 @@ func TestManyResizesOfAnIdleBucket(t *testing.T) {
 	logGenerator{"Play", Play}.check(t, 200926, 1)
 }
 
+// TestLogOfFortyYears: the trace checker took every window after 36 years for stale.
+func TestLogOfFortyYears(t *testing.T) {
+	logGenerator{"PlayPlans", PlayPlans}.check(t, 320143, 1)
+}
+
 // TestCheckpointAtTimeZero: the trace checker dropped the buckets of such a checkpoint.
 func TestCheckpointAtTimeZero(t *testing.T) {
 	logGenerator{"PlayPlans", PlayPlans}.check(t, 700240, 1)
