@@ -5,7 +5,7 @@
 #   docker run --name leased -p 7101:7101 -v leased:/data \
 #     leased serve --listen :7101 --advertise-host 127.0.0.1 --tls-dir certs/n1 --bootstrap-expect 1
 #   docker cp leased:/data/certs/client .   # the certificate for clients
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 ARG VERSION=
 WORKDIR /src
 COPY . .

@@ -5,16 +5,28 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 )
 
-// maxDiscardBytes is how much of an unread body net/http discards to keep a connection, in bytes.
-const maxDiscardBytes = 256 << 10
+// chunkedBody is a chunked request body that records whether it has ended correctly.
+type chunkedBody struct {
+	io.ReadCloser
+	complete atomic.Bool // a transport reads in its own goroutine
+}
 
-// finishChunkedBody reads the rest of a chunked request body, and disables keep-alive unless the
-// body ends correctly. In full duplex mode, net/http would parse the bytes after a malformed chunk
-// or trailer as the next request.
-func finishChunkedBody(w http.ResponseWriter, body io.Reader) {
-	if _, err := io.CopyN(io.Discard, body, maxDiscardBytes); errors.Is(err, io.EOF) {
+// Read implements io.Reader.
+func (b *chunkedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if errors.Is(err, io.EOF) {
+		b.complete.Store(true)
+	}
+	return n, err
+}
+
+// finish disables keep-alive unless the body is complete. In full duplex mode, net/http would parse
+// the bytes after a malformed trailer as the next request.
+func (b *chunkedBody) finish(w http.ResponseWriter) {
+	if b.complete.Load() {
 		return
 	}
 	for {

@@ -1,6 +1,6 @@
 module github.com/leased-io/leased/tools/protoc-gen-go-grpc
 
-go 1.26.0
+go 1.27.0
 
 tool google.golang.org/grpc/cmd/protoc-gen-go-grpc
 

@@ -17,7 +17,7 @@ import (
 func module(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
-	files["go.mod"] = "module example.test/m\n\ngo 1.26.0\n"
+	files["go.mod"] = "module example.test/m\n\ngo 1.27.0\n"
 	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 
 // module is a module with benchmarks whose figures are known.
 var module = map[string]string{
-	"go.mod": "module example.test/m\n\ngo 1.26.0\n",
+	"go.mod": "module example.test/m\n\ngo 1.27.0\n",
 	"a/a_test.go": `package a
 
 import "testing"

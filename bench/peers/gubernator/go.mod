@@ -1,6 +1,6 @@
 module github.com/leased-io/leased/bench/peers/gubernator
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/mailgun/gubernator/v2 v2.4.0

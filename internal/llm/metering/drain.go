@@ -3,10 +3,13 @@ package metering
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leased-io/leased/internal/llm/httpbody"
 )
 
 const (
@@ -98,6 +101,9 @@ func (b *responseBody) drain() {
 		ctx, cancel := context.WithTimeout(context.Background(), remaining)
 		_, err = b.readUpstream(scratch, ctx.Done())
 		cancel()
+		if errors.Is(err, httpbody.ErrInterrupted) {
+			b.cancel(nil) // after Close alone, net/http would wait for the unfinished read
+		}
 	}
 	_ = b.closer.Close()
 	b.finish()

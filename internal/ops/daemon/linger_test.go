@@ -113,6 +113,7 @@ func TestLingerIsBounded(t *testing.T) {
 			t.Error(err)
 		}
 		wantCloseAt(t, conn, began)
+		synctest.Sleep(time.Second) // net/http's goroutine sleeps after an incomplete body
 	})
 }
 

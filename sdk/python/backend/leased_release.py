@@ -38,14 +38,14 @@ def _linux(cpu: str, machine: str) -> Platform:
     return Platform("linux", cpu, [f"{policy}_{machine}" for policy in policies])
 
 
-# Go 1.26 needs macOS 12, and cross-compiles GOARCH=arm for ARMv7.
+# Go 1.27 needs macOS 13, and cross-compiles GOARCH=arm for ARMv7.
 PLATFORMS = {
     "linux/amd64": _linux("x64", "x86_64"),
     "linux/arm64": _linux("arm64", "aarch64"),
     "linux/386": _linux("ia32", "i686"),
     "linux/arm": _linux("arm", "armv7l"),
-    "darwin/amd64": Platform("darwin", "x64", ["macosx_12_0_x86_64"]),
-    "darwin/arm64": Platform("darwin", "arm64", ["macosx_12_0_arm64"]),
+    "darwin/amd64": Platform("darwin", "x64", ["macosx_13_0_x86_64"]),
+    "darwin/arm64": Platform("darwin", "arm64", ["macosx_13_0_arm64"]),
     "windows/amd64": Platform("win32", "x64", ["win_amd64"]),
     "windows/arm64": Platform("win32", "arm64", ["win_arm64"]),
 }

@@ -107,12 +107,12 @@ func newApply(target *cli.Target) *cobra.Command {
 	}
 	cmd.Flags().VarP(&files, "file", "f", accessFileUsage)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false,
-		"show the changes, and check for a lock-out, without applying them")
+		"only show the changes, and check for a lock-out")
 	cmd.Flags().StringArrayVar(&tokenFiles, "client-token", nil,
 		"give a client the token in a file: `name=file` (repeatable)")
 	cmd.Flags().BoolVar(&prune, "prune", false, accessPruneUsage)
 	cmd.Flags().BoolVar(&pruneTokens, "prune-tokens", false,
-		"revoke tokens of earlier runs that --client-token no longer lists")
+		"revoke tokens of earlier runs that --client-token now omits")
 	return cmd
 }
 

@@ -42,7 +42,7 @@ func (t *Target) AddFlags(cmd *cobra.Command, fromEnv string) {
 		"API `addresses` (env "+EndpointsEnv+")")
 	t.AddAuthFlags(flags)
 	t.Timeout = DefaultTimeout
-	DurationFlag(flags, &t.Timeout, "timeout", "time to wait for a response; if set, also for startup")
+	DurationFlag(flags, &t.Timeout, "timeout", "time limit of a request; if set, also of startup")
 }
 
 // Call runs f with a client and the timeout. It rewrites connection errors to tell the user what to

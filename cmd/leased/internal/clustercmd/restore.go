@@ -74,7 +74,7 @@ from it.`,
 	cmd.Flags().BoolVar(&options.ResumeUsage, "resume-usage", false,
 		"open limits of 2m or longer at once, with the backup's usage")
 	cmd.Flags().BoolVar(&options.Force, "force", false,
-		"restore into a cluster in use, which loses its overrides and key settings")
+		"restore into a cluster in use, losing overrides and key settings")
 	return cmd
 }
 

@@ -81,7 +81,7 @@ func (f *serveFlags) addFlags(flags *pflag.FlagSet) {
 		"permanent node `name` (default: stored in the data directory)")
 	flags.StringVar(&cfg.DataDir, "data-dir", "leased-data", "`directory` for the Raft log")
 	flags.StringVar(&cfg.LogStore, "log-store", cfg.LogStore,
-		"log `store`: wal, boltdb (default: that of the directory, else wal)")
+		"log `store`: wal, boltdb (default: the existing one, else wal)")
 	flags.StringVar(&cfg.ListenAPI, "listen", cli.DefaultEndpoint, "API listen `address`")
 	flags.StringVar(&cfg.ListenRaft, "raft-listen", "127.0.0.1:7102",
 		"Raft listen `address`")
@@ -102,9 +102,9 @@ func (f *serveFlags) addFlags(flags *pflag.FlagSet) {
 		"allow token authentication without a client certificate")
 	addInsecureFlag(flags, &cfg.Insecure)
 	flags.StringVar(&cfg.ListenHTTP, "http-listen", "",
-		"`address` for the web UI, metrics and probes only (default: none)")
+		"`address` of the web UI, metrics and probes only (default: none)")
 	flags.StringVar(&f.httpAPIListen, "http-api-listen", "",
-		"`address` for the HTTP decision API, as on an agent (default: none)")
+		"`address` for an agent's HTTP decision API (default: none)")
 	addCallerPermissionFlag(flags, &f.callerPermission)
 	addAllowHostFlag(flags, &cfg.AllowedHosts)
 	flags.IntVar(&cfg.MaxConnections, "max-connections", 0,
