@@ -188,12 +188,8 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, rec *record) {
 		return
 	}
 	g.counts.calls[c.call.Class].Add(1)
+	original := r
 	r = r.WithContext(r.Context()) // a copy, so that the access log has the caller's object IDs
-	var chunked *chunkedBody
-	if len(r.TransferEncoding) > 0 && r.Body != nil {
-		chunked = &chunkedBody{ReadCloser: r.Body}
-		r.Body = chunked
-	}
 	if denial := g.prepare(r, c); denial != nil {
 		c.refuse(w, r, *denial)
 		return
@@ -205,8 +201,9 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, rec *record) {
 		// Otherwise Go's server closes the body when the response begins. Go's client reads the body
 		// once more after its end, and aborts the response if that fails.
 		_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/2 always has it
-		if chunked != nil {
-			defer chunked.finish(w)
+		r.Body = &upload{body: r.Body}
+		if len(r.TransferEncoding) > 0 {
+			defer finishChunkedBody(w, original.Body)
 		}
 	}
 	if !r.ProtoAtLeast(1, 1) {

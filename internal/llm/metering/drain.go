@@ -102,7 +102,7 @@ func (b *responseBody) drain() {
 		_, err = b.readUpstream(scratch, ctx.Done())
 		cancel()
 		if errors.Is(err, httpbody.ErrInterrupted) {
-			b.cancel(nil) // after Close alone, net/http would wait for the unfinished read
+			b.cancel(nil) // otherwise net/http keeps the connection for a while, to drain it
 		}
 	}
 	_ = b.closer.Close()

@@ -53,20 +53,26 @@ func (unreachableProvider) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nil, errors.Join(errors.New("unreachable"), r.Body.Close())
 }
 
-func TestFailedUploadIsAnsweredAfter256KiB(t *testing.T) {
+func TestFailedUploadIsAnsweredBeforeItsEnd(t *testing.T) {
 	w := newWorld(t, provider.Config{})
 	d := w.door(func(c *gateway.Config) { c.Base = unreachableProvider{} })
-	conn, err := provider.Pipe(t, d.Gateway).DialContext(t.Context(), "", "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
-	go func() { // the pipe has no buffer, and closing it ends the write
-		_, _ = io.WriteString(conn, "POST /v1/files HTTP/1.1\r\nHost: a\r\n"+
-			"Transfer-Encoding: chunked\r\n\r\n40001\r\n"+strings.Repeat("x", 256<<10+1))
-	}()
-	if _, err := conn.Read(make([]byte, 1)); err != nil {
-		t.Errorf("got %v, want a response", err)
+	for name, start := range map[string]string{
+		"stalled": "Content-Length: 1000\r\n\r\nx",
+		"chunked": "Transfer-Encoding: chunked\r\n\r\n40001\r\n" + strings.Repeat("x", 256<<10+1),
+	} {
+		t.Run(name, func(t *testing.T) {
+			conn, err := provider.Pipe(t, d.Gateway).DialContext(t.Context(), "", "")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
+			go func() { // the pipe has no buffer, and closing it ends the write
+				_, _ = io.WriteString(conn, "POST /v1/files HTTP/1.1\r\nHost: a\r\n"+start)
+			}()
+			if _, err := conn.Read(make([]byte, 1)); err != nil {
+				t.Errorf("got %v, want a response", err)
+			}
+		})
 	}
 }
