@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -235,10 +236,7 @@ var limitExamples = map[string]string{"per": `"1m"`, "kind": `"bucket"`, "align"
 // describe returns a decoding error without the names of Go types.
 func describe(err error) string {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		field := strings.NewReplacer("acquireRequest.", "", "checkRequest.", "").Replace(wrong.Field)
-		if field == "" {
-			field = "body"
-		}
+		field := cmp.Or(wrong.Field, "body")
 		want := jsonKinds[wrong.Type.Kind()]
 		if _, name, _ := strings.Cut(field, "limit."); limitExamples[name] != "" {
 			want += ", such as " + limitExamples[name]

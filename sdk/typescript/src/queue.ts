@@ -30,8 +30,7 @@ export class Queue {
     if (this.depth >= MAX_QUEUED) {
       throw new OverloadedError(`${MAX_QUEUED} calls wait for a connection already`);
     }
-    let wake = (): void => undefined;
-    const woken = new Promise<void>((resolve) => (wake = resolve));
+    const { promise: woken, resolve: wake }: PromiseWithResolvers<void> = Promise.withResolvers();
     this.#waiting.add(wake);
     try {
       await abortable(woken, signal);
