@@ -60,7 +60,7 @@ func (bs *batchSession) resolveKey(key string) string {
 	case bs.Family == nil && key == "":
 		return ""
 	case bs.Family == nil:
-		return fmt.Sprintf("key: is %.40q, must be empty under the session of one account", key)
+		return "key: is " + budget.Quote(key) + ", must be empty under the session of one account"
 	case !bs.plainKeys || direct.HasLabels(key):
 		return bs.resolveLabels(key)
 	}

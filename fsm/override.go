@@ -8,6 +8,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/internal/base/quote"
 )
 
 // SetLimit overrides the amount of a limit, for everybody or for one key, until it is cleared or
@@ -57,7 +58,7 @@ func (c SetLimit) Validate() error {
 	}
 	switch {
 	case c.Metric == "" || len(c.Metric) > budget.MaxNameLen:
-		return refuse("metric", fmt.Sprintf("%.40q", c.Metric), "the metric of a limit, 1..128 bytes")
+		return refuse("metric", budget.Quote(c.Metric), "the metric of a limit, 1..128 bytes")
 	case c.Expect == ExpectAbsent:
 		return refuse("expect", "absent", "a revision: a limit is set of a budget that exists")
 	case c.Clear && (c.Amount != 0 || c.Burst != 0 || c.For != 0 || c.Block):
@@ -86,8 +87,7 @@ func (s *State) setLimit(c *SetLimit) Result {
 	case !p.matchesRevision(c.Expect):
 		return p.conflictResult()
 	case c.Key != "" && !p.Keyed:
-		return Result{Code: CodeKeyNotAllowed,
-			Detail: fmt.Sprintf("key: is %.40q, and the budget has no keys", c.Key)}
+		return Result{Code: CodeKeyNotAllowed, Detail: unexpectedKey(c.Key)}
 	}
 	i, problem := p.findLimit(c)
 	if problem != "" {
@@ -166,6 +166,6 @@ func (p *policy) findLimit(c *SetLimit) (at int, problem string) {
 	if len(found) == 1 {
 		return found[0], ""
 	}
-	return 0, fmt.Sprintf("limit: %q names %d limits, must name one of %s",
-		want, len(found), strings.Join(all, ", "))
+	return 0, fmt.Sprintf("limit: %s names %d limits, must name one of %s",
+		quote.String(want.String()), len(found), strings.Join(all, ", "))
 }

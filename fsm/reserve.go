@@ -106,7 +106,7 @@ func costProblem(field string, cost []Cost) string {
 			return fmt.Sprintf("%s: a name has %d bytes, must have 1..%d",
 				field, len(c.Name), budget.MaxNameLen)
 		case i > 0 && cmp.Compare(cost[i-1].Name, c.Name) >= 0:
-			return fmt.Sprintf("%s: %.40q must come in order of name, and once", field, c.Name)
+			return fmt.Sprintf("%s: %s must come in order of name, and once", field, budget.Quote(c.Name))
 		case c.N < 0 || c.N > budget.MaxAmount:
 			return fmt.Sprintf("%s: %.40s is %d, must be in 0..%d", field, c.Name, c.N, budget.MaxAmount)
 		}
@@ -270,8 +270,8 @@ func (sc *scope) costProblem(c *Reserve) string {
 	}
 	for _, part := range c.Cost {
 		if !known[part.Name] {
-			return fmt.Sprintf("cost: %.40q is no metric of budget %q, which has %s",
-				part.Name, c.Whom.Budget, namesOf(known))
+			return fmt.Sprintf("cost: %s is no metric of budget %q, which has %s",
+				budget.Quote(part.Name), c.Whom.Budget, namesOf(known))
 		}
 	}
 	return ""
@@ -378,7 +378,7 @@ func (s *State) settleReservation(c *Settle) Result {
 func (r *reservation) used(c *Settle) (used []Cost, problem string) {
 	for _, part := range c.Used {
 		if costOf(r.Asked.Cost, part.Name) == nil {
-			return nil, fmt.Sprintf("used: %.40q was not reserved", part.Name)
+			return nil, fmt.Sprintf("used: %s was not reserved", budget.Quote(part.Name))
 		}
 	}
 	used = slices.Clone(r.Asked.Cost)

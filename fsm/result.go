@@ -97,6 +97,7 @@ type Result struct {
 	Created bool `cbor:"10,keyasint,omitempty"`
 	Changed bool `cbor:"11,keyasint,omitempty"`
 	// Detail says more about the codes whose comments mention it, and about CodeKeyNotAllowed.
+	// Digests cover it before version 10, so quote a caller's text with budget.Quote, not with %q.
 	Detail string `cbor:"2,keyasint,omitempty"`
 
 	// Session is the new session of an OpenSession, or the child session of an opening request.

@@ -302,7 +302,12 @@ func (ss *session) keyProblem(p *policy) string {
 	case p.Keyed:
 		return "key: is empty, and the budget has keys"
 	}
-	return fmt.Sprintf("key: is %.40q, and the budget has no keys", ss.Key)
+	return unexpectedKey(ss.Key)
+}
+
+// unexpectedKey returns the Detail for a key that is sent to a budget without keys.
+func unexpectedKey(key string) string {
+	return "key: is " + budget.Quote(key) + ", and the budget has no keys"
 }
 
 // keyIn returns the key of the session's accounts in a budget of its hierarchy.

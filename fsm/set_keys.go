@@ -68,15 +68,14 @@ func (s *State) setKeys(c *SetKeys) Result {
 	case !p.matchesRevision(c.Expect):
 		return p.conflictResult()
 	case !p.Keyed:
-		return Result{Code: CodeKeyNotAllowed,
-			Detail: fmt.Sprintf("key: is %.40q, and the budget has no keys", c.Keys[0].Key)}
+		return Result{Code: CodeKeyNotAllowed, Detail: unexpectedKey(c.Keys[0].Key)}
 	}
 	b := p.definition()
 	var changes []keys.Change
 	for _, k := range c.Keys {
 		k = budget.KeySettings{}.Merge(k, c.Fields)
 		if err := s.validateKey(b, k); err != nil {
-			return Result{Code: CodeInvalid, Detail: fmt.Sprintf("key %.40q: %s", k.Key, oneLine(err))}
+			return Result{Code: CodeInvalid, Detail: "key " + budget.Quote(k.Key) + ": " + oneLine(err)}
 		}
 		old := p.settings.Get(k.Key)
 		if next := s.mergeKey(p, old, k, c.Fields); !next.Equal(old) {

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/leased-io/leased/internal/base/quote"
 )
 
 // FieldError is a validation error of a budget: a field whose value is not allowed.
@@ -202,5 +204,6 @@ func metricByte(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '_'
 }
 
-// Quote returns s in quotes for an error, cut to 40 characters.
-func Quote(s string) string { return fmt.Sprintf("%.40q", s) }
+// Quote returns s in quotes for an error, cut to 40 characters. Unlike %q, it gives the same result
+// in every release of Go.
+func Quote(s string) string { return quote.String(fmt.Sprintf("%.40s", s)) }

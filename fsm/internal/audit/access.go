@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/base/quote"
 )
 
 // Access is the configuration of access control.
@@ -139,7 +140,7 @@ func virtualKeyFields(k access.VirtualKey) fields {
 func formatLabels(labels budget.Labels) string {
 	pairs := make([]string, len(labels))
 	for i, l := range labels {
-		pairs[i] = l.Name + "=" + strconv.Quote(l.Value)
+		pairs[i] = l.Name + "=" + quote.String(l.Value)
 	}
 	return strings.Join(pairs, ",")
 }

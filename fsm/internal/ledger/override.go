@@ -43,7 +43,7 @@ func (l *Limit) WithOverride(req OverrideRequest) (budget.Limit, error) {
 		return target, nil
 	}
 	if req.Key != "" && l.spec.Refills() {
-		return l.spec, &budget.FieldError{Field: "key", Value: fmt.Sprintf("%.40q", req.Key),
+		return l.spec, &budget.FieldError{Field: "key", Value: budget.Quote(req.Key),
 			Allowed: "with kind window, sliding or slots: all keys of a bucket are refilled alike"}
 	}
 	target, err := l.spec.Resized(defined, req.Amount, req.Burst)

@@ -7,9 +7,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode"
 
 	"google.golang.org/grpc/credentials"
+
+	"github.com/leased-io/leased/internal/base/quote"
 )
 
 // maxIdentity bounds a client's name in bytes, as access rules do.
@@ -78,7 +79,7 @@ func uriOf(cert *x509.Certificate) (first string) {
 // bounded returns a name that is printable and at most maxIdentity bytes long. A name that has to
 // be altered gets its hash appended, so that different names stay different.
 func bounded(name string) string {
-	unprintable := func(r rune) bool { return !unicode.IsPrint(r) }
+	unprintable := func(r rune) bool { return !quote.IsPrint(r) }
 	if len(name) <= maxIdentity && !strings.ContainsFunc(name, unprintable) {
 		return name
 	}

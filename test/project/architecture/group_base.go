@@ -3,6 +3,8 @@ package architecture
 var baseRows = []Row{
 	{Package: "internal/base/money",
 		Purpose: "formats microdollars as dollars"},
+	{Package: "internal/base/quote",
+		Purpose: "quotes text in the same way in every release of Go"},
 	{Package: "internal/base/timetext",
 		Purpose: "formats measured durations for people"},
 	{Package: "internal/base/syncwriter",

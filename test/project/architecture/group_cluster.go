@@ -3,7 +3,7 @@ package architecture
 var clusterRows = []Row{
 	{Package: "core/budget",
 		Purpose: "budgets, limits and accounts: integer arithmetic and validation",
-		Imports: "internal/base/money",
+		Imports: "internal/base/money internal/base/quote",
 		Tests:   "budget/zones"},
 	{Package: "internal/cluster/errtext",
 		Purpose: "rewords the state machine's error messages, whose text digests cover",
@@ -50,7 +50,8 @@ var clusterRows = []Row{
 	{Package: "fsm",
 		Purpose: "the replicated state machine: commands, results, sessions, version gates, " +
 			"snapshots and the Raft adapter",
-		Imports: "core/access core/backup core/budget fsm/internal/... internal/cluster/blocks " +
+		Imports: "core/access core/backup core/budget fsm/internal/... internal/base/quote " +
+			"internal/cluster/blocks " +
 			"internal/cluster/compaction internal/cluster/direct internal/cluster/keymatch " +
 			"internal/cluster/parts internal/cluster/shadow internal/cluster/spend " +
 			"internal/cluster/unreplicated lease trace",
@@ -83,7 +84,7 @@ var clusterRows = []Row{
 	{Package: "fsm/internal/audit",
 		Purpose: "the audit log: its bounded queues, its queries and the text of its records",
 		Imports: "core/access core/backup core/budget internal/base/money " +
-			"internal/cluster/keymatch"},
+			"internal/base/quote internal/cluster/keymatch"},
 	{Package: "fsm/internal/usage",
 		Purpose: "the usage history: credits granted by budget, key, metric and hour",
 		Imports: "core/backup core/budget fsm/internal/codec fsm/internal/cow " +
@@ -212,7 +213,8 @@ var clusterRows = []Row{
 		Purpose: "the embedded time zone database, for code that proposes budgets",
 		Imports: "budget/spelling core/budget"},
 	{Package: "internal/cluster/certs",
-		Purpose: "certificates, certificate files and TLS handshakes"},
+		Purpose: "certificates, certificate files and TLS handshakes",
+		Imports: "internal/base/quote"},
 	{Package: "internal/cluster/directleases",
 		Purpose: "rewrites the trace events of direct decisions as those of leases, for reports",
 		Imports: "trace"},
