@@ -117,7 +117,7 @@ def test_wheel_metadata_matches_the_contents(release):
         ("linux/arm64", ["musllinux_1_1_aarch64"], "linux-arm64"),
         ("linux/386", ["manylinux2014_i686"], "linux-ia32"),
         ("linux/arm", ["manylinux_2_17_armv7l"], "linux-arm"),
-        ("darwin/amd64", [*tags.mac_platforms((12, 0), "x86_64")], "darwin-x64"),
+        ("darwin/amd64", [*tags.mac_platforms((13, 0), "x86_64")], "darwin-x64"),
         ("darwin/arm64", [*tags.mac_platforms((15, 1), "arm64")], "darwin-arm64"),
         ("windows/amd64", ["win_amd64"], "win32-x64"),
         ("windows/arm64", ["win_arm64"], "win32-arm64"),
