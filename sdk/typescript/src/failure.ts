@@ -23,8 +23,10 @@ export function handshakeError(cause: Error): Error {
   const pattern = /wrong version number|record layer failure|packet length too long/;
   const text = pattern.exec(cause.message);
   if (text) return new MisconfigurationError(`the server does not use TLS: ${text[0]}`, { cause });
-  const { code } = cause as NodeJS.ErrnoException;
-  return code === "EPROTO" ? new MisconfigurationError(cause.message, { cause }) : cause;
+  // OpenSSL's error has the code EPROTO only if it has interrupted a write.
+  const { code = "" } = cause as NodeJS.ErrnoException;
+  const isProtocolError = code === "EPROTO" || code.startsWith("ERR_SSL_");
+  return isProtocolError ? new MisconfigurationError(cause.message, { cause }) : cause;
 }
 
 /** Returns the error for an agent that does not respond. */

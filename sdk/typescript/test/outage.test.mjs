@@ -75,7 +75,9 @@ async function outcomes(budget, ...keys) {
 async function runWithFewDescriptors(code) {
   const script = 'ulimit -n 64; exec "$0" -e "$1"';
   const env = { ...process.env, FORCE_COLOR: "0" };
-  return (await run("sh", ["-c", script, process.execPath, code], { env })).stdout;
+  // Otherwise a background thread reads the CA files, and frees a descriptor at any time.
+  const program = `require("node:tls").getCACertificates(); ${code}`;
+  return (await run("sh", ["-c", script, process.execPath, program], { env })).stdout;
 }
 
 // These block the event loop or depend on it, so they do not run beside the others.
