@@ -128,6 +128,23 @@ func TestModelListAppliesToAdvisorsAndFallbacks(t *testing.T) {
 	})
 }
 
+func TestModelListAppliesToSVGModels(t *testing.T) {
+	inSite(t, func(_ *testing.T, s *site) {
+		s.deploy("a", "openai")
+		s.handle("a", respond(200, `{"id":"b"}`))
+		key := s.batchKey("k", "small*")
+		s.start()
+		for path, format := range map[string]string{
+			"/v1/images/generations": `{"model":"small","svg":{"model":%q}}`,
+			"/v1/responses": `{"model":"small",` +
+				`"tools":[{"type":"image_generation","svg":{"model":%q}}]}`,
+		} {
+			s.expect(403, "", path, fmt.Sprintf(format, "large"), key)
+			s.expect(200, "a", path, fmt.Sprintf(format, "smaller"), key)
+		}
+	})
+}
+
 // With "default" the provider chooses the fallback, which once could be outside the key's list.
 func TestModelListCoversDefaultFallbacks(t *testing.T) {
 	inSite(t, func(_ *testing.T, s *site) {

@@ -72,6 +72,8 @@ var storedObjects = []struct {
 	{"gemini", "/upload/v1beta/files {}",
 		`{"file":{"name":"files/@","uri":"https://b/v1beta/files/@"}}`, []string{"/v1beta/files/@",
 			`/v1beta/models/m:generateContent {"fileUri":"https://g.googleapis.com/v1beta/files/@"}`}},
+	{"gemini", `/v1/cachedContents {"model":"models/m"}`, `{"name":"cachedContents/@"}`,
+		[]string{`/v1/models/m:generateContent {"cachedContent":"cachedContents/@"}`}},
 	{"gemini", `/v1beta/cachedContents {"model":"models/m"}`, `{"name":"cachedContents/@"}`,
 		[]string{`/v1beta/models/m:generateContent {"cachedContent":"cachedContents/@"}`}},
 	{"gemini", `/v1beta/interactions {"model":"m"}`, `{"id":"@"}`, []string{"/v1beta/interactions/@",
@@ -112,6 +114,18 @@ func TestObjectsHaveAnOwnerAndAHome(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A stored image edit is named by a response header, which proves no owner.
+func TestStoredEditsHaveNoOwner(t *testing.T) {
+	inSite(t, func(_ *testing.T, s *site) {
+		s.deploy("a", "openai")
+		s.handle("a", respond(200, "{}"))
+		key := s.teamKey("ann", "red")
+		s.start()
+		s.expect(200, "a", "/v1/images/edits", `{"model":"m"}`, key)
+		s.expect(404, "", "/v1/images/edits", `{"model":"m","previous_request_id":"req_1"}`, key)
+	})
 }
 
 func TestObjectsInOutagesAndAfterChanges(t *testing.T) {

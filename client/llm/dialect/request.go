@@ -51,7 +51,7 @@ type Request struct {
 	growsUnseen   bool  // Continues names a conversation, which changes under its ID
 }
 
-// DelegatedModels returns the other models that the request may run, as advisors or fallbacks.
+// DelegatedModels returns the other models that the request may run, such as fallbacks.
 func (r *Request) DelegatedModels() []string {
 	if r.billing.models == "" {
 		return nil

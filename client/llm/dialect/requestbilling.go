@@ -52,7 +52,7 @@ func (r *requestReader) billingValue(path []byte, v jsonscan.Value) {
 		b.longCache = b.longCache || bytes.HasSuffix(v.Text, []byte("h"))
 	case "fallbacks", "fallbacks/*":
 		r.UnnamedFallback = r.UnnamedFallback || v.Kind == '"'
-	case "fallbacks/*/model":
+	case "fallbacks/*/model", "svg/model", "svg[model]":
 		addName(&b.models, string(v.Text))
 	case "toolConfig/tools/*/systemTool/name":
 		r.enableTool(toolEntry{kind: string(v.Text)})

@@ -86,6 +86,9 @@ type toolEntry struct {
 var toolPaths = [...]string{
 	"tools/*",
 	"input/*/tools/*", // OpenAI's additional_tools and tool_search_output
+	"input/*/tools/add/*/definition",
+	"input/*/tools/replace/*/definition",
+	"input/*/added_tools/*",
 	"messages/*/content/*/tool/definition",
 	"messages/*/content/*/tool_changes/*/tool/definition",
 }
@@ -115,6 +118,8 @@ func (r *requestReader) toolValue(member []byte, v jsonscan.Value) {
 		r.tool.callerRuns = r.tool.callerRuns || string(v.Text) == "client"
 	case "/model":
 		r.tool.model = string(v.Text)
+	case "/svg/model":
+		addName(&r.billing.models, string(v.Text))
 	case "/max_uses":
 		r.tool.maxUses = number(v)
 	case "/environment/type":

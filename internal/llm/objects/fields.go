@@ -76,7 +76,7 @@ func fieldOf(name []byte) field {
 	case "file", "file_id", "file_ids", "input_file_id", "batch_id", "skill_id",
 		"vector_store_id", "vector_store_ids", "video", "video_id", "remixed_from_video_id":
 		return fieldReference
-	case "previous_response_id", "previous_interaction_id", "conversation":
+	case "previous_response_id", "previous_interaction_id", "previous_request_id", "conversation":
 		return fieldContext
 	case "response_id", "interaction_id", "environment_id", "upload_id", "part_ids",
 		"container", "container_id", "latest_version_id":

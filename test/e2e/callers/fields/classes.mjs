@@ -25,8 +25,9 @@ const image = (body) => ({ $path: '/v1/images/generations', model: 'media', ...b
 export const openai = {
   path: '/v1/responses',
   object: words(`approval_request_id container container_id conversation conversation.id
-    file_id file_ids input.id input_file_id items.id part_ids previous_response_id
-    skill_id vector_store_id vector_store_ids version video.id`),
+    comparison_response_id file_id file_ids input.id input_file_id items.id part_ids
+    previous_request_id previous_response_id skill_id vector_store_id vector_store_ids version
+    video.id video_id`),
   removed: words(`header:api-key header:openai-organization header:openai-project
     header:x-api-key`),
   input: {
@@ -50,8 +51,12 @@ export const openai = {
     web_search_options: chat({ web_search_options: {} }),
     environment: tools({ type: 'shell', environment: { type: 'container_auto' } }),
     tools: { input: [{ type: 'additional_tools', ...tools({ type: 'web_search' }) }] },
-    ...toolTypes(`code_interpreter file_search image_generation web_search web_search_2025_08_26
-      web_search_preview web_search_preview_2025_03_11`)
+    ...samples('add replace', (name) => ({
+      input: [{ tools: { [name]: [{ definition: { type: 'web_search' } }] } }]
+    })),
+    'svg.model': image({ svg: { model: 'unlisted' } }),
+    ...toolTypes(`clock code_interpreter file_search image_generation video_read web_search
+      web_search_2025_08_26 web_search_preview web_search_preview_2025_03_11`)
   },
   quantity: {
     ...samples('best_of max_completion_tokens max_tokens n', (name) =>
@@ -146,9 +151,7 @@ export const gemini = {
   priced: {
     serviceTier: { serviceTier: 'flex' },
     service_tier: interaction({ service_tier: 'flex' }),
-    'header:x-gemini-service-tier': { $headers: { 'x-gemini-service-tier': 'flex' } },
-    'header:x-vertex-ai-llm-shared-request-type':
-      { $headers: { 'x-vertex-ai-llm-shared-request-type': 'flex' } },
+    added_tools: interaction({ input: [{ added_tools: [{ type: 'google_search' }] }] }),
     responseModalities: generation({ responseModalities: ['IMAGE'] }),
     response_modalities: interaction({ response_modalities: ['image'] }),
     responseFormat: generation({ responseFormat: [{ image: {} }] }),

@@ -10,7 +10,8 @@ const providers = {
   openai: {
     types: 'openai/resources',
     roots: /Params$|ClientEvent$/,
-    closed: /\/(admin|beta|evals|fine-tuning|graders|webhooks|calls|client-secrets)[/.]|Character/,
+    closed: RegExp('/(admin|beta|evals|fine-tuning|graders|webhooks|calls|client-secrets|live|' +
+      'voices|voice-consents)[/.]|Character'),
     sources: ['openai', '@ai-sdk/openai/dist']
   },
   anthropic: {

@@ -119,7 +119,7 @@ function interact({ model, input, previous_interaction_id: previous }) {
   }, { texts })
 }
 
-export const routes = {
+const betaRoutes = {
   'POST /v1beta/models/*:generateContent': ({ body }, model) => generate(model, body),
   'POST /v1beta/models/*:streamGenerateContent': ({ body }, model) =>
     generationStream(generate(model, body)),
@@ -144,3 +144,7 @@ export const routes = {
   'GET /v1beta/files': () => ({ files: stored('g').map((file) => resource('files', file)) }),
   'GET /v1beta/files/*': (_, id) => resource('files', find(id))
 }
+
+// Google's SDK uses v1, and Vercel's v1beta.
+export const routes = Object.fromEntries(Object.entries(betaRoutes).map(([route, handle]) =>
+  [route.replace('/v1beta/', '/v1(?:beta)?/'), handle]))
