@@ -109,8 +109,8 @@ func authorize(
 	return modelDenial(key, model)
 }
 
-// authorizeBody returns a denial if a buffered body names an advisor or fallback model that the key
-// may not use, or selects a provider account.
+// authorizeBody returns a denial if a buffered body names a delegated model that the key may not
+// use, or selects a provider account.
 func (c *caller) authorizeBody() *dialect.Denial {
 	for _, model := range c.request.DelegatedModels() {
 		if !c.key.AllowsModel(model) {

@@ -203,7 +203,10 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, rec *record) {
 		_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/2 always has it
 		r.Body = &upload{body: r.Body}
 		if len(r.TransferEncoding) > 0 {
-			defer finishChunkedBody(w, original.Body)
+			defer finishChunkedBody(w, original.Body) // Close would wait for another 256 KiB
+		} else {
+			// The server would abort an unfinished read, which cancels the connection's next requests.
+			defer original.Body.Close()
 		}
 	}
 	if !r.ProtoAtLeast(1, 1) {

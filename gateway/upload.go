@@ -23,7 +23,7 @@ func (u *upload) Read(p []byte) (int, error) {
 	return u.body.Read(p)
 }
 
-// Close implements io.Closer. The server closes its own body after the response.
+// Close implements io.Closer. The handler finishes the server's body after the response.
 func (u *upload) Close() error {
 	u.closed.Store(true)
 	return nil

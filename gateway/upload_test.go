@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"bufio"
 	"errors"
 	"io"
 	"net/http"
@@ -53,26 +54,58 @@ func (unreachableProvider) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nil, errors.Join(errors.New("unreachable"), r.Body.Close())
 }
 
-func TestFailedUploadIsAnsweredBeforeItsEnd(t *testing.T) {
+func TestFailedUploadIsAnsweredAfter256KiB(t *testing.T) {
 	w := newWorld(t, provider.Config{})
 	d := w.door(func(c *gateway.Config) { c.Base = unreachableProvider{} })
-	for name, start := range map[string]string{
-		"stalled": "Content-Length: 1000\r\n\r\nx",
-		"chunked": "Transfer-Encoding: chunked\r\n\r\n40001\r\n" + strings.Repeat("x", 256<<10+1),
-	} {
-		t.Run(name, func(t *testing.T) {
-			conn, err := provider.Pipe(t, d.Gateway).DialContext(t.Context(), "", "")
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer conn.Close()
-			_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
-			go func() { // the pipe has no buffer, and closing it ends the write
-				_, _ = io.WriteString(conn, "POST /v1/files HTTP/1.1\r\nHost: a\r\n"+start)
-			}()
-			if _, err := conn.Read(make([]byte, 1)); err != nil {
-				t.Errorf("got %v, want a response", err)
-			}
-		})
+	conn, err := provider.Pipe(t, d.Gateway).DialContext(t.Context(), "", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
+	go func() { // the pipe has no buffer, and closing it ends the write
+		_, _ = io.WriteString(conn, "POST /v1/files HTTP/1.1\r\nHost: a\r\n"+
+			"Transfer-Encoding: chunked\r\n\r\n40001\r\n"+strings.Repeat("x", 256<<10+1))
+	}()
+	if _, err := conn.Read(make([]byte, 1)); err != nil {
+		t.Errorf("got %v, want a response", err)
+	}
+}
+
+// hastyProvider responds while it still reads a request's body.
+type hastyProvider struct{}
+
+func (hastyProvider) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Body != nil {
+		read := make(chan struct{})
+		go func() {
+			_, _ = r.Body.Read(make([]byte, 1))
+			close(read)
+			_, _ = io.Copy(io.Discard, r.Body)
+		}()
+		<-read
+	}
+	return &http.Response{StatusCode: http.StatusBadRequest, Header: http.Header{},
+		ContentLength: -1, Body: io.NopCloser(strings.NewReader("{}")), Request: r}, r.Context().Err()
+}
+
+func TestConnectionOutlastsAnEarlyResponse(t *testing.T) {
+	d := newWorld(t, provider.Config{}).door(func(c *gateway.Config) { c.Base = hastyProvider{} })
+	conn, err := provider.Pipe(t, d.Gateway).DialContext(t.Context(), "", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
+	reader := bufio.NewReader(conn)
+	for i := range 100 {
+		_, _ = io.WriteString(conn, "POST /v1/files HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\nx")
+		resp, err := http.ReadResponse(reader, nil)
+		if err != nil || resp.StatusCode != http.StatusBadRequest {
+			t.Fatalf("request %d: got %+v, %v, want the provider's response", i, resp, err)
+		}
+		go func() { _, _ = io.WriteString(conn, "x") }() // the pipe has no buffer
+		_, _ = io.Copy(io.Discard, resp.Body)
+		_ = resp.Body.Close()
 	}
 }
