@@ -12,7 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
-	"unicode"
+
+	"github.com/leased-io/leased/internal/base/quote"
 )
 
 // ErrUntrusted is matched by the error of a client whose TLS settings do not fit most nodes of its
@@ -193,7 +194,7 @@ func nameOf(text string) string {
 		text = text[:maxName] + "..."
 	}
 	return strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) || r == '"' || r == '\\' {
+		if !quote.IsPrint(r) || r == '"' || r == '\\' {
 			return '?'
 		}
 		return r

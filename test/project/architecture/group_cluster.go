@@ -51,10 +51,9 @@ var clusterRows = []Row{
 		Purpose: "the replicated state machine: commands, results, sessions, version gates, " +
 			"snapshots and the Raft adapter",
 		Imports: "core/access core/backup core/budget fsm/internal/... internal/base/quote " +
-			"internal/cluster/blocks " +
-			"internal/cluster/compaction internal/cluster/direct internal/cluster/keymatch " +
-			"internal/cluster/parts internal/cluster/shadow internal/cluster/spend " +
-			"internal/cluster/unreplicated lease trace",
+			"internal/cluster/blocks internal/cluster/compaction internal/cluster/direct " +
+			"internal/cluster/keymatch internal/cluster/parts internal/cluster/shadow " +
+			"internal/cluster/spend internal/cluster/unreplicated lease trace",
 		Tests: "budget/zones client/admin internal/cluster/impact internal/testing/fakenode " +
 			"spec/twin"},
 	{Package: "fsm/internal/ledger",
