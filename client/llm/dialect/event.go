@@ -124,6 +124,10 @@ func (e *eventReader) Value(path []byte, v jsonscan.Value) {
 		a.usageValue(field, v)
 		return
 	}
+	if member, ok := inSVGBlock(path); ok {
+		a.block.svgValue(member, v)
+		return
+	}
 	if under(path, rateLimits+"/") && len(a.limits) > 0 {
 		a.limit(string(path[len(rateLimits)+1:]), v)
 		return
@@ -193,6 +197,8 @@ func (e *eventReader) Close(path []byte) {
 	if len(path) > 0 && string(path) != "*" {
 		if field, ok := inUsageBlock(strip(path)); ok {
 			e.answer.block.close(field)
+		} else if member, ok := inSVGBlock(strip(path)); ok && len(member) == 0 {
+			e.answer.block.closeSVG()
 		}
 		return
 	}

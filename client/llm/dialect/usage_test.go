@@ -15,8 +15,9 @@ func chunk(event string) string {
 // TestEveryBilledPartIsRead also checks that each response ends cleanly.
 func TestEveryBilledPartIsRead(t *testing.T) {
 	const (
-		invoke  = "/model/m/invoke-with-response-stream"
-		metrics = `"amazon-bedrock-invocationMetrics":{"inputTokenCount":10,"outputTokenCount":20}`
+		invoke   = "/model/m/invoke-with-response-stream"
+		metrics  = `"amazon-bedrock-invocationMetrics":{"inputTokenCount":10,"outputTokenCount":20}`
+		svgUsage = `"svg_usage":{"model":"big","input_tokens":900,"output_tokens":70}`
 	)
 	for _, tt := range []struct {
 		name, path, kind, body string
@@ -35,6 +36,14 @@ func TestEveryBilledPartIsRead(t *testing.T) {
 		{"advisor", messages, "", `{"usage":{"input_tokens":2,"output_tokens":4,"iterations":[
 			{"type":"advisor_message","model":"big","input_tokens":900,"output_tokens":70}]}}`,
 			Usage{Input: 902, Output: 74, Delegated: Delegated{Model: "big", Input: 900, Output: 70}}},
+		{"SVG image", "/v1/images/generations", "", `{"usage":{"input_tokens":2,"output_tokens":4},` +
+			svgUsage + `}`,
+			Usage{Input: 902, Output: 74, Delegated: Delegated{Model: "big", Input: 900, Output: 70}}},
+		{"two SVG images of a response", responses, sse, stream(
+			`{"type":"response.output_item.done","item":{`+svgUsage+`}}`,
+			`{"type":"response.completed","response":{"output":[{`+svgUsage+`},{`+svgUsage+`}],
+				"usage":{"input_tokens":2,"output_tokens":4}}}`),
+			Usage{Input: 1802, Output: 144, Delegated: Delegated{Model: "big", Input: 1800, Output: 140}}},
 		{"fallback", messages, "", `{"usage":{"input_tokens":10,"output_tokens":30,"iterations":[
 			{"type":"message","model":"a","input_tokens":10,"output_tokens":5},
 			{"type":"message","model":"b","input_tokens":10,"output_tokens":0},

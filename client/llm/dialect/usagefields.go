@@ -139,6 +139,20 @@ func inUsageBlock(path []byte) (field []byte, ok bool) {
 	return nil, false
 }
 
+// svgBlocks are the paths of the usage of the model that writes an SVG image.
+var svgBlocks = [...]string{"svg_usage", "output/*/svg_usage", "response/output/*/svg_usage"}
+
+// inSVGBlock returns the rest of a path within one of the svgBlocks, such as "/model". That is
+// empty for the block itself.
+func inSVGBlock(path []byte) (member []byte, ok bool) {
+	for _, block := range svgBlocks {
+		if under(path, block) {
+			return path[len(block):], true
+		}
+	}
+	return nil, false
+}
+
 // usage converts the counters to non-overlapping categories.
 func (c *counters) usage() Usage {
 	u := Usage{Seconds: c[audioSeconds], WebSearches: c[webSearches]}
@@ -179,7 +193,7 @@ type usageReader struct {
 	otherCalls int64
 }
 
-// iteration is one model invocation within an Anthropic request.
+// iteration is one model invocation within a request.
 type iteration struct {
 	kind, model string
 	counters    counters
@@ -246,8 +260,23 @@ func (r *usageReader) close(field []byte) {
 	r.entry, r.entryCount = iteration{}, 0
 }
 
-// addIterations returns totals plus the iterations that Anthropic bills but excludes from them:
-// compactions, advisor calls, and the output of a model that a fallback model replaced.
+// svgValue reads a member of one of the svgBlocks.
+func (r *usageReader) svgValue(member []byte, v jsonscan.Value) {
+	if name := bytes.TrimPrefix(member, []byte("/")); string(name) == "model" {
+		r.entry.model = keep(v)
+	} else {
+		r.entry.counters.set(usageFields[string(name)], v)
+	}
+}
+
+// closeSVG ends one of the svgBlocks, which counts as an iteration.
+func (r *usageReader) closeSVG() {
+	r.entry.kind = "svg"
+	r.close([]byte("iterations/*"))
+}
+
+// addIterations returns totals plus the iterations that a provider bills but excludes from them:
+// compactions, advisor calls, SVG output, and the output of a model that a fallback replaced.
 func addIterations(totals Usage, iterations []iteration) Usage {
 	var fallback string
 	for _, it := range iterations {
@@ -268,7 +297,7 @@ func addIterations(totals Usage, iterations []iteration) Usage {
 			if fallback == "" || it.model == fallback || extra.Output == 0 {
 				continue
 			}
-		case "advisor_message":
+		case "advisor_message", "svg":
 			u.Delegated.add(it.model, extra)
 		}
 		u.Input += extra.Input
