@@ -92,6 +92,9 @@ func appendSessionFields(b []byte, e *Event) []byte {
 	b = appendFlag(b, `,"key_rates":`, e.KeyRates)
 	b = appendFlag(b, `,"keyed":`, e.Keyed)
 	b = appendInt(b, `,"phase":`, e.Phase)
+	b = appendInt(b, `,"revision":`, int64(e.Revision))
+	b = appendText(b, `,"policy":`, e.Policy)
+	b = appendInt(b, `,"after":`, e.After)
 	return b
 }
 

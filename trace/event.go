@@ -8,14 +8,18 @@ package trace
 // Version is the schema's version, in every file's header. A reader refuses any other.
 const Version = 1
 
+// Revision counts the additions to this Version that a checker may insist on. From revision 1, a
+// KindFailOpen states its policy. Releases up to 0.5.0 write revision 0.
+const Revision = 1
+
 // Kind names what happened.
 type Kind string
 
 // Events of every recorder.
 const (
-	// KindHeader is the first line of a file: Version, Run, Recorder, Role, Clock, DriftPPM and Wall.
-	// A rotated file also has Stream and Segment, and N if events were lost before it that no gap
-	// line reports.
+	// KindHeader is the first line of a file: Version, Revision, Run, Recorder, Role, Clock, DriftPPM
+	// and Wall. A rotated file also has Stream and Segment, and N if events were lost before it that
+	// no gap line reports.
 	KindHeader Kind = "header"
 	// KindGap says that N events before this one were lost: the recorder's buffer was full or
 	// its disk failed. A trace with a gap can be refuted but not vouched for.
@@ -206,7 +210,8 @@ const (
 	// KindFailOpen: N credits were admitted with no lease by an explicit fail-open policy, in
 	// Count admissions from First to Last. Outside every bound. The cluster had responded to no
 	// request of the client for at least Elapsed before each one; or, with OK, the limiter was still
-	// starting at First. Releases up to 0.4.0 omit both fields.
+	// starting at First. Releases up to 0.4.0 omit both fields. Policy and After are the client's
+	// policy, from revision 1.
 	KindFailOpen Kind = "fail_open"
 	// KindShadow: likewise, in shadow mode, without Elapsed and OK.
 	KindShadow Kind = "shadow"
@@ -404,7 +409,22 @@ type Event struct {
 
 	// Phase is added to cluster time to find the window of a fixed window limit, after a restore.
 	Phase int64 `json:"phase,omitempty"`
+
+	// Revision is in a header, and says which additions to its Version the recorder writes.
+	Revision int `json:"revision,omitempty"`
+
+	// Policy is the outage policy that admitted the credits of a KindFailOpen. It applies once the
+	// cluster has not responded for the duration After.
+	Policy string `json:"policy,omitempty"`
+	After  int64  `json:"after,omitempty"`
 }
+
+// The outage policies that admit without a lease.
+const (
+	PolicyOpen   = "open"   // the budget is degraded: open
+	PolicyShare  = "share"  // the budget is degraded: {share: N}
+	PolicyCaller = "caller" // the program chose to fail open, whatever the budget says
+)
 
 // Sink takes events. The pure packages report to one with At left zero; the edge that owns
 // the recorder fills it in.

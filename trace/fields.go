@@ -89,6 +89,9 @@ var fields = [...]field{
 	{name: "key_rates", flag: func(e *Event) *bool { return &e.KeyRates }},
 	{name: "keyed", flag: func(e *Event) *bool { return &e.Keyed }},
 	{name: "phase", i64: func(e *Event) *int64 { return &e.Phase }},
+	{name: "revision", number: func(e *Event) *int { return &e.Revision }},
+	{name: "policy", text: func(e *Event) *string { return &e.Policy }},
+	{name: "after", i64: func(e *Event) *int64 { return &e.After }},
 }
 
 // numKinds is more than there are kinds.

@@ -71,6 +71,7 @@ func WithLogger(log *slog.Logger) Option {
 func CreateDir(dir string, header Event, clock Clock, opts ...Option) (*Writer, error) {
 	start := &boundary{at: clock.Now(), wall: time.Now()}
 	header.Kind, header.Version, header.Clock = KindHeader, Version, clock.Name
+	header.Revision = Revision
 	header.Stream = start.wall.UTC().Format(streamLayout) + "-" + rand.Text()[:streamRandom]
 	header.Segment, header.N = 0, 0
 	if err := checkHeader(header); err != nil {

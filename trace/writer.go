@@ -135,6 +135,7 @@ func Create(path string, header Event, clock Clock, opts ...Option) (*Writer, er
 			path, suffixPlain, suffixZstd)
 	}
 	header.Kind, header.Version, header.Clock = KindHeader, Version, clock.Name
+	header.Revision = Revision
 	header.At, header.Wall = clock.Now(), cmp.Or(header.Wall, time.Now().UnixNano())
 	if err := checkHeader(header); err != nil {
 		return nil, fmt.Errorf("trace: %s: %w", path, err)
