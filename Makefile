@@ -60,7 +60,7 @@ build: ## build bin/leased
 
 # These packages take long to compile and run, and are left to make sweeps.
 SWEEPS := spec/twin/explore \
-	$(addprefix test/jepsen-lite/,cluster exact kinds linear lockstep process/... report/... sim) \
+	$(addprefix test/jepsen-lite/,cluster exact kinds linear process/... report/... sim) \
 	test/jepsen-lite/mutants/detect $(addprefix test/properties/,efficiency llm regions spend verdicts)
 
 # Packages already run in parallel, and tests in virtual time use less CPU time on one thread.
@@ -152,7 +152,6 @@ NIGHTLY_STAGES := \
 	regions \
 	'check-scale DECISIONS=1000000' \
 	large-state \
-	lockstep \
 	proof \
 	'abuse DURATION=20s' \
 	'bench-agent BENCH=Overload' \

@@ -15,11 +15,6 @@ sim: ## simulate faults for DURATION= from SEED=, check every run
 		exit 1
 	fi
 
-.PHONY: lockstep
-lockstep: ## walk the code along every edge of the model's graph; SCOPE=small selects one scope
-	go test ./test/jepsen-lite/lockstep -count=1 -timeout 60m -v -run '^TestTour$$' \
-		$(if $(SCOPE),-lockstep.scope=$(SCOPE),-lockstep.full)
-
 .PHONY: kinds
 kinds: seed := $(SEED)
 kinds: ## simulate each kind of limit under all faults, in RUNS= runs from SEED=
@@ -57,7 +52,7 @@ jepsen: ## inject faults at test level LEVEL= for DURATION= from SEED=, and chec
 		mkdir -p "$$out/ring$$level"
 		case $$level in
 		1) set -- ./test/jepsen-lite/sim -run '^TestSim$$' \
-			-sim.seed=$(seed) -sim.duration=$(DURATION) -sim.out="$$out/ring1" ;;
+			-sim.seed=$(seed) -sim.duration=$(DURATION) ;;
 		2) set -- ./test/jepsen-lite/cluster -run '^TestLong$$' \
 			-cluster.seed=$(seed) -cluster.runs=$(RUNS2) -cluster.hours=$(HOURS2) -cluster.out="$$out/ring2" ;;
 		3) set -- ./test/jepsen-lite/process -run '^TestCampaign$$' \

@@ -16,7 +16,6 @@ var (
 	seed     = flag.Uint64("sim.seed", 1, "first seed of the simulation")
 	duration = flag.Duration("sim.duration", 0,
 		"how long to go on with further seeds; 0: a fixed few")
-	out     = flag.String("sim.out", "", "directory for the campaign's report; none: no report")
 	options = flag.String("sim.options", "", "play just this schedule, as a failure printed it")
 )
 
@@ -71,15 +70,11 @@ func TestSim(t *testing.T) {
 	}
 	t.Log(c.figures(time.Since(begin), cputime.Used()-cpu))
 	t.Log(c.covered.String())
-	if *out != "" {
-		if err := c.report(time.Since(begin), *out); err != nil {
-			t.Error(err)
-		}
-	}
 	if f, ok := c.lowest(); ok {
 		f.report(t)
 		return
 	}
+	t.Logf("seeds %d to %d: valid", c.first, c.first+uint64(c.played)-1)
 	if *duration == 0 && (c.grants == 0 || c.struck[Failover] == 0 || c.books.Admitted == 0) {
 		t.Error("the schedules exercised too little to prove anything")
 	}
