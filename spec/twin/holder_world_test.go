@@ -220,7 +220,7 @@ func TestTheWorldIsValid(t *testing.T) {
 			continue // see parts_world_test.go
 		case trace.KindCluster, trace.KindCheckpoint, trace.KindAccount, trace.KindLease,
 			trace.KindCheckpointEnd:
-			continue // see test/jepsen-lite/hosts
+			continue // see test/jepsen-lite/sim/hosts
 		}
 		if !has(r.Kinds, k) {
 			t.Errorf("the story has no %s event", k)

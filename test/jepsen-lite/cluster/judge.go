@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/spec/twin"
-	"github.com/leased-io/leased/test/jepsen-lite/hosts"
 	"github.com/leased-io/leased/test/jepsen-lite/linear"
 	"github.com/leased-io/leased/test/jepsen-lite/report"
+	"github.com/leased-io/leased/test/jepsen-lite/sim/hosts"
 	"github.com/leased-io/leased/trace"
 )
 

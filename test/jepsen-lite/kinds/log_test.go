@@ -6,7 +6,7 @@ import (
 
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/spec/twin"
-	"github.com/leased-io/leased/test/jepsen-lite/hosts"
+	"github.com/leased-io/leased/test/jepsen-lite/sim/hosts"
 )
 
 // commands is the length of each log.

@@ -12,7 +12,7 @@ import (
 	"github.com/leased-io/leased/internal/cluster/parts"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/spec/twin"
-	"github.com/leased-io/leased/test/jepsen-lite/hosts"
+	"github.com/leased-io/leased/test/jepsen-lite/sim/hosts"
 	"github.com/leased-io/leased/trace"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/spec/twin"
-	"github.com/leased-io/leased/test/jepsen-lite/hosts"
+	"github.com/leased-io/leased/test/jepsen-lite/sim/hosts"
 	"github.com/leased-io/leased/trace"
 )
 

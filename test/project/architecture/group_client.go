@@ -107,5 +107,5 @@ var clientRows = []Row{
 		Tests: "client/admin client/internal/fake client/internal/machine client/llm/dialect " +
 			"core/access gateway internal/cluster/spend internal/limiter/wallet " +
 			"internal/ops/summary internal/testing/testcluster lease node spec/twin " +
-			"test/jepsen-lite/hosts test/provider trace"},
+			"test/jepsen-lite/sim/hosts test/provider trace"},
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/leased-io/leased/internal/testing/testseed"
 	"github.com/leased-io/leased/internal/testing/tier"
 	"github.com/leased-io/leased/spec/twin"
-	"github.com/leased-io/leased/test/jepsen-lite/hosts"
+	"github.com/leased-io/leased/test/jepsen-lite/sim/hosts"
 	"github.com/leased-io/leased/trace"
 )
 

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/spec/twin"
-	"github.com/leased-io/leased/test/jepsen-lite/hosts"
 	"github.com/leased-io/leased/test/jepsen-lite/kinds"
 	"github.com/leased-io/leased/test/jepsen-lite/mutants"
 	"github.com/leased-io/leased/test/jepsen-lite/sim"
+	"github.com/leased-io/leased/test/jepsen-lite/sim/hosts"
 	"github.com/leased-io/leased/trace"
 )
 

@@ -40,7 +40,7 @@ func Check(files []string, opts twin.Options, seed uint64) (*twin.Report, error)
 	if err != nil {
 		return nil, err
 	}
-	separate, err := twin.Check(copies, twin.Options{Slack: opts.Slack, Horizon: opts.Horizon})
+	separate, err := twin.Check(copies, twin.Options{Slack: opts.Slack})
 	if err != nil || separate.Verdict != twin.Valid {
 		return separate, err
 	}
