@@ -61,7 +61,7 @@ build: ## build bin/leased
 # These packages take long to compile and run, and are left to make sweeps.
 SWEEPS := spec/twin/explore \
 	$(addprefix test/jepsen-lite/,cluster exact kinds linear process/... report/... sim) \
-	test/jepsen-lite/mutants/detect $(addprefix test/properties/,efficiency llm regions spend verdicts)
+	$(addprefix test/properties/,efficiency llm regions spend verdicts)
 
 # Packages already run in parallel, and tests in virtual time use less CPU time on one thread.
 .PHONY: test
@@ -93,9 +93,7 @@ docs: ## regenerate the reference pages, the budget file schema and the package 
 
 .PHONY: mutants
 mutants: ## check that the tests catch every mutant; ONLY=regexp selects
-	go test -tags $(TAGS) ./test/jepsen-lite/mutants -count=1 -timeout 3h -v \
-		-run '^Test(Mutants|Suffixes)$$' -mutants.only='$(ONLY)' \
-		$(if $(WRITE),-mutants.write) $(if $(FIRST),-mutants.first) $(if $(LINEAR),-mutants.linear)
+	go test -tags nightly ./test/mutants -count=1 -timeout 1h -v -run '^TestMutants$$/$(ONLY)'
 
 .PHONY: demo
 demo: ## run a cluster and a fleet on this machine, and check the trace
@@ -140,7 +138,7 @@ NIGHTLY_STAGES := \
 	vet \
 	platforms \
 	'fuzz DURATION=20m' \
-	'mutants FIRST=1' \
+	mutants \
 	'jepsen DURATION=5m' \
 	jepsen-seeds \
 	linear \

@@ -25,7 +25,7 @@ RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=10
 SEQUENTIAL := bench/... budget/... core/... docs fsm/... lease sizing spec/... \
 	test/compat/... test/project/... \
 	$(addprefix test/properties/,checkscale efficiency model periods regions spend verdicts) \
-	$(addprefix test/jepsen-lite/,cluster kinds linear mutants report sim)
+	$(addprefix test/jepsen-lite/,cluster kinds linear report sim)
 # These tests simulate many requests or read long inputs, and are left to make nightly too.
 LONG_UNDER_RACE := TestRetryAfterIsRight|TestFewArePending|TestWithSizing|TestDriftIsNoticed|TestPhases|TestWrongFilesOfAnySize|TestEveryCommandAcceptsEveryName
 
@@ -51,8 +51,8 @@ race: ## run the untagged concurrent tests under the race detector; SEQUENTIAL= 
 race-integration: ## run the tests of make integration under the race detector
 	@$(RACE) GOFLAGS="$$(go env GOFLAGS) -race" $(MAKE) --no-print-directory integration
 
-# These nightly tests have a target of their own, except TestDetect, which only make mutants runs.
-OWN_TARGET := TestAbuse|TestAlerts|TestDetect|TestEfficiency(OnProcesses)?|TestMutants|TestProof|TestSoak
+# These nightly tests have a target of their own.
+OWN_TARGET := TestAbuse|TestAlerts|TestEfficiency(OnProcesses)?|TestMutants|TestProof|TestSoak
 
 .PHONY: random
 random: seed := $(SEED)

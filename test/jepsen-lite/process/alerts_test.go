@@ -12,7 +12,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/leased-io/leased/test/jepsen-lite/mutants"
+	"github.com/leased-io/leased/test/mutants"
 )
 
 // TestAlerts has a Prometheus scrape real clusters, and makes each alert that users have fire by
@@ -62,12 +62,8 @@ func invalidDataDir(t *testing.T, root string) string {
 // otherRelease builds the product with another version and a planted bug.
 func otherRelease(t *testing.T, root, bug string) string {
 	t.Helper()
-	m, ok := mutants.Find(bug)
-	if !ok {
-		t.Fatalf("there is no mutant %s", bug)
-	}
 	dir := t.TempDir()
-	overlay, err := m.Overlay(root, dir)
+	overlay, err := mutants.Overlay(t.Context(), root, bug, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
