@@ -97,7 +97,10 @@ type setup struct {
 	// policy follows the budget's definition.
 	policy atomic.Pointer[OutagePolicy]
 	// starting says that the limiter acts as in an outage until its first response: see startsOpen.
-	starting      atomic.Bool
+	starting atomic.Bool
+	// outageSince is the Mono at which the latest outage that a decision saw began, or 0 if none did.
+	// The trace uses it, because a response may arrive between that check and the admission.
+	outageSince   atomic.Int64
 	warnedPending atomic.Bool   // the log has advised Decide
 	noWaitPending atomic.Uint64 // the NoWait decisions that were Pending
 

@@ -119,7 +119,12 @@ func (s *setup) untilOutage(now lease.Reading, threshold time.Duration) time.Dur
 	if s.starting.Load() {
 		return 0
 	}
-	return s.client.detector.Until(now.Mono, threshold)
+	since := s.client.detector.Since(now.Mono) // read first, because a response resets it
+	wait := s.client.detector.Until(now.Mono, threshold)
+	if wait <= 0 && s.sink != nil {
+		s.outageSince.Store(since)
+	}
+	return wait
 }
 
 // isDown reports whether there is an outage for callers that do not wait for credits.

@@ -89,10 +89,7 @@ func (l *Limiter) failOpenLocked(now lease.Reading, cost lease.Cost, limits []bu
 	}
 	for i, n := range cost {
 		out.shares[i].spend(now, n)
-		if out.failedOpen[i].count == 0 {
-			out.failedOpen[i].starting = l.starting.Load()
-		}
-		out.failedOpen[i].add(now, n)
+		l.addFailOpen(&out.failedOpen[i], now, n, rules.Degraded)
 	}
 	return true
 }

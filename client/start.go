@@ -170,7 +170,7 @@ func (l *Limiter) decideWithoutBudgetLocked(now lease.Reading, r Request, h held
 	}
 	d := l.inOutage(l.failOpen && l.withinOwnLocked(now, r.amount))
 	if d.Allowed() {
-		l.outsideLocked().withoutBudget.add(now, total)
+		l.addFailOpen(&l.outsideLocked().withoutBudget, now, total, budget.DegradedClosed)
 	}
 	return d
 }

@@ -35,7 +35,10 @@ type tally struct {
 	credits     budget.Credits
 	count       int64
 	first, last int64 // Mono
-	starting    bool  // the first one failed open because the limiter was starting
+
+	// These describe the first admission, if it failed open.
+	outageSince int64 // Mono; 0 if the limiter was starting
+	degraded    budget.Degraded
 }
 
 func (t *tally) add(now lease.Reading, n budget.Credits) {
@@ -48,6 +51,33 @@ func (t *tally) add(now lease.Reading, n budget.Credits) {
 	t.last = now.Mono
 	t.credits += n
 	t.count++
+}
+
+// addFailOpen adds an admission during an outage to t. degraded is the budget's outage policy.
+func (s *setup) addFailOpen(
+	t *tally, now lease.Reading, n budget.Credits, degraded budget.Degraded,
+) {
+	if t.count == 0 {
+		t.outageSince, t.degraded = s.outageSince.Load(), degraded
+	}
+	t.add(now, n)
+}
+
+// withOutage returns the fail-open event e with the policy and the outage that admitted t.
+func (s *setup) withOutage(e trace.Event, t *tally) trace.Event {
+	switch {
+	case s.failOpen:
+		e.Policy = trace.PolicyCaller
+	case t.degraded == budget.DegradedShare:
+		e.Policy = trace.PolicyShare
+	default:
+		e.Policy = trace.PolicyOpen
+	}
+	e.After, e.OK = int64(s.unavailableAfter), t.outageSince == 0
+	if !e.OK {
+		e.Elapsed = max(1, t.first-t.outageSince) // 0 would omit the field
+	}
+	return e
 }
 
 // reports reports whether somebody is told what the limiter admits.
@@ -77,8 +107,9 @@ func (l *Limiter) flushLocked(now lease.Reading) {
 // flushWithoutBudgetLocked reports what was admitted while the budget was unknown.
 func (l *Limiter) flushWithoutBudgetLocked(t *tally) {
 	if t.count > 0 {
-		l.sink(trace.Event{Kind: trace.KindFailOpen, Budget: l.budget, Key: l.account.key,
-			N: int64(t.credits), Count: t.count, First: t.first, Last: t.last, OK: true})
+		e := trace.Event{Kind: trace.KindFailOpen, Budget: l.budget, Key: l.account.key,
+			N: int64(t.credits), Count: t.count, First: t.first, Last: t.last}
+		l.sink(l.withOutage(e, t))
 		*t = tally{}
 	}
 }
@@ -102,8 +133,8 @@ func (l *Limiter) flushTalliesLocked(kind trace.Kind, tallies []tally) {
 			First:   t.first,
 			Last:    t.last,
 		}
-		if kind == trace.KindFailOpen { // the checker compares the outage with the log
-			e.Elapsed, e.OK = max(1, int64(l.unavailableAfter)), t.starting
+		if kind == trace.KindFailOpen {
+			e = l.withOutage(e, t)
 		}
 		l.sink(e)
 		*t = tally{}

@@ -197,6 +197,9 @@ func (d *Detector) Suspected() bool { return d.suspected.Load() }
 // Owed reports whether the cluster owes a response.
 func (d *Detector) Owed() bool { return d.since.Load() != notOwed }
 
+// Since returns the start of the silence, or now if there is none.
+func (d *Detector) Since(now int64) int64 { return min(now, d.since.Load()) }
+
 // Responses counts the cluster's responses.
 func (d *Detector) Responses() uint64 { return d.responses.Load() }
 
