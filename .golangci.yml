@@ -182,8 +182,8 @@ linters:
       # Tests start short-lived processes and listeners whose life is the test's.
       - path: _test\.go$
         linters: [noctx, bodyclose, containedctx]
-      # A program of an earlier release uses what was deprecated after it.
-      - path: ^test/compat/program/
+      # These tests call the deprecated names on purpose.
+      - path: ^test/compat/deprecated/
         linters: [staticcheck]
         text: SA1019
       # An address or a directive cannot be wrapped.

@@ -69,7 +69,7 @@ test: ## tier 1: run the fast tests, which need only Go; LONG=1 adds the long on
 	@$(LESS_GC) test/run.sh bin/test/$(if $(LONG),long,short) '$(call except,$(SWEEPS) $(EXCEPT))' $(if $(LONG),,-short -cpu 1)
 
 # These packages have integration tests with a target, and a CI step, of their own.
-OWN_STEP := test/compat/api test/compat/install test/compat/upgrade test/project/helm test/e2e/tutorial
+OWN_STEP := test/compat/install test/compat/upgrade test/project/helm test/e2e/tutorial
 
 .PHONY: integration
 integration: ## run the tests with real clusters and subprocesses; PACKAGES= selects
@@ -109,7 +109,7 @@ CI_STAGES := \
 	race,install-sdks,install-helm \
 	bench-check,tools,sdks-compile,build \
 	install-check,packages-check,sdk-typescript-lint \
-	'sweeps,cover,api,generate-check,alerts,fmt-check&' \
+	'sweeps,cover,generate-check,alerts,fmt-check&' \
 	'rocq,lint,platforms SAMPLE=1,sdk-python-lint&' \
 	upgrade \
 	tutorials \

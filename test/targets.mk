@@ -61,10 +61,6 @@ random: ## run the tests of all tiers in random order from SEED=, including long
 	LEASED_TEST_SEED=$(seed) go test -tags $(TAGS) -count=1 -shuffle=$(seed) -p 1 -timeout 2h \
 		-skip '^($(OWN_TARGET))$$' $(call except,$(OWN_STEP),-tags $(TAGS))
 
-.PHONY: api
-api: ## fail if programs written against an earlier release may break; WRITE=1 records what is new
-	go test -tags integration ./test/compat/api -count=1 -timeout 1h -v $(if $(WRITE),-write)
-
 .PHONY: page
 page: ## look at a node's page in Chromium, on a phone and wide; pictures are in bin/page
 	mkdir -p bin/page

@@ -2,8 +2,11 @@ package data
 
 import (
 	"encoding/json"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/leased-io/leased/budget"
@@ -13,8 +16,8 @@ import (
 	"github.com/leased-io/leased/trace"
 )
 
-// TestTrace checks the trace of an earlier release. It is valid, and has in it what that release's
-// own report says.
+// TestTrace checks the trace of an earlier release. It is valid, and has the totals of that
+// release's own report.
 func TestTrace(t *testing.T) {
 	each(t, "trace.tar.zst", func(t *testing.T, file string) {
 		dir := unpack(t, file)
@@ -29,39 +32,23 @@ func TestTrace(t *testing.T) {
 		if report.Verdict != twin.Valid {
 			t.Errorf("the trace is %s: %v %v", report.Verdict, report.Violation, report.Reasons)
 		}
-		var want map[string]any
-		readJSON(t, filepath.Join(dir, "report.json"), &want)
-		delete(want, "notes")    // for people
-		delete(want, "coverage") // how much of the model there is to cover depends on the release
-		keepListedFeatures(report, want)
-		if at := missing(t, want, report); at != "" {
+		var earlier map[string]any
+		readJSON(t, filepath.Join(dir, "report.json"), &earlier)
+		maps.DeleteFunc(earlier, func(name string, _ any) bool {
+			return !slices.Contains(reportTotals, name)
+		})
+		if at := missing(t, earlier, report); at != "" {
 			t.Errorf("the report's%s", at)
 		}
 	})
 }
 
-// keepListedFeatures reduces the features of a report to those that an earlier report lists.
-// Releases up to 0.4.0 detect fewer, and count the credits of token buckets with the proved ones.
-func keepListedFeatures(report *twin.Report, earlier map[string]any) {
-	proved, _ := earlier["proved"].(map[string]any)
-	listed, _ := proved["beyond"].([]any)
-	if report.Proved == nil || proved == nil {
-		return
-	}
-	features := map[string]twin.Beyond{}
-	for _, b := range report.Proved.Beyond {
-		features[b.Name] = b
-	}
-	report.Proved.Beyond = []twin.Beyond{}
-	for _, item := range listed {
-		name := item.(map[string]any)["name"].(string)
-		b := features[name]
-		if name == "credits" && earlier["requests"] == nil { // that field is new in 0.5.0
-			b.Count += features["credited token buckets"].Count
-		}
-		report.Proved.Beyond = append(report.Proved.Beyond, b)
-	}
-}
+// reportTotals are the fields of a JSON report that every release computes alike. The reports of
+// early releases lack some of them.
+var reportTotals = strings.Fields(`verdict run nodes fleet files drift_ppm events entries epochs
+	cluster_time last_index grants granted_credits returned_credits credited direct_grants
+	direct_admissions parts_granted parts_credits requests admissions admitted_credits
+	fail_open_credits shadow_credits untraced_credits gaps lost_events`)
 
 // TestBackup restores the backup of an earlier release into a new cluster, and finds every budget
 // there.

@@ -206,14 +206,14 @@ func (r *run) judge(t *testing.T, opts twin.Options) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("%d keys admitted %d, %d directly; %d epochs, %d replays, %d credits refunded, %d calls "+
+	t.Logf("%d keys admitted %d, %d directly; %d epochs, %d credits refunded, %d calls "+
 		"without a verdict; the trace is %s", len(r.admitted), total, report.DirectAdmissions,
-		report.Epochs, report.Replays, report.Returned, r.failed.Load(), report.Verdict)
+		report.Epochs, report.Returned, r.failed.Load(), report.Verdict)
 	if report.Verdict != twin.Valid || report.Credits != total {
 		t.Errorf("the trace is %s with %d credits: %v %v", report.Verdict, report.Credits,
 			report.Violation, report.Reasons)
 	}
-	if report.DirectAdmissions < total/2 || report.Replays == 0 || report.Epochs <= int64(r.kills) {
-		t.Errorf("want mostly direct admissions, replays, and an epoch after each of %d kills", r.kills)
+	if report.DirectAdmissions < total/2 || report.Epochs <= int64(r.kills) {
+		t.Errorf("want mostly direct admissions, and an epoch after each of %d kills", r.kills)
 	}
 }

@@ -183,13 +183,9 @@ func playWithSuffixes(t *testing.T, s script, suffixes uint64) result {
 		}
 		files = append(files, clients...)
 		checked := must(twin.Check(files, twin.Options{}))
-		r.Direct += checked.DirectGrants + checked.DirectDenials
+		r.Direct += checked.DirectGrants
 		r.FromParts += checked.PartsCredits
-		for _, k := range checked.Kinds {
-			if k.Kind == trace.KindRound {
-				r.Rounded += k.Count
-			}
-		}
+		r.Rounded += countEvents(files, trace.KindRound)
 		if v := checked.Violation; v != nil && r.Property == "" {
 			r.Property, r.Message = "trace", fmt.Sprintf("%v: %+v", v, v.Events[0].Event)
 		}
@@ -205,6 +201,20 @@ func playWithSuffixes(t *testing.T, s script, suffixes uint64) result {
 		}
 	}
 	return r
+}
+
+// countEvents returns the number of events of one kind in trace files.
+func countEvents(files []string, kind trace.Kind) (n int64) {
+	for _, name := range files {
+		reader := must(trace.Open(name))
+		for e := new(trace.Event); reader.Read(e) == nil; {
+			if e.Kind == kind {
+				n++
+			}
+		}
+		_ = reader.Close() // it was only read
+	}
+	return n
 }
 
 // start starts the recording's clock, within the bubble.

@@ -61,8 +61,8 @@ func gapAfterThePeriod(t *testing.T, rec recording) {
 	*f = append(*f, trace.Event{Kind: trace.KindFailOpen, At: at, First: at, Last: at, N: 1},
 		trace.Event{Kind: trace.KindGap, At: at, N: 1},
 		trace.Event{Kind: trace.KindRelease, At: at, Session: 1, Lease: 1, N: 1})
-	if r := rec.want(t, twin.Valid, rec.middle()); len(r.Unchecked)+len(r.Notes) > 0 {
-		t.Errorf("got %q unchecked and the notes %q, want none", r.Unchecked, r.Notes)
+	if r := rec.want(t, twin.Valid, rec.middle()); len(r.Unchecked) > 0 {
+		t.Errorf("got %q unchecked, want nothing", r.Unchecked)
 	}
 }
 

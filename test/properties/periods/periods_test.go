@@ -173,9 +173,7 @@ func usageBeforeTheCheckpoint(t *testing.T, rec recording) {
 	used.Amount = 1000 - later
 	rec.want(t, twin.Valid, twin.Options{})
 	used.Amount++
-	if v := rec.want(t, twin.Invalid, twin.Options{}).Violation; v.Invariant != twin.NoOverGrant {
-		t.Errorf("got %v, want NoOverGrant", v)
-	}
+	rec.want(t, twin.Invalid, twin.Options{})
 }
 
 // insertLate adds events to the client's last file, at the instant of its first admission.

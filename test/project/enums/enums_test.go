@@ -1,12 +1,15 @@
 //go:build integration
 
-package api
+// Package enums checks the enumerations that index arrays.
+package enums
 
 import (
 	"go/constant"
 	"go/types"
 	"strings"
 	"testing"
+
+	"golang.org/x/tools/go/packages"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
@@ -18,10 +21,6 @@ import (
 // checks that the array has an entry for each. A verdict was once added behind the end of one, and
 // the first decision with it crashed the program.
 func TestEnumerationsFitTheirArrays(t *testing.T) {
-	today, err := load()
-	if err != nil {
-		t.Fatal(err)
-	}
 	named := func(name string) bool { return name != "" && !strings.ContainsAny(name, "0123456789") }
 	for enum, fits := range map[string]func(v uint8) bool{
 		"client.Verdict": func(v uint8) bool { return named(client.Verdict(v).String()) },
@@ -39,7 +38,7 @@ func TestEnumerationsFitTheirArrays(t *testing.T) {
 			return status >= 400
 		},
 	} {
-		typ, found := today.lookup(enum), 0
+		typ, found := lookupType(t, enum), 0
 		for _, name := range typ.Pkg().Scope().Names() {
 			c, is := typ.Pkg().Scope().Lookup(name).(*types.Const)
 			if !is || !c.Exported() || !types.Identical(c.Type(), typ.Type()) {
@@ -54,4 +53,16 @@ func TestEnumerationsFitTheirArrays(t *testing.T) {
 			t.Errorf("%s has no constants", enum)
 		}
 	}
+}
+
+// lookupType returns the type of a name such as "client/llm/dialect.Class".
+func lookupType(t *testing.T, name string) types.Object {
+	t.Helper()
+	path, typeName, _ := strings.CutLast(name, ".")
+	loaded, err := packages.Load(&packages.Config{Mode: packages.NeedName | packages.NeedTypes},
+		"github.com/leased-io/leased/"+path)
+	if err != nil || packages.PrintErrors(loaded) > 0 {
+		t.Fatalf("loading %s: %v", path, err)
+	}
+	return loaded[0].Types.Scope().Lookup(typeName)
 }

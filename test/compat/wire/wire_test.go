@@ -1,11 +1,16 @@
-//go:build integration
-
-package api
+// Package wire checks that the gRPC API keeps the fields, enum values and methods of every release.
+// wire.txt lists them. A release adds its new ones with:
+//
+//	go test ./test/compat/wire -write
+package wire
 
 import (
+	"flag"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -13,6 +18,8 @@ import (
 
 	_ "github.com/leased-io/leased/transport/leasedv1"
 )
+
+var write = flag.Bool("write", false, "add what is new to wire.txt; no line is removed")
 
 // TestWire fails if messages of an earlier release would be read differently.
 func TestWire(t *testing.T) {
@@ -26,15 +33,21 @@ func TestWire(t *testing.T) {
 			}
 			return true
 		})
-	check(t, "wire.txt", func(earlier []string) (broken, added []string) {
-		for _, line := range earlier {
-			if !today[line] {
-				broken = append(broken, line)
-			}
-			delete(today, line)
+	released, err := os.ReadFile("wire.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.SplitSeq(strings.TrimSpace(string(released)), "\n") {
+		if !today[line] {
+			t.Errorf("the API no longer has: %s", line)
 		}
-		return broken, slices.Sorted(maps.Keys(today))
-	})
+	}
+	if *write && !t.Failed() {
+		text := strings.Join(slices.Sorted(maps.Keys(today)), "\n") + "\n"
+		if err := os.WriteFile("wire.txt", []byte(text), 0o666); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 func wireMessages(lines map[string]bool, messages protoreflect.MessageDescriptors) {
