@@ -10,7 +10,7 @@ SHELL := bash
 DURATION ?= 60s
 # The seed of the nightly targets. Without one, each run picks a new one and prints it.
 SEED ?= $(shell date +%s)
-# How many schedules kinds and linear run.
+# How many schedules sim-runs and linear run.
 RUNS ?= 300
 # Which benchmarks, and how often each; benchstat wants at least 6 runs.
 BENCH ?= .
@@ -60,7 +60,7 @@ build: ## build bin/leased
 
 # These packages take long to compile and run, and are left to make sweeps.
 SWEEPS := spec/twin/explore \
-	$(addprefix test/jepsen-lite/,cluster exact kinds linear process/... report/... sim) \
+	$(addprefix test/jepsen-lite/,cluster exact linear process/... report/... sim) \
 	$(addprefix test/properties/,efficiency llm regions spend verdicts)
 
 # Packages already run in parallel, and tests in virtual time use less CPU time on one thread.
@@ -142,7 +142,7 @@ NIGHTLY_STAGES := \
 	'jepsen DURATION=5m' \
 	jepsen-seeds \
 	linear \
-	kinds \
+	'sim-runs RUNS=2000' \
 	sim-regional \
 	spend \
 	utilisation \

@@ -15,17 +15,17 @@ sim: ## simulate faults for DURATION= from SEED=, check every run
 		exit 1
 	fi
 
-.PHONY: kinds
-kinds: seed := $(SEED)
-kinds: ## simulate each kind of limit under all faults, in RUNS= runs from SEED=
-	go test ./test/jepsen-lite/kinds -count=1 -timeout 2h -v -run '^(TestSchedules|TestLogs)$$' \
-		-kinds.seed=$(seed) -kinds.runs=$(RUNS)
+.PHONY: sim-runs
+sim-runs: seed := $(SEED)
+sim-runs: ## simulate RUNS= runs from SEED=, count the checker's verdicts, and keep the traces of failures
+	go test ./test/jepsen-lite/sim -count=1 -timeout 2h -v -run '^TestSim$$' -sim.seed=$(seed) \
+		-sim.runs=$(RUNS) -sim.continue -sim.keep=$(abspath artifacts/sim)
 
 .PHONY: sim-regional
 sim-regional: seed := $(SEED)
 sim-regional: ## simulate regional budgets under WAN cuts and edits, in SEEDS= (10,000) runs from SEED=
-	go test ./test/jepsen-lite/sim -count=1 -timeout 1h -v -run '^TestRegional$$' \
-		-sim.seed=$(seed) -sim.regional=$(or $(SEEDS),10000)
+	go test ./test/jepsen-lite/sim -count=1 -timeout 1h -v -run '^TestSim$$' -sim.seed=$(seed) \
+		-sim.generator=regional -sim.unrecorded -sim.runs=$(or $(SEEDS),10000)
 	go test -tags nightly ./test/jepsen-lite/cluster -count=1 -timeout 1h -v -run '^TestRegional$$' \
 		-cluster.seed=$(seed) -cluster.runs=20
 

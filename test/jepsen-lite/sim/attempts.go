@@ -70,7 +70,7 @@ func (p *process) recall() {
 	if p.holder == nil || p.asleep > p.w.now {
 		return
 	}
-	p.w.strike(Recalled, p.name, 0)
+	p.w.count(Recalled)
 	if p.w.rng.IntN(4) == 0 {
 		p.holder.NotifyHoldingsLost(p.reading(), p.w.hop())
 	} else {

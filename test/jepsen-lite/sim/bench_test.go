@@ -15,16 +15,16 @@ func benchmark(b *testing.B, draw func(seed uint64) Options) {
 		seed++
 		out := Run(draw(seed), nil)
 		entries += out.Entries
-		admitted += out.Books.Admitted
+		admitted += out.Admitted
 	}
 	b.ReportMetric(float64(entries)/float64(seed), "entries/op")
 	b.ReportMetric(float64(admitted)/float64(seed), "credits/op")
 	b.ReportMetric(float64(cputime.Used()-cpu)/float64(seed), "cpu-ns/op")
 }
 
-// BenchmarkSchedule plays one seed after another, as TestSim does, without what it does with
-// some of them only. BenchmarkLean has the usual schedule, and BenchmarkLarge one of 50 holders.
-func BenchmarkSchedule(b *testing.B) { benchmark(b, Draw) }
+// BenchmarkSchedule plays unrecorded schedules. BenchmarkLean has the usual size, and
+// BenchmarkLarge up to 50 holders.
+func BenchmarkSchedule(b *testing.B) { benchmark(b, drawBasic) }
 func BenchmarkLean(b *testing.B)     { benchmark(b, drawLean) }
 func BenchmarkLarge(b *testing.B)    { benchmark(b, drawLarge) }
-func BenchmarkSmall(b *testing.B)    { benchmark(b, DrawSmall) }
+func BenchmarkSmall(b *testing.B)    { benchmark(b, drawSmall) }

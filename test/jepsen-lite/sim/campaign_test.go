@@ -1,199 +1,186 @@
 package sim
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
 	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
-	"time"
+	"text/tabwriter"
 
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/jepsen-lite/sim/hosts"
 )
 
-// campaign is schedules of one seed after another, on every core, and what they came to in sum.
+// campaign plays the runs of consecutive seeds on every core, and adds up their results.
 type campaign struct {
 	first uint64
-	more  func(played int64) bool // called before each but the first
-	// look is how a seed is looked at.
-	look func(seed uint64) (o Options, record bool)
+	more  func(started int) bool
+	// draw returns the run of a seed, or false to skip the seed.
+	draw       func(seed uint64) (Options, bool)
+	unrecorded bool   // see ExamineUnrecorded
+	keepGoing  bool   // a failure does not end the campaign
+	keep       string // the directory for the traces of failed runs; "": they are deleted
 
-	mu      sync.Mutex
-	taken   int64
-	failed  []failure
-	covered twin.Coverage
-
-	played, judged, verified, grants, rolls, entries, epochs, windows int64
-
-	struck    Counts
-	books     Books
-	regional  map[string]int64 // see addRegional
-	workloads map[string]int64
-	length    time.Duration // virtual
-	limiters  int64
-	events    int64 // that the checker read
-	healed    int64 // schedules with a healed phase
-	slowest   time.Duration
-	within    time.Duration
+	mu       sync.Mutex
+	seeds    uint64 // that were taken, or skipped
+	started  int
+	failed   []failure
+	verdicts map[hosts.View]map[twin.Verdict]int
+	reached  map[string]int64 // how often each fault struck, and other events that must occur
 }
 
-// failure is a schedule in which something is wrong.
+// failure is a run in which something is wrong.
 type failure struct {
 	options Options
-	record  bool
 	finding Finding
 }
 
-// run plays until there is no more, or something is wrong. Seeds are taken in their order and
-// played to their end, so the lowest seed that fails is found whoever is faster.
+// run plays the campaign. Seeds are taken in order and played to their end, so the lowest failing
+// seed is found however the workers are scheduled.
 func (c *campaign) run() error {
+	c.verdicts, c.reached = map[hosts.View]map[twin.Verdict]int{}, map[string]int64{}
 	errs := make([]error, runtime.GOMAXPROCS(0))
 	var workers sync.WaitGroup
 	for i := range errs {
 		workers.Go(func() {
-			for seed, ok := c.next(); ok && errs[i] == nil; seed, ok = c.next() {
-				o, record := c.look(seed)
-				out, report, finding, err := Examine(o, record)
-				errs[i] = err
-				c.add(failure{o, record, finding}, out, report)
+			for o, ok := c.next(); ok; o, ok = c.next() {
+				r, err := c.examine(o)
+				if err != nil {
+					errs[i] = err
+					return
+				}
+				c.add(o, r)
 			}
 		})
 	}
 	workers.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (c *campaign) next() (seed uint64, ok bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.failed) > 0 || c.taken > 0 && !c.more(c.taken) {
-		return 0, false
-	}
-	c.taken++
-	return c.first + uint64(c.taken) - 1, true
-}
-
-func (c *campaign) add(f failure, out Outcome, report *twin.Report) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if f.finding.Reason != "" {
-		c.failed = append(c.failed, f)
-	}
-	if report != nil {
-		c.judged++
-		c.events += report.Events
-		c.covered.Merge(report.Coverage)
-	}
-	if f.options.Verify {
-		c.verified++
-	}
-	if c.workloads == nil {
-		c.workloads = map[string]int64{}
-	}
-	c.workloads[f.options.Workload()]++
-	c.length += f.options.Length + f.options.Healed
-	c.limiters = max(c.limiters, int64(f.options.Holders))
-	if f.options.heals() {
-		c.healed++
-		if out.Slowest >= c.slowest {
-			c.slowest, c.within = out.Slowest, f.options.Healed
-		}
-	}
-	if f.options.Regional.Enabled() {
-		c.addRegional(out.Regional)
-	}
-	c.played++
-	c.grants += out.Grants
-	c.rolls += out.Rolls
-	c.entries += int64(out.Entries)
-	c.windows += out.Windows
-	c.epochs += out.Epochs
-	c.struck.add(out.Struck)
-	c.books.add(out.Books)
-}
-
-// lowest is the failure of the lowest seed.
-func (c *campaign) lowest() (f failure, ok bool) {
-	for i := range c.failed {
-		if !ok || c.failed[i].options.Seed < f.options.Seed {
-			f, ok = c.failed[i], true
-		}
-	}
-	return f, ok
-}
-
-// figures are what the campaign came to, and how fast it was.
-func (c *campaign) figures(wall, cpu time.Duration) string {
-	n := max(1, c.played)
-	return fmt.Sprintf("%d schedules in %v: %.0f a second, %v of CPU each\n"+
-		"%d windows, %d entries, %d grants, %d credits admitted, %d rolls, %d failovers, "+
-		"%d proposals appended under a later term than their stamp's; "+
-		"%d schedules were judged by the checker",
-		c.played, wall.Round(time.Millisecond), float64(c.played)/wall.Seconds(),
-		(cpu / time.Duration(n)).Round(time.Microsecond),
-		c.windows, c.entries, c.grants, c.books.Admitted, c.rolls, c.struck[Failover],
-		c.struck[Sleeper], c.judged)
-}
-
-// report fails the test for a failure, with a smaller schedule that fails alike.
-func (f failure) report(t *testing.T) {
-	t.Helper()
-	plays := minimising
-	if f.record {
-		plays /= 10
-	}
-	t.Errorf("seed %d: %s", f.options.Seed, f.finding.Text)
-	t.Logf("replay: %s", f.options.Replay())
-	small := Minimise(f.options, plays, func(o Options) bool {
-		_, _, finding, err := Examine(o, f.record)
-		return err == nil && finding.Reason == f.finding.Reason
+	slices.SortFunc(c.failed, func(a, b failure) int {
+		return cmp.Compare(a.options.Seed, b.options.Seed)
 	})
-	t.Logf("the least that fails for the same reason (%s): %s", f.finding.Reason, small.Replay())
+	return errors.Join(errs...)
 }
 
-// TestCampaign: of the schedules in which something is wrong the one of the lowest seed is told,
-// whichever core plays what; and nothing is where nothing is wrong.
-func TestCampaign(t *testing.T) {
-	broken := func(rule Broken) *campaign {
-		return &campaign{
-			first: 1,
-			more:  func(played int64) bool { return played < 200 },
-			look: func(seed uint64) (Options, bool) {
-				o := Draw(seed)
-				o.Broken = rule
-				return o, seed%50 == 0
-			},
+func (c *campaign) next() (Options, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for (c.keepGoing || len(c.failed) == 0) && c.more(c.started) {
+		o, ok := c.draw(c.first + c.seeds)
+		c.seeds++
+		if ok {
+			c.started++
+			return o, true
 		}
 	}
-	c := broken(ResumeAhead)
-	if err := c.run(); err != nil {
-		t.Fatal(err)
+	return Options{}, false
+}
+
+// examine plays one run. A trace that the checker cannot read is a finding too.
+func (c *campaign) examine(o Options) (Result, error) {
+	if c.unrecorded {
+		return ExamineUnrecorded(o), nil
 	}
-	got, ok := c.lowest()
-	var want uint64
-	for s := uint64(1); want == 0; s++ {
-		o, record := c.look(s)
-		_, _, finding, err := Examine(o, record)
-		if err != nil {
-			t.Fatal(err)
+	dir, err := os.MkdirTemp("", "leased-sim-")
+	if err != nil {
+		return Result{}, err
+	}
+	r, err := Examine(o, dir)
+	if err != nil {
+		r.Finding = cmp.Or(r.Finding, Finding{"error", err.Error()})
+	}
+	if r.Finding.Reason == "" || c.keep == "" {
+		return r, os.RemoveAll(dir)
+	}
+	kept := filepath.Join(c.keep, fmt.Sprint("seed-", o.Seed))
+	return r, errors.Join(os.RemoveAll(kept), os.CopyFS(kept, os.DirFS(dir)), os.RemoveAll(dir),
+		os.WriteFile(filepath.Join(kept, "finding.txt"),
+			fmt.Appendf(nil, "%s\nreplay: %s\n", r.Finding.Text, o.Replay()), 0o600))
+}
+
+func (c *campaign) add(o Options, r Result) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r.Finding.Reason != "" {
+		c.failed = append(c.failed, failure{o, r.Finding})
+	}
+	for _, check := range r.Checks {
+		if c.verdicts[check.View] == nil {
+			c.verdicts[check.View] = map[twin.Verdict]int{}
 		}
-		if finding.Reason != "" {
-			want = s
+		verdict := check.Report.Verdict
+		if verdict == twin.Unknown && r.Admitted == 0 && r.Checks[0].Report.Credits == 0 {
+			verdict = noAdmissions
+		}
+		c.verdicts[check.View][verdict]++
+	}
+	c.reached["log entries"] += int64(r.Entries)
+	c.reached["credits admitted"] += r.Admitted
+	for f, n := range r.Struck {
+		c.reached[Fault(f).String()] += n
+	}
+	for field, n := range reflect.ValueOf(r.Regional).Fields() {
+		c.reached["parts: "+field.Name] += n.Int()
+	}
+}
+
+// noAdmissions stands for an unknown verdict on a run that admitted nothing, such as most logs.
+const noAdmissions twin.Verdict = "no admissions"
+
+// summary returns a table of the checker's verdicts, and the failed seeds by reason.
+func (c *campaign) summary() string {
+	var text strings.Builder
+	fmt.Fprintf(&text, "%d runs of seeds %d to %d, %d failed\n",
+		c.started, c.first, c.first+c.seeds-1, len(c.failed))
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	if !c.unrecorded {
+		fmt.Fprintf(table, "view\tvalid\tinvalid\tunknown\t%s\n", noAdmissions)
+	}
+	for _, view := range slices.Backward(slices.Sorted(maps.Keys(c.verdicts))) {
+		n := c.verdicts[view]
+		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%d\n",
+			view, n[twin.Valid], n[twin.Invalid], n[twin.Unknown], n[noAdmissions])
+	}
+	_ = table.Flush() // it writes to memory
+	seeds := map[string][]uint64{}
+	for _, f := range c.failed {
+		seeds[f.finding.Reason] = append(seeds[f.finding.Reason], f.options.Seed)
+	}
+	for _, reason := range slices.Sorted(maps.Keys(seeds)) {
+		fmt.Fprintf(&text, "%s: seeds %v\n", reason, seeds[reason])
+	}
+	return text.String()
+}
+
+// TestCampaignStopsAtTheLowestFailingSeed also verifies that the failure's trace is kept.
+func TestCampaignStopsAtTheLowestFailingSeed(t *testing.T) {
+	const most = 100
+	c := &campaign{first: 1, keep: t.TempDir(),
+		more: func(started int) bool { return started < most },
+		draw: func(seed uint64) (Options, bool) {
+			o := drawSmall(seed)
+			o.Broken = ResumeAhead
+			return o, true
+		}}
+	if err := c.run(); err != nil || len(c.failed) == 0 || c.started == most {
+		t.Fatalf("got error %v, and %s", err, c.summary())
+	}
+	lowest := c.failed[0].options.Seed
+	for seed := c.first; seed < lowest; seed++ {
+		o, _ := c.draw(seed)
+		if r := examine(t, o); r.Finding.Reason != "" {
+			t.Errorf("seed %d was reported, but seed %d fails too", lowest, seed)
 		}
 	}
-	if !ok || got.options.Seed != want || c.played >= 200 {
-		t.Errorf("%d schedules, and the lowest that failed is seed %d, want %d",
-			c.played, got.options.Seed, want)
-	}
-	sound := broken(Sound)
-	if err := sound.run(); err != nil {
-		t.Fatal(err)
-	}
-	if f, ok := sound.lowest(); ok || sound.played != 200 || sound.judged != 4 {
-		t.Errorf("%d schedules, %d of them judged, failure %+v", sound.played, sound.judged, f)
+	for _, file := range []string{"finding.txt", "whole/n1.jsonl", "separate/0000-n1.jsonl"} {
+		if _, err := os.Stat(filepath.Join(c.keep, fmt.Sprint("seed-", lowest), file)); err != nil {
+			t.Error(err)
+		}
 	}
 }

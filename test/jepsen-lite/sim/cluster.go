@@ -110,7 +110,7 @@ func (c *cluster) fail() {
 		return
 	}
 	away := c.w.outage(c.w.o.Limits[0].Per / 2)
-	c.w.strike(Failover, c.replicas[c.leader].name, away)
+	c.w.count(Failover)
 	c.record(c.replicas[c.leader],
 		&trace.Event{Kind: trace.KindLeader, At: c.w.now, Term: c.term})
 	c.leader, c.ready = -1, false
@@ -165,7 +165,7 @@ func (c *cluster) closeBatch() {
 	c.inflight = p
 	if c.w.odds(c.w.o.Sleep) {
 		nap := c.w.spread(c.w.o.Limits[0].Per)
-		c.w.strike(Pause, c.replicas[c.leader].name, nap)
+		c.w.count(Pause)
 		c.w.after(nap, (*appending)(p), 0)
 		return
 	}

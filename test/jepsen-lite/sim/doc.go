@@ -19,7 +19,7 @@
 // one hot account, or keyed, or of two metrics with large costs, and change under way. A third of
 // the schedules have sliding limits or buckets.
 //
-// Regional schedules (DrawRegional) add holders of parts, WAN cuts, shifts of demand, long
+// Regional schedules (drawRegional) add holders of parts, WAN cuts, shifts of demand, long
 // elections and edits of every setting. Their oracle also judges the intervals that span an edit.
 //
 // Three judges watch: the oracle here, which sees the true committed state at every admission, and

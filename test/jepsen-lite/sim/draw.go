@@ -15,9 +15,9 @@ const (
 	crowded = 16
 )
 
-// Draw returns the options that belong to seed. Every schedule is of 20 windows at least, and of
-// 3 to 50 holders, but for the crowds.
-func Draw(seed uint64) Options {
+// drawBasic draws a schedule of at least 20 windows, mostly fixed ones. It has 3 to 50 holders,
+// unless it is a crowd.
+func drawBasic(seed uint64) Options {
 	draw := drawLarge
 	switch {
 	case seed%large != 0:
@@ -150,32 +150,9 @@ func drawCrowd(seed uint64, keyed bool) Options {
 // crowd reports whether there are more limiters than usual.
 func (o Options) crowd() bool { return o.Holders > 50 }
 
-// Workload names what the fleet does, by what stands out most.
-func (o Options) Workload() string {
-	switch {
-	case o.crowd() && o.Keys > 0:
-		return "1,000 keys"
-	case o.crowd():
-		return "tiny windows, up to 200 limiters"
-	case o.has(budget.KindBucket):
-		return "buckets"
-	case o.has(budget.KindSliding):
-		return "sliding limits"
-	case len(o.Limits) > 1 && o.Limits[1].Amount >= 1000:
-		return "two metrics, large costs"
-	case len(o.Limits) > 1:
-		return "two metrics"
-	case o.Keys > 0:
-		return "keyed budget"
-	case o.Change > 0:
-		return "hot budget, amounts change"
-	}
-	return "hot budget"
-}
-
-// DrawSmall draws a schedule of a few holders, a few windows and some of the faults: one that
+// drawSmall draws a schedule of a few holders, a few windows and some of the faults: one that
 // has few faults shows what many would drown. Periods of half an hour let sessions expire.
-func DrawSmall(seed uint64) Options {
+func drawSmall(seed uint64) Options {
 	r := rand.New(rand.NewPCG(seed, 0x53a1))
 	per := []time.Duration{
 		200 * time.Millisecond, time.Second, time.Minute, 30 * time.Minute,

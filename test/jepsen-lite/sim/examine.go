@@ -1,42 +1,90 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/jepsen-lite/sim/hosts"
+	"github.com/leased-io/leased/test/jepsen-lite/sim/randomlog"
+	"github.com/leased-io/leased/trace"
 )
 
-// Finding is what is wrong with a schedule.
+// Result is the outcome of a run, and what its judges found.
+type Result struct {
+	Outcome
+	Checks  []hosts.Result // the trace checker's reports
+	Finding Finding
+}
+
+// Finding is what is wrong with a run. It is zero if nothing is.
 type Finding struct {
-	// Reason is the same for findings of one kind; Text says it all. Both are empty if nothing is
-	// wrong.
+	// Reason is the same for findings of one kind. Text has the details.
 	Reason, Text string
 }
 
-// Examine plays the schedule and returns what it came to, and the first thing that is wrong with
-// it in the order of the judges: the product panics, the oracle, fsm.Check with o.Verify, who was
-// not served. With record, the schedule is recorded too, and the checker judges its trace, whose
-// report is returned. The error is one of the trace's files.
-func Examine(o Options, record bool) (Outcome, *twin.Report, Finding, error) {
-	if !record {
-		out, panicked := survive(func() Outcome { return Run(o, nil) })
-		return out, nil, out.finding(panicked), nil
+// Examine plays a run and checks every view of its trace. Each view's files stay in a new
+// subdirectory of dir. The finding is the first of: a panic of the product, the oracle's violations,
+// a broken invariant, a process that was not served, and the checker's objection. The error is one
+// of the trace's files.
+func Examine(o Options, dir string) (Result, error) {
+	whole := filepath.Join(dir, string(hosts.WholeView))
+	if err := os.MkdirAll(whole, 0o700); err != nil {
+		return Result{}, err
 	}
-	dir, err := os.MkdirTemp("", "sim")
+	var err error
+	out, panicked := survive(func() (out Outcome) {
+		out, err = record(o, whole)
+		return out
+	})
+	r := Result{Outcome: out, Finding: out.finding(panicked)}
+	if err != nil || panicked != "" {
+		return r, err
+	}
+	files, err := trace.Files(whole)
 	if err != nil {
-		return Outcome{}, nil, Finding{}, err
+		return r, err
 	}
-	out, report, panicked, err := Judge(o, dir)
-	if err == nil {
-		err = os.RemoveAll(dir)
+	r.Checks, err = hosts.CheckViews(files, dir, o.Seed, twin.Options{})
+	for _, c := range r.Checks {
+		r.Finding = cmp.Or(r.Finding, disputed(out, c))
 	}
-	f := out.finding(panicked)
-	if f.Reason == "" && report != nil {
-		f = disputed(out, report)
+	return r, err
+}
+
+// ExamineUnrecorded is Examine without a trace, and so without the checker. It is many times
+// faster. It does not apply to a random log.
+func ExamineUnrecorded(o Options) Result {
+	out, panicked := survive(func() Outcome { return Run(o, nil) })
+	return Result{Outcome: out, Finding: out.finding(panicked)}
+}
+
+// record plays a schedule or a random log, and writes its trace into dir.
+func record(o Options, dir string) (out Outcome, err error) {
+	if o.Log != "" {
+		broken, err := randomlog.Play(o.Log, o.Seed, dir)
+		if broken != nil {
+			out.Broken = broken.Error()
+		}
+		return out, err
 	}
-	return out, report, f, err
+	t := &tape{dir: dir, drift: o.DriftPPM, local: o.Local, files: map[string]*reel{}}
+	defer func() { err = t.close() }()
+	return Run(o, t.record), nil
+}
+
+// survive returns what run does, or the text of its panic.
+func survive(run func() Outcome) (out Outcome, panicked string) {
+	defer func() {
+		if p := recover(); p != nil {
+			panicked = fmt.Sprint(p)
+		}
+	}()
+	return run(), ""
 }
 
 // finding is what is wrong by the judges that see more than a trace.
@@ -49,7 +97,7 @@ func (out Outcome) finding(panicked string) Finding {
 		return Finding{"oracle: " + kind(what), strings.Join(out.Violations, "\n")}
 	case out.Broken != "":
 		_, what, _ := strings.Cut(out.Broken, ": ") // without the entry's index
-		return Finding{kind(what), out.Broken}
+		return Finding{cmp.Or(kind(what), "invariant"), out.Broken}
 	case len(out.Starved) > 0:
 		return Finding{"starved",
 			"not served in the healed phase: " + strings.Join(out.Starved, " ")}
@@ -57,20 +105,30 @@ func (out Outcome) finding(panicked string) Finding {
 	return Finding{}
 }
 
-// disputed is what the checker has to say against a schedule that is sound for the others.
-func disputed(out Outcome, report *twin.Report) Finding {
-	if report.Verdict == twin.Valid || report.Verdict == twin.Unknown && out.Books.Admitted == 0 {
+// disputed returns the checker's objection to one view. The verdict may be unknown only for a
+// suffix, or if nothing was admitted.
+func disputed(out Outcome, c hosts.Result) Finding {
+	report := c.Report
+	suffix := c.View == hosts.SuffixView || c.View == hosts.SeparateSuffixView
+	idle := out.Admitted == 0 && report.Credits == 0
+	if report.Verdict == twin.Valid || report.Verdict == twin.Unknown && (suffix || idle) {
 		return Finding{}
 	}
 	var text strings.Builder
-	if err := report.WriteText(&text); err != nil {
-		fmt.Fprintf(&text, "%v", err)
+	fmt.Fprintf(&text, "the checker disputes the view %q", c.View)
+	if !c.From.IsZero() {
+		fmt.Fprintf(&text, " with --from %s --to %s",
+			c.From.Format(time.RFC3339Nano), c.To.Format(time.RFC3339Nano))
 	}
-	what := fmt.Sprint(report.Verdict)
+	text.WriteString(":\n")
+	if err := report.WriteText(&text); err != nil {
+		fmt.Fprint(&text, err)
+	}
+	what := string(report.Verdict)
 	if report.Violation != nil {
 		what = report.Violation.Invariant
 	}
-	return Finding{"checker: " + what, "the checker disagrees:\n" + text.String()}
+	return Finding{"checker: " + what, text.String()}
 }
 
 // kind is the part of a text that does not depend on numbers: what is before them.
@@ -81,7 +139,7 @@ func kind(text string) string {
 	return strings.TrimSpace(text)
 }
 
-// Replay is the command that plays the schedule again, with all judges.
+// Replay is the command that plays the run again, with all judges.
 func (o Options) Replay() string {
 	return fmt.Sprintf("go test ./test/jepsen-lite/sim -run 'TestSim$' -v -sim.options='%v'", o)
 }

@@ -15,18 +15,18 @@ func startFaults(w *world, c *cluster, fleet []*process) {
 	w.every(o.Crash, func() { someone().crash() })
 	w.every(o.Close, func() { someone().closing() })
 	w.every(o.Reshape, func() {
-		w.strike(Reshape, "", 0)
+		w.count(Reshape)
 		reshape(c, o)
 	})
 	w.every(o.Override, func() {
-		w.strike(Override, "", 0)
+		w.count(Override)
 		override(c, o)
 	})
 	outsider := &stranger{w: w, c: c}
 	w.every(o.Strange, outsider.act)
 	jobs := &errands{w: w, c: c, closed: map[fsm.ReservationID]fsm.ReservationStatus{},
 		begun: map[fsm.ReservationID]int64{}}
-	if o.onlyWindows() { // package kinds plays them on others
+	if o.onlyWindows() { // package randomlog has them on other kinds
 		w.every(o.Errands, jobs.begin)
 	}
 	w.every(o.Direct, func() { someone().decideDirectly() })
@@ -37,16 +37,16 @@ func startFaults(w *world, c *cluster, fleet []*process) {
 		}
 	})
 	w.every(o.Change, func() {
-		w.strike(Change, "", 0)
+		w.count(Change)
 		behead(c, o)
 		put(c, o, budget.Credits(w.rng.Int64N(int64(o.Limits[0].Amount)+1))-o.Limits[0].Amount/2)
 	})
 	w.every(o.Delete, func() {
 		gone := w.spread(per / 2)
-		w.strike(Deleted, "", gone)
+		w.count(Deleted)
 		c.propose(fsm.Command{DeleteBudget: &fsm.DeleteBudget{Name: "b"}}, nil)
 		w.after(gone, once(func() {
-			w.strike(Created, "", 0)
+			w.count(Created)
 			put(c, o, 0)
 		}), 0)
 	})
@@ -61,7 +61,7 @@ func startFaults(w *world, c *cluster, fleet []*process) {
 func wander(w *world, c *cluster, p *process) {
 	o, per := w.o, int64(w.o.Limits[0].Per)
 	if o.DriftPPM > 0 {
-		w.strike(Drift, p.name, 0)
+		w.count(Drift)
 	}
 	p.mono.change(max(w.now, p.asleep), w.drift())
 	if o.Local {
@@ -73,7 +73,7 @@ func wander(w *world, c *cluster, p *process) {
 			jump = max(0, jump)
 		}
 		if jump != 0 {
-			w.strike(Jump, p.name, 0)
+			w.count(Jump)
 		}
 		p.wall.local += jump
 	}

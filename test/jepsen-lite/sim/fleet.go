@@ -236,7 +236,7 @@ func (p *process) awake(what runner, n int) {
 
 // crash forgets everything; a new incarnation follows.
 func (p *process) crash() {
-	p.w.strike(Crash, p.name, 0)
+	p.w.count(Crash)
 	p.start()
 }
 
@@ -246,7 +246,7 @@ func (p *process) closing() {
 	if p.holder == nil || p.asleep > p.w.now {
 		return
 	}
-	p.w.strike(Closed, p.name, 0)
+	p.w.count(Closed)
 	p.decider.close()
 	session := cmp.Or(p.holder.Session(), p.parent.session)
 	returns := p.holder.Close(p.reading())
@@ -265,7 +265,7 @@ func (p *process) suspend(d time.Duration) {
 	if p.asleep > p.w.now {
 		return
 	}
-	p.w.strike(Suspend, p.name, d)
+	p.w.count(Suspend)
 	p.mono.local, p.mono.real = p.mono.at(p.w.now), p.w.now+int64(d)
 	p.asleep = p.w.now + int64(d)
 	p.late = lease.Reading{}

@@ -16,7 +16,6 @@ type intervals struct {
 	// at that admission; era is the limit's.
 	over, filled float64
 	era          int
-	began        int64 // when that interval began
 }
 
 // spent is n credits of a lease that was granted when the limit was bound.
@@ -61,7 +60,7 @@ func (v *intervals) run(l *terms, e *trace.Event, t int64) int64 {
 	begins := -float64(l.full(t))
 	over := v.over - (l.filled - v.filled)
 	if v.era != l.era || over < begins {
-		over, v.began = begins, e.At
+		over = begins
 	}
 	v.over, v.filled, v.era = over+float64(e.N), l.filled, l.era
 	if v.over <= tolerance {

@@ -132,8 +132,5 @@ func TestOracleKnowsTheKinds(t *testing.T) {
 		if !strings.Contains(got, tt.want) || (tt.want == "") != (got == "") {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
 		}
-		if over := o.books.Overshoot; strings.Contains(tt.want, "limit 1") && over < 1 {
-			t.Errorf("%s: an overshoot of %d", name, over)
-		}
 	}
 }

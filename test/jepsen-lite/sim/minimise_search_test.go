@@ -8,9 +8,6 @@ import "testing"
 // left fails for the same reason, also as a failure prints it, and is smaller in most ways.
 func TestMinimise(t *testing.T) {
 	rules := []Broken{TimeFromReceipt, ResumeAhead}
-	if raceEnabled { // it takes thousands of schedules
-		rules = rules[:1]
-	}
 	for _, rule := range rules {
 		var o Options
 		var why Finding
@@ -18,23 +15,23 @@ func TestMinimise(t *testing.T) {
 			if s > brokenSeeds {
 				t.Fatalf("no schedule of %d broke the bound", brokenSeeds)
 			}
-			if o = Draw(s); !o.onlyWindows() { // the other kinds need longer schedules to overshoot
+			if o = drawBasic(s); !o.onlyWindows() { // the other kinds need longer schedules to overshoot
 				continue
 			}
 			o.Broken = rule
-			why = reason(t, o)
+			why = ExamineUnrecorded(o).Finding
 		}
 		plays := 0
 		small := Minimise(o, minimising, func(o Options) bool {
 			plays++
-			return reason(t, o).Reason == why.Reason
+			return ExamineUnrecorded(o).Finding.Reason == why.Reason
 		})
 		t.Logf("%s, %d plays: %s\n  %v\n  %v", rule, plays, why.Reason, o, small)
 		again, err := ParseOptions(small.String())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := reason(t, again); got.Reason != why.Reason {
+		if got := ExamineUnrecorded(again).Finding; got.Reason != why.Reason {
 			t.Errorf("%v: %q, want %q", again, got.Reason, why.Reason)
 		}
 		if faultsOf(small) > 2 || small.Holders > o.Holders || small.Length > o.Length/2 ||
@@ -42,13 +39,4 @@ func TestMinimise(t *testing.T) {
 			t.Errorf("not small: %v", small)
 		}
 	}
-}
-
-func reason(t *testing.T, o Options) Finding {
-	t.Helper()
-	_, _, finding, err := Examine(o, false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return finding
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/jepsen-lite/sim/hosts"
 )
 
 // faultsOf counts the faults that are on.
@@ -42,7 +43,7 @@ func TestMinimiseKeepsTheReason(t *testing.T) {
 // TestOptionsText: what a failure prints is what it was.
 func TestOptionsText(t *testing.T) {
 	for s := uint64(1); s <= 300; s++ {
-		for _, o := range []Options{drawLean(s), DrawSmall(s), drawLarge(s)} {
+		for _, o := range []Options{Draw(s), drawSmall(s), drawLarge(s)} {
 			o.Verify, o.Broken = s%2 == 0, []Broken{Sound, NoMargin}[s%2]
 			again, err := ParseOptions(o.String())
 			if err != nil || fmt.Sprintf("%#v", again) != fmt.Sprintf("%#v", o) {
@@ -57,7 +58,7 @@ func TestOptionsText(t *testing.T) {
 		good + " holders=0", good + " length=0s",
 		good + " limits=requests:1/1s/slots=0", good + " limits=requests:1/1s/burst=x",
 		good + " limits=requests:1/1s/burst", good + " limits=requests:1/1s/drops=3",
-		good + " overload=0", good + " insist=0s",
+		good + " overload=0", good + " insist=0s", "log=unknown",
 	} {
 		if o, err := ParseOptions(bad); err == nil {
 			t.Errorf("%q was read as %v", bad, o)
@@ -84,23 +85,28 @@ func TestFindings(t *testing.T) {
 	}
 }
 
-// TestDisputed: the checker's word counts where the others found nothing. Of a trace without an
-// admission it may be that it does not know.
+// TestDisputed: an invalid verdict is always a finding. An unknown one is a finding only for a whole
+// trace with admissions.
 func TestDisputed(t *testing.T) {
-	some, none := Outcome{Books: Books{Admitted: 1}}, Outcome{}
+	some, none := Outcome{Admitted: 1}, Outcome{}
+	unknown := &twin.Report{Verdict: twin.Unknown}
 	invalid := &twin.Report{Verdict: twin.Invalid, Violation: &twin.Violation{Invariant: "Safe"}}
 	for _, c := range []struct {
 		out    Outcome
+		view   hosts.View
 		report *twin.Report
 		want   string
 	}{
-		{some, &twin.Report{Verdict: twin.Valid}, ""},
-		{none, &twin.Report{Verdict: twin.Unknown}, ""},
-		{some, &twin.Report{Verdict: twin.Unknown}, "checker: unknown"},
-		{none, invalid, "checker: Safe"},
+		{some, hosts.WholeView, &twin.Report{Verdict: twin.Valid}, ""},
+		{none, hosts.WholeView, unknown, ""},
+		{some, hosts.WholeView, unknown, "checker: unknown"},
+		{some, hosts.SeparateView, unknown, "checker: unknown"},
+		{some, hosts.SuffixView, unknown, ""},
+		{none, hosts.WholeView, invalid, "checker: Safe"},
+		{some, hosts.SuffixView, invalid, "checker: Safe"},
 	} {
-		if got := disputed(c.out, c.report); got.Reason != c.want {
-			t.Errorf("%+v %v: %+v, want %q", c.out, c.report.Verdict, got, c.want)
+		if got := disputed(c.out, hosts.Result{View: c.view, Report: c.report}); got.Reason != c.want {
+			t.Errorf("%+v, %s, %s: got %+v, want %q", c.out, c.view, c.report.Verdict, got, c.want)
 		}
 	}
 }

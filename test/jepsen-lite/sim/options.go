@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/test/jepsen-lite/sim/randomlog"
 )
 
 // Broken names a rule that the harness breaks on purpose, to show that the judges notice.
@@ -25,7 +26,10 @@ const (
 
 // Options is one schedule's shape. Probabilities are in permille.
 type Options struct {
-	Seed     uint64
+	Seed uint64
+	// Log, if set, selects a random log of that mode instead of a schedule. Only Seed applies to it.
+	Log randomlog.Mode
+
 	Replicas int
 	Holders  int
 	Keys     int // 0: the budget is not keyed

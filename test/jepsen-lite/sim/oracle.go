@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 
@@ -15,8 +14,6 @@ import (
 // against the windows that are committed at that true instant, and against all intervals of true
 // time that end with it.
 type oracle struct {
-	overshotAt int64 // the latest overshoot, or 0
-
 	drift   int64             // of the schedule, in ppm
 	applied uint64            // the highest index seen
 	first   bool              // the entry whose events come now was not seen before
@@ -32,9 +29,7 @@ type oracle struct {
 	regional   *regionalOracle // nil unless the schedule is regional
 
 	grants, rolls int64
-	books         Books
-	share, filled int64   // of books.Bound: of windows, in parts; and of buckets, what was in them
-	fullest       float64 // the largest part of slots that was held at an instant
+	admitted      int64 // credits, less refunds
 	violations    []string
 }
 
@@ -48,7 +43,6 @@ type tally struct {
 	account
 	limit                            *terms
 	window, charged, admitted, bound int64
-	amount                           int64    // the largest that the window was granted from
 	seen                             int      // of limit.levels, before the window's first grant
 	earlier                          []charge // of a sliding limit, beside charged
 	lent, held                       []*lent  // of slots: in the log, and as holders believe
@@ -87,13 +81,6 @@ func (o *oracle) violate(e *trace.Event, format string, args ...any) {
 		o.violations = append(o.violations,
 			fmt.Sprintf("at %d: ", e.At)+fmt.Sprintf(format, args...))
 	}
-}
-
-// overshoot is a violation of the bound itself: more was admitted or held than a limit allows, or
-// credits were admitted when their lease was over, so that no charge covers them.
-func (o *oracle) overshoot(e *trace.Event, format string, args ...any) {
-	o.overshotAt = max(o.overshotAt, e.At)
-	o.violate(e, format, args...)
 }
 
 // see takes every event of every recorder, as it happens.
@@ -184,17 +171,13 @@ func (o *oracle) grant(e *trace.Event) {
 	}
 	o.file(e.Lease, c)
 	if t.bound == 0 {
-		o.books.Windows++
 		t.seen = max(0, len(l.levels)-1)
 	}
-	before := l.share(t.amount)
 	own := level{l.of(e.Key), l.burst}
-	t.amount, t.bound = max(t.amount, own.amount), max(t.bound, l.most(own))
+	t.bound = max(t.bound, l.most(own))
 	for ; t.seen < len(l.levels); t.seen++ { // what it was since has run into it, too
-		v := l.levels[t.seen]
-		t.amount, t.bound = max(t.amount, v.amount), max(t.bound, l.most(v))
+		t.bound = max(t.bound, l.most(l.levels[t.seen]))
 	}
-	o.share += l.share(t.amount) - before
 	limit := own.amount
 	if l.kind == budget.KindBucket {
 		limit = l.burst
@@ -219,7 +202,6 @@ func (o *oracle) tally(a account) *tally {
 	if t == nil {
 		t = &tally{account: a, limit: o.limit(a.serial)}
 		o.used[a] = t
-		o.filled += t.limit.burst
 	}
 	return t
 }
@@ -230,7 +212,7 @@ func (t *tally) turn(window int64) {
 		if t.limit.kind == budget.KindSliding {
 			t.earlier = append(t.earlier, t.limit.charge(t.window, lastTick, t.charged))
 		}
-		t.window, t.charged, t.admitted, t.bound, t.amount = window, 0, 0, 0, 0
+		t.window, t.charged, t.admitted, t.bound = window, 0, 0, 0
 	}
 }
 
@@ -265,8 +247,7 @@ func (o *oracle) admit(e *trace.Event) {
 		o.violate(e, "admission on lease %d, which was never granted", e.Lease)
 		return
 	}
-	o.books.Admitted += e.N
-	o.books.Admissions += e.Count
+	o.admitted += e.N
 	if c.left -= e.N; c.left < 0 {
 		o.violate(e, "lease %d is overspent by %d", e.Lease, -c.left)
 	}
@@ -274,18 +255,15 @@ func (o *oracle) admit(e *trace.Event) {
 	switch now := t.limit.window(o.t); {
 	case c.expiry > o.t:
 	case c.expiry > 0:
-		o.books.Overshoot = max(o.books.Overshoot, e.N)
-		o.overshoot(e, "admission on lease %d, which expired at %d", e.Lease, c.expiry)
+		o.violate(e, "admission on lease %d, which expired at %d", e.Lease, c.expiry)
 		return
 	case now != c.window:
-		o.books.Overshoot = max(o.books.Overshoot, e.N) // that window is over
-		o.overshoot(e, "admission on lease %d of window %d in window %d", e.Lease, c.window, now)
+		o.violate(e, "admission on lease %d of window %d in window %d", e.Lease, c.window, now)
 		return
 	default:
 		t.turn(c.window)
 		if t.admitted += e.N; t.admitted > t.bound {
-			o.books.Overshoot = max(o.books.Overshoot, t.admitted-t.bound)
-			o.overshoot(e, "window %d of limit %d key %q: %d admitted of %d",
+			o.violate(e, "window %d of limit %d key %q: %d admitted of %d",
 				c.window, t.serial, t.key, t.admitted, t.bound)
 		}
 	}
@@ -293,9 +271,6 @@ func (o *oracle) admit(e *trace.Event) {
 		return
 	}
 	if over := t.take(t.limit, e, c.bound, o.t); over > 0 {
-		o.books.Overshoot = max(o.books.Overshoot, over)
-		// A bucket's interval may be of any length, so its overshoot dates from the interval's start.
-		o.overshotAt = max(o.overshotAt, cmp.Or(t.began, e.At))
 		o.violate(e, "an interval of limit %d key %q: %d too many admitted", t.serial, t.key, over)
 	}
 }

@@ -27,7 +27,7 @@ func begin(c *cluster, o Options) {
 		return func() { c.propose(cmd, nil) }
 	}
 	c.w.after(c.w.spread(2*per), once(func() {
-		c.w.strike(Inherit, "", 0)
+		c.w.count(Inherit)
 		takeOver('a')()
 		put(c, o, 0)
 	}), 0)

@@ -16,9 +16,9 @@ const (
 	longPer = time.Hour
 )
 
-// DrawRegional returns the regional schedule of a seed. It lasts for three leases of parts. Each
+// drawRegional returns the regional schedule of a seed. It lasts for three leases of parts. Each
 // fault is absent from some schedules, so that others reach the limit.
-func DrawRegional(seed uint64) Options {
+func drawRegional(seed uint64) Options {
 	r := rand.New(rand.NewPCG(seed, 0x4e610))
 	per := []time.Duration{1, 2, 4, 4, 10, 60}[r.IntN(6)] * time.Second
 	regional := budget.Regional{Survive: per, Percent: drawPercent(r)}
@@ -85,7 +85,7 @@ func cutRegion(w *world, fleet []*process) {
 	d, direction := w.spread(w.o.Regional.LeaseTTL()*3/4), w.rng.IntN(4)
 	for i := w.rng.IntN(regions); i < len(fleet); i += regions {
 		p := fleet[i]
-		w.strike(WANCut, p.name, d)
+		w.count(WANCut)
 		if direction != 0 {
 			p.there.cutUntil = w.now + int64(d)
 		}
@@ -150,19 +150,19 @@ func (e *editor) edit() {
 			*l = scaled
 		}
 	case n < 13:
-		w.strike(Deleted, "", 0)
+		w.count(Deleted)
 		e.c.propose(fsm.Command{DeleteBudget: &fsm.DeleteBudget{Name: b.Name}}, nil)
 		w.after(w.spread(initial.Per), once(func() { putBudget(e.c, w.o, e.current) }), 0)
 		return
 	default:
-		w.strike(Override, "", 0)
+		w.count(Override)
 		o := w.o
 		o.Limits = b.Limits
 		override(e.c, o)
 		return
 	}
 	if b.Validate() == nil {
-		w.strike(Change, "", 0)
+		w.count(Change)
 		e.current = b
 		putBudget(e.c, w.o, b)
 	}

@@ -69,7 +69,7 @@ func (r *regionalOracle) observe(e *trace.Event) {
 		r.spent(e)
 	case trace.KindPartsRefund:
 		r.covered.Refunded += e.N
-		r.books.Admitted -= e.N
+		r.admitted -= e.N
 		r.refunded(r.bySerial[e.Limit], e)
 	}
 }
@@ -118,8 +118,7 @@ func (r *regionalOracle) spent(e *trace.Event) {
 		r.violate(e, "admission from parts without a lease: session %d, limit %d", e.Session, e.Limit)
 	}
 	l.admit(e, r.t)
-	r.books.Admitted += e.N
-	r.books.Admissions += e.Count
+	r.admitted += e.N
 	r.covered.Spent += e.N
 	if r.limit(e.Limit).amount == 0 {
 		r.covered.SpentRetired += e.N
@@ -145,8 +144,7 @@ func (r *regionalOracle) finish() {
 	for _, l := range r.lineages {
 		for _, b := range l.bounds(r.ttl) {
 			if at, over := b.overshoot(l.admissions); over > 0 {
-				r.books.Overshoot = max(r.books.Overshoot, over)
-				r.overshoot(&trace.Event{At: at}, "overshoot of a regional %s limit: %d beyond %+v",
+				r.violate(&trace.Event{At: at}, "overshoot of a regional %s limit: %d beyond %+v",
 					b.kind, over, b)
 			}
 		}

@@ -132,7 +132,7 @@ func (c *cluster) restore() {
 		return
 	}
 	c.catchUp(src, dst.applied) // as it is where one replica stands for all
-	c.w.strike(Restore, dst.name, 0)
+	c.w.count(Restore)
 	c.freeze(src)
 	var buf bytes.Buffer
 	if err := src.state.Snapshot(&buf); err != nil {

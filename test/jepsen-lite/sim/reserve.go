@@ -87,7 +87,7 @@ func (o *oracle) refund(e *trace.Event) {
 		return
 	}
 	c.left += e.N
-	o.books.Admitted -= e.N
+	o.admitted -= e.N
 	t := c.tally
 	if now := t.limit.window(o.t); now != c.window && t.limit.kind == budget.KindWindow {
 		o.violate(e, "refund to lease %d of window %d in window %d", e.Lease, c.window, now)

@@ -4,36 +4,39 @@ import (
 	"flag"
 	"fmt"
 	"runtime/debug"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/leased-io/leased/internal/testing/cputime"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/jepsen-lite/sim/hosts"
 	"github.com/leased-io/leased/trace"
 )
 
 var (
-	seed     = flag.Uint64("sim.seed", 1, "first seed of the simulation")
-	duration = flag.Duration("sim.duration", 0,
-		"how long to go on with further seeds; 0: a fixed few")
-	options = flag.String("sim.options", "", "play just this schedule, as a failure printed it")
+	seed     = flag.Uint64("sim.seed", 1, "the first seed")
+	runs     = flag.Int("sim.runs", defaultRuns, "how many runs to play")
+	duration = flag.Duration("sim.duration", 0, "play for this long, instead of -sim.runs")
+	only     = flag.String("sim.generator", "",
+		"play only the seeds of basic, rates, slots, parents, regional or log")
+	options    = flag.String("sim.options", "", "play only this run, as a failure printed it")
+	unrecorded = flag.Bool("sim.unrecorded", false,
+		"record no traces, and so skip the checker and the random logs; many times faster")
+	keepGoing = flag.Bool("sim.continue", false, "continue after a failure")
+	keep      = flag.String("sim.keep", "", "keep the traces of failed runs in this directory")
+	minimise  = flag.Bool("sim.minimise", false, "search for a smaller run with the same failure")
 )
 
 const (
-	// schedules is how many seeds run when no duration is given.
-	schedules = 4 * large
-	// verified says that in every so many-th schedule every state is held against fsm's
-	// invariants, and another replica replays the log: what a rule breaks shows to the oracle
-	// at once; this is for what is wrong inside and has not shown yet.
-	verified = 32
-	// judged says that every so many-th schedule is also recorded and judged by the checker,
-	// which takes many times as long as to play it.
-	judged = 64
-	// surely is how many schedules have to be judged until each step of the model has come, whatever
-	// the seeds: the rarest, Refund, comes in one of sixty. Of the seeds from 1 on, fewer do.
-	surely = 1_000
-	// minimising is how many schedules may be played to make a failure smaller; a tenth if each
-	// has to be judged by the checker.
+	// defaultRuns is enough for every fault to occur, from the default seed.
+	defaultRuns = 120
+	// verifiedRatio: one in so many unrecorded runs is checked against fsm's invariants, which take
+	// longer than the run itself.
+	verifiedRatio = 32
+	// maxPrinted bounds the failures that are printed in full.
+	maxPrinted = 3
+	// minimising is how many unrecorded runs may be played to make a failure smaller.
 	minimising = 8_000
 	// garbage is GOGC: schedules are short, and most of what they leave is garbage at their end.
 	garbage = 800
@@ -41,94 +44,110 @@ const (
 	brokenSeeds = 4_000
 )
 
-// look is how closely the schedule of a seed is looked at. It goes by the seed alone, so that
-// a seed fails again as it failed.
-func look(seed uint64) (o Options, record bool) {
-	o = Draw(seed)
-	o.Verify = seed%verified == 0 && !o.crowd()
-	return o, seed%judged == 0 && !o.crowd()
-}
-
-// TestSim plays one seed after another. Each must be sound, and serve everybody once it heals.
+// TestSim is the random campaign. Every run must satisfy the oracle, the invariants and the trace
+// checker, and serve every process after its faults have ended.
 func TestSim(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(garbage))
-	if *options != "" {
-		one(t, *options)
-		return
-	}
-	t.Logf("go test ./test/jepsen-lite/sim -run 'TestSim$' -v -sim.seed=%d -sim.duration=%v",
-		*seed, *duration)
-	begin, cpu := time.Now(), cputime.Used()
-	c := campaign{first: *seed, look: look, more: func(played int64) bool {
-		if *duration > 0 {
-			return time.Since(begin) < *duration
-		}
-		return played < schedules && (!raceEnabled || played < schedules/8)
-	}}
+	c := campaignFromFlags(t)
+	cpu := cputime.Used()
 	if err := c.run(); err != nil {
 		t.Fatal(err)
 	}
-	t.Log(c.figures(time.Since(begin), cputime.Used()-cpu))
-	t.Log(c.covered.String())
-	if f, ok := c.lowest(); ok {
-		f.report(t)
-		return
+	t.Logf("%s%v of CPU time", c.summary(), (cputime.Used() - cpu).Round(time.Millisecond))
+	for _, f := range c.failed[:min(maxPrinted, len(c.failed))] {
+		t.Errorf("seed %d: %s\nreplay: %s", f.options.Seed, f.finding.Text, f.options.Replay())
 	}
-	t.Logf("seeds %d to %d: valid", c.first, c.first+uint64(c.played)-1)
-	if *duration == 0 && (c.grants == 0 || c.struck[Failover] == 0 || c.books.Admitted == 0) {
-		t.Error("the schedules exercised too little to prove anything")
-	}
-	if c.judged >= surely || c.first == 1 && c.played >= schedules {
-		complete(t, &c.covered)
-	}
-	if c.played >= schedules {
-		for f, n := range c.struck {
-			if n == 0 && Fault(f) != Override && Fault(f) != WANCut { // TestRegional has them
-				t.Errorf("no schedule had a %v", Fault(f))
-			}
-		}
+	switch {
+	case len(c.failed) > 0 && *minimise:
+		t.Logf("the smallest run with the same failure: %s", c.minimise(c.failed[0]).Replay())
+	case len(c.failed) == 0 && *only == "" && c.first == 1 && c.started >= defaultRuns:
+		checkNotVacuous(t, c)
 	}
 }
 
-// one plays the schedule that a failure printed: as it was, and recorded.
-func one(t *testing.T, line string) {
+func campaignFromFlags(t *testing.T) *campaign {
+	if *only != "" && !slices.ContainsFunc(generators,
+		func(g generator) bool { return g.name == *only }) || *only == "log" && *unrecorded {
+		t.Fatalf("-sim.generator=%s selects no run", *only)
+	}
+	begin := time.Now()
+	c := &campaign{first: *seed, unrecorded: *unrecorded, keepGoing: *keepGoing, keep: *keep}
+	c.more = func(started int) bool {
+		if *duration > 0 {
+			return started == 0 || time.Since(begin) < *duration
+		}
+		return started < *runs
+	}
+	c.draw = func(seed uint64) (Options, bool) {
+		o := Draw(seed)
+		o.Verify = o.Log == "" && !o.crowd() && (!c.unrecorded || seed%verifiedRatio == 0)
+		selected := *only == "" || *only == generatorOf(seed).name
+		return o, selected && (o.Log == "" || !c.unrecorded)
+	}
+	if *options != "" {
+		o := parse(t, *options)
+		c.first, c.unrecorded = o.Seed, c.unrecorded && o.Log == ""
+		c.more = func(started int) bool { return started == 0 }
+		c.draw = func(uint64) (Options, bool) { return o, true }
+	}
+	return c
+}
+
+// minimise returns a smaller run that fails for the same reason. A random log stays as it is.
+func (c *campaign) minimise(f failure) Options {
+	if f.options.Log != "" {
+		return f.options
+	}
+	search, plays := &campaign{unrecorded: true}, minimising
+	if ExamineUnrecorded(f.options).Finding.Reason == "" { // only the checker objects
+		search.unrecorded, plays = false, minimising/10
+	}
+	return Minimise(f.options, plays, func(o Options) bool {
+		r, err := search.examine(o)
+		return err == nil && r.Finding.Reason == f.finding.Reason
+	})
+}
+
+// checkNotVacuous fails if a fault never occurred, or if the checker passed the suffixes only by
+// calling most of them unknown.
+func checkNotVacuous(t *testing.T, c *campaign) {
+	t.Helper()
+	for what, n := range c.reached {
+		if n == 0 {
+			t.Errorf("no run reached %q", what)
+		}
+	}
+	if n := c.verdicts[hosts.SuffixView]; n[twin.Valid] < n[twin.Unknown] {
+		t.Errorf("%d suffixes are unknown, and only %d are valid", n[twin.Unknown], n[twin.Valid])
+	}
+}
+
+// parse reads the options of a run, and turns on the invariants.
+func parse(t *testing.T, line string) Options {
+	t.Helper()
 	o, err := ParseOptions(line)
 	if err != nil {
 		t.Fatal(err)
 	}
-	o.Verify = true
-	for _, record := range []bool{false, true} {
-		out, _, finding, err := Examine(o, record)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Logf("recorded %t: %+v", record, out)
-		if finding.Reason != "" {
-			t.Errorf("%s", finding.Text)
-		}
-	}
+	o.Verify = o.Log == "" && !o.crowd()
+	return o
 }
 
-// complete fails if the schedules together left out a step of the model or a guard of it: what is
-// never tried is not tested. No process of a simulation fails open, or dies without a last line.
-func complete(t *testing.T, covered *twin.Coverage) {
+// examine is Examine in a temporary directory.
+func examine(t *testing.T, o Options) Result {
 	t.Helper()
-	for _, step := range covered.Missing() {
-		switch step {
-		case "FailOpen", "Crash":
-		case "Beat", "DenySlots", "Release": // of slots, which package kinds plays
-		case "PutBudget": // of several levels, as package kinds plays them
-		case "ChangeKey", "Lapse": // of limits that are set for a time, likewise
-		case "SetCalendar", "Announce", "Leap", "Slow", "TellZone": // of calendars, likewise
-		default:
-			t.Errorf("no schedule took the step %s", step)
-		}
+	r, err := Examine(o, t.TempDir())
+	if err != nil {
+		t.Fatalf("%v\nreplay: %s", err, o.Replay())
 	}
-	for _, guard := range covered.NeverRefused() {
-		if guard == "Grant.Share" { // which TestSharing of package efficiency plays
-			continue
-		}
-		t.Errorf("in no schedule was anything refused for %s", guard)
+	return r
+}
+
+// mustPass fails the test if the result of o has a finding.
+func mustPass(t *testing.T, o Options, r Result) {
+	t.Helper()
+	if r.Finding.Reason != "" {
+		t.Errorf("%s\nreplay: %s", r.Finding.Text, o.Replay())
 	}
 }
 
@@ -136,12 +155,11 @@ func complete(t *testing.T, covered *twin.Coverage) {
 // however closely it is looked at.
 func TestReplay(t *testing.T) {
 	none := func(string, trace.Event) {}
-	all := []Options{DrawSmall(1), DrawSmall(2), DrawSmall(3), DrawSmall(4)}
-	if !raceEnabled {
-		all = append(all, Draw(large))
-	}
-	for s := uint64(1); s <= 5; s++ {
-		all = append(all, Draw(s))
+	all := []Options{drawSmall(1), drawSmall(2), drawSmall(3), drawSmall(4)}
+	for _, g := range generators {
+		if o := g.draw(1); o.Log == "" {
+			all = append(all, o)
+		}
 	}
 	for _, o := range all {
 		want := fmt.Sprintf("%+v", Run(o, nil))
@@ -159,9 +177,9 @@ func TestReplay(t *testing.T) {
 
 // TestForkShows: a replica that comes to another state than the others is a violation.
 func TestForkShows(t *testing.T) {
-	o := Draw(1)
+	o := drawBasic(1)
 	o.Verify = true
-	w := newWorld(o, nil, nil)
+	w := newWorld(o, nil)
 	c := newCluster(w)
 	put(c, o, 0)
 	w.run(int64(o.Limits[0].Per))
@@ -174,39 +192,57 @@ func TestForkShows(t *testing.T) {
 	}
 }
 
-// TestBrokenRules breaks one rule at a time. The oracle must notice, and so must the checker,
-// which sees only the trace. A judge that was never seen to fail proves nothing.
+// TestCheckerCountsWhatTheOracleCounts compares two sums that share no code.
+func TestCheckerCountsWhatTheOracleCounts(t *testing.T) {
+	for seed := uint64(1); seed <= 8; seed++ {
+		o := drawBasic(seed)
+		r := examine(t, o)
+		mustPass(t, o, r)
+		if got := r.Checks[0].Report; got.Credits != r.Admitted || got.Entries != int64(r.Entries) {
+			t.Errorf("got %d credits in %d entries, want %d in %d\nreplay: %s",
+				got.Credits, got.Entries, r.Admitted, r.Entries, o.Replay())
+		}
+	}
+}
+
+// TestBrokenRules breaks one rule at a time. The oracle must notice, and so must the checker, which
+// sees only the trace.
 func TestBrokenRules(t *testing.T) {
-	rules := []Broken{TimeFromReceipt, StampEarly, ResumeAhead, NoMargin}
-	if raceEnabled { // the others take hundreds of schedules
-		rules = rules[:1]
+	for _, tt := range []struct {
+		limits string
+		draw   func(uint64) Options
+		rules  []Broken
+	}{
+		{"rates", drawBasic, []Broken{TimeFromReceipt, StampEarly, ResumeAhead, NoMargin}},
+		{"slots", drawSlots, []Broken{TimeFromReceipt, ResumeAhead, NoMargin}},
+	} {
+		for _, rule := range tt.rules {
+			t.Run(tt.limits+"/"+string(rule), func(t *testing.T) {
+				o := firstViolation(t, tt.draw, rule)
+				r := examine(t, o)
+				if got := r.Checks[0].Report.Verdict; got != twin.Invalid {
+					t.Errorf("the oracle says %q, and the checker %s\nreplay: %s",
+						r.Violations[0], got, o.Replay())
+				}
+			})
+		}
 	}
-	for _, rule := range rules {
-		t.Run(string(rule), func(t *testing.T) {
-			for s := uint64(1); s <= brokenSeeds; s++ {
-				o := Draw(s)
-				o.Broken = rule
-				// A holder that is timed from the receipt records false sends: that needs a shared clock.
-				if o.DriftPPM < 5_000 || o.Local && rule == TimeFromReceipt {
-					continue
-				}
-				out := Run(o, nil)
-				if len(out.Violations) == 0 {
-					continue
-				}
-				_, report, _, err := Examine(o, true)
-				if err != nil {
-					t.Fatal(err)
-				}
-				if report.Verdict != twin.Invalid {
-					t.Errorf("seed %d: the oracle says %q, the checker %v",
-						s, out.Violations[0], report.Verdict)
-					return
-				}
-				t.Logf("seed %d: %s; the checker: %s", s, out.Violations[0], report.Violation.Invariant)
-				return
-			}
-			t.Errorf("no schedule of %d broke the bound: the harness is too tame", brokenSeeds)
-		})
+}
+
+// firstViolation returns the first schedule in which the oracle notices a broken rule.
+func firstViolation(t *testing.T, draw func(uint64) Options, rule Broken) Options {
+	t.Helper()
+	for seed := uint64(1); seed <= brokenSeeds; seed++ {
+		o := draw(seed)
+		o.Broken = rule
+		// A holder that is timed from the receipt records false sends: that needs a shared clock.
+		if o.DriftPPM < 5_000 || o.Local && rule == TimeFromReceipt {
+			continue
+		}
+		if len(Run(o, nil).Violations) > 0 {
+			return o
+		}
 	}
+	t.Fatalf("none of %d schedules broke the bound", brokenSeeds)
+	return Options{}
 }

@@ -38,7 +38,7 @@ func TestSlab(t *testing.T) {
 
 // TestTimer: a timer goes off once, when it was set to last.
 func TestTimer(t *testing.T) {
-	w := newWorld(Options{Seed: 1}, nil, nil)
+	w := newWorld(Options{Seed: 1}, nil)
 	p := &process{w: w}
 	var rang []int64
 	at := timer{w: w, p: p, then: once(func() { rang = append(rang, w.now) })}
@@ -69,7 +69,7 @@ func TestTimer(t *testing.T) {
 func TestWaves(t *testing.T) {
 	o := drawLean(1)
 	o.Waves = true
-	w := newWorld(o, nil, nil)
+	w := newWorld(o, nil)
 	per, gap := int64(o.Limits[0].Per), o.Limits[0].Per/20
 	arrivals, busy := 0, map[int64]int{}
 	for w.now < 2000*per {

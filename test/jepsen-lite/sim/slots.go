@@ -79,7 +79,6 @@ func (o *oracle) lend(e *trace.Event, t *tally) {
 	if e.Amount > e.Kept && sum > l.of(e.Key) {
 		o.violate(e, "grant of lease %d: %d slots leased of %d", e.Lease, sum, l.of(e.Key))
 	}
-	o.books.Windows++
 	o.file(e.Lease, claim{tally: t, window: e.Window, left: e.Amount, bound: g.bound, lent: g})
 }
 
@@ -127,10 +126,8 @@ func (o *oracle) holds(e *trace.Event, believed func() bool) {
 	}
 	t.held = live
 	if sum > bound {
-		o.books.Overshoot = max(o.books.Overshoot, sum-bound)
-		o.overshoot(e, "%d slots of limit %d key %q are held, of %d", sum, t.serial, t.key, bound)
+		o.violate(e, "%d slots of limit %d key %q are held, of %d", sum, t.serial, t.key, bound)
 	}
-	o.fullest = max(o.fullest, float64(sum)/float64(max(1, bound)))
 }
 
 // slot is what a holder does with a lease of slots. It reports whether some that were in use are
@@ -138,8 +135,7 @@ func (o *oracle) holds(e *trace.Event, believed func() bool) {
 func (o *oracle) slot(e *trace.Event, g *lent) (lost bool) {
 	switch e.Kind {
 	case trace.KindAdmit:
-		o.books.Admitted += e.N
-		o.books.Admissions += e.Count
+		o.admitted += e.N
 		g.inUse += e.N
 		if g.held < e.N || !g.believed() {
 			o.violate(e, "%d slots are taken of lease %d, which has %d", e.N, e.Lease, g.held)

@@ -119,12 +119,6 @@ func (l *terms) most(v level) int64 {
 	return v.burst + l.part(v.amount, l.pace-1)
 }
 
-// parts are what a credit is counted in where a window's share is no whole number.
-const parts = 1_000
-
-// share is the part of an amount that a window is of the period, in parts of credits.
-func (l *terms) share(amount int64) int64 { return l.part(amount*parts, 0) }
-
 // part is (n*span + more) / pace.
 func (l *terms) part(n, more int64) int64 {
 	hi, lo := bits.Mul64(uint64(n), uint64(l.span))

@@ -44,6 +44,8 @@ func ParseOptions(line string) (Options, error) {
 // problem is why a schedule with these options cannot be played.
 func (o Options) problem() error {
 	switch {
+	case o.Log != "":
+		return o.Log.Validate()
 	case o.Replicas < 1 || o.Holders < 1 || len(o.Limits) == 0 || o.Overload < 1:
 		return errors.New("sim: want replicas, holders, limits and overload of at least 1")
 	case o.Length <= 0 || o.Insist <= 0:
@@ -88,6 +90,7 @@ func flags(o *Options) *flag.FlagSet {
 	set.BoolVar(&o.Heir, "heir", o.Heir, "")
 	set.BoolVar(&o.Verify, "verify", o.Verify, "")
 	set.StringVar((*string)(&o.Broken), "broken", string(o.Broken), "")
+	set.StringVar((*string)(&o.Log), "log", string(o.Log), "")
 	set.Var((*limitsText)(&o.Limits), "limits", "")
 	set.Var((*limitsText)(&o.Above), "above", "")
 	set.BoolVar(&o.Weighs, "weighs", o.Weighs, "")

@@ -23,7 +23,6 @@ type world struct {
 	healed bool
 	judge  oracle
 	record Recorder
-	watch  Watcher
 	struck Counts
 
 	letters   slab[letter]
@@ -43,9 +42,9 @@ var worlds = sync.Pool{New: func() any {
 }}
 
 // newWorld returns the world at its beginning.
-func newWorld(o Options, rec Recorder, watch Watcher) *world {
+func newWorld(o Options, rec Recorder) *world {
 	w := worlds.Get().(*world)
-	w.o, w.record, w.watch = o, rec, watch
+	w.o, w.record = o, rec
 	w.struck = Counts{}
 	w.pcg.Seed(o.Seed, 0x5eed)
 	w.now, w.seq, w.sent, w.healed = 0, 0, 0, false

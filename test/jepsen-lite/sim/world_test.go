@@ -60,7 +60,7 @@ func TestSurvive(t *testing.T) {
 func TestStranger(t *testing.T) {
 	seen := map[string]int{}
 	for s := uint64(1); s <= 20; s++ {
-		o := DrawSmall(s)
+		o := drawSmall(s)
 		o.Strange = o.Limits[0].Per / 50
 		fleet := map[uint64]bool{}
 		Run(o, func(recorder string, e trace.Event) {
@@ -91,7 +91,7 @@ func TestStranger(t *testing.T) {
 func TestSmallSchedulesAreQuick(t *testing.T) {
 	long := 0
 	for s := uint64(1); s <= 200; s++ {
-		o := DrawSmall(s)
+		o := drawSmall(s)
 		if o.Length > 12*o.Limits[0].Per || o.Holders > 4 {
 			t.Errorf("seed %d is not small: %v", s, o)
 		}
@@ -109,7 +109,7 @@ func TestSmallSchedulesAreQuick(t *testing.T) {
 func TestShapes(t *testing.T) {
 	var faults, most, healed int
 	for s := uint64(1); s <= 60*large; s += 41 {
-		o := Draw(s)
+		o := drawBasic(s)
 		if o.Length < 20*o.Limits[0].Per || o.Holders < 3 || o.crowd() {
 			t.Errorf("not of that shape: %v", o)
 		}
@@ -120,7 +120,7 @@ func TestShapes(t *testing.T) {
 		t.Errorf("of %d schedules one has %d faults, all %d, and %d heal",
 			schedules, most, faults, healed)
 	}
-	if o := Draw(large); o.Holders < 3 || o.Length != 30*o.Limits[0].Per || o.Failover == 0 {
+	if o := drawBasic(large); o.Holders < 3 || o.Length != 30*o.Limits[0].Per || o.Failover == 0 {
 		t.Errorf("seed %d is not large: %v", large, o)
 	}
 }

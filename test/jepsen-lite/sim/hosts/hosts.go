@@ -1,4 +1,6 @@
-// Package hosts rewrites a trace as if each of its recorders had run on a separate host.
+// Package hosts rewrites a trace as if each of its recorders had run on a separate host, or as if
+// rotation had deleted its beginning, and runs the trace checker on the result. It imports only the
+// trace format and the checker, so that every harness can use it.
 package hosts
 
 import (

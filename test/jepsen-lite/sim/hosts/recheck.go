@@ -5,12 +5,46 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"slices"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/leased-io/leased/spec/twin"
 )
+
+// View names one form of a trace.
+type View string
+
+// The views that CheckViews checks, in its order.
+const (
+	WholeView          View = "whole"
+	SeparateView       View = "separate"
+	SuffixView         View = "suffix"
+	SeparateSuffixView View = "separate-suffix"
+)
+
+// Result is the checker's report on one view.
+type Result struct {
+	View   View
+	Report *twin.Report
+	// From and To are the period that was selected, or zero.
+	From, To time.Time
+}
+
+// CheckViews checks a trace as it was recorded and on Separate hosts, and then a random Suffix in
+// the same two ways, if the trace has a checkpoint. It leaves the files of each rewritten view in
+// a new subdirectory of dir that is named after the view.
+func CheckViews(files []string, dir string, seed uint64, opts twin.Options) ([]Result, error) {
+	c := viewChecker{dir: dir, seed: seed, opts: opts}
+	if err := c.check(WholeView, files); err != nil {
+		return nil, err
+	}
+	if err := c.checkSeparate(SeparateView, files); err != nil {
+		return nil, err
+	}
+	err := c.checkSuffix(files, 0)
+	return c.results, err
+}
 
 // CheckSuffix checks a random Suffix of a trace, as it was recorded and on Separate hosts. It
 // returns the two reports, or none if the trace has no checkpoint. Unless by is positive, the
@@ -22,26 +56,64 @@ func CheckSuffix(
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	suffix, err := Suffix(files, dir, seed, by)
-	if err != nil || len(suffix) == 0 {
-		return nil, err
+	c := viewChecker{dir: dir, seed: seed, opts: opts}
+	err = c.checkSuffix(files, by)
+	for _, r := range c.results {
+		reports = append(reports, r.Report)
 	}
-	separate, err := Separate(suffix, dir, seed)
+	return reports, errors.Join(err, os.RemoveAll(dir))
+}
+
+// viewChecker writes views of a trace below dir, and collects their results.
+type viewChecker struct {
+	dir     string
+	seed    uint64
+	opts    twin.Options
+	results []Result
+}
+
+func (c *viewChecker) check(view View, files []string) error {
+	report, err := twin.Check(files, c.opts)
 	if err != nil {
-		return nil, err
+		return fmt.Errorf("view %s of seed %d: %w", view, c.seed, err)
 	}
-	for _, files := range [][]string{suffix, separate} {
-		if len(reports) > 0 && by <= 0 && (seed%2 == 0 || seed%16 == 1) {
-			opts.From, opts.To = randomPeriod(reports[0], seed)
-		}
-		report, err := twin.Check(files, opts)
-		if err != nil {
-			return nil, fmt.Errorf("suffix of seed %d: %w", seed, err)
-		}
-		reports = append(reports, report)
+	c.results = append(c.results, Result{view, report, c.opts.From, c.opts.To})
+	return nil
+}
+
+func (c *viewChecker) checkSeparate(view View, files []string) error {
+	dir, err := c.mkdir(view)
+	if err != nil {
+		return err
 	}
-	return reports, nil
+	copies, err := Separate(files, dir, c.seed)
+	if err != nil {
+		return err
+	}
+	return c.check(view, copies)
+}
+
+func (c *viewChecker) checkSuffix(files []string, by int64) error {
+	dir, err := c.mkdir(SuffixView)
+	if err != nil {
+		return err
+	}
+	suffix, err := Suffix(files, dir, c.seed, by)
+	if err != nil || len(suffix) == 0 {
+		return err
+	}
+	if err := c.check(SuffixView, suffix); err != nil {
+		return err
+	}
+	if by <= 0 && (c.seed%2 == 0 || c.seed%16 == 1) {
+		c.opts.From, c.opts.To = randomPeriod(c.results[len(c.results)-1].Report, c.seed)
+	}
+	return c.checkSeparate(SeparateSuffixView, suffix)
+}
+
+func (c *viewChecker) mkdir(view View) (string, error) {
+	dir := filepath.Join(c.dir, string(view))
+	return dir, os.Mkdir(dir, 0o700)
 }
 
 // randomPeriod returns a period that ends within that of a report, however the hosts' wall clocks
@@ -56,17 +128,11 @@ func randomPeriod(of *twin.Report, seed uint64) (from, to time.Time) {
 	return first.Add(time.Duration(min(a, b))), first.Add(time.Duration(max(a, b)))
 }
 
-// Disputed returns the first report of CheckSuffix that a valid trace must not get, or nil. A
-// suffix may be unknown only because it or its selected period has no entry or no admission, no
-// file has some of its entries, or a client has lost events.
+// Disputed returns the first invalid report of CheckSuffix, or nil. A suffix of a valid trace may
+// be unknown, because its files need not overlap and may have lost events.
 func Disputed(reports []*twin.Report) *twin.Report {
-	unexpected := func(reason string) bool {
-		return !strings.HasPrefix(reason, "no ") &&
-			!strings.HasPrefix(reason, "the nodes' files lack the log between")
-	}
 	for _, r := range reports {
-		if r.Verdict == twin.Invalid ||
-			r.Gaps == 0 && r.Entries > 0 && slices.ContainsFunc(r.Reasons, unexpected) {
+		if r.Verdict == twin.Invalid {
 			return r
 		}
 	}

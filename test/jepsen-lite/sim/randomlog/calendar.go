@@ -1,4 +1,4 @@
-package kinds
+package randomlog
 
 import (
 	"fmt"
@@ -9,20 +9,7 @@ import (
 	"github.com/leased-io/leased/fsm"
 )
 
-// PlayCalendar is Play with limits that follow the calendar, most of them, and corrections of it.
-func PlayCalendar(seed uint64, steps int, dir string) (file string, broken, err error) {
-	return play(seed, steps, dir, func(l *log) { l.calendar, l.wait = true, l.stroll })
-}
-
-// PlayExtended is PlayCalendar with regional budgets, whose aligned limits grant extended leases.
-func PlayExtended(seed uint64, steps int, dir string) (file string, broken, err error) {
-	return play(seed, steps, dir, func(l *log) {
-		l.calendar, l.extends = true, true
-		l.wait = func() int64 { return min(l.stroll(), l.stroll(), int64(2*time.Minute)) }
-	})
-}
-
-// withSurvive draws new regional settings for a budget that can have them, in PlayExtended.
+// withSurvive draws new regional settings for a budget that can have them, in the mode "extended".
 func (l *log) withSurvive(b budget.Budget) budget.Budget {
 	if !l.extends {
 		return b
@@ -60,13 +47,13 @@ func (l *log) setCalendar() {
 	text := oddTimes[l.r.IntN(len(oddTimes))]
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		panic(fmt.Sprintf("kinds: %s is no time: %v", text, err))
+		panic(fmt.Sprintf("randomlog: %s is no time: %v", text, err))
 	}
 	l.do(0, fsm.Command{Calendar: &fsm.SetCalendar{Leap: time.Duration(at.UnixNano())}})
 	for _, name := range oddZones {
 		data, err := zones.Find(name)
 		if err != nil {
-			panic(fmt.Sprintf("kinds: %v", err))
+			panic(fmt.Sprintf("randomlog: %v", err))
 		}
 		l.do(0, fsm.Command{Calendar: &fsm.SetCalendar{
 			Zone: &fsm.ZoneRules{Name: name, Version: zones.Version, Data: data}}})

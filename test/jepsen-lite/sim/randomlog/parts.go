@@ -1,61 +1,16 @@
-package kinds
+package randomlog
 
 import (
 	"cmp"
-	"path/filepath"
 	"slices"
-	"testing"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/cluster/parts"
 	"github.com/leased-io/leased/lease"
-	"github.com/leased-io/leased/spec/twin"
-	"github.com/leased-io/leased/test/jepsen-lite/sim/hosts"
 	"github.com/leased-io/leased/trace"
 )
-
-// TestPartsTraces: the trace checker accepts random logs of a regional budget, with arbitrary asks
-// for parts and with holders that admit all they can while they are cut off and reconnected.
-func TestPartsTraces(t *testing.T) {
-	var fromParts int64
-	for seed := *firstSeed; seed < *firstSeed+max(1, *runs/2); seed++ {
-		r := checkPartsLog(t, seed)
-		if r.Verdict == twin.Invalid || r.Verdict == twin.Unknown && r.Credits > 0 {
-			t.Errorf("%s\n%s", reportText(r), replay("TestPartsTraces", seed))
-		}
-		fromParts += r.PartsCredits
-	}
-	if *runs >= 8 && fromParts == 0 {
-		t.Error("nothing was admitted from parts")
-	}
-}
-
-func checkPartsLog(t *testing.T, seed uint64) *twin.Report {
-	t.Helper()
-	dir, p := t.TempDir(), &partsLog{}
-	fleet := filepath.Join(dir, "app.jsonl")
-	record, err := trace.Create(fleet,
-		trace.Event{Run: "log", Recorder: "app", Role: trace.RoleFleet},
-		trace.Clock{Name: "virtual", Now: func() int64 { return 1 }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	node, broken, err := play(seed, commands, dir, func(l *log) {
-		p.log, p.sink = l, record.Record
-		l.b.Keyed, l.credits, l.errands, l.slots = false, seed%4 == 0, seed%3 == 0, seed%7 == 0
-		l.partsStep = p.step
-	})
-	if err := cmp.Or(broken, err, record.Close()); err != nil {
-		t.Fatalf("%v\n%s", err, replay("TestPartsTraces", seed))
-	}
-	r, err := hosts.Check([]string{node, fleet}, twin.Options{}, seed)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return r
-}
 
 // partsLog adds regional limiters to a log.
 type partsLog struct {

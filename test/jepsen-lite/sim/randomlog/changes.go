@@ -1,6 +1,7 @@
-package kinds
+package randomlog
 
 import (
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -57,7 +58,11 @@ func (l *log) replace() {
 	b := budget.Budget{Name: "b", Keyed: l.b.Keyed != (l.r.IntN(4) == 0)}
 	for range 1 + l.r.IntN(3) {
 		per := time.Duration(1+l.r.IntN(20)) * 250 * time.Millisecond
-		one := limit(l.r, []string{"requests", "bytes"}[l.r.IntN(2)], budget.Credits(1+l.r.IntN(60)), per)
+		metric := []string{"requests", "bytes"}[l.r.IntN(2)]
+		one := DrawLimit(l.r, metric, budget.Credits(1+l.r.IntN(60)), per)
+		if l.firstHit && l.s.Version() == fsm.LatestVersion && l.r.IntN(3) > 0 {
+			one.Kind, one.Slots, one.Burst, one.FirstHit = budget.KindWindow, 0, 0, true
+		}
 		if one.Refills() && one.Amount%4 == 0 && l.s.Version() == fsm.LatestVersion {
 			one.Burst = 1 // paced at most of these rates
 		}
@@ -115,4 +120,16 @@ func (l *log) flurry() {
 	}
 	all(l.b.Limits[i].Bound())
 	l.wait = whole
+}
+
+// DrawLimit draws the kind of a limit. Most are sliding windows or token buckets.
+func DrawLimit(r *rand.Rand, metric string, amount budget.Credits, per time.Duration) budget.Limit {
+	l := budget.Limit{Metric: metric, Kind: budget.KindWindow, Amount: amount, Per: per}
+	switch n := r.IntN(10); {
+	case n < 4:
+		l.Kind, l.Slots = budget.KindSliding, 1+r.IntN(12)
+	case n < 9:
+		l.Kind, l.Burst = budget.KindBucket, amount*budget.Credits(1+r.IntN(3))
+	}
+	return l
 }

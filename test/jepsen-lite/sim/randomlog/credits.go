@@ -1,4 +1,4 @@
-package kinds
+package randomlog
 
 import (
 	"fmt"
@@ -8,20 +8,6 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 )
-
-// PlayCredits is Play with reservations, resets and credits, and for some seeds a calendar.
-func PlayCredits(seed uint64, steps int, dir string) (file string, broken, err error) {
-	return play(seed, steps, dir, func(l *log) {
-		l.credits, l.errands, l.calendar = true, true, seed%4 == 1
-	})
-}
-
-// PlayPlans is PlayCredits with plans and key settings, and without a calendar.
-func PlayPlans(seed uint64, steps int, dir string) (file string, broken, err error) {
-	return play(seed, steps, dir, func(l *log) {
-		l.credits, l.plans, l.errands, l.b.Keyed = true, true, seed%2 == 0, true
-	})
-}
 
 // credit resets or credits an account, or repeats an earlier command. It verifies from outside that
 // a reset makes the whole limit available, and that only a fixed window ever has more than that.

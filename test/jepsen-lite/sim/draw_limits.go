@@ -1,24 +1,24 @@
-package kinds
+package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/test/jepsen-lite/sim"
+	"github.com/leased-io/leased/test/jepsen-lite/sim/randomlog"
 )
 
-// Draw returns the schedule that belongs to seed: one of the simulation's, with other limits in
-// the place of its own.
-func Draw(seed uint64) sim.Options {
+// drawRates draws a schedule with overrides and up to three limits, mostly sliding ones or buckets.
+func drawRates(seed uint64) Options {
 	r := rand.New(rand.NewPCG(seed, 0x51de))
-	o := sim.Draw(seed)
+	o := drawBasic(seed)
 	own := o.Limits[0]
-	o.Limits = []budget.Limit{limit(r, own.Metric, own.Amount, own.Per)}
+	o.Limits = []budget.Limit{randomlog.DrawLimit(r, own.Metric, own.Amount, own.Per)}
 	for range r.IntN(3) {
 		metric := []string{own.Metric, "bytes"}[r.IntN(2)]
-		more := append(o.Limits[:len(o.Limits):len(o.Limits)],
-			limit(r, metric, own.Amount*budget.Credits(1+r.IntN(4)), own.Per*time.Duration(1+r.IntN(3))))
+		amount, per := own.Amount*budget.Credits(1+r.IntN(4)), own.Per*time.Duration(1+r.IntN(3))
+		more := append(slices.Clip(o.Limits), randomlog.DrawLimit(r, metric, amount, per))
 		if (budget.Budget{Name: "b", Limits: more}).Validate() == nil { // not the same one twice
 			o.Limits = more
 		}
@@ -31,13 +31,12 @@ func Draw(seed uint64) sim.Options {
 	return o
 }
 
-// DrawSlots returns the schedule of slots that belongs to seed: one of the simulation's, with slots
-// in the place of its first limit, and at times of others.
-func DrawSlots(seed uint64) sim.Options {
+// drawSlots draws a schedule whose first limit, and sometimes others, is a concurrency limit.
+func drawSlots(seed uint64) Options {
 	r := rand.New(rand.NewPCG(seed, 0x5107))
-	o := sim.Draw(seed)
+	o := drawBasic(seed)
 	if seed%2 == 0 {
-		o = sim.DrawSmall(seed)
+		o = drawSmall(seed)
 	}
 	for i := range o.Limits {
 		l := &o.Limits[i]
@@ -57,26 +56,26 @@ func DrawSlots(seed uint64) sim.Options {
 	}
 	o.Length = min(o.Length, 25*per)
 	o.Local = r.IntN(4) == 0
-	if o.Healed = 0; ample(o) {
+	o.Healed = 0
+	if hasSlotsForAll(o) {
 		o.Healed = 12*per + 4*time.Second
 	}
 	return o
 }
 
-// DrawFamily returns the schedule of several levels that belongs to seed: one of the simulation's,
-// with one to three budgets above its own, which many keys share and which have less than all these
-// may.
-func DrawFamily(seed uint64) sim.Options {
+// drawParents draws a schedule with one to three ancestor budgets. Their limits are lower than the
+// sum of the keys that share them.
+func drawParents(seed uint64) Options {
 	r := rand.New(rand.NewPCG(seed, 0xfa31))
-	o := sim.Draw(seed)
+	o := drawBasic(seed)
 	if seed%2 == 0 {
-		o = sim.DrawSmall(seed)
+		o = drawSmall(seed)
 	}
 	o.Keys = max(2, o.Keys)
 	o.Weighs = r.IntN(2) == 0
 	own := o.Limits[0]
 	for range 1 + r.IntN(3) {
-		l := limit(r, own.Metric, own.Amount*budget.Credits(1+r.IntN(3)),
+		l := randomlog.DrawLimit(r, own.Metric, own.Amount*budget.Credits(1+r.IntN(3)),
 			own.Per*time.Duration(1+r.IntN(2)))
 		if r.IntN(2) == 0 { // one that looks like the budget's own, or will when that is reshaped
 			l = own
@@ -92,24 +91,12 @@ func DrawFamily(seed uint64) sim.Options {
 	return o
 }
 
-// ample reports whether there is enough for everybody in the healed phase, and soon enough.
-func ample(o sim.Options) bool {
+// hasSlotsForAll reports whether the healed phase can serve every process in time.
+func hasSlotsForAll(o Options) bool {
 	for _, l := range o.Limits {
 		if int(l.Amount) < 4*o.Holders || l.Per > 3*o.Limits[0].Per {
 			return false
 		}
 	}
 	return true
-}
-
-// limit draws a limit; most are no window limits.
-func limit(r *rand.Rand, metric string, amount budget.Credits, per time.Duration) budget.Limit {
-	l := budget.Limit{Metric: metric, Kind: budget.KindWindow, Amount: amount, Per: per}
-	switch n := r.IntN(10); {
-	case n < 4:
-		l.Kind, l.Slots = budget.KindSliding, 1+r.IntN(12)
-	case n < 9:
-		l.Kind, l.Burst = budget.KindBucket, amount*budget.Credits(1+r.IntN(3))
-	}
-	return l
 }

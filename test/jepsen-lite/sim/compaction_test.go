@@ -1,4 +1,4 @@
-package kinds
+package sim
 
 import (
 	"github.com/leased-io/leased/core/budget"

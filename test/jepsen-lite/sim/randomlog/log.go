@@ -1,11 +1,10 @@
-package kinds
+package randomlog
 
 import (
 	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -35,6 +34,7 @@ type log struct {
 	extends  bool
 	credits  bool
 	plans    bool
+	firstHit bool
 	wait     func() int64
 	broken   error
 	now      int64 // real time, which runs like cluster time
@@ -56,45 +56,19 @@ type user struct {
 }
 
 const (
+	// steps is the length of a log. Most steps are one command.
+	steps = 300
 	// maxGrants is how many of a session's leases are remembered to be returned, in time or late.
 	maxGrants = 8
 	// maxUsers is how many sessions are in use.
 	maxUsers = 6
 )
 
-// Play runs steps random commands that belong to seed, and returns the trace's file, in dir, and
-// the first of the state's invariants that was broken.
-func Play(seed uint64, steps int, dir string) (file string, broken, err error) {
-	return play(seed, steps, dir, func(*log) {})
-}
-
-// PlaySlots is Play with slots in the place of buckets.
-func PlaySlots(seed uint64, steps int, dir string) (file string, broken, err error) {
-	return play(seed, steps, dir, func(l *log) { l.slots = true })
-}
-
-// PlayErrands is Play with reservations in the log.
-func PlayErrands(seed uint64, steps int, dir string) (file string, broken, err error) {
-	return play(seed, steps, dir, func(l *log) { l.errands = true })
-}
-
-func play(seed uint64, steps int, dir string, mode func(*log)) (file string, broken, err error) {
-	r := rand.New(rand.NewPCG(seed, 0x10c5))
-	l := &log{now: 1}
-	clock := trace.Clock{Name: "virtual", Now: func() int64 { return l.now }}
-	file = filepath.Join(dir, "n1.jsonl")
-	record, err := trace.Create(file,
-		trace.Event{Run: "log", Recorder: "n1", Role: trace.RoleNode, DriftPPM: 5000}, clock)
-	if err != nil {
-		return "", nil, err
-	}
-	*l = log{now: 1, r: r, s: fsm.New(record.Record), again: fsm.New(nil), record: record, index: 1,
-		b: budget.Budget{Name: "b", Keyed: r.IntN(2) == 0}, changes: 1 + 24*r.IntN(2)}
-	l.wait = l.pause
-	mode(l)
+// play applies the commands of a log to a new state, whose events go to record.
+func (l *log) play(seed uint64) error {
 	l.s.Apply(1, 1, fsm.Entry{Open: true})
 	l.again.Apply(1, 1, fsm.Entry{Open: true})
-	if n := r.IntN(6); n < 4 || l.extends { // old rules are upgraded on the way, or never
+	if n := l.r.IntN(6); n < 4 || l.extends { // old rules are upgraded on the way, or never
 		l.upgrade()
 		if n == 0 || n == 1 && !l.extends { // a restore can close long windows for the whole log
 			l.do(0, fsm.Command{TakeOver: &fsm.TakeOver{Backup: strings.Repeat("ab", fsm.BackupIDLen/2),
@@ -110,17 +84,17 @@ func play(seed uint64, steps int, dir string, mode func(*log)) (file string, bro
 			l.step()
 		}
 		if i%(1+steps/8) == int(seed%16) {
-			record.Checkpoint(l.s.Freeze().Checkpoint())
+			l.record.Checkpoint(l.s.Freeze().Checkpoint())
 			// The writer drops a checkpoint if too many are queued.
-			if err := record.Flush(); err != nil {
-				return "", nil, errors.Join(err, record.Close())
+			if err := l.record.Flush(); err != nil {
+				return err
 			}
 		}
 	}
 	if l.broken == nil && l.s.Hash() != l.again.Hash() {
 		l.broken = errors.New("a replay comes to another state")
 	}
-	return file, l.broken, record.Close()
+	return nil
 }
 
 // do applies one command after a wait. A second replica, which is never restored from a snapshot,
@@ -341,7 +315,7 @@ func (l *log) restart() {
 	}
 	s, err := fsm.Restore(&data, l.record.Record)
 	if err != nil {
-		panic(fmt.Sprintf("kinds: a snapshot cannot be restored: %v", err))
+		panic(fmt.Sprintf("randomlog: a snapshot cannot be restored: %v", err))
 	}
 	l.s = s
 }

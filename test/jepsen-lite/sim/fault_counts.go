@@ -1,7 +1,5 @@
 package sim
 
-import "time"
-
 // Fault is a kind of thing that goes wrong.
 type Fault int
 
@@ -37,7 +35,7 @@ const (
 	faults
 )
 
-// faultNames are told in reports.
+// faultNames are printed by a campaign.
 var faultNames = [faults]string{
 	"message lost", "message duplicated", "message delayed", "message reordered",
 	"adversarial size", "stranger's command", "holder crash", "holder closed", "holder suspend",
@@ -48,7 +46,7 @@ var faultNames = [faults]string{
 	"WAN cut", "credits recalled",
 }
 
-// String returns the fault's name in reports.
+// String returns the fault's name.
 func (f Fault) String() string { return faultNames[f] }
 
 // Counts is how often each fault struck.
@@ -60,35 +58,5 @@ func (c *Counts) add(more Counts) {
 	}
 }
 
-// ByName returns the faults that struck.
-func (c Counts) ByName() map[string]int64 {
-	byName := map[string]int64{}
-	for f, n := range c {
-		if n > 0 {
-			byName[faultNames[f]] = n
-		}
-	}
-	return byName
-}
-
-// Strike is a fault when it struck whom, in true time.
-type Strike struct {
-	Fault    Fault
-	Target   string
-	From, To time.Duration // From, if it is over at once
-}
-
-// Watcher is told of every fault of a schedule that is not of a single message or reading.
-type Watcher func(Strike)
-
-// count counts a fault of a message or a reading: there are too many to tell of each.
+// count counts a fault.
 func (w *world) count(f Fault) { w.struck[f]++ }
-
-// strike counts a fault that lasts, and tells the watcher.
-func (w *world) strike(f Fault, target string, lasts time.Duration) {
-	w.struck[f]++
-	if w.watch != nil {
-		now := time.Duration(w.now)
-		w.watch(Strike{Fault: f, Target: target, From: now, To: now + lasts})
-	}
-}
