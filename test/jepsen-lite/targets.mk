@@ -31,17 +31,15 @@ sim-regional: ## simulate regional budgets under WAN cuts and edits, in SEEDS= (
 
 # Test level 1 is a simulation, 2 runs whole nodes in virtual time, and 3 real processes. Levels 1
 # and 3 run for DURATION= of real time, and level 2 makes RUNS2= runs of HOURS2= virtual hours.
-# ELECT= is how long level 3 may take to recover on a busy machine. Reports go to OUT=. RING= is an
-# alias of LEVEL=.
+# ELECT= is how long level 3 may take to recover on a busy machine. Its traces and logs go to OUT=.
 RUNS2 ?= 4
 HOURS2 ?= 1
-LEVEL ?= $(or $(RING),all)
+LEVEL ?= all
 OUT ?= artifacts/jepsen-$(SEED)
 .PHONY: jepsen
 jepsen: seed := $(SEED)
 jepsen: ## inject faults at test level LEVEL= for DURATION= from SEED=, and check the records
 	@echo "jepsen: make jepsen LEVEL=$(LEVEL) SEED=$(seed) DURATION=$(DURATION) RUNS2=$(RUNS2) HOURS2=$(HOURS2)"
-	out=$(abspath $(OUT))
 	case "$(LEVEL)" in
 	1|2|3) levels="$(LEVEL)" ;;
 	all) levels="1 2 3" ;;
@@ -49,20 +47,17 @@ jepsen: ## inject faults at test level LEVEL= for DURATION= from SEED=, and chec
 	esac
 	failed=""
 	for level in $$levels; do
-		mkdir -p "$$out/ring$$level"
 		case $$level in
 		1) set -- ./test/jepsen-lite/sim -run '^TestSim$$' \
 			-sim.seed=$(seed) -sim.duration=$(DURATION) ;;
 		2) set -- ./test/jepsen-lite/cluster -run '^TestLong$$' \
-			-cluster.seed=$(seed) -cluster.runs=$(RUNS2) -cluster.hours=$(HOURS2) -cluster.out="$$out/ring2" ;;
+			-cluster.seed=$(seed) -cluster.runs=$(RUNS2) -cluster.hours=$(HOURS2) ;;
 		3) set -- ./test/jepsen-lite/process -run '^TestCampaign$$' \
-			-process.seed=$(seed) -process.duration=$(DURATION) -process.out="$$out/ring3" \
+			-process.seed=$(seed) -process.duration=$(DURATION) -process.out="$(abspath $(OUT))" \
 			$(if $(ELECT),-process.elect=$(ELECT)) ;;
 		esac
-		go test -tags integration "$$1" -count=1 -timeout 5h -v "$${@:2}" || failed+=" $$level"
+		go test -tags $(TAGS) "$$1" -count=1 -timeout 5h -v "$${@:2}" || failed+=" $$level"
 	done
-	go run ./test/jepsen-lite/report/merge -table "$$out/report.md" "$$out"/ring*/campaign.json
-	echo "jepsen: $$out/report.md"
 	if [[ -n $$failed ]]; then
 		echo "jepsen: failed: level$$failed"
 		exit 1
@@ -71,8 +66,8 @@ jepsen: ## inject faults at test level LEVEL= for DURATION= from SEED=, and chec
 .PHONY: jepsen-seeds
 jepsen-seeds: seed := $(SEED)
 jepsen-seeds: ## run 20 short in-process fault injection runs from SEED=
-	go test ./test/jepsen-lite/cluster -count=1 -timeout 30m -run '^(TestCluster|TestCalendar)$$' \
-		-cluster.seed=$(seed) -cluster.runs=20
+	go test -tags $(TAGS) ./test/jepsen-lite/cluster -count=1 -timeout 30m -v \
+		-run '^(TestCluster|TestCalendar)$$' -cluster.seed=$(seed) -cluster.runs=20
 
 # The soak takes half a core. It checks resource growth in processes that run at least ten minutes.
 # ELECT= is as for jepsen.
@@ -87,21 +82,16 @@ soak: ## have a cluster live for DURATION= under a low load while all is renewed
 		$(if $(ELECT),-process.elect=$(ELECT))
 	echo "soak: $$out/soak.txt"
 
-.PHONY: report
-report: ## write one table of CAMPAIGNS= (campaign.json files) in OUT=
-	@mkdir -p "$(OUT)"
-	go run ./test/jepsen-lite/report/merge -table "$(OUT)/report.md" $(CAMPAIGNS)
-
 .PHONY: failover
 failover: KILLS ?= 50
 failover: LOSS ?= kill
 failover: ## take KILLS= leaders away by LOSS=kill|hang|cut|stop|stall, and measure how long nothing is granted
-	go test -tags integration ./test/jepsen-lite/process -count=1 -timeout 1h -v -run '^TestCampaign$$' \
+	go test -tags $(TAGS) ./test/jepsen-lite/process -count=1 -timeout 1h -v -run '^TestCampaign$$' \
 		-process.kills=$(KILLS) -process.loss=$(LOSS)
 
 .PHONY: linear
 linear: seed := $(SEED)
-linear: ## judge RUNS= recorded histories of clients from SEED=: are they linearizable?
+linear: ## check RUNS= histories of strict counters and edits from SEED= for linearizability
 	@echo "linear: make linear SEED=$(seed) RUNS=$(RUNS)"
 	go test ./test/jepsen-lite/cluster -count=1 -timeout 60m -v -run '^TestLinearizable$$' \
 		-artifacts -cluster.seed=$(seed) -cluster.runs=$(RUNS)

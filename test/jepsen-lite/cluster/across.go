@@ -1,14 +1,11 @@
 package cluster
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"io"
-	"math"
 	"slices"
 
-	"github.com/leased-io/leased/test/jepsen-lite/linear"
+	"github.com/leased-io/leased/test/jepsen-lite/tracefile"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -60,10 +57,11 @@ func checkAcross(first, second []string, parted int64) (found crossing, err erro
 	a := across{limits: map[uint64]limitName{}, leases: map[uint64]limitName{},
 		charges: map[decision][]limitName{},
 		last:    map[limitName]admitted{}, first: map[limitName]int64{}, parted: parted}
-	err = errors.Join(readAll(first, trace.RoleNode, a.lend),
-		readAll(first, trace.RoleFleet, a.admit))
+	err = errors.Join(tracefile.Walk(first, trace.RoleNode, a.lend),
+		tracefile.Walk(first, trace.RoleFleet, a.admit))
 	a.limits = map[uint64]limitName{}
-	if err = errors.Join(err, readAll(second, trace.RoleNode, a.grant)); err != nil {
+	err = errors.Join(err, tracefile.Walk(second, trace.RoleNode, a.grant))
+	if err != nil {
 		return found, err
 	}
 	found.outlived = a.past
@@ -83,7 +81,7 @@ func checkAcross(first, second []string, parted int64) (found crossing, err erro
 }
 
 // lend notes which limit a lease of the first cluster is of.
-func (a *across) lend(header trace.Event, e *trace.Event) {
+func (a *across) lend(header, e *trace.Event) {
 	a.clock = header.Clock
 	switch e.Kind {
 	case trace.KindLimit:
@@ -100,7 +98,7 @@ func (a *across) lend(header trace.Event, e *trace.Event) {
 }
 
 // admit notes the last admission of a limit, and, of slots, the last that was held until then.
-func (a *across) admit(header trace.Event, e *trace.Event) {
+func (a *across) admit(header, e *trace.Event) {
 	at, limits := e.Last, []limitName{a.leases[e.Lease]}
 	if e.Kind == trace.KindPartsAdmit {
 		limits[0] = a.limits[e.Limit]
@@ -125,7 +123,7 @@ func (a *across) admit(header trace.Event, e *trace.Event) {
 }
 
 // grant notes the first grant of the second cluster.
-func (a *across) grant(_ trace.Event, e *trace.Event) {
+func (a *across) grant(_, e *trace.Event) {
 	switch e.Kind {
 	case trace.KindLimit:
 		a.limits[e.Limit] = limitName{e.Budget, e.Metric}
@@ -135,94 +133,4 @@ func (a *across) grant(_ trace.Event, e *trace.Event) {
 			a.first[limit] = e.At
 		}
 	}
-}
-
-// readAll goes through the trace files of a role. A torn last line ends one.
-func readAll(paths []string, role string, take func(header trace.Event, e *trace.Event)) error {
-	for _, path := range paths {
-		if err := read(path, role, take); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func read(path, role string, take func(header trace.Event, e *trace.Event)) error {
-	file, err := trace.Open(path)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	header := file.Header()
-	if header.Role != role {
-		return nil
-	}
-	for {
-		e, err := file.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		take(header, &e)
-	}
-}
-
-// partHistory sorts calls by the cluster that they were made to. What the second one says of
-// sessions of the first is that it knows none of them, and left out. Which of them answered a call
-// that spans the parting is for the answer to tell: if it knows the session no more, or names none,
-// nobody knows what the call had come to, and a change of a budget may have been made in either.
-func partHistory(
-	h linear.History, p parting, restored int64,
-) (first, second linear.History, err error) {
-	second = linear.History{{Input: linear.Input{Kind: linear.TakeOver, At: restored},
-		Call: p.at, Return: p.at, Output: &linear.Output{Answer: linear.Done}}}
-	var errs []error
-	for _, op := range h {
-		in, out := op.Input, op.Output
-		in.Session = cmp.Or(in.Session, in.Parent)
-		switch {
-		case op.Call < p.at && in.Session == 0 && out != nil && out.Session >= p.first:
-			second = append(second, op) // it opened one
-		case op.Call < p.at && op.Return > p.at && out != nil && ofEither(in, out):
-			op.Output, op.Return = nil, 0
-			first = append(first, op)
-			if in.Session == 0 && in.Kind != linear.OpenSession { // a change of a budget
-				second = append(second, op)
-			}
-		case op.Call < p.at:
-			first = append(first, op)
-		case in.Session == 0 || in.Session >= p.first:
-			second = append(second, op)
-		case out != nil && !denies(in, out):
-			errs = append(errs, fmt.Errorf("cluster: session %d of the lost cluster was told %+v by the "+
-				"one in its place", in.Session, *out))
-		}
-	}
-	return first, second, errors.Join(errs...)
-}
-
-// ofEither reports whether either cluster can have given an answer: it names no session of one.
-func ofEither(in linear.Input, out *linear.Output) bool {
-	return denies(in, out) || in.Session == 0 && out.Session == 0
-}
-
-// denies reports whether an answer says that there is no such session.
-func denies(in linear.Input, out *linear.Output) bool {
-	return out.Answer == linear.NoSession || in.Kind == linear.GiveBack && !out.SessionKnown
-}
-
-// restoredAt is the window time at which a cluster took the place of another.
-func restoredAt(files []string) (at int64, err error) {
-	at = math.MinInt64
-	err = readAll(files, trace.RoleNode, func(_ trace.Event, e *trace.Event) {
-		if e.Kind == trace.KindTakeOver && e.Hash != "" {
-			at = e.T + e.Phase
-		}
-	})
-	if at == math.MinInt64 {
-		err = errors.Join(err, errors.New("cluster: no trace of a restore"))
-	}
-	return at, err
 }

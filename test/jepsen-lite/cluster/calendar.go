@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -91,14 +90,6 @@ func DrawCalendar(seed uint64) Options {
 	o.Length = 8 * time.Minute
 	o.Silence = time.Duration(5+r.IntN(10)) * time.Second
 	return o
-}
-
-// follows describes what a limit follows, if it follows the calendar.
-func follows(l budget.Limit) string {
-	if l.Align == "" {
-		return ""
-	}
-	return strings.Join([]string{", the", string(l.Align), "of", l.Zone}, " ")
 }
 
 const (

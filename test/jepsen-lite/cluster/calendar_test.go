@@ -1,40 +1,28 @@
+//go:build nightly
+
 package cluster
 
 import (
+	"cmp"
 	"testing"
-	"time"
 
-	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/trace"
 )
 
-// TestCalendar plays runs of budgets that follow wall clocks which are hours apart, step, and are
-// another node's each time, while leaders fail. The traces must be valid, and leap.
+// TestCalendar runs calendar limits while leaders fail, on wall clocks that step and are hours
+// apart. The traces must be valid, and the calendar must converge to true time.
 func TestCalendar(t *testing.T) {
-	n := uint64(1)
-	if *runs > 0 {
-		n = uint64(*runs)
-	}
-	begin := time.Now()
-	var covered twin.Coverage
-	for s := *seed; s < *seed+n; s++ {
-		out, judged := Judge(t, DrawCalendar(s), t.TempDir())
-		if r := judged.Trace; r == nil || r.Verdict != twin.Valid || judged.Err != nil {
-			t.Fatalf("%v %+v; replay: go test ./test/jepsen-lite/cluster -run TestCalendar "+
-				"-cluster.seed=%d -cluster.runs=1", judged.Err, r, s)
-		} else {
-			covered.Merge(r.Coverage)
+	for s := *seed; s < *seed+uint64(cmp.Or(*runs, 1)); s++ {
+		dir := traceDir(t)
+		out, result := Run(t, DrawCalendar(s), dir)
+		if !result.OK() {
+			t.Fatalf("seed %d: %s\nreplay the faults: go test -tags nightly "+
+				"./test/jepsen-lite/cluster -run TestCalendar -cluster.seed=%[1]d", s, result)
 		}
-		if out.Allowed == 0 {
-			t.Errorf("seed %d: nothing was allowed", s)
-		}
-	}
-	t.Logf("%d runs in %v: %s", n, time.Since(begin).Round(time.Millisecond), &covered)
-	for _, step := range covered.Steps {
-		switch step.Name {
-		case "SetCalendar", "Announce", "Leap", "TellZone":
-			if step.Count == 0 {
-				t.Errorf("no run took the step %s", step.Name)
-			}
+		events := countEvents(t, dir)
+		if out.Allowed == 0 || events[trace.KindLeap] == 0 || events[trace.KindZone] == 0 {
+			t.Errorf("seed %d: %d requests allowed, %d leaps, %d zones; want some of each", s,
+				out.Allowed, events[trace.KindLeap], events[trace.KindZone])
 		}
 	}
 }

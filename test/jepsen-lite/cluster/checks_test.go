@@ -13,6 +13,7 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/spec/twin"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -50,10 +51,12 @@ func TestAudit(t *testing.T) {
 	}
 }
 
-// inCluster runs f with a quiet cluster and its admin, in a bubble.
-func inCluster(t *testing.T, f func(ctx context.Context, c *nodes, a *admin)) {
+// inCluster runs f with a quiet cluster and its admin, in a bubble. It returns the trace checker's
+// report, and fails the test on a violation. The verdict may be unknown, since f need not admit
+// anything.
+func inCluster(t *testing.T, f func(ctx context.Context, c *nodes, a *admin)) *twin.Report {
 	t.Helper()
-	dir := t.TempDir()
+	dir := traceDir(t)
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
 		clock := trace.Clock{Name: "virtual", Now: func() int64 {
@@ -81,6 +84,15 @@ func inCluster(t *testing.T, f func(ctx context.Context, c *nodes, a *admin)) {
 		}
 		f(ctx, c, a)
 	})
+	var result Result
+	err := result.checkTrace(dir, map[string]ledger{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if result.Trace.Verdict == twin.Invalid {
+		t.Error(result)
+	}
+	return result.Trace
 }
 
 // TestVerify: a budget that is not as it was acknowledged is noticed, also when it is gone.

@@ -29,12 +29,12 @@ func TestDirectDecisions(t *testing.T) {
 func checkDirectDecisions(t *testing.T, o Options) {
 	t.Helper()
 	for range maxAttempts {
-		_, judged := Judge(t, o, t.TempDir())
-		if !judged.OK() {
-			t.Errorf("seed %d: %+v; want no violation", o.Seed, judged.verdicts())
+		_, result := Run(t, o, t.TempDir())
+		if !result.OK() {
+			t.Errorf("seed %d: %s; want no violation", o.Seed, result)
 			return
 		}
-		if judged.Trace.DirectAdmissions > 0 {
+		if result.Trace.DirectAdmissions > 0 {
 			return
 		}
 	}

@@ -1,24 +1,27 @@
-// Package cluster runs whole nodes and limiters in virtual time: three or five nodes of the product
-// with hashicorp/raft over an in-memory network, limiters of the product that call them over
-// gRPC, and clocks that drift as far as they may, or stand still between the reading of a stamp
-// and its append. What was recorded is for the trace checker.
+// Package cluster tests that whole nodes and clients survive faults, in virtual time. It runs three
+// or five real nodes with hashicorp/raft over an in-memory network, and real clients that call them
+// over gRPC. Clocks drift as far as they may, and can pause between a timestamp and its append.
 //
-// A run takes turns: bad weather, in which faults of nodes, of the fleet and of budgets strike side
-// by side, each undone after a while (storm); then everything is mended, and every limiter must
-// be served within two windows. In the end the replicas must agree, by what they say and by
-// what their disks hold; every acknowledged change of a budget must be there; and the trace must
-// have what each process was told; and what clients were told must be linearizable. In some runs
-// servers also join, leave and are replaced, through the product's own reconciliation over a list
-// in memory that stands in for gossip; in some, the whole cluster is lost halfway, another is
-// restored in its place, and the fleet lives on: then no lease of the first one may be admitted on
-// once the second one grants.
+// A run alternates between two phases. First, faults of nodes, clients and budgets strike
+// concurrently (see storm). Then everything is healed, and every limiter must be served within two
+// windows. In some runs servers also join, leave and are replaced, through an in-memory directory
+// in place of gossip. In some, the whole cluster is lost and another is restored from a backup.
 //
-// A disk keeps what was synced when its node loses power, which the product waits for. With
-// Options.NoSync it does not, and runs must fail.
+// Run checks each run:
 //
-// Healthy runs a caller's workload on the same nodes without faults, for package efficiency.
+//   - The trace checker finds the trace valid, whole and as a random suffix.
+//   - The replicas agree, in their status and on their disks.
+//   - Every acknowledged change of a budget is there.
+//   - What each client counted matches the admissions in its trace.
+//   - No lease of a lost cluster is used after the first grant of the restored one.
 //
-// A run belongs to a testing/synctest bubble: minutes of cluster time take a second. It is not
-// replayable to the byte, since schedules of goroutines are not; its faults are, from the seed.
-// No lock that others wait for may be held while a clock sleeps: time would stand still.
+// TestLinearizable checks strict counters and edits with Porcupine. Healthy runs a caller's
+// workload on the same nodes without faults, for package efficiency.
+//
+// A disk keeps what was synced when its node loses power. With Options.NoSync it does not, and runs
+// must fail.
+//
+// A run takes place in a testing/synctest bubble, where minutes of cluster time take a second. The
+// seed determines the faults but not the scheduling of goroutines, so a replay may differ. No lock
+// that others wait for may be held while a clock sleeps, because virtual time would stop.
 package cluster

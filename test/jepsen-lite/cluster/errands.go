@@ -15,9 +15,9 @@ import (
 )
 
 // errands are jobs that hold no state: they reserve in the log, begin, and die, or somebody else
-// says what they used: soon or late, once or twice. They have a budget of their own. What they are
-// told is for the judge of histories, what is charged for the trace checker; and what they did use,
-// at which true time, must be within the limit in any interval.
+// says what they used: soon or late, once or twice. They have a budget of their own. The trace
+// checker covers what they are charged. What they used must also be within the limit in every
+// interval of true time.
 type errands struct {
 	c       *nodes
 	clients [2]*client.Client // one reserves, and another settles

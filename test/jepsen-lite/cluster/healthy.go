@@ -11,7 +11,6 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/spec/twin"
-	"github.com/leased-io/leased/test/jepsen-lite/report"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -42,17 +41,20 @@ func (h Healthy) Run(t *testing.T, workload func(context.Context, Connect)) *twi
 	if err = errors.Join(err, listErr); err != nil {
 		t.Fatalf("seed %d: %v", h.Seed, err)
 	}
-	observe := func(loc *twin.Located, header *trace.Event) {
-		if h.OnAdmit != nil && loc.Event.Kind == trace.KindAdmit {
-			h.OnAdmit(processByRecorder[header.Recorder], &loc.Event)
-		}
-	}
-	checked, err := twin.Check(files, twin.Options{Observe: report.AsLeases(observe)})
+	checked, err := twin.Check(files, twin.Options{})
 	if err != nil {
 		t.Fatalf("seed %d: %v", h.Seed, err)
 	}
 	if checked.Verdict != twin.Valid {
-		t.Fatalf("seed %d: %s: %v %v", h.Seed, checked.Verdict, checked.Violation, checked.Reasons)
+		t.Fatalf("seed %d: %s", h.Seed, describeReport(checked))
+	}
+	if h.OnAdmit != nil {
+		err := walkAdmissions(files, func(header, e *trace.Event) {
+			h.OnAdmit(processByRecorder[header.Recorder], e)
+		})
+		if err != nil {
+			t.Fatalf("seed %d: %v", h.Seed, err)
+		}
 	}
 	return checked
 }

@@ -16,9 +16,6 @@ const forgetAfter = 3 * time.Second
 // keyedOneOf is one of how many short runs have a keyed budget.
 const keyedOneOf = 3
 
-// leasedKey gets no direct decisions, so that the linearizability checker judges its account.
-const leasedKey = "k0"
-
 // withKeys gives the budget of some short runs keys, which processes have all of. It draws from a
 // source of its own: all else is as it would be without it.
 func withKeys(o Options) Options {
@@ -54,17 +51,11 @@ func (o oneOf) AllowCost(cost client.Cost) client.Decision {
 
 // DecideCost decides on the key's account, after at most one round trip.
 func (o oneOf) DecideCost(ctx context.Context, cost client.Cost) (client.Decision, error) {
-	if o.key == leasedKey {
-		return o.AllowCost(cost), nil
-	}
 	return o.keys.For(o.key).DecideCost(ctx, cost)
 }
 
 // WaitCost waits for the key's account.
 func (o oneOf) WaitCost(ctx context.Context, cost client.Cost) error {
-	if o.key == leasedKey {
-		return o.AllowCost(cost).Err()
-	}
 	return o.keys.For(o.key).WaitCost(ctx, cost)
 }
 

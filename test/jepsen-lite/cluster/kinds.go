@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -31,18 +30,4 @@ func withKinds(o Options) Options {
 		}
 	}
 	return o
-}
-
-// described is a limit in a few words.
-func described(l budget.Limit) string {
-	text := fmt.Sprintf("%d %s per %s", l.Amount, l.Metric, budget.FormatPer(l.Per))
-	switch l.Kind {
-	case budget.KindSliding:
-		text += fmt.Sprintf(", sliding in %d slots", l.Slots)
-	case budget.KindBucket:
-		text += fmt.Sprintf(", a bucket of %d", l.Burst)
-	case budget.KindSlots:
-		text = fmt.Sprintf("%d slots of %s for %s", l.Amount, l.Metric, budget.FormatPer(l.Per))
-	}
-	return text + follows(l)
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/node"
-	"github.com/leased-io/leased/test/jepsen-lite/linear"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -22,9 +21,6 @@ type nodes struct {
 	tally *tally
 	// run is the life of a cluster that goes on: its name in traces, and their directory.
 	run life
-	// history is what every client was told.
-	history linear.Recorder
-	clients int // so far
 
 	// clockPausesOff disables the injected pauses of clocks.
 	clockPausesOff atomic.Bool
@@ -51,11 +47,10 @@ type life struct{ name, dir string }
 func startNodes(ctx context.Context, o Options, clock trace.Clock, dir string) (*nodes, error) {
 	c := &nodes{
 		o: o, clock: clock, tally: newTally(),
-		history: linear.Recorder{Clock: clock.Now},
-		run:     life{"cluster", dir},
-		net:     newNetwork(o.Seed, o.Latency),
-		wires:   newWires(),
-		byID:    map[string]*node.Node{},
+		run:   life{"cluster", dir},
+		net:   newNetwork(o.Seed, o.Latency),
+		wires: newWires(),
+		byID:  map[string]*node.Node{},
 	}
 	if o.Calendar {
 		c.walls = newWalls(o)

@@ -8,9 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/test/jepsen-lite/linear"
-	"github.com/leased-io/leased/test/jepsen-lite/report"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -18,17 +15,16 @@ import (
 type Outcome struct {
 	Allowed   int // requests
 	Failovers int // leaders that were deposed by name
-	Faults    map[string]int64
-	Timeline  []report.Fault
-	Lost      int // messages between nodes
-	Healings  int
-	Served    time.Duration // after the healing: until the last limiter was, at most
-	Within    time.Duration // what that may take
-	Virtual   time.Duration
-	ledgers   map[string]ledger
-	history   linear.History
-	lives     []life // of clusters: one, or two
-	parting   parting
+	// Reservations counts the durable reservations whose work began.
+	Reservations int
+	Faults       map[string]int64
+	Timeline     []Fault
+	Lost         int           // messages between nodes
+	Served       time.Duration // after the healing: until the last limiter was, at most
+	Virtual      time.Duration
+	ledgers      map[string]ledger
+	lives        []life // of clusters: one, or two
+	parting      parting
 }
 
 const (
@@ -63,7 +59,6 @@ func Play(o Options, dir string) (out Outcome, err error) {
 		err = errors.Join(err, c.stop(ctx))
 		out.Faults, out.Timeline = c.tally.all()
 		out.Lost = c.net.lost
-		out.history = c.history.Timed()
 		if out.lives = []life{{"cluster", dir}}; c.run.dir != dir {
 			out.lives = append(out.lives, c.run)
 		}
@@ -100,7 +95,10 @@ func Play(o Options, dir string) (out Outcome, err error) {
 		if c.errands, err = newErrands(ctx, c); err != nil {
 			return out, err
 		}
-		defer func() { err = errors.Join(err, c.errands.judge(), c.errands.close(ctx)) }()
+		defer func() {
+			out.Reservations = len(c.errands.used)
+			err = errors.Join(err, c.errands.judge(), c.errands.close(ctx))
+		}()
 	}
 	if err := out.rounds(ctx, o, c, f, a); err != nil {
 		return out, err
@@ -113,7 +111,6 @@ func Play(o Options, dir string) (out Outcome, err error) {
 func (out *Outcome) rounds(ctx context.Context, o Options, c *nodes, f *fleet, a *admin) error {
 	storm := &storm{o: o, c: c, fleet: f, admin: a, last: ctx}
 	storm.seed()
-	out.Within = o.within()
 	for round := range max(1, o.Rounds) {
 		if o.Succession && round == o.Rounds/2 {
 			if err := out.succeed(ctx, storm); err != nil {
@@ -127,8 +124,8 @@ func (out *Outcome) rounds(ctx context.Context, o Options, c *nodes, f *fleet, a
 			return err
 		}
 		served, err := healed(ctx, o, c, f, a)
-		out.Served, out.Healings = max(out.Served, served), out.Healings+1
-		if err = errors.Join(err, a.verify(ctx), rest(ctx, c, a)); err != nil {
+		out.Served = max(out.Served, served)
+		if err = errors.Join(err, a.verify(ctx), rest(ctx, a)); err != nil {
 			return err
 		}
 	}
@@ -142,15 +139,10 @@ func (out *Outcome) succeed(ctx context.Context, s *storm) (err error) {
 	return err
 }
 
-// rest waits until what was called in bad weather cannot have an effect any more, and marks the
-// history.
-func rest(ctx context.Context, c *nodes, a *admin) error {
-	given := c.history.Now()
+// rest waits until calls that were abandoned during the faults can no longer take effect, and
+// verifies the budgets again.
+func rest(ctx context.Context, a *admin) error {
 	pause(ctx, settling)
-	if err := a.client.Admin().DeleteBudget(ctx, "nobody"); !errors.Is(err, client.ErrUnknownBudget) {
-		return fmt.Errorf("cluster: at rest: got %w, want an unknown budget", err)
-	}
-	c.history.Settle(given)
 	return a.verify(ctx)
 }
 

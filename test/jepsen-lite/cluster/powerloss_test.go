@@ -19,11 +19,11 @@ func TestPowerLoss(t *testing.T) {
 	o.Majority, o.Strikes = true, []string{"blackout"}
 	for _, noSync := range []bool{false, true} {
 		o.NoSync = noSync
-		out, j := Judge(t, o, t.TempDir())
-		noticed := j.Trace != nil && j.Trace.Verdict == twin.Invalid ||
-			j.Err != nil && strings.Contains(j.Err.Error(), "are of different clusters")
-		if noticed != noSync || j.OK() == noSync || out.Faults["blackout"] == 0 {
-			t.Errorf("NoSync %t: %v; %+v", noSync, out.Faults, j.verdicts())
+		out, result := Run(t, o, t.TempDir())
+		noticed := result.Trace != nil && result.Trace.Verdict == twin.Invalid ||
+			result.Err != nil && strings.Contains(result.Err.Error(), "are of different clusters")
+		if noticed != noSync || result.OK() == noSync || out.Faults["blackout"] == 0 {
+			t.Errorf("NoSync %t: %v; %s", noSync, out.Faults, result)
 		}
 	}
 }

@@ -124,9 +124,7 @@ func (c *nodes) connect(name string, opts ...client.Option) (*client.Client, err
 	for _, id := range ids {
 		endpoints = append(endpoints, apiAddress(id))
 	}
-	c.clients++
-	opts = append(opts, client.WithDialOptions(append(c.history.DialOptions(c.clients),
-		grpc.WithContextDialer(c.wires.dialer(name)))...))
+	opts = append(opts, client.WithDialOptions(grpc.WithContextDialer(c.wires.dialer(name))))
 	return client.New(endpoints, opts...)
 }
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/test/jepsen-lite/report"
+	"github.com/leased-io/leased/test/jepsen-lite/tracefile"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -21,12 +21,11 @@ func TestRegional(t *testing.T) {
 	var inCuts int64
 	n := uint64(cmp.Or(*runs, 3))
 	for s := *seed; s < *seed+n; s++ {
-		dir := traceDir(t)
-		out, judged := Judge(t, DrawRegional(s, 2*time.Minute), dir)
-		if !judged.OK() {
-			t.Errorf("seed %d: %+v; %s\ntrace: %s\nreplay the faults: go test -tags nightly "+
+		out, result := Run(t, DrawRegional(s, 2*time.Minute), traceDir(t))
+		if !result.OK() {
+			t.Errorf("seed %d: %s\nreplay the faults: go test -tags nightly "+
 				"./test/jepsen-lite/cluster -run TestRegional -cluster.seed=%[1]d -cluster.runs=1",
-				s, judged.verdicts(), saw(out, judged), dir)
+				s, result)
 		}
 		inCuts += spentInCuts(t, s, out)
 	}
@@ -40,13 +39,13 @@ func TestRegional(t *testing.T) {
 // fails the test if a session has sent requests in a loop.
 func spentInCuts(t *testing.T, seed uint64, out Outcome) (credits int64) {
 	t.Helper()
-	count := func(header trace.Event, e *trace.Event) {
+	count := func(header, e *trace.Event) {
 		if e.Kind == trace.KindSend && e.Seq == requestStorm {
 			t.Errorf("seed %d: %s sent %d requests in one session", seed, header.Recorder, e.Seq)
 		}
 		at := time.Duration(e.Last - clockStart)
 		if e.Kind == trace.KindPartsAdmit && header.Clock == "virtual" &&
-			slices.ContainsFunc(out.Timeline, func(f report.Fault) bool {
+			slices.ContainsFunc(out.Timeline, func(f Fault) bool {
 				return f.Kind == "WAN cut" && f.From < at && at < f.To &&
 					slices.Contains(strings.Split(f.Target, ", "), header.Recorder)
 			}) {
@@ -58,7 +57,7 @@ func spentInCuts(t *testing.T, seed uint64, out Outcome) (credits int64) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := readAll(files, trace.RoleFleet, count); err != nil {
+		if err := tracefile.Walk(files, trace.RoleFleet, count); err != nil {
 			t.Fatal(err)
 		}
 	}

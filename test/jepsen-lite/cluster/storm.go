@@ -120,7 +120,7 @@ type hand struct {
 	victims []string
 }
 
-// maxNamed bounds how many victims of a fault are named in a report.
+// maxNamed bounds how many victims of a fault are named.
 const maxNamed = 4
 
 // target names the victims of a fault.

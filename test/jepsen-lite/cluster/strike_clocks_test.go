@@ -49,15 +49,17 @@ func TestClockFaults(t *testing.T) {
 					Length: time.Minute, Silence: time.Second, Every: 3 * time.Second, Majority: true,
 					Strikes:       []string{c.strike},
 					CountDowntime: c.countDowntime, WrongWalls: !c.countDowntime}
-				out, judged := Judge(t, o, t.TempDir())
-				r := judged.Trace
-				if !judged.OK() {
-					t.Fatalf("seed %d: %+v", s, judged.verdicts())
+				dir := traceDir(t)
+				out, result := Run(t, o, dir)
+				r := result.Trace
+				if !result.OK() {
+					t.Fatalf("seed %d: %s", s, result)
 				}
+				steps := countEvents(t, dir)[trace.KindDowntime]
 				if out.Faults[c.strike] == 0 || r.Epochs < 2 || out.Allowed == 0 ||
-					(r.DowntimeSteps > 0) != c.countDowntime {
+					(steps > 0) != c.countDowntime {
 					t.Errorf("seed %d: faults %v, %d epochs, %d downtime steps, %d requests allowed", s,
-						out.Faults, r.Epochs, r.DowntimeSteps, out.Allowed)
+						out.Faults, r.Epochs, steps, out.Allowed)
 				}
 			}
 		})

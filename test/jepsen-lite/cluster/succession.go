@@ -27,10 +27,7 @@ const (
 // parting is where a run's second cluster begins.
 type parting struct {
 	lost  int64  // the instant, on the run's clock, at which the first one begins to end
-	at    int64  // the instant at which nothing of it is left
 	first uint64 // the number that the second one's sessions are not below
-	// counts are of the faults until then.
-	counts map[string]int64
 }
 
 // succeed has the whole cluster end for good while the fleet admits, and another one, restored
@@ -59,14 +56,12 @@ func (s *storm) succeed(ctx context.Context, rng *hand) (parting, error) {
 	begun := s.c.now()
 	lost := s.c.ruin()
 	pause(ctx, between(rng, min(downFor, s.o.window()/downParts)/2))
-	p.at = s.c.clock.Now()
 	if err := s.c.succeed(ctx, lost); err != nil {
 		return p, end(err)
 	}
 	_, err = s.admin.client.Admin().Restore(ctx, b, nil)
 	s.admin.adopt(b.Budgets)
 	s.c.tally.lasted("cluster lost", fmt.Sprint(lost), begun, s.c.now())
-	p.counts, _ = s.c.tally.all()
 	// A limit grants from its first window that begins a period after the restore.
 	pause(ctx, s.o.regionalLease()+3*s.o.window()+between(rng, s.o.window()))
 	return p, end(err)

@@ -7,18 +7,22 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/leased-io/leased/test/jepsen-lite/report"
 )
 
 // maxFaults bounds the faults of a run that are told with their times. All are counted.
 const maxFaults = 20_000
 
+// Fault is one injected fault. From and To are relative to the start of the run.
+type Fault struct {
+	Kind, Target string
+	From, To     time.Duration
+}
+
 // tally counts faults by kind, and remembers when each was.
 type tally struct {
 	mu     sync.Mutex
 	counts map[string]int64
-	faults []report.Fault
+	faults []Fault
 }
 
 func newTally() *tally { return &tally{counts: map[string]int64{}} }
@@ -29,7 +33,7 @@ func (t *tally) lasted(kind, target string, from, to time.Duration) {
 	defer t.mu.Unlock()
 	t.counts[kind]++
 	if len(t.faults) < maxFaults {
-		t.faults = append(t.faults, report.Fault{Kind: kind, Target: target, From: from, To: to})
+		t.faults = append(t.faults, Fault{Kind: kind, Target: target, From: from, To: to})
 	}
 }
 
@@ -41,10 +45,10 @@ func (t *tally) note(what string) {
 }
 
 // all returns copies of the counts and of the faults, in order of their beginning.
-func (t *tally) all() (map[string]int64, []report.Fault) {
+func (t *tally) all() (map[string]int64, []Fault) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	faults := slices.SortedStableFunc(slices.Values(t.faults), func(a, b report.Fault) int {
+	faults := slices.SortedStableFunc(slices.Values(t.faults), func(a, b Fault) int {
 		return int(a.From - b.From)
 	})
 	return maps.Clone(t.counts), faults

@@ -120,7 +120,7 @@ func firing(alert string) string {
 // begun is a cause that has begun.
 type begun struct {
 	cause
-	entry int    // of the report's faults
+	entry int    // in Result.Faults
 	mend  func() // nil: it stays
 }
 

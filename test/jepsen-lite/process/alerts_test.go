@@ -26,15 +26,11 @@ func TestAlerts(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := Options{Seed: *seed, Nodes: 3, Fleets: 1, Duration: time.Minute, Round: time.Minute,
-		Pause: time.Second, Workload: "alerts", Elect: *patience, Command: "make alerts-live",
+		Pause: time.Second, Workload: "alerts", Elect: *patience,
 		Alerts: filepath.Join(root, "deploy/prometheus"),
 		Other:  otherRelease(t, root, "grants-more-than-charged")}
 	o.InvalidDir = invalidDataDir(t, root)
-	c, r := play(t, o, out(t))
-	t.Logf("\n%s", summary(t, c))
-	if bad := failing(r); len(bad) > 0 || len(r.Verdicts) == 0 {
-		t.Errorf("failed: %q\n%s", bad, o.Command)
-	}
+	wantValid(t, play(t, o, out(t)))
 }
 
 // invalidDataDir unpacks the data directory that a release left with a violated invariant.

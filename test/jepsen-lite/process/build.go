@@ -28,7 +28,7 @@ func (s *stage) build() error {
 		s.sites = append(s.sites, p)
 	}
 	if s.o.Kills > 0 && (s.o.Loss == LossStall && !s.disks || s.o.Loss == LossCut && s.wire == nil) {
-		return fmt.Errorf("process: loss %q cannot be injected here: %q", s.o.Loss, s.out.without)
+		return fmt.Errorf("process: loss %q cannot be injected here: %q", s.o.Loss, s.out.result.Without)
 	}
 	if err := s.founders(); err != nil {
 		return err
@@ -40,7 +40,7 @@ func (s *stage) build() error {
 	if err := newFleet(); err != nil {
 		return err
 	}
-	return s.connect()
+	return s.reconnect()
 }
 
 // founders makes the servers that found a cluster.
@@ -99,7 +99,7 @@ var errAvoided = errors.New("process: the options say to do without")
 
 // without notes what the campaign cannot do here.
 func (s *stage) without(what string) {
-	s.out.without = append(s.out.without, what)
+	s.out.result.Without = append(s.out.result.Without, what)
 	s.say("WITHOUT %s", what)
 }
 
@@ -137,7 +137,6 @@ func (s *stage) newFleet() error {
 				f.script.ClockPPM, f.script.Lies = -200_000, true
 			}
 			f.script.ExtraAdmission = s.o.Plant == PlantLedger
-			f.script.Mishears = s.o.Plant == PlantHistory
 			if s.o.Plant == PlantDeath {
 				f.script.DiesAfter = time.Second
 			}

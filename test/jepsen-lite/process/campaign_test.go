@@ -1,4 +1,4 @@
-//go:build linux && integration
+//go:build linux && integration && nightly
 
 package process
 
@@ -19,8 +19,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/leased-io/leased/test/jepsen-lite/report"
 )
 
 var (
@@ -83,8 +81,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// play plays a campaign in out and returns its report, and that of its one run.
-func play(t *testing.T, o Options, out string) (*report.Campaign, *report.Run) {
+// play runs a campaign with its files in out, and returns its result.
+func play(t *testing.T, o Options, out string) *Result {
 	t.Helper()
 	ctx, cancel := signal.NotifyContext(t.Context(), os.Interrupt)
 	defer cancel()
@@ -92,39 +90,33 @@ func play(t *testing.T, o Options, out string) (*report.Campaign, *report.Run) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return r, &r.Runs[0]
+	return r
 }
 
-// summary is a campaign's outcome, and what its judges went through.
-func summary(t *testing.T, c *report.Campaign) string {
+// wantValid logs the result, and fails the test unless all checks have passed.
+func wantValid(t *testing.T, r *Result) {
 	t.Helper()
-	var b strings.Builder
-	if err := report.WriteSummary(&b, []*report.Campaign{c}); err != nil {
-		t.Fatal(err)
+	t.Log(r)
+	if !r.Valid() {
+		t.Errorf("seed %d failed", r.Seed)
 	}
-	for _, r := range c.Runs {
-		for _, v := range r.Verdicts {
-			fmt.Fprintf(&b, "\n  %-14s %-8s %s", v.Judge, v.Result, v.Detail)
-		}
-	}
-	return b.String()
 }
 
-// failing are the judges of a run that do not say that all is well.
-func failing(r *report.Run) (judges []string) {
-	for _, v := range r.Verdicts {
-		if v.Result != report.Valid {
-			judges = append(judges, v.Judge)
+// countFaults returns how many faults of a kind were injected.
+func countFaults(r *Result, kind string) (n int) {
+	for _, f := range r.Faults {
+		if f.Kind == kind {
+			n++
 		}
 	}
-	return judges
+	return n
 }
 
 // defaultElect is how long a healed cluster may take to recover when no duration is given. Such a
 // run checks that the cluster recovers, on a machine of any speed, and not how soon.
 const defaultElect = 90 * time.Second
 
-func tryPlay(ctx context.Context, o Options, out, scratch string) (*report.Campaign, error) {
+func tryPlay(ctx context.Context, o Options, out, scratch string) (*Result, error) {
 	if *duration == shortly && *kills == 0 {
 		o.Elect = cmp.Or(o.Elect, defaultElect)
 	}
@@ -167,20 +159,16 @@ func TestCampaign(t *testing.T) {
 	if *only != "" {
 		o.Only = strings.Split(*only, ",")
 	}
-	replay := fmt.Sprintf("go test -tags integration ./test/jepsen-lite/process -run TestCampaign "+
-		"-v -count=1 -timeout=%s -process.seed=%d -process.duration=%s -process.workload=%s "+
-		"-process.nodes=%d -process.only=%s -process.kills=%d -process.loss=%s "+
-		"-process.majority=%t",
+	replay := fmt.Sprintf("go test -tags integration,nightly ./test/jepsen-lite/process "+
+		"-run TestCampaign -v -count=1 -timeout=%s -process.seed=%d -process.duration=%s "+
+		"-process.workload=%s -process.nodes=%d -process.only=%s -process.kills=%d "+
+		"-process.loss=%s -process.majority=%t",
 		(o.limit() + time.Minute).Round(time.Minute), o.Seed, o.Duration, o.Workload, o.Nodes,
 		*only, o.Kills, o.Loss, o.MajorityLoss)
 	t.Logf("seed %d: %s", o.Seed, replay)
-	o.Command = replay
-	c, r := play(t, o, out(t))
-	t.Logf("\n%s", summary(t, c))
-	if bad := failing(r); len(bad) > 0 || len(r.Verdicts) == 0 {
-		t.Errorf("failed: %q\n%s", bad, replay)
-	}
-	if len(r.Faults) == 0 || r.Story.Admitted+r.Story.Slots == 0 || r.Served.Healings == 0 {
+	r := play(t, o, out(t))
+	wantValid(t, r)
+	if len(r.Faults) == 0 || r.Admitted == 0 || len(r.Recoveries) == 0 {
 		t.Error("the campaign exercised too little to prove anything")
 	}
 }

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/leased-io/leased/test/jepsen-lite/report"
 )
 
 // The targets of a failover with default settings, held when kills are measured.
@@ -26,18 +24,19 @@ type failovers struct {
 	admitting int
 }
 
-// failoversOf measures the gaps in grants around the kills, which are in the story's time.
-func failoversOf(story report.Story, kills []time.Duration) (f failovers) {
+// failoversOf measures the gaps in grants around the kills, which are relative to the
+// campaign's start.
+func failoversOf(gaps []gap, kills []time.Duration) (f failovers) {
 	for _, kill := range kills {
-		i := slices.IndexFunc(story.Gaps, func(g report.Gap) bool { return g.Open > kill })
+		i := slices.IndexFunc(gaps, func(g gap) bool { return g.open > kill })
 		if i < 0 {
 			continue
 		}
 		// What the killed one had granted last may be told by its successor alone.
-		gap := story.Gaps[i]
-		f.lengths = append(f.lengths, gap.To-min(gap.From, kill))
-		f.epochs = append(f.epochs, gap.Open-kill)
-		if gap.Admitted > 0 {
+		gap := gaps[i]
+		f.lengths = append(f.lengths, gap.to-min(gap.from, kill))
+		f.epochs = append(f.epochs, gap.open-kill)
+		if gap.admitted > 0 {
 			f.admitting++
 		}
 	}
@@ -45,7 +44,7 @@ func failoversOf(story report.Story, kills []time.Duration) (f failovers) {
 }
 
 // checkFailovers measures what followed the kills of a series of them.
-func (s *stage) checkFailovers() {
+func (s *stage) checkFailovers(gaps []gap) {
 	if s.o.Kills == 0 {
 		return
 	}
@@ -53,7 +52,7 @@ func (s *stage) checkFailovers() {
 	for _, at := range s.out.kills {
 		kills = append(kills, s.out.into(at))
 	}
-	f := failoversOf(s.out.run.Story, kills)
+	f := failoversOf(gaps, kills)
 	n := len(f.lengths)
 	if n < s.o.Kills {
 		s.fail(judgeFailover, "of %d killed leaders only %d were followed by a grant", s.o.Kills, n)

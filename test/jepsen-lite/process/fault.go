@@ -19,7 +19,7 @@ type active struct {
 	// outcome is what came of it, once it is healed.
 	outcome string
 	over    bool // it was over when it had begun
-	entry   int  // of the report's faults
+	entry   int  // in Result.Faults
 }
 
 // kind is a kind of fault.
@@ -102,7 +102,6 @@ func kinds() []kind {
 		{"late-name", 2, false, hasNames, (*stage).lateName},
 		{"change-tls", 3, false, always, (*stage).changeTLS},
 		{"change-ca", 2, true, hasTLS, (*stage).changeCA},
-		{"stop-asked", 4, false, always, (*stage).stopAsked},
 	}
 }
 

@@ -4,29 +4,14 @@ package process
 
 import (
 	"bytes"
-	"context"
-	"errors"
 	"fmt"
 	"net"
-	"sync"
 	"syscall"
 	"time"
-
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-
-	"github.com/leased-io/leased/transport/leasedv1"
 )
 
-const (
-	// maxFiles is how many files a node may have open. Clients may take half of them.
-	maxFiles = 400
-	// readers ask a leader that is paused, each for one thing after the other, with readPause between
-	// two. lastReads is how long they go on once it wakes.
-	readers   = 4
-	readPause = 10 * time.Millisecond
-	lastReads = 200 * time.Millisecond
-)
+// maxFiles is how many files a node may have open. Clients may take half of them.
+const maxFiles = 400
 
 // crowd has clients open more connections than the nodes may have files, while one of them
 // restarts: it needs new connections from the others.
@@ -72,58 +57,4 @@ func (s *stage) crowd(time.Duration) (string, *active) {
 		}
 	}
 	return m.id + " restarts", &active{over: true, outcome: fmt.Sprintf("%d connections", len(open))}
-}
-
-// stopAsked makes the leader stand still while it is asked. Others may lead when it wakes, and
-// what it answers then must not be old.
-func (s *stage) stopAsked(d time.Duration) (string, *active) {
-	m := s.leader()
-	if !s.mayHurt(m) {
-		return "", nil
-	}
-	enough, err := s.askAlone(m)
-	if err != nil {
-		s.fail(judgeHarness, "%v", err)
-		return "", nil
-	}
-	target, a := s.stopNode(m, d)
-	wake := a.heal
-	a.heal = func() error {
-		err := wake()
-		pause(s.ctx, lastReads)
-		return errors.Join(err, enough())
-	}
-	return target, a
-}
-
-// askAlone reads the budget from one node, as it has it, until enough is called. Its connection
-// waits for a node that stands still, which the product's clients do not.
-func (s *stage) askAlone(m *member) (enough func() error, err error) {
-	conn, err := grpc.NewClient(m.api(), grpc.WithNoProxy(), s.history.DialOption(),
-		grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithCancel(s.ctx)
-	api, ask := leasedv1.NewBudgetsClient(conn), &leasedv1.GetBudgetRequest{Name: BudgetName}
-	if s.w.Keys > 0 {
-		ask.Key = "key-0000" // somebody's, in every such workload
-	}
-	first, done := context.WithTimeout(ctx, callTimeout)
-	_, _ = api.GetBudget(first, ask, grpc.WaitForReady(true))
-	done()
-	var asking sync.WaitGroup
-	for range readers {
-		asking.Go(func() {
-			for ctx.Err() == nil {
-				_, _ = api.GetBudget(ctx, ask) // the answer is in the history
-				pause(ctx, readPause)
-			}
-		})
-	}
-	return func() error {
-		cancel()
-		asking.Wait()
-		return conn.Close()
-	}, nil
 }

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/trace"
 )
 
 // The faults of guests: servers that are none of the cluster's, though they have a member's name. A
@@ -85,16 +84,12 @@ func (s *stage) dismiss() {
 	if !g.stranger {
 		return
 	}
-	files, err := trace.Files(g.script.TraceDir)
-	if err == nil {
-		var found *records
-		if found, err = read(files); err == nil && len(found.grants) > 0 {
-			s.fail(judgeBound, "the fleet was granted %d leases by %s, which is another cluster",
-				len(found.grants), g.name)
-		}
-	}
+	found, err := readRecords(g.script.TraceDir)
 	if err != nil {
 		s.fail(judgeHarness, "the trace of %s: %v", g.name, err)
+	} else if len(found.grants) > 0 {
+		s.fail(judgeGuests, "%s, which is another cluster, granted credits in %d log entries", g.name,
+			len(found.grants))
 	}
 }
 

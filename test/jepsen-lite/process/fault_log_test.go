@@ -1,4 +1,4 @@
-//go:build linux && integration
+//go:build linux && integration && nightly
 
 package process
 
@@ -16,12 +16,10 @@ func TestDamagedLog(t *testing.T) {
 			o.Nodes, o.Fleets, o.Workload, o.Only = 3, 2, Ample, []string{kind}
 			o.Snapshots = false       // so that the log is needed
 			o.Pause = time.Nanosecond // the first fault begins at once
-			c, r := play(t, o, t.TempDir())
-			if bad := failing(r); len(bad) > 0 {
-				t.Errorf("%q: %s", bad, summary(t, c))
-			}
-			if r.Counts[kind] == 0 {
-				t.Errorf("no log was damaged: %s", summary(t, c))
+			r := play(t, o, t.TempDir())
+			wantValid(t, r)
+			if countFaults(r, kind) == 0 {
+				t.Error("no log was damaged")
 			}
 		})
 	}

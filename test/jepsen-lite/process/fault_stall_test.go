@@ -7,19 +7,18 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/node"
-	"github.com/leased-io/leased/test/jepsen-lite/report"
 )
 
 // TestStallBound: one slow failover after a stalled disk is a failure, however few were measured.
 func TestStallBound(t *testing.T) {
-	for gap, want := range map[time.Duration]string{
+	for length, want := range map[time.Duration]string{
 		stallTarget - time.Second: "", stallTarget + time.Second: judgeFailover,
 	} {
 		s := stageOf(Options{Kills: 1, Loss: LossStall})
 		s.out.kills = []int64{s.out.zero}
-		s.out.run.Story.Gaps = []report.Gap{{Open: gap / 2, To: gap, Admitted: 1}}
-		if s.checkFailovers(); failed(s) != want {
-			t.Errorf("a gap of %s: judges %q, want %q", gap, failed(s), want)
+		s.checkFailovers([]gap{{open: length / 2, to: length, admitted: 1}})
+		if failed(s) != want {
+			t.Errorf("a gap of %s: judges %q, want %q", length, failed(s), want)
 		}
 	}
 }

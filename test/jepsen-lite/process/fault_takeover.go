@@ -14,8 +14,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/test/jepsen-lite/linear"
 )
 
 const (
@@ -98,7 +96,6 @@ func (s *stage) ruin() error {
 		m.unwatch()
 	}
 	s.healDue(true) // nobody comes back
-	s.current().end = now()
 	var errs []error
 	for _, m := range all {
 		errs = append(errs, m.erase())
@@ -131,28 +128,14 @@ func (s *stage) takeOver(file string) error {
 	if err := s.found(s.ctx); err != nil {
 		return err
 	}
-	begin := now()
 	if err := s.command("restore", file); err != nil {
 		return err
-	}
-	for _, is := range b.Budgets {
-		r.given = append(r.given, linear.Op{Call: begin, Input: putOf(is), Settled: now()})
 	}
 	// A client belongs to the first cluster that responds. No stranger is running yet.
 	ctx, cancel := context.WithTimeout(s.ctx, s.o.elect())
 	defer cancel()
 	_, err = s.admin.Admin().Budgets(ctx)
 	return err
-}
-
-// putOf is the operation that creates a budget.
-func putOf(b budget.Budget) linear.Input {
-	in := linear.Input{Kind: linear.PutBudget, Budget: b.Name, Keyed: b.Keyed}
-	for _, l := range b.Canonical().Limits {
-		in.Limits = append(in.Limits, linear.Limit{Metric: l.Metric, Kind: string(l.Kind),
-			Amount: int64(l.Amount), Per: int64(l.Per)})
-	}
-	return in
 }
 
 // command runs a command of the product's on its cluster. Its output goes to the log.

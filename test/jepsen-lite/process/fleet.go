@@ -43,7 +43,6 @@ func (f *fleetProc) start(on *stage) error {
 	s.Name = fmt.Sprintf("%s-%d", f.name, f.life)
 	s.Run = on.current().name
 	s.TraceFile = filepath.Join(on.current().dir, s.Name+".jsonl")
-	s.HistoryFile = filepath.Join(on.histories(), s.Name+".jsonl")
 	s.Seed += uint64(f.life)
 	f.script.DiesAfter = 0 // once is enough
 	script, err := json.Marshal(s)

@@ -9,13 +9,10 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"syscall"
 	"time"
-
-	"github.com/leased-io/leased/test/jepsen-lite/report"
 )
 
 // overtime is how much longer than its rounds a campaign may take: to found the cluster, to heal
@@ -31,9 +28,9 @@ func (o Options) limit() time.Duration {
 // stage is, the kernel kills all others.
 const namespaces = syscall.CLONE_NEWPID | syscall.CLONE_NEWNS | syscall.CLONE_NEWNET
 
-// Launch plays a campaign in a process of its own, and returns its report. What it says on the
+// Launch plays a campaign in a process of its own, and returns its result. What it says on the
 // way goes to out. When ctx ends, or the caller dies, nothing of the campaign is left running.
-func Launch(ctx context.Context, o Options, out io.Writer) (*report.Campaign, error) {
+func Launch(ctx context.Context, o Options, out io.Writer) (*Result, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
@@ -49,7 +46,7 @@ func Launch(ctx context.Context, o Options, out io.Writer) (*report.Campaign, er
 	if err := cmd.Wait(); err != nil {
 		return nil, fmt.Errorf("process: the stage: %w", errors.Join(err, context.Cause(ctx)))
 	}
-	return report.ReadFile(filepath.Join(o.Out, report.FormFile))
+	return readResult(o.Out)
 }
 
 // startStage starts the stage, in namespaces of its own if the system allows that. It is killed

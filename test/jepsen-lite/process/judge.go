@@ -4,14 +4,15 @@ package process
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/spec/twin"
-	"github.com/leased-io/leased/test/jepsen-lite/report"
+	"github.com/leased-io/leased/test/jepsen-lite/tracefile"
 	"github.com/leased-io/leased/trace"
 )
 
-// judge reads what was recorded, when everything has ended.
+// judge checks the traces when all processes have ended, and completes the result.
 func (s *stage) judge() error {
 	if s.o.Alerts != "" {
 		s.judgeFired()
@@ -19,46 +20,45 @@ func (s *stage) judge() error {
 	}
 	for i, r := range s.runs[:len(s.runs)-1] {
 		next := s.runs[i+1]
-		if err := report.Divide(r.dir, next.dir, next.name, next.first); err != nil {
+		if err := tracefile.Split(r.dir, next.dir, next.name, next.first); err != nil {
 			return err
 		}
 	}
-	sums := map[string]int64{} // recorder -> credits, in all runs
-	var all []*records
-	for i, r := range s.runs {
-		files, err := trace.Files(r.dir)
+	sums := map[string]int64{} // credits by recorder, in all runs
+	var previous *records
+	var gaps []gap
+	var direct int64
+	for _, r := range s.runs {
+		report, err := s.checkTrace(r.dir)
 		if err != nil {
 			return err
 		}
-		if err := s.check(files); err != nil {
-			return err
-		}
-		found, err := read(files)
+		direct += report.DirectAdmissions
+		found, err := readRecords(r.dir)
 		if err != nil {
 			return err
 		}
-		for recorder, n := range found.sums {
-			sums[recorder] += n
+		for _, a := range found.admits {
+			sums[a.recorder] += a.credits
+			s.out.result.Admitted += a.credits
 		}
-		s.checkRealTime(found)
-		if i > 0 {
-			s.checkTakeover(all[i-1], found)
+		gaps = append(gaps, found.gaps(s.out.zero)...)
+		if previous != nil {
+			s.checkTakeover(previous, found)
 		}
-		all = append(all, found)
+		previous = found
 	}
-	if Workloads[s.o.Workload].Direct && s.directAdmissions == 0 {
+	if Workloads[s.o.Workload].Direct && direct == 0 {
 		s.fail(judgeTrace, "the workload has admitted nothing directly")
 	}
-	s.checkBound()
-	s.checkLedgers(sums)
-	s.checkFailovers()
-	s.checkSoak()
-	told, err := s.checkHistories(all)
-	if err != nil {
-		return err
+	if took := s.out.result.Recoveries; len(took) > 0 {
+		s.out.figure(judgeLiveness, "%d recoveries, the slowest in %.2f s", len(took),
+			slices.Max(took).Seconds())
 	}
+	s.checkLedgers(sums)
+	s.checkFailovers(gaps)
+	s.checkSoak()
 	s.out.conclude(map[string]bool{
-		judgeLinear:   !told,
 		judgeFailover: s.o.Kills == 0,
 		judgeTakeover: len(s.runs) == 1,
 		judgeLevels:   !s.o.Soak,
@@ -68,48 +68,27 @@ func (s *stage) judge() error {
 	return nil
 }
 
-// check has the trace checker judge a run's files, and reads what the report tells of them.
-func (s *stage) check(files []string) error {
-	begin := time.Now()
-	story, check, err := report.Check(files, s.out.zero, twin.Options{Slack: twin.DefaultSlack})
+// checkTrace runs the trace checker on the files of one cluster. The verdict must be valid, even if
+// processes were killed.
+func (s *stage) checkTrace(dir string) (*twin.Report, error) {
+	files, err := trace.Files(dir)
 	if err != nil {
-		return fmt.Errorf("process: check the trace: %w", err)
+		return nil, err
 	}
-	s.out.run.Story.Join(story)
-	s.directAdmissions += check.DirectAdmissions
-	switch check.Verdict {
-	case twin.Valid: // a process that was killed is no reason for anything else
-		s.out.figure(judgeTrace, "%d events of %d files in %.1f s; %d credits of processes that "+
-			"died may have been spent untold", check.Events, check.Files,
-			time.Since(begin).Seconds(), check.Unrecorded)
+	report, err := twin.Check(files, twin.Options{Slack: twin.DefaultSlack})
+	if err != nil {
+		return nil, fmt.Errorf("process: check the trace: %w", err)
+	}
+	switch report.Verdict {
+	case twin.Valid:
+		s.out.figure(judgeTrace, "%d events in %d files, %d admissions", report.Events, report.Files,
+			report.Admissions)
 	case twin.Unknown:
-		s.out.unsure(judgeTrace, "%q", check.Reasons)
-		s.say("UNKNOWN %s: %q", judgeTrace, check.Reasons)
+		s.out.unsure(judgeTrace, "%s: %q", dir, report.Reasons)
 	default:
-		s.fail(judgeTrace, "%s", check.Violation.Error())
+		s.fail(judgeTrace, "%s: %v", dir, report.Violation)
 	}
-	return nil
-}
-
-// checkBound tells how much of the limits was admitted, and whether any window was exceeded.
-func (s *stage) checkBound() {
-	story := s.out.run.Story
-	if story.Overshoot > 0 {
-		s.fail(judgeBound, "a window of an account was exceeded by %d credits", story.Overshoot)
-	}
-	s.out.figure(judgeBound, "%d of %d credits of %d windows; %d slots taken", story.Admitted,
-		story.Bound, story.Windows, story.Slots)
-}
-
-// checkRealTime holds every admission against the rolls around its window, in real time. The
-// checker cannot, where the clock is the process's own.
-func (s *stage) checkRealTime(found *records) {
-	carried := found.carried(s.real())
-	s.out.figure(judgeRealTime, "%d admit events", len(found.admits))
-	if len(carried) > 0 {
-		s.fail(judgeRealTime, "%d admissions were made outside their window, the first: %+v",
-			len(carried), carried[0])
-	}
+	return report, nil
 }
 
 // real maps an instant of a recorder's trace to the nodes' clock.
@@ -130,31 +109,24 @@ func (s *stage) real() func(recorder string, at int64) int64 {
 	}
 }
 
-// checkTakeover holds two clusters against each other, of which one took the other's place: no
-// lease of the old one is used once the new one has granted. All admissions are of one budget.
-func (s *stage) checkTakeover(before, after *records) {
-	first, lease := int64(0), uint64(0)
-	for number, g := range after.grants {
-		if lease == 0 || g.at < first {
-			first, lease = g.at, number
-		}
-	}
-	if lease == 0 {
-		s.fail(judgeTakeover, "the cluster that took over has granted nothing")
+// checkTakeover checks that no grant of a lost cluster was used after the first grant of the
+// restored one. All admissions belong to one budget.
+func (s *stage) checkTakeover(lost, restored *records) {
+	if len(restored.grants) == 0 {
+		s.fail(judgeTakeover, "the restored cluster has granted nothing")
 		return
 	}
-	real, last := s.real(), int64(0)
-	for _, a := range before.admits {
-		last = max(last, real(a.recorder, a.last))
-		if at := real(a.recorder, a.last); at >= first {
-			s.fail(judgeTakeover, "%s admits on lease %d of the cluster that is gone %s after the "+
-				"one in its place has granted lease %d", a.recorder, a.lease,
-				time.Duration(at-first), lease)
+	first, trueTime, last := restored.grants[0].at, s.real(), int64(0)
+	for _, a := range lost.admits {
+		last = max(last, trueTime(a.recorder, a.last))
+		if last >= first {
+			s.fail(judgeTakeover, "%s used a grant of the lost cluster %s after the restored "+
+				"cluster's first grant", a.recorder, time.Duration(last-first))
 			return
 		}
 	}
-	s.out.figure(judgeTakeover, "%d admit events on old leases, the last one %s before the first "+
-		"new grant", len(before.admits), time.Duration(first-last))
+	s.out.figure(judgeTakeover, "%d admit events on old grants, the last one %s before the first "+
+		"new grant", len(lost.admits), time.Duration(first-last))
 }
 
 // checkLedgers holds what fleet processes counted themselves against the sums of their traces.

@@ -13,25 +13,22 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/spec/twin"
-	"github.com/leased-io/leased/test/jepsen-lite/report"
 )
 
 // TestPlants breaks the harness itself: the judge of each must say so, by name.
 func TestPlants(t *testing.T) {
 	for _, plant := range []struct {
 		name string
-		// judges must all fail; and may, if the moment suits; and no other.
-		judges, may []string
+		// judge must fail, and no other.
+		judge string
 		// names are the checker's invariants that may come first; empty: the trace is valid.
 		names []string
 	}{
-		{PlantSlowFleet, []string{judgeTrace}, []string{judgeRealTime},
-			[]string{twin.LeaseCover, twin.NoCarryOver, twin.Books}},
-		{PlantNodeJumps, []string{judgeTrace}, []string{judgeRealTime}, []string{twin.NeverFast}},
-		{PlantUnhealed, []string{judgeLiveness}, nil, nil},
-		{PlantDeath, []string{judgeProcesses}, nil, nil},
-		{PlantLedger, []string{judgeLedger}, nil, nil},
-		{PlantHistory, []string{judgeLinear}, nil, nil},
+		{PlantSlowFleet, judgeTrace, []string{twin.LeaseCover, twin.NoCarryOver, twin.Books}},
+		{PlantNodeJumps, judgeTrace, []string{twin.NeverFast}},
+		{PlantUnhealed, judgeLiveness, nil},
+		{PlantDeath, judgeProcesses, nil},
+		{PlantLedger, judgeLedger, nil},
 	} {
 		t.Run(plant.name, func(t *testing.T) {
 			o := Draw(*seed, 2*time.Second)
@@ -40,14 +37,9 @@ func TestPlants(t *testing.T) {
 				o.Elect = time.Second
 			}
 			o.Only = []string{"stop-fleet"}
-			dir := t.TempDir()
-			_, r := play(t, o, dir)
-			if _, err := os.Stat(filepath.Join(dir, fmt.Sprintf("seed-%d-1.html", o.Seed))); err != nil {
-				t.Errorf("the failed campaign has no timeline: %v", err)
-			}
-			for _, v := range r.Verdicts {
-				got, want := v.Result != report.Valid, slices.Contains(plant.judges, v.Judge)
-				if got != want && !slices.Contains(plant.may, v.Judge) {
+			for _, v := range play(t, o, t.TempDir()).Verdicts {
+				got, want := v.Result != twin.Valid, v.Judge == plant.judge
+				if got != want {
 					t.Errorf("judge %s: failed %t, want %t: %s", v.Judge, got, want, v.Detail)
 				}
 				named := slices.ContainsFunc(plant.names, func(name string) bool {
@@ -74,11 +66,9 @@ func TestFaults(t *testing.T) {
 			o := Draw(*seed, duration)
 			o.Nodes, o.Fleets, o.Workload, o.Only = 3, 2, "hot", []string{kind}
 			o.Round = duration
-			c, r := play(t, o, t.TempDir())
-			if bad := failing(r); len(bad) > 0 {
-				t.Errorf("%q: %s", bad, summary(t, c))
-			}
-			ended := func(f report.Fault) bool {
+			r := play(t, o, t.TempDir())
+			wantValid(t, r)
+			ended := func(f Fault) bool {
 				return f.Kind == kind && f.To > f.From && !strings.Contains(f.Outcome, ":")
 			}
 			if !slices.ContainsFunc(r.Faults, ended) {
@@ -93,12 +83,11 @@ func TestFaults(t *testing.T) {
 func TestStalledLeader(t *testing.T) {
 	o := Draw(*seed, 3*time.Second)
 	o.Nodes, o.Fleets, o.Workload, o.Only = 3, 2, Ample, []string{stallLeader}
-	c, r := play(t, o, t.TempDir())
-	if bad := failing(r); len(bad) > 0 {
-		t.Errorf("%q: %s", bad, summary(t, c))
-	}
-	if r.Counts[stallLeader] == 0 && !strings.Contains(strings.Join(c.Without, "\n"), "stalling") {
-		t.Errorf("no disk was stalled: %s", summary(t, c))
+	r := play(t, o, t.TempDir())
+	wantValid(t, r)
+	if countFaults(r, stallLeader) == 0 &&
+		!strings.Contains(strings.Join(r.Without, "\n"), "stalling") {
+		t.Error("no disk was stalled")
 	}
 }
 
@@ -108,7 +97,7 @@ func TestWithout(t *testing.T) {
 	for _, test := range []struct {
 		name  string
 		avoid []string
-		want  []string // what the report says that it is without
+		want  []string // what the result says that it is without
 	}{
 		{"namespaces", []string{AvoidNamespaces},
 			[]string{"network faults and full disks"}},
@@ -118,16 +107,17 @@ func TestWithout(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			o := Draw(*seed, 2*time.Second)
 			o.Nodes, o.Fleets, o.Workload, o.Avoid = 3, 2, "hot", test.avoid
-			c, r := play(t, o, t.TempDir())
-			if bad := failing(r); len(bad) > 0 || r.Story.Admitted == 0 || len(r.Faults) == 0 {
-				t.Errorf("%d faults, %d credits: %s", len(r.Faults), r.Story.Admitted, summary(t, c))
+			r := play(t, o, t.TempDir())
+			wantValid(t, r)
+			if r.Admitted == 0 || len(r.Faults) == 0 {
+				t.Errorf("%d faults, %d credits; want some of each", len(r.Faults), r.Admitted)
 			}
-			if len(c.Without) != len(test.want) {
-				t.Fatalf("without %q, want %q", c.Without, test.want)
+			if len(r.Without) != len(test.want) {
+				t.Fatalf("without %q, want %q", r.Without, test.want)
 			}
 			for i, want := range test.want {
-				if !strings.HasPrefix(c.Without[i], want) {
-					t.Errorf("without %q, want %q", c.Without[i], want)
+				if !strings.HasPrefix(r.Without[i], want) {
+					t.Errorf("without %q, want %q", r.Without[i], want)
 				}
 			}
 		})
@@ -151,7 +141,7 @@ func TestNothingIsLeft(t *testing.T) {
 			await(t, func() bool { return len(processesOf(t, dir)) >= 3+o.Fleets })
 			cancel()
 			if err := <-done; err == nil {
-				t.Error("a campaign that was killed has a report")
+				t.Error("a campaign that was killed has a result")
 			}
 			await(t, func() bool { return len(processesOf(t, dir)) == 0 })
 		})

@@ -56,14 +56,11 @@ type Options struct {
 	// Plant is a fault of the harness that its judges must find.
 	Plant string `json:"plant,omitempty"`
 
-	// Command plays the campaign again.
-	Command string `json:"command"`
-
-	Out string `json:"out"` // directory for traces, logs and the report
+	Out string `json:"out"` // directory for traces, logs and the result
 	// Scratch is the directory of the nodes' data; it is the caller's to remove.
 	Scratch string `json:"scratch"`
 	Leased  string `json:"leased"` // the product's binary
-	Actor   string `json:"actor"`  // this ring's
+	Actor   string `json:"actor"`  // the binary of package actor
 	// Isolated: the stage has namespaces of its own. Set by Launch.
 	Isolated bool `json:"isolated"`
 }
@@ -150,8 +147,6 @@ const (
 	PlantUnhealed = "unhealed"
 	// PlantLedger makes fleet processes claim one admission that they did not make.
 	PlantLedger = "ledger"
-	// PlantHistory has a fleet process note an answer that nobody gave.
-	PlantHistory = "history"
 	// PlantDeath has a process of the fleet end by itself.
 	PlantDeath = "death"
 	// PlantLeak has a process of the fleet leak a goroutine and a descriptor now and then.
@@ -165,6 +160,5 @@ const (
 )
 
 var plants = []string{
-	PlantSlowFleet, PlantNodeJumps, PlantUnhealed, PlantLedger, PlantHistory, PlantDeath,
-	PlantLeak,
+	PlantSlowFleet, PlantNodeJumps, PlantUnhealed, PlantLedger, PlantDeath, PlantLeak,
 }

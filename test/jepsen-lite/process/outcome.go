@@ -3,20 +3,18 @@
 package process
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/test/jepsen-lite/report"
+	"github.com/leased-io/leased/spec/twin"
 )
 
-// outcome is what a campaign comes to, while it runs.
+// outcome collects a campaign's result while it runs.
 type outcome struct {
-	zero     int64 // the campaign's begin, on the trace's clock
-	run      report.Run
-	without  []string            // what this machine does not let the campaign do
+	zero     int64         // the campaign's start, on the trace's clock
+	length   time.Duration // set when the campaign has ended
+	result   Result
 	failures map[string][]string // by judge
 	unknown  map[string][]string // why a judge cannot tell, by judge
 	figures  map[string][]string // what a judge went through, by judge
@@ -26,14 +24,10 @@ type outcome struct {
 func newOutcome(o Options) *outcome {
 	return &outcome{
 		zero:     now(),
+		result:   Result{Seed: o.Seed},
 		failures: map[string][]string{},
 		unknown:  map[string][]string{},
 		figures:  map[string][]string{},
-		run: report.Run{
-			Name: fmt.Sprintf("seed %d", o.Seed), Replay: o.Command, Lives: 1,
-			Workload: o.Workload, Nodes: o.Nodes, Limiters: Workloads[o.Workload].Limiters,
-			Counts: map[string]int64{},
-		},
 	}
 }
 
@@ -41,34 +35,29 @@ func newOutcome(o Options) *outcome {
 func (o *outcome) into(at int64) time.Duration { return time.Duration(at - o.zero) }
 
 // fault notes that something is broken from the instant at on, and returns its place in the
-// report. It is over at once unless its end is noted.
+// result. It is over at once unless its end is noted.
 func (o *outcome) fault(kind, target string, at int64) int {
-	o.run.Counts[kind]++
-	o.run.Faults = append(o.run.Faults, report.Fault{
+	o.result.Faults = append(o.result.Faults, Fault{
 		Kind: kind, Target: target, From: o.into(at), To: o.into(at),
 	})
-	return len(o.run.Faults) - 1
+	return len(o.result.Faults) - 1
 }
 
 // over notes the end of a fault, and what came of it.
 func (o *outcome) over(fault int, what string) {
-	f := &o.run.Faults[fault]
+	f := &o.result.Faults[fault]
 	f.To, f.Outcome = o.into(now()), what
 }
 
-// healed notes that all limiters were to be served within a time, and how long it took.
-func (o *outcome) healed(took, within time.Duration) {
-	served := &o.run.Served
-	served.Healings++
-	served.Slowest, served.Within = max(served.Slowest, took), max(served.Within, within)
+// healed records how long it took to serve all limiters after the faults of a round had ended.
+func (o *outcome) healed(took time.Duration) {
+	o.result.Recoveries = append(o.result.Recoveries, took)
 }
 
 // The judges of a campaign.
 const (
 	judgeTrace     = "trace"
-	judgeBound     = "bound"
-	judgeLinear    = "linearizable"
-	judgeRealTime  = "real time"
+	judgeGuests    = "guests"
 	judgeLiveness  = "liveness"
 	judgeReplicas  = "replicas"
 	judgeLedger    = "ledger"
@@ -83,7 +72,7 @@ const (
 )
 
 var judges = []string{
-	judgeTrace, judgeBound, judgeLinear, judgeRealTime, judgeLiveness, judgeReplicas, judgeLedger,
+	judgeTrace, judgeGuests, judgeLiveness, judgeReplicas, judgeLedger,
 	judgeProcesses, judgeStop, judgeTakeover, judgeFailover, judgeLevels,
 	judgePauses, judgeAlerts, judgeHarness,
 }
@@ -94,22 +83,18 @@ const maxTold = 5
 // conclude gives the verdict of every judge that has judged something. Those that have nothing to
 // say but if something fails are in every campaign.
 func (o *outcome) conclude(absent map[string]bool) {
-	// A fault that takes its time is noted after those that began meanwhile.
-	slices.SortStableFunc(o.run.Faults, func(a, b report.Fault) int {
-		return cmp.Compare(a.From, b.From)
-	})
 	for _, name := range judges {
 		if absent[name] {
 			continue
 		}
-		v := report.Verdict{Judge: name, Result: report.Valid, Detail: listed(o.figures[name])}
+		v := Verdict{Judge: name, Result: twin.Valid, Detail: listed(o.figures[name])}
 		switch {
 		case len(o.failures[name]) > 0:
-			v.Result, v.Detail = report.Invalid, listed(o.failures[name])
+			v.Result, v.Detail = twin.Invalid, listed(o.failures[name])
 		case len(o.unknown[name]) > 0:
-			v.Result, v.Detail = report.Unknown, listed(o.unknown[name])
+			v.Result, v.Detail = twin.Unknown, listed(o.unknown[name])
 		}
-		o.run.Verdicts = append(o.run.Verdicts, v)
+		o.result.Verdicts = append(o.result.Verdicts, v)
 	}
 }
 

@@ -5,204 +5,136 @@ package process
 import (
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/test/jepsen-lite/tracefile"
 	"github.com/leased-io/leased/trace"
 )
 
-// records is what the traces say beyond what the checker and the report tell.
+// records are the grants and admissions in one cluster's trace.
 type records struct {
-	grants map[uint64]granted // lease -> its first appearance in any node's file
-	rolls  map[uint64]rolls   // limit -> its rolls
-	slots  map[uint64]bool    // limits whose leases end at times of their own
-	tails  map[uint64]int64   // epoch -> the last event in the file of the node that led it
-	again  map[replay]int64   // a retry's answer -> the first instant in any node's file
-	admits []admitted
-	direct directRecords
-	sums   map[string]int64 // recorder -> credits
-	// restored is the window time at which the cluster took the place of another.
-	restored int64
+	grants []grant          // in log order
+	opened map[uint64]int64 // when each epoch was opened, on the nodes' clock
+	admits []admission
+	clock  string // the name of the clock that the nodes share
 }
 
-type granted struct {
-	at, ttl int64
-	limit   uint64
-	timed   bool // it expires after ttl, and not with its window
-}
-
-// replay is what a retry was told: what is left of a lease by the cluster's clock, which stands
-// still while nobody leads.
-type replay struct {
-	lease uint64
-	ttl   int64
-}
-
-// rolls are a limit's, by window.
-type rolls map[int64]rolled
-
-// rolled is how a window was entered.
-type rolled struct {
-	at    int64 // the first instant in any node's file
+// grant is a log entry that granted a lease or a direct decision.
+type grant struct {
 	epoch uint64
-	// led: it is in the file of the node that led the epoch, who was the first to know. If it is
-	// not, since the node was killed before its trace was written, at is too late: grants of the
-	// window may have been answered before it.
-	led bool
+	at    int64 // when the first replica applied it
 }
 
-// entered is an instant at which the window of a roll was surely not entered yet, or just then.
-func (r *records) entered(roll rolled) int64 {
-	if roll.led {
-		return roll.at
+// admission is one admit event. first and last are readings of its recorder's clock.
+type admission struct {
+	recorder             string
+	first, last, credits int64
+	ownClock             bool // that clock is not the nodes'
+}
+
+// readRecords reads the trace files in dir.
+func readRecords(dir string) (*records, error) {
+	files, err := trace.Files(dir)
+	if err != nil {
+		return nil, err
 	}
-	return min(roll.at, r.tails[roll.epoch]) // 0 if nobody's file says that it led
-}
-
-// admitted is one admit event, by its recorder's clock.
-type admitted struct {
-	recorder                   string
-	lease                      uint64
-	window, first, last, count int64
-}
-
-// read reads the trace files.
-func read(files []string) (*records, error) {
-	r := &records{grants: map[uint64]granted{}, rolls: map[uint64]rolls{},
-		slots: map[uint64]bool{}, tails: map[uint64]int64{}, again: map[replay]int64{},
-		sums: map[string]int64{}, direct: newDirectRecords()}
-	for _, path := range files {
-		file, err := trace.Open(path)
-		if err != nil {
-			return nil, err
-		}
-		err = r.file(file)
-		_ = file.Close()
-		if err != nil {
-			return nil, err
-		}
+	r := &records{opened: map[uint64]int64{}}
+	if err := r.readNodes(files); err != nil {
+		return nil, err
 	}
-	return r, r.direct.addAsLeases(r)
+	return r, r.readClients(files)
 }
 
-func (r *records) file(file *trace.Reader) error {
-	recorder, epoch := file.Header().Recorder, uint64(0)
-	led, last := map[uint64]bool{}, int64(0)
-	for {
-		e, err := file.Next()
-		if errors.Is(err, io.EOF) {
-			for epoch := range led {
-				r.tails[epoch] = last
-			}
-			return nil
-		} else if err != nil {
-			return err
-		}
-		last = e.At
+// readNodes keeps the earliest of the replicas' copies of each event.
+func (r *records) readNodes(files []string) error {
+	byIndex := map[uint64]grant{}
+	var index uint64
+	var entry grant
+	err := tracefile.Walk(files, trace.RoleNode, func(header, e *trace.Event) {
+		r.clock = header.Clock
 		switch e.Kind {
-		case trace.KindLeader:
-			if e.OK { // an epoch has the term's number
-				led[e.Term] = true
-			}
 		case trace.KindEntry:
-			epoch = e.Epoch
-		case trace.KindTakeOver:
-			if e.Hash != "" {
-				r.restored = e.T + e.Phase
+			index, entry = e.Index, grant{e.Epoch, e.At}
+		case trace.KindEpoch:
+			if at, known := r.opened[e.Epoch]; !known || e.At < at {
+				r.opened[e.Epoch] = e.At
 			}
-		case trace.KindLimit:
-			r.slots[e.Limit] = r.slots[e.Limit] || e.Shape == string(budget.KindSlots)
-		case trace.KindRoll:
-			if r.rolls[e.Limit] == nil {
-				r.rolls[e.Limit] = rolls{}
-			}
-			roll, known := r.rolls[e.Limit][e.Window]
-			if !known || e.At < roll.at {
-				roll.at = e.At
-			}
-			roll.epoch, roll.led = epoch, roll.led || led[epoch]
-			r.rolls[e.Limit][e.Window] = roll
-		case trace.KindDecision, trace.KindCharge, trace.KindBatchReplay:
-			r.direct.observe(&e)
-		case trace.KindGrant:
-			r.grant(&e)
-		case trace.KindReplay:
-			told := replay{e.Lease, e.TTL}
-			if at, known := r.again[told]; !known || e.At < at {
-				r.again[told] = e.At
-			}
-		case trace.KindAdmit:
-			r.admits = append(r.admits, admitted{recorder, e.Lease, e.Window, e.First, e.Last, e.Count})
-			r.sums[recorder] += e.N
-		case trace.KindBatchAdmit:
-			if err := r.admitDirect(recorder, &e); err != nil {
-				return err
+		case trace.KindGrant, trace.KindCharge:
+			if g, known := byIndex[index]; e.Amount > 0 && (!known || entry.at < g.at) {
+				byIndex[index] = entry
 			}
 		}
+	})
+	for _, index := range slices.Sorted(maps.Keys(byIndex)) {
+		r.grants = append(r.grants, byIndex[index])
 	}
+	return err
 }
 
-func (r *records) grant(e *trace.Event) {
-	if g, known := r.grants[e.Lease]; !known || e.At < g.at {
-		r.grants[e.Lease] = granted{e.At, e.TTL, e.Limit, e.Timed}
-	}
+func (r *records) readClients(files []string) error {
+	var errs []error
+	err := tracefile.Walk(files, trace.RoleFleet, func(header, e *trace.Event) {
+		ownClock := header.Clock != r.clock
+		switch e.Kind {
+		case trace.KindAdmit:
+			r.admits = append(r.admits, admission{header.Recorder, e.First, e.Last, e.N, ownClock})
+		case trace.KindBatchAdmit:
+			credits, err := sumCosts(e.Costs)
+			if err != nil {
+				errs = append(errs, fmt.Errorf("process: costs of %s: %w", header.Recorder, err))
+			}
+			r.admits = append(r.admits, admission{header.Recorder, e.At, e.At, credits, ownClock})
+		}
+	})
+	return errors.Join(append(errs, err)...)
 }
 
-func (r *records) admitDirect(recorder string, e *trace.Event) error {
-	r.direct.admit(recorder, e)
-	for pair := range strings.SplitSeq(e.Costs, ",") {
+// sumCosts adds up a list such as "requests=1,tokens=20".
+func sumCosts(costs string) (sum int64, err error) {
+	for pair := range strings.SplitSeq(costs, ",") {
 		_, cost, _ := strings.Cut(pair, "=")
 		n, err := strconv.ParseInt(cost, 10, 64)
 		if err != nil {
-			return fmt.Errorf("process: %s has an admission with the costs %q: %w", recorder, e.Costs, err)
+			return 0, err
 		}
-		r.sums[recorder] += n
+		sum += n
 	}
-	return nil
+	return sum, nil
 }
 
-// carried returns the admissions that were made, in real time, outside the rolls around their
-// lease's window (NoCarryOver), strictly: every reading is of the instant that it stands for. A
-// timed lease, like a lease of slots, ends when its latest TTL has passed, which is that of the
-// grant or of the response to a retry (NeverEarly).
-// real maps an instant of a recorder's trace to the nodes' clock.
-func (r *records) carried(real func(recorder string, at int64) int64) (found []admitted) {
-	windows := map[uint64][]int64{}
-	for limit, rolled := range r.rolls {
-		windows[limit] = slices.Sorted(maps.Keys(rolled))
+// gap is the time around a change of leader in which nothing was granted.
+type gap struct {
+	from     time.Duration // the last grant before it
+	open     time.Duration // the opening of the epoch that granted next
+	to       time.Duration // the first grant after it
+	admitted int64         // credits that clients certainly admitted in it, from their leases
+}
+
+// gaps returns the gaps between grants of different epochs, relative to the reading start.
+func (r *records) gaps(start int64) (gaps []gap) {
+	var last grant
+	for i, g := range r.grants {
+		if i > 0 && g.epoch != last.epoch {
+			open := min(max(last.at, r.opened[g.epoch]), g.at)
+			gaps = append(gaps, gap{
+				from: time.Duration(last.at - start), open: time.Duration(open - start),
+				to: time.Duration(g.at - start), admitted: r.admittedBetween(last.at, g.at),
+			})
+		}
+		last = grant{g.epoch, max(last.at, g.at)}
 	}
-	over := map[uint64]int64{}
-	for told, at := range r.again {
-		over[told.lease] = max(over[told.lease], at+told.ttl)
-	}
+	return gaps
+}
+
+func (r *records) admittedBetween(from, to int64) (credits int64) {
 	for _, a := range r.admits {
-		g, known := r.grants[a.lease]
-		if !known {
-			continue // the checker's
-		}
-		rolled, entered := r.rolls[g.limit], int64(0)
-		if roll, known := rolled[a.window]; known { // or the limit was new
-			entered = r.entered(roll)
-		}
-		left := int64(math.MaxInt64)
-		after := windows[g.limit]
-		i, _ := slices.BinarySearch(after, a.window+1)
-		switch {
-		case r.slots[g.limit]:
-			entered, left = 0, max(g.at+g.ttl, over[a.lease])
-		case g.timed:
-			left = max(g.at+g.ttl, over[a.lease])
-		case i < len(after):
-			left = rolled[after[i]].at
-		}
-		if real(a.recorder, a.first) < entered || real(a.recorder, a.last) >= left {
-			found = append(found, a)
+		if !a.ownClock && from < a.first && a.last < to {
+			credits += a.credits
 		}
 	}
-	return found
+	return credits
 }

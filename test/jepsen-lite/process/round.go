@@ -166,7 +166,7 @@ func (s *stage) demand(ctx context.Context) bool {
 		unserved += n
 		took = max(took, time.Duration(last-begin))
 	}
-	s.out.healed(took, within)
+	s.out.healed(took)
 	if err == nil {
 		err = s.complete(ctx)
 	}
@@ -191,7 +191,7 @@ func (s *stage) progress() {
 		admitted += f.admitted()
 	}
 	s.say("leader %-6s  %3d faults so far, %d now  %9d credits admitted", leader,
-		len(s.out.run.Faults), len(s.active), admitted)
+		len(s.out.result.Faults), len(s.active), admitted)
 }
 
 // finish ends the fleet in order, sees all replicas at one digest, and ends the nodes.

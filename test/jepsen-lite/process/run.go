@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-
-	"github.com/leased-io/leased/test/jepsen-lite/linear"
 )
 
 // run is one life of a cluster: its traces do not mix with another's.
@@ -15,12 +13,9 @@ type run struct {
 	name  string // in the headers of its traces
 	dir   string // of its nodes' traces
 	begin int64  // on the trace's clock
-	end   int64  // all its nodes had ended; 0: it goes on
 	// first is the least number that its sessions have: those of another cluster are below, since
 	// one that takes another's place hands no number out again.
 	first uint64
-	// given are operations that nobody's client has recorded.
-	given linear.History
 }
 
 // newRun begins the life of a cluster.

@@ -25,7 +25,6 @@ type NodeScript struct {
 // FleetScript is what an actor that is a process of the fleet is told.
 type FleetScript struct {
 	Name, TraceFile, Run string
-	HistoryFile          string // what it was told, of every call
 	Endpoints            []string
 	TLSDir               string // has the process's certificate; empty: it speaks plain text
 	Workload             Workload
@@ -38,7 +37,6 @@ type FleetScript struct {
 	ExtraAdmission       bool          // a plant: claim one more
 	DiesAfter            time.Duration // a plant: end by itself; 0: never
 	Lies                 bool          // a plant: claim that a slow clock is right
-	Mishears             bool          // a plant: note an answer that nobody gave
 	Levels               time.Duration // how often it tells its levels; 0: never
 	Leaks                time.Duration // a plant: leak that often; 0: never
 }

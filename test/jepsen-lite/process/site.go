@@ -193,15 +193,6 @@ func (m *member) erase() error {
 	return os.RemoveAll(m.script.DataDir)
 }
 
-// connect makes the stage's own clients.
-func (s *stage) connect() error {
-	var err error
-	if s.history, err = CreateHistory(filepath.Join(s.histories(), "stage.jsonl")); err != nil {
-		return err
-	}
-	return s.reconnect()
-}
-
 // secure adds the stage's own certificate to a client's options, if all speak TLS.
 func (s *stage) secure(options ...client.Option) []client.Option {
 	if s.o.Soak {
@@ -228,8 +219,7 @@ func (s *stage) reconnect() (err error) {
 	if err != nil {
 		return err
 	}
-	s.admin, err = client.New(s.endpoints(), s.secure(client.WithDialOptions(
-		s.history.DialOption()))...)
+	s.admin, err = client.New(s.endpoints(), s.secure()...)
 	return err
 }
 

@@ -42,7 +42,7 @@ var turns = []turn{
 		})
 	}},
 	{"back-up", func(s *stage) (string, error) {
-		file := filepath.Join(s.logs(), fmt.Sprintf("backup-%d.json", len(s.out.run.Faults)))
+		file := filepath.Join(s.logs(), fmt.Sprintf("backup-%d.json", len(s.out.result.Faults)))
 		return file, s.command("backup", file)
 	}},
 	{"replace-member", (*stage).replaceNewest},

@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// What a soak leaves beside its report: a table for people, and all samples.
+// What a soak leaves beside its result: a table for people, and all samples.
 const (
 	SoakFile    = "soak.txt"
 	SamplesFile = "samples.json"
@@ -132,7 +132,7 @@ func (s *stage) soakTable(rises []rise) string {
 	}
 	process, bytes := s.levels.peakMemory()
 	fmt.Fprintf(w, "\nhighest resident memory: %.0f MB, of %s\n", bytes/1e6, process)
-	length := s.out.run.Length
+	length := s.out.length
 	fmt.Fprintf(w, "%.2f processors, on average of %s\n", s.cpu.Seconds()/length.Seconds(),
 		length.Round(time.Second))
 	_ = w.Flush() // a strings.Builder takes everything

@@ -4,7 +4,6 @@ package process
 
 import (
 	"flag"
-	"fmt"
 	"testing"
 	"time"
 )
@@ -18,10 +17,6 @@ func TestSoak(t *testing.T) {
 	o := Options{Seed: *seed, Nodes: 3, Fleets: len(soakWorkloads), Duration: length,
 		Round: length, Pause: time.Second, Workload: "soak", Soak: true, Elect: *patience,
 		Plant: *plant}
-	o.Command = fmt.Sprintf("make soak DURATION=%s SEED=%d", o.Duration, o.Seed)
-	c, r := play(t, o, out(t))
-	t.Logf("\n%s", summary(t, c))
-	if bad := failing(r); len(bad) > 0 || len(r.Verdicts) == 0 {
-		t.Errorf("failed: %q\n%s", bad, o.Command)
-	}
+	t.Logf("make soak DURATION=%s SEED=%d", o.Duration, o.Seed)
+	wantValid(t, play(t, o, out(t)))
 }

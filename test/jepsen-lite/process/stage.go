@@ -34,15 +34,12 @@ const (
 
 // Where things are, below Options.Out and Options.Scratch.
 const (
-	traceDir   = "trace"
-	historyDir = "history"
-	logDir     = "logs"
+	traceDir = "trace"
+	logDir   = "logs"
 )
 
 // stage is a campaign while it runs.
 type stage struct {
-	directAdmissions int64 // in the traces that were checked
-
 	o   Options
 	w   Workload
 	log io.Writer // of what happens, for people
@@ -54,7 +51,6 @@ type stage struct {
 	tmpfs   bool  // small disks can be mounted
 	watcher *client.Client
 	admin   *client.Client
-	history *HistoryWriter // of admin
 	sites   []*site
 	nodes   []*member // of the cluster
 	former  []*member // were removed from it, and are still at their sites
@@ -86,8 +82,8 @@ type stage struct {
 	runs []*run
 }
 
-// Play plays the campaign that o says and leaves its report under o.Out. An error means that
-// there is no report; what the report says may be that the campaign failed.
+// Play plays the campaign that o says and writes its Result under o.Out. An error means that there
+// is no result. A campaign whose checks fail returns nil.
 func Play(ctx context.Context, o Options, log io.Writer) error {
 	if err := o.Validate(); err != nil {
 		return err
@@ -101,7 +97,7 @@ func Play(ctx context.Context, o Options, log io.Writer) error {
 	case o.Alerts != "":
 		s.w = watched
 	}
-	for _, dir := range []string{s.traces(), s.histories(), s.logs()} {
+	for _, dir := range []string{s.traces(), s.logs()} {
 		// Traces of an earlier campaign in the same directory would be checked with this one's.
 		if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755)); err != nil {
 			return err
@@ -115,12 +111,11 @@ func Play(ctx context.Context, o Options, log io.Writer) error {
 	if err != nil {
 		return err
 	}
-	s.current().end = now()
-	s.out.run.Length = s.out.into(now())
+	s.out.length = s.out.into(now())
 	if err := s.judge(); err != nil {
 		return err
 	}
-	return s.write()
+	return s.out.result.write(o.Out)
 }
 
 // play runs everything from the first node's start to the last process's end.
@@ -186,9 +181,8 @@ func (s *stage) found(ctx context.Context) error {
 	return s.await(ctx, foundBound, "the cluster to be founded", s.whole)
 }
 
-func (s *stage) traces() string    { return filepath.Join(s.o.Out, traceDir) }
-func (s *stage) histories() string { return filepath.Join(s.o.Out, historyDir) }
-func (s *stage) logs() string      { return filepath.Join(s.o.Out, logDir) }
+func (s *stage) traces() string { return filepath.Join(s.o.Out, traceDir) }
+func (s *stage) logs() string   { return filepath.Join(s.o.Out, logDir) }
 
 // say prints a line with the time into the campaign.
 func (s *stage) say(format string, args ...any) {
@@ -248,11 +242,6 @@ func (s *stage) stopAll() {
 			closing, cancel := context.WithTimeout(context.Background(), time.Second)
 			_ = c.Close(closing)
 			cancel()
-		}
-	}
-	if s.history != nil {
-		if err := s.history.Close(); err != nil {
-			s.fail(judgeHarness, "%v", err)
 		}
 	}
 	if s.wire != nil {

@@ -16,7 +16,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/test/jepsen-lite/report"
 )
 
 // TestSkew: a skewed clock and its inverse agree, at both ends of the bound and beyond.
@@ -40,13 +39,13 @@ func TestSkew(t *testing.T) {
 // that was opened after it, and the percentiles are of the nearest rank.
 func TestFailovers(t *testing.T) {
 	const s = time.Second
-	story := report.Story{Gaps: []report.Gap{
-		{From: 1 * s, Open: 2 * s, To: 3 * s},
+	gaps := []gap{
+		{from: 1 * s, open: 2 * s, to: 3 * s},
 		// A grant of before the kill at 10 s is told by the next leader alone, at 12 s.
-		{From: 12 * s, Open: 12 * s, To: 13 * s, Admitted: 7},
-		{From: 19 * s, Open: 20*s + s/2, To: 21 * s},
-	}}
-	f := failoversOf(story, []time.Duration{10 * s, 20 * s, 30 * s})
+		{from: 12 * s, open: 12 * s, to: 13 * s, admitted: 7},
+		{from: 19 * s, open: 20*s + s/2, to: 21 * s},
+	}
+	f := failoversOf(gaps, []time.Duration{10 * s, 20 * s, 30 * s})
 	if want := []time.Duration{3 * s, 2 * s}; !slices.Equal(f.lengths, want) {
 		t.Errorf("gaps of %s, want %s", f.lengths, want)
 	}
@@ -59,67 +58,6 @@ func TestFailovers(t *testing.T) {
 	}{{50, 2 * s}, {99, 3 * s}, {100, 3 * s}} {
 		if got := rank(f.lengths, test.percent); got != test.want {
 			t.Errorf("rank %d: %s, want %s", test.percent, got, test.want)
-		}
-	}
-}
-
-// TestCarried: an admission belongs between the rolls around its window, to the nanosecond, by
-// its recorder's clock. Where the first to know of a roll died with it untold, the window may
-// have been entered since its last words.
-func TestCarried(t *testing.T) {
-	for _, test := range []struct {
-		name        string
-		first, last int64
-		shift       int64
-		untold      bool
-		want        int
-	}{
-		{"inside", 200, 399, 0, false, 0},
-		{"too early", 199, 399, 0, false, 1},
-		{"too late", 200, 400, 0, false, 1},
-		{"too late by another clock", 200, 399, 1, false, 1},
-		{"after the last words of who rolled", 150, 399, 0, true, 0},
-		{"before them", 149, 399, 0, true, 1},
-	} {
-		r := &records{
-			grants: map[uint64]granted{1: {limit: 7}},
-			rolls: map[uint64]rolls{7: {
-				2: {at: 200, epoch: 5, led: !test.untold}, 4: {at: 400, epoch: 6, led: true},
-			}},
-			tails: map[uint64]int64{5: 150},
-		}
-		r.admits = []admitted{{recorder: "f", lease: 1, window: 2, first: test.first,
-			last: test.last}}
-		got := r.carried(func(_ string, at int64) int64 { return at + test.shift })
-		if len(got) != test.want {
-			t.Errorf("%s: %d found, want %d", test.name, len(got), test.want)
-		}
-	}
-}
-
-// TestCarriedSlots: a lease of slots is good from its grant for what was told, whatever rolls.
-func TestCarriedSlots(t *testing.T) {
-	for last, want := range map[int64]int{399: 0, 400: 0, 549: 0, 550: 1} {
-		r := &records{grants: map[uint64]granted{1: {at: 250, ttl: 300, limit: 7}},
-			slots: map[uint64]bool{7: true}, rolls: map[uint64]rolls{7: {2: {at: 200}, 3: {at: 400}}},
-			admits: []admitted{{recorder: "f", lease: 1, window: 2, first: 260, last: last}}}
-		got := r.carried(func(_ string, at int64) int64 { return at })
-		if len(got) != want {
-			t.Errorf("admitted at %d: %d found, want %d", last, len(got), want)
-		}
-	}
-}
-
-// TestCarriedSlotsAgain: a retry after a failover is told what the cluster's clock, which stood
-// still, has left.
-func TestCarriedSlotsAgain(t *testing.T) {
-	for last, want := range map[int64]int{550: 0, 849: 0, 850: 1} {
-		r := &records{grants: map[uint64]granted{1: {at: 250, ttl: 300, limit: 7}},
-			slots: map[uint64]bool{7: true}, again: map[replay]int64{{1, 150}: 700, {1, 300}: 260},
-			admits: []admitted{{recorder: "f", lease: 1, window: 2, first: 260, last: last}}}
-		got := r.carried(func(_ string, at int64) int64 { return at })
-		if len(got) != want {
-			t.Errorf("admitted at %d: %d found, want %d", last, len(got), want)
 		}
 	}
 }
@@ -278,18 +216,17 @@ func TestLedgers(t *testing.T) {
 // TestFailoverTargets: slow failovers, failovers that never came, and limiters that admitted
 // nothing meanwhile are each a failure.
 func TestFailoverTargets(t *testing.T) {
-	campaign := func(n int, gap time.Duration, admitted int64) string {
+	campaign := func(n int, length time.Duration, admitted int64) string {
 		s := stageOf(Options{Kills: n})
+		var gaps []gap
 		for i := range n {
 			kill := time.Duration(i) * 100 * time.Second
 			s.out.kills = append(s.out.kills, s.out.zero+int64(kill))
-			if gap > 0 {
-				s.out.run.Story.Gaps = append(s.out.run.Story.Gaps, report.Gap{
-					From: kill, Open: kill + gap/2, To: kill + gap, Admitted: admitted,
-				})
+			if length > 0 {
+				gaps = append(gaps, gap{kill, kill + length/2, kill + length, admitted})
 			}
 		}
-		s.checkFailovers()
+		s.checkFailovers(gaps)
 		return failed(s)
 	}
 	if got := campaign(enoughKills, time.Second/2, 1); got != "" {

@@ -56,23 +56,17 @@ func admit(ctx context.Context, s process.FleetScript, in io.Reader, out io.Writ
 	if err != nil {
 		return err
 	}
-	history, err := process.CreateHistory(s.HistoryFile)
-	if err != nil {
-		return errors.Join(err, writer.Close())
-	}
-	history.Mishears = s.Mishears
 	f := &fleet{script: s, clocks: hands, out: json.NewEncoder(out),
 		limiters: make([]atomic.Pointer[client.Limiter], s.Limiters)}
 	options := []client.Option{client.WithClock(hands.read),
 		client.WithTrace(writer), client.WithTraceTime(hands.instant),
-		client.WithDialOptions(history.DialOption()),
 		client.WithLogger(slog.New(slog.NewTextHandler(os.Stderr, nil)))}
 	if s.TLSDir != "" {
 		options = append(options, client.WithTLS(s.TLSDir))
 	}
 	f.client, err = client.New(s.Endpoints, options...)
 	if err != nil {
-		return errors.Join(err, history.Close(), writer.Close())
+		return errors.Join(err, writer.Close())
 	}
 	f.perform(ctx, in)
 	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
@@ -81,7 +75,7 @@ func admit(ctx context.Context, s process.FleetScript, in io.Reader, out io.Writ
 	if err := f.client.Close(closing); err != nil {
 		slog.Warn("not everything was given back", "error", err)
 	}
-	if err := errors.Join(history.Close(), writer.Close()); err != nil {
+	if err := writer.Close(); err != nil {
 		return err
 	}
 	if s.ExtraAdmission {

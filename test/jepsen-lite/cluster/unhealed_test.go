@@ -11,13 +11,13 @@ import (
 func TestUnhealed(t *testing.T) {
 	o := short()
 	o.Unhealed = true
-	_, judged := Judge(t, o, t.TempDir())
-	err := judged.Err
+	_, result := Run(t, o, t.TempDir())
+	err := result.Err
 	if err == nil || !strings.Contains(err.Error(), "was not served within") {
 		t.Errorf("got %v, want limiters that were not served", err)
 	}
 	o.Unhealed = false
-	if _, judged := Judge(t, o, t.TempDir()); judged.Err != nil {
-		t.Errorf("healed: got %v, want nil", err)
+	if _, result := Run(t, o, t.TempDir()); !result.OK() {
+		t.Errorf("healed: %s", result)
 	}
 }
