@@ -39,7 +39,8 @@ type Reader struct {
 	lines    *bufio.Reader
 	decoder  decoder
 	header   Event
-	event    Event // what Next read; here because it would escape to the heap
+	text     []byte // of the line that was read last
+	event    Event  // what Next read; here because it would escape to the heap
 	line     int
 	complete bool     // the current file's end line was read
 	segment  uint64   // the current file's number
@@ -251,6 +252,7 @@ func (r *Reader) read(e *Event) error {
 	if n := len(line); n > 0 && line[n-1] == '\r' {
 		line = line[:n-1]
 	}
+	r.text = line
 	if err := r.decoder.decode(line, e); err != nil {
 		return r.malformed(err.Error())
 	}
