@@ -51,13 +51,14 @@ type call struct {
 
 // proposal is an entry on its way into the log.
 type proposal struct {
-	c        *cluster
-	entry    fsm.Entry
-	calls    []call
-	leader   int
-	term     uint64 // in which it was appended; 0: not yet
-	at       int64  // the true instant of that
-	resolved bool
+	c         *cluster
+	entry     fsm.Entry
+	calls     []call
+	leader    int
+	term      uint64 // in which it was appended; 0: not yet
+	at        int64  // the true instant of that
+	stampedAt int64  // the true instant at which its stamp was read
+	resolved  bool
 }
 
 func newCluster(w *world) *cluster {
@@ -120,7 +121,7 @@ func (c *cluster) fail() {
 		p.resolved = true
 		if i < survive {
 			c.w.count(LateSuffix)
-			c.stamped = p.at
+			c.stamped, c.w.judge.stampedAt = p.at, p.stampedAt
 			c.commit(p.term, p.entry) // nobody is left to answer
 		} else {
 			c.w.count(LostSuffix)
@@ -152,7 +153,7 @@ func (c *cluster) closeBatch() {
 		stamp, c.early = c.early, stamp
 	}
 	p := c.w.proposals.one()
-	p.c, p.leader, p.calls = c, c.leader, c.waiting
+	p.c, p.leader, p.calls, p.stampedAt = c, c.leader, c.waiting, c.w.now
 	c.waiting, c.spare = c.spare, nil
 	p.entry = fsm.Entry{Epoch: c.epoch, Stamp: budget.Instant(stamp)}
 	p.entry.Commands = c.w.commands.several(len(p.calls))
@@ -204,7 +205,7 @@ func (p *settling) run(int) {
 // settle commits the oldest appended proposal and answers its calls.
 func (c *cluster) settle(p *proposal) {
 	c.appended = append(c.appended[:0], c.appended[1:]...)
-	c.stamped = p.at
+	c.stamped, c.w.judge.stampedAt = p.at, p.stampedAt
 	results := c.commit(p.term, p.entry)
 	c.release(p)
 	for i := range results {

@@ -8,5 +8,7 @@ import (
 // The runs are too short to fill an account. With these bounds, a few charges are packed and
 // rounded.
 func init() {
-	compaction.Default = compaction.Bounds{Listed: 3, PackedSize: 29, GridSteps: budget.MaxGridSteps}
+	compaction.Default = compaction.Bounds{
+		Listed: 3, PackedSize: 29, GridSteps: budget.MaxGridSteps,
+	}
 }

@@ -39,6 +39,7 @@ type decider struct {
 	// opened to learn the new limits. Some parts name that one.
 	sessions []direct.Session
 	limits   []budget.Limit
+	levels   budget.Levels
 	opening  int64 // the true instant until which an OpenSession is awaited
 
 	serial uint64
@@ -51,7 +52,9 @@ type openBatch struct {
 	direct.Batch
 	limits []budget.Limit
 	items  [][]direct.Part
-	sent   []lease.Reading // by attempt, from 1
+	// requests are the parts of the items, as the oracle knows them.
+	requests [][]request
+	sent     []lease.Reading // by attempt, from 1
 }
 
 // batchAttempt is the client of one letter with a batch.
@@ -105,7 +108,7 @@ func (d *decider) told(y *reply) {
 	}
 	d.sessions = append(slices.Clone(d.sessions[:min(1, len(d.sessions))]),
 		direct.Session{ID: r.Session, Revision: r.Revision})
-	d.sessions[0].Revision, d.limits = r.Revision, r.Limits
+	d.sessions[0].Revision, d.limits, d.levels = r.Revision, r.Limits, r.Levels
 }
 
 // close ends the session of the batches. The decider admits nothing afterwards.
@@ -121,10 +124,13 @@ func (d *decider) draw() *openBatch {
 	b := &openBatch{limits: d.limits, Batch: direct.Batch{Sessions: d.sessions, Serial: d.serial,
 		TTL: 1 + w.spread(w.o.Limits[0].Per/8)}}
 	for range 1 + w.rng.IntN(3) {
-		parts := []direct.Part{d.drawPart()}
+		part, r := d.drawPart()
+		parts, requests := []direct.Part{part}, []request{r}
 		if w.rng.IntN(6) == 0 {
-			parts = append(parts, d.drawPart())
+			part, r = d.drawPart()
+			parts, requests = append(parts, part), append(requests, r)
 		}
+		b.requests = append(b.requests, requests)
 		b.items, b.Items = append(b.items, parts), direct.AppendItem(b.Items, parts...)
 	}
 	if w.odds(w.o.Queue) {
@@ -133,12 +139,13 @@ func (d *decider) draw() *openBatch {
 	return b
 }
 
-func (d *decider) drawPart() direct.Part {
+func (d *decider) drawPart() (direct.Part, request) {
 	w := d.p.w
 	part := direct.Part{Session: w.rng.IntN(len(d.sessions))}
 	if w.o.Keys > 0 {
 		part.Key = fmt.Sprintf("k%d", w.rng.IntN(w.o.Keys+1))
 	}
+	r := request{key: part.Key, team: d.p.team, limits: d.limits, levels: d.levels}
 	if len(w.o.Above) > 0 {
 		part.Key = direct.EncodeLabels(
 			budget.Labels{{Name: "key", Value: part.Key}, {Name: "team", Value: d.p.team}})
@@ -157,7 +164,8 @@ func (d *decider) drawPart() direct.Part {
 		}
 	}
 	equalizeByMetric(part.Cost, d.limits)
-	return part
+	r.cost = part.Cost
+	return part, r
 }
 
 // transmit is one attempt of a batch (R7). Another one follows if no response comes.
@@ -255,6 +263,7 @@ func (a *batchAttempt) admit(decided *fsm.Decided) {
 			}
 			a.record(b, e)
 		}
+		w.checkDebits(&w.judge.directDebits, b.requests[item]...)
 	}
 }
 

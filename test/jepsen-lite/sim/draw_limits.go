@@ -100,3 +100,36 @@ func hasSlotsForAll(o Options) bool {
 	}
 	return true
 }
+
+// drawFirstHit draws a schedule whose first limit starts each key's window at its first request.
+func drawFirstHit(seed uint64) Options {
+	o := drawBasic(seed)
+	first := requests(o.Limits[0].Per, int(o.Limits[0].Amount))
+	first.FirstHit = true
+	o.Limits[0], o.Upgrade = first, time.Nanosecond
+	if seed%2 == 0 {
+		o.Override = 4 * first.Per
+	}
+	return o
+}
+
+// drawCredits draws a schedule in which an operator resets and credits accounts.
+func drawCredits(seed uint64) Options {
+	r := rand.New(rand.NewPCG(seed, 0xc4ed))
+	o := []func(uint64) Options{drawBasic, drawRates, drawParents, drawFirstHit}[r.IntN(4)](seed)
+	o.Credit, o.Upgrade = o.Limits[0].Per*time.Duration(1+r.IntN(8))/2, time.Nanosecond
+	return o
+}
+
+// drawRestore draws a schedule that begins with the restore of a backup. In half of them, a removed
+// limit has leases that outlast those of the present limits.
+func drawRestore(seed uint64) Options {
+	r := rand.New(rand.NewPCG(seed, 0x4e57))
+	draws := []func(uint64) Options{drawBasic, drawRates, drawSlots, drawParents, drawFirstHit}
+	o := draws[r.IntN(len(draws))](seed)
+	o.Heir, o.Healed = true, 0 // the limits may stay closed until after the healed phase
+	if r.IntN(2) == 0 {
+		o.Removed, o.Upgrade = o.Limits[0].Per*time.Duration(2+r.IntN(4)), time.Nanosecond
+	}
+	return o
+}

@@ -27,10 +27,18 @@ type Finding struct {
 	Reason, Text string
 }
 
+// and joins the findings of two judges. The first may be zero.
+func (f Finding) and(other Finding) Finding {
+	if f.Reason == "" {
+		return other
+	}
+	return Finding{f.Reason + "; " + other.Reason, f.Text + "\n" + other.Text}
+}
+
 // Examine plays a run and checks every view of its trace. Each view's files stay in a new
-// subdirectory of dir. The finding is the first of: a panic of the product, the oracle's violations,
-// a broken invariant, a process that was not served, and the checker's objection. The error is one
-// of the trace's files.
+// subdirectory of dir. The finding is the first of: a panic of the product, the oracle's
+// violations, a broken invariant, and a process that was not served. The checker's first objection
+// is added to it. The error is one of the trace's files.
 func Examine(o Options, dir string) (Result, error) {
 	whole := filepath.Join(dir, string(hosts.WholeView))
 	if err := os.MkdirAll(whole, 0o700); err != nil {
@@ -51,7 +59,10 @@ func Examine(o Options, dir string) (Result, error) {
 	}
 	r.Checks, err = hosts.CheckViews(files, dir, o.Seed, twin.Options{})
 	for _, c := range r.Checks {
-		r.Finding = cmp.Or(r.Finding, disputed(out, c))
+		if f := disputed(out, c); f.Reason != "" {
+			r.Finding = r.Finding.and(f)
+			break
+		}
 	}
 	return r, err
 }

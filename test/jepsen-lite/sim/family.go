@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
@@ -97,52 +96,20 @@ func (p *process) labels() budget.Labels {
 	return budget.Labels{{Name: "key", Value: p.key}, {Name: "team", Value: p.team}}
 }
 
-// keyIn is the key of the process's account in a budget, as it should be.
-func (p *process) keyIn(name string) string {
-	switch {
-	case len(p.w.o.Above) == 0:
-		return p.key
-	case name == "b":
-		return strings.ReplaceAll(p.team, "/", "%2F") + "/" + p.key
-	case name == aboveName(0):
-		return p.team
-	}
-	return ""
-}
-
-// rightful holds an admission against whose account it is on.
-func (p *process) rightful(e *trace.Event) {
+// checkKey verifies that an admit event is on the process's own account, and adds it to the debits
+// of the admission that is under way.
+func (p *process) checkKey(e *trace.Event) {
 	o := &p.w.judge
 	c := o.claim(e.Lease)
 	if e.Kind != trace.KindAdmit || c == nil || c.tally == nil {
 		return
 	}
 	name := c.tally.limit.budget
-	if c.tally.key != p.keyIn(name) {
-		o.violate(e, "%s admits on the account of %q in budget %s: its own is of %q",
-			p.name, c.tally.key, name, p.keyIn(name))
+	if want := p.w.o.accountKey(name, p.key, p.team); c.tally.key != want {
+		o.violate(e, "admission under the wrong key: %s used %q in budget %s, want %q",
+			p.name, c.tally.key, name, want)
 	}
-	if p.spent != nil {
-		p.spent[name] += budget.Credits(e.N)
-	}
-}
-
-// drew holds an admission, of which all was told, against what it should have spent in each budget.
-func (p *process) drew(cost lease.Cost) {
-	if p.spent == nil {
-		return
-	}
-	levels := p.holder.Levels()
-	for i, n := range cost {
-		p.spent[aboveOrOwn(levels, i)] -= n
-	}
-	for name, off := range p.spent {
-		if off != 0 {
-			p.w.judge.violate(&trace.Event{At: p.w.now}, "an admission of %v spent %d more of budget %s",
-				cost, off, name)
-		}
-	}
-	clear(p.spent)
+	p.debits.add(e, c)
 }
 
 // weigh makes a cost of several levels: what is one request, or a few, on each limit of requests.

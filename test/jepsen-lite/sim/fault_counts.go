@@ -32,6 +32,7 @@ const (
 	Queued   // a request that the leader's queue denies, or withholds credits from
 	WANCut   // of a process
 	Recalled // a holder's unspent credits
+	Credited // an account, or reset
 	faults
 )
 
@@ -43,7 +44,7 @@ var faultNames = [faults]string{
 	"log suffix committed late", "proposal pause", "proposal under a later term",
 	"snapshot restore", "limits changed", "limits reshaped", "budget deleted", "budget created",
 	"limit overridden", "cluster restored from a backup", "request held back by the queue",
-	"WAN cut", "credits recalled",
+	"WAN cut", "credits recalled", "account credited",
 }
 
 // String returns the fault's name.

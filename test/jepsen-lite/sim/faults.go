@@ -22,6 +22,7 @@ func startFaults(w *world, c *cluster, fleet []*process) {
 		w.count(Override)
 		override(c, o)
 	})
+	w.every(o.Credit, func() { credit(c, someone()) })
 	outsider := &stranger{w: w, c: c}
 	w.every(o.Strange, outsider.act)
 	jobs := &errands{w: w, c: c, closed: map[fsm.ReservationID]fsm.ReservationStatus{},

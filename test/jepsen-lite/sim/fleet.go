@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
@@ -18,8 +17,8 @@ type process struct {
 	name string
 	key  string
 	team string // of a schedule of several levels
-	// spent is what the admission that is under way spent, by budget.
-	spent map[string]budget.Credits
+	// debits are those of the admission that is under way.
+	debits debits
 
 	there, back way
 	regional    bool  // it opts in to Options.Regional
@@ -86,7 +85,6 @@ func newProcess(w *world, c *cluster, i int) *process {
 	if len(w.o.Above) > 0 {
 		p.team = fmt.Sprintf("t/%d", i%teams)
 		p.opener = &fsm.OpenSession{Budget: "b", Labels: p.labels()}
-		p.spent = map[string]budget.Credits{}
 	}
 	p.gap = w.o.gap()
 	p.start()
@@ -116,7 +114,7 @@ func (p *process) sink(e trace.Event) {
 		e.At = p.sentAt[e.Attempt%lease.MaxAttempts]
 	}
 	p.w.judge.see(&e)
-	p.rightful(&e)
+	p.checkKey(&e)
 	if r := p.w.judge.regional; r != nil {
 		r.reported(p, &e)
 	}

@@ -14,10 +14,13 @@ type generator struct {
 }
 
 var generators = []generator{
-	{"basic", 4, drawBasic},
-	{"rates", 4, drawRates},
+	{"basic", 3, drawBasic},
+	{"rates", 3, drawRates},
 	{"slots", 2, drawSlots},
-	{"parents", 3, drawParents},
+	{"parents", 2, drawParents},
+	{"first-hit", 1, drawFirstHit},
+	{"credits", 2, drawCredits},
+	{"restore", 2, drawRestore},
 	{"regional", 1, drawRegional},
 	{"log", 3, drawLog},
 }

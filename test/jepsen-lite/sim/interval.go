@@ -25,13 +25,14 @@ type spent struct{ at, n, bound int64 }
 // one, of which an overshoot has at least one.
 const tolerance = 1e-3
 
-// take adds an admission at cluster time t, and returns by how much it is too much.
-func (v *intervals) take(l *terms, e *trace.Event, bound, t int64) int64 {
+// take adds an admission at cluster time t, and returns by how much it is too much. Gifts raise the
+// bound.
+func (v *intervals) take(l *terms, e *trace.Event, bound, gifts, t int64) int64 {
 	switch l.kind {
 	case budget.KindSliding:
-		return v.slide(l, spent{e.At, e.N, bound})
+		return max(0, v.slide(l, spent{e.At, e.N, bound})-gifts)
 	case budget.KindBucket:
-		return v.run(l, e, t)
+		return v.run(l, e, gifts, t)
 	default:
 		return 0
 	}
@@ -55,9 +56,9 @@ func (v *intervals) slide(l *terms, s spent) int64 {
 }
 
 // run lengthens the interval that was fullest, or begins one, whichever is fuller.
-func (v *intervals) run(l *terms, e *trace.Event, t int64) int64 {
+func (v *intervals) run(l *terms, e *trace.Event, gifts, t int64) int64 {
 	l.fill(e.At)
-	begins := -float64(l.full(t))
+	begins := -float64(l.full(t) + gifts)
 	over := v.over - (l.filled - v.filled)
 	if v.era != l.era || over < begins {
 		over = begins

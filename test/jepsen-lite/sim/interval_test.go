@@ -82,7 +82,7 @@ func TestIntervals(t *testing.T) {
 				want = tt.over
 			}
 			e := trace.Event{Kind: trace.KindAdmit, At: s.at, N: s.n}
-			if got := v.take(&l, &e, l.amount, s.at); got != want {
+			if got := v.take(&l, &e, l.amount, 0, s.at); got != want {
 				t.Errorf("%s: admission %d: %d too many, want %d", name, i, got, want)
 			}
 		}

@@ -15,7 +15,8 @@ func TestMinimise(t *testing.T) {
 			if s > brokenSeeds {
 				t.Fatalf("no schedule of %d broke the bound", brokenSeeds)
 			}
-			if o = drawBasic(s); !o.onlyWindows() { // the other kinds need longer schedules to overshoot
+			o = drawBasic(s)
+			if !o.onlyWindows() { // the other kinds need longer schedules to overshoot
 				continue
 			}
 			o.Broken = rule

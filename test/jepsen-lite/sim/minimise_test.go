@@ -85,8 +85,8 @@ func TestFindings(t *testing.T) {
 	}
 }
 
-// TestDisputed: an invalid verdict is always a finding. An unknown one is a finding only for a whole
-// trace with admissions.
+// TestDisputed: an invalid verdict is always a finding. An unknown one is a finding only for a
+// whole trace with admissions.
 func TestDisputed(t *testing.T) {
 	some, none := Outcome{Admitted: 1}, Outcome{}
 	unknown := &twin.Report{Verdict: twin.Unknown}
@@ -105,7 +105,8 @@ func TestDisputed(t *testing.T) {
 		{none, hosts.WholeView, invalid, "checker: Safe"},
 		{some, hosts.SuffixView, invalid, "checker: Safe"},
 	} {
-		if got := disputed(c.out, hosts.Result{View: c.view, Report: c.report}); got.Reason != c.want {
+		got := disputed(c.out, hosts.Result{View: c.view, Report: c.report})
+		if got.Reason != c.want {
 			t.Errorf("%+v, %s, %s: got %+v, want %q", c.out, c.view, c.report.Verdict, got, c.want)
 		}
 	}

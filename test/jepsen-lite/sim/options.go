@@ -27,7 +27,7 @@ const (
 // Options is one schedule's shape. Probabilities are in permille.
 type Options struct {
 	Seed uint64
-	// Log, if set, selects a random log of that mode instead of a schedule. Only Seed applies to it.
+	// Log, if set, selects a random log of that mode instead of a schedule. It uses only Seed.
 	Log randomlog.Mode
 
 	Replicas int
@@ -59,6 +59,7 @@ type Options struct {
 	Restore         time.Duration // mean time between snapshot restores; 0: none
 	Close           time.Duration // mean time between holders that close in order; 0: none
 	Override        time.Duration // mean time between limits that are set for a time; 0: none
+	Credit          time.Duration // mean time between resets or credits of an account; 0: none
 	Reshape         time.Duration // mean time between changes of the set of limits; 0: none
 	Strange         time.Duration // mean time between a stranger's commands; 0: no stranger
 	Errands         time.Duration // mean time between reservations in the log; 0: none
@@ -81,6 +82,9 @@ type Options struct {
 	Children bool
 	// Heir: the cluster takes the place of another one, of which there is a backup.
 	Heir bool
+	// Removed is for how long, according to that backup, leases of a removed limit on the
+	// requests of "b" may still be spent.
+	Removed time.Duration
 	// Local: a process has one oscillator, which its wall clock drifts with and its recorder
 	// tells the time by. Otherwise wall clocks and recorders have the true rate, and the
 	// recorders the true time, so that the checker can compare them; and no wall clock is set

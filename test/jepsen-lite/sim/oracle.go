@@ -28,6 +28,17 @@ type oracle struct {
 	direct     directleases.Translator
 	regional   *regionalOracle // nil unless the schedule is regional
 
+	stampedAt  int64        // the true instant at which the latest entry was stamped
+	upgradedAt uint64       // the index of the entry that raised the cluster version; 0: none
+	lost       *lostCluster // nil unless the cluster was restored from a backup
+	removedTTL int64        // see Options.Removed
+
+	parentSince  uint64 // the index after which "b" has always had its parent
+	directDebits debits // of the direct decision that is being admitted
+
+	checksReplacements bool
+	successions        map[metricID]succession
+
 	grants, rolls int64
 	admitted      int64 // credits, less refunds
 	violations    []string
@@ -46,17 +57,21 @@ type tally struct {
 	seen                             int      // of limit.levels, before the window's first grant
 	earlier                          []charge // of a sliding limit, beside charged
 	lent, held                       []*lent  // of slots: in the log, and as holders believe
+	gifts                            []gift
+	firstHit                         *firstHitWindow // the latest; nil after a reset
 	intervals
 }
 
 // claim is what a lease is good for. One that was never granted has no tally.
 type claim struct {
-	tally  *tally
-	window int64
-	left   int64
-	bound  int64 // of its limit when it was granted
-	lent   *lent // of slots
-	expiry int64 // of a timed lease, in cluster time; 0 for any other lease
+	tally    *tally
+	window   int64
+	left     int64
+	bound    int64           // of its limit when it was granted
+	lent     *lent           // of slots
+	expiry   int64           // of a timed lease, in cluster time; 0 for any other lease
+	index    uint64          // of the entry that granted it
+	firstHit *firstHitWindow // nil for other kinds
 }
 
 // maxViolations bounds what one schedule reports.
@@ -73,6 +88,7 @@ func (o *oracle) reset(driftPPM int64) {
 	clear(o.strays)
 	*o = oracle{
 		drift: driftPPM, limits: o.limits, used: o.used, strays: o.strays, leases: o.leases[:0],
+		successions: map[metricID]succession{},
 	}
 }
 
@@ -99,8 +115,11 @@ func (o *oracle) see(e *trace.Event) {
 		if o.first {
 			o.applied, o.t = e.Index, e.T
 		}
+		if o.first && e.Version != 0 {
+			o.upgradedAt = e.Index
+		}
 	case trace.KindLimit, trace.KindRoll, trace.KindGrant, trace.KindReturn, trace.KindSpent,
-		trace.KindCarry:
+		trace.KindCarry, trace.KindCredit, trace.KindTakeOver, trace.KindParts:
 		if o.first {
 			o.step(e)
 		}
@@ -117,12 +136,28 @@ func (o *oracle) see(e *trace.Event) {
 }
 
 // seeDirect judges the charges of direct decisions as leases.
-func (o *oracle) seeDirect(e trace.Event) { o.direct.Translate(&e, o.see) }
+func (o *oracle) seeDirect(e trace.Event) {
+	o.direct.Translate(&e, func(e *trace.Event) {
+		o.see(e)
+		if c := o.claim(e.Lease); e.Kind == trace.KindAdmit && c != nil {
+			o.directDebits.add(e, c)
+		}
+	})
+}
 
 func (o *oracle) step(e *trace.Event) {
 	switch e.Kind {
 	case trace.KindLimit:
 		o.limit(e.Limit).learn(e, o.t, o.drift)
+		o.trackSuccession(e.Limit)
+	case trace.KindCredit:
+		o.credited(e)
+	case trace.KindTakeOver:
+		o.restored()
+	case trace.KindParts:
+		if e.Amount > e.Kept {
+			o.checkClosure(e, 0) // only Options.Removed tells of the lost cluster's parts
+		}
 	case trace.KindCarry:
 		if e.Key == "" && e.Amount == 0 { // otherwise it carries overspend or a debt
 			o.limit(e.Limit).own = maps.Clone(o.limit(e.From).own)
@@ -133,6 +168,7 @@ func (o *oracle) step(e *trace.Event) {
 			o.violate(e, "limit %d rolled into window %d in window %d", e.Limit, e.Window, want)
 		}
 	case trace.KindGrant:
+		o.checkClosure(e, e.TTL)
 		o.grant(e)
 	case trace.KindReturn:
 		if c := o.claim(e.Lease); c != nil && c.lent != nil && e.OK {
@@ -161,7 +197,10 @@ func (o *oracle) grant(e *trace.Event) {
 		o.lend(e, t)
 		return
 	}
-	c := claim{tally: t, window: e.Window, left: e.Amount, bound: l.of(e.Key)}
+	c := claim{tally: t, window: e.Window, left: e.Amount, bound: l.of(e.Key), index: o.applied}
+	if l.kind == kindFirstHit {
+		c.firstHit = o.enterFirstHit(e, t)
+	}
 	t.turn(e.Window)
 	if e.Timed {
 		c.expiry = o.t + e.TTL
@@ -182,7 +221,7 @@ func (o *oracle) grant(e *trace.Event) {
 	if l.kind == budget.KindBucket {
 		limit = l.burst
 	}
-	if charged := t.charged + t.before(o.t); charged > limit {
+	if charged := t.charged + t.before(o.t); charged > limit+t.gifted(o.t) {
 		o.violate(e, "grant of lease %d: %d charged of %d", e.Lease, charged, limit)
 	}
 }
@@ -248,11 +287,15 @@ func (o *oracle) admit(e *trace.Event) {
 		return
 	}
 	o.admitted += e.N
-	if c.left -= e.N; c.left < 0 {
+	c.left -= e.N
+	if c.left < 0 {
 		o.violate(e, "lease %d is overspent by %d", e.Lease, -c.left)
 	}
 	t := c.tally
+	o.chargeSuccessor(e, t)
 	switch now := t.limit.window(o.t); {
+	case c.expiry > o.t && c.firstHit != nil:
+		o.admitFirstHit(e, c)
 	case c.expiry > o.t:
 	case c.expiry > 0:
 		o.violate(e, "admission on lease %d, which expired at %d", e.Lease, c.expiry)
@@ -262,7 +305,8 @@ func (o *oracle) admit(e *trace.Event) {
 		return
 	default:
 		t.turn(c.window)
-		if t.admitted += e.N; t.admitted > t.bound {
+		t.admitted += e.N
+		if t.admitted > t.bound+t.gifted(o.t) {
 			o.violate(e, "window %d of limit %d key %q: %d admitted of %d",
 				c.window, t.serial, t.key, t.admitted, t.bound)
 		}
@@ -270,7 +314,7 @@ func (o *oracle) admit(e *trace.Event) {
 	if o.regional != nil { // it judges the intervals, with parts and refunds
 		return
 	}
-	if over := t.take(t.limit, e, c.bound, o.t); over > 0 {
+	if over := t.take(t.limit, e, c.bound, t.gifted(o.t), o.t); over > 0 {
 		o.violate(e, "an interval of limit %d key %q: %d too many admitted", t.serial, t.key, over)
 	}
 }

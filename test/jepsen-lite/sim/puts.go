@@ -24,6 +24,9 @@ func begin(c *cluster, o Options) {
 		cmd := fsm.Command{TakeOver: &fsm.TakeOver{
 			Backup: strings.Repeat(string(backup), fsm.BackupIDLen), Last: last,
 		}}
+		if o.Removed > 0 {
+			cmd.TakeOver.Removed = []fsm.Removed{{Budget: "b", Metric: "requests", Out: o.Removed}}
+		}
 		return func() { c.propose(cmd, nil) }
 	}
 	c.w.after(c.w.spread(2*per), once(func() {
@@ -73,7 +76,8 @@ func putBudget(c *cluster, o Options, b budget.Budget) {
 			c.propose(fsm.Command{PutBudget: &fsm.PutBudget{Budget: up}}, nil)
 		}
 		var told answerer = onResult(func() { done = true })
-		if len(o.Above) > 0 || b.Regional.Enabled() { // refused before its parents, or the upgrade
+		// Such a budget is refused before its parents exist, or before the upgrade.
+		if len(o.Above) > 0 || b.Regional.Enabled() || o.Limits[0].FirstHit {
 			told = onDone(func() { done = true })
 		}
 		c.propose(fsm.Command{PutBudget: &fsm.PutBudget{Budget: b}}, told)

@@ -63,6 +63,7 @@ func (c *cluster) commit(term uint64, e fsm.Entry) []fsm.Result {
 	}
 	first := max(0, c.leader)
 	results := c.apply(c.replicas[first], committed{term, e})
+	c.w.judge.trackParent(e, results)
 	for i, r := range c.replicas {
 		if i == first {
 			continue

@@ -12,8 +12,8 @@ import (
 const (
 	// reserving is one of how many schedules has costs that are known only afterwards.
 	reserving = 8
-	// debits is one of how many of these costs nobody reserves: they are debited.
-	debits = 8
+	// debitRatio is one of how many of these costs nobody reserves: they are debited.
+	debitRatio = 8
 )
 
 // withReservations has some schedules reserve a part of what is offered, and settle it later. Some
@@ -32,7 +32,7 @@ func withReservations(o Options) Options {
 // intervals, which have no place for that.
 func (o Options) onlyWindows() bool {
 	return len(o.Above) == 0 && !slices.ContainsFunc(o.Limits,
-		func(l budget.Limit) bool { return l.Kind != budget.KindWindow })
+		func(l budget.Limit) bool { return l.Kind != budget.KindWindow || l.FirstHit })
 }
 
 // reservation is an open one, of one life of its process.
@@ -45,7 +45,7 @@ type reservation struct {
 
 // reserve serves an offer whose cost is known only afterwards, if it can.
 func (p *process) reserve(now lease.Reading, cost lease.Cost) bool {
-	if p.w.rng.IntN(debits) == 0 {
+	if p.w.rng.IntN(debitRatio) == 0 {
 		p.holder.Record(now, cost)
 		p.holder.Flush(p.reading())
 		p.traced = 0

@@ -19,7 +19,7 @@ var (
 	runs     = flag.Int("sim.runs", defaultRuns, "how many runs to play")
 	duration = flag.Duration("sim.duration", 0, "play for this long, instead of -sim.runs")
 	only     = flag.String("sim.generator", "",
-		"play only the seeds of basic, rates, slots, parents, regional or log")
+		"play only the seeds of one generator, such as slots or log")
 	options    = flag.String("sim.options", "", "play only this run, as a failure printed it")
 	unrecorded = flag.Bool("sim.unrecorded", false,
 		"record no traces, and so skip the checker and the random logs; many times faster")
@@ -99,12 +99,13 @@ func (c *campaign) minimise(f failure) Options {
 		return f.options
 	}
 	search, plays := &campaign{unrecorded: true}, minimising
-	if ExamineUnrecorded(f.options).Finding.Reason == "" { // only the checker objects
-		search.unrecorded, plays = false, minimising/10
+	reason := ExamineUnrecorded(f.options).Finding.Reason
+	if reason == "" { // only the checker objects
+		search.unrecorded, plays, reason = false, minimising/10, f.finding.Reason
 	}
 	return Minimise(f.options, plays, func(o Options) bool {
 		r, err := search.examine(o)
-		return err == nil && r.Finding.Reason == f.finding.Reason
+		return err == nil && r.Finding.Reason == reason
 	})
 }
 

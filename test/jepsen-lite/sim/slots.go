@@ -79,7 +79,8 @@ func (o *oracle) lend(e *trace.Event, t *tally) {
 	if e.Amount > e.Kept && sum > l.of(e.Key) {
 		o.violate(e, "grant of lease %d: %d slots leased of %d", e.Lease, sum, l.of(e.Key))
 	}
-	o.file(e.Lease, claim{tally: t, window: e.Window, left: e.Amount, bound: g.bound, lent: g})
+	o.file(e.Lease, claim{tally: t, window: e.Window, left: e.Amount, bound: g.bound, lent: g,
+		index: o.applied})
 }
 
 // linkHeartbeats notes which lease each grant replaces at its holder. The log names none if it

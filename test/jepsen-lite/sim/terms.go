@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"math/bits"
 
 	"github.com/leased-io/leased/core/budget"
@@ -10,6 +11,7 @@ import (
 // terms are what a limit bounds, as its events tell it.
 type terms struct {
 	budget     string
+	metric     string
 	kind       budget.Kind // "" if no event told of it
 	per, span  int64
 	pace       int64 // the period in cluster time
@@ -27,6 +29,10 @@ type terms struct {
 	// era counts the times at which a bucket became larger or faster. Its intervals begin anew
 	// then: since when it was so, before that was committed, nobody here knows.
 	era int
+
+	changed bool // it has had another level
+	removed bool
+	opened  firstGrant
 }
 
 // keyOverride is the amount of one key, and the period of the limit when it was set.
@@ -38,10 +44,10 @@ type level struct{ amount, burst int64 }
 // learn takes a limit's event, at cluster time t.
 func (l *terms) learn(e *trace.Event, t, driftPPM int64) {
 	if l.kind == "" {
-		l.budget = e.Budget
+		l.budget, l.metric = e.Budget, e.Metric
 		l.kind, l.per, l.span, l.pace = budget.KindWindow, e.Per, e.Per, e.Per
 		if e.Shape != "" {
-			l.kind, l.span, l.slots = budget.Kind(e.Shape), e.Span, e.Slots
+			l.kind, l.span, l.slots = budget.Kind(e.Shape), cmp.Or(e.Span, e.Per), e.Slots
 			l.pace = e.Per + (e.Per+199)/200
 		}
 		l.real = min(l.per, l.pace/(1_000_000+driftPPM)*1_000_000)
@@ -60,7 +66,7 @@ func (l *terms) learn(e *trace.Event, t, driftPPM int64) {
 		return
 	}
 	if e.Amount == 0 { // it is removed, and its shape is not told again
-		l.amount = 0
+		l.amount, l.removed = 0, !e.Blocked
 		return
 	}
 	if l.kind == budget.KindBucket {
@@ -71,7 +77,9 @@ func (l *terms) learn(e *trace.Event, t, driftPPM int64) {
 	if e.Amount > l.amount || e.Burst > l.burst {
 		l.era++
 	}
-	l.level = level{e.Amount, e.Burst}
+	next := level{e.Amount, e.Burst}
+	l.changed = l.changed || l.level != level{} && l.level != next
+	l.level = next
 }
 
 // of is the amount for a key. An override that was inherited from a limit with another period keeps

@@ -77,6 +77,7 @@ func flags(o *Options) *flag.FlagSet {
 		"reshape": &o.Reshape, "strange": &o.Strange, "override": &o.Override,
 		"upgrade": &o.Upgrade, "errands": &o.Errands, "direct": &o.Direct, "recall": &o.Recall,
 		"survive": &o.Regional.Survive, "cut": &o.Cut, "shift": &o.Shift, "edit": &o.Edit,
+		"credit": &o.Credit, "removed": &o.Removed,
 	} {
 		set.DurationVar(p, name, *p, "")
 	}
@@ -99,7 +100,7 @@ func flags(o *Options) *flag.FlagSet {
 
 // limitsText is limits as metric:amount/period, with commas between; a sliding one as
 // metric:amount/period/slots=N, a bucket as metric:amount/period/burst=N, and a concurrency limit
-// as metric:amount/period/concurrent.
+// as metric:amount/period/concurrent. A first-hit window ends in /first-hit.
 type limitsText []budget.Limit
 
 func (t *limitsText) String() string {
@@ -116,6 +117,9 @@ func (t *limitsText) String() string {
 			words[i] += fmt.Sprintf("/burst=%d", l.Burst)
 		case budget.KindSlots:
 			words[i] += "/concurrent"
+		}
+		if l.FirstHit {
+			words[i] += "/first-hit"
 		}
 	}
 	return strings.Join(words, ",")
@@ -155,6 +159,9 @@ func setKind(l *budget.Limit, text string) error {
 	case "concurrent":
 		l.Kind = budget.KindSlots
 		return nil
+	case "first-hit":
+		l.FirstHit = true
+		return nil
 	}
 	name, value, _ := strings.Cut(text, "=")
 	n, err := strconv.ParseInt(value, 10, 64)
@@ -168,7 +175,7 @@ func setKind(l *budget.Limit, text string) error {
 	case name == "burst":
 		l.Kind, l.Burst = budget.KindBucket, budget.Credits(n)
 	default:
-		return fmt.Errorf("%q: want slots, burst or concurrent", name)
+		return fmt.Errorf("%q: want slots, burst, concurrent or first-hit", name)
 	}
 	return nil
 }

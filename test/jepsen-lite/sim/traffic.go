@@ -154,9 +154,11 @@ func (p *process) took(cost lease.Cost) {
 		p.healedAt = p.w.now
 	}
 	p.holder.Flush(p.reading())
-	p.drew(cost)
 	if r := p.w.judge.regional; r != nil {
 		r.audit(p, cost)
+	} else if p.reserves == 0 { // settlements spend credits between admissions
+		p.w.checkDebits(&p.debits,
+			request{p.key, p.team, cost, p.holder.Limits(), p.holder.Levels()})
 	}
 	p.works(cost)
 }

@@ -50,6 +50,9 @@ func newWorld(o Options, rec Recorder) *world {
 	w.now, w.seq, w.sent, w.healed = 0, 0, 0, false
 	w.queue.reset()
 	w.judge.reset(o.DriftPPM)
+	w.judge.removedTTL = int64(o.Removed)
+	// Refunds and credits change what an old lease counts. The regional oracle has its own rule.
+	w.judge.checksReplacements = o.Reserve == 0 && o.Credit == 0 && !o.Regional.Enabled()
 	if o.Regional.Enabled() {
 		w.judge.regional = newRegionalOracle(&w.judge, o.Regional.Survive)
 	}

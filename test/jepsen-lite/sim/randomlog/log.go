@@ -71,7 +71,8 @@ func (l *log) play(seed uint64) error {
 	if n := l.r.IntN(6); n < 4 || l.extends { // old rules are upgraded on the way, or never
 		l.upgrade()
 		if n == 0 || n == 1 && !l.extends { // a restore can close long windows for the whole log
-			l.do(0, fsm.Command{TakeOver: &fsm.TakeOver{Backup: strings.Repeat("ab", fsm.BackupIDLen/2),
+			id := strings.Repeat("ab", fsm.BackupIDLen/2)
+			l.do(0, fsm.Command{TakeOver: &fsm.TakeOver{Backup: id,
 				Removed: []fsm.Removed{{Out: time.Second}}}})
 		}
 	}

@@ -27,3 +27,19 @@ func override(c *cluster, o Options) {
 	}
 	c.propose(fsm.Command{SetLimit: set}, nil)
 }
+
+// credit proposes to reset or credit a process's account, in "b" or in one of its ancestors.
+func credit(c *cluster, p *process) {
+	w, name := c.w, "b"
+	w.count(Credited)
+	if i := w.rng.IntN(1 + len(w.o.Above)); i > 0 {
+		name = aboveName(i - 1)
+	}
+	cmd := &fsm.Credit{ID: fmt.Sprint(w.now), Budget: name, Reset: w.rng.IntN(2) == 0,
+		Key: w.o.accountKey(name, p.key, p.team)}
+	if !cmd.Reset {
+		cmd.Metric = "requests"
+		cmd.Amount = 1 + budget.Credits(w.rng.Int64N(int64(w.o.Limits[0].Bound())))
+	}
+	c.propose(fsm.Command{Credit: cmd}, nil)
+}

@@ -1,0 +1,45 @@
+package sim
+
+import (
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/trace"
+)
+
+// kindFirstHit is the oracle's name for a fixed window with budget.Limit.FirstHit.
+const kindFirstHit = budget.Kind(trace.ShapeFirstHit)
+
+// firstHitWindow is a window that an account's first grant opened. All of its leases expire at its
+// end.
+type firstHitWindow struct {
+	end             int64 // in cluster time
+	bound, admitted int64 // the bound is the largest amount at any of its grants
+	gifts           int64
+}
+
+// enterFirstHit returns the window of a grant. A new one must begin after the end of the last one,
+// and last for a period.
+func (o *oracle) enterFirstHit(e *trace.Event, t *tally) *firstHitWindow {
+	end := o.t + e.TTL
+	if t.firstHit == nil || t.firstHit.end <= o.t {
+		t.firstHit = &firstHitWindow{end: end}
+		if e.TTL < t.limit.per {
+			o.violate(e, "short first-hit window of limit %d key %q: %d ns", t.serial, t.key, e.TTL)
+		}
+	}
+	w := t.firstHit
+	if end != w.end {
+		o.violate(e, "lease outside its first-hit window: %d ends at %d, want %d",
+			e.Lease, end, w.end)
+	}
+	w.bound = max(w.bound, t.limit.of(t.key))
+	return w
+}
+
+func (o *oracle) admitFirstHit(e *trace.Event, c *claim) {
+	w := c.firstHit
+	w.admitted += e.N
+	if w.admitted > w.bound+w.gifts {
+		o.violate(e, "first-hit window of limit %d key %q: %d admitted of %d",
+			c.tally.serial, c.tally.key, w.admitted, w.bound+w.gifts)
+	}
+}
