@@ -6,12 +6,14 @@ check-long: ## have the trace checker check 100,000,000 events, and print what l
 		-check.long
 
 # One workload writes up to 2.5 KB for each decision below TMPDIR, and deletes it afterwards. ONLY=
-# matches LIMIT/PROTOCOL/FILES, such as bucket-1h/direct/one-clock.
+# matches LIMIT/PROTOCOL/FILES, such as bucket-1h/direct/one-clock. KEEP= is a directory in
+# which the traces stay for later runs.
 .PHONY: check-scale
 check-scale: DECISIONS ?= 10000000
 check-scale: ## measure the time and memory of leased trace check on DECISIONS= decisions; ONLY= selects
 	go test ./test/properties/checkscale -run '^$$' -benchtime 1x -timeout 12h \
-		-bench '^BenchmarkTraceCheck$$/$(or $(ONLY),.)' -scale.decisions $(DECISIONS)
+		-bench '^BenchmarkTraceCheck$$/$(or $(ONLY),.)' -scale.decisions $(DECISIONS) \
+		-scale.dir '$(abspath $(KEEP))'
 
 # About 30 minutes. Without ONLY= it writes bench/results.tsv, bench/README.md, docs/internals/benchmarks.md
 # and the throughput chart. With ONLY= it prints the rows, or stores them if WRITE=1 is set too.

@@ -2,12 +2,15 @@ package checkscale
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,17 +22,18 @@ var (
 	keys      = flag.Int("scale.keys", 10_000, "keys of each workload")
 	perSecond = flag.Int("scale.rate", 20_000, "decisions a second")
 	perEntry  = flag.Int("scale.batch", 32, "decisions that arrive together, and share a log entry")
+	keepDir   = flag.String("scale.dir", "", "keep and reuse the traces in this `directory`")
 )
 
 // The most that a check of ten million decisions on 10,000 keys may take.
 const (
-	maxPeakBytes = 500e6
-	maxDuration  = 2 * time.Minute
+	maxPeakBytes = 300e6
+	maxDuration  = 35 * time.Second
 )
 
-// BenchmarkTraceCheck runs "leased trace check" on the trace of each workload: on one clock,
-// without the client's file, and on separate clocks. It fails if a check exceeds
-// maxPeakBytes or maxDuration.
+// BenchmarkTraceCheck runs "leased trace check" on the trace of each workload: on separate clocks,
+// on one clock, and without the client's file. It fails if a check exceeds maxPeakBytes or
+// maxDuration.
 func BenchmarkTraceCheck(b *testing.B) {
 	leased := filepath.Join(b.TempDir(), "leased")
 	build := exec.Command("go", "build", "-o", leased, "github.com/leased-io/leased/cmd/leased")
@@ -38,18 +42,37 @@ func BenchmarkTraceCheck(b *testing.B) {
 	}
 	for _, w := range workloads(*decisions, *keys, *perSecond, *perEntry) {
 		b.Run(w.name, func(b *testing.B) {
-			dir := b.TempDir()
-			node, client := generate(b, w, dir)
-			files := []string{node, dir + "/n2.jsonl", dir + "/n3.jsonl", client}
-			if err := copyToFollowers(node, files[1:3]); err != nil {
-				b.Fatal(err)
-			}
+			files := traceFiles(b, w)
+			nameClocks(b, files, true)
+			b.Run("separate-clocks", func(b *testing.B) { measure(b, leased, twin.Valid, files) })
+			nameClocks(b, files, false)
 			b.Run("one-clock", func(b *testing.B) { measure(b, leased, twin.Valid, files) })
 			b.Run("no-client", func(b *testing.B) { measure(b, leased, twin.Unknown, files[:3]) })
-			separateClocks(b, files)
-			b.Run("separate-clocks", func(b *testing.B) { measure(b, leased, twin.Valid, files) })
 		})
 	}
+}
+
+// traceFiles returns the files of a workload's three nodes and its client. It generates them,
+// unless keepDir has them from an earlier run with the same flags.
+func traceFiles(b *testing.B, w workload) []string {
+	b.Helper()
+	dir := filepath.Join(cmp.Or(*keepDir, b.TempDir()), fmt.Sprintf("%s-%d-%d-%d-%d",
+		strings.ReplaceAll(w.name, "/", "-"), w.decisions, w.keys, w.perSecond, w.perEntry))
+	if _, err := os.Stat(dir); err != nil {
+		partial := dir + ".partial" // an interrupted run must leave nothing to reuse
+		if err := errors.Join(os.RemoveAll(partial), os.MkdirAll(partial, 0o755)); err != nil {
+			b.Fatal(err)
+		}
+		leader, _ := generate(b, w, partial)
+		err := copyToFollowers(leader, []string{partial + "/n2.jsonl", partial + "/n3.jsonl"})
+		if err == nil {
+			err = os.Rename(partial, dir)
+		}
+		if err != nil {
+			b.Fatal(err)
+		}
+	}
+	return []string{dir + "/n1.jsonl", dir + "/n2.jsonl", dir + "/n3.jsonl", dir + "/app.jsonl"}
 }
 
 func measure(b *testing.B, leased string, want twin.Verdict, files []string) {
@@ -57,6 +80,7 @@ func measure(b *testing.B, leased string, want twin.Verdict, files []string) {
 	var stdout, stderr bytes.Buffer
 	cmd := exec.Command(leased, append([]string{"trace", "check", "--output=json"}, files...)...)
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	cmd.Env = append(os.Environ(), "GOGC=", "GOMEMLIMIT=") // measure the defaults
 	start := time.Now()
 	peak, runErr := runAndWatch(cmd)
 	took := time.Since(start)
@@ -70,6 +94,7 @@ func measure(b *testing.B, leased string, want twin.Verdict, files []string) {
 	b.ReportMetric((state.UserTime() + state.SystemTime()).Seconds(), "CPU-s")
 	b.ReportMetric(float64(peak)/1e6, "peak-MB")
 	b.ReportMetric(float64(r.Events), "events")
+	b.ReportMetric(float64(r.Admissions), "admissions")
 	if peak == 0 || peak > maxPeakBytes || took > maxDuration {
 		b.Errorf("got %d bytes and %s (%s of CPU time), want at most %d and %s", peak, took,
 			state.UserTime()+state.SystemTime(), int64(maxPeakBytes), maxDuration)

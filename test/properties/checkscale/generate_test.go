@@ -22,7 +22,7 @@ const (
 	driftPPM = 5000
 	// clockStart is the recorders' reading at cluster time 0.
 	clockStart = int64(1000 * time.Hour)
-	// sharedClock is the clock of every file until separateClocks gives each its own.
+	// sharedClock is the clock of every file unless nameClocks gives each its own.
 	sharedClock = "host0"
 	// flushEvery events fit into a writer's queue, so that it drops none.
 	flushEvery = 1 << 14
@@ -48,7 +48,7 @@ func generate(tb testing.TB, w workload, dir string) (nodeFile, clientFile strin
 	nodeFile, clientFile = filepath.Join(dir, "n1.jsonl"), filepath.Join(dir, "app.jsonl")
 	g := &generator{workload: w, tb: tb, rng: rand.New(rand.NewPCG(1, 2)), now: clockStart}
 	for i := range w.keys {
-		g.keyNames = append(g.keyNames, fmt.Sprint("user-", i))
+		g.keyNames = append(g.keyNames, fmt.Sprint("user-", i%w.accounts()))
 	}
 	node := g.create(nodeFile, "n1", trace.RoleNode)
 	client := g.create(clientFile, "app", trace.RoleFleet)
@@ -179,16 +179,21 @@ func copyToFollowers(leader string, followers []string) (err error) {
 	return err
 }
 
-// separateClocks gives each file a clock of its own, by renaming the clock in its header.
-func separateClocks(tb testing.TB, files []string) {
+// nameClocks renames the clock in each file's header, to sharedClock or to one of its own.
+func nameClocks(tb testing.TB, files []string, separate bool) {
 	tb.Helper()
+	const field = `"clock":"`
 	for i, path := range files {
+		name := sharedClock
+		if separate {
+			name = fmt.Sprint("host", i+1)
+		}
 		f, err := os.OpenFile(path, os.O_RDWR, 0)
 		if err != nil {
 			tb.Fatal(err)
 		}
 		header, readErr := bufio.NewReader(f).ReadString('\n')
-		_, err = f.WriteAt(fmt.Append(nil, "host", i+1), int64(strings.Index(header, sharedClock)))
+		_, err = f.WriteAt([]byte(name), int64(strings.Index(header, field)+len(field)))
 		if err := errors.Join(readErr, err, f.Close()); err != nil {
 			tb.Fatal(err)
 		}
