@@ -39,8 +39,8 @@ func TestRun(t *testing.T) {
 		q.Failed > 0 && !strings.Contains(q.Failure, "cluster unavailable") {
 		t.Errorf("requests %+v", q)
 	}
-	if !report.Check.RealTimeChecked {
-		t.Error("the admissions were not compared with real time")
+	if report.Check.Admissions == 0 {
+		t.Error("no admission was checked")
 	}
 	for _, l := range report.Limits {
 		if l.Overshoot != 0 || l.Fullest == 0 || l.Fullest > l.Amount {

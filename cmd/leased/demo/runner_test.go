@@ -2,6 +2,7 @@ package demo
 
 import (
 	"context"
+	"errors"
 	"io"
 	"math"
 	"math/rand/v2"
@@ -132,8 +133,8 @@ func checkPhases(t *testing.T, cfg Config, sizes []int) {
 		}
 		checkLocal(t, r.Phases[0])
 		checkBounded(t, r.Phases[1], sizes)
-		if int(r.Check.Sessions) != cfg.Limiters {
-			t.Errorf("the trace has %d sessions, want %d", r.Check.Sessions, cfg.Limiters)
+		if n := countSessions(t, r.TraceDir); n != cfg.Limiters {
+			t.Errorf("the trace has %d sessions, want %d", n, cfg.Limiters)
 		}
 		if f := r.Failover; f.PauseSec <= 0 || f.PauseSec > f.GapSec || f.AdmittedLocally == 0 {
 			t.Errorf("failover %+v", f)
@@ -215,4 +216,31 @@ func TestUnreachableClusterIsReported(t *testing.T) {
 			t.Errorf("got %+v: %s", r.Requests, r.Text())
 		}
 	})
+}
+
+// countSessions returns how many sessions the trace in dir shows being opened.
+func countSessions(t *testing.T, dir string) int {
+	t.Helper()
+	files, err := trace.Files(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sessions := map[uint64]bool{}
+	for _, file := range files {
+		r, err := trace.Open(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for err == nil {
+			var e trace.Event
+			e, err = r.Next()
+			if e.Kind == trace.KindSession {
+				sessions[e.Session] = true
+			}
+		}
+		if closeErr := r.Close(); !errors.Is(err, io.EOF) || closeErr != nil {
+			t.Fatal(err, closeErr)
+		}
+	}
+	return len(sessions)
 }
