@@ -23,7 +23,7 @@ func TestTraceRecordsTheOutagePolicy(t *testing.T) {
 		policy    string
 		starting  bool
 	}{
-		"open budget": {rules: budget.Rules{Degraded: budget.DegradedOpen}, policy: trace.PolicyOpen},
+		"open": {rules: budget.Rules{Degraded: budget.DegradedOpen}, policy: trace.PolicyOpen},
 		"share": {rules: budget.Rules{Degraded: budget.DegradedShare, Share: 1},
 			policy: trace.PolicyShare},
 		"FailOpen": {opts: []LimiterOption{FailOpen()}, policy: trace.PolicyCaller},
@@ -38,7 +38,8 @@ func TestTraceRecordsTheOutagePolicy(t *testing.T) {
 				f.SetRules("llm", test.rules)
 				f.Blackhole(test.downFirst)
 				start := time.Now()
-				l := open(t, c, "llm", append(test.opts, WithoutPrefetch(), UnavailableAfter(after))...)
+				opts := append(test.opts, WithoutPrefetch(), UnavailableAfter(after))
+				l := open(t, c, "llm", opts...)
 				f.Blackhole(true)
 				if !test.downFirst {
 					want(t, l.AllowN(400), Pending) // its request is the first without a response
@@ -52,7 +53,7 @@ func TestTraceRecordsTheOutagePolicy(t *testing.T) {
 			}
 			if len(got) != 1 || got[0].Policy != test.policy || got[0].After != int64(after) ||
 				got[0].Elapsed != int64(elapsed) || got[0].OK != test.starting {
-				t.Errorf("got %+v, want one event with policy %s after %v, an outage of %v, starting %v",
+				t.Errorf("got %+v, want policy %s after %v, an outage of %v, starting %v",
 					got, test.policy, after, elapsed, test.starting)
 			}
 		})

@@ -1,5 +1,3 @@
-//go:build !race
-
 package toolcmd
 
 import (
@@ -19,7 +17,7 @@ import (
 )
 
 // badLine is the number of the line that the tests replace.
-const badLine = 100
+const badLine = 10
 
 // brokenLines are invalid lines, with the expected errors.
 var brokenLines = map[string]struct{ text, want string }{
@@ -54,20 +52,18 @@ var brokenHeaders = map[string]struct{ from, to, want string }{
 	"no version":     {`"version":1,`, ``, `version 0; this reader knows version 1`},
 	"unknown role":   {`"role":"fleet"`, `"role":"door"`, `role "door"; .*`},
 	"no clock":       {`"clock"`, `"key"`, `the header must name run, recorder and clock`},
-	"another run":    {`"run":"demo-`, `"run":"other-`, `run "[^"]*"; .* runs do not mix: pass .*`},
+	"another run":    {`"run":"r"`, `"run":"other"`, `run "[^"]*"; .* runs do not mix: pass .*`},
 	"no header":      {`"kind":"header"`, `"kind":"send"`, `the first line is a send, not a header`},
 	"too much drift": {`"clock"`, `"drift_ppm":1000000,"clock"`, `drift_ppm 1000000; .*`},
 }
 
-// fleetFile writes the first recorded run into a directory and returns the path and content of
-// its last fleet file.
+// fleetFile writes a recorded run into a directory, and returns the path and content of the
+// client's file.
 func fleetFile(t *testing.T) (path string, text []byte) {
 	t.Helper()
-	run := fixtures(t, "demo")[0]
-	dir := run.write(t)
-	fleet := run.fleet()
-	last := fleet[len(fleet)-1]
-	return filepath.Join(dir, last.name), last.bytes(t)
+	run := recorded(t, "leased window")
+	f := run.clients()[0]
+	return filepath.Join(run.write(t), f.name), f.bytes(t)
 }
 
 // replaceFleetFile is fleetFile with a suffix added to the file's name, and its content changed.
@@ -95,7 +91,7 @@ func TestBrokenLinesAreNamed(t *testing.T) {
 			lines := bytes.SplitAfter(text, []byte("\n"))
 			lines[badLine-1] = []byte(broken.text)
 			clitest.WriteFile(t, path, bytes.Join(lines, nil))
-			wantRejected(t, path, "100", broken.want)
+			wantRejected(t, path, strconv.Itoa(badLine), broken.want)
 		})
 	}
 	t.Run("a line after the end", func(t *testing.T) {
@@ -105,12 +101,10 @@ func TestBrokenLinesAreNamed(t *testing.T) {
 		wantRejected(t, path, strconv.Itoa(last), "a line after the end line")
 	})
 	t.Run("a fleet's event", func(t *testing.T) {
-		path, _ := fleetFile(t)
-		run := fixtures(t, "demo")[0].clone()
-		node := run.nodes()[0]
-		node.insertAfter(node.lines[0], trace.Event{Kind: trace.KindAdmit, At: 1})
-		path = filepath.Join(filepath.Dir(path), node.name)
-		clitest.WriteFile(t, path, node.bytes(t))
+		run := recorded(t, "leased window")
+		node := run.nodes()[:1]
+		node.insertAfter(ofKind(trace.KindHeader), trace.Event{Kind: trace.KindAdmit})
+		path := filepath.Join(run.write(t), node[0].name)
 		wantRejected(t, path, "2", ".* does not belong in a node's file")
 	})
 }
@@ -137,12 +131,11 @@ func TestBrokenHeadersAreNamed(t *testing.T) {
 		})
 	}
 	t.Run("two runs", func(t *testing.T) {
-		path, _ := fleetFile(t)
-		other := fixtures(t, "family")[0]
-		node := other.nodes()[0]
-		path = filepath.Join(filepath.Dir(path), "z.jsonl")
-		clitest.WriteFile(t, path, node.bytes(t))
-		wantRejected(t, path, "1", `run "r"; the files before are of run "demo-.*", and runs do not `+
+		run := recorded(t, "leased window")
+		last := run.nodes()[2]
+		last.events[0].Run = "other"
+		path := filepath.Join(run.write(t), last.name)
+		wantRejected(t, path, "1", `run "other"; the files before are of run "r", and runs do not `+
 			`mix: pass only the files of one run, and record each run in its own directory`)
 	})
 }

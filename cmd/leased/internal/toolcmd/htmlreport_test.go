@@ -13,7 +13,7 @@ import (
 
 // TestTraceCheckInvalidHTMLPath checks that an unwritable --html path fails before the check runs.
 func TestTraceCheckInvalidHTMLPath(t *testing.T) {
-	dir := fixtures(t, "family")[0].write(t)
+	dir := recorded(t, "leased parent").write(t)
 	for _, path := range []string{t.TempDir(), filepath.Join(t.TempDir(), "missing", "run.html"),
 		os.DevNull} {
 		leased(t, "", "trace", "check", dir, "--html", path).WantError(t, cli.ExitUsage,

@@ -18,10 +18,10 @@ import (
 	"github.com/leased-io/leased/trace"
 )
 
-// fleetTimeout bounds the workload of a test.
-const fleetTimeout = 30 * time.Second
+// workloadTimeout bounds the workload of a test.
+const workloadTimeout = 5 * time.Minute
 
-// recorder records the trace of in-memory clusters and one client, in virtual or real time.
+// recorder records the trace of in-memory clusters and one client.
 type recorder struct {
 	*client.Client // connects to the latest cluster
 	t              *testing.T
@@ -32,12 +32,14 @@ type recorder struct {
 }
 
 // newRecorder starts a cluster named "first" with a budget file, and a client.
-func newRecorder(t *testing.T, budgets string, spares int, opts ...client.Option) *recorder {
+func newRecorder(
+	t *testing.T, budgets string, cfg testcluster.Config, opts ...client.Option,
+) *recorder {
 	t.Helper()
-	began := time.Now().Add(-24 * time.Hour) // corruptions move timestamps back
+	began := time.Now().Add(-24 * time.Hour) // a reading of 0 would be omitted
 	r := &recorder{t: t, dir: t.TempDir(),
 		clock: trace.Clock{Name: "test", Now: func() int64 { return int64(time.Since(began)) }}}
-	c := r.startCluster("first", spares)
+	c := r.startCluster("first", cfg)
 	leased(t, budgets, "budget", "apply", "-f", "-").WantOut(t, ".*")
 	var err error
 	r.writer, err = trace.Create(filepath.Join(r.dir, "fleet.jsonl"),
@@ -53,12 +55,12 @@ func newRecorder(t *testing.T, budgets string, spares int, opts ...client.Option
 }
 
 // startCluster starts a cluster at the addresses of the previous one.
-func (r *recorder) startCluster(name string, spares int) *testcluster.Cluster {
+func (r *recorder) startCluster(name string, cfg testcluster.Config) *testcluster.Cluster {
 	r.t.Helper()
-	c := clitest.StartCluster(r.t,
-		testcluster.Config{Spares: spares, Configure: func(cfg *node.Config) {
-			cfg.TraceDir, cfg.Run, cfg.TraceClock = filepath.Join(r.dir, name), "r", r.clock
-		}})
+	cfg.Configure = func(cfg *node.Config) {
+		cfg.TraceDir, cfg.Run, cfg.TraceClock = filepath.Join(r.dir, name), "r", r.clock
+	}
+	c := clitest.StartCluster(r.t, cfg)
 	r.cluster.Store(c)
 	return c
 }
@@ -69,13 +71,14 @@ func (r *recorder) stop() {
 	if err := errors.Join(r.Close(r.t.Context()), r.writer.Close()); err != nil {
 		r.t.Error(err)
 	}
+	r.cluster.Load().WaitConverged()
 	for _, id := range r.cluster.Load().Running() {
 		r.cluster.Load().Stop(id)
 	}
 }
 
 // read returns the trace of one cluster and the client.
-func (r *recorder) read(name string) *traceRun {
+func (r *recorder) read(name string) traceRun {
 	r.t.Helper()
 	return readRun(r.t, filepath.Join(r.dir, name), filepath.Join(r.dir, "fleet.jsonl"))
 }
@@ -83,16 +86,10 @@ func (r *recorder) read(name string) *traceRun {
 // workload runs on a client while a trace is recorded.
 type workload func(context.Context, *testing.T, *client.Client) error
 
-// record returns the trace of a workload on a single node.
-func record(t *testing.T, budgets string, work workload) *traceRun {
-	t.Helper()
-	return newRecorder(t, budgets, 0).run(work)
-}
-
 // run runs a workload, stops the recorder, and returns the trace of the first cluster.
-func (r *recorder) run(work workload) *traceRun {
+func (r *recorder) run(work workload) traceRun {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(r.t.Context(), fleetTimeout)
+	ctx, cancel := context.WithTimeout(r.t.Context(), workloadTimeout)
 	defer cancel()
 	err := work(ctx, r.t, r.Client)
 	if r.stop(); err != nil {

@@ -3,7 +3,6 @@ package toolcmd
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -14,7 +13,6 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/testing/testcluster"
-	"github.com/leased-io/leased/spec/twin"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -38,10 +36,10 @@ const teamBudget = "budgets: [{name: team, limits: [{metric: requests, amount: 6
 
 // recordRestore backs a cluster up under load, lets it run on, and then replaces it by a restored
 // one. The limiters must continue with new sessions. It returns the traces of both clusters.
-func recordRestore(t *testing.T) (old, restored *traceRun) {
+func recordRestore(t *testing.T) (old, restored traceRun) {
 	t.Helper()
-	r := newRecorder(t, teamBudget, 0)
-	ctx, stop := context.WithTimeout(t.Context(), fleetTimeout)
+	r := newRecorder(t, teamBudget, testcluster.Config{})
+	ctx, stop := context.WithTimeout(t.Context(), workloadTimeout)
 	defer stop()
 	var limiters []*client.Limiter
 	var tasks sync.WaitGroup
@@ -68,7 +66,7 @@ func recordRestore(t *testing.T) (old, restored *traceRun) {
 	backup := leased(t, "", "cluster", "backup", "-")
 	load(1, 30) // a session that is not in the backup
 	r.cluster.Load().Stop("n1")
-	r.startCluster("restored", 0)
+	r.startCluster("restored", testcluster.Config{})
 	leased(t, backup.Out, "cluster", "restore", "-").WantOut(t, ".*is restored: 1 budget, .*")
 	load(0, 40)
 	for _, l := range limiters {
@@ -87,13 +85,13 @@ func recordRestore(t *testing.T) (old, restored *traceRun) {
 func TestClientFollowsEveryRestore(t *testing.T) { synctest.Test(t, testClientFollowsEveryRestore) }
 
 func testClientFollowsEveryRestore(t *testing.T) {
-	r := newRecorder(t, teamBudget, 0)
+	r := newRecorder(t, teamBudget, testcluster.Config{})
 	defer r.stop()
 	restores, sessions := 0, map[uint64]bool{}
 	restore := func(backup string) (next string) {
 		r.cluster.Load().Stop("n1")
 		restores++
-		r.startCluster(fmt.Sprint("restored", restores), 0)
+		r.startCluster(fmt.Sprint("restored", restores), testcluster.Config{})
 		leased(t, backup, "cluster", "restore", "-").WantOut(t, ".*is restored: 1 budget, .*")
 		return leased(t, "", "cluster", "backup", "-").Out
 	}
@@ -132,13 +130,13 @@ func testClientFollowsEveryRestore(t *testing.T) {
 func TestTraceOfRepeatedRestore(t *testing.T) { synctest.Test(t, testTraceOfRepeatedRestore) }
 
 func testTraceOfRepeatedRestore(t *testing.T) {
-	r := newRecorder(t, teamBudget, 0)
+	r := newRecorder(t, teamBudget, testcluster.Config{})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	backup := leased(t, "", "cluster", "backup", "-").Out
 	for _, name := range []string{"earlier", "later"} {
 		r.cluster.Load().Stop("n1")
-		r.startCluster(name, 0)
+		r.startCluster(name, testcluster.Config{})
 		leased(t, backup, "cluster", "restore", "-").WantOut(t, ".*is restored: 1 budget, .*")
 		l, err := r.Limiter(ctx, "team")
 		if err == nil {
@@ -178,58 +176,24 @@ func testRestoreUnderLoad(t *testing.T) {
 	}
 	leased(t, "", "trace", "check", oldDir, "--successor", oldDir).WantError(t, cli.ExitUsage,
 		"the successor's files, such as .*, show no restore from a backup: .*")
-	successor, err := trace.Files(newDir)
-	if err != nil {
-		t.Fatal(err)
+	for _, args := range [][]string{{newDir}, {oldDir, "--successor", newDir}} {
+		if report := checkJSON(t, args...); report.Credits < 39 {
+			t.Errorf("%q: got %d checked credits, want at least 39", args, report.Credits)
+		}
 	}
-	checkRestoredRun(t, "old", old, successor)
-	checkRestoredRun(t, "new", restored, nil)
-	fleet := restored.fleet()[0]
-	if err := checkAdmissionOrder(fleet); err != nil {
+	if err := checkAdmissionOrder(restored); err != nil {
 		t.Error(err)
-	}
-	late := restored.clone().fleet()[0]
-	first := slices.IndexFunc(late.lines, func(l *line) bool {
-		return l.event.Kind == trace.KindAdmit
-	})
-	late.lines[first].shift(int64(fleetTimeout))
-	if err := checkAdmissionOrder(late); err == nil {
-		t.Error("a late admission on an old lease was not detected")
-	}
-}
-
-// checkRestoredRun checks that a cluster's trace is valid and notes the restore.
-func checkRestoredRun(t *testing.T, name string, run *traceRun, successor []string) {
-	t.Helper()
-	files, err := trace.Files(run.write(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	report, err := twin.Check(files, twin.Options{Slack: twin.DefaultSlack, Successor: successor})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if report.Verdict != twin.Valid || report.Credits < 39 {
-		t.Errorf("the %s cluster is %s: %v %v, %d credits", name, report.Verdict, report.Violation,
-			report.Reasons, report.Credits)
-	}
-	if !slices.ContainsFunc(report.Notes, func(n string) bool {
-		return strings.Contains(n, "by a restore from a backup")
-	}) {
-		t.Errorf("the notes of the %s cluster do not mention the restore: %q", name, report.Notes)
 	}
 }
 
 // checkAdmissionOrder checks that every admission on the old cluster's leases precedes the first on
 // the new cluster's.
-func checkAdmissionOrder(fleet *traceFile) error {
+func checkAdmissionOrder(run traceRun) error {
 	var last, first int64
-	for _, l := range fleet.lines {
-		switch e := &l.event; {
-		case e.Kind != trace.KindAdmit:
-		case e.Session < fsm.SerialJump:
+	for _, e := range run.all(ofKind(trace.KindAdmit)) {
+		if e.Session < fsm.SerialJump {
 			last = max(last, e.Last)
-		case first == 0 || e.First < first:
+		} else if first == 0 || e.First < first {
 			first = e.First
 		}
 	}

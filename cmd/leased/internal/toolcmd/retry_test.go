@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/trace"
 )
 
 // retryBudget has two limits, so that one request receives two leases.
@@ -24,7 +26,7 @@ const retryBudget = `budgets:
 // recordLostResponses records a client that loses every other response to a lease request. The
 // cluster has then committed every request that the client retries. The node restarts before the
 // first retry, so that this retry reaches the leader of a later term.
-func recordLostResponses(t *testing.T) *traceRun {
+func recordLostResponses(t *testing.T) traceRun {
 	t.Helper()
 	var r *recorder
 	var restarted atomic.Bool
@@ -33,7 +35,7 @@ func recordLostResponses(t *testing.T) *traceRun {
 			c.Restart(c.Leader())
 		}
 	})
-	r = newRecorder(t, retryBudget, 0, client.WithUnaryCalls(),
+	r = newRecorder(t, retryBudget, testcluster.Config{}, client.WithUnaryCalls(),
 		client.WithDialOptions(grpc.WithChainUnaryInterceptor(interceptor)))
 	return r.run(spendBothLimits)
 }
@@ -54,8 +56,7 @@ func loseResponses(beforeRetry func()) grpc.UnaryClientInterceptor {
 	}
 }
 
-// spendBothLimits admits one request on each of two limiters. One corruption needs the lease of a
-// second session.
+// spendBothLimits admits one request on each of two limiters.
 func spendBothLimits(ctx context.Context, _ *testing.T, c *client.Client) error {
 	for range 2 {
 		l, err := c.Limiter(ctx, "llm")
@@ -69,20 +70,15 @@ func spendBothLimits(ctx context.Context, _ *testing.T, c *client.Client) error 
 	return nil
 }
 
-// TestLostResponsesAreRecorded checks that the trace of retried requests is valid, and that every
-// corruption of a retry applies to it. The demo cannot supply such a retry reliably: it has one
-// only if its leader is killed between a commit and the response.
+// TestLostResponsesAreRecorded checks that the trace of retried requests is valid.
 func TestLostResponsesAreRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		run := recordLostResponses(t)
 		leased(t, "", "trace", "check", run.write(t)).WantOut(t, "VALID: .*")
-		if epochs := run.usedEpochs(); len(epochs) < 2 {
-			t.Errorf("got the epochs %v, want a second one for the first retry", epochs)
-		}
-		for _, c := range retryCorruptions {
-			if len(c.candidates(run)) == 0 {
-				t.Errorf("%s: the trace has no place for it", c.name)
-			}
+		epochs, replays := run.all(ofKind(trace.KindEpoch)), run.all(ofKind(trace.KindReplay))
+		if len(epochs) < 2 || len(replays) == 0 {
+			t.Errorf("got %d epochs and %d replays, want a retry in a second epoch", len(epochs),
+				len(replays))
 		}
 	})
 }

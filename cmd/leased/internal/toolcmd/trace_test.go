@@ -24,15 +24,31 @@ var (
 	leased = program.Run
 )
 
+var exitCodes = map[twin.Verdict]cli.ExitCode{
+	twin.Valid: cli.ExitOK, twin.Invalid: cli.ExitViolation, twin.Unknown: cli.ExitUnknown,
+}
+
+// checkJSON runs "leased trace check", and returns its report. The exit code must agree with it.
+func checkJSON(t *testing.T, args ...string) (report twin.Report) {
+	t.Helper()
+	r := leased(t, "", append([]string{"trace", "check", "--output", "json"}, args...)...)
+	err := json.Unmarshal([]byte(r.Out), &report)
+	if err != nil || r.Code != exitCodes[report.Verdict] {
+		t.Fatalf("%v: %+v", err, r)
+	}
+	if v := report.Violation; report.Verdict == twin.Invalid && (v == nil || len(v.Events) == 0 ||
+		!strings.HasPrefix(r.Err, "leased: the trace violates "+v.Invariant+": ")) {
+		t.Errorf("the violation lacks events, or differs from the message: %+v", r)
+	}
+	return report
+}
+
 // TestTraceCheck: each verdict has its exit code and its report, and --html changes neither.
 func TestTraceCheck(t *testing.T) {
-	dir, htmlPath := fixtures(t, "family")[0].write(t), filepath.Join(t.TempDir(), "run.html")
-	r := leased(t, "", "trace", "check", dir, "--output", "json")
-	var report twin.Report
-	// The run admitted 350 tokens on each of three levels, and 70 calls.
-	if err := json.Unmarshal([]byte(r.Out), &report); err != nil || r.Code != cli.ExitOK ||
-		report.Verdict != twin.Valid || report.Credits != 3*350+70 {
-		t.Errorf("%v: %+v", err, r)
+	dir, htmlPath := recorded(t, "leased parent").write(t), filepath.Join(t.TempDir(), "run.html")
+	// The run admitted 100 credits on each of two levels.
+	if report := checkJSON(t, dir); report.Verdict != twin.Valid || report.Credits != 2*100 {
+		t.Errorf("got %+v", report)
 	}
 	fleet, html := filepath.Join(dir, "fleet.jsonl"), ""
 	for _, tc := range []struct {
@@ -40,7 +56,7 @@ func TestTraceCheck(t *testing.T) {
 		code           cli.ExitCode
 		out, err, html string
 	}{
-		{"", "", cli.ExitOK, "VALID: no limit was exceeded in 88 recorded admissions (1 node, " +
+		{"", "", cli.ExitOK, "VALID: no limit was exceeded in 2 recorded admissions (3 nodes, " +
 			"1 client).\n", "", `class="verdict valid".*</html>\n$`},
 		{`(\{"kind":)"end"(.*\n)`, `$1"gap","n":7$2$0`, cli.ExitUnknown, "UNKNOWN: ",
 			"leased: the trace check is inconclusive.*\n", `class="verdict unknown"`},

@@ -4,154 +4,181 @@ import (
 	"bytes"
 	"encoding/json"
 	"path/filepath"
-	"strings"
+	"slices"
 	"testing"
 	"time"
-
-	"github.com/klauspost/compress/zstd"
 
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/trace"
 )
 
-// recordedWindow is the window of the demo runs among the fixtures: about fifteen rolls each.
-const recordedWindow = 400 * time.Millisecond
-
-// line is a line of a trace file.
-type line struct {
-	event    trace.Event
-	pos      logPosition
-	text     []byte      // the recorded bytes
-	original trace.Event // the event that text encodes
-}
-
-// logPosition is the position of a node's line in the Raft log, and is equal in every node's file.
-// It is zero for lines that do not come from applying the log.
-type logPosition struct {
-	index  uint64 // of the entry, from 1
-	offset int    // 0 for the entry itself, then its events in order
-}
-
-// traceFile is one file of a trace.
+// traceFile is one file of a trace. Its first event is the header.
 type traceFile struct {
-	name  string
-	lines []*line
+	name   string
+	events []*trace.Event
 }
 
-// traceRun is the editable trace of one run.
-type traceRun struct {
-	name  string
-	files []*traceFile
-}
+// traceRun is the editable trace of a run, or of some of its files.
+type traceRun []*traceFile
 
-// fixtureCache caches the results of fixtures.
-var fixtureCache = map[string][]*traceRun{}
-
-// fixtures returns the runs in testdata/traces/SET, which the caller must not modify. They are
-// stored because no two recordings are equal. TestFreshTraces regenerates them.
-func fixtures(t *testing.T, set string) []*traceRun {
-	t.Helper()
-	if fixtureCache[set] == nil {
-		dirs, _ := filepath.Glob(filepath.Join("testdata/traces", set, "*")) // a well-formed pattern
-		for _, dir := range dirs {
-			fixtureCache[set] = append(fixtureCache[set], readRun(t, dir))
-		}
-	}
-	return fixtureCache[set]
-}
-
-// readRun reads the files and directories of one run.
-func readRun(t *testing.T, paths ...string) *traceRun {
+// readRun reads the files and directories of one run, without the reader under test.
+func readRun(t *testing.T, paths ...string) (run traceRun) {
 	t.Helper()
 	files, err := traceFiles(paths)
 	if err != nil {
 		t.Fatal(err)
 	}
-	run := &traceRun{name: filepath.Base(paths[0])}
 	for _, path := range files {
-		run.files = append(run.files, readLines(t, path))
+		f := &traceFile{name: filepath.Base(path)}
+		for line := range bytes.Lines(clitest.ReadFiles(t, path)) {
+			e := new(trace.Event)
+			if err := json.Unmarshal(line, e); err != nil {
+				t.Fatalf("%s:%d: %v", path, len(f.events)+1, err)
+			}
+			f.events = append(f.events, e)
+		}
+		run = append(run, f)
 	}
 	return run
 }
 
-// readLines reads a file without the reader under test.
-func readLines(t *testing.T, path string) *traceFile {
-	t.Helper()
-	data := clitest.ReadFiles(t, path)
-	name, compressed := strings.CutSuffix(filepath.Base(path), ".zst")
-	if compressed {
-		var err error
-		if data, err = zstd.DecodeTo(nil, data); err != nil {
-			t.Fatal(err)
-		}
-	}
-	f := &traceFile{name: name}
-	pos := logPosition{}
-	for text := range bytes.Lines(data) {
-		l := &line{text: text}
-		if err := json.Unmarshal(text, &l.event); err != nil {
-			t.Fatalf("%s:%d: %v", path, len(f.lines)+1, err)
-		}
-		l.original = l.event
-		switch l.event.Kind {
-		case trace.KindEntry:
-			pos = logPosition{index: l.event.Index}
-			l.pos = pos
-		case trace.KindEpoch, trace.KindLimit, trace.KindBudget, trace.KindRoll, trace.KindSession,
-			trace.KindSessionEnd, trace.KindGrant, trace.KindReplay, trace.KindDeny,
-			trace.KindReturn, trace.KindTakeOver:
-			pos.offset++
-			l.pos = pos
-		}
-		f.lines = append(f.lines, l)
-	}
-	return f
-}
-
-// clone returns a copy that may be edited.
-func (r *traceRun) clone() *traceRun {
-	c := &traceRun{name: r.name}
-	for _, f := range r.files {
-		lines := make([]line, len(f.lines))
-		g := &traceFile{name: f.name, lines: make([]*line, len(f.lines))}
-		for i, l := range f.lines {
-			lines[i] = *l
-			g.lines[i] = &lines[i]
-		}
-		c.files = append(c.files, g)
-	}
-	return c
-}
-
-// write writes the run's files into a new directory, and returns it.
-func (r *traceRun) write(t *testing.T) (dir string) {
+// write writes the files into a new directory, and returns it.
+func (r traceRun) write(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	for _, f := range r.files {
+	for _, f := range r {
 		clitest.WriteFile(t, filepath.Join(dir, f.name), f.bytes(t))
 	}
 	return dir
 }
 
-// bytes returns the file's content. Unedited lines keep their recorded bytes.
 func (f *traceFile) bytes(t *testing.T) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	for _, l := range f.lines {
-		text := l.text
-		if l.event != l.original {
-			text = encode(t, l.event)
+	encoder := json.NewEncoder(&b)
+	for _, e := range f.events {
+		if err := encoder.Encode(e); err != nil {
+			t.Fatal(err)
 		}
-		b.Write(text)
 	}
 	return b.Bytes()
 }
 
-func encode(t *testing.T, e trace.Event) []byte {
-	t.Helper()
-	text, err := json.Marshal(e)
-	if err != nil {
-		t.Fatal(err)
+func (r traceRun) clone() (c traceRun) {
+	for _, f := range r {
+		g := &traceFile{name: f.name}
+		for _, e := range f.events {
+			g.events = append(g.events, new(*e))
+		}
+		c = append(c, g)
 	}
-	return append(text, '\n')
+	return c
+}
+
+func (r traceRun) nodes() traceRun   { return r.withRole(trace.RoleNode) }
+func (r traceRun) clients() traceRun { return r.withRole(trace.RoleFleet) }
+
+func (r traceRun) withRole(role string) traceRun {
+	return slices.DeleteFunc(slices.Clone(r),
+		func(f *traceFile) bool { return f.events[0].Role != role })
+}
+
+// filter selects events.
+type filter func(*trace.Event) bool
+
+func ofKind(kinds ...trace.Kind) filter {
+	return func(e *trace.Event) bool { return slices.Contains(kinds, e.Kind) }
+}
+
+// ofLease selects the events of a lease that have one of the kinds.
+func ofLease(lease uint64, kinds ...trace.Kind) filter {
+	return func(e *trace.Event) bool { return e.Lease == lease && slices.Contains(kinds, e.Kind) }
+}
+
+// sameAs selects the copies of a log event in the files of all nodes.
+func sameAs(e trace.Event) filter {
+	return func(other *trace.Event) bool {
+		copied := *other
+		copied.At = e.At
+		return copied == e
+	}
+}
+
+// all returns the selected events of each file in turn.
+func (r traceRun) all(selects filter) (events []*trace.Event) {
+	for _, f := range r {
+		for _, e := range f.events {
+			if selects(e) {
+				events = append(events, e)
+			}
+		}
+	}
+	return events
+}
+
+// first and last panic if no event is selected, so that no edit silently changes nothing.
+func (r traceRun) first(selects filter) *trace.Event { return r.all(selects)[0] }
+
+func (r traceRun) last(selects filter) *trace.Event {
+	events := r.all(selects)
+	return events[len(events)-1]
+}
+
+func (r traceRun) edit(selects filter, change func(*trace.Event)) {
+	for _, e := range r.all(selects) {
+		change(e)
+	}
+}
+
+func (r traceRun) remove(selects filter) {
+	for _, f := range r {
+		f.events = slices.DeleteFunc(f.events, selects)
+	}
+}
+
+// insertAfter adds events after the last selected event of each file, and at its time.
+func (r traceRun) insertAfter(selects filter, events ...trace.Event) {
+	for _, f := range r {
+		anchor := traceRun{f}.last(selects)
+		f.insert(slices.Index(f.events, anchor)+1, anchor.At, events)
+	}
+}
+
+// insertAtEnd adds events before the end line of each file, and at its time.
+func (r traceRun) insertAtEnd(events ...trace.Event) {
+	for _, f := range r {
+		end := len(f.events) - 1
+		f.insert(end, f.events[end].At, events)
+	}
+}
+
+func (f *traceFile) insert(index int, at int64, events []trace.Event) {
+	for i, e := range events {
+		e.At = at
+		if e.Count > 0 && e.Kind != trace.KindBatchAdmit { // it sums up admissions
+			e.First, e.Last = at, at
+		}
+		f.events = slices.Insert(f.events, index+i, &e)
+	}
+}
+
+// convertClock converts every clock reading of the files.
+func (r traceRun) convertClock(convert func(int64) int64) {
+	for _, f := range r {
+		for _, e := range f.events {
+			for _, reading := range []*int64{&e.At, &e.First, &e.Last} {
+				if *reading != 0 {
+					*reading = convert(*reading)
+				}
+			}
+		}
+	}
+}
+
+// separateClocks gives each file a clock of its own, hours apart from the others.
+func (r traceRun) separateClocks() {
+	for i, f := range r {
+		f.events[0].Clock = f.name
+		traceRun{f}.convertClock(func(at int64) int64 { return at + int64(i)*int64(5*time.Hour) })
+	}
 }
