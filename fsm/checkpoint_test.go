@@ -45,6 +45,28 @@ func TestCheckpointIsOfItsImage(t *testing.T) {
 	}
 }
 
+// TestCheckpointStatesWhatStillCounts: a trace that begins at a checkpoint must show the leases
+// that are out, and the tombstones that keep new limits closed.
+func TestCheckpointStatesWhatStillCounts(t *testing.T) {
+	r := openReplicas(t)
+	r.mustApply(t, 0, put("kept", hourly(10)), put("deleted", hourly(10)),
+		Command{OpenSession: &OpenSession{Budget: "kept"}}, ask(1, 1, 1, 7),
+		Command{DeleteBudget: &DeleteBudget{Name: "deleted"}})
+	var leased, closedUntil int64
+	for e := range r.a.Freeze().Checkpoint() {
+		switch {
+		case e.Kind == trace.KindLease && e.Session == 1:
+			leased += e.Amount
+		case e.Kind == trace.KindAccount && e.Budget == "deleted":
+			closedUntil = e.Until
+		}
+	}
+	if leased != 7 || closedUntil != int64(time.Hour) {
+		t.Errorf("got %d leased credits and a tombstone until %v, want 7 and 1h", leased,
+			time.Duration(closedUntil))
+	}
+}
+
 // BenchmarkCheckpoint writes the checkpoint of a million accounts to a file. It reports how long
 // entries wait, the time in the background beside that of encoding a snapshot, the file's size, and
 // the memory that is allocated.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/trace"
 )
 
 // creditFixture is a budget "b" with one session, on two replicas that check every invariant and
@@ -260,5 +261,23 @@ func TestCreditOnAClosedLimitKeepsItsID(t *testing.T) {
 	f.now = f.now.Add(3 * time.Hour)
 	if got := f.do(credit); got.Code != CodeDone || got.Credited[0].Left != 107 {
 		t.Errorf("open: got %+v, want 107 left", got)
+	}
+}
+
+// TestCreditsAreTraced: without this event, the grants that a credit allows look like an overshoot.
+func TestCreditsAreTraced(t *testing.T) {
+	for _, kind := range creditedKinds {
+		f := newCreditFixture(t, limitOfKind(kind, 100, time.Minute))
+		f.acquire(100, time.Second)
+		f.credit(30)
+		var traced int64
+		for _, e := range f.r.events {
+			if e.Kind == trace.KindCredit {
+				traced += e.Amount
+			}
+		}
+		if traced != 30 {
+			t.Errorf("%s: got credit events for %d, want 30", kind, traced)
+		}
 	}
 }
