@@ -175,6 +175,9 @@ func (c *committer) commit(batch []*proposal) (followed bool) {
 	c.recorder.record(trace.Event{
 		Kind: trace.KindPropose, First: before, Epoch: entry.Epoch, Stamp: int64(entry.Stamp),
 	})
+	if c.afterStamp != nil {
+		c.afterStamp()
+	}
 	c.usage.stamp(&entry)
 	proposed := time.Now()
 	future, err := c.append(entry)
@@ -233,9 +236,6 @@ func (c *committer) append(entry fsm.Entry) (raft.ApplyFuture, error) {
 	if len(data) > raftio.MaxEntryBytes { // hundreds of the largest requests arrived together
 		return nil, fmt.Errorf("%w: a log entry would have %d bytes: at most %d",
 			transport.ErrOverloaded, len(data), raftio.MaxEntryBytes)
-	}
-	if c.afterStamp != nil {
-		c.afterStamp()
 	}
 	select {
 	case <-c.committed: // of an earlier entry

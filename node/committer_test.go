@@ -67,6 +67,31 @@ func TestGroupCommit(t *testing.T) {
 	})
 }
 
+// TestEachCallerOfAnEntryGetsItsOwnResult: requests that share an entry keep their results apart.
+func TestEachCallerOfAnEntryGetsItsOwnResult(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startVirtual(t, 1, nil).leader("")
+		var holders []*holder
+		for range 5 {
+			holders = append(holders, openHolder(t, n, 100))
+		}
+		_, release := sleep(t, n, fsm.Command{OpenSession: &fsm.OpenSession{Budget: "b"}})
+		var callers sync.WaitGroup
+		for i, h := range holders {
+			callers.Go(func() {
+				want := budget.Credits(i + 1)
+				got := propose(t, n, h.ask(want))
+				if len(got.Grants) != 1 || got.Grants[0].Amount != want {
+					t.Errorf("got %+v, want a grant of %d", got.Grants, want)
+				}
+			})
+		}
+		synctest.Wait()
+		release()
+		callers.Wait()
+	})
+}
+
 // TestStampFollowsEveryArrival: an entry's stamp is not older than its last command (R1).
 func TestStampFollowsEveryArrival(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

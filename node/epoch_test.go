@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -10,6 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/trace"
+	"github.com/leased-io/leased/transport"
 )
 
 // TestSleepingProposal is the schedule of R3. A leader reads its clock, sleeps through the loss
@@ -113,6 +116,39 @@ func TestStaleEpochIsChargedOnce(t *testing.T) {
 			t.Errorf("used: got %d, want 40", got)
 		}
 		c.converged()
+	})
+}
+
+// TestNothingIsStampedBeforeTheEpochOpens: a node that leads again has no clock until its epoch
+// command is applied. It must not use the clock of its earlier epoch meanwhile (R3).
+func TestNothingIsStampedBeforeTheEpochOpens(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startVirtual(t, 3, nil)
+		n := c.leader("")
+		h := openHolder(t, n, 100)
+		other := c.nodes[c.followersOf(n)[0]]
+		transfer(t, n, other)
+		synctest.Wait()
+
+		// The node is cut off as soon as it is elected, so its epoch command cannot commit.
+		elected := make(chan struct{})
+		n.leadership.record = func(e trace.Event) {
+			if e.Kind == trace.KindLeader && e.OK {
+				c.cut(n.ID())
+				close(elected)
+			}
+		}
+		server := raft.Server{ID: raft.ServerID(n.ID()), Address: raft.ServerAddress(n.RaftAddr())}
+		other.leadership.transfers.start(other.raft, server)
+		<-elected
+		synctest.Wait()
+
+		before := n.raft.LastIndex()
+		_, err := service{n}.Propose(t.Context(), h.ask(1))
+		if !errors.Is(err, transport.ErrNotLeader) || n.raft.LastIndex() != before {
+			t.Errorf("got %v and %d new entries, want ErrNotLeader and none", err,
+				n.raft.LastIndex()-before)
+		}
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -107,6 +109,50 @@ func TestFollowerForwardsOnce(t *testing.T) {
 	if err := acquireOne(t.Context(), direct); err != nil {
 		t.Error(err)
 	}
+}
+
+// TestConcurrentForwardsKeepTheirResponses: a follower gives each caller the leader's response to
+// that caller's own request.
+func TestConcurrentForwardsKeepTheirResponses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := gatedNode{newFakeNode(), make(chan struct{})}
+		_, dial := serve(t, Config{Coordinator: leader, Cluster: leader})
+		follower := newFakeNode()
+		follower.leader = Leader{ID: "a", API: "a:1"}
+		c, _ := serve(t, Config{Coordinator: follower, Cluster: follower, Dial: dial})
+
+		amounts := map[string]int64{"a": 1, "b": 2, "c": 3, "d": 4}
+		var callers sync.WaitGroup
+		for name, want := range amounts {
+			putBudget(t, c, name, want)
+			callers.Go(func() {
+				req := &leasedv1.OpenSessionRequest{Budget: name}
+				resp, err := c.leases.OpenSession(t.Context(), req)
+				if err != nil || resp.GetLimits()[0].GetAmount() != want {
+					t.Errorf("budget %s: got %v, %v, want a limit of %d", name, resp, err, want)
+				}
+			})
+		}
+		synctest.Wait()
+		for range amounts { // one at a time, while the others are still in flight
+			leader.gate <- struct{}{}
+			synctest.Wait()
+		}
+		callers.Wait()
+	})
+}
+
+// gatedNode holds each new session until it receives from gate.
+type gatedNode struct {
+	*fakeNode
+	gate chan struct{}
+}
+
+func (g gatedNode) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error) {
+	if cmd.OpenSession != nil {
+		<-g.gate
+	}
+	return g.fakeNode.Propose(ctx, cmd)
 }
 
 func TestForwardFailures(t *testing.T) {

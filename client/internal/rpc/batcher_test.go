@@ -193,6 +193,45 @@ func TestALostBatchIsSentAgain(t *testing.T) {
 	})
 }
 
+// TestAResponseToATimedOutAttemptIsDropped: a lease is timed from the latest send, so only the
+// response to that send may be read (R7).
+func TestAResponseToATimedOutAttemptIsDropped(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
+		const timeout = time.Second
+		var attempts atomic.Uint64
+		f.Intercept(func(context.Context, any, func() (any, error)) (any, error) {
+			attempt := attempts.Add(1)
+			if attempt == 1 {
+				pass(timeout + time.Millisecond)
+			} else {
+				pass(timeout / 2) // so that the late response arrives first
+			}
+			return &leasedv1.AcquireResponse{Revision: attempt}, nil
+		})
+		var answered uint64
+		done := make(chan error, 1)
+		r := &Request{
+			Method:  Acquire,
+			Message: &leasedv1.AcquireRequest{Session: 1, Seq: 1},
+			Timeout: timeout,
+			Read: func(m proto.Message) error {
+				answered = m.(*leasedv1.AcquireResponse).GetRevision()
+				return nil
+			},
+			Done: func(err error) { done <- err },
+		}
+		b.Send(r)
+		if err := <-done; err == nil {
+			t.Fatal("the first attempt did not time out")
+		}
+		b.Send(r)
+		err := <-done
+		if err != nil || answered != 2 {
+			t.Errorf("got the response to attempt %d and %v, want that to attempt 2", answered, err)
+		}
+	})
+}
+
 // TestWhoGaveUpIsNotSent: the request of a caller that left while it waited for its batch.
 func TestWhoGaveUpIsNotSent(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
