@@ -32,6 +32,12 @@ func withKinds(o Options) Options {
 	if quiet {
 		o.Overload = 10 + r.IntN(20)
 	}
+	return withHealedPhase(o, quiet)
+}
+
+// withHealedPhase adapts the healed phase to limits that have replaced the ones it was drawn for.
+// A quiet schedule, which has little demand, gets none.
+func withHealedPhase(o Options, quiet bool) Options {
 	if quiet || !o.ample() { // some may ask for nothing in the healed phase
 		o.Healed = 0
 	}

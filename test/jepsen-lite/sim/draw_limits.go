@@ -23,12 +23,20 @@ func drawRates(seed uint64) Options {
 			o.Limits = more
 		}
 	}
+	// The demand is drawn for the first limit. Under a lower rate, only the leader's queue ensures
+	// that every process gets its turn, and the simulation has none.
+	if slices.ContainsFunc(o.Limits, func(l budget.Limit) bool {
+		return int64(l.Amount/own.Amount) < int64(l.Per/own.Per)
+	}) {
+		o.Healed = 0
+	}
 	o.Override = o.Limits[0].Per * time.Duration(1+r.IntN(8))
-	o.Local = false  // one clock, so that intervals of real time can be judged
-	if seed%3 == 0 { // everybody has what it needs, so that buckets fill and windows go by
+	o.Local = false // one clock, so that intervals of real time can be judged
+	quiet := seed%3 == 0
+	if quiet { // everybody has what it needs, so that buckets fill and windows go by
 		o.Overload = 5 + r.IntN(20)
 	}
-	return o
+	return withHealedPhase(o, quiet)
 }
 
 // drawSlots draws a schedule whose first limit, and sometimes others, is a concurrency limit.

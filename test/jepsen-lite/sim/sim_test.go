@@ -39,7 +39,8 @@ const (
 	// minimising is how many unrecorded runs may be played to make a failure smaller.
 	minimising = 8_000
 	// garbage is GOGC: schedules are short, and most of what they leave is garbage at their end.
-	garbage = 800
+	// A larger value would cost gigabytes for the trace of a crowd.
+	garbage = 300
 	// brokenSeeds is how many seeds may be tried until a broken rule shows.
 	brokenSeeds = 4_000
 )
