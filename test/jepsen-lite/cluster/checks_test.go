@@ -56,6 +56,13 @@ func TestAudit(t *testing.T) {
 // anything.
 func inCluster(t *testing.T, f func(ctx context.Context, c *nodes, a *admin)) *twin.Report {
 	t.Helper()
+	return inClusterWith(t, short(), f)
+}
+
+func inClusterWith(
+	t *testing.T, o Options, f func(ctx context.Context, c *nodes, a *admin),
+) *twin.Report {
+	t.Helper()
 	dir := traceDir(t)
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
@@ -64,7 +71,7 @@ func inCluster(t *testing.T, f func(ctx context.Context, c *nodes, a *admin)) *t
 		}}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 		defer cancel()
-		c, err := startNodes(ctx, short(), clock, dir)
+		c, err := startNodes(ctx, o, clock, dir)
 		if err != nil {
 			t.Fatal(err)
 		}
