@@ -53,6 +53,18 @@ linters:
           deny:
             - pkg: github.com/hashicorp/raft
               desc: only fsm/raft.go, node and the test clusters see hashicorp/raft
+        # The model test must survive a rewrite of the core, and must not share its mistakes.
+        model:
+          list-mode: lax
+          files:
+            - "${base-path}/test/properties/model/**"
+          deny:
+            - pkg: github.com/leased-io/leased/fsm
+              desc: the model uses the public API; restate the rule in rules_test.go
+            - pkg: github.com/leased-io/leased/lease
+              desc: the model uses the public API; restate the rule in rules_test.go
+            - pkg: github.com/leased-io/leased/core/budget
+              desc: the model uses the public API; restate the rule in rules_test.go
         bufconn:
           list-mode: lax
           files:

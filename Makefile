@@ -60,7 +60,7 @@ build: ## build bin/leased
 
 # These packages take long to compile and run, and are left to make sweeps.
 SWEEPS := spec/twin/explore \
-	$(addprefix test/jepsen-lite/,cluster exact process/... sim) \
+	$(addprefix test/jepsen-lite/,cluster process/... sim) \
 	$(addprefix test/properties/,efficiency llm regions spend verdicts)
 
 # Packages already run in parallel, and tests in virtual time use less CPU time on one thread.

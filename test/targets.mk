@@ -24,7 +24,7 @@ RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=10
 # it, except the tests of fsm's Raft adapter and one fault injection run of a whole cluster.
 SEQUENTIAL := bench/... budget/... core/... docs fsm/... lease sizing spec/... \
 	test/compat/... test/project/... \
-	$(addprefix test/properties/,checkscale efficiency model periods regions spend verdicts) \
+	$(addprefix test/properties/,checkscale efficiency model regions spend verdicts) \
 	$(addprefix test/jepsen-lite/,cluster sim)
 # These tests simulate many requests or read long inputs, and are left to make nightly too.
 LONG_UNDER_RACE := TestRetryAfterIsRight|TestFewArePending|TestWithSizing|TestDriftIsNoticed|TestPhases|TestWrongFilesOfAnySize|TestEveryCommandAcceptsEveryName

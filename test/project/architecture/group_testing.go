@@ -84,9 +84,6 @@ var testingRows = []Row{
 	{Package: "test/properties/model",
 		Purpose: "the cross-feature model test",
 		Imports: Any},
-	{Package: "test/properties/periods",
-		Purpose: "checks of any period of a running cluster's rotated traces",
-		Imports: Any},
 	{Package: "test/properties/regions",
 		Purpose: "remote regions behind slow and cut links, in virtual " +
 			"time",

@@ -100,7 +100,7 @@ func (w *world) defineInline(s step) string {
 // an admission under one of them. For every amount A, the admissions under amounts of at most A are
 // within A, because the last of their grants has counted all the others.
 func (w *world) judgeInlineAmounts(r *request, own *limit, key string) {
-	if own.Refills() || r.end.Before(own.restoredUntil) {
+	if own.isBucket() || r.end.Before(own.restoredUntil) {
 		return
 	}
 	var shared []*limit
@@ -198,7 +198,7 @@ func (w *world) serviceClose(
 			w.violate("idempotency", r, "another instance cannot close the reservation: %v", err)
 		} else if d := s.Reserve(ctx, r.serviceRequest()); !errors.Is(d.Err, client.ErrSettled) &&
 			// A budget that has got a concurrency limit since rejects every durable reservation.
-			(d.Outcome != admission.Invalid || !w.hierarchy(r.budget).has(budget.Limit.Concurrent)) &&
+			(d.Outcome != admission.Invalid || !w.hierarchy(r.budget).has(isSlots)) &&
 			(d.Outcome != admission.Allowed || !w.shadowsMisfit(r)) {
 			w.violate("idempotency", r, "a closed reservation's ID is %s: %v", d.Outcome, d.Err)
 		}

@@ -9,7 +9,6 @@ import (
 
 // amount returns what a request passes to Key.WithAmount, or 0. Its weighted cost always fits.
 func (r *request) amount() int64 {
-	isWindow := func(l budget.Limit) bool { return !l.Lasts() }
 	if !r.is(lowers) || r.keyed == nil || !slices.ContainsFunc(r.definition.Limits, isWindow) {
 		return 0
 	}
@@ -19,7 +18,7 @@ func (r *request) amount() int64 {
 // wasAskedFor reports whether a request to a key's window has carried an amount. The list of
 // accounts may show it.
 func (l *limit) wasAskedFor(key string, amount budget.Credits) bool {
-	return amount > 0 && !l.Lasts() && l.accounts[key] != nil &&
+	return amount > 0 && isWindow(l.Limit) && l.accounts[key] != nil &&
 		slices.ContainsFunc(l.accounts[key].requests,
 			func(r *request) bool { return r.amount() == int64(amount) })
 }

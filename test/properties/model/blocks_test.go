@@ -1,13 +1,9 @@
 package model
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
-
-	"github.com/leased-io/leased/internal/testing/testseed"
-	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 // generateBlocks returns the script of a seed, changed so that only the lowest budget starts with a
@@ -38,10 +34,5 @@ func generateBlocks(seed uint64) (s script) {
 }
 
 func TestBlocks(t *testing.T) {
-	for seed := range testseed.Range(t, tier.Sample[uint64](12)) {
-		fmt.Println("seed", seed)
-		if r := play(t, generateBlocks(seed)); r.Property != "" {
-			t.Fatal(report(t, seed, generateBlocks(seed), r, play))
-		}
-	}
+	playSeeds(t, 12, generateBlocks)
 }

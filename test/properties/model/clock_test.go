@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/client"
 )
 
 // instant is a true time.
@@ -83,11 +83,27 @@ func (c *trueClock) nodeWall(node string) time.Time {
 	return now.Add(c.skew[node])
 }
 
+// reading is a reading of a client's monotonic and wall clocks, in nanoseconds.
+type reading = struct{ Mono, Wall int64 }
+
 // clientReading reads the clocks of a client. A trace takes a reading of 0 for none.
-func (c *trueClock) clientReading() lease.Reading {
+func (c *trueClock) clientReading() reading {
 	now := time.Now()
 	all, awake := c.skipped(now)
-	return lease.Reading{Mono: int64(now.Sub(c.start)+awake) + 1, Wall: now.Add(all).UnixNano()}
+	return reading{Mono: int64(now.Sub(c.start)+awake) + 1, Wall: now.Add(all).UnixNano()}
+}
+
+// clientOptions returns the options that make a client use this clock.
+func (c *trueClock) clientOptions() []client.Option {
+	return []client.Option{
+		clockOption(client.WithClock, c.clientReading), client.WithTraceTime(c.clientTraceTime),
+	}
+}
+
+// clockOption calls client.WithClock without naming its type of readings, which belongs to a
+// package of the implementation.
+func clockOption[R ~reading](with func(func() R) client.Option, read func() reading) client.Option {
+	return with(func() R { return R(read()) })
 }
 
 // traceTime returns the true time as a trace has it.

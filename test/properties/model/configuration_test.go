@@ -10,7 +10,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	core "github.com/leased-io/leased/core/budget"
 )
 
 // unlistedWarnings ends a warning that has no room for all overrides.
@@ -60,14 +59,6 @@ func (w *world) retire(name string, leasesEnd time.Time) []savedOverride {
 		clear(l.overrides)
 	}
 	return saved
-}
-
-// successors is core.CarryOver, except that a key keeps its settings under another template.
-func successors(old, next budget.Budget) []int {
-	if old.Keyed {
-		old.Template = next.Template
-	}
-	return core.CarryOver(old, next)
 }
 
 // carryOver puts the overrides that the cluster has kept back into the model, and checks their
@@ -127,7 +118,7 @@ func (w *world) keepOverride(
 		w.violate("persistence", nil, "the override %s (set as %+v, %s left) became %+v",
 			o, o.origins, o.ends.Sub(now), got)
 	}
-	if !l.Refills() || got.Amount == 0 {
+	if !l.isBucket() || got.Amount == 0 {
 		got.Burst = 0
 	}
 	l.overridden = true
@@ -162,8 +153,9 @@ func describe(b budget.Budget) string {
 		b.Template, b.Parent, b.Rules, b.Weights, b.Sharing)
 	text += fmt.Sprint(" plans=", b.Plans)
 	for _, l := range b.Limits {
-		text += fmt.Sprintf(" {%s %s%s %d per %s", l.Metric, l.Kind, l.Align, l.InForce(), l.Per)
-		if l.Refills() && !l.Blocked {
+		text += fmt.Sprintf(" {%s %s%s %d per %s",
+			l.Metric, l.Kind, l.Align, amountInForce(l), l.Per)
+		if isBucket(l) && !l.Blocked {
 			text += fmt.Sprint(" burst ", l.Burst)
 		}
 		if l.FirstHit {
@@ -181,7 +173,8 @@ func (w *world) verifyConfiguration() {
 	var got, want []string
 	for _, status := range listed {
 		name := status.Budget.Name
-		if !strings.HasPrefix(name, inlineNamespace+"/") && name != floodBudget {
+		if !strings.HasPrefix(name, inlineNamespace+"/") && name != floodBudget &&
+			name != contendedBudget {
 			got = append(got, describe(status.Budget)+" default="+status.Budget.DefaultCostName())
 		}
 	}
@@ -212,7 +205,7 @@ func (w *world) verifyOverrides(p *policy) {
 	for _, key := range keys {
 		status, account := w.getBudget(p, key), accountKey(p.Budget, key)
 		for i, l := range p.limits {
-			got, want := status.Limits[i].Limit.InForce(), l.setting(account).amount
+			got, want := amountInForce(status.Limits[i].Limit), l.setting(account).amount
 			if got == want {
 				continue
 			}

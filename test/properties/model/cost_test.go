@@ -14,7 +14,7 @@ import (
 func defaultMetric(b budget.Budget) string {
 	var all, rates []string
 	for _, l := range b.Limits { // sorted by metric
-		if all = append(all, l.Metric); !l.Concurrent() {
+		if all = append(all, l.Metric); !isSlots(l) {
 			rates = append(rates, l.Metric)
 		}
 	}
@@ -37,7 +37,7 @@ func (h hierarchy) cost(r *request) client.Cost {
 		cost = client.Cost{defaultMetric(h[0].Budget): r.n}
 		for _, p := range h {
 			for _, l := range p.Limits {
-				if _, isNamed := cost[l.Metric]; l.Concurrent() && !isNamed {
+				if _, isNamed := cost[l.Metric]; isSlots(l) && !isNamed {
 					cost[l.Metric] = min(r.n, 1)
 				}
 			}
@@ -55,17 +55,17 @@ func (h hierarchy) cost(r *request) client.Cost {
 
 // isInvalid reports whether a request's cost does not fit the budget, or the way it was made.
 func (h hierarchy) isInvalid(r *request) bool {
-	slots, named := h.has(budget.Limit.Concurrent), r.cost
+	slots, named := h.has(isSlots), r.cost
 	if r.is(byNumber) {
 		named = client.Cost{defaultMetric(h[0].Budget): r.n}
 	}
 	if r.is(durable) { // it cannot hold slots, so only shadow mode lets it pass a concurrency limit
 		return r.n < 0 || slices.ContainsFunc(h, func(p *policy) bool {
-			return !isShadow(p.Budget) && slices.ContainsFunc(p.Limits, budget.Limit.Concurrent)
+			return !isShadow(p.Budget) && slices.ContainsFunc(p.Limits, isSlots)
 		})
 	}
 	for metric := range named {
-		isRate := func(l budget.Limit) bool { return l.Metric == metric && !l.Concurrent() }
+		isRate := func(l budget.Limit) bool { return l.Metric == metric && !isSlots(l) }
 		if !h.hasMetric(metric) || !r.is(reserves|takesSlot) && !h.has(isRate) {
 			return true
 		}

@@ -43,7 +43,8 @@ func (p *policy) carryCredits(old *policy, now instant) {
 	}
 	for i, j := range successors(old.Budget, p.Budget) {
 		from := old.limits[i]
-		if j < 0 || slices.Contains(old.limits, p.limits[j]) || from.Refills() && p.limits[j].Refills() {
+		if j < 0 || slices.Contains(old.limits, p.limits[j]) ||
+			from.isBucket() && p.limits[j].isBucket() {
 			continue // limit.inherit has the credits of a token bucket
 		}
 		for key, a := range p.limits[j].accounts {

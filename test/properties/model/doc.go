@@ -21,7 +21,7 @@
 //	             The records of an import name every changed key.
 //	usage        The usage history has what was admitted, and marks the rest: see reports_test.go.
 //	report       All ways to read and list a budget's keys agree.
-//	trace        The trace checker finds no violation. See trace_test.go.
+//	trace        The trace checker accepts the history of every script: see trace_test.go.
 //
 // The model has no cluster time. It judges by the simulation's true clock (clock_test.go), through
 // idle days, suspends, failovers, restarts, reboots and restores. hosts_test.go has the delay that
@@ -30,6 +30,13 @@
 // The properties hold under every goroutine schedule. Where the manual allows several outcomes, as
 // for a client that has not learned of a change yet, the model accepts all of them. What it does
 // not check after an edit is justified in comments that start with "Exemption:".
+//
+// Two kinds of scripts check more. In contention_test.go, many callers compete for small limits
+// while leaders fail, and each key admits exactly its limit. In periods_test.go, the trace checker
+// counts what the model has admitted in any period of the rotated files.
+//
+// The model imports neither the state machine nor the limiter core. rules_test.go restates the
+// constants and rules that it needs.
 //
 // A script has one operation per line. An omitted argument has its parameter's first value:
 //

@@ -6,9 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/leased-io/leased/internal/testing/testseed"
-	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 // This file generates the scripts in which sources edit budgets under traffic.
@@ -37,16 +34,7 @@ var sourceOperations = []operation{
 
 // TestEdits plays scripts in which every source edits budgets under traffic.
 func TestEdits(t *testing.T) {
-	const scripts = 16
-	served := 0
-	for seed := range testseed.Range(t, tier.Sample[uint64](scripts)) {
-		fmt.Println("seed", seed)
-		r := play(t, generateEdits(seed))
-		if served += r.Served; r.Property != "" {
-			t.Fatal(report(t, seed, generateEdits(seed), r, play))
-		}
-	}
-	if t.Logf("%d requests had to be served after an edit", served); served == 0 {
+	if playSeeds(t, 16, generateEdits).Served == 0 {
 		t.Error("the scripts do not exercise the property served")
 	}
 }

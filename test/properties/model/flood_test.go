@@ -12,6 +12,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 // floodBudget is not modelled: the other budgets must behave as if it did not exist.
@@ -63,6 +64,7 @@ func (w *world) flood(s step) {
 
 // TestFullBudget plays floods, which random scripts rarely draw.
 func TestFullBudget(t *testing.T) {
+	tier.Long(t)
 	for _, flood := range []string{"flood", "flood kind=sliding then=delete", "flood kind=bucket"} {
 		s := must(parse(strings.Join([]string{"put keys=plain amount=3 per=1m", "Decide via=keyed n=2",
 			flood, "Decide via=keyed repeat=3", "Decide via=keyed key=k2 want=admitted", "restart",

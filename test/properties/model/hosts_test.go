@@ -6,10 +6,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/leased-io/leased/internal/cluster/spend"
-	"github.com/leased-io/leased/internal/testing/testseed"
-	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 // This file has what happens to the hosts over time: idle days, suspends, failovers, restarts,
@@ -36,9 +32,12 @@ var hostParameters = map[string][]string{
 	"reboot":   {"none", "leader", "all", "all"},
 	"node":     {"all", "n1", "n2"},
 	"by":       {"26h", "-26h", "40s", "-40s", "9000h"},
+	// The size of the operation contend.
+	"users":     {"100"},
+	"failovers": {"3"},
 }
 
-// hostOperations are the operations that only generateTimed draws.
+// hostOperations are the operations that generate does not draw.
 var hostOperations = []operation{
 	// The first step may choose the cluster. Elsewhere this operation does nothing.
 	{"cluster", 0, "nodes downtime", func(*world, step) {}, ""},
@@ -48,20 +47,12 @@ var hostOperations = []operation{
 	{"downtime", 4, "stop gap reboot clients", (*world).downtime, ""},
 	{"staggered-downtime", 0, "gap", (*world).staggeredDowntime, ""},
 	{"skew", 0, "node by", (*world).skew, ""},
+	{"contend", 0, "kind leader users failovers", (*world).contend, ""},
 }
 
 // TestResetsByRealTime plays scripts with idle days, failovers, restarts, reboots and suspends.
 func TestResetsByRealTime(t *testing.T) {
-	const scripts = 6
-	exact := 0
-	for seed := range testseed.Range(t, tier.Sample[uint64](scripts)) {
-		fmt.Println("seed", seed)
-		r := play(t, generateTimed(seed))
-		if exact += r.Exact; r.Property != "" {
-			t.Fatal(report(t, seed, generateTimed(seed), r, play))
-		}
-	}
-	if t.Logf("the lower bound applied to %d requests", exact); exact == 0 {
+	if playSeeds(t, 6, generateTimed).Exact == 0 {
 		t.Error("the scripts do not exercise the lower bound")
 	}
 }
@@ -163,7 +154,7 @@ func (w *world) skip(length time.Duration, suspendsClients bool) {
 	w.spend.stranded = w.spend.stranded || len(w.spend.all) > 0
 	expiries := w.expiries
 	if w.sleep(0); w.expiries > expiries {
-		w.expiriesLogged = time.Now().Add(spend.SilenceTimeout + prompt)
+		w.expiriesLogged = time.Now().Add(spendSilenceTimeout + prompt)
 	}
 }
 
@@ -253,26 +244,31 @@ func (w *world) failover(s step) {
 		if len(w.nodes) > 1 {
 			w.disruptFollower(s.get("follower"))
 		}
-		leader := w.cluster.Leader()
-		w.beginOutage()
-		switch how := s.get("leader"); {
-		case how == "graceful":
-			w.cluster.Stop(leader)
-		case how == "partition" && len(w.nodes) > 1:
-			w.cluster.Isolate(leader)
-		default:
-			w.cluster.Kill(leader)
-		}
-		if len(w.nodes) > 1 {
-			w.note("%s succeeds %s", w.cluster.Leader(), leader)
-			w.cluster.Heal()
-			if s.get("leader") == "partition" {
-				w.healedAt = time.Now()
-			}
-		}
-		w.startNodes()
+		w.replaceLeader(s.get("leader"))
 		w.awaitClients(s)
 	})
+}
+
+// replaceLeader ends the leader's term in the given way, and returns when all nodes are ready.
+func (w *world) replaceLeader(how string) {
+	leader := w.cluster.Leader()
+	w.beginOutage()
+	switch {
+	case how == "graceful":
+		w.cluster.Stop(leader)
+	case how == "partition" && len(w.nodes) > 1:
+		w.cluster.Isolate(leader)
+	default:
+		w.cluster.Kill(leader)
+	}
+	if len(w.nodes) > 1 {
+		w.note("%s succeeds %s", w.cluster.Leader(), leader)
+		w.cluster.Heal()
+		if how == "partition" {
+			w.healedAt = time.Now()
+		}
+	}
+	w.startNodes()
 }
 
 // disruptFollower restarts a follower, and waits only as long as the next election needs its vote.

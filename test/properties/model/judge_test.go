@@ -123,7 +123,7 @@ func (w *world) judgeAllowed(r *request) {
 		if r.is(inline) {
 			w.judgeInlineAmounts(r, l, key)
 		}
-		if r.amount() > 0 && !l.Lasts() && slices.Contains(h[0].limits, l) {
+		if r.amount() > 0 && isWindow(l.Limit) && slices.Contains(h[0].limits, l) {
 			w.judgeAmount(r, l, key)
 		}
 	})
@@ -180,7 +180,7 @@ func (w *world) judgeFailedOpen(r *request) {
 	case option == "closed" && r.definition.Degraded == budget.DegradedShare &&
 		!isShadow(r.definition) && !r.process.missedEdit && w.policies[r.budget] != nil:
 		w.hierarchy(r.budget).each(r, func(l *limit, key string, _ int64) {
-			if _, rate := l.peak(key, time.Time{}); !l.Concurrent() && !l.Blocked &&
+			if _, rate := l.peak(key, time.Time{}); !l.isSlots() && !l.Blocked &&
 				slices.Contains(w.policies[r.budget].limits, l) {
 				share := budget.Credits(math.Round(rate*l.Per.Seconds())) /
 					budget.Credits(r.definition.Share)

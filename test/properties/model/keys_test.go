@@ -53,7 +53,7 @@ func (l *limit) planned(key string) (o override, ok bool) {
 	plan, _ := l.policy.Plan(l.policy.settingsOf(key).plan)
 	for _, a := range plan.Limits {
 		if a.Metric == l.Metric && a.Per == l.Per && a.Kind == l.Kind {
-			if l.Refills() && a.Burst == 0 && a.Amount > 0 {
+			if l.isBucket() && a.Burst == 0 && a.Amount > 0 {
 				a.Burst = max(1, l.Burst*a.Amount/l.Amount)
 			}
 			return override{amount: a.Amount, burst: a.Burst}, true
@@ -90,7 +90,7 @@ func (p *policy) limitOf(s step) *limit { return p.limits[int(s.number("limit"))
 
 func (l *limit) keyOverride(amount budget.Credits, lasts time.Duration) budget.KeyOverride {
 	a := budget.LimitAmount{Metric: l.Metric, Per: l.Per, Kind: l.Kind, Amount: amount}
-	if l.Refills() {
+	if l.isBucket() {
 		a.Burst = amount
 	}
 	return budget.KeyOverride{LimitAmount: a, For: lasts}
@@ -286,10 +286,8 @@ func (w *world) compareAccounts(p *policy, accounts map[string]admin.Account) er
 		}
 		for i, got := range a.Limits {
 			s := p.limits[i].setting(key)
-			if p.limits[i].Refills() { // a paced bucket is reported with its capacity
-				paced := p.limits[i].Limit
-				paced.Amount, paced.Burst = s.amount, s.burst
-				s.burst = paced.Capacity()
+			if p.limits[i].isBucket() { // a paced bucket is reported with its capacity
+				s.burst = s.capacity()
 			}
 			left := status.Limits[i].Left
 			if got.Amount < s.burst && p.limits[i].wasAskedFor(key, got.Amount) {

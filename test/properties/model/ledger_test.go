@@ -97,11 +97,11 @@ func (w *world) restoreLedger(b *backup) {
 			w.repeatCredit(r)
 		}
 	}
-	for name, p := range w.policies {
+	for name := range w.policies {
 		page, err := w.operator().Usage(w.t.Context(), name, admin.UsageQuery{})
 		w.check(err)
 		// The history's clock lags by the delay of a failure, until the next log entry.
-		if n := len(page.Gaps); p.Retention().Days > 0 && !w.wrongClocks &&
+		if n := len(page.Gaps); !w.wrongClocks &&
 			(n == 0 || page.Gaps[n-1].From.After(b.taken.Add(2*time.Second)) ||
 				page.Gaps[n-1].From.Before(b.taken.earliest().Add(-2*time.Second))) {
 			w.violate("usage", nil, "budget %s has the gaps %v, want one from %s", name, page.Gaps,

@@ -42,7 +42,7 @@ const (
 
 // horizon returns the period of a limit, or the fill time of a token bucket if that is longer.
 func (l *limit) horizon() time.Duration {
-	if !l.Refills() {
+	if !l.isBucket() {
 		return l.Per
 	}
 	return max(l.Per, time.Duration(float64(l.Per)*float64(l.Burst)/float64(l.Amount)))
@@ -182,7 +182,7 @@ func (w *world) isExact(r *request) bool {
 func (w *world) knowsUsage(r *request, suspendedUntil func(*account) time.Time) bool {
 	h, start := w.hierarchy(r.budget), r.start.Add(-r.end.delay)
 	exact := r.refusal == "" && !w.indebted &&
-		!w.wrongClocks && !start.Before(w.inexactUntil()) && !h.has(budget.Limit.Concurrent) &&
+		!w.wrongClocks && !start.Before(w.inexactUntil()) && !h.has(isSlots) &&
 		!slices.ContainsFunc(h, func(p *policy) bool {
 			return p.Sharing != nil || start.Before(w.editedUntil[p.Name])
 		})
@@ -207,7 +207,7 @@ func (l *limit) left(key string, s setting, now instant, lag func(charge) time.D
 	for _, c := range slices.Backward(a.charges[a.cancelled:]) {
 		age := now.Sub(c.request.end.Time) - lag(c)
 		switch {
-		case l.Refills():
+		case l.isBucket():
 			sum += c.credits()
 			refill := float64(s.amount) * max(0, age).Seconds() / s.per.Seconds()
 			left = min(left, int64(s.burst)-sum+int64(math.Floor(refill)))
@@ -238,7 +238,7 @@ func (w *world) heldSpares(l *limit, key string, except limiter, now time.Time) 
 // spareHolders returns the caller of each limiter that heldSpares counts.
 func (w *world) spareHolders(l *limit, key string, except limiter, now time.Time) []caller {
 	var holders []caller
-	small := max(l.Bound(), l.setting(key).burst) <= smallLimit && !l.overridden
+	small := max(l.maxCost(), l.setting(key).burst) <= smallLimit && !l.overridden
 	uses := func(c caller) bool {
 		return slices.Contains(w.hierarchy(c.budget).accounts(c.key), accountName{l.policy.Name, key})
 	}
@@ -282,11 +282,11 @@ func (w *world) leastLeft(l *limit, key string, r *request, at instant) int64 {
 		lag := l.lag() + at.delay - c.request.end.delay
 		confirmed := c.request.end.Add(prompt + l.horizon()/leasesPerPeriod/2)
 		lost := !c.request.interrupted.IsZero() && c.request.interrupted.Before(confirmed)
-		if l.Timed() && (lost || at != r.end && r.end.Before(confirmed)) {
+		if l.hasTimedLeases() && (lost || at != r.end && r.end.Before(confirmed)) {
 			lag += l.horizon() / leasesPerPeriod
 		}
 		if at != r.end && w.waitDelaysReport(l, c.request, r) {
-			lag += l.LongestTimedLease()
+			lag += l.longestTimedLease()
 		}
 		return lag
 	}) - w.spares(l, key, r)
@@ -376,8 +376,8 @@ func (w *world) judgeQuota(r *request) {
 				staleBalance: l.Kind == budget.KindSliding && q.Limit == l.setting(key).burst &&
 					got < least && got >= w.leastLeft(l, key, r, earlier),
 				soleHolder: q.Limit == l.setting(key).burst && got < least && got >= least-soleReserve,
-				lateRefill: l.Refills() && q.Limit == l.setting(key).burst &&
-					(l.policy.Mode != budget.ModeStrict || l.Paced()) &&
+				lateRefill: l.isBucket() && q.Limit == l.setting(key).burst &&
+					(l.policy.Mode != budget.ModeStrict || l.capacity() > l.Burst) &&
 					got < least && got >= least-l.delayedRefill(key, r.end),
 				message: fmt.Sprintf("got %+v, want %d to %d remaining of %d",
 					q, least, most, l.setting(key).burst)})
@@ -392,7 +392,7 @@ func (w *world) judgeQuota(r *request) {
 // request of another limiter or key. Its response precedes the recall of that reserve.
 func (l *limit) soleHolderReserve(key string, r *request) int64 {
 	isNew := r.keyed != nil || r.start.Sub(r.opened) <= prompt
-	if !l.Refills() || !isNew || slices.Index(l.accounts[key].requests, r) != 0 {
+	if !l.isBucket() || !isNew || slices.Index(l.accounts[key].requests, r) != 0 {
 		return 0
 	}
 	return min(int64(l.setting(key).burst)*3/4, maxSoleReserve)
@@ -404,7 +404,7 @@ func (l *limit) delayedRefill(key string, now instant) (missing int64) {
 	s := l.setting(key)
 	onTime := l.left(key, s, now, func(charge) time.Duration { return l.lag() })
 	for _, first := range l.accounts[key].charges {
-		report := first.request.end.Add(l.MaxTTL() / 4)
+		report := first.request.end.Add(l.maxLeaseTTL() / 4)
 		if report.After(now.Add(prompt)) {
 			continue
 		}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
-	core "github.com/leased-io/leased/core/budget"
 )
 
 // This file is the model of sources. It keeps each source's text, and does not use package
@@ -51,7 +50,7 @@ func clausesOf(from budget.Budget) map[string]clause {
 	for i, p := range from.Plans {
 		clauses["plan "+p.Name] = clause{fmt.Sprint(p.Limits), func(b *budget.Budget) {
 			if b.Keyed {
-				b.Plans = append(b.Plans, core.CarryPlans(from, b.Canonical())[i])
+				b.Plans = append(b.Plans, carryPlans(from, b.Canonical())[i])
 			}
 		}}
 	}

@@ -142,8 +142,9 @@ func edit(old *policy, b budget.Budget, removed []*limit, now instant) (*policy,
 // so a caller may get up to one more allowance. A token bucket keeps no history that a window can
 // use, and the other way round. A calendar-aligned window may keep less than its period.
 func (l *limit) inherit(from *limit, now instant) {
-	if !sameLimit(l.Limit, from.Limit) && (l.Metric != from.Metric || l.Refills() != from.Refills() ||
-		l.Concurrent() || from.Concurrent() || l.Align != "" || from.Align != "") {
+	if !sameLimit(l.Limit, from.Limit) && (l.Metric != from.Metric ||
+		l.isBucket() != from.isBucket() || l.isSlots() || from.isSlots() ||
+		l.Align != "" || from.Align != "") {
 		return
 	}
 	for key, a := range l.accounts {
@@ -151,10 +152,10 @@ func (l *limit) inherit(from *limit, now instant) {
 		if old == nil {
 			continue
 		}
-		if sameLimit(l.Limit, from.Limit) || l.Refills() {
+		if sameLimit(l.Limit, from.Limit) || l.isBucket() {
 			a.former = append(a.former, old.former...)
 		}
-		if l.Refills() {
+		if l.isBucket() {
 			a.credits = append(a.credits, old.credits...)
 		}
 		for _, c := range old.charges {
@@ -188,7 +189,7 @@ func (l *limit) setting(key string) setting {
 	case set:
 		return setting{amount: o.amount, burst: cmp.Or(o.burst, o.amount), per: l.Per}
 	}
-	return setting{amount: l.Amount, burst: l.Bound(), per: l.Per}
+	return setting{amount: l.Amount, burst: l.maxCost(), per: l.Per}
 }
 
 // blocksKey reports whether a key has a block or an override of 0, which holds in every mode.
@@ -216,7 +217,7 @@ func (l *limit) resize(key string, now instant, leasesLast, lasts time.Duration)
 // emptied the bucket cannot tell to the credit when it has room. judgeServed still applies.
 func (l *limit) disturbRefill(key string, now instant, lasts time.Duration) {
 	for other, a := range l.accounts {
-		if l.Refills() && (key == "" || key == other) {
+		if l.isBucket() && (key == "" || key == other) {
 			a.disturb(now.earliest().Add(lasts + 3*max(longestUsualPeriod, l.horizon())))
 		}
 	}
@@ -242,7 +243,8 @@ func (l *limit) peak(key string, since time.Time) (burst int64, rate float64) {
 			settings = append(settings, s)
 		}
 	}
-	if l.Refills() && slices.ContainsFunc(settings, func(s setting) bool { return s.amount == 0 }) {
+	isBlock := func(s setting) bool { return s.amount == 0 }
+	if l.isBucket() && slices.ContainsFunc(settings, isBlock) {
 		// Exemption: a blocked bucket keeps refilling, so an unblocked caller starts with credits.
 		settings = append(settings, l.accounts[key].former...)
 	}
@@ -268,10 +270,6 @@ func (l *limit) counts(c charge, now instant) bool {
 	}
 	return l.windowEnd(c.request.end.Time).After(now.Time) // a failure has delayed the window's end
 }
-
-// minFleetFill is the time whose refill the fleet may admit at once, however small the burst is.
-// See docs/concepts/guarantees.md.
-const minFleetFill = 160 * time.Millisecond
 
 // sharesPacer reports whether one limiter enforces a small burst for both requests.
 func (r *request) sharesPacer(q *request) bool {
@@ -352,7 +350,7 @@ func (h hierarchy) each(r *request, visit func(l *limit, key string, weight int6
 	}
 	for _, p := range h {
 		for _, l := range p.limits {
-			if r.cost[l.Metric] > 0 && (!l.Concurrent() || r.is(reserves|takesSlot)) {
+			if r.cost[l.Metric] > 0 && (!l.isSlots() || r.is(reserves|takesSlot)) {
 				visit(l, accountKey(p.Budget, r.step.get("key")), max(1, weights[l.Metric]))
 			}
 		}
@@ -364,7 +362,7 @@ func (h hierarchy) each(r *request, visit func(l *limit, key string, weight int6
 func (h hierarchy) blocksSlots(key string) bool {
 	return slices.ContainsFunc(h, func(p *policy) bool {
 		return slices.ContainsFunc(p.limits, func(l *limit) bool {
-			return l.Concurrent() && l.blocksKey(accountKey(p.Budget, key))
+			return l.isSlots() && l.blocksKey(accountKey(p.Budget, key))
 		})
 	})
 }

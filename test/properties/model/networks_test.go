@@ -1,14 +1,10 @@
 package model
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/leased-io/leased/internal/testing/testseed"
-	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 // This file has the settings of networks. Their rules come from docs/reference/key-settings.md.
@@ -92,10 +88,5 @@ func generateNetworks(seed uint64) (s script) {
 }
 
 func TestNetworks(t *testing.T) {
-	for seed := range testseed.Range(t, tier.Sample[uint64](12)) {
-		fmt.Println("seed", seed)
-		if r := play(t, generateNetworks(seed)); r.Property != "" {
-			t.Fatal(report(t, seed, generateNetworks(seed), r, play))
-		}
-	}
+	playSeeds(t, 12, generateNetworks)
 }

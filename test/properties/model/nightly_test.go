@@ -44,7 +44,7 @@ var digits = regexp.MustCompile(`\d+[sm]?`)
 // failures in the order of their seeds, and shrinks the first of each kind.
 func TestNightly(t *testing.T) {
 	if text, ok := os.LookupEnv(scriptEnv); ok {
-		fmt.Printf("%s%s\n", resultPrefix, must(json.Marshal(playTraced(t, must(parse(text))))))
+		fmt.Printf("%s%s\n", resultPrefix, must(json.Marshal(play(t, must(parse(text))))))
 		return
 	}
 	search(t, *scripts, func(seed uint64) script {
@@ -81,13 +81,16 @@ func TestNightlyBlocks(t *testing.T) {
 	})
 }
 
+// TestNightlyContention is TestContention with more keys and failovers.
+func TestNightlyContention(t *testing.T) { playContention(t, 24, 3000, 10) }
+
 func search(t *testing.T, n uint64, generate func(seed uint64) script) {
 	reported := map[string]bool{}
 	var failed []uint64
 	exact, served := 0, 0
 	var pause sync.RWMutex // shrinking has a deadline, so it does not compete for the CPU
 	seeds := slices.Collect(testseed.Range(t, n))
-	for i, played := range playSeeds(t, seeds, generate, &pause) {
+	for i, played := range playInChildren(t, seeds, generate, &pause) {
 		seed, r := seeds[i], <-played
 		if exact, served = exact+r.Exact, served+r.Served; r.Property == "" {
 			continue
@@ -112,9 +115,9 @@ func search(t *testing.T, n uint64, generate func(seed uint64) script) {
 		"%d had to be served after an edit", len(failed), n, failed, exact, served)
 }
 
-// playSeeds plays the scripts of the seeds in GOMAXPROCS child processes at a time, and returns a
-// channel for each result. No child starts while pause is locked.
-func playSeeds(
+// playInChildren plays the scripts of the seeds in GOMAXPROCS child processes at a time, and
+// returns a channel for each result. No child starts while pause is locked.
+func playInChildren(
 	t *testing.T, seeds []uint64, generate func(seed uint64) script, pause *sync.RWMutex,
 ) []chan result {
 	queue, results := make(chan int, len(seeds)), make([]chan result, len(seeds))

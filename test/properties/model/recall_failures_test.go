@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/internal/testing/tier"
+
 	"github.com/leased-io/leased/client"
 )
 
@@ -17,6 +19,7 @@ const leaseAhead = "Decide client=2 repeat=20\nAllow client=3 repeat=20\n"
 // playLongLimits plays a script for each kind of limit, and then calls check. The limit has 5,000
 // credits, and does not refill during the script.
 func playLongLimits(t *testing.T, text string, check func(*world)) {
+	tier.Long(t)
 	for _, kind := range []string{"window", "sliding", "bucket"} {
 		s := must(parse(fmt.Sprintf("put kind=%s amount=5000 per=8760h\n%s", kind, text)))
 		s = append(s, step{op: &operation{name: "check", run: func(w *world, _ step) { check(w) }}})

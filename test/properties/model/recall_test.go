@@ -3,7 +3,6 @@ package model
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -13,8 +12,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/testing/testseed"
-	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 // This file has the lower bound for accounts of which limiters have leased credits ahead. A
@@ -38,17 +35,8 @@ var recallParameters = map[string][]string{
 
 // TestRecalls plays scripts in which processes lease ahead, and one requests all that is left.
 func TestRecalls(t *testing.T) {
-	const scripts = 12
-	recalls, uncertain := 0, int64(0)
-	for seed := range testseed.Range(t, tier.Sample[uint64](scripts)) {
-		fmt.Println("seed", seed)
-		r := play(t, generateRecalls(seed))
-		if recalls, uncertain = recalls+r.Recalls, uncertain+r.Uncertain; r.Property != "" {
-			t.Fatal(report(t, seed, generateRecalls(seed), r, play))
-		}
-	}
-	t.Logf("%d requests fitted beside leases, and %d credits were uncertain", recalls, uncertain)
-	if recalls == 0 || uncertain == 0 {
+	total := playSeeds(t, 12, generateRecalls)
+	if total.Recalls == 0 || total.Uncertain == 0 {
 		t.Error("the scripts do not exercise recalls and uncertain usage")
 	}
 }
@@ -133,12 +121,12 @@ func (w *world) leftAfterRecall(l *limit, key string, r *request) int64 {
 			}
 			lag := l.lag() + r.end.delay - c.request.end.delay
 			if c.request.is(reserves | durable) {
-				return lag + l.LongestTimedLease()
+				return lag + l.longestTimedLease()
 			}
-			return lag + min(l.LongestTimedLease(), confirmedWithin)
+			return lag + min(l.longestTimedLease(), confirmedWithin)
 		})
 	}
-	confirmed, unconfirmed := left(l.horizon()/leasesPerPeriod), left(l.LongestTimedLease())
+	confirmed, unconfirmed := left(l.horizon()/leasesPerPeriod), left(l.longestTimedLease())
 	negligible := int64(l.setting(key).burst) / negligibleShare
 	return max(unconfirmed, confirmed-negligible) - w.strandedSpares(l, key, r)
 }

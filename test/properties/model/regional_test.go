@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/internal/testing/testseed"
 	"github.com/leased-io/leased/internal/testing/tier"
 )
 
@@ -19,19 +18,10 @@ import (
 // homeClient is the only process that does not opt in.
 const homeClient = "1"
 
-// TestRegionalBudgets plays scripts with regional budgets, and checks their traces.
+// TestRegionalBudgets plays scripts with regional budgets.
 func TestRegionalBudgets(t *testing.T) {
 	tier.Long(t)
-	const scripts = 5
-	credits := int64(0)
-	for seed := range testseed.Range(t, scripts) {
-		fmt.Println("seed", seed)
-		r := playTraced(t, generateRegional(seed))
-		if credits += r.FromParts; r.Property != "" {
-			t.Fatal(report(t, seed, generateRegional(seed), r, playTraced))
-		}
-	}
-	if t.Logf("%d credits were admitted from parts", credits); credits == 0 {
+	if playSeeds(t, 5, generateRegional).FromParts == 0 {
 		t.Error("the scripts do not exercise parts")
 	}
 }
@@ -39,16 +29,7 @@ func TestRegionalBudgets(t *testing.T) {
 // TestRegionalLowerBound checks that regional budgets admit at least the share above their percent.
 func TestRegionalLowerBound(t *testing.T) {
 	tier.Long(t)
-	const scripts = 8
-	exact := 0
-	for seed := range testseed.Range(t, scripts) {
-		fmt.Println("seed", seed)
-		r := play(t, generateExactRegional(seed))
-		if exact += r.Exact; r.Property != "" {
-			t.Fatal(report(t, seed, generateExactRegional(seed), r, play))
-		}
-	}
-	if t.Logf("the lower bound applied to %d requests", exact); exact == 0 {
+	if playSeeds(t, 8, generateExactRegional).Exact == 0 {
 		t.Error("the scripts do not exercise the lower bound")
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/cluster/spend"
 )
 
 // This file checks the audit log (docs/operations/access-and-audit.md) and the usage history
@@ -89,7 +88,7 @@ func (w *world) noteUsage(r *request) {
 // of those the longest.
 func (p *policy) meteredLimit(metric string) (metered *limit) {
 	for _, l := range p.limits {
-		if l.Metric == metric && !l.Concurrent() && (metered == nil ||
+		if l.Metric == metric && !l.isSlots() && (metered == nil ||
 			cmp.Or(l.created.Compare(metered.created), cmp.Compare(metered.Per, l.Per)) < 0) {
 			metered = l
 		}
@@ -160,7 +159,7 @@ func (w *world) readUsage(running bool) {
 			if row.Uncertain < 0 || row.Uncertain > row.Used {
 				w.violate("usage", nil, "the uncertain credits of %+v are out of range", row)
 			}
-			if s := (series{name, row.Key, row.Metric}); row.Metric == spend.Cost {
+			if s := (series{name, row.Key, row.Metric}); row.Metric == moneyMetric {
 				money += int64(row.Used)
 			} else {
 				used[s] += int64(row.Used)

@@ -10,7 +10,6 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	core "github.com/leased-io/leased/core/budget"
 )
 
 // This file checks the reported reset and retry times against the true clock.
@@ -152,7 +151,7 @@ type calendarLag struct {
 // noteAlignedLeases records that a client may be leasing from an aligned limit.
 func (w *world) noteAlignedLeases() {
 	if w.hadAlignedInline && w.restores > 0 || w.hasAlignedLimit() {
-		w.calendar.leasesEnd = w.now().earliest().Add(core.MaxAlignedLease + prompt)
+		w.calendar.leasesEnd = w.now().earliest().Add(maxAlignedLease + prompt)
 	}
 }
 
@@ -164,7 +163,7 @@ func (w *world) hasAlignedLimit() bool {
 // which no cluster sets its calendar.
 func (w *world) correctAncientClocks() {
 	for _, id := range w.nodes {
-		if core.CalendarOf(w.clock.nodeWall(id)) < core.MinCalendar {
+		if w.clock.nodeWall(id).Before(earliestCalendarDate) {
 			w.clock.setSkew(id, 0)
 		}
 	}
@@ -216,7 +215,7 @@ func (w *world) judgeRetryTime(r *request) {
 func (w *world) judgeResetTime(r *request, l *limit, key string) {
 	reset, full := instant{r.end.Add(r.quota.Reset), r.end.delay}, int64(l.setting(key).burst)
 	before := reset
-	if l.Refills() && r.quota.Remaining == 0 { // Quota.Next does not rely on the confirmation
+	if l.isBucket() && r.quota.Remaining == 0 { // Quota.Next does not rely on the confirmation
 		before.Time = reset.Add(-longestDirectLease)
 	}
 	switch {
@@ -227,7 +226,7 @@ func (w *world) judgeResetTime(r *request, l *limit, key string) {
 		s := l.setting(key)
 		before.Time = before.Add(-s.per / time.Duration(max(1, s.amount)))
 		w.reportViolation(violation{property: "reset", request: r,
-			withinOneCredit: l.Refills() && w.leastLeft(l, key, r, before) < full,
+			withinOneCredit: l.isBucket() && w.leastLeft(l, key, r, before) < full,
 			message:         fmt.Sprintf("the exact counter is full before the reset time of %+v", r.quota)})
 	}
 }

@@ -11,7 +11,7 @@ import (
 // isLong reports whether a backup has the usage of the limit. A blocked token bucket may keep an
 // earlier size, which the model does not know.
 func (l *limit) isLong() bool {
-	return l.horizon() >= 2*time.Minute || l.Refills() && l.Blocked
+	return l.horizon() >= 2*time.Minute || l.isBucket() && l.Blocked
 }
 
 // savedUsage is a lower bound of an account's usage in a backup.
@@ -27,7 +27,7 @@ func (w *world) savedUsage(p *policy) (saved []savedUsage) {
 	for i, l := range p.limits {
 		for _, caller := range parameters["key"] {
 			a := l.accounts[accountKey(p.Budget, caller)]
-			if l.isLong() && !l.Concurrent() && !l.Blocked && len(a.credits) == 0 && w.restores == 0 {
+			if l.isLong() && !l.isSlots() && !l.Blocked && len(a.credits) == 0 && w.restores == 0 {
 				saved = append(saved, savedUsage{p.Name, i, caller, slices.Clone(a.charges)})
 			}
 		}
@@ -41,7 +41,7 @@ func (w *world) verifyResumed(b *backup) {
 		p := w.policies[saved.policy]
 		key, then := accountKey(p.Budget, saved.caller), *p.limits[saved.limit]
 		then.accounts = map[string]*account{key: {charges: saved.charges}}
-		if then.Refills() && (then.overridden || len(w.history[p.Name]) > 1) {
+		if then.isBucket() && (then.overridden || len(w.history[p.Name]) > 1) {
 			continue // the refill rate was not constant
 		}
 		most := max(0, then.mostLeft(key, w.now()))

@@ -193,6 +193,30 @@ func generateExact(seed uint64) script {
 	return s
 }
 
+// generateDirect returns the script of a seed, changed so that most calls are direct decisions. The
+// operator's actions, the failures and every fourth call stay as they are.
+func generateDirect(seed uint64) script {
+	s, random := generate(seed), rand.New(rand.NewPCG(seed, 2))
+	calls := strings.Fields("Decide DecideCost DecideCost Wait WaitCost")
+	for i := range s {
+		switch args := s[i].args; {
+		case s[i].op.params == ofBudget:
+			for _, name := range []string{"sharing", "kind", "kind2"} {
+				if name == "sharing" || args[name] == "slots" {
+					delete(args, name)
+				}
+			}
+			if args["keys"] == "" && args["mode"] != "strict" {
+				args["keys"] = "plain"
+			}
+		case s[i].op.params == ofCall && random.IntN(4) > 0:
+			s[i].op, args["via"] = operationNamed(pick(random, calls)), "keyed"
+		}
+	}
+	first := step{operationNamed("DecideCost"), map[string]string{"via": "keyed", "budget": "org"}}
+	return slices.Insert(s, len(parameters["budget"]), first)
+}
+
 func pick[T any](random *rand.Rand, from []T) T { return from[random.IntN(len(from))] }
 
 // shrink removes steps and arguments from a failing script for as long as it still fails.

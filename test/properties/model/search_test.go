@@ -15,33 +15,43 @@ import (
 	"github.com/leased-io/leased/internal/testing/tier"
 )
 
-// scriptsPerRun keeps the test within a few seconds.
-const scriptsPerRun = 38
-
 func TestRandomScripts(t *testing.T) {
-	for seed := range testseed.Range(t, tier.Sample[uint64](scriptsPerRun)) {
-		fmt.Println("seed", seed) // a panic would lose the output of t.Log
-		if first := play(t, generate(seed)); first.Property != "" {
-			t.Fatal(report(t, seed, generate(seed), first, play))
-		}
-	}
+	playSeeds(t, 38, generate)
 }
 
 // TestLowerBound plays scripts to which the lower bound applies, as it seldom does to the others.
 func TestLowerBound(t *testing.T) {
 	tier.Long(t)
 	const scripts = 20
-	exact := 0
-	for seed := range testseed.Range(t, scripts) {
-		fmt.Println("seed", seed)
-		r := play(t, generateExact(seed))
-		if exact += r.Exact; r.Property != "" {
-			t.Fatal(report(t, seed, generateExact(seed), r, play))
+	if exact := playSeeds(t, scripts, generateExact).Exact; exact < scripts {
+		t.Errorf("the lower bound applied to %d requests, want at least %d", exact, scripts)
+	}
+}
+
+// TestDirectDecisions plays scripts whose calls are mostly direct decisions.
+func TestDirectDecisions(t *testing.T) {
+	tier.Long(t)
+	if playSeeds(t, 5, generateDirect).Direct == 0 {
+		t.Error("the scripts do not exercise direct decisions")
+	}
+}
+
+// playSeeds plays the scripts of n seeds, and returns what they have exercised together. It ends
+// the test at the first violation. With -short it plays only two.
+func playSeeds(t *testing.T, n int, generate func(seed uint64) script) (total counts) {
+	if testing.Short() {
+		n = 2
+	}
+	for seed := range testseed.Range(t, uint64(n)) {
+		fmt.Println("seed", seed) // a panic would lose the output of t.Log
+		r := play(t, generate(seed))
+		if r.Property != "" {
+			t.Fatal(report(t, seed, generate(seed), r, play))
 		}
+		total.add(r.counts)
 	}
-	if t.Logf("the lower bound applied to %d requests", exact); exact < scripts {
-		t.Errorf("want at least %d", scripts)
-	}
+	t.Logf("%+v", total)
+	return total
 }
 
 // report shrinks the script of a seed that has failed, and describes the failure.
@@ -61,11 +71,13 @@ func report(
 }
 
 // playFiles plays every script in a directory of testdata.
-func playFiles(t *testing.T, dir string, check func(t *testing.T, name string, r result)) {
+func playFiles(
+	t *testing.T, dir string, opts traceOptions, check func(t *testing.T, name string, r result),
+) {
 	for _, file := range must(filepath.Glob(filepath.Join("testdata", dir, "*.txt"))) {
 		name := strings.TrimSuffix(filepath.Base(file), ".txt")
 		t.Run(name, func(t *testing.T) {
-			r := play(t, must(parse(string(must(os.ReadFile(file))))))
+			r := playWith(t, must(parse(string(must(os.ReadFile(file))))), opts)
 			t.Log("\n" + r.Transcript)
 			if r.Property != "" {
 				t.Errorf("the script violates the property %q: %s", r.Property, r.Message)
@@ -76,11 +88,18 @@ func playFiles(t *testing.T, dir string, check func(t *testing.T, name string, r
 }
 
 func TestRegressions(t *testing.T) {
-	playFiles(t, "regression", func(t *testing.T, _ string, r result) {
-		if len(r.Known) > 0 {
-			t.Errorf("the script meets the known faults %v, which may hide a regression", r.Known)
-		}
-	})
+	playFiles(t, "regression", traceOptions{}, wantNoKnownFault)
+}
+
+// TestTraceSuffixes plays scripts whose traces are hard to check, also from a late checkpoint.
+func TestTraceSuffixes(t *testing.T) {
+	playFiles(t, "trace", traceOptions{suffixes: tier.Sample(5)}, wantNoKnownFault)
+}
+
+func wantNoKnownFault(t *testing.T, _ string, r result) {
+	if len(r.Known) > 0 {
+		t.Errorf("the script meets the known faults %v, which may hide a regression", r.Known)
+	}
 }
 
 func TestKnownFaults(t *testing.T) {
@@ -89,7 +108,7 @@ func TestKnownFaults(t *testing.T) {
 			t.Errorf("the known fault %s needs a script: %v", name, err)
 		}
 	}
-	playFiles(t, "known", func(t *testing.T, name string, r result) {
+	playFiles(t, "known", traceOptions{}, func(t *testing.T, name string, r result) {
 		if fault, _, _ := strings.Cut(name, "."); !r.Known[fault] {
 			t.Error("the fault no longer occurs: remove it from knownFaults, " +
 				"and move its script to testdata/regression")

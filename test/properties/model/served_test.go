@@ -46,7 +46,7 @@ func (w *world) judgeServed(r *request) {
 			w.recentDemand(l, key, r)+w.spares(l, key, r) <= int64(l.setting(key).burst)
 		// The only holder of a token bucket may keep most of it for a burst, until that is recalled.
 		brief := isBrief || l.isShadow() && r.verdict == client.Shadowed && !r.waivedLong
-		fits = fits && (!brief || !l.Refills() || w.heldSpares(l, key, r.limiter, r.end.Time) == 0)
+		fits = fits && (!brief || !l.isBucket() || w.heldSpares(l, key, r.limiter, r.end.Time) == 0)
 		countsTwice = countsTwice || w.mayCountTwice(l, key, r)
 		if l.isShadow() {
 			fitsShadow = fitsShadow && fits
@@ -75,7 +75,7 @@ func (w *world) mayCountTwice(l *limit, key string, r *request) bool {
 	earlier := w.history[l.policy.Name][:l.earlierDefinitions]
 	hadTwo := slices.ContainsFunc(earlier, func(b budget.Budget) bool {
 		return len(slices.DeleteFunc(slices.Clone(b.Limits), func(m budget.Limit) bool {
-			return m.Metric != l.Metric || m.Concurrent()
+			return m.Metric != l.Metric || isSlots(m)
 		})) > 1
 	})
 	return hadTwo && 2*w.recentDemand(l, key, r)+w.spares(l, key, r) > int64(l.setting(key).burst)

@@ -15,11 +15,9 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	core "github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/admission/authz"
 	"github.com/leased-io/leased/internal/agent/configsync"
-	"github.com/leased-io/leased/internal/cluster/claims"
 	"github.com/leased-io/leased/internal/ops/plan"
 )
 
@@ -139,7 +137,7 @@ func (w *world) deploy(src *source, t *text, s step) bool {
 	}
 	if agent := w.sources["agent "+src.budget]; agent != nil && src.kind == "code" {
 		// Exemption: for a few seconds after an agent has stopped, programs still leave it its budgets.
-		w.sleep(max(0, agent.stopped.Add(claims.TTL+time.Second).Sub(w.clock.now())))
+		w.sleep(max(0, agent.stopped.Add(agentLifetime+time.Second).Sub(w.clock.now())))
 	}
 	m := w.merge(src, t, s)
 	if m.isUnspecified {
@@ -190,7 +188,7 @@ func (w *world) startMisfit(src *source, t *text) {
 // fitsHierarchy reports whether the cluster would accept a definition, apart from its plans.
 func (w *world) fitsHierarchy(b budget.Budget) bool {
 	if p := w.policies[b.Name]; p != nil {
-		b.Plans = core.CarryPlans(p.Budget, b)
+		b.Plans = carryPlans(p.Budget, b)
 	}
 	_, err := w.operator().CheckChanges(w.t.Context(), []admin.BudgetChange{{Budget: b}}, nil)
 	if err != nil {
@@ -255,7 +253,7 @@ func (in *instance) declare(ctx context.Context, mode admission.DeclareMode) err
 
 // claim does what a client library does while its program runs.
 func (in *instance) claim(ctx context.Context) {
-	for tick := time.Tick(claims.Interval); ; {
+	for tick := time.Tick(agentReportInterval); ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -329,7 +327,7 @@ func (w *world) awaitAdoption(name string) {
 	src := w.sources["gateway "+name]
 	for i := 0; src != nil && i < len(src.running); i++ {
 		if m := w.merge(src, src.running[i].text, w.step); m.adopts {
-			w.sleep(2 * claims.Interval)
+			w.sleep(2 * agentReportInterval)
 			w.commit(m, w.readLog(src.running[i]))
 		}
 	}
@@ -386,7 +384,7 @@ func (w *world) endRollout(s step) {
 	w.commit(m, w.readLog(remaining))
 }
 
-// endsOverride reports whether a definition would end an override for all keys.
+// endsOverride reports whether a definition may end an override for all keys.
 //
 // Exemption: the end of a rollout then waits. Nobody has edited anything, so an operator's
 // emergency override must stay in force.
@@ -394,7 +392,7 @@ func (w *world) endsOverride(b budget.Budget) bool {
 	p := w.policies[b.Name]
 	for i, next := range successors(p.Budget, b) {
 		o, exists := p.limits[i].overrides[""]
-		if exists && (next < 0 || !core.KeepsCommonOverride(p.Limits[i], b.Limits[next], o.amount)) {
+		if exists && (next < 0 || mayEndCommonOverride(p.Limits[i], b.Limits[next], o.amount)) {
 			return true
 		}
 	}

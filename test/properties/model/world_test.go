@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -16,9 +17,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/cluster/parts"
 	"github.com/leased-io/leased/internal/limiter/wallet"
 	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/node"
@@ -38,14 +37,35 @@ type result struct {
 	Property, Message string          // of the first violation that is not a known fault
 	Known             map[string]bool // the known faults that occurred
 	Transcript        string
-	Exact             int   // the number of requests to which the lower bound applied
-	Served            int   // the number of requests that had to be served after an edit
-	Recalls           int   // the number of requests that took an account's last credits beside leases
-	Uncertain         int64 // the uncertain credits in the usage reports
-	Direct            int64 // the number of direct decisions in the trace, if there is one
-	Skipped           bool  // the true clock has skipped time
-	Rounded           int64 // the times that the charges of an account were rounded in the trace
-	FromParts         int64 // the credits that were admitted from parts, likewise
+	Skipped           bool // the true clock has skipped time
+	counts
+}
+
+// counts say what scripts have exercised.
+type counts struct {
+	Exact     int   // the requests to which the lower bound applied
+	Served    int   // the requests that had to be served after an edit
+	Recalls   int   // the requests that took an account's last credits beside leases
+	Uncertain int64 // the uncertain credits in the usage reports
+	Contended int64 // the credits that the operation contend has admitted
+
+	// The trace checker counts these.
+	Credits   int64 // the admitted credits
+	FromParts int64 // those of them that came from parts
+	Direct    int64 // the direct grants
+	Epochs    int64 // the leaders' epochs
+}
+
+func (c *counts) add(more counts) {
+	c.Exact += more.Exact
+	c.Served += more.Served
+	c.Recalls += more.Recalls
+	c.Uncertain += more.Uncertain
+	c.Contended += more.Contended
+	c.Credits += more.Credits
+	c.FromParts += more.FromParts
+	c.Direct += more.Direct
+	c.Epochs += more.Epochs
 }
 
 // world is the system under test together with its model. Only the script's goroutine uses it.
@@ -135,10 +155,20 @@ type process struct {
 	reportedUntil time.Time
 }
 
-// play runs a script in a synctest bubble, up to the first violation.
-func play(t *testing.T, s script) result { return playRecorded(t, s, nil) }
+// play runs a script up to the first violation, and checks its trace and a suffix of it.
+func play(t *testing.T, s script) result { return playWith(t, s, traceOptions{suffixes: 1}) }
 
-func playRecorded(t *testing.T, s script, rec *recording) result {
+// playWith is play with other options for the trace.
+func playWith(t *testing.T, s script, opts traceOptions) result {
+	rec := &recording{traceOptions: opts, dir: t.TempDir()}
+	defer os.RemoveAll(rec.dir) // a search plays many scripts in one test
+	r := simulate(t, s, rec)
+	rec.verify(t, &r)
+	return r
+}
+
+// simulate runs a script in a synctest bubble. The caller must verify the recording.
+func simulate(t *testing.T, s script, rec *recording) result {
 	var w *world
 	synctest.Test(t, func(t *testing.T) {
 		w = &world{t: t, result: result{Known: map[string]bool{}}, processes: map[string]*process{},
@@ -239,7 +269,7 @@ func (w *world) sleep(d time.Duration) {
 			w.noteAlignedLeases()
 		}
 		p.missedEdit = p.missedEdit && !w.inSync(p, w.clock.now())
-		if since := w.clock.now().Add(-parts.MaxRenewInterval - prompt); w.inSync(p, since) {
+		if since := w.clock.now().Add(-regionalReportInterval - prompt); w.inSync(p, since) {
 			p.reportedUntil = since
 		}
 	}
@@ -269,20 +299,18 @@ func (w *world) unsyncAll(until time.Time) {
 }
 
 func (w *world) newCluster() {
-	traceDir, traceClock := w.recording.newCluster()
+	traceDir := w.recording.newCluster()
 	w.stores = map[string]*node.Stores{}
 	configure := func(cfg *node.Config) {
 		w.stores[cfg.ID] = cfg.Stores
-		cfg.TraceClock, cfg.TraceCheckpointEvery = traceClock, 41
-		if traceDir != "" {
-			cfg.TraceDir = filepath.Join(traceDir, cfg.ID)
-		}
+		cfg.TraceDir = filepath.Join(traceDir, cfg.ID)
+		cfg.TraceClock, cfg.TraceCheckpointEvery = w.recording.clock, 41
 		// Idle timers are most of the test's CPU time.
 		cfg.HeartbeatTimeout, cfg.LeaderLeaseTimeout = 2*time.Second, 2*time.Second
 		cfg.CommitTimeout = notifyTime / 3 // a follower learns of a commit within twice this
 		// Frequent snapshots make a restart read both a snapshot and the log.
 		cfg.SnapshotInterval, cfg.SnapshotThreshold = 5*time.Second, 16
-		cfg.CountDowntime, cfg.AccountMemory = w.countsDowntime, fsm.MinAccountMemory
+		cfg.CountDowntime, cfg.AccountMemory = w.countsDowntime, node.MinAccountMemory
 		id, uptime := cfg.ID, cfg.Clock
 		cfg.Wall = func() time.Time { return w.clock.nodeWall(id) }
 		cfg.Clock = func() time.Duration {
@@ -308,15 +336,19 @@ func (w *world) connectOperators() {
 	time.Sleep(now.Truncate(time.Second).Add(time.Second).Sub(now)) //nolint:forbidigo // virtual time
 }
 
+// clientOptions returns the token, the clock and a new trace for a client of the named process.
+func (w *world) clientOptions(name string) []client.Option {
+	return append(w.clock.clientOptions(), client.WithTrace(w.recording.newClient()),
+		client.WithToken("client"+name), client.TokenInPlainText())
+}
+
 func (w *world) newClient(p *process) {
-	options := append(w.recording.newClient(), client.WithClock(w.clock.clientReading),
-		client.WithTraceTime(w.clock.clientTraceTime))
+	options := w.clientOptions(p.name)
 	if p.name != homeClient {
 		options = append(options, client.Regional())
 	}
 	var err error
 	p.client, err = client.New(w.cluster.Endpoints(), append(options,
-		client.WithToken("client"+p.name), client.TokenInPlainText(),
 		client.WithDialOptions(grpc.WithContextDialer(p.link.dial)))...)
 	w.check(err)
 	p.limiters = map[string]*handle{}

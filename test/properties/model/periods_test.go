@@ -1,0 +1,203 @@
+package model
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/trace"
+)
+
+// This file checks that the trace checker counts what the model has admitted in any period of a
+// running cluster, whichever of the rotated files are left. See docs/guides/check-a-trace.md.
+
+const (
+	// steadySeconds is the length of the trace. The checker reads a minute around a period.
+	steadySeconds = 300
+	// The period in the middle of the trace, in seconds.
+	middleFrom, middleTo = 120, 180
+	// overshoot is more than any lease of the trace has.
+	overshoot = 5000
+)
+
+func (rt rotatedTrace) middle() twin.Options {
+	return twin.Options{From: rt.after(middleFrom), To: rt.after(middleTo)}
+}
+
+func TestPeriods(t *testing.T) {
+	tier.Long(t)
+	shared := recordRotated(t, steadyBudgets+steadyRequests(steadySeconds))
+	if len(shared.node) < 8 || len(shared.client) < 4 {
+		t.Fatalf("got %d node files and %d client files, want several of each",
+			len(shared.node), len(shared.client))
+	}
+	for name, test := range map[string]func(*testing.T, rotatedTrace){
+		"whole":                       wholeTrace,
+		"old files deleted":           oldFilesDeleted,
+		"client begins later":         clientBeginsLater,
+		"selected period":             selectedPeriod,
+		"period without files":        periodWithoutFiles,
+		"period within an outage":     periodWithinAnOutage,
+		"missing file":                missingFile,
+		"two clusters":                twoClusters,
+		"truncated file":              truncatedFile,
+		"running cluster":             runningCluster,
+		"events outside the period":   eventsOutsideThePeriod,
+		"gap after the period":        gapAfterThePeriod,
+		"gap before the period":       gapBeforeThePeriod,
+		"lost from the start":         lostFromTheStart,
+		"lease never granted":         leaseNeverGranted,
+		"usage before the checkpoint": usageBeforeTheCheckpoint,
+		"prior lease overspent":       priorLeaseOverspent,
+		"expired prior lease":         expiredPriorLease,
+		"forgotten lease":             forgottenLease,
+		"missing requests":            missingRequests,
+	} {
+		t.Run(name+"/one host", func(t *testing.T) { test(t, shared.clone()) })
+		t.Run(name+"/separate hosts", func(t *testing.T) { test(t, shared.onSeparateHosts()) })
+	}
+	t.Run("damaged checkpoint", func(t *testing.T) { damagedCheckpoint(t, shared.clone()) })
+}
+
+func wholeTrace(t *testing.T, rt rotatedTrace) {
+	r := rt.want(t, twin.Valid, twin.Options{})
+	if r.Requests != int64(len(rt.admitted)) || r.Checkpoint != 0 || len(r.Unchecked) > 0 ||
+		r.Files != len(rt.node)+len(rt.client) {
+		t.Errorf("got %d requests in %d files from entry %d, without %q", r.Requests, r.Files,
+			r.Checkpoint, r.Unchecked)
+	}
+}
+
+func oldFilesDeleted(t *testing.T, rt rotatedTrace) {
+	rt.node = rt.node[4:]
+	r := rt.want(t, twin.Valid, twin.Options{})
+	if first := rt.node[0].find(trace.KindCheckpoint); r.Checkpoint != first.Index {
+		t.Errorf("the check began at entry %d, want %d", r.Checkpoint, first.Index)
+	}
+	rt.wantCounted(t, r)
+	if len(r.Unchecked) > 0 {
+		t.Errorf("got %q unchecked, want nothing", r.Unchecked)
+	}
+}
+
+func clientBeginsLater(t *testing.T, rt rotatedTrace) {
+	rt.client = rt.client[2:]
+	r := rt.want(t, twin.Valid, twin.Options{})
+	missing := int64(len(rt.admitted)) - r.Requests
+	if r.Untraced < missing-5 || len(r.Unchecked) == 0 {
+		t.Errorf("%d requests are missing; got %d untraced credits and %q",
+			missing, r.Untraced, r.Unchecked)
+	}
+}
+
+func selectedPeriod(t *testing.T, rt rotatedTrace) {
+	const margin = 90 * time.Second // to the checkpoint before the period, and the minute after it
+	opts := rt.middle()
+	rt.client[0].find(trace.KindAdmit).N = overshoot // before the period
+	r := rt.want(t, twin.Valid, opts)
+	if r.From.After(opts.From) || r.To.Before(opts.To) || len(r.Unchecked) > 0 ||
+		r.To.Sub(r.From) > opts.To.Sub(opts.From)+margin {
+		t.Errorf("got %v to %v without %q, want a little more than %v to %v",
+			r.From, r.To, r.Unchecked, opts.From, opts.To)
+	}
+	rt.wantCounted(t, r)
+	rt.want(t, twin.Invalid, twin.Options{To: opts.To})
+}
+
+func periodWithoutFiles(t *testing.T, rt rotatedTrace) {
+	rt.node = rt.node[6:]
+	first, late := rt.after(0), rt.after(3600)
+	rt.want(t, twin.Unknown, twin.Options{From: late})
+	rt.want(t, twin.Unknown, twin.Options{From: late, To: late.Add(time.Hour)})
+	rt.want(t, twin.Unknown, twin.Options{From: first, To: rt.after(1)})
+	rt.want(t, twin.Valid, twin.Options{To: first.AddDate(7000, 0, 0)})
+	if r := rt.want(t, twin.Valid, twin.Options{From: first, To: late}); len(r.Unchecked) < 2 {
+		t.Errorf("got %q unchecked, want both ends of the period", r.Unchecked)
+	}
+}
+
+// periodWithinAnOutage pauses the log for an hour, and selects a period within that hour.
+func periodWithinAnOutage(t *testing.T, rt rotatedTrace) {
+	rt.node, rt.client = rt.node[:2], nil
+	rt.node[1][0].Wall += int64(time.Hour)
+	r := rt.want(t, twin.Unknown, twin.Options{From: rt.after(1800), To: rt.after(1860)})
+	if r.To.Before(r.From) {
+		t.Errorf("the report is from %v to %v", r.From, r.To)
+	}
+}
+
+// missingFile checks that a hole in the log prevents a valid verdict, and hides no violation.
+func missingFile(t *testing.T, rt rotatedTrace) {
+	rt.node = slices.Delete(rt.node, 3, 4)
+	rt.want(t, twin.Unknown, twin.Options{})
+	rt.wantCounted(t, rt.want(t, twin.Valid, twin.Options{From: rt.node[3].began()}))
+	late, i := rt.lateAdmission()
+	(*late)[i].N = overshoot
+	rt.want(t, twin.Invalid, twin.Options{})
+}
+
+// twoClusters checks that a trace directory that a restored cluster has reused is no violation.
+func twoClusters(t *testing.T, rt rotatedTrace) {
+	for _, f := range rt.node[:3] {
+		f[0].Stream = "lost"
+		f.find(trace.KindCluster).Hash = "lost"
+	}
+	_, err := rt.check(t, twin.Options{})
+	if err == nil || !strings.Contains(err.Error(), "different clusters") {
+		t.Errorf("got %v, want an error about different clusters", err)
+	}
+	rt.node[2].find(trace.KindEntry).Index += 100
+	rt.wantCounted(t, rt.want(t, twin.Valid, twin.Options{From: rt.node[3].began()}))
+}
+
+// truncatedFile cuts the first file within its checkpoint. The check begins at the next one.
+func truncatedFile(t *testing.T, rt rotatedTrace) {
+	rt.node = rt.node[4:]
+	rt.node[0] = rt.node[0][:4]
+	r := rt.want(t, twin.Unknown, twin.Options{})
+	next := rt.node[1].find(trace.KindCheckpoint)
+	if r.Checkpoint != next.Index || r.Requests == 0 {
+		t.Errorf("got %d requests from entry %d, want some from %d",
+			r.Requests, r.Checkpoint, next.Index)
+	}
+}
+
+// runningCluster checks files that were copied while the node was still writing.
+func runningCluster(t *testing.T, rt rotatedTrace) {
+	rt.node = rt.node[:6]
+	rt.node[5] = rt.node[5][:len(rt.node[5])-20]
+	r := rt.want(t, twin.Valid, twin.Options{})
+	rt.wantCounted(t, r)
+	if len(r.Unchecked) == 0 {
+		t.Error("the report does not list the client's later admissions as unchecked")
+	}
+}
+
+// TestPeriodsAcrossRestarts restarts the nodes, which then record old entries at the present time.
+// That must not shift a period, and a restart after the period must not end the log.
+func TestPeriodsAcrossRestarts(t *testing.T) {
+	tier.Long(t)
+	const restartAfter = 130 // seconds
+	shared := recordRotated(t, "cluster nodes=3\n"+steadyBudgets+steadyRequests(restartAfter)+
+		"restart stop=graceful\n"+steadyRequests(40))
+	resumed := shared.admitted[restartAfter*requestsPerSecond]
+	for _, rt := range []rotatedTrace{shared, shared.onSeparateHosts()} {
+		for _, opts := range []twin.Options{
+			{To: rt.after(20)}, {From: rt.after(30), To: rt.after(60)}, {From: resumed},
+		} {
+			r := rt.want(t, twin.Valid, opts)
+			rt.wantCounted(t, r)
+			if r.To.Before(opts.To) || !opts.From.IsZero() && r.From.After(opts.From) {
+				t.Errorf("got %v to %v, want %v to %v", r.From, r.To, opts.From, opts.To)
+			}
+		}
+		// Only the files since the restart are left. They begin with a snapshot.
+		rt.node = slices.DeleteFunc(slices.Clone(rt.node), func(f traceFile) bool {
+			return f.began().Before(rt.after(restartAfter))
+		})
+		rt.wantCounted(t, rt.want(t, twin.Valid, twin.Options{}))
+	}
+}
