@@ -29,7 +29,7 @@ func TestMutants(t *testing.T) {
 		name := strings.TrimSuffix(patch, ".patch")
 		t.Run(name, func(t *testing.T) {
 			test := header(t, patch, "Test")
-			want := regexp.MustCompile(header(t, patch, "Output"))
+			want := regexp.MustCompile(".*(" + header(t, patch, "Output") + ").*") // a whole line
 			overlay, err := Overlay(t.Context(), root, name, t.TempDir())
 			if err != nil {
 				t.Fatal(err)
@@ -48,6 +48,8 @@ func TestMutants(t *testing.T) {
 				t.Errorf("%s does not compile or does not finish with the patch\n%s", test, out)
 			case !want.MatchString(out):
 				t.Errorf("%s fails, but its output does not match %#q\n%s", test, want, out)
+			default:
+				t.Log(strings.TrimSpace(want.FindString(out)))
 			}
 		})
 	}
