@@ -33,6 +33,8 @@ BENCHSTAT = $(call tool,benchstat,golang.org/x/perf/cmd/benchstat)
 LESS_GC := GOGC=400 GOMEMLIMIT=3GiB
 # COMPILE compiles packages and their tests into the build cache, without linking.
 COMPILE := $(LESS_GC) go list -export -deps -test >/dev/null
+# Linking takes longer than most tests, and less time without symbols. make lint runs go vet.
+GO_TEST := $(LESS_GC) go test -ldflags='-s -w' -vet=off
 # unoptimized turns optimization off below the given import paths. It is for large dependencies that
 # take minutes to compile and run for seconds.
 unoptimized = $(foreach path,$(1),-gcflags='$(path)/...=-N -l -dwarf=false')
@@ -64,12 +66,14 @@ SWEEPS := spec/twin/explore \
 	$(addprefix test/properties/,efficiency llm regions spend verdicts)
 
 # Packages already run in parallel, and tests in virtual time use less CPU time on one thread.
+# Without LONG=1, go test repeats only the tests whose code or files have changed.
 .PHONY: test
 test: ## tier 1: run the fast tests, which need only Go; LONG=1 adds the long ones; EXCEPT= skips directories
-	@$(LESS_GC) test/run.sh bin/test/$(if $(LONG),long,short) '$(call except,$(SWEEPS) $(EXCEPT))' $(if $(LONG),,-short -cpu 1)
+	@$(GO_TEST) $(if $(LONG),-count=1,-short -cpu 1) $(call except,$(SWEEPS) $(EXCEPT))
 
 # These packages have integration tests with a target, and a CI step, of their own.
-OWN_STEP := test/compat/install test/compat/upgrade test/project/helm test/e2e/tutorial
+OWN_STEP := bench/gotest bench/table test/compat/install test/compat/upgrade test/project/helm \
+	test/e2e/tutorial
 
 .PHONY: integration
 integration: ## run the tests with real clusters and subprocesses; PACKAGES= selects
@@ -99,44 +103,41 @@ mutants: ## check that the tests catch every mutant; ONLY=regexp selects
 demo: ## run a cluster and a fleet on this machine, and check the trace
 	go run ./cmd/leased demo
 
-# Each line is a stage; see .ci/steps. Only steps that do not depend on machine speed share the
-# CPUs with a compiler. The steps from upgrade on mostly wait, so background stages use
-# their idle time. Background steps must tolerate long pauses, and sync no files, because Raft nodes
-# wait for the disk.
-CI_STAGES := \
-	compile \
-	'test LONG=1 EXCEPT=$$(COVER_PACKAGES)' \
-	race,install-sdks,install-helm \
-	bench-check,tools,sdks-compile,build \
-	install-check,packages-check,sdk-typescript-lint \
-	'sweeps,cover,generate-check,alerts,fmt-check&' \
-	'rocq,lint,platforms SAMPLE=1,sdk-python-lint&' \
-	upgrade \
-	tutorials \
-	integration \
-	helm \
-	sdks \
-	node-sdks \
-	sdk-python-test,sdk-typescript-test \
+# Each line is a stage; see .ci/steps. .ci/inputs lists the steps that run only after a change. In a
+# stage, the longest steps come first. Only steps that do not depend on machine speed share the CPUs
+# with a compiler. The steps from integration on mostly wait, so background stages use their idle
+# time. Background steps must tolerate long pauses, and sync no files, because Raft nodes wait for
+# the disk. sdk-scenarios tells slow nodes from outages, and sdks compiles, so each runs alone.
+CI_STAGES = \
+	compile,install-sdks,tools \
+	build,sdk-typescript-lint \
+	'lint,cover,generate-check,fmt-check,alerts,platforms SAMPLE=1&' \
+	'sweeps,sdk-python-lint,rocq&' \
+	'race,test LONG=1 EXCEPT=$$(COVER_PACKAGES),$(CI_RACE),$(CI_BUILDS)' \
+	'integration,tutorials,sdk-python-test,sdk-typescript-test,upgrade RELEASES=$(LAST_RELEASE)' \
 	sdk-scenarios \
-	journey \
-	demo-check
+	helm,journey,node-sdks,demo-check \
+	sdks
+CI_RACE := race-raft,race-cli,race-agent,race-gateway,race-internal
+CI_BUILDS := bench-check,bench-tools,install-check,packages-check
 
 # -trimpath makes the build cache independent of directories, so that install-check and the earlier
 # releases reuse the compiled dependencies. No step needs debug information, and lint runs go vet.
 CI_GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w -vet=off
 
 .PHONY: ci
-ci: ## tier 2: run every check that a change must pass; STEPS= selects targets
+ci: ## tier 2: run every check that a change must pass; STEPS= selects targets; CI_ALL=1 skips none
 	@unset LEASED_TEST_SEED
 	GOFLAGS="$$(go env GOFLAGS) $(CI_GOFLAGS)" MAKE=$(MAKE) .ci/steps ci $(CI_STAGES)
 
 NIGHTLY_STAGES := \
+	'ci STEPS=' \
 	random \
-	'race SEQUENTIAL=' \
+	race-all \
 	race-integration \
 	vet \
 	platforms \
+	upgrade \
 	'fuzz DURATION=20m' \
 	mutants \
 	'jepsen DURATION=5m' \
@@ -168,4 +169,4 @@ NIGHTLY_STAGES := \
 nightly: seed := $(SEED)
 nightly: ## tier 3: run random searches and long tests; takes SEED= and STEPS=
 	@echo "nightly: make nightly SEED=$(seed)"
-	SEED=$(seed) LEASED_TEST_SEED=$(seed) MAKE=$(MAKE) .ci/steps nightly $(NIGHTLY_STAGES)
+	CI_ALL=1 SEED=$(seed) LEASED_TEST_SEED=$(seed) MAKE=$(MAKE) .ci/steps nightly $(NIGHTLY_STAGES)

@@ -83,6 +83,10 @@ bench-tenants: ## measure plan assignments, imports, key lists, usage history an
 bench-check: ## fail if a key benchmark takes a tenth more instructions or allocations than bench/baseline.tsv says
 	go run ./bench/baseline
 
+.PHONY: bench-tools
+bench-tools: ## run the integration tests of the programs that run benchmarks
+	@.ci/integration ./bench/gotest ./bench/table
+
 .PHONY: bench-baseline
 bench-baseline: ## take bench/baseline.tsv anew
 	go run ./bench/baseline -write

@@ -95,10 +95,6 @@ packages-check: $(PYTHON_SDKS) $(TYPESCRIPT_TOOLS) build ## install the wheels a
 
 SDK_FLAGS := $(call unoptimized,github.com/openai github.com/anthropics google.golang.org/genai)
 
-.PHONY: sdks-compile
-sdks-compile:
-	cd test/e2e/sdks && $(COMPILE) $(SDK_FLAGS) ./...
-
 .PHONY: sdks
 sdks: ## call a fake LLM provider through client/llm with the SDKs of OpenAI, Anthropic, Google and others
-	go -C test/e2e/sdks test $(SDK_FLAGS) -count=1 -timeout 10m ./...
+	$(LESS_GC) go -C test/e2e/sdks test $(SDK_FLAGS) -count=1 -timeout 10m ./...

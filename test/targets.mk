@@ -16,36 +16,35 @@ seconds = awk -v d='$(1)' 'BEGIN { \
 
 .PHONY: sweeps
 sweeps: ## run the simulations and property tests that make test leaves out, with fixed seeds
-	@$(LESS_GC) test/run.sh bin/test/sweeps '$(shell go list $(addprefix ./,$(SWEEPS)))' -timeout 1h
+	$(GO_TEST) -count=1 -timeout 1h $(addprefix ./,$(SWEEPS))
 
 RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=10
-# The tests of these packages are long computations without shared state, or sweeps over code whose
-# own tests run under the detector, which slows them down tenfold. Only make nightly runs them under
-# it, except the tests of fsm's Raft adapter and one fault injection run of a whole cluster.
-SEQUENTIAL := bench/... budget/... core/... docs fsm/... lease sizing spec/... \
-	test/compat/... test/project/... \
-	$(addprefix test/properties/,checkscale efficiency model regions spend verdicts) \
-	$(addprefix test/jepsen-lite/,cluster sim)
-# These tests simulate many requests or read long inputs, and are left to make nightly too.
-LONG_UNDER_RACE := TestRetryAfterIsRight|TestFewArePending|TestWithSizing|TestDriftIsNoticed|TestPhases|TestWrongFilesOfAnySize|TestEveryCommandAcceptsEveryName
-
 # -cpu 1 prevents a crash of the race detector (golang/go issue 78156). All timers of a synctest
 # bubble share one detector context, and a goroutine that receives from an expired timer runs that
 # timer on its own thread (runtime.timer.maybeRunChan). Two threads that do so at once corrupt the
 # context. The detector tracks happens-before order, so it finds races without parallel execution.
-# The longest runs, node and the fault injection test, start first, so that no core idles at the end.
+RACE_TEST := $(RACE) $(GO_TEST) -race -cpu 1 -count=1 -timeout 30m
+# These tests simulate many requests or read long inputs. Only make race-all runs them under the
+# detector, which slows them down tenfold.
+LONG_UNDER_RACE := TestRetryAfterIsRight|TestFewArePending|TestWithSizing|TestDriftIsNoticed|TestPhases|TestWrongFilesOfAnySize|TestEveryCommandAcceptsEveryName
+race_test = $(RACE_TEST) -skip '^($(LONG_UNDER_RACE))$$' $(patsubst %,./%/...,$(1))
+
 .PHONY: race
-race: ## run the untagged concurrent tests under the race detector; SEQUENTIAL= runs all
-	@export $(RACE) $(LESS_GC)
-	adapter=$$(sed -nE 's/^func (Test\w+).*/\1/p' fsm/raft*_test.go | paste -sd '|')
-	$(COMPILE) -race $(call except,$(SEQUENTIAL)) ./fsm ./test/jepsen-lite/cluster
-	test/run.sh bin/test/race-raft './fsm ./test/jepsen-lite/cluster' -race -cpu 1 \
-		-run "^($$adapter|TestCluster)$$" &
-	status=0
-	test/run.sh bin/test/race './node $(call except,node $(SEQUENTIAL))' -race -cpu 1 \
-		$(if $(SEQUENTIAL),-skip '^($(LONG_UNDER_RACE))$$',-timeout 30m) || status=$$?
-	wait $$!
-	exit $$status
+race: ## run the untagged tests of node, client and transport under the race detector
+	@$(call race_test,node client transport)
+
+.PHONY: race-agent race-cli race-gateway race-internal
+race-agent race-cli race-gateway race-internal:
+	@$(call race_test,$(shell sed -n 's/^$@ //p' .ci/inputs))
+
+.PHONY: race-raft
+race-raft: ## run the tests of fsm's Raft adapter and one fault injection run under the race detector
+	@adapter=$$(sed -nE 's/^func (Test\w+).*/\1/p' fsm/raft*_test.go | paste -sd '|')
+	$(RACE_TEST) -run "^($$adapter|TestCluster)$$" ./fsm ./test/jepsen-lite/cluster
+
+.PHONY: race-all
+race-all: ## run all untagged tests under the race detector
+	$(RACE_TEST) ./...
 
 .PHONY: race-integration
 race-integration: ## run the tests of make integration under the race detector
@@ -78,6 +77,7 @@ install-check: ## without a checkout, install the command, build a program, and 
 # The changelog's table has the commit of each version.
 RELEASE_TABLE = sed -nE 's/^\| ([0-9.]+) \| `([0-9a-f]+)` .*/\1 \2/p' CHANGELOG.md
 RELEASES ?= $(shell $(RELEASE_TABLE) | cut -d' ' -f1)
+LAST_RELEASE = $(firstword $(RELEASES))
 .PHONY: upgrade
 upgrade: ## upgrade a cluster of each of RELEASES= node by node, roll it back, and upgrade it again, all under load
 	@found=""

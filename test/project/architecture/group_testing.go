@@ -64,6 +64,7 @@ var testingRows = []Row{
 	{Package: "test/project/enums",
 		Purpose: "checks that arrays have an entry for each constant that indexes them",
 		Imports: Any},
+	{Package: "test/project/ci", Purpose: "the scripts that run the steps of `make ci`"},
 	{Package: "test/project/helm",
 		Purpose: "the Helm chart, as processes and on an API server",
 		Imports: Any},
