@@ -17,7 +17,7 @@ import (
 // Result is the verdict on one cluster of a run.
 type Result struct {
 	Trace *twin.Report // nil if the files could not be checked
-	// Err is a failure of the run, of reading its files, or of a check other than the trace checker.
+	// Err is a failure of the run, of reading its files, or of one of the other checks.
 	Err error
 	// Next is the result of the restored cluster, if this one was lost.
 	Next *Result
@@ -190,8 +190,9 @@ func audit(told, traced map[string]ledger) error {
 		within := (got.credits <= want.credits || want.reserves) && got.open <= want.open
 		more := want.reserves && got.credits >= want.credits && got.open == want.open
 		if !same && !more && (!want.died || !within) {
-			errs = append(errs, fmt.Errorf("cluster: %s was told %d credits, and %d without leases; "+
-				"its trace has %d and %d", name, want.credits, want.open, got.credits, got.open))
+			errs = append(errs, fmt.Errorf(
+				"cluster: %s was told %d credits, and %d without leases; its trace has %d and %d",
+				name, want.credits, want.open, got.credits, got.open))
 		}
 	}
 	return errors.Join(errs...)

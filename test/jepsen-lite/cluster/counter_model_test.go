@@ -27,8 +27,8 @@ type opKind string
 const (
 	opAllowed opKind = "allowed" // a decision on cost
 	opDenied  opKind = "denied"
-	// opAbandoned marks the start of a decision on cost whose outcome is unknown, and opRefunded the
-	// instant from which it is certainly not charged.
+	// opAbandoned marks the start of a decision on cost whose outcome is unknown, and opRefunded
+	// the instant from which it is certainly not charged.
 	opAbandoned opKind = "abandoned"
 	opRefunded  opKind = "refunded"
 	opRead      opKind = "read"     // returned revision, amount and used

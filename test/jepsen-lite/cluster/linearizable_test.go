@@ -27,7 +27,7 @@ const (
 	// maxCost is also the least amount, so that no cost is too large.
 	maxCost       = 3
 	historyLength = 30 * time.Second
-	// All clients start a burst of calls at each multiple of burstEvery, so that their calls overlap.
+	// All clients start a burst at each multiple of burstEvery, so that their calls overlap.
 	burstEvery = 500 * time.Millisecond
 	burstSize  = 3
 )
@@ -54,7 +54,8 @@ func TestLinearizable(t *testing.T) {
 		}
 	}
 	t.Logf("%d histories from seed %d are linearizable: %s", n, *seed, listed(counts))
-	for _, kind := range []opKind{opAllowed, opDenied, opAbandoned, opRead, opEdited, opMaybeEdited} {
+	wanted := []opKind{opAllowed, opDenied, opAbandoned, opRead, opEdited, opMaybeEdited}
+	for _, kind := range wanted {
 		if counts[string(kind)] == 0 {
 			t.Errorf("no history has the operation %q", kind)
 		}
@@ -74,7 +75,7 @@ func TestAlteredHistory(t *testing.T) {
 	for name, alter := range map[string]func(*operation){
 		"stale revision": func(op *operation) { op.revision-- },
 		"lost charges":   func(op *operation) { op.used = 0 },
-		"overshoot":      func(op *operation) { *op = operation{kind: opAllowed, cost: 2 * op.amount} },
+		"overshoot":      func(op *operation) { op.kind, op.cost = opAllowed, 10*op.amount },
 	} {
 		altered := &history{initial: h.initial, ops: slices.Clone(h.ops)}
 		op := h.ops[last].Input.(operation)
@@ -133,14 +134,15 @@ func runCounterClients(ctx context.Context, c *nodes, h *history) error {
 		rng := rand.New(rand.NewPCG(c.o.Seed, uint64(i)))
 		wg.Go(func() {
 			for life := 0; faulty.Err() == nil && errs[i] == nil; life++ {
-				var p *process
-				p, errs[i] = newProcess(c, i, life)
-				if errs[i] == nil {
-					cc := counterClient{id: i, client: p.client, rng: rng, history: h, amounts: &amounts}
-					cc.run(ctx, faulty.Done())
-					_ = p.client.Close(ctx) // it may reach no node
-					errs[i] = p.writer.Close()
+				p, err := newProcess(c, i, life)
+				if err != nil {
+					errs[i] = err
+					return
 				}
+				cc := counterClient{i, p.client, rng, h, &amounts}
+				cc.run(ctx, faulty.Done())
+				_ = p.client.Close(ctx) // it may reach no node
+				errs[i] = p.writer.Close()
 			}
 		})
 	}

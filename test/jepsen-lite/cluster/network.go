@@ -23,7 +23,6 @@ type network struct {
 	ports   map[string]*port
 	stalled map[string]*gate
 	links   map[pair]link
-	lost    int // messages
 }
 
 // pair is a direction between two ends.
@@ -142,7 +141,6 @@ func (n *network) fate(from, to string) (time.Duration, bool) {
 	defer n.mu.Unlock()
 	l := n.links[pair{from, to}]
 	if l.cut || l.loss > 0 && n.rng.IntN(1000) < l.loss {
-		n.lost++
 		return 0, false
 	}
 	if most := n.latency + l.slow; most > 0 {

@@ -19,7 +19,6 @@ type Outcome struct {
 	Reservations int
 	Faults       map[string]int64
 	Timeline     []Fault
-	Lost         int           // messages between nodes
 	Served       time.Duration // after the healing: until the last limiter was, at most
 	Virtual      time.Duration
 	ledgers      map[string]ledger
@@ -58,7 +57,6 @@ func Play(o Options, dir string) (out Outcome, err error) {
 		c.net.heal()
 		err = errors.Join(err, c.stop(ctx))
 		out.Faults, out.Timeline = c.tally.all()
-		out.Lost = c.net.lost
 		if out.lives = []life{{"cluster", dir}}; c.run.dir != dir {
 			out.lives = append(out.lives, c.run)
 		}

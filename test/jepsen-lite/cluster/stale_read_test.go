@@ -69,6 +69,7 @@ func readRevision(ctx context.Context, c *nodes, id string) (uint64, error) {
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	resp, err := leasedv1.NewBudgetsClient(conn).GetBudget(ctx, &leasedv1.GetBudgetRequest{Name: "b"})
+	request := &leasedv1.GetBudgetRequest{Name: "b"}
+	resp, err := leasedv1.NewBudgetsClient(conn).GetBudget(ctx, request)
 	return resp.GetRevision(), err
 }

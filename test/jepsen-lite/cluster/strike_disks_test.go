@@ -14,8 +14,8 @@ func TestDiskFaults(t *testing.T) {
 	if !result.OK() {
 		t.Fatalf("seed %d: %s", o.Seed, result)
 	}
-	if out.Faults["stalled disk"] == 0 || out.Faults["slow disks"] == 0 || result.Trace.Epochs < 2 ||
-		out.Allowed == 0 {
+	if out.Faults["stalled disk"] == 0 || out.Faults["slow disks"] == 0 ||
+		result.Trace.Epochs < 2 || out.Allowed == 0 {
 		t.Errorf("seed %d: faults %v, %d epochs, %d requests allowed", o.Seed, out.Faults,
 			result.Trace.Epochs, out.Allowed)
 	}

@@ -28,7 +28,8 @@ func (s *stage) build() error {
 		s.sites = append(s.sites, p)
 	}
 	if s.o.Kills > 0 && (s.o.Loss == LossStall && !s.disks || s.o.Loss == LossCut && s.wire == nil) {
-		return fmt.Errorf("process: loss %q cannot be injected here: %q", s.o.Loss, s.out.result.Without)
+		return fmt.Errorf("process: loss %q cannot be injected here: %q", s.o.Loss,
+			s.out.result.Without)
 	}
 	if err := s.founders(); err != nil {
 		return err

@@ -88,8 +88,8 @@ func (s *stage) dismiss() {
 	if err != nil {
 		s.fail(judgeHarness, "the trace of %s: %v", g.name, err)
 	} else if len(found.grants) > 0 {
-		s.fail(judgeGuests, "%s, which is another cluster, granted credits in %d log entries", g.name,
-			len(found.grants))
+		s.fail(judgeGuests, "%s, which is another cluster, granted credits in %d log entries",
+			g.name, len(found.grants))
 	}
 }
 

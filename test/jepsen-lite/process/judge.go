@@ -81,8 +81,8 @@ func (s *stage) checkTrace(dir string) (*twin.Report, error) {
 	}
 	switch report.Verdict {
 	case twin.Valid:
-		s.out.figure(judgeTrace, "%d events in %d files, %d admissions", report.Events, report.Files,
-			report.Admissions)
+		s.out.figure(judgeTrace, "%d events in %d files, %d admissions", report.Events,
+			report.Files, report.Admissions)
 	case twin.Unknown:
 		s.out.unsure(judgeTrace, "%s: %q", dir, report.Reasons)
 	default:
