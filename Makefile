@@ -81,7 +81,7 @@ integration: ## run the tests with real clusters and subprocesses; PACKAGES= sel
 
 .PHONY: lint
 lint: ## run the linters, including go vet
-	$(GOLANGCI) run --build-tags '$(TAGS),sdkclients' ./...
+	$(GOLANGCI) run --build-tags '$(TAGS),sdkclients,callers' ./...
 	$(BUF) lint
 
 .PHONY: fmt
@@ -112,7 +112,7 @@ CI_STAGES = \
 	compile,install-sdks,tools \
 	build,sdk-typescript-lint \
 	'lint,cover,generate-check,fmt-check,alerts,platforms SAMPLE=1&' \
-	'sweeps,sdk-python-lint,rocq&' \
+	'sweeps,sdk-python-lint,shellcheck,rocq&' \
 	'race,test LONG=1 EXCEPT=$$(COVER_PACKAGES),$(CI_RACE),$(CI_BUILDS)' \
 	'integration,tutorials,sdk-python-test,sdk-typescript-test,upgrade RELEASES=$(LAST_RELEASE)' \
 	sdk-scenarios \

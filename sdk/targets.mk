@@ -49,10 +49,10 @@ $(TYPESCRIPT_CLIENT): $(TYPESCRIPT_TOOLS) $(wildcard sdk/typescript/src/* sdk/ty
 	npm --prefix sdk/typescript run --silent build || { rm -f $@; exit 1; }
 
 .PHONY: sdk-python-lint
-sdk-python-lint: $(PYTHON_SDKS) ## run ruff and mypy on the Python client
+sdk-python-lint: $(PYTHON_SDKS) ## run ruff on all Python code, and mypy on the client
 	@export $(SDK_ENV)
 	cd sdk/python
-	ruff check --config pyproject.toml . ../../test/e2e/sdkclients
+	ruff check --config pyproject.toml . ../../test/e2e
 	ruff format --config pyproject.toml --check . ../../test/e2e/sdkclients
 	mypy --strict
 
@@ -69,9 +69,10 @@ sdk-python-frameworks: $(PYTHON_SDKS) build ## test the limits storage with Flas
 	python3 -m pytest -q nightly tests/adapters/test_*limit*.py
 
 .PHONY: sdk-typescript-lint
-sdk-typescript-lint: $(TYPESCRIPT_CLIENT) ## run tsc and ESLint on the TypeScript client
+sdk-typescript-lint: $(TYPESCRIPT_CLIENT) ## run tsc on the TypeScript client, and ESLint on it and all JavaScript
 	npm --prefix sdk/typescript run --silent lint
-	sdk/typescript/node_modules/.bin/eslint --config sdk/typescript/eslint.config.mjs test/e2e/sdkclients
+	sdk/typescript/node_modules/.bin/eslint --config sdk/typescript/eslint.config.mjs \
+		internal node spec test
 
 .PHONY: sdk-typescript-test
 sdk-typescript-test: $(TYPESCRIPT_CLIENT) build ## test the TypeScript client

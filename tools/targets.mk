@@ -15,6 +15,10 @@ fmt-check: ## fail if a Go file of any module or platform is not formatted; lint
 		exit 1
 	fi
 
+.PHONY: shellcheck
+shellcheck: ## run ShellCheck on the shell scripts
+	shellcheck --severity=warning $$(git grep -lE '^#!/.*sh$$' -- '*.sh' .ci deploy/debian)
+
 .PHONY: vet
 vet: ## run go vet, also on the modules of the peers
 	go vet -tags $(TAGS) ./...

@@ -2,7 +2,10 @@ import js from "@eslint/js";
 import { defineConfig } from "eslint/config";
 import typescript from "typescript-eslint";
 
-const nodeGlobals = ["AbortController", "AbortSignal", "fetch", "process", "setImmediate", "URL"];
+const nodeGlobals = [
+  "AbortController", "AbortSignal", "Blob", "Buffer", "fetch", "process", "ReadableStream",
+  "Response", "setImmediate", "URL",
+];
 
 export default defineConfig(
   { ignores: ["dist"] },
@@ -12,6 +15,7 @@ export default defineConfig(
       eqeqeq: "error",
       "max-len": ["error", { code: 100 }],
       "max-lines-per-function": ["error", { max: 70 }],
+      "no-unused-vars": ["error", { varsIgnorePattern: "^_$" }],
     },
   },
   {
@@ -28,5 +32,10 @@ export default defineConfig(
   {
     files: ["**/*.mjs"],
     languageOptions: { globals: Object.fromEntries(nodeGlobals.map((name) => [name, "readonly"])) },
+  },
+  {
+    // The scripts of a web page are concatenated, so each uses names that another one declares.
+    files: ["**/*.js"],
+    rules: { "max-len": "off", "no-undef": "off", "no-unused-vars": "off" },
   },
 );

@@ -25,7 +25,7 @@ def installed(name):
     try:
         return importlib.import_module(name)
     except ImportError as err:
-        raise unittest.SkipTest(f'not installed: {err.name}')
+        raise unittest.SkipTest(f'not installed: {err.name}') from err
 
 
 def said(chunks):
@@ -74,7 +74,7 @@ class OpenAI(unittest.TestCase):
             self.chat('overloaded')
         above_limit = self.chat(max_tokens=1_000_001)
         self.assertEqual(above_limit.choices[0].message.content, 'Hello world')
-        with self.assertRaises(Exception):
+        with self.assertRaises(Exception):  # noqa: B017 (the SDK passes on its transport's error)
             said(self.chat('cut', stream=True))
         with self.assertRaises(openai.APITimeoutError):
             self.chat('hangs', timeout=0.3)
