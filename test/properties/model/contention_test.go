@@ -44,7 +44,8 @@ func playContention(t *testing.T, scripts, users, failovers int) {
 		replays := 0
 		count := func(files []string) { replays = countEvents(files, trace.KindBatchReplay) }
 		s := generateContention(seed, users, failovers)
-		r := playWith(t, s, traceOptions{suffixes: 1, inspect: count})
+		// A checkpoint lists every key, and frequent large ones overflow the queue of a node's trace.
+		r := playWith(t, s, traceOptions{suffixes: 1, checkpointEvery: users / 2, inspect: count})
 		switch {
 		case r.Property != "":
 			t.Errorf("seed %d violates the property %q: %s\n%s", seed, r.Property, r.Message, s)

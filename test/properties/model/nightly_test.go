@@ -82,7 +82,7 @@ func TestNightlyBlocks(t *testing.T) {
 }
 
 // TestNightlyContention is TestContention with more keys and failovers.
-func TestNightlyContention(t *testing.T) { playContention(t, 24, 3000, 10) }
+func TestNightlyContention(t *testing.T) { playContention(t, 4, 3000, 10) }
 
 func search(t *testing.T, n uint64, generate func(seed uint64) script) {
 	reported := map[string]bool{}

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -304,7 +305,8 @@ func (w *world) newCluster() {
 	configure := func(cfg *node.Config) {
 		w.stores[cfg.ID] = cfg.Stores
 		cfg.TraceDir = filepath.Join(traceDir, cfg.ID)
-		cfg.TraceClock, cfg.TraceCheckpointEvery = w.recording.clock, 41
+		cfg.TraceClock = w.recording.clock
+		cfg.TraceCheckpointEvery = cmp.Or(w.recording.checkpointEvery, usualCheckpointEvery)
 		// Idle timers are most of the test's CPU time.
 		cfg.HeartbeatTimeout, cfg.LeaderLeaseTimeout = 2*time.Second, 2*time.Second
 		cfg.CommitTimeout = notifyTime / 3 // a follower learns of a commit within twice this
