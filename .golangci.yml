@@ -84,7 +84,7 @@ linters:
             - "${base-path}/internal/cluster/direct/**"
             - "${base-path}/internal/cluster/keymatch/**"
             - "${base-path}/internal/cluster/unreplicated/**"
-            - "${base-path}/spec/twin/**"
+            - "${base-path}/spec/twin/explore/**"
             - "!$test"
           allow:
             - net/netip # parses addresses, without I/O

@@ -1,224 +1,287 @@
 package twin
 
-// This file has the four comparisons of admissions with a limit, and the computation of their
-// bounds. Each stands under its formula from spec/tla. The specification has one account with a
-// constant limit; the deviations say what the checker uses in its place. placement.go defines the
-// time axis of the last three comparisons.
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"sort"
 
-// WindowLease!Safe:
+	"github.com/leased-io/leased/spec/twin/internal/spool"
+)
+
+// Check 4: every account is within its bound, wherever in their spans the credits were spent.
 //
-//	Safe == adm <= Limit
+//	Safe        == adm <= Limit                  WindowLease: fixed and first-hit windows
+//	AnyInterval == Sum(hist, 1..M) <= Limit      SlidingLease
+//	AnyInterval == z <= B                        BucketLease
+//	AtMostL     == Cardinality(Believes) <= L    SlotLease
 //
-// Deviations:
-//   - adm is the sum of the admissions on the leases of one window of one account, less what
-//     reservations have refunded. NoCarryOver puts those admissions inside the window.
-//   - Limit is the largest bound of any lease of that window: see raiseWindowBound.
-//   - In a first-hit limit, the window is that of the key.
-func (m *model) checkSafe(g *lease, at *Located) *Violation {
-	t := g.account.tally
-	if g.timed != nil && g.timed.keyWindow != nil {
-		t.Admitted, t.Bound = g.timed.keyWindow.admitted, g.timed.keyWindow.bound
+// All four are one comparison, made at each grant: what counts against the account fits its cap. A
+// credit counts from its grant on. The kinds differ only in when it stops: see countsUntil, and leak
+// for a bucket. The number of processes appears nowhere.
+
+var boundOf = map[string]string{KindWindow: Safe, KindFirstHit: Safe, KindSliding: AnyInterval,
+	KindBucket: AnyInterval, KindSlots: AtMostL}
+
+// checkBound takes the spans of each account in log order. It follows the accounts of charts, if
+// there are any, and otherwise all.
+func (c *checker) checkBound(charts map[*account]*chartRecorder) {
+	// An account has one meter for each choice among the limits that it replaced: see limit.siblings.
+	meters := map[*account][]meter{}
+	metersOf := func(a *account) []meter {
+		if meters[a] == nil {
+			meters[a] = slices.Repeat([]meter{{limit: a.limit}}, max(1, a.limit.choices))
+		}
+		return meters[a]
 	}
-	if t.Admitted <= t.Bound {
-		return nil
-	}
-	fullest := t
-	m.report.Fullest = &fullest
-	return violated(Safe, []Located{*at, g.accepted.located(), g.granted.located()},
-		"%s: clients admitted %s", accountName(t.Budget, t.Key), t.usage(t.Admitted))
-}
-
-// WindowLease!Safe, for a fixed window that has replaced other limits (Theorem 6):
-//
-//	Safe == adm <= Limit
-//
-// Deviations:
-//   - adm also includes old, which was admitted during the window on leases of the replaced limits.
-//   - Limit is the same as in checkSafe.
-func checkSafeAfterEdit(a *account, old int64) *Violation {
-	w, t := a.window, &a.tally
-	if t.Admitted+old <= t.Bound {
-		return nil
-	}
-	return violated(Safe, []Located{w.limit.at, w.before[0].limits[0].at},
-		"%s: clients admitted %s, %s of that on leases of replaced limits",
-		accountName(t.Budget, a.key), t.usage(t.Admitted+old), formatAmount(old, t.Metric))
-}
-
-// SlidingLease!AnyInterval and BucketLease!AnyInterval, for the intervals that end with s:
-//
-//	AnyInterval == Sum(hist, 1..M) <= Limit
-//	AnyInterval == z <= B
-//
-// Deviations:
-//   - An admit event covers a span of time. It counts in the intervals that contain all of it.
-//   - Admissions from parts and on leases of replaced limits count too.
-//   - M is slidingPeriod, and Limit is slidingBound.
-//   - z is the least burst that would have allowed the admissions, with the refill of bucketRefill
-//     per bucketPeriod. B is bucketBurst at the start of the interval.
-func checkAnyInterval(w *watch, s *spend, admitted, bound int64) *Violation {
-	if admitted <= bound {
-		return nil
-	}
-	shown := []Located{w.limit.at}
-	if s.at != nil {
-		shown = []Located{s.at.located(), w.limit.at}
-	}
-	t := IntervalTally{Metric: w.limit.metric, Kind: w.limit.name, Per: w.limit.per,
-		Admitted: admitted, Bound: bound}
-	return violated(AnyInterval, shown,
-		"%s: clients admitted %s", accountName(w.limit.budget, w.key), t.usage())
-}
-
-// SlotLease!AtMostL, at the instant at which the belief b begins:
-//
-//	AtMostL == Cardinality(Believes) <= L
-//
-// Deviations:
-//   - A holder may have several slots, so held is a sum. It includes slots of replaced limits.
-//   - L is slotsBound.
-func checkAtMostL(l *limit, b belief, held, bound int64) *Violation {
-	if held <= bound {
-		return nil
-	}
-	return violated(AtMostL, []Located{b.g.accepted.located(), b.g.granted.located(), l.at},
-		"%s: clients held %s at once; the limit was %s",
-		accountName(l.budget, b.g.key), count(held, "slot"), grouped(bound))
-}
-
-// leaseBound returns the bound of a lease that is granted to key now: the key's amount, plus what
-// an operator has credited to it (Theorem 8).
-func (l *limit) leaseBound(key string) int64 { return l.amountOf(key) + l.credited(key) }
-
-// keyWindowBound is leaseBound for key's first-hit window that ends at an instant. The credits of
-// earlier windows do not count.
-func (l *firstHitLimit) keyWindowBound(key string, ends int64) int64 {
-	return l.amountOf(key) + l.creditedAfter(key, ends-1) - l.creditedAfter(key, ends)
-}
-
-// priorBound is leaseBound for a lease in a checkpoint. After the amount was lowered, older leases
-// may be charged more than the limit has.
-func (l *limit) priorBound(key string) int64 {
-	if l.name == KindBucket { // resumeBuckets allows for that
-		return l.leaseBound(key)
-	}
-	return l.leaseBound(key) + max(0, -l.kind.left(key))
-}
-
-// partsBound is leaseBound for parts, which may be renewed beside such older leases.
-func (l *limit) partsBound() int64 { return l.leaseBound("") + max(0, -l.kind.left("")) }
-
-// amountOf returns the amount of key: that of its override or plan, or else the limit's.
-func (l *limit) amountOf(key string) int64 { return l.sizeOf(key).amount }
-
-// burstOf is amountOf for the size of key's bucket.
-func (l *limit) burstOf(key string) int64 { return l.sizeOf(key).burst }
-
-// credited returns what key may be granted beyond its amount now.
-func (l *limit) credited(key string) int64 { return l.creditedAfter(key, l.m.T) }
-
-// raiseWindowBound includes a new lease in the bound of its window. A lowered amount does not
-// revoke leases, so the largest bound counts. A bucket's window may also admit what the key's own
-// rate and credits add, and what any rate since the window's first grant allows (account.most).
-// Tokens that the bucket gains add to the largest burst that the window has had.
-func (a *account) raiseWindowBound(g *lease) {
-	l := g.limit
-	if l.name == KindBucket {
-		a.allowRefill(l)
-		a.most = max(a.most, l.burstAndRefill(l.burstOf(a.key), l.amountOf(a.key))+l.added[a.key])
-	}
-	a.tally.Bound = max(a.tally.Bound, l.kind.most(g.bound), a.most)
-}
-
-// allowRefill raises a.most if the key's rate is the highest of the window so far. The bucket may
-// refill at that rate after it has admitted an earlier, larger burst.
-func (a *account) allowRefill(l *limit) {
-	if n := l.burstAndRefill(0, l.amountOf(a.key)); n > a.refill {
-		a.most, a.refill = a.most+n-a.refill, n
-	}
-}
-
-// allowTokens raises the bound of key's current window by n tokens that its bucket has gained. They
-// add to every burst that the window has had, not only to the one in force.
-func (l *bucketLimit) allowTokens(key string, n int64) {
-	l.addTokens(key, n)
-	if l.current != nil && l.current.byKey[key] != nil {
-		l.current.byKey[key].most += n
-	}
-}
-
-func (l windowLimit) most(amount int64) int64 { return amount }
-
-func (l *bucketLimit) most(amount int64) int64 {
-	if l.pace() == 0 {
-		return amount
-	}
-	return l.burstAndRefill(l.burst, amount)
-}
-
-// burstAndRefill returns what a full bucket admits in one window.
-func (s *shape) burstAndRefill(burst, amount int64) int64 {
-	return burst + product(amount, s.span).ceil(s.pace())
-}
-
-// bucketPeriod returns the time on the axis in which a bucket is refilled by its amount. In cluster
-// time that is pace. In real time it is per, or less if the cluster clock may run faster than pace
-// allows for.
-func (m *model) bucketPeriod(l *limit) int64 {
-	if !m.oneClock() {
-		return l.pace()
-	}
-	return min(l.per, product(l.pace(), million).floor(million+m.report.DriftPPM))
-}
-
-// slidingPeriod returns the length on the axis of the closed intervals that a sliding limit bounds.
-// In cluster time they are just shorter than pace, after which a part may be reused.
-func (m *model) slidingPeriod(l *limit) int64 {
-	if !m.oneClock() {
-		return l.pace() - clockRounding - 1
-	}
-	return m.bucketPeriod(l) - m.slack()
-}
-
-// slidingBound returns the largest bound of the admissions in an interval.
-func slidingBound(interval []windowEntry) (bound int64) {
-	for i := range interval {
-		bound = max(bound, interval[i].bound)
-	}
-	return bound
-}
-
-// bucketBurst returns what an interval that begins at an instant may admit at once: the burst in
-// force, plus the credits that are in effect.
-func (j *bucketJudge) bucketBurst(at int64) int64 {
-	n := j.rates.at(at).burst
-	for _, b := range j.boosts {
-		if b.from <= at && at <= b.until {
-			n += b.n
+	order := func(s *span) int64 { return s.order }
+	for s := range inLogOrder(&c.spans, order, func() { clear(meters) }) {
+		a := c.accounts[s.account]
+		inherit(a, s, metersOf)
+		if s.outstanding || charts != nil && charts[a] == nil {
+			continue
+		}
+		choices := metersOf(a)
+		charts[a].sampleUntil(s.at, choices, s.rate)
+		exempt := false
+		for i := range choices {
+			exempt = choices[i].add(s)
+		}
+		m := lowest(choices)
+		charts[a].sample(m)
+		if exempt {
+			continue
+		}
+		a.noteUsage(m.admitted(), m.bound)
+		if m.counted() > m.bound {
+			c.exceeded(a, s, m)
 		}
 	}
-	return n
 }
 
-// bucketRefill returns what the bucket may gain after a and until b, in credits times the period:
-// the refill at the rates in force, plus what was credited.
-func (j *bucketJudge) bucketRefill(a, b int64) wide {
-	sum := j.rates.refilled(a, b)
-	for _, c := range j.boosts {
-		if a < c.from && c.from <= b {
-			sum = sum.plus(product(c.n, j.per))
+// inherit counts a span against the limits that replaced its own, if it lasts into their lives
+// (Theorem 6, Charges.v).
+func inherit(a *account, s *span, metersOf func(*account) []meter) {
+	old := a.limit
+	for _, heir := range old.heirs {
+		if s.last < heir.began || s.every > 0 {
+			return
+		}
+		if heir.accounts[a.key] == nil {
+			continue
+		}
+		choices := metersOf(heir.accounts[a.key])
+		for i := old.rank; i < len(choices); i += old.siblings {
+			if s.outstanding {
+				choices[i].bound += s.n // see meter.add
+			} else {
+				choices[i].count(heir.inheritsUntil(s.last), s)
+			}
 		}
 	}
-	return sum
 }
 
-// slotsBound returns the largest bound of the leases of l that are held, or 0 if none is. A renewed
-// lease keeps the bound of its predecessor if that is larger.
-func slotsBound(l *limit, held map[*lease]bool) (bound int64) {
-	for g := range held {
-		if g.limit == l {
-			bound = max(bound, g.bound)
+// countsUntil returns when the credits of a span stop counting. The time of a fixed limit is the
+// index of its window.
+func (l *limit) countsUntil(s *span) int64 {
+	switch {
+	case s.every > 0:
+		return s.last // which includes the period after the share's end
+	case l.Kind == KindWindow:
+		return s.window + 1
+	case l.Kind == KindFirstHit:
+		return s.window
+	case l.Kind == KindSliding:
+		return s.last + l.period
+	case l.Kind == KindBucket:
+		return max(s.last, s.at+1) // and then until they are refilled
+	}
+	return s.last
+}
+
+// inheritsUntil is countsUntil for the credits of a replaced limit.
+func (l *limit) inheritsUntil(last int64) int64 {
+	switch l.Kind {
+	case KindWindow:
+		return int64(sort.Search(len(l.windows), func(i int) bool { return l.windows[i].opens > last }))
+	case KindSliding:
+		return last + l.period
+	}
+	return last
+}
+
+// meter is what counts against one account.
+type meter struct {
+	limit *limit
+	// counting has the credits that count, ordered by when they stop. total is their sum.
+	counting []expiry
+	total    load
+	// A bucket's credits then leak out at its rate. recorded has only those that clients admitted.
+	all, recorded leak
+	now           int64
+	freed         int64 // the slots that stopped counting exactly at now
+	order         int64 // of the latest charge
+	bound         int64
+}
+
+type expiry struct {
+	until int64
+	load
+}
+
+// load is n credits, of which clients have recorded admitted. Regional shares among them take refill
+// from a bucket's rate, and have nothing to refill afterwards.
+type load struct{ n, admitted, shared, refill int64 }
+
+func (m *meter) counted() int64  { return m.total.n + m.all.level }
+func (m *meter) admitted() int64 { return m.total.admitted + m.recorded.level }
+
+func lowest(choices []meter) *meter {
+	m := &choices[0]
+	for i := range choices {
+		if choices[i].counted() < m.counted() {
+			m = &choices[i]
 		}
 	}
-	return bound
+	return m
+}
+
+// add counts a span, and reports whether it is exempt from the comparison with the bound.
+func (m *meter) add(s *span) (exempt bool) {
+	now := s.at
+	if m.limit.Kind == KindWindow {
+		now = s.window
+	}
+	if s.order != m.order {
+		m.advance(now, s.rate)
+		m.all.remove(s.gift)
+		m.recorded.remove(s.gift)
+		// A bucket keeps what it had under a larger burst, or what the leases of a replaced limit may
+		// spend. So its bound falls to the cap only once it is full.
+		if m.limit.Kind != KindBucket || m.counted() == 0 {
+			m.bound = 0
+		}
+		m.bound, m.order = max(m.bound, s.cap), s.order
+	}
+	until := m.limit.countsUntil(s)
+	if until <= now {
+		return true // it was released at once, or had stopped counting before the checkpoint
+	}
+	m.count(until, s)
+	if s.renewal && s.n <= m.freed {
+		m.freed -= s.n
+		return true
+	}
+	return s.trusted
+}
+
+// With more than maxExpiries entries in a meter, credits stop counting up to 1/maxExpiries of a
+// period early, so that they share entries.
+const maxExpiries = 1024
+
+func (m *meter) count(until int64, s *span) {
+	l := load{n: s.n}
+	if s.admitted {
+		l.admitted = s.n
+	}
+	if s.every > 0 {
+		l.shared = s.n
+		l.refill, _ = mulDiv(s.n, m.limit.period, s.every)
+	}
+	kind := m.limit.Kind
+	if len(m.counting) > maxExpiries && (kind == KindSliding || kind == KindBucket) {
+		until -= until % max(1, m.limit.period/maxExpiries)
+	}
+	i := len(m.counting)
+	if i > 0 && m.counting[i-1].until >= until {
+		i = sort.Search(i, func(i int) bool { return m.counting[i].until >= until })
+	}
+	if i == len(m.counting) || m.counting[i].until != until {
+		m.counting = slices.Insert(m.counting, i, expiry{until: until})
+	}
+	m.counting[i].change(l, 1)
+	m.total.change(l, 1)
+}
+
+func (l *load) change(by load, sign int64) {
+	l.n += sign * by.n
+	l.admitted += sign * by.admitted
+	l.shared += sign * by.shared
+	l.refill += sign * by.refill
+}
+
+// advance drops the credits that have stopped counting by now, and refills a bucket at a rate.
+func (m *meter) advance(now, rate int64) {
+	if now != m.now {
+		m.now, m.freed = now, 0
+	}
+	for len(m.counting) > 0 && m.counting[0].until <= now {
+		e := m.counting[0]
+		m.counting = m.counting[1:]
+		m.refill(e.until, rate)
+		m.total.change(e.load, -1)
+		if e.until == now {
+			m.freed += e.n
+		}
+		if m.limit.Kind == KindBucket {
+			m.all.level += e.n - e.shared
+			m.recorded.level += e.admitted - e.shared
+		}
+	}
+	m.refill(now, rate)
+}
+
+func (m *meter) refill(to, rate int64) {
+	m.all.drain(to, rate-m.total.refill, m.limit.period)
+	m.recorded.drain(to, rate-m.total.refill, m.limit.period)
+}
+
+// leak is the spent credits that a bucket has not refilled by the instant at: level, less
+// fraction/period of a credit.
+type leak struct{ at, level, fraction int64 }
+
+func (l *leak) drain(to, rate, period int64) {
+	if l.level > 0 {
+		whole, fraction := mulDiv(to-l.at, rate, period)
+		fraction += l.fraction
+		l.fraction = fraction % period
+		l.remove(whole + fraction/period)
+	}
+	l.at = max(l.at, to)
+}
+
+func (l *leak) remove(n int64) {
+	l.level -= n
+	if l.level <= 0 {
+		l.level, l.fraction = 0, 0
+	}
+}
+
+// inLogOrder yields the records of a spool that is partitioned by facts.logPartition, shard by shard.
+// It calls nextShard, unless that is nil, before each shard.
+func inLogOrder[T any](s *spool.Spool[T], order func(*T) int64, nextShard func()) iter.Seq[*T] {
+	type sortKey struct {
+		order int64
+		index int
+	}
+	return func(yield func(*T) bool) {
+		var records []T
+		var keys []sortKey
+		partitions := s.Keys()
+		for i, p := range partitions {
+			if nextShard != nil && (i == 0 || p>>shardShift != partitions[i-1]>>shardShift) {
+				nextShard()
+			}
+			records, keys = records[:0], keys[:0]
+			for r := range s.Records(p) {
+				keys, records = append(keys, sortKey{order(r), len(records)}), append(records, *r)
+			}
+			slices.SortFunc(keys, func(a, b sortKey) int { return cmp.Compare(a.order, b.order) })
+			for _, k := range keys {
+				if !yield(&records[k.index]) {
+					return
+				}
+			}
+		}
+	}
 }

@@ -1,169 +1,258 @@
 package twin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
+	"io/fs"
+	"math"
+	"os"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/leased-io/leased/trace"
 )
 
-// source is one trace file, opened and past its header.
-type source interface {
-	Name() string
-	Header() trace.Event
-	// Read reads the next event, or returns io.EOF or an error that names file and line.
-	Read(*trace.Event) error
-	Line() int
-	Complete() bool
-	Continues() bool
-	Torn() bool
-	Close() error
-}
+// maxSkew is how far the recorders' wall clocks may differ, in nanoseconds. The log is followed for
+// that long beyond the selected period, so that it has the grants of the period's admissions.
+const maxSkew = int64(time.Minute)
 
-var _ source = (*trace.Reader)(nil)
+// maxSightings is about how many sightings all clocks together keep.
+const maxSightings = 1 << 17
 
-// input is a source with what both kinds of recorders have in common.
+// input is the files that a check reads.
 type input struct {
-	source
-	feed   feed // its events
-	header trace.Event
-	clock  int      // index into model.clocks
-	last   int64    // the instant of the event read last, or of the header
-	back   *Located // the first event before whose instant its clock had read a later one
-	// gap: events were lost. eof: everything was read. ended: with the end line, so that nothing is
-	// missing at the end.
-	gap, eof, ended bool
-	// lostSince and lostUntil are readings between which all lost events were, if there is a gap.
-	lostSince, lostUntil int64
-	// skipped says that the rest was not read, because it follows a gap after the period.
-	skipped bool
-	// late says that the recorder's earlier events are missing. They precede the reading began.
-	late  bool
-	began int64
-	// name is the file of the event read last, and latest the highest reading so far.
-	name   string
-	latest int64
+	files          []*file
+	nodes, clients [][]*file // the streams, each with its oldest file first
+	clocks         []*clock
+	rho            drift
+	// from and to are the selected period in nanoseconds since 1970, or the least and the greatest
+	// value that leaves room for maxSkew.
+	from, to int64
+	// start is the index of the checkpoint at which the check begins, or 0 for as early as possible.
+	start uint64
 
-	leads     []*leadership // of a node: the latest maxTerms
-	moreLeads bool          // there were others before
+	progress    func(read, total int64)
+	mu          sync.Mutex
+	read, total int64
 }
 
-// Name returns the file that is being read. The source's own name belongs to the reading goroutine.
-func (in *input) Name() string { return in.name }
+// file is a trace file.
+type file struct {
+	path   string
+	header trace.Event
+	id     position // of its line 0
+	clock  *clock
+	// A node's file may name its cluster, and begin with the checkpoint of an entry.
+	cluster    string
+	checkpoint uint64
+}
 
-// wallAt converts a reading of the recorder's clock to its wall clock, or to 0 if that is unknown.
-func (in *input) wallAt(reading int64) int64 {
-	if in.header.Wall == 0 {
+// position is a line of a file. Those of one stream are in its order, and none is 0.
+type position uint64
+
+const lineBits = 40
+
+func (in *input) fileAt(p position) *file { return in.files[p>>lineBits] }
+func (p position) line() int              { return int(p & (1<<lineBits - 1)) }
+
+func (in *input) place(p position) string {
+	return fmt.Sprintf("%s:%d", in.fileAt(p).path, p.line())
+}
+
+// date returns the wall clock time of a reading in the file. It is 0 for releases up to 0.4.0.
+func (f *file) date(reading int64) int64 {
+	if f.header.Wall == 0 {
 		return 0
 	}
-	return in.header.Wall + reading - in.header.At
+	return f.header.Wall + reading - f.header.At
 }
 
-// tellsAll reports whether what is not in the file so far did not happen. A process that died may
-// have done what its file no longer tells.
-func (in *input) tellsAll() bool { return !in.gap && (!in.eof || in.ended) }
-
-// ticks notes the first event of a file that goes back behind an instant: a recorder's clock does
-// not (Tick). A node's file shows it, since the clock is read under the lock that orders the
-// lines. A process's file shows it of each session: several may be recorded at a time, but a
-// holder goes by the furthest that its clock was ever read.
-func (in *input) ticks(from int64, at *Located) {
-	if in.back == nil && at.Event.At < from {
-		in.back = copyOf(at)
-	}
+// inPeriod reports whether a reading in the file of a position may be in the selected period.
+func (in *input) inPeriod(p position, reading int64) bool {
+	date := in.fileAt(p).date(reading)
+	return in.overlaps(date, date)
 }
 
-// next reads an event, counts it, and tells of gaps. At the end it sets eof and returns nil. The
-// event is good until the next one is read.
-func (in *input) next(c *checker) (*Located, error) {
-	if in.eof {
-		return nil, nil
+// overlaps reports whether the time between two dates, each 0 if unknown, may be in the period.
+func (in *input) overlaps(first, last int64) bool {
+	return (first == 0 || first <= in.to) && (last == 0 || last >= in.from)
+}
+
+// selectInput reads the headers of files, and leaves out those that the period does not need.
+func selectInput(paths []string, opts Options) (*input, error) {
+	if len(paths) == 0 {
+		return nil, errors.New("twin: no files to check")
 	}
-	at, err := in.feed.next()
-	if errors.Is(err, io.EOF) {
-		in.eof, in.ended = true, in.Complete()
-		if in.Torn() {
-			c.report.note("%s ends in a torn line: its process is still running or has crashed",
-				in.Name())
+	in := &input{from: nanos(opts.From, math.MinInt64+maxSkew), progress: opts.Progress,
+		to: nanos(opts.To, math.MaxInt64-2*maxSkew)}
+	var nodes, clients []*file
+	for _, path := range paths {
+		f, err := readBeginning(path)
+		switch {
+		case err != nil:
+			return nil, err
+		case f.header.Wall > in.to+maxSkew:
+		case f.header.Role == trace.RoleNode:
+			nodes = append(nodes, f)
+		default:
+			clients = append(clients, f)
 		}
-		return nil, nil
 	}
+	nodes, err := in.selectCluster(nodes)
 	if err != nil {
 		return nil, err
 	}
-	c.kinds[at.Event.Kind]++
-	c.countProgress()
-	if in.header.Role == trace.RoleNode {
-		in.ticks(in.last, at)
+	in.start = in.chooseStart(nodes)
+	in.nodes, in.clients = groupStreams(nodes), groupStreams(clients)
+	for i := range in.nodes {
+		s := &in.nodes[i]
+		for len(*s) > 1 && (*s)[1].checkpoint > 0 && (*s)[1].checkpoint <= in.start {
+			*s = (*s)[1:]
+		}
 	}
-	before := in.latest
-	in.name, in.last, in.latest = at.File, at.Event.At, max(in.latest, at.Event.At)
-	if at.Event.Kind != trace.KindGap {
-		return at, nil
-	}
-	drifted := (before - in.header.At) / million * 2 * c.report.DriftPPM
-	if in.header.Role != trace.RoleNode && in.wallAt(before)-drifted > c.period.end {
-		in.eof, in.skipped = true, true
-		return nil, nil
-	}
-	if !in.gap {
-		in.lostSince = before
-	}
-	in.gap, in.lostUntil = true, in.latest
-	if c.countsGap(in, before, in.latest) {
-		c.reportGap(at.place(), at.Event.N)
-	}
-	return at, nil
+	in.files = slices.Concat(slices.Concat(in.nodes...), slices.Concat(in.clients...))
+	return in, in.prepareFiles()
 }
 
-func (c *checker) reportGap(place string, lost int64) {
-	c.report.Gaps++
-	c.report.Lost += lost
-	c.report.unknown("%s: %s lost", place, countWere(lost, "event"))
+// nanos returns a time in nanoseconds since 1970, or unset for the zero time.
+func nanos(t time.Time, unset int64) int64 {
+	if t.IsZero() {
+		return unset
+	}
+	return min(max(1, int64(t.Sub(time.Unix(0, 0)))), math.MaxInt64-2*maxSkew) // Sub saturates
 }
 
-// admit takes a file into the check, by its header. The files of one check are of one run.
-func (c *checker) admit(s source, f feed) error {
-	h := s.Header()
-	refuse := func(format string, args ...any) error {
-		return &trace.FormatError{File: s.Name(), Line: 1, Reason: fmt.Sprintf(format, args...)}
+// maxFirstEvents is how many events of a new cluster are searched for its id.
+const maxFirstEvents = 1024
+
+func readBeginning(path string) (*file, error) {
+	r, err := trace.Open(path)
+	if err != nil {
+		return nil, err
 	}
-	r := c.report
-	if r.Files == 0 {
-		r.Run = h.Run
-	}
-	if h.Run != r.Run {
-		return refuse("run %q; the files before are of run %q, and runs do not mix: pass only the "+
-			"files of one run, and record each run in its own directory", h.Run, r.Run)
-	}
-	r.Files++
-	in := input{source: s, feed: f, header: h, name: s.Name(), last: h.At, latest: h.At, began: h.At,
-		late: h.Segment > 1, clock: slices.Index(c.clocks, h.Clock)}
-	if in.clock < 0 {
-		c.clocks, in.clock = append(c.clocks, h.Clock), len(c.clocks)
-	}
-	appendOnce := func(list []string) []string {
-		if slices.Contains(list, h.Recorder) {
-			return list
+	f := &file{path: path, header: r.Header()}
+	entries := 0
+	// An error is left to the reader of the whole file.
+	for e := new(trace.Event); f.header.Role == trace.RoleNode && r.Read(e) == nil; {
+		switch e.Kind {
+		case trace.KindEntry:
+			entries++
+		case trace.KindCheckpoint:
+			if entries == 0 {
+				f.checkpoint = e.Index
+			}
+		case trace.KindCluster:
+			f.cluster = e.Hash
 		}
-		return append(list, h.Recorder)
-	}
-	switch h.Role {
-	case trace.RoleNode:
-		// The missing files may end with a restore, whose checkpoint begins this one.
-		c.replicas = append(c.replicas, &replica{input: in, hole: in.late, restored: in.late})
-		r.Nodes = appendOnce(r.Nodes)
-		r.DriftPPM = max(r.DriftPPM, h.DriftPPM)
-	case trace.RoleFleet:
-		c.processes = append(c.processes, &process{input: in, uses: make(map[uint64]*priorUse)})
-		r.Fleet = appendOnce(r.Fleet)
-		if h.N > 0 && h.Wall > c.period.wall { // the files before this one could not be written
-			c.reportGap(s.Name()+":1", h.N)
+		if f.cluster != "" || r.Line() > maxFirstEvents {
+			break
 		}
-	default:
-		return refuse("role %q; it must be node or fleet", h.Role)
+	}
+	return f, r.Close()
+}
+
+// selectCluster returns the nodes' files of the cluster that ran at the start of the period. A
+// recovery starts another cluster, whose files may be in the same directory.
+func (in *input) selectCluster(nodes []*file) ([]*file, error) {
+	var current *file
+	byDate := func(a, b *file) int { return cmp.Compare(a.header.Wall, b.header.Wall) }
+	for _, f := range slices.SortedStableFunc(slices.Values(nodes), byDate) {
+		switch wall := f.header.Wall; {
+		case f.cluster == "":
+		case current == nil || wall <= in.from:
+			current = f
+		case f.cluster != current.cluster && wall <= in.to:
+			return nil, fmt.Errorf("%s and %s are of different clusters, which began these files at %s "+
+				"and %s: pass the files of one cluster's nodes, or select a period",
+				current.path, f.path, formatWall(current.header.Wall), formatWall(wall))
+		}
+	}
+	return slices.DeleteFunc(nodes, func(f *file) bool {
+		return f.cluster != "" && f.cluster != current.cluster
+	}), nil
+}
+
+// chooseStart returns the index of the last complete checkpoint before the period, or 0.
+func (in *input) chooseStart(nodes []*file) uint64 {
+	latestFirst := func(a, b *file) int { return cmp.Compare(b.checkpoint, a.checkpoint) }
+	for _, f := range slices.SortedFunc(slices.Values(nodes), latestFirst) {
+		if wall := f.header.Wall; f.checkpoint > 0 && wall != 0 && wall <= in.from-maxSkew {
+			if f.hasCheckpointEnd() {
+				return f.checkpoint
+			}
+		}
+	}
+	return 0
+}
+
+func (f *file) hasCheckpointEnd() bool {
+	r, err := trace.Open(f.path)
+	if err != nil {
+		return false
+	}
+	defer r.Close()
+	e := new(trace.Event)
+	for r.Read(e) == nil && e.Kind != trace.KindEntry {
+		if e.Kind == trace.KindCheckpointEnd {
+			return true
+		}
+	}
+	return false
+}
+
+// groupStreams groups the files that one process wrote. A file that was not rotated is alone.
+func groupStreams(files []*file) (streams [][]*file) {
+	places := map[string]int{}
+	for _, f := range files {
+		i, known := places[f.header.Stream]
+		if !known || f.header.Stream == "" {
+			i, streams = len(streams), append(streams, nil)
+			places[f.header.Stream] = i
+		}
+		streams[i] = append(streams[i], f)
+	}
+	for _, s := range streams {
+		slices.SortStableFunc(s, func(a, b *file) int {
+			return cmp.Compare(a.header.Segment, b.header.Segment)
+		})
+	}
+	return streams
+}
+
+// prepareFiles numbers the files, and gives them their clocks.
+func (in *input) prepareFiles() error {
+	clocks := map[string]*clock{}
+	for i, f := range in.files {
+		h, first := &f.header, in.files[0]
+		if h.Run != first.header.Run {
+			return fmt.Errorf("%s:1: the file is of run %q, and %s of run %q: pass the files of one run",
+				f.path, h.Run, first.path, first.header.Run)
+		}
+		if clocks[h.Clock] == nil {
+			clocks[h.Clock] = &clock{cells: map[int64]cell{}}
+			in.clocks = append(in.clocks, clocks[h.Clock])
+		}
+		f.id, f.clock = position(i)<<lineBits, clocks[h.Clock]
+		if h.Role == trace.RoleNode {
+			f.clock.ofNode, in.rho = true, max(in.rho, drift(h.DriftPPM))
+		}
+		if info, err := os.Stat(f.path); err == nil { // otherwise it fails when it is read
+			in.total += info.Size()
+		}
+	}
+	for _, c := range in.clocks {
+		c.rho, c.maxCells = in.rho, max(256, maxSightings/len(in.clocks))
 	}
 	return nil
+}
+
+// explainDeleted adds advice to the error of a file that has vanished since it was listed.
+func explainDeleted(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return errors.Join(err, errors.New("if rotation deleted the file during the check, "+
+			"check a copy of the directory, or a later period"))
+	}
+	return err
 }

@@ -5,13 +5,138 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"math/bits"
 	"strings"
 	"time"
 )
 
-// WriteText writes the report for people, on one screen: the Summary, and for a violation the
-// invariant and the trace lines that show it.
+// maxListed is how many limits, and how many changes, the summary lists.
+const maxListed = 10
+
+// Summary returns the first lines of the text report. The first one is the verdict in a sentence.
+// Each other line has a heading, such as "Period" or "Not checked", followed by a colon.
+func (r *Report) Summary() []string {
+	lines := []string{r.headline()}
+	add := func(heading string, sentences ...string) {
+		for _, s := range sentences {
+			lines = append(lines, heading+": "+strings.TrimSuffix(s, ".")+".")
+		}
+	}
+	if r.Violation != nil {
+		add("Violation", r.Violation.Text)
+	}
+	add("Missing", r.Reasons...)
+	add("Period", r.period())
+	add("Limit", r.listChanges(true, maxListed)...)
+	add("Changed", r.listChanges(false, maxListed)...)
+	if r.Fullest != nil {
+		add("Busiest", r.Fullest.describe())
+	}
+	if r.FullestInterval != nil {
+		add("Busiest at any time", r.FullestInterval.describe())
+	}
+	if r.Credited > 0 {
+		add("Credited", "resets and credits raised the limits by "+count(r.Credited, "credit"))
+	}
+	add("Assumed", r.Assumed...)
+	add("Not checked", r.Unchecked...)
+	add("Outside the bound", r.Outside...)
+	if r.Proved != nil && len(r.Proved.Theorems) > 0 {
+		add("Proof", r.Proved.describe())
+	}
+	return lines
+}
+
+// headline is the verdict in a sentence, which is qualified unless the verdict covers everything.
+func (r *Report) headline() string {
+	scope := fmt.Sprintf("%s (%s, %s)", count(r.Requests, "recorded admission"),
+		count(int64(len(r.Nodes)), "node"), count(int64(len(r.Fleet)), "client"))
+	switch r.Verdict {
+	case Invalid:
+		return "INVALID: the check found a violation after " + scope + "."
+	case Unknown:
+		return "UNKNOWN: the check found no violation in " + scope + ", but evidence is missing."
+	}
+	var caveats []string
+	if len(r.Unchecked) > 0 {
+		caveats = append(caveats, "the check is partial")
+	}
+	if len(r.Assumed) > 0 {
+		caveats = append(caveats, "the bound assumes correct wall clocks")
+	}
+	if len(r.Outside) > 0 {
+		caveats = append(caveats, "other usage was outside the bound")
+	}
+	if len(caveats) > 0 {
+		scope += ", but " + enumerate(caveats)
+	}
+	return "VALID: no limit was exceeded in " + scope + "."
+}
+
+func (r *Report) period() string {
+	text := formatElapsed(time.Duration(r.ClusterTime)) + " of cluster time (the files have no dates)"
+	if r.Entries == 0 {
+		text = "none"
+	}
+	if !r.From.IsZero() {
+		layout := time.DateTime
+		if r.From.Format(time.DateOnly) == r.To.Format(time.DateOnly) {
+			layout = time.TimeOnly
+		}
+		text = fmt.Sprintf("%s to %s UTC (%s)", r.From.Format(time.DateTime), r.To.Format(layout),
+			formatElapsed(r.To.Sub(r.From)))
+	}
+	if r.Checkpoint > 0 {
+		text += ", from a checkpoint"
+	}
+	return text
+}
+
+// listChanges returns the initial settings or the edits. If there are too many, those of whole limits
+// come first.
+func (r *Report) listChanges(initial bool, most int) []string {
+	var all, ofLimits, ofKeys []string
+	for _, c := range r.Changes {
+		if c.Initial != initial {
+			continue
+		}
+		text := c.Text
+		if !initial {
+			text += fmt.Sprintf(", at entry %d", c.Index)
+		}
+		all = append(all, text)
+		if c.Key == "" {
+			ofLimits = append(ofLimits, text)
+		} else {
+			ofKeys = append(ofKeys, text)
+		}
+	}
+	if len(all) <= most {
+		return all
+	}
+	return append(append(ofLimits, ofKeys...)[:most],
+		grouped(int64(len(all)-most))+" more, which --verbose lists")
+}
+
+func (u *Usage) describe() string {
+	text := u.Amount(u.Admitted)
+	if u.Bound < inlineCeiling {
+		text += " of " + u.Amount(u.Bound)
+	}
+	text = u.Name() + ", " + text + u.unit()
+	switch {
+	case u.Kind == KindSliding:
+		return text + " in a sliding window of " + u.Period()
+	case u.Kind == KindBucket:
+		return text + " of a token bucket's burst"
+	case u.Kind == KindSlots:
+		return text + " held at once"
+	case u.Align != "":
+		return text + " in one " + u.Period()
+	}
+	return text + " in one window of " + u.Period()
+}
+
+// WriteText writes the Summary, and for a violation the invariant and the trace lines that show it.
 func (r *Report) WriteText(w io.Writer) error {
 	var b bytes.Buffer
 	b.WriteString(strings.Join(r.Summary(), "\n") + "\n")
@@ -34,84 +159,37 @@ func (r *Report) WriteText(w io.Writer) error {
 	return err
 }
 
-// WriteDetails writes what WriteText leaves out: the steps of the proved models that the run took,
-// the checker's counters, and the Notes. After a violation, the counters cover the run up to it.
+// WriteDetails writes what WriteText leaves out: the totals, and all limits and changes.
 func (r *Report) WriteDetails(w io.Writer) error {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "\nDetails of run %s: %s, %s\n", r.Run, count(int64(r.Files), "file"),
 		count(r.Events, "event"))
-	if r.Proved != nil {
-		r.Proved.write(&b)
+	line := func(show bool, label, format string, args ...any) {
+		if show {
+			fmt.Fprintf(&b, "  %-12s%s\n", label, fmt.Sprintf(format, args...))
+		}
 	}
-	r.writeFigures(&b)
-	for _, note := range r.Notes {
-		fmt.Fprintf(&b, "  note: %s\n", note)
+	line(true, "log", "%d entries (%d stale), %s, %s, cluster time %s", r.Entries, r.Stale,
+		count(r.Epochs, "epoch"), count(r.Restores, "restore"), time.Duration(r.ClusterTime))
+	line(r.Checkpoint > 0, "checkpoint", "after entry %d", r.Checkpoint)
+	line(true, "leases", "%d granted in %s, %d credits, %d returned; %s, %s", r.Grants,
+		count(r.Sessions, "session"), r.Granted, r.Returned, count(r.Replays, "replay"),
+		count(r.Denials, "denial"))
+	line(r.DirectGrants+r.DirectDenials > 0, "direct", "%d granted, %d admitted, %d denied",
+		r.DirectGrants, r.DirectAdmissions, r.DirectDenials)
+	line(r.PartsGranted > 0, "parts", "%d granted, %s admitted from them", r.PartsGranted,
+		count(r.PartsCredits, "credit"))
+	line(true, "admissions", "%d of %d credits", r.Admissions, r.Credits)
+	line(r.FailOpen > 0, "fail open", "%d credits, outside the bound", r.FailOpen)
+	line(r.Shadow > 0, "shadow", "%d credits, outside the bound", r.Shadow)
+	line(r.Gaps > 0, "gaps", "%s, %s lost", count(r.Gaps, "gap"), count(r.Lost, "event"))
+	for _, text := range r.listChanges(true, len(r.Changes)) {
+		line(true, "limit", "%s", text)
 	}
+	for _, text := range r.listChanges(false, len(r.Changes)) {
+		line(true, "changed", "%s", text)
+	}
+	line(r.UnlistedChanges > 0, "changed", "%d more; select a shorter period", r.UnlistedChanges)
 	_, err := w.Write(b.Bytes())
 	return err
-}
-
-func (r *Report) writeFigures(b *bytes.Buffer) {
-	fmt.Fprintf(b, "  log         %d entries (%d stale), %s, %s, cluster time %s\n",
-		r.Entries, r.Stale, count(r.Epochs, "epoch"), count(r.Restores, "restore"),
-		time.Duration(r.ClusterTime))
-	if r.Checkpoint > 0 {
-		fmt.Fprintf(b, "  checkpoint  after entry %d\n", r.Checkpoint)
-	}
-	fmt.Fprintf(b, "  leases      %d granted in %s, %d credits, %d returned; %s, %s\n",
-		r.Grants, count(r.Sessions, "session"), r.Granted, r.Returned,
-		count(r.Replays, "replay"), count(r.Denials, "denial"))
-	if r.DirectGrants+r.DirectDenials > 0 {
-		fmt.Fprintf(b, "  direct      %d granted, %d admitted, %d denied\n",
-			r.DirectGrants, r.DirectAdmissions, r.DirectDenials)
-	}
-	if r.PartsGranted > 0 {
-		fmt.Fprintf(b, "  parts       %d granted, %s admitted from them\n",
-			r.PartsGranted, count(r.PartsCredits, "credit"))
-	}
-	fmt.Fprintf(b, "  admissions  %d of %d credits in %s\n",
-		r.Admissions, r.Credits, count(r.Windows, "account window"))
-	if r.Credited > 0 {
-		fmt.Fprintf(b, "  credited    %d by resets and credits, which the bounds include\n", r.Credited)
-	}
-	if f := r.Fullest; f != nil {
-		fmt.Fprintf(b, "  fullest     %s %s per %s, key %q, window %d: %d of %d (%s)\n",
-			f.Budget, f.Metric, formatPeriod(time.Duration(f.Per)), f.Key, f.Window,
-			f.Admitted, f.Bound, percent(f.Admitted, f.Bound))
-	}
-	if f := r.FullestInterval; f != nil {
-		fmt.Fprintf(b, "  any time    %s %s per %s, key %q, %s: %d of %d (%s)\n",
-			f.Budget, f.Metric, formatPeriod(time.Duration(f.Per)), f.Key, f.Kind,
-			f.Admitted, f.Bound, percent(f.Admitted, f.Bound))
-	}
-	switch {
-	case r.RealTimeChecked:
-		b.WriteString("  real time   every admission completed within its window\n")
-	case r.Incomparable > 0:
-		fmt.Fprintf(b, "  real time   %s could not be compared with the log's clock\n",
-			count(r.Incomparable, "admit event"))
-	}
-	fmt.Fprintf(b, "  covered     %s\n", r.Coverage)
-	if r.FailOpen > 0 {
-		fmt.Fprintf(b, "  fail open   %d credits admitted without leases, outside the bound\n",
-			r.FailOpen)
-	}
-	if r.Shadow > 0 {
-		fmt.Fprintf(b, "  shadow      %d credits admitted that would have been refused, "+
-			"outside the bound\n", r.Shadow)
-	}
-	if r.Gaps > 0 {
-		fmt.Fprintf(b, "  gaps        %s, %s lost\n",
-			count(r.Gaps, "gap"), count(r.Lost, "event"))
-	}
-}
-
-// percent returns part of whole with one decimal, rounded down: 100.0% is all of it.
-func percent(part, whole int64) string {
-	hi, lo := bits.Mul64(uint64(part), 1000)
-	if hi >= uint64(whole) {
-		return "far over"
-	}
-	permille, _ := bits.Div64(hi, lo, uint64(whole))
-	return fmt.Sprintf("%d.%d%%", permille/10, permille%10)
 }

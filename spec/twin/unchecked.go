@@ -2,175 +2,143 @@ package twin
 
 import (
 	"cmp"
-	"fmt"
-	"maps"
 	"path/filepath"
-	"slices"
 	"time"
-
-	"github.com/leased-io/leased/trace"
 )
 
-// This file writes the report's "Not checked" and "Outside the bound" sentences. Each sentence
-// aggregates all cases of its kind, so their number does not grow with the trace.
+// This file says what a verdict does not cover. A recorded admission of the selected period that
+// cannot be compared with its grant makes the verdict Unknown. Credits that no client recorded count
+// as spent, so they only get a remark.
 
-// untraced counts the grants whose use no client file shows, beside Report.Untraced.
-type untraced struct {
-	reserved  int64 // the part of Report.Untraced that went to reservations and their debts
-	slots     int64 // leases of slots
-	regional  int64 // sessions with regional shares
-	lateParts int64 // limits with admissions from regional shares that were recorded too late
+// unchecked sums up uses that could not be checked.
+type unchecked struct {
+	credits     int64
+	example     position
+	first, last int64 // dates, or 0
 }
 
-// noteUntraced counts a lease that is being forgotten, and whose session is in no client file.
-func (m *model) noteUntraced(g *lease, unknown int64) {
-	switch s := g.session; {
-	case g.slots != nil:
-		m.untraced.slots++
-	case s.until > 0 || s.owes.limit != 0:
-		m.untraced.reserved += max(0, unknown)
-	}
+func (x *unchecked) add(in *input, u *use) {
+	date := in.fileAt(u.where).date(u.last)
+	x.credits += u.n
+	x.example = min(u.where, cmp.Or(x.example, u.where))
+	x.first, x.last = min(date, cmp.Or(x.first, date)), max(x.last, date)
 }
 
-// noteSessionEnd counts a session that is being forgotten, or is open when the trace ends.
-func (m *model) noteSessionEnd(s *session) {
-	if s.process == nil && len(s.parts) > 0 {
-		m.untraced.regional++
-	}
-}
-
-// listUnchecked adds what the files hold or imply that the check could not cover.
-func (c *checker) listUnchecked() {
-	r := c.report
-	for _, s := range c.sessions {
-		c.noteSessionEnd(s)
-	}
-	var grants []string
-	grants = appendCount(grants, r.Untraced-c.untraced.reserved, "credit")
-	grants = appendCount(grants, c.untraced.slots, "concurrency lease")
-	grants = appendCount(grants, c.untraced.regional, "regional share")
-	if len(grants) > 0 {
-		r.unchecked("%s went to processes without a trace%s", enumerate(grants), c.describeTruncated())
-	}
-	reservations := appendCount(nil, c.used.reservations, "durable reservation")
-	if reservations = appendCount(reservations, c.used.holds, "dollar hold"); len(reservations) > 0 {
-		r.unchecked("the use of %s, which no client records; their charges were checked",
-			enumerate(reservations))
-	}
-	c.listUnfinished()
-	if n := c.untraced.lateParts; n > 0 {
-		r.unchecked("some admissions from regional shares of %s, which were recorded too late",
-			count(n, "limit"))
-	}
-	if c.used.paced > 0 {
-		r.unchecked("the burst that each process enforces on a paced token bucket; the capacity for " +
-			"all processes together was checked")
-	}
-	if c.used.firstHit > 0 {
-		r.unchecked("where first-hit windows start and end; the sliding windows that implement them " +
-			"were checked")
-	}
-	if c.resumed > 0 {
-		r.unchecked("the lost cluster's usage of %s that an operator resumed after a restore",
-			count(c.resumed, "limit"))
-	}
-}
-
-// describeTruncated names the clients whose files of the period were deleted, for a sentence's end.
-func (c *checker) describeTruncated() string {
-	var names []string
-	for _, p := range c.processes {
-		if h := &p.header; h.Segment > 1 && time.Unix(0, h.Wall).After(c.report.From) {
-			names = append(names, h.Recorder)
-		}
-	}
-	if len(names) == 0 {
-		return ""
-	}
-	return "; the earlier files of " + examples(names) + " are missing, or exceeded the disk budget"
-}
-
-// listUnfinished names the client files that were not closed, and may lack events of the period.
-// Those with the most leased credits come first.
-func (c *checker) listUnfinished() {
-	var files []string
-	byCredits := func(p, q *process) int { return cmp.Compare(q.unrecorded, p.unrecorded) }
-	for _, p := range slices.SortedStableFunc(slices.Values(c.processes), byCredits) {
-		wall := p.wallAt(p.latest)
-		outside := c.period.isBefore(wall) || wall > c.period.end
-		if p.eof && !p.ended && !p.skipped && (!outside || c.report.Unrecorded > 0) {
-			files = append(files, filepath.Base(p.Name()))
-		}
-	}
-	if len(files) == 0 {
+// cannotCheck takes a use whose grant the nodes' files do not reach.
+func (c *checker) cannotCheck(u *use) {
+	if u.n == 0 || !c.inPeriod(u.where, u.last) {
 		return
 	}
-	held := ""
-	if n := c.report.Unrecorded; n > 0 {
-		held = fmt.Sprintf("; the limits hold even with the %s still leased", count(n, "credit"))
+	t, other := &c.totals, &c.otherClusters
+	switch session := u.id.session; {
+	case session <= other.earlier:
+		t.ofEarlierCluster += u.n
+	case other.later.first <= session && session <= other.later.last && session > c.lastSession:
+		t.ofLaterCluster += u.n
+	case session > c.lastSession || !c.precedesLog(u):
+		t.afterLog.add(c.input, u)
+	default:
+		t.beforeLog.add(c.input, u)
 	}
-	c.report.unchecked("the last admissions of %s that crashed or had not stopped (%s)%s",
-		count(int64(len(files)), "client"), examples(files), held)
 }
 
-func appendCount(list []string, n int64, noun string) []string {
-	if n > 0 {
-		return append(list, count(n, noun))
-	}
-	return list
-}
-
-// maxExemptLimits bounds exemptCounts. Admissions on further limits are counted without a budget.
-const maxExemptLimits = 1024
-
-// exemptCounts counts the admissions of one kind that had no lease, by limit.
-type exemptCounts map[debtor]int64
-
-func (x *exemptCounts) add(e *trace.Event) {
-	if *x == nil {
-		*x = exemptCounts{}
-	}
-	limit := debtor{e.Budget, e.Metric, e.Per}
-	if _, known := (*x)[limit]; !known && len(*x) >= maxExemptLimits {
-		limit = debtor{}
-	}
-	(*x)[limit] += max(1, e.Count)
-}
-
-// describe returns the admissions of each budget, the most first.
-func (x exemptCounts) describe() string {
-	byBudget := map[string]int64{}
-	for limit, n := range x {
-		if limit.metric != "" { // each of a budget's limits counts the same requests
-			byBudget[limit.budget] = max(byBudget[limit.budget], n)
-		}
-	}
-	for limit, n := range x {
-		if limit.metric == "" { // the client did not know the budget's limits yet
-			byBudget[limit.budget] += n
-		}
-	}
-	names := slices.SortedFunc(maps.Keys(byBudget), func(a, b string) int {
-		return cmp.Or(cmp.Compare(byBudget[b], byBudget[a]), cmp.Compare(a, b))
-	})
-	for i, name := range names {
-		names[i] = count(byBudget[name], "admission") + " on " + cmp.Or(name, "other budgets")
-	}
-	return examples(names)
-}
-
-// listOutside adds the usage that no limit bounds.
-func (c *checker) listOutside() {
+// precedesLog guesses whether the grant of a use is older than the first checkpoint. It only selects
+// the advice.
+func (c *checker) precedesLog(u *use) bool {
 	r := c.report
-	if len(c.failedOpen) > 0 {
-		r.Outside = append(r.Outside, c.failedOpen.describe()+" failed open, without a lease")
+	if r.Checkpoint == 0 {
+		return false
 	}
-	if len(c.shadowed) > 0 {
-		r.Outside = append(r.Outside, c.shadowed.describe()+
-			" in shadow mode, which enforcement would have denied")
+	if u.id.number&(batchBit|shareBit) == 0 {
+		return len(c.granted) == 0 || u.id.number < c.granted[0].first
 	}
-	if c.counts.steps[owes] > 0 {
-		r.Outside = append(r.Outside,
-			"some requests used more than they had reserved; the excess became a debt or was capped")
+	return c.fileAt(u.where).date(u.sent) < r.From.Add(r.To.Sub(r.From)/2).UnixNano()
+}
+
+// reportPeriod says which part of the selected period the nodes' files do not cover.
+func (c *checker) reportPeriod() {
+	r, from, to := c.report, c.opts.From, c.opts.To
+	switch {
+	case from.IsZero() && to.IsZero():
+	case len(c.nodes) == 0 && !to.IsZero():
+		c.unknown("no node's file begins before %s", formatWall(c.to))
+	case r.From.IsZero():
+		c.unknown("the nodes' files have no timestamped entry in the selected period")
+	case !to.IsZero() && r.From.After(to):
+		c.unknown("the nodes' files begin at %s, after the selected period", formatWall(r.From.UnixNano()))
+	case r.To.Before(from):
+		c.unknown("the nodes' files end at %s, before the selected period", formatWall(r.To.UnixNano()))
+	default:
+		if !from.IsZero() && from.Before(r.From) {
+			r.omit("the time from %s until the nodes' files begin", formatWall(c.from))
+		}
+		if to.After(r.To) {
+			r.omit("the time from the end of the nodes' files until %s", formatWall(c.to))
+		}
+	}
+}
+
+// reportMissing gives a reason for the uses that could not be checked.
+func (c *checker) reportMissing(clients *clientReader) {
+	const second = int64(time.Second) // a date is printed without its fraction
+	reason := func(x *unchecked, cause, flag string, date int64, otherwise string) {
+		if x.credits == 0 {
+			return
+		}
+		advice := otherwise
+		if x.first != 0 {
+			advice += ", or select a period with " + flag + " " + formatWall(date)
+		}
+		c.unknown("%s admitted, as at %s, %s: %s", countWere(x.credits, "credit"), c.place(x.example),
+			cause, advice)
+	}
+	before, after, unaccepted := &c.totals.beforeLog, &c.totals.afterLog, &clients.unaccepted
+	reason(before, "on grants from before the nodes' files begin", "--from", before.last+second,
+		"add the nodes' earlier files")
+	reason(after, "on grants that no node's file shows", "--to", after.first-1,
+		"add the nodes' later files, or with --successor those of a cluster restored from this one")
+	reason(unaccepted, "on grants whose requests the client's files lack", "--from",
+		unaccepted.last+second, "add the client's earlier files")
+}
+
+// reportUnchecked lists what no file records.
+func (c *checker) reportUnchecked(log *logReader, clients *clientReader) {
+	r, t := c.report, &c.totals
+	if n := r.Untraced - t.reserved; n > 0 {
+		r.omit("%s went to processes without a trace, and count as spent", count(n, "credit"))
+	}
+	if n := c.features[durableReservations]; n > 0 {
+		r.omit("the use of %s, which no client records; their charges were checked",
+			count(n, "durable reservation"))
+	}
+	if files := clients.unfinished; len(files) > 0 {
+		for i, path := range files {
+			files[i] = filepath.Base(path)
+		}
+		r.omit("the last admissions of %s that crashed or had not stopped (%s); what they had leased "+
+			"counts as spent", count(int64(len(files)), "client"), examples(files))
+	}
+	if log.unwitnessed > 0 {
+		r.omit("the leader's clock for %s of the log, because its file is missing; the clients' clocks "+
+			"were checked", grouped(log.unwitnessed)+" "+plural(log.unwitnessed, "entry", "entries"))
+	}
+	if c.features[pacedBuckets] > 0 {
+		r.omit("the burst that each process enforces on a paced token bucket; the capacity for all " +
+			"processes together was checked")
+	}
+	if n := c.features[resumedLimits]; n > 0 {
+		r.omit("the lost cluster's usage of %s that an operator resumed after a restore", count(n, "limit"))
+	}
+	if log.undated && len(clients.shadowClaims) > 0 {
+		r.omit("whether the budgets of the shadow admissions were in shadow mode, which nodes of " +
+			"release 0.4.0 and earlier do not record")
+	}
+	if n := t.ofEarlierCluster; n > 0 {
+		r.omit("%s of the cluster that this one was restored from; check them with its nodes' files",
+			count(n, "credit"))
+	}
+	if n := t.ofLaterCluster; n > 0 {
+		r.omit("%s of the cluster that was restored from this one's backup; check them with its "+
+			"nodes' files", count(n, "credit"))
 	}
 }

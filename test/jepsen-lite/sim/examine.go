@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -59,7 +60,7 @@ func Examine(o Options, dir string) (Result, error) {
 	}
 	r.Checks, err = hosts.CheckViews(files, dir, o.Seed, twin.Options{})
 	for _, c := range r.Checks {
-		if f := disputed(out, c); f.Reason != "" {
+		if f := disputed(o, out, c); f.Reason != "" {
 			r.Finding = r.Finding.and(f)
 			break
 		}
@@ -117,12 +118,15 @@ func (out Outcome) finding(panicked string) Finding {
 }
 
 // disputed returns the checker's objection to one view. The verdict may be unknown only for a
-// suffix, or if nothing was admitted.
-func disputed(out Outcome, c hosts.Result) Finding {
+// suffix, if nothing was admitted, or if the clients' own clocks stood still.
+func disputed(o Options, out Outcome, c hosts.Result) Finding {
 	report := c.Report
 	suffix := c.View == hosts.SuffixView || c.View == hosts.SeparateSuffixView
 	idle := out.Admitted == 0 && report.Credits == 0
-	if report.Verdict == twin.Valid || report.Verdict == twin.Unknown && (suffix || idle) {
+	paused := o.Local && !slices.ContainsFunc(report.Reasons, func(reason string) bool {
+		return !strings.Contains(reason, "this client's clock")
+	})
+	if report.Verdict == twin.Valid || report.Verdict == twin.Unknown && (suffix || idle || paused) {
 		return Finding{}
 	}
 	var text strings.Builder

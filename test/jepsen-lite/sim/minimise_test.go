@@ -105,7 +105,7 @@ func TestDisputed(t *testing.T) {
 		{none, hosts.WholeView, invalid, "checker: Safe"},
 		{some, hosts.SuffixView, invalid, "checker: Safe"},
 	} {
-		got := disputed(c.out, hosts.Result{View: c.view, Report: c.report})
+		got := disputed(Options{}, c.out, hosts.Result{View: c.view, Report: c.report})
 		if got.Reason != c.want {
 			t.Errorf("%+v, %s, %s: got %+v, want %q", c.out, c.view, c.report.Verdict, got, c.want)
 		}

@@ -1,0 +1,146 @@
+package twin
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/leased-io/leased/trace"
+)
+
+// The checker trusts the limits in the nodes' files, so the report lists them, and every change.
+
+// Change is a limit, plan, override, block, credit or mode that took effect at a log entry.
+type Change struct {
+	Index  uint64 `json:"index"`
+	At     int64  `json:"at"` // cluster time
+	Budget string `json:"budget"`
+	Key    string `json:"key,omitempty"` // empty if the change concerns every key
+	Text   string `json:"text"`
+	// Initial says that this is no edit, but how a limit or a setting was first seen.
+	Initial bool `json:"initial,omitempty"`
+}
+
+// maxChanges bounds Report.Changes: that many concern whole limits, and that many single keys.
+const maxChanges = 100_000
+
+func (l *logReader) noteChange(budget, key, format string, args ...any) *Change {
+	r, n := l.report, &l.limitChanges
+	if key != "" {
+		n = &l.keyChanges
+	}
+	if *n == maxChanges {
+		r.UnlistedChanges++
+		return &Change{}
+	}
+	*n++
+	index := l.index
+	if l.loading {
+		index = l.checkpoint.Index
+	}
+	r.Changes = append(r.Changes, Change{Index: index, At: l.now, Budget: budget, Key: key,
+		Text:    Account{Budget: budget, Key: key}.Name() + ": " + fmt.Sprintf(format, args...),
+		Initial: l.loading && !l.started})
+	return &r.Changes[len(r.Changes)-1]
+}
+
+// describe returns a size of the limit, such as "100 requests per 1m (sliding)".
+func (lim *limit) describe(s size) string {
+	text := lim.Amount(s.amount) + lim.unit()
+	if s.amount >= inlineCeiling {
+		text = "each request's own amount of " + lim.Metric
+	}
+	switch lim.Kind {
+	case KindSlots:
+		return text + " at once"
+	case KindBucket:
+		return fmt.Sprintf("%s per %s (token bucket, burst %s)", text, lim.Period(), lim.Amount(s.burst))
+	case KindSliding:
+		return text + " per " + lim.Period() + " (sliding)"
+	case KindFirstHit:
+		return text + " per " + lim.Period() + " (from the first hit)"
+	}
+	return text + " per " + lim.Period()
+}
+
+// describeSetting is describe for an event, which may block, and may be temporary.
+func (l *logReader) describeSetting(lim *limit, e *trace.Event) string {
+	text := lim.describe(size{e.Amount, e.Burst})
+	if e.Blocked {
+		text = "no " + lim.Metric + " (blocked)"
+	}
+	return text + l.describeLapse(e)
+}
+
+func (l *logReader) describeLapse(e *trace.Event) string {
+	if e.Lapse == 0 {
+		return ""
+	}
+	return " for " + formatElapsed(time.Duration(e.Lapse-l.now))
+}
+
+func (l *logReader) noteLimit(lim *limit, e *trace.Event) {
+	if b := lim.budget; l.loading || b.createdBy == 0 || b.createdBy == l.index {
+		b.createdBy = l.index
+		l.noteChange(lim.Budget, "", "%s", l.describeSetting(lim, e)).Initial = true
+	} else {
+		l.noteChange(lim.Budget, "", "%s was added", l.describeSetting(lim, e))
+	}
+}
+
+func (l *logReader) noteResize(lim *limit, e *trace.Event) {
+	l.features[changedLimits]++
+	if lim.Kind == KindBucket && e.Burst > lim.burst {
+		l.features[resizedBuckets]++
+	}
+	l.noteChange(lim.Budget, "", "%s became %s", lim.describe(lim.size), l.describeSetting(lim, e))
+}
+
+func (l *logReader) noteOverride(lim *limit, e *trace.Event) {
+	l.noteKeyRate(lim)
+	if e.Amount == 0 && !e.Blocked {
+		l.noteChange(lim.Budget, e.Key, "the override of %s ended", lim.describe(lim.size))
+	} else {
+		l.noteChange(lim.Budget, e.Key, "an override allows %s", l.describeSetting(lim, e))
+	}
+}
+
+func (l *logReader) notePlan(lim *limit, e *trace.Event) {
+	l.noteKeyRate(lim)
+	text := "allows " + l.describeSetting(lim, e)
+	if e.Amount == 0 && !e.Blocked {
+		text = "no longer changes " + lim.describe(lim.size)
+	}
+	c := l.noteChange(lim.Budget, "", "plan %q %s", e.Plan, text)
+	c.Initial = c.Initial || lim.budget.createdBy == l.index
+}
+
+func (l *logReader) noteKeyRate(lim *limit) {
+	l.features[changedLimits]++
+	if lim.Kind == KindBucket {
+		l.features[keyRates]++
+	}
+}
+
+func (l *logReader) noteKey(b *budget, e *trace.Event) {
+	text := "has no plan"
+	if e.Plan != "" {
+		text = fmt.Sprintf("is on plan %q", e.Plan)
+	}
+	switch {
+	case e.Key == "":
+		l.noteChange(b.name, "", "all keys lost their plans and blocks")
+	case e.Blocked:
+		l.noteChange(b.name, e.Key, "the key %s, and is blocked%s", text, l.describeLapse(e))
+	default:
+		l.noteChange(b.name, e.Key, "the key %s, and is not blocked", text)
+	}
+}
+
+func (l *logReader) noteCredit(a *account, e *trace.Event) {
+	// A limit that replaces another one repeats its credits.
+	if lim := a.limit; e.Amount+e.N > 0 && !l.loading && (lim.createdBy != l.index || lim.choices == 0) {
+		l.report.Credited += e.Amount + e.N
+		l.noteChange(lim.Budget, a.key, "a reset or credit added %s%s to %s", lim.Amount(e.Amount+e.N),
+			lim.unit(), lim.describe(lim.size))
+	}
+}

@@ -1,0 +1,273 @@
+package twin
+
+import (
+	"hash/fnv"
+	"slices"
+	"strings"
+
+	"github.com/leased-io/leased/trace"
+)
+
+// This file follows the lives of budgets, limits and their windows.
+
+// budget is what the log has said about a budget.
+type budget struct {
+	name, parent string
+	weights      string   // METRIC:COST*TIMES, with commas between
+	limits       []*limit // in force
+	shadow       bool
+	createdBy    uint64 // the index of the entry with its first limits
+	// lineage is its current one, or nil. lineages are the current ones that include it.
+	lineage  *lineage
+	lineages []*lineage
+
+	plans map[string]string // by key
+	// addressPlans are those that an address or a network has ever had.
+	addressPlans map[string]bool
+}
+
+type limitName struct{ budget, metric string }
+
+// The cluster versions from which a limit counts the leases of the one that it replaces, and from
+// which each level of a hierarchy has its own mode.
+const (
+	countsOldLeases = 3
+	hasLevelModes   = 9
+)
+
+// maxLevels bounds a lineage, far beyond what the product allows.
+const maxLevels = 64
+
+func (l *logReader) budget(name string) *budget {
+	if l.budgets[name] == nil {
+		l.budgets[name] = &budget{name: name, plans: map[string]string{}, addressPlans: map[string]bool{}}
+	}
+	return l.budgets[name]
+}
+
+// edit takes the events that change budgets, limits and their terms.
+func (l *logReader) edit(e *trace.Event) {
+	lim := l.limits[e.Limit]
+	switch {
+	case e.Kind == trace.KindBudget:
+		b := l.budget(e.Budget)
+		b.endLineages(l.now)
+		b.parent, b.weights = e.Parent, e.Weights
+		if e.Parent != "" {
+			l.features[parentBudgets]++
+		}
+	case e.Kind == trace.KindKey:
+		l.setKey(e)
+	case e.Kind == trace.KindLimit && lim == nil:
+		l.createLimit(e)
+	case lim == nil:
+	case e.Kind == trace.KindLimit && e.Key == "" && e.Amount == 0:
+		l.removeLimit(lim)
+	case e.Kind == trace.KindRoll:
+		lim.roll(l.now)
+	case e.Kind == trace.KindResume && e.Expires != 0: // a restored window keeps its end
+		lim.phase = (lim.Per - e.Expires%lim.Per) % lim.Per
+	case e.Kind == trace.KindResume && e.N == 0:
+		l.features[resumedLimits]++
+	default:
+		l.changeTerms(lim, e)
+	}
+}
+
+func (l *logReader) newLimit(e *trace.Event) *limit {
+	lim := &limit{Account: Account{Budget: e.Budget, Metric: e.Metric, Kind: e.Shape,
+		Per: max(1, e.Per), Align: e.Align}, began: l.now, endedAt: never,
+		accounts: map[string]*account{}}
+	if boundOf[lim.Kind] == "" {
+		lim.Kind = KindWindow
+	}
+	// The nodes allow for a cluster clock that is 0.5 % fast, which is more than a smaller rho needs.
+	extra, _ := mulDiv(lim.Per, min(int64(l.in.rho), maxPacePPM), million)
+	lim.period = lim.Per + extra
+	lim.settings = newSettings(l.budget(e.Budget), e, l.now)
+	l.limits[e.Limit] = lim
+	return lim
+}
+
+func (l *logReader) createLimit(e *trace.Event) {
+	lim := l.newLimit(e)
+	lim.createdBy = l.index
+	b := lim.budget
+	for slices.ContainsFunc(b.limits, func(o *limit) bool { return o.lane == lim.lane }) {
+		lim.lane++
+	}
+	b.limits = append(b.limits, lim)
+	b.endLineages(l.now)
+	name := limitName{lim.Budget, lim.Metric}
+	// A slot is not a credit, so neither counts as the other.
+	for _, old := range l.removed[name] {
+		if (old.Kind == KindSlots) == (lim.Kind == KindSlots) && old.lastExpiry > l.now {
+			old.heirs, lim.choices = append(old.heirs, lim), max(lim.choices, old.siblings)
+		}
+	}
+	if len(l.removed[name]) > 0 {
+		l.features[replacedLimits]++
+	}
+	l.noteLimit(lim, e)
+}
+
+func (l *logReader) removeLimit(lim *limit) {
+	b := lim.budget
+	b.limits = slices.DeleteFunc(b.limits, func(o *limit) bool { return o == lim })
+	b.endLineages(l.now)
+	if len(b.limits) == 0 { // another budget of this name is described anew
+		b.parent, b.weights = "", ""
+	}
+	l.noteChange(lim.Budget, "", "%s was removed", lim.describe(lim.size))
+	lim.removedAt, lim.size, lim.plans, lim.removedOverrides = l.order, size{}, nil, lim.overrides
+	lim.overrides, lim.removed, lim.endedAt = nil, true, l.now
+	lim.refreshAll(l.now)
+	if l.version < countsOldLeases {
+		return // its successor grants nothing until its leases have expired
+	}
+	// Limits that are removed with no grant between them were charged for the same admissions.
+	name := limitName{lim.Budget, lim.Metric}
+	others := slices.DeleteFunc(l.removed[name], func(o *limit) bool { return o.lastExpiry < l.now })
+	l.removed[name] = append(others, lim)
+	siblings := slices.DeleteFunc(slices.Clone(l.removed[name]), func(o *limit) bool {
+		return o.removedAt != lim.removedAt || (o.Kind == KindSlots) != (lim.Kind == KindSlots)
+	})
+	for rank, o := range siblings {
+		o.rank, o.siblings = rank, len(siblings)
+		for _, heir := range o.heirs {
+			heir.choices = max(heir.choices, o.siblings)
+		}
+	}
+}
+
+func (l *logReader) account(lim *limit, key string) *account {
+	if a := lim.accounts[key]; a != nil {
+		return a
+	}
+	hash := fnv.New32a()
+	_, _ = hash.Write([]byte(lim.Budget + lim.Metric + key)) // it never fails
+	a := &account{limit: lim, key: key, index: int32(len(l.accounts)),
+		shard: uint64(hash.Sum32()>>8) % shards}
+	l.accounts, lim.accounts[key] = append(l.accounts, a), a
+	lim.addAccount(a)
+	return a
+}
+
+// charge returns what all records of a new grant have in common.
+func (l *logReader) charge(a *account, e *trace.Event, where position) charge {
+	lim := a.limit
+	l.order++
+	c := charge{terms: a.takeTerms(l.now, e.Own), order: l.order, at: l.now, where: where,
+		account: a.index}
+	lim.lastExpiry = max(lim.lastExpiry, l.now+e.TTL)
+	switch lim.Kind {
+	case KindWindow:
+		c.window = lim.windowAt(l.now)
+	case KindFirstHit:
+		if a.windowEnd <= l.now {
+			a.windowEnd = l.now + e.TTL
+			if !l.restored { // or else the window may be one of the backup
+				a.windowEnd = max(a.windowEnd, l.now+lim.Per)
+			}
+		}
+		c.window = a.windowEnd
+	}
+	if !lim.used {
+		lim.used = true
+		l.noteFeaturesOf(lim)
+	}
+	return c
+}
+
+// windowAt returns the index of a fixed limit's window at the present instant. The checker computes
+// the boundaries itself, except for those of the calendar, which it takes from the log's rolls.
+func (lim *limit) windowAt(now int64) int64 {
+	if n := len(lim.windows); n == 0 || lim.windows[n-1].closes <= now {
+		w := window{opens: lim.rolledAt, closes: never}
+		if lim.Align == "" {
+			w.opens = now - (now+lim.phase)%lim.Per
+			w.closes = w.opens + lim.Per
+		}
+		lim.windows = append(lim.windows, w)
+	}
+	return int64(len(lim.windows) - 1)
+}
+
+func (lim *limit) roll(now int64) {
+	lim.rolledAt = now
+	lim.rolls++
+	if n := len(lim.windows); n > 0 && lim.windows[n-1].closes == never {
+		lim.windows[n-1].closes = now
+	}
+}
+
+func (l *logReader) setMode(e *trace.Event) {
+	b := l.budget(e.Budget)
+	if b.shadow == e.OK {
+		return // each replica records it
+	}
+	b.shadow = e.OK
+	b.endLineages(l.now)
+	if e.OK {
+		l.shadowUntil[e.Budget] = never
+		l.sharedModes = l.sharedModes || l.version < hasLevelModes && b.parent != ""
+		l.noteChange(e.Budget, "", "shadow mode began")
+	} else {
+		l.shadowUntil[e.Budget] = l.now
+		l.noteChange(e.Budget, "", "shadow mode ended")
+	}
+}
+
+// lineage returns the current lineage of a budget.
+func (l *logReader) lineage(b *budget) *lineage {
+	if b.lineage != nil && b.lineage.until == never {
+		return b.lineage
+	}
+	levels := []*budget{b}
+	for top := b; top.parent != "" && len(levels) < maxLevels; levels = append(levels, top) {
+		top = l.budget(top.parent)
+	}
+	n := &lineage{index: int32(len(l.lineages)), budget: b.name, until: never,
+		above: map[*limit][]*limit{}}
+	for i, level := range levels {
+		level.lineages = append(level.lineages, n)
+		n.limits += len(level.limits)
+		for _, lim := range level.limits {
+			n.above[lim] = limitsAbove(levels, i, lim.Metric)
+		}
+	}
+	b.lineage, l.lineages = n, append(l.lineages, n)
+	return n
+}
+
+// limitsAbove returns the enforced limits of a metric above one of the levels. It returns none if two
+// levels weigh the costs of that metric differently.
+func limitsAbove(levels []*budget, level int, metric string) (limits []*limit) {
+	common := ""
+	for i, b := range levels {
+		own := ""
+		for weight := range strings.SplitSeq(b.weights, ",") {
+			if strings.HasPrefix(weight, metric+":") {
+				own += weight
+			}
+		}
+		if own != "" && common != "" && own != common {
+			return nil
+		} else if own != "" {
+			common = own
+		}
+		for _, lim := range b.limits {
+			if i > level && !b.shadow && lim.Metric == metric {
+				limits = append(limits, lim)
+			}
+		}
+	}
+	return limits
+}
+
+func (b *budget) endLineages(now int64) {
+	for _, n := range b.lineages {
+		n.until = min(n.until, now)
+	}
+	b.lineages = nil
+}
