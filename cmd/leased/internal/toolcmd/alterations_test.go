@@ -176,6 +176,14 @@ func raiseLimit(r traceRun) {
 	overGrant(r)
 }
 
+// forgeEdit raises the limit shortly before an over-grant.
+func forgeEdit(r traceRun) {
+	edit := *r.first(ofKind(trace.KindLimit))
+	edit.Amount += excess
+	r.nodes().insertAfter(ofLease(lastAdmission(r).Lease-1, trace.KindGrant), edit)
+	overGrant(r)
+}
+
 // returnLate leaves a lease of the first window unspent, and grants its credits in the second.
 func returnLate(r traceRun) {
 	early, last := inFirstPeriod(r), lastAdmission(r).Lease

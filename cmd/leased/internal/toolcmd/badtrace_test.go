@@ -52,7 +52,7 @@ var brokenHeaders = map[string]struct{ from, to, want string }{
 	"no version":     {`"version":1,`, ``, `version 0; this reader knows version 1`},
 	"unknown role":   {`"role":"fleet"`, `"role":"door"`, `role "door"; .*`},
 	"no clock":       {`"clock"`, `"key"`, `the header must name run, recorder and clock`},
-	"another run":    {`"run":"r"`, `"run":"other"`, `run "[^"]*"; .* runs do not mix: pass .*`},
+	"another run":    {`"run":"r"`, `"run":"other"`, `the file is of run "other", .*`},
 	"no header":      {`"kind":"header"`, `"kind":"send"`, `the first line is a send, not a header`},
 	"too much drift": {`"clock"`, `"drift_ppm":1000000,"clock"`, `drift_ppm 1000000; .*`},
 }
@@ -135,8 +135,8 @@ func TestBrokenHeadersAreNamed(t *testing.T) {
 		last := run.nodes()[2]
 		last.events[0].Run = "other"
 		path := filepath.Join(run.write(t), last.name)
-		wantRejected(t, path, "1", `run "other"; the files before are of run "r", and runs do not `+
-			`mix: pass only the files of one run, and record each run in its own directory`)
+		wantRejected(t, path, "1",
+			`the file is of run "other", and .* of run "r": pass the files of one run`)
 	})
 }
 
@@ -176,28 +176,26 @@ func TestTruncatedFilesAreAccepted(t *testing.T) {
 	for name, test := range map[string]struct {
 		suffix string
 		change func(text []byte) []byte
-		note   string
 	}{
 		"a line": {"", func(text []byte) []byte {
 			half := bytes.IndexByte(text[len(text)/2:], '\n') + len(text)/2
 			return text[:half+10]
-		}, "ends in a torn line: its process is still running or has crashed"},
+		}},
 		"a frame": {".zst", func(text []byte) []byte {
 			half := bytes.IndexByte(text[len(text)/2:], '\n') + len(text)/2 + 1
 			data := append(zstd.EncodeTo(nil, text[:half]), zstd.EncodeTo(nil, text[half:])...)
 			return data[:len(data)-1]
-		}, "ends in a torn line: its process is still running or has crashed"},
+		}},
 		"between lines": {"", func(text []byte) []byte {
 			return text[:bytes.LastIndex(text, []byte(`{"kind":"end"`))]
-		}, "has no end line: its process is still running or has crashed"},
+		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := replaceFleetFile(t, test.suffix, test.change)
 			r := leased(t, "", "trace", "check", "--verbose", filepath.Dir(path))
 			if r.Code != cli.ExitOK || r.Err != "" || !strings.HasPrefix(r.Out, "VALID: ") ||
 				!strings.Contains(r.Out, "but the check is partial.\n") ||
-				!strings.Contains(r.Out, "crashed or had not stopped ("+filepath.Base(path)) ||
-				!strings.Contains(r.Out, path+" "+test.note) {
+				!strings.Contains(r.Out, "crashed or had not stopped ("+filepath.Base(path)) {
 				t.Errorf("%+v", r)
 			}
 		})

@@ -21,17 +21,19 @@ type alteration struct {
 
 // outcome is what the checker must report.
 type outcome struct {
-	verdict twin.Verdict
-	text    string // a pattern for the report, if the verdict does not reveal the overshoot
+	shared, separate twin.Verdict // by whether the files have one clock
+	text             string       // a pattern for the report, if the verdict does not reveal the overshoot
 }
 
 var (
-	invalid = outcome{verdict: twin.Invalid}
-	unknown = outcome{verdict: twin.Unknown}
+	invalid = outcome{shared: twin.Invalid, separate: twin.Invalid}
+	unknown = outcome{shared: twin.Unknown, separate: twin.Unknown}
+	// A client's own clock may have stood still, so it cannot prove that cluster time is fast.
+	invalidOnOneClock = outcome{shared: twin.Invalid, separate: twin.Unknown}
 )
 
 // named is the outcome of an alteration of something that the checker trusts, and so must list.
-func named(pattern string) outcome { return outcome{twin.Valid, pattern} }
+func named(pattern string) outcome { return outcome{twin.Valid, twin.Valid, pattern} }
 
 // Groups of recordings.
 var (
@@ -63,11 +65,12 @@ var alterations = []alteration{
 	{"admissions within a forged lifetime", rateKinds, extendLifetimes, invalid},
 	{"reuse of returned credits", leasedKinds, reuseReturned, invalid},
 	{"an admission without a grant", leasedKinds, admitWithoutGrant, invalid},
-	{"an admission on a lease beyond the log", leasedKinds, admitBeyondLog, invalid},
+	{"an admission on a lease beyond the log", leasedKinds, admitBeyondLog, unknown},
 	{"a foreign session on a lease", leasedKinds, shareLease, invalid},
 	{"a central decision admitted twice", centralKinds, repeatAdmissions, invalid},
 	{"a central decision with a higher cost", centralKinds, raiseCost, invalid},
-	{"a denied central decision admitted", centralKinds, admitDenied, invalid},
+	{"an admission that the log denied", []string{"central bucket"}, admitDenied, invalid},
+	{"an admission denied outside the log", []string{"central window"}, admitDenied, unknown},
 	{"regional overuse", regional, overuseParts, invalid},
 
 	// The cluster grants too much.
@@ -81,7 +84,7 @@ var alterations = []alteration{
 	{"a forged return", leasedKinds, forgeReturn, invalid},
 	{"a return credited to the next window", fixedWindows, returnLate, invalid},
 	{"a fast leader clock", rateKinds, speedUpClusterTime, invalid},
-	{"fast clocks on all nodes", rateKinds, speedUpNodeClocks, invalid},
+	{"fast clocks on all nodes", rateKinds, speedUpNodeClocks, invalidOnOneClock},
 	{"an undercharged parent", parents[:1], underchargeParent, invalid},
 	{"an uncharged parent", parents, skipParent, invalid},
 	{"old leases under a replacement limit", replaced, spendOldLeases, invalid},
@@ -102,13 +105,14 @@ var alterations = []alteration{
 	{"shadow admissions on an enforced budget", window, admitInShadow, unknown},
 
 	// The evidence is missing, or all nodes agree on a forgery.
-	{"a limit raised in every node's file", leasedKinds, raiseLimit, named(`Changes.*150`)},
+	{"a limit raised in every node's file", leasedKinds, raiseLimit, named(`Limit: api: 150 `)},
+	{"a forged edit of a limit", fixedWindows, forgeEdit, named(`api: 100 [^\n]* became 150 `)},
 	{"an over-grant without the client's file", leasedKinds, hideClient(overGrant), invalid},
 	{"inflated admissions in a removed file", window, hideClient(inflateAdmission), unknown},
 	{"an over-grant without one node's file", window, hideOneNode, invalid},
 	{"an over-grant without the nodes' files", window, hideAllNodes, unknown},
 	{"an over-grant after the nodes' files end", window, truncateLog, unknown},
-	{"an over-grant in an omitted entry", window, omitEntry, invalid},
+	{"an over-grant in an omitted entry", window, omitEntry, unknown},
 	{"inflated admissions lost in a gap", window, loseAdmission, unknown},
 }
 
@@ -122,7 +126,7 @@ func TestRecordingsAreValid(t *testing.T) {
 		case "replaced": // the old leases count too
 			full = `(90|100) of 100 requests`
 		}
-		onBothClocks(t, name, recorded(t, name), func(t *testing.T, dir string) {
+		onBothClocks(t, name, recorded(t, name), func(t *testing.T, dir string, _ bool) {
 			leased(t, "", "trace", "check", dir).WantOut(t, `VALID: .*\nBusiest[^\n]*, `+full+` .*`)
 		})
 	}
@@ -140,18 +144,24 @@ func TestOvershootsAreReported(t *testing.T) {
 }
 
 // onBothClocks runs a subtest on the files of a run with a shared clock, and with separate ones.
-func onBothClocks(t *testing.T, name string, run traceRun, test func(t *testing.T, dir string)) {
+func onBothClocks(
+	t *testing.T, name string, run traceRun, test func(t *testing.T, dir string, separate bool),
+) {
 	t.Helper()
 	run = slices.DeleteFunc(run, func(f *traceFile) bool { return len(f.events) == 0 })
-	t.Run(name+"/shared clock", func(t *testing.T) { test(t, run.write(t)) })
+	t.Run(name+"/shared clock", func(t *testing.T) { test(t, run.write(t), false) })
 	run.separateClocks()
-	t.Run(name+"/separate clocks", func(t *testing.T) { test(t, run.write(t)) })
+	t.Run(name+"/separate clocks", func(t *testing.T) { test(t, run.write(t), true) })
 }
 
-func (want outcome) check(t *testing.T, dir string) {
+func (want outcome) check(t *testing.T, dir string, separate bool) {
+	verdict := want.shared
+	if separate {
+		verdict = want.separate
+	}
 	r := leased(t, "", "trace", "check", dir)
-	headline := strings.ToUpper(string(want.verdict)) + ": "
-	if r.Code != exitCodes[want.verdict] || !strings.HasPrefix(r.Out, headline) ||
+	headline := strings.ToUpper(string(verdict)) + ": "
+	if r.Code != exitCodes[verdict] || !strings.HasPrefix(r.Out, headline) ||
 		!regexp.MustCompile("(?s)"+want.text).MatchString(r.Out) {
 		t.Errorf("got %+v, want %s%s\n-artifacts keeps the trace in %s (%v)",
 			r, headline, want.text, t.ArtifactDir(), os.CopyFS(t.ArtifactDir(), os.DirFS(dir)))

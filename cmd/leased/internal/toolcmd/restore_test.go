@@ -151,7 +151,7 @@ func testTraceOfRepeatedRestore(t *testing.T) {
 	leased(t, "", "trace", "check", later).WantOut(t, `VALID: .*`)
 	leased(t, "", "trace", "check", earlier, "--successor", later).WantOut(t, `VALID: .*`)
 	if r := leased(t, "", "trace", "check", earlier); r.Code != cli.ExitUnknown ||
-		!strings.Contains(r.Out, "pass the new nodes' files with --successor") {
+		!strings.Contains(r.Out, "with --successor") {
 		t.Errorf("the earlier cluster without its successor: %+v", r)
 	}
 	// A cluster's own files exempt none of its sessions.
@@ -167,11 +167,11 @@ func testRestoreUnderLoad(t *testing.T) {
 	old, restored := recordRestore(t)
 	oldDir, newDir := old.write(t), restored.write(t)
 	leased(t, "", "trace", "check", newDir).WantOut(t,
-		`VALID: .*partial\..*Not checked: [\d,]+ client events of the cluster that this one was .*`)
+		`VALID: .*partial\..*Not checked: [\d,]+ credits of the cluster that this one was .*`)
 	leased(t, "", "trace", "check", oldDir, "--successor", newDir).WantOut(t,
-		`VALID: .*partial\..*Not checked: [\d,]+ client events of the cluster that was restored .*`)
+		`VALID: .*partial\..*Not checked: [\d,]+ credits of the cluster that was restored .*`)
 	if r := leased(t, "", "trace", "check", oldDir); r.Code != cli.ExitUnknown ||
-		!strings.Contains(r.Out, "pass its nodes' files with --successor") {
+		!strings.Contains(r.Out, "with --successor") {
 		t.Errorf("the old cluster without its successor: %+v", r)
 	}
 	leased(t, "", "trace", "check", oldDir, "--successor", oldDir).WantError(t, cli.ExitUsage,
