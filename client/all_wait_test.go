@@ -12,6 +12,7 @@ import (
 
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 // jobTime is how long a worker holds a slot.
@@ -135,11 +136,13 @@ func eachTwoLimits(t *testing.T, test func(w *workers, total, host Part)) {
 }
 
 func TestTwoContendedLimitsAreFullyUsed(t *testing.T) {
+	tier.Long(t)
 	eachTwoLimits(t, func(*workers, Part, Part) {})
 }
 
 // A request waited in one queue, and went to the end of it whenever another part denied it.
 func TestARequestKeepsItsPlaceBesideWaitersOfEachLimit(t *testing.T) {
+	tier.Long(t)
 	eachTwoLimits(t, func(w *workers, total, host Part) {
 		w.start("total", 2, total)
 		w.start("host", 2, host)

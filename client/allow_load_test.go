@@ -10,6 +10,7 @@ import (
 
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 // At 80 % load, Allow was Pending for about four round trips at the end of each fixed window: the
@@ -17,6 +18,7 @@ import (
 // the round trip for the first lease of the next window. The seed is fixed, because a random burst
 // exhausts the credits that a window's last renewal keeps in about one window of 50.
 func TestAllowIsPendingOnlyAtTheWindowBoundary(t *testing.T) {
+	tier.Long(t)
 	const per, windows, perSec = 10 * time.Second, 10, 800
 	for _, c := range []struct {
 		name      string

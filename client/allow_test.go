@@ -18,6 +18,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 const day = 24 * time.Hour
@@ -62,6 +63,7 @@ func admitted(l *client.Limiter, calls int, n int64) (count int) {
 
 // A limiter leased one credit when it was opened, so Allow admitted only the first of a burst.
 func TestAllowAdmitsABurst(t *testing.T) {
+	tier.Long(t)
 	bucket := limitOf(budget.KindBucket, 20, time.Second)
 	bucket.Burst = 50
 	aligned := limitOf(budget.KindWindow, 100_000, day)
@@ -131,6 +133,7 @@ func TestAllowAdmitsABurstAfterDecide(t *testing.T) {
 
 // The burst reserves of idle limiters cause few commands, and those of short limits finally none.
 func TestIdleLimitersCauseLittleTraffic(t *testing.T) {
+	tier.Long(t)
 	for _, c := range []struct {
 		limit         budget.Limit
 		limiters      int
@@ -168,6 +171,7 @@ func TestIdleLimitersCauseLittleTraffic(t *testing.T) {
 
 // A crash loses the burst reserve. A crash loop must not use up a long quota with that.
 func TestCrashLoopWastesLittle(t *testing.T) {
+	tier.Long(t)
 	const amount, crashes = 100_000, 100
 	aligned := limitOf(budget.KindWindow, amount, 0)
 	aligned.Align, aligned.Zone = budget.AlignMonth, "UTC"

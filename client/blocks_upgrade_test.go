@@ -14,6 +14,7 @@ import (
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 // The tests of the admission service are here because only package fake has older versions.
@@ -90,6 +91,7 @@ func TestVersion9DeniesABlockedKeyAtZeroCost(t *testing.T) {
 }
 
 func TestVersion9WaitsForTheEndOfABlockAtZeroCost(t *testing.T) {
+	tier.Long(t)
 	for name := range operationsOf(nil) {
 		withVersion9(t, budget.ModeLeased, func(t *testing.T, _ *client.Client, s *admission.Service) {
 			began, r := time.Now(), zeroCost("api", "timed", "jobs")

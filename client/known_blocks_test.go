@@ -14,6 +14,7 @@ import (
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 // outageWorld is an admission service with the budget "org" and its child "api". Both fail open.
@@ -88,6 +89,7 @@ func (w outageWorld) stop() {
 
 // A denial by one limit's amount of 0 was taken for a block of the whole key.
 func TestAmountOfZeroDeniesOnlyItsLimitInAnOutage(t *testing.T) {
+	tier.Long(t)
 	for _, k := range []budget.KeySettings{
 		{Key: "ann", Plan: "free"},
 		{Key: "ann", Overrides: []budget.KeyOverride{{LimitAmount: budget.LimitAmount{Metric: "gpu"}}}},
@@ -105,6 +107,7 @@ func TestAmountOfZeroDeniesOnlyItsLimitInAnOutage(t *testing.T) {
 }
 
 func TestBlockInAParentCoversEveryCostInAnOutage(t *testing.T) {
+	tier.Long(t)
 	for _, upgraded := range []bool{false, true} {
 		withOutageWorld(t, upgraded, func(w outageWorld) {
 			w.setKey(budget.KeySettings{Key: "evil", Blocked: true})
@@ -120,6 +123,7 @@ func TestBlockInAParentCoversEveryCostInAnOutage(t *testing.T) {
 
 // A denial by the block of a key replaces that by an amount of 0, and tells when the block ends.
 func TestBlockOfAKeyWidensAKnownBlockInAnOutage(t *testing.T) {
+	tier.Long(t)
 	for _, lasts := range []time.Duration{0, 10 * time.Minute} {
 		withOutageWorld(t, true, func(w outageWorld) {
 			w.setKey(budget.KeySettings{Key: "ann", Plan: "free"})
@@ -135,6 +139,7 @@ func TestBlockOfAKeyWidensAKnownBlockInAnOutage(t *testing.T) {
 
 // A session showed the block of the key, but that was forgotten with the session.
 func TestBlockThatFirstDeniesInAnOutage(t *testing.T) {
+	tier.Long(t)
 	withOutageWorld(t, true, func(w outageWorld) {
 		w.setKey(budget.KeySettings{Key: "ann", Plan: "free"})
 		w.want("org", "ann", client.Cost{"gpu": 1}, true)
@@ -165,6 +170,7 @@ func (w outageWorld) denyFreeKeys() (keys []budget.KeySettings) {
 
 // Any edit of a key was taken for a block of every cost.
 func TestBulkEditWidensNoBlockInAnOutage(t *testing.T) {
+	tier.Long(t)
 	withOutageWorld(t, true, func(w outageWorld) {
 		keys := w.denyFreeKeys()
 		for i := range keys {
@@ -181,6 +187,7 @@ func TestBulkEditWidensNoBlockInAnOutage(t *testing.T) {
 
 // The blocks of other keys used up the requests that follow the end of a network's block.
 func TestOtherBlocksKeepNoNetworkBlockedInAnOutage(t *testing.T) {
+	tier.Long(t)
 	withOutageWorld(t, true, func(w outageWorld) {
 		w.setKey(budget.KeySettings{Key: "203.0.113.0/24", Blocked: true})
 		w.denyFreeKeys()
@@ -225,6 +232,7 @@ func TestRetriedReservationKeepsABlockInAnOutage(t *testing.T) {
 
 // The end of a network's block names no key, so its addresses stayed blocked in a later outage.
 func TestLiftedBlockDoesNotReturnInAnOutage(t *testing.T) {
+	tier.Long(t)
 	const address = "203.0.113.9"
 	for _, key := range []string{address, "203.0.113.0/24"} {
 		for _, lasts := range []time.Duration{0, 10 * time.Minute} {

@@ -19,6 +19,7 @@ import (
 // TestBucketGetsRefunds: 20 callers reserve 4,596 tokens at a time of a bucket that fills in 6 s.
 // Refunded credits used to stay on their old lease, which ended before the next reservation did.
 func TestBucketGetsRefunds(t *testing.T) {
+	tier.Long(t)
 	const reserved, warmUp, measured = 4596, 6 * time.Second, 24 * time.Second
 	limit := budget.Limit{Metric: "tokens", Kind: budget.KindBucket, Amount: 100_000, Burst: 50_000,
 		Per: 12 * time.Second}

@@ -9,12 +9,14 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testing/tier"
 	"github.com/leased-io/leased/lease"
 )
 
 // Remaining was too low by nearly half of the limit, because each process leased as much ahead as
 // its burst had spent. This test asserts the bounds that the comment of Quota states.
 func TestRemainingIsWithinItsBounds(t *testing.T) {
+	tier.Long(t)
 	const amount, processes = 2000, 10
 	for _, kind := range []budget.Kind{budget.KindWindow, budget.KindSliding, budget.KindBucket} {
 		for _, traffic := range []struct {

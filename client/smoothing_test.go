@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/clienttest"
+	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 // TestSmoothing: with a burst of 1 a fleet leaves a gap between any two requests.
@@ -49,6 +50,7 @@ func TestSmoothing(t *testing.T) {
 // TestCrowdOnASmallBurst: many processes that want more than there is use all of it, and come for
 // their credits one after the other. They once came together, 40 times for each admission.
 func TestCrowdOnASmallBurst(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		const processes, perSecond, burst, length = 40, 100, 50, 10 * time.Second
 		c := clienttest.NewCoordinator(budget.Budget{Name: "b", Limits: []budget.Limit{{
@@ -89,6 +91,7 @@ func TestCrowdOnASmallBurst(t *testing.T) {
 // TestTurnsOfThoseWhoLeft: after a crowd had given up, whoever came behind it still waited for its
 // turn, 30 seconds at a bucket that had been full for 28.
 func TestTurnsOfThoseWhoLeft(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := clienttest.NewCoordinator(budget.Budget{Name: "b", Limits: []budget.Limit{{
 			Metric: "requests", Kind: budget.KindBucket, Amount: 10, Per: time.Second, Burst: 10}}})

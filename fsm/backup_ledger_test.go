@@ -13,6 +13,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/usage"
 	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/internal/testing/tier"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
 )
@@ -232,6 +233,7 @@ func TestRandomLedgersRestore(t *testing.T) {
 // TestRestoreAddsHistoryOnce: a gateway that started first has recorded usage of the same day, the
 // history spans several batches and has an "other" row, and the restore is interrupted.
 func TestRestoreAddsHistoryOnce(t *testing.T) {
+	tier.Long(t)
 	const keys = 12_000
 	put := putKeyedB(budget.Limit{Per: time.Second})
 	put.PutBudget.Budget.History = &budget.History{Hours: 2, Days: 2, Keys: keys - 10}

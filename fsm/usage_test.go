@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testing/tier"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -168,6 +169,7 @@ func TestUsageOfReservations(t *testing.T) {
 }
 
 func TestUsageRetention(t *testing.T) {
+	tier.Long(t)
 	w := newUsageWorld(t, usageBudget(&budget.History{Hours: 2, Days: 2, Keys: 1}, time.Hour))
 	w.take("alice", 1)
 	r, grants := w.take("bob", 5)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/testing/tier"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -88,6 +89,7 @@ func shows(n *Node, right time.Duration) time.Duration {
 // TestCalendarFollowsTheMedian: the leader's wall clock is hours off, and steps; calendar time is
 // that of the other two, also of the next leader.
 func TestCalendarFollowsTheMedian(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := &wallClocks{off: map[string]time.Duration{}}
 		c := startVirtual(t, 3, w.tune)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/internal/testing/tier"
 	"github.com/leased-io/leased/node"
 )
 
@@ -170,6 +171,7 @@ func TestFollowerThatCaughtUpProvesTime(t *testing.T) {
 }
 
 func TestEpochCountsDowntime(t *testing.T) {
+	tier.Long(t)
 	const margin = 3 * time.Second
 	for name, tt := range map[string]struct {
 		count         bool
@@ -209,6 +211,7 @@ func TestEpochCountsDowntime(t *testing.T) {
 // With the default settings, one wrong wall clock of three changes the counted downtime neither
 // way. The log had the leader's own wall time, so a leader whose clock was behind added that error.
 func TestDowntimeFollowsTheMajority(t *testing.T) {
+	tier.Long(t)
 	for _, off := range []time.Duration{-day, -night, day} {
 		for _, when := range []string{"before", "after", "always", "just before", "without a voter"} {
 			for _, wrong := range []string{"n1", "n2", "n3"} {

@@ -9,6 +9,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 // admittedIn returns how many requests a caller that always waits gets admitted in d.
@@ -26,6 +27,7 @@ func admittedIn(t *testing.T, d time.Duration, wait func(context.Context, int64)
 // TestLimitersFollowKeyRates: a running limiter admits at the rate of its key's plan, also if the
 // plan's bucket fills much faster or slower than the budget's, and follows each change at once.
 func TestLimitersFollowKeyRates(t *testing.T) {
+	tier.Long(t)
 	tenants := func(pro budget.Credits) budget.Budget {
 		return budget.Budget{Name: "api", Keyed: true,
 			Limits: []budget.Limit{

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leased-io/leased/budget/zones"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 func zone(t *testing.T, name string) *budget.Zone {
@@ -86,6 +87,7 @@ func TestCalendarWindows(t *testing.T) {
 // TestCalendarWindowsTile: windows follow each other without gap or overlap, at every transition,
 // and no longer than they may be: in zones that do all there is to do.
 func TestCalendarWindowsTile(t *testing.T) {
+	tier.Long(t)
 	for _, name := range []string{"UTC", "Europe/Berlin", "Asia/Kathmandu", "Pacific/Apia",
 		"America/St_Johns", "America/Sao_Paulo", "Australia/Lord_Howe", "Africa/Casablanca",
 		"Antarctica/Troll", "Pacific/Kwajalein", "America/Havana", "Africa/Monrovia"} {

@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/internal/testing/tier"
 	"github.com/leased-io/leased/spec/twin"
 	"github.com/leased-io/leased/test/jepsen-lite/sim/hosts"
 	"github.com/leased-io/leased/trace"
@@ -22,6 +23,7 @@ var exemptionSeeds = flag.Uint64("exemptions.seeds", 2, "number of runs of TestH
 // TestHonestExemptions changes modes and cuts a client's link at random. The checker must find the
 // evidence for every shadow and fail-open admission, also from a checkpoint on.
 func TestHonestExemptions(t *testing.T) {
+	tier.Long(t)
 	var shadowed, failedOpen int64
 	for seed := range *exemptionSeeds {
 		dir := t.TempDir()

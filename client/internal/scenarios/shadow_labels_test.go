@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/spend"
 	"github.com/leased-io/leased/internal/limiter/wallet"
+	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 // labelPaths adds the requests of a Limiter that is opened for one account to levelsPaths.
@@ -43,6 +44,7 @@ func labelPaths() map[string]func(context.Context, levelsCaller) error {
 // TestLabelsOfShadowLevelsAreOptional checks on each path that the enforced parent decides on a
 // request without the label of its shadow child, and that enforcing the child requires the label.
 func TestLabelsOfShadowLevelsAreOptional(t *testing.T) {
+	tier.Long(t)
 	cases := []struct {
 		child, parent string // key templates
 		labels        map[string]string

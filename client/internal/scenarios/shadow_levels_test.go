@@ -14,6 +14,7 @@ import (
 	"github.com/leased-io/leased/internal/cluster/spend"
 	"github.com/leased-io/leased/internal/limiter/wallet"
 	"github.com/leased-io/leased/internal/ops/summary"
+	"github.com/leased-io/leased/internal/testing/tier"
 	"github.com/leased-io/leased/spec/twin"
 	"github.com/leased-io/leased/trace"
 )
@@ -93,6 +94,7 @@ func (l level) budget(name, parent, path string) budget.Budget {
 // TestShadowLevels checks on each path that only enforced levels and blocks deny, that shadow
 // levels report what they would deny, and that the trace checker accepts all of it.
 func TestShadowLevels(t *testing.T) {
+	tier.Long(t)
 	const shadow, enforced = budget.ModeShadow, budget.ModeLeased
 	cases := []struct {
 		child, parent level
@@ -159,6 +161,7 @@ func makeRegional(parent, child *budget.Budget) {
 // TestShadowLevelEdits switches the mode of either level back and forth under an open limiter, and
 // then blocks the key in the shadow level.
 func TestShadowLevelEdits(t *testing.T) {
+	tier.Long(t)
 	inTracedCluster(t, func(t *testing.T, w *nodesWorld, c *client.Client) {
 		for path, request := range levelsPaths {
 			for _, trial := range []string{"child", "parent"} {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 func resetBy(a Actor, name string) Record {
@@ -34,6 +35,7 @@ func checkAccounted(t *testing.T, l *Log) {
 
 // TestFloodKeepsRareRecords: 2,100 resets after logins used to evict the record of a credit.
 func TestFloodKeepsRareRecords(t *testing.T) {
+	tier.Long(t)
 	app := Actor{Program: "login", Application: true}
 	same := func(a Actor) func(int) Record { return func(int) Record { return resetBy(a, "b") } }
 	for name, c := range map[string]struct {

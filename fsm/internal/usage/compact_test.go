@@ -14,6 +14,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/codec"
 	"github.com/leased-io/leased/fsm/internal/cow"
+	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 func (f *fixture) encoded() []byte {
@@ -79,6 +80,7 @@ func randomOperation(rng *rand.Rand, step int) func(*fixture) {
 // TestCompactionChangesNoReport compares a store with one that never compacts, and with a replica
 // that restarts from its snapshots. Odd seeds evict, so that only the replica must agree.
 func TestCompactionChangesNoReport(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { compareCompaction(t, seed) })
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/leased-io/leased/budget/zones"
 	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 func findZone(t testing.TB, name string) *budget.Zone {
@@ -47,6 +48,7 @@ func (f *fixture) localUsage(q Query) map[string]budget.Credits {
 
 // TestLocalDaysEqualASumOfEvents runs across the changes to and from summer time of 2026.
 func TestLocalDaysEqualASumOfEvents(t *testing.T) {
+	tier.Long(t)
 	names := []string{"Europe/London", "Atlantic/Azores", "America/Santiago", "Asia/Kathmandu",
 		"Australia/Lord_Howe", "America/St_Johns", "Pacific/Kiritimati", "Africa/Abidjan"}
 	for seed, name := range names {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 func uuid(i int) string {
@@ -92,6 +93,7 @@ func liveHeap() int {
 
 // TestSizeOfTheDefaultHistory uses 4 % of the default keys. BenchmarkAgedHistory uses all.
 func TestSizeOfTheDefaultHistory(t *testing.T) {
+	tier.Long(t)
 	const keys = budget.DefaultHistoryKeys / 25
 	for _, w := range workloads {
 		before := liveHeap()

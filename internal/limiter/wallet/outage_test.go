@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/internal/cluster/spend"
 	"github.com/leased-io/leased/internal/limiter/wallet"
 	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 // outlast waits for longer than a reporter may be silent.
@@ -30,6 +31,7 @@ func restartAll(c *testcluster.Cluster) {
 }
 
 func TestOutagesKeepTheReservationsOfAHealthyProcess(t *testing.T) {
+	tier.Long(t)
 	type cluster = *testcluster.Cluster
 	for name, c := range map[string]struct {
 		nodes int

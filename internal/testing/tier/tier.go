@@ -4,7 +4,7 @@ package tier
 
 import "testing"
 
-// Long leaves a test to make ci. It is for tests that take about a second of CPU time or more.
+// Long leaves a test to make ci. It is for tests that take half a second of CPU time or more.
 func Long(tb testing.TB) {
 	tb.Helper()
 	if testing.Short() {

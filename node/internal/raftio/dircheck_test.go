@@ -14,6 +14,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/metadb"
+
+	"github.com/leased-io/leased/internal/testing/tier"
 )
 
 var walMetaFile = filepath.Join(walDir, metadb.FileName)
@@ -218,6 +220,7 @@ func (f *recordingFSM) Apply(entry *raft.Log) any {
 // TestFlippedBits flips one bit at a time, in every fifth byte that is in use. The directory is
 // refused, or holds all that was stored, and nothing panics.
 func TestFlippedBits(t *testing.T) {
+	tier.Long(t)
 	eachStore(t, func(t *testing.T, d *testDir) {
 		const entries = 40 // more than one page of bbolt
 		d.start(2)
