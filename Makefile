@@ -61,15 +61,23 @@ build: ## build bin/leased
 	go build -trimpath -ldflags "-X main.version=$(VERSION)" -o bin/leased ./cmd/leased
 
 # These packages take long to compile and run, and are left to make sweeps.
-SWEEPS := spec/twin/explore \
-	$(addprefix test/jepsen-lite/,cluster process/... sim) \
+SWEEPS := spec/twin/explore test/jepsen-lite/... \
 	$(addprefix test/properties/,efficiency llm regions spend verdicts)
+
+# Most test binaries in these directories link a whole node, which takes longer than their tests.
+# Without LONG=1, make test runs a directory only if it has uncommitted changes.
+HEAVY := bench cmd gateway $(addprefix internal/,admission agent llm ops) \
+	$(addprefix test/,compat e2e properties/checkscale)
+UNCHANGED = $(foreach dir,$(HEAVY),$(if $(shell git status --porcelain $(dir) 2>/dev/null),,$(dir)))
 
 # Packages already run in parallel, and tests in virtual time use less CPU time on one thread.
 # Without LONG=1, go test repeats only the tests whose code or files have changed.
 .PHONY: test
+test: skipped = $(if $(LONG),,$(UNCHANGED))
 test: ## tier 1: run the fast tests, which need only Go; LONG=1 adds the long ones; EXCEPT= skips directories
-	@$(GO_TEST) $(if $(LONG),-count=1,-short -cpu 1) $(call except,$(SWEEPS) $(EXCEPT))
+	@$(GO_TEST) $(if $(LONG),-count=1,-short -cpu 1) \
+		$(call except,$(SWEEPS) $(EXCEPT) $(addsuffix /...,$(skipped)))
+	$(if $(LONG),,echo "make test LONG=1 adds the long tests, and these unchanged directories:" $(skipped))
 
 # These packages have integration tests with a target, and a CI step, of their own.
 OWN_STEP := bench/gotest bench/table test/compat/install test/compat/upgrade test/project/helm \
@@ -88,7 +96,7 @@ lint: ## run the linters, including go vet
 fmt: ## format the code
 	$(GOLANGCI) fmt
 
-# make test fails if one of these files is stale.
+# make test LONG=1 fails if one of these files is stale.
 .PHONY: docs
 docs: ## regenerate the reference pages, the budget file schema and the package table
 	go test ./cmd/leased ./test/project/reference ./test/project/architecture ./test/e2e/outages -count=1 \
@@ -118,7 +126,7 @@ CI_STAGES = \
 	sdk-scenarios \
 	helm,journey,node-sdks,demo-check \
 	sdks
-CI_RACE := race-raft,race-cli,race-agent,race-gateway,race-internal
+CI_RACE := race-client,race-node,race-raft,race-cli,race-agent,race-gateway,race-internal
 CI_BUILDS := bench-check,bench-tools,install-check,packages-check
 
 # -trimpath makes the build cache independent of directories, so that install-check and the earlier

@@ -1,10 +1,5 @@
 # Benchmarks. The root Makefile includes this file.
 
-.PHONY: check-long
-check-long: ## have the trace checker check 100,000,000 events, and print what lived on its heap: minutes
-	go test ./spec/twin -run '^$$' -bench '^BenchmarkCheckHeap$$' -benchtime 1x -timeout 30m \
-		-check.long
-
 # One workload writes up to 2.5 KB for each decision below TMPDIR, and deletes it afterwards. ONLY=
 # matches LIMIT/PROTOCOL/FILES, such as bucket-1h/direct/one-clock. KEEP= is a directory in
 # which the traces stay for later runs.

@@ -28,14 +28,23 @@ RACE_TEST := $(RACE) $(GO_TEST) -race -cpu 1 -count=1 -timeout 30m
 # detector, which slows them down tenfold.
 LONG_UNDER_RACE := TestRetryAfterIsRight|TestFewArePending|TestWithSizing|TestDriftIsNoticed|TestPhases|TestWrongFilesOfAnySize|TestEveryCommandAcceptsEveryName
 race_test = $(RACE_TEST) -skip '^($(LONG_UNDER_RACE))$$' $(patsubst %,./%/...,$(1))
+# The directories that .ci/inputs lists for the current target.
+INPUTS = $(shell sed -n 's/^$@ //p' .ci/inputs)
 
 .PHONY: race
-race: ## run the untagged tests of node, client and transport under the race detector
-	@$(call race_test,node client transport)
+race: ## run the short tests of client, node and transport under the race detector
+	@$(call race_test,client node transport) -short
+
+# These run the tests that call tier.Long, and that make race therefore skips.
+.PHONY: race-client race-node
+race-client race-node:
+	@files=$$(grep -rl --include='*_test.go' 'tier\.Long(' $(INPUTS))
+	long=$$(awk -F '[ (]' '/^func /{ name = $$2 } /tier\.Long\(/{ print name }' $$files | paste -sd '|')
+	$(call race_test) -run "^($$long)$$" $$(dirname $$files | sort -u | sed 's|^|./|')
 
 .PHONY: race-agent race-cli race-gateway race-internal
 race-agent race-cli race-gateway race-internal:
-	@$(call race_test,$(shell sed -n 's/^$@ //p' .ci/inputs))
+	@$(call race_test,$(INPUTS))
 
 .PHONY: race-raft
 race-raft: ## run the tests of fsm's Raft adapter and one fault injection run under the race detector
