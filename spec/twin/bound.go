@@ -1,12 +1,8 @@
 package twin
 
 import (
-	"cmp"
-	"iter"
 	"slices"
 	"sort"
-
-	"github.com/leased-io/leased/spec/twin/internal/spool"
 )
 
 // Check 4: every account is within its bound, wherever in their spans the credits were spent.
@@ -34,9 +30,13 @@ func (c *checker) checkBound(charts map[*account]*chartRecorder) {
 		}
 		return meters[a]
 	}
-	order := func(s *span) int64 { return s.order }
-	for s := range inLogOrder(&c.spans, order, func() { clear(meters) }) {
+	shard := 0
+	for s := range inLogOrder(&c.spans, func(s *span) int64 { return s.order }) {
 		a := c.accounts[s.account]
+		if a.shard != shard {
+			shard = a.shard
+			clear(meters)
+		}
 		inherit(a, s, metersOf)
 		if s.outstanding || charts != nil && charts[a] == nil {
 			continue
@@ -254,34 +254,5 @@ func (l *leak) remove(n int64) {
 	l.level -= n
 	if l.level <= 0 {
 		l.level, l.fraction = 0, 0
-	}
-}
-
-// inLogOrder yields the records of a spool that is partitioned by facts.logPartition, shard by shard.
-// It calls nextShard, unless that is nil, before each shard.
-func inLogOrder[T any](s *spool.Spool[T], order func(*T) int64, nextShard func()) iter.Seq[*T] {
-	type sortKey struct {
-		order int64
-		index int
-	}
-	return func(yield func(*T) bool) {
-		var records []T
-		var keys []sortKey
-		partitions := s.Keys()
-		for i, p := range partitions {
-			if nextShard != nil && (i == 0 || p>>shardShift != partitions[i-1]>>shardShift) {
-				nextShard()
-			}
-			records, keys = records[:0], keys[:0]
-			for r := range s.Records(p) {
-				keys, records = append(keys, sortKey{order(r), len(records)}), append(records, *r)
-			}
-			slices.SortFunc(keys, func(a, b sortKey) int { return cmp.Compare(a.order, b.order) })
-			for _, k := range keys {
-				if !yield(&records[k.index]) {
-					return
-				}
-			}
-		}
 	}
 }

@@ -55,9 +55,7 @@ func (bs *books) of(id grantID) []book {
 // checkCover joins the facts about each grant, one partition at a time.
 func (c *checker) checkCover() {
 	bs := books{first: map[grantID]int{}, batches: map[grantID]int64{}}
-	partitions := slices.Concat(c.grants.Keys(), c.uses.Keys())
-	slices.Sort(partitions)
-	for _, p := range slices.Compact(partitions) {
+	for p := range grantPartitions {
 		c.loadBooks(&bs, p)
 		for u := range c.uses.Records(p) {
 			charges := bs.of(u.id)
@@ -75,7 +73,7 @@ func (c *checker) checkCover() {
 	}
 }
 
-func (c *checker) loadBooks(bs *books, partition uint64) {
+func (c *checker) loadBooks(bs *books, partition int) {
 	bs.list = bs.list[:0]
 	clear(bs.first)
 	clear(bs.batches)

@@ -2,11 +2,10 @@ package twin
 
 // Check 3 for parent budgets, which the models do not have. The checker calls it EveryLevel:
 //
-//	what a session admitted on a limit <= what it was granted on each limit above that one
+//	what a session admitted on a limit <= what it may have spent of each limit above that one
 //
-// The fourth check counts every granted credit as spent. So a parent's bound covers the admissions
-// of its children, whatever a client did with the parent's leases. The log reader checks the same for
-// central decisions: each has a charge for every limit of its lineage.
+// So the fourth check of a parent covers the admissions of its children. The log reader checks the
+// same for central decisions: each has a charge for every limit of its lineage.
 
 // lineage is a budget and its ancestors, for as long as none of them changes.
 type lineage struct {
@@ -14,54 +13,60 @@ type lineage struct {
 	budget string
 	until  int64 // the instant of the next change, or of the last entry
 	limits int   // of all levels
-	// above has, for each limit, the enforced limits of its ancestors on which a cost weighs the same.
+	// above has, for each limit, the enforced limits of its ancestors on which costs weigh the same.
 	above map[*limit][]*limit
 }
 
-// draw is what a session took from one lease.
+// draw is what a session took from one lease: at most spent, and at least admitted.
 type draw struct {
-	session           uint64
-	granted, admitted int64
-	where             position // of an admission
-	account, lineage  int32
+	session          uint64
+	spent, admitted  int64
+	where            position // of an admission
+	account, lineage int32
 }
 
 func (c *checker) addDraw(b *book) {
-	if c.hierarchical.has(b.id.session) && !b.id.isDecision() {
-		c.draws.Add(b.id.session%grantPartitions,
-			&draw{b.id.session, b.amount - b.returned, b.drawn, b.usedAt, b.account, b.lineage})
+	if !c.hierarchical.has(b.id.session) || b.id.isDecision() {
+		return
 	}
+	d := draw{b.id.session, b.amount - b.returned, b.drawn, b.usedAt, b.account, b.lineage}
+	if c.limitOf(b).Kind == KindSlots {
+		d.spent = maxQuantity // one slot serves any number of admissions
+	} else if b.holding.ended != 0 {
+		d.spent = b.holding.inUse
+	}
+	c.draws.Add(int(d.session%grantPartitions), &d)
 }
 
 // checkLevels compares the sums of each session. It skips those that ran into debt, because each
 // level has its own debts, and those with regional shares, whose credits are reused.
 func (c *checker) checkLevels() {
-	type sum struct {
-		session       uint64
-		limit, parent *limit
+	type level struct {
+		session uint64
+		limit   *limit
 	}
-	for _, p := range c.draws.Keys() {
-		granted, admitted := map[sum]int64{}, map[sum]int64{}
+	type pair struct {
+		child  *limit
+		parent level
+	}
+	for p := range c.draws.Partitions() {
+		spent, admitted := map[level]int64{}, map[pair]int64{}
 		for d := range c.draws.Records(p) {
-			lim := c.accounts[d.account].limit
-			if lim.Kind == KindSlots { // one slot serves any number of admissions
-				granted[sum{session: d.session, parent: lim}] = never
-			} else {
-				granted[sum{session: d.session, parent: lim}] += d.granted
-			}
+			own := level{d.session, c.accounts[d.account].limit}
+			spent[own] = min(spent[own]+d.spent, maxQuantity)
 		}
 		for d := range c.draws.Records(p) {
 			if d.admitted == 0 || c.indebted.has(d.session) || c.regional.has(d.session) {
 				continue
 			}
-			lim := c.accounts[d.account].limit
-			for _, parent := range c.lineages[d.lineage].above[lim] {
-				admitted[sum{d.session, lim, parent}] += d.admitted
-				n, have := admitted[sum{d.session, lim, parent}], granted[sum{session: d.session, parent: parent}]
-				if n > have {
-					c.violated(EveryLevel, []position{d.where}, "session %d admitted %s %s on %s, and "+
-						"its parent %s granted it only %s", d.session, lim.Amount(n), lim.Metric, lim.Budget,
-						parent.Budget, lim.Amount(have))
+			child := c.accounts[d.account].limit
+			for _, above := range c.lineages[d.lineage].above[child] {
+				k := pair{child, level{d.session, above}}
+				admitted[k] += d.admitted
+				if admitted[k] > spent[k.parent] {
+					c.violated(EveryLevel, []position{d.where}, "session %d admitted %s%s on %s, and "+
+						"only %s on its parent %s", d.session, child.Amount(admitted[k]), child.unit(),
+						child.Budget, child.Amount(spent[k.parent]), above.Budget)
 				}
 			}
 		}

@@ -34,7 +34,7 @@ func (c *checker) addHeartbeat(b *book) {
 func (c *checker) checkSlots() {
 	// replaced has the leases that a later heartbeat replaces, by their ids in the log.
 	replaced := map[grantID]believed{}
-	for h := range inLogOrder(&c.heartbeats, func(h *heartbeat) int64 { return h.order }, nil) {
+	for h := range inLogOrder(&c.heartbeats, func(h *heartbeat) int64 { return h.order }) {
 		previous := grantID{session: h.id.session, number: h.renews}
 		held := c.renew(replaced[previous], h)
 		delete(replaced, previous)

@@ -2,7 +2,9 @@ package twin
 
 import (
 	"fmt"
+	"iter"
 	"math"
+	"slices"
 
 	"github.com/leased-io/leased/spec/twin/internal/spool"
 )
@@ -83,7 +85,7 @@ type account struct {
 	key   string
 	index int32
 	// shard is the same for all accounts of one budget, metric and key.
-	shard uint64
+	shard int
 	// busiest and exceeded are the results of the fourth check.
 	busiest  struct{ admitted, bound int64 }
 	exceeded bool
@@ -221,13 +223,37 @@ const (
 	grantPartitions = 1024
 	shards          = 64
 	orderBits       = 18 // a partition has the spans of at most 2^18 consecutive charges
-	shardShift      = 48
 )
 
-func (id grantID) partition() uint64 { return (id.session*31 + id.number) % grantPartitions }
+func (id grantID) partition() int { return int((id.session*31 + id.number) % grantPartitions) }
 
-func (f *facts) logPartition(c *charge) uint64 {
-	return f.accounts[c.account].shard<<shardShift | uint64(c.order)>>orderBits
+func (f *facts) logPartition(c *charge) int {
+	return int(c.order>>orderBits)*shards + f.accounts[c.account].shard
 }
 
 func (f *facts) addSpan(s *span) { f.spans.Add(f.logPartition(&s.charge), s) }
+
+// inLogOrder yields the records of a spool that is partitioned by logPartition: shard by shard, and
+// in each shard by their order.
+func inLogOrder[T any](s *spool.Spool[T], order func(*T) int64) iter.Seq[*T] {
+	const indexBits = 64 - orderBits
+	return func(yield func(*T) bool) {
+		var records []T
+		var keys []uint64 // the low bits of a record's order, and its index
+		for shard := range shards {
+			for p := shard; p < s.Partitions(); p += shards {
+				records, keys = records[:0], keys[:0]
+				for r := range s.Records(p) {
+					keys = append(keys, uint64(order(r))<<indexBits|uint64(len(records)))
+					records = append(records, *r)
+				}
+				slices.Sort(keys)
+				for _, key := range keys {
+					if !yield(&records[key&(1<<indexBits-1)]) {
+						return
+					}
+				}
+			}
+		}
+	}
+}

@@ -147,7 +147,7 @@ func (l *logReader) account(lim *limit, key string) *account {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(lim.Budget + lim.Metric + key)) // it never fails
 	a := &account{limit: lim, key: key, index: int32(len(l.accounts)),
-		shard: uint64(hash.Sum32()>>8) % shards}
+		shard: int(hash.Sum32()>>8) % shards}
 	l.accounts, lim.accounts[key] = append(l.accounts, a), a
 	lim.addAccount(a)
 	return a

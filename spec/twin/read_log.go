@@ -42,7 +42,7 @@ type openLease struct{ id, limit uint64 }
 
 // maxOpenLeases bounds session.leases. A holder has far fewer at a time, so it finished with the
 // older ones several requests ago.
-const maxOpenLeases = 256
+const maxOpenLeases = 64
 
 // decision is the part of a central decision whose charges are being read.
 type decision struct {

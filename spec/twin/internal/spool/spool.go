@@ -2,77 +2,61 @@
 package spool
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"iter"
-	"maps"
 	"os"
 	"slices"
 	"unsafe"
 )
 
 // maxBuffered is how many bytes of records a Spool holds before it writes them out.
-const maxBuffered = 8 << 20
+const maxBuffered = 4 << 20
 
 // Spool holds records of a type without pointers, which it stores as they are laid out in memory.
 // The zero value is empty, and creates no file while its records fit in memory. The first I/O error
 // ends all iterations early, and Close returns it. It is not safe for concurrent use.
 type Spool[T any] struct {
-	partitions map[uint64]*partition[T]
-	buffered   int // records
+	blocks [][]block // by partition
+	// pending are the records that have no block yet, and partitions says where each belongs.
+	pending    []T
+	partitions []int32
+	grouped    []T // the records of the latest blocks
 	file       *os.File
-	size       int64
+	written    int // records
 	err        error
 }
 
-type partition[T any] struct {
-	blocks []block // in the file
-	tail   []T
-}
+// block is consecutive records of one partition. Those from Spool.written on are in Spool.grouped.
+type block struct{ first, n int }
 
-type block struct {
-	offset  int64
-	records int
-}
-
-// Add appends a record to a partition.
-func (s *Spool[T]) Add(key uint64, record *T) {
-	p := s.partitions[key]
-	if p == nil {
-		if s.partitions == nil {
-			s.partitions = map[uint64]*partition[T]{}
-		}
-		p = &partition[T]{}
-		s.partitions[key] = p
-	}
-	p.tail = append(p.tail, *record)
-	s.buffered++
-	if s.buffered*int(unsafe.Sizeof(*record)) >= maxBuffered {
-		s.flush()
+// Add appends a record to a partition. Partitions are numbered from 0, and should be dense. Add must
+// not be called once the spool has been read.
+func (s *Spool[T]) Add(partition int, record *T) {
+	s.pending, s.partitions = append(s.pending, *record), append(s.partitions, int32(partition))
+	if len(s.pending)*int(unsafe.Sizeof(*record)) >= maxBuffered {
+		s.group()
+		s.write()
 	}
 }
 
-// Keys returns the keys of the partitions in ascending order.
-func (s *Spool[T]) Keys() []uint64 { return slices.Sorted(maps.Keys(s.partitions)) }
+// Partitions returns the number of partitions, some of which may be empty.
+func (s *Spool[T]) Partitions() int {
+	s.group()
+	return len(s.blocks)
+}
 
 // Records yields the records of a partition in the order in which they were added. A pointer is
 // valid until the next one is yielded.
-func (s *Spool[T]) Records(key uint64) iter.Seq[*T] {
+func (s *Spool[T]) Records(partition int) iter.Seq[*T] {
 	return func(yield func(*T) bool) {
-		p := s.partitions[key]
-		if p == nil {
+		if partition >= s.Partitions() {
 			return
 		}
-		var buffer []T
-		for i := 0; i <= len(p.blocks) && s.err == nil; i++ {
-			records := p.tail
-			if i < len(p.blocks) {
-				buffer = s.read(buffer, p.blocks[i])
-				records = buffer
-			}
-			for j := range records {
-				if !yield(&records[j]) {
+		for _, b := range s.blocks[partition] {
+			records := s.read(b)
+			for i := range records {
+				if !yield(&records[i]) {
 					return
 				}
 			}
@@ -85,7 +69,7 @@ func (s *Spool[T]) Close() error {
 	err := s.err
 	if s.file != nil {
 		err = errors.Join(err, s.file.Close())
-		_ = os.Remove(s.file.Name()) // see create
+		_ = os.Remove(s.file.Name()) // it is mostly gone already: see write
 	}
 	*s = Spool[T]{}
 	if err != nil {
@@ -94,46 +78,58 @@ func (s *Spool[T]) Close() error {
 	return nil
 }
 
-func (s *Spool[T]) flush() {
-	if s.file == nil && s.err == nil {
-		s.file, s.err = create()
+// group makes blocks of the pending records, by a counting sort.
+func (s *Spool[T]) group() {
+	if len(s.pending) == 0 {
+		return
 	}
-	w := bufio.NewWriterSize(s.file, 1<<18)
+	next := make([]int, slices.Max(s.partitions)+1)
 	for _, p := range s.partitions {
-		if len(p.tail) > 0 && s.err == nil {
-			p.blocks = append(p.blocks, block{s.size, len(p.tail)})
-			n, err := w.Write(bytesOf(p.tail))
-			s.size, s.err = s.size+int64(n), err
+		next[p]++
+	}
+	s.blocks = append(s.blocks, make([][]block, max(0, len(next)-len(s.blocks)))...)
+	first := 0
+	for p, n := range next {
+		if n > 0 {
+			s.blocks[p] = append(s.blocks[p], block{s.written + first, n})
 		}
-		// A partition that has gone quiet must not keep its buffer.
-		if len(p.tail) < cap(p.tail)/4 {
-			p.tail = nil
+		next[p], first = first, first+n
+	}
+	s.grouped = slices.Grow(s.grouped[:0], first)[:first]
+	for i, p := range s.partitions {
+		s.grouped[next[p]] = s.pending[i]
+		next[p]++
+	}
+	s.pending, s.partitions = s.pending[:0], s.partitions[:0]
+}
+
+func (s *Spool[T]) write() {
+	if s.file == nil && s.err == nil {
+		s.file, s.err = os.CreateTemp("", "leased-check-")
+		if s.err == nil {
+			// Where an open file can be removed, a killed process then leaves nothing behind.
+			_ = os.Remove(s.file.Name())
 		}
-		p.tail = p.tail[:0]
 	}
 	if s.err == nil {
-		s.err = w.Flush()
+		_, s.err = s.file.Write(bytesOf(s.grouped))
 	}
-	s.buffered = 0
+	s.written += len(s.grouped)
 }
 
-// create returns a temporary file. Where an open file can be removed, it is, so that a killed
-// process leaves nothing behind.
-func create() (*os.File, error) {
-	f, err := os.CreateTemp("", "leased-check-")
-	if err == nil {
-		_ = os.Remove(f.Name())
+// read returns the records of a block. It reuses the buffer of pending records, which is empty.
+func (s *Spool[T]) read(b block) []T {
+	if b.first >= s.written {
+		return s.grouped[b.first-s.written:][:b.n]
 	}
-	return f, err
-}
-
-func (s *Spool[T]) read(buffer []T, b block) []T {
-	buffer = slices.Grow(buffer[:0], b.records)[:b.records]
-	_, s.err = s.file.ReadAt(bytesOf(buffer), b.offset)
+	records := s.pending[:b.n]
+	if s.err == nil {
+		_, s.err = s.file.ReadAt(bytesOf(records), int64(b.first)*int64(unsafe.Sizeof(records[0])))
+	}
 	if s.err != nil {
 		return nil
 	}
-	return buffer
+	return records
 }
 
 func bytesOf[T any](records []T) []byte {
