@@ -15,14 +15,6 @@ import (
 //go:embed base.css
 var Style string
 
-// Plot is for pages with verdicts and a plot over time, beside Style.
-//
-//go:embed plot.css
-var Plot string
-
-//go:embed plot.js
-var plotScript string
-
 // Text returns a file of a page. It must be embedded, so that it is there.
 func Text(files fs.FS, name string) string {
 	text, err := fs.ReadFile(files, name)
@@ -35,18 +27,8 @@ func Text(files fs.FS, name string) string {
 // Script joins the parts of a page's script, in order: files of a directory without their ".js".
 // They share one scope.
 func Script(files fs.FS, dir string, parts ...string) string {
-	return script("", files, dir, parts)
-}
-
-// PlotScript is Script for a page with a plot over time. plot.js comes first, and says what the
-// parts must have.
-func PlotScript(files fs.FS, dir string, parts ...string) string {
-	return script(plotScript, files, dir, parts)
-}
-
-func script(first string, files fs.FS, dir string, parts []string) string {
 	var b strings.Builder
-	b.WriteString("(() => {\n\"use strict\";\n" + first)
+	b.WriteString("(() => {\n\"use strict\";\n")
 	for _, name := range parts {
 		b.WriteString(Text(files, dir+"/"+name+".js"))
 	}

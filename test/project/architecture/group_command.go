@@ -72,7 +72,7 @@ var commandRows = []Row{
 	{Package: "cmd/leased/internal/toolcmd",
 		Purpose: "the commands `demo`, `bench` and `trace`",
 		Imports: "client cmd/leased/bench cmd/leased/demo cmd/leased/internal/cli " +
-			"cmd/leased/internal/display spec/twin trace",
+			"cmd/leased/internal/display spec/twin spec/twin/timeline trace",
 		Tests: "cmd/leased/internal/budgetcmd cmd/leased/internal/clitest " +
 			"cmd/leased/internal/clustercmd fsm internal/testing/testcluster node"},
 	{Package: "cmd/leased/internal/impactview",

@@ -137,7 +137,7 @@ func writeDemoReport(h *cli.HTMLFile, dir string) error {
 	if err != nil {
 		return err
 	}
-	_, err = checkTrace(h, files, twin.Options{Slack: twin.DefaultSlack})
+	_, err = checkTrace(h, files, twin.Options{Slack: twin.DefaultSlack}, accountFilter{})
 	return err
 }
 

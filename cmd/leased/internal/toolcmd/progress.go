@@ -16,7 +16,7 @@ func showCheckProgress(w io.Writer, opts *twin.Options) (stop func()) {
 		read.Store(r)
 	}
 	return display.ShowProgress(w, func() string {
-		if read.Load() == 0 { // an HTML report needs a pass of its own first
+		if read.Load() == 0 {
 			return "checking: scanning the files"
 		}
 		return "checking: " + display.BytesRead(read.Load(), total.Load())

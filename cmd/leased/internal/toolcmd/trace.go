@@ -9,6 +9,7 @@ package toolcmd
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -32,6 +33,7 @@ type checkCommand struct {
 	from, to  string
 	successor []string
 	htmlPath  string
+	named     accountFilter
 	verbose   bool
 	output    cli.Format
 }
@@ -50,9 +52,12 @@ The check reads whole files, so it may cover more. The report gives the period t
 and lists anything that was not checked or was outside the bound.
 
 The exit code is the result: 0 valid, 1 violation, 3 unknown, 2 if the input is not a trace.
---html also writes a self-contained HTML report, whatever the result.`,
+
+--html also writes a self-contained HTML report, whatever the result. It charts the busiest
+accounts, and those that --budget and --key name. With both flags, an account must match both.`,
 		Example: `  leased trace check trace
-  leased trace check nodes clients --from 2026-03-14T12:00 --to 2026-03-14T18:00`,
+  leased trace check nodes clients --from 2026-03-14T12:00 --to 2026-03-14T18:00
+  leased trace check trace --html report.html --budget users --key ann --key bob`,
 		Args: cli.MinArgs("PATH"),
 		RunE: c.run,
 	}
@@ -65,6 +70,10 @@ The exit code is the result: 0 valid, 1 violation, 3 unknown, 2 if the input is 
 	cli.DurationFlag(flags, &c.opts.Slack, "slack",
 		"tolerance between two clock readings of one instant")
 	flags.StringVar(&c.htmlPath, "html", "", "also write an HTML report of the run to this `file`")
+	flags.StringArrayVar(&c.named.budgets, "budget", nil,
+		"with --html, also chart the budget of this `name`; repeatable")
+	flags.StringArrayVar(&c.named.keys, "key", nil,
+		"with --html, also chart the accounts of this `key`; repeatable")
 	flags.BoolVar(&c.verbose, "verbose", false,
 		"also print the checker's counters and the steps of the proof")
 	c.output.AddFlag(cmd)
@@ -74,6 +83,9 @@ The exit code is the result: 0 valid, 1 violation, 3 unknown, 2 if the input is 
 func (c *checkCommand) run(cmd *cobra.Command, args []string) error {
 	if err := c.parsePeriod(time.Now()); err != nil {
 		return err
+	}
+	if c.named.isSet() && c.htmlPath == "" {
+		return cli.UsageErrorf("--budget and --key select the charts of the HTML report: add --html FILE")
 	}
 	files, err := traceFiles(args)
 	if err != nil {
@@ -88,10 +100,13 @@ func (c *checkCommand) run(cmd *cobra.Command, args []string) error {
 	}
 	defer html.Discard()
 	stopProgress := showCheckProgress(cmd.ErrOrStderr(), &c.opts)
-	report, checkErr := checkTrace(html, files, c.opts)
+	report, checkErr := checkTrace(html, files, c.opts, c.named)
 	stopProgress()
 	if report == nil {
 		return cli.UsageErrorf("%w", checkErr)
+	}
+	for _, warning := range c.named.warnings(report.Charts) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
 	}
 	// The verdict comes first, because it decides the exit code.
 	return errors.Join(verdictError(report), checkErr, c.print(cmd.OutOrStdout(), report))
