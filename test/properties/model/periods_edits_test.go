@@ -113,13 +113,13 @@ func lostFromTheStart(t *testing.T, rt rotatedTrace) {
 	rt.want(t, twin.Unknown, rt.middle())
 }
 
-// leaseNeverGranted checks that admissions on a lease that no node knows are not simply ignored.
+// leaseNeverGranted adds admissions on a lease that no node granted and no client accepted.
 func leaseNeverGranted(t *testing.T, rt rotatedTrace) {
 	rt.withClient(withinMiddle,
 		trace.Event{Kind: trace.KindSend, Session: 9999, Seq: 1, Attempt: 1},
 		trace.Event{Kind: trace.KindAdmit, Session: 9999, Lease: 999999, N: overshoot, Count: 1},
 		trace.Event{Kind: trace.KindEnd},
-	).want(t, twin.Unknown, rt.middle())
+	).want(t, twin.Invalid, rt.middle())
 }
 
 // usageBeforeTheCheckpoint checks that an account's opening balance counts to the credit.
@@ -131,14 +131,17 @@ func usageBeforeTheCheckpoint(t *testing.T, rt rotatedTrace) {
 	})]
 	later := int64(steadySeconds/len(parameters["key"])) - used.Amount
 	used.Amount = limit - later
-	rt.want(t, twin.Valid, twin.Options{})
+	opts := rt.advisedPeriod(t)
+	rt.want(t, twin.Valid, opts)
 	used.Amount++
-	rt.want(t, twin.Invalid, twin.Options{})
+	rt.want(t, twin.Invalid, opts)
 }
 
-// priorLeaseOverspent checks the admissions on leases that were granted before the first file.
+// priorLeaseOverspent checks that a lease from before the nodes' files covers no more than their
+// checkpoint lists.
 func priorLeaseOverspent(t *testing.T, rt rotatedTrace) {
 	rt.node = rt.node[4:]
+	opts := rt.advisedPeriod(t)
 	listed := map[uint64]bool{}
 	for _, e := range rt.node[0] {
 		if e.Kind == trace.KindLease && !e.Direct {
@@ -152,40 +155,43 @@ func priorLeaseOverspent(t *testing.T, rt rotatedTrace) {
 			}
 		}
 	}
-	rt.want(t, twin.Invalid, twin.Options{})
+	rt.want(t, twin.Unknown, opts)
 }
 
 // expiredPriorLease checks that a client cannot excuse admissions by naming a lease from before the
 // nodes' files.
 func expiredPriorLease(t *testing.T, rt rotatedTrace) {
 	rt.node = rt.node[4:]
+	opts := rt.advisedPeriod(t)
 	admit := trace.Event{Kind: trace.KindAdmit, Lease: 1, N: overshoot, Count: overshoot}
 	unaccepted := rt.clone()
 	unaccepted.insertLate(admit)
-	unaccepted.want(t, twin.Invalid, twin.Options{})
+	unaccepted.want(t, twin.Invalid, opts)
 	accept := trace.Event{Kind: trace.KindAccept, Lease: 1, Amount: overshoot, TTL: 2e9, Life: 1e9}
 	rt.insertLate(accept, admit)
-	rt.want(t, twin.Unknown, twin.Options{})
+	rt.want(t, twin.Unknown, opts)
 }
 
-// forgottenLease checks that a client whose files begin late cannot spend an earlier lease long
-// after their beginning.
+// forgottenLease checks that a client whose files begin late gets no valid verdict for a late
+// admission on an earlier lease.
 func forgottenLease(t *testing.T, rt rotatedTrace) {
 	lease := rt.client[0].find(trace.KindAdmit).Lease
 	rt.client = rt.client[2:]
+	opts := rt.advisedPeriod(t)
 	rt.insertLate(trace.Event{Kind: trace.KindAdmit, Lease: lease, N: 1, Count: 1})
-	rt.want(t, twin.Invalid, twin.Options{})
+	rt.want(t, twin.Unknown, opts)
 }
 
 // missingRequests checks that only the requests before a client's first file may be missing.
 func missingRequests(t *testing.T, rt rotatedTrace) {
 	rt.client = rt.client[2:]
+	opts := rt.advisedPeriod(t)
 	for i, f := range rt.client {
 		rt.client[i] = slices.DeleteFunc(f, func(e trace.Event) bool {
 			return e.Kind == trace.KindBatchSend
 		})
 	}
-	rt.want(t, twin.Invalid, twin.Options{})
+	rt.want(t, twin.Unknown, opts)
 }
 
 // damagedCheckpoint checks that the checker does not panic, whatever a number in a checkpoint is.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -127,11 +128,30 @@ func (rt rotatedTrace) want(t *testing.T, verdict twin.Verdict, opts twin.Option
 	return r
 }
 
+// advice matches the period that a reason for the verdict UNKNOWN suggests.
+var advice = regexp.MustCompile(`select a period with --(from|to) (\S+Z)`)
+
+// advisedPeriod fails unless the files have admissions that cannot be checked. It returns the
+// period without them, as the report suggests it to the user.
+func (rt rotatedTrace) advisedPeriod(t *testing.T) (opts twin.Options) {
+	t.Helper()
+	reasons := strings.Join(rt.want(t, twin.Unknown, twin.Options{}).Reasons, "\n")
+	m := advice.FindStringSubmatch(reasons)
+	if m == nil {
+		t.Fatalf("no period is suggested in: %s", reasons)
+	}
+	date := must(time.Parse(time.RFC3339, m[2]))
+	if m[1] == "from" {
+		return twin.Options{From: date}
+	}
+	return twin.Options{To: date}
+}
+
 // wantCounted fails unless the report counts the requests that were admitted in its own period,
-// give or take those of 5 s.
+// give or take those of 10 s: a restarted node also records the entries since its last snapshot.
 func (rt rotatedTrace) wantCounted(t *testing.T, r *twin.Report) {
 	t.Helper()
-	const tolerance = 5 * requestsPerSecond
+	const tolerance = 10 * requestsPerSecond
 	var want int64
 	for _, at := range rt.admitted {
 		if !at.Before(r.From) && !at.After(r.To) {

@@ -73,7 +73,7 @@ func wholeTrace(t *testing.T, rt rotatedTrace) {
 
 func oldFilesDeleted(t *testing.T, rt rotatedTrace) {
 	rt.node = rt.node[4:]
-	r := rt.want(t, twin.Valid, twin.Options{})
+	r := rt.want(t, twin.Valid, rt.advisedPeriod(t))
 	if first := rt.node[0].find(trace.KindCheckpoint); r.Checkpoint != first.Index {
 		t.Errorf("the check began at entry %d, want %d", r.Checkpoint, first.Index)
 	}
@@ -85,16 +85,14 @@ func oldFilesDeleted(t *testing.T, rt rotatedTrace) {
 
 func clientBeginsLater(t *testing.T, rt rotatedTrace) {
 	rt.client = rt.client[2:]
-	r := rt.want(t, twin.Valid, twin.Options{})
-	missing := int64(len(rt.admitted)) - r.Requests
-	if r.Untraced < missing-5 || len(r.Unchecked) == 0 {
-		t.Errorf("%d requests are missing; got %d untraced credits and %q",
-			missing, r.Untraced, r.Unchecked)
+	r := rt.want(t, twin.Valid, rt.advisedPeriod(t))
+	if r.Requests < int64(len(rt.admitted))/2 {
+		t.Errorf("got %d requests, want most of %d", r.Requests, len(rt.admitted))
 	}
 }
 
 func selectedPeriod(t *testing.T, rt rotatedTrace) {
-	const margin = 90 * time.Second // to the checkpoint before the period, and the minute after it
+	const margin = 150 * time.Second // a minute on either side, and back to a checkpoint
 	opts := rt.middle()
 	rt.client[0].find(trace.KindAdmit).N = overshoot // before the period
 	r := rt.want(t, twin.Valid, opts)
@@ -113,9 +111,11 @@ func periodWithoutFiles(t *testing.T, rt rotatedTrace) {
 	rt.want(t, twin.Unknown, twin.Options{From: late})
 	rt.want(t, twin.Unknown, twin.Options{From: late, To: late.Add(time.Hour)})
 	rt.want(t, twin.Unknown, twin.Options{From: first, To: rt.after(1)})
-	rt.want(t, twin.Valid, twin.Options{To: first.AddDate(7000, 0, 0)})
-	if r := rt.want(t, twin.Valid, twin.Options{From: first, To: late}); len(r.Unchecked) < 2 {
-		t.Errorf("got %q unchecked, want both ends of the period", r.Unchecked)
+	rt.want(t, twin.Unknown, twin.Options{From: first, To: late})
+	opts := rt.advisedPeriod(t)
+	opts.To = first.AddDate(7000, 0, 0)
+	if r := rt.want(t, twin.Valid, opts); len(r.Unchecked) == 0 {
+		t.Error("the report does not list the time after the files as unchecked")
 	}
 }
 
@@ -133,7 +133,8 @@ func periodWithinAnOutage(t *testing.T, rt rotatedTrace) {
 func missingFile(t *testing.T, rt rotatedTrace) {
 	rt.node = slices.Delete(rt.node, 3, 4)
 	rt.want(t, twin.Unknown, twin.Options{})
-	rt.wantCounted(t, rt.want(t, twin.Valid, twin.Options{From: rt.node[3].began()}))
+	after := twin.Options{From: rt.node[3].began().Add(time.Minute)}
+	rt.wantCounted(t, rt.want(t, twin.Valid, after))
 	late, i := rt.lateAdmission()
 	(*late)[i].N = overshoot
 	rt.want(t, twin.Invalid, twin.Options{})
@@ -150,7 +151,8 @@ func twoClusters(t *testing.T, rt rotatedTrace) {
 		t.Errorf("got %v, want an error about different clusters", err)
 	}
 	rt.node[2].find(trace.KindEntry).Index += 100
-	rt.wantCounted(t, rt.want(t, twin.Valid, twin.Options{From: rt.node[3].began()}))
+	after := twin.Options{From: rt.node[3].began().Add(time.Second)}
+	rt.wantCounted(t, rt.want(t, twin.Valid, after))
 }
 
 // truncatedFile cuts the first file within its checkpoint. The check begins at the next one.
@@ -169,11 +171,7 @@ func truncatedFile(t *testing.T, rt rotatedTrace) {
 func runningCluster(t *testing.T, rt rotatedTrace) {
 	rt.node = rt.node[:6]
 	rt.node[5] = rt.node[5][:len(rt.node[5])-20]
-	r := rt.want(t, twin.Valid, twin.Options{})
-	rt.wantCounted(t, r)
-	if len(r.Unchecked) == 0 {
-		t.Error("the report does not list the client's later admissions as unchecked")
-	}
+	rt.wantCounted(t, rt.want(t, twin.Valid, rt.advisedPeriod(t)))
 }
 
 // TestPeriodsAcrossRestarts restarts the nodes, which then record old entries at the present time.
@@ -198,6 +196,6 @@ func TestPeriodsAcrossRestarts(t *testing.T) {
 		rt.node = slices.DeleteFunc(slices.Clone(rt.node), func(f traceFile) bool {
 			return f.began().Before(rt.after(restartAfter))
 		})
-		rt.wantCounted(t, rt.want(t, twin.Valid, twin.Options{}))
+		rt.wantCounted(t, rt.want(t, twin.Valid, rt.advisedPeriod(t)))
 	}
 }

@@ -1,10 +1,12 @@
 package model
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/leased-io/leased/spec/twin"
@@ -117,11 +119,11 @@ func (r *recording) verifyCluster(cluster int, outcome *result) error {
 	}
 	outcome.add(counts{Credits: report.Credits, FromParts: report.PartsCredits,
 		Direct: report.DirectGrants, Epochs: report.Epochs})
-	if v := report.Violation; v != nil {
-		return fmt.Errorf("%w: %+v", v, v.Events)
-	}
-	if report.Verdict != twin.Valid && report.Credits > 0 { // without admissions it is unknown
-		return fmt.Errorf("cluster %d is %s: %q", cluster, report.Verdict, report.Reasons)
+	// A trace without admissions is unknown.
+	if report.Verdict == twin.Invalid || report.Verdict == twin.Unknown && report.Credits > 0 {
+		var text strings.Builder
+		err := report.WriteText(&text)
+		return errors.Join(errors.New(text.String()), err)
 	}
 	// A suffix is selected by the dates of the files, which are in virtual time and miss a skip.
 	if report.Verdict != twin.Valid || outcome.Skipped {
