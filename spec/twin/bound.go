@@ -164,8 +164,8 @@ func (m *meter) add(s *span) (exempt bool) {
 		m.bound, m.order = max(m.bound, s.cap), s.order
 	}
 	until := m.limit.countsUntil(s)
-	if until <= now {
-		return true // it was released at once, or had stopped counting before the checkpoint
+	if s.n == 0 || until <= now {
+		return true // it came back at once, or had stopped counting before the checkpoint
 	}
 	m.count(until, s)
 	if s.renewal && s.n <= m.freed {

@@ -215,7 +215,10 @@ func (c *checker) closeBook(b *book) {
 	case lim.Kind == KindSlots:
 		c.addSpans(b, b.amount, min(b.expires, b.closed), b.holding.accepted != 0)
 		c.addHeartbeat(b)
-	case !b.trusted:
+	case b.trusted:
+	case b.returned == b.amount:
+		c.addSpan(&span{charge: b.charge}) // a bucket needs its terms
+	default:
 		c.addSpans(b, b.amount-b.returned-b.admitted, b.at, false)
 	}
 	if len(lim.heirs) > 0 && b.expires > lim.heirs[0].began {
