@@ -148,10 +148,10 @@ func (rt rotatedTrace) advisedPeriod(t *testing.T) (opts twin.Options) {
 }
 
 // wantCounted fails unless the report counts the requests that were admitted in its own period,
-// give or take those of 10 s: a restarted node also records the entries since its last snapshot.
+// give or take those of 5 s.
 func (rt rotatedTrace) wantCounted(t *testing.T, r *twin.Report) {
 	t.Helper()
-	const tolerance = 10 * requestsPerSecond
+	const tolerance = 5 * requestsPerSecond
 	var want int64
 	for _, at := range rt.admitted {
 		if !at.Before(r.From) && !at.After(r.To) {

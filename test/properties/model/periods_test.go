@@ -178,9 +178,9 @@ func runningCluster(t *testing.T, rt rotatedTrace) {
 // That must not shift a period, and a restart after the period must not end the log.
 func TestPeriodsAcrossRestarts(t *testing.T) {
 	tier.Long(t)
-	const restartAfter = 130 // seconds
+	const restartAfter, afterRestart = 130, 40 // seconds
 	shared := recordRotated(t, "cluster nodes=3\n"+steadyBudgets+steadyRequests(restartAfter)+
-		"restart stop=graceful\n"+steadyRequests(40))
+		"restart stop=graceful\n"+steadyRequests(afterRestart))
 	resumed := shared.admitted[restartAfter*requestsPerSecond]
 	for _, rt := range []rotatedTrace{shared, shared.onSeparateHosts()} {
 		for _, opts := range []twin.Options{
@@ -192,10 +192,15 @@ func TestPeriodsAcrossRestarts(t *testing.T) {
 				t.Errorf("got %v to %v, want %v to %v", r.From, r.To, opts.From, opts.To)
 			}
 		}
-		// Only the files since the restart are left. They begin with a snapshot.
+		// Only the files since the restart are left. They begin with a snapshot that is less than
+		// 30 s old, and have the entries after it.
 		rt.node = slices.DeleteFunc(slices.Clone(rt.node), func(f traceFile) bool {
 			return f.began().Before(rt.after(restartAfter))
 		})
-		rt.wantCounted(t, rt.want(t, twin.Valid, rt.advisedPeriod(t)))
+		const least = afterRestart * requestsPerSecond
+		const most = least + 30*requestsPerSecond
+		if n := rt.want(t, twin.Valid, rt.advisedPeriod(t)).Requests; n < least || n > most {
+			t.Errorf("got %d requests since the restart, want %d to %d", n, least, most)
+		}
 	}
 }
