@@ -138,7 +138,7 @@ cluster() {
 
 trace() {
 	"$leased" demo --limiters 8 --speedup 20 --trace-dir trace --html trace.html
-	capture trace-report 1200,775 "file://$work/trace.html"
+	capture trace-report 1200,800 "file://$work/trace.html"
 }
 
 replay() {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/internal/base/timetext"
+	"github.com/leased-io/leased/spec/twin"
 )
 
 const (
@@ -33,8 +34,11 @@ type tick struct {
 	Label string
 }
 
-func newAxis(m *clockMap) axis {
+func newAxis(m *clockMap, report *twin.Report) axis {
 	from, to := m.span()
+	if report.Checkpoint > 0 && !report.From.IsZero() { // some files may begin before the check does
+		from = min(to, max(from, report.From.UnixNano()))
+	}
 	// The margin makes the last instant visible, which is where a violation often is.
 	return axis{m, from, max(to+(to-from)/100, from+int64(time.Second))}
 }

@@ -53,7 +53,7 @@ func newChart(a axis, c *twin.Chart, changes []twin.Change) chart {
 		}
 	}
 	out := chart{
-		Name: c.Name(), Limit: describeLimit(c.Account), Peak: describePeak(c.Usage),
+		Name: c.Name(), Limit: describeLimit(c.Account), Peak: describePeak(c),
 		Top: quantity(c.Account, top), Violated: c.Violated,
 		Counted:  curve(a, c.Points, top, true, func(p twin.Point) int64 { return p.Counted }),
 		Admitted: curve(a, c.Points, top, true, func(p twin.Point) int64 { return p.Admitted }),
@@ -161,9 +161,19 @@ func describeLimit(a twin.Account) string {
 	return rate
 }
 
-func describePeak(u twin.Usage) string {
-	if u.Bound >= noCap {
-		return "At its fullest: " + quantity(u.Account, u.Admitted) + ". Each request sets its limit."
+// describePeak returns the usage that the summary would name, and what else counted: a client does
+// not record what it takes by a durable reservation, or leaves unused.
+func describePeak(c *twin.Chart) string {
+	text := c.Amount(c.Admitted) + " of " + quantity(c.Account, c.Bound)
+	if c.Bound >= noCap {
+		text = quantity(c.Account, c.Admitted)
 	}
-	return "At its fullest: " + u.Amount(u.Admitted) + " of " + quantity(u.Account, u.Bound) + "."
+	var counted, admitted int64
+	for _, p := range c.Points {
+		counted, admitted = max(counted, p.Counted), max(admitted, p.Admitted)
+	}
+	if counted > admitted {
+		return "At its fullest: " + text + " admitted. Up to " + c.Amount(counted) + " counted."
+	}
+	return "At its fullest: " + text + " admitted."
 }

@@ -63,7 +63,7 @@ func TestFullSlidingLimitLooksFull(t *testing.T) {
 	p := c.render()
 	p.want(t, "valid No limit was exceeded")
 	chart := p.chart(t, "api")
-	chart.want(t, "requests per 10s, sliding window", "At its fullest: 100 of 100 requests.")
+	chart.want(t, "requests per 10s, sliding window", "At its fullest: 100 of 100 requests admitted.")
 	for second, want := range map[float64]float64{0.5: 0, 2.5: 40, 8: 100, 25: 0} {
 		x := 100 * second / 30
 		if got := chart.height("admitted", x); got != want || chart.height("cap", x) != 100 {
@@ -89,7 +89,7 @@ func TestCurvesFollowClockTime(t *testing.T) {
 	c.wait(7 * time.Second)
 	p := c.render()
 	chart := p.chart(t, "api")
-	chart.want(t, "12:00:15 12:00:30 12:00:45")
+	chart.want(t, "12:00:15 12:00:30 12:00:45", "40 of 100 requests admitted. Up to 80 counted.")
 	if before, after := chart.height("counted", 91), chart.height("counted", 93); before != 30 ||
 		after != 80 || chart.height("admitted", 93) != 40 {
 		t.Errorf("around the second grant, %v %% and %v %% counted; want 30 and 80", before, after)
@@ -99,6 +99,36 @@ func TestCurvesFollowClockTime(t *testing.T) {
 	}
 	if band := p.find(`id="leaderless"[^>]* d="(.*?)"`); band[0] != "M40.0 0H1800.2V1000H40.0z" {
 		t.Errorf("the time without a leader is %q, want 2 to 90 %% of 2000", band)
+	}
+}
+
+// TestAxisBeginsWithTheCheck has files that begin an hour before the checked period.
+func TestAxisBeginsWithTheCheck(t *testing.T) {
+	c := newCluster(t)
+	c.wait(time.Hour)
+	c.rotate("n1")
+	c.spend(c.setLimit(sliding), "", 10, 10)
+	c.wait(5 * time.Minute)
+	c.from = noon.Add(63 * time.Minute)
+	p := c.render()
+	p.want(t, "from a checkpoint")
+	p.chart(t, "api").want(t, "13:01 13:02 13:03 13:04")
+	if rows := p.history(); len(rows) != 1 || !strings.HasSuffix(rows[0], "n1 was the leader.") {
+		t.Errorf("a rotation is no event, but the history is %q", rows)
+	}
+}
+
+// TestInlineLimitHasNoCap checks an account whose requests carry their own amounts.
+func TestInlineLimitHasNoCap(t *testing.T) {
+	c := newCluster(t)
+	limit := sliding
+	limit.Amount = 1 << 52
+	c.spend(c.setLimit(limit), "", 8, 8)
+	c.wait(5 * time.Second)
+	chart := c.render().chart(t, "api")
+	chart.want(t, "At its fullest: 8 requests admitted.")
+	if chart.height("admitted", 50) != 100 || len(chart.find(`class="cap" d="([^"]+)"`)) > 0 {
+		t.Errorf("want a curve that fills the chart, and no cap:\n%s", chart)
 	}
 }
 
@@ -174,7 +204,7 @@ func TestDollarsPerMonth(t *testing.T) {
 	c.wait(time.Second)
 	c.spend(limit, "", 800_000, 800_000)
 	p := c.render()
-	p.chart(t, "spend").want(t, "dollars per calendar month", "At its fullest: $0.80 of $5.00.")
+	p.chart(t, "spend").want(t, "dollars per calendar month", "At its fullest: $0.80 of $5.00 admitted.")
 	for _, word := range []string{"microdollars", "30d", "800,000"} {
 		if strings.Contains(p.text(), word) {
 			t.Errorf("the page has %q:\n%s", word, p.text())

@@ -24,6 +24,7 @@ type cluster struct {
 	t       *testing.T
 	undated bool                     // the files are those of release 0.4.0
 	skew    map[string]time.Duration // of each host's wall clock
+	from    time.Time                // where the check begins
 
 	now, clusterTime time.Duration
 	files            []*file
@@ -120,6 +121,21 @@ func (c *cluster) wait(d time.Duration) {
 	}
 }
 
+// rotate continues a node's trace in a new file. The cluster must not have any limits yet.
+func (c *cluster) rotate(name string) {
+	old := c.running[name]
+	old.events[0].Stream, old.events[0].Segment = name, 1
+	c.record(name, trace.Event{Kind: trace.KindEnd, Segment: 2})
+	header, last := old.events[0], c.log[len(c.log)-1][0]
+	header.Segment, header.Wall = 2, noon.Add(c.now).UnixNano()
+	c.running[name] = &file{boot: old.boot}
+	c.files = append(c.files, c.running[name])
+	c.record(name, header)
+	c.record(name, trace.Event{Kind: trace.KindCheckpoint, Index: last.Index, Term: c.term,
+		Epoch: c.term, T: last.T, Hash: last.Hash})
+	c.record(name, trace.Event{Kind: trace.KindCheckpointEnd})
+}
+
 func (c *cluster) stepDown() {
 	c.record(c.leader, trace.Event{Kind: trace.KindLeader, Term: c.term})
 	c.leader = ""
@@ -195,7 +211,7 @@ func (c *cluster) render() page {
 	}
 	var history timeline.Timeline
 	report, err := twin.Check(paths, twin.Options{Slack: twin.DefaultSlack, Observe: history.Observe,
-		Chart: func(_, _ string) bool { return false }})
+		From: c.from, Chart: func(_, _ string) bool { return false }})
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -67,7 +67,7 @@ func (l *list) add(a axis, e event) {
 // WriteHTML writes the page for the report of the check that t has observed. The notes are
 // sentences about the selection of accounts, and stand above the charts.
 func (t *Timeline) WriteHTML(w io.Writer, report *twin.Report, notes ...string) error {
-	a := newAxis(newClockMap(t.terms))
+	a := newAxis(newClockMap(t.terms), report)
 	h := t.history(a)
 	p := &page{Report: report, Notes: notes, Dated: a.dated, Ticks: a.ticks(),
 		Elections: newMarks(a, h.elections), Leaderless: string(h.leaderless),
