@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -105,10 +106,38 @@ func (c *viewChecker) checkSuffix(files []string, by int64) error {
 	if err := c.check(SuffixView, suffix); err != nil {
 		return err
 	}
+	if err := c.followAdvice(suffix); err != nil {
+		return err
+	}
 	if by <= 0 && (c.seed%2 == 0 || c.seed%16 == 1) {
 		c.opts.From, c.opts.To = randomPeriod(c.results[len(c.results)-1].Report, c.seed)
 	}
 	return c.checkSeparate(SeparateSuffixView, suffix)
+}
+
+var advice = regexp.MustCompile(`select a period with --(from|to) (\S+)`)
+
+// followAdvice repeats the latest check with the period that its report suggests, as a user would.
+// The files of a suffix begin at different times, so some admissions have no grant.
+func (c *viewChecker) followAdvice(files []string) error {
+	last, opts := &c.results[len(c.results)-1], c.opts
+	for _, m := range advice.FindAllStringSubmatch(strings.Join(last.Report.Reasons, "\n"), -1) {
+		t, err := time.Parse(time.RFC3339, m[2])
+		switch {
+		case err != nil:
+			return err
+		case m[1] == "to":
+			opts.To = t
+		case t.After(opts.From):
+			opts.From = t
+		}
+	}
+	if opts.From.Equal(last.From) && opts.To.Equal(last.To) {
+		return nil
+	}
+	report, err := twin.Check(files, opts)
+	*last = Result{last.View, report, opts.From, opts.To}
+	return err
 }
 
 func (c *viewChecker) mkdir(view View) (string, error) {
