@@ -93,10 +93,8 @@ func (l *limit) countsUntil(s *span) int64 {
 		return s.window
 	case l.Kind == KindSliding:
 		return s.last + l.period
-	case l.Kind == KindBucket:
-		return max(s.last, s.at+1) // and then until they are refilled
 	}
-	return s.last
+	return s.last // and those of a bucket then count until they are refilled
 }
 
 // inheritsUntil is countsUntil for the credits of a replaced limit.
@@ -163,11 +161,10 @@ func (m *meter) add(s *span) (exempt bool) {
 		}
 		m.bound, m.order = max(m.bound, s.cap), s.order
 	}
-	until := m.limit.countsUntil(s)
-	if s.n == 0 || until <= now {
-		return true // it came back at once, or had stopped counting before the checkpoint
+	if reusable := m.limit.Kind == KindSlots || s.every > 0; s.n == 0 || reusable && s.last <= now {
+		return true // it came back unused
 	}
-	m.count(until, s)
+	m.count(m.limit.countsUntil(s), s)
 	if s.renewal && s.n <= m.freed {
 		m.freed -= s.n
 		return true

@@ -79,8 +79,11 @@ func (l *logReader) describeLapse(e *trace.Event) string {
 }
 
 func (l *logReader) noteLimit(lim *limit, e *trace.Event) {
-	if b := lim.budget; l.loading || b.createdBy == 0 || b.createdBy == l.index {
-		b.createdBy = l.index
+	b := lim.budget
+	if !b.listed {
+		b.listed, b.createdBy = true, l.index
+	}
+	if l.loading || b.createdBy == l.index {
 		l.noteChange(lim.Budget, "", "%s", l.describeSetting(lim, e)).Initial = true
 	} else {
 		l.noteChange(lim.Budget, "", "%s was added", l.describeSetting(lim, e))

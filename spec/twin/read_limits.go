@@ -16,6 +16,7 @@ type budget struct {
 	weights      string   // METRIC:COST*TIMES, with commas between
 	limits       []*limit // in force
 	shadow       bool
+	listed       bool   // in the report
 	createdBy    uint64 // the index of the entry with its first limits
 	// lineage is its current one, or nil. lineages are the current ones that include it.
 	lineage  *lineage
