@@ -21,7 +21,7 @@ func specMap(t *testing.T) [][]string {
 			continue
 		}
 		cells := strings.Split(strings.Trim(line, "| "), " | ")
-		if slices.Contains([]string{"rule", "step", "invariant", "what"}, cells[0]) {
+		if slices.Contains([]string{"rule", "step", "what"}, cells[0]) {
 			continue // a header
 		}
 		rows = append(rows, cells)
@@ -194,19 +194,34 @@ func TestSpecMapNamesWhatExists(t *testing.T) {
 	if checked < 100 {
 		t.Errorf("only %d names were found", checked)
 	}
-	// The trace checker names what each of its guards comes from.
-	rules := read(t, filepath.Join(root, "spec/twin/rules.go"))
-	for _, name := range regexp.MustCompile(`[A-Z][A-Za-z]+![A-Za-z_]+`).FindAllString(rules, -1) {
-		if !r.known(name) {
-			t.Errorf("rules.go: there is no %s", name)
-		}
-	}
 	// The check itself: none of these exists.
 	for _, name := range []string{"WindowLease!Sent", "NoLease!Send", "fsm.State.none", "fsm.none",
 		"nowhere.State", "granted", "fsm/testdata/none.txt"} {
 		if r.known(name) {
 			t.Errorf("%s is taken for something that exists", name)
 		}
+	}
+}
+
+// The trace checker cites the specification in twin.Invariants and in its comments.
+func TestCheckerCitesWhatExists(t *testing.T) {
+	r := newResolver(t)
+	files, err := filepath.Glob(filepath.Join(root, "spec/twin/*.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	citation := regexp.MustCompile(`[A-Z][A-Za-z]+![A-Za-z_]+`)
+	cited := 0
+	for _, file := range files {
+		for _, name := range citation.FindAllString(read(t, file), -1) {
+			cited++
+			if !r.known(name) {
+				t.Errorf("%s: there is no %s", file, name)
+			}
+		}
+	}
+	if cited == 0 {
+		t.Error("the checker cites no TLA+ name")
 	}
 }
 
@@ -241,7 +256,7 @@ func TestSpecMapIsComplete(t *testing.T) {
 		if regexp.MustCompile(`^R\d+ `).MatchString(cells[0]) {
 			rules++
 		}
-		if len(cells) != 5 {
+		if len(cells) != 4 { // only the table of steps has four columns
 			continue
 		}
 		for _, module := range strings.Split(cells[1], ", ") {

@@ -9,7 +9,7 @@
 (*                                                                           *)
 (* good.ndjson is such a run; in bad.ndjson its last line has adm wrong by   *)
 (* one.  This module shows the form, on the model's own scale.  Recorded     *)
-(* runs of leased are judged by spec/twin (docs/internals/verification.md).                   *)
+(* runs of leased are judged by spec/twin (spec/trace-invariants.md).        *)
 (*                                                                           *)
 (* It needs the module Json of TLA+'s CommunityModules on the class path.    *)
 (*****************************************************************************)
