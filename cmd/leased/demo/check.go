@@ -7,8 +7,8 @@ import (
 	"github.com/leased-io/leased/trace"
 )
 
-// checkTrace holds the recorded trace against the specification. The checker is another
-// program than the one that ran: it knows the trace, and none of the code that wrote it.
+// checkTrace runs the trace checker, which shares no code with the nodes and limiters that wrote
+// the trace.
 func checkTrace(dir string) (*twin.Report, error) {
 	files, err := trace.Files(dir)
 	if err != nil {

@@ -1,7 +1,7 @@
 // Package explore visits every state that the lease protocol can reach, for small parameters,
 // and checks each of them. It is written from the TLA+ modules and not from the product: what is
-// explored here is the design, and the rest of spec/twin holds the running code against the
-// same rules. The modules, by the letter of their configurations:
+// explored here is the design, and the rest of spec/twin checks the same invariants on recorded
+// runs. The modules, by the letter of their configurations:
 //
 //	W  WindowLease     a budget per window: retries, log, failover, returns, crashes in full
 //	C  ClusterClock    where the cluster clock comes from: elections, deposed leaders, pauses
