@@ -36,7 +36,8 @@ type tick struct {
 
 func newAxis(m *clockMap, report *twin.Report) axis {
 	from, to := m.span()
-	if report.Checkpoint > 0 && !report.From.IsZero() { // some files may begin before the check does
+	// Some files may begin before the check does.
+	if report.Checkpoint > 0 && !report.From.IsZero() {
 		from = min(to, max(from, report.From.UnixNano()))
 	}
 	// The margin makes the last instant visible, which is where a violation often is.
@@ -50,8 +51,6 @@ func (a axis) percent(at int64) float64 {
 
 // x returns the position of a page time in a plot's coordinates.
 func (a axis) x(at int64) float64 { return a.percent(at) * plotWidth / 100 }
-
-func (a axis) contains(at int64) bool { return a.from <= at && at <= a.to }
 
 // format returns a page time as a time of day, with the date if the axis has several. Without
 // dates, it is the time since the first entry.

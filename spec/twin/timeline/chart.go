@@ -74,7 +74,8 @@ func newChart(a axis, c *twin.Chart, changes []twin.Change) chart {
 	}
 	var edits []event
 	for _, change := range changes {
-		if !change.Initial && change.Budget == c.Budget && (change.Key == "" || change.Key == c.Key) {
+		applies := change.Budget == c.Budget && (change.Key == "" || change.Key == c.Key)
+		if applies && !change.Initial {
 			edits = append(edits, event{a.clusterTime(change.At), change.Text})
 		}
 	}
@@ -96,9 +97,7 @@ func newMarks(a axis, events []event) []mark {
 		if count > 1 {
 			title += fmt.Sprintf("\nand %d more until %s", count-1, a.format(events[i-1].at))
 		}
-		if a.contains(first.at) || a.contains(events[i-1].at) {
-			marks = append(marks, mark{x, title})
-		}
+		marks = append(marks, mark{x, title})
 	}
 	return marks
 }

@@ -63,7 +63,8 @@ func TestFullSlidingLimitLooksFull(t *testing.T) {
 	p := c.render()
 	p.want(t, "valid No limit was exceeded")
 	chart := p.chart(t, "api")
-	chart.want(t, "requests per 10s, sliding window", "At its fullest: 100 of 100 requests admitted.")
+	chart.want(t, "requests per 10s, sliding window",
+		"At its fullest: 100 of 100 requests admitted.")
 	for second, want := range map[float64]float64{0.5: 0, 2.5: 40, 8: 100, 25: 0} {
 		x := 100 * second / 30
 		if got := chart.height("admitted", x); got != want || chart.height("cap", x) != 100 {
@@ -204,7 +205,8 @@ func TestDollarsPerMonth(t *testing.T) {
 	c.wait(time.Second)
 	c.spend(limit, "", 800_000, 800_000)
 	p := c.render()
-	p.chart(t, "spend").want(t, "dollars per calendar month", "At its fullest: $0.80 of $5.00 admitted.")
+	p.chart(t, "spend").want(t, "dollars per calendar month",
+		"At its fullest: $0.80 of $5.00 admitted.")
 	for _, word := range []string{"microdollars", "30d", "800,000"} {
 		if strings.Contains(p.text(), word) {
 			t.Errorf("the page has %q:\n%s", word, p.text())

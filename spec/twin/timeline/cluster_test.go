@@ -108,7 +108,8 @@ func (c *cluster) elect(name string) {
 	c.term++
 	c.leader = name
 	c.record(name, trace.Event{Kind: trace.KindLeader, Term: c.term, OK: true})
-	c.commit(trace.Event{}, trace.Event{Kind: trace.KindEpoch, Epoch: c.term, T: int64(c.clusterTime)})
+	c.commit(trace.Event{},
+		trace.Event{Kind: trace.KindEpoch, Epoch: c.term, T: int64(c.clusterTime)})
 	c.propose()
 }
 
@@ -210,8 +211,8 @@ func (c *cluster) render() page {
 		}
 	}
 	var history timeline.Timeline
-	report, err := twin.Check(paths, twin.Options{Slack: twin.DefaultSlack, Observe: history.Observe,
-		From: c.from, Chart: func(_, _ string) bool { return false }})
+	report, err := twin.Check(paths, twin.Options{Slack: twin.DefaultSlack, From: c.from,
+		Observe: history.Observe, Chart: func(_, _ string) bool { return false }})
 	if err != nil {
 		c.t.Fatal(err)
 	}

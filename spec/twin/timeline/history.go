@@ -32,13 +32,14 @@ type history struct {
 
 func (t *Timeline) history(a axis) history {
 	var h history
-	var previous *term
+	var last *term
 	for _, term := range t.terms {
-		h.addTerm(a, previous, term)
-		previous = term
+		h.addTerm(a, last, term)
+		last = term
 	}
-	if previous != nil && previous.endRecorded() {
-		at, how := previous.end(a)
+	// The last leader may still run, so a trace that just breaks off is no crash.
+	if last != nil && last.leader != nil && (last.lost.known || last.leader.closed) {
+		at, how := last.end(a)
 		h.events = append(h.events, event{at, how})
 	}
 	h.events = slices.Concat(h.events, t.restarts(a), t.failOpen(a))
@@ -68,16 +69,18 @@ func (h *history) addTerm(a axis, previous, next *term) {
 			h.events = append(h.events, event{min(end, start-1), how})
 		}
 		if pause := time.Duration(start - end); elected && pause >= time.Millisecond {
-			// A crashed leader may have led for a while after its last event.
+			// A leader that did not step down may have led for a while after its last event.
 			bound := "at most "
-			if previous.endRecorded() {
+			if previous.lost.known {
 				bound = ""
 			}
 			text += " The cluster had no leader for " + bound + timetext.Format(pause) + "."
 			h.leaderless = fmt.Appendf(h.leaderless, "M%.1f 0H%.1fV%dH%.1[1]fz",
 				a.x(end), a.x(start), plotHeight)
 		}
-		h.elections = append(h.elections, event{start, text})
+		if start >= a.from {
+			h.elections = append(h.elections, event{start, text})
+		}
 	}
 	if next.downtime > 0 {
 		text += " The hosts had been off, and " + timetext.Format(next.downtime) +
@@ -85,9 +88,6 @@ func (h *history) addTerm(a axis, previous, next *term) {
 	}
 	h.events = append(h.events, event{start, text})
 }
-
-// endRecorded reports whether the leader itself recorded the end of its term.
-func (t *term) endRecorded() bool { return t.lost.known || t.leader != nil && t.leader.closed }
 
 // end returns when a term's leader was last seen to lead, and a sentence about how it ended. The
 // sentence is empty if the files do not tell.

@@ -57,6 +57,16 @@ func TestHistory(t *testing.T) {
 				"12:00:10 The leader n1 crashed or was killed: its trace breaks off here.",
 				"12:00:12 n3 was elected leader. The cluster had no leader for at most 2s.",
 				"13:00:12 n1 restarted, 1h after its last recorded event."}},
+		{name: "a leader closes its trace without stepping down",
+			script: func(c *cluster) {
+				c.record("n1", trace.Event{Kind: trace.KindEnd})
+				c.kill("n1")
+				c.wait(time.Second)
+				c.elect("n2")
+			},
+			want: []string{"12:00:00 n1 was elected leader.",
+				"12:00:10 The leader n1 stopped without handing over.",
+				"12:00:11 n2 was elected leader. The cluster had no leader for at most 1s."}},
 		{name: "a deposed leader is stopped much later",
 			script: func(c *cluster) {
 				c.stepDown()
@@ -100,7 +110,8 @@ func TestHistory(t *testing.T) {
 			want: []string{"0s n1 was elected leader.",
 				"10s The leader n1 lost leadership or handed it over, without being stopped.",
 				"15s n1 was elected leader. The cluster had no leader for 5s.",
-				"time unknown Clients failed open on api for 1ms, and admitted $0.25 outside the bound."}},
+				"time unknown Clients failed open on api for 1ms, " +
+					"and admitted $0.25 outside the bound."}},
 		{name: "all hosts are off overnight",
 			script: func(c *cluster) {
 				c.stop("n1")
@@ -114,7 +125,8 @@ func TestHistory(t *testing.T) {
 			want: []string{"2026-03-14 12:00:00 n1 was elected leader.",
 				"2026-03-14 12:00:10 The leader n1 was stopped cleanly.",
 				"2026-03-15 08:00:10 n2 was elected leader. The cluster had no leader for 20h. " +
-					"The hosts had been off, and 19h of downtime was counted by their wall clocks."}},
+					"The hosts had been off, and 19h of downtime was counted " +
+					"by their wall clocks."}},
 		{name: "fail-open admissions are summed for each outage",
 			script: func(c *cluster) {
 				c.stop("n1")
@@ -126,7 +138,8 @@ func TestHistory(t *testing.T) {
 			want: []string{"12:00:00 n1 was elected leader.",
 				"12:00:10 The leader n1 was stopped cleanly.",
 				"12:00:12 Clients failed open on api for 4s, and admitted $1.50 outside the bound.",
-				"12:01:16 Clients failed open on api for 1ms, and admitted $0.50 outside the bound."}},
+				"12:01:16 Clients failed open on api for 1ms, " +
+					"and admitted $0.50 outside the bound."}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCluster(t, tc.options...)

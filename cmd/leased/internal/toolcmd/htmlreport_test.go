@@ -59,7 +59,8 @@ func TestHTMLReportOfRecordedRuns(t *testing.T) {
 			if name != "replaced" && !reachesTop.MatchString(page) {
 				t.Errorf("no chart looks full:\n%s", page)
 			}
-			if !strings.Contains(page, "was stopped cleanly") || strings.Contains(page, "lost leader") {
+			if !strings.Contains(page, "was stopped cleanly") ||
+				strings.Contains(page, "lost leader") {
 				t.Errorf("the leaders were stopped:\n%s", page)
 			}
 		})

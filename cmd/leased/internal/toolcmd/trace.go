@@ -85,7 +85,8 @@ func (c *checkCommand) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	if c.named.isSet() && c.htmlPath == "" {
-		return cli.UsageErrorf("--budget and --key select the charts of the HTML report: add --html FILE")
+		return cli.UsageErrorf(
+			"--budget and --key select the charts of the HTML report: add --html FILE")
 	}
 	files, err := traceFiles(args)
 	if err != nil {
