@@ -75,7 +75,7 @@ accounts, and those that --budget and --key name. With both flags, an account mu
 	flags.StringArrayVar(&c.named.keys, "key", nil,
 		"with --html, also chart the accounts of this `key`; repeatable")
 	flags.BoolVar(&c.verbose, "verbose", false,
-		"also print the checker's counters and the steps of the proof")
+		"also print the totals, and all limits and their changes")
 	c.output.AddFlag(cmd)
 	return cmd
 }
