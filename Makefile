@@ -64,10 +64,11 @@ build: ## build bin/leased
 SWEEPS := spec/twin/explore test/jepsen-lite/... \
 	$(addprefix test/properties/,efficiency llm regions spend verdicts)
 
-# Most test binaries in these directories link a whole node, which takes longer than their tests.
+# The tests in these directories take long to compile and link, and fill the build cache.
 # Without LONG=1, make test runs a directory only if it has uncommitted changes.
-HEAVY := bench cmd gateway $(addprefix internal/,admission agent llm ops) \
-	$(addprefix test/,compat e2e properties/checkscale)
+HEAVY := bench cmd gateway $(addprefix internal/,admission agent limiter llm ops) \
+	$(addprefix client/,admin internal/scenarios llm metrics middleware) \
+	$(addprefix test/,compat e2e project/reference properties provider)
 UNCHANGED = $(foreach dir,$(HEAVY),$(if $(shell git status --porcelain $(dir) 2>/dev/null),,$(dir)))
 
 # Packages already run in parallel, and tests in virtual time use less CPU time on one thread.
