@@ -22,7 +22,7 @@ var boundOf = map[string]string{KindWindow: Safe, KindFirstHit: Safe, KindSlidin
 // checkBound takes the spans of each account in log order. It follows the accounts of charts, if
 // there are any, and otherwise all.
 func (c *checker) checkBound(charts map[*account]*chartRecorder) {
-	// An account has one meter for each choice among the limits that it replaced: see limit.siblings.
+	// An account has one meter for each choice among the limits that it replaced: see limit.removal.
 	meters := map[*account][]meter{}
 	metersOf := func(a *account) []meter {
 		if meters[a] == nil {
@@ -71,7 +71,7 @@ func inherit(a *account, s *span, metersOf func(*account) []meter) {
 			continue
 		}
 		choices := metersOf(heir.accounts[a.key])
-		for i := old.rank; i < len(choices); i += old.siblings {
+		for i := old.rank; i < len(choices); i += old.removal.size {
 			if s.outstanding {
 				choices[i].bound += s.n // see meter.add
 			} else {

@@ -81,13 +81,17 @@ func (c *clock) outrun(slack int64) (earlier, later sighting, found bool) {
 	slices.SortFunc(all, func(a, b sighting) int {
 		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.where, b.where))
 	})
-	for i, s := range all {
-		if i > 0 && s.at-earlier.at > c.rho.stretch(s.after-earlier.before+slack)+2*rounding {
-			return earlier, s, true
+	passed := 0 // the sightings before this index are of earlier instants than the current one
+	for _, s := range all {
+		// Of those, the one that is furthest behind the clock allows the least.
+		for ; all[passed].at < s.at; passed++ {
+			p := all[passed]
+			if passed == 0 || c.gain(p.at-earlier.at, p.before-earlier.before) < 0 {
+				earlier = p
+			}
 		}
-		// Of the earlier sightings, the one that is furthest behind allows the least.
-		if i == 0 || c.gain(s.at-earlier.at, s.before-earlier.before) < 0 {
-			earlier = s
+		if passed > 0 && s.at-earlier.at > c.rho.stretch(s.after-earlier.before+slack)+2*rounding {
+			return earlier, s, true
 		}
 	}
 	return earlier, later, false

@@ -13,7 +13,8 @@ type lineage struct {
 	budget string
 	until  int64 // the instant of the next change, or of the last entry
 	limits int   // of all levels
-	// above has, for each limit, the enforced limits of its ancestors on which costs weigh the same.
+	// above has, for each limit, the enforced limits of its ancestors that every admission draws
+	// on alike.
 	above map[*limit][]*limit
 }
 
@@ -30,10 +31,10 @@ func (c *checker) addDraw(b *book) {
 		return
 	}
 	d := draw{b.id.session, b.amount - b.returned, b.drawn, b.usedAt, b.account, b.lineage}
-	if c.limitOf(b).Kind == KindSlots {
+	if b.holding.ended != 0 {
+		d.spent = b.holding.inUse + b.holding.released
+	} else if c.limitOf(b).Kind == KindSlots {
 		d.spent = maxQuantity // one slot serves any number of admissions
-	} else if b.holding.ended != 0 {
-		d.spent = b.holding.inUse
 	}
 	c.draws.Add(int(d.session%grantPartitions), &d)
 }

@@ -41,7 +41,7 @@ func (c *checker) checkSlots() {
 		if h.kept >= 0 {
 			replaced[h.id] = held
 		}
-		if held.ended == 0 {
+		if !held.complete {
 			continue // the files do not show all that the holder gave up
 		}
 		// The log frees what is returned, and what the next heartbeat does not keep.
@@ -50,7 +50,7 @@ func (c *checker) checkSlots() {
 			left = h.kept
 		}
 		if has := held.amount - held.gaveUp; has > left && held.id == h.id {
-			c.violated(Books, []position{held.ended, h.where}, "the client held %s of %s, of which the "+
+			c.violated(Books, []position{held.accepted, h.where}, "the client held %s of %s, of which the "+
 				"log had freed all but %d", count(has, "slot"), held.id, left)
 		}
 	}

@@ -69,11 +69,20 @@ type limit struct {
 	// oldest first. Its leases count against them.
 	heirs []*limit
 	// Limits that were removed together had been charged for the same admissions, so an heir counts
-	// only one of them. This one is number rank of siblings. choices is the largest number of siblings
-	// among the limits whose heir this one is.
-	rank, siblings, choices int
+	// only one of them. This one is number rank in its removal. choices is the size of the largest
+	// removal among the limits whose heir this one is.
+	removal       *removal
+	rank, choices int
 
 	settings // for the reader
+}
+
+// removal is size limits of one budget and metric that were in force together, and were removed with
+// no charge between them.
+type removal struct {
+	size       int
+	order      int64  // of the last charge before it
+	lastSerial uint64 // of the last limit that was created before it
 }
 
 // window is the interval [opens, closes).
@@ -198,12 +207,13 @@ type holding struct {
 	id        grantID
 	amount    int64 // as the client was told
 	ttl, life int64 // as it was told; how much of that the client allowed itself
-	// inUse is what was admitted, less refunds and released slots. peak is the largest sum of inUse
+	// inUse is what was admitted, less refunds and the released slots. peak is the largest sum of inUse
 	// and gaveUp, which it reached at peakAt.
-	inUse, gaveUp, peak int64
+	inUse, released, gaveUp, peak int64
 	// from and until are the readings between which the client held the lease.
 	from, until             int64
-	accepted, peakAt, ended position // ended is 0 if the files lack the lease's end
+	accepted, peakAt, ended position // ended is 0 without an event for the end
+	complete                bool     // the files have all of its events
 }
 
 // span says that n credits of a charge may have been spent at any instant from the charge to last.

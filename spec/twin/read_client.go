@@ -73,6 +73,9 @@ func (c *clientReader) read() error {
 
 func (c *clientReader) readProcess() {
 	first := c.file()
+	if h := first.header; h.N > 0 { // the events that were lost before the first file
+		c.gap(&trace.Event{Kind: trace.KindGap, At: h.At, N: h.N})
+	}
 	for c.next() {
 		if c.file().date(c.event.At) > c.in.to+2*maxSkew {
 			c.stop(io.EOF)
@@ -173,7 +176,7 @@ func (c *clientReader) useLease(e *trace.Event) {
 	case trace.KindRefund:
 		l.inUse -= c.settle(l, e)
 	case trace.KindRelease:
-		l.inUse -= e.N
+		l.inUse, l.released = l.inUse-e.N, l.released+e.N
 		// The slots were in use until now.
 		c.addUse(use{id: id, response: l.response, first: e.At, last: e.At, where: c.where})
 	case trace.KindGiveUp:
@@ -247,6 +250,7 @@ func (c *clientReader) end(l *heldLease, recorded bool) {
 			c.addUse(*u)
 		}
 	}
+	l.complete = recorded
 	c.holdings.Add(l.id.partition(), &l.holding)
 }
 
@@ -273,7 +277,7 @@ func (c *clientReader) admitDecision(e *trace.Event) {
 	for cost := range strings.SplitSeq(e.Costs, ",") {
 		n, err := strconv.ParseUint(cost[strings.LastIndexByte(cost, '=')+1:], 10, 60)
 		if err != nil && e.Costs != "" {
-			c.stop(&trace.FormatError{File: c.Name(), Line: c.Line(), Reason: "the costs are malformed"})
+			c.malformed("the costs are malformed")
 			return
 		}
 		if n > 0 {

@@ -27,7 +27,14 @@ type budget struct {
 	addressPlans map[string]bool
 }
 
-type limitName struct{ budget, metric string }
+// limitName is what a limit shares with those that replace it. A slot is not a credit, so neither
+// counts as the other.
+type limitName struct {
+	budget, metric string
+	slots          bool
+}
+
+func (lim *limit) name() limitName { return limitName{lim.Budget, lim.Metric, lim.Kind == KindSlots} }
 
 // The cluster versions from which a limit counts the leases of the one that it replaces, and from
 // which each level of a hierarchy has its own mode.
@@ -61,9 +68,9 @@ func (l *logReader) edit(e *trace.Event) {
 		l.setKey(e)
 	case e.Kind == trace.KindLimit && lim == nil:
 		l.createLimit(e)
-	case lim == nil:
+	case lim == nil || lim.removed:
 	case e.Kind == trace.KindLimit && e.Key == "" && e.Amount == 0:
-		l.removeLimit(lim)
+		l.removeLimit(lim, e.Limit)
 	case e.Kind == trace.KindRoll:
 		lim.roll(l.now)
 	case e.Kind == trace.KindResume && e.Expires != 0: // a restored window keeps its end
@@ -86,7 +93,7 @@ func (l *logReader) newLimit(e *trace.Event) *limit {
 	extra, _ := mulDiv(lim.Per, min(int64(l.in.rho), maxPacePPM), million)
 	lim.period = lim.Per + extra
 	lim.settings = newSettings(l.budget(e.Budget), e, l.now)
-	l.limits[e.Limit] = lim
+	l.limits[e.Limit], l.lastSerial = lim, e.Limit
 	return lim
 }
 
@@ -99,11 +106,10 @@ func (l *logReader) createLimit(e *trace.Event) {
 	}
 	b.limits = append(b.limits, lim)
 	b.endLineages(l.now)
-	name := limitName{lim.Budget, lim.Metric}
-	// A slot is not a credit, so neither counts as the other.
+	name := lim.name()
 	for _, old := range l.removed[name] {
-		if (old.Kind == KindSlots) == (lim.Kind == KindSlots) && old.lastExpiry > l.now {
-			old.heirs, lim.choices = append(old.heirs, lim), max(lim.choices, old.siblings)
+		if old.lastExpiry > l.now {
+			old.heirs, lim.choices = append(old.heirs, lim), max(lim.choices, old.removal.size)
 		}
 	}
 	if len(l.removed[name]) > 0 {
@@ -112,7 +118,7 @@ func (l *logReader) createLimit(e *trace.Event) {
 	l.noteLimit(lim, e)
 }
 
-func (l *logReader) removeLimit(lim *limit) {
+func (l *logReader) removeLimit(lim *limit, serial uint64) {
 	b := lim.budget
 	b.limits = slices.DeleteFunc(b.limits, func(o *limit) bool { return o == lim })
 	b.endLineages(l.now)
@@ -120,25 +126,24 @@ func (l *logReader) removeLimit(lim *limit) {
 		b.parent, b.weights = "", ""
 	}
 	l.noteChange(lim.Budget, "", "%s was removed", lim.describe(lim.size))
-	lim.removedAt, lim.size, lim.plans, lim.removedOverrides = l.order, size{}, nil, lim.overrides
+	lim.size, lim.plans, lim.removedOverrides = size{}, nil, lim.overrides
 	lim.overrides, lim.removed, lim.endedAt = nil, true, l.now
 	lim.refreshAll(l.now)
 	if l.version < countsOldLeases {
 		return // its successor grants nothing until its leases have expired
 	}
-	// Limits that are removed with no grant between them were charged for the same admissions.
-	name := limitName{lim.Budget, lim.Metric}
-	others := slices.DeleteFunc(l.removed[name], func(o *limit) bool { return o.lastExpiry < l.now })
-	l.removed[name] = append(others, lim)
-	siblings := slices.DeleteFunc(slices.Clone(l.removed[name]), func(o *limit) bool {
-		return o.removedAt != lim.removedAt || (o.Kind == KindSlots) != (lim.Kind == KindSlots)
-	})
-	for rank, o := range siblings {
-		o.rank, o.siblings = rank, len(siblings)
-		for _, heir := range o.heirs {
-			heir.choices = max(heir.choices, o.siblings)
+	name := lim.name()
+	others := l.removed[name]
+	lim.removal = &removal{order: l.order, lastSerial: l.lastSerial}
+	if n := len(others); n > 0 {
+		if r := others[n-1].removal; r.order == l.order && serial <= r.lastSerial {
+			lim.removal = r
 		}
 	}
+	lim.rank = lim.removal.size
+	lim.removal.size++
+	others = slices.DeleteFunc(others, func(o *limit) bool { return o.lastExpiry < l.now })
+	l.removed[name] = append(others, lim)
 }
 
 func (l *logReader) account(lim *limit, key string) *account {
@@ -234,21 +239,21 @@ func (l *logReader) lineage(b *budget) *lineage {
 		level.lineages = append(level.lineages, n)
 		n.limits += len(level.limits)
 		for _, lim := range level.limits {
-			n.above[lim] = limitsAbove(levels, i, lim.Metric)
+			n.above[lim] = limitsAbove(levels, i, lim.name())
 		}
 	}
 	b.lineage, l.lineages = n, append(l.lineages, n)
 	return n
 }
 
-// limitsAbove returns the enforced limits of a metric above one of the levels. It returns none if two
-// levels weigh the costs of that metric differently.
-func limitsAbove(levels []*budget, level int, metric string) (limits []*limit) {
+// limitsAbove returns the enforced limits above one of the levels that count what a limit of that level
+// counts. It returns none if two levels weigh the costs of the metric differently.
+func limitsAbove(levels []*budget, level int, of limitName) (limits []*limit) {
 	common := ""
 	for i, b := range levels {
 		own := ""
 		for weight := range strings.SplitSeq(b.weights, ",") {
-			if strings.HasPrefix(weight, metric+":") {
+			if strings.HasPrefix(weight, of.metric+":") {
 				own += weight
 			}
 		}
@@ -258,7 +263,7 @@ func limitsAbove(levels []*budget, level int, metric string) (limits []*limit) {
 			common = own
 		}
 		for _, lim := range b.limits {
-			if i > level && !b.shadow && lim.Metric == metric {
+			if i > level && !b.shadow && lim.Metric == of.metric && lim.name().slots == of.slots {
 				limits = append(limits, lim)
 			}
 		}

@@ -9,14 +9,15 @@ import (
 
 // cluster is what the log reader remembers since the first entry, or since its checkpoint.
 type cluster struct {
-	version  int
-	budgets  map[string]*budget
-	limits   map[uint64]*limit // including removed ones
-	removed  map[limitName][]*limit
-	sessions map[uint64]*session
-	shares   map[shareKey]*share
-	leaseIDs idRange // the leases so far
-	restored bool    // the cluster has replaced another one
+	version    int
+	budgets    map[string]*budget
+	limits     map[uint64]*limit // including removed ones
+	removed    map[limitName][]*limit
+	sessions   map[uint64]*session
+	shares     map[shareKey]*share
+	leaseIDs   idRange // the leases so far
+	lastSerial uint64  // of a limit
+	restored   bool    // the cluster has replaced another one
 
 	checkpoint trace.Event      // its first event
 	prior      map[grantID]bool // the batches of the checkpoint

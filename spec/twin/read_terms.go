@@ -29,7 +29,6 @@ type settings struct {
 	lastExpiry             int64
 	createdBy              uint64 // the index of the entry
 	used, removed          bool
-	removedAt              int64 // the order of the last charge before its removal
 	removedOverrides       map[string]override
 	// lane is its place in its budget, which a replacement takes over.
 	lane int
@@ -77,9 +76,6 @@ func newSettings(b *budget, e *trace.Event, now int64) settings {
 
 // changeTerms takes an edit of a limit that is in force.
 func (l *logReader) changeTerms(lim *limit, e *trace.Event) {
-	if lim.removed {
-		return
-	}
 	switch to := (size{e.Amount, e.Burst}); {
 	case e.Kind == trace.KindLimit && e.Key == "":
 		l.noteResize(lim, e)

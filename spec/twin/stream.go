@@ -63,12 +63,17 @@ func (s *stream) next() bool {
 		s.files = s.files[1:]
 	}
 	s.where = s.file().id + position(s.Line())
-	if err == nil && !inRange(e) {
-		err = &trace.FormatError{File: s.Name(), Line: s.Line(),
-			Reason: fmt.Sprintf("the %s event has a number that is out of range", e.Kind)}
-	}
-	if err != nil {
+	switch ofNode := s.file().header.Role == trace.RoleNode; {
+	case err != nil:
 		s.stop(err)
+	case !inRange(e):
+		s.malformed("the %s event has a number that is out of range", e.Kind)
+	case ofNode && isClientEvent(e.Kind):
+		s.malformed("the %s event does not belong in a node's file", e.Kind)
+	case !ofNode && !isClientEvent(e.Kind) && e.Kind != trace.KindGap:
+		s.malformed("the %s event does not belong in a client trace", e.Kind)
+	}
+	if s.done {
 		return false
 	}
 	if e.Kind == trace.KindGap {
@@ -79,6 +84,22 @@ func (s *stream) next() bool {
 	}
 	s.count()
 	return true
+}
+
+func (s *stream) malformed(format string, args ...any) {
+	s.stop(&trace.FormatError{File: s.Name(), Line: s.Line(), Reason: fmt.Sprintf(format, args...)})
+}
+
+func isClientEvent(kind trace.Kind) bool {
+	switch kind {
+	case trace.KindSend, trace.KindDenied, trace.KindAccept, trace.KindDrop, trace.KindAdmit,
+		trace.KindRefund, trace.KindOwe, trace.KindRepay, trace.KindGiveUp, trace.KindRelease,
+		trace.KindExpire, trace.KindFailOpen, trace.KindShadow, trace.KindBatchSend,
+		trace.KindBatchAdmit, trace.KindBatchGiveUp, trace.KindPartsAccept, trace.KindPartsRelease,
+		trace.KindPartsAdmit, trace.KindPartsRefund:
+		return true
+	}
+	return false
 }
 
 // inRange checks the numbers that the checks compute with. A node also records what it has refused,

@@ -38,7 +38,7 @@ func (c *checker) countUse(b *book, u *use) {
 }
 
 func (c *checker) countGrant(b *book) {
-	if !c.traced.has(b.id.session) && !b.id.isShare() {
+	if !c.traced.has(b.id.session) && !b.id.isShare() && c.limitOf(b).Kind != KindSlots {
 		n := max(0, b.amount-b.returned)
 		c.report.Untraced += n
 		if b.durable {
