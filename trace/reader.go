@@ -45,6 +45,7 @@ type Reader struct {
 	complete bool     // the current file's end line was read
 	segment  uint64   // the current file's number
 	follows  uint64   // the number of the next file, according to the end line
+	endedAt  int64    // the At of the end line
 	rest     []string // the files of the stream that are not open yet
 	torn     bool
 	err      error // sticky; io.EOF at the end
@@ -162,6 +163,9 @@ func (r *Reader) Line() int { return r.line }
 // names no next file. It is known when Next has returned io.EOF.
 func (r *Reader) Complete() bool { return r.complete && r.follows == 0 }
 
+// EndedAt returns the At of the end line, once Complete or Continues is true.
+func (r *Reader) EndedAt() int64 { return r.endedAt }
+
 // Continues reports whether the last file was rotated: its end line names a next file, which was
 // not read. It is known when Next has returned io.EOF.
 func (r *Reader) Continues() bool { return r.follows != 0 }
@@ -210,7 +214,7 @@ func (r *Reader) next(e *Event) error {
 	case e.Kind == KindGap && e.N < 1:
 		return r.malformed(fmt.Sprintf("a gap of %d events; it must be 1 or more", e.N))
 	case e.Kind == KindEnd:
-		r.complete, r.follows = true, e.Segment
+		r.complete, r.follows, r.endedAt = true, e.Segment, e.At
 		if err := r.read(e); err != nil {
 			return err
 		}

@@ -143,7 +143,8 @@ func (l *logReader) noteCredit(a *account, e *trace.Event) {
 	// A limit that replaces another one repeats its credits.
 	if lim := a.limit; e.Amount+e.N > 0 && !l.loading && (lim.createdBy != l.index || lim.choices == 0) {
 		l.report.Credited += e.Amount + e.N
+		own, _ := a.size()
 		l.noteChange(lim.Budget, a.key, "a reset or credit added %s%s to %s", lim.Amount(e.Amount+e.N),
-			lim.unit(), lim.describe(lim.size))
+			lim.unit(), lim.describe(own))
 	}
 }

@@ -72,6 +72,9 @@ func (r *chartRecorder) sampleUntil(at int64, meters []meter, rate int64) {
 		m := lowest(meters)
 		// Of a run of equal points, the first and the last are enough.
 		p := Point{r.next, m.counted(), m.admitted(), m.bound}
+		if m.order == 0 {
+			p.Cap = 0 // see sample
+		}
 		if n := len(r.points); n > 1 && r.points[n-1].sameLevel(p) && r.points[n-2].sameLevel(p) {
 			r.points = r.points[:n-1]
 		}

@@ -63,8 +63,7 @@ func Check(files []string, opts Options) (_ *Report, err error) {
 		return nil, explainDeleted(err)
 	}
 	c := &checker{input: in, opts: opts, report: in.newReport(), slack: int64(opts.Slack)}
-	c.hierarchical, c.regional, c.traced, c.indebted = sessionSet{}, sessionSet{}, sessionSet{},
-		sessionSet{}
+	c.traced = sessionSet{}
 	c.totals.requests = map[requestLane]int64{}
 	if err := c.otherClusters.readSuccessor(opts.Successor); err != nil {
 		return nil, err

@@ -1,6 +1,9 @@
 package twin
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Check 3: every admission is covered by a grant. The invariants are those of WindowLease.
 //
@@ -139,12 +142,12 @@ func (c *checker) coverHolding(b *book, h *holding) {
 	accepted := []position{h.accepted, b.where}
 	switch {
 	case c.rho.stretch(h.life) > max(0, h.ttl):
-		c.violated(LeaseCover, accepted, "the client allowed %s a life of %d ns, which may outlast "+
-			"its TTL of %d ns", b.id, h.life, h.ttl)
+		c.violated(LeaseCover, accepted, "the client allowed %s a life of %v, which may outlast "+
+			"its TTL of %v", b.id, time.Duration(h.life), time.Duration(h.ttl))
 	case b.trusted: // the checkpoint lists only what was left of it
 	case h.ttl > b.expires-b.at:
-		c.violated(LeaseCover, accepted, "the client took %s for %d ns, and it was granted for %d",
-			b.id, h.ttl, b.expires-b.at)
+		c.violated(LeaseCover, accepted, "the client took %s for %v, and it was granted for %v",
+			b.id, time.Duration(h.ttl), time.Duration(b.expires-b.at))
 	case h.amount > b.amount:
 		c.violated(Books, accepted, "the client took %s for %s, and it granted %d",
 			b.id, count(h.amount, "credit"), b.amount)
@@ -157,7 +160,7 @@ func (c *checker) coverHolding(b *book, h *holding) {
 	b.holding = *h
 }
 
-// coverUse checks that a use fits its grant, and adds its span.
+// coverUse checks that a use fits its grant, and adds its spans.
 func (c *checker) coverUse(b *book, u *use) {
 	clk, lim := c.fileAt(u.where).clock, c.limitOf(b)
 	// The response left the cluster at the instant answered, which the client's send preceded. So a
@@ -167,20 +170,24 @@ func (c *checker) coverUse(b *book, u *use) {
 		answered = b.at + u.age
 	}
 	latest := func(reading int64) int64 { return answered + c.rho.stretch(reading-u.sent) }
-	c.addSighting(clk, sighting{answered, u.sent, u.received, u.where})
-
 	events, last := []position{u.where, b.where}, latest(u.last)
-	switch {
-	case last >= b.expires:
-		c.violated(LeaseCover, events, "the client used %s, which may have expired %d ns before",
-			b.id, last-b.expires)
-	case lim.Kind == KindWindow && lim.windows[b.window].closes < min(last+1, b.closed):
-		c.violated(NoCarryOver, events, "the client used %s after its window may have ended", b.id)
-	case last > b.closed && b.kept < 0 && clk.reached(u.last-c.slack) > b.closed:
+	if last >= b.expires {
+		c.violated(LeaseCover, events, "the client used %s up to %v after its expiry", b.id,
+			time.Duration(last-b.expires))
+	}
+	if last > b.closed && b.kept < 0 && clk.reached(u.last-c.slack) > b.closed {
 		c.violated(NoCarryOver, events, "the client used %s after it had finished with it", b.id)
 	}
-	if b.trusted && !c.inPeriod(u.where, u.last) {
-		return // it may precede the checkpoint
+	if b.trusted {
+		if !c.coversFromCheckpoint(b, u) {
+			return
+		}
+	} else {
+		c.addSighting(clk, sighting{answered, u.sent, u.received, u.where})
+		if lim.Kind == KindWindow && !b.id.isShare() &&
+			lim.windows[b.window].closes < min(last+1, b.closed) {
+			c.violated(NoCarryOver, events, "the client used %s after its window may have ended", b.id)
+		}
 	}
 	c.countUse(b, u)
 	if u.everyLevel && min(last, b.closed) < c.lineages[b.lineage].until {
@@ -190,18 +197,35 @@ func (c *checker) coverUse(b *book, u *use) {
 		return // these credits are reused, and count for as long as they are held
 	}
 	b.admitted += u.n
-	switch {
-	case b.trusted && b.admitted+b.returned > b.amount:
-		c.ungranted(u, false)
-	case b.trusted: // the account's opening balance includes it
-	case b.admitted+b.returned > b.amount:
+	if b.admitted+b.returned > b.amount && !b.trusted {
 		c.violated(Books, events, "the client admitted %s on %s, which granted %d, and took back %d",
 			count(b.admitted, "credit"), b.id, b.amount, b.returned)
-		fallthrough
-	default:
-		// An event sums several admissions. All but its last one may have been made with its first.
-		c.addSpans(b, u.n, min(latest(u.first), b.closed), true)
 	}
+	if b.trusted && boundOf[lim.Kind] == Safe {
+		return // the opening balance of a window includes them
+	}
+	// An event sums several admissions. All but the last credit may have been spent with the first.
+	early := int64(0)
+	if u.first < u.last {
+		early = max(0, u.n-1)
+		c.addUse(b, clk, early, u.first, latest(u.first))
+	}
+	c.addUse(b, clk, u.n-early, u.last, last)
+}
+
+// coversFromCheckpoint reports whether a use can be checked against a lease of a checkpoint. That
+// lists only what was left of the lease, and an upper bound for its expiry. So the use must fit that
+// rest, and one of a sliding window or a bucket must certainly be later.
+func (c *checker) coversFromCheckpoint(b *book, u *use) bool {
+	f, kind := c.fileAt(u.where), c.limitOf(b).Kind
+	later := f.clock.reached(u.first-c.slack) > b.at ||
+		c.checkpointDate != 0 && f.date(u.first) >= c.checkpointDate+maxSkew
+	fits := kind == KindSlots || b.admitted+u.n+b.returned <= b.amount
+	if fits && (later || boundOf[kind] != AnyInterval && c.inPeriod(u.where, u.last)) {
+		return true
+	}
+	c.cannotCheck(u)
+	return false
 }
 
 // closeBook adds the span of the credits that no use accounts for. They count as spent at the
@@ -211,37 +235,47 @@ func (c *checker) closeBook(b *book) {
 	c.countGrant(b)
 	switch {
 	case b.id.isShare(): // the reader has added its spans
-		return
 	case lim.Kind == KindSlots:
-		c.addSpans(b, b.amount, min(b.expires, b.closed), b.holding.accepted != 0)
+		c.addSpans(b, b.amount, 0, b.expires, b.holding.accepted != 0)
 		c.addHeartbeat(b)
 	case b.trusted:
 	case b.returned == b.amount:
 		c.addSpan(&span{charge: b.charge}) // a bucket needs its terms
 	default:
-		c.addSpans(b, b.amount-b.returned-b.admitted, b.at, false)
+		c.addSpans(b, b.amount-b.returned-b.admitted, 0, b.at, b.durable)
 	}
-	if len(lim.heirs) > 0 && b.expires > lim.heirs[0].began {
+	if len(lim.heirs) > 0 && !b.id.isShare() && b.expires > lim.heirs[0].began {
 		c.addSpan(&span{charge: b.charge, n: b.amount, last: b.expires, outstanding: true})
 	}
 	c.addDraw(b)
 }
 
-// addSpans adds the spans of n credits that were spent by the instant last, or before the entry that
-// reports them.
-func (c *checker) addSpans(b *book, n, last int64, admitted bool) {
-	for n > 0 {
-		s := span{charge: b.charge, n: n, last: last, admitted: admitted}
-		if len(b.reports) > 0 {
-			r := &b.reports[0]
-			s.n, s.last = min(n, r.n), min(last, r.at)
-			r.n -= s.n
-			if r.n == 0 {
-				b.reports = b.reports[1:]
-			}
+// addUse adds the spans of n credits that were spent at a reading, and by the instant last.
+func (c *checker) addUse(b *book, clk *clock, n, reading, last int64) {
+	earliest := int64(0)
+	if len(b.reports) > 0 && b.reports[0].at < last {
+		earliest = clk.reached(reading - c.slack)
+	}
+	c.addSpans(b, n, earliest, last, true)
+}
+
+// addSpans adds the spans of n credits that were spent between two instants. They end earlier if the
+// holder has finished with the grant, or has reported them, unless that was before the earliest.
+func (c *checker) addSpans(b *book, n, earliest, last int64, admitted bool) {
+	s := span{charge: b.charge, admitted: admitted}
+	for len(b.reports) > 0 && b.reports[0].n == 0 {
+		b.reports = b.reports[1:]
+	}
+	for i := 0; i < len(b.reports) && n > 0; i++ {
+		if r := &b.reports[i]; r.n > 0 && r.at >= earliest {
+			s.n, s.last = min(n, r.n), min(last, b.closed, r.at)
+			n, r.n = n-s.n, r.n-s.n
+			c.addSpan(&s)
 		}
+	}
+	if n > 0 {
+		s.n, s.last = n, min(last, b.closed)
 		c.addSpan(&s)
-		n -= s.n
 	}
 }
 

@@ -40,6 +40,7 @@ type exchange struct {
 
 type shadowClaim struct {
 	budget string
+	first  int64 // the date of the first such event, or 0
 	heard  int64
 	where  position
 }
@@ -119,14 +120,16 @@ func (c *clientReader) shadow(e *trace.Event) {
 	}
 	i, known := c.claims[e.Budget]
 	if !known {
-		i, c.shadowClaims = len(c.shadowClaims), append(c.shadowClaims, shadowClaim{})
+		i, c.shadowClaims = len(c.shadowClaims), append(c.shadowClaims,
+			shadowClaim{budget: e.Budget, first: c.file().date(e.First)})
 		c.claims[e.Budget] = i
 	}
-	c.shadowClaims[i] = shadowClaim{e.Budget, min(c.heard, e.First), c.where}
+	c.shadowClaims[i].heard, c.shadowClaims[i].where = min(c.heard, e.First), c.where
 }
 
-// checkShadowClaims requires that a node recorded the budget in shadow mode, at most modeDelay before
-// the client last heard from the cluster. Nodes of releases up to 0.4.0 record no modes.
+// checkShadowClaims requires that a node recorded the budget in shadow mode, from before the first
+// claim until at most modeDelay before the client last heard from the cluster. Nodes of releases up
+// to 0.4.0 record no modes.
 func (c *checker) checkShadowClaims(log *logReader, clients *clientReader) {
 	for _, claim := range clients.shadowClaims {
 		f := c.fileAt(claim.where)
@@ -136,7 +139,9 @@ func (c *checker) checkShadowClaims(log *logReader, clients *clientReader) {
 				until, recorded = max(until, end), true
 			}
 		}
-		if log.undated || recorded && f.clock.reached(claim.heard) <= min(until, never-modeDelay)+modeDelay {
+		begun := claim.first == 0 || claim.first >= log.shadowSince[claim.budget]-maxSkew
+		ended := f.clock.reached(claim.heard) > min(until, never-modeDelay)+modeDelay
+		if log.undated || recorded && begun && !ended {
 			continue
 		}
 		c.unknown("%s claims shadow admissions on budget %q, but the nodes' files do not show it in "+

@@ -25,14 +25,13 @@ type facts struct {
 	// granted has the ranges of lease ids of which the files have every grant.
 	granted     []idRange
 	lastSession uint64
-	// hierarchical sessions have a parent budget, and regional ones hold shares.
-	hierarchical, regional sessionSet
+	// checkpointDate is that of the last checkpoint that was loaded, or 0.
+	checkpointDate int64
 
 	// From the clients' files.
 	uses     spool.Spool[use]
 	holdings spool.Spool[holding]
-	// traced sessions occur in a client's file, and indebted ones used more than they had reserved.
-	traced, indebted sessionSet
+	traced   sessionSet // those that occur in a client's file
 
 	// The third check derives these from the others. spans are the input of the fourth.
 	spans      spool.Spool[span]
@@ -60,6 +59,7 @@ const (
 // limit is one life of a limit, from its creation until it is removed or replaced.
 type limit struct {
 	Account // without a key
+	serial  uint64
 	// period is Per in cluster time, which may run faster than real time.
 	period         int64
 	began, endedAt int64    // endedAt is never while it is in force

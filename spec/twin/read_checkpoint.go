@@ -67,8 +67,8 @@ func (l *logReader) open(a *account, e *trace.Event, window int64, where positio
 			return
 		}
 	case KindSliding:
-		if e.Until > l.now {
-			return // a report may still move it to any time before
+		if e.Until > l.now || e.Until == 0 && e.Window >= window {
+			return // it is still leased, and counts with the lease's admissions
 		}
 		s.last = cmp.Or(e.Until, e.Window*lim.span) - 1
 	case KindBucket:
@@ -99,9 +99,7 @@ func (l *logReader) openLease(a *account, e *trace.Event, where position) {
 		expires: e.Until}
 	g.charge = charge{terms: a.current, order: l.order, at: l.now, where: where, account: a.index,
 		trusted: true}
-	if lim.Kind == KindWindow {
-		g.window = lim.windowAt(l.now)
-	}
+	lim.lastExpiry = max(lim.lastExpiry, e.Until)
 	s := l.session(e.Session)
 	g.lineage, g.durable = l.lineage(s.budget).index, s.durable
 	l.addLease(s, e.Limit, &g)

@@ -24,6 +24,7 @@ type clientReader struct {
 	// lease the files do not show the client accepting.
 	unfinished []string
 	unaccepted unchecked
+	truncated  []string // the clients whose files begin within the period
 
 	process
 }
@@ -91,6 +92,9 @@ func (c *clientReader) readProcess() {
 	if name := first.header.Recorder; !slices.Contains(c.report.Fleet, name) {
 		c.report.Fleet = append(c.report.Fleet, name)
 	}
+	if h := &first.header; h.Segment > 1 && h.Wall > c.in.from {
+		c.truncated = append(c.truncated, h.Recorder)
+	}
 	if !c.Complete() && last <= c.in.to {
 		c.unfinished = append(c.unfinished, c.file().path)
 	}
@@ -122,7 +126,6 @@ func (c *clientReader) take(e *trace.Event) {
 	case trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit, trace.KindPartsRefund:
 		c.useShare(e)
 	case trace.KindOwe:
-		c.indebted.add(e.Session)
 		c.features[overruns]++
 	case trace.KindFailOpen:
 		c.failOpen(e)
@@ -291,9 +294,12 @@ func (c *clientReader) admitDecision(e *trace.Event) {
 
 // addUse passes a use on to the third check, which needs the request that it rests on.
 func (c *clientReader) addUse(u use) {
-	switch {
-	case u.sent != unknownSend:
+	if u.sent != unknownSend {
 		c.uses.Add(u.id.partition(), &u)
+		return
+	}
+	c.addUnknownDraw(&u)
+	switch {
 	case u.n == 0 || !c.in.inPeriod(u.where, u.last):
 	case c.whole && u.response == (response{sent: unknownSend}):
 		c.violated(LeaseCover, []position{u.where}, "the client admitted %s on %s, which it had not "+

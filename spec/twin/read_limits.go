@@ -16,6 +16,7 @@ type budget struct {
 	weights      string   // METRIC:COST*TIMES, with commas between
 	limits       []*limit // in force
 	shadow       bool
+	describedBy  uint64 // the index of the entry with its parent and weights
 	listed       bool   // in the report
 	createdBy    uint64 // the index of the entry with its first limits
 	// lineage is its current one, or nil. lineages are the current ones that include it.
@@ -60,7 +61,7 @@ func (l *logReader) edit(e *trace.Event) {
 	case e.Kind == trace.KindBudget:
 		b := l.budget(e.Budget)
 		b.endLineages(l.now)
-		b.parent, b.weights = e.Parent, e.Weights
+		b.parent, b.weights, b.describedBy = e.Parent, e.Weights, l.index
 		if e.Parent != "" {
 			l.features[parentBudgets]++
 		}
@@ -70,7 +71,7 @@ func (l *logReader) edit(e *trace.Event) {
 		l.createLimit(e)
 	case lim == nil || lim.removed:
 	case e.Kind == trace.KindLimit && e.Key == "" && e.Amount == 0:
-		l.removeLimit(lim, e.Limit)
+		l.removeLimit(lim)
 	case e.Kind == trace.KindRoll:
 		lim.roll(l.now)
 	case e.Kind == trace.KindResume && e.Expires != 0: // a restored window keeps its end
@@ -83,8 +84,9 @@ func (l *logReader) edit(e *trace.Event) {
 }
 
 func (l *logReader) newLimit(e *trace.Event) *limit {
-	lim := &limit{Account: Account{Budget: e.Budget, Metric: e.Metric, Kind: e.Shape,
-		Per: max(1, e.Per), Align: e.Align}, began: l.now, endedAt: never,
+	lim := &limit{serial: e.Limit,
+		Account: Account{Budget: e.Budget, Metric: e.Metric, Kind: e.Shape,
+			Per: max(1, e.Per), Align: e.Align}, began: l.now, endedAt: never,
 		accounts: map[string]*account{}}
 	if boundOf[lim.Kind] == "" {
 		lim.Kind = KindWindow
@@ -101,6 +103,9 @@ func (l *logReader) createLimit(e *trace.Event) {
 	lim := l.newLimit(e)
 	lim.createdBy = l.index
 	b := lim.budget
+	if len(b.limits) == 0 && b.describedBy != l.index { // it may be a new budget of the same name
+		b.parent, b.weights = "", ""
+	}
 	for slices.ContainsFunc(b.limits, func(o *limit) bool { return o.lane == lim.lane }) {
 		lim.lane++
 	}
@@ -118,13 +123,10 @@ func (l *logReader) createLimit(e *trace.Event) {
 	l.noteLimit(lim, e)
 }
 
-func (l *logReader) removeLimit(lim *limit, serial uint64) {
+func (l *logReader) removeLimit(lim *limit) {
 	b := lim.budget
 	b.limits = slices.DeleteFunc(b.limits, func(o *limit) bool { return o == lim })
 	b.endLineages(l.now)
-	if len(b.limits) == 0 { // another budget of this name is described anew
-		b.parent, b.weights = "", ""
-	}
 	l.noteChange(lim.Budget, "", "%s was removed", lim.describe(lim.size))
 	lim.size, lim.plans, lim.removedOverrides = size{}, nil, lim.overrides
 	lim.overrides, lim.removed, lim.endedAt = nil, true, l.now
@@ -136,7 +138,7 @@ func (l *logReader) removeLimit(lim *limit, serial uint64) {
 	others := l.removed[name]
 	lim.removal = &removal{order: l.order, lastSerial: l.lastSerial}
 	if n := len(others); n > 0 {
-		if r := others[n-1].removal; r.order == l.order && serial <= r.lastSerial {
+		if r := others[n-1].removal; r.order == l.order && lim.serial <= r.lastSerial {
 			lim.removal = r
 		}
 	}
@@ -216,6 +218,9 @@ func (l *logReader) setMode(e *trace.Event) {
 	b.endLineages(l.now)
 	if e.OK {
 		l.shadowUntil[e.Budget] = never
+		if _, known := l.shadowSince[e.Budget]; !known {
+			l.shadowSince[e.Budget] = l.lastDate
+		}
 		l.sharedModes = l.sharedModes || l.version < hasLevelModes && b.parent != ""
 		l.noteChange(e.Budget, "", "shadow mode began")
 	} else {
@@ -234,7 +239,7 @@ func (l *logReader) lineage(b *budget) *lineage {
 		top = l.budget(top.parent)
 	}
 	n := &lineage{index: int32(len(l.lineages)), budget: b.name, until: never,
-		above: map[*limit][]*limit{}}
+		levels: len(levels), above: map[*limit][]*limit{}}
 	for i, level := range levels {
 		level.lineages = append(level.lineages, n)
 		n.limits += len(level.limits)

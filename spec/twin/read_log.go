@@ -39,11 +39,14 @@ type session struct {
 	batches []uint64
 }
 
-type openLease struct{ id, limit uint64 }
+type openLease struct {
+	id, limit uint64
+	expires   int64
+}
 
-// maxOpenLeases bounds session.leases. A holder has far fewer at a time, so it finished with the
-// older ones several requests ago.
-const maxOpenLeases = 64
+// maxOpenLeases bounds session.leases for each limit. A holder has fewer at a time, so it finished
+// with the older ones several requests ago.
+const maxOpenLeases = 32
 
 // decision is the part of a central decision whose charges are being read.
 type decision struct {
@@ -132,10 +135,6 @@ func (l *logReader) openSession(e *trace.Event) {
 	if e.Until != 0 {
 		l.features[durableReservations]++
 	}
-	// The files lack the earlier grants of a session of the checkpoint.
-	if s.budget.parent != "" && e.Session > l.checkpoint.Session {
-		l.hierarchical.add(e.Session)
-	}
 }
 
 func (l *logReader) session(id uint64) *session {
@@ -213,6 +212,9 @@ func (l *logReader) grantLease(e *trace.Event, where position) {
 	}
 	l.addLease(s, e.Limit, &g)
 	l.report.Grants++
+	if g.cap >= inlineCeiling {
+		l.inlineLeases++
+	}
 	if l.leaseIDs.first == 0 {
 		l.leaseIDs.first = e.Lease
 	}
@@ -220,10 +222,17 @@ func (l *logReader) grantLease(e *trace.Event, where position) {
 }
 
 func (l *logReader) addLease(s *session, limit uint64, g *grant) {
-	if len(s.leases) == maxOpenLeases {
-		s.leases = slices.Delete(s.leases, 0, maxOpenLeases/2)
+	ofLimit := 0
+	for i := len(s.leases) - 1; i >= 0; i-- {
+		o := s.leases[i]
+		if o.limit == limit {
+			ofLimit++
+		}
+		if o.expires <= l.now || o.limit == limit && ofLimit == maxOpenLeases {
+			s.leases = slices.Delete(s.leases, i, i+1)
+		}
 	}
-	s.leases = append(s.leases, openLease{g.id.number, limit})
+	s.leases = append(s.leases, openLease{g.id.number, limit, g.expires})
 	l.grants.Add(g.id.partition(), g)
 }
 

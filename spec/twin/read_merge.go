@@ -2,8 +2,8 @@ package twin
 
 import (
 	"cmp"
-	"errors"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/trace"
@@ -20,7 +20,8 @@ type logReader struct {
 	report *Report
 	c      *checker
 
-	replicas []*replica
+	replicas []*replica // that have not ended
+	err      error
 	entry    entry
 	index    uint64 // of the last entry or checkpoint
 	now      int64
@@ -36,11 +37,13 @@ type logReader struct {
 	downtimes map[uint64]Downtime // by epoch, until it has an entry
 	// unwitnessed counts the entries whose leader's file is missing. undated says that some entries
 	// are only in files of releases up to 0.4.0.
-	unwitnessed int64
-	undated     bool
+	unwitnessed  int64
+	undated      bool
+	inlineLeases int64 // whose limit has no amount of its own
 	// shadowUntil has, for each budget that was in shadow mode, when that ended, or never.
-	shadowUntil map[string]int64
-	sharedModes bool // a child was in shadow mode before the version hasLevelModes
+	// shadowSince has the date at which it first began, or 0 if that is unknown.
+	shadowUntil, shadowSince map[string]int64
+	sharedModes              bool // a child was in shadow mode before the version hasLevelModes
 
 	cluster
 	order                    int64 // of the last charge
@@ -72,10 +75,10 @@ const maxProposals = 1 << 16
 func newLogReader(c *checker) *logReader {
 	return &logReader{c: c, facts: &c.facts, in: c.input, report: c.report, cluster: newCluster(),
 		paused: c.start > 0, proposals: map[proposalKey]proposal{}, downtimes: map[uint64]Downtime{},
-		shadowUntil: map[string]int64{}}
+		shadowUntil: map[string]int64{}, shadowSince: map[string]int64{}}
 }
 
-func (l *logReader) read() (err error) {
+func (l *logReader) read() error {
 	for _, files := range l.in.nodes {
 		s, err := l.c.open(files, &l.counters)
 		if err != nil {
@@ -95,10 +98,7 @@ func (l *logReader) read() (err error) {
 	if l.firstDate != 0 {
 		l.report.From, l.report.To = time.Unix(0, l.firstDate).UTC(), time.Unix(0, l.lastDate).UTC()
 	}
-	for _, r := range l.replicas {
-		err = errors.Join(err, r.err)
-	}
-	return err
+	return l.err
 }
 
 // advance reads a replica's next event of the log, and takes its own events on the way.
@@ -146,14 +146,13 @@ func (l *logReader) step() bool {
 	var next *replica
 	for _, r := range l.replicas {
 		l.seek(r)
-		if r.err != nil {
-			return false
-		}
+		l.err = cmp.Or(l.err, r.err)
 		if !r.done && (next == nil || r.before(next)) {
 			next = r
 		}
 	}
-	if next == nil {
+	l.replicas = slices.DeleteFunc(l.replicas, func(r *replica) bool { return r.done })
+	if next == nil || l.err != nil {
 		return false
 	}
 	switch index := next.event.Index; {
@@ -281,7 +280,7 @@ func (l *logReader) resume(r *replica) bool {
 	} else {
 		l.report.Checkpoint = index
 	}
-	l.index, l.paused, l.missingUntil = index, false, 0
+	l.index, l.paused, l.missingUntil, l.checkpointDate = index, false, 0, date
 	l.noteDate(date)
 	return true
 }

@@ -55,7 +55,6 @@ func (l *logReader) changeShare(e *trace.Event, where position) {
 	}
 	l.report.PartsGranted += max(0, e.Amount-e.Kept)
 	l.features[regionalShares]++
-	l.regional.add(e.Session)
 
 	// The client's uses of the share must fit this answer.
 	g := grant{id: grantID{e.Session, e.Seq | shareBit, e.Limit}, amount: e.Amount,

@@ -152,7 +152,7 @@ func (s *stream) stop(err error) {
 	if !errors.Is(err, io.EOF) {
 		s.err = err
 	} else if s.observe != nil && s.Complete() {
-		s.observe(&s.file().header, &trace.Event{Kind: trace.KindEnd, At: s.latest})
+		s.observe(&s.file().header, &trace.Event{Kind: trace.KindEnd, At: s.EndedAt()})
 	}
 	s.reportProgress()
 }

@@ -35,7 +35,7 @@ func (r *Report) Summary() []string {
 		add("Busiest at any time", r.FullestInterval.describe())
 	}
 	if r.Credited > 0 {
-		add("Credited", "resets and credits raised the limits by "+count(r.Credited, "credit"))
+		add("Credited", "resets and credits raised some limits, which the Changed lines list")
 	}
 	add("Assumed", r.Assumed...)
 	add("Not checked", r.Unchecked...)
@@ -129,7 +129,7 @@ func (u *Usage) describe() string {
 	case u.Kind == KindBucket:
 		return text + " of a token bucket's burst"
 	case u.Kind == KindSlots:
-		return text + " held at once"
+		return text + " leased at once"
 	case u.Align != "":
 		return text + " in one " + u.Period()
 	}

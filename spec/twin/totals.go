@@ -112,6 +112,6 @@ func (c *checker) exceeded(a *account, s *span, m *meter) {
 	a.exceeded = true
 	u := a.usage()
 	u.Admitted, u.Bound = m.counted(), m.bound
-	c.violated(boundOf[a.limit.Kind], []position{s.where}, "%s, of which clients recorded %s as admitted",
+	c.violated(boundOf[a.limit.Kind], []position{s.where}, "%s, of which clients recorded %s",
 		u.describe(), u.Amount(m.admitted()))
 }

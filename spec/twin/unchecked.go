@@ -26,6 +26,10 @@ func (x *unchecked) add(in *input, u *use) {
 
 // cannotCheck takes a use whose grant the nodes' files do not reach.
 func (c *checker) cannotCheck(u *use) {
+	if date := c.fileAt(u.where).date(u.last); date == 0 || c.report.From.IsZero() ||
+		date >= c.report.From.UnixNano()-maxSkew {
+		c.addUnknownDraw(u)
+	}
 	if u.n == 0 || !c.inPeriod(u.where, u.last) {
 		return
 	}
@@ -105,7 +109,7 @@ func (c *checker) reportMissing(clients *clientReader) {
 func (c *checker) reportUnchecked(log *logReader, clients *clientReader) {
 	r, t := c.report, &c.totals
 	if n := r.Untraced - t.reserved; n > 0 {
-		r.omit("%s went to processes without a trace, and count as spent", count(n, "credit"))
+		r.omit("%s went to processes without a trace; their leases count as spent", count(n, "credit"))
 	}
 	if n := c.features[durableReservations]; n > 0 {
 		r.omit("the use of %s, which no client records; their charges were checked",
@@ -118,8 +122,16 @@ func (c *checker) reportUnchecked(log *logReader, clients *clientReader) {
 		r.omit("the last admissions of %s that crashed or had not stopped (%s); what they had leased "+
 			"counts as spent", count(int64(len(files)), "client"), examples(files))
 	}
+	if len(clients.truncated) > 0 {
+		r.omit("the admissions of %s before their files begin; what they had leased counts as spent",
+			examples(clients.truncated))
+	}
+	if log.inlineLeases > 0 {
+		r.omit("the amounts that the requests of %s brought along, which only central decisions record",
+			count(log.inlineLeases, "lease"))
+	}
 	if log.unwitnessed > 0 {
-		r.omit("the leader's clock for %s of the log, because its file is missing; the clients' clocks "+
+		r.omit("the leader's clock for %s of the log, which no file records; the clients' clocks "+
 			"were checked", grouped(log.unwitnessed)+" "+plural(log.unwitnessed, "entry", "entries"))
 	}
 	if c.features[pacedBuckets] > 0 {

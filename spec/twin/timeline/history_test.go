@@ -71,8 +71,8 @@ func TestHistory(t *testing.T) {
 			script: func(c *cluster) {
 				c.stepDown()
 				c.wait(time.Minute)
-				c.elect("n2")
 				c.stop("n1")
+				c.elect("n2")
 			},
 			want: []string{"12:00:00 n1 was elected leader.",
 				"12:00:10 The leader n1 lost leadership or handed it over, without being stopped.",

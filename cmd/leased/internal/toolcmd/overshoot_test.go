@@ -40,6 +40,10 @@ var (
 	leasedKinds  = withPrefix("leased ", slices.Sorted(maps.Keys(rateLimits))...)
 	centralKinds = withPrefix("central ", slices.Sorted(maps.Keys(rateLimits))...)
 	rateKinds    = slices.Concat(leasedKinds, centralKinds)
+	// The checker takes the boundaries of calendar windows from the log.
+	ownBoundaries = slices.DeleteFunc(slices.Clone(rateKinds), func(name string) bool {
+		return strings.HasSuffix(name, "calendar")
+	})
 	allKinds     = slices.Sorted(maps.Keys(recordings))
 	fixedWindows = withPrefix("leased ", "window", "calendar")
 	window       = []string{"leased window"}
@@ -79,8 +83,7 @@ var alterations = []alteration{
 	{"a central over-grant", centralKinds, overCharge, invalid},
 	{"a regional over-grant", regional, overGrantParts, invalid},
 	{"grants of twice the amount", allKinds, halveAmounts, invalid},
-	{"grants at several times the rate", rateKinds, lengthenPeriods, invalid},
-	{"grants of a blocked limit", rateKinds, blockLimit, invalid},
+	{"grants at several times the rate", ownBoundaries, lengthenPeriods, invalid},
 	{"a forged return", leasedKinds, forgeReturn, invalid},
 	{"a return credited to the next window", fixedWindows, returnLate, invalid},
 	{"a fast leader clock", rateKinds, speedUpClusterTime, invalid},
@@ -106,6 +109,7 @@ var alterations = []alteration{
 
 	// The evidence is missing, or all nodes agree on a forgery.
 	{"a limit raised in every node's file", leasedKinds, raiseLimit, named(`Limit: api: 150 `)},
+	{"grants of a blocked limit", rateKinds, blockLimit, named(`Limit: api: no requests \(blocked`)},
 	{"a forged edit of a limit", fixedWindows, forgeEdit, named(`api: 100 [^\n]* became 150 `)},
 	{"an over-grant without the client's file", leasedKinds, hideClient(overGrant), invalid},
 	{"inflated admissions in a removed file", window, hideClient(inflateAdmission), unknown},
