@@ -172,8 +172,7 @@ func (c *checker) coverUse(b *book, u *use) {
 	latest := func(reading int64) int64 { return answered + c.rho.stretch(reading-u.sent) }
 	events, last := []position{u.where, b.where}, latest(u.last)
 	if last >= b.expires {
-		c.violated(LeaseCover, events, "the client used %s up to %v after its expiry", b.id,
-			time.Duration(last-b.expires))
+		c.violated(LeaseCover, events, "the client used %s when it may have expired", b.id)
 	}
 	if last > b.closed && b.kept < 0 && clk.reached(u.last-c.slack) > b.closed {
 		c.violated(NoCarryOver, events, "the client used %s after it had finished with it", b.id)
@@ -190,7 +189,7 @@ func (c *checker) coverUse(b *book, u *use) {
 		}
 	}
 	c.countUse(b, u)
-	if u.everyLevel && min(last, b.closed) < c.lineages[b.lineage].until {
+	if u.everyLevel && !b.trusted && min(last, b.closed) < c.lineages[b.lineage].until {
 		b.drawn, b.usedAt = b.drawn+u.n, u.where
 	}
 	if lim.Kind == KindSlots || b.id.isShare() {

@@ -20,7 +20,7 @@ type lineage struct {
 }
 
 // draw is what a session took from one lease: at most spent, and at least admitted. The account is
-// anyAccount if the nodes' files lack the lease.
+// anyAccount if the files do not tell it.
 type draw struct {
 	session          uint64
 	spent, admitted  int64

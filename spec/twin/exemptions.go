@@ -2,9 +2,7 @@ package twin
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"time"
@@ -157,7 +155,7 @@ type otherClusters struct {
 
 func (o *otherClusters) readSuccessor(paths []string) error {
 	for _, path := range paths {
-		if err := o.readSuccessorFile(path); err != nil {
+		if err := scan(path, o.noteSuccessor); err != nil {
 			return err
 		}
 	}
@@ -168,25 +166,14 @@ func (o *otherClusters) readSuccessor(paths []string) error {
 	return nil
 }
 
-func (o *otherClusters) readSuccessorFile(path string) error {
-	r, err := trace.Open(path)
-	if err != nil {
-		return err
+func (o *otherClusters) noteSuccessor(e *trace.Event, _ int) bool {
+	switch {
+	case e.Kind == trace.KindTakeOver && e.Session > 0:
+		o.later.first = min(e.Session+1, cmp.Or(o.later.first, e.Session+1))
+	case e.Kind == trace.KindSession:
+		o.later.last = max(o.later.last, e.Session)
 	}
-	defer r.Close()
-	for e := new(trace.Event); r.Header().Role == trace.RoleNode; {
-		switch err := r.Read(e); {
-		case errors.Is(err, io.EOF):
-			return nil
-		case err != nil:
-			return err
-		case e.Kind == trace.KindTakeOver && e.Session > 0:
-			o.later.first = min(e.Session+1, cmp.Or(o.later.first, e.Session+1))
-		case e.Kind == trace.KindSession:
-			o.later.last = max(o.later.last, e.Session)
-		}
-	}
-	return nil
+	return true
 }
 
 // admissionCounts counts admissions without a lease, by limit.

@@ -128,29 +128,24 @@ func nanos(t time.Time, unset int64) int64 {
 const maxFirstEvents = 1024
 
 func readBeginning(path string) (*file, error) {
-	r, err := trace.Open(path)
-	if err != nil {
-		return nil, err
+	header, err := trace.ReadHeader(path)
+	f := &file{path: path, header: header}
+	if err != nil || header.Role != trace.RoleNode {
+		return f, err
 	}
-	f := &file{path: path, header: r.Header()}
 	entries := 0
-	// An error is left to the reader of the whole file.
-	for e := new(trace.Event); f.header.Role == trace.RoleNode && r.Read(e) == nil; {
-		switch e.Kind {
-		case trace.KindEntry:
+	_ = scan(path, func(e *trace.Event, line int) bool { // the log reader reports an error
+		switch {
+		case e.Kind == trace.KindEntry:
 			entries++
-		case trace.KindCheckpoint:
-			if entries == 0 {
-				f.checkpoint = e.Index
-			}
-		case trace.KindCluster:
+		case e.Kind == trace.KindCheckpoint && entries == 0:
+			f.checkpoint = e.Index
+		case e.Kind == trace.KindCluster:
 			f.cluster = e.Hash
 		}
-		if f.cluster != "" || r.Line() > maxFirstEvents {
-			break
-		}
-	}
-	return f, r.Close()
+		return f.cluster == "" && line < maxFirstEvents
+	})
+	return f, nil
 }
 
 // selectCluster returns the nodes' files of the cluster that ran at the start of the period. A
@@ -187,19 +182,12 @@ func (in *input) chooseStart(nodes []*file) uint64 {
 	return 0
 }
 
-func (f *file) hasCheckpointEnd() bool {
-	r, err := trace.Open(f.path)
-	if err != nil {
-		return false
-	}
-	defer r.Close()
-	e := new(trace.Event)
-	for r.Read(e) == nil && e.Kind != trace.KindEntry {
-		if e.Kind == trace.KindCheckpointEnd {
-			return true
-		}
-	}
-	return false
+func (f *file) hasCheckpointEnd() (found bool) {
+	_ = scan(f.path, func(e *trace.Event, _ int) bool { // a damaged checkpoint has no end
+		found = e.Kind == trace.KindCheckpointEnd
+		return !found && e.Kind != trace.KindEntry
+	})
+	return found
 }
 
 // groupStreams groups the files that one process wrote. A file that was not rotated is alone.

@@ -125,7 +125,8 @@ func (c *clientReader) take(e *trace.Event) {
 		c.useLease(e)
 	case trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit, trace.KindPartsRefund:
 		c.useShare(e)
-	case trace.KindOwe:
+	case trace.KindOwe: // each level caps an overrun on its own, by an amount that is not recorded
+		c.addUnknownDraw(&use{id: grantID{session: e.Session}, n: maxQuantity})
 		c.features[overruns]++
 	case trace.KindFailOpen:
 		c.failOpen(e)

@@ -164,17 +164,30 @@ func (in *input) locate(v *violation) error {
 			continue
 		}
 		at := Located{File: in.fileAt(p).path, Line: p.line()}
-		r, err := trace.Open(at.File)
+		err := scan(at.File, func(e *trace.Event, line int) bool {
+			at.Event = *e
+			return line < at.Line
+		})
 		if err != nil {
 			return err
-		}
-		for r.Line() < at.Line && err == nil {
-			err = r.Read(&at.Event)
-		}
-		if err := errors.Join(err, r.Close()); err != nil {
-			return fmt.Errorf("%s changed during the check: %w", at.File, err)
 		}
 		v.Events = append(v.Events, at)
 	}
 	return nil
+}
+
+// scan passes the events of one file to visit, until that returns false.
+func scan(path string, visit func(e *trace.Event, line int) bool) error {
+	r, err := trace.Open(path)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	for e := new(trace.Event); ; {
+		if err := r.Read(e); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil || !visit(e, r.Line()) {
+			return err
+		}
+	}
 }

@@ -126,6 +126,9 @@ func (c *checker) reportUnchecked(log *logReader, clients *clientReader) {
 		r.omit("the admissions of %s before their files begin; what they had leased counts as spent",
 			examples(clients.truncated))
 	}
+	if c.features[parentBudgets] > 0 && c.features[overruns] > 0 {
+		r.omit("whether the sessions that used more than they had reserved charged their parent budgets")
+	}
 	if log.inlineLeases > 0 {
 		r.omit("the amounts that the requests of %s brought along, which only central decisions record",
 			count(log.inlineLeases, "lease"))
