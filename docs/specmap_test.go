@@ -127,8 +127,11 @@ func receiver(d *ast.FuncDecl) string {
 	if star, ok := e.(*ast.StarExpr); ok {
 		e = star.X
 	}
-	if index, ok := e.(*ast.IndexExpr); ok {
-		e = index.X
+	switch generic := e.(type) {
+	case *ast.IndexExpr:
+		e = generic.X
+	case *ast.IndexListExpr:
+		e = generic.X
 	}
 	return e.(*ast.Ident).Name + "."
 }

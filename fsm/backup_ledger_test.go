@@ -186,7 +186,7 @@ func TestRestoreKeepsCreditsAndDebts(t *testing.T) {
 }
 
 // TestRandomLedgersRestore compares a restored cluster with the lost one, and has the trace checker
-// verify the restore and the grants after it.
+// verify the grants after the restore.
 func TestRandomLedgersRestore(t *testing.T) {
 	limits := []budget.Limit{{Per: time.Hour}, {Align: budget.AlignDay},
 		{Kind: budget.KindSliding, Per: time.Hour}, {Kind: budget.KindBucket, Per: time.Hour}}

@@ -338,7 +338,7 @@ func TestSessionOutlivesItsDroppedAccount(t *testing.T) {
 	c.wantUsed(0, 0)
 }
 
-// TestTraceOfAFullBudget has the twin check denials for lack of room, a sweep, and resets and
+// TestTraceOfAFullBudget checks a trace with denials for lack of room, a sweep, and resets and
 // grants of keys that count a residual charge.
 func TestTraceOfAFullBudget(t *testing.T) {
 	for _, kind := range spendingKinds {

@@ -25,7 +25,7 @@ func firstHitState(t *testing.T) *State {
 	return s
 }
 
-// TestFirstHitWindows leaves the judgement to the trace checker, and checks the reported times.
+// TestFirstHitWindows checks the verdicts and the reported times.
 func TestFirstHitWindows(t *testing.T) {
 	s := firstHitState(t)
 	for i, step := range []struct {

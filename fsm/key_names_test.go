@@ -79,8 +79,8 @@ func TestChangeOfANameOutdatesItsSessions(t *testing.T) {
 	}
 }
 
-// TestTraceCheckerResolvesNames compares the state machine with the trace checker, which has its
-// own implementation of the rules, while settings change and the cluster is upgraded.
+// TestTraceCheckerResolvesNames requires that the trace checker accepts the grants of keys that
+// get their settings by name, while settings change and the cluster is upgraded.
 func TestTraceCheckerResolvesNames(t *testing.T) {
 	accounts := []string{"k", "%2:k", "%2:192.0.2.1", "2001:db8::/64", "%3:2001:db8::/48"}
 	names := append([]string{"192.0.2.1", "192.0.2.0/24", "192.0.2.9/24", "192.0.0.0/8",

@@ -103,7 +103,7 @@ func randomKeyCommand(random *rand.Rand, key string, replace bool) Command {
 
 // TestRandomKeyChanges changes plans, keys and limits at random on two replicas. While the limit
 // is not replaced, a key gets no more in any interval than its largest burst and rate allow. The
-// trace checker must agree with every decision.
+// trace checker must accept the trace.
 func TestRandomKeyChanges(t *testing.T) {
 	type step struct {
 		at      budget.Instant

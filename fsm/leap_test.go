@@ -318,8 +318,7 @@ func TestRewindKeepsInheritedUsage(t *testing.T) {
 	r.wantDenial("k", oneDay-time.Minute, ReasonUsedUp)
 }
 
-// TestRandomLeapsPassTheChecker has the trace checker decide, by its own account of the leases,
-// whether each leap, rewind, grant and denial was allowed.
+// TestRandomLeapsPassTheChecker has the trace checker verify the bound across leaps and rewinds.
 func TestRandomLeapsPassTheChecker(t *testing.T) {
 	for seed := range testseed.Range(t, uint64(sample(40))) {
 		rnd := rand.New(rand.NewPCG(seed, 9))

@@ -60,7 +60,7 @@ func TestResumeWaitsForPartsOfAMergedRecord(t *testing.T) {
 	w.wantLeft(100)
 }
 
-// TestResumeWithPartsIsTraced has the trace checker verify the wait, for a limit that is created
+// TestResumeWithPartsIsTraced checks the trace of a resume, for a limit that is created
 // before or after the resume.
 func TestResumeWithPartsIsTraced(t *testing.T) {
 	definition := putRegional(perSecond(budget.KindSliding, 100))
@@ -80,8 +80,7 @@ func TestResumeWithPartsIsTraced(t *testing.T) {
 	}
 }
 
-// TestResumeAtVersion7IsTraced checks that the state machine and the trace checker keep the shorter
-// wait of that version.
+// TestResumeAtVersion7IsTraced checks the trace of a resume with the shorter wait of that version.
 func TestResumeAtVersion7IsTraced(t *testing.T) {
 	for name, entry := range map[string][]Command{
 		"alone": {resumeUsage}, "before an upgrade": {resumeUsage, upgradeTo(LatestVersion)},

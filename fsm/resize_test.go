@@ -254,7 +254,7 @@ func TestReturnsToACreditedBucketKeepItsExcess(t *testing.T) {
 	}
 }
 
-// If the credit precedes the lower burst, the trace checker must also leave the excess in place.
+// If the credit precedes the lower burst, the excess stays in place, and the trace is valid.
 func TestTraceOfReturnToABucketCreditedBeforeItWasLowered(t *testing.T) {
 	move := moves["budget"]
 	for returned, want := range []int{50, 60} {
@@ -269,7 +269,7 @@ func TestTraceOfReturnToABucketCreditedBeforeItWasLowered(t *testing.T) {
 		if got := drain(t, r, "k", sec(6), 0); got != want {
 			t.Errorf("lease %d returned: got %d, want %d", returned, got, want)
 		}
-		drain(t, r, "k", sec(7), 0) // a denial, which the checker compares with its own tokens
+		drain(t, r, "k", sec(7), 0) // a denial
 		if err := check(); err != nil {
 			t.Errorf("lease %d returned: %v", returned, err)
 		}

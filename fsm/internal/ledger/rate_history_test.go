@@ -50,7 +50,7 @@ func TestMergedHistoryNeverGivesMore(t *testing.T) {
 }
 
 // An account may overstate its usage, as after a replacement. It must then get no more than the
-// true account does under the most generous rule, which is that of the trace checker.
+// true account does under the most generous rule.
 func TestOverstatedUsageNeverGivesMore(t *testing.T) {
 	for seed := range testseed.Range(t, 20000) {
 		rng := rand.New(rand.NewPCG(seed, 1))
