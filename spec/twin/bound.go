@@ -13,8 +13,8 @@ import (
 //	AtMostL     == Cardinality(Believes) <= L    SlotLease
 //
 // All four are one comparison, made at each grant: what counts against the account fits its cap. A
-// credit counts from its grant on. The kinds differ only in when it stops: see countsUntil, and leak
-// for a bucket. The number of processes appears nowhere.
+// credit counts from its grant on. The kinds differ only in when it stops: see countsUntil, and
+// leak for a bucket. The number of processes appears nowhere.
 
 var boundOf = map[string]string{KindWindow: Safe, KindFirstHit: Safe, KindSliding: AnyInterval,
 	KindBucket: AnyInterval, KindSlots: AtMostL}
@@ -22,7 +22,8 @@ var boundOf = map[string]string{KindWindow: Safe, KindFirstHit: Safe, KindSlidin
 // checkBound takes the spans of each account in log order. It follows the accounts of charts, if
 // there are any, and otherwise all.
 func (c *checker) checkBound(charts map[*account]*chartRecorder) {
-	// An account has one meter for each choice among the limits that it replaced: see limit.removal.
+	// An account has one meter for each choice among the limits that it replaced: see
+	// limit.removal.
 	meters := map[*account][]meter{}
 	metersOf := func(a *account) []meter {
 		if meters[a] == nil {
@@ -101,7 +102,8 @@ func (l *limit) countsUntil(s *span) int64 {
 func (l *limit) inheritsUntil(last int64) int64 {
 	switch l.Kind {
 	case KindWindow:
-		return int64(sort.Search(len(l.windows), func(i int) bool { return l.windows[i].opens > last }))
+		n := sort.Search(len(l.windows), func(i int) bool { return l.windows[i].opens > last })
+		return int64(n)
 	case KindSliding:
 		return last + l.period
 	}
@@ -127,8 +129,8 @@ type expiry struct {
 	load
 }
 
-// load is n credits, of which clients have recorded admitted. Regional shares among them take refill
-// from a bucket's rate, and have nothing to refill afterwards.
+// load is n credits, of which clients have recorded admitted. Regional shares among them take
+// refill from a bucket's rate, and have nothing to refill afterwards.
 type load struct{ n, admitted, shared, refill int64 }
 
 func (m *meter) counted() int64  { return m.total.n + m.all.level }
@@ -154,8 +156,8 @@ func (m *meter) add(s *span) (exempt bool) {
 		m.advance(now, s.rate)
 		m.all.remove(s.gift)
 		m.recorded.remove(s.gift)
-		// A bucket keeps what it had under a larger burst, or what the leases of a replaced limit may
-		// spend. So its bound falls to the cap only once it is full.
+		// A bucket keeps what it had under a larger burst, or what the leases of a replaced limit
+		// may spend. So its bound falls to the cap only once it is full.
 		if m.limit.Kind != KindBucket || m.counted() == 0 {
 			m.bound = 0
 		}

@@ -53,7 +53,8 @@ func (lim *limit) describe(s size) string {
 	case KindSlots:
 		return text + " at once"
 	case KindBucket:
-		return fmt.Sprintf("%s per %s (token bucket, burst %s)", text, lim.Period(), lim.Amount(s.burst))
+		return fmt.Sprintf("%s per %s (token bucket, burst %s)",
+			text, lim.Period(), lim.Amount(s.burst))
 	case KindSliding:
 		return text + " per " + lim.Period() + " (sliding)"
 	case KindFirstHit:
@@ -141,10 +142,11 @@ func (l *logReader) noteKey(b *budget, e *trace.Event) {
 
 func (l *logReader) noteCredit(a *account, e *trace.Event) {
 	// A limit that replaces another one repeats its credits.
-	if lim := a.limit; e.Amount+e.N > 0 && !l.loading && (lim.createdBy != l.index || lim.choices == 0) {
+	lim := a.limit
+	if e.Amount+e.N > 0 && !l.loading && (lim.createdBy != l.index || lim.choices == 0) {
 		l.report.Credited += e.Amount + e.N
 		own, _ := a.size()
-		l.noteChange(lim.Budget, a.key, "a reset or credit added %s%s to %s", lim.Amount(e.Amount+e.N),
-			lim.unit(), lim.describe(own))
+		l.noteChange(lim.Budget, a.key, "a reset or credit added %s%s to %s",
+			lim.Amount(e.Amount+e.N), lim.unit(), lim.describe(own))
 	}
 }

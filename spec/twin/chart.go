@@ -11,8 +11,8 @@ type Chart struct {
 }
 
 // Point is the state of an account from the cluster time At on. Counted is what counted against the
-// limit, including leased credits that no client accounts for. Admitted is the part of it that clients
-// recorded. A Cap of 1<<52 or more means that the account has no amount of its own.
+// limit, including leased credits that no client accounts for. Admitted is the part of it that
+// clients recorded. A Cap of 1<<52 or more means that the account has no amount of its own.
 type Point struct{ At, Counted, Admitted, Cap int64 }
 
 const (

@@ -24,13 +24,13 @@ type Options struct {
 	// Progress, if set, is called many times a second, one call at a time, with the bytes that were
 	// read of all files and their total size. read may exceed total if a file grows.
 	Progress func(read, total int64)
-	// Observe, if set, is called with the events that are read and their files' headers: first those
-	// of the nodes, interleaved by log index, and then each client's. It gets each replica's KindEntry
-	// and a closed recorder's KindEnd, but an entry's other events may be reported only once. Both
-	// pointers are valid only during the call.
+	// Observe, if set, is called with the events that are read and their files' headers: first
+	// those of the nodes, interleaved by log index, and then each client's. It gets each replica's
+	// KindEntry and a closed recorder's KindEnd, but an entry's other events may be reported only
+	// once. Both pointers are valid only during the call.
 	Observe func(header, e *trace.Event)
-	// Chart, if set, makes the report include Charts: of the accounts that the report names, of those
-	// for which Chart returns true, and of the busiest others.
+	// Chart, if set, makes the report include Charts: of the accounts that the report names, of
+	// those for which Chart returns true, and of the busiest others.
 	Chart func(budget, key string) bool
 }
 
@@ -52,11 +52,11 @@ type checker struct {
 	named         []*account // by the report
 }
 
-// Check checks the trace files of one run. A long trace needs temporary files of about a third of its
-// uncompressed size, in os.TempDir.
+// Check checks the trace files of one run. A long trace needs temporary files of about a third of
+// its uncompressed size, in os.TempDir.
 //
-// The error is about the input, and names the file and line: it cannot be read, is no trace, or is of
-// another run or cluster. There is no report then.
+// The error is about the input, and names the file and line: it cannot be read, is no trace, or is
+// of another run or cluster. There is no report then.
 func Check(files []string, opts Options) (_ *Report, err error) {
 	in, err := selectInput(files, opts)
 	if err != nil {
@@ -126,7 +126,8 @@ func (c *checker) conclude(log *logReader, clients *clientReader) error {
 	c.reportMissing(clients)
 	c.reportUnchecked(log, clients)
 	c.reportTotals()
-	r.Events, r.Gaps, r.Lost = log.events+clients.events, log.gaps+clients.gaps, log.lost+clients.lost
+	r.Events = log.events + clients.events
+	r.Gaps, r.Lost = log.gaps+clients.gaps, log.lost+clients.lost
 	r.Outside = clients.describeOutside()
 	if c.opts.Chart != nil {
 		r.Charts = c.charts(log.firstT, log.now)

@@ -14,8 +14,8 @@ import (
 //	NeverFast == \A i, j \in Eff : i < j =>
 //	               done[j].stamp - done[i].stamp <= LMax * (done[j].append - done[i].read)
 //
-// The model (ClusterClock) compares stamps with real time. A trace has only clocks, each of which is
-// within rho of real time. So the same inequality must hold on each clock, with LMax widened to
+// The model (ClusterClock) compares stamps with real time. A trace has only clocks, each of which
+// is within rho of real time. So the same inequality must hold on each clock, with LMax widened to
 // (1+rho)/(1-rho). Recorders on one host share a clock, and are thereby compared with each other.
 
 const (
@@ -44,8 +44,8 @@ type sighting struct {
 type clock struct {
 	rho    drift
 	ofNode bool
-	// cells has the sightings of each 2^shift nanoseconds of cluster time. The cells widen when there
-	// are more than maxCells, which can hide a violation that lasts less than one cell.
+	// cells has the sightings of each 2^shift nanoseconds of cluster time. The cells widen when
+	// there are more than maxCells, which can hide a violation that lasts less than one cell.
 	cells    map[int64]cell
 	shift    int
 	maxCells int
@@ -67,10 +67,12 @@ func (c *checker) checkClocks() {
 		advanced, measured := time.Duration(b.at-a.at), time.Duration(max(0, b.after-a.before))
 		if clk.ofNode {
 			c.violated(NeverFast, []position{b.where, a.where},
-				"cluster time advanced by %v while a node's clock advanced by at most %v", advanced, measured)
+				"cluster time advanced by %v while a node's clock advanced by at most %v",
+				advanced, measured)
 		} else {
-			c.unknown("%s: cluster time advanced by %v while this client's clock advanced by at most %v, "+
-				"so it may have used expired leases", c.place(b.where), advanced, measured)
+			c.unknown("%s: cluster time advanced by %v while this client's clock advanced by "+
+				"at most %v, so it may have used expired leases",
+				c.place(b.where), advanced, measured)
 		}
 	}
 }

@@ -11,8 +11,9 @@ import (
 //
 //	Books == ... tab[k].g = cli[a].cred + cli[a].back + use[k].spent + use[k].lost
 //
-// In time: the client's clock, at its slowest, ends a lease before the cluster clock, at its fastest,
-// reaches the expiry. So no credit is spent after its window, or after its holder has finished.
+// In time: the client's clock, at its slowest, ends a lease before the cluster clock, at its
+// fastest, reaches the expiry. So no credit is spent after its window, or after its holder has
+// finished.
 //
 //	Covered(left, win) == left > 0 => left * LMax <= ((win + 1) * W - C) * CMin
 //	LeaseCover  == \A a \in Att : cli[a].st = "held" => Covered(cli[a].left, cli[a].win) ...
@@ -152,7 +153,8 @@ func (c *checker) coverHolding(b *book, h *holding) {
 		c.violated(Books, accepted, "the client took %s for %s, and it granted %d",
 			b.id, count(h.amount, "credit"), b.amount)
 	case h.peak > b.amount:
-		c.violated(Books, []position{h.peakAt, b.where}, "the client admitted %s on %s, which granted %d",
+		c.violated(Books, []position{h.peakAt, b.where},
+			"the client admitted %s on %s, which granted %d",
 			count(h.peak, "credit"), b.id, b.amount)
 	case b.holding.accepted != 0 && !b.id.isShare():
 		c.violated(Books, []position{h.accepted, b.holding.accepted}, "%s was accepted twice", b.id)
@@ -185,7 +187,8 @@ func (c *checker) coverUse(b *book, u *use) {
 		c.addSighting(clk, sighting{answered, u.sent, u.received, u.where})
 		if lim.Kind == KindWindow && !b.id.isShare() &&
 			lim.windows[b.window].closes < min(last+1, b.closed) {
-			c.violated(NoCarryOver, events, "the client used %s after its window may have ended", b.id)
+			c.violated(NoCarryOver, events,
+				"the client used %s after its window may have ended", b.id)
 		}
 	}
 	c.countUse(b, u)
@@ -197,7 +200,8 @@ func (c *checker) coverUse(b *book, u *use) {
 	}
 	b.admitted += u.n
 	if b.admitted+b.returned > b.amount && !b.trusted {
-		c.violated(Books, events, "the client admitted %s on %s, which granted %d, and took back %d",
+		c.violated(Books, events,
+			"the client admitted %s on %s, which granted %d, and took back %d",
 			count(b.admitted, "credit"), b.id, b.amount, b.returned)
 	}
 	if b.trusted && boundOf[lim.Kind] == Safe {
@@ -213,8 +217,8 @@ func (c *checker) coverUse(b *book, u *use) {
 }
 
 // coversFromCheckpoint reports whether a use can be checked against a lease of a checkpoint. That
-// lists only what was left of the lease, and an upper bound for its expiry. So the use must fit that
-// rest, and one of a sliding window or a bucket must certainly be later.
+// lists only what was left of the lease, and an upper bound for its expiry. So the use must fit
+// that rest, and one of a sliding window or a bucket must certainly be later.
 func (c *checker) coversFromCheckpoint(b *book, u *use) bool {
 	f, kind := c.fileAt(u.where), c.limitOf(b).Kind
 	later := f.clock.reached(u.first-c.slack) > b.at ||
@@ -258,8 +262,9 @@ func (c *checker) addUse(b *book, clk *clock, n, reading, last int64) {
 	c.addSpans(b, n, earliest, last, true)
 }
 
-// addSpans adds the spans of n credits that were spent between two instants. They end earlier if the
-// holder has finished with the grant, or has reported them, unless that was before the earliest.
+// addSpans adds the spans of n credits that were spent between two instants. They end earlier if
+// the holder has finished with the grant, or has reported them, unless that was before the
+// earliest.
 func (c *checker) addSpans(b *book, n, earliest, last int64, admitted bool) {
 	s := span{charge: b.charge, admitted: admitted}
 	for len(b.reports) > 0 && b.reports[0].n == 0 {
@@ -286,8 +291,8 @@ func (c *checker) ungranted(u *use, batchKnown bool) {
 		known = known || r.first <= u.id.number && u.id.number <= r.last
 	}
 	if known && u.n > 0 {
-		c.violated(Books, []position{u.where}, "the client admitted %s on %s of session %d, which no "+
-			"entry grants", count(u.n, "credit"), u.id, u.id.session)
+		c.violated(Books, []position{u.where}, "the client admitted %s on %s of session %d, "+
+			"which no entry grants", count(u.n, "credit"), u.id, u.id.session)
 		return
 	}
 	c.cannotCheck(u)

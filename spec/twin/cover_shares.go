@@ -7,7 +7,8 @@ import (
 )
 
 // Check 3 for regional shares. The fourth check counts each part of a share once per period. That
-// bounds the admissions only if the holder keeps rule P2, which is Books for credits that are reused:
+// bounds the admissions only if the holder keeps rule P2, which is Books for credits that are
+// reused:
 //
 //	what it admits in any period <= the parts that it holds, or has released in that period
 //
@@ -47,8 +48,8 @@ func (c *clientReader) useShare(e *trace.Event) {
 	default:
 		c.admit(s.heldLease, e)
 		if used, allowed := s.spend(e); used > allowed && c.in.inPeriod(c.where, e.At) {
-			c.violated(Books, []position{c.where, s.accepted}, "the client admitted %s in one period "+
-				"of a regional share of %d", count(used, "credit"), allowed)
+			c.violated(Books, []position{c.where, s.accepted}, "the client admitted %s "+
+				"in one period of a regional share of %d", count(used, "credit"), allowed)
 		}
 	}
 }

@@ -1,7 +1,7 @@
 package twin
 
-// Check 3 for slots. The fourth check counts the slots of unexpired leases. That bounds the slots in
-// use only if no holder believes in a slot that the log has freed (SlotLease):
+// Check 3 for slots. The fourth check counts the slots of unexpired leases. That bounds the slots
+// in use only if no holder believes in a slot that the log has freed (SlotLease):
 //
 //	Covered == \A h \in Believes : cli[h].left * LMax <= (tab[h] - C) * CMin
 //
@@ -50,8 +50,8 @@ func (c *checker) checkSlots() {
 			left = h.kept
 		}
 		if has := held.amount - held.gaveUp; has > left && held.id == h.id {
-			c.violated(Books, []position{held.accepted, h.where}, "the client held %s of %s, of which the "+
-				"log had freed all but %d", count(has, "slot"), held.id, left)
+			c.violated(Books, []position{held.accepted, h.where}, "the client held %s of %s, "+
+				"of which the log had freed all but %d", count(has, "slot"), held.id, left)
 		}
 	}
 }

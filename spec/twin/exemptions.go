@@ -11,8 +11,8 @@ import (
 )
 
 // A client's file can claim in three ways that the bound does not apply to an admission: it failed
-// open, the budget was in shadow mode, or the session is of another cluster. A claim without evidence
-// makes the verdict Unknown.
+// open, the budget was in shadow mode, or the session is of another cluster. A claim without
+// evidence makes the verdict Unknown.
 
 // exemptions are the admissions without a lease in the clients' files.
 type exemptions struct {
@@ -46,7 +46,8 @@ type shadowClaim struct {
 const (
 	// maxExchanges bounds evidence.exchanges. A client records an admission soon after it.
 	maxExchanges = 1 << 12
-	// modeDelay is how long a client that gets responses may take to learn that shadow mode has ended.
+	// modeDelay is how long a client that gets responses may take to learn that shadow mode has
+	// ended.
 	modeDelay = int64(time.Minute)
 	// maxNames bounds the limits, budgets and policies that are told apart in the report.
 	maxNames = 1024
@@ -66,8 +67,8 @@ func (p *evidence) noteExchange(session uint64, sent, received int64) {
 	p.exchanges, p.heard = append(p.exchanges, exchange{session, sent, received}), sent
 }
 
-// failOpen requires a policy, and an outage that satisfies it. The outage may be on the client's side
-// alone, so only the client's own responses can refute it. Older files state no policy.
+// failOpen requires a policy, and an outage that satisfies it. The outage may be on the client's
+// side alone, so only the client's own responses can refute it. Older files state no policy.
 func (c *clientReader) failOpen(e *trace.Event) {
 	if !c.in.inPeriod(c.where, e.First) {
 		return
@@ -89,7 +90,8 @@ func (c *clientReader) failOpen(e *trace.Event) {
 	})
 	problem := ""
 	switch {
-	case e.Policy != trace.PolicyOpen && e.Policy != trace.PolicyShare && e.Policy != trace.PolicyCaller:
+	case e.Policy != trace.PolicyOpen && e.Policy != trace.PolicyShare &&
+		e.Policy != trace.PolicyCaller:
 		problem = "states no policy that allows them"
 	case !e.OK && (e.Elapsed == 0 || e.Elapsed+margin < e.After):
 		problem = fmt.Sprintf("the outage of %v is shorter than the %v that the policy requires",
@@ -101,8 +103,8 @@ func (c *clientReader) failOpen(e *trace.Event) {
 	}
 	if problem != "" && !c.rejected {
 		c.rejected = true
-		c.unknown("%s claims fail-open admissions on budget %q, but %s", c.in.place(c.where), e.Budget,
-			problem)
+		c.unknown("%s claims fail-open admissions on budget %q, but %s",
+			c.in.place(c.where), e.Budget, problem)
 	}
 }
 
@@ -142,8 +144,8 @@ func (c *checker) checkShadowClaims(log *logReader, clients *clientReader) {
 		if log.undated || recorded && begun && !ended {
 			continue
 		}
-		c.unknown("%s claims shadow admissions on budget %q, but the nodes' files do not show it in "+
-			"shadow mode at that time", c.place(claim.where), claim.budget)
+		c.unknown("%s claims shadow admissions on budget %q, but the nodes' files do not "+
+			"show it in shadow mode at that time", c.place(claim.where), claim.budget)
 	}
 }
 
@@ -160,8 +162,8 @@ func (o *otherClusters) readSuccessor(paths []string) error {
 		}
 	}
 	if len(paths) > 0 && o.later.first == 0 {
-		return fmt.Errorf("the successor's files, such as %s, show no restore from a backup: pass the "+
-			"files that its nodes wrote at the time of the restore", paths[0])
+		return fmt.Errorf("the successor's files, such as %s, show no restore from a backup: "+
+			"pass the files that its nodes wrote at the time of the restore", paths[0])
 	}
 	return nil
 }
@@ -224,7 +226,8 @@ func (c *clientReader) describeOutside() (sentences []string) {
 	}
 	if c.features[overruns] > 0 {
 		sentences = append(sentences,
-			"some requests used more than they had reserved; the excess became a debt or was capped")
+			"some requests used more than they had reserved; "+
+				"the excess became a debt or was capped")
 	}
 	return sentences
 }

@@ -65,8 +65,8 @@ type limit struct {
 	began, endedAt int64    // endedAt is never while it is in force
 	windows        []window // of a fixed limit: those with grants
 	accounts       map[string]*account
-	// heirs are the limits of the same budget and metric that were created after this one's removal,
-	// oldest first. Its leases count against them.
+	// heirs are the limits of the same budget and metric that were created after this one's
+	// removal, oldest first. Its leases count against them.
 	heirs []*limit
 	// Limits that were removed together had been charged for the same admissions, so an heir counts
 	// only one of them. This one is number rank in its removal. choices is the size of the largest
@@ -77,8 +77,8 @@ type limit struct {
 	settings // for the reader
 }
 
-// removal is size limits of one budget and metric that were in force together, and were removed with
-// no charge between them.
+// removal is size limits of one budget and metric that were in force together, and were removed
+// with no charge between them.
 type removal struct {
 	size       int
 	order      int64  // of the last charge before it
@@ -207,8 +207,8 @@ type holding struct {
 	id        grantID
 	amount    int64 // as the client was told
 	ttl, life int64 // as it was told; how much of that the client allowed itself
-	// inUse is what was admitted, less refunds and the released slots. peak is the largest sum of inUse
-	// and gaveUp, which it reached at peakAt.
+	// inUse is what was admitted, less refunds and the released slots. peak is the largest sum of
+	// inUse and gaveUp, which it reached at peakAt.
 	inUse, released, gaveUp, peak int64
 	// from and until are the readings between which the client held the lease.
 	from, until             int64
@@ -223,7 +223,8 @@ type span struct {
 	// every is set for a regional share, each credit of which may be spent again after that time.
 	every    int64
 	admitted bool // a client recorded these credits
-	// outstanding marks no credits, but the whole amount and life of a lease that outlives its limit.
+	// outstanding marks no credits, but the whole amount and life of a lease that outlives its
+	// limit.
 	outstanding bool
 }
 

@@ -35,14 +35,18 @@ func Invariants() []Invariant {
 			"Cluster time outruns no recorder's clock by more than the allowed drift."},
 		{Books, "R8, R9, WindowLease!Books",
 			"A client admits or returns each credit of a grant at most once, and no others."},
-		{LeaseCover, "R6, R7, WindowLease!LeaseCover", "A client uses a lease only before it expires."},
+		{LeaseCover, "R6, R7, WindowLease!LeaseCover",
+			"A client uses a lease only before it expires."},
 		{NoCarryOver, "R10, WindowLease!NoCarryOver",
 			"A client uses no lease after its window, or after it has finished with it."},
 		{EveryLevel, "parent budgets", "What a budget admits is also charged to its parents."},
-		{Safe, "WindowLease!Safe", "The fleet admits at most the limit in each window of an account."},
+		{Safe, "WindowLease!Safe",
+			"The fleet admits at most the limit in each window of an account."},
 		{AnyInterval, "SlidingLease!AnyInterval, BucketLease!AnyInterval",
-			"In any interval, the fleet admits at most what a sliding window or a token bucket allows."},
-		{AtMostL, "SlotLease!AtMostL", "At any instant, the fleet holds at most the limit's slots."},
+			"In any interval, the fleet admits at most what a sliding window or " +
+				"a token bucket allows."},
+		{AtMostL, "SlotLease!AtMostL",
+			"At any instant, the fleet holds at most the limit's slots."},
 	}
 }
 
@@ -68,7 +72,8 @@ func (f *findings) violated(invariant string, where []position, format string, a
 	if !f.precedes(invariant, where[0]) {
 		return
 	}
-	f.violation = &violation{Violation{Invariant: invariant, Text: fmt.Sprintf(format, args...)}, where}
+	text := fmt.Sprintf(format, args...)
+	f.violation = &violation{Violation{Invariant: invariant, Text: text}, where}
 }
 
 // checkOf numbers the check that each invariant belongs to.

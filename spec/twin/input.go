@@ -30,7 +30,8 @@ type input struct {
 	// from and to are the selected period in nanoseconds since 1970, or the least and the greatest
 	// value that leaves room for maxSkew.
 	from, to int64
-	// start is the index of the checkpoint at which the check begins, or 0 for as early as possible.
+	// start is the index of the checkpoint at which the check begins, or 0 for as early as
+	// possible.
 	start uint64
 
 	progress    func(read, total int64)
@@ -159,8 +160,8 @@ func (in *input) selectCluster(nodes []*file) ([]*file, error) {
 		case current == nil || wall <= in.from:
 			current = f
 		case f.cluster != current.cluster && wall <= in.to:
-			return nil, fmt.Errorf("%s and %s are of different clusters, which began these files at %s "+
-				"and %s: pass the files of one cluster's nodes, or select a period",
+			return nil, fmt.Errorf("%s and %s are of different clusters, which began these "+
+				"files at %s and %s: pass the files of one cluster's nodes, or select a period",
 				current.path, f.path, formatWall(current.header.Wall), formatWall(wall))
 		}
 	}
@@ -215,8 +216,8 @@ func (in *input) prepareFiles() error {
 	for i, f := range in.files {
 		h, first := &f.header, in.files[0]
 		if h.Run != first.header.Run {
-			return fmt.Errorf("%s:1: the file is of run %q, and %s of run %q: pass the files of one run",
-				f.path, h.Run, first.path, first.header.Run)
+			return fmt.Errorf("%s:1: the file is of run %q, and %s of run %q: "+
+				"pass the files of one run", f.path, h.Run, first.path, first.header.Run)
 		}
 		if clocks[h.Clock] == nil {
 			clocks[h.Clock] = &clock{cells: map[int64]cell{}}

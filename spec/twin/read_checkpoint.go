@@ -6,8 +6,8 @@ import (
 	"github.com/leased-io/leased/trace"
 )
 
-// The checker trusts a checkpoint. Its charges become opening balances, which never count for longer
-// than they do in the cluster. Its leases become grants that cover their later admissions.
+// The checker trusts a checkpoint. Its charges become opening balances, which never count for
+// longer than they do in the cluster. Its leases become grants that cover their later admissions.
 
 // loadCheckpoint reads the checkpoint that is a replica's current event, and reports whether it was
 // complete.
@@ -58,7 +58,8 @@ func (l *logReader) open(a *account, e *trace.Event, window int64, where positio
 	s := span{n: e.Amount, last: l.now}
 	switch lim.Kind {
 	case KindWindow:
-		if e.Until != 0 || e.Window != window || lim.Align == "" && window != (l.now+lim.phase)/lim.Per {
+		if e.Until != 0 || e.Window != window ||
+			lim.Align == "" && window != (l.now+lim.phase)/lim.Per {
 			return
 		}
 	case KindFirstHit:
@@ -105,8 +106,8 @@ func (l *logReader) openLease(a *account, e *trace.Event, where position) {
 	l.addLease(s, e.Limit, &g)
 }
 
-// refundOpening allows for n credits that came back of a grant from before the checkpoint. The limits
-// that replaced the grant's own have counted them too.
+// refundOpening allows for n credits that came back of a grant from before the checkpoint. The
+// limits that replaced the grant's own have counted them too.
 func (l *logReader) refundOpening(a *account, n int64) {
 	for _, lim := range a.limit.budget.limits {
 		if lim == a.limit || a.limit.removed && lim.Metric == a.limit.Metric {

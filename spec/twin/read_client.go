@@ -303,8 +303,8 @@ func (c *clientReader) addUse(u use) {
 	switch {
 	case u.n == 0 || !c.in.inPeriod(u.where, u.last):
 	case c.whole && u.response == (response{sent: unknownSend}):
-		c.violated(LeaseCover, []position{u.where}, "the client admitted %s on %s, which it had not "+
-			"accepted, or had ended", count(u.n, "credit"), u.id)
+		c.violated(LeaseCover, []position{u.where}, "the client admitted %s on %s, which it "+
+			"had not accepted, or had ended", count(u.n, "credit"), u.id)
 	default:
 		c.unaccepted.add(c.in, &u)
 	}

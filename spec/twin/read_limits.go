@@ -35,7 +35,9 @@ type limitName struct {
 	slots          bool
 }
 
-func (lim *limit) name() limitName { return limitName{lim.Budget, lim.Metric, lim.Kind == KindSlots} }
+func (lim *limit) name() limitName {
+	return limitName{lim.Budget, lim.Metric, lim.Kind == KindSlots}
+}
 
 // The cluster versions from which a limit counts the leases of the one that it replaces, and from
 // which each level of a hierarchy has its own mode.
@@ -49,7 +51,8 @@ const maxLevels = 64
 
 func (l *logReader) budget(name string) *budget {
 	if l.budgets[name] == nil {
-		l.budgets[name] = &budget{name: name, plans: map[string]string{}, addressPlans: map[string]bool{}}
+		l.budgets[name] = &budget{name: name, plans: map[string]string{},
+			addressPlans: map[string]bool{}}
 	}
 	return l.budgets[name]
 }
@@ -91,7 +94,8 @@ func (l *logReader) newLimit(e *trace.Event) *limit {
 	if boundOf[lim.Kind] == "" {
 		lim.Kind = KindWindow
 	}
-	// The nodes allow for a cluster clock that is 0.5 % fast, which is more than a smaller rho needs.
+	// The nodes allow for a cluster clock that is 0.5 % fast, which is more than a smaller rho
+	// needs.
 	extra, _ := mulDiv(lim.Per, min(int64(l.in.rho), maxPacePPM), million)
 	lim.period = lim.Per + extra
 	lim.settings = newSettings(l.budget(e.Budget), e, l.now)
@@ -251,8 +255,8 @@ func (l *logReader) lineage(b *budget) *lineage {
 	return n
 }
 
-// limitsAbove returns the enforced limits above one of the levels that count what a limit of that level
-// counts. It returns none if two levels weigh the costs of the metric differently.
+// limitsAbove returns the enforced limits above one of the levels that count what a limit of that
+// level counts. It returns none if two levels weigh the costs of the metric differently.
 func limitsAbove(levels []*budget, level int, of limitName) (limits []*limit) {
 	common := ""
 	for i, b := range levels {

@@ -160,7 +160,8 @@ func (l *logReader) closeLeases(session, limit uint64, where position) {
 			if limit != 0 && o.limit != limit {
 				return false
 			}
-			l.update(&update{id: grantID{session: session, number: o.id}, kind: closed, where: where})
+			l.update(&update{id: grantID{session: session, number: o.id},
+				kind: closed, where: where})
 			return true
 		})
 	}
@@ -173,7 +174,8 @@ func (l *logReader) closeBatches(session, floor uint64, where position) {
 			if serial >= floor {
 				return false
 			}
-			l.update(&update{id: grantID{session, serial | batchBit, wholeBatch}, kind: closed, where: where})
+			l.update(&update{id: grantID{session, serial | batchBit, wholeBatch},
+				kind: closed, where: where})
 			return true
 		})
 	}
@@ -274,8 +276,8 @@ func (l *logReader) chargeDecision(e *trace.Event, where position) {
 func (l *logReader) endDecision() {
 	d := &l.decision
 	if d.lineage != nil && d.charges < d.lineage.limits {
-		l.violated(EveryLevel, []position{d.where}, "%s is charged to %d of the %d limits of %s and "+
-			"its parents", d.id, d.charges, d.lineage.limits, d.lineage.budget)
+		l.violated(EveryLevel, []position{d.where}, "%s is charged to %d of the %d limits "+
+			"of %s and its parents", d.id, d.charges, d.lineage.limits, d.lineage.budget)
 	}
 	d.lineage = nil
 }

@@ -28,7 +28,8 @@ type logReader struct {
 	firstT   int64
 	started  bool
 	paused   bool
-	// pausedAt is the index after which entries are missing, and missingUntil the next one in a file.
+	// pausedAt is the index after which entries are missing, and missingUntil the next one in a
+	// file.
 	pausedAt, missingUntil uint64
 	// firstDate and lastDate are those of the first and the last entry or checkpoint, or 0.
 	firstDate, lastDate int64
@@ -74,8 +75,9 @@ const maxProposals = 1 << 16
 
 func newLogReader(c *checker) *logReader {
 	return &logReader{c: c, facts: &c.facts, in: c.input, report: c.report, cluster: newCluster(),
-		paused: c.start > 0, proposals: map[proposalKey]proposal{}, downtimes: map[uint64]Downtime{},
-		shadowUntil: map[string]int64{}, shadowSince: map[string]int64{}}
+		paused: c.start > 0, proposals: map[proposalKey]proposal{},
+		downtimes: map[uint64]Downtime{}, shadowUntil: map[string]int64{},
+		shadowSince: map[string]int64{}}
 }
 
 func (l *logReader) read() error {
@@ -107,7 +109,9 @@ func (l *logReader) advance(r *replica) bool {
 		switch e := &r.event; e.Kind {
 		case trace.KindPropose:
 			if len(l.proposals) >= maxProposals {
-				maps.DeleteFunc(l.proposals, func(k proposalKey, _ proposal) bool { return k.stamp < l.now })
+				maps.DeleteFunc(l.proposals, func(k proposalKey, _ proposal) bool {
+					return k.stamp < l.now
+				})
 			}
 			l.proposals[proposalKey{e.Epoch, e.Stamp}] = proposal{
 				sighting{e.Stamp, e.First, e.At, r.where}, r.file().clock}
@@ -182,8 +186,8 @@ func (r *replica) isAt(index uint64) bool {
 
 // mergeEntry applies an entry, unless an earlier one is missing or the selected period is over.
 func (l *logReader) mergeEntry(index uint64) bool {
-	// Raft's own entries take indexes too, so only a file can show that none is missing. A restarted
-	// node records old entries at the present time, so the earliest date is the best.
+	// Raft's own entries take indexes too, so only a file can show that none is missing. A
+	// restarted node records old entries at the present time, so the earliest date is the best.
 	follows, date := false, int64(0)
 	for _, r := range l.replicas {
 		if r.isAt(index) {

@@ -60,8 +60,8 @@ type accountState struct {
 type credit struct{ n, until, rolls int64 }
 
 // The nodes refill a bucket over its period plus maxPacePPM. They raise the size of a key's bucket
-// until it takes at least minFill nanoseconds to fill, and at most maxFillRatio times as long as the
-// limit's.
+// until it takes at least minFill nanoseconds to fill, and at most maxFillRatio times as long as
+// the limit's.
 const (
 	maxPacePPM   = 5000
 	minFill      = 160_000_000
@@ -71,7 +71,8 @@ const (
 func newSettings(b *budget, e *trace.Event, now int64) settings {
 	return settings{budget: b, size: size{e.Amount, e.Burst}, span: e.Span, phase: e.Phase,
 		rolledAt: now,
-		plans:    map[string]size{}, overrides: map[string]override{}, aliases: map[string][]*account{}}
+		plans:    map[string]size{}, overrides: map[string]override{},
+		aliases: map[string][]*account{}}
 }
 
 // changeTerms takes an edit of a limit that is in force.
@@ -272,7 +273,8 @@ func (a *account) size() (size, bool) {
 	if name == a.key && !isAddress(name) {
 		return s, true
 	}
-	// The account may have the settings of its name, or of an address or a network that it overlaps.
+	// The account may have the settings of its name, or of an address or a network that it
+	// overlaps.
 	s = s.max(lim.follow(lim.overrides[name])).max(lim.plans[lim.budget.plans[name]])
 	if isAddress(name) {
 		s = s.max(lim.follow(override{size: lim.widest, edits: -1}))
@@ -285,8 +287,8 @@ func (a *account) size() (size, bool) {
 	return s, false
 }
 
-// follow returns the size of an override. When a bucket is edited, the nodes adjust the sizes of its
-// overrides without an event.
+// follow returns the size of an override. When a bucket is edited, the nodes adjust the sizes of
+// its overrides without an event.
 func (lim *limit) follow(o override) size {
 	if lim.Kind != KindBucket || o.edits == lim.edits || o.amount == 0 {
 		return o.size

@@ -68,7 +68,8 @@ func (l *logReader) readEntry(r *replica, e *entry) {
 func (l *logReader) checkNotOmitted(r *replica, e *entry) {
 	if index := e.events[0].Index; r.event.Kind == trace.KindEntry && !r.lost && r.applied < index {
 		l.violated(ReplicasAgree, []position{r.where, e.where[0]},
-			"a node applied entry %d after entry %d, and omitted entry %d", r.event.Index, r.applied, index)
+			"a node applied entry %d after entry %d, and omitted entry %d",
+			r.event.Index, r.applied, index)
 	}
 }
 

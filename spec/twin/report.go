@@ -15,7 +15,8 @@ type Verdict string
 
 // The verdicts. The worst wins: Invalid, then Unknown, then Valid.
 const (
-	// Valid means that every recorded admission of the period was checked, and no limit was exceeded.
+	// Valid means that every recorded admission of the period was checked, and no limit was
+	// exceeded.
 	Valid Verdict = "valid"
 	// Invalid means that an invariant is violated. The report shows by which events.
 	Invalid Verdict = "invalid"
@@ -23,7 +24,8 @@ const (
 	Unknown Verdict = "unknown"
 )
 
-// Report is the result of Check. spec/trace-format.md describes its JSON form, whose names are stable.
+// Report is the result of Check. spec/trace-format.md describes its JSON form, whose names are
+// stable.
 type Report struct {
 	Verdict   Verdict    `json:"verdict"`
 	Violation *Violation `json:"violation,omitempty"` // with Invalid
@@ -31,16 +33,18 @@ type Report struct {
 	// Unchecked says what no file records, and Outside which usage no limit bounds.
 	Unchecked []string `json:"unchecked,omitempty"`
 	Outside   []string `json:"outside,omitempty"`
-	// DowntimeSteps counts the steps of cluster time that only wall clocks measured. Downtimes lists
-	// the first 400, and Assumed has a sentence for each of those.
+	// DowntimeSteps counts the steps of cluster time that only wall clocks measured. Downtimes
+	// lists the first 400, and Assumed has a sentence for each of those.
 	DowntimeSteps int64      `json:"downtime_steps,omitempty"`
 	Downtimes     []Downtime `json:"downtimes,omitempty"`
 	Assumed       []string   `json:"assumed,omitempty"`
-	// Changes has the limits and their changes in log order, up to a bound that omits UnlistedChanges.
+	// Changes has the limits and their changes in log order, up to a bound that omits
+	// UnlistedChanges.
 	Changes         []Change `json:"changes,omitempty"`
 	UnlistedChanges int64    `json:"unlisted_changes,omitempty"`
 
-	// From and To are the checked period by the nodes' wall clocks, or zero if the files have no dates.
+	// From and To are the checked period by the nodes' wall clocks, or zero if the files have no
+	// dates.
 	From time.Time `json:"from,omitzero"`
 	To   time.Time `json:"to,omitzero"`
 	// Checkpoint is the log index at which the check began, or 0 for the cluster's first entry.
@@ -78,12 +82,13 @@ type Report struct {
 	PartsGranted int64 `json:"parts_granted,omitempty"`
 	PartsCredits int64 `json:"parts_credits,omitempty"`
 
-	// Requests counts the admitted requests, each once whatever the number of its limits. Admissions
-	// counts a request once for each lease or charge that it drew on.
+	// Requests counts the admitted requests, each once whatever the number of its limits.
+	// Admissions counts a request once for each lease or charge that it drew on.
 	Requests   int64 `json:"requests"`
 	Admissions int64 `json:"admissions"`
 	Credits    int64 `json:"admitted_credits"`
-	// Fullest is the busiest account of a fixed or first-hit window, and FullestInterval of the rest.
+	// Fullest is the busiest account of a fixed or first-hit window, and FullestInterval of the
+	// rest.
 	Fullest         *Usage `json:"fullest_window,omitempty"`
 	FullestInterval *Usage `json:"fullest_interval,omitempty"`
 
@@ -149,7 +154,8 @@ type Downtime struct {
 const maxDowntimes = 400
 
 func (in *input) newReport() *Report {
-	r := &Report{Files: len(in.files), DriftPPM: int64(in.rho), Nodes: []string{}, Fleet: []string{}}
+	r := &Report{Files: len(in.files), DriftPPM: int64(in.rho),
+		Nodes: []string{}, Fleet: []string{}}
 	for _, f := range in.files {
 		h := &f.header
 		r.Run = h.Run
@@ -164,8 +170,8 @@ func (r *Report) addDowntime(d Downtime) {
 	r.DowntimeSteps++
 	if len(r.Downtimes) < maxDowntimes {
 		r.Downtimes = append(r.Downtimes, d)
-		r.Assumed = append(r.Assumed, fmt.Sprintf("%s counted %s of downtime when it opened epoch %d; "+
-			"the bound across this step assumes correct wall clocks", d.Node,
+		r.Assumed = append(r.Assumed, fmt.Sprintf("%s counted %s of downtime when it opened "+
+			"epoch %d; the bound across this step assumes correct wall clocks", d.Node,
 			formatElapsed(time.Duration(d.Amount)), d.Epoch))
 	}
 }

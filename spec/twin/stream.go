@@ -31,8 +31,8 @@ type counters struct{ events, gaps, lost int64 }
 // progressEvery is the number of events between two reports of progress.
 const progressEvery = 1 << 12
 
-// maxQuantity bounds the amounts and durations of a trace, so that their sums do not overflow. It is
-// far above what the product allows.
+// maxQuantity bounds the amounts and durations of a trace, so that their sums do not overflow. It
+// is far above what the product allows.
 const maxQuantity = 1 << 60
 
 func (c *checker) open(files []*file, counters *counters) (*stream, error) {

@@ -73,7 +73,8 @@ func (r *Report) headline() string {
 }
 
 func (r *Report) period() string {
-	text := formatElapsed(time.Duration(r.ClusterTime)) + " of cluster time (the files have no dates)"
+	text := formatElapsed(time.Duration(r.ClusterTime)) +
+		" of cluster time (the files have no dates)"
 	if r.Entries == 0 {
 		text = "none"
 	}
@@ -91,8 +92,8 @@ func (r *Report) period() string {
 	return text
 }
 
-// listChanges returns the initial settings or the edits. If there are too many, those of whole limits
-// come first.
+// listChanges returns the initial settings or the edits. If there are too many, those of whole
+// limits come first.
 func (r *Report) listChanges(initial bool, most int) []string {
 	var all, ofLimits, ofKeys []string
 	for _, c := range r.Changes {

@@ -10,9 +10,10 @@ import (
 type totals struct {
 	beforeLog, afterLog              unchecked
 	ofEarlierCluster, ofLaterCluster int64 // credits
-	reserved                         int64 // the part of Report.Untraced that went to durable reservations
-	// requests counts those that a budget's sessions admitted on each limit of its lineage. A request
-	// draws on all of them, so the largest count is that of the budget.
+	// reserved is the part of Report.Untraced that went to durable reservations.
+	reserved int64
+	// requests counts those that a budget's sessions admitted on each limit of its lineage. A
+	// request draws on all of them, so the largest count is that of the budget.
 	requests map[requestLane]int64
 }
 
@@ -47,7 +48,8 @@ func (c *checker) countGrant(b *book) {
 	}
 	if b.requests > 0 {
 		lim := c.limitOf(b)
-		c.totals.requests[requestLane{c.lineages[b.lineage].budget, lim.Budget, lim.lane}] += b.requests
+		lane := requestLane{c.lineages[b.lineage].budget, lim.Budget, lim.lane}
+		c.totals.requests[lane] += b.requests
 	}
 }
 

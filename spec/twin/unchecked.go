@@ -7,8 +7,8 @@ import (
 )
 
 // This file says what a verdict does not cover. A recorded admission of the selected period that
-// cannot be compared with its grant makes the verdict Unknown. Credits that no client recorded count
-// as spent, so they only get a remark.
+// cannot be compared with its grant makes the verdict Unknown. Credits that no client recorded
+// count as spent, so they only get a remark.
 
 // unchecked sums up uses that could not be checked.
 type unchecked struct {
@@ -46,8 +46,8 @@ func (c *checker) cannotCheck(u *use) {
 	}
 }
 
-// precedesLog guesses whether the grant of a use is older than the first checkpoint. It only selects
-// the advice.
+// precedesLog guesses whether the grant of a use is older than the first checkpoint. It only
+// selects the advice.
 func (c *checker) precedesLog(u *use) bool {
 	r := c.report
 	if r.Checkpoint == 0 {
@@ -69,9 +69,11 @@ func (c *checker) reportPeriod() {
 	case r.From.IsZero():
 		c.unknown("the nodes' files have no timestamped entry in the selected period")
 	case !to.IsZero() && r.From.After(to):
-		c.unknown("the nodes' files begin at %s, after the selected period", formatWall(r.From.UnixNano()))
+		c.unknown("the nodes' files begin at %s, after the selected period",
+			formatWall(r.From.UnixNano()))
 	case r.To.Before(from):
-		c.unknown("the nodes' files end at %s, before the selected period", formatWall(r.To.UnixNano()))
+		c.unknown("the nodes' files end at %s, before the selected period",
+			formatWall(r.To.UnixNano()))
 	default:
 		if !from.IsZero() && from.Before(r.From) {
 			r.omit("the time from %s until the nodes' files begin", formatWall(c.from))
@@ -93,8 +95,8 @@ func (c *checker) reportMissing(clients *clientReader) {
 		if x.first != 0 {
 			advice += ", or select a period with " + flag + " " + formatWall(date)
 		}
-		c.unknown("%s admitted, as at %s, %s: %s", countWere(x.credits, "credit"), c.place(x.example),
-			cause, advice)
+		c.unknown("%s admitted, as at %s, %s: %s", countWere(x.credits, "credit"),
+			c.place(x.example), cause, advice)
 	}
 	before, after, unaccepted := &c.totals.beforeLog, &c.totals.afterLog, &clients.unaccepted
 	reason(before, "on grants from before the nodes' files begin", "--from", before.last+second,
@@ -109,7 +111,8 @@ func (c *checker) reportMissing(clients *clientReader) {
 func (c *checker) reportUnchecked(log *logReader, clients *clientReader) {
 	r, t := c.report, &c.totals
 	if n := r.Untraced - t.reserved; n > 0 {
-		r.omit("%s went to processes without a trace; their leases count as spent", count(n, "credit"))
+		r.omit("%s went to processes without a trace; their leases count as spent",
+			count(n, "credit"))
 	}
 	if n := c.features[durableReservations]; n > 0 {
 		r.omit("the use of %s, which no client records; their charges were checked",
@@ -119,38 +122,42 @@ func (c *checker) reportUnchecked(log *logReader, clients *clientReader) {
 		for i, path := range files {
 			files[i] = filepath.Base(path)
 		}
-		r.omit("the last admissions of %s that crashed or had not stopped (%s); what they had leased "+
-			"counts as spent", count(int64(len(files)), "client"), examples(files))
+		r.omit("the last admissions of %s that crashed or had not stopped (%s); what "+
+			"they had leased counts as spent",
+			count(int64(len(files)), "client"), examples(files))
 	}
 	if len(clients.truncated) > 0 {
-		r.omit("the admissions of %s before their files begin; what they had leased counts as spent",
-			examples(clients.truncated))
+		r.omit("the admissions of %s before their files begin; what they had leased "+
+			"counts as spent", examples(clients.truncated))
 	}
 	if c.features[parentBudgets] > 0 && c.features[overruns] > 0 {
-		r.omit("whether the sessions that used more than they had reserved charged their parent budgets")
+		r.omit("whether the sessions that used more than they had reserved " +
+			"charged their parent budgets")
 	}
 	if log.inlineLeases > 0 {
-		r.omit("the amounts that the requests of %s brought along, which only central decisions record",
-			count(log.inlineLeases, "lease"))
+		r.omit("the amounts that the requests of %s brought along, which only central "+
+			"decisions record", count(log.inlineLeases, "lease"))
 	}
 	if log.unwitnessed > 0 {
 		r.omit("the leader's clock for %s of the log, which no file records; the clients' clocks "+
-			"were checked", grouped(log.unwitnessed)+" "+plural(log.unwitnessed, "entry", "entries"))
+			"were checked",
+			grouped(log.unwitnessed)+" "+plural(log.unwitnessed, "entry", "entries"))
 	}
 	if c.features[pacedBuckets] > 0 {
-		r.omit("the burst that each process enforces on a paced token bucket; the capacity for all " +
-			"processes together was checked")
+		r.omit("the burst that each process enforces on a paced token bucket; the capacity " +
+			"for all processes together was checked")
 	}
 	if n := c.features[resumedLimits]; n > 0 {
-		r.omit("the lost cluster's usage of %s that an operator resumed after a restore", count(n, "limit"))
+		r.omit("the lost cluster's usage of %s that an operator resumed after a restore",
+			count(n, "limit"))
 	}
 	if log.undated && len(clients.shadowClaims) > 0 {
 		r.omit("whether the budgets of the shadow admissions were in shadow mode, which nodes of " +
 			"release 0.4.0 and earlier do not record")
 	}
 	if n := t.ofEarlierCluster; n > 0 {
-		r.omit("%s of the cluster that this one was restored from; check them with its nodes' files",
-			count(n, "credit"))
+		r.omit("%s of the cluster that this one was restored from; check them with "+
+			"its nodes' files", count(n, "credit"))
 	}
 	if n := t.ofLaterCluster; n > 0 {
 		r.omit("%s of the cluster that was restored from this one's backup; check them with its "+

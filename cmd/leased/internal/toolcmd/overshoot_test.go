@@ -22,7 +22,7 @@ type alteration struct {
 // outcome is what the checker must report.
 type outcome struct {
 	shared, separate twin.Verdict // by whether the files have one clock
-	text             string       // a pattern for the report, if the verdict does not reveal the overshoot
+	text             string       // a pattern for the report, if no verdict reveals the overshoot
 }
 
 var (

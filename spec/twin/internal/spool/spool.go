@@ -30,8 +30,8 @@ type Spool[T any] struct {
 // block is consecutive records of one partition. Those from Spool.written on are in Spool.grouped.
 type block struct{ first, n int }
 
-// Add appends a record to a partition. Partitions are numbered from 0, and should be dense. Add must
-// not be called once the spool has been read.
+// Add appends a record to a partition. Partitions are numbered from 0, and should be dense. Add
+// must not be called once the spool has been read.
 func (s *Spool[T]) Add(partition int, record *T) {
 	s.pending, s.partitions = append(s.pending, *record), append(s.partitions, int32(partition))
 	if len(s.pending)*int(unsafe.Sizeof(*record)) >= maxBuffered {
