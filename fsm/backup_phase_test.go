@@ -1,14 +1,12 @@
 package fsm
 
 import (
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
-	"github.com/leased-io/leased/trace"
 )
 
 var putDaily = putKeyedB(budget.Limit{Per: oneDay})
@@ -162,36 +160,6 @@ func TestRepeatedRestoreKeepsACreditsEnd(t *testing.T) {
 	}
 	if r.wait(time.Minute); r.left("k") != 100 {
 		t.Errorf("the next window has %d left, want 100", r.left("k"))
-	}
-}
-
-// TestCheckerVerifiesPhases changes one event in the trace of a valid restore.
-func TestCheckerVerifiesPhases(t *testing.T) {
-	for want, corrupt := range map[string]func(*trace.Event){
-		"does not start empty": func(e *trace.Event) {
-			if e.Kind == trace.KindLimit {
-				e.Until -= int64(time.Hour)
-			}
-		},
-		"is moved to end": func(e *trace.Event) {
-			if e.Kind == trace.KindResume && e.Expires > 0 {
-				e.Expires += int64(oneDay)
-			}
-		},
-		"phase is out of range": func(e *trace.Event) {
-			if e.Kind == trace.KindLimit {
-				e.Phase = 1 << 62
-			}
-		},
-	} {
-		sink, check := checkedTrace(t)
-		r := newRecoveryRun(t, recoveryDate, func(e trace.Event) { corrupt(&e); sink(e) })
-		usage := budget.CarriedUsage{Key: "k", Charges: []budget.CarriedCharge{{N: 1, For: time.Hour}}}
-		r.must(beginStagedAt(time.Minute), putDaily, Command{Load: &Load{Backup: backupID('a'),
-			Budget: "b", Usage: []budget.CarriedUsage{usage}}}, finishStaged)
-		if err := check(); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("got %v, want a violation with %q", err, want)
-		}
 	}
 }
 

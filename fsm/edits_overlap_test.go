@@ -16,7 +16,7 @@ type overlapFixture struct {
 }
 
 func newOverlapFixture(t *testing.T, v Version) *overlapFixture {
-	r, check := tracedReplicas(t, v, nil)
+	r, check := tracedReplicas(t, v)
 	t.Cleanup(func() {
 		if err := check(); err != nil {
 			t.Error(err)

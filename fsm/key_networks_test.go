@@ -208,7 +208,7 @@ func TestManyChangesLeaveAnUnusedBucketFull(t *testing.T) {
 		"network": func(n budget.Credits) Command { return overrideKey("10.0.0.0/8", n) },
 		"plan":    func(n budget.Credits) Command { return putWithPro(n, perMinuteBucket(60)) },
 	} {
-		r, check := tracedReplicas(t, version10, nil)
+		r, check := tracedReplicas(t, version10)
 		r.mustApply(t, 0, putWithPro(600, perMinuteBucket(60)), assignKeys("pro", "10.0.0.0/8"))
 		now := sec(1)
 		for i := range 20 {

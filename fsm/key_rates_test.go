@@ -116,7 +116,7 @@ func TestRandomKeyChanges(t *testing.T) {
 	}
 	for _, seed := range seeds {
 		random, replace := rand.New(rand.NewPCG(seed, 1)), seed%2 == 1
-		r, check := tracedReplicas(t, version8, nil)
+		r, check := tracedReplicas(t, version8)
 		r.mustApply(t, 0, putWithPro(600, perMinuteBucket(60)))
 		steps, upgradeAt := map[string][]step{}, max(0, random.IntN(40)-20)
 		for i := range 40 {

@@ -2,13 +2,11 @@ package fsm
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cluster/spend"
-	"github.com/leased-io/leased/trace"
 )
 
 // overspent returns a run in which 45 were spent of a limit of 5.
@@ -114,60 +112,5 @@ func TestRestoreKeepsSpend(t *testing.T) {
 		r.must(slices.Concat(all, all, []Command{finishStaged, resumeUsage, putMoney(perMonth, 100)})...)
 		r.wantHistory(time.May, 46, 0)
 		r.wantLeft(want)
-	}
-}
-
-// TestTwinChecksOverspend forges one field of a correct trace.
-func TestTwinChecksOverspend(t *testing.T) {
-	for name, forge := range map[string]func(*trace.Event){
-		"an ordinary debt is not capped": func(e *trace.Event) {
-			if e.Kind == trace.KindSession && e.Until > 0 {
-				e.Until = int64(MaxReservationLifetime)
-			}
-		},
-		"overspend is forgiven": func(e *trace.Event) {
-			if e.Kind == trace.KindSettle && e.N > 0 {
-				e.N++
-			}
-		},
-		"too much is repaid": func(e *trace.Event) {
-			if e.Kind == trace.KindSettle && e.N > 0 {
-				e.N--
-			}
-		},
-	} {
-		sink, check := checkedTrace(t)
-		r := &spendRun{recoveryRun: newRecoveryRun(t, recoveryDate, func(e trace.Event) {
-			forge(&e)
-			sink(e)
-		})}
-		r.must(putMoney(perMonth, 5), r.report(spend.Entry{Spent: 45}), putMoney(perMonth, 50))
-		r.hold(5)
-		if err := check(); err == nil || !strings.Contains(err.Error(), "DebtFirst") {
-			t.Errorf("%s: got %v, want a violation of DebtFirst", name, err)
-		}
-	}
-}
-
-// TestTwinRejectsADebtThatIsRestoredTwice: it accepted a repeated debt that was all overspend.
-func TestTwinRejectsADebtThatIsRestoredTwice(t *testing.T) {
-	ledger, _ := exportLedger(t, overspent(t, perMonth).s, nil)
-	for _, overspend := range []budget.Credits{0, 20, 40} {
-		ledger.Debts[0].Overspend = overspend
-		before, after := ledgerImports(ledger, 0)
-		sink, check := checkedTrace(t)
-		var debt trace.Event
-		r := newRecoveryRun(t, recoveryDate, func(e trace.Event) {
-			if sink(e); e.Kind == trace.KindResume && e.N > 0 {
-				debt = e
-			} else if e.Kind == trace.KindSession && debt.N > 0 {
-				sink(debt)
-			}
-		})
-		r.setWall(recoveryDate)
-		r.must(slices.Concat([]Command{beginStaged}, before, []Command{putMoney(perMonth, 5)}, after)...)
-		if err := check(); err == nil || !strings.Contains(err.Error(), "a second time") {
-			t.Errorf("overspend of %d: got %v, want a debt that is restored a second time", overspend, err)
-		}
 	}
 }

@@ -26,7 +26,7 @@ func TestMergedRatesAddNoCredits(t *testing.T) {
 // leftAfterResizes returns what an exhausted key of a plan has left after a number of edits, and
 // the verdict of the trace checker.
 func leftAfterResizes(t *testing.T, v Version, plan string, edits int) (int, error) {
-	r, check := tracedReplicas(t, v, nil)
+	r, check := tracedReplicas(t, v)
 	edit := func(after time.Duration, amount, burst budget.Credits) {
 		c := putWithPro(amount, budget.Limit{Metric: "m", Kind: budget.KindBucket, Amount: amount,
 			Per: time.Second, Burst: burst})
@@ -52,7 +52,7 @@ func leftAfterResizes(t *testing.T, v Version, plan string, edits int) (int, err
 func TestEarlierUsageAddsNoCreditsAfterResizes(t *testing.T) {
 	left := map[bool]int{}
 	for _, spends := range []bool{false, true} {
-		r, check := tracedReplicas(t, LatestVersion, nil)
+		r, check := tracedReplicas(t, LatestVersion)
 		edit := func(ms int, amount, burst budget.Credits) {
 			r.mustApply(t, budget.Instant(ms)*1e6, keyed(put("b", budget.Limit{Metric: "m",
 				Kind: budget.KindBucket, Amount: amount, Per: time.Second, Burst: burst})))
@@ -97,7 +97,7 @@ func TestSteppingDownKeepsTheRefillOfEarlierUsage(t *testing.T) {
 func TestUpgradeKeepsTheRulesOfEarlierResizes(t *testing.T) {
 	left := map[Version]int{}
 	for _, v := range []Version{version9, version10} {
-		r, check := tracedReplicas(t, version9, nil)
+		r, check := tracedReplicas(t, version9)
 		edit := func(at time.Duration, amount, burst budget.Credits) {
 			r.mustApply(t, budget.Instant(at), keyed(put("b", budget.Limit{Metric: "m",
 				Kind: budget.KindBucket, Amount: amount, Per: time.Hour, Burst: burst})))
@@ -121,7 +121,7 @@ func TestUpgradeKeepsTheRulesOfEarlierResizes(t *testing.T) {
 // The limit's burst caps that of an override. Lowering and raising it passed the high rate of an
 // earlier excess on to the new one, which gave 6,403 credits instead of 3.
 func TestCapOfAnOverrideAddsNoCredits(t *testing.T) {
-	r, check := tracedReplicas(t, LatestVersion, nil)
+	r, check := tracedReplicas(t, LatestVersion)
 	setBurst := func(at int64, burst budget.Credits) {
 		r.mustApply(t, sec(at), keyed(put("b", budget.Limit{Metric: "m", Kind: budget.KindBucket,
 			Amount: 1000, Per: time.Hour, Burst: burst})))
@@ -141,7 +141,7 @@ func TestCapOfAnOverrideAddsNoCredits(t *testing.T) {
 
 // An idle key keeps what its higher rate has refilled before the limit lowers its cap.
 func TestCapOfAnOverrideTakesNoCredits(t *testing.T) {
-	r, check := tracedReplicas(t, LatestVersion, nil)
+	r, check := tracedReplicas(t, LatestVersion)
 	setBurst := func(at int64, burst budget.Credits) {
 		r.mustApply(t, sec(at), keyed(put("b", budget.Limit{Metric: "m", Kind: budget.KindBucket,
 			Amount: 1000, Per: time.Hour, Burst: burst})))

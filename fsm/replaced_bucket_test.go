@@ -24,7 +24,7 @@ type editedBucket struct {
 
 // newEditedBucket creates the budget. The checker must accept its trace at the end of the test.
 func newEditedBucket(t *testing.T, shape bucketShape, pause time.Duration) *editedBucket {
-	r, check := tracedReplicas(t, LatestVersion, nil)
+	r, check := tracedReplicas(t, LatestVersion)
 	t.Cleanup(func() {
 		if err := check(); err != nil {
 			t.Error(err)
@@ -262,7 +262,7 @@ func TestReplicasAgreeOnTheCoveringBucket(t *testing.T) {
 // Cluster version 8 loses that refill, and its logs must replay unchanged.
 func TestAReplacedBucketKeepsTheRefillSinceItsLastUse(t *testing.T) {
 	for version, want := range map[Version]budget.Credits{version8: 60, version9: 66} {
-		r, check := tracedReplicas(t, version, nil)
+		r, check := tracedReplicas(t, version)
 		b := &editedBucket{t: t, r: r}
 		b.edit(bucketShape{100, "user", time.Hour})
 		b.reserve(1, 40)

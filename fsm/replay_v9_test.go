@@ -11,7 +11,7 @@ import (
 // diverged from those of 0.5.0.
 func TestDetailsDoNotDependOnTheUnicodeVersion(t *testing.T) {
 	const emoji, escaped = "\U0001FAE9", `"\U0001fae9`
-	r, _ := tracedReplicas(t, 9, nil)
+	r, _ := tracedReplicas(t, 9)
 	r.mustApply(t, 0, put("b", daily(budget.KindWindow, 10)))
 	for name, c := range map[string]Command{
 		"override": overrideKey(emoji, 1),

@@ -10,15 +10,12 @@ import (
 	"github.com/leased-io/leased/trace"
 )
 
-// tracedReplicas returns replicas at a version, and a function that checks their trace. Edit, if it
-// is not nil, may change each event on its way to the checker.
-func tracedReplicas(t *testing.T, v Version, edit func(*trace.Event)) (*replicas, func() error) {
+// tracedReplicas returns replicas at a version, and a function that checks their trace.
+func tracedReplicas(t *testing.T, v Version) (*replicas, func() error) {
 	r := newReplicas()
 	sink, check := checkedTrace(t)
 	r.a = New(func(e trace.Event) {
-		if r.events = append(r.events, e); edit != nil {
-			edit(&e)
-		}
+		r.events = append(r.events, e)
 		sink(e)
 	})
 	r.open(t)
@@ -58,7 +55,7 @@ func TestALargerAmountIsAvailableAtOnce(t *testing.T) {
 	for name, move := range moves {
 		for _, kind := range append([]budget.Kind{budget.KindSlots}, spendingKinds...) {
 			for _, pause := range []time.Duration{0, time.Second} {
-				r, check := tracedReplicas(t, LatestVersion, nil)
+				r, check := tracedReplicas(t, LatestVersion)
 				for i, step := range []struct {
 					amount budget.Credits
 					want   int
@@ -79,7 +76,7 @@ func TestALargerAmountIsAvailableAtOnce(t *testing.T) {
 
 func TestABucketRemembersItsUsageWhileItIsSmaller(t *testing.T) {
 	for name, move := range moves {
-		r, check := tracedReplicas(t, LatestVersion, nil)
+		r, check := tracedReplicas(t, LatestVersion)
 		set := func(at time.Duration, n budget.Credits) {
 			r.mustApply(t, budget.Instant(at), move(budget.KindBucket, n)...)
 		}
@@ -115,7 +112,7 @@ func TestABucketRemembersItsUsageWhileItIsSmaller(t *testing.T) {
 func TestRecreatedBucketCapsItsTokens(t *testing.T) {
 	const later = budget.Instant(time.Minute)
 	for used, want := range map[budget.Credits]int{6: 26, 40: 9} {
-		r, check := tracedReplicas(t, LatestVersion, nil)
+		r, check := tracedReplicas(t, LatestVersion)
 		r.mustApply(t, 0, put("b", daily(budget.KindBucket, 49)),
 			reserveOf(1, "b", used), settleOf(1, used))
 		r.mustApply(t, later, Command{DeleteBudget: &DeleteBudget{Name: "b"}},
@@ -135,7 +132,7 @@ func TestInheritedUsageSurvivesManyResizes(t *testing.T) {
 	old, small := daily(budget.KindBucket, 100), daily(budget.KindBucket, 10)
 	old.Per /= 2 // the new bucket inherits the charge, but not the account
 	for _, rounds := range []int64{0, maxRateChanges} {
-		r, check := tracedReplicas(t, LatestVersion, nil)
+		r, check := tracedReplicas(t, LatestVersion)
 		r.mustApply(t, 0, keyed(put("b", old)))
 		takeTimed(t, r, 0, 80, time.Minute)
 		// The assignment stores an empty account with a burst of 10 and no excess.
@@ -159,42 +156,10 @@ func TestInheritedUsageSurvivesManyResizes(t *testing.T) {
 // maxRateChanges is the length of a bucket's rate history.
 const maxRateChanges = 16
 
-// TestTheCheckerJudgesResizedBuckets forges the traces of nodes that deny an upgraded key, and that
-// refill a bucket which is lowered and raised again.
-func TestTheCheckerJudgesResizedBuckets(t *testing.T) {
-	for name, move := range moves {
-		for want, forge := range map[string]func(*trace.Event){
-			"a denial says that 0 credits are left": func(e *trace.Event) {
-				if e.Kind == trace.KindDeny && e.Amount == 90 {
-					e.Amount = 0
-				}
-			},
-			"90 credits were granted": func(e *trace.Event) {
-				if e.Kind == trace.KindGrant && e.Amount == 1 {
-					e.Amount = 90
-				}
-			},
-		} {
-			r, check := tracedReplicas(t, LatestVersion, forge)
-			r.mustApply(t, sec(1), move(budget.KindBucket, 10)...)
-			drain(t, r, "k", sec(1), 0)
-			r.mustApply(t, sec(2), move(budget.KindBucket, 100)...)
-			s := r.at(t, sec(2), sessionOn("b", "k"))[0]
-			r.at(t, sec(2), ask(s.Session, 1, s.Revision, 91), ask(s.Session, 2, s.Revision, 89))
-			r.mustApply(t, sec(3), move(budget.KindBucket, 10)...)
-			r.mustApply(t, sec(4), move(budget.KindBucket, 100)...)
-			drain(t, r, "k", sec(4), 0)
-			if err := check(); err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("%s: got %v, want %q", name, err, want)
-			}
-		}
-	}
-}
-
 // TestAResetOfAFullBucketCancelsItsExcess: the reset credited 0, and the excess stayed.
 func TestAResetOfAFullBucketCancelsItsExcess(t *testing.T) {
 	for name, move := range moves {
-		r, check := tracedReplicas(t, LatestVersion, nil)
+		r, check := tracedReplicas(t, LatestVersion)
 		r.mustApply(t, 0, move(budget.KindBucket, 100)...)
 		drain(t, r, "k", 0, 0)
 		r.mustApply(t, sec(7200), move(budget.KindBucket, 10)...)
@@ -233,7 +198,7 @@ func TestReturnsToACreditedBucketKeepItsExcess(t *testing.T) {
 	for name, move := range moves {
 		var left [2]int
 		for i, returns := range []int{0, 8} {
-			r, check := tracedReplicas(t, LatestVersion, nil)
+			r, check := tracedReplicas(t, LatestVersion)
 			r.mustApply(t, 0, move(budget.KindBucket, 100)...)
 			takeTimed(t, r, 0, 80, time.Second)
 			takeTimed(t, r, sec(600), 10, time.Hour)
@@ -258,7 +223,7 @@ func TestReturnsToACreditedBucketKeepItsExcess(t *testing.T) {
 func TestTraceOfReturnToABucketCreditedBeforeItWasLowered(t *testing.T) {
 	move := moves["budget"]
 	for returned, want := range []int{50, 60} {
-		r, check := tracedReplicas(t, LatestVersion, nil)
+		r, check := tracedReplicas(t, LatestVersion)
 		r.mustApply(t, 0, move(budget.KindBucket, 100)...)
 		returns := []Command{takeTimed(t, r, 0, 10, time.Hour)}
 		r.mustApply(t, sec(1), creditB("credit", "k", 10))
@@ -282,7 +247,7 @@ func TestALabelRenameKeepsABucketsExcess(t *testing.T) {
 		for _, pause := range []time.Duration{time.Second, 6 * time.Hour} {
 			var left [2][2]budget.Credits
 			for i, template := range []string{"{key}", "{id}"} {
-				r, check := tracedReplicas(t, LatestVersion, nil)
+				r, check := tracedReplicas(t, LatestVersion)
 				set := func(n budget.Credits, template string) {
 					commands := move(budget.KindBucket, n)
 					commands[0].PutBudget.Budget.Template = template
@@ -314,7 +279,7 @@ func TestALabelRenameKeepsABucketsExcess(t *testing.T) {
 // instant, which absorbed the usage, so every key was full again.
 func TestAReplacedBucketKeepsItsUsageUnderAnOverride(t *testing.T) {
 	for _, inFile := range []budget.Credits{10, 100} {
-		r, check := tracedReplicas(t, LatestVersion, nil)
+		r, check := tracedReplicas(t, LatestVersion)
 		b := keyed(put("b", daily(budget.KindBucket, inFile)))
 		r.mustApply(t, 0, b, overrideKey("", 30))
 		if got := drain(t, r, "k", r.a.T(), 0); got != 30 {

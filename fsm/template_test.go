@@ -42,7 +42,7 @@ func checkLeft(t *testing.T, r *replicas, when string, want map[string]budget.Cr
 // keys, and overrides and credits ended.
 func TestAKeyKeepsItsAccountByName(t *testing.T) {
 	for _, kind := range spendingKinds {
-		r, check := tracedReplicas(t, LatestVersion, nil)
+		r, check := tracedReplicas(t, LatestVersion)
 		r.mustApply(t, 0, putKeyedBy("{user}", kind), overrideKey("large", 50), overrideKey("no", 0))
 		for _, key := range []string{"a", "large", "reset"} {
 			spendAs(t, r, "user", key, 6)
@@ -76,7 +76,7 @@ func TestAKeyKeepsItsAccountByName(t *testing.T) {
 
 func TestAnUpgradeEndsInheritedUsage(t *testing.T) {
 	for _, kind := range spendingKinds {
-		r, check := tracedReplicas(t, version8, nil)
+		r, check := tracedReplicas(t, version8)
 		r.mustApply(t, 0, putKeyedBy("{user}", kind))
 		spendAs(t, r, "user", "a", 6)
 		spendAs(t, r, "user", "b", 4)
@@ -145,7 +145,7 @@ func TestAHoldIsChargedAfterALabelRename(t *testing.T) {
 // TestALabelRenameKeepsDebts: the edit forgave debts, and the overruns of open reservations.
 func TestALabelRenameKeepsDebts(t *testing.T) {
 	for _, kind := range spendingKinds {
-		r, check := tracedReplicas(t, LatestVersion, nil)
+		r, check := tracedReplicas(t, LatestVersion)
 		reserve := func(id byte, key string, n budget.Credits) Command {
 			c := reserveOf(id, "b", n)
 			c.Reserve.Whom.Labels = budget.Labels{{Name: "user", Value: key}}
