@@ -61,7 +61,9 @@ func (c *checker) checkBound(charts map[*account]*chartRecorder) {
 }
 
 // inherit counts a span against the limits that replaced its own, if it lasts into their lives
-// (Theorem 6, Charges.v).
+// (Theorem 6, Charges.v). Of limits that were removed together, an admission drew on each, so each
+// alone accounts for all admissions. The heir has one meter for each of them. Their spans differ only
+// by the uncertainty of their times, so the heir is over its bound only if every meter is.
 func inherit(a *account, s *span, metersOf func(*account) []meter) {
 	old := a.limit
 	for _, heir := range old.heirs {
@@ -91,7 +93,7 @@ func (l *limit) countsUntil(s *span) int64 {
 	case l.Kind == KindWindow:
 		return s.window + 1
 	case l.Kind == KindFirstHit:
-		return s.window
+		return max(s.window, s.last+1)
 	case l.Kind == KindSliding:
 		return s.last + l.period
 	}
@@ -157,7 +159,7 @@ func (m *meter) add(s *span) (exempt bool) {
 		m.all.remove(s.gift)
 		m.recorded.remove(s.gift)
 		// A bucket keeps what it had under a larger burst, or what the leases of a replaced limit
-		// may spend. So its bound falls to the cap only once it is full.
+		// may spend. So its bound falls to the cap only once it is full, when nothing counts.
 		if m.limit.Kind != KindBucket || m.counted() == 0 {
 			m.bound = 0
 		}

@@ -52,8 +52,8 @@ type checker struct {
 	named         []*account // by the report
 }
 
-// Check checks the trace files of one run. A long trace needs temporary files of about a third of
-// its uncompressed size, in os.TempDir.
+// Check checks the trace files of one run. A long trace needs temporary files of up to half its
+// uncompressed size, in os.TempDir.
 //
 // The error is about the input, and names the file and line: it cannot be read, is no trace, or is
 // of another run or cluster. There is no report then.

@@ -78,6 +78,8 @@ func (c *checker) checkClocks() {
 }
 
 // outrun returns two sightings between which cluster time advanced too far, if there are any.
+// slack is Options.Slack. stretch errs low by the rounding, as the third check needs, so this adds
+// it back.
 func (c *clock) outrun(slack int64) (earlier, later sighting, found bool) {
 	all := c.sightings()
 	slices.SortFunc(all, func(a, b sighting) int {

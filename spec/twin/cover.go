@@ -264,7 +264,7 @@ func (c *checker) addUse(b *book, clk *clock, n, reading, last int64) {
 
 // addSpans adds the spans of n credits that were spent between two instants. They end earlier if
 // the holder has finished with the grant, or has reported them, unless that was before the
-// earliest.
+// earliest. A report does not say which credits it means, so it goes to the first ones that it can.
 func (c *checker) addSpans(b *book, n, earliest, last int64, admitted bool) {
 	s := span{charge: b.charge, admitted: admitted}
 	for len(b.reports) > 0 && b.reports[0].n == 0 {

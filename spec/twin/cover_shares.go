@@ -7,8 +7,8 @@ import (
 )
 
 // Check 3 for regional shares. The fourth check counts each part of a share once per period. That
-// bounds the admissions only if the holder keeps rule P2, which is Books for credits that are
-// reused:
+// bounds the admissions only if the holder keeps rule P2 of spec/proof-details.md. That is Books
+// for credits that are reused:
 //
 //	what it admits in any period <= the parts that it holds, or has released in that period
 //

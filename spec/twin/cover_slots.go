@@ -49,14 +49,16 @@ func (c *checker) checkSlots() {
 		if h.kept >= 0 {
 			left = h.kept
 		}
-		if has := held.amount - held.gaveUp; has > left && held.id == h.id {
+		if has := held.amount - held.gaveUp; has > left {
 			c.violated(Books, []position{held.accepted, h.where}, "the client held %s of %s, "+
 				"of which the log had freed all but %d", count(has, "slot"), held.id, left)
 		}
 	}
 }
 
-// renew returns the lease under which the holder has its slots once the log has granted h.
+// renew returns the lease under which the holder has its slots once the log has granted h. Both
+// leases are in one client's stream, so their positions tell the order of events. A holder that
+// accepts the new lease in time ends the old one next, and moves what was in use of it.
 func (c *checker) renew(old believed, h *heartbeat) believed {
 	next := believed{holding: h.holding}
 	switch {
