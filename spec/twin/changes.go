@@ -45,7 +45,7 @@ func (l *logReader) noteChange(budget, key, format string, args ...any) *Change 
 
 // describe returns a size of the limit, such as "100 requests per 1m (sliding)".
 func (lim *limit) describe(s size) string {
-	text := lim.Amount(s.amount) + lim.unit()
+	text := lim.Quantity(s.amount)
 	if s.amount >= inlineCeiling {
 		text = "each request's own amount of " + lim.Metric
 	}
@@ -146,7 +146,7 @@ func (l *logReader) noteCredit(a *account, e *trace.Event) {
 	if e.Amount+e.N > 0 && !l.loading && (lim.createdBy != l.index || lim.choices == 0) {
 		l.report.Credited += e.Amount + e.N
 		own, _ := a.size()
-		l.noteChange(lim.Budget, a.key, "a reset or credit added %s%s to %s",
-			lim.Amount(e.Amount+e.N), lim.unit(), lim.describe(own))
+		l.noteChange(lim.Budget, a.key, "a reset or credit added %s to %s",
+			lim.Quantity(e.Amount+e.N), lim.describe(own))
 	}
 }

@@ -78,9 +78,9 @@ func (c *checker) checkLevels() {
 				k := pair{child, level{d.session, above.serial}}
 				admitted[k] += d.admitted
 				if admitted[k] > spent[k.parent]+spent[level{session: d.session}] {
-					c.violated(EveryLevel, []position{d.where}, "session %d admitted %s%s "+
+					c.violated(EveryLevel, []position{d.where}, "session %d admitted %s "+
 						"on %s, and only %s on its parent %s",
-						d.session, child.Amount(admitted[k]), child.unit(),
+						d.session, child.Quantity(admitted[k]),
 						child.Budget, child.Amount(spent[k.parent]), above.Budget)
 				}
 			}

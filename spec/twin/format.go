@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -40,12 +41,12 @@ func (a Account) Amount(n int64) string {
 	return "$" + grouped(n/million) + "." + decimals[:2] + strings.TrimRight(decimals[2:], "0")
 }
 
-// unit returns the text that follows an Amount.
-func (a Account) unit() string {
+// Quantity returns an Amount with its unit, such as "1,200 tokens" or "$0.80".
+func (a Account) Quantity(n int64) string {
 	if a.Metric == microdollars {
-		return ""
+		return a.Amount(n)
 	}
-	return " " + a.Metric
+	return a.Amount(n) + " " + cmp.Or(a.Metric, "credits")
 }
 
 // formatPeriod omits trailing units that are zero, and writes whole days as such.

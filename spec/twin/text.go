@@ -118,12 +118,17 @@ func (r *Report) listChanges(initial bool, most int) []string {
 		grouped(int64(len(all)-most))+" more, which --verbose lists")
 }
 
-func (u *Usage) describe() string {
-	text := u.Amount(u.Admitted)
-	if u.Bound < inlineCeiling {
-		text += " of " + u.Amount(u.Bound)
+// Fraction returns what was admitted and the bound, such as "80 of 100 tokens". It omits the bound
+// of an account that has no amount of its own.
+func (u *Usage) Fraction() string {
+	if u.Bound >= inlineCeiling {
+		return u.Quantity(u.Admitted)
 	}
-	text = u.Name() + ", " + text + u.unit()
+	return u.Amount(u.Admitted) + " of " + u.Quantity(u.Bound)
+}
+
+func (u *Usage) describe() string {
+	text := u.Name() + ", " + u.Fraction()
 	switch {
 	case u.Kind == KindSliding:
 		return text + " in a sliding window of " + u.Period()
@@ -137,17 +142,23 @@ func (u *Usage) describe() string {
 	return text + " in one window of " + u.Period()
 }
 
+// Definition returns the invariant that was violated.
+func (v *Violation) Definition() Invariant {
+	for _, i := range Invariants() {
+		if i.Name == v.Invariant {
+			return i
+		}
+	}
+	return Invariant{Name: v.Invariant}
+}
+
 // WriteText writes the Summary, and for a violation the invariant and the trace lines that show it.
 func (r *Report) WriteText(w io.Writer) error {
 	var b bytes.Buffer
 	b.WriteString(strings.Join(r.Summary(), "\n") + "\n")
 	if v := r.Violation; v != nil {
-		fmt.Fprintf(&b, "\n%s is violated:\n", v.Invariant)
-		for _, i := range Invariants() {
-			if i.Name == v.Invariant {
-				fmt.Fprintf(&b, "  %s (%s)\n", i.Text, i.Rule)
-			}
-		}
+		i := v.Definition()
+		fmt.Fprintf(&b, "\n%s is violated:\n  %s (%s)\n", v.Invariant, i.Text, i.Rule)
 		for _, e := range v.Events {
 			line, err := json.Marshal(e.Event)
 			if err != nil {

@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -15,8 +16,6 @@ const (
 	markColumns = 30
 	// noCap or more is the cap of an account whose callers name the amount.
 	noCap = 1 << 52
-
-	microdollars = "microdollars"
 )
 
 // chart is a twin.Chart as the template takes it.
@@ -54,7 +53,7 @@ func newChart(a axis, c *twin.Chart, changes []twin.Change) chart {
 	}
 	out := chart{
 		Name: c.Name(), Limit: describeLimit(c.Account), Peak: describePeak(c),
-		Top: quantity(c.Account, top), Violated: c.Violated,
+		Top: c.Quantity(top), Violated: c.Violated,
 		Counted:  curve(a, c.Points, top, true, func(p twin.Point) int64 { return p.Counted }),
 		Admitted: curve(a, c.Points, top, true, func(p twin.Point) int64 { return p.Admitted }),
 	}
@@ -127,33 +126,19 @@ func curve(a axis, points []twin.Point, top int64, filled bool,
 	return path.String()
 }
 
-// quantity returns an amount with its unit, such as "1,200 tokens" or "$0.80".
-func quantity(a twin.Account, n int64) string {
-	if a.Metric == microdollars {
-		return a.Amount(n)
-	}
-	return a.Amount(n) + " " + unit(a)
-}
-
-func unit(a twin.Account) string {
-	switch a.Metric {
-	case microdollars:
-		return "dollars"
-	case "":
-		return "credits"
-	}
-	return a.Metric
-}
-
 func describeLimit(a twin.Account) string {
-	rate := unit(a) + " per " + a.Period()
+	unit := cmp.Or(a.Metric, "credits")
+	if unit == "microdollars" {
+		unit = "dollars"
+	}
+	rate := unit + " per " + a.Period()
 	switch a.Kind {
 	case twin.KindSlots:
-		return unit(a) + " at once"
+		return unit + " at once"
 	case twin.KindSliding:
 		return rate + ", sliding window"
 	case twin.KindBucket:
-		return unit(a) + " taken from a token bucket, and not yet refilled"
+		return unit + " taken from a token bucket, and not yet refilled"
 	case twin.KindFirstHit:
 		return rate + ", from the first request"
 	}
@@ -163,16 +148,13 @@ func describeLimit(a twin.Account) string {
 // describePeak returns the usage that the summary would name, and what else counted: a client does
 // not record what it takes by a durable reservation, or leaves unused.
 func describePeak(c *twin.Chart) string {
-	text := c.Amount(c.Admitted) + " of " + quantity(c.Account, c.Bound)
-	if c.Bound >= noCap {
-		text = quantity(c.Account, c.Admitted)
-	}
+	text := "At its fullest: " + c.Fraction() + " admitted."
 	var counted, admitted int64
 	for _, p := range c.Points {
 		counted, admitted = max(counted, p.Counted), max(admitted, p.Admitted)
 	}
 	if counted > admitted {
-		return "At its fullest: " + text + " admitted. Up to " + c.Amount(counted) + " counted."
+		return text + " Up to " + c.Amount(counted) + " counted."
 	}
-	return "At its fullest: " + text + " admitted."
+	return text
 }

@@ -155,7 +155,7 @@ func (t *Timeline) failOpen(a axis) []event {
 		length, _ := e.last.since(e.first)
 		events = append(events, event{at, fmt.Sprintf(
 			"Clients failed open on %s for %s, and admitted %s outside the bound.", e.limit.Budget,
-			timetext.Format(max(length, time.Millisecond)), quantity(e.limit, e.credits))})
+			timetext.Format(max(length, time.Millisecond)), e.limit.Quantity(e.credits))})
 	}
 	return events
 }

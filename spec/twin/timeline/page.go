@@ -27,11 +27,10 @@ var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
 
 // page is what the template takes.
 type page struct {
-	Report    *twin.Report
-	Headline  string // without the verdict
-	Summary   []row
-	Invariant twin.Invariant // the violated one
-	Notes     []string
+	Report   *twin.Report
+	Headline string // without the verdict
+	Summary  []row
+	Notes    []string
 
 	Dated      bool
 	Ticks      []tick
@@ -101,11 +100,6 @@ func (p *page) summarize(report *twin.Report) {
 		case "Violation", "Limit", "Changed", "Credited": // these have their own sections
 		default:
 			p.Summary = append(p.Summary, row{heading, text})
-		}
-	}
-	for _, invariant := range twin.Invariants() {
-		if report.Violation != nil && invariant.Name == report.Violation.Invariant {
-			p.Invariant = invariant
 		}
 	}
 }
