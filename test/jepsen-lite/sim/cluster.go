@@ -19,7 +19,6 @@ type cluster struct {
 	leader int // -1: none
 	ready  bool
 	epoch  uint64
-	epochs int64 // that were opened
 	tick   clock // of the leader: cluster time
 	early  int64 // an older reading, for StampEarly
 	// stamped is the true instant at which the last committed stamp was appended.
@@ -86,7 +85,6 @@ func (c *cluster) open(term uint64) {
 	c.commit(term, fsm.Entry{Open: true})
 	s := c.replicas[c.leader].state
 	c.epoch, c.ready = s.Epoch(), true
-	c.epochs++
 	c.tick = clock{real: c.ageCountsFrom(), local: int64(s.T()), ppm: c.w.drift()}
 	if c.w.o.Broken == ResumeAhead {
 		c.tick.local += int64(c.w.o.Limits[0].Per) / 2

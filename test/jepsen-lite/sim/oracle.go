@@ -39,9 +39,8 @@ type oracle struct {
 	checksReplacements bool
 	successions        map[metricID]succession
 
-	grants, rolls int64
-	admitted      int64 // credits, less refunds
-	violations    []string
+	admitted   int64 // credits, less refunds
+	violations []string
 }
 
 type account struct {
@@ -163,7 +162,6 @@ func (o *oracle) step(e *trace.Event) {
 			o.limit(e.Limit).own = maps.Clone(o.limit(e.From).own)
 		}
 	case trace.KindRoll:
-		o.rolls++
 		if want := o.limit(e.Limit).window(o.t); e.Window != want {
 			o.violate(e, "limit %d rolled into window %d in window %d", e.Limit, e.Window, want)
 		}
@@ -190,7 +188,6 @@ func (o *oracle) step(e *trace.Event) {
 // grant holds a grant against what is charged. The trace checker and fsm.Check know what a bucket
 // has left, and what timed leases are charged. The oracle judges only their admissions.
 func (o *oracle) grant(e *trace.Event) {
-	o.grants++
 	t := o.tally(account{e.Limit, e.Key})
 	l := t.limit
 	if l.kind == budget.KindSlots {

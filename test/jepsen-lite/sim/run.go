@@ -15,13 +15,10 @@ type Outcome struct {
 	// is off.
 	Broken string
 
-	Entries       int
-	Windows       int64 // of the first limit, that cluster time went through
-	Grants, Rolls int64
-	Epochs        int64
-	Struck        Counts // by what
-	Admitted      int64  // credits, less refunds
-	Regional      RegionalCoverage
+	Entries  int
+	Struck   Counts // by what
+	Admitted int64  // credits, less refunds
+	Regional RegionalCoverage
 }
 
 // Recorder receives every event of a schedule as it happens. Nil records nothing.
@@ -56,8 +53,7 @@ func outcome(w *world, c *cluster, fleet []*process) Outcome {
 		covered = r.covered
 	}
 	out := Outcome{
-		Violations: judge.violations, Broken: c.broken, Entries: c.entries, Epochs: c.epochs,
-		Windows: judge.t / int64(o.Limits[0].Per), Grants: judge.grants, Rolls: judge.rolls,
+		Violations: judge.violations, Broken: c.broken, Entries: c.entries,
 		Struck: w.struck, Admitted: judge.admitted, Regional: covered,
 	}
 	for _, p := range fleet {

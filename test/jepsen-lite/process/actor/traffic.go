@@ -60,7 +60,7 @@ func (f *fleet) traffic(ctx context.Context) {
 		f.offered.Add(1)
 		allKeys, key := f.allKeys.Load(), ""
 		if allKeys != nil && rng.IntN(2) == 0 {
-			key = keyName(1 + rng.IntN(w.Keys-1)) // the first is left to the linearizability checker
+			key = keyName(rng.IntN(w.Keys))
 		} else if !w.Wait && !held && w.Later == 0 {
 			f.count(l.AllowCost(cost).Err(), cost)
 			continue

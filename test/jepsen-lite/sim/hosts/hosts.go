@@ -14,7 +14,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/leased-io/leased/spec/twin"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -25,29 +24,6 @@ const maxOffset = 1000 * time.Hour
 
 // maxWallOffset is how far a host's wall clock may be wrong, in either direction.
 const maxWallOffset = 10 * time.Second
-
-// Check is twin.Check, and checks a valid trace again on separate hosts. If it is not valid there,
-// the report is that of the second check. Only the first check calls the functions in opts.
-func Check(files []string, opts twin.Options, seed uint64) (*twin.Report, error) {
-	report, err := twin.Check(files, opts)
-	if err != nil || report.Verdict != twin.Valid {
-		return report, err
-	}
-	dir, err := os.MkdirTemp("", "leased-hosts-")
-	if err != nil {
-		return nil, err
-	}
-	defer os.RemoveAll(dir) //nolint:errcheck // a leftover directory affects no result
-	copies, err := Separate(files, dir, seed)
-	if err != nil {
-		return nil, err
-	}
-	separate, err := twin.Check(copies, twin.Options{Slack: opts.Slack})
-	if err != nil || separate.Verdict != twin.Valid {
-		return separate, err
-	}
-	return report, nil
-}
 
 // Separate copies trace files into dir and returns the copies. Each recorder gets a clock with its
 // own name, offset and rate, and a wall clock that is some seconds wrong, all determined by seed.

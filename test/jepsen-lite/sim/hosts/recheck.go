@@ -43,26 +43,28 @@ func CheckViews(files []string, dir string, seed uint64, opts twin.Options) ([]R
 	if err := c.checkSeparate(SeparateView, files); err != nil {
 		return nil, err
 	}
-	err := c.checkSuffix(files, 0)
+	err := c.checkSuffix(files)
 	return c.results, err
 }
 
-// CheckSuffix checks a random Suffix of a trace, as it was recorded and on Separate hosts. It
-// returns the two reports, or none if the trace has no checkpoint. Unless by is positive, the
-// second check selects a random period for about half of the seeds.
-func CheckSuffix(
-	files []string, seed uint64, by int64, opts twin.Options,
-) (reports []*twin.Report, err error) {
+// VerifySuffix checks a random Suffix of a valid trace, as it was recorded and on Separate hosts,
+// and returns an error with the first invalid report. It accepts an unknown verdict, because the
+// files of a suffix need not overlap and may have lost events.
+func VerifySuffix(files []string, seed uint64, opts twin.Options) error {
 	dir, err := os.MkdirTemp("", "suffix")
 	if err != nil {
-		return nil, err
+		return err
 	}
 	c := viewChecker{dir: dir, seed: seed, opts: opts}
-	err = c.checkSuffix(files, by)
+	err = errors.Join(c.checkSuffix(files), os.RemoveAll(dir))
 	for _, r := range c.results {
-		reports = append(reports, r.Report)
+		if r.Report.Verdict == twin.Invalid {
+			var text strings.Builder
+			err = errors.Join(err, r.Report.WriteText(&text))
+			return errors.Join(fmt.Errorf("the suffix of seed %d is invalid:\n%s", seed, &text), err)
+		}
 	}
-	return reports, errors.Join(err, os.RemoveAll(dir))
+	return err
 }
 
 // viewChecker writes views of a trace below dir, and collects their results.
@@ -94,12 +96,14 @@ func (c *viewChecker) checkSeparate(view View, files []string) error {
 	return c.check(view, copies)
 }
 
-func (c *viewChecker) checkSuffix(files []string, by int64) error {
+// checkSuffix checks nothing if the trace has no checkpoint. For about half of the seeds, its check
+// on separate hosts selects a random period.
+func (c *viewChecker) checkSuffix(files []string) error {
 	dir, err := c.mkdir(SuffixView)
 	if err != nil {
 		return err
 	}
-	suffix, err := Suffix(files, dir, c.seed, by)
+	suffix, err := Suffix(files, dir, c.seed)
 	if err != nil || len(suffix) == 0 {
 		return err
 	}
@@ -109,7 +113,7 @@ func (c *viewChecker) checkSuffix(files []string, by int64) error {
 	if err := c.followAdvice(suffix); err != nil {
 		return err
 	}
-	if by <= 0 && (c.seed%2 == 0 || c.seed%16 == 1) {
+	if c.seed%2 == 0 || c.seed%16 == 1 {
 		c.opts.From, c.opts.To = randomPeriod(c.results[len(c.results)-1].Report, c.seed)
 	}
 	return c.checkSeparate(SeparateSuffixView, suffix)
@@ -155,27 +159,4 @@ func randomPeriod(of *twin.Report, seed uint64) (from, to time.Time) {
 	a, b := r.Int64N(int64(length)), r.Int64N(int64(length))
 	first := of.From.Add(maxWallOffset)
 	return first.Add(time.Duration(min(a, b))), first.Add(time.Duration(max(a, b)))
-}
-
-// Disputed returns the first invalid report of CheckSuffix, or nil. A suffix of a valid trace may
-// be unknown, because its files need not overlap and may have lost events.
-func Disputed(reports []*twin.Report) *twin.Report {
-	for _, r := range reports {
-		if r.Verdict == twin.Invalid {
-			return r
-		}
-	}
-	return nil
-}
-
-// VerifySuffix returns an error with the report, if a random suffix of a valid trace is Disputed.
-func VerifySuffix(files []string, seed uint64, opts twin.Options) error {
-	reports, err := CheckSuffix(files, seed, 0, opts)
-	r := Disputed(reports)
-	if r == nil {
-		return err
-	}
-	var text strings.Builder
-	err = r.WriteText(&text)
-	return errors.Join(fmt.Errorf("the suffix of seed %d is disputed:\n%s", seed, &text), err)
 }

@@ -24,29 +24,27 @@ type recording struct {
 // node's files begin at a random checkpoint. A client's begin at a random event, or are whole.
 // Suffix returns no files if the trace has no such checkpoint.
 //
-// If by is positive, all files begin shortly before that reading of their shared clock. Otherwise,
-// for some seeds, they also end early, as those of a running cluster do, or clients lose events.
-func Suffix(files []string, dir string, seed uint64, by int64) ([]string, error) {
+// For some seeds, the files also end early, as those of a running cluster do, or clients lose
+// events.
+func Suffix(files []string, dir string, seed uint64) ([]string, error) {
 	all, err := readRecordings(files)
 	if err != nil {
 		return nil, err
 	}
 	r := rand.New(rand.NewPCG(seed, 1))
 	// Cuts near each other are the hard case, so they scatter around one point of the run.
-	around, live := r.Float64()*0.8, r.IntN(4) == 0 && by <= 0
+	around, live := r.Float64()*0.8, r.IntN(4) == 0
 	spread := []float64{0.01, 0.1, 0.4}[r.IntN(3)]
-	lossy := by <= 0 && seed%8 == 1
+	lossy := seed%8 == 1
 	var copies []string
 	hasNode := false
 	for i, rec := range all {
 		point := func(p float64) int { return int(min(1, max(0, p)) * float64(len(rec.events))) }
 		begin := point(around + spread*(2*r.Float64()-1))
-		if by > 0 {
-			begin = max(0, rec.firstAfter(by)-1-point(spread*r.Float64()/4))
-		}
 		if rec.header.Role == trace.RoleNode {
 			var ok bool
-			if begin, ok = rec.checkpointNear(begin); !ok || by > 0 && rec.events[begin].At > by {
+			begin, ok = rec.checkpointNear(begin)
+			if !ok {
 				continue
 			}
 			hasNode = true
@@ -77,16 +75,6 @@ func Suffix(files []string, dir string, seed uint64, by int64) ([]string, error)
 
 func (rec *recording) sharesClockWithNode(other *recording) bool {
 	return other.header.Role == trace.RoleNode && other.header.Clock == rec.header.Clock
-}
-
-// firstAfter returns the index of the first event after a reading, or the number of events.
-func (rec *recording) firstAfter(reading int64) int {
-	for i := range rec.events {
-		if rec.events[i].At > reading {
-			return i
-		}
-	}
-	return len(rec.events)
 }
 
 // checkpointNear returns the last checkpoint at or before an event, or else the first one.
