@@ -62,8 +62,8 @@ func (c *checker) checkBound(charts map[*account]*chartRecorder) {
 
 // inherit counts a span against the limits that replaced its own, if it lasts into their lives
 // (Theorem 6, Charges.v). Of limits that were removed together, an admission drew on each, so each
-// alone accounts for all admissions. The heir has one meter for each of them. Their spans differ only
-// by the uncertainty of their times, so the heir is over its bound only if every meter is.
+// alone accounts for all admissions. The heir has one meter for each of them. Their spans differ
+// only by the uncertainty of their times, so the heir is over its bound only if every meter is.
 func inherit(a *account, s *span, metersOf func(*account) []meter) {
 	old := a.limit
 	for _, heir := range old.heirs {

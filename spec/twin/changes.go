@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -11,11 +12,12 @@ import (
 
 // Change is a limit, plan, override, block, credit or mode that took effect at a log entry.
 type Change struct {
-	Index  uint64 `json:"index"`
-	At     int64  `json:"at"` // cluster time
-	Budget string `json:"budget"`
-	Key    string `json:"key,omitempty"` // empty if the change concerns every key
-	Text   string `json:"text"`
+	Index  uint64    `json:"index"`
+	At     int64     `json:"at"`            // cluster time
+	Time   time.Time `json:"time,omitzero"` // by the nodes' wall clocks
+	Budget string    `json:"budget"`
+	Key    string    `json:"key,omitempty"` // empty if the change concerns every key
+	Text   string    `json:"text"`
 	// Initial says that this is no edit, but how a limit or a setting was first seen.
 	Initial bool `json:"initial,omitempty"`
 }
@@ -40,7 +42,11 @@ func (l *logReader) noteChange(budget, key, format string, args ...any) *Change 
 	r.Changes = append(r.Changes, Change{Index: index, At: l.now, Budget: budget, Key: key,
 		Text:    Account{Budget: budget, Key: key}.Name() + ": " + fmt.Sprintf(format, args...),
 		Initial: l.loading && !l.started})
-	return &r.Changes[len(r.Changes)-1]
+	c := &r.Changes[len(r.Changes)-1]
+	if l.lastDate != 0 {
+		c.Time = time.Unix(0, l.lastDate).UTC()
+	}
+	return c
 }
 
 // describe returns a size of the limit, such as "100 requests per 1m (sliding)".
@@ -84,10 +90,24 @@ func (l *logReader) noteLimit(lim *limit, e *trace.Event) {
 	if !b.listed {
 		b.listed, b.createdBy = true, l.index
 	}
+	text := l.describeSetting(lim, e)
+	if e.Zone != "" {
+		text += " in " + e.Zone
+	}
+	if e.Keyed {
+		text += ", for each key"
+	}
 	if l.loading || b.createdBy == l.index {
-		l.noteChange(lim.Budget, "", "%s", l.describeSetting(lim, e)).Initial = true
+		l.noteChange(lim.Budget, "", "%s", text).Initial = true
 	} else {
-		l.noteChange(lim.Budget, "", "%s was added", l.describeSetting(lim, e))
+		l.noteChange(lim.Budget, "", "%s was added", text)
+	}
+}
+
+func (l *logReader) noteParent(b *budget, parent string) {
+	if parent != b.parent {
+		c := l.noteChange(b.name, "", "its parent budget is %s", cmp.Or(parent, "removed"))
+		c.Initial = c.Initial || !b.listed || b.createdBy == l.index
 	}
 }
 
@@ -102,7 +122,7 @@ func (l *logReader) noteResize(lim *limit, e *trace.Event) {
 func (l *logReader) noteOverride(lim *limit, e *trace.Event) {
 	l.noteKeyRate(lim)
 	if e.Amount == 0 && !e.Blocked {
-		l.noteChange(lim.Budget, e.Key, "the override of %s ended", lim.describe(lim.size))
+		l.noteChange(lim.Budget, e.Key, "its override ended, of the limit %s", lim.describe(lim.size))
 	} else {
 		l.noteChange(lim.Budget, e.Key, "an override allows %s", l.describeSetting(lim, e))
 	}
@@ -143,7 +163,7 @@ func (l *logReader) noteKey(b *budget, e *trace.Event) {
 func (l *logReader) noteCredit(a *account, e *trace.Event) {
 	// A limit that replaces another one repeats its credits.
 	lim := a.limit
-	if e.Amount+e.N > 0 && !l.loading && (lim.createdBy != l.index || lim.choices == 0) {
+	if e.Amount+e.N > 0 && (lim.createdBy != l.index || lim.choices == 0) {
 		l.report.Credited += e.Amount + e.N
 		own, _ := a.size()
 		l.noteChange(lim.Budget, a.key, "a reset or credit added %s to %s",

@@ -33,6 +33,8 @@ type input struct {
 	// start is the index of the checkpoint at which the check begins, or 0 for as early as
 	// possible.
 	start uint64
+	// truncated names the clients whose rotated files begin or end within the period.
+	truncated []string
 
 	progress    func(read, total int64)
 	mu          sync.Mutex
@@ -94,11 +96,10 @@ func selectInput(paths []string, opts Options) (*input, error) {
 		switch {
 		case err != nil:
 			return nil, err
-		case f.header.Wall > in.to+maxSkew:
-		case f.header.Role == trace.RoleNode:
-			nodes = append(nodes, f)
-		default:
+		case f.header.Role != trace.RoleNode:
 			clients = append(clients, f)
+		case f.header.Wall <= in.to+maxSkew:
+			nodes = append(nodes, f)
 		}
 	}
 	nodes, err := in.selectCluster(nodes)
@@ -107,6 +108,11 @@ func selectInput(paths []string, opts Options) (*input, error) {
 	}
 	in.start = in.chooseStart(nodes)
 	in.nodes, in.clients = groupStreams(nodes), groupStreams(clients)
+	for _, s := range in.clients {
+		if h := &s[0].header; h.Segment > 1 && h.Wall > in.from {
+			in.noteTruncated(s[0])
+		}
+	}
 	for i := range in.nodes {
 		s := &in.nodes[i]
 		for len(*s) > 1 && (*s)[1].checkpoint > 0 && (*s)[1].checkpoint <= in.start {
@@ -115,6 +121,12 @@ func selectInput(paths []string, opts Options) (*input, error) {
 	}
 	in.files = slices.Concat(slices.Concat(in.nodes...), slices.Concat(in.clients...))
 	return in, in.prepareFiles()
+}
+
+func (in *input) noteTruncated(client *file) {
+	if name := client.header.Recorder; !slices.Contains(in.truncated, name) {
+		in.truncated = append(in.truncated, name)
+	}
 }
 
 // nanos returns a time in nanoseconds since 1970, or unset for the zero time.

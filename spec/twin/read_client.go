@@ -24,7 +24,6 @@ type clientReader struct {
 	// lease the files do not show the client accepting.
 	unfinished []string
 	unaccepted unchecked
-	truncated  []string // the clients whose files begin within the period
 
 	process
 }
@@ -86,16 +85,16 @@ func (c *clientReader) readProcess() {
 	}
 	c.endAll(c.Complete())
 	last := c.file().date(c.latest)
+	if c.Continues() && last <= c.in.to {
+		c.in.noteTruncated(first)
+	}
 	if !c.in.overlaps(first.header.Wall, last) {
 		return
 	}
 	if name := first.header.Recorder; !slices.Contains(c.report.Fleet, name) {
 		c.report.Fleet = append(c.report.Fleet, name)
 	}
-	if h := &first.header; h.Segment > 1 && h.Wall > c.in.from {
-		c.truncated = append(c.truncated, h.Recorder)
-	}
-	if !c.Complete() && last <= c.in.to {
+	if !c.Complete() && !c.Continues() && last <= c.in.to {
 		c.unfinished = append(c.unfinished, c.file().path)
 	}
 }
@@ -138,7 +137,11 @@ func (c *clientReader) take(e *trace.Event) {
 // gap forgets the client's state, which the lost events may have changed.
 func (c *clientReader) gap(e *trace.Event) {
 	if f := c.file(); c.in.overlaps(f.date(c.latest), f.date(e.At)) {
-		c.unknown("%s: %s lost", c.in.place(c.where), countWere(e.N, "event"))
+		text := countWere(e.N, "event") + " lost"
+		if c.Line() == 1 && f.header.N == 0 {
+			text = "events were lost, because the file before this one is missing or incomplete"
+		}
+		c.unknown("%s: %s", c.in.place(f.id+position(c.Line())), text)
 	}
 	c.endAll(false)
 	c.whole = false

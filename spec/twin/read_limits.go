@@ -64,6 +64,7 @@ func (l *logReader) edit(e *trace.Event) {
 	case e.Kind == trace.KindBudget:
 		b := l.budget(e.Budget)
 		b.endLineages(l.now)
+		l.noteParent(b, e.Parent)
 		b.parent, b.weights, b.describedBy = e.Parent, e.Weights, l.index
 		if e.Parent != "" {
 			l.features[parentBudgets]++
@@ -226,7 +227,7 @@ func (l *logReader) setMode(e *trace.Event) {
 			l.shadowSince[e.Budget] = l.lastDate
 		}
 		l.sharedModes = l.sharedModes || l.version < hasLevelModes && b.parent != ""
-		l.noteChange(e.Budget, "", "shadow mode began")
+		l.noteChange(e.Budget, "", "it is in shadow mode")
 	} else {
 		l.shadowUntil[e.Budget] = l.now
 		l.noteChange(e.Budget, "", "shadow mode ended")

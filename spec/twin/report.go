@@ -137,6 +137,7 @@ func (v *Violation) Error() string { return v.Invariant + ": " + v.Text }
 type Located struct {
 	File  string      `json:"file"`
 	Line  int         `json:"line"`
+	Time  time.Time   `json:"time,omitzero"` // by the recorder's wall clock
 	Event trace.Event `json:"event"`
 }
 

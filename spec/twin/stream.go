@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/leased-io/leased/trace"
 )
@@ -170,6 +171,9 @@ func (in *input) locate(v *violation) error {
 		})
 		if err != nil {
 			return err
+		}
+		if date := in.fileAt(p).date(at.Event.At); date != 0 {
+			at.Time = time.Unix(0, date).UTC()
 		}
 		v.Events = append(v.Events, at)
 	}

@@ -35,7 +35,7 @@ func (r *Report) Summary() []string {
 		add("Busiest at any time", r.FullestInterval.describe())
 	}
 	if r.Credited > 0 {
-		add("Credited", "resets and credits raised some limits, which the Changed lines list")
+		add("Credited", "resets and credits raised some limits, which the report lists")
 	}
 	add("Assumed", r.Assumed...)
 	add("Not checked", r.Unchecked...)
@@ -104,6 +104,9 @@ func (r *Report) listChanges(initial bool, most int) []string {
 		if !initial {
 			text += fmt.Sprintf(", at entry %d", c.Index)
 		}
+		if !initial && !c.Time.IsZero() {
+			text += " (" + c.Time.Format(time.DateTime) + ")"
+		}
 		all = append(all, text)
 		if c.Key == "" {
 			ofLimits = append(ofLimits, text)
@@ -165,6 +168,10 @@ func (r *Report) WriteText(w io.Writer) error {
 				return err
 			}
 			fmt.Fprintf(&b, "  %s:%d: %s\n", e.File, e.Line, line)
+		}
+		if len(v.Events) > 0 && !v.Events[0].Time.IsZero() {
+			fmt.Fprintf(&b, "  The first of these events is of %s UTC.\n",
+				v.Events[0].Time.Format(time.DateTime))
 		}
 	}
 	_, err := w.Write(b.Bytes())

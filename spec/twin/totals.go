@@ -23,6 +23,9 @@ type requestLane struct {
 }
 
 func (c *checker) countUse(b *book, u *use) {
+	if !c.inPeriod(u.where, u.last) {
+		return
+	}
 	r := c.report
 	r.Credits, r.Admissions = r.Credits+u.n, r.Admissions+u.admissions
 	switch {

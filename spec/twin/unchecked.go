@@ -59,7 +59,8 @@ func (c *checker) precedesLog(u *use) bool {
 	return c.fileAt(u.where).date(u.sent) < r.From.Add(r.To.Sub(r.From)/2).UnixNano()
 }
 
-// reportPeriod says which part of the selected period the nodes' files do not cover.
+// reportPeriod narrows the report's period, which is that of the log, to the selected one. It says
+// which part of that the nodes' files do not cover.
 func (c *checker) reportPeriod() {
 	r, from, to := c.report, c.opts.From, c.opts.To
 	switch {
@@ -81,30 +82,37 @@ func (c *checker) reportPeriod() {
 		if to.After(r.To) {
 			r.omit("the time from the end of the nodes' files until %s", formatWall(c.to))
 		}
+		r.From = time.Unix(0, max(c.from, r.From.UnixNano())).UTC()
+		r.To = time.Unix(0, min(c.to, r.To.UnixNano())).UTC()
 	}
 }
 
-// reportMissing gives a reason for the uses that could not be checked.
+// reportMissing gives a reason for the uses that could not be checked. It suggests a period without
+// them, unless that would be empty, or nothing could be verified anyway.
 func (c *checker) reportMissing(clients *clientReader) {
 	const second = int64(time.Second) // a date is printed without its fraction
-	reason := func(x *unchecked, cause, flag string, date int64, otherwise string) {
-		if x.credits == 0 {
-			return
-		}
-		advice := otherwise
-		if x.first != 0 {
+	before, after, unaccepted := &c.totals.beforeLog, &c.totals.afterLog, &clients.unaccepted
+	from, to := max(c.from, max(before.last, unaccepted.last)+second), c.to
+	if after.first != 0 {
+		to = after.first - 1
+	}
+	suggest := from/second < to/second && len(c.reasons) == 0 && c.report.Entries > 0
+	reason := func(x *unchecked, cause, advice, flag string, date int64) {
+		if x.first != 0 && suggest {
 			advice += ", or select a period with " + flag + " " + formatWall(date)
 		}
-		c.unknown("%s admitted, as at %s, %s: %s", countWere(x.credits, "credit"),
-			c.place(x.example), cause, advice)
+		if x.credits > 0 {
+			c.unknown("%s admitted, as at %s, %s: %s", countWere(x.credits, "credit"),
+				c.place(x.example), cause, advice)
+		}
 	}
-	before, after, unaccepted := &c.totals.beforeLog, &c.totals.afterLog, &clients.unaccepted
-	reason(before, "on grants from before the nodes' files begin", "--from", before.last+second,
-		"add the nodes' earlier files")
-	reason(after, "on grants that no node's file shows", "--to", after.first-1,
-		"add the nodes' later files, or with --successor those of a cluster restored from this one")
-	reason(unaccepted, "on grants whose requests the client's files lack", "--from",
-		unaccepted.last+second, "add the client's earlier files")
+	reason(before, "on grants from before the nodes' files begin", "add the nodes' earlier files",
+		"--from", from)
+	reason(after, "on grants that no node's file shows",
+		"add the nodes' later files, or with --successor those of a cluster restored from this one",
+		"--to", to)
+	reason(unaccepted, "on grants whose requests the client's files lack",
+		"add the client's earlier files", "--from", from)
 }
 
 // reportUnchecked lists what no file records.
@@ -126,9 +134,9 @@ func (c *checker) reportUnchecked(log *logReader, clients *clientReader) {
 			"they had leased counts as spent",
 			count(int64(len(files)), "client"), examples(files))
 	}
-	if len(clients.truncated) > 0 {
-		r.omit("the admissions of %s before their files begin; what they had leased "+
-			"counts as spent", examples(clients.truncated))
+	if len(c.truncated) > 0 {
+		r.omit("what %s admitted in the part of the period whose files are missing; what "+
+			"they had leased counts as spent", examples(c.truncated))
 	}
 	if c.features[parentBudgets] > 0 && c.features[overruns] > 0 {
 		r.omit("whether the sessions that used more than they had reserved " +

@@ -34,7 +34,7 @@ func ParseTimeIn(flag, text string, now time.Time, zone *budget.Zone) (time.Time
 		return time.Time{}, nil
 	}
 	layouts := []string{"2006-01", time.DateOnly, "2006-01-02T15:04", "2006-01-02T15:04:05",
-		"2006-01-02 15:04", time.DateTime, time.RFC3339}
+		"2006-01-02 15:04", time.DateTime, "2006-01-02T15:04Z07:00", time.RFC3339}
 	for _, layout := range layouts {
 		t, err := time.ParseInLocation(layout, text, zone.Time(0).Location())
 		if err != nil {

@@ -44,12 +44,12 @@ func newCheck() *cobra.Command {
 		Use:   "check PATH...",
 		Short: "Check a recorded run against the specification",
 		Long: `Check the trace of one run against the specification. Each PATH is a trace file, or a
-directory of *.jsonl and *.jsonl.zst files. Pass the files of all nodes and all client processes
+directory of *.jsonl files, which may be compressed. Pass the files of all nodes and all clients
 together: missing events cannot be verified.
 
 --from and --to select a period. Each takes a time in UTC, a day, a month, or an age such as 24h.
-The check reads whole files, so it may cover more. The report gives the period that was checked,
-and lists anything that was not checked or was outside the bound.
+Every recorded admission of the period must be checked. The report gives that period, its limits,
+and anything that no file records or that was outside the bound.
 
 The exit code is the result: 0 valid, 1 violation, 3 unknown, 2 if the input is not a trace.
 
