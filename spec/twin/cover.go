@@ -145,6 +145,10 @@ func (c *checker) coverHolding(b *book, h *holding) {
 	case c.rho.stretch(h.life) > max(0, h.ttl):
 		c.violated(LeaseCover, accepted, "the client allowed %s a life of %v, which may outlast "+
 			"its TTL of %v", b.id, time.Duration(h.life), time.Duration(h.ttl))
+	case h.peak > h.amount:
+		c.violated(Books, []position{h.peakAt, b.where},
+			"the client admitted %s on %s, which granted %d",
+			count(h.peak, "credit"), b.id, h.amount)
 	case b.trusted: // the checkpoint lists only what was left of it
 	case h.ttl > b.expires-b.at:
 		c.violated(LeaseCover, accepted, "the client took %s for %v, and it was granted for %v",
@@ -152,10 +156,6 @@ func (c *checker) coverHolding(b *book, h *holding) {
 	case h.amount > b.amount:
 		c.violated(Books, accepted, "the client took %s for %s, and it granted %d",
 			b.id, count(h.amount, "credit"), b.amount)
-	case h.peak > b.amount:
-		c.violated(Books, []position{h.peakAt, b.where},
-			"the client admitted %s on %s, which granted %d",
-			count(h.peak, "credit"), b.id, b.amount)
 	case b.holding.accepted != 0 && !b.id.isShare():
 		c.violated(Books, []position{h.accepted, b.holding.accepted}, "%s was accepted twice", b.id)
 	}

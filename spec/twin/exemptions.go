@@ -133,13 +133,20 @@ func (c *clientReader) shadow(e *trace.Event) {
 func (c *checker) checkShadowClaims(log *logReader, clients *clientReader) {
 	for _, claim := range clients.shadowClaims {
 		f := c.fileAt(claim.where)
+		// A client that outlives a restore follows the modes of the cluster that it heard from.
+		other, heard := &c.otherClusters, f.date(claim.heard)
+		if other.earlier > 0 && heard < log.firstDate ||
+			other.later.first > 0 && heard > log.lastDate {
+			continue
+		}
 		until, recorded := log.shadowUntil[claim.budget]
 		if f.header.Wall == 0 || log.sharedModes { // a child's mode also applied to its parents
 			for _, end := range log.shadowUntil {
 				until, recorded = max(until, end), true
 			}
 		}
-		begun := claim.first == 0 || claim.first >= log.shadowSince[claim.budget]-maxSkew
+		begun := claim.first == 0 || other.earlier > 0 ||
+			claim.first >= log.shadowSince[claim.budget]-maxSkew
 		ended := f.clock.reached(claim.heard) > min(until, never-modeDelay)+modeDelay
 		if log.undated || recorded && begun && !ended {
 			continue

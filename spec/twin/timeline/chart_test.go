@@ -113,7 +113,7 @@ func TestAxisBeginsWithTheCheck(t *testing.T) {
 	c.from = noon.Add(63 * time.Minute)
 	p := c.render()
 	p.want(t, "from a checkpoint")
-	p.chart(t, "api").want(t, "13:01 13:02 13:03 13:04")
+	p.chart(t, "api").want(t, "13:03:30 13:04:00 13:04:30")
 	if rows := p.history(); len(rows) != 1 || !strings.HasSuffix(rows[0], "n1 was the leader.") {
 		t.Errorf("a rotation is no event, but the history is %q", rows)
 	}

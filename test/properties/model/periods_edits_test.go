@@ -137,8 +137,8 @@ func usageBeforeTheCheckpoint(t *testing.T, rt rotatedTrace) {
 	rt.want(t, twin.Invalid, opts)
 }
 
-// priorLeaseOverspent checks that a lease from before the nodes' files covers no more than their
-// checkpoint lists.
+// priorLeaseOverspent checks that a lease from before the nodes' files covers no more than the
+// client accepted.
 func priorLeaseOverspent(t *testing.T, rt rotatedTrace) {
 	rt.node = rt.node[4:]
 	opts := rt.advisedPeriod(t)
@@ -155,7 +155,7 @@ func priorLeaseOverspent(t *testing.T, rt rotatedTrace) {
 			}
 		}
 	}
-	rt.want(t, twin.Unknown, opts)
+	rt.want(t, twin.Invalid, opts)
 }
 
 // expiredPriorLease checks that a client cannot excuse admissions by naming a lease from before the

@@ -151,7 +151,7 @@ func twoClusters(t *testing.T, rt rotatedTrace) {
 		t.Errorf("got %v, want an error about different clusters", err)
 	}
 	rt.node[2].find(trace.KindEntry).Index += 100
-	after := twin.Options{From: rt.node[3].began().Add(time.Second)}
+	after := twin.Options{From: rt.node[3].began().Add(time.Minute)}
 	rt.wantCounted(t, rt.want(t, twin.Valid, after))
 }
 
