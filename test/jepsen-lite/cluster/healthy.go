@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/jepsen-lite/tracefile"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -24,6 +25,8 @@ type Healthy struct {
 	// OnAdmit, if it is set, receives each admit event of the trace and the number of its process.
 	// A direct decision has one such event for each of its charges.
 	OnAdmit func(process int, e *trace.Event)
+	// OnNodeEvent, if it is set, receives the events of one node in the order of its trace.
+	OnNodeEvent func(e *trace.Event)
 }
 
 // Connect returns a new client for the process with the given number, which must be unique. The
@@ -51,6 +54,16 @@ func (h Healthy) Run(t *testing.T, workload func(context.Context, Connect)) *twi
 	if h.OnAdmit != nil {
 		err := walkAdmissions(files, func(header, e *trace.Event) {
 			h.OnAdmit(processByRecorder[header.Recorder], e)
+		})
+		if err != nil {
+			t.Fatalf("seed %d: %v", h.Seed, err)
+		}
+	}
+	if h.OnNodeEvent != nil {
+		err := tracefile.Walk(files, trace.RoleNode, func(header, e *trace.Event) {
+			if header.Recorder == checked.Nodes[0] {
+				h.OnNodeEvent(e)
+			}
 		})
 		if err != nil {
 			t.Fatalf("seed %d: %v", h.Seed, err)

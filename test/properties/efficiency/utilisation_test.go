@@ -21,6 +21,33 @@ type usage struct {
 	withheld     int64   // denials that kept remaining credits for other tenants
 }
 
+// denialCounter counts the denials that report fewer credits than the limit has left. The count is
+// meaningful only for a fixed window, where it is zero without fair sharing.
+type denialCounter struct {
+	limit    budget.Limit
+	window   int64           // of the latest grant
+	granted  map[int64]int64 // by window, less returns
+	withheld int64
+}
+
+func (c *denialCounter) observe(e *trace.Event) {
+	switch {
+	case e.Kind == trace.KindGrant || e.Kind == trace.KindCharge:
+		c.window = e.Window
+		c.granted[e.Window] += e.Amount
+	case e.Kind == trace.KindReturn && e.OK:
+		c.granted[e.Window] -= e.Amount
+	case e.Kind == trace.KindDeny:
+		left := int64(c.limit.Amount) - e.Kept
+		for w := c.window - int64(c.limit.TrailingWindows()); w <= c.window; w++ {
+			left -= c.granted[w]
+		}
+		if e.Amount < left {
+			c.withheld++
+		}
+	}
+}
+
 // measureUsage runs a cell on three whole nodes for the given number of full windows. The nodes'
 // network adds its own latency, so the cell's round trip is ignored. The trace must be valid.
 func measureUsage(t *testing.T, line string, windows int) usage {
@@ -34,7 +61,9 @@ func measureUsage(t *testing.T, line string, windows int) usage {
 	c.rtt, c.run = 0, span*time.Duration(windows)+2*c.per
 	admitted, last := map[int64]int64{}, int64(0) // by window
 	byTenant := map[[2]int64]int64{}              // by window and tenant
+	denials := denialCounter{limit: limit, granted: map[int64]int64{}}
 	run := cluster.Healthy{Seed: uint64(c.seed), Budget: b, Length: c.run,
+		OnNodeEvent: denials.observe,
 		OnAdmit: func(process int, e *trace.Event) {
 			admitted[e.Window] += e.N
 			byTenant[[2]int64{e.Window, int64(c.tenantOf(process))}] += e.N
@@ -70,11 +99,7 @@ func measureUsage(t *testing.T, line string, windows int) usage {
 		}
 	}
 	u.mean = float64(total) / float64(perWindow*int64(windows))
-	for _, denials := range report.Coverage.Refusals {
-		if denials.Name == "Grant.Share" {
-			u.withheld = denials.Count
-		}
-	}
+	u.withheld = denials.withheld
 	t.Logf("%s: used %.4f in %d windows, %.4f in the worst; %.1f requests per 1,000 credits",
 		line, u.mean, windows, u.lowest, 1000*float64(requests)/float64(report.Credits))
 	return u
