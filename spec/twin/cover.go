@@ -145,7 +145,8 @@ func (c *checker) coverHolding(b *book, h *holding) {
 	case c.rho.stretch(h.life) > max(0, h.ttl):
 		c.violated(LeaseCover, accepted, "the client allowed %s a life of %v, which may outlast "+
 			"its TTL of %v", b.id, time.Duration(h.life), time.Duration(h.ttl))
-	case h.peak > h.amount:
+	case h.peak > h.amount && (!b.trusted ||
+		c.fileAt(h.peakAt).date(h.peakReading) >= c.checkpointDate):
 		c.violated(Books, []position{h.peakAt, b.where},
 			"the client admitted %s on %s, which granted %d",
 			count(h.peak, "credit"), b.id, h.amount)

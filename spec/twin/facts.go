@@ -208,8 +208,8 @@ type holding struct {
 	amount    int64 // as the client was told
 	ttl, life int64 // as it was told; how much of that the client allowed itself
 	// inUse is what was admitted, less refunds and the released slots. peak is the largest sum of
-	// inUse and gaveUp, which it reached at peakAt.
-	inUse, released, gaveUp, peak int64
+	// inUse and gaveUp, which it reached at peakAt and peakReading.
+	inUse, released, gaveUp, peak, peakReading int64
 	// from and until are the readings between which the client held the lease.
 	from, until             int64
 	accepted, peakAt, ended position // ended is 0 without an event for the end

@@ -194,7 +194,7 @@ func (c *clientReader) useLease(e *trace.Event) {
 		delete(c.leases, id)
 	}
 	if n := l.inUse + l.gaveUp; n > l.peak {
-		l.peak, l.peakAt = n, c.where
+		l.peak, l.peakAt, l.peakReading = n, c.where, e.At
 	}
 }
 
