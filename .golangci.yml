@@ -173,6 +173,10 @@ linters:
       - path: _test\.go$
         linters: [forbidigo]
         text: '"pure: '
+      # The trace checker keeps a long trace in a temporary file.
+      - path: ^spec/twin/internal/spool/
+        linters: [forbidigo]
+        text: '"pure: no I/O'
       # Floats are banned where state is replicated.
       - path-except: ^((core/access|core/backup|core/budget|fsm)/|internal/cluster/parts/(table|protocol))
         linters: [forbidigo]

@@ -239,7 +239,8 @@ func (in *input) prepareFiles() error {
 		if h.Role == trace.RoleNode {
 			f.clock.ofNode, in.rho = true, max(in.rho, drift(h.DriftPPM))
 		}
-		if info, err := os.Stat(f.path); err == nil { // otherwise it fails when it is read
+		info, err := os.Stat(f.path) //nolint:forbidigo // the size affects no verdict
+		if err == nil {              // otherwise it fails when it is read
 			in.total += info.Size()
 		}
 	}

@@ -53,11 +53,5 @@ func (f Fault) String() string { return faultNames[f] }
 // Counts is how often each fault struck.
 type Counts [faults]int64
 
-func (c *Counts) add(more Counts) {
-	for f, n := range more {
-		c[f] += n
-	}
-}
-
 // count counts a fault.
 func (w *world) count(f Fault) { w.struck[f]++ }

@@ -162,7 +162,8 @@ func play(t *testing.T, s script) result { return playWith(t, s, traceOptions{su
 // playWith is play with other options for the trace.
 func playWith(t *testing.T, s script, opts traceOptions) result {
 	rec := &recording{traceOptions: opts, dir: t.TempDir()}
-	defer os.RemoveAll(rec.dir) // a search plays many scripts in one test
+	// A search plays many scripts in one test.
+	defer os.RemoveAll(rec.dir) //nolint:errcheck // a leftover directory affects no result
 	r := simulate(t, s, rec)
 	rec.verify(t, &r)
 	return r
