@@ -19,7 +19,7 @@ import (
 const maxSkew = int64(time.Minute)
 
 // maxSightings is about how many sightings all clocks together keep.
-const maxSightings = 1 << 17
+const maxSightings = 1 << 15
 
 // input is the files that a check reads.
 type input struct {

@@ -46,7 +46,7 @@ type openLease struct {
 
 // maxOpenLeases bounds session.leases for each limit. A holder has fewer at a time, so it finished
 // with the older ones several requests ago.
-const maxOpenLeases = 32
+const maxOpenLeases = 16
 
 // decision is the part of a central decision whose charges are being read.
 type decision struct {
@@ -224,18 +224,23 @@ func (l *logReader) grantLease(e *trace.Event, where position) {
 }
 
 func (l *logReader) addLease(s *session, limit uint64, g *grant) {
-	ofLimit := 0
-	for i := len(s.leases) - 1; i >= 0; i-- {
-		o := s.leases[i]
-		if o.limit == limit {
-			ofLimit++
-		}
-		if o.expires <= l.now || o.limit == limit && ofLimit == maxOpenLeases {
-			s.leases = slices.Delete(s.leases, i, i+1)
-		}
+	if n := len(s.leases); n >= 2*maxOpenLeases && n == cap(s.leases) {
+		s.forgetLeases(l.now)
 	}
 	s.leases = append(s.leases, openLease{g.id.number, limit, g.expires})
 	l.grants.Add(g.id.partition(), g)
+}
+
+// forgetLeases keeps the newest unexpired leases of each limit.
+func (s *session) forgetLeases(now int64) {
+	newer := map[uint64]int{}
+	for _, o := range s.leases {
+		newer[o.limit]++
+	}
+	s.leases = slices.DeleteFunc(s.leases, func(o openLease) bool {
+		newer[o.limit]--
+		return o.expires <= now || newer[o.limit] >= maxOpenLeases
+	})
 }
 
 func (l *logReader) beginDecision(e *trace.Event, where position) {
