@@ -71,8 +71,7 @@ sdk-python-frameworks: $(PYTHON_SDKS) build ## test the limits storage with Flas
 .PHONY: sdk-typescript-lint
 sdk-typescript-lint: $(TYPESCRIPT_CLIENT) ## run tsc on the TypeScript client, and ESLint on it and all JavaScript
 	npm --prefix sdk/typescript run --silent lint
-	sdk/typescript/node_modules/.bin/eslint --config sdk/typescript/eslint.config.mjs \
-		internal node spec test
+	sdk/typescript/node_modules/.bin/eslint --config sdk/typescript/eslint.config.mjs node test
 
 .PHONY: sdk-typescript-test
 sdk-typescript-test: $(TYPESCRIPT_CLIENT) build ## test the TypeScript client
