@@ -16,7 +16,7 @@ type Chart struct {
 type Point struct{ At, Counted, Admitted, Cap int64 }
 
 const (
-	// maxCharts bounds Report.Charts, and busyCharts those that nobody has named.
+	// maxCharts bounds Report.Charts, and busyCharts those that are chosen by usage alone.
 	maxCharts  = 50
 	busyCharts = 8
 	// maxPoints bounds Chart.Points.

@@ -28,7 +28,7 @@ func withKinds(o Options) Options {
 		more := ofAKind(r, requests(o.Limits[0].Per*2, 2*int(o.Limits[0].Amount)))
 		o.Limits = append(o.Limits, more)
 	}
-	quiet := r.IntN(3) == 0 // everybody has what it needs, so that buckets fill and windows go by
+	quiet := r.IntN(3) == 0 // demand is below the limit, so buckets refill completely
 	if quiet {
 		o.Overload = 10 + r.IntN(20)
 	}

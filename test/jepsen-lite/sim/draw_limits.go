@@ -33,7 +33,7 @@ func drawRates(seed uint64) Options {
 	o.Override = o.Limits[0].Per * time.Duration(1+r.IntN(8))
 	o.Local = false // one clock, so that intervals of real time can be judged
 	quiet := seed%3 == 0
-	if quiet { // everybody has what it needs, so that buckets fill and windows go by
+	if quiet { // demand is below the limit, so buckets refill completely
 		o.Overload = 5 + r.IntN(20)
 	}
 	return withHealedPhase(o, quiet)
