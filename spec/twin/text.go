@@ -2,9 +2,11 @@ package twin
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 )
@@ -92,14 +94,17 @@ func (r *Report) period() string {
 	return text
 }
 
-// listChanges returns the initial settings or the edits. If there are too many, those of whole
-// limits come first.
+// listChanges returns the initial settings by budget, or the edits in log order. If there are too
+// many, those of whole limits come first.
 func (r *Report) listChanges(initial bool, most int) []string {
+	changes := slices.DeleteFunc(slices.Clone(r.Changes), func(c Change) bool {
+		return c.Initial != initial
+	})
+	if initial { // the budgets of one file are created concurrently
+		slices.SortStableFunc(changes, func(a, b Change) int { return cmp.Compare(a.Budget, b.Budget) })
+	}
 	var all, ofLimits, ofKeys []string
-	for _, c := range r.Changes {
-		if c.Initial != initial {
-			continue
-		}
+	for _, c := range changes {
 		text := c.Text
 		if !initial {
 			text += fmt.Sprintf(", at entry %d", c.Index)
