@@ -13,7 +13,7 @@ import (
 )
 
 // everything returns an event with a distinct value in every field, by reflection, so that a
-// field that is added to Event and not to the table fails the tests below.
+// field that is added to Event and not to the encoder fails the tests below.
 func everything(t *testing.T) Event {
 	t.Helper()
 	var e Event
@@ -37,19 +37,13 @@ func everything(t *testing.T) Event {
 	return e
 }
 
-func TestTableIsTheStruct(t *testing.T) {
-	typ := reflect.TypeFor[Event]()
-	if got, want := len(fields), typ.NumField()-2; got != want {
-		t.Fatalf("table has %d fields, Event has %d besides kind and at", got, want)
-	}
-	for i := range fields {
-		name, option, _ := strings.Cut(typ.Field(i+2).Tag.Get("json"), ",")
-		if fields[i].name != name {
-			t.Errorf("field %d: table says %q, Event %q", i, fields[i].name, name)
-		}
-		if option != "omitempty" {
-			t.Errorf("field %q: tag option %q, want omitempty", name, option)
-		}
+// A line that the recorder writes never needs the slow decoder.
+func TestEveryFieldIsCanonical(t *testing.T) {
+	want := everything(t)
+	line := appendEvent(nil, &want)
+	var got Event
+	if !new(decoder).canonical(line[:len(line)-1], &got) || got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 

@@ -6,25 +6,25 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
+	"slices"
+	"unsafe"
 )
 
-// decoder turns lines into events. A trace repeats itself, so the decoder predicts each kind from
-// the previous line and each field from the previous field, and verifies a prediction with one
-// comparison. It also keeps the last string of each field, which saves most allocations.
+// decoder turns lines into events. A trace repeats itself, so the decoder predicts each field from
+// the previous one, and verifies the prediction with one comparison. It also keeps the last string
+// of each field, which saves most allocations.
 type decoder struct {
-	last      [len(fields)]string
-	kind      uint8                            // the number of the previous line's kind
-	nextKind  [numKinds]known                  // by the number of the kind before
-	nextField [numKinds][len(fields) + 1]uint8 // by kind and the number of the field before, plus one
+	padded    []byte // the line
+	last      [maxFields]string
+	kinds     [256]known                 // by a hash of the name
+	nextField [numKinds][maxFields]uint8 // by kind and the number of the field before
 }
 
-// fieldPrefixes has the text that precedes each field's value in a canonical line.
-var fieldPrefixes = func() (prefixes [len(fields)]string) {
-	for i := range fields {
-		prefixes[i] = `,"` + fields[i].name + `":`
-	}
-	return prefixes
-}()
+var (
+	lineStart   = newLiteral(`{"kind":`)
+	trueLiteral = newLiteral("true")
+)
 
 // decode reads one line, without its newline, into e. Canonical lines, as appendEvent writes
 // them, are read by hand; any other JSON takes the slow way, with the same strictness: known
@@ -41,57 +41,74 @@ func (d *decoder) decode(line []byte, e *Event) error {
 // escapes or numbers out of range. It reports false, with e in an undefined state, otherwise.
 func (d *decoder) canonical(line []byte, e *Event) bool {
 	*e = Event{}
-	s := scanner{rest: line, ok: true}
-	s.literal(`{"kind":"`)
-	kind := &d.nextKind[d.kind%numKinds]
-	if name := s.untilQuote(); string(kind.kind) != string(name) {
-		*kind = kinds[string(name)]
+	d.padded = append(append(d.padded[:0], line...), padding[:]...)
+	if !lineStart.starts(d.padded) {
+		return false
 	}
+	name, length := parseString(d.padded[lineStart.length:])
+	kind := d.kindOf(name)
 	if kind.kind == "" {
 		return false
 	}
-	e.Kind, d.kind = kind.kind, kind.number
-	s.literal(`,"at":`)
-	e.At = s.int64()
-	predicted := &d.nextField[kind.number%numKinds]
-	for next := 0; s.ok && len(s.rest) > 1; {
-		i := int(predicted[next])
-		if i < next || !s.skip(fieldPrefixes[i]) {
-			for i = next; i < len(fields) && !s.skip(fieldPrefixes[i]); i++ {
+	e.Kind = kind.kind
+	rest, predicted := d.padded[lineStart.length+length:], &d.nextField[kind.number%numKinds]
+	for previous := 0; rest[0] != '}'; { // field 0 is the kind
+		i := int(predicted[previous])
+		if i <= previous || !fields[i].prefix.starts(rest) {
+			for i = previous + 1; i < len(fields) && !fields[i].prefix.starts(rest); i++ {
 			}
 			if i == len(fields) {
 				return false
 			}
-			predicted[next] = uint8(i)
+			predicted[previous] = uint8(i)
 		}
-		d.value(&s, i, e)
-		next = i + 1
+		rest = rest[fields[i].prefix.length:]
+		length := d.value(rest, i, e)
+		if length == 0 {
+			return false
+		}
+		rest, previous = rest[length:], i
 	}
-	s.literal(`}`)
-	return s.ok && len(s.rest) == 0
+	return len(rest) == len("}")+len(padding)
 }
 
-func (d *decoder) value(s *scanner, i int, e *Event) {
-	f := &fields[i]
-	switch {
-	case f.i64 != nil:
-		*f.i64(e) = s.int64()
-	case f.u64 != nil:
-		*f.u64(e) = s.uint64()
-	case f.text != nil:
-		s.literal(`"`)
-		if text := s.untilQuote(); d.last[i] != string(text) {
-			d.last[i] = string(text)
-		}
-		*f.text(e) = d.last[i]
-	case f.flag != nil:
-		s.literal(`true`)
-		*f.flag(e) = true
-	default:
-		v := s.int64()
-		*f.number(e) = int(v)
-		s.ok = s.ok && int64(int(v)) == v
+// kindOf returns the kind of a name, or the zero value.
+func (d *decoder) kindOf(name []byte) known {
+	if len(name) == 0 {
+		return known{}
 	}
+	cached := &d.kinds[name[0]*7+name[len(name)-1]+byte(len(name))*32]
+	if string(cached.kind) != string(name) {
+		*cached = kinds[string(name)]
+	}
+	return *cached
+}
+
+// value parses the value of field i at the start of text, and returns its length or 0.
+func (d *decoder) value(text []byte, i int, e *Event) (length int) {
+	target := unsafe.Add(unsafe.Pointer(e), fields[i].offset) //nolint:gosec // reflect is slower
+	switch fields[i].kind {
+	case reflect.Int64:
+		*(*int64)(target), length = parseInt(text)
+	case reflect.Uint64:
+		*(*uint64)(target), length = parseUint(text)
+	case reflect.Int:
+		if v, n := parseInt(text); int64(int(v)) == v {
+			*(*int)(target), length = int(v), n
+		}
+	case reflect.String:
+		var content []byte
+		if content, length = parseString(text); d.last[i] != string(content) {
+			d.last[i] = string(content)
+		}
+		*(*string)(target) = d.last[i]
+	case reflect.Bool:
+		if trueLiteral.starts(text) {
+			*(*bool)(target), length = true, trueLiteral.length
+		}
+	default:
+	}
+	return length
 }
 
 // decodeAny decodes any JSON object of the schema with encoding/json.
@@ -154,29 +171,9 @@ func wanted(target any) string {
 
 // fieldOf returns a pointer to the field of e that is called name, or nil.
 func fieldOf(name string, e *Event) any {
-	switch name {
-	case "kind":
-		return &e.Kind
-	case "at":
-		return &e.At
+	i := slices.IndexFunc(fields, func(f field) bool { return f.name == name })
+	if i < 0 {
+		return nil
 	}
-	for i := range fields {
-		f := &fields[i]
-		if f.name != name {
-			continue
-		}
-		switch {
-		case f.i64 != nil:
-			return f.i64(e)
-		case f.u64 != nil:
-			return f.u64(e)
-		case f.text != nil:
-			return f.text(e)
-		case f.flag != nil:
-			return f.flag(e)
-		default:
-			return f.number(e)
-		}
-	}
-	return nil
+	return reflect.ValueOf(e).Elem().Field(i).Addr().Interface()
 }

@@ -14,8 +14,12 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// maxZstdMemory bounds what a compressed file can make its reader allocate.
-const maxZstdMemory = 64 << 20
+const (
+	// maxZstdMemory bounds what a compressed file can make its reader allocate.
+	maxZstdMemory = 64 << 20
+	// readBuffer makes system calls rare, and is small enough to stay in a CPU's cache.
+	readBuffer = 4 * MaxLine
+)
 
 // FormatError says that a file is no trace that this package reads.
 type FormatError struct {
@@ -101,7 +105,7 @@ func newReader(name string, f io.ReadCloser) (*Reader, error) {
 
 // open finds out how the lines of a file are written down.
 func (r *Reader) open(f io.Reader) error {
-	r.lines = bufio.NewReaderSize(f, MaxLine)
+	r.lines = bufio.NewReaderSize(f, readBuffer)
 	var failed error
 	begins := func(with string) bool {
 		head, err := r.lines.Peek(len(with))
@@ -117,18 +121,18 @@ func (r *Reader) open(f io.Reader) error {
 		if err != nil {
 			return err
 		}
-		r.unpack, r.lines = decoder.Close, bufio.NewReaderSize(decoder, MaxLine)
+		r.unpack, r.lines = decoder.Close, bufio.NewReaderSize(decoder, readBuffer)
 	case begins("\x1f\x8b"):
 		r.unpack = func() {}
 		decoder, err := gzip.NewReader(r.lines)
 		if err != nil {
 			return err
 		}
-		r.lines = bufio.NewReaderSize(decoder, MaxLine)
+		r.lines = bufio.NewReaderSize(decoder, readBuffer)
 	}
 	if begins("\xef\xbb\xbf") || begins("\xff\xfe") || begins("\xfe\xff") {
 		text := transform.NewReader(r.lines, unicode.BOMOverride(transform.Nop))
-		r.lines = bufio.NewReaderSize(text, MaxLine)
+		r.lines = bufio.NewReaderSize(text, readBuffer)
 	}
 	return failed
 }
@@ -232,11 +236,11 @@ func (r *Reader) read(e *Event) error {
 		line, err = r.lines.ReadSlice('\n')
 	}
 	switch {
-	case err == nil:
-		r.line++
-	case errors.Is(err, bufio.ErrBufferFull):
+	case len(line) > MaxLine: // which includes bufio.ErrBufferFull
 		r.line++
 		return r.malformed(fmt.Sprintf("a line of more than %d bytes", MaxLine))
+	case err == nil:
+		r.line++
 	case errors.Is(err, io.EOF) && r.isEnd(line, e):
 		r.line++ // an editor took the last line end away
 		return nil

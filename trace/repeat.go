@@ -1,6 +1,9 @@
 package trace
 
-import "bytes"
+import (
+	"bytes"
+	"encoding/binary"
+)
 
 // Replicas write the same lines, except for their clock readings. A program that compares them
 // need not decode every copy.
@@ -32,6 +35,12 @@ func (r *Reader) SkipRepeat(text []byte) bool {
 }
 
 func trimDigits(text []byte) []byte {
+	for len(text) >= 8 {
+		n := leadingDigits(binary.LittleEndian.Uint64(text))
+		if text = text[n:]; n < 8 {
+			return text
+		}
+	}
 	for len(text) > 0 && text[0]-'0' <= 9 {
 		text = text[1:]
 	}

@@ -59,7 +59,7 @@ func (bs *books) of(id grantID) []book {
 // checkCover joins the facts about each grant, one partition at a time.
 func (c *checker) checkCover() {
 	bs := books{first: map[grantID]int{}, batches: map[grantID]int64{}}
-	for p := range grantPartitions {
+	for p := range max(c.grants.Partitions(), c.uses.Partitions()) {
 		c.loadBooks(&bs, p)
 		for u := range c.uses.Records(p) {
 			charges := bs.of(u.id)

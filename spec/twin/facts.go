@@ -228,15 +228,21 @@ type span struct {
 	outstanding bool
 }
 
-// A partition of a spool must fit in memory. The facts about a grant are partitioned by its id.
-// Spans are partitioned by shard, and then by log order, so that one busy account fits too.
+// A partition of a spool must fit in memory. The facts about a grant are partitioned by its id, and
+// grants that follow each other stay together. Spans are partitioned by shard, and then by log
+// order, so that one busy account fits too.
 const (
-	grantPartitions = 1024
+	grantPartitions = 1 << 13
 	shards          = 64
 	orderBits       = 18 // a partition has the spans of at most 2^18 consecutive charges
 )
 
-func (id grantID) partition() int { return int((id.session*31 + id.number) % grantPartitions) }
+func (id grantID) partition() int {
+	if id.number < shareBit { // the cluster numbers its leases, and each session its requests
+		return int(id.number / 1024 % grantPartitions)
+	}
+	return int((id.session*31 + id.number/32) % grantPartitions)
+}
 
 func (f *facts) logPartition(c *charge) int {
 	return int(c.order>>orderBits)*shards + f.accounts[c.account].shard

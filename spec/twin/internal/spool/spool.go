@@ -7,60 +7,68 @@ import (
 	"iter"
 	"os"
 	"slices"
-	"unsafe"
 )
 
-// maxBuffered is how many bytes of records a Spool holds before it writes them out.
-const maxBuffered = 4 << 20
+// maxBuffered is how many encoded bytes a Spool holds before it writes them out.
+const maxBuffered = 2 << 20
 
-// Spool holds records of a type without pointers, which it stores as they are laid out in memory.
-// The zero value is empty, and creates no file while its records fit in memory. The first I/O error
+// Spool holds records of a type that consists of at most 32 words of 64 bits, without pointers. The
+// zero value is empty, and creates no file while its records fit in memory. The first I/O error
 // ends all iterations early, and Close returns it. It is not safe for concurrent use.
 type Spool[T any] struct {
-	blocks [][]block // by partition
-	// pending are the records that have no block yet, and partitions says where each belongs.
-	pending    []T
-	partitions []int32
-	grouped    []T // the records of the latest blocks
+	partitions []*partition[T] // nil while empty
+	buffered   int
+	encoded    [maxEncoded]byte
+	scratch    []byte
 	file       *os.File
-	written    int // records
+	size       int64 // of the file
 	err        error
 }
 
-// block is consecutive records of one partition. Those from Spool.written on are in Spool.grouped.
-type block struct{ first, n int }
+// partition is the records in its blocks, followed by those in its buffer.
+type partition[T any] struct {
+	blocks []block
+	buffer []byte
+	last   T
+}
 
-// Add appends a record to a partition. Partitions are numbered from 0, and should be dense. Add
-// must not be called once the spool has been read.
-func (s *Spool[T]) Add(partition int, record *T) {
-	s.pending, s.partitions = append(s.pending, *record), append(s.partitions, int32(partition))
-	if len(s.pending)*int(unsafe.Sizeof(*record)) >= maxBuffered {
-		s.group()
-		s.write()
+// block is a range of the file.
+type block struct{ offset, length int64 }
+
+// Add appends a record to a partition. Partitions are numbered from 0, and should be dense.
+func (s *Spool[T]) Add(number int, record *T) {
+	for len(s.partitions) <= number {
+		s.partitions = append(s.partitions, nil)
+	}
+	if s.partitions[number] == nil {
+		s.partitions[number] = &partition[T]{}
+	}
+	p := s.partitions[number]
+	encoded := encode(&s.encoded, record, &p.last)
+	p.buffer, p.last = append(p.buffer, encoded...), *record
+	s.buffered += len(encoded)
+	if s.buffered >= maxBuffered {
+		s.flush()
 	}
 }
 
 // Partitions returns the number of partitions, some of which may be empty.
-func (s *Spool[T]) Partitions() int {
-	s.group()
-	return len(s.blocks)
-}
+func (s *Spool[T]) Partitions() int { return len(s.partitions) }
 
-// Records yields the records of a partition in the order in which they were added. A pointer is
-// valid until the next one is yielded.
-func (s *Spool[T]) Records(partition int) iter.Seq[*T] {
+// Records yields the records of a partition in the order in which they were added. A record is
+// valid until the next one is yielded, and must not be modified.
+func (s *Spool[T]) Records(number int) iter.Seq[*T] {
 	return func(yield func(*T) bool) {
-		if partition >= s.Partitions() {
+		if number >= len(s.partitions) || s.partitions[number] == nil {
 			return
 		}
-		for _, b := range s.blocks[partition] {
-			records := s.read(b)
-			for i := range records {
-				if !yield(&records[i]) {
-					return
-				}
+		p, record := s.partitions[number], new(T)
+		for _, b := range p.blocks {
+			if !s.read(b) || !decode(s.scratch, record, yield) {
+				return
 			}
 		}
+		decode(p.buffer, record, yield)
 	}
 }
 
@@ -69,7 +77,7 @@ func (s *Spool[T]) Close() error {
 	err := s.err
 	if s.file != nil {
 		err = errors.Join(err, s.file.Close())
-		_ = os.Remove(s.file.Name()) // it is mostly gone already: see write
+		_ = os.Remove(s.file.Name()) // it is mostly gone already: see flush
 	}
 	*s = Spool[T]{}
 	if err != nil {
@@ -78,32 +86,8 @@ func (s *Spool[T]) Close() error {
 	return nil
 }
 
-// group makes blocks of the pending records, by a counting sort.
-func (s *Spool[T]) group() {
-	if len(s.pending) == 0 {
-		return
-	}
-	next := make([]int, slices.Max(s.partitions)+1)
-	for _, p := range s.partitions {
-		next[p]++
-	}
-	s.blocks = append(s.blocks, make([][]block, max(0, len(next)-len(s.blocks)))...)
-	first := 0
-	for p, n := range next {
-		if n > 0 {
-			s.blocks[p] = append(s.blocks[p], block{s.written + first, n})
-		}
-		next[p], first = first, first+n
-	}
-	s.grouped = slices.Grow(s.grouped[:0], first)[:first]
-	for i, p := range s.partitions {
-		s.grouped[next[p]] = s.pending[i]
-		next[p]++
-	}
-	s.pending, s.partitions = s.pending[:0], s.partitions[:0]
-}
-
-func (s *Spool[T]) write() {
+// flush makes a block of each partition's buffer.
+func (s *Spool[T]) flush() {
 	if s.file == nil && s.err == nil {
 		s.file, s.err = os.CreateTemp("", "leased-check-")
 		if s.err == nil {
@@ -111,29 +95,24 @@ func (s *Spool[T]) write() {
 			_ = os.Remove(s.file.Name())
 		}
 	}
-	if s.err == nil {
-		_, s.err = s.file.Write(bytesOf(s.grouped))
+	s.scratch, s.buffered = s.scratch[:0], 0
+	for _, p := range s.partitions {
+		if p != nil && len(p.buffer) > 0 {
+			p.blocks = append(p.blocks, block{s.size, int64(len(p.buffer))})
+			s.size += int64(len(p.buffer))
+			s.scratch, p.buffer = append(s.scratch, p.buffer...), nil
+		}
 	}
-	s.written += len(s.grouped)
+	if s.err == nil {
+		_, s.err = s.file.Write(s.scratch)
+	}
 }
 
-// read returns the records of a block. It reuses the buffer of pending records, which is empty.
-func (s *Spool[T]) read(b block) []T {
-	if b.first >= s.written {
-		return s.grouped[b.first-s.written:][:b.n]
-	}
-	records := s.pending[:b.n]
+// read reads a block into scratch, and reports whether that succeeded.
+func (s *Spool[T]) read(b block) bool {
 	if s.err == nil {
-		_, s.err = s.file.ReadAt(bytesOf(records), int64(b.first)*int64(unsafe.Sizeof(records[0])))
+		s.scratch = slices.Grow(s.scratch[:0], int(b.length))[:b.length]
+		_, s.err = s.file.ReadAt(s.scratch, b.offset)
 	}
-	if s.err != nil {
-		return nil
-	}
-	return records
-}
-
-func bytesOf[T any](records []T) []byte {
-	size := len(records) * int(unsafe.Sizeof(records[0]))
-	//nolint:gosec // T has no pointers, and only this process reads the bytes back
-	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(records))), size)
+	return s.err == nil
 }

@@ -12,17 +12,27 @@ import (
 	"github.com/leased-io/leased/spec/twin/internal/spool"
 )
 
-// record takes 4 KiB, so perBuffer of them fill a spool's memory.
-type record [512]int64
+// record is of the largest size. Its first word is its number.
+type record [32]int64
 
-const perBuffer = 1024
+// numbered returns a record with constant words, and words whose differences overflow.
+func numbered(i int64) *record {
+	r := record{0: i, 1: 7}
+	for w := 2; w < len(r); w++ {
+		r[w] = i * int64(w) * 0x5851f42d4c957f2d
+	}
+	return &r
+}
+
+// perBuffer records fit a spool's memory, and twice as many do not.
+const perBuffer = 6000
 
 // fill adds n numbered records to partitions 0, 2 and 4, and returns the numbers in each partition.
 func fill(s *spool.Spool[record], n int) map[int][]int64 {
 	numbers := map[int][]int64{}
 	for i := range n {
 		p := i * i % 7 &^ 1
-		s.Add(p, &record{0: int64(i), 511: int64(-i)})
+		s.Add(p, numbered(int64(i)))
 		numbers[p] = append(numbers[p], int64(i))
 	}
 	return numbers
@@ -31,14 +41,14 @@ func fill(s *spool.Spool[record], n int) map[int][]int64 {
 func TestRecordsKeepTheirOrder(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)
-	for _, n := range []int{0, 10, perBuffer - 1, perBuffer, perBuffer + 1, 3*perBuffer + 10} {
+	for _, n := range []int{0, 10, perBuffer, 4 * perBuffer} {
 		var s spool.Spool[record]
 		want := fill(&s, n)
 		for _, p := range []int{4, 0, 1, 2, 0, 99} {
 			var got []int64
 			for r := range s.Records(p) {
-				if r[511] != -r[0] {
-					t.Fatalf("record %d of %d ends with %d", r[0], n, r[511])
+				if *r != *numbered(r[0]) {
+					t.Fatalf("record %d of %d is %v", r[0], n, r)
 				}
 				got = append(got, r[0])
 			}
@@ -62,15 +72,13 @@ func TestUnusableTemporaryDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "missing")
 	t.Setenv("TMPDIR", dir)
 	var s spool.Spool[record]
-	fill(&s, perBuffer-1)
+	fill(&s, perBuffer)
 	if err := s.Close(); err != nil {
 		t.Errorf("records that fit in memory: %v", err)
 	}
-	fill(&s, 2*perBuffer+10)
+	fill(&s, 2*perBuffer)
 	for r := range s.Records(0) {
-		if r[0] < 2*perBuffer {
-			t.Fatalf("got record %d, which could not be written", r[0])
-		}
+		t.Fatalf("got record %d, although earlier ones could not be written", r[0])
 	}
 	err := s.Close()
 	if !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), "set TMPDIR") ||
