@@ -185,9 +185,12 @@ func (s *State) emitSessionEnd(ss *session, closed bool) {
 // emitGrant reports a grant. A grant of slots may keep some of those of the lease that it renews.
 func (s *State) emitGrant(
 	ss *session, seq uint64, l *ledger.Limit, key string, g lease.Grant,
-	renewed lease.ID, kept budget.Credits,
+	renewed lease.ID, kept, own budget.Credits,
 ) {
 	if s.sink != nil {
+		if s.version.before10() {
+			own = 0 // the replicas of release 0.5.0 do not record it, and all must record the same
+		}
 		var until budget.Instant
 		if l.IsExtended(g) {
 			until = s.t.Add(g.TTL)
@@ -195,7 +198,7 @@ func (s *State) emitGrant(
 		s.emit(trace.Event{Kind: trace.KindGrant, Session: uint64(ss.ID), Seq: seq,
 			Lease: uint64(g.Lease), Limit: l.Serial(), Key: key, Window: int64(g.Window),
 			Amount: int64(g.Amount), TTL: int64(g.TTL), Timed: g.Timed,
-			From: uint64(renewed), Kept: int64(kept), Until: int64(until)})
+			From: uint64(renewed), Kept: int64(kept), Until: int64(until), Own: int64(own)})
 	}
 }
 

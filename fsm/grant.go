@@ -206,7 +206,7 @@ func (s *State) grant(ss *session, sc *scope, r *lease.Request) []lease.Grant {
 		s.countLease(ss, l, &held, g.TTL)
 		grants = append(grants, g)
 		s.addLease(ss, held)
-		s.emitGrant(ss, r.Seq, l, key, g, renewed, lr.Keep)
+		s.emitGrant(ss, r.Seq, l, key, g, renewed, lr.Keep, sc.amountOf(lr.Limit))
 	}
 	return grants
 }

@@ -52,8 +52,8 @@ type checker struct {
 	named         []*account // by the report
 }
 
-// Check checks the trace files of one run. A long trace needs temporary files of up to half its
-// uncompressed size, in os.TempDir.
+// Check checks the trace files of one run. A long trace needs temporary files of about a tenth of
+// its uncompressed size, in os.TempDir.
 //
 // The error is about the input, and names the file and line: it cannot be read, is no trace, or is
 // of another run or cluster. There is no report then.
@@ -124,6 +124,10 @@ func (c *checker) conclude(log *logReader, clients *clientReader) error {
 	r := c.report
 	c.reportPeriod()
 	c.reportMissing(clients)
+	if log.inlineLeases > 0 {
+		c.unknown("%s granted on inline limits, whose amounts the nodes record only from cluster "+
+			"version 10 on", countWere(log.inlineLeases, "lease"))
+	}
 	c.reportUnchecked(log, clients)
 	c.reportTotals()
 	r.Events = log.events + clients.events

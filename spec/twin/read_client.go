@@ -24,6 +24,7 @@ type clientReader struct {
 	// lease the files do not show the client accepting.
 	unfinished []string
 	unaccepted unchecked
+	owesParent bool
 
 	process
 }
@@ -124,9 +125,12 @@ func (c *clientReader) take(e *trace.Event) {
 		c.useLease(e)
 	case trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit, trace.KindPartsRefund:
 		c.useShare(e)
-	case trace.KindOwe: // each level caps an overrun on its own, by an amount that is not recorded
-		c.addUnknownDraw(&use{id: grantID{session: e.Session}, n: maxQuantity})
+	case trace.KindOwe:
 		c.features[overruns]++
+		if e.Budget != "" { // a parent caps an overrun, by an amount that is not recorded
+			c.addUnknownDraw(&use{id: grantID{session: e.Session}, n: maxQuantity})
+			c.owesParent = true
+		}
 	case trace.KindFailOpen:
 		c.failOpen(e)
 	case trace.KindShadow:

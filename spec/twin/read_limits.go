@@ -39,11 +39,12 @@ func (lim *limit) name() limitName {
 	return limitName{lim.Budget, lim.Metric, lim.Kind == KindSlots}
 }
 
-// The cluster versions from which a limit counts the leases of the one that it replaces, and from
-// which each level of a hierarchy has its own mode.
+// The cluster versions from which a limit counts the leases of the one that it replaces, each level
+// of a hierarchy has its own mode, and a grant records the amount that its request brought along.
 const (
-	countsOldLeases = 3
-	hasLevelModes   = 9
+	countsOldLeases   = 3
+	hasLevelModes     = 9
+	recordsOwnAmounts = 10
 )
 
 // maxLevels bounds a lineage, far beyond what the product allows.

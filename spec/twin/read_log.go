@@ -214,7 +214,7 @@ func (l *logReader) grantLease(e *trace.Event, where position) {
 	}
 	l.addLease(s, e.Limit, &g)
 	l.report.Grants++
-	if g.cap >= inlineCeiling {
+	if g.cap >= inlineCeiling && l.version < recordsOwnAmounts {
 		l.inlineLeases++
 	}
 	if l.leaseIDs.first == 0 {

@@ -40,7 +40,7 @@ type logReader struct {
 	// are only in files of releases up to 0.4.0.
 	unwitnessed  int64
 	undated      bool
-	inlineLeases int64 // whose limit has no amount of its own
+	inlineLeases int64 // of which neither the limit nor the event has an amount
 	// shadowUntil has, for each budget that was in shadow mode, when that ended, or never.
 	// shadowSince has the date at which it first began, or 0 if that is unknown.
 	shadowUntil, shadowSince map[string]int64

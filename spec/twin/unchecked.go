@@ -138,13 +138,8 @@ func (c *checker) reportUnchecked(log *logReader, clients *clientReader) {
 		r.omit("what %s admitted in the part of the period whose files are missing; what "+
 			"they had leased counts as spent", examples(c.truncated))
 	}
-	if c.features[parentBudgets] > 0 && c.features[overruns] > 0 {
-		r.omit("whether the sessions that used more than they had reserved " +
-			"charged their parent budgets")
-	}
-	if log.inlineLeases > 0 {
-		r.omit("the amounts that the requests of %s brought along, which only central "+
-			"decisions record", count(log.inlineLeases, "lease"))
+	if clients.owesParent {
+		r.omit("whether the sessions that owed credits to a parent budget charged it in full")
 	}
 	if log.unwitnessed > 0 {
 		r.omit("the leader's clock for %s of the log, which no file records; the clients' clocks "+
