@@ -23,12 +23,8 @@ func drawRates(seed uint64) Options {
 			o.Limits = more
 		}
 	}
-	// The demand is drawn for the first limit. Under a lower rate, only the leader's queue ensures
-	// that every process gets its turn, and the simulation has none.
-	if slices.ContainsFunc(o.Limits, func(l budget.Limit) bool {
-		return int64(l.Amount/own.Amount) < int64(l.Per/own.Per)
-	}) {
-		o.Healed = 0
+	if (budget.Budget{Limits: o.Limits}).Paced() { // older cluster versions refuse it
+		o.Upgrade = time.Nanosecond
 	}
 	o.Override = o.Limits[0].Per * time.Duration(1+r.IntN(8))
 	o.Local = false // one clock, so that intervals of real time can be judged

@@ -61,7 +61,8 @@ func TestSim(t *testing.T) {
 	switch {
 	case len(c.failed) > 0 && *minimise:
 		t.Logf("the smallest run with the same failure: %s", c.minimise(c.failed[0]).Replay())
-	case len(c.failed) == 0 && *only == "" && c.first == 1 && c.started >= defaultRuns:
+	case len(c.failed) == 0 && *only == "" &&
+		(c.first == 1 && c.started >= defaultRuns || c.started >= 1000):
 		checkNotVacuous(t, c)
 	}
 }

@@ -120,7 +120,9 @@ func (r *recording) verifyCluster(cluster int, outcome *result) error {
 	outcome.add(counts{Credits: report.Credits, FromParts: report.PartsCredits,
 		Direct: report.DirectGrants, Epochs: report.Epochs})
 	// A trace without admissions is unknown.
-	if report.Verdict == twin.Invalid || report.Verdict == twin.Unknown && report.Credits > 0 {
+	if report.Verdict == twin.Invalid || slices.ContainsFunc(report.Reasons, func(reason string) bool {
+		return !strings.HasPrefix(reason, "no admission") && !strings.HasPrefix(reason, "no log entry")
+	}) {
 		var text strings.Builder
 		err := report.WriteText(&text)
 		return errors.Join(errors.New(text.String()), err)
