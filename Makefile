@@ -34,7 +34,9 @@ LESS_GC := GOGC=400 GOMEMLIMIT=3GiB
 # COMPILE compiles packages and their tests into the build cache, without linking.
 COMPILE := $(LESS_GC) go list -export -deps -test >/dev/null
 # Linking takes longer than most tests, and less time without symbols. make lint runs go vet.
-GO_TEST := $(LESS_GC) go test -ldflags='-s -w' -vet=off
+# go test repeats only the tests whose code or files have changed, unless CI_ALL=1 is set.
+REPEAT := $(if $(CI_ALL),-count=1)
+GO_TEST := $(LESS_GC) go test -ldflags='-s -w' -vet=off $(REPEAT)
 # unoptimized turns optimization off below the given import paths. It is for large dependencies that
 # take minutes to compile and run for seconds.
 unoptimized = $(foreach path,$(1),-gcflags='$(path)/...=-N -l -dwarf=false')
@@ -68,15 +70,14 @@ SWEEPS := spec/twin/explore test/jepsen-lite/... \
 # Without LONG=1, make test runs a directory only if it has uncommitted changes.
 HEAVY := bench cmd gateway $(addprefix internal/,admission agent limiter llm ops) \
 	$(addprefix client/,admin internal/scenarios llm metrics middleware) \
-	$(addprefix test/,compat e2e project/reference properties provider)
+	$(addprefix test/,compat e2e mutants project/reference properties provider)
 UNCHANGED = $(foreach dir,$(HEAVY),$(if $(shell git status --porcelain $(dir) 2>/dev/null),,$(dir)))
 
 # Packages already run in parallel, and tests in virtual time use less CPU time on one thread.
-# Without LONG=1, go test repeats only the tests whose code or files have changed.
 .PHONY: test
 test: skipped = $(if $(LONG),,$(UNCHANGED))
 test: ## tier 1: run the fast tests, which need only Go; LONG=1 adds the long ones; EXCEPT= skips directories
-	@$(GO_TEST) $(if $(LONG),-count=1,-short -cpu 1) \
+	@$(GO_TEST) $(if $(LONG),,-short -cpu 1) \
 		$(call except,$(SWEEPS) $(EXCEPT) $(addsuffix /...,$(skipped)))
 	$(if $(LONG),,echo "make test LONG=1 adds the long tests, and these unchanged directories:" $(skipped))
 
@@ -116,17 +117,19 @@ demo: ## run a cluster and a fleet on this machine, and check the trace
 # stage, the longest steps come first. Only steps that do not depend on machine speed share the CPUs
 # with a compiler. The steps from integration on mostly wait, so background stages use their idle
 # time. Background steps must tolerate long pauses, and sync no files, because Raft nodes wait for
-# the disk. sdk-scenarios tells slow nodes from outages, and sdks compiles, so each runs alone.
+# the disk. sdk-scenarios and jepsen-sample tell slow nodes from outages, and sdks compiles, so each
+# runs alone.
 CI_STAGES = \
 	compile,install-sdks,tools \
 	build,sdk-typescript-lint \
 	'lint,cover,generate-check,fmt-check,alerts,platforms SAMPLE=1&' \
-	'sweeps,sdk-python-lint,shellcheck,rocq&' \
-	'race,test LONG=1 EXCEPT=$$(COVER_PACKAGES),$(CI_RACE),$(CI_BUILDS)' \
+	'test LONG=1 EXCEPT=$$(COVER_PACKAGES),race,sweeps,$(CI_RACE),$(CI_BUILDS)' \
+	'sdk-python-lint,shellcheck,rocq&' \
 	'integration,tutorials,sdk-python-test,sdk-typescript-test,upgrade RELEASES=$(LAST_RELEASE)' \
 	sdk-scenarios \
 	helm,journey,node-sdks,demo-check \
-	sdks
+	sdks \
+	jepsen-sample
 CI_RACE := race-client,race-node,race-raft,race-cli,race-agent,race-gateway,race-internal
 CI_BUILDS := bench-check,bench-tools,install-check,packages-check
 

@@ -16,18 +16,18 @@ seconds = awk -v d='$(1)' 'BEGIN { \
 
 .PHONY: sweeps
 sweeps: ## run the simulations and property tests that make test leaves out, with fixed seeds
-	$(GO_TEST) -count=1 -timeout 1h $(addprefix ./,$(SWEEPS))
+	$(GO_TEST) -timeout 1h $(addprefix ./,$(SWEEPS))
 
 RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=10
 # -cpu 1 prevents a crash of the race detector (golang/go issue 78156). All timers of a synctest
 # bubble share one detector context, and a goroutine that receives from an expired timer runs that
 # timer on its own thread (runtime.timer.maybeRunChan). Two threads that do so at once corrupt the
 # context. The detector tracks happens-before order, so it finds races without parallel execution.
-RACE_TEST := $(RACE) $(GO_TEST) -race -cpu 1 -count=1 -timeout 30m
+RACE_TEST := $(RACE) $(GO_TEST) -race -cpu 1 -timeout 30m
 # These tests simulate many requests or read long inputs. Only make race-all runs them under the
 # detector, which slows them down tenfold.
 LONG_UNDER_RACE := TestRetryAfterIsRight|TestFewArePending|TestWithSizing|TestDriftIsNoticed|TestPhases|TestWrongFilesOfAnySize|TestEveryCommandAcceptsEveryName
-race_test = $(RACE_TEST) -skip '^($(LONG_UNDER_RACE))$$' $(patsubst %,./%/...,$(1))
+race_test = $(RACE_TEST) -skip '^($(LONG_UNDER_RACE))$$' $(addprefix ./,$(1))
 # The directories that .ci/inputs lists for the current target.
 INPUTS = $(shell sed -n 's/^$@ //p' .ci/inputs)
 
@@ -35,16 +35,17 @@ INPUTS = $(shell sed -n 's/^$@ //p' .ci/inputs)
 race: ## run the short tests of client, node and transport under the race detector
 	@$(call race_test,client node transport) -short
 
-# These run the tests that call tier.Long, and that make race therefore skips.
+# These run what make race skips: the subpackages, and the tests that call tier.Long.
 .PHONY: race-client race-node
 race-client race-node:
-	@files=$$(grep -rl --include='*_test.go' 'tier\.Long(' $(INPUTS))
+	@$(call race_test) -short $$(go list $(INPUTS:%=./%/...) | grep -vE '/leased/[a-z]+$$')
+	files=$$(grep -rl --include='*_test.go' 'tier\.Long(' $(INPUTS))
 	long=$$(awk -F '[ (]' '/^func /{ name = $$2 } /tier\.Long\(/{ print name }' $$files | paste -sd '|')
 	$(call race_test) -run "^($$long)$$" $$(dirname $$files | sort -u | sed 's|^|./|')
 
 .PHONY: race-agent race-cli race-gateway race-internal
 race-agent race-cli race-gateway race-internal:
-	@$(call race_test,$(INPUTS))
+	@$(call race_test,$(INPUTS:%=%/...))
 
 .PHONY: race-raft
 race-raft: ## run the tests of fsm's Raft adapter and one fault injection run under the race detector
@@ -118,7 +119,7 @@ cover: ## fail if the pure core's own tests reach too little of it
 	failed=""
 	for packages in $(COVER_PACKAGES); do
 		profile=coverage/$${packages//[\/.]/}.out
-		$(LESS_GC) go test -count=1 -timeout 1h -coverpkg="./$$packages" -coverprofile="$$profile" \
+		$(LESS_GC) go test $(REPEAT) -timeout 1h -coverpkg="./$$packages" -coverprofile="$$profile" \
 			"./$$packages" || failed+=" $$packages"
 		percent=$$(go tool cover -func="$$profile" | awk 'END { print $$NF }')
 		echo "cover: $$packages $$percent; see: go tool cover -html=$$profile"

@@ -63,6 +63,11 @@ jepsen: ## inject faults at test level LEVEL= for DURATION= from SEED=, and chec
 		exit 1
 	fi
 
+.PHONY: jepsen-sample
+jepsen-sample: ## run short samples of the nightly fault injection, to check the harnesses themselves
+	go test -tags $(TAGS) ./test/jepsen-lite/cluster ./test/jepsen-lite/process -p 1 -count=1 \
+		-run '^(TestCalendar|TestCampaign|TestDamagedLog)$$'
+
 .PHONY: jepsen-seeds
 jepsen-seeds: seed := $(SEED)
 jepsen-seeds: ## run 20 short in-process fault injection runs from SEED=

@@ -53,6 +53,9 @@ func TestMutants(t *testing.T) {
 			}
 		})
 	}
+	if len(passes) == 0 && !t.Failed() {
+		t.Error("the pattern selects no patch")
+	}
 }
 
 // header returns the value of a patch's header line.
