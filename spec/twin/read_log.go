@@ -214,7 +214,8 @@ func (l *logReader) grantLease(e *trace.Event, where position) {
 	}
 	l.addLease(s, e.Limit, &g)
 	l.report.Grants++
-	if g.cap >= inlineCeiling && l.version < recordsOwnAmounts {
+	if g.cap >= inlineCeiling && l.version < recordsOwnAmounts &&
+		(l.lastDate == 0 || l.in.overlaps(l.lastDate-maxSkew, l.lastDate+e.TTL+maxSkew)) {
 		l.inlineLeases++
 	}
 	if l.leaseIDs.first == 0 {

@@ -3,6 +3,7 @@ package spool
 import (
 	"encoding/binary"
 	"math/bits"
+	"sync/atomic"
 	"unsafe"
 )
 
@@ -11,13 +12,28 @@ import (
 
 const (
 	maskBytes  = 4
-	maxEncoded = maskBytes + 8*maskBytes*binary.MaxVarintLen64
+	maxWords   = 8 * maskBytes
+	maxEncoded = maskBytes + maxWords*binary.MaxVarintLen64
 )
 
+// aligned pads a record to whole words, which an int64 alone does not on 32-bit systems.
+type aligned[T any] struct {
+	_      [0]atomic.Int64
+	record T
+}
+
+func (a *aligned[T]) words() []int64 {
+	if unsafe.Sizeof(*a) > 8*maxWords {
+		panic("spool: the record type is too large")
+	}
+	//nolint:gosec // T has no pointers, and only this process reads the words back
+	return unsafe.Slice((*int64)(unsafe.Pointer(a)), unsafe.Sizeof(*a)/8)
+}
+
 // encode writes a record into a buffer, and returns the part that it has used.
-func encode[T any](buffer *[maxEncoded]byte, record, previous *T) []byte {
-	mask, n, before := uint32(0), maskBytes, wordsOf(previous)
-	for i, word := range wordsOf(record) {
+func encode[T any](buffer *[maxEncoded]byte, next, previous *aligned[T]) []byte {
+	mask, n, before := uint32(0), maskBytes, previous.words()
+	for i, word := range next.words() {
 		if word != before[i] {
 			mask |= 1 << i
 			n += binary.PutVarint(buffer[n:], word-before[i])
@@ -27,23 +43,18 @@ func encode[T any](buffer *[maxEncoded]byte, record, previous *T) []byte {
 	return buffer[:n]
 }
 
-// decode yields the records that follow record, and reports whether yield wants more.
-func decode[T any](data []byte, record *T, yield func(*T) bool) bool {
-	for words := wordsOf(record); len(data) > 0; {
+// decode yields the records that follow last, and reports whether yield wants more.
+func decode[T any](data []byte, last *aligned[T], yield func(*T) bool) bool {
+	for words := last.words(); len(data) > 0; {
 		mask := binary.LittleEndian.Uint32(data)
 		for data = data[maskBytes:]; mask != 0; mask &= mask - 1 {
 			difference, n := binary.Varint(data)
 			words[bits.TrailingZeros32(mask)] += difference
 			data = data[n:]
 		}
-		if !yield(record) {
+		if !yield(&last.record) {
 			return false
 		}
 	}
 	return true
-}
-
-func wordsOf[T any](record *T) []int64 {
-	//nolint:gosec // T has no pointers, and only this process reads the words back
-	return unsafe.Slice((*int64)(unsafe.Pointer(record)), unsafe.Sizeof(*record)/8)
 }

@@ -12,9 +12,9 @@ import (
 // maxBuffered is how many encoded bytes a Spool holds before it writes them out.
 const maxBuffered = 2 << 20
 
-// Spool holds records of a type that consists of at most 32 words of 64 bits, without pointers. The
-// zero value is empty, and creates no file while its records fit in memory. The first I/O error
-// ends all iterations early, and Close returns it. It is not safe for concurrent use.
+// Spool holds records of a type of at most 256 bytes, without pointers. The zero value is empty,
+// and creates no file while its records fit in memory. The first I/O error ends all iterations
+// early, and Close returns it. It is not safe for concurrent use.
 type Spool[T any] struct {
 	partitions []*partition[T] // nil while empty
 	buffered   int
@@ -29,7 +29,7 @@ type Spool[T any] struct {
 type partition[T any] struct {
 	blocks []block
 	buffer []byte
-	last   T
+	last   aligned[T]
 }
 
 // block is a range of the file.
@@ -43,9 +43,9 @@ func (s *Spool[T]) Add(number int, record *T) {
 	if s.partitions[number] == nil {
 		s.partitions[number] = &partition[T]{}
 	}
-	p := s.partitions[number]
-	encoded := encode(&s.encoded, record, &p.last)
-	p.buffer, p.last = append(p.buffer, encoded...), *record
+	p, next := s.partitions[number], aligned[T]{record: *record}
+	encoded := encode(&s.encoded, &next, &p.last)
+	p.buffer, p.last = append(p.buffer, encoded...), next
 	s.buffered += len(encoded)
 	if s.buffered >= maxBuffered {
 		s.flush()
@@ -62,13 +62,13 @@ func (s *Spool[T]) Records(number int) iter.Seq[*T] {
 		if number >= len(s.partitions) || s.partitions[number] == nil {
 			return
 		}
-		p, record := s.partitions[number], new(T)
+		p, last := s.partitions[number], new(aligned[T])
 		for _, b := range p.blocks {
-			if !s.read(b) || !decode(s.scratch, record, yield) {
+			if !s.read(b) || !decode(s.scratch, last, yield) {
 				return
 			}
 		}
-		decode(p.buffer, record, yield)
+		decode(p.buffer, last, yield)
 	}
 }
 

@@ -68,6 +68,21 @@ func TestRecordsKeepTheirOrder(t *testing.T) {
 	}
 }
 
+// On 32-bit systems, most of the checker's records end within a word.
+func TestRecordOfAnySize(t *testing.T) {
+	var s spool.Spool[[3]int32]
+	want, got := [][3]int32{{1, 2, 3}, {1, 2, -4}}, [][3]int32{}
+	for i := range want {
+		s.Add(0, &want[i])
+	}
+	for r := range s.Records(0) {
+		got = append(got, *r)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 func TestUnusableTemporaryDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "missing")
 	t.Setenv("TMPDIR", dir)
