@@ -215,7 +215,7 @@ var clusterRows = []Row{
 		Purpose: "certificates, certificate files and TLS handshakes",
 		Imports: "internal/base/quote"},
 	{Package: "internal/cluster/directleases",
-		Purpose: "rewrites the trace events of direct decisions as those of leases, for reports",
+		Purpose: "rewrites the trace events of direct decisions as those of leases, for the simulation",
 		Imports: "trace"},
 	{Package: "internal/cluster/certs/certstest",
 		Purpose: "generates certificates for tests",
