@@ -15,8 +15,9 @@ const (
 )
 
 // Files returns the trace files that path stands for: path itself, or, of a directory, its *.jsonl,
-// *.jsonl.zst and *.jsonl.gz files, sorted by name. Directories below it are not entered. A
-// directory without any such file is an error, because checking nothing is not a success.
+// *.jsonl.zst and *.jsonl.gz files, sorted by name. It skips subdirectories, and the metadata
+// files that macOS adds to archives. A directory without any such file is an error, because
+// checking nothing is not a success.
 func Files(path string) ([]string, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -36,7 +37,7 @@ func Files(path string) ([]string, error) {
 		if entry.IsDir() {
 			hint = "; to include its subdirectories, name them: " + filepath.Join(path, "*")
 		}
-		if entry.IsDir() || !strings.HasSuffix(name, suffixPlain) &&
+		if entry.IsDir() || strings.HasPrefix(name, "._") || !strings.HasSuffix(name, suffixPlain) &&
 			!strings.HasSuffix(name, suffixZstd) && !strings.HasSuffix(name, suffixGzip) {
 			continue
 		}

@@ -218,7 +218,8 @@ func size(t *testing.T, path string) int {
 
 func TestFiles(t *testing.T) {
 	dir := t.TempDir()
-	for _, name := range []string{"b.jsonl", "a.jsonl.zst", "c.json", "d.zst", "f.jsonl.gz"} {
+	for _, name := range []string{"b.jsonl", "a.jsonl.zst", "c.json", "d.zst", "f.jsonl.gz",
+		"._b.jsonl"} {
 		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -53,7 +53,7 @@ func (c *checker) checkBound(charts map[*account]*chartRecorder) {
 		if exempt {
 			continue
 		}
-		a.noteUsage(m.admitted(), m.bound)
+		c.noteUsage(a, s, m)
 		if m.counted() > m.bound {
 			c.exceeded(a, s, m)
 		}

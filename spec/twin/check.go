@@ -63,7 +63,7 @@ func Check(files []string, opts Options) (_ *Report, err error) {
 		return nil, explainDeleted(err)
 	}
 	c := &checker{input: in, opts: opts, report: in.newReport(), slack: int64(opts.Slack)}
-	c.traced = sessionSet{}
+	c.traced, c.periodEnd = sessionSet{}, never
 	c.totals.requests = map[requestLane]int64{}
 	if err := c.otherClusters.readSuccessor(opts.Successor); err != nil {
 		return nil, err
@@ -133,6 +133,10 @@ func (c *checker) conclude(log *logReader, clients *clientReader) error {
 	r.Events = log.events + clients.events
 	r.Gaps, r.Lost = log.gaps+clients.gaps, log.lost+clients.lost
 	r.Outside = clients.describeOutside()
+	if c.features[overruns] > 0 {
+		r.Outside = append(r.Outside,
+			"some requests used more than they had reserved; the excess became a debt or was capped")
+	}
 	if c.opts.Chart != nil {
 		r.Charts = c.charts(log.firstT, log.now)
 	}

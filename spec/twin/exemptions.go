@@ -218,7 +218,7 @@ func (x admissionCounts) describe() string {
 	return examples(names)
 }
 
-// describeOutside describes the usage that no limit bounds.
+// describeOutside describes the admissions without a lease.
 func (c *clientReader) describeOutside() (sentences []string) {
 	if len(c.failedOpen) > 0 {
 		text := c.failedOpen.describe() + " failed open, without a lease"
@@ -230,11 +230,6 @@ func (c *clientReader) describeOutside() (sentences []string) {
 	if len(c.shadowed) > 0 {
 		sentences = append(sentences, c.shadowed.describe()+
 			" in shadow mode, which enforcement would have denied")
-	}
-	if c.features[overruns] > 0 {
-		sentences = append(sentences,
-			"some requests used more than they had reserved; "+
-				"the excess became a debt or was capped")
 	}
 	return sentences
 }

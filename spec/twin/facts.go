@@ -27,6 +27,8 @@ type facts struct {
 	lastSession uint64
 	// checkpointDate is that of the last checkpoint that was loaded, or 0.
 	checkpointDate int64
+	// periodStart and periodEnd are instants that enclose the grants of the selected period.
+	periodStart, periodEnd int64
 
 	// From the clients' files.
 	uses     spool.Spool[use]

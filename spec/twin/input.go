@@ -90,19 +90,20 @@ func selectInput(paths []string, opts Options) (*input, error) {
 	}
 	in := &input{from: nanos(opts.From, math.MinInt64+maxSkew), progress: opts.Progress,
 		to: nanos(opts.To, math.MaxInt64-2*maxSkew)}
+	files, err := readBeginnings(paths)
+	if err != nil {
+		return nil, err
+	}
 	var nodes, clients []*file
-	for _, path := range paths {
-		f, err := readBeginning(path)
+	for _, f := range files {
 		switch {
-		case err != nil:
-			return nil, err
 		case f.header.Role != trace.RoleNode:
 			clients = append(clients, f)
 		case f.header.Wall <= in.to+maxSkew:
 			nodes = append(nodes, f)
 		}
 	}
-	nodes, err := in.selectCluster(nodes)
+	nodes, err = in.selectCluster(nodes)
 	if err != nil {
 		return nil, err
 	}
@@ -135,6 +136,28 @@ func nanos(t time.Time, unset int64) int64 {
 		return unset
 	}
 	return min(max(1, int64(t.Sub(time.Unix(0, 0)))), math.MaxInt64-2*maxSkew) // Sub saturates
+}
+
+// readBeginnings reads the first lines of files, and refuses copies of one file.
+func readBeginnings(paths []string) (files []*file, err error) {
+	type segment struct {
+		stream string
+		number uint64
+	}
+	seen := map[segment]string{}
+	for _, path := range paths {
+		f, err := readBeginning(path)
+		if err != nil {
+			return nil, err
+		}
+		s := segment{f.header.Stream, f.header.Segment}
+		if other, known := seen[s]; known && s.stream != "" {
+			return nil, fmt.Errorf("%s and %s are copies of one trace file: "+
+				"pass only the one that was copied last", other, path)
+		}
+		seen[s], files = path, append(files, f)
+	}
+	return files, nil
 }
 
 // maxFirstEvents is how many events of a new cluster are searched for its id.

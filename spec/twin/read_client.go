@@ -126,15 +126,22 @@ func (c *clientReader) take(e *trace.Event) {
 	case trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit, trace.KindPartsRefund:
 		c.useShare(e)
 	case trace.KindOwe:
-		c.features[overruns]++
-		if e.Budget != "" { // a parent caps an overrun, by an amount that is not recorded
-			c.addUnknownDraw(&use{id: grantID{session: e.Session}, n: maxQuantity})
-			c.owesParent = true
-		}
+		c.owe(e)
 	case trace.KindFailOpen:
 		c.failOpen(e)
 	case trace.KindShadow:
 		c.shadow(e)
+	}
+}
+
+// owe takes the debt of a request that used more than it had reserved.
+func (c *clientReader) owe(e *trace.Event) {
+	if c.in.inPeriod(c.where, e.At) {
+		c.features[overruns]++
+	}
+	if e.Budget != "" { // a parent caps an overrun, by an amount that is not recorded
+		c.addUnknownDraw(&use{id: grantID{session: e.Session}, n: maxQuantity})
+		c.owesParent = true
 	}
 }
 

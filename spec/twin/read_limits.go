@@ -67,9 +67,6 @@ func (l *logReader) edit(e *trace.Event) {
 		b.endLineages(l.now)
 		l.noteParent(b, e.Parent)
 		b.parent, b.weights, b.describedBy = e.Parent, e.Weights, l.index
-		if e.Parent != "" {
-			l.features[parentBudgets]++
-		}
 	case e.Kind == trace.KindKey:
 		l.setKey(e)
 	case e.Kind == trace.KindLimit && lim == nil:
@@ -243,6 +240,9 @@ func (l *logReader) lineage(b *budget) *lineage {
 	levels := []*budget{b}
 	for top := b; top.parent != "" && len(levels) < maxLevels; levels = append(levels, top) {
 		top = l.budget(top.parent)
+	}
+	if len(levels) > 1 {
+		l.features[parentBudgets]++
 	}
 	n := &lineage{index: int32(len(l.lineages)), budget: b.name, until: never,
 		levels: len(levels), above: map[*limit][]*limit{}}

@@ -135,6 +135,9 @@ func (l *logReader) openSession(e *trace.Event) {
 	if e.Until != 0 {
 		l.features[durableReservations]++
 	}
+	if e.Limit != 0 && l.in.overlaps(l.lastDate, l.lastDate) { // the debt of a durable reservation
+		l.features[overruns]++
+	}
 }
 
 func (l *logReader) session(id uint64) *session {

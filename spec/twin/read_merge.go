@@ -257,6 +257,11 @@ func (l *logReader) noteDate(date int64) {
 		l.started, l.firstT = true, l.now
 	}
 	l.firstDate, l.lastDate = cmp.Or(l.firstDate, date), max(l.lastDate, date)
+	if date != 0 && l.lastDate < l.in.from {
+		l.periodStart = l.now
+	} else if l.lastDate > l.in.to {
+		l.periodEnd = min(l.periodEnd, l.now)
+	}
 }
 
 func (l *logReader) pause() {

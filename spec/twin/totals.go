@@ -76,8 +76,13 @@ func (c *checker) reportTotals() {
 	}
 }
 
-// noteUsage remembers the largest fraction of its bound that clients admitted of an account.
-func (a *account) noteUsage(admitted, bound int64) {
+// noteUsage remembers the largest fraction of its bound that clients admitted of an account in the
+// selected period.
+func (c *checker) noteUsage(a *account, s *span, m *meter) {
+	admitted, bound := m.admitted(), m.bound
+	if s.last < c.periodStart || s.at > c.periodEnd {
+		admitted = 0
+	}
 	if b := &a.busiest; b.bound == 0 || compareFractions(admitted, bound, b.admitted, b.bound) > 0 {
 		b.admitted, b.bound = admitted, bound
 	}

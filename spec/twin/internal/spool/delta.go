@@ -30,13 +30,14 @@ func (a *aligned[T]) words() []int64 {
 	return unsafe.Slice((*int64)(unsafe.Pointer(a)), unsafe.Sizeof(*a)/8)
 }
 
-// encode writes a record into a buffer, and returns the part that it has used.
-func encode[T any](buffer *[maxEncoded]byte, next, previous *aligned[T]) []byte {
-	mask, n, before := uint32(0), maskBytes, previous.words()
+// encode writes next into a buffer, and returns the part that it has used. It copies next to last.
+func encode[T any](buffer *[maxEncoded]byte, next, last *aligned[T]) []byte {
+	mask, n, before := uint32(0), maskBytes, last.words()
 	for i, word := range next.words() {
 		if word != before[i] {
 			mask |= 1 << i
 			n += binary.PutVarint(buffer[n:], word-before[i])
+			before[i] = word
 		}
 	}
 	binary.LittleEndian.PutUint32(buffer[:], mask)

@@ -45,7 +45,7 @@ func (s *Spool[T]) Add(number int, record *T) {
 	}
 	p, next := s.partitions[number], aligned[T]{record: *record}
 	encoded := encode(&s.encoded, &next, &p.last)
-	p.buffer, p.last = append(p.buffer, encoded...), next
+	p.buffer = append(p.buffer, encoded...)
 	s.buffered += len(encoded)
 	if s.buffered >= maxBuffered {
 		s.flush()
