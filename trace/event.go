@@ -100,8 +100,8 @@ const (
 	// KindGrant: Session's request Seq was charged Amount on (Limit, Key) in Window: Lease, TTL. A
 	// heartbeat's is in place of lease From, of which it has Kept slots; the others are free. A Timed
 	// lease expires TTL after its grant, which may be before or after the end of Window. Until is the
-	// expiry of an extended lease of an aligned limit, and otherwise 0. From cluster version 10 on, Own
-	// is as in KindDeny.
+	// expiry of an extended lease of an aligned limit, and otherwise 0. From cluster version 10 on,
+	// Own is as in KindDeny.
 	KindGrant Kind = "grant"
 	// KindReplay: a retry of a charged request was answered again: Lease, with what TTL is left.
 	KindReplay Kind = "replay"
