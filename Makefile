@@ -68,8 +68,9 @@ SWEEPS := spec/twin/explore test/jepsen-lite/... \
 
 # The tests in these directories take long to compile and link, and fill the build cache.
 # Without LONG=1, make test runs a directory only if it has uncommitted changes.
-HEAVY := bench cmd gateway $(addprefix internal/,admission agent limiter llm ops) \
-	$(addprefix client/,admin internal/scenarios llm metrics middleware) \
+HEAVY := bench cmd gateway node/internal spec/twin/timeline \
+	$(addprefix internal/,admission agent limiter llm ops) \
+	$(addprefix client/,admin clienttest internal/scenarios llm metrics middleware) \
 	$(addprefix test/,compat e2e mutants project/reference properties provider)
 UNCHANGED = $(foreach dir,$(HEAVY),$(if $(shell git status --porcelain $(dir) 2>/dev/null),,$(dir)))
 
