@@ -52,7 +52,7 @@ type checker struct {
 	named         []*account // by the report
 }
 
-// Check checks the trace files of one run. A long trace needs temporary files of about a tenth of
+// Check checks the trace files of one run. A long trace needs temporary files of up to a quarter of
 // its uncompressed size, in os.TempDir.
 //
 // The error is about the input, and names the file and line: it cannot be read, is no trace, or is

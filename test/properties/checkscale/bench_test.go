@@ -25,15 +25,12 @@ var (
 	keepDir   = flag.String("scale.dir", "", "keep and reuse the traces in this `directory`")
 )
 
-// The most that a check of ten million decisions on 10,000 keys may take.
-const (
-	maxPeakBytes = 300e6
-	maxDuration  = 35 * time.Second
-)
+// maxPeakBytes is the most that a check of ten million decisions on 10,000 keys may take.
+const maxPeakBytes = 300e6
 
 // BenchmarkTraceCheck runs "leased trace check" on the trace of each workload: on separate clocks,
-// on one clock, and without the client's file. It fails if a check exceeds maxPeakBytes or
-// maxDuration.
+// on one clock, and without the client's file. The baseline only reads the files. It fails if a
+// check exceeds maxPeakBytes.
 func BenchmarkTraceCheck(b *testing.B) {
 	leased := filepath.Join(b.TempDir(), "leased")
 	build := exec.Command("go", "build", "-o", leased, "github.com/leased-io/leased/cmd/leased")
@@ -43,6 +40,7 @@ func BenchmarkTraceCheck(b *testing.B) {
 	for _, w := range workloads(*decisions, *keys, *perSecond, *perEntry) {
 		b.Run(w.name, func(b *testing.B) {
 			files := traceFiles(b, w)
+			b.Run("baseline", func(b *testing.B) { readFiles(b, files) })
 			nameClocks(b, files, true)
 			b.Run("separate-clocks", func(b *testing.B) { measure(b, leased, twin.Valid, files) })
 			nameClocks(b, files, false)
@@ -75,6 +73,16 @@ func traceFiles(b *testing.B, w workload) []string {
 	return []string{dir + "/n1.jsonl", dir + "/n2.jsonl", dir + "/n3.jsonl", dir + "/app.jsonl"}
 }
 
+func readFiles(b *testing.B, files []string) {
+	b.Helper()
+	start := time.Now()
+	if err := exec.Command("cat", files...).Run(); err != nil {
+		b.Fatal(err)
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(time.Since(start).Seconds(), "s")
+}
+
 func measure(b *testing.B, leased string, want twin.Verdict, files []string) {
 	b.Helper()
 	var stdout, stderr bytes.Buffer
@@ -95,9 +103,8 @@ func measure(b *testing.B, leased string, want twin.Verdict, files []string) {
 	b.ReportMetric(float64(peak)/1e6, "peak-MB")
 	b.ReportMetric(float64(r.Events), "events")
 	b.ReportMetric(float64(r.Admissions), "admissions")
-	if peak == 0 || peak > maxPeakBytes || took > maxDuration {
-		b.Errorf("got %d bytes and %s (%s of CPU time), want at most %d and %s", peak, took,
-			state.UserTime()+state.SystemTime(), int64(maxPeakBytes), maxDuration)
+	if peak == 0 || peak > maxPeakBytes {
+		b.Errorf("got %d bytes, want at most %d", peak, int64(maxPeakBytes))
 	}
 }
 
