@@ -9,6 +9,12 @@ import (
 // The checker trusts a checkpoint. Its charges become opening balances, which never count for
 // longer than they do in the cluster. Its leases become grants that cover their later admissions.
 
+// timedCharge names the credits of an account that expire at one instant.
+type timedCharge struct {
+	account *account
+	until   int64
+}
+
 // loadCheckpoint reads the checkpoint that is a replica's current event, and reports whether it was
 // complete.
 func (l *logReader) loadCheckpoint(r *replica) bool {
@@ -20,7 +26,8 @@ func (l *logReader) loadCheckpoint(r *replica) bool {
 	for budget, until := range l.shadowUntil { // the checkpoint repeats those that go on
 		l.shadowUntil[budget] = min(until, l.now)
 	}
-	current := map[*limit]int64{} // the number of each limit's window
+	current := map[*limit]int64{}     // the number of each limit's window
+	leased := map[timedCharge]int64{} // the leases precede the accounts
 	for l.advance(r) && !startsGroup(r.event.Kind) {
 		e, lim := &r.event, l.limits[r.event.Limit]
 		switch {
@@ -32,9 +39,14 @@ func (l *logReader) loadCheckpoint(r *replica) bool {
 			l.createLimit(e)
 			current[l.limits[e.Limit]] = e.Window
 		case e.Kind == trace.KindAccount && lim != nil && !lim.removed:
-			l.open(l.account(lim, e.Key), e, current[lim], r.where)
-		case e.Kind == trace.KindLease && lim != nil && !e.Direct:
-			l.openLease(l.account(lim, e.Key), e, r.where)
+			a := l.account(lim, e.Key)
+			l.open(a, e, current[lim], leased[timedCharge{a, e.Until}], r.where)
+		case e.Kind == trace.KindLease && lim != nil:
+			a := l.account(lim, e.Key)
+			leased[timedCharge{a, e.Until}] += e.Amount
+			if !e.Direct {
+				l.openLease(a, e, r.where)
+			}
 		case e.Kind == trace.KindParts && lim != nil:
 			l.account(lim, "").peak.gift += e.Amount // the tokens that a release may bring back
 		case e.Kind == trace.KindBatch:
@@ -52,8 +64,9 @@ func (l *logReader) loadCheckpoint(r *replica) bool {
 	return false
 }
 
-// open adds a charge of the checkpoint to an account's opening balance.
-func (l *logReader) open(a *account, e *trace.Event, window int64, where position) {
+// open adds a charge of the checkpoint to an account's opening balance. Of its credits, leased
+// are those of leases that the checkpoint lists.
+func (l *logReader) open(a *account, e *trace.Event, window, leased int64, where position) {
 	lim := a.limit
 	s := span{n: e.Amount, last: l.now}
 	switch lim.Kind {
@@ -71,6 +84,7 @@ func (l *logReader) open(a *account, e *trace.Event, window int64, where positio
 		if e.Until > l.now || e.Until == 0 && e.Window >= window {
 			return // it is still leased, and counts with the lease's admissions
 		}
+		s.n -= leased // even after a lease has expired, a report may shorten its charge
 		s.last = cmp.Or(e.Until, e.Window*lim.span) - 1
 	case KindBucket:
 		size, exact := a.size()

@@ -41,10 +41,14 @@ func (l *logReader) changeShare(e *trace.Event, where position) {
 	for _, part := range s.held {
 		held += part.n
 	}
+	kept := min(held, e.Kept)
+	if lim.removed && kept > 0 {
+		kept = held // a removed limit takes back only whole shares
+	}
 	s.every = cmp.Or(e.Per, s.every)
-	s.held, s.released = split(s.held, held-e.Kept, l.now+s.every)
+	s.held, s.released = split(s.held, held-kept, l.now+s.every)
 	a := l.account(lim, "")
-	if more := e.Amount - min(held, e.Kept); more > 0 {
+	if more := e.Amount - kept; more > 0 {
 		part := span{charge: l.charge(a, &trace.Event{}, where), n: more, every: max(1, s.every),
 			admitted: true}
 		part.trusted = e.Kept > held && e.Session <= l.checkpoint.Session
