@@ -37,9 +37,23 @@ func (l *log) reports(u *user) []lease.Spent {
 	if g.Timed == (l.r.IntN(16) > 0) {
 		r.Early = min(budget.MaxPer, time.Duration(1+l.r.Int64N(2*int64(max(1, g.TTL)))))
 	} else {
-		r.Tick = l.r.IntN(budget.Ticks - 1)
+		r.Tick = max(l.r.IntN(budget.Ticks-1), l.firstTick(g))
+	}
+	if r.Tick >= budget.Ticks-1 {
+		return nil
 	}
 	return []lease.Spent{r}
+}
+
+// firstTick returns a tick that does not end before a grant was made. The cluster trusts reports,
+// so one of an earlier tick would free the credits too soon.
+func (l *log) firstTick(g lease.Grant) int {
+	if g.Timed {
+		return 0 // it refuses the report
+	}
+	// The lease expires with its window, so this is at least the length of a window.
+	span := max(1, int64(l.s.T().Add(g.TTL))/max(1, int64(g.Window)+1))
+	return budget.Ticks - 1 - int(min(int64(g.TTL), span)*budget.Ticks/span)
 }
 
 // maxOpens is how many opening requests are remembered, to be sent again.
