@@ -77,13 +77,15 @@ func (c *checker) reportTotals() {
 }
 
 // noteUsage remembers the largest fraction of its bound that clients admitted of an account in the
-// selected period.
+// selected period. Of equal fractions it keeps the larger amount.
 func (c *checker) noteUsage(a *account, s *span, m *meter) {
 	admitted, bound := m.admitted(), m.bound
 	if s.last < c.periodStart || s.at > c.periodEnd {
 		admitted = 0
 	}
-	if b := &a.busiest; b.bound == 0 || compareFractions(admitted, bound, b.admitted, b.bound) > 0 {
+	b := &a.busiest
+	if b.bound == 0 || cmp.Or(compareFractions(admitted, bound, b.admitted, b.bound),
+		cmp.Compare(admitted, b.admitted)) > 0 {
 		b.admitted, b.bound = admitted, bound
 	}
 }
