@@ -1,6 +1,6 @@
-# depguard and forbidigo keep clocks, randomness and I/O out of the pure packages, which must
-# compute the same bytes on every replica and in every replay. test/project/architecture has the rules
-# for imports of project packages.
+# forbidigo keeps clocks, randomness and I/O out of the pure packages, which must compute the same
+# bytes on every replica and in every replay. test/project/architecture checks their imports, and the
+# order of the top-level folders.
 version: "2"
 
 run:
@@ -44,7 +44,7 @@ linters:
             - "!${base-path}/fsm/raft*_test.go"
             - "!${base-path}/node/**"
             - "!${base-path}/client/internal/machine/**"
-            - "!${base-path}/internal/testing/testcluster/**"
+            - "!${base-path}/test/testcluster/**"
             - "!${base-path}/cmd/leased/**"
             - "!${base-path}/test/jepsen-lite/**"
             - "!${base-path}/test/compat/**"
@@ -63,46 +63,14 @@ linters:
               desc: the model uses the public API; restate the rule in rules_test.go
             - pkg: github.com/leased-io/leased/lease
               desc: the model uses the public API; restate the rule in rules_test.go
-            - pkg: github.com/leased-io/leased/core/budget
-              desc: the model uses the public API; restate the rule in rules_test.go
         bufconn:
           list-mode: lax
           files:
             - $all
-            - "!${base-path}/internal/base/memnet/**"
+            - "!${base-path}/internal/memnet/**"
           deny:
             - pkg: google.golang.org/grpc/test/bufconn
-              desc: its connections can time out without a deadline; use internal/base/memnet
-        pure:
-          list-mode: lax
-          files:
-            - "${base-path}/core/**"
-            - "${base-path}/lease/**"
-            - "${base-path}/sizing/**"
-            - "${base-path}/internal/cluster/parts/**"
-            - "${base-path}/fsm/**"
-            - "${base-path}/internal/cluster/direct/**"
-            - "${base-path}/internal/cluster/keymatch/**"
-            - "${base-path}/internal/cluster/unreplicated/**"
-            - "${base-path}/spec/twin/explore/**"
-            - "!$test"
-          allow:
-            - net/netip # parses addresses, without I/O
-          deny:
-            - pkg: os
-              desc: a pure package does no I/O; take an io.Reader or io.Writer
-            - pkg: net
-              desc: a pure package does no I/O
-            - pkg: syscall
-              desc: a pure package does no I/O
-            - pkg: log
-              desc: a pure package does not log; return the fact
-            - pkg: math/rand
-              desc: a pure package has no randomness; take the value
-            - pkg: crypto/rand
-              desc: a pure package has no randomness; take the value
-            - pkg: hash/maphash
-              desc: its seed differs in every process; replicas would disagree
+              desc: its connections can time out without a deadline; use internal/memnet
 
     errcheck:
       # Nothing useful can be done when a report to a terminal or buffer fails.
@@ -167,7 +135,7 @@ linters:
       - path: _test\.go$
         linters: [funlen]
       # The pure rules hold in the pure packages, outside tests.
-      - path-except: ^(core/access|core/backup|core/budget|lease|sizing|fsm|internal/cluster/direct|internal/cluster/parts|internal/cluster/unreplicated|spec/twin)/
+      - path-except: ^(budget|lease|sizing|fsm|internal/direct|spec/twin)/
         linters: [forbidigo]
         text: '"pure: '
       - path: _test\.go$
@@ -178,17 +146,17 @@ linters:
         linters: [forbidigo]
         text: '"pure: no I/O'
       # Floats are banned where state is replicated.
-      - path-except: ^((core/access|core/backup|core/budget|fsm)/|internal/cluster/parts/(table|protocol))
+      - path-except: ^((budget|fsm)/|lease/parts/(table|protocol))
         linters: [forbidigo]
         text: '"integers: '
       - path: _test\.go$
         linters: [forbidigo]
         text: '"integers: '
       # Sleeping is banned in the pure packages and in every test.
-      - path-except: (^(core/access|core/backup|core/budget|lease|sizing|fsm|internal/cluster/direct|internal/cluster/parts|internal/cluster/unreplicated|spec/twin)/.*|_test)\.go$
+      - path-except: (^(budget|lease|sizing|fsm|internal/direct|spec/twin)/.*|_test)\.go$
         linters: [forbidigo]
         text: '"sleep: '
-      - path: ^internal/testing/testseed/
+      - path: ^test/testseed/
         linters: [forbidigo]
         text: '"seed: '
       # A deferred close ends a reader or an error path. What was written is closed,

@@ -68,9 +68,9 @@ SWEEPS := spec/twin/explore test/jepsen-lite/... \
 
 # The tests in these directories take long to compile and link, and fill the build cache.
 # Without LONG=1, make test runs a directory only if it has uncommitted changes.
-HEAVY := bench cmd gateway node/internal spec/twin/timeline \
-	$(addprefix internal/,admission agent limiter llm ops) \
-	$(addprefix client/,admin clienttest internal/scenarios llm metrics middleware) \
+HEAVY := agent bench cmd gateway node/daemon node/internal spec/twin/timeline \
+	$(addprefix internal/,keycsv trafficlog) \
+	$(addprefix client/,admin admission clienttest internal/scenarios llm metrics middleware wallet) \
 	$(addprefix test/,compat e2e mutants project/reference properties provider)
 UNCHANGED = $(foreach dir,$(HEAVY),$(if $(shell git status --porcelain $(dir) 2>/dev/null),,$(dir)))
 
@@ -101,9 +101,9 @@ fmt: ## format the code
 
 # make test LONG=1 fails if one of these files is stale.
 .PHONY: docs
-docs: ## regenerate the reference pages, the budget file schema and the package table
-	go test ./cmd/leased ./test/project/reference ./test/project/architecture ./test/e2e/outages -count=1 \
-		-run '^(TestCLIReference|TestAPIReference|TestSchemaFile|TestPackageTable|TestManualShowsTheTable)$$' -rewrite
+docs: ## regenerate the reference pages and the budget file schema
+	go test ./cmd/leased ./test/project/reference ./test/e2e/outages -count=1 \
+		-run '^(TestCLIReference|TestAPIReference|TestSchemaFile|TestManualShowsTheTable)$$' -rewrite
 	go test ./node/internal/metricsdoc -count=1 -rewrite
 
 .PHONY: mutants

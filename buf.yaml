@@ -5,7 +5,7 @@ version: v2
 modules:
   - path: .
     includes:
-      - internal/agent/throttlekit/throttlekitv1
+      - agent/throttlekitv1
       - transport/leasedv1
 lint:
   use:

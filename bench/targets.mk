@@ -48,12 +48,12 @@ bench-agent: ## measure the agent's throughput, latency and memory beside an emp
 .PHONY: bench-replay
 bench-replay: REQUESTS ?= 10000000
 bench-replay: ## measure leased replay on a log of REQUESTS= lines, with up to a million keys
-	go test ./internal/ops/replay -run '^$$' -bench Replay -benchtime $(REQUESTS)x -timeout 20m
+	go test ./cmd/leased/internal/replay -run '^$$' -bench Replay -benchtime $(REQUESTS)x -timeout 20m
 
 .PHONY: million-keys
 million-keys: KEYS ?= 1000000
 million-keys: ## send KEYS= keys through 20 processes, and report the nodes' memory and sessions
-	go test ./cmd/leased/bench -run '^$$' -bench '^BenchmarkMillionKeys$$' -benchtime 1x -timeout 30m \
+	go test ./cmd/leased/internal/bench -run '^$$' -bench '^BenchmarkMillionKeys$$' -benchtime 1x -timeout 30m \
 		-keys $(KEYS)
 
 # Needs Linux, about 10 GB of memory and 5 GB below TMPDIR.
@@ -71,7 +71,7 @@ bench-tenants: ## measure plan assignments, imports, key lists, usage history an
 	go test -tags integration ./cmd/leased/internal/budgetcmd -run '^$$' -bench KeyImport -benchtime 1x
 	go test ./cmd/leased/internal/clustercmd -run '^$$' -bench BackupAndRestore -benchtime 1x \
 		-backup.keys $(KEYS)
-	go test ./cmd/leased/bench -run '^$$' -bench UsageHistory -benchtime 1x -timeout 30m -keys $(KEYS)
+	go test ./cmd/leased/internal/bench -run '^$$' -bench UsageHistory -benchtime 1x -timeout 30m -keys $(KEYS)
 
 # Needs valgrind. It counts the same whoever else runs on the machine.
 .PHONY: bench-check

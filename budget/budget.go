@@ -1,178 +1,143 @@
-// Package budget defines budgets, the rate limit policies of leased, for programs that read, write
-// or modify them. Parse loads budgets from a YAML file, and Marshal writes one.
-//
-// The types are aliases of those in package core/budget, which documents them. That package has no
-// YAML parser, so programs that only embed the client do not depend on one.
-//
-// budget.go declares the aliases, yaml.go contains Parse, and yaml_budget.go parses the parts of a
-// budget. Package yamlfile contains the generic YAML parsing.
 package budget
 
 import (
+	"cmp"
+	"slices"
 	"time"
-
-	"github.com/leased-io/leased/core/budget"
 )
 
-// These are the types of core/budget.
+// Credits counts units of one metric, such as requests or tokens. It is never negative in a valid
+// state.
+type Credits int64
 
-//nolint:revive // each is explained there
-type (
-	Budget     = budget.Budget
-	Limit      = budget.Limit
-	Kind       = budget.Kind
-	Align      = budget.Align
-	Rules      = budget.Rules
-	Mode       = budget.Mode
-	Degraded   = budget.Degraded
-	Weight     = budget.Weight
-	Sharing    = budget.Sharing
-	Portion    = budget.Portion
-	Priority   = budget.Priority
-	Label      = budget.Label
-	Labels     = budget.Labels
-	Level      = budget.Level
-	Levels     = budget.Levels
-	Template   = budget.Template
-	Zone       = budget.Zone
-	FieldError = budget.FieldError
-	Credits    = budget.Credits
-	Instant    = budget.Instant
-	Calendar   = budget.Calendar
-	Window     = budget.Window
-	Account    = budget.Account
-	Pace       = budget.Pace
-	Out        = budget.Out
-	Tenants    = budget.Tenants
-	Tenant     = budget.Tenant
-	Division   = budget.Division
+// Instant is a point in cluster time: nanoseconds since the cluster's first epoch began, so that 0
+// is the beginning. It cannot be compared with a wall clock's time (R2).
+type Instant int64
 
-	Plan        = budget.Plan
-	LimitAmount = budget.LimitAmount
-	KeySettings = budget.KeySettings
-	KeyOverride = budget.KeyOverride
-	KeyFields   = budget.KeyFields
-	History     = budget.History
-	Owner       = budget.Owner
-	Source      = budget.Source
-	Regional    = budget.Regional
-)
+// Add returns the instant d later.
+func (t Instant) Add(d time.Duration) Instant { return t + Instant(d) }
 
-// The kinds of limits: fixed window, sliding window, token bucket, and concurrency limit.
+// Sub returns the cluster time from u to t.
+func (t Instant) Sub(u Instant) time.Duration { return time.Duration(t - u) }
+
+// Window numbers the windows of a limit. Window k of a limit with span W is the cluster time [kW,
+// (k+1)W).
+type Window int64
+
+// The ranges of a valid budget. Each keeps arithmetic within 64 bits or bounds memory use.
 const (
-	KindWindow  = budget.KindWindow
-	KindSliding = budget.KindSliding
-	KindBucket  = budget.KindBucket
-	KindSlots   = budget.KindSlots
-	// KindConcurrency is another name for KindSlots.
-	KindConcurrency = budget.KindSlots
+	// MaxAmount keeps every amount exact in JSON readers that hold numbers as doubles.
+	MaxAmount Credits = 1 << 53
+	// MinPer keeps a window several round trips long.
+	MinPer = 10 * time.Millisecond
+	// MaxPer allows for a leap year and a billing grace month.
+	MaxPer = 400 * 24 * time.Hour
+	// MaxLease is longer than any lease lasts: the period of a limit, and the pace margin.
+	MaxLease = MaxPer + MaxPer/100
+	// MaxWait is longer than the wait that any denial names. The longest is that of a limit which
+	// replaces another one. It waits until the leases of the old limit are over, until their charges
+	// count no more (each takes at most MaxPer and the pace margin), and for its own next window.
+	MaxWait = 4 * MaxPer
+	// MaxLimits bounds the work of one admission and of one Acquire.
+	MaxLimits = 16
+	// MaxNameLen bounds the names of budgets and metrics, in bytes.
+	MaxNameLen = 128
+	// MaxKeyLen bounds the key of an account, in bytes.
+	MaxKeyLen = 256
 )
 
-// The calendar units to which the windows of a limit can be aligned.
-const (
-	AlignMinute = budget.AlignMinute
-	AlignHour   = budget.AlignHour
-	AlignDay    = budget.AlignDay
-	AlignWeek   = budget.AlignWeek
-	AlignMonth  = budget.AlignMonth
-)
-
-// Limiter modes, policies for when the cluster is unavailable, and session priorities.
-const (
-	ModeLeased = budget.ModeLeased
-	ModeStrict = budget.ModeStrict
-	ModeShadow = budget.ModeShadow
-
-	DegradedClosed = budget.DegradedClosed
-	DegradedOpen   = budget.DegradedOpen
-	DegradedShare  = budget.DegradedShare
-
-	PriorityNormal = budget.PriorityNormal
-	PriorityHigh   = budget.PriorityHigh
-	PriorityLow    = budget.PriorityLow
-)
-
-// The settings of a key that a change can select.
-const (
-	KeyPlan      = budget.KeyPlan
-	KeyBlock     = budget.KeyBlock
-	KeyOverrides = budget.KeyOverrides
-	KeyRecord    = budget.KeyRecord
-	KeyAll       = budget.KeyAll
-)
-
-// The ranges of valid budget values.
-const (
-	MaxAmount       = budget.MaxAmount
-	MinPer          = budget.MinPer
-	MaxPer          = budget.MaxPer
-	MaxWait         = budget.MaxWait
-	MaxAlignedLease = budget.MaxAlignedLease
-	MaxLimits       = budget.MaxLimits
-	MaxLevels       = budget.MaxLevels
-	MaxNameLen      = budget.MaxNameLen
-	MaxKeyLen       = budget.MaxKeyLen
-	MaxSlotHolders  = budget.MaxSlotHolders
-	MinSlotPer      = budget.MinSlotPer
-	MaxSlotPer      = budget.MaxSlotPer
-	DefaultSlots    = budget.DefaultSlots
-	MaxSlots        = budget.MaxSlots
-	MaxShares       = budget.MaxShares
-	MaxShareWeight  = budget.MaxShareWeight
-	MaxTenants      = budget.MaxTenants
-	MaxLabels       = budget.MaxLabels
-	MaxLabelNameLen = budget.MaxLabelNameLen
-	MaxWeights      = budget.MaxWeights
-	MaxWeight       = budget.MaxWeight
-	MaxZoneData     = budget.MaxZoneData
-	UTCZone         = budget.UTCZone
-	MaxPlans        = budget.MaxPlans
-	MaxFillRatio    = budget.MaxFillRatio
-	MaxHistoryHours = budget.MaxHistoryHours
-	MaxHistoryDays  = budget.MaxHistoryDays
-	MaxHistoryKeys  = budget.MaxHistoryKeys
-	MinSurvive      = budget.MinSurvive
-	MaxSurvive      = budget.MaxSurvive
-
-	DefaultRegionalPercent = budget.DefaultRegionalPercent
-)
-
-// The range of calendar time, the UTC zone, and the error that ParsePer returns.
-var (
-	MinCalendar = budget.MinCalendar
-	MaxCalendar = budget.MaxCalendar
-	UTC         = budget.UTC
-	ErrPer      = budget.ErrPer
-)
-
-// FormatPer formats per as ParsePer accepts it, omitting units that are zero.
-func FormatPer(per time.Duration) string { return budget.FormatPer(per) }
-
-// ValidateKey returns a *FieldError if key is not a valid account key. Only accounts of keyed
-// budgets have a non-empty key.
-func ValidateKey(keyed bool, key string) error { return budget.ValidateKey(keyed, key) }
-
-// ParseTemplate parses a key template with 1..MaxLabels distinct labels.
-func ParseTemplate(text string) (Template, error) { return budget.ParseTemplate(text) }
-
-// LabelsOf converts a map to sorted Labels.
-func LabelsOf(values map[string]string) Labels { return budget.LabelsOf(values) }
-
-// ParentsFirst returns the budgets in their original order, except that each comes after its parent
-// if the parent is in the list.
-func ParentsFirst(budgets []Budget) []Budget { return budget.ParentsFirst(budgets) }
-
-// NewZone returns the zone that TZif bytes describe.
-func NewZone(name string, data []byte) (*Zone, error) { return budget.NewZone(name, data) }
-
-// CalendarOf converts a wall-clock time to calendar time.
-func CalendarOf(wall time.Time) Calendar { return budget.CalendarOf(wall) }
-
-// Hierarchy returns the budgets that a request to b is charged to: b, its parent, and so on up to
-// the root. named looks up a budget. If a budget is not found, the hierarchy stops there and whole
-// is false.
-func Hierarchy(
-	b Budget, named func(name string) (Budget, bool),
-) (levels []Budget, whole bool, err error) {
-	return budget.Hierarchy(b, named)
+// Budget is a named rate limit policy: a set of limits that a request must satisfy together.
+type Budget struct {
+	Name string `json:"name" cbor:"1,keyasint"`
+	// Keyed gives each limit one account per key. Otherwise each limit has a single account, with the
+	// empty key.
+	Keyed bool `json:"keyed,omitempty" cbor:"2,keyasint,omitempty"`
+	// Limits has 1..MaxLimits entries, in canonical order by metric, period and kind. It may be empty
+	// only if the budget has unlimited metrics.
+	Limits []Limit `json:"limits" cbor:"3,keyasint"`
+	// Weights has 0..MaxWeights entries, in canonical order by metric and cost.
+	Weights []Weight `json:"weights,omitempty" cbor:"4,keyasint,omitempty"`
+	// Template builds the keys of a keyed budget from a session's labels: see ParseTemplate. Empty
+	// means {key}.
+	Template string `json:"template,omitempty" cbor:"5,keyasint,omitempty"`
+	// Parent names a budget that every request is also charged to. The parent's own template selects
+	// its account from the same labels. Empty means no parent.
+	Parent string `json:"parent,omitempty" cbor:"6,keyasint,omitempty"`
+	Rules  `cbor:"7,keyasint,omitzero"`
+	// Sharing divides each account fairly among its tenants. If it is nil, credits are granted first
+	// come, first served.
+	Sharing *Sharing `json:"sharing,omitempty" cbor:"11,keyasint,omitempty"`
+	// Plans has 0..MaxPlans entries, in canonical order by name. Only a keyed budget has any.
+	Plans []Plan `json:"plans,omitempty" cbor:"12,keyasint,omitempty"`
+	// History is the retention of the usage history. If it is nil, the default applies.
+	History *History `json:"history,omitempty" cbor:"13,keyasint,omitempty"`
+	// Owner is set if agents have the budget in their files.
+	Owner Owner `json:"owner,omitzero" cbor:"14,keyasint,omitzero"`
+	// Sources record which configuration has written which setting. A write changes only those that
+	// it has: see MergeSources. Equal ignores them.
+	Sources []Source `json:"sources,omitempty" cbor:"15,keyasint,omitempty"`
 }
+
+// Canonical returns a copy of b with its limits in canonical order, an empty kind read as
+// KindWindow, and every field that was left out filled in. Two budgets are the same policy if and
+// only if their canonical forms are equal.
+func (b Budget) Canonical() Budget {
+	b.Rules = canonicalRules(b.Rules)
+	b.Limits = slices.Clone(b.Limits)
+	for i := range b.Limits {
+		b.Limits[i] = b.Limits[i].canonical()
+	}
+	slices.SortStableFunc(b.Limits, func(l, m Limit) int {
+		return cmp.Or(
+			cmp.Compare(l.Metric, m.Metric),
+			cmp.Compare(l.Per, m.Per),
+			cmp.Compare(l.Kind, m.Kind),
+			cmp.Compare(l.Slots, m.Slots),
+			cmp.Compare(l.Align, m.Align),
+			cmp.Compare(l.Zone, m.Zone),
+		)
+	})
+	b.Weights = sortWeights(b.Weights)
+	b.DefaultMetric = b.canonicalDefaultMetric()
+	b.Sharing = b.Sharing.canonical()
+	b.Plans, b.History = b.canonicalPlans(), b.History.canonical()
+	b.Keyed = b.Keyed || b.Template != ""
+	if b.Template == plainTemplate {
+		b.Template = ""
+	}
+	return b
+}
+
+// Adopt returns b as it is when it replaces old: limits that stay keep the windows that they have,
+// as Limit.Adopt says, and the owner and the default metric stay unless b has its own. So does
+// FirstHit in the budget of a limit in a request. Both budgets are in canonical form, and so is the
+// result.
+func (b Budget) Adopt(old Budget) Budget {
+	b.Owner = cmp.Or(b.Owner, old.Owner)
+	b.DefaultMetric = b.adoptDefaultMetric(old)
+	b.Limits = slices.Clone(b.Limits)
+	for i, l := range b.Limits {
+		at := slices.IndexFunc(old.Limits, l.duplicates)
+		if at < 0 { // the alignment or zone may have changed
+			at = slices.IndexFunc(old.Limits, func(m Limit) bool { return m.Selector() == l.Selector() })
+		}
+		if at >= 0 {
+			l.FirstHit = l.FirstHit || old.Limits[at].FirstHit && b.keepsFirstHit(l)
+			b.Limits[i] = l.Adopt(old.Limits[at])
+		}
+	}
+	return b
+}
+
+// Equal reports whether b and c have the same value in every field but Sources, lists in the same
+// order.
+func (b Budget) Equal(c Budget) bool {
+	return b.Name == c.Name && b.SameKeys(c) && b.Parent == c.Parent &&
+		slices.Equal(b.Limits, c.Limits) && slices.Equal(b.Weights, c.Weights) &&
+		b.Rules.Equal(c.Rules) && b.Sharing.Equal(c.Sharing) &&
+		slices.EqualFunc(b.Plans, c.Plans, Plan.Equal) && b.History.Equal(c.History) &&
+		b.Owner == c.Owner
+}
+
+// SameKeys reports whether b and c, in canonical form, build the same keys from the same labels.
+func (b Budget) SameKeys(c Budget) bool { return b.Keyed == c.Keyed && b.Template == c.Template }

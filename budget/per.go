@@ -1,85 +1,102 @@
 package budget
 
 import (
-	"fmt"
-	"regexp"
+	"encoding/json"
+	"errors"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/leased-io/leased/core/budget"
 )
 
-// units are the names of units of time that people write, beside those of Go.
-var units = map[string]time.Duration{
-	"ms": time.Millisecond, "msec": time.Millisecond, "millisecond": time.Millisecond,
-	"s": time.Second, "sec": time.Second, "second": time.Second,
-	"m": time.Minute, "min": time.Minute, "minute": time.Minute,
-	"h": time.Hour, "hr": time.Hour, "hour": time.Hour,
-	"d": 24 * time.Hour, "day": 24 * time.Hour,
-	"w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour,
-}
+const day = 24 * time.Hour
 
-// part is a number with its unit, as in "1 hour 30 minutes".
-var part = regexp.MustCompile(`^(\d{1,15}) ?([a-zA-Z]+) ?`)
+// ErrPer is returned when a period cannot be read.
+var ErrPer = errors.New("budget: not a duration with its unit, such as 30s, 1h30m or 1d")
 
-// ParsePer parses a period with a unit: 30s, 1h30m, 1d, 1w, 1min or "2 hours". For other input it
-// returns an error that matches ErrPer. If the input is ambiguous, the error names both readings.
+// ParsePer reads a period: a Go duration that may begin with a number of days of 24 hours, such as
+// "30s", "1h30m", "1d" or "1d12h". It returns ErrPer for anything else, such as a number without a
+// unit or a negative duration. It does not check MinPer and MaxPer.
 func ParsePer(s string) (time.Duration, error) {
-	if per, err := budget.ParsePer(s); err == nil {
+	days, rest, found := strings.Cut(s, "d")
+	if !found {
+		days, rest = "0", s
+	}
+	n, err := strconv.ParseUint(days, 10, 63)
+	if err != nil || n > uint64((1<<63-1)/day) {
+		return 0, ErrPer
+	}
+	per := time.Duration(n) * day
+	if found && rest == "" {
 		return per, nil
 	}
-	if hint := twoPeriods(s); hint != "" {
-		return 0, fmt.Errorf("%w: %s", ErrPer, hint)
+	// ParseDuration would also take a sign, and a 0 without a unit.
+	if rest == "" || rest[0] < '0' || rest[0] > '9' || rest == "0" {
+		return 0, ErrPer
 	}
-	var per time.Duration
-	for rest := s; ; {
-		m := part.FindStringSubmatch(rest)
-		if m == nil {
-			return 0, ErrPer
-		}
-		n, _ := strconv.ParseInt(m[1], 10, 64)
-		unit, known := units[strings.ToLower(m[2])]
-		if !known {
-			unit, known = units[strings.TrimSuffix(strings.ToLower(m[2]), "s")]
-		}
-		if !known || n > int64((1<<63-1-per)/unit) {
-			return 0, ErrPer
-		}
-		per += time.Duration(n) * unit
-		if rest = rest[len(m[0]):]; rest == "" {
-			return per, nil
-		}
+	d, err := time.ParseDuration(rest)
+	if err != nil || per+d < per {
+		return 0, ErrPer
 	}
+	return per + d, nil
 }
 
-var (
-	noUnit      = regexp.MustCompile(`^\d+$`)
-	monthOrNot  = regexp.MustCompile(`^(\d+) ?M$`)
-	ofMonths    = regexp.MustCompile(`(?i)^(\d+ ?)?(mo|months?)$`)
-	unitWithout = regexp.MustCompile(`(?i)^(minute|hour|day|week)$`)
-)
-
-// twoPeriods returns what a text may mean that could be two periods, or "".
-func twoPeriods(s string) string {
-	switch {
-	case noUnit.MatchString(s) && strings.Trim(s, "0") != "":
-		return fmt.Sprintf("ambiguous, could mean %ss or %sm: add a unit", s, s)
-	case monthOrNot.MatchString(s):
-		n := monthOrNot.FindStringSubmatch(s)[1]
-		return fmt.Sprintf("ambiguous, could mean %s minutes (%sm) or months", n, n)
-	case ofMonths.MatchString(s):
-		return "months differ in length: write 30d, or align: month"
-	case unitWithout.MatchString(s):
-		unit := strings.ToLower(s)
-		return fmt.Sprintf("ambiguous, could mean a duration of one %s (1%s) or a calendar "+
-			"period (align: %s)",
-			unit, unit[:1], unit)
+// FormatPer returns per in the form that ParsePer reads, without units that are zero: "1m" and not
+// "1m0s", "1d12h" and not "36h0m0s".
+func FormatPer(per time.Duration) string {
+	if per < day {
+		return trimZeros(per.String())
 	}
-	return ""
+	days, rest := strconv.FormatInt(int64(per/day), 10)+"d", per%day
+	if rest == 0 {
+		return days
+	}
+	return days + trimZeros(rest.String())
 }
 
-// nominalPeriod returns the period of a limit with an alignment, or 0 if the alignment is invalid.
-func nominalPeriod(align Align) time.Duration {
-	return Budget{Limits: []Limit{{Align: align}}}.Canonical().Limits[0].Per
+// trimZeros cuts zero units off the end of a duration's text.
+func trimZeros(s string) string {
+	if strings.HasSuffix(s, "m0s") {
+		s = strings.TrimSuffix(s, "0s")
+	}
+	if strings.HasSuffix(s, "h0m") {
+		s = strings.TrimSuffix(s, "0m")
+	}
+	return s
+}
+
+// limitJSON is a Limit in JSON, which people read and write.
+type limitJSON struct {
+	Metric string  `json:"metric"`
+	Kind   Kind    `json:"kind"`
+	Amount Credits `json:"amount"`
+	Per    string  `json:"per"`
+	Slots  int     `json:"slots,omitempty"`
+	Burst  Credits `json:"burst,omitempty"`
+	Align  Align   `json:"align,omitempty"`
+	Zone   string  `json:"zone,omitempty"`
+	// Blocked leaves Amount as it is: see Limit.Blocked.
+	Blocked  bool `json:"blocked,omitempty"`
+	FirstHit bool `json:"first_hit,omitempty"`
+}
+
+// MarshalJSON writes Per as FormatPer does.
+func (l Limit) MarshalJSON() ([]byte, error) {
+	return json.Marshal(limitJSON{l.Metric, l.Kind, l.Amount, FormatPer(l.Per), l.Slots, l.Burst,
+		l.Align, l.Zone, l.Blocked, l.FirstHit})
+}
+
+// UnmarshalJSON reads what MarshalJSON wrote. It leaves out a bucket's Lease, which Canonical
+// chooses again. It returns ErrPer if the period cannot be read.
+func (l *Limit) UnmarshalJSON(data []byte) error {
+	var v limitJSON
+	if err := json.Unmarshal(data, &v); err != nil {
+		return err
+	}
+	per, err := ParsePer(v.Per)
+	if err != nil {
+		return err
+	}
+	*l = Limit{Metric: v.Metric, Kind: v.Kind, Amount: v.Amount, Per: per, Slots: v.Slots,
+		Burst: v.Burst, Align: v.Align, Zone: v.Zone, Blocked: v.Blocked, FirstHit: v.FirstHit}
+	return nil
 }

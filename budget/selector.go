@@ -1,95 +1,137 @@
 package budget
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget/money"
 )
 
-// LimitID identifies a limit within its budget.
-type LimitID = budget.LimitID
+// Selector is a parsed limit name, METRIC[/PER[@ZONE]][/KIND]. A zero field matches every limit.
+// ParseSelector of the top-level package budget parses what String formats.
+type Selector struct {
+	Metric string
+	Per    time.Duration
+	Kind   Kind
+	// Align is set if the period is written as a calendar unit. Per is then its nominal length.
+	Align Align
+	Zone  string
+	// Prose is set for a name in the form of messages, "METRIC per PERIOD", which omits the kind of a
+	// fixed window and the zone UTC. String does not format it.
+	Prose bool
+}
 
-// Selector is a parsed limit name.
-type Selector = budget.Selector
+// Selector returns the metric, period and kind of a canonical limit. Plans, overrides and credits
+// refer to a limit by these three, so they cannot distinguish Ambiguous limits.
+func (l Limit) Selector() Selector { return Selector{Metric: l.Metric, Per: l.Per, Kind: l.Kind} }
 
-// zeroWidth removes the invisible characters that text copied from a spreadsheet may contain.
-var zeroWidth = strings.NewReplacer("\ufeff", "", "\u200b", "")
+// Selector returns the selector of the limit that the amount is for.
+func (a LimitAmount) Selector() Selector {
+	return Selector{Metric: a.Metric, Per: a.Per, Kind: a.Kind}
+}
 
-// ParseSelector parses a limit name, METRIC[/PER[@ZONE]][/KIND]. PER is a period that ParsePer
-// accepts, a unit alone, such as "h", or a calendar unit, such as "month". KIND may precede PER.
-// If a name has several periods, or several kinds, the last of each applies. ParseSelector also
-// accepts the forms that messages print, such as "requests per day (Asia/Tokyo)". The error is a
-// *FieldError.
-func ParseSelector(name string) (Selector, error) {
-	slashed, prose := fromProse(zeroWidth.Replace(name))
-	rest, zone, hasZone := strings.Cut(slashed, "@")
-	parts := strings.Split(rest, "/")
-	// A zone may contain slashes, but none ends with the name of a kind.
-	if i := strings.LastIndexByte(zone, '/'); i >= 0 && isKind(strings.TrimSpace(zone[i+1:])) {
-		zone, parts = zone[:i], append(parts, zone[i+1:])
+// String formats the fields that are set. State digests cover the result for selectors without
+// Align and Zone, because the state machine's rejections contain it.
+func (s Selector) String() string {
+	name := s.Metric
+	if s.Per != 0 {
+		name += "/" + s.period()
 	}
-	s := Selector{Metric: strings.TrimSpace(parts[0]), Zone: strings.TrimSpace(zone), Prose: prose}
-	valid := s.Metric != "" && hasZone == (s.Zone != "")
-	for _, text := range parts[1:] {
-		text = strings.TrimSpace(text)
-		if per, align, ok := parseSelectorPeriod(text); !ok {
-			s.Kind = budget.KindNamed(text)
-			valid = valid && (text == "" || isKind(text))
-		} else if per != 0 {
-			s.Per, s.Align = per, align
+	if s.Zone != "" {
+		name += "@" + s.Zone
+	}
+	if s.Kind != "" {
+		name += "/" + string(s.Kind)
+	}
+	return name
+}
+
+func (s Selector) period() string {
+	if s.Align != "" {
+		return string(s.Align)
+	}
+	return FormatPer(s.Per)
+}
+
+// Matches reports whether a limit has the selector's metric, period, kind and zone. It ignores the
+// case of the zone. "30d" matches a calendar month, and "day" an unaligned 24 hours. A month has no
+// fixed length, so "month" matches only aligned windows, unless the selector names a kind.
+func (s Selector) Matches(id LimitID) bool {
+	if s.Align == AlignMonth && id.Zone == "" && s.Kind == "" {
+		return false
+	}
+	return (s.Metric == "" || s.Metric == id.Metric) && (s.Per == 0 || s.Per == id.Per) &&
+		(s.Kind == "" || s.Kind == id.Kind) && (s.Zone == "" || strings.EqualFold(s.Zone, id.Zone))
+}
+
+// Select returns the indexes of the canonical limits that match. A calendar unit prefers aligned
+// limits, and a Prose name prefers the fixed window and UTC. The metric "dollars" means
+// "microdollars", unless a limit has that metric. If no limit matches, the error is a *FieldError
+// that lists the names of all.
+func (s Selector) Select(limits []Limit) ([]int, error) {
+	want := s
+	if s.Metric == money.Unit(money.Metric) &&
+		!slices.ContainsFunc(limits, func(l Limit) bool { return l.Metric == s.Metric }) {
+		want.Metric = money.Metric
+	}
+	var found []int
+	best := 0
+	for i, l := range limits {
+		if rank := s.rank(l); want.Matches(l.ID()) && rank >= best {
+			if rank > best {
+				found, best = nil, rank
+			}
+			found = append(found, i)
 		}
 	}
-	if !valid {
-		return Selector{}, &FieldError{Field: "limit", Value: budget.Quote(name),
-			Allowed: "METRIC[/PER[@ZONE]][/KIND], such as tokens/1m/window or requests/month"}
+	if len(found) == 0 {
+		return nil, s.mismatch(limits)
 	}
-	return s, nil
+	return found, nil
 }
 
-// proseForms are the ways in which messages name a limit, each with its METRIC/PER/KIND form.
-var proseForms = []struct {
-	pattern *regexp.Regexp
-	name    string
-}{
-	{regexp.MustCompile(`^([^\s/]+) at a time$`), "$1/slots"},
-	{regexp.MustCompile(`^([^\s/]+) in any (.+)$`), "$1/$2/sliding"},
-	{regexp.MustCompile(`^([^\s/]+) in a burst(?: \(refills at \S+ per (.+)\))?$`), "$1/$2/bucket"},
-	{regexp.MustCompile(`^([^\s/]+) per ([^(,]+),? ` + proseKind + `$`), "$1/$2/$3"},
-	{regexp.MustCompile(`^([^\s/]+) per (.+) \(` + proseKind + `\)$`), "$1/$2/$3"},
-	{regexp.MustCompile(`^([^\s/]+) per (.+) \((\S+), ` + proseKind + `\)$`), "$1/$2@$3/$4"},
-	{regexp.MustCompile(`^([^\s/]+) per (.+) (?:\((\S+)\)|zone (\S+))$`), "$1/$2@$3$4"},
-	{regexp.MustCompile(`^([^\s/]+) per (.+)$`), "$1/$2"},
+// rank orders the limits that match s. Select returns those of the highest rank.
+func (s Selector) rank(l Limit) int {
+	switch {
+	case s.Prose && l.Align == s.Align && l.Zone == UTCZone:
+		return 3
+	case l.Align == s.Align && (s.Align != "" || s.Prose && l.Kind == KindWindow):
+		return 2
+	case s.Prose && l.Kind == KindWindow:
+		return 1
+	}
+	return 0
 }
 
-const proseKind = `(window|sliding|bucket|slots|concurrency)`
-
-// fromProse converts a name in one of the proseForms, and returns any other name unchanged.
-func fromProse(name string) (slashed string, prose bool) {
-	text := strings.Join(strings.Fields(name), " ")
-	for _, form := range proseForms {
-		if form.pattern.MatchString(text) {
-			return form.pattern.ReplaceAllString(text, form.name), true
-		}
-	}
-	return name, false
-}
-
-// parseSelectorPeriod parses a calendar unit, a duration, or a unit of time without a number.
-func parseSelectorPeriod(text string) (time.Duration, Align, bool) {
-	if align := Align(strings.ToLower(text)); nominalPeriod(align) > 0 {
-		return nominalPeriod(align), align, true
-	}
-	per, err := ParsePer(text)
+// Find is like Select, but fails unless there is exactly one limit. Of limits that differ only in
+// alignment, a duration selects the unaligned one.
+func (s Selector) Find(limits []Limit) (int, error) {
+	found, err := s.Select(limits)
 	if err != nil {
-		per, err = ParsePer("1" + text)
+		return -1, err
 	}
-	return per, "", err == nil
+	if len(found) == 1 {
+		return found[0], nil
+	}
+	otherKind := func(i int) bool { return limits[i].Kind != limits[found[0]].Kind }
+	unaligned := slices.IndexFunc(found, func(i int) bool { return limits[i].Align == "" })
+	if s.Per == 0 || unaligned < 0 || slices.ContainsFunc(found, otherKind) {
+		return -1, s.mismatch(limits)
+	}
+	return found[unaligned], nil
 }
 
-func isKind(text string) bool {
-	return slices.Contains([]Kind{KindWindow, KindSliding, KindBucket, KindSlots},
-		budget.KindNamed(text))
+func (s Selector) mismatch(limits []Limit) error {
+	names := make([]string, len(limits))
+	for i, l := range limits {
+		names[i] = l.Name(limits)
+	}
+	allowed := allowedLimitName + strings.Join(names, ", ")
+	if len(limits) == 0 {
+		allowed = "none, because the budget has no limits"
+	}
+	return &FieldError{Field: "limit", Value: Quote(s.String()), Allowed: allowed}
 }
+
+const allowedLimitName = "the name of exactly one of the limits "

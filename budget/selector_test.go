@@ -1,39 +1,68 @@
-package budget_test
+package budget
 
 import (
+	"strings"
 	"testing"
-
-	"github.com/leased-io/leased/budget"
+	"time"
 )
 
-func TestParseSelector(t *testing.T) {
-	for name, want := range map[string]string{
-		"m": "m", "m/": "m", "m/0s": "m", "m/720h": "m/30d", "m/Month": "m/month", "m/min": "m/1m",
-		" m / 2 hours / sliding":     "m/2h/sliding",
-		"m/bucket/1w":                "m/7d/bucket",
-		"m/1d/24h":                   "m/1d",
-		"m/day/window@Etc/GMT+1":     "m/day@Etc/GMT+1/window",
-		"m/day@America/Indiana/Knox": "m/day@America/Indiana/Knox",
-		"m per month":                "m/month", "m per 30d": "m/30d", "m per second": "m/1s",
-		"m per 1m (sliding)": "m/1m/sliding", "m per 1m, sliding": "m/1m/sliding",
-		"m per day (Asia/Tokyo)": "m/day@Asia/Tokyo", "m per day zone UTC": "m/day@UTC",
-		"m per day (UTC, window)": "m/day@UTC/window", "m per 1m bucket": "m/1m/bucket",
-		"m at a time": "m/slots", "m in any 5m": "m/5m/sliding", "m in a burst": "m/bucket",
-		"m in a burst (refills at 1,000 per 2h)": "m/2h/bucket",
-		// "key set" and "key import" of 0.4.0 accept these.
-		"m/1h/1d": "m/1d", "m/month/1h": "m/1h", "m/window/bucket": "m/bucket", "m/bucket/": "m",
-		"\ufeffm/1h\u200b": "m/1h",
+// similarLimits returns canonical limits, of which many differ in only one field.
+func similarLimits() []Limit {
+	return Budget{Limits: []Limit{
+		{Metric: "a", Per: day},
+		{Metric: "a", Align: AlignDay, Zone: "Europe/Berlin"},
+		{Metric: "a", Align: AlignDay},
+		{Metric: "b", Per: time.Minute},
+		{Metric: "b", Per: 30 * day, Kind: KindBucket},
+		{Metric: "b", Align: AlignMonth},
+		{Metric: "microdollars", Align: AlignWeek},
+	}}.Canonical().Limits
+}
+
+func TestLimitNames(t *testing.T) {
+	limits, ids := similarLimits(), map[LimitID]bool{}
+	for i, want := range [][3]string{
+		{"a/1d/window", "a/1d", "1d"},
+		{"a/day@Europe/Berlin/window", "a/day@Europe/Berlin", "day"},
+		{"a/day@UTC/window", "a/day@UTC", "day"},
+		{"b/1m/window", "b/1m", "1m"},
+		{"b/30d/bucket", "b/30d/bucket", "30d"},
+		{"b/month/window", "b/month/window", "month"},
+		{"microdollars/week/window", "microdollars/week", "week"},
 	} {
-		s, err := budget.ParseSelector(name)
-		s.Prose = false // String does not format it
-		if again, _ := budget.ParseSelector(want); err != nil || s.String() != want || again != s {
-			t.Errorf("%q: got %s, %v, want %s", name, s, err, want)
+		l := limits[i]
+		if got := [3]string{l.Name(limits), l.ShortName(limits), l.ID().Period()}; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		ids[l.ID()] = true
+	}
+	if len(ids) != len(limits) {
+		t.Errorf("got %d IDs, want %d", len(ids), len(limits))
+	}
+}
+
+func TestSelectorFind(t *testing.T) {
+	for s, want := range map[Selector]int{
+		{Metric: "a"}:                                       -1,
+		{Metric: "a", Per: day}:                             0,
+		{Metric: "a", Per: day, Align: AlignDay}:            -1,
+		{Metric: "a", Per: day, Zone: "europe/berlin"}:      1,
+		{Metric: "a", Zone: "Asia/Tokyo"}:                   -1,
+		{Metric: "b", Per: time.Minute, Align: AlignMinute}: 3,
+		{Metric: "b", Per: 30 * day}:                        -1,
+		{Metric: "b", Kind: KindBucket}:                     4,
+		{Metric: "b", Per: 30 * day, Align: AlignMonth}:     5,
+		{Metric: "b", Per: 30 * day, Kind: KindWindow}:      5,
+		{Metric: "dollars"}:                                 6,
+		{Metric: "c"}:                                       -1,
+	} {
+		got, err := s.Find(similarLimits())
+		if got != want || want < 0 && !strings.Contains(err.Error(), "b/30d/bucket, b/month/window") {
+			t.Errorf("%s: got %d, %v, want %d", s, got, err, want)
 		}
 	}
-	for _, name := range []string{"", "/1m", "m/year", "m/5", "m/1M", "m/window/year",
-		"m/monthly/window", "m/day@", "m/day@/window", "m per year", "m per day ()"} {
-		if s, err := budget.ParseSelector(name); err == nil {
-			t.Errorf("%q: got %s, want an error", name, s)
-		}
+	both := []Limit{{Metric: "dollars"}, {Metric: "microdollars"}}
+	if got, err := (Selector{Metric: "dollars"}).Find(both); got != 0 {
+		t.Errorf("got %d, %v, want the limit whose metric is dollars", got, err)
 	}
 }

@@ -7,9 +7,9 @@ import (
 
 	"github.com/leased-io/leased/client/internal/inside"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/internal/cluster/queuedepth"
-	"github.com/leased-io/leased/internal/limiter/cost"
+	"github.com/leased-io/leased/internal/cost"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/transport/reports/queuedepth"
 )
 
 // held is the reservation or slot that receives a request's cost if it is admitted. At most one

@@ -5,8 +5,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/limiter/recorder"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/internal/recorder"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // AdmitAll waits in one queue at a time, and enters each by the time of its first wait. Two limits

@@ -15,10 +15,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/clienttest"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/test/tier"
 )
 
 const day = 24 * time.Hour

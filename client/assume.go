@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/assumed"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/internal/cluster/autonomy"
+	"github.com/leased-io/leased/transport/reports/autonomy"
 )
 
 // reportedAutonomyLocked returns the limiter's autonomy for metrics and for the leader, or false if

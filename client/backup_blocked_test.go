@@ -5,8 +5,8 @@ import (
 	"os"
 	"testing"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/budget"
 )
 
 // TestOldBackupKeepsBlocks: release ad3b822 wrote a limit with an amount of 0 as the largest amount

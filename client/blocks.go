@@ -1,7 +1,7 @@
 package client
 
 import (
-	"github.com/leased-io/leased/internal/cluster/blocks"
+	"github.com/leased-io/leased/internal/blocks"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/leased-io/leased/client/internal/fake"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 func TestCloseGivesEverythingBack(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/internal/confirmed"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/limiter/confirmed"
 )
 
 // The cluster notifies limiters of a change asynchronously. For a change that was made through

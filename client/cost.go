@@ -4,9 +4,9 @@ import (
 	"maps"
 	"sync"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/limiter/cost"
+	"github.com/leased-io/leased/internal/cost"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/fake"
-	"github.com/leased-io/leased/core/budget"
 )
 
 // appAndOrg are the limits of a budget and of the one above it, which look alike, and their

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/budget"
 )
 
 // Verdict is the outcome of a rate limit decision. The zero Verdict means that no decision was

@@ -3,8 +3,8 @@ package client
 import (
 	"context"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/budget"
 )
 
 // This file keeps the names of earlier releases. Each one forwards to its replacement.

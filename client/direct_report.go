@@ -9,7 +9,7 @@ import (
 
 	"github.com/leased-io/leased/client/internal/pipeline"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
 )

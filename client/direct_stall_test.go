@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/fake"
-	"github.com/leased-io/leased/core/budget"
 )
 
 // The charge expired before the client could give the grant up. The request was then sent again,

@@ -3,8 +3,8 @@ package client
 import (
 	"context"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/wire"
 )

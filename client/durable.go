@@ -8,12 +8,12 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/internal/recorder"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/queuedepth"
-	"github.com/leased-io/leased/internal/limiter/recorder"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/reports/queuedepth"
 	"github.com/leased-io/leased/transport/wire"
 )
 

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/base/money"
-	"github.com/leased-io/leased/internal/base/timetext"
-	"github.com/leased-io/leased/internal/cluster/limitname"
-	"github.com/leased-io/leased/internal/limiter/cost"
+	"github.com/leased-io/leased/internal/cost"
+	"github.com/leased-io/leased/internal/limitname"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // The errors of this package. Match them with errors.Is.

@@ -6,8 +6,8 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/blocks"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/blocks"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -7,10 +7,10 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/client/internal/fake"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/admission"
 )
 
 // This test of the admission service is here because only package fake can upgrade a cluster.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/inside"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 )
 

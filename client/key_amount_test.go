@@ -10,10 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/amounts"
 	"github.com/leased-io/leased/client/internal/fake"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 // ofEachWindow runs a test on a fixed and a sliding window whose requests carry their amounts.

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/direct"
-	"github.com/leased-io/leased/internal/cluster/shadow"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/internal/shadow"
 )
 
 // keyLabel is the label that a plain key stands for.

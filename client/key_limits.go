@@ -7,8 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/amounts"
-	"github.com/leased-io/leased/core/budget"
 )
 
 // maxKeyLimits bounds the keys with a plan or override that a KeyedLimiter remembers.

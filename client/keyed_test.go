@@ -15,8 +15,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/fake"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/sizing"
 	"github.com/leased-io/leased/transport/leasedv1"

@@ -3,12 +3,12 @@ package client
 import (
 	"slices"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/denials"
 	"github.com/leased-io/leased/client/internal/recent"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/blocks"
-	"github.com/leased-io/leased/internal/cluster/direct"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
+	"github.com/leased-io/leased/internal/blocks"
+	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/internal/keymatch"
 	"github.com/leased-io/leased/lease"
 )
 

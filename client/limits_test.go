@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/clienttest"
+	"github.com/leased-io/leased/internal/budgetfile"
 )
 
 // The tests in this file are reported failures of small limits, each with its budget file entry.
@@ -20,7 +21,7 @@ import (
 // its other fields in a budget file.
 func withBudget(t *testing.T, fields string, test func(*testing.T, *clienttest.Coordinator)) {
 	t.Helper()
-	budgets, err := budget.Parse([]byte("budgets: [{name: b, " + fields + "}]"))
+	budgets, err := budgetfile.Parse([]byte("budgets: [{name: b, " + fields + "}]"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // Meter charges a stream incrementally, so that the stream stops when the budget is exhausted,

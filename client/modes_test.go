@@ -8,7 +8,7 @@ import (
 
 	"github.com/leased-io/leased/client/internal/fake"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/trace"
 )
 

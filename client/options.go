@@ -8,9 +8,9 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/inside"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/sizing"
 	"github.com/leased-io/leased/trace"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 func TestNewRefusesNonsense(t *testing.T) {

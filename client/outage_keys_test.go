@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/fake"
-	"github.com/leased-io/leased/core/budget"
 )
 
 // Every key that was used during an outage kept a Limiter, which took an agent beyond its memory.

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/limiter/cost"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/cost"
 )
 
 // OutagePolicy is what the limiters of a budget admit without credits during an outage. A server

@@ -3,8 +3,8 @@ package client
 import (
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/blocks"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/blocks"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -6,12 +6,12 @@ import (
 	"math"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/inside"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/direct"
-	"github.com/leased-io/leased/internal/cluster/queuedepth"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/transport/reports/queuedepth"
 )
 
 // MaxWaiters is the maximum number of callers waiting on one limiter. Beyond it, Wait fails

@@ -3,8 +3,8 @@ package client
 import (
 	"time"
 
-	"github.com/leased-io/leased/internal/cluster/queuedepth"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/transport/reports/queuedepth"
 )
 
 // This file reports a limiter's queue to package queuedepth. Callers that wait only for a round

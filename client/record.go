@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/inside"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 )
 

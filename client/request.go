@@ -5,9 +5,9 @@ import (
 	"errors"
 	"strconv"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/limiter/cost"
+	"github.com/leased-io/leased/internal/cost"
 )
 
 // Request is the argument of Admit. Exactly one of N and Cost must be set, so that a forgotten cost

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
+	"github.com/leased-io/leased/client/internal/recorder"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/internal/limiter/cost"
-	"github.com/leased-io/leased/internal/limiter/recorder"
+	"github.com/leased-io/leased/internal/cost"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -3,8 +3,8 @@ package client
 import (
 	"time"
 
+	"github.com/leased-io/leased/client/internal/recorder"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/internal/limiter/recorder"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -11,10 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/fake"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/tier"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // decide returns the decision of Decide, or fails the test.

@@ -6,15 +6,15 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/internal/recorder"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/shadow"
-	"github.com/leased-io/leased/internal/cluster/shadow/shadowwire"
-	"github.com/leased-io/leased/internal/cluster/spend"
-	"github.com/leased-io/leased/internal/limiter/recorder"
-	"github.com/leased-io/leased/internal/limiter/wallet"
+	"github.com/leased-io/leased/client/wallet"
+	"github.com/leased-io/leased/internal/shadow"
+	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 // This file passes requests in shadow mode to the client's recorder. Shadow mode has no fast path,
@@ -49,7 +49,7 @@ func init() {
 // reportShadow implements recorder.Send.
 func (c *Client) reportShadow(ctx context.Context, report func() *shadow.Report) error {
 	return c.cluster.CallInBackground(ctx, func(ctx context.Context, node *rpc.Node) error {
-		_, err := leasedv1.NewShadowClient(node).ReportShadow(ctx, shadowwire.Encode(report()))
+		_, err := leasedv1.NewShadowClient(node).ReportShadow(ctx, wire.EncodeShadowReport(report()))
 		return rpc.RefuseUnsupported(err)
 	})
 }

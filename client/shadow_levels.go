@@ -3,7 +3,7 @@ package client
 import (
 	"cmp"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/leased-io/leased/client/internal/fake"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/sizing"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // consume has a limiter's caller take one credit every gap, for a while.

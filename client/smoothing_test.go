@@ -10,13 +10,14 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/clienttest"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // TestSmoothing: with a burst of 1 a fleet leaves a gap between any two requests.
 func TestSmoothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		budgets, err := budget.Parse([]byte(
+		budgets, err := budgetfile.Parse([]byte(
 			"budgets: [{name: b, limits: [{metric: requests, amount: 240, per: 1m, burst: 1}]}]"))
 		if err != nil {
 			t.Fatal(err)

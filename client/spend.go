@@ -5,13 +5,13 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/spend"
-	"github.com/leased-io/leased/internal/cluster/spend/spendwire"
-	"github.com/leased-io/leased/internal/limiter/wallet"
+	"github.com/leased-io/leased/client/wallet"
+	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 // This file connects the spend ledger (package wallet) to the client's cluster and limiters.
@@ -85,13 +85,13 @@ func (c *Client) reportSpend(
 ) (out wallet.Response, err error) {
 	err = c.callSpend(ctx, func(ctx context.Context, node leasedv1.SpendClient) error {
 		out.Sent = c.clock.now() // R7
-		req := spendwire.EncodeReport(r, time.Duration(max(0, out.Sent.Mono-made.Mono)))
+		req := wire.EncodeSpendReport(r, time.Duration(max(0, out.Sent.Mono-made.Mono)))
 		resp, err := node.ReportSpend(ctx, req)
 		if err != nil {
 			return err
 		}
 		out.DriftPPM = max(c.driftPPM, resp.GetDriftPpm())
-		out.Decisions, err = spendwire.DecodeDecisions(resp.GetDecisions(), len(r.Asks))
+		out.Decisions, err = wire.DecodeSpendDecisions(resp.GetDecisions(), len(r.Asks))
 		return err
 	})
 	return out, err

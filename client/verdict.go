@@ -3,7 +3,7 @@ package client
 import (
 	"errors"
 
-	"github.com/leased-io/leased/internal/limiter/verdict"
+	"github.com/leased-io/leased/client/internal/verdict"
 )
 
 // final applies shadow mode and the outage policy to a decision of enforcement. Nothing else in

@@ -57,7 +57,7 @@ repository=https://github.com/leased-io/leased/blob/$(git rev-parse HEAD 2>/dev/
 	done
 
 # A local agent is replaced by a binary with a later commit time.
-commit_time=github.com/leased-io/leased/internal/agent/localagent.commitEpoch=$SOURCE_DATE_EPOCH
+commit_time=github.com/leased-io/leased/agent/localagent.commitEpoch=$SOURCE_DATE_EPOCH
 binaries=()
 for platform in "$@"; do
 	system=${platform%/*} processor=${platform#*/}

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // TestScanUseAndThrottles: for every kind of limit, the scan finds each key once with its used

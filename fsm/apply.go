@@ -3,7 +3,7 @@ package fsm
 import (
 	"fmt"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // Apply applies the entry at a Raft index and term (TLA+ action Commit), and returns one result for

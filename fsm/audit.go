@@ -3,7 +3,7 @@ package fsm
 import (
 	"fmt"
 
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm/internal/audit"
 )
 

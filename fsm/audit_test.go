@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
+	"github.com/leased-io/leased/budget/backup"
 )
 
 // listedKeys is the number of keys that the record of a batch lists before version 10.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/leased-io/leased/core/backup"
+	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/fsm/internal/audit"
 )
 

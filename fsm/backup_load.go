@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 )
 
 // Load adds a backup's usage to the closed limits of a staged restore, or finishes that restore.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // succeed returns a cluster that takes the place of l at t, as Client.Restore makes it one: the

@@ -3,7 +3,7 @@ package fsm
 import (
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // Resume opens the long limits of a restored cluster, with the usage that the backup had. Limits

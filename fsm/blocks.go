@@ -3,9 +3,9 @@ package fsm
 import (
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/ledger"
-	"github.com/leased-io/leased/internal/cluster/blocks"
+	"github.com/leased-io/leased/internal/blocks"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/calendar"
-	"github.com/leased-io/leased/internal/testing/testseed"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/test/testseed"
 	"github.com/leased-io/leased/trace"
 )
 

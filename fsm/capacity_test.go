@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/direct"
-	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 // smallCluster is a state with the least memory for accounts, and clients that decide directly.

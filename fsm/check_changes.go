@@ -1,6 +1,6 @@
 package fsm
 
-import "github.com/leased-io/leased/core/budget"
+import "github.com/leased-io/leased/budget"
 
 // FreeCapacity is how much the state can still store.
 type FreeCapacity struct {

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // scanChild reads the script commands parent and child.

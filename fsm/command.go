@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/direct"
-	"github.com/leased-io/leased/internal/cluster/shadow"
-	"github.com/leased-io/leased/internal/cluster/spend"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
+	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/internal/shadow"
+	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -6,12 +6,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/compaction"
-	"github.com/leased-io/leased/internal/cluster/direct"
-	"github.com/leased-io/leased/internal/testing/testseed"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/compaction"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/test/testseed"
+	"github.com/leased-io/leased/test/tier"
 	"github.com/leased-io/leased/trace"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // eachEdit runs a test for each edit of a daily limit of 100 into a limit with another period.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/direct"
 )
 
 // loadBatchItems is the number of decisions in each batch of a directLoad.

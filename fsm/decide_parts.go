@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/ledger"
-	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/internal/direct"
 )
 
 // batchSession maps the parts of a batch that refer to one session to their accounts. It only reads

@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/leased-io/leased/internal/testing/testseed"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/test/testseed"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // TestRestoredReplicaOfManyKeysAgrees applies direct decisions to a replica that is restored again

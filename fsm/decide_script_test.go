@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/direct"
 )
 
 // scanDecide reads the command "decide" of a script.

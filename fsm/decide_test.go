@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/batches"
-	"github.com/leased-io/leased/internal/cluster/direct"
-	"github.com/leased-io/leased/internal/cluster/unreplicated"
-	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/fsm/internal/unreplicated"
+	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 // directState returns a state with the keyed budget b of one limit, and its parent session 1.

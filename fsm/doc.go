@@ -27,7 +27,7 @@
 //
 // # Direct decisions
 //
-// A Decide command is a batch of requests that need no lease: see package internal/cluster/direct.
+// A Decide command is a batch of requests that need no lease: see package internal/direct.
 // State.decideBatch (decide.go) refunds the unused grants, confirms the batches below the floor,
 // and answers a retry from the stored batch (R8). Otherwise a decider (decide_items.go) maps each
 // item to its accounts (decide_parts.go), and charges them like leases of exactly its costs.
@@ -47,7 +47,7 @@
 //   - codec and cow: CBOR encoding, and the copy-on-write containers that make snapshots cheap
 //
 // Watches, the wait list and all other state that differs between nodes are in
-// internal/cluster/unreplicated, which reads a State through the view in unreplicated.go.
+// fsm/internal/unreplicated, which reads a State through the view in unreplicated.go.
 //
 // # Serial numbers and retries
 //

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // overlapFixture edits the keyed budget "b" and spends from its key "k".

@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/codec"
-	"github.com/leased-io/leased/internal/cluster/direct"
-	"github.com/leased-io/leased/internal/cluster/parts"
-	"github.com/leased-io/leased/internal/cluster/spend"
+	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/lease/parts"
 )
 
 // anyEntry draws an entry with numbers of every length. Most of its commands are Acquires.

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/codec"
 	"github.com/leased-io/leased/fsm/internal/ledger"
-	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/batches"
 	"github.com/leased-io/leased/fsm/internal/ledger"
-	"github.com/leased-io/leased/internal/cluster/compaction"
+	"github.com/leased-io/leased/internal/compaction"
 	"github.com/leased-io/leased/trace"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/spend"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
+	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/lease"
 )
 

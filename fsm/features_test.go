@@ -17,15 +17,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/direct"
-	"github.com/leased-io/leased/internal/cluster/parts"
-	"github.com/leased-io/leased/internal/cluster/shadow"
-	"github.com/leased-io/leased/internal/cluster/spend"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
+	"github.com/leased-io/leased/budget/backup"
+	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/internal/shadow"
+	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/lease/parts"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // gatedCommands has, for each gate, a valid command that sets the gate's field and succeeds in

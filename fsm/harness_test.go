@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/codec"
 	"github.com/leased-io/leased/trace"
 )

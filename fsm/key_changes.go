@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/keymatch"
 )
 
 // Every change gives a budget a new revision, but a change of one key's override outdates only the

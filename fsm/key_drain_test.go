@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // putSlowPlan defines a token bucket. That of the plan "slow" holds 30 and refills 10 an hour.

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/leased-io/leased/fsm/internal/keys"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
+	"github.com/leased-io/leased/internal/keymatch"
 )
 
 // appendNetwork appends the network that a key names, if it has more than one address.

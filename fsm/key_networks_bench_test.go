@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/direct"
 )
 
 // stateWithAddresses returns a state in which the first n addresses of 10.0.0.0/8 have each taken

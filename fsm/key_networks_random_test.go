@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/testseed"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/test/testseed"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // bucketWithPlans returns a budget with a token bucket, and the plans "pro" and "basic".

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // The plan and the overrides of a network used to be stored, and to apply to no account.

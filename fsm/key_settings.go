@@ -4,10 +4,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
+	"github.com/leased-io/leased/internal/keymatch"
 	"github.com/leased-io/leased/trace"
 )
 

@@ -2,8 +2,8 @@ package fsm
 
 import (
 	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/fsm/internal/unreplicated"
 	"github.com/leased-io/leased/fsm/internal/usage"
-	"github.com/leased-io/leased/internal/cluster/unreplicated"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/accounts"
 	"github.com/leased-io/leased/fsm/internal/ledger"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/leased-io/leased/core/backup"
+	"github.com/leased-io/leased/budget/backup"
 )
 
 // Lineage places a restored or recovered cluster among all that descend from one original cluster.

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/ledger"
-	"github.com/leased-io/leased/internal/testing/tier"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // maxAgedBytes bounds the memory of a key's accounts in one limit, whatever its traffic.

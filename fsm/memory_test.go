@@ -9,9 +9,9 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // maxAccountBytes bounds the memory of an account and its key.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/budget/access"
 )
 
 // AddObjectSecret appends a secret for the gateways' object IDs, unless the cluster has it already.

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/quote"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
-	"github.com/leased-io/leased/internal/base/quote"
 )
 
 // SetLimit overrides the amount of a limit, for everybody or for one key, until it is cleared or

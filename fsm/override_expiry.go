@@ -3,7 +3,7 @@ package fsm
 import (
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // expiryAfter returns the expiry time of an override that lasts for d. If d is 0 it returns 0,

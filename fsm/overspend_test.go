@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/spend"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/spend"
 )
 
 // overspent returns a run in which 45 were spent of a limit of 5.

@@ -1,6 +1,6 @@
 package fsm
 
-import "github.com/leased-io/leased/core/budget"
+import "github.com/leased-io/leased/budget"
 
 // HasOwners reports whether the cluster version stores the owners of budgets.
 func (s *State) HasOwners() bool { return s.version.has(featureOwners) }

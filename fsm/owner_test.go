@@ -3,7 +3,7 @@ package fsm
 import (
 	"testing"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 func TestOwnerSurvivesEdits(t *testing.T) {

@@ -3,7 +3,7 @@ package fsm
 import (
 	"testing"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // TestPacedBuckets sets a burst of 1 at 6,000 a minute in every way, before and after the upgrade.

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/ledger"
-	"github.com/leased-io/leased/internal/cluster/parts"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/lease/parts"
 )
 
 type (

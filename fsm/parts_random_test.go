@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 // TestPredictionsWithParts applies random asks, grants, resets and edits. The predicted time of a

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/parts"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/lease/parts"
 )
 
 // partsTTL is the duration of a lease of parts in a budget of putRegional.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/unreplicated"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
+	"github.com/leased-io/leased/fsm/internal/unreplicated"
 	"github.com/leased-io/leased/trace"
 )
 

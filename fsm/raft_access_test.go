@@ -5,7 +5,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/budget/access"
 )
 
 // TestRightsOutliveARestart: a replica that has just read a snapshot has the rights in force. If

@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leased-io/leased/budget/zones"
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/zones"
 )
 
 func init() {

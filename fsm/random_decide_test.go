@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/internal/direct"
 )
 
 func init() { register(generator{"decide", 16, (*world).decide}) }

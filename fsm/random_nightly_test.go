@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 var seedCount = flag.Uint64("fsm.seeds", 10_000, "how many seeds TestManyRandomLogs runs")

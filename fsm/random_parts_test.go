@@ -3,10 +3,10 @@ package fsm_test
 import (
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/parts"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/lease/parts"
 )
 
 func init() { register(generator{"ask for parts", 8, (*world).askForParts}) }

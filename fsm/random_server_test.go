@@ -3,7 +3,7 @@ package fsm_test
 import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/testing/fakenode"
+	"github.com/leased-io/leased/test/fakenode"
 )
 
 // withClient serves the API of a state in memory while use runs.

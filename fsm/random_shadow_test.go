@@ -3,9 +3,9 @@ package fsm_test
 import (
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/shadow"
+	"github.com/leased-io/leased/internal/shadow"
 )
 
 func init() { register(generator{"shadow", 5, (*world).reportShadow}) }

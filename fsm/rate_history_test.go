@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // TestMergedRatesAddNoCredits: an exhausted bucket's rate is halved, and its burst is then lowered

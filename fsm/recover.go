@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/leased-io/leased/core/backup"
+	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/fsm/internal/audit"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // bucketWithPlan puts a keyed token bucket with one plan. An amount of 0 blocks it.

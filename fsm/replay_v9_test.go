@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // Digests of version 9 cover texts. Go 1.27 stopped escaping this character, so a node would have

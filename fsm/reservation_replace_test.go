@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // replicasAt returns replicas under a version of the rules, which have applied some commands.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 // scanReserve reads a reserve or a settle command.

@@ -3,8 +3,8 @@ package fsm
 import (
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/unreplicated"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/fsm/internal/unreplicated"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -1,9 +1,9 @@
 package fsm
 
 import (
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/direct"
-	"github.com/leased-io/leased/internal/cluster/unreplicated"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/fsm/internal/unreplicated"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/direct"
-	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 func (l *leaderTest) openParentSession() lease.SessionID {

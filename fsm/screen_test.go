@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 // screenWorld draws commands for a keyed budget "b" with the metrics m and n, below a parent.

@@ -3,11 +3,11 @@ package fsm
 import (
 	"fmt"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/calendar"
 	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/fsm/internal/usage"
-	"github.com/leased-io/leased/internal/cluster/shadow"
+	"github.com/leased-io/leased/internal/shadow"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/fsm/internal/demand"
 	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/fsm/internal/usage"
-	"github.com/leased-io/leased/internal/cluster/shadow"
+	"github.com/leased-io/leased/internal/shadow"
 )
 
 // shadowImport adds one shadow report to the usage history (ADR 0049). It changes no account. It

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/shadow"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/shadow"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/impact"
-	"github.com/leased-io/leased/internal/cluster/shadow"
-	"github.com/leased-io/leased/internal/testing/testseed"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/impact"
+	"github.com/leased-io/leased/internal/shadow"
+	"github.com/leased-io/leased/test/testseed"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // shadowWorld has budget b with one limit. The clocks of its reporters show cluster time.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // withInvalidBudget returns a state with a budget that PutBudget would reject.

@@ -5,11 +5,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/fsm/internal/holds"
 	"github.com/leased-io/leased/fsm/internal/usage"
-	"github.com/leased-io/leased/internal/cluster/spend"
+	"github.com/leased-io/leased/internal/spend"
 )
 
 // spendLedger applies the reports of the spend ledger (package spend) to a state. This file keeps

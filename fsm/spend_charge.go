@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/holds"
 	"github.com/leased-io/leased/fsm/internal/ledger"
-	"github.com/leased-io/leased/internal/cluster/spend"
+	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/lease"
 )
 

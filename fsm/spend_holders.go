@@ -3,7 +3,7 @@ package fsm
 import (
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // SpendHolders returns the holds of the spend ledger that have refundable money at now. It looks at

@@ -3,9 +3,9 @@ package fsm
 import (
 	"math"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/holds"
-	"github.com/leased-io/leased/internal/cluster/spend"
+	"github.com/leased-io/leased/internal/spend"
 )
 
 // This file charges abandoned holds. A silent reporter may be dead or only cut off.

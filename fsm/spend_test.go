@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/spend"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/spend"
 )
 
 // spendRun is one reporter that spends money of key "k" of budget "b". The twin checks its trace.

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // BudgetStatus is a budget and the usage of one key's accounts at an instant.

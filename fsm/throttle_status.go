@@ -3,7 +3,7 @@ package fsm
 import (
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // InShadowMode reports whether a budget is in shadow mode. If it is, enforcedBelow reports that a

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // TestRaisedBurstIsNotUsage: after a bucket of 100 was raised to 1,000, every key was reported to

@@ -3,7 +3,7 @@ package fsm
 import (
 	"slices"
 
-	"github.com/leased-io/leased/core/backup"
+	"github.com/leased-io/leased/budget/backup"
 )
 
 // adaptToVersion9 prepares a command for a cluster that may still have members of release 0.5.0,

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/budget/access"
 )
 
 // createKeys creates virtual keys whose tokens are their names.

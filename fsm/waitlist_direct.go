@@ -3,8 +3,8 @@ package fsm
 import (
 	"strings"
 
-	"github.com/leased-io/leased/internal/cluster/direct"
-	"github.com/leased-io/leased/internal/cluster/unreplicated"
+	"github.com/leased-io/leased/fsm/internal/unreplicated"
+	"github.com/leased-io/leased/internal/direct"
 )
 
 // RecordBatch records the leader's result of a batch of direct decisions. It recalls the spare

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/direct"
-	"github.com/leased-io/leased/internal/cluster/unreplicated"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/fsm/internal/unreplicated"
+	"github.com/leased-io/leased/internal/direct"
 )
 
 // This file finds the accounts behind denials, whose unspent leases may have to be recalled.

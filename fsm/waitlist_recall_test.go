@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/unreplicated"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/fsm/internal/unreplicated"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/internal/base/money"
+	"github.com/leased-io/leased/budget/money"
 )
 
 // maxLogValue bounds a logged value that a caller or a provider chose, in bytes.

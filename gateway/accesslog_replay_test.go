@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leased-io/leased/internal/ops/trafficlog"
+	"github.com/leased-io/leased/internal/trafficlog"
 	"github.com/leased-io/leased/test/provider"
 )
 

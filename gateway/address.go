@@ -10,7 +10,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/leased-io/leased/internal/llm/httpbody"
+	"github.com/leased-io/leased/internal/httpbody"
 )
 
 // Callers know only the gateway's address, and providers only their own. This file translates

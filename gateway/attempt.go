@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/llm/httpbody"
-	"github.com/leased-io/leased/internal/llm/metering"
+	"github.com/leased-io/leased/client/llm/metering"
+	"github.com/leased-io/leased/internal/httpbody"
 )
 
 // attempt is one try to have a deployment admit and serve a request.

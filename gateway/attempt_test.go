@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/llm"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/test/provider"
 )
 

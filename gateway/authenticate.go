@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/llm/objects"
-	"github.com/leased-io/leased/internal/llm/virtualkey"
+	"github.com/leased-io/leased/gateway/internal/objects"
+	"github.com/leased-io/leased/gateway/internal/virtualkey"
 )
 
 // keyStore looks up virtual keys.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/llm/objects"
-	"github.com/leased-io/leased/internal/llm/virtualkey"
+	"github.com/leased-io/leased/gateway/internal/objects"
+	"github.com/leased-io/leased/gateway/internal/virtualkey"
 )
 
 // keyFunc is a keyStore that returns an error or an unrestricted key.

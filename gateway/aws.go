@@ -17,7 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
-	"github.com/leased-io/leased/internal/llm/httpbody"
+	"github.com/leased-io/leased/internal/httpbody"
 )
 
 // AWS signs Bedrock requests with the gateway's own credentials, using Signature Version 4. The

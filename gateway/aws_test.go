@@ -15,8 +15,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/llm"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/test/provider"
 )

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/cluster/accountkey"
-	"github.com/leased-io/leased/internal/llm/objects"
-	"github.com/leased-io/leased/internal/llm/virtualkey"
+	"github.com/leased-io/leased/gateway/internal/objects"
+	"github.com/leased-io/leased/gateway/internal/virtualkey"
+	"github.com/leased-io/leased/internal/accountkey"
 )
 
 // headerPrefix begins the headers between callers and the gateway, which are never forwarded.

@@ -13,12 +13,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/base/browserguard"
-	"github.com/leased-io/leased/internal/llm/wildcard"
+	"github.com/leased-io/leased/internal/browserguard"
+	"github.com/leased-io/leased/internal/wildcard"
 )
 
 // Defaults of a Config.

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admission"
+	"github.com/leased-io/leased/client/admission/admissiontest"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/admission/admissiontest"
 	"github.com/leased-io/leased/test/provider"
 )
 

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/llm/metering"
-	"github.com/leased-io/leased/internal/llm/objects"
+	"github.com/leased-io/leased/client/llm/metering"
+	"github.com/leased-io/leased/gateway/internal/objects"
 )
 
 // Deployment is one upstream with its credentials and its own limits.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/accountkey"
+	"github.com/leased-io/leased/internal/accountkey"
 )
 
 // Each selects the request attributes that identify an account in a keyed budget. The zero Each

@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/base/browserguard"
-	"github.com/leased-io/leased/internal/llm/metering"
-	"github.com/leased-io/leased/internal/llm/objects"
-	"github.com/leased-io/leased/internal/llm/virtualkey"
+	"github.com/leased-io/leased/client/llm/metering"
+	"github.com/leased-io/leased/gateway/internal/objects"
+	"github.com/leased-io/leased/gateway/internal/virtualkey"
+	"github.com/leased-io/leased/internal/browserguard"
 )
 
 // Gateway is an http.Handler that forwards each LLM API request to a deployment once all of its

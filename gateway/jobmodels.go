@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/llm/httpbody"
-	"github.com/leased-io/leased/internal/llm/metering"
-	"github.com/leased-io/leased/internal/llm/metering/batchfile"
+	"github.com/leased-io/leased/client/llm/metering"
+	"github.com/leased-io/leased/client/llm/metering/batchfile"
+	"github.com/leased-io/leased/internal/httpbody"
 )
 
 // maxJobDefinition bounds the body that creates a job of Vertex AI or Bedrock. It has no requests.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/gateway"
 )
 

@@ -9,8 +9,8 @@ import (
 	"regexp"
 
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/llm/httpbody"
-	"github.com/leased-io/leased/internal/llm/metering/batchfile"
+	"github.com/leased-io/leased/client/llm/metering/batchfile"
+	"github.com/leased-io/leased/internal/httpbody"
 )
 
 const (

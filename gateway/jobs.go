@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/llm/metering"
+	"github.com/leased-io/leased/client/llm/metering"
 )
 
 // jobLimiters implements metering.Call.JobLimiters. model is the deployment's name, and limits also

@@ -10,14 +10,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin/hierarchy"
+	"github.com/leased-io/leased/client/admission"
+	"github.com/leased-io/leased/client/admission/authz"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/admission/authz"
-	"github.com/leased-io/leased/internal/limiter/hierarchy"
-	"github.com/leased-io/leased/internal/llm/metering"
-	"github.com/leased-io/leased/internal/llm/wildcard"
+	"github.com/leased-io/leased/client/llm/metering"
+	"github.com/leased-io/leased/internal/wildcard"
 )
 
 // Limit applies a budget to requests. The budget's key template selects the account from the labels

@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/net/websocket"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/gateway"
 )
 

@@ -5,7 +5,7 @@ package gateway_test
 import (
 	"testing"
 
-	"github.com/leased-io/leased/internal/testing/cputime"
+	"github.com/leased-io/leased/test/cputime"
 )
 
 // BenchmarkOpenStreams has many callers read streams of 50 events a second through a plain reverse

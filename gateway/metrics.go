@@ -11,8 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/leased-io/leased/internal/base/money"
-	"github.com/leased-io/leased/internal/llm/metering"
+	"github.com/leased-io/leased/budget/money"
+	"github.com/leased-io/leased/client/llm/metering"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/gateway"
 )
 

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/llm/objects"
-	"github.com/leased-io/leased/internal/llm/virtualkey"
-	"github.com/leased-io/leased/internal/llm/wildcard"
+	"github.com/leased-io/leased/gateway/internal/objects"
+	"github.com/leased-io/leased/gateway/internal/virtualkey"
+	"github.com/leased-io/leased/internal/wildcard"
 )
 
 // Object IDs are translated here, above the metering engine, which sees only those of providers.

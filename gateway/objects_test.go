@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/llm/websocket"
+	"github.com/leased-io/leased/internal/websocket"
 )
 
 // teamKey creates a virtual key with all permissions, and returns the header that sends it.

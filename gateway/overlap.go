@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leased-io/leased/internal/llm/wildcard"
+	"github.com/leased-io/leased/internal/wildcard"
 )
 
 // CheckOverlap returns an error that matches ErrBudgetMismatch if one request could be charged to a

@@ -8,8 +8,8 @@ import (
 
 	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/llm/prices"
-	"github.com/leased-io/leased/internal/llm/wildcard"
+	"github.com/leased-io/leased/client/llm/prices"
+	"github.com/leased-io/leased/internal/wildcard"
 )
 
 // pricesOf returns the prices of a deployment.

@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/client/llm/prices"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/llm/prices"
 )
 
 func priceTable(t *testing.T, entries string, allowed ...string) *prices.Table {

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/llm/metering"
+	"github.com/leased-io/leased/client/llm/metering"
 )
 
 // forward serves an authorized request with a reverse proxy whose hooks are c's methods.

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/base/money"
 )
 
 // providerPrefix begins the new names of the provider's headers that the gateway has replaced.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/client/admission"
 )
 
 const (

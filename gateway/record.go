@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/llm/metering"
+	"github.com/leased-io/leased/client/llm/metering"
 )
 
 // RequestIDHeader is the response header with the ID of the request's access log entry. It is set

@@ -5,12 +5,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // startRegional starts a regional gateway behind a link, and returns the header of a virtual key.

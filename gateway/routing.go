@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/llm/wildcard"
+	"github.com/leased-io/leased/internal/wildcard"
 )
 
 // DeploymentHeader is the request header that selects a deployment by name. Responses of a gateway

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/llm/spendwatch"
+	"github.com/leased-io/leased/gateway/internal/spendwatch"
 )
 
 // spendWatch serves the spend route and the spend alerts. It is zero without Config.Client.

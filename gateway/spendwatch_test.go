@@ -17,13 +17,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/llm/spendwatch"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/gateway/internal/spendwatch"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // watchedGateway limits each team to $10 in 5 minutes, and to $50 an hour for each model.

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // keyedUpstream keeps the last request that it has received, as text.

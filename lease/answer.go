@@ -3,7 +3,7 @@ package lease
 import (
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // UnknownBudgetRetry is how long the holder waits before it asks again for a budget that does not

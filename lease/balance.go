@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // lastBalance is what the coordinator's last response said of a limit's account. The holder uses it

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // minShare is the smallest number of credits of the first limit that a shard gets, if there are

@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // Reading is one look at a process's clocks, in nanoseconds. Only the difference of two readings of

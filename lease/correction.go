@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // The cluster's usage history counts grants minus returns. That differs from what callers used when

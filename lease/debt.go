@@ -3,7 +3,7 @@ package lease
 import (
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // What was used and never leased is debt of its limit. The next credits that the holder gets repay

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // A holder that is closed to save memory hands its debts to the next holder of the same account.

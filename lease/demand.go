@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // This file estimates demand, so that callers are served at once and few credits are stranded. No

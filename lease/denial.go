@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // ProbeEvery is the longest time for which a cached denial keeps the holder from asking again. In a

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // fleet is several holders on one account of a coordinator that keeps its rules, with a round trip

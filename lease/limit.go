@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // MaxLeasesPerLimit bounds the live leases of one limit, and so the work of one admission. A limit

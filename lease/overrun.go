@@ -3,7 +3,7 @@ package lease
 import (
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // capSettled returns what a reservation is charged if it reports used: see budget.CapOverruns.

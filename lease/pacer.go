@@ -3,7 +3,7 @@ package lease
 import (
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // This file enforces the burst of a paced token bucket (budget.Limit.Paced) within one holder. An

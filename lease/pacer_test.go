@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // newPacedRig returns a holder with plenty of credits of a bucket that admits one a millisecond.

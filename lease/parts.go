@@ -4,8 +4,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/parts"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/lease/parts"
 	"github.com/leased-io/leased/trace"
 )
 

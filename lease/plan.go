@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // KeepAlive is how long after the last answer the holder sends a request without asks, so that its

@@ -4,8 +4,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/base/money"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 )
 
 // leasePolicy decides how many credits of one limit the holder leases ahead, and how many it

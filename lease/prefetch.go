@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // This file decides how many credits a holder leases ahead of its callers. A prefetched credit

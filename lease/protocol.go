@@ -3,8 +3,8 @@ package lease
 import (
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/parts"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/lease/parts"
 )
 
 // ID identifies one grant for ever. The state machine counts the ids up and never reuses one.

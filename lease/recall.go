@@ -3,7 +3,7 @@ package lease
 import (
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // This file keeps unspent leases from denying other processes' requests. A holder reports what it

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 func TestARecallReturnsOneLimitAndIsAnswered(t *testing.T) {

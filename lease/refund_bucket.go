@@ -3,7 +3,7 @@ package lease
 import (
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // A token bucket takes a refund only while the lease lasts, and does not refill for credits that

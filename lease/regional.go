@@ -3,7 +3,7 @@ package lease
 import (
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // isRegional reports whether both the limiter and its budget have opted in to budget.Regional.

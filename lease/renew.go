@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // This file decides how long a lease should last, and what happens to its credits when it ends.

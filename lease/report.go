@@ -1,6 +1,6 @@
 package lease
 
-import "github.com/leased-io/leased/core/budget"
+import "github.com/leased-io/leased/budget"
 
 // A holder learns that a limit is gone when it is told of others: of a budget that was changed,
 // or deleted. It ends its leases of that limit then, and reports what it did not spend, at once and

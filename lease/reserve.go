@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // A reservation is an admission whose cost is known only afterwards. Its credits are spent when it

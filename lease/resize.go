@@ -1,6 +1,6 @@
 package lease
 
-import "github.com/leased-io/leased/core/budget"
+import "github.com/leased-io/leased/budget"
 
 // resize follows a change of the limit's bound, after inherit. old is the limit before.
 //

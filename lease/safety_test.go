@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 // TestSafetyUnderRapid drives the world step by step: whatever the clocks, the network and the

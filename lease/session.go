@@ -3,7 +3,7 @@ package lease
 import (
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // A holder for one key of many has a session only while it holds something. When it has a

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // scripted is a sizer that says what the test does, and notes what it hears.

@@ -3,7 +3,7 @@ package lease
 import (
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // Slots are credits that an admission does not spend, but uses until it releases them. A limit of

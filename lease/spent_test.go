@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 var (

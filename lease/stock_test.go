@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // Demand that outgrew each order once filled the list of leases, which were then never replaced.

@@ -1,6 +1,6 @@
 package lease
 
-import "github.com/leased-io/leased/core/budget"
+import "github.com/leased-io/leased/budget"
 
 // Tally says what has become of the credits of one limit that a holder was granted. Of slots, which
 // are never spent, it counts none.

@@ -3,8 +3,8 @@ package lease
 import (
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/base/money"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 )
 
 // limitView is the read-only view that a leasePolicy has of its limit at one instant. Each method

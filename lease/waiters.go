@@ -3,7 +3,7 @@ package lease
 import (
 	"math"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // This file keeps what the holder knows of the limiter's queue, and its own place in the leader's.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/internal/testing/cputime"
+	"github.com/leased-io/leased/test/cputime"
 )
 
 // maxBlock is how many requests a caller sends, at most, between two words to the benchmark: one

@@ -6,8 +6,8 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/leased-io/leased/internal/cluster/certs"
-	"github.com/leased-io/leased/internal/cluster/certs/certstest"
+	"github.com/leased-io/leased/internal/certs"
+	"github.com/leased-io/leased/test/certstest"
 )
 
 // BenchmarkTLS is what TLS adds to a grant, on the way from the client and between the nodes. Plain

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leased-io/leased/budget/zones"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/zones"
 )
 
 const (

@@ -11,12 +11,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // fullCluster has the least memory for accounts, and a budget "visitors" that has used it up.

@@ -15,7 +15,7 @@ import (
 	oteltrace "go.opentelemetry.io/otel/trace"
 
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/base/browserguard"
+	"github.com/leased-io/leased/internal/browserguard"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/node/internal/raftio"
 	"github.com/leased-io/leased/trace"

@@ -9,10 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/testcluster"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/test/testcluster"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // hosts is a cluster in virtual time whose wall clocks are all off by the same amount.

@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/spend"
+	"github.com/leased-io/leased/internal/spend"
 )
 
 // expirer appends an entry when something is due and no request does, while this node leads. That

@@ -15,9 +15,9 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/leased-io/leased/internal/cluster/certs"
-	"github.com/leased-io/leased/internal/cluster/certs/certstest"
+	"github.com/leased-io/leased/internal/certs"
 	"github.com/leased-io/leased/node/internal/gossipio/gossiptest"
+	"github.com/leased-io/leased/test/certstest"
 )
 
 // TestMalformedGossip: memberlist 0.6.0 panics on some of these messages, and allocates without

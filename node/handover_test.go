@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leased-io/leased/internal/base/memnet"
+	"github.com/leased-io/leased/internal/memnet"
 )
 
 // failoverTime ends the first leader, and returns the next one and how long no node served.

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leased-io/leased/internal/cluster/certs"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/certs"
+	"github.com/leased-io/leased/internal/overview"
 	"github.com/leased-io/leased/node/internal/metrics"
 	"github.com/leased-io/leased/transport"
 )

@@ -17,10 +17,10 @@ import (
 
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/internal/cluster/certs"
-	"github.com/leased-io/leased/internal/cluster/certs/certstest"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/budget/access"
+	"github.com/leased-io/leased/internal/certs"
+	"github.com/leased-io/leased/internal/overview"
+	"github.com/leased-io/leased/test/certstest"
 )
 
 // passTime lets virtual time pass.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 // leaderLog remembers who led the cluster since this node started, as far as the node knew: at most

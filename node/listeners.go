@@ -4,7 +4,7 @@ import (
 	"context"
 	"net"
 
-	"github.com/leased-io/leased/internal/base/listenpolicy"
+	"github.com/leased-io/leased/internal/listenpolicy"
 )
 
 // CheckListeners returns an error for each listener that other hosts could use without

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/internal/certs"
 	"github.com/leased-io/leased/node/internal/metrics"
 	"github.com/leased-io/leased/node/internal/raftio"
 	"github.com/leased-io/leased/transport"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/base/listenpolicy"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/listenpolicy"
+	"github.com/leased-io/leased/internal/overview"
 	"github.com/leased-io/leased/node/internal/search"
 	"github.com/leased-io/leased/transport"
 )

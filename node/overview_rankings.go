@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
 	"github.com/leased-io/leased/node/internal/search"
 )
 

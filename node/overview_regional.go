@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/autonomy"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport"
+	"github.com/leased-io/leased/transport/reports/autonomy"
 )
 
 // reportBatchSize is the number of reports that are joined with the state under one lock.

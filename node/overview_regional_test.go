@@ -12,16 +12,16 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/metrics"
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/autonomy"
-	"github.com/leased-io/leased/internal/cluster/overview"
-	"github.com/leased-io/leased/internal/testing/testcluster"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/internal/overview"
+	"github.com/leased-io/leased/test/testcluster"
+	"github.com/leased-io/leased/test/tier"
 	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/reports/autonomy"
 	"github.com/leased-io/leased/transport/wire"
 )
 

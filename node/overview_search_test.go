@@ -5,9 +5,9 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/accountkey"
-	"github.com/leased-io/leased/internal/cluster/keyname"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/accountkey"
+	"github.com/leased-io/leased/internal/keyname"
 )
 
 func TestSearchFindsCallersByTheirNames(t *testing.T) {

@@ -6,11 +6,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/overview"
-	"github.com/leased-io/leased/internal/cluster/spend"
+	"github.com/leased-io/leased/internal/overview"
+	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/node/internal/search"
 )
 

@@ -9,10 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
 	"github.com/leased-io/leased/transport"
 )
 

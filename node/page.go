@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"net/netip"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/budget/access"
+	"github.com/leased-io/leased/internal/certs"
 	"github.com/leased-io/leased/node/internal/page"
 	"github.com/leased-io/leased/transport"
 )

@@ -11,12 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/certs"
-	"github.com/leased-io/leased/internal/cluster/certs/certstest"
+	"github.com/leased-io/leased/internal/certs"
 	"github.com/leased-io/leased/node/internal/page"
+	"github.com/leased-io/leased/test/certstest"
 )
 
 // TestPageAsksWhoLooks: the page's data is for whom a token names, in plain text on this machine

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/base/browserguard"
+	"github.com/leased-io/leased/internal/browserguard"
 )
 
 // httpTimeout bounds how long a probe may take to be sent, and to be answered.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/transport"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 const (

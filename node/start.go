@@ -16,9 +16,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leased-io/leased/internal/base/hostclock"
 	"github.com/leased-io/leased/node/internal/metrics"
 	"github.com/leased-io/leased/node/internal/raftio"
+	"github.com/leased-io/leased/trace/hostclock"
 	"github.com/leased-io/leased/transport"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/base/memnet"
+	"github.com/leased-io/leased/internal/memnet"
 )
 
 // TestStartErrors: each says in one line what is wrong and what to change, and leaves nothing

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/leased-io/leased/internal/base/memnet"
+	"github.com/leased-io/leased/internal/memnet"
 	"github.com/leased-io/leased/node/internal/raftio"
 )
 

@@ -3,8 +3,8 @@ package node_test
 import (
 	"testing"
 
-	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // The tests in package node cannot import testcluster: see node.LoopbackConfig.

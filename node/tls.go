@@ -1,6 +1,6 @@
 package node
 
-import "github.com/leased-io/leased/internal/cluster/certs"
+import "github.com/leased-io/leased/internal/certs"
 
 // openGate reads the node's certificates, if it has any, and decides how connections begin.
 func (n *Node) openGate() (err error) {

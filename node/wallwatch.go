@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leased-io/leased/internal/base/timetext"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 const (

@@ -3,7 +3,7 @@ package sizing
 import (
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // A round is the time for which one arm chooses the size of orders. It is a quarter of a window,

@@ -3,7 +3,7 @@ package sizing
 import (
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // Fixed orders the same number of credits every time, once none are left. It is for a size that

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // llmLike returns windows that look like the Azure LLM inference trace of 2023, whose calls and

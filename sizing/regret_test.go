@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/test/tier"
 )
 
 var traceFile = flag.String("sizing.trace", "", "CSV of LLM calls to play besides the generated")

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 func limitOf(kind budget.Kind, amount budget.Credits, per time.Duration) budget.Limit {

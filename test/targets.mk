@@ -3,7 +3,7 @@
 DEMO_DURATION := 8s
 
 # The pure core, and the share of its statements that its own tests must reach.
-COVER_PACKAGES := core/budget budget lease sizing fsm/...
+COVER_PACKAGES := budget internal/budgetfile lease sizing fsm/...
 COVER_MIN := 90
 
 # seconds prints a Go duration as whole seconds, or fails.

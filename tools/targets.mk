@@ -1,7 +1,7 @@
 # Code generation and static checks. The root Makefile includes this file.
 
 # The wire types, the only generated code.
-WIRE := transport/leasedv1 internal/agent/throttlekit/throttlekitv1
+WIRE := transport/leasedv1 agent/throttlekitv1
 
 .PHONY: screenshots
 screenshots: build ## capture the screenshots in docs/images from a real cluster; needs Chromium and tmux

@@ -2,7 +2,7 @@
 
 package trace
 
-import "github.com/leased-io/leased/internal/base/hostclock"
+import "github.com/leased-io/leased/trace/hostclock"
 
 // SystemClock returns a monotonic clock of this process, which counts suspends wherever a node's
 // clock does. Its name is unique, so it is not compared with another process's.

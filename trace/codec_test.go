@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 // everything returns an event with a distinct value in every field, by reflection, so that a

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/leased-io/leased/internal/base/filelock"
+	"github.com/leased-io/leased/trace/filelock"
 )
 
 // A rotated file is named RECORDER-STREAM-SEGMENT.jsonl. A stream is the UTC time of its start and

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/internal/base/filelock"
+	"github.com/leased-io/leased/trace/filelock"
 )
 
 // maxFiles bounds the rotated files of a directory, which many short-lived processes could

@@ -1,9 +1,9 @@
 package transport
 
 import (
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/keyname"
+	"github.com/leased-io/leased/internal/keyname"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 

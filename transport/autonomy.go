@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/autonomy"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/reports/autonomy"
 )
 
 // autonomyServer collects the reports of regional limiters while its node is the leader.

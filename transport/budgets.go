@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
+	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/base/money"
-	"github.com/leased-io/leased/internal/cluster/errtext"
+	"github.com/leased-io/leased/internal/errtext"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )

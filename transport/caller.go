@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
-	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/internal/certs"
 	"github.com/leased-io/leased/transport/wire"
 )
 

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/claims"
 	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/reports/claims"
 )
 
 // claimsServer collects the claims of agents while its node is the leader.

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/transport/internal/revision"
 	"github.com/leased-io/leased/transport/leasedv1"

@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/errtext"
+	"github.com/leased-io/leased/internal/errtext"
 	"github.com/leased-io/leased/transport/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/transport/leasedv1"
 )

@@ -5,7 +5,7 @@ import (
 	"crypto/rand"
 	"time"
 
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/transport/leasedv1"
 )

@@ -9,13 +9,13 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
 
 // maxFind bounds the text of a search, in bytes.
-const maxFind = 256 // as internal/cluster/overview has it
+const maxFind = 256 // as internal/overview has it
 
 // onlyDenialsHeader marks a follower's request for the leader's denials. Earlier releases ignore
 // it, and respond with the whole overview, which includes them.

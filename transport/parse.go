@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/leased-io/leased/budget/zones"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/errtext"
+	"github.com/leased-io/leased/internal/errtext"
+	"github.com/leased-io/leased/internal/zones"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"

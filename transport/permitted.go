@@ -8,10 +8,10 @@ import (
 
 	"google.golang.org/grpc/peer"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/internal/certs"
 	"github.com/leased-io/leased/lease"
 )
 

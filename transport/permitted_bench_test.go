@@ -3,7 +3,7 @@ package transport
 import (
 	"testing"
 
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/lease"
 )

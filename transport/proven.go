@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/budget/access"
+	"github.com/leased-io/leased/internal/certs"
 	"github.com/leased-io/leased/transport/wire"
 )
 

@@ -23,12 +23,12 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/autonomy"
-	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/internal/certs"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/reports/autonomy"
 	"github.com/leased-io/leased/transport/wire"
 )
 

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/shadow"
-	"github.com/leased-io/leased/internal/cluster/shadow/shadowwire"
+	"github.com/leased-io/leased/internal/shadow"
 	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 // shadowServer receives the clients' reports of shadow traffic.
@@ -24,7 +24,7 @@ var _ leasedv1.ShadowServer = (*shadowServer)(nil)
 func (s *shadowServer) ReportShadow(
 	ctx context.Context, req *leasedv1.ReportShadowRequest,
 ) (*leasedv1.ReportShadowResponse, error) {
-	report, err := shadowwire.Decode(req)
+	report, err := wire.DecodeShadowReport(req)
 	if err != nil {
 		return nil, invalid(err)
 	}

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/spend"
-	"github.com/leased-io/leased/internal/cluster/spend/spendwire"
+	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 // spendServer serves the spend ledger.
@@ -24,7 +24,7 @@ var _ leasedv1.SpendServer = (*spendServer)(nil)
 func (s *spendServer) ReportSpend(
 	ctx context.Context, req *leasedv1.ReportSpendRequest,
 ) (*leasedv1.ReportSpendResponse, error) {
-	report, err := spendwire.DecodeReport(req)
+	report, err := wire.DecodeSpendReport(req)
 	if err != nil {
 		return nil, invalid(err)
 	}
@@ -34,7 +34,7 @@ func (s *spendServer) ReportSpend(
 			return nil, err
 		}
 		return &leasedv1.ReportSpendResponse{DriftPpm: s.driftPPM,
-			Decisions: spendwire.EncodeDecisions(res.Spend.Decisions)}, nil
+			Decisions: wire.EncodeSpendDecisions(res.Spend.Decisions)}, nil
 	}
 	return call(ctx, s.Server, leasedv1.Spend_ReportSpend_FullMethodName, req, decide)
 }
@@ -43,7 +43,7 @@ func (s *spendServer) ReportSpend(
 func (s *spendServer) GetSpendJob(
 	ctx context.Context, req *leasedv1.GetSpendJobRequest,
 ) (*leasedv1.GetSpendJobResponse, error) {
-	id, err := spendwire.DecodeID("job", req.GetJob())
+	id, err := wire.DecodeSpendID("job", req.GetJob())
 	if err != nil {
 		return nil, invalid(err)
 	}

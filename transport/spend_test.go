@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/spend"
-	"github.com/leased-io/leased/internal/cluster/spend/spendwire"
+	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 // TestSpendIsAuthorizedByItem: client a gets no hold on budget b, and cannot settle a job of b by
@@ -24,12 +24,12 @@ func TestSpendIsAuthorizedByItem(t *testing.T) {
 		t.Helper()
 		seq++
 		ctx := as(t.Context(), token)
-		resp, err := service.ReportSpend(ctx, spendwire.EncodeReport(&spend.Report{
+		resp, err := service.ReportSpend(ctx, wire.EncodeSpendReport(&spend.Report{
 			Reporter: spend.ReporterID{token[0]}, Seq: seq, Entries: []spend.Entry{e}, Asks: asks}, 0))
 		if err != nil {
 			t.Fatal(err)
 		}
-		decisions, err := spendwire.DecodeDecisions(resp.GetDecisions(), len(asks))
+		decisions, err := wire.DecodeSpendDecisions(resp.GetDecisions(), len(asks))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +58,7 @@ func TestSpendNeedsVersion8(t *testing.T) {
 	}
 	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
 	_, err := leasedv1.NewSpendClient(c).ReportSpend(t.Context(),
-		spendwire.EncodeReport(&spend.Report{Reporter: spend.ReporterID{1}, Seq: 1}, 0))
+		wire.EncodeSpendReport(&spend.Report{Reporter: spend.ReporterID{1}, Seq: 1}, 0))
 	if status.Code(err) != codes.FailedPrecondition {
 		t.Errorf("got %v, want a failed precondition", err)
 	}
@@ -66,7 +66,7 @@ func TestSpendNeedsVersion8(t *testing.T) {
 
 func TestSpendItemsCountAsRequests(t *testing.T) {
 	report := &spend.Report{Entries: make([]spend.Entry, 200), Asks: make([]spend.Ask, 100)}
-	if got := placesOf(spendwire.EncodeReport(report, 0)); got != 300 {
+	if got := placesOf(wire.EncodeSpendReport(report, 0)); got != 300 {
 		t.Errorf("got %d places, want 300", got)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/leased-io/leased/internal/base/memnet"
+	"github.com/leased-io/leased/internal/memnet"
 )
 
 // TestStopWithMuteConnection: a server stops though somebody has connected who says nothing, as one

@@ -7,10 +7,10 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/leased-io/leased/budget/zones"
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/zones"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/cluster/overview"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/internal/overview"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 var largeKeys = flag.Int64("large.keys", 10_000_000, "the accounts of BenchmarkLargeState")

@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/sizing"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 const (

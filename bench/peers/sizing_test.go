@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // The workload of BenchmarkSizing. bench/table/sizing.md.tmpl describes it to users.

@@ -3,7 +3,7 @@ package admin
 import (
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // A limit that is created with an amount of 0 is stored as blocked, with the largest amount of its

@@ -17,10 +17,10 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
+	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 )
 

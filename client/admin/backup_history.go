@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leased-io/leased/core/backup"
+	"github.com/leased-io/leased/budget/backup"
 )
 
 // The records of a usage history repeat their keys for each day and metric. From version 5, a file

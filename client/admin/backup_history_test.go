@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 )
 
 // historyBackup returns a backup in which the same keys use two metrics on each day.

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 

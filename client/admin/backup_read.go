@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/backup"
+	"github.com/leased-io/leased/budget/access"
+	"github.com/leased-io/leased/budget/backup"
 )
 
 // maxBackupValue bounds one value of a backup's file, such as a budget, with the white space before

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/base/timetext"
+	"github.com/leased-io/leased/internal/timetext"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // sourcesClusterVersion is the first cluster version that stores the sources of budgets and the

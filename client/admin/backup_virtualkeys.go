@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/budget/access"
 )
 
 // virtualKeyProblem returns what is wrong with the last of a backup's virtual keys, or nil.

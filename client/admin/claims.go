@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/internal/cluster/claims"
 	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/reports/claims"
 )
 
 // ClaimsStatus is the result of ReportClaims.

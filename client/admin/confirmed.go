@@ -3,8 +3,8 @@ package admin
 import (
 	"context"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/limiter/confirmed"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/internal/confirmed"
 )
 
 // confirm reports a committed change, and blocks until the limiters of the client.Client that c

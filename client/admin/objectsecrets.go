@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 

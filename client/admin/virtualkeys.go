@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )

@@ -9,8 +9,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/budget"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -6,10 +6,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // admittedIn returns how many requests a caller that always waits gets admitted in d.

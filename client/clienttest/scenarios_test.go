@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/internal/scenarios"
-	"github.com/leased-io/leased/core/budget"
 )
 
 // world has the suite of reservations see two nodes of a coordinator, of which one may be cut off.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/llm/metering"
+	"github.com/leased-io/leased/client/llm/metering"
 )
 
 // The keys of the context values, which only Transport.newCall reads.

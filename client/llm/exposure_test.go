@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/test/provider"
 )
 

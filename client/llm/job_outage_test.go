@@ -7,10 +7,10 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/client/llm"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/test/provider"
 	"github.com/leased-io/leased/transport/wire"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leased-io/leased/internal/llm/metering"
+	"github.com/leased-io/leased/client/llm/metering"
 )
 
 // Overshoot selects how much output a request reserves, and so how far actual usage can exceed a

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/budget"
 )
 
 // pausedAmount is the amount of a paused limit. Clusters of older versions reject 0.

@@ -3,7 +3,7 @@ package llm
 import (
 	"fmt"
 
-	"github.com/leased-io/leased/internal/llm/prices"
+	"github.com/leased-io/leased/client/llm/prices"
 )
 
 // LoadPrices reads a price file (see docs/reference/llm-prices.md). With these prices, a budget in

@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/llm"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/queuedepth"
+	"github.com/leased-io/leased/transport/reports/queuedepth"
 )
 
 // Requests wait for money, and batch requests for their turn, outside the limiter's queue.

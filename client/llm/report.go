@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/llm/metering"
+	"github.com/leased-io/leased/client/llm/metering"
 )
 
 // Report describes a request that was settled or rejected. See Transport.Observe.

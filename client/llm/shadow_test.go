@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/admin/summary"
 	"github.com/leased-io/leased/client/llm"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/impact"
-	"github.com/leased-io/leased/internal/ops/summary"
+	"github.com/leased-io/leased/internal/impact"
 	"github.com/leased-io/leased/test/provider"
 	"github.com/leased-io/leased/transport/leasedv1"
 )

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/client/llm"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/llm/metering"
+	"github.com/leased-io/leased/client/llm/metering"
 )
 
 // Limiter reserves costs. It is implemented by *client.Limiter and client.Key.

@@ -12,11 +12,11 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/test/provider"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/client/metrics"
-	"github.com/leased-io/leased/core/budget"
 )
 
 func TestAmbiguousLimitsCanBeScraped(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/internal/inside"
-	"github.com/leased-io/leased/core/budget"
 )
 
 // MaxBudgets is the maximum number of budgets that are exported, in order of name. The rest are

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/client/admission"
 )
 
 // Config configures a Limiter. It needs Budget, Rules or both.

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/admission/grpcapi"
+	"github.com/leased-io/leased/client/admission"
+	"github.com/leased-io/leased/client/admission/grpcapi"
 )
 
 // UnaryServerInterceptor returns the equivalent of Handler for gRPC. The headers are metadata.

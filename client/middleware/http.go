@@ -7,8 +7,8 @@ import (
 	"net/http"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/admission/ratelimithttp"
+	"github.com/leased-io/leased/client/admission"
+	"github.com/leased-io/leased/client/admission/ratelimithttp"
 )
 
 // Handler returns a handler that passes requests within the limit to next. It sets the headers

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/leased-io/leased/internal/cluster/accountkey"
+	"github.com/leased-io/leased/internal/accountkey"
 )
 
 // ErrNoKey is returned when a request lacks what its key is made of. A server then responds with

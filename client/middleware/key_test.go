@@ -7,8 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/leased-io/leased/client/admission/admissiontest"
 	"github.com/leased-io/leased/client/middleware"
-	"github.com/leased-io/leased/internal/admission/admissiontest"
 )
 
 func TestEveryHeaderValueHasItsOwnAccount(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/admission/ratelimithttp"
+	"github.com/leased-io/leased/client/admission"
+	"github.com/leased-io/leased/client/admission/ratelimithttp"
 )
 
 // responseMetadata collects the RateLimit headers of the interceptors of one gRPC call, so that the

@@ -29,11 +29,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/admission/authz"
-	"github.com/leased-io/leased/internal/admission/exemption"
+	"github.com/leased-io/leased/client/admission"
+	"github.com/leased-io/leased/client/admission/authz"
+	"github.com/leased-io/leased/client/admission/exemption"
 )
 
 // maxWait bounds Config.MaxWait. Proxies and clients give up on a request long before.

@@ -24,11 +24,11 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admission"
+	"github.com/leased-io/leased/client/admission/admissiontest"
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/client/middleware"
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/admission/admissiontest"
-	"github.com/leased-io/leased/internal/base/memnet"
+	"github.com/leased-io/leased/internal/memnet"
 )
 
 var ok = http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})

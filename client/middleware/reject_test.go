@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admission/admissiontest"
 	"github.com/leased-io/leased/client/middleware"
-	"github.com/leased-io/leased/internal/admission/admissiontest"
 )
 
 func describe(r middleware.Rejection) string {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admission/admissiontest"
 	"github.com/leased-io/leased/client/middleware"
-	"github.com/leased-io/leased/internal/admission/admissiontest"
 )
 
 func newMux(pattern string, h http.Handler) *http.ServeMux {

@@ -19,9 +19,9 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admission/admissiontest"
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/client/middleware"
-	"github.com/leased-io/leased/internal/admission/admissiontest"
 )
 
 // twoBudgets returns a cluster with 3 requests an hour for each site, and 1 for each user.

@@ -6,11 +6,11 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // TestBackupPermission: a client with only the backup permission gets the same backup as an

@@ -5,8 +5,8 @@ package main
 import (
 	"testing"
 
+	"github.com/leased-io/leased/agent/localagent"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/agent/localagent"
 )
 
 // The node told bench to pass --token-file, which bench does not have.

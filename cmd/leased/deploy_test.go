@@ -5,15 +5,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/cmd/leased/internal/servecmd"
+	"github.com/leased-io/leased/internal/budgetfile"
 )
 
 // TestExampleBudgetsApply keeps the example file valid.
 func TestExampleBudgetsApply(t *testing.T) {
 	data := clitest.ReadFiles(t, "../../deploy/budgets.yaml")
-	budgets, err := budget.Parse(data)
+	budgets, err := budgetfile.Parse(data)
 	if err != nil {
 		t.Fatal(err)
 	}

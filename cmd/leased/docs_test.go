@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
+	"github.com/leased-io/leased/internal/budgetfile"
 )
 
 // block is a fenced block of a page.
@@ -46,7 +46,7 @@ func TestBudgetsInDocs(t *testing.T) {
 			continue
 		}
 		checked++
-		if _, err := budget.Parse([]byte(text)); err != nil {
+		if _, err := budgetfile.Parse([]byte(text)); err != nil {
 			t.Errorf("%s: %v\n%s", b.page, err, text)
 		}
 	}

@@ -27,11 +27,11 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leased-io/leased/agent/localagent"
+	"github.com/leased-io/leased/agent/throttlekitv1"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/internal/agent/localagent"
-	"github.com/leased-io/leased/internal/agent/throttlekit/throttlekitv1"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 

@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/ops/daemon"
+	"github.com/leased-io/leased/node/daemon"
 )
 
 func main() {

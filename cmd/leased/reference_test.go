@@ -49,7 +49,7 @@ func TestEnvironmentTable(t *testing.T) {
 	variable := regexp.MustCompile(
 		`(?:Getenv|LookupEnv)\("(\w+)"\)|Env += "([A-Z_]+)"|"((?:LEASED|OTEL|AWS)_\w+)"`)
 	var files []string
-	for _, dir := range []string{".", "internal/*", "../../internal/ops/daemon"} {
+	for _, dir := range []string{".", "internal/*", "../../node/daemon"} {
 		more, _ := filepath.Glob(dir + "/*.go") // the pattern is well-formed
 		files = append(files, more...)
 	}

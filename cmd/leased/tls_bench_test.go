@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // BenchmarkLocalTLS is an admission by a client that speaks TLS with its node, and by one that

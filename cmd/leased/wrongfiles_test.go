@@ -16,11 +16,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/cmd/leased/accessfile"
+	"github.com/leased-io/leased/cmd/leased/internal/accessfile"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 const (
@@ -95,8 +95,8 @@ func wrongFiles() (all []wrongFile) {
 		"one twice, JSON":  {"budgets:\n  [", aBudget + ",\n", "]"},
 		"joined":           {"budgets: [", "{name:a, limits: [{metric: m, amount:1, per:1m}]},", "]"},
 	}
-	add("budget apply -f", budget.MaxFileBytes, budgets)
-	add("budget apply -f", budget.MaxFileBytes/8, budgets)
+	add("budget apply -f", budgetfile.MaxFileBytes, budgets)
+	add("budget apply -f", budgetfile.MaxFileBytes/8, budgets)
 
 	add("access apply -f", accessfile.MaxBytes, map[string][3]string{
 		"dashes of clients": {"clients:\n  ", "- ", "x\n"},

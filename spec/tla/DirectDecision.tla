@@ -3,7 +3,7 @@
 (* DIRECT DECISIONS: the cluster decides requests one by one, in batches,    *)
 (* and charges each as it would charge a lease of exactly that size.  The    *)
 (* bounds of WindowLease, SlidingLease and BucketLease still hold.           *)
-(* (Notations: see WindowLease.  The command: internal/cluster/direct.)      *)
+(* (Notations: see WindowLease.  The command: internal/direct.)      *)
 (*                                                                           *)
 (* One client sends the batches 1..Batches, several at a time.  Each message *)
 (* also carries the client's FLOOR, below which it admits nothing any more,  *)

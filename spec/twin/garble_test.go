@@ -14,8 +14,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/leased-io/leased/internal/testing/testseed"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 // TestGarbledTraces requires that Check ends, with a report or an error, on damaged copies of the

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/internal/testing/testseed"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 // The oracle's times are in steps of 10 ms, so that events often coincide exactly with a bound.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 // TestMutants requires the test that each patch names to pass without the patch and fail with it.

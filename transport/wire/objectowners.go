@@ -1,7 +1,7 @@
 package wire
 
 import (
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // Earlier releases took a response with a paced burst for an outage of the whole cluster.

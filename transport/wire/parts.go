@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/parts"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/lease/parts"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 

@@ -3,7 +3,7 @@ package wire
 import (
 	"fmt"
 
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 

@@ -3,7 +3,7 @@ package amounts
 import (
 	"encoding/binary"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
-	"github.com/leased-io/leased/internal/cluster/shadow"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/keymatch"
+	"github.com/leased-io/leased/internal/shadow"
 	"github.com/leased-io/leased/transport/wire"
 )
 

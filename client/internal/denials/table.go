@@ -18,8 +18,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/direct"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/direct"
 )
 
 type denial = Denial[struct{}]

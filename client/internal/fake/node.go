@@ -13,7 +13,7 @@ import (
 
 	"github.com/leased-io/leased/client/internal/machine"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/base/memnet"
+	"github.com/leased-io/leased/internal/memnet"
 	"github.com/leased-io/leased/transport"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"

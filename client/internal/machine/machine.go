@@ -14,10 +14,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leased-io/leased/budget/zones"
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/zones"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport"
 )

@@ -5,7 +5,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/leased-io/leased/internal/base/memnet"
+	"github.com/leased-io/leased/internal/memnet"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport"
 )

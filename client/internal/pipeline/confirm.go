@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/internal/direct"
 )
 
 const (

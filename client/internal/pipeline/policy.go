@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -3,8 +3,8 @@ package recent
 import (
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/direct"
 )
 
 // maxFresh bounds how long a denial is repeated. Other clients may return credits at any time, and

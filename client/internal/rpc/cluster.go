@@ -22,9 +22,9 @@ import (
 	"google.golang.org/grpc"
 	grpcbackoff "google.golang.org/grpc/backoff"
 
+	"github.com/leased-io/leased/client/internal/confirmed"
 	"github.com/leased-io/leased/client/internal/outage"
-	"github.com/leased-io/leased/internal/cluster/certs"
-	"github.com/leased-io/leased/internal/limiter/confirmed"
+	"github.com/leased-io/leased/internal/certs"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )

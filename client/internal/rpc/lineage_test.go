@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/client/internal/fake"
-	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/fsm"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/fake"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/transport/wire"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/keymatch"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/fake"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
+	"github.com/leased-io/leased/internal/keymatch"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 

@@ -14,11 +14,11 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/internal/machine"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/test/provider"
 )

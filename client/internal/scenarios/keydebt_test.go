@@ -7,11 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/testseed"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/test/testseed"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // TestRandomEvictedDebts has more keys overrun their reservations than the limiter has room for.

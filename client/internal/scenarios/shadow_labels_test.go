@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/spend"
-	"github.com/leased-io/leased/internal/limiter/wallet"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/client/wallet"
+	"github.com/leased-io/leased/internal/spend"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // labelPaths adds the requests of a Limiter that is opened for one account to levelsPaths.

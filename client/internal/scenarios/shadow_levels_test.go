@@ -8,14 +8,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/spend"
-	"github.com/leased-io/leased/internal/limiter/wallet"
-	"github.com/leased-io/leased/internal/ops/summary"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/client/admin/summary"
+	"github.com/leased-io/leased/client/wallet"
+	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/tier"
 	"github.com/leased-io/leased/trace"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/leased-io/leased/budget/yamlfile"
+	"github.com/leased-io/leased/internal/yamlfile"
 )
 
 var (

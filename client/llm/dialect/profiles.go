@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leased-io/leased/budget/yamlfile"
+	"github.com/leased-io/leased/internal/yamlfile"
 )
 
 // Profiles are the built-in providers with the changes and additions of a profile file. The zero

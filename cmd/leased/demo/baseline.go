@@ -1,6 +1,6 @@
 package demo
 
-import "github.com/leased-io/leased/core/budget"
+import "github.com/leased-io/leased/budget"
 
 // baseline is what the demo compares leased with: an independent fixed-window limiter in each
 // process. Each has an equal share of the budget, configured for the fleet's initial size.

@@ -14,7 +14,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/trace"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // introduction describes the setup.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/internal/ops/trafficlog"
+	"github.com/leased-io/leased/internal/trafficlog"
 )
 
 // Bounds of a recorded workload.

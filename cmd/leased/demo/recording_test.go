@@ -14,7 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/text/encoding/unicode"
 
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/test/tier"
 )
 
 const header3 = "TIMESTAMP,ContextTokens,GeneratedTokens\n"

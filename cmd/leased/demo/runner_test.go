@@ -15,10 +15,10 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/testing/testcluster"
-	"github.com/leased-io/leased/internal/testing/tier"
 	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/testcluster"
+	"github.com/leased-io/leased/test/tier"
 	"github.com/leased-io/leased/trace"
 )
 

@@ -3,7 +3,7 @@ package accounts
 import (
 	"encoding/binary"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // packed is an account without pointers. Its first byte has a flag for each number that is not 0,

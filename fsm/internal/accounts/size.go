@@ -1,6 +1,6 @@
 package accounts
 
-import "github.com/leased-io/leased/core/budget"
+import "github.com/leased-io/leased/budget"
 
 // These estimates of memory, in bytes, decide whether a budget is full. So they depend only on an
 // account's values, and not on the platform or on whether a replica has packed the account.

@@ -11,9 +11,9 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/cow"
-	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 const testStep = 1000

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/base/quote"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
+	"github.com/leased-io/leased/budget/quote"
 )
 
 // Access is the configuration of access control.

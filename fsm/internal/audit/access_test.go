@@ -3,7 +3,7 @@ package audit
 import (
 	"testing"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // Records are replicated, so nodes that were built with Go 1.26 and 1.27 must write the same text.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/leased-io/leased/internal/base/money"
+	"github.com/leased-io/leased/budget/money"
 )
 
 // Records are replicated and exported, so they keep integer microdollars. Only their display

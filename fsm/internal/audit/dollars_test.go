@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/base/money"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 )
 
 func TestChangesShowDollars(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 )
 
 // TestEveryNestedFieldIsAudited changes each field of a budget, a key's settings, a client and a

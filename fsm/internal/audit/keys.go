@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 )
 
 // KeyAt returns key i of a command, with its old and new settings.

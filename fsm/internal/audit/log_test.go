@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
+	"github.com/leased-io/leased/budget/backup"
 )
 
 // blockKeys describes a command that blocks n keys of budget b, from "k<first>" on.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/budget/access"
 )
 
 // This file has the rules that cluster version 10 has replaced. They never change.

@@ -20,7 +20,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // MaxSlow bounds the size of one backward correction.

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // MaxZones bounds the time zones of a calendar. The time zone database has about 600.

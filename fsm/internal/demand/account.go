@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/impact"
-	"github.com/leased-io/leased/internal/cluster/shadow"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/impact"
+	"github.com/leased-io/leased/internal/shadow"
 )
 
 const (

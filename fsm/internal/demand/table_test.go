@@ -11,8 +11,8 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/shadow"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/shadow"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the golden file")

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/cow"
-	"github.com/leased-io/leased/internal/cluster/spend"
+	"github.com/leased-io/leased/internal/spend"
 )
 
 const (

@@ -11,10 +11,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/cow"
 	"github.com/leased-io/leased/fsm/internal/ledger"
-	"github.com/leased-io/leased/internal/cluster/spend"
+	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // Env is what the invariant checks need to know about a table's budget.

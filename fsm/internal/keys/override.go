@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // Override is an amount that replaces a limit's amount, for one key or for all keys, or a block of

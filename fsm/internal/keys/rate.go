@@ -3,7 +3,7 @@ package keys
 import (
 	"net/netip"
 
-	"github.com/leased-io/leased/internal/cluster/keymatch"
+	"github.com/leased-io/leased/internal/keymatch"
 )
 
 // Rate says which setting gives a token bucket its rate and burst: an override, or else a plan, or

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/keymatch"
 )
 
 // resolution is what a table needs to find the settings of an account by the rules of package

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"iter"
 
-	"github.com/leased-io/leased/internal/cluster/keymatch"
+	"github.com/leased-io/leased/internal/keymatch"
 )
 
 // Table has the settings of one budget's keys. A map serves requests. A sorted copy-on-write list

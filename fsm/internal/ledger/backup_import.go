@@ -1,8 +1,8 @@
 package ledger
 
 import (
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
 )

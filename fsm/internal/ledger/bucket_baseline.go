@@ -3,7 +3,7 @@ package ledger
 import (
 	"strings"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // Without Rules.ResizedBuckets, raising a burst adds no tokens. The added capacity is missing until

@@ -1,6 +1,6 @@
 package ledger
 
-import "github.com/leased-io/leased/core/budget"
+import "github.com/leased-io/leased/budget"
 
 // A restored token bucket opens when the limit's own bucket has refilled from the end of the lost
 // leases. The slower bucket of a plan or key is not full by then, so it counts as drained at that

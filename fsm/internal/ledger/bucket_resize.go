@@ -3,7 +3,7 @@ package ledger
 import (
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // With Rules.ResizedBuckets, a change of the burst keeps each key's usage: see budget.BucketSize.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/trace"
 )

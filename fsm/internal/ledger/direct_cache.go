@@ -1,7 +1,7 @@
 package ledger
 
 import (
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/accounts"
 	"github.com/leased-io/leased/fsm/internal/cow"
 )

@@ -9,11 +9,11 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/cow"
-	"github.com/leased-io/leased/internal/cluster/direct"
-	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 // allAccounts returns the text of every account of a limit, by age and key.

@@ -3,7 +3,7 @@ package ledger
 import (
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // DryRun changes accounts tentatively, so that Grantable shows what a return would make available.

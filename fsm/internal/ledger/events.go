@@ -3,7 +3,7 @@ package ledger
 import (
 	"cmp"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"

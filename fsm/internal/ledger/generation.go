@@ -5,7 +5,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // The limits of one metric that one command retires are a generation. An admission was charged to

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // checkNoOverGrant verifies that no account was charged more than the largest amount that applied

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // CheckDirect verifies that each account is charged at least its returnable direct charges and

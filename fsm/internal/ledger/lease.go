@@ -3,7 +3,7 @@ package ledger
 import (
 	"fmt"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/calendar"
 	"github.com/leased-io/leased/fsm/internal/usage"
 	"github.com/leased-io/leased/lease"

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"math"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/calendar"
 	"github.com/leased-io/leased/fsm/internal/cow"
 	"github.com/leased-io/leased/fsm/internal/keys"
-	"github.com/leased-io/leased/internal/cluster/compaction"
+	"github.com/leased-io/leased/internal/compaction"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
 )

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/usage"
-	"github.com/leased-io/leased/internal/cluster/parts"
+	"github.com/leased-io/leased/lease/parts"
 )
 
 // Limit is the state of one limit of a budget, from its creation until it is garbage-collected. A

@@ -3,7 +3,7 @@ package ledger
 import (
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
 )
 

@@ -3,7 +3,7 @@ package ledger
 import (
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // Without Rules.NamedAccounts, a change of the key template makes every key count the charges of

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // rekeyedFixture returns a limit of 100 credits per hour with keys, and the limit without keys that

@@ -3,8 +3,8 @@ package ledger
 import (
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/parts"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/lease/parts"
 )
 
 // partsPollInterval is the longest retry time that depends on future asks for parts.

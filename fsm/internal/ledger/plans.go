@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // planLimit is one plan's setting for one limit.

@@ -12,13 +12,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
-	"github.com/leased-io/leased/internal/testing/testseed"
-	"github.com/leased-io/leased/internal/testing/tier"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/test/testseed"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // TestRandomOperations applies each random operation to a ledger and to a copy that was restored

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // A token bucket is refilled lazily, so its accounts need the rates that it had since their last

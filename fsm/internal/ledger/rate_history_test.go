@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 // TestMergedHistoryNeverGivesMore compares an idle account under a merged rate history with the

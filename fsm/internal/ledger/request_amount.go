@@ -1,6 +1,6 @@
 package ledger
 
-import "github.com/leased-io/leased/core/budget"
+import "github.com/leased-io/leased/budget"
 
 // A request may carry its own amount for a fixed or sliding window. The account stays the key's, so
 // all amounts share one count. ForKey returns the smaller of the request's amount and the key's,

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/parts"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/lease/parts"
 )
 
 // With Rules.RetiredLimits, a limit that is replaced or removed retires: it grants nothing more,

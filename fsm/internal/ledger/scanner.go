@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // Scanner reads the accounts of one window that count against a limit. It stays valid

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/accounts"
 	"github.com/leased-io/leased/fsm/internal/codec"
 	"github.com/leased-io/leased/fsm/internal/cow"
 	"github.com/leased-io/leased/fsm/internal/keys"
-	"github.com/leased-io/leased/internal/cluster/parts"
+	"github.com/leased-io/leased/lease/parts"
 )
 
 // In a snapshot, each LimitItem is followed by one accountItem for each account of the limit: by

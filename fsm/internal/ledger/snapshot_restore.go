@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/codec"
 	"github.com/leased-io/leased/fsm/internal/keys"
 )

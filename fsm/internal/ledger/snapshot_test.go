@@ -7,9 +7,9 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/codec"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // TestAccountEncoding: the fast paths write and read the bytes that the CBOR library does.

@@ -3,7 +3,7 @@ package ledger
 import (
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // maxPastWindows bounds the past windows that a limit keeps. A token bucket that would need more

@@ -1,6 +1,6 @@
 package ledger
 
-import "github.com/leased-io/leased/core/budget"
+import "github.com/leased-io/leased/budget"
 
 // A first-hit limit has a window for each account: see budget.Limit.FirstHitEnd. All of its charges
 // are timed and end with that window, and no report or confirmation shortens them. A window stays

@@ -3,7 +3,7 @@ package ledger
 import (
 	"iter"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // A sliding limit counts the charges of its trailing windows: as many before the current one as its

@@ -11,7 +11,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm/internal/codec"
 )
 

@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/budget/access"
 )
 
 func (t *Table) set(object, owner uint64) {

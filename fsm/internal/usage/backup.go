@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 )
 
 // maxExportCells bounds the values in one page of Export, and so how long it delays grants.

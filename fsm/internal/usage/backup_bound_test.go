@@ -3,7 +3,7 @@ package usage
 import (
 	"testing"
 
-	"github.com/leased-io/leased/core/backup"
+	"github.com/leased-io/leased/budget/backup"
 )
 
 // A reader must accept every key table that an export can produce.

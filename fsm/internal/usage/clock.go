@@ -3,8 +3,8 @@ package usage
 import (
 	"time"
 
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 )
 
 const (

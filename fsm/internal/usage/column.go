@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // column holds one amount for each row of a day. Writes go to pages, and compaction packs those

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/fsm/internal/codec"
 	"github.com/leased-io/leased/fsm/internal/cow"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/test/tier"
 )
 
 func (f *fixture) encoded() []byte {

@@ -3,8 +3,8 @@ package usage
 import (
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/shadow"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/shadow"
 )
 
 // day is one UTC day of a budget's usage, stored by column: each key has a row number for the day,

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 )
 
 // A restore or a recovery loses the usage that the old cluster recorded last. The store remembers

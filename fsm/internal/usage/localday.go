@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // localDay is a day of Query.Zone, as a sum of the stored series of the UTC days that it overlaps.

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/budget/zones"
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
+	"github.com/leased-io/leased/internal/zones"
+	"github.com/leased-io/leased/test/tier"
 )
 
 func findZone(t testing.TB, name string) *budget.Zone {

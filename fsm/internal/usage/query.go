@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/shadow"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/shadow"
 )
 
 // Period is the resolution of a usage report.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // A wrong wall clock can step cluster time (see --count-downtime), and the log does not tell such a

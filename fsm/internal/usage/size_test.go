@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/test/tier"
 )
 
 func uuid(i int) string {

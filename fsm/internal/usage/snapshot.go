@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/fsm/internal/codec"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // Record adds used, of which estimated is a part, to a cell and to its day. Unlike Adjust, it

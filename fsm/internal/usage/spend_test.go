@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 )
 
 // spend records in budget "b", a number of hours after start.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/shadow"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/shadow"
 )
 
 // Local midnight divides a UTC day in two. For a budget with a time zone, each daily series has a

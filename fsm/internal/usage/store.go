@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 )
 
 // MaxBytes bounds the estimated memory of all histories.

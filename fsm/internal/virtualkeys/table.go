@@ -15,8 +15,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm/internal/codec"
 )
 

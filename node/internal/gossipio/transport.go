@@ -21,7 +21,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/internal/certs"
 )
 
 const (

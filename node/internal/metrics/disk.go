@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 // latest is how many synced writes a node remembers.

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/internal/direct"
 )
 
 // sharedTables are the tables of the state that clients share.

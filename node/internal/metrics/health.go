@@ -1,6 +1,6 @@
 package metrics
 
-import "github.com/leased-io/leased/internal/cluster/overview"
+import "github.com/leased-io/leased/internal/overview"
 
 // tellHealth emits the gauges of a node's health. Every condition has a series, also while it is 0.
 func tellHealth(tell func(name, help string, value float64, labels ...string), l Look) {

@@ -9,16 +9,16 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/leased-io/leased/agent"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin/backupschedule"
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/agent"
-	"github.com/leased-io/leased/internal/cluster/overview"
-	"github.com/leased-io/leased/internal/ops/backupschedule"
-	"github.com/leased-io/leased/internal/ops/daemon"
+	"github.com/leased-io/leased/internal/overview"
+	"github.com/leased-io/leased/node/daemon"
 	"github.com/leased-io/leased/node/internal/metrics"
 )
 

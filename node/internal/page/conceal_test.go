@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/internal/cluster/keyname"
+	"github.com/leased-io/leased/internal/keyname"
 )
 
 func TestConceal(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 // customer is the document of a search for a key that has exhausted a daily limit.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 // hostile is a name that would run if anything took it for HTML.

@@ -13,9 +13,9 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/leased-io/leased/internal/base/look"
-	"github.com/leased-io/leased/internal/cluster/keyname"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/keyname"
+	"github.com/leased-io/leased/internal/look"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 //go:embed assets

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 // TestPageOfRegionalLimiters checks the rows of regional limiters, and that their names stay text.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/internal/cluster/keyname"
+	"github.com/leased-io/leased/internal/keyname"
 )
 
 // TestSecretStaysOutOfURLs types a recognizable credential, and then a token in secret mode.

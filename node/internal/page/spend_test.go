@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 // TestPageOfSpend checks that money is shown in dollars, and that label values stay text.

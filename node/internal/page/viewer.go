@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/leased-io/leased/internal/base/listenpolicy"
-	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/internal/certs"
+	"github.com/leased-io/leased/internal/listenpolicy"
 )
 
 // Viewer is who looks at the page.

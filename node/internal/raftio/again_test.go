@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leased-io/leased/internal/ops/nodeproc"
+	"github.com/leased-io/leased/internal/nodeproc"
 )
 
 // TestVotesAfterARestart: a request for a vote was lost, and with it the election, when the

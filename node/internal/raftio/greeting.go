@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/internal/certs"
 )
 
 // A connection between servers begins with a greeting, so that nobody takes one server for another.

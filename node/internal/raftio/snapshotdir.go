@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/leased-io/leased/internal/base/syncwriter"
+	"github.com/leased-io/leased/internal/syncwriter"
 )
 
 const (

@@ -12,11 +12,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/keyname"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/keyname"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 const (

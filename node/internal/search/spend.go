@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/keymatch"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 // maxSpendPages bounds the pages of usage history that one spend report reads, and so its time and

@@ -3,7 +3,7 @@ package timeline
 import (
 	"time"
 
-	"github.com/leased-io/leased/internal/base/timetext"
+	"github.com/leased-io/leased/internal/timetext"
 	"github.com/leased-io/leased/spec/twin"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/internal/base/timetext"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // stopGrace is how long a node that is told to stop may finish calls after it has given up

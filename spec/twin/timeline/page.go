@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/leased-io/leased/internal/base/look"
+	"github.com/leased-io/leased/internal/look"
 	"github.com/leased-io/leased/spec/twin"
 )
 

@@ -5,16 +5,20 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/agent"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/agent/httpapi"
+	"github.com/leased-io/leased/client/admission/authz"
 	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/node/daemon"
 )
 
 // agents are the data directories of standalone agents that counted requests with inline limits.
@@ -82,14 +86,39 @@ func startAgent(t *testing.T, dir string, wall time.Time) http.Handler {
 	}
 	t.Cleanup(func() { _ = c.Close(context.Background()) })
 	awaitUpgrade(t, c.Admin(), n.APIAddr())
-	service, err := admission.New(admission.DefaultConfig(c))
-	if err != nil {
-		t.Fatal(err)
+	return serveAgent(t, c)
+}
+
+// serveAgent runs an agent on c, and returns a proxy for its HTTP API.
+func serveAgent(t *testing.T, c *client.Client) http.Handler {
+	t.Helper()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
-	t.Cleanup(func() { _ = service.Close(context.Background()) })
-	mux := http.NewServeMux()
-	httpapi.Register(mux, service)
-	return mux
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must(err)
+	address := listener.Addr().String()
+	config := agent.DefaultConfig()
+	config.Logger = slog.New(slog.DiscardHandler)
+	config.Admission.CallerPermission = authz.Lease
+	config.Listeners = []agent.Listener{{Kind: agent.HTTP, Address: address}}
+	a, err := agent.New(config)
+	must(err)
+	var host daemon.Config
+	a.Configure(&host)
+	stop, err := host.Open(t.Context(), &daemon.Daemon{}, c)
+	must(err)
+	t.Cleanup(func() { _ = stop(context.Background()) })
+	server, err := host.Frontends[0].NewServer(t.Context(), c)
+	must(err)
+	go func() { _ = server.Serve(listener) }()
+	t.Cleanup(func() { _ = server.Shutdown(context.Background()) })
+	return &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		r.SetURL(&url.URL{Scheme: "http", Host: address})
+	}}
 }
 
 func decide(t *testing.T, api http.Handler, body []byte) (d decision) {

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/internal/budgetfile"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/testcluster"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -100,7 +100,7 @@ func TestBudgetFiles(t *testing.T) {
 			t.Error("there are no budget files")
 		}
 		for _, file := range files {
-			budgets, err := budget.Parse([]byte(file.Text))
+			budgets, err := budgetfile.Parse([]byte(file.Text))
 			if err != nil {
 				t.Errorf("%s: %v", file.From, err)
 			} else if at := missing(t, file.Budgets, budgets); at != "" {

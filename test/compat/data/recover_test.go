@@ -6,9 +6,9 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/leased-io/leased/internal/testing/testcluster"
-	"github.com/leased-io/leased/internal/testing/tier"
 	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/test/testcluster"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // TestRecover rebuilds each earlier release's cluster from the directory of one node. Every account

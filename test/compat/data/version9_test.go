@@ -9,11 +9,11 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 

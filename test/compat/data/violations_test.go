@@ -11,8 +11,8 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admin/restorecheck"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // violations has states that release 88e7013e accepted and then refused to read: no node restarted,

@@ -16,8 +16,8 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/clienttest"
-	core "github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/budgetfile"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -68,51 +68,51 @@ const sampleFile = `budgets:
 `
 
 // sampleOwner is the owner of the last sample. An agent sets it, and no budget file can.
-var sampleOwner = core.Owner{Source: "/etc/budgets.yaml", Fleet: "f", Digest: "d", Created: true}
+var sampleOwner = budget.Owner{Source: "/etc/budgets.yaml", Fleet: "f", Digest: "d", Created: true}
 
 // sampleSources are the sources of the last sample. No budget file can set them either.
-var sampleSources = []core.Source{{Kind: "agent", Name: "/etc/b.yaml", Version: "d", Record: "r"}}
+var sampleSources = []budget.Source{{Kind: "agent", Name: "/etc/b.yaml", Version: "d", Record: "r"}}
 
 // samples returns budgets that together set every field. They also have the zero values with a
 // meaning: an amount of 0, the empty tenant, a sharing without portions, no limits, and
 // a history that records nothing.
 func samples() []budget.Budget {
-	share := core.Rules{Degraded: core.DegradedShare, Share: 20}
+	share := budget.Rules{Degraded: budget.DegradedShare, Share: 20}
 	all := []budget.Budget{
 		{Name: "a-org", Rules: share, Limits: []budget.Limit{
-			{Metric: "connections", Kind: core.KindSlots, Amount: 7, Per: 30 * time.Second},
-			{Metric: "tokens", Kind: core.KindSliding, Amount: 900, Per: time.Minute, Slots: 6},
-			{Metric: "tokens", Kind: core.KindBucket, Amount: 800, Per: time.Hour, Burst: 50},
-			{Metric: "tokens", Amount: 9000, Align: core.AlignDay, Zone: core.UTCZone}}},
+			{Metric: "connections", Kind: budget.KindSlots, Amount: 7, Per: 30 * time.Second},
+			{Metric: "tokens", Kind: budget.KindSliding, Amount: 900, Per: time.Minute, Slots: 6},
+			{Metric: "tokens", Kind: budget.KindBucket, Amount: 800, Per: time.Hour, Burst: 50},
+			{Metric: "tokens", Amount: 9000, Align: budget.AlignDay, Zone: budget.UTCZone}}},
 		{Name: "b-team", Template: "{org}/{team}", Parent: "a-org",
 			Limits: []budget.Limit{{Metric: "tokens", Amount: 300, Per: time.Minute}},
-			Weights: []core.Weight{{Metric: "tokens", Cost: "input", Times: 1},
+			Weights: []budget.Weight{{Metric: "tokens", Cost: "input", Times: 1},
 				{Metric: "tokens", Cost: "output", Times: 5}},
-			Sharing: &core.Sharing{By: "user", Weights: []core.Portion{{N: 3}, {Tenant: "batch", N: 2}},
-				Guaranteed: []core.Portion{{Tenant: "web", N: 20}}, Reserved: 10},
-			Rules: core.Rules{Mode: core.ModeShadow, Degraded: core.DegradedShare, Share: 20,
+			Sharing: &budget.Sharing{By: "user", Weights: []budget.Portion{{N: 3}, {Tenant: "batch", N: 2}},
+				Guaranteed: []budget.Portion{{Tenant: "web", N: 20}}, Reserved: 10},
+			Rules: budget.Rules{Mode: budget.ModeShadow, Degraded: budget.DegradedShare, Share: 20,
 				Unlimited: []string{"hits"}}},
-		{Name: "c-zeros", Keyed: true, Rules: core.Rules{DefaultMetric: "f"}, Limits: []budget.Limit{
+		{Name: "c-zeros", Keyed: true, Rules: budget.Rules{DefaultMetric: "f"}, Limits: []budget.Limit{
 			{Metric: "a", Per: time.Second, Blocked: true},
-			{Metric: "b", Per: time.Second, Blocked: true, Kind: core.KindSliding},
-			{Metric: "c", Per: time.Second, Blocked: true, Kind: core.KindBucket},
-			{Metric: "d", Per: time.Second, Blocked: true, Kind: core.KindBucket, Burst: 5},
-			{Metric: "e", Per: time.Second, Blocked: true, Kind: core.KindSlots},
-			{Metric: "f", Per: time.Second, Amount: core.MaxAmount}}},
-		{Name: "d-no-limits", Rules: core.Rules{Unlimited: []string{"hits"}}},
+			{Metric: "b", Per: time.Second, Blocked: true, Kind: budget.KindSliding},
+			{Metric: "c", Per: time.Second, Blocked: true, Kind: budget.KindBucket},
+			{Metric: "d", Per: time.Second, Blocked: true, Kind: budget.KindBucket, Burst: 5},
+			{Metric: "e", Per: time.Second, Blocked: true, Kind: budget.KindSlots},
+			{Metric: "f", Per: time.Second, Amount: budget.MaxAmount}}},
+		{Name: "d-no-limits", Rules: budget.Rules{Unlimited: []string{"hits"}}},
 		{Name: "e-no-portions", Limits: []budget.Limit{{Metric: "a", Amount: 1, Per: time.Second}},
-			Sharing: &core.Sharing{By: "user"}},
-		{Name: "f-plans", Keyed: true, History: &core.History{Hours: 72, Days: 40, Keys: 500},
+			Sharing: &budget.Sharing{By: "user"}},
+		{Name: "f-plans", Keyed: true, History: &budget.History{Hours: 72, Days: 40, Keys: 500},
 			Limits: []budget.Limit{
-				{Metric: "a", Kind: core.KindBucket, Amount: 10, Per: time.Minute, Burst: 5}},
-			Plans: []core.Plan{{Name: "blocked", Limits: []core.LimitAmount{{Metric: "a"}}},
-				{Name: "pro", Limits: []core.LimitAmount{{Metric: "a", Amount: 100, Burst: 20}}}}},
+				{Metric: "a", Kind: budget.KindBucket, Amount: 10, Per: time.Minute, Burst: 5}},
+			Plans: []budget.Plan{{Name: "blocked", Limits: []budget.LimitAmount{{Metric: "a"}}},
+				{Name: "pro", Limits: []budget.LimitAmount{{Metric: "a", Amount: 100, Burst: 20}}}}},
 		{Name: "f-regional",
-			Limits: []budget.Limit{{Metric: "a", Kind: core.KindSliding, Amount: 10, Per: time.Second}},
-			Rules:  core.Rules{Regional: core.Regional{Survive: 2 * time.Minute, Percent: 30}}},
+			Limits: []budget.Limit{{Metric: "a", Kind: budget.KindSliding, Amount: 10, Per: time.Second}},
+			Rules:  budget.Rules{Regional: budget.Regional{Survive: 2 * time.Minute, Percent: 30}}},
 		{Name: "g-no-history",
 			Limits:  []budget.Limit{{Metric: "a", Amount: 1, Per: time.Second, FirstHit: true}},
-			History: &core.History{}, Owner: sampleOwner, Sources: sampleSources},
+			History: &budget.History{}, Owner: sampleOwner, Sources: sampleSources},
 	}
 	for i := range all {
 		all[i] = all[i].Canonical()
@@ -202,7 +202,7 @@ func check(t *testing.T, err error) {
 
 // fromYAML ignores the budgets that it is given: budget files are only read.
 func fromYAML(t *testing.T, _ []budget.Budget) []budget.Budget {
-	out, err := budget.Parse([]byte(sampleFile))
+	out, err := budgetfile.Parse([]byte(sampleFile))
 	check(t, err)
 	out[len(out)-1].Owner, out[len(out)-1].Sources = sampleOwner, sampleSources
 	return out

@@ -6,11 +6,11 @@ import (
 	"context"
 	"errors"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/admission/authz"
+	"github.com/leased-io/leased/client/admission"
+	"github.com/leased-io/leased/client/admission/authz"
 )
 
 // zeroCostVersion is the cluster version of the first agents that denied a blocked key's cost of 0.

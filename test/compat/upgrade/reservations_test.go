@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/budget"
 )
 
 // replaceVersion is the first cluster version with all that useReservations needs.

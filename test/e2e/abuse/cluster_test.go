@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/internal/ops/nodeproc"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/internal/nodeproc"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // cluster is three node processes.

@@ -15,12 +15,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/test/provider"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 const tokensPerHour = 1_000_000

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // process is a child process that ends with the test.

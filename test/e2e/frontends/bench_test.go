@@ -20,8 +20,8 @@ import (
 	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 	"google.golang.org/grpc"
 
-	"github.com/leased-io/leased/internal/agent"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/agent"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 const (

@@ -20,13 +20,13 @@ import (
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
 	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 
+	pb "github.com/leased-io/leased/agent/throttlekitv1"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admission/admissiontest"
 	"github.com/leased-io/leased/client/middleware"
-	"github.com/leased-io/leased/internal/admission/admissiontest"
-	pb "github.com/leased-io/leased/internal/agent/throttlekit/throttlekitv1"
-	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/testcluster"
 	"github.com/leased-io/leased/trace"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // framework serves a snippet of the manual, to which it appends the application's routes.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // TestJourney follows the rollout guide behind each proxy and in each framework, with the shipped

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 const (

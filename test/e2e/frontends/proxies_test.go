@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // receivedURIHeader and receivedForHeader are the response headers in which the application echoes

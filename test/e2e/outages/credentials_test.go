@@ -8,14 +8,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/admission/authz"
-	"github.com/leased-io/leased/internal/cluster/certs"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/client/admission"
+	"github.com/leased-io/leased/client/admission/authz"
+	"github.com/leased-io/leased/internal/certs"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // putClients enables access control for an operator and for clients whose token is their name.

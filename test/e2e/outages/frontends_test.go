@@ -20,9 +20,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	pb "github.com/leased-io/leased/agent/throttlekitv1"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/middleware"
-	pb "github.com/leased-io/leased/internal/agent/throttlekit/throttlekitv1"
 )
 
 // waitTimeout is longer than any restart.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/client/admission"
 )
 
 // clientOfProxy returns a client whose only endpoint is an HTTP/2 server that gives every request

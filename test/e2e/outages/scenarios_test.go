@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/test/e2e/sdkclients"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 const (

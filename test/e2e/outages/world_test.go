@@ -19,9 +19,10 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/internal/budgetfile"
 	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/test/e2e/sdkclients"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // Every budget allows amount requests, of which a limiter's share is share. No window ends during
@@ -78,7 +79,7 @@ func budgetFile(frontEnds ...string) string {
 }
 
 func (w *world) parse(file string) []budget.Budget {
-	budgets, err := budget.Parse([]byte(file))
+	budgets, err := budgetfile.Parse([]byte(file))
 	must(w.t, err)
 	return budgets
 }

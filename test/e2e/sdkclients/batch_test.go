@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 const (

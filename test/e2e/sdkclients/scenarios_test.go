@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/budgetfile"
 )
 
 // pollInterval is the pause before a step with "eventually" is repeated.
@@ -122,7 +122,7 @@ func (w *world) put(t *testing.T, name string, fields object) {
 	fields["name"] = name
 	file, err := json.Marshal(object{"budgets": []any{fields}})
 	must(t, err)
-	budgets, err := budget.Parse(file)
+	budgets, err := budgetfile.Parse(file)
 	must(t, err)
 	_, err = w.operator.PutBudget(t.Context(), budgets[0])
 	must(t, err)

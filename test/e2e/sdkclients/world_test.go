@@ -15,11 +15,11 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/internal/cluster/certs"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/internal/certs"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // world is three nodes with TLS and access control, and the agents that scenarios share.

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/budget"
 )
 
 // walls are the nodes' wall clocks. Most of the time one node's is hours off, and another one's

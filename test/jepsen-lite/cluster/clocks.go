@@ -106,7 +106,7 @@ func mayPause() bool {
 	for more := true; more; {
 		var frame runtime.Frame
 		frame, more = frames.Next()
-		if strings.Contains(frame.Function, "internal/cluster/unreplicated.") {
+		if strings.Contains(frame.Function, "fsm/internal/unreplicated.") {
 			return false
 		}
 		if _, name, ok := strings.Cut(frame.Function, "/leased/node."); ok {

@@ -5,7 +5,7 @@ package cluster
 import (
 	"testing"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // maxAttempts bounds the runs of one seed. A seed fixes the faults but not the scheduling, so a run

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/budget"
 )
 
 // errands are jobs that hold no state: they reserve in the log, begin, and die, or somebody else

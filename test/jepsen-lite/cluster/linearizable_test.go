@@ -13,9 +13,9 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	adminclient "github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/spec/twin"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/sizing"
 	"github.com/leased-io/leased/trace"
 )

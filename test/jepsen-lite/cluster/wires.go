@@ -6,7 +6,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/leased-io/leased/internal/base/memnet"
+	"github.com/leased-io/leased/internal/memnet"
 )
 
 // apiBuffer is the size of an in-memory connection's buffer, in bytes.

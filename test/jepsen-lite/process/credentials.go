@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/internal/certs"
 )
 
 // How long certificates and CAs last: as those of 'leased cert'.

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/internal/certs"
 )
 
 // TestChangeAuthority: whoever has read the files of a step trusts whoever has read them, and

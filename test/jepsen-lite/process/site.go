@@ -13,7 +13,7 @@ import (
 	"syscall"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/ops/nodeproc"
+	"github.com/leased-io/leased/internal/nodeproc"
 )
 
 // maxJoins bounds how many more servers a cluster has, for a while, than it was founded with.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // The metrics of the budgets.

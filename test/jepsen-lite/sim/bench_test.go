@@ -4,7 +4,7 @@ import (
 	"runtime/debug"
 	"testing"
 
-	"github.com/leased-io/leased/internal/testing/cputime"
+	"github.com/leased-io/leased/test/cputime"
 )
 
 func benchmark(b *testing.B, draw func(seed uint64) Options) {

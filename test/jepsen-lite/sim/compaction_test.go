@@ -1,8 +1,8 @@
 package sim
 
 import (
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/compaction"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/compaction"
 )
 
 // The runs are too short to fill an account. With these bounds, a few charges are packed and

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // kinds is one of how many schedules has limits that are no window limits.

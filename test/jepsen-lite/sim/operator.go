@@ -3,7 +3,7 @@ package sim
 import (
 	"fmt"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm"
 )
 

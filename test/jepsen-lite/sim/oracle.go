@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/directleases"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/test/jepsen-lite/sim/directleases"
 	"github.com/leased-io/leased/trace"
 )
 

@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/trace"
 )
 

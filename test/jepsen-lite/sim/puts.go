@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/lease"
 )

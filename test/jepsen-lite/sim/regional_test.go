@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // TestRegionalBounds: after 10 credits at time 0, the oracle allows exactly what each kind does.

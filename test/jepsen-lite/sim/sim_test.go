@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/internal/testing/cputime"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/cputime"
 	"github.com/leased-io/leased/test/jepsen-lite/sim/hosts"
 	"github.com/leased-io/leased/trace"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // String is the schedule's shape in one line, which ParseOptions reads.

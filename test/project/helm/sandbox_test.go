@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/internal/ops/nodeproc"
+	"github.com/leased-io/leased/internal/nodeproc"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 const schemaPath = "docs/budget.schema.json"

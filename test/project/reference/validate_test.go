@@ -13,7 +13,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"go.yaml.in/yaml/v4"
 
-	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/budgetfile"
 )
 
 // compileSchema loads the committed schema, which also validates it against draft 7.
@@ -81,7 +81,7 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 		for _, m := range example.FindAllStringSubmatch(readFile(t, path), -1) {
 			file := chartValues.ReplaceAllString(m[1], "budgets:$1")
 			checked++
-			_, err := budget.Parse([]byte(file))
+			_, err := budgetfile.Parse([]byte(file))
 			if err = errors.Join(err, validate(t, schema, file)); err != nil {
 				t.Errorf("%s: %v\n%s", path, err, file)
 			}
@@ -160,7 +160,7 @@ func TestSchemaAgreesWithParser(t *testing.T) {
 	schema := compileSchema(t)
 	for i, file := range slices.Concat(valid, invalid) {
 		want := i < len(valid)
-		if _, err := budget.Parse([]byte(file)); (err == nil) != want {
+		if _, err := budgetfile.Parse([]byte(file)); (err == nil) != want {
 			t.Errorf("%s: the parser says %v, want valid = %t", file, err, want)
 		}
 		if err := validate(t, schema, file); (err == nil) != want {
@@ -190,7 +190,7 @@ func parserNames(place string, found map[string][]string) {
 	nameList := regexp.MustCompile(
 		`"` + probe + `"(?:: unknown field:| is not allowed;) use one of (\w+(?:, \w+)*)\n`)
 	allowed := func(value string) []string {
-		_, err := budget.Parse(fmt.Appendf(nil, place, value))
+		_, err := budgetfile.Parse(fmt.Appendf(nil, place, value))
 		if m := nameList.FindStringSubmatch(fmt.Sprintln(err)); m != nil {
 			return slices.Sorted(strings.SplitSeq(m[1], ", "))
 		}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/direct"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
 )

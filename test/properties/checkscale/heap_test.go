@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/leased-io/leased/internal/testing/tier"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // TestHeapDoesNotGrow: the checker's live heap is no larger at the end of a trace than in its first

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // protocol is how a client gets its decisions.

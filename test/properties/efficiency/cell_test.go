@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/budgetfile"
 )
 
 // cell is one workload: KIND AMOUNT/PER PROCESSES LOAD METHOD [OPTION=VALUE...].
@@ -145,7 +146,7 @@ func (c cell) budgets(name string) ([]budget.Budget, error) {
 	}
 	text += fmt.Sprintf("- {name: %s, %skeyed: %t, mode: %s, %s}\n", name,
 		fields, c.keys > 0, cmp.Or(c.mode, "leased"), limit(c.amount, c.burst))
-	return budget.Parse([]byte(text))
+	return budgetfile.Parse([]byte(text))
 }
 
 // arrival is one request. Hold is how long it uses a slot.

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // realCells are the default cells of TestEfficiencyOnProcesses.

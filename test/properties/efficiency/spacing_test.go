@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/clienttest"
+	"github.com/leased-io/leased/internal/budgetfile"
 )
 
 // spacingCase is a workload on a budget of rpm requests a minute with a burst of 1.
@@ -76,7 +76,7 @@ func (c spacingCase) call(ctx context.Context, l spacedLimiter) bool {
 // bucket admits after the warm-up.
 func (c spacingCase) run(t *testing.T) (times [][]time.Duration, share float64) {
 	t.Helper()
-	budgets, err := budget.Parse(fmt.Appendf(nil, `budgets: [{name: b, keyed: %t, limits: [
+	budgets, err := budgetfile.Parse(fmt.Appendf(nil, `budgets: [{name: b, keyed: %t, limits: [
 		{metric: requests, kind: sliding, amount: %d, per: 1m, burst: 1},
 		{metric: tokens, kind: sliding, amount: %d, per: 1m}]}]`, c.keyed, c.rpm, 200*c.rpm))
 	if err != nil {

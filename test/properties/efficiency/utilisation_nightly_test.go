@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 )
 
 // These tests are slow, and their results vary by a few percent with the order of goroutines.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/llm"
-	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/test/provider"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // TestTheFleetPauses: one process is told to wait, and another one, which was not, waits too.

@@ -9,8 +9,9 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/admission/authz"
+	"github.com/leased-io/leased/client/admission"
+	"github.com/leased-io/leased/client/admission/authz"
+	"github.com/leased-io/leased/internal/budgetfile"
 )
 
 // This file has the operations of the admission service, which the agent's front ends call. Each
@@ -75,7 +76,7 @@ func inlineCall(name string) operation {
 	op := serviceCall(name, ofInline, inline, (*request).serviceCheck)
 	run := op.run
 	op.run = func(w *world, s step) {
-		if _, err := budget.ParseFiles(budget.File{Data: []byte(budgetFile(s))}); err == nil {
+		if _, err := budgetfile.ParseFiles(budgetfile.File{Data: []byte(budgetFile(s))}); err == nil {
 			run(w, s)
 		}
 	}
@@ -85,7 +86,7 @@ func inlineCall(name string) operation {
 // defineInline puts the inline limit of a step into the model, and returns its name there. The name
 // is not the service's, so the model does not inherit a collision of names.
 func (w *world) defineInline(s step) string {
-	b := must(budget.ParseFiles(budget.File{Data: []byte(budgetFile(s))})).Budgets[0]
+	b := must(budgetfile.ParseFiles(budgetfile.File{Data: []byte(budgetFile(s))})).Budgets[0]
 	b.Limits = b.Limits[:1]      // a window with a burst parses as two limits
 	b.Limits[0].FirstHit = false // it would share its budget with the ordinary window
 	b.Name, b.Keyed = fmt.Sprint(b.Limits[0]), true

@@ -10,7 +10,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/sizing"
 )
 

@@ -3,7 +3,7 @@ package model
 import (
 	"testing"
 
-	"github.com/leased-io/leased/internal/cluster/compaction"
+	"github.com/leased-io/leased/internal/compaction"
 	"github.com/leased-io/leased/trace"
 )
 

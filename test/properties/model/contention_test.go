@@ -11,9 +11,9 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/testing/testcluster"
-	"github.com/leased-io/leased/internal/testing/testseed"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/test/testcluster"
+	"github.com/leased-io/leased/test/testseed"
+	"github.com/leased-io/leased/test/tier"
 	"github.com/leased-io/leased/trace"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/access"
 )
 
 const (

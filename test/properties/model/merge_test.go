@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/budgetfile"
 )
 
 // This file is the model of sources. It keeps each source's text, and does not use package
@@ -101,7 +102,7 @@ type merge struct {
 	kind                string
 	force, prune, guest bool
 	yields              bool // a running process takes over from another version, which is not an edit
-	file                *budget.Parsed
+	file                *budgetfile.Parsed
 	others              []record
 	last, next          record
 

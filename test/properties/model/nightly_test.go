@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 var (

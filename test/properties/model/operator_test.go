@@ -10,8 +10,9 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/internal/budgetfile"
 )
 
 // Operator actions start the nodes first if they are down.
@@ -127,7 +128,7 @@ func (w *world) patch(s step) {
 func (w *world) apply(
 	s step, write func(context.Context, *admin.Client, budget.Budget) (admin.PutResult, error),
 ) {
-	file, err := budget.ParseFiles(budget.File{Data: []byte(budgetFile(s))})
+	file, err := budgetfile.ParseFiles(budgetfile.File{Data: []byte(budgetFile(s))})
 	if err != nil {
 		w.note("%v", err)
 		return

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/internal/testing/tier"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/tier"
 	"github.com/leased-io/leased/trace"
 )
 

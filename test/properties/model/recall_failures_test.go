@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/test/tier"
 
 	"github.com/leased-io/leased/client"
 )

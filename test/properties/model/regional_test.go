@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // This file has regional budgets. Their rules come from docs/operations/regions.md.

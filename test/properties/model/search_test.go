@@ -11,8 +11,8 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/testing/testseed"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/test/testseed"
+	"github.com/leased-io/leased/test/tier"
 )
 
 func TestRandomScripts(t *testing.T) {

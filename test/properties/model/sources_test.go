@@ -15,10 +15,11 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/admission/authz"
-	"github.com/leased-io/leased/internal/agent/configsync"
-	"github.com/leased-io/leased/internal/ops/plan"
+	"github.com/leased-io/leased/client/admin/configsync"
+	"github.com/leased-io/leased/client/admin/plan"
+	"github.com/leased-io/leased/client/admission"
+	"github.com/leased-io/leased/client/admission/authz"
+	"github.com/leased-io/leased/internal/budgetfile"
 )
 
 // This file has the operations of sources: edits, rollbacks, restarts and rollouts. merge_test.go
@@ -43,7 +44,7 @@ type source struct {
 type text struct {
 	step // has the arguments of all edits up to this one
 	yaml string
-	file *budget.Parsed
+	file *budgetfile.Parsed
 }
 
 func (t *text) overwrites() bool { return t.get("overwrite") == "yes" }
@@ -109,7 +110,7 @@ func (w *world) edit(s step) {
 	t := &text{step: step{s.op, args}}
 	t.yaml = budgetFile(t.step)
 	var err error
-	t.file, err = budget.ParseFiles(budget.File{Name: src.path(), Data: []byte(t.yaml)})
+	t.file, err = budgetfile.ParseFiles(budgetfile.File{Name: src.path(), Data: []byte(t.yaml)})
 	if err != nil {
 		w.note("%v", err)
 	} else if w.deploy(src, t, s) {

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/cluster/spend"
-	"github.com/leased-io/leased/internal/limiter/wallet"
+	"github.com/leased-io/leased/client/wallet"
+	"github.com/leased-io/leased/internal/spend"
 )
 
 // This file checks that the spend ledger records each cost once (docs/llm/teams-and-spend.md). No

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/access"
 )
 
 // This file has the gateway's virtual keys. Their rules come from docs/llm/teams-and-spend.md.

@@ -16,12 +16,12 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/limiter/wallet"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/client/admission"
+	"github.com/leased-io/leased/client/wallet"
 	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 const (

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // TestCutAfterAnEdit fails if a new or changed limit has to measure the demand again.
@@ -26,7 +26,7 @@ func TestCutAfterAnEdit(t *testing.T) {
 				s := w.newSite(nearRTT)
 				s.offer(s.open("Decide", client.Regional()), traffic{rate: 5})
 				w.sleep(30 * time.Second)
-				edited, err := budget.Parse([]byte("budgets: [{name: api, " + edit[1] + "}]"))
+				edited, err := budgetfile.Parse([]byte("budgets: [{name: api, " + edit[1] + "}]"))
 				check(w.t, err)
 				w.Put(edited...)
 				down := w.sleep(2 * time.Second)

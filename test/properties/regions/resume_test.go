@@ -7,7 +7,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 var faults = []testcluster.Fault{testcluster.Drop, testcluster.Stall, testcluster.Reset}

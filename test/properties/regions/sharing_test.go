@@ -7,7 +7,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // TestOverloadedRegions offers the whole limit in each of three remote regions.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // quotas are long limits of 10,000 requests, of which a stock can be a large part.

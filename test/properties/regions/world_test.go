@@ -14,8 +14,9 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/testing/testcluster"
-	"github.com/leased-io/leased/internal/testing/testseed"
+	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/test/testcluster"
+	"github.com/leased-io/leased/test/testseed"
 )
 
 const (
@@ -45,7 +46,7 @@ type world struct {
 // YAML, without its name. The budget "other" is a copy, for AdmitAll.
 func simulate(t *testing.T, nodes int, fields string, scenario func(*world)) {
 	t.Parallel()
-	budgets, err := budget.Parse(
+	budgets, err := budgetfile.Parse(
 		fmt.Appendf(nil, "budgets: [{name: api, %s}, {name: other, %[1]s}]", fields))
 	check(t, err)
 	seed := testseed.Get(t)

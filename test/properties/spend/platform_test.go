@@ -16,19 +16,19 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc"
 
-	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/internal/budgetfile"
 	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/spec/twin"
 	"github.com/leased-io/leased/test/jepsen-lite/sim/hosts"
 	"github.com/leased-io/leased/test/provider"
+	"github.com/leased-io/leased/test/testcluster"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -125,7 +125,7 @@ func newPlatform(t *testing.T, o options) *platform {
 }
 
 func (p *platform) putBudgets() {
-	budgets, err := budget.Parse(fmt.Appendf(nil, budgetFile, p.Budget))
+	budgets, err := budgetfile.Parse(fmt.Appendf(nil, budgetFile, p.Budget))
 	p.must(err)
 	p.cluster.Put(budgets...)
 }

@@ -12,14 +12,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
-	"github.com/leased-io/leased/internal/cluster/keyname"
+	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/internal/keymatch"
+	"github.com/leased-io/leased/internal/keyname"
 )
 
 // defaultAuditLimit is the default of --limit.
@@ -166,7 +166,7 @@ func (a *auditCommand) parse(now time.Time) (q admin.AuditQuery, err error) {
 
 // parseAuditTime is cli.ParseTime, but also accepts an age of 0.
 func parseAuditTime(flag, text string, now time.Time) (time.Time, error) {
-	if ago, err := budget.ParsePer(text); err == nil && ago == 0 {
+	if ago, err := budgetfile.ParsePer(text); err == nil && ago == 0 {
 		return now, nil
 	}
 	return cli.ParseTime(flag, text, now)

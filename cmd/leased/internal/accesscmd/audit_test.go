@@ -16,14 +16,14 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/test/testcluster"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )

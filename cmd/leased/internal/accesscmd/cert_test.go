@@ -10,7 +10,7 @@ import (
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/internal/certs"
 )
 
 // TestCertDomains checks that, without --cluster, a new or renewed node gets the domain of its CA's

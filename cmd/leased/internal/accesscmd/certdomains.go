@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/internal/certs"
 )
 
 // certDomains decides which cluster each certificate of 'leased cert' is for.

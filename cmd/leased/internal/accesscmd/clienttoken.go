@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/core/access"
 )
 
 // The bounds of a token that leased did not generate. The cluster stores an unsalted hash, which

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/transport/wire"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/core/access"
 )
 
 // A managed token is one that 'access apply --prune-tokens' has registered. Each has a marker in

@@ -9,13 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/admin/keylookup"
+	"github.com/leased-io/leased/client/admin/plan"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/ops/keycsv"
-	"github.com/leased-io/leased/internal/ops/keylookup"
-	"github.com/leased-io/leased/internal/ops/plan"
+	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/internal/keycsv"
 )
 
 const budgetFileUsage = "budget `file`, or - for standard input (repeatable)"
@@ -78,7 +78,7 @@ func (f *planFlags) addFlags(cmd *cobra.Command) {
 }
 
 // read validates the flags and reads the files.
-func (f *planFlags) read(cmd *cobra.Command, args []string) (*budget.Parsed, error) {
+func (f *planFlags) read(cmd *cobra.Command, args []string) (*budgetfile.Parsed, error) {
 	if err := f.options.Scope.Validate(); err != nil {
 		return nil, cli.UsageErrorf("--match: %w", err)
 	}
@@ -89,11 +89,11 @@ func (f *planFlags) read(cmd *cobra.Command, args []string) (*budget.Parsed, err
 }
 
 // planner is plan.Options.Prepare or plan.Options.Diff.
-type planner func(context.Context, *admin.Client, *budget.Parsed, func()) (*plan.Plan, error)
+type planner func(context.Context, *admin.Client, *budgetfile.Parsed, func()) (*plan.Plan, error)
 
 // makePlan plans the changes, and prints the plan's notes.
 func makePlan(
-	cmd *cobra.Command, target *cli.Target, parsed *budget.Parsed, prepare planner,
+	cmd *cobra.Command, target *cli.Target, parsed *budgetfile.Parsed, prepare planner,
 ) (p *plan.Plan, err error) {
 	err = target.CallBatch(cmd.Context(),
 		func(ctx context.Context, c *client.Client, resetTimeout func()) error {
@@ -185,20 +185,20 @@ func partialFailure(err error) error {
 }
 
 // readBudgets reads and validates budget files. The error lists every problem.
-func readBudgets(cmd *cobra.Command, names []string) (*budget.Parsed, error) {
+func readBudgets(cmd *cobra.Command, names []string) (*budgetfile.Parsed, error) {
 	if len(names) == 0 {
 		return nil, cli.UsageErrorf("%s needs a budget file: -f FILE, or -f - for stdin", cmd.Name())
 	}
-	files := make([]budget.File, len(names))
+	files := make([]budgetfile.File, len(names))
 	for i, name := range names {
 		// Read one extra byte, so that the parser rejects an oversized file.
-		data, err := cli.ReadFile(name, cmd.InOrStdin(), budget.MaxFileBytes+1)
+		data, err := cli.ReadFile(name, cmd.InOrStdin(), budgetfile.MaxFileBytes+1)
 		if err != nil {
 			return nil, cli.UsageErrorf("read budgets: %w", err)
 		}
-		files[i] = budget.File{Name: name, Data: data}
+		files[i] = budgetfile.File{Name: name, Data: data}
 	}
-	parsed, err := budget.ParseFiles(files...)
+	parsed, err := budgetfile.ParseFiles(files...)
 	if err == nil {
 		err = keycsv.LoadKeysFiles(parsed)
 	}

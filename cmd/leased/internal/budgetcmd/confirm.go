@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin/plan"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/internal/ops/plan"
 )
 
 // confirmation holds the flags of a command that can deny callers or erase settings.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/base/money"
 )
 
 const shadowModeLine = "mode shadow: the limits deny nothing; " +

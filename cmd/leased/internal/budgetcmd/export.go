@@ -15,10 +15,11 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin/plan"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/internal/ops/keycsv"
-	"github.com/leased-io/leased/internal/ops/plan"
+	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/internal/keycsv"
 	"github.com/leased-io/leased/transport/wire"
 )
 
@@ -74,7 +75,7 @@ func newExport(target *cli.Target) *cobra.Command {
 			case dir != "":
 				return exportToDir(cmd, e, dir)
 			}
-			data, err := budget.Marshal(e.Budgets, e.Keys)
+			data, err := budgetfile.Marshal(e.Budgets, e.Keys)
 			if err != nil {
 				return cli.UsageErrorf("%w; export large lists of keys with --dir, or fewer budgets with "+
 					"--match", err)
@@ -100,7 +101,7 @@ func exportToDir(cmd *cobra.Command, e *plan.Export, dir string) error {
 			inline[name] = list
 		}
 	}
-	data, err := budget.MarshalWithKeysFiles(e.Budgets, inline, paths)
+	data, err := budgetfile.MarshalWithKeysFiles(e.Budgets, inline, paths)
 	if err != nil {
 		return cli.UsageErrorf("%w; export fewer budgets with --match", err)
 	}

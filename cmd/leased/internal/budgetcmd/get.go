@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/admin/hierarchy"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/limiter/hierarchy"
 )
 
 func newGet(target *cli.Target) *cobra.Command {

@@ -4,10 +4,10 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/base/money"
-	"github.com/leased-io/leased/internal/cluster/ownership"
+	"github.com/leased-io/leased/internal/ownership"
 )
 
 // budgetView is a budget in JSON output. Periods have the syntax of budget files.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/budget"
 )
 
 func hasAmbiguousOverride(b budget.Budget, keys []budget.KeySettings) bool {

@@ -13,15 +13,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/admin/keylookup"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/base/money"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
-	"github.com/leased-io/leased/internal/cluster/limitname"
-	"github.com/leased-io/leased/internal/ops/keycsv"
-	"github.com/leased-io/leased/internal/ops/keylookup"
+	"github.com/leased-io/leased/internal/keycsv"
+	"github.com/leased-io/leased/internal/keymatch"
+	"github.com/leased-io/leased/internal/limitname"
 )
 
 // maxKeyEdits bounds the attempts of an edit while other clients keep changing the budget.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 func TestABlockedNetworkIsNoAccount(t *testing.T) {

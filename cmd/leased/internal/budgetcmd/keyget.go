@@ -8,12 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/base/money"
 )
 
 // keyView is the JSON output of 'leased key get'.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // BenchmarkKeyImport imports plan assignments from CSV into a new cluster of three node processes.

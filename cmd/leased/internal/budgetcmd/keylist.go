@@ -9,13 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/base/money"
-	"github.com/leased-io/leased/internal/cluster/limitname"
+	"github.com/leased-io/leased/internal/limitname"
 )
 
 // scanTimeout replaces the default of --timeout for a page of keys, for which the leader scans

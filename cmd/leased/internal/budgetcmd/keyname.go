@@ -8,13 +8,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/admin/keylookup"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
-	"github.com/leased-io/leased/internal/cluster/keyname"
-	"github.com/leased-io/leased/internal/ops/keylookup"
+	"github.com/leased-io/leased/internal/keymatch"
+	"github.com/leased-io/leased/internal/keyname"
 )
 
 const keyNamesHelp = `

@@ -5,13 +5,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/internal/cluster/accountkey"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/internal/accountkey"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 const addressRule = "envoy/edge/remote_address/minute:f51a579a164c"

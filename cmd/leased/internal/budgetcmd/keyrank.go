@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 )
 

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	files "github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/ops/keycsv"
+	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/internal/keycsv"
 )
 
 func newKeySet(target *cli.Target) *cobra.Command {
@@ -169,7 +169,7 @@ func parseLimitAmount(b budget.Budget, text string) (budget.LimitAmount, error) 
 
 // findOverridable is keycsv.FindLimit for a name that is not parsed yet.
 func findOverridable(b budget.Budget, name string) (budget.LimitAmount, error) {
-	s, err := files.ParseSelector(name)
+	s, err := budgetfile.ParseSelector(name)
 	if err != nil {
 		return budget.LimitAmount{}, err
 	}
@@ -180,7 +180,7 @@ func findOverridable(b budget.Budget, name string) (budget.LimitAmount, error) {
 // several limits. It returns other errors unchanged.
 func adviseLimitFlags(flagName string, limits []budget.Limit, text string, err error) error {
 	nameText, amount, _ := strings.Cut(text, "=")
-	name, invalid := files.ParseSelector(nameText)
+	name, invalid := budgetfile.ParseSelector(nameText)
 	if _, notOne := name.Find(limits); invalid != nil || notOne == nil {
 		return err
 	}

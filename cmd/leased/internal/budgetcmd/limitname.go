@@ -9,13 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	files "github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/base/money"
-	"github.com/leased-io/leased/internal/cluster/errtext"
-	"github.com/leased-io/leased/internal/ops/keycsv"
+	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/internal/errtext"
+	"github.com/leased-io/leased/internal/keycsv"
 )
 
 // limitHelp ends the help of every command that takes the name of a limit.
@@ -26,7 +26,7 @@ optional parts select among the limits of one metric.`
 
 // parseSelector is files.ParseSelector with a usage error.
 func parseSelector(name string) (budget.Selector, error) {
-	s, err := files.ParseSelector(name)
+	s, err := budgetfile.ParseSelector(name)
 	return s, usageError(err)
 }
 
@@ -124,14 +124,14 @@ func parseAmountOf(name budget.Selector, metric, text string) (budget.Credits, e
 // parseAmount parses an amount in the syntax of budget files, such as 30_000. It accepts 0, which
 // blocks a limit.
 func parseAmount(text string) (budget.Credits, error) {
-	n, err := files.ParseAmount(text)
+	n, err := budgetfile.ParseAmount(text)
 	if strings.HasPrefix(text, "0x") {
 		var hex int64
 		hex, err = strconv.ParseInt(text, 0, 64)
 		n = budget.Credits(hex)
 	}
 	switch {
-	case errors.Is(err, files.ErrAmount), err == nil && (n < 0 || n > budget.MaxAmount):
+	case errors.Is(err, budgetfile.ErrAmount), err == nil && (n < 0 || n > budget.MaxAmount):
 		return 0, cli.UsageErrorf("amount: %q is not allowed; use a whole number in 0..%d", text,
 			int64(budget.MaxAmount))
 	case err != nil:

@@ -7,15 +7,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/limitname"
-	"github.com/leased-io/leased/internal/cluster/overview"
-	"github.com/leased-io/leased/internal/ops/keycsv"
-	"github.com/leased-io/leased/internal/testing/testcluster"
-	"github.com/leased-io/leased/internal/testing/tier"
+	"github.com/leased-io/leased/internal/keycsv"
+	"github.com/leased-io/leased/internal/limitname"
+	"github.com/leased-io/leased/internal/overview"
+	"github.com/leased-io/leased/test/testcluster"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // namedLimit is a limit of the budget that applyNamedLimits creates.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/ownership"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/ownership"
 )
 
 // originsOf returns who has written each setting of a budget, and of a key unless k is nil. It

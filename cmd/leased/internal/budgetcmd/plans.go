@@ -8,11 +8,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
+	"github.com/leased-io/leased/internal/keymatch"
 )
 
 // keyDetails holds what 'leased budget get' shows about a budget's keys. A field is nil if it does

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	files "github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/limitname"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/internal/limitname"
 )
 
 // A denial's "m per 1m" used to select a token bucket as well as the window that denied, and
@@ -29,11 +29,11 @@ func TestPrintedNameSelectsExactlyItsLimit(t *testing.T) {
 		}
 		for i, l := range limits {
 			prose := "m per " + limitname.Period(l.ID())
-			s, _ := files.ParseSelector(prose)
+			s, _ := budgetfile.ParseSelector(prose)
 			if got, err := s.Select(limits); !slices.Equal(got, []int{i}) {
 				t.Errorf("%s among %v: got %v, %v, want only %d", prose, limits, got, err, i)
 			}
-			s, _ = files.ParseSelector(limitname.Title(l, limits))
+			s, _ = budgetfile.ParseSelector(limitname.Title(l, limits))
 			if got, err := s.Find(limits); got != i {
 				t.Errorf("%s among %v: got %d, %v, want %d", s, limits, got, err, i)
 			}

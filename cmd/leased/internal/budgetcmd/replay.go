@@ -12,16 +12,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/budget/zones"
+	"github.com/leased-io/leased/client/admin/keylookup"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/cmd/leased/internal/impactview"
-	"github.com/leased-io/leased/internal/cluster/accountkey"
-	"github.com/leased-io/leased/internal/cluster/impact"
-	"github.com/leased-io/leased/internal/ops/keycsv"
-	"github.com/leased-io/leased/internal/ops/keylookup"
-	"github.com/leased-io/leased/internal/ops/replay"
-	"github.com/leased-io/leased/internal/ops/trafficlog"
+	"github.com/leased-io/leased/cmd/leased/internal/replay"
+	"github.com/leased-io/leased/internal/accountkey"
+	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/internal/impact"
+	"github.com/leased-io/leased/internal/keycsv"
+	"github.com/leased-io/leased/internal/trafficlog"
+	"github.com/leased-io/leased/internal/zones"
 )
 
 type replayFlags struct {
@@ -175,7 +176,7 @@ func (f *replayFlags) resolve(logs []string) error {
 }
 
 // loadKeys applies --keys-file to the replayed budgets that have keys, as "leased key import" does.
-func (f *replayFlags) loadKeys(cmd *cobra.Command, parsed *budget.Parsed) error {
+func (f *replayFlags) loadKeys(cmd *cobra.Command, parsed *budgetfile.Parsed) error {
 	targets, err := replay.Targets(parsed, f.replay)
 	if err != nil {
 		return err

@@ -10,8 +10,8 @@ import (
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/internal/cluster/accountkey"
-	"github.com/leased-io/leased/internal/cluster/impact"
+	"github.com/leased-io/leased/internal/accountkey"
+	"github.com/leased-io/leased/internal/impact"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // TestReserveAndSettle checks that a reservation is settled by its ID, and that the settled amount

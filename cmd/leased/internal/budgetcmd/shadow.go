@@ -7,10 +7,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin/summary"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/impactview"
-	"github.com/leased-io/leased/internal/cluster/impact"
-	"github.com/leased-io/leased/internal/ops/summary"
+	"github.com/leased-io/leased/internal/impact"
 )
 
 const shadowHelp = `Report what a budget with "mode: shadow" would have denied: ` +

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/base/money"
-	"github.com/leased-io/leased/internal/base/timetext"
-	"github.com/leased-io/leased/internal/cluster/keymatch"
-	"github.com/leased-io/leased/internal/cluster/limitname"
+	"github.com/leased-io/leased/internal/keymatch"
+	"github.com/leased-io/leased/internal/limitname"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // printBudget prints budgets[0] and its ancestors, which follow it, parent first. accounts has the

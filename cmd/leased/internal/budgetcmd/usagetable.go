@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/base/money"
 )
 
 // maxUsageGroups bounds the rows of one period of a report, which are sorted in memory.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/leased-io/leased/budget/zones"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/zones"
 )
 
 // zoneOfQuota is the value of --zone that stands for the time zone of the budget's limits.

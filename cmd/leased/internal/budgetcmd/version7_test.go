@@ -5,11 +5,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/testing/fakenode"
+	"github.com/leased-io/leased/test/fakenode"
 )
 
 // connectToVersion7 connects the commands to a state machine at cluster version 7. A real node

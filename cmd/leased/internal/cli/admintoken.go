@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
+	"github.com/leased-io/leased/agent/localagent"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/agent/localagent"
 	"github.com/leased-io/leased/transport/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/leased-io/leased/budget/spelling"
+	"github.com/leased-io/leased/internal/spelling"
 )
 
 // NoArgs validates the arguments of a command that takes only flags.

@@ -20,8 +20,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/leased-io/leased/budget/spelling"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/internal/spelling"
 )
 
 // Environment variables that Run reads.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/ops/daemon"
+	"github.com/leased-io/leased/node/daemon"
 )
 
 // ExitCode is the exit status of the process. Scripts may rely on the numbers.

@@ -14,7 +14,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/internal/ops/daemon"
+	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/node/daemon"
 )
 
 // durationValue is a flag value that accepts the periods of budget files, such as 1d.
@@ -29,7 +30,7 @@ func DurationFlag(flags *pflag.FlagSet, d *time.Duration, name, usage string) {
 func (d *durationValue) Set(s string) error {
 	value, err := time.ParseDuration(s) // this also accepts negative values, and 0 without a unit
 	if err != nil {
-		if value, err = budget.ParsePer(s); err != nil {
+		if value, err = budgetfile.ParsePer(s); err != nil {
 			return durationError(err)
 		}
 	}
@@ -57,15 +58,15 @@ type integerValue struct{ pflag.Value }
 
 // Set implements pflag.Value.
 func (n integerValue) Set(text string) error {
-	number, err := budget.ParseAmount(text)
+	number, err := budgetfile.ParseAmount(text)
 	switch {
 	case err == nil:
 		text = strconv.FormatInt(int64(number), 10)
-	case !errors.Is(err, budget.ErrAmount):
+	case !errors.Is(err, budgetfile.ErrAmount):
 		return err // the text is ambiguous
 	}
 	if n.Value.Set(text) != nil { // pflag also accepts 0x10
-		return fmt.Errorf("want %w", budget.ErrAmount)
+		return fmt.Errorf("want %w", budgetfile.ErrAmount)
 	}
 	return nil
 }

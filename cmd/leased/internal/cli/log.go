@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/leased-io/leased/internal/ops/daemon"
+	"github.com/leased-io/leased/node/daemon"
 )
 
 // LogFlags configure the log of a long-running command.

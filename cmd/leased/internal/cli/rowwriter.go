@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/internal/ops/keycsv"
+	"github.com/leased-io/leased/internal/keycsv"
 )
 
 // ReportFormat is the value of --output for commands that print many rows.

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/cluster/certs"
+	"github.com/leased-io/leased/internal/certs"
 	"github.com/leased-io/leased/transport/wire"
 )
 

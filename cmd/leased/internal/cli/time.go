@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/budgetfile"
 )
 
 // AddTimeRangeAliases lets a command that has --from and --to accept --since and --until, and the
@@ -46,7 +47,7 @@ func ParseTimeIn(flag, text string, now time.Time, zone *budget.Zone) (time.Time
 		}
 		return t, nil
 	}
-	if age, err := budget.ParsePer(text); err == nil && age > 0 {
+	if age, err := budgetfile.ParsePer(text); err == nil && age > 0 {
 		return now.Add(-age), nil
 	}
 	return time.Time{}, UsageErrorf("%s is %q: it must be a month (2026-03), a day "+

@@ -12,7 +12,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // ClientOptions apply to the commands of the current test. ConnectTo sets and resets them.

@@ -9,7 +9,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/base/syncwriter"
+	"github.com/leased-io/leased/internal/syncwriter"
 )
 
 // checkOverwrite returns a usage error if the file exists and force is not set.

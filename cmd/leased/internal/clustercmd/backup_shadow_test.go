@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 func TestRestoreKeepsTheShadowReport(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // TestRecover recovers a cluster in which two of three nodes have lost their disks. Doctor must

@@ -6,7 +6,7 @@ import (
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // TestRemoveByAddress checks how addresses select members. test/project/helm runs a whole

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/backup"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 var backupKeys = flag.Int("backup.keys", 20_000, "keys of BenchmarkBackupAndRestore")

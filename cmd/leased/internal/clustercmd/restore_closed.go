@@ -9,12 +9,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/base/timetext"
-	"github.com/leased-io/leased/internal/cluster/limitname"
+	"github.com/leased-io/leased/internal/limitname"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // maxListedLimits is the largest number of closed limits that a restore lists.

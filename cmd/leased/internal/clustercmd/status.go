@@ -14,7 +14,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/cmd/leased/internal/nodestatus"
-	"github.com/leased-io/leased/internal/base/timetext"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // NewStatus returns the "status" command.

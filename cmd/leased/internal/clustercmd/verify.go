@@ -12,7 +12,7 @@ import (
 	"github.com/leased-io/leased/client/admin/restorecheck"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/internal/base/timetext"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 func newVerify() *cobra.Command {

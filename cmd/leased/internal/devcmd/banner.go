@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/core/budget"
 )
 
 // maxListedBudgets keeps the list of budgets to about one line.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/ops/nodeproc"
+	"github.com/leased-io/leased/internal/nodeproc"
 )
 
 const (

@@ -23,7 +23,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/base/listenpolicy"
+	"github.com/leased-io/leased/internal/listenpolicy"
 )
 
 const (

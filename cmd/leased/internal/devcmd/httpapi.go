@@ -12,14 +12,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/agent"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/admin/plan"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/agent"
-	"github.com/leased-io/leased/internal/ops/daemon"
-	"github.com/leased-io/leased/internal/ops/keycsv"
-	"github.com/leased-io/leased/internal/ops/plan"
+	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/internal/keycsv"
+	"github.com/leased-io/leased/node/daemon"
 )
 
 // exampleBudgets are the defaults of examples/embed and examples/handler.
@@ -48,7 +48,7 @@ type httpAPI struct {
 	agent   *agent.Agent
 	// unwatched are budgets that are applied once: the examples, or files that cannot be read again.
 	// It is nil if the agent applies and watches the files.
-	unwatched *budget.Parsed
+	unwatched *budgetfile.Parsed
 	started   atomic.Bool // the addresses and process IDs have been printed
 }
 
@@ -90,24 +90,24 @@ func (h *httpAPI) delayReadiness(next http.Handler) http.Handler {
 
 // readBudgets parses the named files, or the examples if there are none. watchable reports that all
 // are regular files.
-func readBudgets(names []string, stdin io.Reader) (_ *budget.Parsed, watchable bool, err error) {
-	var files []budget.File
+func readBudgets(names []string, stdin io.Reader) (_ *budgetfile.Parsed, watchable bool, err error) {
+	var files []budgetfile.File
 	watchable = len(names) > 0
 	for _, name := range names {
 		// The extra byte makes the parser reject an oversized file.
-		data, err := cli.ReadFile(name, stdin, budget.MaxFileBytes+1)
+		data, err := cli.ReadFile(name, stdin, budgetfile.MaxFileBytes+1)
 		if err != nil {
 			return nil, false, fmt.Errorf("read budgets: %w", err)
 		}
-		files = append(files, budget.File{Name: name, Data: data})
+		files = append(files, budgetfile.File{Name: name, Data: data})
 		if info, err := os.Stat(name); name == "-" || err != nil || !info.Mode().IsRegular() {
 			watchable = false
 		}
 	}
 	if len(names) == 0 {
-		files = []budget.File{{Name: "examples", Data: []byte(exampleBudgets)}}
+		files = []budgetfile.File{{Name: "examples", Data: []byte(exampleBudgets)}}
 	}
-	parsed, err := budget.ParseFiles(files...)
+	parsed, err := budgetfile.ParseFiles(files...)
 	if err == nil {
 		err = keycsv.LoadKeysFiles(parsed)
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/base/filelock"
 	"github.com/leased-io/leased/trace"
+	"github.com/leased-io/leased/trace/filelock"
 )
 
 // archiveTraces creates the trace directory, and moves the files of an earlier run to a

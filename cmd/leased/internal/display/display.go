@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/leased-io/leased/internal/cluster/errtext"
+	"github.com/leased-io/leased/internal/errtext"
 )
 
 // File is a stream with a file descriptor.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leased-io/leased/internal/cluster/impact"
+	"github.com/leased-io/leased/internal/impact"
 )
 
 // The time before the first progress line, which keeps quick commands silent, and between two

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/admission/inline"
 	"github.com/leased-io/leased/cmd/leased/internal/nodestatus"
-	"github.com/leased-io/leased/internal/admission/inline"
 )
 
 const (

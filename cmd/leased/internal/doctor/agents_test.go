@@ -6,10 +6,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/admission/inline"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/client/admission/inline"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // TestOldAgent: doctor was silent while an old and a current agent each admitted a whole limit.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/leased-io/leased/internal/cluster/certs"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/certs"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 // conditions returns what a node reports about itself. Earlier releases have only warnings, all of

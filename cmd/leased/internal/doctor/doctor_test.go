@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/cmd/leased/internal/nodestatus"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
 	"github.com/leased-io/leased/node"
 )
 

@@ -19,8 +19,8 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/internal/cluster/certs"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/certs"
+	"github.com/leased-io/leased/internal/overview"
 	"github.com/leased-io/leased/node"
 )
 

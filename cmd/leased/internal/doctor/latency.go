@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/cluster/limitname"
+	"github.com/leased-io/leased/internal/limitname"
 )
 
 const (

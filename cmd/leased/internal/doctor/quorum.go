@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 // TestAdviceWithoutQuorum: doctor advised starting nodes that were running, and removing members,

@@ -9,7 +9,7 @@ import (
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/internal/base/timetext"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 const (

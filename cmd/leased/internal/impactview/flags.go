@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/cluster/impact"
+	"github.com/leased-io/leased/internal/impact"
 )
 
 // Flags are the output flags of a command that prints a report.

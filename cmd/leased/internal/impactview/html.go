@@ -7,8 +7,8 @@ import (
 	"io"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/impact"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/impact"
 )
 
 //go:embed page.html

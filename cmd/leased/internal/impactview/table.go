@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/internal/cluster/impact"
+	"github.com/leased-io/leased/internal/impact"
 )
 
 // Table writes a report for a terminal.

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/base/money"
-	"github.com/leased-io/leased/internal/cluster/impact"
+	"github.com/leased-io/leased/internal/impact"
 )
 
 // The widths at which text from a log is truncated. Every key fits, unless it needs escapes.

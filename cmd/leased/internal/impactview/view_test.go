@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/cluster/impact"
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/impact"
 )
 
 func render(t *testing.T, r *impact.Report) (table, page string) {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/base/timetext"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // Calendar is the cluster's calendar time and its pending corrections.

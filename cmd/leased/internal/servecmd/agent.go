@@ -13,14 +13,14 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/leased-io/leased/agent"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin/plan"
+	"github.com/leased-io/leased/client/admission/authz"
+	"github.com/leased-io/leased/client/admission/errs"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/admission/authz"
-	"github.com/leased-io/leased/internal/admission/errs"
-	"github.com/leased-io/leased/internal/agent"
-	"github.com/leased-io/leased/internal/base/browserguard"
-	"github.com/leased-io/leased/internal/ops/daemon"
-	"github.com/leased-io/leased/internal/ops/plan"
+	"github.com/leased-io/leased/internal/browserguard"
+	"github.com/leased-io/leased/node/daemon"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/ops/daemon"
+	"github.com/leased-io/leased/node/daemon"
 )
 
 // envoyEnvironment parses environment variables and collects the errors.

@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/leased-io/leased/agent"
+	"github.com/leased-io/leased/agent/localagent"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/agent"
-	"github.com/leased-io/leased/internal/agent/localagent"
-	"github.com/leased-io/leased/internal/ops/daemon"
 	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/node/daemon"
 )
 
 // localMode makes "leased agent" the local agent of a state directory.

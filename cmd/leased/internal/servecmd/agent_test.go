@@ -9,11 +9,10 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/leased-io/leased/agent"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/internal/agent"
-	"github.com/leased-io/leased/internal/agent/envoy"
-	"github.com/leased-io/leased/internal/ops/daemon"
+	"github.com/leased-io/leased/node/daemon"
 )
 
 // setEnvoyEnvironment sets the NAME=value pairs in text, and clears the agent's other variables.
@@ -128,9 +127,10 @@ func TestEnvoyEnvironment(t *testing.T) {
 		LIMIT_RESPONSE_HEADERS_ENABLED=true LIMIT_LIMIT_HEADER=L LIMIT_REMAINING_HEADER=R
 		LIMIT_RESET_HEADER=T RESPONSE_DYNAMIC_METADATA=true NEAR_LIMIT_RATIO=0.5
 		GRPC_MAX_CONNECTION_AGE=1m`)
-	want := envoy.Settings{ShadowMode: true, QuotaMode: true, RefundOthers: true, Headers: true,
-		LimitHeader: "L", RemainingHeader: "R", ResetHeader: "T", DynamicMetadata: true,
-		NearLimitRatio: 0.5}
+	want := agent.Config{}.Envoy
+	want.ShadowMode, want.QuotaMode, want.RefundOthers, want.Headers = true, true, true, true
+	want.LimitHeader, want.RemainingHeader, want.ResetHeader = "L", "R", "T"
+	want.DynamicMetadata, want.NearLimitRatio = true, 0.5
 	if f.cfg.Envoy != want || f.cfg.MaxConnectionAge != time.Minute {
 		t.Errorf("got %+v and %s", f.cfg.Envoy, f.cfg.MaxConnectionAge)
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/ops/daemon"
 	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/node/daemon"
 )
 
 const (

@@ -17,15 +17,15 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/client/llm/journal"
+	"github.com/leased-io/leased/client/wallet"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/base/browserguard"
-	"github.com/leased-io/leased/internal/limiter/wallet"
-	"github.com/leased-io/leased/internal/llm/gatewayconfig"
-	"github.com/leased-io/leased/internal/llm/journal"
-	"github.com/leased-io/leased/internal/ops/daemon"
+	"github.com/leased-io/leased/gateway/gatewayconfig"
+	"github.com/leased-io/leased/internal/browserguard"
+	"github.com/leased-io/leased/node/daemon"
 )
 
 // gatewayFlags holds the flags of gateway, and the gateway that they configure.

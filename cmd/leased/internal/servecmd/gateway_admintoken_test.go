@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leased-io/leased/agent/localagent"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/internal/agent/localagent"
 )
 
 // startStandalone runs a gateway with an embedded node, and points the commands at that node.

@@ -10,12 +10,13 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin/configsync"
+	"github.com/leased-io/leased/client/admission"
+	"github.com/leased-io/leased/client/admission/authz"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/admission/authz"
-	"github.com/leased-io/leased/internal/agent/configsync"
+	"github.com/leased-io/leased/internal/budgetfile"
 )
 
 // gatewayBudget holds the flags that select the budget of a gateway and its cluster.
@@ -83,7 +84,7 @@ func (b *gatewayBudget) fromFlags(keys budget.Template) (configsync.Version, boo
 				Amount: budget.Credits(l.amount), Per: time.Minute})
 		}
 	}
-	return configsync.Version{Files: &budget.Parsed{Budgets: []budget.Budget{want.Canonical()}},
+	return configsync.Version{Files: &budgetfile.Parsed{Budgets: []budget.Budget{want.Canonical()}},
 		Name: "--rpm and --tpm"}, len(want.Limits) > 0
 }
 

@@ -11,15 +11,16 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/budget/spelling"
+	"github.com/leased-io/leased/client/admin/plan"
 	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/client/llm/tokens"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/llm/gatewayconfig"
-	"github.com/leased-io/leased/internal/ops/keycsv"
-	"github.com/leased-io/leased/internal/ops/plan"
+	"github.com/leased-io/leased/gateway/gatewayconfig"
+	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/internal/keycsv"
+	"github.com/leased-io/leased/internal/spelling"
 )
 
 // shortFormFlags describe one deployment and its budget, which a configuration file replaces.
@@ -29,8 +30,8 @@ var shortFormFlags = []string{"upstream", "provider", "key-file", "aws-credentia
 // gatewayFile is one version of the configuration file, with everything that it refers to.
 type gatewayFile struct {
 	server  gatewayconfig.Server
-	cfg     gateway.Config // without a client
-	budgets *budget.Parsed // empty if the file names no budget file
+	cfg     gateway.Config     // without a client
+	budgets *budgetfile.Parsed // empty if the file names no budget file
 }
 
 // parseConfigFile loads the configuration file for the first time.
@@ -110,7 +111,7 @@ func (f *gatewayFlags) loadMetering(
 	}
 	var profiles dialect.Profiles
 	if path := cmp.Or(f.profiles, file.Profiles); path != "" {
-		data, err := cli.ReadFile(path, os.Stdin, budget.MaxFileBytes+1)
+		data, err := cli.ReadFile(path, os.Stdin, budgetfile.MaxFileBytes+1)
 		if err == nil {
 			profiles, err = dialect.LoadProfiles(bytes.NewReader(data))
 		}
@@ -164,15 +165,15 @@ func openDeployment(
 	return d.Deployment, nil
 }
 
-func loadBudgetFile(path string) (*budget.Parsed, error) {
+func loadBudgetFile(path string) (*budgetfile.Parsed, error) {
 	if path == "" {
-		return &budget.Parsed{}, nil
+		return &budgetfile.Parsed{}, nil
 	}
-	data, err := cli.ReadFile(path, os.Stdin, budget.MaxFileBytes+1)
+	data, err := cli.ReadFile(path, os.Stdin, budgetfile.MaxFileBytes+1)
 	if err != nil {
 		return nil, fmt.Errorf("budgets: %w", err)
 	}
-	parsed, err := budget.ParseFiles(budget.File{Name: path, Data: data})
+	parsed, err := budgetfile.ParseFiles(budgetfile.File{Name: path, Data: data})
 	if err == nil {
 		err = keycsv.LoadKeysFiles(parsed)
 	}

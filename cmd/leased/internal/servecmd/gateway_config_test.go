@@ -18,8 +18,8 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/test/provider"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // writeGatewayFiles writes a configuration and a budget file, and returns the first one's path.

@@ -13,11 +13,11 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/client/llm/prices/importer"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/llm/gatewayconfig"
-	"github.com/leased-io/leased/internal/llm/prices/importer"
+	"github.com/leased-io/leased/gateway/gatewayconfig"
 )
 
 // loadPrices sets the prices, if there is a price file.

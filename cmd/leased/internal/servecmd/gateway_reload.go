@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin/configsync"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/agent/configsync"
 )
 
 // activateTimeout bounds writing and reading the budgets of a configuration file.

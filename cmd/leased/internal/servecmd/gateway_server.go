@@ -21,8 +21,8 @@ import (
 	clientmetrics "github.com/leased-io/leased/client/metrics"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/llm/gatewayconfig"
-	"github.com/leased-io/leased/internal/ops/daemon"
+	"github.com/leased-io/leased/gateway/gatewayconfig"
+	"github.com/leased-io/leased/node/daemon"
 )
 
 // gatewayServer configures a gateway's TLS, metrics listener and access log.

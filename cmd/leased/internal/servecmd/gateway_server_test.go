@@ -19,11 +19,11 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/base/memnet"
-	"github.com/leased-io/leased/internal/cluster/certs"
-	"github.com/leased-io/leased/internal/ops/daemon"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/internal/certs"
+	"github.com/leased-io/leased/internal/memnet"
+	"github.com/leased-io/leased/node/daemon"
 	"github.com/leased-io/leased/test/provider"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 func TestGatewayOperationFlagErrors(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/leased-io/leased/client/admin/configsync"
+	"github.com/leased-io/leased/client/admin/plan"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/agent/configsync"
-	"github.com/leased-io/leased/internal/ops/plan"
 )
 
 // gatewaySync keeps the cluster's budgets in line with a gateway's file or flags.

@@ -20,9 +20,9 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/base/memnet"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/internal/memnet"
 	"github.com/leased-io/leased/test/provider"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 func TestGatewayFlags(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/leased-io/leased/agent"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/agent"
-	"github.com/leased-io/leased/internal/base/listenpolicy"
+	"github.com/leased-io/leased/internal/listenpolicy"
 )
 
 // tlsDirRemedy says how a node gets authentication.

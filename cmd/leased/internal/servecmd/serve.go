@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/leased-io/leased/client/admission/authz"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/admission/authz"
-	"github.com/leased-io/leased/internal/ops/daemon"
-	"github.com/leased-io/leased/internal/ops/nodeproc"
+	"github.com/leased-io/leased/internal/nodeproc"
 	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/node/daemon"
 )
 
 // serveFlags holds the flags of serve. Most of them set a field of cfg directly.

@@ -4,11 +4,11 @@ import (
 	"context"
 	"path/filepath"
 
+	"github.com/leased-io/leased/agent"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/agent"
-	"github.com/leased-io/leased/internal/cluster/certs"
-	"github.com/leased-io/leased/internal/ops/daemon"
+	"github.com/leased-io/leased/internal/certs"
+	"github.com/leased-io/leased/node/daemon"
 )
 
 // nodeMaxWaiting bounds the waiting requests of a node's HTTP API. A node has more memory than a

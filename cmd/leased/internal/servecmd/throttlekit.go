@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/leased-io/leased/agent"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/agent"
-	"github.com/leased-io/leased/internal/agent/throttlekit"
 )
 
 const (
@@ -75,7 +75,7 @@ func (f *agentFlags) checkThrottleKit() error {
 	s := &f.cfg.ThrottleKit
 	s.FleetSecret = cmp.Or(s.FleetSecret, os.Getenv(fleetSecretEnv))
 	s.MonitorSecret = cmp.Or(s.MonitorSecret, os.Getenv(monitorSecretEnv))
-	if s.Fail != "" && s.Fail != throttlekit.FailOpen && s.Fail != throttlekit.FailClosed {
+	if !slices.Contains([]string{"", "open", "closed"}, s.Fail) {
 		return cli.UsageErrorf("--fail is %q: want open or closed", s.Fail)
 	}
 	if s.LeaseMargin < 0 {

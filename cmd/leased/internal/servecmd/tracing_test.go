@@ -16,8 +16,8 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/tracing"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/test/testcluster"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 

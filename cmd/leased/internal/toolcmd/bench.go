@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/cmd/leased/bench"
+	"github.com/leased-io/leased/cmd/leased/internal/bench"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 )

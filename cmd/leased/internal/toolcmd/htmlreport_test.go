@@ -17,8 +17,8 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/internal/testing/testcluster"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // checkHTML checks a valid trace, and returns the HTML report and the standard error.

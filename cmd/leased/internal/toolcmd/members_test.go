@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 	"github.com/leased-io/leased/trace"
 )
 

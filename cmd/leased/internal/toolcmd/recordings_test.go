@@ -10,7 +10,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/internal/testing/testcluster"
+	"github.com/leased-io/leased/test/testcluster"
 )
 
 // pause separates the steps of a workload by more than the checker's slack.

@@ -3,7 +3,7 @@ package top
 import (
 	"testing"
 
-	"github.com/leased-io/leased/internal/base/money"
+	"github.com/leased-io/leased/budget/money"
 )
 
 func TestDollarsFitTheirColumns(t *testing.T) {

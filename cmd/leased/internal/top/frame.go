@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/internal/base/money"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 // style is an ANSI SGR parameter.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 // busy returns the overview of a node with n budgets, whose names contain an escape sequence.

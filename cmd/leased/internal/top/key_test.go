@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 // TestKeyReport: the report on a key comes first, fits any terminal, and escapes the key.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 // emptyMessage explains why there are no limits to show.

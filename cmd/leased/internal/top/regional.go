@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/internal/base/timetext"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 const (

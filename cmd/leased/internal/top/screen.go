@@ -10,7 +10,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
 )
 
 // resizeInterval is how often the terminal's size is checked.

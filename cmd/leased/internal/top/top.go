@@ -11,8 +11,8 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/cmd/leased/internal/nodestatus"
-	"github.com/leased-io/leased/internal/base/timetext"
-	"github.com/leased-io/leased/internal/cluster/overview"
+	"github.com/leased-io/leased/internal/overview"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // Fetch returns the leader's overview, which is never stale, or else that of the first node that

@@ -1,4 +1,4 @@
-"""The requests to which no limit applies. It follows Go's internal/admission/exemption."""
+"""The requests to which no limit applies. It follows Go's client/admission/exemption."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One form for the spellings that HTTP treats as equal, as in Go's internal/cluster/accountkey.
+"""One form for the spellings that HTTP treats as equal, as in Go's internal/accountkey.
 
 Text has the bytes of a request, decoded as UTF-8 with "surrogateescape".
 """

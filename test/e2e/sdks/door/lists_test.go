@@ -15,10 +15,10 @@ import (
 	"github.com/openai/openai-go/v3/option"
 	"google.golang.org/genai"
 
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/gateway"
 )
 

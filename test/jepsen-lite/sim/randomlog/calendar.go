@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leased-io/leased/budget/zones"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/zones"
 )
 
 // withSurvive draws new regional settings for a budget that can have them, in the mode "extended".

@@ -1,0 +1,167 @@
+package configsync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/transport/reports/claims"
+)
+
+const (
+	// listPausePerBudget bounds the leader's work for each agent of a cluster that keeps changing.
+	listPausePerBudget = time.Millisecond
+	// blindListPause applies if the leader does not say whether budgets have changed.
+	blindListPause = 10 * time.Second
+)
+
+// repairs are the findings that no running agent objects to.
+type repairs struct {
+	rewrite []string
+	remove  []admin.BudgetStatus
+}
+
+// check inspects and repairs the cluster if that may be necessary.
+func (s *Syncer) check(ctx context.Context) {
+	s.mu.Lock()
+	v, isActive, now, last := s.accepted, s.accepted == s.active, s.cluster, s.found
+	s.mu.Unlock()
+	if v == nil || !isActive || time.Now().Before(s.listAt) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, StoreTimeout)
+	defer cancel()
+	var err error
+	due := now.BudgetsVersion == 0 || now.BudgetsVersion != last.at.BudgetsVersion ||
+		now.HasOwners != last.at.HasOwners || now.HasSources != last.at.HasSources ||
+		len(last.missing) > 0 || s.repairError != "" || len(s.unfinished()) > 0
+	if !due { // only claims may have expired
+		var r repairs
+		r, err = s.unclaimed(ctx, v, last)
+		due = len(r.rewrite)+len(r.remove) > 0
+	}
+	if due {
+		err = s.repair(ctx, v, now)
+	}
+	if err == nil {
+		s.repairError = ""
+		return
+	}
+	if !isOutage(err) {
+		s.listAt = time.Now().Add(RetryPause)
+	}
+	s.warn(ctx, &s.repairError, "cannot repair the configuration's budgets", err)
+}
+
+func (s *Syncer) repair(ctx context.Context, v *version, now admin.ClaimsStatus) error {
+	all, err := s.client.Budgets(ctx)
+	if err != nil {
+		return err
+	}
+	pause := time.Duration(len(all)) * listPausePerBudget
+	if now.BudgetsVersion == 0 && len(all) > 0 {
+		pause = max(pause, blindListPause)
+	}
+	s.listAt = time.Now().Add(pause)
+	f := s.inspect(v, all, now)
+	s.publish(f)
+	// Agents claim before they write, so claims are read after the budgets.
+	r, err := s.unclaimed(ctx, v, f)
+	if err != nil {
+		return err
+	}
+	missing := slices.DeleteFunc(slices.Concat(f.missing, s.unfinished()), func(name string) bool {
+		return v.definitions[name] == nil // a later version is in use by now
+	})
+	return errors.Join(s.remove(ctx, v, r.remove), s.createMissing(ctx, v, missing),
+		s.mark(ctx, v, f.unmarked, all), s.rewrite(ctx, v, r.rewrite, all))
+}
+
+// unclaimed returns the repairs that are due.
+func (s *Syncer) unclaimed(ctx context.Context, v *version, f findings) (r repairs, err error) {
+	var query []uint64
+	for _, digest := range f.outdated {
+		query = append(query, claimOf(digest))
+	}
+	for _, st := range f.dropped {
+		query = append(query, claims.OfBudget(st.Budget.Name))
+	}
+	if len(query) == 0 {
+		return r, nil
+	}
+	status, err := s.held(ctx, query)
+	if err != nil || !status.Complete {
+		return r, err
+	}
+	for name, digest := range f.outdated {
+		if !status.Held[claimOf(digest)] {
+			r.rewrite = append(r.rewrite, name)
+		}
+	}
+	for _, st := range f.dropped {
+		name := st.Budget.Name
+		if status.Held[claims.OfBudget(name)] {
+			delete(s.keptAt, name)
+		} else if at, isKept := s.keptAt[name]; v.dropped[name] &&
+			(!isKept || time.Since(at) >= recheckKeptAfter) {
+			r.remove = append(r.remove, st)
+		}
+	}
+	return r, nil
+}
+
+// createMissing creates deleted budgets again. The agent is not ready while the cluster rejects
+// that.
+func (s *Syncer) createMissing(ctx context.Context, v *version, names []string) error {
+	err := forEach(ctx, names, keeper{s, v}.Create)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err == nil {
+		s.missing, s.found.missing = nil, nil
+	} else if !isOutage(err) {
+		s.missing = fmt.Errorf("a budget of %s is not in the cluster", s.name)
+	}
+	return err
+}
+
+// rewrite replaces the definitions of agents that have gone.
+func (s *Syncer) rewrite(
+	ctx context.Context, v *version, names []string, all []admin.BudgetStatus,
+) error {
+	if len(names) == 0 {
+		return nil
+	}
+	err := s.write(ctx, v, v.budgetsNamed(names), all)
+	if err == nil && v.AfterStore != nil {
+		err = v.AfterStore(ctx)
+	}
+	if err == nil {
+		s.log.Info("replaced the definitions of another version of the files", "count", len(names),
+			"budgets", sample(names))
+	}
+	return err
+}
+
+// mark records the source of budgets that have v's definitions.
+func (s *Syncer) mark(
+	ctx context.Context, v *version, names []string, all []admin.BudgetStatus,
+) error {
+	if len(names) == 0 {
+		return nil
+	}
+	return s.write(ctx, v, v.budgetsNamed(names), all)
+}
+
+// budgetsNamed sorts names, and returns their definitions.
+func (v *version) budgetsNamed(names []string) []budget.Budget {
+	slices.Sort(names)
+	budgets := make([]budget.Budget, len(names))
+	for i, name := range names {
+		budgets[i] = v.definitions[name].budget
+	}
+	return budgets
+}

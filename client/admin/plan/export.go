@@ -1,0 +1,156 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/keymatch"
+)
+
+// Export is the part of a cluster's configuration that budget files can express.
+type Export struct {
+	Budgets []budget.Budget // sorted by name
+	// Keys has the permanent settings of each budget that has any, sorted by key.
+	Keys map[string][]budget.KeySettings
+	// Notes say what was left out.
+	Notes []string
+}
+
+// ReadExport reads the budgets in a scope and, if withKeys is set, their key settings. It calls
+// onResponse as its requests progress.
+func ReadExport(
+	ctx context.Context, c *admin.Client, scope Scope, withKeys bool, onResponse func(),
+) (*Export, error) {
+	r, err := newReader(ctx, c, onResponse)
+	if err != nil {
+		return nil, err
+	}
+	e := &Export{Keys: map[string][]budget.KeySettings{}}
+	slices.SortFunc(r.budgets, func(a, b admin.BudgetStatus) int {
+		return strings.Compare(a.Budget.Name, b.Budget.Name)
+	})
+	var derived sample
+	for _, st := range r.budgets {
+		b := st.Budget
+		if !scope.Includes(b.Name) {
+			if len(scope) == 0 {
+				derived.add(b.Name)
+			}
+			continue
+		}
+		e.Budgets = append(e.Budgets, b)
+		if common := effectsOf(st, admin.KeyCounts{}, b, true).common; common.total > 0 {
+			e.note(b.Name, "overrides for all keys are not exported: "+common.String())
+		}
+		if withKeys {
+			if err := e.readKeys(ctx, r, b); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if derived.total > 0 {
+		e.Notes = append(e.Notes, "budgets that agents derive are not exported: "+derived.String())
+	}
+	return e, nil
+}
+
+func (e *Export) readKeys(ctx context.Context, r *reader, b budget.Budget) error {
+	if !r.hasKeySettings {
+		st, err := r.overrides(ctx, b)
+		if slices.ContainsFunc(st.Overrides, func(o admin.Override) bool { return o.Key != "" }) {
+			e.note(b.Name, "overrides of keys are not exported before cluster version 7")
+		}
+		return err
+	}
+	temporary := 0
+	err := r.eachKey(ctx, b, func(k budget.KeySettings) error {
+		kept := permanent(k)
+		if !kept.Equal(k) {
+			temporary++
+		}
+		if !kept.Empty() {
+			e.Keys[b.Name] = append(e.Keys[b.Name], kept)
+		}
+		return nil
+	})
+	slices.SortFunc(e.Keys[b.Name], func(a, b budget.KeySettings) int {
+		return strings.Compare(a.Key, b.Key)
+	})
+	if keys := e.Keys[b.Name]; len(keys) > 0 && err == nil {
+		e.Keys[b.Name], err = OmitCopies(ctx, r.client, b, keys)
+	}
+	if keys, note := OmitAmbiguous(b, e.Keys[b.Name]); note != "" {
+		e.Notes = append(e.Notes, note)
+		if e.Keys[b.Name] = keys; len(keys) == 0 {
+			delete(e.Keys, b.Name)
+		}
+	}
+	if temporary > 0 {
+		e.note(b.Name, fmt.Sprintf("temporary settings of %s are not exported", countKeys(temporary)))
+	}
+	return err
+}
+
+// OmitCopies removes the accounts that have the same settings as their names. Releases up to 0.4.0
+// stored such copies. It keeps them before cluster version 9, when a name does not apply to its
+// accounts. The keys must be sorted.
+func OmitCopies(
+	ctx context.Context, c *admin.Client, b budget.Budget, keys []budget.KeySettings,
+) ([]budget.KeySettings, error) {
+	template := b.KeyTemplate()
+	kept := slices.DeleteFunc(slices.Clone(keys), func(k budget.KeySettings) bool {
+		name := keymatch.Name(template, k.Key)
+		if name == k.Key {
+			return false
+		}
+		i, found := slices.BinarySearchFunc(keys, name,
+			func(k budget.KeySettings, name string) int { return strings.Compare(k.Key, name) })
+		k.Key = name
+		return found && k.Equal(keys[i])
+	})
+	if len(kept) == len(keys) {
+		return keys, nil
+	}
+	if k, err := c.ResolveKey(ctx, b.Name, keys[0].Key); err != nil || !k.ByName {
+		return keys, err
+	}
+	return kept, nil
+}
+
+// OmitAmbiguous removes the overrides of ambiguous limits, which no file can express, and the keys
+// that have no other settings. It modifies keys in place. The note is empty if there were none.
+func OmitAmbiguous(
+	b budget.Budget, keys []budget.KeySettings,
+) (kept []budget.KeySettings, note string) {
+	var omitted sample
+	for i, k := range keys {
+		rest, ambiguous := k.SplitAmbiguous(b.Limits)
+		keys[i] = rest
+		for _, o := range ambiguous {
+			omitted.add(formatOverride(budget.Limit{Metric: o.Metric, Per: o.Per, Kind: o.Kind}, b,
+				admin.Override{Key: k.Key, Amount: o.Amount}))
+		}
+	}
+	if omitted.total == 0 {
+		return keys, ""
+	}
+	return slices.DeleteFunc(keys, budget.KeySettings.Empty), fmt.Sprintf("budget %s: overrides of "+
+		"limits that differ only in align or zone are not exported: %s", b.Name, &omitted)
+}
+
+func (e *Export) note(name, text string) { e.Notes = append(e.Notes, "budget "+name+": "+text) }
+
+// permanent returns k without its temporary block and overrides.
+func permanent(k budget.KeySettings) budget.KeySettings {
+	if k.BlockedFor > 0 {
+		k.Blocked, k.BlockedFor = false, 0
+	}
+	k.Overrides = slices.DeleteFunc(slices.Clone(k.Overrides), func(o budget.KeyOverride) bool {
+		return o.For > 0
+	})
+	return k
+}

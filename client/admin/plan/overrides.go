@@ -1,0 +1,195 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/keymatch"
+	"github.com/leased-io/leased/internal/limitname"
+)
+
+// An edit can scale or end overrides, and so serve a blocked tenant again. The operator should know
+// that before the change is applied.
+
+// maxSampled bounds the items that one warning names.
+const maxSampled = 10
+
+// sample counts items and keeps the first ones.
+type sample struct {
+	first []string
+	total int
+}
+
+func (s *sample) add(item string) {
+	if s.total++; len(s.first) < maxSampled {
+		s.first = append(s.first, item)
+	}
+}
+
+// String lists the first items and counts the others.
+func (s *sample) String() string {
+	text := strings.Join(s.first, ", ")
+	switch more := s.total - len(s.first); {
+	case len(s.first) == 0:
+		return "those of " + countKeys(more)
+	case more > 0:
+		return fmt.Sprintf("%s, and %d more", text, more)
+	}
+	return text
+}
+
+// describeOverrides adds the warnings and notes about what a step does to existing overrides,
+// resets and credits.
+func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error {
+	if s.current.Name == "" {
+		return nil
+	}
+	next, st := s.stored(), r.statuses[s.current.Name]
+	var counts admin.KeyCounts
+	if s.Delete || !s.current.SameKeys(next) || s.replacesLimit(next) {
+		var err error
+		if st, err = r.overrides(ctx, s.current); err != nil {
+			return err
+		}
+		if counts, err = r.keyCounts(ctx, s.current); err != nil {
+			return err
+		}
+	}
+	st.Budget.Template = s.carried().Template
+	converted, convertedCounts := withoutSuperseded(st, counts, next, s.keys.superseded)
+	e := effectsOf(converted, convertedCounts, next, r.hasKeySettings)
+	add := func(lines *[]string, n int, format string, items any) {
+		if n > 0 {
+			*lines = append(*lines, "budget "+s.Desired.Name+": "+fmt.Sprintf(format, items))
+		}
+	}
+	if s.Delete {
+		add(&p.OverrideWarnings, e.ended.total, "overrides end with the budget: %s", &e.ended)
+	} else {
+		add(&p.OverrideWarnings, e.ended.total, "overrides end with the limits that are removed or "+
+			"replaced: %s; set them again with 'leased budget set-limit'"+ambiguityCaveat(next), &e.ended)
+	}
+	if !s.Desired.Keyed { // also if the budget is deleted
+		add(&p.OverrideWarnings, counts.Keys, "the settings of %s end",
+			fmt.Sprintf("%s (%d blocked)", countKeys(counts.Keys), counts.Blocked))
+	}
+	p.OverrideWarnings = append(p.OverrideWarnings, creditWarnings(st, next)...)
+	add(&p.Notes, e.scaled.total, "overrides are converted to the new limits: %s", &e.scaled)
+	add(&p.Notes, e.common.total, "overrides for all keys take precedence over the files: %s; "+
+		"'leased budget set-limit --clear' ends one", &e.common)
+	return nil
+}
+
+// withoutSuperseded returns st and counts without the overrides that the files change or remove.
+// Their converted amounts are overwritten, and the diff shows the final ones.
+func withoutSuperseded(
+	st admin.BudgetStatus, counts admin.KeyCounts, next budget.Budget, superseded map[keyLimit]bool,
+) (admin.BudgetStatus, admin.KeyCounts) {
+	successors := budget.CarryOver(st.Budget, next)
+	st.Overrides = slices.DeleteFunc(slices.Clone(st.Overrides), func(o admin.Override) bool {
+		return superseded[keyLimit{o.Key, successors[o.Limit]}]
+	})
+	counts.Overrides = slices.Clone(counts.Overrides)
+	for o := range superseded {
+		if i := slices.Index(successors, o.limit); i >= 0 && i < len(counts.Overrides) {
+			counts.Overrides[i]--
+		}
+	}
+	return st, counts
+}
+
+// ambiguityCaveat qualifies the advice to set overrides if b has limits that cannot have any.
+func ambiguityCaveat(b budget.Budget) string {
+	if slices.ContainsFunc(b.Limits, func(l budget.Limit) bool { return l.Ambiguous(b.Limits) }) {
+		return ", except on limits that differ only in align or zone, which cannot have overrides"
+	}
+	return ""
+}
+
+// replacesLimit reports whether some current limit has no counterpart in next that counts alike.
+func (s *Step) replacesLimit(next budget.Budget) bool {
+	return slices.ContainsFunc(s.current.Limits, func(l budget.Limit) bool {
+		if l.Refills() { // the bursts of keys depend on the limit's amount and burst
+			return !slices.Contains(next.Limits, l)
+		}
+		return !slices.ContainsFunc(next.Limits, l.Same)
+	})
+}
+
+// effects are what an edit does to a budget's overrides.
+type effects struct {
+	ended, scaled sample
+	common        sample // the overrides for everybody that stay
+}
+
+// effectsOf predicts what becomes of the overrides of st when the budget becomes next. st may list
+// only some overrides of keys; counts has their numbers.
+func effectsOf(
+	st admin.BudgetStatus, counts admin.KeyCounts, next budget.Budget, carriesOver bool,
+) (e effects) {
+	old := st.Budget
+	successors := budget.CarryOver(old, next)
+	if !carriesOver {
+		for i, l := range old.Limits {
+			if successors[i] = -1; old.SameKeys(next) {
+				successors[i] = slices.IndexFunc(next.Limits, l.Same)
+			}
+		}
+	}
+	overrides, unlisted := slices.Clone(st.Overrides), slices.Clone(counts.Overrides)
+	slices.SortStableFunc(overrides, func(a, b admin.Override) int { // blocks first
+		return int(min(a.Amount, 1) - min(b.Amount, 1))
+	})
+	for _, o := range overrides {
+		if o.Key != "" && o.Limit < len(unlisted) {
+			unlisted[o.Limit]--
+		}
+		if j := successors[o.Limit]; j < 0 {
+			e.ended.add(formatOverride(old.Limits[o.Limit], old, o))
+		} else {
+			e.add(o, old, next, j, carriesOver)
+		}
+	}
+	for i, n := range unlisted[:min(len(unlisted), len(successors))] {
+		if j := successors[i]; j < 0 {
+			e.ended.total += max(0, n)
+		} else if next.Limits[j].Per != old.Limits[i].Per {
+			e.scaled.total += max(0, n)
+		}
+	}
+	return e
+}
+
+// add records what becomes of an override whose limit has the successor next.Limits[j].
+func (e *effects) add(o admin.Override, old, next budget.Budget, j int, carriesOver bool) {
+	from, to := old.Limits[o.Limit], next.Limits[j]
+	text := formatOverride(from, old, o)
+	kept := from == to || carriesOver && budget.KeepsCommonOverride(from, to, o.Amount)
+	if o.Key == "" && !kept {
+		e.ended.add(text)
+		return
+	}
+	before := o.Amount
+	o.Amount = budget.LimitAmount{Metric: from.Metric, Per: from.Per, Kind: from.Kind,
+		Amount: o.Amount, Burst: o.Burst}.Resolve(to).Amount
+	if o.Amount != before || o.Amount > 0 && from.Per != to.Per {
+		e.scaled.add(fmt.Sprintf("%s becomes %s=%s", text, limitname.Title(to, next.Limits),
+			money.Amount(o.Amount, to.Metric)))
+	}
+	if o.Key == "" {
+		e.common.add(formatOverride(to, next, o))
+	}
+}
+
+func formatOverride(l budget.Limit, b budget.Budget, o admin.Override) string {
+	text := limitname.Title(l, b.Limits) + "=" + money.Amount(o.Amount, l.Metric)
+	if o.Key != "" {
+		text += fmt.Sprintf(" for key %q", keymatch.Name(b.KeyTemplate(), o.Key))
+	}
+	return text
+}

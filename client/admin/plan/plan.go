@@ -1,0 +1,210 @@
+// Package plan computes and applies the changes that bring a cluster's budgets and key settings in
+// line with budget files, and exports them. Everything is validated before anything is changed.
+//
+// The package keeps no state outside a Plan. The budget commands prepare a Plan, print it and apply
+// it. The agent and the gateway do so through package configsync. Package ownership decides what
+// becomes of each setting.
+package plan
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/internal/ownership"
+)
+
+// Plan is an ordered list of budget changes.
+type Plan struct {
+	Steps []Step // parents are put first, and deleted last
+	// DenialWarnings name the limits that may deny all requests for a long time after the change, and
+	// the requests that become invalid.
+	DenialWarnings []string
+	// OverrideWarnings name the overrides, blocks, resets, credits and slots that the change ends,
+	// and the regional budgets in which it may take effect late.
+	OverrideWarnings []string
+	// Notes name effects that need no confirmation, such as overrides that are scaled, and settings
+	// that stay although the files do not have them.
+	Notes []string
+	// Unrecorded is set by Apply if the client has no permission to record the source of a setting
+	// that does not change.
+	Unrecorded error
+
+	options Options
+	waves   int // the number of waves in Steps
+}
+
+// Step creates, updates or deletes one budget, and sets its keys.
+type Step struct {
+	Desired budget.Budget // has only a name if Delete is set
+	Delete  bool
+	// Result is nil until the step has been applied. A step without effect has one from the start.
+	Result *Result
+
+	current   budget.Budget // has no name if the budget does not exist
+	revision  uint64        // of current
+	unchanged bool          // the budget's definition; its keys may change
+	newRecord bool          // its owner or its source changes
+	writer    ownership.Writer
+	keys      keyChanges
+	// namedAccounts says that keys keep their accounts by name: see template.go.
+	namedAccounts bool
+	// dropsDefaultMetric says that the cluster's version cannot store Budget.DefaultMetric.
+	dropsDefaultMetric bool
+	// interim is Desired with the plans that keys still have. If it is set, it is put first, and
+	// Desired after the keys have moved.
+	interim *budget.Budget
+	// wave orders the steps. A change waits for earlier changes of its ancestors and descendants; the
+	// steps of one wave may run concurrently.
+	wave int
+}
+
+// stored returns Desired as the cluster stores it in place of the current budget.
+func (s *Step) stored() budget.Budget {
+	b := s.Desired.Adopt(s.current).FitBlocked()
+	if s.dropsDefaultMetric {
+		b.DefaultMetric = ""
+	}
+	return b
+}
+
+func (s *Step) isNoOp() bool { return s.unchanged && s.keys.changed == 0 }
+
+// FileError reports that budget files cannot be applied to the existing budgets.
+type FileError struct{ error }
+
+// Unwrap returns the problems.
+func (e FileError) Unwrap() error { return e.error }
+
+// Options select what a plan may change. The zero value is 'leased budget apply' without flags: of
+// what the files omit, it removes only the settings that it has written.
+type Options struct {
+	// Writers has the source of each budget that a process writes. Other budgets are applied.
+	Writers map[string]ownership.Writer
+	// Prune deletes the budgets in Scope that the files omit and no other source has. In the others,
+	// it removes the settings that the files omit, and permanent plan assignments and overrides if the
+	// budget has a list of keys.
+	Prune bool
+	Scope Scope
+	// Unblock lifts the permanent blocks of listed keys that the files do not block. With Prune, it
+	// also lifts those of unlisted keys.
+	Unblock bool
+	// Reapplied names the budgets whose lists of keys have been applied before, but not recorded.
+	// Their temporary blocks and overrides do not start again.
+	Reapplied map[string]bool
+	// Conditions apply to the first change of each budget in the files.
+	Conditions []admin.Condition
+}
+
+// Prepare plans how to apply the files, and fails if the cluster would reject any step. It changes
+// nothing. It may need many requests, and calls onResponse, perhaps concurrently, as they progress.
+func (o Options) Prepare(
+	ctx context.Context, c *admin.Client, files *budgetfile.Parsed, onResponse func(),
+) (*Plan, error) {
+	p, err := o.Diff(ctx, c, files, onResponse)
+	if err != nil {
+		return nil, err
+	}
+	return p, p.check(ctx, c, onResponse)
+}
+
+// Diff is Prepare without the check of permissions, conditions, cluster version and capacity, so it
+// needs only the permission to read.
+func (o Options) Diff(
+	ctx context.Context, c *admin.Client, files *budgetfile.Parsed, onResponse func(),
+) (*Plan, error) {
+	if o.Prune && len(files.Budgets) == 0 {
+		return nil, FileError{errors.New("the files have no budgets, so pruning would delete all")}
+	}
+	r, err := newReader(ctx, c, onResponse)
+	if err != nil {
+		return nil, err
+	}
+	pruned, spared := o.prunable(r, files.Budgets)
+	texts := files
+	files, merges := o.merge(files, r)
+	p, err := newPlan(files, r.budgets, pruned)
+	if err != nil {
+		return nil, FileError{err}
+	}
+	p.options = o
+	p.describeCallers(r, texts.Budgets)
+	if len(spared) > 0 {
+		p.Notes = append(p.Notes, fmt.Sprintf("these budgets are not pruned, because another source has "+
+			"them: %s; 'leased budget delete' deletes one", &sample{spared[:min(len(spared), maxSampled)],
+			len(spared)}))
+	}
+	for i := range p.Steps {
+		s := &p.Steps[i]
+		m := merges[s.Desired.Name]
+		if m.Foreign {
+			continue
+		}
+		s.writer = o.writer(files, s.Desired.Name)
+		s.newRecord = m.NewRecord || s.stored().Owner != s.current.Owner
+		p.describeMerge(s, m)
+		p.describeTemplate(r, s)
+		if err := p.planKeys(ctx, r, s, files); err != nil {
+			return nil, err
+		}
+		p.describeKeyDenials(ctx, r, s)
+		if err := p.describeOverrides(ctx, r, s); err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
+}
+
+// newPlan plans how to put the budgets of the files and delete the pruned ones.
+func newPlan(files *budgetfile.Parsed, existing []admin.BudgetStatus, pruned []string) (*Plan, error) {
+	if err := validateResult(files, existing, pruned); err != nil {
+		return nil, err
+	}
+	p, err := order(files, existing, pruned)
+	if err != nil {
+		return nil, err
+	}
+	statuses := byName(existing)
+	for i := range p.Steps {
+		s := &p.Steps[i]
+		st := statuses[s.Desired.Name]
+		s.revision = st.Revision
+		for _, warning := range s.denialWarnings(st.Limits) {
+			if s.Desired.Mode == budget.ModeShadow {
+				warning += " (not enforced for requests in shadow mode)"
+			}
+			p.DenialWarnings = append(p.DenialWarnings, warning)
+		}
+		p.OverrideWarnings = append(p.OverrideWarnings, s.regionalWarnings()...)
+		p.OverrideWarnings = append(p.OverrideWarnings, s.slotWarnings(st.Limits)...)
+		p.Notes = append(p.Notes, s.firstHitNotes()...)
+	}
+	return p, nil
+}
+
+// Removals returns the names of the budgets that the plan deletes, and the number of keys that lose
+// a setting because of Prune or Unblock.
+func (p *Plan) Removals() (budgets []string, keys int) {
+	for i := range p.Steps {
+		if p.Steps[i].Delete {
+			budgets = append(budgets, p.Steps[i].Desired.Name)
+		}
+		keys += p.Steps[i].keys.reduced
+	}
+	return budgets, keys
+}
+
+// Log logs the warnings and notes of the plan.
+func (p *Plan) Log(log *slog.Logger) {
+	for _, warning := range slices.Concat(p.OverrideWarnings, p.DenialWarnings) {
+		log.Warn("a budget change has a side effect", "effect", warning)
+	}
+	for _, note := range p.Notes {
+		log.Warn("a note about the configuration's budgets", "note", note)
+	}
+}

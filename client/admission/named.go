@@ -1,0 +1,155 @@
+package admission
+
+import (
+	"context"
+	"hash/maphash"
+	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admission/errs"
+)
+
+// This file makes a local reservation idempotent if its caller names it with Request.ID.
+
+// pendingReservation is the request in progress for a named reservation.
+type pendingReservation struct {
+	request  uint64
+	cancel   context.CancelFunc
+	done     chan struct{}
+	released bool // guarded by the table's mu
+}
+
+var (
+	hashSeed = maphash.MakeSeed()
+
+	errOtherArguments = invalidf("id: is in use by a reservation with other arguments")
+)
+
+// hashMap returns a hash that does not depend on the order of iteration.
+func hashMap[V comparable](m map[string]V) (sum uint64) {
+	type entry struct {
+		name  string
+		value V
+	}
+	for name, value := range m {
+		sum += maphash.Comparable(hashSeed, entry{name, value})
+	}
+	return sum
+}
+
+// hashRequest returns a hash of the arguments that a retry must repeat.
+func hashRequest(r Request) uint64 {
+	return maphash.Comparable(hashSeed, struct {
+		budget       string
+		labels, cost uint64
+		count        int64
+		ttl          time.Duration
+		hold         bool
+	}{r.Budget, hashMap(r.Labels), hashMap(r.Cost), r.Count, r.TTL, r.Hold})
+}
+
+// reserveNamed opens the reservation held, unless an earlier request with its ID has opened it. If
+// such a request is in progress, reserveNamed waits for its result.
+func (s *Service) reserveNamed(ctx context.Context, r Request, held *holding) Decision {
+	ctx, cancel := withCancelIfBlocking(ctx)
+	defer cancel()
+	own := &pendingReservation{request: held.request, cancel: cancel, done: make(chan struct{})}
+	deadline := time.Now().Add(r.MaxWait)
+	for {
+		first, repeated := s.handles.begin(held.key, own)
+		if first == nil {
+			return repeated
+		}
+		if first == own {
+			break
+		}
+		select {
+		case <-first.done:
+			r.MaxWait = max(0, time.Until(deadline))
+		case <-time.After(time.Until(deadline) + callTimeout):
+			return rejection(errs.Errorf(client.ErrOverloaded, "an earlier request with this id is waiting"))
+		case <-ctx.Done():
+			return rejection(ctx.Err())
+		}
+	}
+	d := s.open(ctx, r, client.HoldReservation, held)
+	if released := s.handles.finish(held.key, own); released {
+		return rejection(errCanceled)
+	}
+	return d
+}
+
+// begin returns the request in progress for key, which is own if there was none. If the reservation
+// is open or has ended, it returns nil and the decision for the repeated request.
+func (t *handleTable) begin(
+	key handleKey, own *pendingReservation,
+) (*pendingReservation, Decision) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now, first, held := time.Now(), t.pending[key], t.open[key]
+	if end, found := t.tombstones.get(key, now); found {
+		return nil, rejection(end.err())
+	}
+	switch {
+	case first != nil && first.request != own.request, held != nil && held.request != own.request:
+		return nil, rejection(errOtherArguments)
+	case held != nil:
+		held.connections++
+		return nil, held.decision(held.reservation.Quota(), max(0, held.expiresAt.Sub(now)))
+	case first != nil:
+		return first, Decision{}
+	}
+	t.pending[key] = own
+	return own, Decision{}
+}
+
+// finish ends the request that begin has registered, and reports whether its ID was released.
+func (t *handleTable) finish(key handleKey, own *pendingReservation) (released bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.pending, key)
+	close(own.done)
+	return own.released
+}
+
+// namedKey returns the key of an owner's named holding. If that is known only from a cold start, it
+// has the owner that the caller had then.
+func (t *handleTable) namedKey(h Handle, owner, unverified string) handleKey {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, name := range []string{owner, unverified} {
+		key := handleKey{handle: h, named: true, owner: name}
+		if _, ended := t.tombstones.get(key, time.Now()); ended || t.open[key] != nil {
+			return key
+		}
+	}
+	return handleKey{handle: h, named: true, owner: owner}
+}
+
+// findNamed returns the open reservation that a request wants to close. If there is none, it
+// handles the request: the error is nil if the request repeats the one that closed the reservation,
+// or cancels a reservation that is waiting.
+func (t *handleTable) findNamed(key handleKey, want ending) (*holding, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if held := t.open[key]; held != nil {
+		return held, nil
+	}
+	now, waiting := time.Now(), t.pending[key]
+	end, found := t.tombstones.get(key, now)
+	switch {
+	case found && end == want:
+		return nil, nil
+	case found && end.state != canceledEarly:
+		return nil, end.err()
+	case want.state != canceled:
+	case waiting != nil:
+		waiting.released = true
+		waiting.cancel()
+		t.tombstones.add(key, want, now)
+		return nil, nil
+	default:
+		t.tombstones.add(key, ending{state: canceledEarly}, now)
+	}
+	return nil, ErrUnknownHandle
+}

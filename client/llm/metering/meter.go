@@ -1,0 +1,195 @@
+package metering
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/client/wallet"
+	"github.com/leased-io/leased/internal/cost"
+)
+
+// meter holds the estimate and the reservations of one HTTP request, or of one response on a
+// WebSocket.
+type meter struct {
+	engine   *Engine
+	call     *Call
+	accounts []*account // in acquisition order; empty if the request is not limited
+	family   string
+	pauseKey string // see Call.pauseKey
+	request  dialect.Request
+	estimate dialect.Estimate
+	addedCap addedCap
+	// background has the URL and the credentials of a request for a background response, once that
+	// is sent. It is nil for other requests.
+	background *http.Request
+
+	waited     time.Duration
+	failedOver bool
+	refunded   []*account // no longer in accounts, but charged the money that the provider bills
+
+	mu      sync.Mutex // guards answer and settled: a context may end while its body is read
+	answer  *dialect.Answer
+	settled bool
+}
+
+// newMeter finds the accounts of a request to an upstream (see upstreamOf), and estimates it.
+func (e *Engine) newMeter(ctx context.Context, c *Call, r dialect.Request, upstream string) *meter {
+	m := &meter{engine: e, call: c, request: r, family: c.Provider.Family(r.Model)}
+	m.accounts = c.accounts(ctx, m.family)
+	m.pauseKey = c.pauseKey(m.family, m.accounts, upstream)
+	m.estimate = e.estimator.Estimate(m.family, r)
+	return m
+}
+
+// cost returns what a usage and its price draw on an account. Every metered cost is computed here.
+// A request takes one slot of each concurrency limit.
+func (m *meter) cost(a *account, u dialect.Usage, microdollars int64) client.Cost {
+	cost := m.call.Provider.Cost(m.family, u, a.status.Names...)
+	for _, name := range a.status.Names {
+		switch {
+		case name == dialect.Microdollars:
+			cost[name] = microdollars
+		case limitsConcurrency(&a.status, name):
+			cost[name] = min(u.Requests, 1)
+		default: // a cost needs at least one name, even if the budget has only unknown metrics
+			cost[name] = min(cost[name], int64(budget.MaxAmount))
+		}
+	}
+	return cost
+}
+
+// estimateCost sets the cost that the request reserves of an account.
+func (m *meter) estimateCost(a *account) error {
+	var price int64
+	usage := m.reservedUsage(a)
+	a.money = wallet.Request{}
+	if a.has(dialect.Microdollars) && m.estimate.Requests > 0 {
+		var err error
+		enforced := a.enforcesDollars() // shadow mode needs no price
+		if a.money, err = m.moneyRequest(); err != nil && enforced {
+			return err
+		}
+		if a.upstream && m.call.HasFallback && !a.money.Elastic {
+			a.money.Least, a.money.Margin = a.money.Amount, 0
+		}
+		if price, err = m.price(usage); err != nil && enforced {
+			return err
+		}
+		if price == 0 { // an exhausted limit would admit a cost of 0
+			price, _ = m.price(largeUsage)
+			price = min(price, 1)
+		}
+		a.money.Amount = max(a.money.Amount, min(price, 1))
+	}
+	a.cost = m.cost(a, usage, price)
+	return nil
+}
+
+// keepAccountsWith drops the accounts whose budgets do not declare a metric.
+func (m *meter) keepAccountsWith(metric string) {
+	m.accounts = slices.DeleteFunc(m.accounts, func(a *account) bool { return !a.has(metric) })
+}
+
+// checkFailover refunds the caller's rate limits if the request is going to be sent elsewhere.
+func (m *meter) checkFailover(resp *http.Response, err error) {
+	if m.call.WillRetry == nil || !m.call.WillRetry(resp, err) {
+		return
+	}
+	m.failedOver = true
+	m.accounts = slices.DeleteFunc(m.accounts, func(a *account) bool {
+		if !a.upstream {
+			a.reservation.Cancel()
+			m.refunded = append(m.refunded, a)
+		}
+		return !a.upstream
+	})
+}
+
+// end settles with what has been read of the response. Only the first call counts.
+func (m *meter) end() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.settled {
+		m.settled = true
+		if result := m.answer.Result(); !m.deferSettlement(result) {
+			m.settle(result)
+		}
+	}
+}
+
+// settle charges the result of an admitted request to its accounts, and frees its slots. Only the
+// upstream's account is charged what the provider counts beyond the usage that it bills.
+func (m *meter) settle(result dialect.Result) {
+	m.settleWith(result,
+		func(i int, cost client.Cost) error { return m.accounts[i].reservation.Settle(cost) })
+}
+
+// settleWith is settle with a function that charges each account, by index, its final cost.
+func (m *meter) settleWith(result dialect.Result, charge func(int, client.Cost) error) {
+	if m.request.Model == "" && strings.HasPrefix(m.call.Route.Path, "videos") {
+		m.request.Model = result.Model // an edit uses the model of the original video
+	}
+	billed := m.billed(result)
+	price, err := m.price(billed)
+	if m.unbilled() {
+		price, err = 0, nil
+	}
+	m.settleFunds(result, billed, price, err == nil)
+	for i, a := range m.accounts {
+		if a.onlyFunds() {
+			continue
+		}
+		used := billed
+		if a.upstream {
+			used = m.call.Provider.Settle(m.estimate, result)
+		}
+		cost := m.cost(a, used, price)
+		if err != nil || a.funds != nil {
+			delete(cost, dialect.Microdollars) // the limiter is charged what it has reserved
+		}
+		if err := charge(i, cost); err != nil {
+			m.call.Logger.Warn("failed to settle request", "budget", a.status.Budget, "error", err)
+		}
+	}
+	m.engine.estimator.Learn(m.family, m.request, result)
+	m.observe(Report{Usage: billed, Microdollars: price})
+}
+
+// cancel refunds an admitted request that was not sent.
+func (m *meter) cancel() {
+	release(m.accounts)
+	release(m.refunded)
+	m.observe(Report{})
+}
+
+// chargeUnreserved charges a result that no request was admitted for. It does not wait for
+// capacity: what exceeds the available credits becomes debt.
+func (m *meter) chargeUnreserved(ctx context.Context, result dialect.Result) {
+	m.estimate = dialect.Estimate{}
+	m.accounts = slices.DeleteFunc(m.accounts, func(a *account) bool {
+		a.cost = m.cost(a, dialect.Usage{}, 0)
+		err := m.reserveOne(cost.AlreadyAdmitted(ctx), a, false)
+		if err != nil {
+			_ = a.reserveFunds(ctx, false) // of 0, which cannot fail
+			m.refunded = append(m.refunded, a)
+			m.call.Logger.Warn("failed to charge response", "budget", a.status.Budget, "error", err)
+		}
+		return err != nil
+	})
+	m.settle(result)
+}
+
+// observe completes the request's report and delivers it.
+func (m *meter) observe(r Report) {
+	if m.call.Observe != nil {
+		r.Model, r.Family, r.Waited, r.FailedOver = m.request.Model, m.family, m.waited, m.failedOver
+		m.call.Observe(r)
+	}
+}

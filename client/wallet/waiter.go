@@ -1,0 +1,181 @@
+package wallet
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/spend"
+	"github.com/leased-io/leased/transport/reports/queuedepth"
+)
+
+// maxWaiters bounds the waiting requests of one account.
+const maxWaiters = 1 << 14
+
+// waiter is a request that needs a hold of its own. The Reporter's mu guards it.
+type waiter struct {
+	wallet  *Wallet
+	account *account
+	id      uint64
+	asked   uint64 // the number of the last report with its ask
+	// It asks for amount, which is most unless that cannot be had.
+	amount, most, least budget.Credits
+	typical, margin     budget.Credits
+	waits, elastic      bool
+	shares              bool      // see share
+	queued              bool      // it has waited for the reservations of others
+	since, deadline     time.Time // deadline may be zero
+
+	onHeld func() // see Request.OnHeld
+
+	// err is the latest rejection, and final once done is closed.
+	err         error
+	reservation *Reservation
+	done        chan struct{}
+	finished    bool
+	depth       *queuedepth.Waiter // set after the first denial
+}
+
+// await asks the cluster for a hold, and returns it or the reason why there is none.
+func (w *Wallet) await(
+	ctx context.Context, q Request, amount, typical budget.Credits,
+) (*Reservation, error) {
+	untilOutage, decision, shadow := w.Policy.Timeouts(q.Wait)
+	waits := q.Wait && !shadow
+	wt := &waiter{wallet: w, amount: amount, most: amount, least: min(cmp.Or(clamp(q.Least), amount),
+		amount), waits: waits, elastic: q.Elastic, since: time.Now(), done: make(chan struct{}),
+		typical: typical, margin: clamp(q.Margin), shares: q.Elastic && q.Exclusive, onHeld: q.OnHeld}
+	if shadow {
+		wt.least, wt.margin = amount, 0 // shadow mode must not shorten a response
+	}
+	wt.deadline, _ = ctx.Deadline()
+	if err := w.join(wt, untilOutage <= 0); err != nil {
+		return nil, err
+	}
+	if w.Waiting != nil {
+		w.Waiting.Add(1)
+		defer w.Waiting.Add(-1)
+	}
+	timer := time.NewTimer(min(untilOutage, decision))
+	defer timer.Stop()
+	for {
+		select {
+		case <-wt.done:
+			return wt.reservation, wt.err
+		case <-ctx.Done():
+			return w.leave(wt, nil, ctx.Err())
+		case <-timer.C:
+		}
+		// A cluster that fell silent just after the request arrived is down, not overloaded.
+		if untilOutage, _, _ = w.Policy.Timeouts(q.Wait); untilOutage <= 0 {
+			return w.leave(wt, ErrOutage, nil)
+		} else if !waits && time.Since(wt.since) >= 2*decision {
+			return w.leave(wt, nil, ErrOverloaded)
+		}
+		timer.Reset(min(untilOutage, decision))
+	}
+}
+
+// join queues a waiter, or says why it cannot get a hold.
+func (w *Wallet) join(wt *waiter, outage bool) (err error) {
+	r := w.Reporter
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	a, err := w.accountLocked()
+	switch {
+	case err != nil:
+		return err
+	case r.refusal != nil:
+		return r.refusal
+	case len(a.waiters) >= maxWaiters, len(r.queue) >= maxQueued:
+		return ErrOverloaded
+	case outage:
+		return ErrOutage
+	}
+	r.lastWaiter++
+	wt.account, wt.id, a.waiters = a, r.lastWaiter, append(a.waiters, wt)
+	if d := a.denial; d != nil && wt.amount > d.Left && wt.since.Before(a.recheck) && !wt.deny(d) {
+		return nil // it was rejected, or waits for the next poll
+	}
+	r.askLocked(a)
+	return nil
+}
+
+// leave ends a wait with an error, or else with the latest rejection, or else with a fallback.
+func (w *Wallet) leave(wt *waiter, err, fallback error) (*Reservation, error) {
+	w.Reporter.mu.Lock()
+	defer w.Reporter.mu.Unlock()
+	wt.finish(nil, cmp.Or(err, wt.err, fallback))
+	return wt.reservation, wt.err
+}
+
+// finish removes the waiter from its queue with a result. Only the first call counts.
+func (wt *waiter) finish(res *Reservation, err error) {
+	if wt.finished {
+		return
+	}
+	a := wt.account
+	i := slices.Index(a.waiters, wt)
+	a.waiters = slices.Delete(a.waiters, i, i+1)
+	if wt.reservation, wt.err, wt.finished = res, err, true; res != nil {
+		res.queued = wt.queued
+	}
+	wt.depth.Leave()
+	close(wt.done)
+}
+
+// deny applies a decision that is no grant. It reports whether to ask again at once, for less.
+func (wt *waiter) deny(d *spend.Decision) (again bool) {
+	rejection := &Rejection{Decision: *d, Need: wt.least}
+	switch {
+	case d.Outcome == spend.Undecided:
+		return true
+	case d.Outcome == spend.TooLarge && wt.least-wt.margin <= d.Left:
+		if wt.least > d.Left {
+			wt.least, wt.margin = d.Left, wt.margin-(wt.least-d.Left)
+		}
+		wt.amount, wt.most, wt.elastic = wt.share(d.Left), d.Left, true
+		return true
+	case d.Outcome != spend.Denied || d.Balances[d.Limit].Limit.Blocked:
+		wt.finish(nil, rejection)
+		return false
+	case d.RefillsSoon() && !wt.elastic:
+		rejection.Need = wt.most
+	case wt.least <= d.Left && d.Left+d.Held < wt.most && d.Held < d.Left:
+		// These are the last dollars. Only one request at a time can take them, since it then holds more
+		// than the others can refund.
+		wt.amount = wt.share(d.Left)
+		return true
+	}
+	wt.amount, wt.err, wt.queued = wt.most, rejection, wt.queued || rejection.Pending()
+	// While this process has requests in flight, they are the likely holders, and will end soon.
+	if wt.onHeld != nil && !wt.finished && d.Held > 0 && wt.account.open == 0 {
+		wt.onHeld()
+	}
+	inTime := wt.deadline.IsZero() || d.RetryAfter <= max(time.Until(wt.deadline), spend.ShortWait)
+	if !wt.waits || !rejection.Pending() && !inTime {
+		wt.finish(nil, rejection)
+	}
+	wt.track()
+	return false
+}
+
+// share returns how much the waiter takes of the last money. A job without output caps holds it for
+// hours and is not bounded by it, so it leaves a quarter to other requests.
+func (wt *waiter) share(left budget.Credits) budget.Credits {
+	if wt.shares {
+		return max(wt.least, left-left/4)
+	}
+	return left
+}
+
+// track adds a waiter that was denied to the queue depth, unless it has finished.
+func (wt *waiter) track() {
+	if wt.finished || wt.depth != nil {
+		return
+	}
+	a := wt.wallet.Account()
+	wt.depth = wt.wallet.Depth.Join(queuedepth.AccountOf(a.Budget, a.Key, a.Labels), nil, nil)
+}
