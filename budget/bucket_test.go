@@ -94,11 +94,10 @@ func TestBucket(t *testing.T) {
 		}
 		now := budget.Instant(rapid.Int64Range(0, int64(time.Hour)).Draw(t, "begin"))
 		k := tank{limit: l, tokens: new(big.Rat).SetInt64(int64(capacityOf(l))), at: now}
-		var a budget.Account
-		a.Fill(capacityOf(l), now)
+		a := budget.Account{Tokens: capacityOf(l), At: now}
 		window := l.WindowAt(now)
 		advance := func(to budget.Instant) {
-			a.Advance(k.limit, k.was, l.End(window), to)
+			a = k.limit.Advance(a, k.was, l.End(window), to)
 			k.run(to)
 			now = to
 			window = l.WindowAt(now)

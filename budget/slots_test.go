@@ -1,6 +1,7 @@
 package budget_test
 
 import (
+	"math"
 	"slices"
 	"testing"
 
@@ -39,7 +40,7 @@ func TestSlots(t *testing.T) {
 		{16, func() bool { return a.Extend(16, 26, 1) }, false, 1, []budget.Out{{20, 4}}},
 		{20, func() bool { return charge(6) }, false, 5, nil},
 	} {
-		a.Lapse(step.at)
+		a = slotsLimit.Advance(a, nil, math.MaxInt64, step.at)
 		if got := step.do(); got != step.ok {
 			t.Fatalf("step %d: got %t, want %t: %+v", i, got, step.ok, a)
 		}
@@ -52,17 +53,17 @@ func TestSlots(t *testing.T) {
 	}
 }
 
-// TestFreeAt tells when there is room if nobody does anything.
-func TestFreeAt(t *testing.T) {
+// TestSlotsReadyAt tells when there is room if nobody does anything.
+func TestSlotsReadyAt(t *testing.T) {
 	a := budget.Account{At: 3, Used: 4, Out: []budget.Out{{5, 1}, {9, 3}}}
 	for n, want := range map[budget.Credits]budget.Instant{1: 3, 2: 5, 3: 9, 5: 9, 6: 1<<63 - 1} {
-		if got := a.FreeAt(slotsLimit, n); got != want {
+		if got := slotsLimit.ReadyAt(a, n, 0); got != want {
 			t.Errorf("%d slots: got %d, want %d", n, got, want)
 		}
 	}
 	lower := slotsLimit
 	lower.Amount = 2
-	if got := a.FreeAt(lower, 1); got != 9 {
+	if got := lower.ReadyAt(a, 1, 0); got != 9 {
 		t.Errorf("one of two where four are out: got %d, want 9", got)
 	}
 	if lower.Amount = 1; a.Left(lower, 0) != 0 || !a.Extend(5, 13, 1) {

@@ -41,10 +41,6 @@ type LimitStatus struct {
 	// credits were left. It is 0 if none does.
 	RetryAfter time.Duration
 	DeniedLeft budget.Credits
-	// Low is LowWater.
-	//
-	// Deprecated: use LowWater.
-	Low budget.Credits
 }
 
 // Status describes the holder.
@@ -66,7 +62,6 @@ func (h *Holder) Status(now Reading) Status {
 			Owed:  l.debt,
 		}
 		st.LowWater = l.policy.lowWater(l.view(now), s.RTT)
-		st.Low = st.LowWater
 		st.Target = min(l.ceiling, h.backlog[i]+l.policy.ahead(l.view(now), s.RTT))
 		if l.denial.stands(now) {
 			st.RetryAfter, st.DeniedLeft = elapsed(now.Mono, l.denial.until), l.denial.left
