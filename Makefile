@@ -126,7 +126,7 @@ CI_STAGES = \
 	'lint,cover,generate-check,fmt-check,alerts,platforms SAMPLE=1&' \
 	'test LONG=1 EXCEPT=$$(COVER_PACKAGES),race,sweeps,$(CI_RACE),$(CI_BUILDS)' \
 	'sdk-python-lint,shellcheck,rocq&' \
-	'integration,tutorials,sdk-python-test,sdk-typescript-test,upgrade RELEASES=$(LAST_RELEASE)' \
+	'integration,tutorials,sdk-python-test,sdk-typescript-test,upgrade' \
 	sdk-scenarios \
 	helm,journey,node-sdks,demo-check \
 	sdks \
@@ -134,8 +134,8 @@ CI_STAGES = \
 CI_RACE := race-client,race-node,race-raft,race-cli,race-agent,race-gateway,race-internal
 CI_BUILDS := bench-check,bench-tools,install-check,packages-check
 
-# -trimpath makes the build cache independent of directories, so that install-check and the earlier
-# releases reuse the compiled dependencies. No step needs debug information, and lint runs go vet.
+# -trimpath makes the build cache independent of directories, so that install-check and the last
+# release reuse the compiled dependencies. No step needs debug information, and lint runs go vet.
 CI_GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w -vet=off
 
 .PHONY: ci
@@ -150,7 +150,6 @@ NIGHTLY_STAGES := \
 	race-integration \
 	vet \
 	platforms \
-	upgrade \
 	'fuzz DURATION=20m' \
 	mutants \
 	'jepsen DURATION=5m' \

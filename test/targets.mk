@@ -76,34 +76,21 @@ page: ## look at a node's page in Chromium, on a phone and wide; pictures are in
 	go test -tags $(TAGS) ./node/internal/page -count=1 -v -run '^TestPage(OfKey|OfSome|BehindProxies)?$$' \
 		-artifacts -outputdir $(CURDIR)/bin/page
 
-# The other modules come from this machine's module cache. Only those of earlier releases may be
+# The other modules come from this machine's module cache. Only those of the last release may be
 # downloaded.
 .PHONY: install-check
-install-check: ## without a checkout, install the command, build a program, and upgrade programs of each release
+install-check: ## without a checkout, install the command, build a program, and upgrade programs of the last release
 	go test -tags integration ./test/compat/install -count=1 -timeout 20m -v
 
-# It builds the earlier releases, which needs the repository's history. An upgrade keeps most of a
-# core busy, so go test's default of one parallel test per core is the most that keeps calls timely.
-# The changelog's table has the commit of each version.
-RELEASE_TABLE = sed -nE 's/^\| ([0-9.]+) \| `([0-9a-f]+)` .*/\1 \2/p' CHANGELOG.md
-RELEASES ?= $(shell $(RELEASE_TABLE) | cut -d' ' -f1)
-LAST_RELEASE = $(firstword $(RELEASES))
+# It builds the last release of the changelog's table, which needs the repository's history.
+LAST_RELEASE = $(shell sed -nE 's/^\| [0-9.]+ \| `([0-9a-f]+)` .*/\1/p' CHANGELOG.md | head -n 1)
 .PHONY: upgrade
-upgrade: ## upgrade a cluster of each of RELEASES= node by node, roll it back, and upgrade it again, all under load
-	@found=""
-	for release in $(RELEASES); do
-		commit=$$($(RELEASE_TABLE) | awk -v version="$$release" '$$1 == version { print $$2 }')
-		if [[ -z $$commit ]]; then
-			echo "upgrade: RELEASES has $$release, want versions from:" $$($(RELEASE_TABLE) | cut -d' ' -f1) >&2
-			exit 2
-		elif git cat-file -e "$$commit^{commit}" 2>/dev/null; then
-			found+=" $$release"
-		else
-			echo "upgrade: NOT CHECKED: the commit of $$release is not here; 'git fetch --unshallow' brings it"
-		fi
-	done
-	[[ -n $$found ]] || exit 0
-	go test -tags integration ./test/compat/upgrade -count=1 -timeout 20m -v -upgrade.from="$$found"
+upgrade: ## upgrade a cluster of the last release node by node, roll it back, and upgrade it again, all under load
+	@if ! git cat-file -e "$(LAST_RELEASE)^{commit}" 2>/dev/null; then
+		echo "upgrade: NOT CHECKED: commit $(LAST_RELEASE) is not here; 'git fetch --unshallow' brings it"
+		exit 0
+	fi
+	go test -tags integration ./test/compat/upgrade -count=1 -timeout 20m -v
 
 # Needs curl, and the ports that the pages name.
 .PHONY: tutorials

@@ -13,9 +13,6 @@ import (
 	"github.com/leased-io/leased/client/admission/authz"
 )
 
-// zeroCostVersion is the cluster version of the first agents that denied a blocked key's cost of 0.
-const zeroCostVersion = 9
-
 // checkBlockedKey fails the test if today's admission service admits a blocked key at a cost of 0.
 func (c *cluster) checkBlockedKey() {
 	c.t.Helper()

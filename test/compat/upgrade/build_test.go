@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"github.com/leased-io/leased/test/testcluster"
@@ -27,15 +28,22 @@ func build(t *testing.T, module string) binaries {
 		testcluster.Build(t, module, loadPackage)}
 }
 
-// buildRelease builds a release from the repository's history, with the load of this one.
-func buildRelease(t *testing.T, commit string) binaries {
+// releaseRow matches a row of the changelog's table of releases, which starts with the latest.
+var releaseRow = regexp.MustCompile("(?m)^\\| [0-9.]+ \\| `([0-9a-f]+)` ")
+
+// buildLastRelease builds the last release from the repository's history, with today's load.
+func buildLastRelease(t *testing.T) binaries {
 	t.Helper()
-	dir := t.TempDir()
+	changelog, err := os.ReadFile(filepath.Join(root, "CHANGELOG.md"))
+	row := releaseRow.FindSubmatch(changelog)
+	if row == nil {
+		t.Fatalf("the changelog has no table of releases: %v", err)
+	}
+	commit, dir := string(row[1]), t.TempDir()
 	archive := filepath.Join(dir, "release.tar")
 	for _, args := range [][]string{
 		{"git", "-C", root, "archive", "-o", archive, commit, ":!*_test.go", ":!*/testdata/*"},
 		{"tar", "-C", dir, "-xf", archive},
-		{"../pin-versions.sh", dir},
 	} {
 		out, err := exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput()
 		if err != nil {

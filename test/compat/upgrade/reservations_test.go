@@ -12,12 +12,9 @@ import (
 	"github.com/leased-io/leased/client"
 )
 
-// replaceVersion is the first cluster version with all that useReservations needs.
-const replaceVersion = 6
-
-// useReservations makes the requests whose outcome depends on the cluster version: a denied
-// replacement, an overrun, and an edit of two limits of one metric. If a node decided them by
-// another version than its peers, the trace would show that the replicas differ.
+// useReservations makes requests with intricate rules: a denied replacement, an overrun, and an
+// edit of two limits of one metric. If the releases decided them differently, the trace would show
+// that the replicas differ.
 func (c *cluster) useReservations() {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)

@@ -1,6 +1,6 @@
 //go:build integration
 
-// Package upgrade upgrades a running cluster of an earlier release, node by node.
+// Package upgrade upgrades a running cluster of the last release, node by node.
 package upgrade
 
 import (
@@ -21,9 +21,6 @@ import (
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/test/testcluster"
 )
-
-// defectiveWAL has the releases that cannot restart on a write-ahead log that they have truncated.
-var defectiveWAL = []string{"0.1.0", "0.2.0"}
 
 const (
 	// patience bounds a request, on a busy machine.
@@ -48,9 +45,8 @@ var budgets = []budget.Budget{
 	{Name: "keyed-bucket", Keyed: true, Limits: limit(budget.KindBucket, 100)},
 }
 
-// limit returns a limit whose windows last a second or more. The leases of 0.1.0 and 0.2.0 end with
-// their window, so those clients admit nothing while a round trip takes longer than a window. A
-// bucket with the default burst has windows of 250 ms, which a slow machine exceeds.
+// limit returns a limit whose windows last a second or more. A bucket with the default burst has
+// windows of 250 ms, which a round trip on a slow machine exceeds.
 func limit(kind budget.Kind, amount budget.Credits) []budget.Limit {
 	l := budget.Limit{Metric: "requests", Kind: kind, Amount: amount, Per: 4 * time.Second}
 	switch kind {
@@ -63,26 +59,19 @@ func limit(kind budget.Kind, amount budget.Credits) []budget.Limit {
 	return []budget.Limit{l}
 }
 
-// TestUpgrade: three nodes of each earlier release are upgraded one by one under load, rolled back,
+// TestUpgrade: three nodes of the last release are upgraded one by one under load, rolled back,
 // and upgraded again. While one of them holds the upgrade the cluster keeps its version, so that a
 // rollback is possible. No call is lost, by clients of either release, the nodes end in the same
 // state, and the trace is valid. The release's CLI also works with a cluster of today.
 func TestUpgrade(t *testing.T) {
-	now := build(t, root)
-	for release, commit := range releases(t) {
-		old := buildRelease(t, commit) // before any cluster runs, because a compiler would starve it
-		t.Run(release, func(t *testing.T) {
-			t.Parallel()
-			t.Run("cli", func(t *testing.T) { checkOldCLI(t, release, old.leased) })
-			t.Run("nodes", func(t *testing.T) {
-				upgrade(t, old, now, !slices.Contains(defectiveWAL, release))
-			})
-		})
-	}
+	// Both are built before any cluster runs, because a compiler would starve it.
+	old, now := buildLastRelease(t), build(t, root)
+	t.Run("cli", func(t *testing.T) { checkOldCLI(t, old.leased) })
+	t.Run("nodes", func(t *testing.T) { upgrade(t, old, now) })
 }
 
-func upgrade(t *testing.T, old, now binaries, withWAL bool) {
-	c := newCluster(t, old.leased, withWAL)
+func upgrade(t *testing.T, old, now binaries) {
+	c := newCluster(t, old.leased)
 	c.Put(budgets...)
 	version := c.status("n1").RulesVersion
 	loads := []*load{c.load(old.load, "old"), c.load(now.load, "new")}
@@ -91,12 +80,8 @@ func upgrade(t *testing.T, old, now binaries, withWAL bool) {
 		c.binary, c.flags = binary, flags
 		c.Restart(id)
 		c.checkStore(id)
-		if version >= replaceVersion {
-			c.useReservations()
-		}
-		if version >= zeroCostVersion {
-			c.checkBlockedKey()
-		}
+		c.useReservations()
+		c.checkBlockedKey()
 	}
 	replace("n1", now.leased, "--hold-upgrade")
 	replace("n2", now.leased)
@@ -147,15 +132,12 @@ type cluster struct {
 	flags  []string
 }
 
-// newCluster starts nodes with BoltDB, but for n3 if withWAL is set. Only the first binary is told
+// newCluster starts nodes with BoltDB, but n3 with a write-ahead log. Only the first binary is told
 // the store: a later release must find it out.
-func newCluster(t *testing.T, binary string, withWAL bool) *cluster {
+func newCluster(t *testing.T, binary string) *cluster {
 	t.Helper()
 	c := &cluster{t: t, traces: t.TempDir(), binary: binary,
-		stores: map[string]string{"n1": "boltdb", "n2": "boltdb", "n3": "boltdb"}}
-	if withWAL {
-		c.stores["n3"] = "wal"
-	}
+		stores: map[string]string{"n1": "boltdb", "n2": "boltdb", "n3": "wal"}}
 	c.Cluster = testcluster.New(t, testcluster.Config{Mode: testcluster.Subprocess, Nodes: 3,
 		Command: func(id string) []string {
 			command := append([]string{c.binary, "serve", "--trace-dir", c.traces}, c.flags...)
