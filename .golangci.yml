@@ -34,25 +34,20 @@ linters:
     # ("net" covers net/http, "log" covers log/slog, "math/rand" covers v2).
     depguard:
       rules:
-        # Raft is seen by the one file that adapts fsm to it, its tests, and the
-        # packages that run a node.
+        # Only the packages that run a node or read its log import Raft.
         raft:
           list-mode: lax
           files:
             - $all
-            - "!${base-path}/fsm/raft.go"
-            - "!${base-path}/fsm/raft*_test.go"
             - "!${base-path}/node/**"
-            - "!${base-path}/client/internal/machine/**"
             - "!${base-path}/test/testcluster/**"
             - "!${base-path}/cmd/leased/**"
             - "!${base-path}/test/jepsen-lite/**"
             - "!${base-path}/test/compat/**"
             - "!${base-path}/test/properties/spend/**"
-            - "!${base-path}/client/internal/scenarios/**_test.go"
           deny:
             - pkg: github.com/hashicorp/raft
-              desc: only fsm/raft.go, node and the test clusters see hashicorp/raft
+              desc: only node and the test clusters see hashicorp/raft
         # The model test must survive a rewrite of the core, and must not share its mistakes.
         model:
           list-mode: lax

@@ -7,7 +7,7 @@
 //
 // # From a log entry to a grant
 //
-// FSM (raft.go) decodes a committed entry and calls State.Apply (apply.go), which is the action
+// FSM (replica.go) decodes a committed entry and calls State.Apply (apply.go), which is the action
 // Commit of the TLA+ module WindowLease. spec/spec-map.md maps the rules R1 to R10 to the code.
 //
 //  1. An entry that opens an epoch sets the epoch to its Raft term, and does nothing else (R2, R3).

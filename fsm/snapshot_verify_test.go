@@ -3,7 +3,6 @@ package fsm
 import (
 	"bytes"
 	"errors"
-	"io"
 	"strings"
 	"testing"
 
@@ -36,7 +35,7 @@ func TestBrokenInvariantIsReportedAndLoads(t *testing.T) {
 		if err != nil || hash != tt.state.Hash() {
 			t.Fatalf("%s: got hash %q, %v, want %s", tt.want, hash, err, tt.state.Hash())
 		}
-		if err := f.Restore(io.NopCloser(bytes.NewReader(data))); err != nil {
+		if err := f.Restore(bytes.NewReader(data)); err != nil {
 			t.Fatalf("%s: %v", tt.want, err)
 		}
 		for _, got := range []error{violation, f.Violation()} {

@@ -105,7 +105,7 @@ func TestAGrantCountsAsSoonAsTheStateShowsIt(t *testing.T) {
 	denied := Command{Acquire: l.next(l.open(""), 0, 99)}
 	res := l.propose(denied)
 	e := Entry{Epoch: 1, Stamp: l.now, Commands: []Command{{Acquire: more}}}
-	l.apply(logOf(t, l.state.index+1, 1, e), e)
+	l.apply(l.state.index+1, 1, e)
 	if l.Waitlist().Recall(denied, &res); !res.Denial.Recalling {
 		t.Errorf("got %+v, want a recall", *res.Denial)
 	}

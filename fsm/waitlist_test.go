@@ -54,7 +54,7 @@ func keyedBelow(own, parent budget.Limit) []Command {
 
 func (l *leaderTest) commit(commands ...Command) []Result {
 	e := Entry{Epoch: 1, Stamp: l.now, Commands: commands}
-	return l.Apply(logOf(l.t, l.state.index+1, 1, e)).(Applied).Results
+	return l.Apply(logOf(l.t, l.state.index+1, 1, e)).Results
 }
 
 func (l *leaderTest) open(key string) lease.SessionID {

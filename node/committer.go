@@ -14,6 +14,7 @@ import (
 
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/node/internal/metrics"
+	"github.com/leased-io/leased/node/internal/raftfsm"
 	"github.com/leased-io/leased/node/internal/raftio"
 	"github.com/leased-io/leased/trace"
 	"github.com/leased-io/leased/transport"
@@ -90,7 +91,7 @@ func newCommitter(l *leadership, r recorder) *committer {
 // machine is the state machine as raft sees it. It tells the committer when it begins to apply an
 // entry, which a majority has by then.
 type machine struct {
-	*fsm.FSM
+	raftfsm.Adapter
 	committed chan<- struct{}
 	audit     *auditLog
 }
@@ -105,7 +106,7 @@ type applied struct {
 func (m machine) Apply(log *raft.Log) any {
 	tell(m.committed)
 	committed := time.Now()
-	done := m.FSM.Apply(log).(fsm.Applied)
+	done := m.FSM.Apply(log.Index, log.Term, log.Data)
 	m.audit.writeInherited(done.Audit, log)
 	return applied{done, committed}
 }

@@ -29,7 +29,8 @@ func TestReadyOnceReplayed(t *testing.T) {
 		return n
 	}
 	n := started()
-	if n.fsm.Apply(command); !n.hasReplayed() {
+	n.fsm.Apply(command.Index, command.Term, command.Data)
+	if !n.hasReplayed() {
 		t.Error("not ready after the last command")
 	}
 	n = started()

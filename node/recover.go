@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/node/internal/raftfsm"
 	"github.com/leased-io/leased/node/internal/raftio"
 )
 
@@ -112,7 +113,8 @@ func prepareRecovery(dir string, opts RecoverOptions) (r *recovery, err error) {
 	if r.result.Node, err = readNodeID(dir); err != nil {
 		return nil, err
 	}
-	r.end, err = raftio.Salvage(dir, r.state, raftio.NewLogger(slog.New(slog.DiscardHandler)))
+	r.end, err = raftio.Salvage(dir, raftfsm.Adapter{FSM: r.state},
+		raftio.NewLogger(slog.New(slog.DiscardHandler)))
 	if err := cmp.Or(r.state.Err(), err); err != nil {
 		return nil, err
 	}
@@ -173,7 +175,7 @@ func (r *recovery) write(n int) (err error) {
 		if err := writeDurably(filepath.Join(r.dir, recoveringFile), r.result.Cluster); err != nil {
 			return err
 		}
-		if err := raftio.Repair(r.dir, fsm.NewFSM(nil), log); err != nil {
+		if err := raftio.Repair(r.dir, raftfsm.Adapter{FSM: fsm.NewFSM(nil)}, log); err != nil {
 			return incompleteRecovery(err)
 		}
 	}
@@ -213,7 +215,7 @@ func (r *recovery) steps(stores *raftio.Stores) []func() error {
 				return err
 			}
 			extendCheckpoint(r.dir, r.result.LastIndex, r.end.Index, r.end.Term)
-			return stores.WriteSnapshot(r.state, r.end)
+			return stores.WriteSnapshot(raftfsm.Adapter{FSM: r.state}, r.end)
 		},
 		stores.DeleteLog,
 		func() error { return writeDurably(path(diskFile), disk) },

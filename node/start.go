@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/node/internal/metrics"
+	"github.com/leased-io/leased/node/internal/raftfsm"
 	"github.com/leased-io/leased/node/internal/raftio"
 	"github.com/leased-io/leased/trace/hostclock"
 	"github.com/leased-io/leased/transport"
@@ -188,7 +189,8 @@ func (n *Node) startRaft(context.Context) (err error) {
 		}
 	}
 	n.raft, err = raftio.NewRaft(n.raftConfig(),
-		timed{machine{n.fsm, n.committer.committed, audit}, n.cfg.Clock, &n.appliedAt},
+		timed{machine{raftfsm.Adapter{FSM: n.fsm}, n.committer.committed, audit},
+			n.cfg.Clock, &n.appliedAt},
 		n.data.Logs, n.data.Stable, n.data.Snapshots, n.network)
 	if stopped := n.fsm.Err(); stopped != nil { // raft's own error would name every snapshot
 		err = stopped
@@ -240,8 +242,9 @@ func (n *Node) transportConfig() transport.Config {
 		Answered:    n.metrics.Answered,
 		Log:         n.log,
 		Credentials: n.gate.Credentials(),
-		Tracing:     n.cfg.Tracing,
 
+		ServerStats:   serverTracing(n.cfg.Tracing),
+		ForwardStats:  forwardTracing(n.cfg.Tracing),
 		QueryOverview: n.overview,
 		LogAge: func(epoch uint64) (log transport.LogAge) {
 			log.Age, log.Partial = n.logAge.age(epoch)

@@ -101,10 +101,9 @@ func checkCopy(machine *fsm.FSM) (violation, err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer image.Release()
 	r, w := io.Pipe()
 	var writing sync.WaitGroup
-	writing.Go(func() { _ = w.CloseWithError(image.Persist(plainSink{w})) }) // always nil
+	writing.Go(func() { _ = w.CloseWithError(image.Write(w)) }) // always nil
 	defer writing.Wait()
 	defer r.Close() // ends the writer if the reader stops early
 	err = recovered(func() (err error) {

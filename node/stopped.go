@@ -7,6 +7,7 @@ import (
 	"log/slog"
 
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/node/internal/raftfsm"
 	"github.com/leased-io/leased/node/internal/raftio"
 )
 
@@ -16,7 +17,8 @@ import (
 // runs.
 func CopyState(dir string, to io.Writer) error {
 	state := fsm.NewFSM(nil)
-	err := raftio.ReplayStopped(dir, state, raftio.NewLogger(slog.New(slog.DiscardHandler)))
+	err := raftio.ReplayStopped(dir, raftfsm.Adapter{FSM: state},
+		raftio.NewLogger(slog.New(slog.DiscardHandler)))
 	return writeState(dir, state, err, to)
 }
 
@@ -26,7 +28,8 @@ func CopyState(dir string, to io.Writer) error {
 // snapshot is corrupt, or an entry in the middle of the log.
 func SalvageState(dir string, to io.Writer) (warnings []string, err error) {
 	state := fsm.NewFSM(nil)
-	end, err := raftio.Salvage(dir, state, raftio.NewLogger(slog.New(slog.DiscardHandler)))
+	end, err := raftio.Salvage(dir, raftfsm.Adapter{FSM: state},
+		raftio.NewLogger(slog.New(slog.DiscardHandler)))
 	return end.Warnings, writeState(dir, state, err, to)
 }
 
@@ -49,8 +52,7 @@ func writeState(dir string, state *fsm.FSM, err error, to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	defer image.Release()
-	return image.Persist(plainSink{to})
+	return image.Write(to)
 }
 
 // VerifyDataDir reads all of cfg.DataDir, and changes nothing. If Start would refuse the directory,
@@ -68,15 +70,3 @@ func VerifyDataDir(cfg Config) error {
 	}
 	return nil
 }
-
-// plainSink is where a snapshot goes that raft has not asked for.
-type plainSink struct{ io.Writer }
-
-// ID returns no name.
-func (plainSink) ID() string { return "" }
-
-// Close does nothing: the writer is its caller's.
-func (plainSink) Close() error { return nil }
-
-// Cancel does nothing either.
-func (plainSink) Cancel() error { return nil }

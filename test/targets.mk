@@ -48,9 +48,9 @@ race-agent race-cli race-gateway race-internal:
 	@$(call race_test,$(INPUTS:%=%/...))
 
 .PHONY: race-raft
-race-raft: ## run the tests of fsm's Raft adapter and one fault injection run under the race detector
-	@adapter=$$(sed -nE 's/^func (Test\w+).*/\1/p' fsm/raft*_test.go | paste -sd '|')
-	$(RACE_TEST) -run "^($$adapter|TestCluster)$$" ./fsm ./test/jepsen-lite/cluster
+race-raft: ## run the tests of fsm.FSM and one fault injection run under the race detector
+	@replica=$$(sed -nE 's/^func (Test\w+).*/\1/p' fsm/replica*_test.go | paste -sd '|')
+	$(RACE_TEST) -run "^($$replica|TestCluster)$$" ./fsm ./test/jepsen-lite/cluster
 
 .PHONY: race-all
 race-all: ## run all untagged tests under the race detector

@@ -16,12 +16,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/health"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/stats"
 
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
@@ -88,8 +88,21 @@ type Config struct {
 	Log *slog.Logger
 	// Dial connects to another node's API for forwarding; nil means TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Tracing takes the spans of calls; nil: there are none.
-	Tracing trace.TracerProvider
+	// ServerStats observes the calls that the server answers, and ForwardStats those that it
+	// forwards to the leader. A node traces calls with them. Either may be nil.
+	ServerStats, ForwardStats stats.Handler
+}
+
+// statsOptions returns the gRPC options that install the stats handlers.
+func (c Config) statsOptions() (server grpc.ServerOption, forward grpc.DialOption) {
+	server, forward = grpc.EmptyServerOption{}, grpc.EmptyDialOption{}
+	if c.ServerStats != nil {
+		server = grpc.StatsHandler(c.ServerStats)
+	}
+	if c.ForwardStats != nil {
+		forward = grpc.WithStatsHandler(c.ForwardStats)
+	}
+	return server, forward
 }
 
 // Validate reports the first field that is out of its range.
@@ -145,6 +158,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.CallTimeout == 0 {
 		cfg.CallTimeout = CallTimeout
 	}
+	serverStats, forwardStats := cfg.statsOptions()
 	s := &Server{
 		coordinator: permitted{Coordinator: cfg.Coordinator, cluster: cfg.Cluster},
 		cluster:     cfg.Cluster,
@@ -157,7 +171,7 @@ func New(cfg Config) (*Server, error) {
 		stopping:    make(chan struct{}),
 		large:       make(chan struct{}, 1),
 		health:      health.NewServer(),
-		peers:       newPeers(cfg.Dial, namesCluster{cfg.Cluster}, tracedClient(cfg.Tracing)),
+		peers:       newPeers(cfg.Dial, namesCluster{cfg.Cluster}, forwardStats),
 		replicas:    newPeers(cfg.Dial, namesCluster{cfg.Cluster}),
 		fingerprint: cfg.Fingerprint,
 		leaderWait:  leaderWait{began: time.Now()},
@@ -184,7 +198,7 @@ func New(cfg Config) (*Server, error) {
 		grpc.ReadBufferSize(readBuffer),
 		grpc.MaxHeaderListSize(maxHeaders),
 		grpc.InTapHandle(s.admit),
-		tracedServer(cfg.Tracing),
+		serverStats,
 		// A stopped server has no handler left that could still use the coordinator.
 		grpc.WaitForHandlers(true),
 		grpc.ChainUnaryInterceptor(s.timeCall, s.countCall, s.checkCall, s.checkRoom),

@@ -12,8 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
@@ -99,7 +97,7 @@ func (m *Machine) apply(e fsm.Entry) []fsm.Result {
 	if err != nil {
 		panic(err) // only this package creates entries
 	}
-	applied := m.fsm.Apply(&raft.Log{Index: m.index, Term: epoch, Data: data}).(fsm.Applied)
+	applied := m.fsm.Apply(m.index, epoch, data)
 	if applied.Err != nil {
 		panic(applied.Err)
 	}

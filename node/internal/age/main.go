@@ -16,11 +16,11 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/node/internal/raftfsm"
 	"github.com/leased-io/leased/node/internal/raftio"
 )
 
@@ -61,7 +61,8 @@ func main() {
 // age continues the log of the first directory, and replaces the logs of all with one snapshot.
 func age(dirs []string, users callers, phases []phase) (err error) {
 	r := replica{FSM: fsm.NewFSM(nil)}
-	if r.end, err = raftio.ReplayToEnd(dirs[0], r.FSM, hclog.NewNullLogger()); err != nil {
+	adapter := raftfsm.Adapter{FSM: r.FSM}
+	if r.end, err = raftio.ReplayToEnd(dirs[0], adapter, hclog.NewNullLogger()); err != nil {
 		return err
 	}
 	start := time.Now()
@@ -81,7 +82,7 @@ func age(dirs []string, users callers, phases []phase) (err error) {
 		if err != nil {
 			return err
 		}
-		if err = stores.WriteSnapshot(r.FSM, r.end); err == nil {
+		if err = stores.WriteSnapshot(adapter, r.end); err == nil {
 			err = stores.DeleteLog()
 		}
 		if err := errors.Join(err, stores.Close()); err != nil {
@@ -131,7 +132,7 @@ func (r *replica) commit(c fsm.Command) (fsm.Result, error) {
 		return fsm.Result{}, err
 	}
 	r.end.Index++
-	applied := r.Apply(&raft.Log{Index: r.end.Index, Term: r.end.Term, Data: data}).(fsm.Applied)
+	applied := r.Apply(r.end.Index, r.end.Term, data)
 	if applied.Err != nil {
 		return fsm.Result{}, applied.Err
 	}

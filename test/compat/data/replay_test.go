@@ -43,7 +43,7 @@ func replay(t *testing.T, dir string) *fsm.FSM {
 			t.Fatalf("entry %d: %v", next, err)
 		}
 		if entry.Type == raft.LogCommand {
-			machine.Apply(&entry)
+			machine.Apply(entry.Index, entry.Term, entry.Data)
 		}
 	}
 	return machine

@@ -147,7 +147,7 @@ func TestUpgradedLogsHaveOldEntries(t *testing.T) {
 		index, versions := restore(t, dir, machine), []fsm.Version{}
 		for _, entry := range readLog(t, openLog(t, dir)) {
 			if entry.Index > index && entry.Type == raft.LogCommand {
-				machine.Apply(&entry)
+				machine.Apply(entry.Index, entry.Term, entry.Data)
 				machine.View(func(s *fsm.State) { versions = append(versions, s.Version()) })
 			}
 		}

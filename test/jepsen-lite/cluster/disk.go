@@ -3,7 +3,6 @@ package cluster
 import (
 	"bytes"
 	"fmt"
-	"io"
 
 	"github.com/hashicorp/raft"
 
@@ -36,7 +35,7 @@ func (d *disk) image(upTo uint64) ([]byte, error) {
 	from := uint64(0)
 	if s := d.snapshots.newest(); s != nil {
 		from = s.meta.Index
-		if err := machine.Restore(io.NopCloser(bytes.NewReader(s.data))); err != nil {
+		if err := machine.Restore(bytes.NewReader(s.data)); err != nil {
 			return nil, err
 		}
 	}
@@ -49,16 +48,14 @@ func (d *disk) image(upTo uint64) ([]byte, error) {
 			return nil, fmt.Errorf("cluster: entry %d: %w", i, err)
 		}
 		if entry.Type == raft.LogCommand {
-			machine.Apply(&entry)
+			machine.Apply(entry.Index, entry.Term, entry.Data)
 		}
 	}
 	frozen, err := machine.Snapshot()
 	if err != nil {
 		return nil, err
 	}
-	sink := &filing{filed: &filed{}, into: &shelf{}}
-	if err := frozen.Persist(sink); err != nil {
-		return nil, err
-	}
-	return sink.filed.data, nil
+	var snapshot bytes.Buffer
+	err = frozen.Write(&snapshot)
+	return snapshot.Bytes(), err
 }

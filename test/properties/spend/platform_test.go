@@ -239,7 +239,7 @@ func (p *platform) checkCluster() {
 	for index := uint64(1); index <= last; index++ {
 		var entry raft.Log
 		if p.must(log.GetLog(index, &entry)); entry.Type == raft.LogCommand {
-			replica.Apply(&entry)
+			replica.Apply(entry.Index, entry.Term, entry.Data)
 		}
 		if (last-index)%checkEvery == 0 {
 			replica.View(func(s *fsm.State) { err = fsm.Check(s) })

@@ -21,7 +21,7 @@ func backupFromDataDir(dir string, driftPPM int64, stderr io.Writer) (admin.Back
 	state := fsm.NewFSM(nil)
 	warnings, err := node.SalvageState(dir, &data)
 	if err == nil {
-		err = state.Restore(io.NopCloser(&data))
+		err = state.Restore(&data)
 	}
 	if err != nil {
 		return admin.Backup{}, cli.UsageErrorf("nothing was backed up: %w", err)

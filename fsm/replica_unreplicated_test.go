@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"bytes"
-	"io"
 	"maps"
 	"slices"
 	"testing"
@@ -32,7 +31,7 @@ func newFSMTest(t *testing.T, limit budget.Limit, sessions int) *fsmTest {
 
 func (f *fsmTest) commit(at budget.Instant, commands ...Command) []Result {
 	e := Entry{Epoch: 1, Stamp: at, Commands: commands}
-	return f.Apply(logOf(f.t, f.state.index+1, 1, e)).(Applied).Results
+	return f.Apply(logOf(f.t, f.state.index+1, 1, e)).Results
 }
 
 // request commits a request for n credits, and reports the result to the wait list as a server
@@ -61,7 +60,7 @@ func (f *fsmTest) expect(want Notice) {
 
 func (f *fsmTest) restore(snapshot []byte) {
 	f.t.Helper()
-	if err := f.Restore(io.NopCloser(bytes.NewReader(snapshot))); err != nil {
+	if err := f.Restore(bytes.NewReader(snapshot)); err != nil {
 		f.t.Fatal(err)
 	}
 }

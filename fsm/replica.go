@@ -8,16 +8,14 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm/internal/unreplicated"
 	"github.com/leased-io/leased/trace"
 )
 
-// FSM puts a State behind hashicorp/raft. Raft calls Apply, StoreConfiguration, Snapshot and
-// Restore, one at a time. Anyone may call the other methods.
+// FSM is one replica: a State behind a lock, and the tables that are not replicated. The owner of
+// the log calls Apply, ReportVoters and Restore, one at a time. Anyone may call the other methods.
 type FSM struct {
 	sink        trace.Sink
 	checkpoints CheckpointWriter // nil: the trace has no checkpoints
@@ -39,13 +37,8 @@ type FSM struct {
 	waitlist Waitlist
 }
 
-var (
-	_ raft.ConfigurationStore = (*FSM)(nil)
-	_ raft.FSMSnapshot        = (*frozen)(nil)
-)
-
-// NewFSM returns the adapter of a new State. The sink may be nil. It is called in log order, from
-// within Apply, StoreConfiguration, Snapshot and Restore, and must not call back.
+// NewFSM returns a replica with a new State. The sink may be nil. It is called in log order, from
+// within Apply, ReportVoters, Snapshot and Restore, and must not call back.
 func NewFSM(sink trace.Sink) *FSM {
 	f := &FSM{sink: sink, state: New(sink), stopped: make(chan struct{})}
 	state := lockedState{f}
@@ -162,18 +155,18 @@ type Applied struct {
 	Audit []Audited
 }
 
-// Apply applies a log entry, and returns an Applied. An entry that cannot be decoded, or needs
-// rules that this binary does not know, stops the state machine: a replica that skipped it would
-// differ from the others.
-func (f *FSM) Apply(log *raft.Log) any {
-	e, err := DecodeEntry(log.Data)
+// Apply decodes and applies a log entry. An entry that cannot be decoded, or needs rules that this
+// binary does not know, stops the state machine: a replica that skipped it would differ from the
+// others.
+func (f *FSM) Apply(index, term uint64, data []byte) Applied {
+	e, err := DecodeEntry(data)
 	if err != nil {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		return Applied{Err: f.stopLocked(fmt.Errorf("fsm: log entry %d of term %d cannot be read, "+
-			"since a newer release wrote it or the log is damaged: %w", log.Index, log.Term, err))}
+			"since a newer release wrote it or the log is damaged: %w", index, term, err))}
 	}
-	applied, changed := f.apply(log, e)
+	applied, changed := f.apply(index, term, e)
 	f.watches.Notify(changed.revised)
 	if changed.leapAnnounced {
 		f.watches.Wake()
@@ -192,10 +185,10 @@ type effects struct {
 	leapAnnounced, leapApplied bool
 }
 
-func (f *FSM) apply(log *raft.Log, e Entry) (Applied, effects) {
+func (f *FSM) apply(index, term uint64, e Entry) (Applied, effects) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	results := f.state.Apply(log.Index, log.Term, e)
+	results := f.state.Apply(index, term, e)
 	f.publishLocked()
 	if f.state.err != nil {
 		return Applied{Err: f.stopLocked(f.state.err)}, effects{}
@@ -219,26 +212,20 @@ func (f *FSM) apply(log *raft.Log, e Entry) (Applied, effects) {
 // bytes take half of one. A cluster has about five.
 const maxVoters = 128
 
-// StoreConfiguration reports that entry index changes the members of the cluster. Raft calls it for
-// each such entry in log order, also when it replays the log, but not for entries that a snapshot
-// covers. The members are not part of the state, so neither the state nor its digest changes.
-func (f *FSM) StoreConfiguration(index uint64, members raft.Configuration) {
+// ReportVoters records in the trace that entry index changes the voters of the cluster. The members
+// are not part of the state, so neither the state nor its digest changes.
+func (f *FSM) ReportVoters(index uint64, voters []string) {
 	if f.sink == nil || f.Err() != nil {
 		return
 	}
-	var voters []string
-	for _, server := range members.Servers {
-		if server.Suffrage == raft.Voter && len(voters) < maxVoters {
-			voters = append(voters, string(server.ID))
-		}
-	}
+	voters = voters[:min(len(voters), maxVoters)]
 	f.sink(trace.Event{Kind: trace.KindMembers, Index: index, Voters: strings.Join(voters, ",")})
 }
 
-// Snapshot freezes the state, which takes about a millisecond: see State.Freeze. Persist encodes
-// the image while raft applies later entries. Snapshot fails once the state machine has stopped,
-// since raft would count entries as part of it that had no effect.
-func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
+// Snapshot freezes the state, which takes about a millisecond: see State.Freeze. The image may be
+// written while later entries are applied. Snapshot fails once the state machine has stopped,
+// since Raft would count entries as part of it that had no effect.
+func (f *FSM) Snapshot() (*Image, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.state.err != nil {
@@ -246,14 +233,13 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	}
 	image := f.state.Freeze()
 	f.state.emitState(image.Hash)
-	return &frozen{image: image}, nil
+	return image, nil
 }
 
-// Restore replaces the state by that of a snapshot, which raft closes. If that fails, the state
-// stays as it was, and the error matches ErrSnapshot or ErrNewer. ErrNewer also stops the state
-// machine, so that raft does not go on from an older snapshot. A broken invariant is no error: see
-// Violation.
-func (f *FSM) Restore(snapshot io.ReadCloser) error {
+// Restore replaces the state by that of a snapshot. If that fails, the state stays as it was, and
+// the error matches ErrSnapshot or ErrNewer. ErrNewer also stops the state machine, so that Raft
+// does not go on from an older snapshot. A broken invariant is no error: see Violation.
+func (f *FSM) Restore(snapshot io.Reader) error {
 	if err := f.Err(); err != nil {
 		return err
 	}
@@ -281,18 +267,3 @@ func (f *FSM) Restore(snapshot io.ReadCloser) error {
 	f.waitlist.queues.FreedAll()
 	return nil
 }
-
-// frozen is a snapshot that raft has asked for.
-type frozen struct{ image *Image }
-
-// Persist writes the snapshot to sink and closes it, or cancels it if that fails.
-func (z *frozen) Persist(sink raft.SnapshotSink) error {
-	if err := z.image.Write(sink); err != nil {
-		_ = sink.Cancel() // the first error says more
-		return fmt.Errorf("fsm: write snapshot: %w", err)
-	}
-	return sink.Close()
-}
-
-// Release lets the memory go that the state no longer shares with the snapshot.
-func (z *frozen) Release() { z.image = nil }

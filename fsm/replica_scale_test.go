@@ -83,9 +83,9 @@ func (w *scaled) grants(tb testing.TB, f *FSM, commands []Command) time.Duration
 		request.Seq++
 		commands[i].Acquire = request
 	}
-	log := logOf(tb, w.s.index+1, 1, Entry{Epoch: 1, Stamp: w.s.t, Commands: commands})
+	index, term, data := logOf(tb, w.s.index+1, 1, Entry{Epoch: 1, Stamp: w.s.t, Commands: commands})
 	start := time.Now()
-	applied := f.Apply(log).(Applied)
+	applied := f.Apply(index, term, data)
 	took := time.Since(start)
 	for i, r := range applied.Results {
 		if r.Code != CodeDone {
@@ -159,7 +159,7 @@ func pauses(b *testing.B, f *FSM, w *scaled, snapshot bool) (took []time.Duratio
 			written.Go(func() {
 				defer close(done)
 				start := time.Now()
-				if err := image.Persist(&memorySink{Writer: io.Discard}); err != nil {
+				if err := image.Write(io.Discard); err != nil {
 					b.Error(err)
 				}
 				b.ReportMetric(time.Since(start).Seconds(), "write-s")
@@ -177,8 +177,8 @@ func pauses(b *testing.B, f *FSM, w *scaled, snapshot bool) (took []time.Duratio
 			}
 		default:
 		}
-		log := logOf(b, w.s.index+1, 1, w.visits())
-		timed(func() { f.Apply(log) })
+		index, term, data := logOf(b, w.s.index+1, 1, w.visits())
+		timed(func() { f.Apply(index, term, data) })
 	}
 }
 

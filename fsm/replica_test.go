@@ -4,35 +4,33 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
 )
 
-func logOf(t testing.TB, index, term uint64, e Entry) *raft.Log {
+// logOf returns the arguments of FSM.Apply for an entry.
+func logOf(t testing.TB, index, term uint64, e Entry) (uint64, uint64, []byte) {
 	t.Helper()
 	data, err := EncodeEntry(e)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: data}
+	return index, term, data
 }
 
 func TestFSMApply(t *testing.T) {
 	f := NewFSM(nil)
-	got := f.Apply(logOf(t, 3, 2, Entry{Open: true})).(Applied)
+	got := f.Apply(logOf(t, 3, 2, Entry{Open: true}))
 	if got.Epoch != 2 || got.Index != 3 || got.T != 0 || len(got.Results) != 0 {
 		t.Errorf("got %+v, want epoch 2 at index 3", got)
 	}
-	got = f.Apply(logOf(t, 4, 2, Entry{Epoch: 2, Stamp: 7, Commands: []Command{{}}})).(Applied)
+	got = f.Apply(logOf(t, 4, 2, Entry{Epoch: 2, Stamp: 7, Commands: []Command{{}}}))
 	if got.T != 7 || got.Index != 4 || len(got.Results) != 1 || got.Results[0].Code != CodeInvalid {
 		t.Errorf("got %+v, want T 7 at index 4 and one invalid command", got)
 	}
@@ -45,23 +43,13 @@ func TestFSMApply(t *testing.T) {
 
 func TestFSMStopsAtWhatItCannotDecode(t *testing.T) {
 	f := NewFSM(nil)
-	got := f.Apply(&raft.Log{Index: 9, Term: 4, Data: []byte{0xff}}).(Applied)
+	got := f.Apply(9, 4, []byte{0xff})
 	want := "fsm: log entry 9 of term 4 cannot be read"
 	if got.Err == nil || !strings.HasPrefix(got.Err.Error(), want) {
 		t.Errorf("got %+v", got)
 	}
 	stopped(t, f, got.Err)
 }
-
-// memorySink is a raft.SnapshotSink in memory.
-type memorySink struct {
-	io.Writer
-	closed, canceled bool
-}
-
-func (*memorySink) ID() string      { return "memory" }
-func (s *memorySink) Close() error  { s.closed = true; return nil }
-func (s *memorySink) Cancel() error { s.canceled = true; return nil }
 
 func TestFSMSnapshotAndRestore(t *testing.T) {
 	var events []trace.Event
@@ -80,24 +68,23 @@ func TestFSMSnapshotAndRestore(t *testing.T) {
 	if got := events[len(events)-1]; got != want {
 		t.Errorf("Snapshot: got event %+v, want %+v", got, want)
 	}
-	// What Persist writes does not have an entry that came after Snapshot.
+	// What Write encodes does not have an entry that came after Snapshot.
 	f.Apply(logOf(t, 3, 2, Entry{Epoch: 2, Stamp: 9}))
 	var b bytes.Buffer
-	to := &memorySink{Writer: &b}
-	if err := snap.Persist(to); err != nil || !to.closed || to.canceled {
-		t.Fatalf("Persist: got %v, sink %+v, want it closed", err, to)
+	if err := snap.Write(&b); err != nil {
+		t.Fatal(err)
 	}
 
 	events = nil
 	g := NewFSM(sink)
-	if err := g.Restore(io.NopCloser(bytes.NewReader(b.Bytes()))); err != nil {
+	if err := g.Restore(bytes.NewReader(b.Bytes())); err != nil {
 		t.Fatal(err)
 	}
 	want = trace.Event{Kind: trace.KindRestore, Index: 2, Hash: hash, T: 5, Epoch: 2}
 	if len(events) != 1 || events[0] != want {
 		t.Errorf("Restore: got events %+v, want %+v", events, want)
 	}
-	if err := g.Restore(io.NopCloser(bytes.NewReader(b.Bytes()[1:]))); !errors.Is(err, ErrSnapshot) {
+	if err := g.Restore(bytes.NewReader(b.Bytes()[1:])); !errors.Is(err, ErrSnapshot) {
 		t.Errorf("Restore of garbage: got %v, want ErrSnapshot", err)
 	}
 	g.View(func(s *State) {
@@ -114,11 +101,9 @@ func TestFSMSnapshotAndRestore(t *testing.T) {
 		})
 	})
 
-	full := &memorySink{Writer: &errWriter{n: 3}}
-	if err := snap.Persist(full); !errors.Is(err, errDisk) || full.closed || !full.canceled {
-		t.Errorf("Persist to a full disk: got %v, sink %+v, want it cancelled", err, full)
+	if err := snap.Write(&errWriter{n: 3}); !errors.Is(err, errDisk) {
+		t.Errorf("Write to a full disk: got %v, want %v", err, errDisk)
 	}
-	snap.Release()
 }
 
 // TestFSMViewsConcurrently lets the race detector watch views, entries and snapshots at the same
@@ -162,7 +147,7 @@ func TestFSMViewsConcurrently(t *testing.T) {
 			}
 			wg.Go(func() {
 				var b bytes.Buffer
-				if err := snap.Persist(&memorySink{Writer: &b}); err != nil {
+				if err := snap.Write(&b); err != nil {
 					t.Error(err)
 				}
 				if got := hashBytes(b.Bytes()); got != hash {
@@ -186,9 +171,8 @@ func TestFSMTellsMembers(t *testing.T) {
 		return all
 	}
 	before := digest()
-	members := raft.Configuration{Servers: []raft.Server{
-		{ID: "n1"}, {ID: "n2", Suffrage: raft.Nonvoter}, {ID: "n3"}}}
-	f.StoreConfiguration(7, members)
+	voters := []string{"n1", "n3"}
+	f.ReportVoters(7, voters)
 	want := trace.Event{Kind: trace.KindMembers, Index: 7, Voters: "n1,n3"}
 	if len(events) != 1 || events[0] != want {
 		t.Errorf("got events %+v, want %+v", events, want)
@@ -196,14 +180,13 @@ func TestFSMTellsMembers(t *testing.T) {
 	if got := digest(); got != before {
 		t.Errorf("the state changed from %s to %s", before, got)
 	}
-	NewFSM(nil).StoreConfiguration(7, members) // without a sink, nothing happens
+	NewFSM(nil).ReportVoters(7, voters) // without a sink, nothing happens
 
-	members.Servers = nil
+	voters = nil
 	for i := range 2 * maxVoters {
-		id := raft.ServerID(strings.Repeat("x", 61) + strconv.Itoa(100+i))
-		members.Servers = append(members.Servers, raft.Server{ID: id})
+		voters = append(voters, strings.Repeat("x", 61)+strconv.Itoa(100+i))
 	}
-	f.StoreConfiguration(8, members)
+	f.ReportVoters(8, voters)
 	if n := len(events[1].Voters); n > trace.MaxLine*3/4 || n < 64*maxVoters {
 		t.Errorf("the voters take %d bytes; a line has %d", n, trace.MaxLine)
 	}
@@ -213,10 +196,10 @@ func TestFSMTellsMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	var b bytes.Buffer
-	if err := snap.Persist(&memorySink{Writer: &b}); err != nil {
+	if err := snap.Write(&b); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Restore(io.NopCloser(&b)); err != nil || digest() != before {
+	if err := f.Restore(&b); err != nil || digest() != before {
 		t.Errorf("restored from a state without entries: %v", err)
 	}
 }
@@ -231,8 +214,7 @@ func stopped(t *testing.T, f *FSM, err error) {
 		t.Error("Stopped is still open")
 	}
 	before := f.state.Hash()
-	next := logOf(t, 1000, 1000, Entry{Open: true})
-	got := f.Apply(next).(Applied)
+	got := f.Apply(logOf(t, 1000, 1000, Entry{Open: true}))
 	if !errors.Is(got.Err, err) || got.Results != nil || got.Index != 0 {
 		t.Errorf("a later entry: got %+v, want %v alone", got, err)
 	}
@@ -240,10 +222,10 @@ func stopped(t *testing.T, f *FSM, err error) {
 		t.Errorf("Snapshot: got %v, want %v", got, err)
 	}
 	good := snapshotOf(t, New(nil))
-	if got := f.Restore(io.NopCloser(bytes.NewReader(good))); !errors.Is(got, err) {
+	if got := f.Restore(bytes.NewReader(good)); !errors.Is(got, err) {
 		t.Errorf("Restore: got %v, want %v", got, err)
 	}
-	f.StoreConfiguration(1001, raft.Configuration{})
+	f.ReportVoters(1001, nil)
 	if !errors.Is(f.Err(), err) || f.state.Hash() != before {
 		t.Errorf("got %v and hash %s, want %v and %s", f.Err(), f.state.Hash(), err, before)
 	}
@@ -255,14 +237,14 @@ func TestNewerLogStops(t *testing.T) {
 	var events []trace.Event
 	f := NewFSM(func(e trace.Event) { events = append(events, e) })
 	f.Apply(logOf(t, 1, 1, Entry{Open: true}))
-	stale := f.Apply(logOf(t, 2, 1, Entry{Epoch: 9, Commands: []Command{upgradeTo(7)}})).(Applied)
+	stale := f.Apply(logOf(t, 2, 1, Entry{Epoch: 9, Commands: []Command{upgradeTo(7)}}))
 	if stale.Err != nil || stale.Results[0].Code != CodeStaleEpoch {
 		t.Fatalf("got %+v of another epoch, want stale_epoch", stale)
 	}
 	f.Apply(logOf(t, 3, 1, Entry{Epoch: 1, Commands: []Command{upgradeTo(LatestVersion)}}))
 	told := len(events)
 	got := f.Apply(logOf(t, 4, 1, Entry{Epoch: 1, Stamp: 5, Commands: []Command{
-		put("b"), upgradeTo(LatestVersion + 1)}})).(Applied)
+		put("b"), upgradeTo(LatestVersion + 1)}}))
 	want := fmt.Sprintf("fsm: written by a newer release: log entry 4 needs version %d of the state "+
 		"machine's rules, and this binary knows versions up to %d; start this node with the release "+
 		"that the other members run", LatestVersion+1, LatestVersion)
@@ -291,7 +273,7 @@ func TestNewerSnapshotStops(t *testing.T) {
 		"with a new field":  append(encoded(t, later{head, "new"}), 0xff),
 	} {
 		f := NewFSM(nil)
-		err := f.Restore(io.NopCloser(bytes.NewReader(data)))
+		err := f.Restore(bytes.NewReader(data))
 		want := "the snapshot of log entry 77 needs"
 		if !errors.Is(err, ErrNewer) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want ErrNewer", name, err)
