@@ -15,6 +15,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/accessfile"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/internal/textfile"
 )
 
 const applyHelp = `Set client permissions from YAML files. Clients that the files do not
@@ -206,7 +207,7 @@ func readAccess(cmd *cobra.Command, names []string) ([]access.Client, error) {
 	}
 	r := accessfile.NewReader()
 	for _, name := range names {
-		data, err := cli.ReadFile(name, cmd.InOrStdin(), accessfile.MaxBytes+1)
+		data, err := textfile.Read(name, cmd.InOrStdin(), accessfile.MaxBytes+1)
 		if err != nil {
 			return nil, cli.UsageErrorf("read access: %w", err)
 		}

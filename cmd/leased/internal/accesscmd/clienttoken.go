@@ -7,6 +7,7 @@ import (
 
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/internal/textfile"
 )
 
 // The bounds of a token that leased did not generate. The cluster stores an unsalted hash, which
@@ -28,7 +29,7 @@ func readClientTokens(
 		case repeated:
 			return nil, cli.UsageErrorf("--client-token is repeated for client %q", name)
 		}
-		data, err := cli.ReadFile(file, stdin, 4*maxTokenLen)
+		data, err := textfile.Read(file, stdin, 4*maxTokenLen)
 		if err != nil {
 			return nil, cli.UsageErrorf("--client-token of client %q: %w", name, err)
 		}

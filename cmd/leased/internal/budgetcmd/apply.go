@@ -16,6 +16,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/budgetfile"
 	"github.com/leased-io/leased/internal/keycsv"
+	"github.com/leased-io/leased/internal/textfile"
 )
 
 const budgetFileUsage = "budget `file`, or - for standard input (repeatable)"
@@ -192,7 +193,7 @@ func readBudgets(cmd *cobra.Command, names []string) (*budgetfile.Parsed, error)
 	files := make([]budgetfile.File, len(names))
 	for i, name := range names {
 		// Read one extra byte, so that the parser rejects an oversized file.
-		data, err := cli.ReadFile(name, cmd.InOrStdin(), budgetfile.MaxFileBytes+1)
+		data, err := textfile.Read(name, cmd.InOrStdin(), budgetfile.MaxFileBytes+1)
 		if err != nil {
 			return nil, cli.UsageErrorf("read budgets: %w", err)
 		}

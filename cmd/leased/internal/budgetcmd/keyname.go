@@ -15,6 +15,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/keymatch"
 	"github.com/leased-io/leased/internal/keyname"
+	"github.com/leased-io/leased/internal/textfile"
 )
 
 const keyNamesHelp = `
@@ -49,7 +50,7 @@ func (f *nameFlags) read(cmd *cobra.Command, hasKey bool) error {
 	if hasKey || f.exact {
 		return cli.UsageErrorf("--secret-file excludes a key, --label, --prefix and --exact")
 	}
-	data, err := cli.ReadFile(f.secretFile, cmd.InOrStdin(), keyname.MaxSecret+1)
+	data, err := textfile.Read(f.secretFile, cmd.InOrStdin(), keyname.MaxSecret+1)
 	if err != nil { // the error has the name, which may be the secret by mistake
 		return cli.UsageErrorf("--secret-file: must name a readable file, or be - for stdin")
 	}

@@ -1,10 +1,7 @@
 package cli
 
 import (
-	"bytes"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -47,27 +44,6 @@ func InvalidFilesError(cmd *cobra.Command, err error) error {
 		return UsageErrorf("nothing was applied:\n%w", err)
 	}
 	return UsageErrorf("nothing was applied: %w", err)
-}
-
-// ReadFile reads at most limit bytes of a file, or of stdin if name is "-".
-func ReadFile(name string, stdin io.Reader, limit int64) ([]byte, error) {
-	if name == "-" {
-		return io.ReadAll(io.LimitReader(stdin, limit))
-	}
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	var data bytes.Buffer
-	if info, err := f.Stat(); err == nil && info.IsDir() {
-		return nil, fmt.Errorf("%s is a directory: specify the files in it", name)
-	} else if err == nil {
-		// One allocation needs a third of the memory of repeated growth.
-		data.Grow(int(min(info.Size(), limit)) + bytes.MinRead)
-	}
-	_, err = data.ReadFrom(io.LimitReader(f, limit))
-	return data.Bytes(), err
 }
 
 // NoDrift is the output of a diff command that found no differences.

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/leased-io/leased/internal/textfile"
 )
 
 // The default data directories of the embedded nodes, relative to the working directory.
@@ -44,7 +46,7 @@ func standaloneHint(ctx context.Context) string {
 	for _, process := range []struct{ name, dir string }{
 		{"gateway", GatewayDataDir}, {"agent", AgentDataDir}, {"agent", ThrottleKitDataDir},
 	} {
-		text, _ := ReadFile(filepath.Join(process.dir, addressFile), nil, maxAddressBytes)
+		text, _ := textfile.Read(filepath.Join(process.dir, addressFile), nil, maxAddressBytes)
 		address, err := netip.ParseAddrPort(string(text))
 		if err != nil || !address.Addr().IsLoopback() {
 			continue

@@ -19,6 +19,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/budgetfile"
 	"github.com/leased-io/leased/internal/keycsv"
+	"github.com/leased-io/leased/internal/textfile"
 	"github.com/leased-io/leased/node/daemon"
 )
 
@@ -95,7 +96,7 @@ func readBudgets(names []string, stdin io.Reader) (_ *budgetfile.Parsed, watchab
 	watchable = len(names) > 0
 	for _, name := range names {
 		// The extra byte makes the parser reject an oversized file.
-		data, err := cli.ReadFile(name, stdin, budgetfile.MaxFileBytes+1)
+		data, err := textfile.Read(name, stdin, budgetfile.MaxFileBytes+1)
 		if err != nil {
 			return nil, false, fmt.Errorf("read budgets: %w", err)
 		}

@@ -37,11 +37,11 @@ type agentFlags struct {
 	cfg agent.Config
 	clusterFlags
 	cli.LogFlags
-	stopFlags
-	tls           daemon.TLSFiles
-	metricsListen string
-	checkOnly     bool
-	local         localMode
+	stopDelay, stopTimeout time.Duration
+	tls                    daemon.TLSFiles
+	metricsListen          string
+	checkOnly              bool
+	local                  localMode
 }
 
 // NewAgent returns the "agent" command. endpoints is the default of --endpoints.
@@ -129,7 +129,8 @@ func (f *agentFlags) addFlags(flags *pflag.FlagSet, endpoints, dataDir string) {
 	addAllowHostFlag(flags, &f.cfg.AllowedHosts)
 	flags.BoolVar(&f.checkOnly, "check", false,
 		"validate the files, report ignored settings, and exit")
-	f.addStopFlags(flags, defaultStopTimeout)
+	f.stopTimeout = defaultStopTimeout
+	addStopFlags(flags, &f.stopDelay, &f.stopTimeout)
 }
 
 func addAllowHostFlag(flags *pflag.FlagSet, hosts *[]string) {

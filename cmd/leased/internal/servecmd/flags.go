@@ -12,6 +12,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/gateway/gatewayserver"
 	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/node/daemon"
 )
@@ -32,8 +33,8 @@ type clusterFlags struct {
 	countDowntime bool
 	accountMemory int64
 	trace         traceFlags
-	adminToken    *adminToken // nil: the embedded node requires none
-	version       string      // of the embedded node; set when the command runs
+	adminToken    *gatewayserver.AdminToken // nil: the embedded node requires none
+	version       string                    // of the embedded node; set when the command runs
 }
 
 func (c *clusterFlags) addClusterFlags(flags *pflag.FlagSet, fromEnv, dataDir string) {
@@ -88,21 +89,19 @@ func (c *clusterFlags) daemonConfig(
 		}
 		c.trace.configure(&n)
 		if c.adminToken != nil && c.TLSDir == "" { // with TLS, clients need a certificate
-			adminToken = c.adminToken.protect(&n, log)
+			token := c.adminToken.Protect(&n, log)
+			adminToken = cli.WithAdminToken(func(string) string { return token })
 		}
 		cfg.Node = &n
 	}
 	return cfg
 }
 
-// stopFlags configure a graceful shutdown.
-type stopFlags struct{ stopDelay, stopTimeout time.Duration }
-
-func (s *stopFlags) addStopFlags(flags *pflag.FlagSet, timeout time.Duration) {
-	s.stopTimeout = timeout
-	cli.DurationFlag(flags, &s.stopDelay, "stop-delay",
+// addStopFlags registers the flags of a graceful shutdown. The current values are the defaults.
+func addStopFlags(flags *pflag.FlagSet, delay, timeout *time.Duration) {
+	cli.DurationFlag(flags, delay, "stop-delay",
 		"keep accepting requests this long after a stop signal, so that load balancers can react")
-	cli.DurationFlag(flags, &s.stopTimeout, "stop-timeout",
+	cli.DurationFlag(flags, timeout, "stop-timeout",
 		"time for in-flight requests to finish after a stop signal")
 }
 

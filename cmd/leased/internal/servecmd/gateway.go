@@ -7,53 +7,31 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
-	"net/url"
+	"os"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/client/llm/journal"
-	"github.com/leased-io/leased/client/wallet"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/gateway/gatewayconfig"
-	"github.com/leased-io/leased/internal/browserguard"
+	"github.com/leased-io/leased/gateway/gatewayserver"
 	"github.com/leased-io/leased/node/daemon"
 )
 
-// gatewayFlags holds the flags of gateway, and the gateway that they configure.
+// gatewayFlags holds the flags of gateway. Most of them set a field of cfg directly.
 type gatewayFlags struct {
-	cfg gateway.Config
-	stopFlags
-	budget gatewayBudget
-	aws    awsFlags
-	server gatewayServer
-
-	upstream, provider, each, listen, keyFile string
-	configFile, overshoot, prices, profiles   string
-	allowUnpriced                             string
-	checkOnly, countTokens                    bool
-
-	file    *gatewayFile     // the configuration at the start; nil without --config
-	gateway *gateway.Gateway // set by newServer
-	// budgetSync is nil until the gateway has written budgets.
-	budgetSync *gatewaySync
-
-	journalFile string // empty: no spend journal
-
-	startTimeout time.Duration
+	cfg gatewayserver.Config
+	clusterFlags
+	nodeAuth, checkOnly bool
 }
 
 // NewGateway returns the "gateway" command. endpoints is the default of --endpoints.
 func NewGateway(endpoints string) *cobra.Command {
-	f := gatewayFlags{cfg: gateway.DefaultConfig()}
+	var f gatewayFlags
 	cmd := &cobra.Command{
 		Use:   "gateway (--upstream URL | --config FILE)",
 		Short: "Run a reverse proxy that enforces rate limits for an LLM API",
@@ -76,34 +54,14 @@ keys, and applies several budgets at once. SIGHUP reloads the file.`,
 		Args:              cli.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			f.cfg.Logger = daemon.NewLogger(cmd.ErrOrStderr(), slog.LevelWarn, false)
-			if err := f.parse(); err != nil {
-				return err
-			}
-			if err := f.checkListeners(cmd.Context()); err != nil {
-				return err
-			}
-			if f.checkOnly {
-				if f.file == nil && f.startTimeout == 0 && f.budget.isMissing() {
-					return f.budget.missingError(cli.ExitUsage)
-				}
-				if err := f.checkPrices(cmd.ErrOrStderr()); err != nil {
-					return err
-				}
-				f.printCheck(cmd.OutOrStdout())
-				return nil
-			}
-			closeLog, err := f.server.open(&f.cfg, cmd.OutOrStdout())
+			s, err := f.newServer(cmd.Context(), cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
-			defer closeLog()
-			if f.budget.nodeAuth {
-				f.budget.adminToken = new(adminToken)
-				defer f.budget.adminToken.removeFiles()
+			if f.checkOnly {
+				return f.printCheck(cmd, s)
 			}
-			f.budget.version = cmd.Root().Version
-			return f.run(cmd.Context(), f.config(cmd.Context()), cmd.OutOrStdout())
+			return f.serve(cmd, s)
 		},
 	}
 	f.addFlags(cmd.Flags(), endpoints)
@@ -113,154 +71,144 @@ keys, and applies several budgets at once. SIGHUP reloads the file.`,
 }
 
 func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, endpoints string) {
-	flags.StringVar(&f.configFile, "config", "",
+	f.cfg = gatewayserver.Config{Gateway: gateway.DefaultConfig(), IsSet: flags.Changed}
+	c, g := &f.cfg, &f.cfg.Gateway
+	flags.StringVar(&c.File, "config", "",
 		"configuration `file` with deployments, routes and limits, reloaded on SIGHUP")
 	flags.BoolVar(&f.checkOnly, "check", false,
 		"validate the configuration and exit, without contacting a cluster or a provider")
-	flags.StringVar(&f.overshoot, "overshoot", "",
+	flags.StringVar(&c.Overshoot, "overshoot", "",
 		"`mode` of reserving output tokens: bounded, hard or optimistic (default: bounded)")
-	flags.StringVar(&f.prices, "prices", "", "`file` with the models' prices, for budgets in money")
-	flags.StringVar(&f.allowUnpriced, "allow-unpriced", "", "comma-separated `kinds` that budgets "+
+	flags.StringVar(&c.Prices, "prices", "", "`file` with the models' prices, for budgets in money")
+	flags.StringVar(&c.AllowUnpriced, "allow-unpriced", "", "comma-separated `kinds` that budgets "+
 		"in dollars admit without a price: models, tiers, tools, media, paths")
-	flags.StringVar(&f.profiles, "profiles", "", "`file` that changes or adds provider profiles")
-	flags.StringVar(&f.upstream, "upstream", "", "base `URL` of the provider's API")
-	flags.StringVar(&f.provider, "provider", "",
+	flags.StringVar(&c.Profiles, "profiles", "", "`file` that changes or adds provider profiles")
+	flags.StringVar(&c.Upstream, "upstream", "", "base `URL` of the provider's API")
+	flags.StringVar(&c.Provider, "provider", "",
 		"provider `name`: "+strings.Join(dialect.Names(), ", ")+" (default: detected from "+
 			"the host)")
-	flags.StringVar(&f.listen, "listen", "127.0.0.1:8080", "listen `address` for client requests")
-	f.budget.addFlags(flags, endpoints)
-	flags.StringVar(&f.each, "each", "",
+	flags.StringVar(&c.Listen, "listen", "127.0.0.1:8080", "listen `address` for client requests")
+	flags.Int64Var(&c.RPM, "rpm", 0,
+		"`requests` per minute (without --rpm and --tpm: the existing limits)")
+	flags.Int64Var(&c.TPM, "tpm", 0,
+		"`tokens` per minute (without --rpm and --tpm: the existing limits)")
+	flags.StringVar(&c.Budget, "budget", "llm", "`name` of the budget")
+	f.addClusterFlags(flags, endpoints, cli.GatewayDataDir)
+	flags.BoolVar(&f.nodeAuth, "node-auth", true,
+		"restrict the embedded node to this user, with a token that commands find by themselves")
+	flags.StringVar(&c.Each, "each", "",
 		"use a separate account per `key`, model or header:NAME, or per combination such as "+
 			"org=header:X-Org,model=model (default: one shared account)")
-	flags.StringVar(&f.keyFile, "key-file", "",
+	flags.StringVar(&c.KeyFile, "key-file", "",
 		"`file` with the provider's API key, reloaded on change (default: clients send their own)")
-	flags.StringSliceVar(&f.cfg.AllowedOrigins, "allow-origin", nil,
+	flags.StringSliceVar(&g.AllowedOrigins, "allow-origin", nil,
 		"`origins` of web pages that may use the provider's key without a virtual key; * for any")
-	f.aws.addFlags(flags)
-	f.server.addFlags(flags)
-	cli.DurationFlag(flags, &f.cfg.MaxWait, "max-wait",
+	flags.StringVar(&c.AWSCredentials, "aws-credentials", "",
+		"sign Bedrock requests with credentials from this `source`: default (the AWS SDK's "+
+			"credential chain), env, or a file with a [default] profile")
+	flags.StringVar(&c.AWSRegion, "aws-region", "",
+		"AWS `region` for request signing (default: detected from the host)")
+	flags.StringVar(&c.TLSCert, "tls-cert", "",
+		"certificate `file` for callers' connections, reloaded on change")
+	flags.StringVar(&c.TLSKey, "tls-key", "", "private key `file` of --tls-cert")
+	flags.StringVar(&c.MetricsListen, "metrics-listen", "",
+		"listen `address` for /metrics, /readyz and /livez (default: none)")
+	flags.StringVar(&c.AccessLog, "access-log", "",
+		"write one JSON line per request to stdout or this `file` (default: off)")
+	cli.DurationFlag(flags, &g.MaxWait, "max-wait",
 		"reject a request that is not admitted within this time")
-	flags.Int64Var(&f.cfg.MaxBody, "max-body", f.cfg.MaxBody, "reject requests larger than `n` bytes")
-	flags.Int64Var(&f.cfg.MaxBodies, "max-bodies", f.cfg.MaxBodies,
+	flags.Int64Var(&g.MaxBody, "max-body", g.MaxBody, "reject requests larger than `n` bytes")
+	flags.Int64Var(&g.MaxBodies, "max-bodies", g.MaxBodies,
 		"buffer at most `n` bytes of requests that are not yet forwarded")
-	flags.IntVar(&f.cfg.MaxOpen, "max-open", f.cfg.MaxOpen, "allow at most `n` concurrent requests")
-	flags.IntVar(&f.cfg.SpendAlertPercent, "spend-alert-percent", 80,
+	flags.IntVar(&g.MaxOpen, "max-open", g.MaxOpen, "allow at most `n` concurrent requests")
+	flags.IntVar(&g.SpendAlertPercent, "spend-alert-percent", 80,
 		"alert when an account has spent `n` percent of a dollar limit; 0 disables the alert")
-	flags.StringVar(&f.journalFile, "spend-journal", "",
+	flags.StringVar(&c.SpendJournal, "spend-journal", "",
 		"`file` that keeps unreported spend during an outage, for the next start (default: none)")
-	flags.BoolVar(&f.cfg.PassUnknown, "pass-unknown", false,
+	flags.BoolVar(&g.PassUnknown, "pass-unknown", false,
 		"forward unrecognized API paths without rate limiting")
-	flags.BoolVar(&f.countTokens, "count-tokens", false,
+	flags.BoolVar(&c.CountTokens, "count-tokens", false,
 		"count tokens with OpenAI's tokenizer (default: estimate from length, corrected by usage)")
-	cli.DurationFlag(flags, &f.startTimeout, "start-timeout",
+	cli.DurationFlag(flags, &c.StartTimeout, "start-timeout",
 		"wait this long at startup for the cluster, permissions and budgets")
-	f.addStopFlags(flags, 10*time.Minute)
+	c.StopTimeout = 10 * time.Minute
+	addStopFlags(flags, &c.StopDelay, &c.StopTimeout)
 }
 
-// parse validates the flags and fills in cfg, except for its client and limiter. The error has a
-// line for each problem.
-func (f *gatewayFlags) parse() error {
-	var errs []error
-	if n := f.cfg.SpendAlertPercent; n < 0 || n > 100 {
-		errs = append(errs, fmt.Errorf("--spend-alert-percent is %d: it must be in 0..100", n))
+// newServer validates the flags and the files. The error has a line for each problem.
+func (f *gatewayFlags) newServer(
+	ctx context.Context, stderr io.Writer,
+) (*gatewayserver.Server, error) {
+	f.cfg.Gateway.Logger = daemon.NewLogger(stderr, slog.LevelWarn, false)
+	s, err := gatewayserver.New(f.cfg)
+	if err := errors.Join(err, cmp.Or(f.checkCluster(), f.checkBudgetFlags())); err != nil {
+		return nil, cli.UsageErrorf("%w", err)
 	}
-	if err := browserguard.Origins(f.cfg.AllowedOrigins).Validate(); err != nil {
-		errs = append(errs, fmt.Errorf("--allow-origin %w", err))
-	}
-	if f.configFile != "" {
-		errs = append(errs, f.parseConfigFile())
-	} else {
-		errs = append(errs, f.parseUpstream(), f.parseKeyFlags())
-	}
-	if _, _, err := net.SplitHostPort(f.listen); err != nil {
-		errs = append(errs,
-			fmt.Errorf("--listen is %q: want host:port, such as 127.0.0.1:8080", f.listen))
-	}
-	names := [...]string{"start-timeout", "stop-delay", "stop-timeout"}
-	for i, d := range [...]time.Duration{f.startTimeout, f.stopDelay, f.stopTimeout} {
-		if d < 0 {
-			errs = append(errs, fmt.Errorf("--%s is %s: it must not be negative", names[i], d))
+	return s, checkListeners(ctx, f.insecure, s.PolicyListener(), f.nodeListener())
+}
+
+func (f *gatewayFlags) checkBudgetFlags() error {
+	for name, amount := range map[string]int64{"rpm": f.cfg.RPM, "tpm": f.cfg.TPM} {
+		if amount < 1 && f.cfg.IsSet(name) {
+			return fmt.Errorf("--%s is %d: it must be above 0. 'leased budget set-limit' blocks a "+
+				"budget", name, amount)
 		}
 	}
-	errs = append(errs, f.server.check(f.cfg.Logger), f.budget.check())
-	if err := errors.Join(errs...); err != nil {
-		return cli.UsageErrorf("%w", err)
+	if f.regional && (f.cfg.RPM > 0 || f.cfg.TPM > 0) {
+		return errors.New("--regional cannot be combined with --rpm or --tpm, whose budget is " +
+			"not regional: create a budget with the field 'regional', and name it with --budget")
 	}
 	return nil
 }
 
-// parseUpstream parses the flags that describe a single deployment, without --config.
-func (f *gatewayFlags) parseUpstream() (err error) {
-	if f.upstream == "" {
-		return errors.New("--upstream is required without --config: the provider's base URL, " +
-			"such as https://api.openai.com")
+// isBudgetMissing reports whether the budget of --budget can be neither created from the flags nor
+// found in a cluster or in the data directory.
+func (f *gatewayFlags) isBudgetMissing() bool {
+	if f.cfg.File != "" || f.cfg.RPM > 0 || f.cfg.TPM > 0 || len(f.endpoints) > 0 {
+		return false
 	}
-	if f.cfg.Upstream, err = url.Parse(f.upstream); err != nil || f.cfg.Upstream.Host == "" {
-		return fmt.Errorf("--upstream is %q: want a URL such as https://api.openai.com", f.upstream)
+	entries, err := os.ReadDir(f.dataDir)
+	return len(entries) == 0 && (err == nil || errors.Is(err, os.ErrNotExist))
+}
+
+// printCheck prints the result of --check.
+func (f *gatewayFlags) printCheck(cmd *cobra.Command, s *gatewayserver.Server) error {
+	if f.cfg.StartTimeout == 0 && f.isBudgetMissing() {
+		return cli.UsageErrorf("%w", f.cfg.MissingBudgetError())
 	}
-	providers, err := f.loadMetering(&f.cfg, &gatewayconfig.File{})
+	warnings, err := s.CheckPrices()
 	if err != nil {
-		return err
+		return cli.UsageErrorf("%w", err)
 	}
-	f.cfg.Provider, err = providers(cmp.Or(f.provider, gateway.ProviderOf(f.cfg.Upstream)))
-	if err != nil {
-		return fmt.Errorf("--provider: %w", err)
+	for _, text := range warnings {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", text)
 	}
-	f.cfg.AWS, err = f.aws.signer(f.cfg.Upstream)
-	return err
+	out, cfg := cmd.OutOrStdout(), s.GatewayConfig()
+	if f.cfg.File == "" {
+		fmt.Fprintln(out, "the flags are valid")
+		return nil
+	}
+	fmt.Fprintf(out, "%s is valid (deployments: %d, routes: %d, limits: %d)\n", f.cfg.File,
+		len(cfg.Deployments), len(cfg.Routes), len(cfg.Limits))
+	for _, name := range s.UndefinedBudgets() {
+		fmt.Fprintf(out, "budget %q is not checked: it must exist in the cluster\n", name)
+	}
+	return nil
 }
 
-// parseKeyFlags parses --each and --key-file, which do not depend on the upstream.
-func (f *gatewayFlags) parseKeyFlags() (err error) {
-	var errs []error
-	if f.each != "" {
-		if f.cfg.Each, err = gateway.ParseEach(f.each); err != nil {
-			errs = append(errs, fmt.Errorf("--each: %w", err))
-		}
+// serve runs the gateway until the command's context is cancelled.
+func (f *gatewayFlags) serve(cmd *cobra.Command, s *gatewayserver.Server) error {
+	ctx, out, settings := cmd.Context(), cmd.OutOrStdout(), s.GatewayConfig()
+	if f.nodeAuth {
+		f.adminToken = &gatewayserver.AdminToken{Path: cli.AdminTokenPath}
+		defer f.adminToken.RemoveFiles()
 	}
-	if f.keyFile != "" {
-		key, err := openAPIKeyFile(f.keyFile)
-		if err != nil {
-			return errors.Join(append(errs, fmt.Errorf("--key-file: %w", err))...)
-		}
-		f.cfg.CurrentKey = key.current
+	f.version = cmd.Root().Version
+	cfg := f.daemonConfig(ctx, settings.Logger, "gateway")
+	d, err := s.Start(ctx, cfg, out)
+	if errors.Is(err, client.ErrUnavailable) {
+		return fmt.Errorf("%w; if no node is running, %s", err, cli.StartHint)
 	}
-	return errors.Join(errs...)
-}
-
-// config returns the daemon configuration: one HTTP front end, and an embedded node unless
-// --endpoints is set.
-func (f *gatewayFlags) config(ctx context.Context) daemon.Config {
-	cfg := f.budget.daemonConfig(ctx, f.cfg.Logger, "gateway")
-	cfg.Frontends = []daemon.Frontend{{Name: "--listen", Address: f.listen, NewServer: f.newServer}}
-	cfg.Frontends = append(cfg.Frontends, f.server.metricsFrontends(f.cfg.Logger)...)
-	// The gateway's limiters return their credits after the last request, before the client closes.
-	cfg.Open = func(
-		_ context.Context, _ *daemon.Daemon, c *client.Client,
-	) (func(context.Context) error, error) {
-		if f.journalFile == "" {
-			return f.closeGateway, nil
-		}
-		j, err := journal.Start(f.journalFile, wallet.ReporterOf(c), f.cfg.Logger)
-		if err != nil {
-			return nil, fmt.Errorf("--spend-journal: %w", err)
-		}
-		return func(ctx context.Context) error {
-			return errors.Join(f.closeGateway(ctx), j.Close(ctx))
-		}, nil
-	}
-	cfg.DrainDelay, cfg.DrainTimeout = f.stopDelay, f.stopTimeout
-	return cfg
-}
-
-// run serves until ctx is cancelled, and then lets in-flight requests finish.
-func (f *gatewayFlags) run(ctx context.Context, cfg daemon.Config, out io.Writer) error {
-	var reloader *daemon.Reloader
-	if f.file != nil {
-		reloader = daemon.NewReloader()
-		defer reloader.Close()
-	}
-	d, err := daemon.Start(ctx, cfg)
 	if err != nil {
 		return err
 	}
@@ -268,90 +216,16 @@ func (f *gatewayFlags) run(ctx context.Context, cfg daemon.Config, out io.Writer
 		defer cli.PublishAddress(cfg.Node.DataDir, d.Node().APIAddr())()
 	}
 	endpoints := strings.Join(d.Endpoints(), ",")
-	if f.file == nil {
-		fmt.Fprintf(out, "leased: gateway is ready: %s://%s passes on to %s, budget %s is at %s\n",
-			f.server.scheme(), d.Addr(0), f.cfg.Upstream.Redacted(), f.budget.name, endpoints)
-		return d.Wait(ctx)
+	if f.cfg.File == "" {
+		fmt.Fprintf(out, "leased: gateway is ready: %s passes on to %s, budget %s is at %s\n",
+			s.URL(), settings.Upstream.Redacted(), f.cfg.Budget, endpoints)
+	} else {
+		fmt.Fprintf(out, "leased: gateway is ready: %s serves %s, the cluster is at %s\n",
+			s.URL(), f.cfg.File, endpoints)
 	}
-	fmt.Fprintf(out, "leased: gateway is ready: %s://%s serves %s, the cluster is at %s\n",
-		f.server.scheme(), d.Addr(0), f.configFile, endpoints)
-	if f.file.cfg.VirtualKeys && len(f.budget.endpoints) == 0 { // the node's port may be random
+	if settings.VirtualKeys && cfg.Node != nil { // the node's port may be random
 		fmt.Fprintf(out, "leased: callers need a virtual key: leased gateway key create NAME "+
 			"--endpoints %s\n", endpoints)
 	}
-	var reloads sync.WaitGroup
-	defer reloads.Wait()
-	reloadCtx, stop := context.WithCancel(ctx)
-	defer stop()
-	reloads.Go(func() {
-		reloader.Run(reloadCtx.Done(), 0, func(bool) { f.reloadAndReport(reloadCtx, out) })
-	})
-	return d.Wait(ctx)
-}
-
-// newServer creates the gateway and its server.
-func (f *gatewayFlags) newServer(ctx context.Context, c *client.Client) (daemon.Server, error) {
-	open := f.openShortForm
-	if f.cfg.Client = c; f.file != nil {
-		open = f.openFromFile
-	}
-	err := retryStart(ctx, f.startTimeout, f.cfg.Logger, func() (err error) {
-		f.gateway, err = open(ctx)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return f.server.newHTTPServer(f.gateway, f.cfg.Logger), nil
-}
-
-func (f *gatewayFlags) closeGateway(ctx context.Context) error {
-	f.budgetSync.close()
-	if f.gateway == nil {
-		return nil
-	}
-	return f.gateway.Close(ctx)
-}
-
-// openShortForm applies the budget flags, opens the budget's limiter, and creates the gateway.
-func (f *gatewayFlags) openShortForm(ctx context.Context) (*gateway.Gateway, error) {
-	c := f.cfg.Client
-	keyed := f.cfg.Each != gateway.Each{}
-	err := f.storeFlags(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if keyed {
-		f.cfg.Keyed, err = c.Keyed(ctx, f.budget.name)
-	} else {
-		f.cfg.Limiter, err = c.Limiter(ctx, f.budget.name, admission.WithoutBurstReserve())
-	}
-	if errors.Is(err, client.ErrUnknownBudget) {
-		return nil, f.budget.missingError(cli.ExitNotFound)
-	}
-	if err == nil && keyed {
-		// Without permission to read the budget, --each has to name the label.
-		if status, err := c.Admin().GetBudget(ctx, f.budget.name, ""); err == nil {
-			f.cfg.Each = f.cfg.Each.ForTemplate(status.Budget.KeyTemplate())
-		}
-		err = f.budget.checkLabels(ctx, c, f.cfg.Each)
-	}
-	if err != nil {
-		return nil, err
-	}
-	g, err := gateway.Open(ctx, f.cfg)
-	if err != nil {
-		return nil, cli.UsageErrorf("%w", err)
-	}
-	return g, nil
-}
-
-// gatewayHandler adapts a gateway to daemon.HTTPHandler.
-type gatewayHandler struct{ *gateway.Gateway }
-
-func (h gatewayHandler) Drain() { h.Stop() }
-
-func (h gatewayHandler) InFlight() int64 {
-	s := h.Status()
-	return s.Open + s.Draining
+	return s.Wait(ctx, func() { fmt.Fprintf(out, "leased: gateway has reloaded %s\n", f.cfg.File) })
 }

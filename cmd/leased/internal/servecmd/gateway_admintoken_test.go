@@ -37,7 +37,7 @@ func TestStandaloneGatewayNeedsAdminToken(t *testing.T) {
 	program.Expect(t, cli.ExitOK, "", "budget get llm --endpoints "+
 		strings.Replace(g.Addrs[0], "127.0.0.1", "localhost", 1), "requests")
 	inStateDir, _ := cli.AdminTokenPath(g.Addrs[0])
-	inDataDir := filepath.Join(dir, adminTokenFile)
+	inDataDir := filepath.Join(dir, "admin-token")
 	for _, path := range []string{inStateDir, inDataDir} {
 		if info, err := os.Stat(path); err != nil || runtime.GOOS != "windows" && info.Mode() != 0o600 {
 			t.Errorf("%s: got %v, %v; want mode 0600", path, info, err)
@@ -78,7 +78,7 @@ func TestStandaloneGatewayWithoutStateDirectory(t *testing.T) {
 	g := startStandalone(t, dir)
 	program.Expect(t, cli.ExitNotAllowed, "", "budget get llm", "admin token")
 	program.Expect(t, cli.ExitOK, "", "budget get llm --token-file "+
-		filepath.Join(dir, adminTokenFile), "requests")
+		filepath.Join(dir, "admin-token"), "requests")
 	if got := g.Shutdown(); got.Code != cli.ExitOK || !strings.Contains(got.Err, "--token-file") {
 		t.Errorf("got %+v, want a warning that names --token-file", got)
 	}

@@ -1,25 +1,13 @@
 package servecmd
 
 import (
-	"context"
-	"io"
-	"log/slog"
-	"net/http"
-	"net/http/httptest"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 
-	"github.com/spf13/pflag"
-
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/test/provider"
-	"github.com/leased-io/leased/test/testcluster"
 )
 
 // writeGatewayFiles writes a configuration and a budget file, and returns the first one's path.
@@ -100,65 +88,5 @@ func TestGatewayConfigInDocs(t *testing.T) {
 	got := leased(t, "", "gateway", "--check", "--config", filepath.Join(dir, "gateway.yaml"))
 	if got.Code != 0 || strings.Contains(got.Out, "not checked") {
 		t.Errorf("got %+v", got)
-	}
-}
-
-func TestGatewayReload(t *testing.T) { clitest.InCluster(t, testGatewayReload) }
-
-func testGatewayReload(t *testing.T, c *testcluster.Cluster) {
-	const budgets = "{name: b, parent: p, limits: [{metric: requests, amount: 100, per: 1h}]}\n" +
-		"- {name: p, limits: [{metric: requests, amount: 200, per: 1h}]}"
-	dir := t.TempDir()
-	write := func(name, more, budgets string) string {
-		return writeGatewayFiles(t, dir, "authentication: none\n"+more+
-			"\ndeployments: [{name: "+name+", upstream: \"http://provider\", budget: b}]", budgets)
-	}
-	gateways := make([]gatewayFlags, 3)
-	var starts sync.WaitGroup
-	for i := range gateways { // they race to create the budgets
-		f := &gateways[i]
-		f.cfg = gateway.DefaultConfig()
-		f.addFlags(pflag.NewFlagSet("", pflag.ContinueOnError), strings.Join(c.Endpoints(), ","))
-		f.cfg.Logger = slog.New(slog.DiscardHandler)
-		f.cfg.Base = provider.Pipe(t, provider.New(provider.Config{}))
-		f.configFile = write("first", "", budgets)
-		if err := f.parse(); err != nil {
-			t.Fatal(err)
-		}
-		client := c.Client()
-		t.Cleanup(func() { _ = f.closeGateway(context.Background()) })
-		starts.Go(func() {
-			if _, err := f.newServer(t.Context(), client); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	if starts.Wait(); t.Failed() {
-		return
-	}
-	f := &gateways[0]
-	for _, step := range []struct {
-		name, more, budgets, serves string
-		amount                      budget.Credits
-	}{
-		{"second", "", strings.Replace(budgets, "100", "7", 1), "second", 7},
-		{"third", "unknown: field", budgets, "second", 7},
-		{"third", "listen: :1", budgets, "second", 7},
-		{"third", "limits: [{budget: absent}]", strings.ReplaceAll(budgets, " p,", " new,"), "second", 7},
-		{"third", "", strings.Replace(budgets, "parent: p", "parent: absent", 1), "second", 7},
-		{"third", "", budgets, "third", 100},
-	} {
-		write(step.name, step.more, step.budgets)
-		f.reloadAndReport(t.Context(), io.Discard)
-		w := httptest.NewRecorder()
-		f.gateway.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/chat/completions",
-			strings.NewReader(`{"model":"m"}`)))
-		if got := w.Header().Get(gateway.DeploymentHeader); got != step.serves {
-			t.Errorf("%+v: deployment %q responds with %s", step, got, w.Body)
-		}
-		all, err := c.Client().Admin().Budgets(t.Context())
-		if err != nil || len(all) != 2 || all[0].Budget.Limits[0].Amount != step.amount {
-			t.Errorf("%+v: the cluster has %+v, %v", step, all, err)
-		}
 	}
 }

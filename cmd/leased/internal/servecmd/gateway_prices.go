@@ -1,64 +1,16 @@
 package servecmd
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
-	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client/llm"
-	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/client/llm/prices/importer"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/gateway/gatewayconfig"
+	"github.com/leased-io/leased/internal/textfile"
 )
-
-// loadPrices sets the prices, if there is a price file.
-func (f *gatewayFlags) loadPrices(cfg *gateway.Config, file *gatewayconfig.File) (err error) {
-	path, allowed := cmp.Or(f.prices, file.Prices), file.AllowUnpriced
-	if f.changed("allow-unpriced") {
-		allowed = strings.FieldsFunc(f.allowUnpriced, func(c rune) bool { return c == ',' || c == ' ' })
-	}
-	if path != "" {
-		cfg.Prices, err = llm.LoadPrices(path, allowed...)
-	} else if len(allowed) > 0 {
-		err = errors.New("--allow-unpriced and allow_unpriced require a price file")
-	}
-	return err
-}
-
-// checkPrices reports the missing prices for --check. A routed model without a price is an error if
-// the files show that a budget in dollars applies to all requests. The rest are warnings.
-func (f *gatewayFlags) checkPrices(warnings io.Writer) error {
-	cfg := f.cfg
-	if f.file != nil {
-		cfg = f.file.cfg
-	}
-	missing := cfg.MissingPrices()
-	if f.file != nil && len(missing) > 0 && slices.ContainsFunc(cfg.Limits, f.file.limitsAllSpend) {
-		return cli.UsageErrorf("%s: %s", f.configFile, strings.Join(missing, "\n"+f.configFile+": "))
-	}
-	for _, text := range append(missing, cfg.PriceGaps()...) {
-		fmt.Fprintln(warnings, "warning:", text)
-	}
-	return nil
-}
-
-// limitsAllSpend reports whether a limit applies a budget in dollars to all models.
-func (g *gatewayFile) limitsAllSpend(l gateway.Limit) bool {
-	return len(l.Models) == 0 && slices.ContainsFunc(g.hierarchy(l.Budget), func(name string) bool {
-		b, _ := g.definition(name)
-		return slices.ContainsFunc(b.Limits,
-			func(l budget.Limit) bool { return l.Metric == dialect.Microdollars })
-	})
-}
 
 func newGatewayPrices() *cobra.Command {
 	var providers []string
@@ -90,7 +42,7 @@ func importPrices(cmd *cobra.Command, path string, providers []string) error {
 		}
 		sources = append(sources, importer.Source{Provider: provider, Deployment: deployment})
 	}
-	data, err := cli.ReadFile(path, cmd.InOrStdin(), importer.MaxBytes+1)
+	data, err := textfile.Read(path, cmd.InOrStdin(), importer.MaxBytes+1)
 	if err != nil {
 		return cli.UsageErrorf("%w", err)
 	}

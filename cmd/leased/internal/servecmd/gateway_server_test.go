@@ -5,11 +5,11 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,49 +40,50 @@ func TestGatewayOperationFlagErrors(t *testing.T) {
 	}
 }
 
-// serveGateway runs a gateway in memory until the test ends. It returns a transport for HTTP/2,
-// which reaches the hosts gateway and metrics.
-func serveGateway(t *testing.T, c *testcluster.Cluster, args ...string) *http.Transport {
+// serveGateway runs a gateway in memory until the test ends or calls stop. The transport reaches
+// the hosts gateway and metrics.
+func serveGateway(
+	t *testing.T, c *testcluster.Cluster, args ...string,
+) (callers *http.Transport, stop func() error) {
 	t.Helper()
-	f, flags := gatewayFlags{cfg: gateway.DefaultConfig()}, &pflag.FlagSet{}
+	f, flags := gatewayFlags{}, &pflag.FlagSet{}
 	f.addFlags(flags, strings.Join(c.Endpoints(), ","))
-	f.cfg.Logger = slog.New(slog.DiscardHandler)
-	f.cfg.Base = provider.Pipe(t, provider.New(provider.Config{}))
-	err := flags.Parse(append(args, "--upstream=http://provider", "--rpm=100", "--listen=gateway:1"))
-	if err == nil {
-		err = f.parse()
-	}
+	f.cfg.Gateway.Base = provider.Pipe(t, provider.New(provider.Config{}))
+	err := flags.Parse(append(args, "--upstream=http://provider", "--rpm=100", "--listen=gateway:1",
+		"--insecure"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	closeLog, err := f.server.open(&f.cfg, io.Discard)
+	ctx, cancel := context.WithCancel(clitest.WithClientOptions(t.Context()))
+	t.Cleanup(cancel)
+	s, err := f.newServer(ctx, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, stop := context.WithCancel(clitest.WithClientOptions(t.Context()))
 	listeners := map[string]*memnet.Listener{}
-	cfg := f.config(ctx)
+	cfg := f.daemonConfig(ctx, f.cfg.Gateway.Logger, "gateway")
 	cfg.Listen = func(_ context.Context, _, address string) (net.Listener, error) {
 		listeners[address] = memnet.Listen(1 << 16)
 		return listeners[address], nil
 	}
-	d, err := daemon.Start(ctx, cfg)
-	if err != nil {
+	if _, err := s.Start(ctx, cfg, io.Discard); err != nil {
 		t.Fatal(err)
 	}
-	callers := &http.Transport{Protocols: new(http.Protocols),
+	callers = &http.Transport{Protocols: new(http.Protocols),
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 			return listeners[address].DialContext(ctx)
 		}}
+	stop = sync.OnceValue(func() error {
+		cancel()
+		return s.Wait(ctx, nil)
+	})
 	t.Cleanup(func() {
 		callers.CloseIdleConnections()
-		stop()
-		if err := d.Wait(ctx); err != nil {
+		if err := stop(); err != nil {
 			t.Error(err)
 		}
-		closeLog()
 	})
-	return callers
+	return callers, stop
 }
 
 // wantOK sends a request, a POST for API paths, and checks that the response contains want.
@@ -108,7 +109,7 @@ func wantOK(t *testing.T, via http.RoundTripper, url, want string) *http.Respons
 // TestGatewayServesUnencryptedHTTP2 covers clients such as the AWS SDK for JavaScript.
 func TestGatewayServesUnencryptedHTTP2(t *testing.T) {
 	clitest.InCluster(t, func(t *testing.T, c *testcluster.Cluster) {
-		callers := serveGateway(t, c)
+		callers, _ := serveGateway(t, c)
 		callers.Protocols.SetUnencryptedHTTP2(true)
 		resp := wantOK(t, callers, "http://gateway:1/v1/chat/completions", "[DONE]")
 		if resp.ProtoMajor != 2 {
@@ -133,7 +134,7 @@ func TestGatewayWithTLSMetricsAndAccessLog(t *testing.T) {
 		}
 		issue("first")
 		log := filepath.Join(dir, "access.log")
-		callers := serveGateway(t, c, "--metrics-listen=metrics:2", "--access-log="+log,
+		callers, _ := serveGateway(t, c, "--metrics-listen=metrics:2", "--access-log="+log,
 			"--tls-cert="+filepath.Join(dir, certs.CertFile),
 			"--tls-key="+filepath.Join(dir, certs.KeyFile))
 		callers.Protocols.SetHTTP1(true)

@@ -1,12 +1,9 @@
 package servecmd
 
 import (
-	"context"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,14 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/spf13/pflag"
-
-	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/internal/memnet"
-	"github.com/leased-io/leased/test/provider"
 	"github.com/leased-io/leased/test/testcluster"
 )
 
@@ -93,25 +84,11 @@ func TestGatewayPortInUse(t *testing.T) {
 func TestStopDelay(t *testing.T) { clitest.InCluster(t, testStopDelay) }
 
 func testStopDelay(t *testing.T, c *testcluster.Cluster) {
-	f := gatewayFlags{cfg: gateway.DefaultConfig(),
-		stopFlags: stopFlags{stopDelay: 10 * time.Second, stopTimeout: time.Minute},
-		budget: gatewayBudget{name: "llm", rpm: 100,
-			clusterFlags: clusterFlags{endpoints: c.Endpoints()}}}
-	f.cfg.Logger = slog.New(slog.DiscardHandler)
-	f.cfg.Upstream = &url.URL{Scheme: "http", Host: "provider"}
-	f.cfg.Base = provider.Pipe(t, provider.New(provider.Config{}))
-	f.cfg.Provider, _ = dialect.Named("openai")
-	listener := memnet.Listen(1 << 16)
-	callers := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return listener.DialContext(ctx)
-	}}
-	defer callers.CloseIdleConnections()
-	ctx, signal := context.WithCancel(clitest.WithClientOptions(t.Context()))
-	cfg, ended := f.config(ctx), make(chan error)
-	cfg.Listen = func(context.Context, string, string) (net.Listener, error) { return listener, nil }
-	go func() { ended <- f.run(ctx, cfg, io.Discard) }()
+	const delay = 10 * time.Second
+	callers, stop := serveGateway(t, c, "--stop-delay="+delay.String())
+	callers.Protocols.SetHTTP1(true)
 	call := func(method, path string) *http.Response {
-		r, _ := http.NewRequestWithContext(t.Context(), method, "http://gateway"+path,
+		r, _ := http.NewRequestWithContext(t.Context(), method, "http://gateway:1"+path,
 			strings.NewReader(`{"model":"m"}`))
 		resp, err := callers.RoundTrip(r)
 		if err != nil {
@@ -122,7 +99,8 @@ func testStopDelay(t *testing.T, c *testcluster.Cluster) {
 		return resp
 	}
 	call(http.MethodPost, "/v1/chat/completions")
-	signal()
+	ended := make(chan error)
+	go func() { ended <- stop() }()
 	began := time.Now()
 	synctest.Wait()
 	if resp := call(http.MethodGet, "/-/leased/ready"); resp.StatusCode != 503 {
@@ -131,41 +109,7 @@ func testStopDelay(t *testing.T, c *testcluster.Cluster) {
 	if resp := call(http.MethodPost, "/v1/chat/completions"); resp.StatusCode != 200 || !resp.Close {
 		t.Errorf("a late request gets %s, with keep-alive: %t", resp.Status, !resp.Close)
 	}
-	if err := <-ended; err != nil || time.Since(began) < f.stopDelay {
+	if err := <-ended; err != nil || time.Since(began) < delay {
 		t.Errorf("the gateway stopped after %s: %v", time.Since(began), err)
-	}
-}
-
-func TestEachMustFitTheBudget(t *testing.T) { clitest.InCluster(t, testEachMustFitTheBudget) }
-
-func testEachMustFitTheBudget(t *testing.T, c *testcluster.Cluster) {
-	start := func(each string, rpm int64) error {
-		f := gatewayFlags{cfg: gateway.DefaultConfig(), upstream: "http://provider", listen: ":1",
-			each: each, budget: gatewayBudget{name: "llm", rpm: rpm,
-				clusterFlags: clusterFlags{endpoints: c.Endpoints()},
-				flags:        &pflag.FlagSet{}}}
-		f.cfg.Logger = slog.New(slog.DiscardHandler)
-		if err := f.parse(); err != nil {
-			t.Fatal(err)
-		}
-		_, err := f.newServer(t.Context(), c.Client())
-		f.budgetSync.close()
-		return err
-	}
-	for _, rpm := range []int64{100, 7, 100} { // an edit of the flag, and its rollback
-		if err := start("org=header:X-Org,team=key", rpm); err != nil {
-			t.Fatal(err)
-		}
-		st, err := c.Client().Admin().GetBudget(t.Context(), "llm", "")
-		if err != nil || st.Budget.Template != "{org}/{team}" ||
-			int64(st.Budget.Limits[0].Amount) != rpm {
-			t.Errorf("--rpm %d: got %+v, %v", rpm, st.Budget, err)
-		}
-	}
-	for _, each := range []string{"key", "org=key", "org=key,team=key,user=key"} {
-		if err := start(each, 0); cli.ExitCodeOf(err) != cli.ExitUsage ||
-			!strings.Contains(err.Error(), "labels.") {
-			t.Errorf("--each %s: got %v", each, err)
-		}
 	}
 }

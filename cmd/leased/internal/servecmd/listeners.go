@@ -56,15 +56,6 @@ func (f *agentFlags) checkListeners(ctx context.Context) error {
 	return checkListeners(ctx, f.insecure, append(listeners, f.nodeListener())...)
 }
 
-// checkListeners applies the listener policy to a gateway. Even if callers send their own provider
-// keys, an anonymous one could exhaust the budget that they share.
-func (f *gatewayFlags) checkListeners(ctx context.Context) error {
-	return checkListeners(ctx, f.budget.insecure, listenpolicy.Listener{
-		Name: "--listen", Address: f.listen, Authenticated: f.file != nil && f.file.cfg.VirtualKeys,
-		Remedy: "use virtual keys, with a --config that does not have 'authentication: none'",
-	}, f.budget.nodeListener())
-}
-
 // checkListeners applies the listener policy to a node and its HTTP decision API, which requires
 // tokens if the node has certificates.
 func (f *serveFlags) checkListeners(ctx context.Context) error {

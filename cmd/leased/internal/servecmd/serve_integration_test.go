@@ -132,7 +132,7 @@ func TestGateway(t *testing.T) {
 	g.Stop(t)
 
 	g = start()
-	wantNodeVersion(t, g.Addrs[1], client.WithTokenFile(filepath.Join(dir, adminTokenFile)))
+	wantNodeVersion(t, g.Addrs[1], client.WithTokenFile(filepath.Join(dir, "admin-token")))
 	got := leased(t, "", "budget", "get", "llm", "--endpoints", g.Addrs[1])
 	if !regexp.MustCompile(`llm +requests +sliding +500 +1m +[1-9]`).MatchString(got.Out) {
 		t.Errorf("got %+v, want the usage from before the restart", got)

@@ -16,7 +16,8 @@ import (
 func TestGatewayRecordsATrace(t *testing.T) {
 	clitest.InCluster(t, func(t *testing.T, c *testcluster.Cluster) {
 		dir := t.TempDir()
-		callers := serveGateway(t, c, "--trace-dir="+dir, "--trace-run=blue", "--trace-max-size=500MB")
+		callers, _ := serveGateway(t, c, "--trace-dir="+dir, "--trace-run=blue",
+			"--trace-max-size=500MB")
 		callers.Protocols.SetHTTP1(true)
 		wantOK(t, callers, "http://gateway:1/v1/chat/completions", "[DONE]")
 		time.Sleep(time.Second) //nolint:forbidigo // in a synctest bubble

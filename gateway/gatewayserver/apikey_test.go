@@ -1,13 +1,9 @@
-package servecmd
+package gatewayserver
 
 import (
 	"path/filepath"
 	"testing"
 	"testing/synctest"
-
-	"github.com/spf13/pflag"
-
-	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 )
 
 // TestAPIKeyFileEncodings checks that line endings and byte order marks are not part of the key.
@@ -16,10 +12,10 @@ func TestAPIKeyFileEncodings(t *testing.T) {
 		"sk-1", "sk-1\r\n", "\ufeffsk-1\n", "\xff\xfes\x00k\x00-\x001\x00\n\x00",
 	} {
 		file := filepath.Join(t.TempDir(), "key")
-		clitest.WriteFile(t, file, []byte(text))
-		f := gatewayFlags{upstream: "https://api.openai.com", listen: ":1", keyFile: file,
-			budget: gatewayBudget{flags: &pflag.FlagSet{}}}
-		if err := f.parse(); err != nil || f.cfg.CurrentKey() != "sk-1" {
+		writeFile(t, file, []byte(text))
+		c := newConfig()
+		c.Upstream, c.KeyFile = "https://api.openai.com", file
+		if s, err := New(c); err != nil || s.GatewayConfig().CurrentKey() != "sk-1" {
 			t.Errorf("%q: got %v", text, err)
 		}
 	}
@@ -29,14 +25,14 @@ func TestAPIKeyFileEncodings(t *testing.T) {
 func TestAPIKeyRotation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "key")
-		clitest.WriteFile(t, file, []byte("sk-1"))
+		writeFile(t, file, []byte("sk-1"))
 		key, err := openAPIKeyFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, step := range [][2]string{{"sk-2\n", "sk-2"}, {"", "sk-2"}, {"sk-3", "sk-3"}} {
-			clitest.WriteFile(t, file, []byte(step[0]))
-			clitest.Sleep(keyReloadInterval)
+			writeFile(t, file, []byte(step[0]))
+			synctest.Sleep(keyReloadInterval)
 			if got := key.current(); got != step[1] {
 				t.Errorf("file %q: got the key %q", step[0], got)
 			}

@@ -1,26 +1,19 @@
-package servecmd
+package gatewayserver
 
 import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
 	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
-	"github.com/spf13/pflag"
 
-	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/gateway"
 )
-
-// awsFlags configures the signing of Bedrock requests.
-type awsFlags struct {
-	credentials string // awsSourceChain, awsSourceEnv or a file; empty disables signing
-	region      string
-}
 
 // Sources of credentials other than a file.
 const (
@@ -38,36 +31,28 @@ const (
 
 var errNoAccessKey = errors.New("aws_access_key_id or aws_secret_access_key is missing")
 
-func (a *awsFlags) addFlags(flags *pflag.FlagSet) {
-	flags.StringVar(&a.credentials, "aws-credentials", "",
-		"sign Bedrock requests with credentials from this `source`: default (the AWS SDK's "+
-			"credential chain), env, or a file with a [default] profile")
-	flags.StringVar(&a.region, "aws-region", "",
-		"AWS `region` for request signing (default: detected from the host)")
-}
-
-// signer returns the signing configuration, or nil if requests are not signed. It does not use the
-// network: the credential chain is first consulted for a request.
-func (a *awsFlags) signer(upstream *url.URL) (*gateway.AWS, error) {
-	if a.credentials == "" {
+// newSigner returns the signing configuration for Bedrock, or nil if source is empty. source is
+// awsSourceChain, awsSourceEnv or a file. It does not use the network: the credential chain is
+// first consulted for a request. An error begins with the name of the setting.
+func newSigner(source, region string, upstream *url.URL) (*gateway.AWS, error) {
+	if source == "" {
 		return nil, nil
 	}
-	region, service := gateway.AWSOf(upstream.Hostname())
-	s := &gateway.AWS{Region: cmp.Or(a.region, region), Service: cmp.Or(service, "bedrock"),
-		Credentials: a.readCredentials}
+	hostRegion, service := gateway.AWSOf(upstream.Hostname())
+	s := &gateway.AWS{Region: cmp.Or(region, hostRegion), Service: cmp.Or(service, "bedrock"),
+		Credentials: func() (gateway.AWSCredentials, error) { return readCredentials(source) }}
 	var err error
 	switch {
-	case a.credentials == awsSourceChain:
+	case source == awsSourceChain:
 		err = useCredentialChain(s)
 	case s.Region != "":
-		_, err = a.readCredentials()
+		_, err = s.Credentials()
 	}
 	if err != nil {
-		return nil, cli.UsageErrorf("--aws-credentials: %w", err)
+		return nil, fmt.Errorf("credentials: %w", err)
 	}
 	if s.Region == "" {
-		return nil, cli.UsageErrorf(
-			"--aws-region is required: the upstream host name contains no region")
+		return nil, errors.New("region is required: the upstream host name contains no region")
 	}
 	return s, nil
 }
@@ -95,18 +80,18 @@ func useCredentialChain(s *gateway.AWS) error {
 
 // readCredentials returns the credentials in the environment or the file. It is called for each
 // request, because tools that rotate credentials rewrite the file.
-func (a *awsFlags) readCredentials() (gateway.AWSCredentials, error) {
-	if a.credentials == awsSourceEnv {
+func readCredentials(source string) (gateway.AWSCredentials, error) {
+	if source == awsSourceEnv {
 		env, err := awsconfig.NewEnvConfig()
 		return convertAWSCredentials(env.Credentials, err)
 	}
 	// The SDK ignores a file that it cannot open, and reads a file of any size.
-	if _, err := readSecretFile(a.credentials, strings.NewReader("")); err != nil {
+	if _, err := readSecretFile(source, strings.NewReader("")); err != nil {
 		return gateway.AWSCredentials{}, err
 	}
 	profile, err := awsconfig.LoadSharedConfigProfile(context.Background(), "default",
 		func(o *awsconfig.LoadSharedConfigOptions) {
-			o.CredentialsFiles, o.ConfigFiles = []string{a.credentials}, []string{}
+			o.CredentialsFiles, o.ConfigFiles = []string{source}, []string{}
 		})
 	if _, missing := errors.AsType[awsconfig.SharedConfigProfileNotExistError](err); missing {
 		err = errNoAccessKey
@@ -123,6 +108,7 @@ func convertAWSCredentials(c aws.Credentials, err error) (gateway.AWSCredentials
 		return gateway.AWSCredentials{}, err
 	}
 	return gateway.AWSCredentials{
-		AccessKeyID: c.AccessKeyID, SecretAccessKey: c.SecretAccessKey, SessionToken: c.SessionToken,
+		AccessKeyID: c.AccessKeyID, SecretAccessKey: c.SecretAccessKey,
+		SessionToken: c.SessionToken,
 	}, nil
 }

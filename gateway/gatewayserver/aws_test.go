@@ -1,4 +1,4 @@
-package servecmd
+package gatewayserver
 
 import (
 	"net/url"
@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/gateway"
 )
 
@@ -27,12 +26,12 @@ func isolateAWS(t *testing.T) string {
 }
 
 func TestAWSCredentialSources(t *testing.T) {
-	clitest.WriteFile(t, isolateAWS(t), []byte("[profile team]\nregion = eu-north-1\n"+
+	writeFile(t, isolateAWS(t), []byte("[profile team]\nregion = eu-north-1\n"+
 		"aws_access_key_id = PROFILE\naws_secret_access_key = secret\n"))
 	const bedrock = "bedrock-runtime.us-east-1.amazonaws.com" // never contacted
 	want := func(source, host, id, region string) {
 		t.Helper()
-		s, err := (&awsFlags{credentials: source}).signer(&url.URL{Host: host})
+		s, err := newSigner(source, "", &url.URL{Host: host})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -45,11 +44,11 @@ func TestAWSCredentialSources(t *testing.T) {
 	t.Setenv("AWS_PROFILE", "team")
 	want(awsSourceChain, "127.0.0.1", "PROFILE", "eu-north-1")
 	want(awsSourceChain, bedrock, "PROFILE", "us-east-1")
-	if _, err := (&awsFlags{credentials: awsSourceEnv}).signer(&url.URL{Host: bedrock}); err == nil {
+	if _, err := newSigner(awsSourceEnv, "", &url.URL{Host: bedrock}); err == nil {
 		t.Error("the source env uses a profile")
 	}
 	t.Setenv("AWS_PROFILE", "absent")
-	if _, err := (&awsFlags{credentials: awsSourceChain}).signer(&url.URL{Host: bedrock}); err == nil {
+	if _, err := newSigner(awsSourceChain, "", &url.URL{Host: bedrock}); err == nil {
 		t.Error("an unknown profile is accepted")
 	}
 	t.Setenv("AWS_PROFILE", "")
@@ -62,12 +61,12 @@ func TestAWSCredentialSources(t *testing.T) {
 // TestAWSCredentialsFile checks that the default profile is selected, and read again after
 // rotation.
 func TestAWSCredentialsFile(t *testing.T) {
-	flags := awsFlags{credentials: filepath.Join(t.TempDir(), "credentials")}
+	path := filepath.Join(t.TempDir(), "credentials")
 	for _, key := range []string{"one", "two"} {
 		file := "[x]\naws_access_key_id=x\n\n[default]\naws_access_key_id = " + key +
 			"\naws_secret_access_key=a=b\n[y]\naws_session_token=y\n"
-		clitest.WriteFile(t, flags.credentials, []byte(file))
-		got, err := flags.readCredentials()
+		writeFile(t, path, []byte(file))
+		got, err := readCredentials(path)
 		if want := (gateway.AWSCredentials{AccessKeyID: key, SecretAccessKey: "a=b"}); got != want ||
 			err != nil {
 			t.Errorf("got %+v, %v", got, err)

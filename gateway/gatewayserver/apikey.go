@@ -1,4 +1,4 @@
-package servecmd
+package gatewayserver
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
-	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/internal/textfile"
 )
 
 // keyReloadInterval is how long the provider API key is cached before its file is read again.
@@ -76,7 +76,7 @@ const maxSecretFileBytes = 64 << 10
 
 // readSecretFile reads a UTF-8 or UTF-16 file, and returns UTF-8 without a byte order mark.
 func readSecretFile(name string, stdin io.Reader) (string, error) {
-	data, err := cli.ReadFile(name, stdin, maxSecretFileBytes+1)
+	data, err := textfile.Read(name, stdin, maxSecretFileBytes+1)
 	if err == nil && len(data) > maxSecretFileBytes {
 		err = fmt.Errorf("%s: is larger than %d bytes", name, maxSecretFileBytes)
 	}

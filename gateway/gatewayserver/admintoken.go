@@ -1,4 +1,4 @@
-package servecmd
+package gatewayserver
 
 import (
 	"crypto/rand"
@@ -8,23 +8,24 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/node"
 )
 
 // adminTokenFile is the token's name in the data directory, for --token-file.
 const adminTokenFile = "admin-token"
 
-// adminToken restricts a standalone gateway's node to the gateway's user. Each start has a new
+// AdminToken restricts a standalone gateway's node to the gateway's user. Each start has a new
 // token, so one that a command sends to the next owner of the port is worthless.
-type adminToken struct {
+type AdminToken struct {
+	// Path returns the file where commands look for the token of the node at an address.
+	Path func(address string) (string, error)
+
 	value string
 	files []string // that it has been written to
 }
 
-// protect makes a node require the token, and returns the option for the gateway's own client.
-func (t *adminToken) protect(n *node.Config, log *slog.Logger) client.Option {
+// Protect makes a node require a new token, and returns it for the gateway's own client.
+func (t *AdminToken) Protect(n *node.Config, log *slog.Logger) string {
 	t.value = rand.Text()
 	n.Isolation = &node.Isolation{} // a Raft port would accept log entries from any process
 	inDataDir := filepath.Join(n.DataDir, adminTokenFile)
@@ -32,7 +33,7 @@ func (t *adminToken) protect(n *node.Config, log *slog.Logger) client.Option {
 		if err := t.write(inDataDir); err != nil {
 			return "", fmt.Errorf("write the admin token: %w", err)
 		}
-		path, err := cli.AdminTokenPath(address)
+		path, err := t.Path(address)
 		if err == nil {
 			err = t.write(path)
 		}
@@ -42,11 +43,11 @@ func (t *adminToken) protect(n *node.Config, log *slog.Logger) client.Option {
 		}
 		return t.value, nil
 	}
-	return cli.WithAdminToken(func(string) string { return t.value })
+	return t.value
 }
 
 // write replaces a file atomically with one that has mode 0600.
-func (t *adminToken) write(path string) error {
+func (t *AdminToken) write(path string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
@@ -65,8 +66,8 @@ func (t *adminToken) write(path string) error {
 	return nil
 }
 
-// removeFiles deletes the token's files, unless another gateway has replaced them.
-func (t *adminToken) removeFiles() {
+// RemoveFiles deletes the token's files, unless another gateway has replaced them.
+func (t *AdminToken) RemoveFiles() {
 	for _, path := range t.files {
 		if content, _ := os.ReadFile(path); string(content) == t.value {
 			_ = os.Remove(path) // the token is no longer valid

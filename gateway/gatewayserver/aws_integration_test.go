@@ -1,6 +1,6 @@
 //go:build integration
 
-package servecmd
+package gatewayserver
 
 import (
 	"fmt"
@@ -25,7 +25,7 @@ func TestAWSCredentialsAreRefreshed(t *testing.T) {
 	defer endpoint.Close()
 	isolateAWS(t)
 	t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", endpoint.URL)
-	s, err := (&awsFlags{credentials: awsSourceChain, region: "eu-west-1"}).signer(&url.URL{})
+	s, err := newSigner(awsSourceChain, "eu-west-1", &url.URL{})
 	if err != nil || issued.Load() != 0 {
 		t.Fatalf("got %v after %d requests, want neither", err, issued.Load())
 	}
