@@ -72,9 +72,17 @@ func (l *Limiter) admit(ctx context.Context, r Request, h held) (Decision, error
 		d, err = l.admitSlow(ctx, r, h, fast, &c)
 	}
 	if c.waited {
-		l.endWait(&c, func() account { return l.account }, d.Verdict, err)
+		l.endWait(&c, d.Verdict, err)
 	}
 	return d, err
+}
+
+// endWait records the wait of a caller that has its result.
+func (s *setup) endWait(c *caller, v Verdict, err error) {
+	s.record.wait(time.Duration(s.clock.now().Mono - c.since))
+	if c.span != nil {
+		c.span.End(v.String(), err)
+	}
 }
 
 // admitSlow decides on a request under the lock or in the queue. tried is the fast path that could

@@ -294,7 +294,7 @@ func (j *joint) finish(err error) error {
 			*d = d.withShadowMode(p.isInShadowMode())
 		}
 		if p.caller.waited {
-			p.owner.endWait(&p.caller, p.account, d.Verdict, err)
+			p.owner.endWait(&p.caller, d.Verdict, err)
 		}
 	}
 	if err != nil {

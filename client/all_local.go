@@ -135,7 +135,7 @@ func (p *part) reserveOn(ctx context.Context, l *Limiter, wait WaitPolicy) (Deci
 		d, err := l.admitSlow(ctx, Request{Wait: wait, Hold: HoldReservation}, held{reservation: r},
 			nil, &c)
 		if c.waited {
-			l.endWait(&c, p.account, d.Verdict, err)
+			l.endWait(&c, d.Verdict, err)
 		}
 		if d.Allowed() {
 			r.by, r.balance, p.reservation = d.Decider, d.balance, r

@@ -57,7 +57,6 @@ type Client struct {
 	maxShards int           // of a local token pool
 	sink      trace.Sink    // nil: nothing is recorded
 	ownTrace  *trace.Writer // of WithTraceDir; may be nil
-	observer  *observer     // nil: nobody is told
 	tracer    inside.Tracer // nil: nothing is traced
 	log       *slog.Logger
 
@@ -114,7 +113,6 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		maxShards: maxShards(),
 		sink:      newSink(o, clock),
 		ownTrace:  ownTrace,
-		observer:  newObserver(o),
 		tracer:    o.tracer,
 		log:       o.logger,
 		limiters:  make(map[openLimiter]struct{}),
@@ -360,7 +358,6 @@ func (c *Client) Close(ctx context.Context) error {
 	c.batcher.Close()
 	c.detector.Close()
 	c.scheduler.close()
-	c.observer.close()
 	if c.ownTrace != nil { // last, when nothing records any more
 		_ = c.ownTrace.Close() // the writer logs its failures, which are not the client's
 	}

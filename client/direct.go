@@ -53,7 +53,6 @@ type directPath struct {
 	recent     *recent.Table
 	// exhausted has the Decider of each limit for a denial with nothing left.
 	exhausted []Decider
-	used      usedEvents
 	// needsLease says that the cluster decides nothing directly under these terms.
 	needsLease atomic.Bool
 	// clockOffset is the wall clock minus the monotonic clock, to within minSuspend.
@@ -152,14 +151,12 @@ func (s *setup) closeDirect(ctx context.Context) (unrefunded int) {
 	d := s.direct
 	d.mu.Lock()
 	d.closed = true
-	path, last := d.path.Swap(nil), d.pipeline
+	d.path.Store(nil)
+	last := d.pipeline
 	s.client.sessions.putDirect(d, d.session, 0)
 	d.mu.Unlock()
 	if last != nil {
 		unrefunded = last.Close(ctx)
-	}
-	if path != nil {
-		path.flushUsed()
 	}
 	return unrefunded
 }

@@ -52,7 +52,7 @@ func (k Key) admit(ctx context.Context, r Request) (Decision, error) {
 		d, err = k.decideByLimiter(ctx, r, &c)
 	}
 	if c.waited {
-		k.of.endWait(&c, k.account, d.Verdict, err)
+		k.of.endWait(&c, d.Verdict, err)
 	}
 	return d, err
 }

@@ -2,10 +2,7 @@ package client
 
 import (
 	"errors"
-	"strings"
-	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/leased-io/leased/client/internal/pipeline"
 	"github.com/leased-io/leased/client/internal/rpc"
@@ -45,7 +42,7 @@ func (p *directPath) report(key string, cost lease.Cost, d Decision, shadow bool
 	d = d.withShadowMode(shadow)
 	switch d.Verdict {
 	case Allowed:
-		p.spent(key, cost)
+		p.spent(cost)
 	case Shadowed:
 		p.count(d)
 		p.traceShadowed(key, cost)
@@ -77,52 +74,11 @@ func (p *directPath) traceShadowed(key string, cost lease.Cost) {
 	}
 }
 
-// usedEvents sums up the admitted costs of each key until the observer is told, every reportEvery.
-type usedEvents struct {
-	mu    sync.Mutex
-	byKey map[string]lease.Cost // at most maxEvents; nil if no flush is scheduled
-}
-
-// spent adds an admitted cost to the metrics, and to the next EventUsed of its key.
-func (p *directPath) spent(key string, cost lease.Cost) {
+// spent adds an admitted cost to the metrics.
+func (p *directPath) spent(cost lease.Cost) {
 	for i, n := range cost {
 		if of := p.exhausted[i].refused; of != nil && n > 0 {
 			of.spentDirectly.Add(int64(n))
 		}
-	}
-	if p.client.observer == nil || isFree(cost) {
-		return
-	}
-	u := &p.used
-	u.mu.Lock()
-	if u.byKey == nil {
-		u.byKey = make(map[string]lease.Cost)
-		time.AfterFunc(reportEvery, p.flushUsed)
-	}
-	sum := u.byKey[key]
-	if sum == nil {
-		sum = make(lease.Cost, len(cost))
-		u.byKey[strings.Clone(key)] = sum
-	}
-	addCost(sum, cost, 1)
-	full := len(u.byKey) >= maxEvents
-	u.mu.Unlock()
-	if full {
-		p.flushUsed()
-	}
-}
-
-func (p *directPath) flushUsed() {
-	p.used.mu.Lock()
-	byKey := p.used.byKey
-	p.used.byKey = nil
-	p.used.mu.Unlock()
-	for key, cost := range byKey {
-		of := p.standalone
-		if p.keys != nil {
-			of = keyOf(key).account()
-		}
-		p.client.observer.tell(Event{Kind: EventUsed, Budget: p.budget, Key: of.String(),
-			Limits: p.terms.layout.uses(cost, p.budget)})
 	}
 }

@@ -452,12 +452,10 @@ func TestASharedBudgetIsAskedDirectlyOnlyOnce(t *testing.T) {
 	})
 }
 
-func TestDirectDecisionsAreShadowedAndObserved(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Client) {
+func TestDirectDecisionsAreShadowedAndCounted(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.PutKeyed("llm", perMinute("requests", 3))
 		f.SetRules("llm", budget.Rules{Mode: budget.ModeShadow})
-		events := make(chan Event, 16)
-		c := newClient(t, f, WithObserver(func(e Event) { events <- e }))
 		k := keyedOn(t, c)
 		decides(t, k.For("ann"), 1, Allowed)
 		decides(t, k.For("ann"), 2, Allowed)
@@ -472,12 +470,6 @@ func TestDirectDecisionsAreShadowedAndObserved(t *testing.T) {
 		}
 		if of := total.Limits[nameOf(perMinute("requests", 3))]; of.Spent != 3 || of.UsedUp != 1 {
 			t.Errorf("got the metrics %+v, want 3 spent and 1 denial", of)
-		}
-		for _, kind := range []EventKind{EventWaited, EventWaited, EventWaited, EventUsed} {
-			if e := <-events; e.Kind != kind || e.Key != "ann" ||
-				kind == EventUsed && e.Limits[0].Credits != 3 {
-				t.Errorf("got %+v, want an event of kind %d", e, kind)
-			}
 		}
 		wantNoLimiter(t, k)
 	})

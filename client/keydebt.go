@@ -43,7 +43,6 @@ func (k *KeyedLimiter) saveDebtLocked(l *Limiter, now lease.Reading) {
 	d := evictedDebt{layout: l.layout, debts: owed}
 	k.debts.Put(l.key.id, d, cmp.Or(wait, repayRetry))
 	k.countEvictedDebt(d, 1)
-	l.observed.owed = nil // so that the observer is not told of a repayment
 }
 
 // restoreDebtLocked gives a key that was just opened the debt that it had when it was evicted.
@@ -54,7 +53,6 @@ func (k *KeyedLimiter) restoreDebtLocked(l *Limiter) {
 	}
 	k.countEvictedDebt(d, -1)
 	l.holder.RestoreDebts(d.layout.Limits(), d.layout.Levels(), d.debts)
-	l.observed.owed = l.holder.Owed()
 	l.wakeLocked()
 }
 

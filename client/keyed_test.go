@@ -519,7 +519,7 @@ func TestIdleKeysCauseNoRequests(t *testing.T) {
 }
 
 // A server that decides on each request serves the first one of every key, and refuses none while
-// its account has credits: AllowKey answered Pending there.
+// its account has credits: Key.Allow answered Pending there.
 func TestDecideKeyServesFirstRequests(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		const perKey = 5
@@ -528,10 +528,10 @@ func TestDecideKeyServesFirstRequests(t *testing.T) {
 		for key := range 200 {
 			requests.Go(func() {
 				for i := range perKey + 2 {
-					ask := func() (Decision, error) { return k.DecideKey(t.Context(), fmt.Sprint(key), 1) }
+					ask := func() (Decision, error) { return k.For(fmt.Sprint(key)).Decide(t.Context(), 1) }
 					if i%2 == 1 {
 						ask = func() (Decision, error) {
-							return k.DecideCostKey(t.Context(), fmt.Sprint(key), Cost{"requests": 1})
+							return k.For(fmt.Sprint(key)).DecideCost(t.Context(), Cost{"requests": 1})
 						}
 					}
 					d, err := ask()

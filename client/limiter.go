@@ -62,7 +62,6 @@ type Limiter struct {
 	slots slots // in use
 
 	reservations reservations // open ones
-	observed     observed
 
 	// The coordinator's latest responses, which explain why credits are missing.
 	denial   denial

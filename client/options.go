@@ -70,7 +70,6 @@ type options struct {
 	token       rpc.Token
 	unaryCalls  bool
 	regional    bool
-	observer    func(Event) // nil: nobody is told
 	tracer      inside.Tracer
 }
 
@@ -109,11 +108,6 @@ func WithTraceTime(at func(mono int64) int64) Option {
 
 // WithLogger sets the logger. By default nothing is logged.
 func WithLogger(l *slog.Logger) Option { return func(o *options) { o.logger = l } }
-
-// WithObserver sends events from the client's limiters to o: wait times, usage, settled
-// reservations and debt. o is called from one goroutine, in order. A slow observer misses events,
-// and one that panics or hangs does not delay decisions.
-func WithObserver(o func(Event)) Option { return func(to *options) { to.observer = o } }
 
 // WithTLS enables TLS to the nodes. The directory contains the trusted CAs in ca.crt, and the
 // client certificate and key for mTLS in tls.crt and tls.key. The files are reloaded when they

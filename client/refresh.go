@@ -106,7 +106,6 @@ func (l *Limiter) tick() {
 	l.serveLocked()
 	now := l.clock.now()
 	l.reportLocked(now)
-	l.observeUseLocked(now)
 	var next *call
 	if l.phase == resting {
 		next = l.nextCallLocked(now)
@@ -167,7 +166,7 @@ func (l *Limiter) waitLocked(uptime time.Duration, now lease.Reading) time.Durat
 		wait = min(wait, time.Duration(r.overAt-now.Mono))
 	}
 	idle := l.idleTimeLocked(now)
-	if l.reports() && idle < reportEvery {
+	if l.sink != nil && idle < reportEvery {
 		wait = min(wait, reportEvery)
 	}
 	if l.keys != nil && idle < l.keys.options.forgetAfter {
@@ -238,7 +237,7 @@ func (l *Limiter) wakeAfterLocked(now lease.Reading, v Verdict) {
 	}
 	since := time.Duration(now.Mono - l.lastTick)
 	switch {
-	case v == Pending, v == UnknownBudget, v == NotAllowed, since >= reportEvery && l.reports():
+	case v == Pending, v == UnknownBudget, v == NotAllowed, since >= reportEvery && l.sink != nil:
 		l.wakeLocked()
 	case l.nextTick == tickSoon:
 	case l.holder.BelowLowWater(now): // this may be the last caller for a while

@@ -95,11 +95,7 @@ func (r *Reservation) Settle(actual Cost) error {
 	r.limiter.mu.Lock()
 	defer r.limiter.mu.Unlock()
 	r.stopKeepingSlotsLocked()
-	err := r.settleLocked(actual)
-	if !errors.Is(err, ErrSettled) {
-		r.limiter.observeSettledLocked(r, actual, err)
-	}
-	return err
+	return r.settleLocked(actual)
 }
 
 func (r *Reservation) settleLocked(actual Cost) error {
@@ -128,8 +124,7 @@ func (r *Reservation) Cancel() {
 	defer l.mu.Unlock()
 	r.stopKeepingSlotsLocked()
 	if r.holds != nil && !r.holds.overdue {
-		err := l.settleLocked(r, make(lease.Cost, len(r.holds.layout.Limits())))
-		l.observeSettledLocked(r, Cost{}, err)
+		_ = l.settleLocked(r, make(lease.Cost, len(r.holds.layout.Limits()))) // Cancel has no result
 	}
 }
 

@@ -127,7 +127,7 @@ func (p *directPath) reportMixed(key string, cost lease.Cost, d, would Decision)
 		p.count(would)
 		lay.DropShadow(cost)
 	}
-	p.spent(key, cost)
+	p.spent(cost)
 	d = d.withWaiver(would)
 	p.count(d)
 	return d

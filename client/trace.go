@@ -80,9 +80,6 @@ func (s *setup) withOutage(e trace.Event, t *tally) trace.Event {
 	return e
 }
 
-// reports reports whether somebody is told what the limiter admits.
-func (l *Limiter) reports() bool { return l.sink != nil || l.client.observer != nil }
-
 // reportLocked hands the admissions since the last report to the trace, every reportEvery.
 func (l *Limiter) reportLocked(now lease.Reading) {
 	if l.sink != nil && now.Mono-l.reported >= int64(reportEvery) {

@@ -227,7 +227,6 @@ func (h *Holder) recordSpent(p *TokenPool, i int, n budget.Credits, count, last 
 	}
 	d := &l.leases[0]
 	l.live -= n
-	l.used += n
 	l.tally.Spent += n
 	l.forgetSpent()
 	d.left -= n

@@ -68,7 +68,6 @@ func (l *limitState) owe(n budget.Credits, rec *recorder) {
 		return
 	}
 	l.debt += n
-	l.used += n
 	rec.owes(l)
 	l.repay(rec)
 }

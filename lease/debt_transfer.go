@@ -64,9 +64,6 @@ func (h *Holder) RestoreDebts(limits []budget.Limit, levels budget.Levels, debts
 		}
 	}
 	h.inheritDebts(was)
-	for i := range h.states {
-		h.states[i].used = 0 // the earlier holder has counted it
-	}
 }
 
 // takeReported returns how many of n credits that leave the debt are in the usage history already.

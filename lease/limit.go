@@ -276,7 +276,6 @@ func (l *limitState) spend(n budget.Credits, rec *recorder) {
 	if l.refills {
 		l.refill(rec.now)
 	}
-	l.used += n
 	l.tally.Spent += n
 	l.live -= n
 	l.parked = false

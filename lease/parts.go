@@ -102,7 +102,6 @@ func (h *Holder) spendParts(cost Cost) {
 		if n == 0 {
 			continue
 		}
-		l.used += n
 		l.drawParts(n, &h.rec)
 		p, r := l.parts, h.reserving
 		if r == nil {
@@ -138,7 +137,6 @@ func (h *Holder) refundParts(r *Reservation, t *takenParts, n budget.Credits) bu
 		p.pool.Refund(t.batch, n)
 		p.demand.Refund(t.at, n)
 		p.unmetered -= n
-		l.used -= n
 		l.tally.Accepted -= n
 		l.tally.Spent -= n
 		h.rec.partsEvent(p, trace.Event{Kind: trace.KindPartsRefund, N: int64(n), Reservation: r.serial})

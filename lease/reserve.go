@@ -56,8 +56,6 @@ type settling struct {
 	reported budget.Credits
 	// refunded is how many of the live credits reservations gave back, as far as they are still there.
 	refunded budget.Credits
-	// used is what was used since TakeUsed was called.
-	used budget.Credits
 	// reserves says that reservations are made on the limit.
 	reserves bool
 	// pledgedEnd is where the first of the pledged leases ends, or writeOff is due.
@@ -106,7 +104,6 @@ func (h *Holder) reserve(now Reading, cost Cost, r *Reservation, c caller) Verdi
 // reserveOf takes n credits of limit i for a reservation. There are as many.
 func (h *Holder) reserveOf(i int, n budget.Credits, r *Reservation) {
 	l := &h.states[i]
-	l.used += n
 	l.draw(n, &h.rec, func(d *heldLease, part budget.Credits) {
 		d.reserved += part
 		r.taken = append(r.taken, taken{limit: i, lease: d.id, n: part, early: l.earlyBy(d, h.latest)})
@@ -204,7 +201,6 @@ func (h *Holder) refund(now Reading, r *Reservation, i int, n budget.Credits) {
 func (l *limitState) refund(now Reading, d *heldLease, n budget.Credits, rec *recorder) {
 	pledged := d.left == 0
 	d.left += n
-	l.used -= n
 	l.tally.Spent -= n
 	if l.isLate(d, now) {
 		l.live += n

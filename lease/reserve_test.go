@@ -34,9 +34,6 @@ func TestSettling(t *testing.T) {
 	r.holds(time.Minute, 40, 5)
 	taken := r.reserves(Admitted, 70, 2) // of two leases, which have nothing left
 	r.live(0, 8)
-	if used := r.h.TakeUsed(r.now); !slices.Equal(used, Cost{70, 2}) {
-		t.Errorf("%v is used, want all that is reserved", used)
-	}
 	r.h.Settle(r.now, taken, Cost{20, 2})
 	r.live(50, 8)
 	if back := r.took(trace.KindRefund); len(back) == 0 {

@@ -76,17 +76,6 @@ func (h *Holder) Status(now Reading) Status {
 	return s
 }
 
-// TakeUsed returns how many credits of each limit were used since it was called last. What is
-// reserved counts as used until it is settled.
-func (h *Holder) TakeUsed(now Reading) Cost {
-	h.observe(now)
-	used := make(Cost, len(h.states))
-	for i := range h.states {
-		used[i], h.states[i].used = h.states[i].used, 0
-	}
-	return used
-}
-
 // ExpectedWait returns how long it takes until all that the queue wants is there, if the
 // coordinator grants it to this holder alone. It is 0 if nobody waits.
 func (h *Holder) ExpectedWait(now Reading) (wait time.Duration) {

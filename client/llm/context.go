@@ -5,14 +5,12 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/client/llm/metering"
 )
 
 // The keys of the context values, which only Transport.newCall reads.
 type (
 	maxWaitKey  struct{}
-	parsedKey   struct{}
 	failoverKey struct{}
 )
 
@@ -38,13 +36,6 @@ const (
 // WithPriority returns a context whose requests wait for capacity with a priority.
 func WithPriority(ctx context.Context, p Priority) context.Context {
 	return context.WithValue(ctx, metering.PriorityKey{}, p)
-}
-
-// WithParsedRequest returns a context for a request whose body the sender has parsed already, for
-// example to route it by model. The Transport then does not parse the body again, unless its
-// provider would read it differently. The body must not have changed since.
-func WithParsedRequest(ctx context.Context, r *dialect.Request) context.Context {
-	return context.WithValue(ctx, parsedKey{}, r)
 }
 
 // WithFailover returns a context for a request that its sender may repeat at another upstream. The

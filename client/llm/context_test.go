@@ -3,9 +3,7 @@ package llm_test
 import (
 	"context"
 	"net/http"
-	"net/http/httptest"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -82,27 +80,6 @@ func TestWithPriority(t *testing.T) {
 		got := []llm.Priority{<-admitted, <-admitted, <-admitted}
 		if want := []llm.Priority{batch, interactive, batch}; !slices.Equal(got, want) {
 			t.Errorf("got the order %v, want %v", got, want)
-		}
-	})
-}
-
-// TestWithParsedRequest sends a body that differs from the parsed one, to see which one is used.
-func TestWithParsedRequest(t *testing.T) {
-	inWorld(t, provider.Config{}, func(t *testing.T, w *world) {
-		p, model := w.process(of(t, "openai")), ""
-		p.transport.Observe = func(_ context.Context, r llm.Report) { model = r.Model }
-		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, chat, nil)
-		r.Header.Set("Content-Type", "application/json")
-		parsed, err := p.transport.Provider.Call(r).ReadRequest(strings.NewReader(`{"model":"parsed"}`))
-		if err != nil {
-			t.Fatal(err)
-		}
-		resp, err := p.post(llm.WithParsedRequest(t.Context(), &parsed), chat, `{"model":"sent"}`)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _ = resp.Body.Close(); model != "parsed" {
-			t.Errorf("got the model %q, want parsed", model)
 		}
 	})
 }

@@ -154,7 +154,6 @@ func (t *Transport) newCall(r *http.Request) *metering.Call {
 		c.MaxWait = min(c.MaxWait, d)
 	}
 	c.Priority, _ = ctx.Value(metering.PriorityKey{}).(Priority)
-	c.Parsed, _ = ctx.Value(parsedKey{}).(*dialect.Request)
 	c.WillRetry, _ = ctx.Value(failoverKey{}).(func(*http.Response, error) bool)
 	if t.Observe != nil {
 		c.Observe = func(report metering.Report) { t.Observe(ctx, Report(report)) }

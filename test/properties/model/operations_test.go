@@ -254,8 +254,4 @@ var withoutOperation = map[string]string{
 	"the key commands and fsm cover the names of callers":           `admin.ResolveKey`,
 	"ServiceInline calls it":                                        `admin.ClusterVersion`,
 	"the tests of package client cover the amounts of reservations": `Reservations.WithAmount`,
-	"deprecated forwarders": `KeyedLimiter.AllowKey KeyedLimiter.AllowCostKey KeyedLimiter.DecideKey
-		KeyedLimiter.DecideCostKey KeyedLimiter.WaitKey KeyedLimiter.WaitCostKey Client.PutBudget
-		Client.PatchBudget Client.DeleteBudget Client.SetLimit Client.GetBudget Client.GetBudgetOf
-		Client.Budgets Client.Status Client.Members Client.RemoveMember Client.Backup Client.Restore`,
 }

@@ -59,8 +59,8 @@ func partition(cut *atomic.Bool) []client.Option {
 		}))}
 }
 
-// TestEveryVerdictEndsAWait checks what the caller, the counters, the observer and the span report
-// of a caller that was queued. Such a caller was counted only if it was admitted or denied.
+// TestEveryVerdictEndsAWait checks what the caller, the counters and the span report of a caller
+// that was queued. Such a caller was counted only if it was admitted or denied.
 func TestEveryVerdictEndsAWait(t *testing.T) {
 	for _, v := range allVerdicts() {
 		end, known := endings[v]
@@ -107,11 +107,6 @@ func testEnding(t *testing.T, v client.Verdict, end func(*world)) {
 	}
 	if s.counter != nil && s.counter(w.counters())-s.counter(before) != 1 {
 		t.Errorf("the counters went from %+v to %+v", before, w.counters())
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !slices.Equal(w.waited, []client.Verdict{v}) {
-		t.Errorf("the observer got %v", w.waited)
 	}
 	var outcomes []string
 	for _, span := range w.spans.Ended() {

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -66,8 +65,6 @@ type world struct {
 
 	spans    *tracetest.SpanRecorder
 	provider *sdktrace.TracerProvider
-	mu       sync.Mutex
-	waited   []client.Verdict // of EventWaited
 }
 
 func newWorld(t *testing.T, s shape, opts ...client.Option) *world {
@@ -90,7 +87,7 @@ func newWorld(t *testing.T, s shape, opts ...client.Option) *world {
 	w.must(err)
 	w.client = w.coordinator.Client(append(opts, client.WithTokenFile(w.tokenFile),
 		client.TokenInPlainText(),
-		tracing.With(w.provider), client.WithObserver(w.observe), client.WithTrace(recorder))...)
+		tracing.With(w.provider), client.WithTrace(recorder))...)
 	t.Cleanup(func() {
 		w.coordinator.Close()
 		w.must(recorder.Close())
@@ -102,14 +99,6 @@ func (w *world) must(err error) {
 	w.t.Helper()
 	if err != nil {
 		w.t.Fatal(err)
-	}
-}
-
-func (w *world) observe(e client.Event) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if e.Kind == client.EventWaited {
-		w.waited = append(w.waited, e.Verdict)
 	}
 }
 

@@ -94,7 +94,7 @@ func run(endpoints, budgets, keyed, traceFile string) error {
 		}
 		calling.Go(func() {
 			repeat(stop, func(ctx context.Context) {
-				_, err := c.GetBudget(ctx, budget, "") //nolint:staticcheck // the first release has no Admin
+				_, err := c.Admin().GetBudget(ctx, budget, "")
 				r.add(err)
 			})
 		})
@@ -137,7 +137,7 @@ func openKeyed(c *client.Client, budget string) (func(context.Context) error, er
 		if n := calls.Add(1); n%2 == 0 {
 			key = fmt.Sprint("rare-", n/2%rareKeys)
 		}
-		return k.WaitKey(ctx, key, 1) //nolint:staticcheck // the first release has no For
+		return k.For(key).Wait(ctx, 1)
 	}, err
 }
 
