@@ -5,7 +5,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/leased-io/leased/client/internal/inside"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/cost"
 	"github.com/leased-io/leased/lease"
@@ -28,8 +27,8 @@ func (h held) isAdmitted() bool { return h.reservation != nil && h.reservation.a
 // caller is what a request keeps from its first wait to its last. It may wait for direct decisions,
 // and then in a Limiter's queue.
 type caller struct {
-	span     inside.Span // nil: it is not traced
-	deadline time.Time   // of its context; zero: there is none
+	span     rpc.Span  // nil: it is not traced
+	deadline time.Time // of its context; zero: there is none
 	waited   bool
 	since    int64 // Mono of the first wait
 	// timedOut says that the cluster did not respond to a direct decision in time.

@@ -12,9 +12,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/internal/assumed"
-	"github.com/leased-io/leased/client/internal/confirmed"
 	"github.com/leased-io/leased/client/internal/denials"
-	"github.com/leased-io/leased/client/internal/inside"
 	"github.com/leased-io/leased/client/internal/outage"
 	"github.com/leased-io/leased/client/internal/recorder"
 	"github.com/leased-io/leased/client/internal/rpc"
@@ -57,7 +55,7 @@ type Client struct {
 	maxShards int           // of a local token pool
 	sink      trace.Sink    // nil: nothing is recorded
 	ownTrace  *trace.Writer // of WithTraceDir; may be nil
-	tracer    inside.Tracer // nil: nothing is traced
+	tracer    rpc.Tracer    // nil: nothing is traced
 	log       *slog.Logger
 
 	// known has a wire.Session by the name of each budget that a limiter was open on: what the budget
@@ -123,7 +121,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 	if o.regional {
 		c.autonomy = autonomy.NewReporter(cluster.Autonomy, c.autonomyReports)
 	}
-	cluster.Changes = confirmed.NewTracker(c.catchUp)
+	cluster.Changes = rpc.NewChangeTracker(c.catchUp)
 	c.watcher = rpc.NewWatchers(func() *rpc.Watcher {
 		return rpc.NewWatcher(cluster, c.budgetChanged, c.keysChanged, c.resumed)
 	})
@@ -148,7 +146,7 @@ type openLimiter interface {
 	// drawsOn reports whether a budget is its own or an ancestor.
 	drawsOn(budget string) bool
 	// catchUp blocks until it knows a change, or ctx is done.
-	catchUp(ctx context.Context, change confirmed.Change)
+	catchUp(ctx context.Context, change rpc.Change)
 	Close(ctx context.Context) error
 }
 

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client/internal/confirmed"
 	"github.com/leased-io/leased/client/internal/rpc"
 )
 
@@ -22,18 +21,9 @@ const (
 	maxNamedKeys = 64
 )
 
-func init() {
-	confirmed.Of = func(client any) *confirmed.Tracker {
-		if c := client.(*Client); c != nil && c.cluster != nil {
-			return c.cluster.Changes
-		}
-		return nil
-	}
-}
-
 // catchUp blocks until the limiters of a budget and of its descendants know a change, for at most
 // one call timeout.
-func (c *Client) catchUp(ctx context.Context, change confirmed.Change) {
+func (c *Client) catchUp(ctx context.Context, change rpc.Change) {
 	ctx, cancel := context.WithTimeout(ctx, c.cluster.CallTimeout())
 	defer cancel()
 	c.spend.Invalidate(change.Budget)
@@ -54,7 +44,7 @@ func (c *Client) catchUpOpened(ctx context.Context, l openLimiter, version uint6
 	if c.cluster.Changes.ChangedSince(version, l.drawsOn) {
 		ctx, cancel := context.WithTimeout(ctx, c.cluster.CallTimeout())
 		defer cancel()
-		l.catchUp(ctx, confirmed.Change{Budget: l.on()})
+		l.catchUp(ctx, rpc.Change{Budget: l.on()})
 	}
 }
 
@@ -70,7 +60,7 @@ func (lay *layout) hasLevel(name string) bool {
 	return slices.ContainsFunc(lay.Levels(), func(l budget.Level) bool { return l.Budget == name })
 }
 
-func (l *Limiter) catchUp(ctx context.Context, change confirmed.Change) {
+func (l *Limiter) catchUp(ctx context.Context, change rpc.Change) {
 	if key := l.account.key; key != "" && change.Budget == l.budget && len(change.Keys) > 0 &&
 		l.client.recall(l.budget).Template == "" && !slices.Contains(change.Keys, key) {
 		return
@@ -81,7 +71,7 @@ func (l *Limiter) catchUp(ctx context.Context, change confirmed.Change) {
 	awaitClosed(ctx, l.startCatchUp(change.Revision))
 }
 
-func (k *KeyedLimiter) catchUp(ctx context.Context, change confirmed.Change) {
+func (k *KeyedLimiter) catchUp(ctx context.Context, change rpc.Change) {
 	keys, revision := k.changedKeys(change), change.Revision
 	if keys != nil {
 		k.forgetDirect(keys)
@@ -108,7 +98,7 @@ func (k *KeyedLimiter) catchUp(ctx context.Context, change confirmed.Change) {
 }
 
 // changedKeys returns the labels of the keys that a change concerns, or nil if it may concern all.
-func (k *KeyedLimiter) changedKeys(change confirmed.Change) (keys []budget.Labels) {
+func (k *KeyedLimiter) changedKeys(change rpc.Change) (keys []budget.Labels) {
 	if len(change.Labels) > 0 {
 		return []budget.Labels{change.Labels}
 	}

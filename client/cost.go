@@ -51,24 +51,6 @@ type layout struct {
 	decidersOnce sync.Once
 }
 
-func init() {
-	cost.WithoutBurstReserve = LimiterOption(func(o *limiterOptions) { o.noBurstReserve = true })
-	cost.KeepSlots = keepSlots
-	cost.Of = func(limiter any) *cost.Layout {
-		l, single := limiter.(*Limiter)
-		if !single {
-			k := limiter.(Key)
-			if l = k.lookup(); l == nil && k.of.opens() {
-				return &k.of.parent.terms.Load().layout.Layout
-			}
-		}
-		if l == nil || l.setup == nil {
-			return &cost.Layout{}
-		}
-		return &l.declared.Load().Layout
-	}
-}
-
 func newLayout(limits []budget.Limit, levels budget.Levels, rules budget.Rules) *layout {
 	return &layout{Layout: cost.NewLayout(limits, levels, rules)}
 }

@@ -126,7 +126,7 @@ func TestTheShareOfAnOutageFollowsAKnownOverride(t *testing.T) {
 		goDown(t, f, c)
 		for key, share := range shares {
 			decides(t, k.For(key), share, FailedOpen)
-			pass(2 * DefaultForgetAfter)
+			pass(2 * defaultForgetAfter)
 			decides(t, k.For(key), 1, Unavailable)
 		}
 	})

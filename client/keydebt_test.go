@@ -174,7 +174,7 @@ func TestAnOpenKeyOfAnEarlierTemplateIsForgotten(t *testing.T) {
 		overrun(t, k.For("a"))
 		f.PutBudget(budget.Budget{Name: "llm", Keyed: true, Template: "{org}/{team}",
 			Limits: []budget.Limit{perHour(1000)}})
-		pass(3 * DefaultForgetAfter)
+		pass(3 * defaultForgetAfter)
 		if s := k.Status(); s.Keys != 0 || s.EvictedInDebt != 0 {
 			t.Errorf("got %+v, want no open keys and no evicted debts", s)
 		}

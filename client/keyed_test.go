@@ -55,7 +55,7 @@ func beforeAnyAnswer(f *fake.Cluster, ask func()) {
 
 func TestAKeyIsOpenedByItsFirstUse(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
-		k := openKeyed(t, f, c, 10, ForgetAfter(time.Hour))
+		k := openKeyed(t, f, c, 10, forgetAfter(time.Hour))
 		before := len(f.Calls())
 		beforeAnyAnswer(f, func() { want(t, k.For("a").AllowN(3), Pending) })
 		synctest.Wait() // a session, and credits for what was asked
@@ -186,7 +186,7 @@ func TestTheKeyThatWasIdleLongestMakesRoom(t *testing.T) {
 
 func TestIdleKeysAreForgotten(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		k := openKeyed(t, f, c, 10, ForgetAfter(20*time.Second))
+		k := openKeyed(t, f, c, 10, forgetAfter(20*time.Second))
 		beforeAnyAnswer(f, func() { k.For("k0").AllowN(2) })
 		synctest.Wait()
 		goroutines := runtime.NumGoroutine()
@@ -231,7 +231,7 @@ func TestUnknownOutcomesOfKeys(t *testing.T) {
 				anHour := perMinute("requests", 100)
 				anHour.Per = time.Hour
 				f.PutKeyed("llm", anHour)
-				k, err := c.Keyed(t.Context(), "llm", ForgetAfter(time.Hour))
+				k, err := c.Keyed(t.Context(), "llm", forgetAfter(time.Hour))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -415,7 +415,6 @@ func TestOptionsOfKeyed(t *testing.T) {
 			{"llm", []LimiterOption{WithKey("a")}, ErrInvalid, `key "a"`},
 			{"llm", []LimiterOption{MaxKeys(0)}, ErrInvalid, "MaxKeys is 0, must be in 1..1000000"},
 			{"llm", []LimiterOption{MaxKeys(1_000_001)}, ErrInvalid, "MaxKeys is 1000001"},
-			{"llm", []LimiterOption{ForgetAfter(time.Millisecond)}, ErrInvalid, "ForgetAfter is 1ms"},
 			{"llm", []LimiterOption{UnavailableAfter(-1)}, ErrInvalid, "UnavailableAfter is -1ns"},
 		} {
 			_, err := c.Keyed(within(t, time.Second), tc.budget, tc.opts...)
@@ -438,7 +437,7 @@ func TestOptionsOfKeyed(t *testing.T) {
 func TestManyCallersAndFewPlaces(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		const keys, limit = 60, 25
-		k := openKeyed(t, f, c, limit, MaxKeys(10), ForgetAfter(4*time.Second))
+		k := openKeyed(t, f, c, limit, MaxKeys(10), forgetAfter(4*time.Second))
 		var admitted [keys]atomic.Int64
 		var callers sync.WaitGroup
 		for caller := range 20 {
@@ -502,7 +501,7 @@ func TestKeysChooseSizes(t *testing.T) {
 func TestIdleKeysCauseNoRequests(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		const keys = 1500
-		k := openKeyed(t, f, c, 1000, ForgetAfter(time.Hour))
+		k := openKeyed(t, f, c, 1000, forgetAfter(time.Hour))
 		for i := range keys {
 			k.For(fmt.Sprint(i)).AllowN(1)
 		}
@@ -528,10 +527,11 @@ func TestDecideKeyServesFirstRequests(t *testing.T) {
 		for key := range 200 {
 			requests.Go(func() {
 				for i := range perKey + 2 {
-					ask := func() (Decision, error) { return k.For(fmt.Sprint(key)).Decide(t.Context(), 1) }
+					l := k.For(fmt.Sprint(key))
+					ask := func() (Decision, error) { return l.Decide(t.Context(), 1) }
 					if i%2 == 1 {
 						ask = func() (Decision, error) {
-							return k.For(fmt.Sprint(key)).DecideCost(t.Context(), Cost{"requests": 1})
+							return l.DecideCost(t.Context(), Cost{"requests": 1})
 						}
 					}
 					d, err := ask()
@@ -578,7 +578,7 @@ func TestDecideHasPatienceOfItsOwn(t *testing.T) {
 func TestCountersIncludeLeavingKeys(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Grant = func(_, left budget.Credits) budget.Credits { return left }
-		k := openKeyed(t, f, c, 10, ForgetAfter(2*time.Second))
+		k := openKeyed(t, f, c, 10, forgetAfter(2*time.Second))
 		if err := waitByLimiter(within(t, time.Second), k.For("a"), 1); err != nil {
 			t.Fatal(err)
 		}
@@ -589,7 +589,7 @@ func TestCountersIncludeLeavingKeys(t *testing.T) {
 			synctest.Wait() // or an eviction at this instant may come between the two reads
 			s, total := k.Status(), c.totals()["llm"]
 			sawLeaving = sawLeaving || s.Leaving > 0
-			if admitted := total.Counters.(Counters).Admitted; s.Counters.Admitted != 1 || admitted != 1 {
+			if admitted := total.Counters.Admitted; s.Counters.Admitted != 1 || admitted != 1 {
 				t.Fatalf("with %d leaving keys, the status has %d admissions and the metrics %d, want 1",
 					s.Leaving, s.Counters.Admitted, admitted)
 			}
@@ -602,3 +602,5 @@ func TestCountersIncludeLeavingKeys(t *testing.T) {
 		}
 	})
 }
+
+func forgetAfter(d time.Duration) LimiterOption { return clientInternals{}.ForgetAfter(d) }

@@ -16,7 +16,7 @@ import (
 // when the KeyedLimiter is closed.
 
 const (
-	// evictAfter is the default of EvictAfter.
+	// evictAfter is how long a key with credits must be idle by default before a new key evicts it.
 	evictAfter = lease.IdleAfter
 	// readyKey is how long a key that is not used has credits ready.
 	readyKey = time.Minute
@@ -122,7 +122,7 @@ func (k *KeyedLimiter) reserve(id string) bool {
 }
 
 // evict evicts the first key that it finds to hold nothing, starting at the shard of hash.
-// Otherwise it evicts the key that has been idle longest, if that is at least EvictAfter. It
+// Otherwise it evicts the key that has been idle longest, if that is at least evictAfter. It
 // reports whether there is space now.
 func (k *KeyedLimiter) evict(hash uint64) bool {
 	if k.leaving.Load() >= maxLeaving {
@@ -185,7 +185,7 @@ func idleFor(d time.Duration) func(*Limiter, lease.Reading) bool {
 	return func(l *Limiter, now lease.Reading) bool { return l.isUnusedLocked(now, d) }
 }
 
-// forget evicts a key that has been idle for ForgetAfter.
+// forget evicts a key that has been idle for forgetAfter.
 func (k *KeyedLimiter) forget(l *Limiter) {
 	k.giveUp(l, func(l *Limiter, now lease.Reading) bool {
 		return l.isUnusedLocked(now, l.forgetAfterLocked())

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client/internal/inside"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/sizing"
@@ -45,10 +44,8 @@ const (
 	DefaultMaxKeys = 100_000
 	// MaxMaxKeys is the largest value of MaxKeys. It equals the session capacity of a cluster.
 	MaxMaxKeys = 1_000_000
-	// DefaultForgetAfter is how long an idle key is kept. Reopening a key costs no extra request.
-	DefaultForgetAfter = time.Minute
-	// leastForgetAfter keeps a key that is used now and then from being opened anew each time.
-	leastForgetAfter = time.Second
+	// defaultForgetAfter is how long an idle key is kept. Reopening a key costs no extra request.
+	defaultForgetAfter = time.Minute
 )
 
 // Option configures a Client.
@@ -70,7 +67,7 @@ type options struct {
 	token       rpc.Token
 	unaryCalls  bool
 	regional    bool
-	tracer      inside.Tracer
+	tracer      rpc.Tracer
 }
 
 // WithCallTimeout sets the timeout of one attempt of an RPC to the cluster, including connection
@@ -208,7 +205,7 @@ type limiterOptions struct {
 	maxKeys     int
 	forgetAfter time.Duration
 	evictAfter  time.Duration
-	keysSet     bool // one of these was set
+	maxKeysSet  bool
 }
 
 // WithKey selects the account of a keyed budget, such as a tenant, an API key or a model. It is
@@ -282,23 +279,10 @@ func ReservationLifetime(d time.Duration) LimiterOption {
 // MaxKeys sets the maximum number of open keys in a KeyedLimiter, which does not bound direct
 // decisions. At the maximum, a new key evicts a key that holds no credits, or else the key that has
 // been idle longest. If every key holds credits or has callers, and none has been idle for
-// EvictAfter, the new key is rejected with TooManyKeys. The value must be in 1..MaxMaxKeys, and the
-// default is DefaultMaxKeys. It applies only to Keyed.
+// two seconds, the new key is rejected with TooManyKeys. The value must be in 1..MaxMaxKeys, and
+// the default is DefaultMaxKeys. It applies only to Keyed.
 func MaxKeys(n int) LimiterOption {
-	return func(o *limiterOptions) { o.maxKeys, o.keysSet = n, true }
-}
-
-// ForgetAfter sets how long a key of a KeyedLimiter may be idle before it is evicted. It must be at
-// least one second, and the default is DefaultForgetAfter. It applies only to Keyed.
-func ForgetAfter(d time.Duration) LimiterOption {
-	return func(o *limiterOptions) { o.forgetAfter, o.keysSet = d, true }
-}
-
-// EvictAfter sets how long a key that holds credits must be idle before a new key may evict it at
-// MaxKeys. A shorter time rejects fewer new keys, and causes more requests to the cluster. It must
-// be positive, and the default is two seconds. It applies only to Keyed.
-func EvictAfter(d time.Duration) LimiterOption {
-	return func(o *limiterOptions) { o.evictAfter, o.keysSet = d, true }
+	return func(o *limiterOptions) { o.maxKeys, o.maxKeysSet = n, true }
 }
 
 // newLimiterOptions returns what opts set, and all that is wrong with it for any limiter.
@@ -307,7 +291,7 @@ func newLimiterOptions(opts []LimiterOption) (limiterOptions, []error) {
 		unavailableAfter: DefaultUnavailableAfter,
 		maxInterruption:  DefaultMaxInterruption,
 		maxKeys:          DefaultMaxKeys,
-		forgetAfter:      DefaultForgetAfter,
+		forgetAfter:      defaultForgetAfter,
 		evictAfter:       evictAfter,
 
 		reservationLifetime: DefaultReservationLifetime,
@@ -348,9 +332,8 @@ func newLimiterOptions(opts []LimiterOption) (limiterOptions, []error) {
 // optionsOfOne returns the options of a Limiter.
 func optionsOfOne(opts []LimiterOption) (limiterOptions, error) {
 	o, problems := newLimiterOptions(opts)
-	if o.keysSet {
-		problems = append(problems,
-			rpc.Invalidf("MaxKeys and ForgetAfter apply only to Keyed, and so does EvictAfter"))
+	if o.maxKeysSet {
+		problems = append(problems, rpc.Invalidf("MaxKeys applies only to Keyed"))
 	}
 	return o, joined(problems)
 }
@@ -368,13 +351,6 @@ func optionsOfKeys(opts []LimiterOption) (limiterOptions, error) {
 	if o.maxKeys < 1 || o.maxKeys > MaxMaxKeys {
 		problems = append(problems, rpc.Invalidf("MaxKeys is %d, "+
 			"must be in 1..%d", o.maxKeys, MaxMaxKeys))
-	}
-	if o.evictAfter <= 0 {
-		problems = append(problems, rpc.Invalidf("EvictAfter is %s, must be positive", o.evictAfter))
-	}
-	if o.forgetAfter < leastForgetAfter {
-		problems = append(problems, rpc.Invalidf("ForgetAfter is %s, must be at least %s",
-			o.forgetAfter, leastForgetAfter))
 	}
 	return o, joined(problems)
 }

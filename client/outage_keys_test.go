@@ -63,7 +63,7 @@ func TestAKeysOwnAmountHoldsInAnOutageAfterEdits(t *testing.T) {
 				f.SetRules("llm", budget.Rules{Degraded: budget.DegradedShare, Share: 2})
 			}
 			edit(6)
-			k := keyedOn(t, c, ForgetAfter(time.Second))
+			k := keyedOn(t, c, forgetAfter(time.Second))
 			for key, amount := range map[string]budget.Credits{"large": 20, "small": 2, "changed": 20} {
 				override(t, c, key, amount)
 				ask(t, k.For(key), Allowed)
@@ -92,7 +92,7 @@ func TestABulkEditKeepsTheKnownAmounts(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.PutKeyed("llm", perHour(2))
 		f.SetRules("llm", budget.Rules{Degraded: budget.DegradedShare, Share: 2})
-		k := keyedOn(t, c, ForgetAfter(time.Second))
+		k := keyedOn(t, c, forgetAfter(time.Second))
 		var edited []budget.Labels
 		for i := range maxRechecks + 1 {
 			key := strconv.Itoa(i)

@@ -24,13 +24,6 @@ type OutagePolicy struct {
 	shares []cost.Share // one for each element of Share
 }
 
-func init() {
-	cost.SharesOf = func(policy any) ([]cost.Share, int64) {
-		p := policy.(*OutagePolicy)
-		return p.shares, max(1, int64(p.rules.Share))
-	}
-}
-
 // newOutagePolicy returns the policy of a budget, or nil if it fails closed.
 func newOutagePolicy(
 	rules budget.Rules, limits []budget.Limit, levels budget.Levels,

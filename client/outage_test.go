@@ -125,7 +125,7 @@ func TestKnownDenialsOutliveKeysAndRevisions(t *testing.T) {
 			bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 				f.EnableWatch()
 				f.PutKeyed("llm", perHour(1))
-				k := keyedOn(t, c, FailOpen(), ForgetAfter(time.Second))
+				k := keyedOn(t, c, FailOpen(), forgetAfter(time.Second))
 				override(t, c, "blocked", 0)
 				override(t, c, "unblocked", 0)
 				pass(time.Second)

@@ -52,7 +52,7 @@ func TestAColdKeyCostsOneRequestAndLeavesNoSession(t *testing.T) {
 		if n := f.Sessions(); n != 1 {
 			t.Errorf("%d sessions, want only the parent", n)
 		}
-		pass(2 * DefaultForgetAfter)
+		pass(2 * defaultForgetAfter)
 		if s := k.Status(); s.Keys != 0 || s.Forgotten != 0 {
 			t.Errorf("%+v, want no key opened", s)
 		}
@@ -72,7 +72,7 @@ func TestAColdKeyCostsOneRequestAndLeavesNoSession(t *testing.T) {
 func TestCloseAwaitsTheCloseOfAnIdleKey(t *testing.T) {
 	for recovers, sessions := range map[bool]int{true: 0, false: 1} {
 		bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-			reserves(t, openKeyed(t, f, c, 5, ForgetAfter(time.Hour)).For("k"), Allowed)
+			reserves(t, openKeyed(t, f, c, 5, forgetAfter(time.Hour)).For("k"), Allowed)
 			var up atomic.Bool
 			f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
 				if r, ok := req.(*leasedv1.ReturnRequest); ok && r.GetClose() && !up.Load() {
@@ -96,7 +96,7 @@ func TestCloseAwaitsTheCloseOfAnIdleKey(t *testing.T) {
 func TestIdleKeysCloseTheirSessions(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		const keys = 320
-		k := openKeyed(t, f, c, 5, ForgetAfter(time.Hour))
+		k := openKeyed(t, f, c, 5, forgetAfter(time.Hour))
 		var callers sync.WaitGroup
 		for i := range keys {
 			callers.Go(func() { reserves(t, k.For(fmt.Sprint(i)), Allowed) })
@@ -382,7 +382,7 @@ func TestNewKeysFailOpenAtOnceInAKnownOutage(t *testing.T) {
 		if took := time.Since(start); took != 0 {
 			t.Errorf("new keys waited for %v", took)
 		}
-		pass(2 * DefaultForgetAfter) // no key is left to notice that the outage ends
+		pass(2 * defaultForgetAfter) // no key is left to notice that the outage ends
 		f.Blackhole(false)
 		pass(10 * time.Second)
 		decides(t, k.For("last"), 1, Allowed)
@@ -399,7 +399,7 @@ func TestEvictionDoesNotRenewAFallbackAllowance(t *testing.T) {
 			bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 				f.PutKeyed("llm", perMinute("requests", 30))
 				f.SetRules("llm", budget.Rules{Degraded: budget.DegradedShare, Share: 10})
-				k, err := c.Keyed(t.Context(), "llm", append(opts, ForgetAfter(time.Second))...)
+				k, err := c.Keyed(t.Context(), "llm", append(opts, forgetAfter(time.Second))...)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -457,7 +457,7 @@ func TestSlotsOfKeys(t *testing.T) {
 		f.PutKeyed("jobs", budget.Limit{
 			Metric: "jobs", Kind: budget.KindSlots, Amount: 1, Per: 10 * time.Second,
 		})
-		k, err := c.Keyed(t.Context(), "jobs", MaxKeys(2), ForgetAfter(time.Second))
+		k, err := c.Keyed(t.Context(), "jobs", MaxKeys(2), forgetAfter(time.Second))
 		if err != nil {
 			t.Fatal(err)
 		}

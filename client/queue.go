@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client/internal/inside"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
@@ -32,8 +31,8 @@ type waiter struct {
 	deadline time.Duration // the scheduler's uptime, or noDeadline
 	done     chan struct{} // closed once decision is set
 	decision Decision
-	would    Decision    // the rejection for which its shadow limits were waived, or zero
-	span     inside.Span // nil: it is not traced
+	would    Decision // the rejection for which its shadow limits were waived, or zero
+	span     rpc.Span // nil: it is not traced
 
 	// deciding is true if the caller waits only for a decision, and false if it waits for credits.
 	deciding bool

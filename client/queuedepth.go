@@ -15,17 +15,6 @@ import (
 // refunds, or the cluster can be slow.
 const maxUntrackedWait = time.Second
 
-func init() {
-	queuedepth.Of = func(owner any) *queuedepth.Tracker {
-		if o, ok := owner.(interface{ Reservations() Reservations }); ok {
-			if c := o.Reservations().client; c != nil {
-				return c.depth
-			}
-		}
-		return nil
-	}
-}
-
 func (a account) inBudget(name string) queuedepth.Account {
 	return queuedepth.Account{Budget: name, Labels: a.sortedLabels()}
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client/internal/inside"
+	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -16,8 +16,8 @@ const maxRecorded = 4 * budget.MaxLimits
 // record is what the limiters of one budget did, as far as they do not know it themselves: because
 // they are closed, or because it is seldom of use. It is there for package client/metrics.
 type record struct {
-	waits [inside.WaitBuckets + 1]atomic.Uint64 // by duration; the last one has all longer ones
-	took  atomic.Int64                          // by all, in nanoseconds
+	waits [internalapi.WaitBuckets + 1]atomic.Uint64 // by duration; the last one has all longer ones
+	took  atomic.Int64                               // by all, in nanoseconds
 
 	direct directCounts
 
@@ -25,7 +25,7 @@ type record struct {
 
 	mu     sync.Mutex
 	gone   Counters // of limiters that are closed
-	limits map[inside.Limit]*limitRecord
+	limits map[internalapi.Limit]*limitRecord
 	// closedLimiters is the number of limiters that gone includes.
 	closedLimiters uint64
 }
@@ -41,7 +41,7 @@ type limitRecord struct {
 func (c *Client) recordOf(budget string) *record {
 	r, known := c.records.Load(budget)
 	if !known {
-		r, _ = c.records.LoadOrStore(budget, &record{limits: map[inside.Limit]*limitRecord{}})
+		r, _ = c.records.LoadOrStore(budget, &record{limits: map[internalapi.Limit]*limitRecord{}})
 	}
 	return r.(*record)
 }
@@ -61,14 +61,14 @@ func (r *record) limitLocked(l budget.Limit) *limitRecord {
 	return r.limits[name]
 }
 
-func nameOf(l budget.Limit) inside.Limit {
-	return inside.Limit{Metric: l.Metric, Kind: string(l.Kind), Per: budget.FormatPer(l.Per)}
+func nameOf(l budget.Limit) internalapi.Limit {
+	return internalapi.Limit{Metric: l.Metric, Kind: string(l.Kind), Per: budget.FormatPer(l.Per)}
 }
 
 // wait notes how long a caller has waited.
 func (r *record) wait(took time.Duration) {
 	i := 0
-	for i < inside.WaitBuckets && took > inside.WaitBound(i) {
+	for i < internalapi.WaitBuckets && took > internalapi.WaitBound(i) {
 		i++
 	}
 	r.waits[i].Add(1)
@@ -111,8 +111,14 @@ func countRejection(d Decision) {
 	}
 }
 
+// budgetTotal is what the limiters of one budget did.
+type budgetTotal struct {
+	internalapi.Total
+	Counters Counters
+}
+
 // totals returns what the limiters of each budget did.
-func (c *Client) totals() map[string]*inside.Total {
+func (c *Client) totals() map[string]*budgetTotal {
 	// The limiters are listed before the records are read, so that one that ends is not missed.
 	var limiters []*Limiter
 	for _, open := range c.openLimiters() {
@@ -123,7 +129,7 @@ func (c *Client) totals() map[string]*inside.Total {
 			limiters = append(limiters, open.openAndLeavingKeys()...)
 		}
 	}
-	all, closedLimiters := map[string]*inside.Total{}, map[string]uint64{}
+	all, closedLimiters := map[string]*budgetTotal{}, map[string]uint64{}
 	for name, r := range c.records.Range {
 		all[name.(string)], closedLimiters[name.(string)] = r.(*record).total()
 	}
@@ -149,7 +155,7 @@ func (c *Client) totals() map[string]*inside.Total {
 			counted += of.UsedUp + of.Blocked
 		}
 		for _, of := range t.Limits {
-			if denied := t.Counters.(Counters).Denied; len(t.Limits) == 1 && denied > counted {
+			if denied := t.Counters.Denied; len(t.Limits) == 1 && denied > counted {
 				of.UsedUp += denied - counted
 			}
 		}
@@ -158,19 +164,19 @@ func (c *Client) totals() map[string]*inside.Total {
 }
 
 // total returns the record's totals, and the number of closed limiters that they include.
-func (r *record) total() (t *inside.Total, closedLimiters uint64) {
-	t = &inside.Total{Limits: map[inside.Limit]*inside.LimitTotal{},
-		Waited: time.Duration(r.took.Load())}
+func (r *record) total() (t *budgetTotal, closedLimiters uint64) {
+	t = &budgetTotal{}
+	t.Limits = map[internalapi.Limit]*internalapi.LimitTotal{}
+	t.Waited = time.Duration(r.took.Load())
 	for i := range r.waits {
 		t.Waits[i] = r.waits[i].Load()
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	counters := r.direct.load()
-	counters.add(r.gone)
-	t.Counters = counters
+	t.Counters = r.direct.load()
+	t.Counters.add(r.gone)
 	for name, of := range r.limits {
-		t.Limits[name] = &inside.LimitTotal{Tally: of.gone, UsedUp: of.usedUp.Load(),
+		t.Limits[name] = &internalapi.LimitTotal{Tally: of.gone, UsedUp: of.usedUp.Load(),
 			Blocked: of.blocked.Load(), TooLarge: of.tooLarge.Load(),
 			Owed: budget.Credits(of.evictedDebt.Load())}
 		spent := budget.Credits(of.spentDirectly.Load())
@@ -179,7 +185,7 @@ func (r *record) total() (t *inside.Total, closedLimiters uint64) {
 	return t, r.closedLimiters
 }
 
-func (l *Limiter) addToLocked(t *inside.Total) {
+func (l *Limiter) addToLocked(t *budgetTotal) {
 	if evicted := l.keys != nil && l.closed; !evicted && l.phase != over {
 		t.Limiters++
 		t.Waiting += l.queue.length
@@ -190,13 +196,11 @@ func (l *Limiter) addToLocked(t *inside.Total) {
 			t.Autonomy, t.Regional = d, true
 		}
 	}
-	counters := t.Counters.(Counters)
-	counters.add(l.countersLocked())
-	t.Counters = counters
+	t.Counters.add(l.countersLocked())
 	for i, limit := range l.layout.Limits() {
 		of := t.Limits[nameOf(limit)]
 		if of == nil {
-			of = &inside.LimitTotal{}
+			of = &internalapi.LimitTotal{}
 			t.Limits[nameOf(limit)] = of
 		}
 		tally, owed, inUse := l.holder.TallyOf(i)

@@ -43,7 +43,7 @@ type Reservation struct {
 
 	// Guarded by the limiter's mu.
 	placeholder bool     // see all_wait.go
-	keepsSlots  bool     // see cost.KeepSlots
+	keepsSlots  bool     // see reservationInternals.KeepSlots
 	slot        *Slot    // nil if the budget has no slots
 	holds       *holding // nil before admission and after settlement
 }

@@ -161,18 +161,7 @@ func (l *Limiter) endReservationLocked(h *holding) {
 	}
 }
 
-// keepSlots implements cost.KeepSlots.
-func keepSlots(reservation any) {
-	r := reservation.(*Reservation)
-	if r == nil || r.limiter == nil {
-		return
-	}
-	r.limiter.mu.Lock()
-	defer r.limiter.mu.Unlock()
-	r.keepsSlots = r.slot != nil && r.holds != nil
-}
-
-// stopKeepingSlotsLocked undoes keepSlots, and frees the slots if the lifetime has ended.
+// stopKeepingSlotsLocked undoes KeepSlots, and frees the slots if the lifetime has ended.
 func (r *Reservation) stopKeepingSlotsLocked() {
 	if l := r.limiter; r.keepsSlots && r.holds.overdue && l.releaseSlotLocked(r.slot) {
 		l.serveLocked()

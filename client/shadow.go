@@ -20,32 +20,6 @@ import (
 // This file passes requests in shadow mode to the client's recorder. Shadow mode has no fast path,
 // so each request is decided under a limiter's lock or directly.
 
-func init() {
-	recorder.Observe = func(limiter any, cost map[string]int64, rejection error, o recorder.Outcome) {
-		p := Part{Request: Request{Cost: cost, Hold: HoldReservation}}
-		switch l := limiter.(type) {
-		case *Limiter:
-			p.Limiter = l
-		case Key:
-			p.Key = l
-		case *spendPolicy:
-			p.Limiter, p.Key = l.limiter, l.key
-		}
-		if s := p.setup(); s != nil {
-			(&part{Part: p, owner: s}).recordShadow(decisionOfRejection(rejection), o)
-		}
-	}
-	recorder.WouldReject = func(reservation any) bool {
-		r := reservation.(*Reservation)
-		if r == nil || r.limiter == nil {
-			return false
-		}
-		r.limiter.mu.Lock()
-		defer r.limiter.mu.Unlock()
-		return r.holds != nil && r.holds.shadow.Verdict > recorder.Admitted
-	}
-}
-
 // reportShadow implements recorder.Send.
 func (c *Client) reportShadow(ctx context.Context, report func() *shadow.Report) error {
 	return c.cluster.CallInBackground(ctx, func(ctx context.Context, node *rpc.Node) error {

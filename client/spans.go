@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"github.com/leased-io/leased/client/internal/inside"
+	"github.com/leased-io/leased/client/internal/rpc"
 )
 
 // maxSpans bounds the waiters whose spans a call is tied to, and maxLooked those that are looked
@@ -13,12 +13,11 @@ const (
 	maxLooked = 64
 )
 
-func init() {
-	inside.WithTracer = func(t inside.Tracer) any { return Option(func(o *options) { o.tracer = t }) }
-}
+// WithTracer is for package client/tracing, whose function With is the option that programs use.
+func WithTracer(t rpc.Tracer) Option { return func(o *options) { o.tracer = t } }
 
 // spanOf begins the span of a caller who may have to wait; nil: it is not traced.
-func (s *setup) spanOf(ctx context.Context) inside.Span {
+func (s *setup) spanOf(ctx context.Context) rpc.Span {
 	if s.client.tracer == nil {
 		return nil
 	}
@@ -26,7 +25,7 @@ func (s *setup) spanOf(ctx context.Context) inside.Span {
 }
 
 // spansLocked returns the spans of callers who wait.
-func (l *Limiter) spansLocked() (spans []inside.Span) {
+func (l *Limiter) spansLocked() (spans []rpc.Span) {
 	if l.client.tracer == nil {
 		return nil
 	}

@@ -16,24 +16,6 @@ import (
 
 // This file connects the spend ledger (package wallet) to the client's cluster and limiters.
 
-func init() {
-	wallet.Of = func(limiter any) *wallet.Wallet {
-		switch l := limiter.(type) {
-		case interface{ wallet() *wallet.Wallet }: // also a type that embeds a limiter
-			return l.wallet()
-		case interface{ Wallet() *wallet.Wallet }:
-			return l.Wallet()
-		}
-		return nil
-	}
-	wallet.ReporterOf = func(client any) *wallet.Reporter {
-		if c := client.(*Client); c != nil {
-			return c.spend
-		}
-		return nil
-	}
-}
-
 // spendCloseTime bounds closeSpend. It covers a leader election, since unreported spend is lost.
 const spendCloseTime = 5 * time.Second
 

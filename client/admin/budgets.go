@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client/internal/confirmed"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
@@ -138,7 +137,7 @@ func (c *Client) DeleteBudget(ctx context.Context, name string, conditions ...Co
 		err = nil
 	}
 	if err == nil {
-		c.confirm(ctx, confirmed.Change{Budget: name})
+		c.confirm(ctx, rpc.Change{Budget: name})
 	}
 	return rpc.Named("delete budget", name, asConflict(err))
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client/internal/confirmed"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
@@ -138,7 +137,7 @@ func (c *Client) credit(
 	if err != nil {
 		return CreditResult{}, err
 	}
-	c.confirm(ctx, confirmed.Change{Budget: req.GetBudget(), Keys: keysOf(req.GetKey()),
+	c.confirm(ctx, rpc.Change{Budget: req.GetBudget(), Keys: keysOf(req.GetKey()),
 		Labels: budget.LabelsOf(req.GetLabels())})
 	return result, nil
 }

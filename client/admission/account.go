@@ -6,6 +6,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission/authz"
+	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/client/wallet"
 )
 
@@ -102,7 +103,7 @@ func (a *Account) EnforcedQuotas() []client.Quota {
 }
 
 func quotasOf(l limiter) []client.Quota {
-	quotas, w := l.Quotas(), wallet.Of(l)
+	quotas, w := l.Quotas(), l.Internal().Wallet()
 	if w == nil {
 		return quotas
 	}
@@ -119,16 +120,26 @@ func quotasOf(l limiter) []client.Quota {
 	return quotas
 }
 
-// Wallet returns the account in the spend ledger, or nil if the caller may not use it. It blocks as
-// Status does.
-func (a *Account) Wallet() *wallet.Wallet {
+// Internal implements internalapi.Accessor. If the caller may not use the account, the result is
+// that of a limiter that was never opened. It blocks as Status does.
+func (a *Account) Internal() internalapi.Limiter {
 	l, err := a.limiter(context.Background())
 	if err != nil {
-		return nil
+		return client.Key{}.Internal()
 	}
-	w := wallet.Of(l)
+	return accountInternals{l.Internal(), a.service}
+}
+
+// accountInternals counts the requests that wait for money among the service's waiting ones.
+type accountInternals struct {
+	internalapi.Limiter
+	service *Service
+}
+
+func (in accountInternals) Wallet() *wallet.Wallet {
+	w := in.Limiter.Wallet()
 	if w != nil {
-		w.Waiting = &a.service.waiting
+		w.Waiting = &in.service.waiting
 	}
 	return w
 }

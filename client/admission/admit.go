@@ -96,7 +96,7 @@ func (s *Service) admitWithSlots(ctx context.Context, l limiter, r Request) (res
 // slotHold returns HoldSlot if the budget has a concurrency limit, and RejectSlots otherwise. The
 // limiter rejects either if it does not fit the definition at the time of admission.
 func slotHold(l limiter) client.Hold {
-	if cost.Of(l).HasSlots() {
+	if l.Internal().Layout().HasSlots() {
 		return client.HoldSlot
 	}
 	return cost.RejectSlots
@@ -110,7 +110,8 @@ func needsSlot(l limiter, r Request, d Decision) bool {
 	if _, unnamed := r.count(); unnamed {
 		r.Cost = nil
 	}
-	return r.CanHoldSlots && cost.Of(l).HasSlots() || cost.Of(l).NeedsSlot(r.Cost)
+	layout := l.Internal().Layout()
+	return r.CanHoldSlots && layout.HasSlots() || layout.NeedsSlot(r.Cost)
 }
 
 // prepare validates and authorizes a request. It returns the caller's name and the cache entry of
@@ -210,7 +211,7 @@ func decide(
 	case !unnamed && !r.addsSlots:
 		request.Cost = r.Cost
 	case !unnamed || hold == client.HoldReservation || hold == client.HoldSlot && n == 0:
-		if request.Cost, err = r.namedCost(cost.Of(l)); err != nil {
+		if request.Cost, err = r.namedCost(l.Internal().Layout()); err != nil {
 			return resource{}, rejection(err)
 		}
 	case n == 0:

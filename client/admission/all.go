@@ -8,8 +8,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/client/internal/confirmed"
-	"github.com/leased-io/leased/internal/cost"
+	"github.com/leased-io/leased/client/internal/rpc"
 )
 
 // MaxParts bounds the requests of CheckAll and EnterAll.
@@ -152,10 +151,10 @@ func (j *joint) partRequest(l limiter, r Request) (p client.Request, err error) 
 	switch n, unnamed := r.count(); {
 	case unnamed && n != 0:
 		p.N = n
-	case unnamed && cost.Of(l).Empty(): // any name is valid while the budget is not known
+	case unnamed && l.Internal().Layout().Empty(): // any name is valid while the budget is not known
 		p.Cost = client.Cost{OnlyMetric: 0}
 	default:
-		p.Cost, err = r.namedCost(cost.Of(l))
+		p.Cost, err = r.namedCost(l.Internal().Layout())
 	}
 	return p, err
 }
@@ -179,7 +178,7 @@ func (j *joint) correct(ctx context.Context, requests []Request) (corrected bool
 				return first
 			})
 			if j.each[i].Outcome == Allowed {
-				j.service.limiters.changes.Report(ctx, confirmed.Change{Budget: m.Budget})
+				j.service.limiters.changes.Report(ctx, rpc.Change{Budget: m.Budget})
 				corrected = true
 			}
 		}

@@ -52,7 +52,7 @@ func TestSpendQuotasOfAmbiguousLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := ambiguousService(t, "microdollars", [2]budget.Credits{100, 200})
 		a := s.Account(own("api").Caller, "api", nil)
-		r, err := a.Wallet().Reserve(t.Context(), wallet.Request{Amount: 5})
+		r, err := a.Internal().Wallet().Reserve(t.Context(), wallet.Request{Amount: 5})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -17,7 +17,7 @@ import (
 	"github.com/leased-io/leased/client/admission/errs"
 	"github.com/leased-io/leased/client/admission/inline"
 	"github.com/leased-io/leased/client/admission/overload"
-	"github.com/leased-io/leased/client/internal/confirmed"
+	"github.com/leased-io/leased/client/internal/rpc"
 )
 
 // This file creates the budgets that front ends derive from their configuration or from requests.
@@ -56,7 +56,7 @@ func (s *Service) createAndRetry(ctx context.Context, r Request, h handler, d De
 			return rejection(err)
 		}
 		if attempt > 0 { // another process has created it, and the limiter may not know yet
-			s.limiters.changes.Report(ctx, confirmed.Change{Budget: r.Budget})
+			s.limiters.changes.Report(ctx, rpc.Change{Budget: r.Budget})
 		}
 		if d = h(ctx, r); d.Outcome != UnknownBudget {
 			return d

@@ -11,7 +11,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission/errs"
-	"github.com/leased-io/leased/client/internal/confirmed"
+	"github.com/leased-io/leased/client/internal/rpc"
 )
 
 const (
@@ -29,7 +29,7 @@ const (
 // limiterCache opens limiters on demand. When it is full, it evicts the least recently used one.
 type limiterCache struct {
 	client     *client.Client
-	changes    *confirmed.Tracker // of the client
+	changes    *rpc.ChangeTracker // of the client
 	capacity   int
 	failOpen   bool
 	options    []client.LimiterOption // of every limiter
@@ -78,10 +78,12 @@ func newLimiterCache(c Config) *limiterCache {
 	if c.FailFast {
 		options = append(options, client.FailFast())
 	}
+	internal := c.Client.Internal()
 	return &limiterCache{client: c.Client, capacity: c.MaxLimiters, options: options,
-		failOpen: c.FailOpen, changes: confirmed.Of(c.Client),
+		failOpen: c.FailOpen, changes: internal.Changes(),
 		keyOptions: append([]client.LimiterOption{client.MaxKeys(c.MaxKeys),
-			client.ForgetAfter(c.ForgetKeysAfter), client.EvictAfter(evictKeysAfter)}, options...),
+			internal.ForgetAfter(c.ForgetKeysAfter), internal.EvictAfter(evictKeysAfter)},
+			options...),
 		entries: map[limiterID]*cacheEntry{}, attempts: map[limiterID]*openAttempt{}}
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/leased-io/leased/client/admission/authz"
 	"github.com/leased-io/leased/client/admission/errs"
 	"github.com/leased-io/leased/client/admission/inline"
-	"github.com/leased-io/leased/client/internal/confirmed"
+	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/ownership"
 )
 
@@ -124,7 +124,7 @@ func (s *Service) declare(
 		stored = e.Budget.Adopt(stored).FitBlocked()
 		stored.Sources = budget.MergeSources(old.Budget.Sources, e.Budget.Sources)
 	} else { // another process may have written the budget a moment ago
-		s.limiters.changes.Report(ctx, confirmed.Change{Budget: b.Name, Revision: old.Revision})
+		s.limiters.changes.Report(ctx, rpc.Change{Budget: b.Name, Revision: old.Revision})
 	}
 	b.Regional = cmp.Or(b.Regional, stored.Regional)
 	result := Declaration{Created: put.Created, Matches: isStored(b, stored)}

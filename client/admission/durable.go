@@ -129,7 +129,8 @@ func (s *Service) learnOutagePolicy(ctx context.Context, r Request, u usage) *cl
 func (s *Service) recordShadow(ctx context.Context, r Request, u usage, denial error) {
 	if entry := s.idleLimiter(ctx, r, u); entry != nil {
 		defer entry.release()
-		recorder.Observe(entry.limiterFor(r), r.Cost, denial, recorder.Outcome{Unmetered: denial != nil})
+		entry.limiterFor(r).Internal().RecordShadow(r.Cost, denial,
+			recorder.Outcome{Unmetered: denial != nil})
 	}
 }
 

@@ -108,7 +108,7 @@ func (s *Service) open(ctx context.Context, r Request, hold client.Hold, held *h
 	// A cost that names one of several concurrency limits has chosen it. A reservation without Hold
 	// may belong to work whose caller has acquired the slot separately.
 	r.addsSlots = (r.Hold || hold == client.HoldSlot) && !r.hasZeroCost() &&
-		cost.Of(l).OmitsAllSlots(r.Cost)
+		l.Internal().Layout().OmitsAllSlots(r.Cost)
 	held.resource, d = s.admit(ctx, l, r, hold)
 	if d.Outcome != Allowed {
 		s.handles.unclaim(held.owner)
@@ -164,7 +164,8 @@ func (s *Service) settleLocally(
 		if held.reservation == nil {
 			return invalidf("id: belongs to a slot, must belong to a reservation")
 		}
-		layout := cost.Of(held.entry.limiterFor(Request{Labels: held.labels, amount: held.amount}))
+		l := held.entry.limiterFor(Request{Labels: held.labels, amount: held.amount})
+		layout := l.Internal().Layout()
 		used, err := namedUsage(used, held.reservation.Cost(), layout)
 		if err != nil {
 			return err

@@ -7,12 +7,13 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/cost"
+	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/internal/shadow"
 )
 
 // limiter has the methods that *client.Limiter and client.Key share.
 type limiter interface {
+	internalapi.Accessor
 	Admit(context.Context, client.Request) (client.Result, error)
 	Decide(context.Context, int64) (client.Decision, error)
 	Wait(context.Context, int64) error
@@ -61,11 +62,6 @@ type cacheEntry struct {
 	lastUsed atomic.Uint64
 }
 
-// WithoutBurstReserve returns the option for a service's limiters, which never call Allow.
-func WithoutBurstReserve() client.LimiterOption {
-	return cost.WithoutBurstReserve.(client.LimiterOption)
-}
-
 // openEntry opens the limiter for id. It retries until ctx ends.
 func (c *limiterCache) openEntry(
 	ctx context.Context, id limiterID, labels map[string]string,
@@ -77,13 +73,13 @@ func (c *limiterCache) openEntry(
 	if id.keyed {
 		e.keyed, err = c.client.Keyed(ctx, id.budget, c.keyOptions...)
 	} else {
-		options := append([]client.LimiterOption{client.WithLabels(labels), WithoutBurstReserve()},
-			c.options...)
+		options := append([]client.LimiterOption{client.WithLabels(labels),
+			c.client.Internal().WithoutBurstReserve()}, c.options...)
 		if id.idle {
 			options = append(options, client.WithoutPrefetch())
 		}
 		e.single, err = c.client.Limiter(ctx, id.budget, options...)
-		if err == nil && shadow.CompleteLabels(cost.Of(e.single).Levels(), labels) != nil {
+		if err == nil && completeLabels(e.single, labels) != nil {
 			// The caller retries with the budget's KeyedLimiter, which follows a change of mode at once.
 			_ = e.close(ctx) // unreturned credits expire
 			return nil, errNoAccount
@@ -99,7 +95,12 @@ func (c *limiterCache) keyedCompletes(name string, labels map[string]string) boo
 		return false
 	}
 	defer e.release()
-	return shadow.CompleteLabels(cost.Of(e.limiterFor(Request{})).Levels(), labels) != nil
+	return completeLabels(e.limiterFor(Request{}), labels) != nil
+}
+
+// completeLabels is shadow.CompleteLabels for the limiter's budget and its ancestors.
+func completeLabels(l limiter, labels map[string]string) map[string]string {
+	return shadow.CompleteLabels(l.Internal().Layout().Levels(), labels)
 }
 
 // limiterFor returns the limiter for the request with which the entry was looked up.

@@ -36,7 +36,7 @@ func (s *Service) ReportBacklogs(
 			}
 		}
 		source := queuedepth.Client{Tenant: grants.Name, ID: clientID}
-		return queuedepth.Of(s.client).ReportBacklogs(ctx, source, allowed)
+		return s.client.Internal().Queues().ReportBacklogs(ctx, source, allowed)
 	})
 	return Decision{Outcome: Allowed}
 }
@@ -60,5 +60,5 @@ func (s *Service) QueueDepth(
 	grants, _ := s.authorizer.Authenticate(ctx, caller) // Status has authorized the caller
 	account := queuedepth.Account{Budget: status.Budget, Labels: status.labels}
 	omit := queuedepth.Client{Tenant: grants.Name, ID: clientID}
-	return queuedepth.Of(s.client).Read(ctx, account, omit, requestID)
+	return s.client.Internal().Queues().Read(ctx, account, omit, requestID)
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admission/errs"
-	"github.com/leased-io/leased/client/internal/confirmed"
+	"github.com/leased-io/leased/client/internal/rpc"
 )
 
 // Schema describes the requests that a stored budget and its ancestors accept. A caller that has
@@ -49,7 +49,7 @@ func (s *Service) readSchema(ctx context.Context, b budget.Budget) (Schema, bool
 		if err != nil {
 			break
 		}
-		s.limiters.changes.Report(ctx, confirmed.Change{Budget: b.Parent, Revision: parent.Revision})
+		s.limiters.changes.Report(ctx, rpc.Change{Budget: b.Parent, Revision: parent.Revision})
 		b = parent.Budget
 	}
 	return schema, false

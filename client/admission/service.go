@@ -29,7 +29,7 @@ type Config struct {
 	MaxLimiters int
 	// MaxKeys bounds the keys in use of one budget: see client.MaxKeys.
 	MaxKeys int
-	// ForgetKeysAfter is how long an idle key stays in memory: see client.ForgetAfter.
+	// ForgetKeysAfter is how long an idle key stays in memory.
 	ForgetKeysAfter time.Duration
 	// MaxInlineLimits bounds the budgets of inline limits in the cluster; 0 rejects inline limits.
 	// MaxInlineAmount bounds their amounts and bursts.
@@ -67,7 +67,7 @@ func DefaultConfig(c *client.Client) Config {
 	return Config{
 		Client:      c,
 		MaxLimiters: 1024,
-		MaxKeys:     client.DefaultMaxKeys, ForgetKeysAfter: client.DefaultForgetAfter,
+		MaxKeys:     client.DefaultMaxKeys, ForgetKeysAfter: time.Minute,
 		MaxInlineLimits: 256, MaxInlineAmount: int64(budget.MaxAmount),
 		MaxDeclaredBudgets: 1024,
 		MaxHandles:         100_000, MaxCallerHandles: 50_000,

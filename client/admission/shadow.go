@@ -9,8 +9,6 @@ import (
 	"github.com/leased-io/leased/client/admission/authz"
 	"github.com/leased-io/leased/client/admission/errs"
 	"github.com/leased-io/leased/client/admission/overload"
-	"github.com/leased-io/leased/internal/cost"
-	"github.com/leased-io/leased/internal/shadow"
 )
 
 // This file applies shadow mode to rejections that precede a limiter's decision.
@@ -43,7 +41,7 @@ func (s *Service) CompleteLabels(ctx context.Context, r *Request) bool {
 		return false
 	}
 	defer entry.release()
-	completed := shadow.CompleteLabels(cost.Of(entry.limiterFor(Request{})).Levels(), r.Labels)
+	completed := completeLabels(entry.limiterFor(Request{}), r.Labels)
 	if completed != nil {
 		r.Labels = completed
 	}

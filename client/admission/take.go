@@ -7,7 +7,6 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/internal/recorder"
-	"github.com/leased-io/leased/internal/cost"
 )
 
 // maxTakeAttempts bounds how often Take tries a smaller amount, while others take credits too.
@@ -56,8 +55,8 @@ func (s *Service) takeAsEnforced(ctx context.Context, r Request) Decision {
 	})
 	if denial != nil {
 		r.Count -= d.Granted
-		rest, _ := r.namedCost(cost.Of(l)) // valid in each attempt
-		recorder.Observe(l, rest, denial,
+		rest, _ := r.namedCost(l.Internal().Layout()) // valid in each attempt
+		l.Internal().RecordShadow(rest, denial,
 			recorder.Outcome{Unmetered: true, RequestCounted: d.Granted > 0, DenialCounted: d.Shadowed})
 	}
 	return d

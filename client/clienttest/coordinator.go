@@ -13,9 +13,8 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/client/internal/confirmed"
-	"github.com/leased-io/leased/client/internal/inside"
 	"github.com/leased-io/leased/client/internal/machine"
+	"github.com/leased-io/leased/client/internal/rpc"
 )
 
 // Coordinator is an in-process stand-in for a cluster. Its windows start when it is created, and
@@ -82,8 +81,8 @@ func (c *Coordinator) catchUp(name string) {
 	}
 	c.mu.Unlock()
 	for _, each := range c.all() {
-		confirmed.Of(each).Report(context.Background(), confirmed.Change{Budget: name})
-		inside.Prefetch(each, name)
+		each.Internal().Changes().Report(context.Background(), rpc.Change{Budget: name})
+		each.Internal().Prefetch(name)
 	}
 	c.settle()
 }
@@ -128,7 +127,7 @@ func (c *Coordinator) Advance(d time.Duration) {
 		next, due = c.settleAndNotify(due)
 	}
 	for _, each := range c.all() {
-		inside.Prefetch(each, "")
+		each.Internal().Prefetch("")
 	}
 	c.settle()
 }
@@ -145,7 +144,7 @@ const (
 
 func (c *Coordinator) countWaiters() (n int64) {
 	for _, each := range c.all() {
-		for _, total := range inside.Totals(each) {
+		for _, total := range each.Internal().Totals() {
 			n += int64(total.Waiting)
 		}
 	}
@@ -159,13 +158,13 @@ func (c *Coordinator) suspend(d time.Duration) time.Duration {
 		return d - minSkip // in which the limiters detect the outage
 	}
 	for _, each := range c.all() {
-		if d <= minSkip || inside.IdleFor(each) <= minSkip {
+		if d <= minSkip || each.Internal().IdleFor() <= minSkip {
 			return 0
 		}
 	}
 	<-time.After(minStep) // a goroutine that was just started may be about to wait
 	for _, each := range c.all() {
-		if d = min(d, inside.IdleFor(each)); d <= minSkip || !inside.Suspend(each) {
+		if d = min(d, each.Internal().IdleFor()); d <= minSkip || !each.Internal().Suspend() {
 			return 0
 		}
 	}
@@ -176,7 +175,7 @@ func (c *Coordinator) suspend(d time.Duration) time.Duration {
 func (c *Coordinator) step(d time.Duration) {
 	c.machine.Advance(d)
 	for _, each := range c.all() {
-		inside.Wake(each)
+		each.Internal().Wake()
 	}
 }
 
@@ -188,7 +187,7 @@ func (c *Coordinator) settleAndNotify(due budget.Instant) (time.Duration, budget
 	// Real time may have reached the instant too, so the clock is read after the dispatch.
 	if due > 0 && due <= c.machine.Now() {
 		for _, each := range c.all() {
-			inside.Retry(each) // settle cannot see the notices that are in transit
+			each.Internal().Retry() // settle cannot see the notices that are in transit
 		}
 		next, dispatch = c.settle(), c.machine.NextDispatch()
 	}
@@ -217,7 +216,7 @@ func (c *Coordinator) Exhaust(name string, key ...string) {
 		c.settle()
 		spent = pass == 0
 		for _, each := range c.all() {
-			spent = inside.Spend(each, name, of) || spent
+			spent = each.Internal().Spend(name, of) || spent
 		}
 		c.settle()
 	}
@@ -299,7 +298,7 @@ func (c *Coordinator) settle() (next time.Duration) {
 		next = time.Hour
 		rest := true
 		for _, each := range c.all() {
-			wait, rests := inside.Rest(each, outage)
+			wait, rests := each.Internal().Rest(outage)
 			next, rest = min(next, wait), rest && rests
 		}
 		if rest {

@@ -19,7 +19,8 @@ func TestQueueDepthCountsEachRequestOnce(t *testing.T) {
 			p, batch := w.spender(), llm.WithPriority(t.Context(), llm.PriorityBatch)
 			want := func(n int) {
 				account := queuedepth.Account{Budget: "llm"}
-				got := queuedepth.Of(p.limiter).Read(t.Context(), account, queuedepth.Client{}, "")
+				queues := p.limiter.Internal().Queues()
+				got := queues.Read(t.Context(), account, queuedepth.Client{}, "")
 				if got.Waiting != n {
 					t.Errorf("%s: got %d waiting, want %d", limit.Metric, got.Waiting, n)
 				}

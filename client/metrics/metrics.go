@@ -15,7 +15,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/client/internal/inside"
+	"github.com/leased-io/leased/client/internal/internalapi"
 )
 
 // MaxBudgets is the maximum number of budgets that are exported, in order of name. The rest are
@@ -40,7 +40,7 @@ type collector struct {
 // series is a series of one budget.
 type series struct {
 	of *prometheus.Desc
-	inside.Limit
+	internalapi.Limit
 	label string // the verdict, fate or reason
 }
 
@@ -99,35 +99,35 @@ func (*collector) Describe(to chan<- *prometheus.Desc) {
 func (c *collector) Collect(to chan<- prometheus.Metric) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	all := inside.Totals(c.client)
+	all := c.client.Internal().Totals()
 	names := slices.Sorted(maps.Keys(all))
 	gauge(to, omitted, float64(max(0, len(names)-MaxBudgets)))
 	for _, name := range names[:min(len(names), MaxBudgets)] {
 		if c.told[name] == nil {
 			c.told[name] = map[series]float64{}
 		}
-		budgetTotal{name, all[name], c.told[name], to}.tell()
+		budgetTotal{name, &all[name].Total, all[name].Counters, c.told[name], to}.tell()
 	}
 }
 
 // budgetTotal tells of one budget.
 type budgetTotal struct {
 	name string
-	*inside.Total
-	told map[series]float64
-	to   chan<- prometheus.Metric
+	*internalapi.Total
+	counters client.Counters
+	told     map[series]float64
+	to       chan<- prometheus.Metric
 }
 
 func (t budgetTotal) tell() {
-	counters := t.Counters.(client.Counters)
 	for verdict, label := range verdicts {
-		t.count(series{of: decisions, label: label}, counters.Of(verdict))
+		t.count(series{of: decisions, label: label}, t.counters.Of(verdict))
 	}
-	t.count(series{of: shadowed}, counters.Shadowed)
-	t.count(series{of: calls}, counters.Calls)
-	t.count(series{of: retries}, counters.Retries)
-	t.count(series{of: waited}, counters.Waited)
-	t.count(series{of: lost}, counters.SlotsLost)
+	t.count(series{of: shadowed}, t.counters.Shadowed)
+	t.count(series{of: calls}, t.counters.Calls)
+	t.count(series{of: retries}, t.counters.Retries)
+	t.count(series{of: waited}, t.counters.Waited)
+	t.count(series{of: lost}, t.counters.SlotsLost)
 	gauge(t.to, waiting, float64(t.Waiting), t.name)
 	gauge(t.to, limiters, float64(t.Limiters), t.name)
 	gauge(t.to, outage, float64(t.Unavailable), t.name)
@@ -136,8 +136,8 @@ func (t budgetTotal) tell() {
 	}
 	buckets, n := map[float64]uint64{}, uint64(0)
 	for i, callers := range t.Waits {
-		if n += callers; i < inside.WaitBuckets {
-			buckets[inside.WaitBound(i).Seconds()] = n
+		if n += callers; i < internalapi.WaitBuckets {
+			buckets[internalapi.WaitBound(i).Seconds()] = n
 		}
 	}
 	t.to <- prometheus.MustNewConstHistogram(waits, n, t.Waited.Seconds(), buckets, t.name)
@@ -146,7 +146,7 @@ func (t budgetTotal) tell() {
 	}
 }
 
-func (t budgetTotal) tellLimit(limit inside.Limit, of *inside.LimitTotal) {
+func (t budgetTotal) tellLimit(limit internalapi.Limit, of *internalapi.LimitTotal) {
 	labels := []string{t.name, limit.Metric, limit.Kind, limit.Per}
 	gauge(t.to, held, float64(of.Held), labels...)
 	gauge(t.to, owed, float64(of.Owed), labels...)

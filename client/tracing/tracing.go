@@ -17,18 +17,18 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/client/internal/inside"
+	"github.com/leased-io/leased/client/internal/rpc"
 )
 
 // With sends a client's spans to a tracer provider. Without it, the client creates no spans.
 func With(p trace.TracerProvider) client.Option {
-	return inside.WithTracer(tracer{p.Tracer("github.com/leased-io/leased/client")}).(client.Option)
+	return client.WithTracer(tracer{p.Tracer("github.com/leased-io/leased/client")})
 }
 
 type tracer struct{ trace.Tracer }
 
 // Wait begins the span of a caller.
-func (t tracer) Wait(ctx context.Context, budget string) inside.Span {
+func (t tracer) Wait(ctx context.Context, budget string) rpc.Span {
 	if !trace.SpanContextFromContext(ctx).IsSampled() {
 		return nil
 	}
@@ -50,7 +50,7 @@ func (s span) End(outcome string, err error) {
 
 // Call begins the span of a call within that of the first caller who waits, and links the others.
 func (t tracer) Call(
-	ctx context.Context, method string, waiting []inside.Span,
+	ctx context.Context, method string, waiting []rpc.Span,
 ) (context.Context, func(error)) {
 	links := make([]trace.Link, 0, len(waiting))
 	for _, w := range waiting[1:] {

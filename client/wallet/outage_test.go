@@ -82,7 +82,7 @@ func checkFault(t *testing.T, nodes int, fault func(*testcluster.Cluster), wantL
 	client := cluster.Client()
 	limiter, err := client.Limiter(t.Context(), "spend")
 	check(err)
-	w := wallet.Of(limiter)
+	w := limiter.Internal().Wallet()
 	request, err := w.Reserve(t.Context(), wallet.Request{Amount: 500, Typical: 10})
 	check(err)
 	job, err := w.Reserve(t.Context(), wallet.Request{Amount: 300, Typical: 20, Exclusive: true})

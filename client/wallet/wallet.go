@@ -30,13 +30,6 @@ var (
 	ErrClosed = errors.New("the spend ledger is closed")
 )
 
-// Of returns the wallet of a limiter of package client, which sets this function, or of a value
-// that has a method Wallet. It returns nil for other values.
-var Of func(limiter any) *Wallet
-
-// ReporterOf returns the reporter of a *client.Client, or nil. Package client sets it.
-var ReporterOf func(client any) *Reporter
-
 // Policy is the limiter of an account, which knows the budget's mode and outage policy.
 type Policy interface {
 	// Timeouts returns the time until a request stops waiting because the cluster is silent, and for

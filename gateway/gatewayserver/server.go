@@ -19,7 +19,6 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/journal"
-	"github.com/leased-io/leased/client/wallet"
 	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/node/daemon"
 )
@@ -104,7 +103,7 @@ func (s *Server) open(
 	if s.cfg.SpendJournal == "" {
 		return s.closeGateway, nil
 	}
-	j, err := journal.Start(s.cfg.SpendJournal, wallet.ReporterOf(c), s.log)
+	j, err := journal.Start(s.cfg.SpendJournal, c, s.log)
 	if err != nil {
 		return nil, fmt.Errorf("--spend-journal: %w", err)
 	}

@@ -92,7 +92,7 @@ func (s *Server) openShortForm(ctx context.Context) (*gateway.Gateway, error) {
 	if keyed {
 		cfg.Keyed, err = c.Keyed(ctx, s.cfg.Budget)
 	} else {
-		cfg.Limiter, err = c.Limiter(ctx, s.cfg.Budget, admission.WithoutBurstReserve())
+		cfg.Limiter, err = c.Limiter(ctx, s.cfg.Budget, c.Internal().WithoutBurstReserve())
 	}
 	if errors.Is(err, client.ErrUnknownBudget) {
 		return nil, s.cfg.MissingBudgetError()

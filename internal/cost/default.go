@@ -18,17 +18,6 @@ const Requests = "requests"
 // budget with a concurrency limit fails with ErrCost, so that the caller can take a slot instead.
 const RejectSlots = 1 << 7
 
-// Of returns the current layout of a *client.Limiter or a client.Key. Package client sets it.
-var Of func(limiter any) *Layout
-
-// WithoutBurstReserve is a client.LimiterOption for callers that never use Allow. Package client
-// sets it.
-var WithoutBurstReserve any
-
-// KeepSlots has a *client.Reservation hold its slots beyond its lifetime, until Settle or Cancel is
-// called. Package client sets it.
-var KeepSlots func(reservation any)
-
 // findDefault returns the index of the default metric's input, or -1.
 func (l *Layout) findDefault() int {
 	if len(l.inputs) == 1 {

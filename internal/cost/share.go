@@ -27,10 +27,6 @@ type DefaultDraw struct {
 	PerCall budget.Credits `json:"per_call"`
 }
 
-// SharesOf returns a Share for each element of the field Share of a *client.OutagePolicy, and the
-// number by which amounts are divided. The caller must not modify them. Package client sets it.
-var SharesOf func(policy any) (shares []Share, divisor int64)
-
 // Shares returns a new Share for each limit, without KeyAmount.
 func (l *Layout) Shares() []Share {
 	shares := make([]Share, len(l.limits))

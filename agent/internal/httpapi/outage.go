@@ -68,7 +68,7 @@ func outagePolicyOf(p *client.OutagePolicy) *outagePolicy {
 	case p.Degraded == budget.DegradedOpen:
 		return policyOpen
 	}
-	shares, divisor := cost.SharesOf(p)
+	shares, divisor := p.Internal().Shares()
 	share := &outagePolicy{Policy: "share", Share: divisor,
 		Limits: make([]shareLimit, 0, len(shares))}
 	for i, s := range shares {

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/client/clienttest"
 )
@@ -21,7 +20,7 @@ func WantDirect(t *testing.T, cluster *clienttest.Coordinator, request func(key 
 		for i := range keys {
 			request("new-" + strconv.Itoa(keys) + "-" + strconv.Itoa(i))
 		}
-		time.Sleep(2 * client.DefaultForgetAfter)
+		time.Sleep(2 * admission.DefaultConfig(nil).ForgetKeysAfter)
 		return cluster.Commands() - before
 	}
 	commands(1) // which opens the budget

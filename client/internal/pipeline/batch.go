@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leased-io/leased/client/internal/inside"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
@@ -29,7 +28,7 @@ type batch struct {
 	encoded []byte // as direct.Batch.Items
 	costs   int    // of all items
 	waiters int    // the items whose callers have not left
-	spans   []inside.Span
+	spans   []rpc.Span
 	due     bool // it waits for no more callers
 
 	// Set when the batch is first sent.
@@ -69,7 +68,7 @@ func newBatch(t *Terms, expected int) *batch {
 }
 
 // add appends a decision, and reports whether it fits. The first one always does.
-func (b *batch) add(span inside.Span, parts []direct.Part) bool {
+func (b *batch) add(span rpc.Span, parts []direct.Part) bool {
 	costs := 0
 	for i := range parts {
 		costs += len(parts[i].Cost)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client/internal/inside"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
@@ -136,7 +135,7 @@ func (p *Pipeline) uptime() time.Duration { return time.Since(p.born) + 1 }
 // Caller describes who waits for a decision.
 type Caller struct {
 	// Span is the caller's span, or nil.
-	Span inside.Span
+	Span rpc.Span
 	// Deadline is the Mono at which the caller gives up with ErrTimeout, or 0. It does not apply to a
 	// caller's first wait, which Config.Timeout bounds without a timer for each caller.
 	Deadline int64
@@ -191,7 +190,7 @@ func (p *Pipeline) Decide(
 }
 
 // join appends a decision to the open batch, and returns its place.
-func (p *Pipeline) join(t *Terms, span inside.Span, parts []direct.Part) (*batch, int, error) {
+func (p *Pipeline) join(t *Terms, span rpc.Span, parts []direct.Part) (*batch, int, error) {
 	p.mu.Lock()
 	switch {
 	case p.closed:

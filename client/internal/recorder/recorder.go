@@ -5,7 +5,7 @@
 // twice. Its memory is bounded: it counts the requests that do not fit, and reports that number. It
 // runs a goroutine only while it has something to send.
 //
-// The limiters of package client call Add. Other packages use Observe.
+// The limiters of package client call Add. Other packages use internalapi.Limiter.
 package recorder
 
 import (

@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/leased-io/leased/client/internal/inside"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -40,7 +39,7 @@ type Request struct {
 	// Its error is as Cluster.Attempt returns it.
 	Done func(error)
 	// Waiting are the spans of some callers who wait for the request.
-	Waiting []inside.Span
+	Waiting []Span
 	// Optional says that the caller can do without the request if the cluster's version is too old
 	// for it. The outcome is then a *Refusal; otherwise it is an *Undecided.
 	Optional bool
@@ -74,7 +73,7 @@ type queue struct {
 // decides when a batch goes without waiting for those in flight.
 type Batcher struct {
 	cluster *Cluster
-	Tracer  inside.Tracer  // nil: no call is traced. It is set before the first one.
+	Tracer  Tracer         // nil: no call is traced. It is set before the first one.
 	tasks   sync.WaitGroup // the senders, and retryPosts
 
 	mu     sync.Mutex
@@ -287,7 +286,7 @@ func isTooFast(err error) bool {
 
 // trace begins the span of a batch, if a traced caller waits for it.
 func (b *Batcher) trace(m Method, batch []*Request) (context.Context, func(error)) {
-	var waiting []inside.Span
+	var waiting []Span
 	for i := 0; b.Tracer != nil && i < len(batch) && len(waiting) < maxLinks; i++ {
 		waiting = append(waiting, batch[i].Waiting...)
 	}

@@ -22,7 +22,6 @@ import (
 	"google.golang.org/grpc"
 	grpcbackoff "google.golang.org/grpc/backoff"
 
-	"github.com/leased-io/leased/client/internal/confirmed"
 	"github.com/leased-io/leased/client/internal/outage"
 	"github.com/leased-io/leased/internal/certs"
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -64,7 +63,7 @@ type Config struct {
 type Cluster struct {
 	// Changes takes the changes that admin clients make. It is nil unless the connections have
 	// limiters, and is set before their first use.
-	Changes *confirmed.Tracker
+	Changes *ChangeTracker
 
 	callTimeout time.Duration
 	credentials *certs.Client

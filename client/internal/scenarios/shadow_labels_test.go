@@ -34,7 +34,7 @@ func labelPaths() map[string]func(context.Context, levelsCaller) error {
 		return errors.Join(err, d.Err())
 	})
 	withLimiter("limiter-spend", func(ctx context.Context, l *client.Limiter) error {
-		r, err := wallet.Of(l).Reserve(ctx, wallet.Request{Amount: 1, Exclusive: true})
+		r, err := l.Internal().Wallet().Reserve(ctx, wallet.Request{Amount: 1, Exclusive: true})
 		r.Settle(1, false)
 		return err
 	})

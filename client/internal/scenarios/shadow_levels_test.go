@@ -70,7 +70,7 @@ var levelsPaths = map[string]func(context.Context, levelsCaller) error{
 		return err
 	},
 	"spend": func(ctx context.Context, c levelsCaller) error {
-		r, err := wallet.Of(c.key).Reserve(ctx, wallet.Request{Amount: 1, Exclusive: true})
+		r, err := c.key.Internal().Wallet().Reserve(ctx, wallet.Request{Amount: 1, Exclusive: true})
 		r.Settle(1, false)
 		return err
 	},

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/client/llm/journal"
@@ -20,6 +21,7 @@ import (
 // fixture is a client with a journal and one account.
 type fixture struct {
 	cluster *clienttest.Coordinator
+	client  *client.Client
 	wallet  *wallet.Wallet
 	journal *journal.Journal
 	path    string
@@ -31,9 +33,10 @@ func newFixture(t *testing.T) fixture {
 		Rules:  budget.Rules{Degraded: budget.DegradedOpen},
 		Limits: []budget.Limit{{Metric: spend.Cost, Amount: 1000, Align: budget.AlignMonth}}})
 	t.Cleanup(func() { cluster.Close() })
-	w := wallet.Of(must(cluster.Client().Keyed(t.Context(), "spend")).For("team"))
+	c := cluster.Client()
+	w := must(c.Keyed(t.Context(), "spend")).For("team").Internal().Wallet()
 	path := filepath.Join(t.TempDir(), "journal")
-	return fixture{cluster, w, must(journal.Start(path, w.Reporter, discard)), path}
+	return fixture{cluster, c, w, must(journal.Start(path, c, discard)), path}
 }
 
 // checkReplay ends the outage, and checks the spend after a new client has replayed a journal.
@@ -42,7 +45,7 @@ func (f fixture) checkReplay(t *testing.T, path string, want budget.Credits) {
 	f.wallet.Reporter.Abandon()
 	f.cluster.Start()
 	next := f.cluster.Client()
-	j := must(journal.Start(path, wallet.ReporterOf(next), discard))
+	j := must(journal.Start(path, next, discard))
 	time.Sleep(5 * time.Second) //nolint:forbidigo // in a synctest bubble
 	must(0, j.Close(t.Context()))
 	page := must(next.Admin().Usage(t.Context(), "spend", admin.UsageQuery{Sum: true}))
@@ -108,7 +111,7 @@ func TestSettlementDuringTheFinalSaveIsKept(t *testing.T) {
 		f.wallet.Unreserved(0).Settle(7, false)
 		late := f.wallet.Unreserved(0)
 		log := slog.New(slog.NewTextHandler(onWrite(func() { late.Settle(5, false) }), nil))
-		must(0, must(journal.Start(f.path, f.wallet.Reporter, log)).Close(t.Context()))
+		must(0, must(journal.Start(f.path, f.client, log)).Close(t.Context()))
 		f.checkReplay(t, f.path, 12)
 	})
 }

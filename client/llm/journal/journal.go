@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/wallet"
 	"github.com/leased-io/leased/internal/spend"
 )
@@ -44,16 +45,17 @@ type Journal struct {
 	workers  sync.WaitGroup
 }
 
-// Start opens or creates the file, and until Close saves the reporter's backlog and reports those
+// Start opens or creates the file, and until Close saves the client's backlog and reports those
 // of earlier runs.
-func Start(path string, r *wallet.Reporter, log *slog.Logger) (*Journal, error) {
+func Start(path string, c *client.Client, log *slog.Logger) (*Journal, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout})
 	if errors.Is(err, berrors.ErrTimeout) {
 		return nil, fmt.Errorf("%s is in use: each gateway needs a file of its own", path)
 	} else if err != nil {
 		return nil, fmt.Errorf("%s is not usable as a spend journal: %w", path, err)
 	}
-	j := &Journal{db: db, reporter: r, log: log, earlier: map[string][]spend.Report{}}
+	j := &Journal{db: db, reporter: c.Internal().SpendReporter(), log: log,
+		earlier: map[string][]spend.Report{}}
 	if err := db.Update(j.load); err != nil {
 		return nil, errors.Join(fmt.Errorf("read %s: %w", path, err), db.Close())
 	}

@@ -40,10 +40,10 @@ func TestSpendOfAnOutageIsRecordedOnce(t *testing.T) {
 			defer cluster.Close()
 			first := cluster.Client()
 			teams := must(first.Keyed(t.Context(), "spend"))
-			j := must(journal.Start(path, wallet.ReporterOf(first), discard))
+			j := must(journal.Start(path, first, discard))
 			cluster.Stop()
 			for i := range keys {
-				wallet.Of(teams.For(fmt.Sprint(i))).Unreserved(0).Settle(7, false)
+				teams.For(fmt.Sprint(i)).Internal().Wallet().Unreserved(0).Settle(7, false)
 			}
 			if end != "stopped" {
 				time.Sleep(2500 * time.Millisecond) //nolint:forbidigo // in a synctest bubble
@@ -58,7 +58,8 @@ func TestSpendOfAnOutageIsRecordedOnce(t *testing.T) {
 			want := budget.Credits(7 * keys)
 			if end == "stopped" { // after a timeout, with a request that is still being cancelled
 				cancel()
-				last := must(wallet.Of(teams.For("0")).Reserve(t.Context(), wallet.Request{Amount: 5}))
+				w := teams.For("0").Internal().Wallet()
+				last := must(w.Reserve(t.Context(), wallet.Request{Amount: 5}))
 				time.AfterFunc(time.Millisecond, func() { last.Settle(5, true) })
 				want += 5
 			}
@@ -66,7 +67,7 @@ func TestSpendOfAnOutageIsRecordedOnce(t *testing.T) {
 			cluster.Start()
 			for range 2 {
 				next := cluster.Client()
-				j = must(journal.Start(path, wallet.ReporterOf(next), discard))
+				j = must(journal.Start(path, next, discard))
 				time.Sleep(5 * time.Second) //nolint:forbidigo // in a synctest bubble
 				must(0, j.Close(t.Context()))
 				page := must(next.Admin().Usage(t.Context(), "spend", admin.UsageQuery{Sum: true}))
@@ -84,10 +85,10 @@ func TestUnusableFilesAreRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := clienttest.NewCoordinator()
 		defer cluster.Close()
-		reporter := wallet.ReporterOf(cluster.Client())
-		j := must(journal.Start(used, reporter, discard))
+		c := cluster.Client()
+		j := must(journal.Start(used, c, discard))
 		for path, want := range map[string]string{used: "is in use", text: "is not usable"} {
-			if _, err := journal.Start(path, reporter, discard); !strings.Contains(fmt.Sprint(err), want) {
+			if _, err := journal.Start(path, c, discard); !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("got %v, want %q", err, want)
 			}
 		}

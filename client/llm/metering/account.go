@@ -13,6 +13,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission"
+	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/client/internal/recorder"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/client/wallet"
@@ -29,12 +30,13 @@ type account struct {
 	cost        client.Cost         // to reserve
 	reservation *client.Reservation // nil while nothing is reserved
 
-	wallet *wallet.Wallet      // see setStatus
-	money  wallet.Request      // to reserve
-	onHeld func()              // see wallet.Request.OnHeld
-	funds  *wallet.Reservation // set with reservation, if the account uses the spend ledger
-	job    *spend.JobID        // set once funds belong to a background response in the cluster
-	shadow *recorder.Outcome   // set while the shadow report lacks the funds
+	internal internalapi.Limiter // of limiter; set with wallet
+	wallet   *wallet.Wallet      // see setStatus
+	money    wallet.Request      // to reserve
+	onHeld   func()              // see wallet.Request.OnHeld
+	funds    *wallet.Reservation // set with reservation, if the account uses the spend ledger
+	job      *spend.JobID        // set once funds belong to a background response in the cluster
+	shadow   *recorder.Outcome   // set while the shadow report lacks the funds
 }
 
 // accounts returns the accounts of a request in acquisition order, which is the same in every

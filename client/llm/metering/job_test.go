@@ -14,6 +14,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/client/llm/metering"
 	"github.com/leased-io/leased/client/llm/prices"
 	"github.com/leased-io/leased/client/wallet"
@@ -196,7 +197,7 @@ func TestOrphanedJobCostsItsTypicalPrice(t *testing.T) {
 			sleep(time.Minute)
 			w.wantHeld(30_000, 1024, 1024)
 			if killed {
-				wallet.ReporterOf(g.client).Abandon()
+				g.client.Internal().SpendReporter().Abandon()
 			}
 			_ = g.client.Close(w.t.Context())
 			if w.outlastSilence(); !killed { // the job keeps its reservation through a deployment
@@ -225,20 +226,21 @@ func (w *jobEnv) outlastSilence() {
 func TestKilledProcessCostsTheTypicalPrice(t *testing.T) {
 	withJobEnv(t, func(w *jobEnv) {
 		g := w.process()
+		team := g.keyed["spend"].For("a")
 		for range 12 { // the later ones use a prefetched hold
-			for _, limiter := range []any{g.keyed["spend"].For("a"), g.limiters["org"]} {
+			for _, limiter := range []internalapi.Accessor{team, g.limiters["org"]} {
 				q := wallet.Request{Amount: 500, Typical: 7}
-				if _, err := wallet.Of(limiter).Reserve(w.t.Context(), q); err != nil {
+				if _, err := limiter.Internal().Wallet().Reserve(w.t.Context(), q); err != nil {
 					w.t.Fatal(err)
 				}
 			}
 			sleep(150 * time.Millisecond)
 		}
 		probe := wallet.Probe() // costs nothing
-		if _, err := wallet.Of(g.keyed["spend"].For("a")).Reserve(w.t.Context(), probe); err != nil {
+		if _, err := team.Internal().Wallet().Reserve(w.t.Context(), probe); err != nil {
 			w.t.Fatal(err)
 		}
-		wallet.ReporterOf(g.client).Abandon()
+		g.client.Internal().SpendReporter().Abandon()
 		w.outlastSilence()
 		w.wantSpend(84, 84)
 	})

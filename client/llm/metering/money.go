@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/client/wallet"
 	"github.com/leased-io/leased/internal/cost"
@@ -20,8 +21,10 @@ func (a *account) usesLedger() bool { return a.wallet != nil && a.wallet.Support
 // setStatus sets the account's status, and its wallet if the budget has money or may have.
 func (a *account) setStatus(status client.Status) {
 	a.status, a.wallet = status, nil
-	if a.has(dialect.Microdollars) || len(status.Names) == 0 {
-		a.wallet = wallet.Of(a.limiter)
+	l, ours := a.limiter.(internalapi.Accessor)
+	if ours && (a.has(dialect.Microdollars) || len(status.Names) == 0) {
+		a.internal = l.Internal()
+		a.wallet = a.internal.Wallet()
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/transport/reports/queuedepth"
 )
 
@@ -32,9 +33,9 @@ func (m *meter) waitAsBatch(ctx context.Context, a *account) error {
 	q := m.engine.batchQueues.join(key)
 	defer m.engine.batchQueues.leave(key, q)
 	var waiting *queuedepth.Waiter
-	if len(q.turn) > 0 {
+	if l, ours := a.limiter.(internalapi.Accessor); ours && len(q.turn) > 0 {
 		of := queuedepth.AccountOf(a.status.Budget, a.status.Key, budget.LabelsOf(a.status.Labels))
-		waiting = queuedepth.Of(a.limiter).Join(of, nil, nil)
+		waiting = l.Internal().Queues().Join(of, nil, nil)
 	}
 	select {
 	case q.turn <- struct{}{}:

@@ -34,7 +34,7 @@ func (a *account) prepareShadow() {
 	if a.funds != nil && a.hasShadowLimit() {
 		counted := !a.onlyFunds() // otherwise the limiter's reservation is canceled
 		a.shadow = &recorder.Outcome{RequestCounted: counted,
-			DenialCounted: counted && recorder.WouldReject(a.reservation)}
+			DenialCounted: counted && a.reservation.Internal().WouldReject()}
 	}
 }
 
@@ -47,7 +47,6 @@ func (a *account) recordShadow(price int64, priced bool) {
 	if !priced {
 		price = a.funds.Amount()
 	}
-	recorder.Observe(a.wallet.Policy, client.Cost{dialect.Microdollars: price}, a.funds.Cause(),
-		*a.shadow)
+	a.internal.RecordShadow(client.Cost{dialect.Microdollars: price}, a.funds.Cause(), *a.shadow)
 	a.shadow = nil
 }

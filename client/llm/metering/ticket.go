@@ -10,7 +10,6 @@ import (
 
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/client/llm/metering/deferred"
-	"github.com/leased-io/leased/internal/cost"
 	"github.com/leased-io/leased/internal/httpbody"
 )
 
@@ -72,7 +71,7 @@ func (t *Ticket) sendMetered(base http.RoundTripper) (*http.Response, error) {
 	r, m := t.request, t.meter
 	if t.call.KeepSlots {
 		for _, a := range m.accounts {
-			cost.KeepSlots(a.reservation)
+			a.reservation.Internal().KeepSlots()
 		}
 	}
 	if !m.request.AskUsage.IsZero() && t.engine.noUsageOption.has(r.URL.String()) {

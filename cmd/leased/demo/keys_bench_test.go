@@ -40,7 +40,7 @@ func playManyKeys(b *testing.B) {
 	var before runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	k, err := c.Keyed(ctx, "users", client.MaxKeys(manyKeys), client.ForgetAfter(time.Hour))
+	k, err := c.Keyed(ctx, "users", client.MaxKeys(manyKeys), c.Internal().ForgetAfter(time.Hour))
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -69,7 +69,7 @@ func (p *process) openKeys(ctx context.Context) admitter {
 	p.mu.Unlock()
 	if k == nil {
 		opts := append(p.limiterOptions(),
-			client.MaxKeys(max(1, p.load.Keys-1)), client.ForgetAfter(forgetAfter))
+			client.MaxKeys(max(1, p.load.Keys-1)), p.client.Internal().ForgetAfter(forgetAfter))
 		var err error
 		if k, err = p.client.Keyed(ctx, p.load.Budget.Name, opts...); err != nil {
 			pause(ctx, retryPause)

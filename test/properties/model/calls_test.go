@@ -393,7 +393,7 @@ func (w *world) open(r *request) error {
 		ctx, cancel := context.WithTimeout(w.t.Context(), 2*time.Second)
 		defer cancel()
 		if keyed {
-			k, err := r.client.Keyed(ctx, r.budget, limiterOptions(r.step, true)...)
+			k, err := r.client.Keyed(ctx, r.budget, r.limiterOptions(true)...)
 			if err != nil {
 				return err
 			}
@@ -406,7 +406,7 @@ func (w *world) open(r *request) error {
 				return k.For(key)
 			}, nil, k, w.clock.now(), k.Close, r.caller()}
 		} else {
-			options := append(limiterOptions(r.step, false), r.account...)
+			options := append(r.limiterOptions(false), r.account...)
 			l, err := r.client.Limiter(ctx, r.budget, options...)
 			if err != nil {
 				return err
@@ -420,7 +420,7 @@ func (w *world) open(r *request) error {
 	return nil
 }
 
-func limiterOptions(s step, keyed bool) []client.LimiterOption {
+func (r *request) limiterOptions(keyed bool) []client.LimiterOption {
 	byValue := map[string][]client.LimiterOption{
 		"open":       {client.FailOpen()},
 		"fallback":   {client.FailOpenWithin(fallback)},
@@ -432,9 +432,9 @@ func limiterOptions(s step, keyed bool) []client.LimiterOption {
 	}
 	if keyed {
 		byValue["expiring"] = append(byValue["expiring"],
-			client.ForgetAfter(shortLife), client.MaxKeys(2))
+			r.client.Internal().ForgetAfter(shortLife), client.MaxKeys(2))
 	}
-	return slices.Concat(byValue[s.get("policy")], byValue[s.get("option")])
+	return slices.Concat(byValue[r.step.get("policy")], byValue[r.step.get("option")])
 }
 
 // held returns the nth latest admitted request that matches, or nil.

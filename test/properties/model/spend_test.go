@@ -35,7 +35,7 @@ func (w *world) pay(s step) {
 	if w.open(r) != nil {
 		return
 	}
-	purse, cost := wallet.Of(r.limiter), s.number("used")
+	purse, cost := walletOf(r.limiter), s.number("used")
 	ctx, cancel := context.WithTimeout(w.t.Context(), 2*time.Second)
 	defer cancel()
 	q := wallet.Request{Amount: 3, Typical: 1, Exclusive: s.get("option") == "background"}
@@ -58,6 +58,13 @@ func (w *world) pay(s step) {
 		w.spend.queued[r.client] = map[string]int64{}
 	}
 	w.spend.queued[r.client][r.budget] += cost
+}
+
+func walletOf(l limiter) *wallet.Wallet {
+	if key, keyed := l.(client.Key); keyed {
+		return key.Internal().Wallet()
+	}
+	return l.(*client.Limiter).Internal().Wallet()
 }
 
 // flushSpend waits until the clients that can reach the cluster have reported their costs.

@@ -13,9 +13,6 @@ import (
 // maxQueues bounds the accounts of a Tracker. Calls that wait for further ones are not counted.
 const maxQueues = 16_384
 
-// Of returns the tracker of a *client.Client or of a limiter, or nil. Package client sets it.
-var Of func(owner any) *Tracker
-
 // Tracker has the waiting calls of one client. It runs a goroutine and sends RPCs only while there
 // are some. It is safe for concurrent use.
 type Tracker struct {

@@ -12,7 +12,6 @@ import (
 	"github.com/leased-io/leased/client/internal/recorder"
 	"github.com/leased-io/leased/client/internal/verdict"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/client/wallet"
 )
 
 // lateGrantTimeout bounds the cancellation of a grant that arrived too late.
@@ -49,7 +48,7 @@ func (q *clusterQueue) reserve(
 	}
 	if q.account.Unavailable { // the job waits for an election, but not for the end of an outage
 		maxWait = min(maxWait, client.DefaultMaxInterruption)
-		if w := wallet.Of(q.limiter); w != nil {
+		if w := limiterWallet(q.limiter); w != nil {
 			maxWait = min(maxWait, untilOutage(w))
 		}
 	}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/client/llm/metering/deferred"
@@ -69,7 +68,7 @@ func (e *env) process() *process {
 	p := &process{env: e, client: e.coordinator.Client()}
 	var err error
 	if p.limiter, err = p.client.Limiter(e.t.Context(), "jobs",
-		admission.WithoutBurstReserve()); err != nil {
+		p.client.Internal().WithoutBurstReserve()); err != nil {
 		e.t.Fatal(err)
 	}
 	return p

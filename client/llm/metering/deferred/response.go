@@ -11,7 +11,6 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/client/wallet"
 	"github.com/leased-io/leased/internal/spend"
 )
 
@@ -187,7 +186,7 @@ func (r Retrieval) settleMoney(
 	accounts := r.Accounts(ctx, family)
 	w := walletOf(accounts)
 	if w == nil && len(accounts) > 0 { // a limit on some models does not apply to a retrieval
-		w = wallet.Of(accounts[0].Limiter)
+		w = limiterWallet(accounts[0].Limiter)
 	}
 	if w == nil || !w.Supported() || !result.Reported && !result.Failed {
 		return nil

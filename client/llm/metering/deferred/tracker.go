@@ -13,6 +13,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission"
+	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/client/wallet"
 	"github.com/leased-io/leased/internal/httpbody"
@@ -63,8 +64,7 @@ func (u Upstream) polling() Upstream {
 
 // Account is an account that work is charged to.
 type Account struct {
-	// Limiter is checked for the optional methods Reservations and AcquireSlotCost.
-	Limiter any
+	Limiter Limiter
 	Status  client.Status
 	// Reservation holds the estimate of a background response. Cost is that estimate, or nil if it
 	// must not be moved to the cluster. Batch jobs use neither.
@@ -73,6 +73,19 @@ type Account struct {
 	// Wallet is set if the account has money in the spend ledger. Funds is what the work has reserved.
 	Wallet *wallet.Wallet
 	Funds  *wallet.Reservation
+}
+
+// Limiter is checked for the optional methods Internal, Reservations and AcquireSlotCost.
+type Limiter interface {
+	Status() client.Status
+}
+
+// limiterWallet returns the limiter's account in the spend ledger, or nil if it has none.
+func limiterWallet(l Limiter) *wallet.Wallet {
+	if l, ours := l.(internalapi.Accessor); ours {
+		return l.Internal().Wallet()
+	}
+	return nil
 }
 
 // clusterLimiter is a limiter whose account can have reservations in the cluster.

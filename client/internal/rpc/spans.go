@@ -1,4 +1,4 @@
-package inside
+package rpc
 
 import "context"
 
@@ -17,6 +17,3 @@ type Tracer interface {
 type Span interface {
 	End(outcome string, err error)
 }
-
-// WithTracer returns a client.Option.
-var WithTracer func(Tracer) any

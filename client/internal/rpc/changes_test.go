@@ -1,4 +1,4 @@
-package confirmed
+package rpc
 
 import (
 	"context"
@@ -6,9 +6,9 @@ import (
 )
 
 func TestChangedSince(t *testing.T) {
-	var tracker *Tracker
+	var tracker *ChangeTracker
 	isAPI := func(name string) bool { return name == "api" }
-	tracker = NewTracker(func(_ context.Context, c Change) {
+	tracker = NewChangeTracker(func(_ context.Context, c Change) {
 		if isAPI(c.Budget) && !tracker.ChangedSince(0, isAPI) {
 			t.Error("a change is passed on before it is recorded")
 		}

@@ -7,77 +7,85 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client/internal/inside"
 	"github.com/leased-io/leased/lease"
 )
 
-func init() {
-	inside.Wake = func(c any) {
-		for _, p := range c.(*Client).parents() {
-			p.loop.wake()
-		}
-		for l := range c.(*Client).each() {
-			l.mu.Lock()
-			if l.phase == pausing && l.call == nil {
-				l.phase = resting
-			}
-			l.wakeLocked()
-			l.mu.Unlock()
-		}
+// This file has the internal API with which clienttest drives limiters through time.
+
+// Wake has every limiter look at its clock, which was moved.
+func (in clientInternals) Wake() {
+	for _, p := range in.client.parents() {
+		p.loop.wake()
 	}
-	inside.Retry = func(c any) {
-		for _, s := range c.(*Client).setups() {
-			s.direct.dropDenials()
+	for l := range in.client.each() {
+		l.mu.Lock()
+		if l.phase == pausing && l.call == nil {
+			l.phase = resting
 		}
-		for l := range c.(*Client).each() {
-			l.notify(func(now lease.Reading) bool { return l.holder.NotifyMissed(now, 0) })
-		}
+		l.wakeLocked()
+		l.mu.Unlock()
 	}
-	inside.Rest = func(c any, outage bool) (next time.Duration, atRest bool) {
-		if !outage && c.(*Client).detector.Suspected() {
+}
+
+// Retry has every limiter that waits for a notice ask again at once.
+func (in clientInternals) Retry() {
+	for _, s := range in.client.setups() {
+		s.direct.dropDenials()
+	}
+	for l := range in.client.each() {
+		l.notify(func(now lease.Reading) bool { return l.holder.NotifyMissed(now, 0) })
+	}
+}
+
+// Rest reports whether every limiter is at rest: nothing is under way or due or, in an outage, it
+// knows that nobody answers. Next is how long nothing will be due.
+func (in clientInternals) Rest(outage bool) (next time.Duration, atRest bool) {
+	if !outage && in.client.detector.Suspected() {
+		return 0, false
+	}
+	for _, p := range in.client.parents() {
+		if !p.rests(outage) {
 			return 0, false
 		}
-		for _, p := range c.(*Client).parents() {
-			if !p.rests(outage) {
-				return 0, false
-			}
-		}
-		for _, s := range c.(*Client).setups() {
-			if sent := s.direct.status(); !sent.Idle && (!outage || !sent.Failing) {
-				return 0, false
-			}
-		}
-		next = maxTickInterval
-		for l := range c.(*Client).each() {
-			wait, rests := l.rests(outage)
-			if !rests {
-				return 0, false
-			}
-			next = min(next, wait)
-		}
-		return next, true
 	}
-	inside.IdleFor, inside.Suspend = idleForAll, suspendAll
-	inside.Prefetch = func(c any, name string) {
-		isBlocked := func(limit budget.Limit) bool { return limit.Blocked }
-		for l := range c.(*Client).each() {
-			l.notify(func(lease.Reading) bool {
-				blocked := slices.ContainsFunc(l.layout.Limits(), isBlocked)
-				wanted := name == "" || l.drawsOn(name) && (blocked || l.usage.counts.Denied > 0)
-				return l.keys == nil && wanted && l.wantOneLocked()
-			})
+	for _, s := range in.client.setups() {
+		if sent := s.direct.status(); !sent.Idle && (!outage || !sent.Failing) {
+			return 0, false
 		}
 	}
-	inside.Totals = func(c any) map[string]*inside.Total { return c.(*Client).totals() }
-	inside.Spend = func(c any, name, key string) (spent bool) {
-		keys := []budget.Labels{{{Name: keyLabel, Value: key}}}
-		for l := range c.(*Client).each() {
-			if l.drawsOn(name) && (key == "" || l.account.matches(keys)) {
-				spent = l.spendAll(name) || spent
-			}
+	next = maxTickInterval
+	for l := range in.client.each() {
+		wait, rests := l.rests(outage)
+		if !rests {
+			return 0, false
 		}
-		return spent
+		next = min(next, wait)
 	}
+	return next, true
+}
+
+// Prefetch has standalone limiters lease a credit: all, or a budget's denied or blocked ones.
+func (in clientInternals) Prefetch(name string) {
+	isBlocked := func(limit budget.Limit) bool { return limit.Blocked }
+	for l := range in.client.each() {
+		l.notify(func(lease.Reading) bool {
+			blocked := slices.ContainsFunc(l.layout.Limits(), isBlocked)
+			wanted := name == "" || l.drawsOn(name) && (blocked || l.usage.counts.Denied > 0)
+			return l.keys == nil && wanted && l.wantOneLocked()
+		})
+	}
+}
+
+// Spend has the limiters of a budget spend all that they hold, and ask for more. With a key, only
+// that key's do. It reports whether they held anything, or have not been denied yet.
+func (in clientInternals) Spend(name, key string) (spent bool) {
+	keys := []budget.Labels{{{Name: keyLabel, Value: key}}}
+	for l := range in.client.each() {
+		if l.drawsOn(name) && (key == "" || l.account.matches(keys)) {
+			spent = l.spendAll(name) || spent
+		}
+	}
+	return spent
 }
 
 // parents returns the parent sessions of the open keyed limiters.
@@ -180,11 +188,11 @@ func (l *Limiter) spendAll(name string) (spent bool) {
 	return spent || pending
 }
 
-// idleForAll implements inside.IdleFor. A limiter with waiters or a debt needs its session a tick
-// before its retry time, so that the leader's queue is complete by then.
-func idleForAll(c any) time.Duration {
+// IdleFor returns for how long no limiter needs a session. A limiter with waiters or a debt needs
+// its session a tick before its retry time, so that the leader's queue is complete by then.
+func (in clientInternals) IdleFor() time.Duration {
 	idle := noDeadline
-	for l := range c.(*Client).each() {
+	for l := range in.client.each() {
 		l.mu.Lock()
 		waits, retryAfter := l.queue.length > 0 || l.holder.Owed() != nil, time.Duration(0)
 		for _, limit := range l.holder.Status(l.clock.now()).Limits {
@@ -200,9 +208,9 @@ func idleForAll(c any) time.Duration {
 	return idle
 }
 
-// suspendAll implements inside.Suspend.
-func suspendAll(c any) bool {
-	for l := range c.(*Client).each() {
+// Suspend has limiters close their sessions and pause until Wake. It fails during a request.
+func (in clientInternals) Suspend() bool {
+	for l := range in.client.each() {
 		l.mu.Lock()
 		if l.call != nil {
 			l.mu.Unlock()

@@ -1,0 +1,160 @@
+package client
+
+import (
+	"time"
+
+	"github.com/leased-io/leased/client/internal/internalapi"
+	"github.com/leased-io/leased/client/internal/recorder"
+	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/client/wallet"
+	"github.com/leased-io/leased/internal/cost"
+	"github.com/leased-io/leased/transport/reports/queuedepth"
+)
+
+// The agent, the gateway, client/llm, client/metrics and clienttest need more than the public API.
+// They get it from the methods named Internal, whose result types other modules cannot name.
+
+// Internal is for the other packages of this module. Its result may change in any release.
+func (c *Client) Internal() clientInternals { return clientInternals{c} }
+
+// Internal is for the other packages of this module. Its result may change in any release.
+func (l *Limiter) Internal() internalapi.Limiter { return limiterInternals{limiter: l} }
+
+// Internal is for the other packages of this module. Its result may change in any release.
+func (k Key) Internal() internalapi.Limiter { return limiterInternals{key: k} }
+
+// Internal is for the other packages of this module. Its result may change in any release.
+func (r *Reservation) Internal() reservationInternals { return reservationInternals{r} }
+
+// Internal is for the other packages of this module. Its result may change in any release.
+func (p *OutagePolicy) Internal() policyInternals { return policyInternals{p} }
+
+// clientInternals is the internal API of a client. The methods in this file accept a nil client,
+// except for Totals. Those for clienttest are in testcontrol.go.
+type clientInternals struct{ client *Client }
+
+// Changes returns the tracker of the changes that were made through Admin, or nil.
+func (in clientInternals) Changes() *rpc.ChangeTracker {
+	if in.client == nil || in.client.cluster == nil {
+		return nil
+	}
+	return in.client.cluster.Changes
+}
+
+// Queues returns the tracker of the waiting calls, or nil.
+func (in clientInternals) Queues() *queuedepth.Tracker {
+	if in.client == nil {
+		return nil
+	}
+	return in.client.depth
+}
+
+// SpendReporter returns what reports the client's spend to the ledger, or nil.
+func (in clientInternals) SpendReporter() *wallet.Reporter {
+	if in.client == nil {
+		return nil
+	}
+	return in.client.spend
+}
+
+// Totals returns what the limiters of each budget did, closed ones included.
+func (in clientInternals) Totals() map[string]*budgetTotal { return in.client.totals() }
+
+// WithoutBurstReserve returns the option for a limiter whose callers never use Allow.
+func (clientInternals) WithoutBurstReserve() LimiterOption {
+	return func(o *limiterOptions) { o.noBurstReserve = true }
+}
+
+// ForgetAfter returns the option of Keyed that sets how long a key may be idle before it is
+// evicted. The time must be at least one second.
+func (clientInternals) ForgetAfter(d time.Duration) LimiterOption {
+	return func(o *limiterOptions) { o.forgetAfter = d }
+}
+
+// EvictAfter returns the option of Keyed that sets how long a key that holds credits must be idle
+// before a new key may evict it at MaxKeys. A shorter time rejects fewer new keys, and causes more
+// requests to the cluster. The time must be positive.
+func (clientInternals) EvictAfter(d time.Duration) LimiterOption {
+	return func(o *limiterOptions) { o.evictAfter = d }
+}
+
+// limiterInternals implements internalapi.Limiter for limiter, or for key if limiter is nil.
+type limiterInternals struct {
+	limiter *Limiter
+	key     Key
+}
+
+func (in limiterInternals) part() Part { return Part{Limiter: in.limiter, Key: in.key} }
+
+func (in limiterInternals) Layout() *cost.Layout {
+	if in.part().setup() == nil {
+		return &cost.Layout{}
+	}
+	l := in.limiter
+	if l == nil {
+		l = in.key.lookup()
+	}
+	if l == nil {
+		return &in.key.of.parent.terms.Load().layout.Layout
+	}
+	return &l.declared.Load().Layout
+}
+
+func (in limiterInternals) Wallet() *wallet.Wallet {
+	if in.limiter != nil {
+		return in.limiter.wallet()
+	}
+	return in.key.wallet()
+}
+
+func (in limiterInternals) Queues() *queuedepth.Tracker {
+	s := in.part().setup()
+	if s == nil {
+		return nil
+	}
+	return s.client.depth
+}
+
+func (in limiterInternals) RecordShadow(
+	cost map[string]int64, rejection error, o recorder.Outcome,
+) {
+	p := in.part()
+	p.Request = Request{Cost: cost, Hold: HoldReservation}
+	if s := p.setup(); s != nil {
+		(&part{Part: p, owner: s}).recordShadow(decisionOfRejection(rejection), o)
+	}
+}
+
+// reservationInternals is the internal API of a reservation, which may be nil.
+type reservationInternals struct{ reservation *Reservation }
+
+// KeepSlots has the reservation hold its slots beyond its lifetime, until Settle or Cancel.
+func (in reservationInternals) KeepSlots() {
+	r := in.reservation
+	if r == nil || r.limiter == nil {
+		return
+	}
+	r.limiter.mu.Lock()
+	defer r.limiter.mu.Unlock()
+	r.keepsSlots = r.slot != nil && r.holds != nil
+}
+
+// WouldReject reports whether the reservation is open, and only shadow mode has admitted it.
+func (in reservationInternals) WouldReject() bool {
+	r := in.reservation
+	if r == nil || r.limiter == nil {
+		return false
+	}
+	r.limiter.mu.Lock()
+	defer r.limiter.mu.Unlock()
+	return r.holds != nil && r.holds.shadow.Verdict > recorder.Admitted
+}
+
+// policyInternals is the internal API of an outage policy.
+type policyInternals struct{ policy *OutagePolicy }
+
+// Shares returns a Share for each element of the policy's field Share, and the number by which
+// amounts are divided. The caller must not modify them.
+func (in policyInternals) Shares() (shares []cost.Share, divisor int64) {
+	return in.policy.shares, max(1, int64(in.policy.rules.Share))
+}
