@@ -263,7 +263,7 @@ func (c *Coordinator) Close() {
 	c.Stop()
 }
 
-var errStopped = errors.New("clienttest: the cluster is stopped")
+var errStopped = errors.New("the coordinator is stopped")
 
 func (c *Coordinator) dial(ctx context.Context, address string) (net.Conn, error) {
 	c.mu.Lock()

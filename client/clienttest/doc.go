@@ -11,11 +11,15 @@
 //	coordinator.Advance(time.Minute) // start a new window
 //	coordinator.Stop()               // simulate an outage
 //
+// Load starts from budget files instead, with their plans and keys:
+//
+//	coordinator, err := clienttest.Load("budgets.yaml")
+//
 // Limiters behave as in production, because the client, the protocol, the API server and the state
 // machine are the production code. Only Raft and the network are left out.
 //
-// Put, Exhaust, Advance and Start return when the next call of every limiter sees their effect.
-// As in production, Allow is Pending for a key that is new or has been idle.
+// Put, Apply, Exhaust, Advance and Start return when the next call of every limiter sees their
+// effect. As in production, Allow is Pending for a key that is new or has been idle.
 //
 // Time passes normally, and Advance adds to it. In a testing/synctest bubble the coordinator uses
 // the bubble's clock, so a program that sleeps until it can retry needs no Advance.

@@ -59,3 +59,29 @@ func Example() {
 	// in an outage: 503
 	// after the outage: 200
 }
+
+// A test uses the budget file of production. This one gives each tenant 100 requests a day, and its
+// keys_file puts acme on a plan of 5,000 and blocks spammer.
+func ExampleLoad() {
+	coordinator, err := clienttest.Load("testdata/budgets.yaml")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer coordinator.Close()
+	ctx := context.Background()
+	tenants, err := coordinator.Client().Keyed(ctx, "tenants")
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, tenant := range []string{"acme", "newcomer", "spammer"} {
+		d, err := tenants.For(tenant).Decide(ctx, 1)
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println(tenant, d.Allowed(), d.Quota().Limit)
+	}
+	// Output:
+	// acme true 5000
+	// newcomer true 100
+	// spammer false 0
+}
