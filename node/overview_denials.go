@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/listenpolicy"
 	"github.com/leased-io/leased/internal/overview"
 	"github.com/leased-io/leased/node/internal/search"
 	"github.com/leased-io/leased/transport"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 // denialsTimeout bounds how long a follower's overview waits for the leader's denials.
@@ -34,7 +34,7 @@ func (n *Node) leaderLists(ctx context.Context, q transport.OverviewQuery) *over
 		return failed("only the leader counts them, and this node knows no leader")
 	case leader.API == "":
 		return failed("this node does not know the address of the leader %s", leader.ID)
-	case ctx.Value(webTokenKey{}) != nil && n.certs == nil && !listenpolicy.IsLoopback(leader.API):
+	case ctx.Value(webTokenKey{}) != nil && n.certs == nil && !wire.IsLoopback(leader.API):
 		return failed("without TLS, this node does not send your token to the leader %s", leader.ID)
 	}
 	ctx, cancel := context.WithTimeout(ctx, denialsTimeout)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/transport/leasedv1"
-	"github.com/leased-io/leased/transport/reports/claims"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 // ClaimsStatus is the result of ReportClaims.
@@ -31,7 +31,7 @@ func (c *Client) ReportClaims(
 	ctx context.Context, agent uint64, own, query []uint64,
 ) (ClaimsStatus, error) {
 	own = slices.Sorted(slices.Values(own))
-	set := claims.SetID(own)
+	set := wire.ClaimSetID(own)
 	var resp *leasedv1.ReportClaimsResponse
 	err := c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 		service := leasedv1.NewClaimsClient(node)

@@ -52,14 +52,6 @@ func (p Policy) Check(ctx context.Context, listeners ...Listener) error {
 	return errors.Join(errs...)
 }
 
-// IsLoopback is IsLocal without a lookup, for the address of a peer. The only name that it accepts
-// is localhost.
-func IsLoopback(address string) bool {
-	host, _, _ := net.SplitHostPort(address) // empty on error
-	ip, _ := netip.ParseAddr(host)           // invalid on error
-	return strings.HasPrefix(address, "unix:") || host == "localhost" || ip.IsLoopback()
-}
-
 // IsLocal reports whether only this host can connect to an address: it is unix:PATH, or its host
 // has only loopback addresses. An empty host and a name that does not resolve are not local.
 func IsLocal(ctx context.Context, address string) bool {

@@ -1,6 +1,9 @@
 package wire
 
 import (
+	"net"
+	"net/netip"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -34,4 +37,12 @@ func DialOptions() []grpc.DialOption {
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(MaxAnswer)),
 		grpc.WithStaticStreamWindowSize(receiveWindow), grpc.WithStaticConnWindowSize(receiveWindow),
 	}
+}
+
+// IsLoopback reports whether the address of a peer is on this host, so that a token may be sent
+// without TLS. It does no lookup: the only name that it accepts is localhost.
+func IsLoopback(address string) bool {
+	host, _, _ := net.SplitHostPort(address) // empty on error
+	ip, _ := netip.ParseAddr(host)           // invalid on error
+	return strings.HasPrefix(address, "unix:") || host == "localhost" || ip.IsLoopback()
 }

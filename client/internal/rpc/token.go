@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 
-	"github.com/leased-io/leased/internal/listenpolicy"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -120,7 +119,7 @@ var _ credentials.PerRPCCredentials = tokenFor{}
 
 // GetRequestMetadata returns what is added to a call, unless others could read it on the way.
 func (t tokenFor) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
-	if !t.InPlainText && !listenpolicy.IsLoopback(t.addr) {
+	if !t.InPlainText && !wire.IsLoopback(t.addr) {
 		info, _ := credentials.RequestInfoFromContext(ctx)
 		if credentials.CheckSecurityLevel(info.AuthInfo, credentials.PrivacyAndIntegrity) != nil {
 			return nil, wire.DecodeFailure(&leasedv1.Failure{Code: uint32(codes.PermissionDenied),
@@ -137,5 +136,5 @@ func (tokenFor) RequireTransportSecurity() bool { return false }
 // mayFollow reports whether calls may go to a leader that another node names. Where it would not be
 // shown the token, that node passes them on.
 func (c *Cluster) mayFollow(leader string) bool {
-	return c.token == nil || c.token.InPlainText || c.secured || listenpolicy.IsLoopback(leader)
+	return c.token == nil || c.token.InPlainText || c.secured || wire.IsLoopback(leader)
 }

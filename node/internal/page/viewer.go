@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/internal/certs"
-	"github.com/leased-io/leased/internal/listenpolicy"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 // Viewer is who looks at the page.
@@ -33,7 +33,7 @@ func (r *Refusal) Error() string { return r.Why }
 // viewerOf returns who makes a request. Programs show a token as "Bearer", browsers as the password
 // of any user.
 func viewerOf(r *http.Request) Viewer {
-	by := Viewer{From: r.RemoteAddr, Private: r.TLS != nil || listenpolicy.IsLoopback(r.RemoteAddr)}
+	by := Viewer{From: r.RemoteAddr, Private: r.TLS != nil || wire.IsLoopback(r.RemoteAddr)}
 	by.Name, by.Member = certs.PeerOf(r.TLS)
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if _, password, basic := r.BasicAuth(); basic {

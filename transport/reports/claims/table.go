@@ -13,6 +13,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/leased-io/leased/transport/wire"
 )
 
 const (
@@ -44,20 +46,12 @@ func Of(text string) uint64 {
 // OfBudget returns the claim of the agents that have a budget in their files.
 func OfBudget(name string) uint64 { return Of("budget " + name) }
 
-// SetID identifies a sorted set of claims.
-func SetID(sorted []uint64) uint64 {
-	data := make([]byte, 0, 8*len(sorted))
-	for _, claim := range sorted {
-		data = binary.BigEndian.AppendUint64(data, claim)
-	}
-	return Of(string(data))
-}
-
 // Report is what an agent sends.
 type Report struct {
 	// Agent is a random number that identifies the sender. With 0, the report is only a query.
 	Agent uint64
-	// Set is the SetID of the agent's claims. Claims may be empty unless the table has asked for them.
+	// Set is the wire.ClaimSetID of the agent's claims. Claims may be empty unless the table has
+	// asked for them.
 	Set    uint64
 	Claims []uint64
 	Query  []uint64
@@ -78,7 +72,7 @@ type Answer struct {
 type Table struct {
 	mu     sync.Mutex
 	agents map[uint64]agent
-	sets   map[uint64][]uint64 // sorted, by SetID
+	sets   map[uint64][]uint64 // sorted, by wire.ClaimSetID
 	held   map[uint64]int32    // the number of sets that have a claim
 	total  int                 // the claims of all sets
 	// Since collectingSince, no report was missed or dropped.
@@ -121,7 +115,8 @@ func (t *Table) recordLocked(now time.Time, r Report) bool {
 	_, knownSet := t.sets[r.Set]
 	_, knownAgent := t.agents[r.Agent]
 	if !knownSet {
-		if slices.Sort(r.Claims); SetID(r.Claims) != r.Set {
+		slices.Sort(r.Claims)
+		if wire.ClaimSetID(r.Claims) != r.Set {
 			return false
 		}
 	}

@@ -4,10 +4,12 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/leased-io/leased/transport/wire"
 )
 
 func reportOf(agent uint64, own ...uint64) Report {
-	return Report{Agent: agent, Set: SetID(own), Claims: own, Query: []uint64{1, 2, 3}}
+	return Report{Agent: agent, Set: wire.ClaimSetID(own), Claims: own, Query: []uint64{1, 2, 3}}
 }
 
 func wantAnswer(t *testing.T, got Answer, complete bool, held ...uint64) {
