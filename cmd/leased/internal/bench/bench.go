@@ -34,12 +34,12 @@ type Config struct {
 	ClientOptions []client.Option
 	// Node is the command line that runs a node, without the flags of "leased serve".
 	Node []string
-	// Limiters, 1..MaxLimiters, share the budget. They are spread over Clients, 1..Limiters, each of
+	// Limiters, 1..maxLimiters, share the budget. They are spread over Clients, 1..Limiters, each of
 	// which has its own connections and stands for a process of the fleet.
 	Limiters, Clients int
-	Rate              int           // requests a second, 1..MaxRate
-	Load              float64       // the part of the budget that is asked for, up to MaxLoad
-	Duration          time.Duration // of the load: MinDuration..MaxDuration
+	Rate              int           // requests a second, 1..maxRate
+	Load              float64       // the part of the budget that is asked for, up to maxLoad
+	Duration          time.Duration // of the load: minDuration..maxDuration
 	Window            time.Duration // of the budget
 	Kill              bool          // kills the leader half-way; not with Endpoints
 	// TraceDir is where the trace is kept; empty: a new temporary directory. A cluster that
@@ -49,20 +49,17 @@ type Config struct {
 
 // Bounds of a Config.
 const (
-	// MaxLimiters bounds the fleet: a limiter has a session.
-	MaxLimiters = 10_000
-	// MaxRate is more than one pacer can keep to.
-	MaxRate = 1_000_000
-	// MaxLoad bounds the overload: what is not admitted waits, in this process.
-	MaxLoad = 10.0
-	// MinDuration leaves some milliseconds to each column of the plot.
-	MinDuration = time.Second
-	// MaxDuration bounds the trace on the disk.
-	MaxDuration = time.Hour
+	// maxLimiters bounds the fleet: a limiter has a session.
+	maxLimiters = 10_000
+	// maxRate is more than one pacer can keep to.
+	maxRate = 1_000_000
+	// maxLoad bounds the overload: what is not admitted waits, in this process.
+	maxLoad = 10.0
+	// minDuration leaves some milliseconds to each column of the plot.
+	minDuration = time.Second
+	// maxDuration bounds the trace on the disk.
+	maxDuration = time.Hour
 )
-
-// ErrConfig is returned when a configuration is not allowed; the message says what is.
-var ErrConfig = demo.ErrConfig
 
 // DefaultConfig returns a minute at four fifths of the budget, but for Node.
 func DefaultConfig() Config {
@@ -77,25 +74,26 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate returns every problem of c, joined; each matches ErrConfig.
+// Validate returns every problem of c, joined; each matches demo.ErrConfig.
 func (c Config) Validate() error {
 	var problems []error
 	require := func(ok bool, name string, have any, want string) {
 		if !ok {
-			problems = append(problems, fmt.Errorf("%s %v %w: want %s", name, have, ErrConfig, want))
+			problems = append(problems,
+				fmt.Errorf("%s %v %w: want %s", name, have, demo.ErrConfig, want))
 		}
 	}
-	require(c.Limiters >= 1 && c.Limiters <= MaxLimiters, "limiters", c.Limiters,
-		fmt.Sprintf("1..%d", MaxLimiters))
+	require(c.Limiters >= 1 && c.Limiters <= maxLimiters, "limiters", c.Limiters,
+		fmt.Sprintf("1..%d", maxLimiters))
 	require(c.Clients >= 1 && c.Clients <= max(1, c.Limiters), "clients", c.Clients,
 		"at least 1, and no more than the number of limiters")
-	require(c.Rate >= 1 && c.Rate <= MaxRate, "rate", c.Rate, fmt.Sprintf("1..%d per "+
-		"second", MaxRate))
-	require(c.Load > 0 && c.Load <= MaxLoad, "load", c.Load,
-		fmt.Sprintf("above 0, at most %g: the offered load as a fraction of the budget", MaxLoad))
-	require(c.Duration >= MinDuration && c.Duration <= MaxDuration, "duration",
+	require(c.Rate >= 1 && c.Rate <= maxRate, "rate", c.Rate, fmt.Sprintf("1..%d per "+
+		"second", maxRate))
+	require(c.Load > 0 && c.Load <= maxLoad, "load", c.Load,
+		fmt.Sprintf("above 0, at most %g: the offered load as a fraction of the budget", maxLoad))
+	require(c.Duration >= minDuration && c.Duration <= maxDuration, "duration",
 		budget.FormatPer(c.Duration),
-		fmt.Sprintf("%s..%s", budget.FormatPer(MinDuration), budget.FormatPer(MaxDuration)))
+		fmt.Sprintf("%s..%s", budget.FormatPer(minDuration), budget.FormatPer(maxDuration)))
 	require(c.Window >= budget.MinPer && c.Window <= budget.MaxPer, "window",
 		budget.FormatPer(c.Window),
 		fmt.Sprintf("%s..%s", budget.FormatPer(budget.MinPer), budget.FormatPer(budget.MaxPer)))

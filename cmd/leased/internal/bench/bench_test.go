@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"github.com/leased-io/leased/cmd/leased/demo"
 )
 
 func TestValidate(t *testing.T) {
@@ -31,7 +33,7 @@ func TestValidate(t *testing.T) {
 			cfg := DefaultConfig()
 			tc.change(&cfg)
 			err := cfg.Validate()
-			if !errors.Is(err, ErrConfig) ||
+			if !errors.Is(err, demo.ErrConfig) ||
 				!regexp.MustCompile(`^`+tc.want+`$`).MatchString(err.Error()) {
 				t.Errorf("got %v, want %s", err, tc.want)
 			}

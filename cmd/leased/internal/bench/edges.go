@@ -23,10 +23,6 @@ type Edges struct {
 	Rolls []Roll `json:"rolls"`
 	// AfterKill is nil if no leader was killed.
 	AfterKill *AfterKill `json:"after_kill,omitempty"`
-	// Storm is AfterKill.
-	//
-	// Deprecated: use AfterKill.
-	Storm *Storm `json:"-"`
 }
 
 // Roll says how long after a window began the limiters had taken their first leases of it.
@@ -37,11 +33,6 @@ type Roll struct {
 	P99      time.Duration `json:"p99_ns"`
 	Max      time.Duration `json:"max_ns"`
 }
-
-// Storm is AfterKill.
-//
-// Deprecated: use AfterKill.
-type Storm = AfterKill
 
 // AfterKill counts what limiters sent in the second after a leader was killed.
 type AfterKill struct {
@@ -153,7 +144,6 @@ func (r *edgeReader) edges(limiters int, began, ended int64) *Edges {
 		return e
 	}
 	e.AfterKill = &AfterKill{}
-	e.Storm = e.AfterKill
 	for _, n := range r.afterKill {
 		e.AfterKill.Mean += float64(n) / float64(limiters)
 		e.AfterKill.Most = max(e.AfterKill.Most, n)

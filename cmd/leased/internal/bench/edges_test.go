@@ -67,7 +67,7 @@ func TestEdges(t *testing.T) {
 	if worst, ok := got.worst(); !ok || worst.Window != 2 {
 		t.Errorf("the worst is %+v", worst)
 	}
-	if s := got.AfterKill; s == nil || s != got.Storm || s.Mean != 0.5 || s.Most != 2 {
+	if s := got.AfterKill; s == nil || s.Mean != 0.5 || s.Most != 2 {
 		t.Errorf("after the kill %+v, want 2 of one limiter of 4", s)
 	}
 }

@@ -48,10 +48,6 @@ type Requests struct {
 	Unfinished int64  `json:"unfinished"` // not admitted within seconds after the load's end
 	Failed     int64  `json:"failed"`
 	Failure    string `json:"failure,omitempty"` // the first
-	// Unfed is Unfinished.
-	//
-	// Deprecated: use Unfinished.
-	Unfed int64 `json:"-"`
 }
 
 // Calls is what the load cost the coordinator.
@@ -89,7 +85,6 @@ func (s *stage) report() (*Report, error) {
 		Late:       quantiles(l.late),
 		killColumn: -1,
 	}
-	r.Requests.Unfed = r.Requests.Unfinished
 	if failure := l.failure.Load(); failure != nil {
 		r.Requests.Failure = (*failure).Error()
 	}

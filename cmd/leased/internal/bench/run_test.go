@@ -18,7 +18,7 @@ func short(t *testing.T) Config {
 	cfg.Node = testNode(t)
 	cfg.Limiters, cfg.Clients = 8, 2
 	cfg.Rate = 500
-	cfg.Duration = MinDuration
+	cfg.Duration = minDuration
 	cfg.Window = 500 * time.Millisecond
 	cfg.TraceDir = t.TempDir()
 	return cfg

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/cmd/leased/demo"
 	"github.com/leased-io/leased/cmd/leased/internal/bench"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
@@ -90,7 +91,7 @@ budget that it deletes afterwards; no node is killed and no trace is recorded.`,
 // benchError assigns an exit code to an error of bench.Run.
 func benchError(err error) error {
 	switch {
-	case errors.Is(err, bench.ErrConfig), errors.Is(err, client.ErrInvalid):
+	case errors.Is(err, demo.ErrConfig), errors.Is(err, client.ErrInvalid):
 		return cli.UsageErrorf("%w", err)
 	case errors.Is(err, client.ErrUnavailable):
 		return cli.Errorf(cli.ExitUnavailable, "bench: %w", err)
