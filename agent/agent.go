@@ -6,9 +6,7 @@ package agent
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"net"
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,82 +23,11 @@ import (
 )
 
 const (
-	// DefaultMaxKeys and forgetKeysAfter bound the memory for keys, which take about 3 KB each. The
-	// cluster has the counts, so a key that is not in memory only costs a round trip.
-	DefaultMaxKeys        = 16_384
-	forgetKeysAfter       = time.Second
-	defaultMaxConnections = 16_384
-	// maxLimiters is as many as a cluster has budgets, so that no configured rule is evicted.
-	maxLimiters = 10_000
-
 	// The start waits this long for an embedded node, or for a remote cluster. An agent starts
 	// without the remote one, and is not ready until that responds.
 	embeddedStartTimeout = 30 * time.Second
 	remoteStartTimeout   = 2 * time.Second
 )
-
-// Listener is one address of an agent.
-type Listener struct {
-	// Flag names the listener in errors.
-	Flag    string
-	Address string
-	Kind    ListenerKind
-	TLS     daemon.TLSFiles
-	// Middleware wraps the handler of an HTTP listener. It may be nil.
-	Middleware func(http.Handler) http.Handler
-}
-
-// ListenerKind is the protocol of a listener.
-type ListenerKind uint8
-
-// The protocols.
-const (
-	HTTP    ListenerKind = iota // the HTTP front ends, health checks and metrics
-	GRPC                        // the gRPC front ends and health checks
-	Metrics                     // only health checks and metrics
-)
-
-// Config configures an agent. Start from DefaultConfig.
-type Config struct {
-	Logger    *slog.Logger
-	Listeners []Listener
-	// MaxConnections bounds the connections of each listener. MaxHTTPConnections is a further bound
-	// for HTTP/1, which needs a connection for each request in flight, and can close idle ones.
-	MaxConnections, MaxHTTPConnections int
-	// MaxPending is how many requests may block besides Admission.MaxWaiting. They can wait only for
-	// the cluster's response, so long waits do not keep new keys from being decided.
-	MaxPending int
-	// AllowedHosts are the names of a loopback listener besides localhost and IP addresses.
-	AllowedHosts []string
-	// MaxConnectionAge makes gRPC clients reconnect, so that they find new agents. 0 means never.
-	MaxConnectionAge time.Duration
-	// Admission configures the service, except for its Client, Offline and Observe. If its
-	// CallerPermission is empty, that is authz.Lease for an HTTP listener beyond loopback.
-	Admission admission.Config
-
-	// The files are read at the start, and again whenever they change.
-	BudgetFiles     []string
-	EnvoyDir        string
-	ThrottleKitFile string
-	// Fleet identifies the agents of one service. If it is empty, the paths of their files do.
-	Fleet string
-
-	Envoy       envoy.Settings
-	ThrottleKit throttlekit.Settings
-}
-
-// DefaultConfig returns a configuration without listeners and files.
-func DefaultConfig() Config {
-	c := Config{Logger: slog.Default(), MaxPending: defaultMaxPending,
-		Admission:   admission.DefaultConfig(nil),
-		ThrottleKit: throttlekit.Settings{LeaseMargin: 100 * time.Millisecond},
-		Envoy: envoy.Settings{LimitHeader: "RateLimit-Limit", RemainingHeader: "RateLimit-Remaining",
-			ResetHeader: "RateLimit-Reset", NearLimitRatio: 0.8}}
-	c.Admission.MaxKeys, c.Admission.ForgetKeysAfter = DefaultMaxKeys, forgetKeysAfter
-	c.Admission.MaxLimiters, c.Admission.MaxWaiting = maxLimiters, defaultMaxWaiting
-	c.MaxConnections, c.MaxHTTPConnections = defaultMaxConnections, c.SufficientConnections()
-	return c
-}
 
 // Agent is the front ends of one process.
 type Agent struct {
@@ -122,9 +49,9 @@ type Agent struct {
 	throttleKit *throttlekit.Server
 }
 
-// New reads and validates an agent's files. It starts nothing.
+// New validates a configuration and reads its files. It starts nothing.
 func New(c Config) (*Agent, error) {
-	if err := c.Admission.Validate(); err != nil {
+	if err := c.Validate(); err != nil {
 		return nil, err
 	}
 	a := &Agent{config: c, metrics: newMetrics(),

@@ -33,7 +33,7 @@ func (s *connSet) close() {
 // warnIfFull logs that a gRPC listener has no room. Its clients keep their connections, so further
 // ones may wait for long.
 func (a *Agent) warnIfFull(connections int64) {
-	if connections >= int64(a.config.MaxConnections) {
+	if connections >= int64(a.config.maxConnections(GRPC)) {
 		a.fullWarning.do(func() {
 			a.config.Logger.Warn("further gRPC connections must wait: see --max-connections",
 				"connections", connections)

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -17,20 +18,16 @@ const (
 	defaultMaxPending = 512
 )
 
-// SufficientConnections returns a MaxHTTPConnections that leaves connections for probes and for
-// local decisions while as many requests block as may. It is at least the default.
-func (c *Config) SufficientConnections() int {
-	blocked := max(c.Admission.MaxWaiting+c.MaxPending, defaultMaxWaiting+defaultMaxPending)
-	return blocked + blocked/5
-}
-
-// maxConnections returns the bound of a listener. A gRPC client keeps its connection, so one that
-// found no room would wait indefinitely.
+// maxConnections returns the bound of a listener. HTTP/1 needs a connection for each request that
+// may block, and more for probes and local decisions, and can close idle ones. A gRPC client keeps
+// its connection, so one that found no room would wait indefinitely.
 func (c *Config) maxConnections(kind ListenerKind) int {
+	blocked := max(c.Admission.MaxWaiting+c.MaxPending, defaultMaxWaiting+defaultMaxPending)
+	sufficient := blocked + blocked/5
 	if kind == GRPC {
-		return c.MaxConnections
+		sufficient = max(sufficient, DefaultMaxConnections)
 	}
-	return min(c.MaxConnections, c.MaxHTTPConnections)
+	return cmp.Or(c.MaxConnections, sufficient)
 }
 
 // maxNonBlockingCalls bounds the gRPC calls beyond the gate's limit that are being decided. The

@@ -9,6 +9,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/leased-io/leased/node/daemon"
 )
 
 const (
@@ -25,6 +27,23 @@ type Agent struct {
 	Endpoints []string
 	// InUse reports whether the agent has waiters, held slots or open reservations.
 	InUse func() bool
+}
+
+// Wait is d.Wait for the daemon of a local agent. Run decides when its shutdown begins.
+func (i *Instance) Wait(ctx context.Context, d *daemon.Daemon, a Agent) error {
+	serving, shutDown := context.WithCancel(context.WithoutCancel(ctx))
+	ctx, cancel := context.WithCancel(ctx)
+	stopped := make(chan error, 1)
+	go func() {
+		defer cancel()
+		stopped <- d.Wait(serving)
+	}()
+	var err error
+	if n := d.Node(); n == nil || n.Err() == nil { // clients must not join a failed start
+		err = i.Run(ctx, a)
+	}
+	shutDown()
+	return errors.Join(err, <-stopped)
 }
 
 // Run announces the agent to clients, and returns when it should shut down: it is idle, a command

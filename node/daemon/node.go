@@ -2,10 +2,22 @@ package daemon
 
 import (
 	"context"
+	"net"
 	"time"
 
 	"github.com/leased-io/leased/node"
 )
+
+// StandaloneNode returns the configuration of an embedded node that is a cluster by itself.
+func StandaloneNode(dataDir, listenAPI string) node.Config {
+	n := node.DefaultConfig()
+	n.DataDir, n.ListenAPI, n.ListenRaft, n.BootstrapExpect = dataDir, listenAPI, "127.0.0.1:0", 1
+	host, _, _ := net.SplitHostPort(listenAPI) // the node reports a malformed address
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		n.AdvertiseHost = "127.0.0.1" // only this process uses the advertised address
+	}
+	return n
+}
 
 // startNode starts the embedded node, with its tracing and its SIGHUP handler.
 func (d *Daemon) startNode(ctx context.Context) (err error) {

@@ -5,6 +5,7 @@ package throttlekit
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -52,6 +53,17 @@ type Settings struct {
 	LeaseMargin time.Duration
 	// Ignored takes the fields of requests that have no effect. It may be nil.
 	Ignored *ignored.Fields
+}
+
+// Validate returns the first invalid setting.
+func (s Settings) Validate() error {
+	if s.Fail != "" && s.Fail != FailOpen && s.Fail != FailClosed {
+		return fmt.Errorf("ThrottleKit.Fail is %q: want open or closed", s.Fail)
+	}
+	if s.LeaseMargin < 0 {
+		return fmt.Errorf("ThrottleKit.LeaseMargin is %s: it must not be negative", s.LeaseMargin)
+	}
+	return nil
 }
 
 // Server serves RateLimiter, Fleet and Monitor.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"sync"
 	"time"
@@ -14,12 +15,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/leased-io/leased/agent"
+	"github.com/leased-io/leased/agent/localagent"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin/plan"
 	"github.com/leased-io/leased/client/admission/authz"
 	"github.com/leased-io/leased/client/admission/errs"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/browserguard"
 	"github.com/leased-io/leased/node/daemon"
 )
 
@@ -28,8 +29,6 @@ const (
 	defaultAgentGRPC = "127.0.0.1:8081"
 	// defaultStopTimeout covers a decision, and the response to a request that is cancelled.
 	defaultStopTimeout = 3 * time.Second
-	// maxRequestsFlag bounds --max-waiting and --max-pending, at hundreds of gigabytes.
-	maxRequestsFlag = 10_000_000
 )
 
 // agentFlags are the flags that agent and throttlekit share.
@@ -120,7 +119,7 @@ func (f *agentFlags) addFlags(flags *pflag.FlagSet, endpoints, dataDir string) {
 	addCallerPermissionFlag(flags, &f.cfg.Admission.CallerPermission)
 	flags.IntVar(&f.cfg.Admission.MaxKeys, "max-keys", f.cfg.Admission.MaxKeys,
 		"keep at most `n` keys of each budget in memory")
-	flags.IntVar(&f.cfg.MaxConnections, "max-connections", f.cfg.MaxConnections,
+	flags.IntVar(&f.cfg.MaxConnections, "max-connections", agent.DefaultMaxConnections,
 		"at most `n` connections to each address; if unset, HTTP gets 1.2 per request that may block")
 	flags.IntVar(&f.cfg.Admission.MaxWaiting, "max-waiting", f.cfg.Admission.MaxWaiting,
 		"at most `n` requests wait for credits or hold a slot")
@@ -146,10 +145,12 @@ func addCallerPermissionFlag(flags *pflag.FlagSet, p *authz.Permission) {
 	})
 }
 
-// agentFlagNames replaces the field names in the errors of admission.Config with flag names.
+// agentFlagNames replaces the field names in the errors of agent.Config with flag names.
 var agentFlagNames = strings.NewReplacer("MaxKeys", "--max-keys",
 	"MaxInlineLimits", "--max-inline-limits", "MaxInlineAmount", "--max-inline-amount",
-	"MaxDeclaredBudgets", "--max-declared-budgets")
+	"MaxDeclaredBudgets", "--max-declared-budgets", "AllowedHosts", "--allow-host",
+	"MaxWaiting", "--max-waiting", "MaxPending", "--max-pending",
+	"ThrottleKit.Fail", "--fail", "ThrottleKit.LeaseMargin", "--lease-margin")
 
 func (f *agentFlags) check() error {
 	for _, l := range f.cfg.Listeners {
@@ -164,20 +165,11 @@ func (f *agentFlags) check() error {
 		return cli.UsageErrorf("TLS for callers needs both --tls-cert and --tls-key")
 	case f.cfg.MaxConnections < 1:
 		return cli.UsageErrorf("--max-connections is %d: it must be at least 1", f.cfg.MaxConnections)
-	case f.cfg.Admission.MaxWaiting < 1 || f.cfg.Admission.MaxWaiting > maxRequestsFlag:
-		return cli.UsageErrorf("--max-waiting is %d: it must be in 1..%d", f.cfg.Admission.MaxWaiting,
-			maxRequestsFlag)
-	case f.cfg.MaxPending < 0 || f.cfg.MaxPending > maxRequestsFlag:
-		return cli.UsageErrorf("--max-pending is %d: it must be in 0..%d", f.cfg.MaxPending,
-			maxRequestsFlag)
 	}
-	if err := browserguard.ValidateHosts(f.cfg.AllowedHosts); err != nil {
-		return cli.UsageErrorf("--allow-host %w", err)
-	}
-	if err := f.cfg.Admission.Validate(); err != nil {
+	if err := f.cfg.Validate(); err != nil {
 		return cli.UsageErrorf("%s", agentFlagNames.Replace(err.Error()))
 	}
-	return cmp.Or(f.checkThrottleKit(), f.checkCluster())
+	return f.checkCluster()
 }
 
 // run serves until the command's context is cancelled.
@@ -192,13 +184,16 @@ func (f *agentFlags) run(cmd *cobra.Command) (err error) {
 	if err := f.check(); err != nil {
 		return err
 	}
-	if err := f.checkListeners(cmd.Context()); err != nil {
+	listeners := append(f.cfg.PolicyListeners(), f.nodeListener())
+	if err := checkListeners(cmd.Context(), f.insecure, listeners...); err != nil {
 		return err
 	}
-	if f.cfg.MaxHTTPConnections = f.cfg.MaxConnections; !cmd.Flags().Changed("max-connections") {
-		f.cfg.MaxHTTPConnections = f.cfg.SufficientConnections()
-		f.cfg.MaxConnections = max(f.cfg.MaxConnections, f.cfg.MaxHTTPConnections)
+	if !cmd.Flags().Changed("max-connections") {
+		f.cfg.MaxConnections = 0
 	}
+	kit := &f.cfg.ThrottleKit
+	kit.FleetSecret = cmp.Or(kit.FleetSecret, os.Getenv(fleetSecretEnv))
+	kit.MonitorSecret = cmp.Or(kit.MonitorSecret, os.Getenv(monitorSecretEnv))
 	f.warnOfIgnoredVariables()
 	f.warnOfIgnoredFlags(cmd.Flags())
 	a, err := agent.New(f.cfg)
@@ -217,7 +212,9 @@ func (f *agentFlags) serve(cmd *cobra.Command, a *agent.Agent) error {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	defer cancel()
-	tasks.Go(func() { limitMemory(ctx) })
+	if os.Getenv("GOMEMLIMIT") == "" && os.Getenv("GOGC") == "" {
+		tasks.Go(func() { agent.LimitMemory(ctx) })
+	}
 	f.version = cmd.Root().Version
 	cfg := f.daemonConfig(ctx, f.cfg.Logger, "agent")
 	cfg.ExitWithNode, cfg.ReloadOnSIGHUP = cfg.Node != nil, true
@@ -247,7 +244,11 @@ func (f *agentFlags) serve(cmd *cobra.Command, a *agent.Agent) error {
 		a.WarnIfNoTokenWorks(ctx)
 	}
 	printAgentReady(cmd.OutOrStdout(), d, f.cfg.Listeners)
-	return f.local.wait(ctx, d, a)
+	if f.local.instance == nil {
+		return d.Wait(ctx)
+	}
+	return f.local.instance.Wait(ctx, d,
+		localagent.Agent{Addr: d.Addr(f.local.listener), Endpoints: d.Endpoints(), InUse: a.InUse})
 }
 
 func printAgentReady(out io.Writer, d *daemon.Daemon, listeners []agent.Listener) {

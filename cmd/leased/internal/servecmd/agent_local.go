@@ -1,8 +1,6 @@
 package servecmd
 
 import (
-	"context"
-	"errors"
 	"runtime"
 	"time"
 
@@ -77,25 +75,4 @@ func (m *localMode) configure(cmd *cobra.Command, cfg *daemon.Config) error {
 		return nil
 	}
 	return localError(m.instance.IsolateNode(cmd.Context(), cfg.Node))
-}
-
-// wait is d.Wait. A local agent's instance decides when the shutdown begins.
-func (m *localMode) wait(ctx context.Context, d *daemon.Daemon, a *agent.Agent) error {
-	if m.instance == nil {
-		return d.Wait(ctx)
-	}
-	serving, shutDown := context.WithCancel(context.WithoutCancel(ctx))
-	ctx, cancel := context.WithCancel(ctx)
-	stopped := make(chan error, 1)
-	go func() {
-		defer cancel()
-		stopped <- d.Wait(serving)
-	}()
-	var err error
-	if n := d.Node(); n == nil || n.Err() == nil { // clients must not join a failed start
-		err = m.instance.Run(ctx,
-			localagent.Agent{Addr: d.Addr(m.listener), Endpoints: d.Endpoints(), InUse: a.InUse})
-	}
-	shutDown()
-	return errors.Join(localError(err), <-stopped)
 }

@@ -3,7 +3,6 @@ package servecmd
 import (
 	"context"
 	"log/slog"
-	"net"
 	"strings"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/gateway/gatewayserver"
-	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/node/daemon"
 )
 
@@ -78,15 +76,9 @@ func (c *clusterFlags) daemonConfig(
 			return c.trace.newClient(name, endpoints, append(options, adminToken)...)
 		}}
 	if len(c.endpoints) == 0 {
-		n := node.DefaultConfig()
-		n.DataDir, n.ListenAPI, n.ListenRaft = c.dataDir, c.nodeListen, "127.0.0.1:0"
-		n.BootstrapExpect, n.Version, n.TLSDir = 1, c.version, c.TLSDir
+		n := daemon.StandaloneNode(c.dataDir, c.nodeListen)
+		n.Version, n.TLSDir, n.Insecure = c.version, c.TLSDir, c.insecure
 		n.CountDowntime, n.AccountMemory = c.countDowntime, c.accountMemory
-		n.Insecure = c.insecure
-		host, _, _ := net.SplitHostPort(c.nodeListen) // the node reports a malformed address
-		if host == "" || net.ParseIP(host).IsUnspecified() {
-			n.AdvertiseHost = "127.0.0.1" // only this process uses the advertised address
-		}
 		c.trace.configure(&n)
 		if c.adminToken != nil && c.TLSDir == "" { // with TLS, clients need a certificate
 			token := c.adminToken.Protect(&n, log)

@@ -6,17 +6,12 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/leased-io/leased/agent"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/listenpolicy"
 )
 
 // tlsDirRemedy says how a node gets authentication.
 const tlsDirRemedy = "set --tls-dir to certificates from 'leased cert'"
-
-// agentRemedy says how an agent gets authentication.
-const agentRemedy = "set --require-token with --token-file and access control, or --tls-ca with " +
-	"--tls-cert and --tls-key"
 
 func addInsecureFlag(flags *pflag.FlagSet, insecure *bool) {
 	flags.BoolVar(insecure, cli.InsecureFlag, false,
@@ -40,20 +35,6 @@ func (c *clusterFlags) nodeListener() listenpolicy.Listener {
 	}
 	return listenpolicy.Listener{Name: "--node-listen", Address: c.nodeListen,
 		Authenticated: c.TLSDir != "", Remedy: tlsDirRemedy}
-}
-
-// checkListeners applies the listener policy to an agent. The cluster's access control alone does
-// not count as authentication, because it can be disabled while the agent runs.
-func (f *agentFlags) checkListeners(ctx context.Context) error {
-	var listeners []listenpolicy.Listener
-	for _, l := range f.cfg.Listeners {
-		if l.Kind != agent.Metrics {
-			listeners = append(listeners, listenpolicy.Listener{Name: l.Flag, Address: l.Address,
-				Authenticated: f.cfg.Admission.RequireToken || l.TLS.ClientCA != "",
-				Remedy:        agentRemedy})
-		}
-	}
-	return checkListeners(ctx, f.insecure, append(listeners, f.nodeListener())...)
 }
 
 // checkListeners applies the listener policy to a node and its HTTP decision API, which requires

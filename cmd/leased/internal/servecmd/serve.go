@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/leased-io/leased/agent"
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission/authz"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/nodeproc"
@@ -161,6 +163,29 @@ func (f *serveFlags) config(
 		return cfg, cli.UsageErrorf("%s", serveFlagNames.Replace(err.Error()))
 	}
 	return cfg, nil
+}
+
+// addHTTPAPI makes a node serve the agent's HTTP front ends. Without TLS, the node's own client
+// needs a token from the environment once access control is enabled.
+func (f *serveFlags) addHTTPAPI(ctx context.Context, cfg *daemon.Config) error {
+	log, address := cfg.Logger, f.httpAPIListen
+	listener := agent.Listener{Flag: "--http-api-listen", Address: address, Kind: agent.HTTP}
+	if err := cli.CheckListenAddress(listener.Flag, address); err != nil {
+		return err
+	}
+	c := agent.NodeConfig(cfg.Node, listener)
+	c.Logger, c.Admission.CallerPermission = log, f.callerPermission
+	a, err := agent.New(c)
+	if err != nil {
+		return cli.UsageErrorf("%s: %w", listener.Flag, err)
+	}
+	cfg.DrainTimeout = defaultStopTimeout
+	a.Configure(cfg)
+	options := (&cli.AuthFlags{TLSDir: cfg.Node.TLSDir}).ClientOptions(ctx)
+	cfg.NewClient = func(endpoints []string) (*client.Client, error) {
+		return f.trace.newClient("agent", endpoints, append(options, client.WithLogger(log))...)
+	}
+	return nil
 }
 
 // serve runs a node until ctx is cancelled or the node fails. It prints one line with the node's

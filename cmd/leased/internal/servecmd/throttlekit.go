@@ -1,10 +1,7 @@
 package servecmd
 
 import (
-	"cmp"
 	"net"
-	"os"
-	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -69,17 +66,4 @@ func (f *agentFlags) addThrottleKitFlags(flags *pflag.FlagSet) {
 		"`secret` of ThrottleKit's Monitor service (env "+monitorSecretEnv+")")
 	cli.DurationFlag(flags, &s.LeaseMargin, "lease-margin",
 		"end ThrottleKit's leases this much before their window, to cover clock offsets")
-}
-
-func (f *agentFlags) checkThrottleKit() error {
-	s := &f.cfg.ThrottleKit
-	s.FleetSecret = cmp.Or(s.FleetSecret, os.Getenv(fleetSecretEnv))
-	s.MonitorSecret = cmp.Or(s.MonitorSecret, os.Getenv(monitorSecretEnv))
-	if !slices.Contains([]string{"", "open", "closed"}, s.Fail) {
-		return cli.UsageErrorf("--fail is %q: want open or closed", s.Fail)
-	}
-	if s.LeaseMargin < 0 {
-		return cli.UsageErrorf("--lease-margin is %s: it must not be negative", s.LeaseMargin)
-	}
-	return nil
 }

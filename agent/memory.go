@@ -1,18 +1,17 @@
-package servecmd
+package agent
 
 import (
 	"context"
 	"math"
-	"os"
 	"runtime/debug"
-	"runtime/metrics"
+	runtimemetrics "runtime/metrics"
 	"time"
 )
 
 const (
-	// agentMemoryTarget is the runtime's soft memory limit in an agent. It leaves room for the
+	// memoryTarget is the runtime's soft memory limit in an agent. It leaves room for the
 	// program's code and the kernel's sockets within the 256 MiB of deploy/sidecar.yaml.
-	agentMemoryTarget = 160 << 20
+	memoryTarget = 160 << 20
 	// An agent that needs more gets that plus one garbageFraction-th, so that it does not spend its
 	// time collecting garbage.
 	garbageFraction = 8
@@ -21,25 +20,22 @@ const (
 
 // memoryLimit returns the soft limit for a process that cannot do with less than needed bytes.
 func memoryLimit(needed uint64) int64 {
-	return int64(max(agentMemoryTarget, needed+needed/garbageFraction))
+	return int64(max(memoryTarget, needed+needed/garbageFraction))
 }
 
-// limitMemory keeps garbage from raising the peak memory of an agent under load, until ctx ends.
-// GOMEMLIMIT or GOGC switches it off.
-func limitMemory(ctx context.Context) {
-	if os.Getenv("GOMEMLIMIT") != "" || os.Getenv("GOGC") != "" {
-		return
-	}
+// LimitMemory keeps garbage from raising the peak memory of an agent under load, until ctx ends.
+// It sets the soft memory limit of the whole process.
+func LimitMemory(ctx context.Context) {
 	defer debug.SetMemoryLimit(math.MaxInt64)
 	ticker := time.NewTicker(memoryTuneEvery)
 	defer ticker.Stop()
-	samples := []metrics.Sample{
+	samples := []runtimemetrics.Sample{
 		{Name: "/memory/classes/total:bytes"}, {Name: "/gc/heap/live:bytes"},
 		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
 		{Name: "/memory/classes/heap/released:bytes"},
 	}
 	for current := int64(math.MaxInt64); ; {
-		metrics.Read(samples)
+		runtimemetrics.Read(samples)
 		needed := samples[0].Value.Uint64() + samples[1].Value.Uint64()
 		for _, reclaimable := range samples[2:] {
 			needed -= reclaimable.Value.Uint64()
