@@ -41,10 +41,7 @@ func (b *budgetFiles) read(r *fileReader) error {
 }
 
 func (a *Agent) parseBudgets(files []budgetfile.File) (configsync.Version, error) {
-	parsed, err := budgetfile.ParseFiles(files...)
-	if err == nil {
-		err = keycsv.LoadKeysFiles(parsed)
-	}
+	parsed, err := keycsv.ParseBudgetFiles(files...)
 	if err != nil {
 		return configsync.Version{}, err
 	}

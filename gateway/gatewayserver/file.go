@@ -129,10 +129,7 @@ func loadBudgetFile(path string) (*budgetfile.Parsed, error) {
 	if err != nil {
 		return nil, fmt.Errorf("budgets: %w", err)
 	}
-	parsed, err := budgetfile.ParseFiles(budgetfile.File{Name: path, Data: data})
-	if err == nil {
-		err = keycsv.LoadKeysFiles(parsed)
-	}
+	parsed, err := keycsv.ParseBudgetFiles(budgetfile.File{Name: path, Data: data})
 	if err == nil {
 		_, err = plan.Validate(parsed)
 	}

@@ -8,9 +8,13 @@ import (
 	"github.com/leased-io/leased/internal/budgetfile"
 )
 
-// LoadKeysFiles reads the keys_file of each budget that has one, and stores its content in p.Keys
-// and p.KeyFields. The error joins the problems of all files.
-func LoadKeysFiles(p *budgetfile.Parsed) error {
+// ParseBudgetFiles is budgetfile.ParseFiles, and also reads the keys_file of each budget that has
+// one into Keys and KeyFields. The error joins the problems of all files.
+func ParseBudgetFiles(files ...budgetfile.File) (*budgetfile.Parsed, error) {
+	p, err := budgetfile.ParseFiles(files...)
+	if err != nil {
+		return nil, err
+	}
 	var errs []error
 	for _, b := range p.Budgets {
 		path, ok := p.KeysFiles[b.Name]
@@ -29,5 +33,5 @@ func LoadKeysFiles(p *budgetfile.Parsed) error {
 		}
 		p.Keys[b.Name], p.KeyFields[b.Name] = f.Keys, f.Fields
 	}
-	return errors.Join(errs...)
+	return p, errors.Join(errs...)
 }

@@ -199,10 +199,7 @@ func readBudgets(cmd *cobra.Command, names []string) (*budgetfile.Parsed, error)
 		}
 		files[i] = budgetfile.File{Name: name, Data: data}
 	}
-	parsed, err := budgetfile.ParseFiles(files...)
-	if err == nil {
-		err = keycsv.LoadKeysFiles(parsed)
-	}
+	parsed, err := keycsv.ParseBudgetFiles(files...)
 	if err != nil {
 		return nil, cli.InvalidFilesError(cmd, err)
 	}

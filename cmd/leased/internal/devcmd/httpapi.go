@@ -108,10 +108,7 @@ func readBudgets(names []string, stdin io.Reader) (_ *budgetfile.Parsed, watchab
 	if len(names) == 0 {
 		files = []budgetfile.File{{Name: "examples", Data: []byte(exampleBudgets)}}
 	}
-	parsed, err := budgetfile.ParseFiles(files...)
-	if err == nil {
-		err = keycsv.LoadKeysFiles(parsed)
-	}
+	parsed, err := keycsv.ParseBudgetFiles(files...)
 	if err == nil {
 		_, err = plan.Validate(parsed)
 	}
