@@ -23,6 +23,7 @@ import (
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/admin/accesspolicy"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/internal/spelling"
@@ -58,11 +59,6 @@ func updateAccess(
 			}
 		}
 	})
-}
-
-// indexOfClient returns the index of a client, or -1.
-func indexOfClient(list []access.Client, name string) int {
-	return slices.IndexFunc(list, func(c access.Client) bool { return c.Name == name })
 }
 
 // warnUnknownBudgets warns about scopes that match no budget. It prints nothing if the cluster has
@@ -137,7 +133,7 @@ func newList(target *cli.Target) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				current.Clients = withoutMarkers(current.Clients)
+				current.Clients = accesspolicy.WithoutMarkers(current.Clients)
 				enabled := access.NewRights(current.Clients) != nil
 				out := cmd.OutOrStdout()
 				if output == cli.FormatJSON {

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"io"
 	"reflect"
-	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/admin/accesspolicy"
 	"github.com/leased-io/leased/cmd/leased/internal/accessfile"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
@@ -72,16 +72,16 @@ func newApply(target *cli.Target) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			change := accesspolicy.Change{Clients: want, Tokens: tokens, Prune: prune,
+				PruneTokens: pruneTokens}
 			var before, after []access.Client
 			merge := func(a *admin.Access) (err error) {
 				before = a.Clients
-				managed, clients := readMarkers(before), mergeAccess(before, want, prune)
-				if pruneTokens {
-					err = managed.prune(clients, tokens)
+				if after, err = change.Apply(before); err != nil {
+					return cli.UsageErrorf("--client-token: %w", err)
 				}
-				after = managed.addMarkers(setNewestTokens(clients, tokens))
 				a.Clients = after
-				return err
+				return nil
 			}
 			if dryRun {
 				err = target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
@@ -126,22 +126,6 @@ func warnUnknownScopes(cmd *cobra.Command, target *cli.Target, clients []access.
 	})
 }
 
-// mergeAccess replaces the current clients with those of a file that have the same names. The
-// clients keep their tokens.
-func mergeAccess(current, want []access.Client, prune bool) []access.Client {
-	all := slices.Clone(want)
-	for _, old := range current {
-		i := indexOfClient(all, old.Name)
-		switch {
-		case i >= 0:
-			all[i].Tokens = old.Tokens
-		case !prune:
-			all = append(all, old)
-		}
-	}
-	return access.Canonical(all)
-}
-
 // accessChange is the effect of an apply on one client. It is the JSON output of 'access diff'.
 type accessChange struct {
 	Name   string `json:"name"`
@@ -155,15 +139,15 @@ func (c accessChange) isDrift() bool { return c.Change != "unchanged" && c.Chang
 
 // diffAccess returns the effect on each client, with the deleted ones last.
 func diffAccess(before, after, file []access.Client) (changes []accessChange) {
-	before, after = withoutMarkers(before), withoutMarkers(after)
+	before, after = accesspolicy.WithoutMarkers(before), accesspolicy.WithoutMarkers(after)
 	for i := range after {
 		c := &after[i]
 		change := accessChange{Name: c.Name, Change: "created", After: formatPermissions(c)}
-		if at := indexOfClient(before, c.Name); at >= 0 {
+		if at := accesspolicy.Index(before, c.Name); at >= 0 {
 			change.Change, change.Before = "changed", formatPermissions(&before[at])
 			change.tokens = len(before[at].Tokens) - len(c.Tokens)
 			switch {
-			case indexOfClient(file, c.Name) < 0:
+			case accesspolicy.Index(file, c.Name) < 0:
 				change.Change = "unlisted"
 			case reflect.DeepEqual(before[at], *c):
 				change.Change = "unchanged"
@@ -172,7 +156,7 @@ func diffAccess(before, after, file []access.Client) (changes []accessChange) {
 		changes = append(changes, change)
 	}
 	for i := range before {
-		if old := &before[i]; indexOfClient(after, old.Name) < 0 {
+		if old := &before[i]; accesspolicy.Index(after, old.Name) < 0 {
 			changes = append(changes, accessChange{Name: old.Name, Change: "deleted",
 				Before: formatPermissions(old), tokens: len(old.Tokens)})
 		}

@@ -2,10 +2,10 @@ package accesscmd
 
 import (
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/leased-io/leased/budget/access"
+	"github.com/leased-io/leased/client/admin/accesspolicy"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/textfile"
 )
@@ -24,7 +24,7 @@ func readClientTokens(
 		switch _, repeated := hashes[name]; {
 		case file == "":
 			return nil, cli.UsageErrorf("--client-token must have the form NAME=FILE")
-		case indexOfClient(clients, name) < 0:
+		case accesspolicy.Index(clients, name) < 0:
 			return nil, cli.UsageErrorf("--client-token: the access files have no client %q", name)
 		case repeated:
 			return nil, cli.UsageErrorf("--client-token is repeated for client %q", name)
@@ -42,17 +42,4 @@ func readClientTokens(
 		hashes[name] = access.HashToken(token)
 	}
 	return hashes, nil
-}
-
-// setNewestTokens makes each hash its client's newest token, which 'access revoke' keeps. The
-// previous token stays valid for the processes that still use it.
-func setNewestTokens(clients []access.Client, hashes map[string]access.TokenHash) []access.Client {
-	for name, hash := range hashes {
-		c := &clients[indexOfClient(clients, name)]
-		tokens := slices.DeleteFunc(slices.Clone(c.Tokens),
-			func(old access.TokenHash) bool { return old == hash })
-		tokens = append(tokens, hash)
-		c.Tokens = tokens[max(0, len(tokens)-access.MaxTokens):]
-	}
-	return clients
 }

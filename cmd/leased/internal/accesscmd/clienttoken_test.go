@@ -89,7 +89,7 @@ func testPruneTokens(t *testing.T, _ *testcluster.Cluster) {
 	apply(ops+web, "", "--prune", "ab") // an operator's apply keeps the tokens and their markers
 	for _, args := range [][]string{{"list"}, {"export"}, {"diff", "--prune", "-f", "-"}} {
 		r := leased(t, "clients: ["+ops+web+"]", append([]string{"access", auth}, args...)...)
-		if r.Code != cli.ExitOK || strings.Contains(fmt.Sprint(r), markerPrefix) {
+		if r.Code != cli.ExitOK || strings.Contains(fmt.Sprint(r), "managed-token:") {
 			t.Errorf("%q: got %+v, want no markers", args, r)
 		}
 	}

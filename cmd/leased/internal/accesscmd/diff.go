@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin/accesspolicy"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 )
@@ -35,7 +36,7 @@ Tokens are not compared, because access files have none.`,
 			if err != nil {
 				return err
 			}
-			changes := diffAccess(current, mergeAccess(current, want, prune), want)
+			changes := diffAccess(current, accesspolicy.Merge(current, want, prune), want)
 			return printAccessDrift(cmd.OutOrStdout(), output, changes)
 		},
 	}
@@ -48,7 +49,7 @@ Tokens are not compared, because access files have none.`,
 func getClients(ctx context.Context, target *cli.Target) (clients []access.Client, err error) {
 	err = target.Call(ctx, func(ctx context.Context, c *client.Client) error {
 		current, err := c.Admin().GetAccess(ctx)
-		clients = withoutMarkers(current.Clients)
+		clients = accesspolicy.WithoutMarkers(current.Clients)
 		return err
 	})
 	return clients, err

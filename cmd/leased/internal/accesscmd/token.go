@@ -8,6 +8,7 @@ import (
 
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/admin/accesspolicy"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 )
@@ -25,7 +26,7 @@ the token cannot be shown again. The previous token stays valid until 'leased ac
 		RunE: func(cmd *cobra.Command, args []string) error {
 			token, isNew := admin.NewToken(), false
 			err := updateAccess(cmd.Context(), target, false, func(a *admin.Access) error {
-				i := indexOfClient(a.Clients, args[0])
+				i := accesspolicy.Index(a.Clients, args[0])
 				if isNew = i < 0; isNew {
 					i, a.Clients = len(a.Clients), append(a.Clients, access.Client{Name: args[0]})
 				}
@@ -63,7 +64,7 @@ already granted stay valid until they expire.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			left, revoked := 0, 0
 			err := updateAccess(cmd.Context(), target, false, func(a *admin.Access) error {
-				i := indexOfClient(a.Clients, args[0])
+				i := accesspolicy.Index(a.Clients, args[0])
 				if i < 0 {
 					return cli.Errorf(cli.ExitNotFound, "no client %q: 'leased access list' lists the clients",
 						args[0])

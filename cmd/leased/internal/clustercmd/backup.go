@@ -14,6 +14,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/internal/timetext"
 	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/node/offlinebackup"
 )
 
 // shortIDLength is the number of characters of a backup ID that messages show.
@@ -50,9 +51,10 @@ running node's directory works too: the command warns about the log entries that
 				return err
 			}
 			if dataDir != "" {
-				b, err := backupFromDataDir(dataDir, driftPPM, cmd.ErrOrStderr())
+				b, err := offlinebackup.Read(dataDir, driftPPM,
+					func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "warning:", text) })
 				if err != nil {
-					return err
+					return cli.UsageErrorf("nothing was backed up: %w", err)
 				}
 				return writeBackup(out, file, b, force, offlineBackupNote(b))
 			}
@@ -95,6 +97,13 @@ func writeBackup(out io.Writer, file string, b admin.Backup, force bool, note st
 	_, err := fmt.Fprintf(out, "backup %s: %s as of cluster time %s, id %.*s\n%s", file,
 		describeBackup(b), timetext.Format(b.ClusterTime), shortIDLength, id, note)
 	return err
+}
+
+// offlineBackupNote returns the advice that follows the backup of a stopped node.
+func offlineBackupNote(b admin.Backup) string {
+	return fmt.Sprintf("The backup has this node's state up to log entry %d. If the disks of other "+
+		"nodes survive, back up\n"+
+		"each of them and restore the backup with the highest entry.\n", b.AppliedIndex)
 }
 
 // describeBackup returns the numbers of budgets and records in a backup.

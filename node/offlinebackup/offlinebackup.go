@@ -1,22 +1,22 @@
-package clustercmd
+// Package offlinebackup creates a backup from a node's data directory. It is separate from package
+// node because it links the admin client.
+package offlinebackup
 
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/node"
 )
 
-// backupFromDataDir returns a backup of the state in a stopped node's data directory. driftPPM is
-// the --max-clock-drift of the nodes, which the directory does not record. It writes to stderr what
-// an inconsistent directory lacks.
-func backupFromDataDir(dir string, driftPPM int64, stderr io.Writer) (admin.Backup, error) {
+// Read returns a backup of the state in a stopped node's data directory. driftPPM is the nodes'
+// node.Config.DriftPPM, which the directory does not record. It calls warn with what an
+// inconsistent directory lacks.
+func Read(dir string, driftPPM int64, warn func(string)) (admin.Backup, error) {
 	var data bytes.Buffer
 	state := fsm.NewFSM(nil)
 	warnings, err := node.SalvageState(dir, &data)
@@ -24,10 +24,10 @@ func backupFromDataDir(dir string, driftPPM int64, stderr io.Writer) (admin.Back
 		err = state.Restore(&data)
 	}
 	if err != nil {
-		return admin.Backup{}, cli.UsageErrorf("nothing was backed up: %w", err)
+		return admin.Backup{}, err
 	}
 	for _, warning := range warnings {
-		fmt.Fprintln(stderr, "warning:", warning)
+		warn(warning)
 	}
 	b := admin.Backup{DriftPPM: driftPPM}
 	restoring, lastWritten, version := false, time.Time{}, fsm.Version(0)
@@ -63,10 +63,10 @@ func backupFromDataDir(dir string, driftPPM int64, stderr io.Writer) (admin.Back
 		}
 	})
 	if b.AppliedIndex == 0 {
-		return b, cli.UsageErrorf("nothing was backed up: the node in %s never joined a cluster", dir)
+		return b, fmt.Errorf("the node in %s never joined a cluster", dir)
 	}
 	if restoring {
-		return b, cli.UsageErrorf("nothing was backed up: the node in %s has an incomplete restore; "+
+		return b, fmt.Errorf("the node in %s has an incomplete restore; "+
 			"restore that backup into a new cluster", dir)
 	}
 	taken := time.Now() // the durations count from the last log entry, if its wall time is known
@@ -106,11 +106,4 @@ func addRecords(b *admin.Backup, s *fsm.State, st fsm.BudgetStatus) {
 			b.Usage = append(b.Usage, admin.BackupUsage{Budget: name, CarriedUsage: u})
 		}
 	}
-}
-
-// offlineBackupNote returns the advice that follows the backup of a stopped node.
-func offlineBackupNote(b admin.Backup) string {
-	return fmt.Sprintf("The backup has this node's state up to log entry %d. If the disks of other "+
-		"nodes survive, back up\n"+
-		"each of them and restore the backup with the highest entry.\n", b.AppliedIndex)
 }
