@@ -1,8 +1,23 @@
-// Package budget says what a budget is and does the integer arithmetic of its accounts.
+// Package budget defines rate limit policies. A Budget is a named set of Limits, and a request must
+// satisfy all of them:
 //
-// A Budget has one or more Limits, which an admission must satisfy together. Each Limit has an
-// Account per key: the credits that are charged to it now. The state machine of a cluster asks an
-// Account what is Left, charges what it grants, and puts back what holders return.
+//	budget.Budget{Name: "api", Keyed: true, Limits: []budget.Limit{
+//		{Metric: "requests", Amount: 100, Per: time.Minute},
+//		{Metric: "tokens", Amount: 1_000_000, Align: budget.AlignDay, Zone: "Europe/Berlin"},
+//	}}
+//
+// Pass a Budget to admin.Client.PutBudget, or to clienttest.NewCoordinator in a test. Limit.Kind
+// selects the algorithm, and the default is a fixed window. A keyed budget limits each key
+// separately, and KeySettings give one key a Plan, its own amounts or a block. The fields are those
+// of a budget file: see docs/reference/budget-file.md.
+//
+// The rest of the package is the arithmetic that nodes and limiters share. Programs do not need it,
+// and names that the manual does not show may change in any release.
+//
+// # Accounts
+//
+// Each Limit has an Account per key: the credits that are charged to it now. The state machine of a
+// cluster asks an Account what is Left, charges what it grants, and puts back what holders return.
 //
 // The package is pure: it has no clock, I/O, goroutine or floating-point number. Whatever depends
 // on time takes the instant of cluster time as an argument, so that every replica computes the same
@@ -13,8 +28,7 @@
 // A limit is of a Kind, which says what its amount bounds: the admissions of a window, of any
 // interval, or what is in use at an instant. Other packages do not test the kind. They ask the
 // limit, by methods such as Limit.Refills, Limit.Advance and Limit.ReadyAt, and so does the rest of
-// this package. docs/internals/architecture.md lists all places that know kinds by name. To add one
-// here,
+// this package. CONTRIBUTING.md lists the places that know kinds by name. To add one here,
 //
 //  1. name it in kind.go: beside KindWindow, in allowedKind and in Limit.row;
 //  2. write a file like sliding.go, with a type that embeds windowKind and has the methods of

@@ -65,8 +65,8 @@ var (
 	elision = regexp.MustCompile(`(?m)^\s*\.\.\..*$`)
 	// packageClause tells a complete program from a fragment.
 	packageClause = regexp.MustCompile(`(?m)^package \w+$`)
-	// fragmentError matches what is wrong with an example only because it is a fragment. It must not
-	// match an undefined name, which would hide every use of that name.
+	// fragmentError matches what is wrong with an example only because it is a fragment. It must
+	// not match an undefined name, which would hide every use of that name.
 	fragmentError = regexp.MustCompile(
 		`^(declared and not used: \w+|"\S+" imported (as \w+ )?and not used|missing return)$`)
 )

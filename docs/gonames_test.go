@@ -75,7 +75,8 @@ func (a api) candidates(selector string) (names []string) {
 		}
 	}
 	for _, path := range promisedPackages {
-		if named, ok := a[path].Scope().Lookup(qualifier).(*types.TypeName); ok && named.Exported() {
+		named, isType := a[path].Scope().Lookup(qualifier).(*types.TypeName)
+		if isType && named.Exported() {
 			names = append(names, fullName(named)+"."+rest)
 		}
 	}
@@ -83,7 +84,8 @@ func (a api) candidates(selector string) (names []string) {
 	params := example.Scope().Lookup("example").(*types.Func).Signature().Params()
 	for param := range params.Variables() {
 		typeName := strings.TrimPrefix(param.Type().String(), "*")
-		if name, isOurs := strings.CutPrefix(typeName, module); isOurs && param.Name() == qualifier {
+		name, isOurs := strings.CutPrefix(typeName, module)
+		if isOurs && param.Name() == qualifier {
 			names = append(names, name+"."+rest)
 		}
 	}

@@ -1,6 +1,21 @@
-// Package node runs one member of a cluster: raft over a log on disk, gossip, the cluster clock,
-// group commit and the gRPC API. It decides nothing about budgets, which is the job of package fsm.
-// It upholds the rules that rest on leadership: R1, R2 and R3.
+// Package node runs one member of a cluster inside a Go program. A single node is a whole cluster:
+//
+//	cfg := node.DefaultConfig()
+//	cfg.DataDir = "leased-data"
+//	cfg.ListenAPI = "127.0.0.1:0"
+//	cfg.BootstrapExpect = 1
+//	cfg.Isolation = &node.Isolation{}
+//	n, err := node.Start(ctx, cfg)
+//	...
+//	defer n.Stop(ctx)
+//	c, err := client.New([]string{n.APIAddr()})
+//
+// docs/integrations/go-node.md has a complete program. A program that only calls a cluster needs
+// package client instead, and a test needs package clienttest.
+//
+// A node consists of Raft over a log on disk, gossip, the cluster clock, group commit and the gRPC
+// API. It decides nothing about budgets, which is the job of package fsm. It upholds the protocol's
+// rules that rest on leadership: R1, R2 and R3 of spec/spec-map.md.
 //
 // # The life of a node
 //

@@ -70,7 +70,8 @@ func TestLoadAppliesKeySettings(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			everywhere(t, func(t *testing.T) {
 				_, users := loadKeyed(t, writeFile(t, dir, "budgets.yaml", usersFile+keys))
-				for key, amount := range map[string]int{"acme": 5, "spam": 0, "vip": 7, "other": 2} {
+				amounts := map[string]int{"acme": 5, "spam": 0, "vip": 7, "other": 2}
+				for key, amount := range amounts {
 					if got := countAdmitted(t, users.For(key)); got != amount {
 						t.Errorf("%s: got %d admitted, want %d", key, got, amount)
 					}
@@ -157,7 +158,7 @@ func TestApplyRejectsInvalidFiles(t *testing.T) {
 		err := c.Apply(writeFile(t, dir, "budgets.yaml", usersFile+tt.extra))
 		if err == nil || !strings.Contains(err.Error(), filepath.Join(dir, tt.position)) ||
 			!strings.Contains(err.Error(), tt.cause) {
-			t.Errorf("%q: got %v, want an error about %s at %s", tt.extra, err, tt.cause, tt.position)
+			t.Errorf("%q: got %v, want %s at %s", tt.extra, err, tt.cause, tt.position)
 		}
 	}
 	if got := c.Commands() - before; got != 0 {

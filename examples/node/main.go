@@ -34,7 +34,8 @@ func run(ctx context.Context, dataDir string, out io.Writer) (err error) {
 	cfg.ListenAPI = "127.0.0.1:0"     // any free port
 	cfg.BootstrapExpect = 1           // this node is the whole cluster
 	cfg.Isolation = &node.Isolation{} // so it needs no Raft port
-	cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr,
+		&slog.HandlerOptions{Level: slog.LevelWarn}))
 	n, err := node.Start(ctx, cfg)
 	if err != nil {
 		return err
