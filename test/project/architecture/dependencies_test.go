@@ -31,8 +31,18 @@ var clientModules = []string{
 	"github.com/klauspost/compress",
 }
 
+// clienttestModules are what the state machine and the reading of budget files add. So a program's
+// tests have no Raft or OpenTelemetry either.
+var clienttestModules = []string{
+	"github.com/fxamacker/cbor/v2",
+	"go.yaml.in/yaml/v4",
+	"golang.org/x/sync",
+}
+
 var dependencyRules = []dependencyRule{
 	{pkg: "client", maxPackages: 41, forbidden: []string{"fsm", "node"}, modules: clientModules},
+	{pkg: "client/clienttest", maxPackages: 78, forbidden: []string{"node"},
+		modules: slices.Concat(clientModules, clienttestModules)},
 }
 
 func (r dependencyRule) allows(imported string) bool {
