@@ -59,11 +59,7 @@ func readFiles(names []string) (*budgetfile.Parsed, error) {
 		}
 		files[i] = budgetfile.File{Name: name, Data: data}
 	}
-	parsed, err := budgetfile.ParseFiles(files...)
-	if err != nil {
-		return nil, err
-	}
-	return parsed, keycsv.LoadKeysFiles(parsed)
+	return keycsv.ParseBudgetFiles(files...)
 }
 
 func (c *Coordinator) apply(files *budgetfile.Parsed) error {
