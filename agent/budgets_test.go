@@ -8,8 +8,8 @@ import (
 	"github.com/leased-io/leased/agent/internal/envoy"
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin/plan"
-	"github.com/leased-io/leased/client/admission/inline"
 	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/internal/inline"
 )
 
 // TestDerivedBudgetsAreNotPruned: package plan recognizes the names that the front ends derive.

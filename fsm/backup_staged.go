@@ -66,6 +66,9 @@ func (s *State) Restoring() bool { return s.origin != nil && s.origin.Restoring 
 
 // finishRestore ends a staged restore. Each limit opens with its first safe window.
 func (s *State) finishRestore() {
+	if !s.version.before10() {
+		s.convertInlineBudgets() // first, so that its new limits are closed like the others
+	}
 	o := *s.origin // a snapshot may be reading the old one
 	o.Restoring = false
 	s.origin = &o

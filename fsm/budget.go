@@ -51,6 +51,9 @@ func (s *State) putBudget(c *PutBudget) Result {
 	case !exists && len(s.budgets) >= s.bounds.budgets:
 		return tableFull("budgets", s.bounds.budgets)
 	}
+	if reason := s.replacedReason(c); reason != "" {
+		return Result{Code: CodeIncompatible, Detail: reason}
+	}
 	return s.storeBudget(old, b)
 }
 

@@ -35,5 +35,6 @@ func (s *State) convertToVersion10() {
 	}
 	if !s.Restoring() { // otherwise finishRestore does it, when all records have arrived
 		s.audit.CountMissing()
+		s.convertInlineBudgets()
 	}
 }

@@ -163,7 +163,8 @@ const (
 	KindKey Kind = "key"
 	// KindCarry: the new limit Limit inherits the overrides for single keys of the limit From. Their
 	// amounts are scaled by the ratio of the periods, rounded down, and at least 1. With an Amount,
-	// it inherits that much overspend of Key instead, and with N that much debt.
+	// it inherits that much overspend of Key instead, and with N that much debt. With Until
+	// and no From, Key's first-hit window was moved from another budget, and ends then.
 	KindCarry Kind = "carry"
 	// KindResume: an operator opened Limit, which started empty after a restore, at once or from
 	// Until on. Without a Limit: long limits that are created later do not start empty; or, with OK,

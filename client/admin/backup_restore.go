@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leased-io/leased/budget"
@@ -92,9 +93,9 @@ func (c *Client) Restore(
 // ten minutes. Without one it changes nothing, and the error matches ErrUnsupported.
 //
 // RestoreWith blocks until it is done or ctx is. Calling it again with the same b completes an
-// interrupted restore; after a complete one it only restores the budgets that are missing. Errors
-// match ErrNotNew, ErrInvalid, ErrUnsupported, ErrFull, ErrNotAllowed, ErrClosed, or ErrUnavailable
-// together with ctx's error.
+// interrupted restore; after a complete one it only restores the budgets that are missing, except
+// those of inline limits. Errors match ErrNotNew, ErrInvalid, ErrUnsupported, ErrFull,
+// ErrNotAllowed, ErrClosed, or ErrUnavailable together with ctx's error.
 func (c *Client) RestoreWith(
 	ctx context.Context, b Backup, o RestoreOptions,
 ) (RestoreResult, error) {
@@ -144,6 +145,10 @@ func (r *restorer) run(ctx context.Context) error {
 	}
 	for i, want := range budget.ParentsFirst(r.backup.Budgets) {
 		is, found := have[want.Name]
+		if !found && r.result.Already && !r.staged && strings.HasSuffix(want.Name, ":inline") {
+			// A complete restore may have converted it, and creating it would revive its counts.
+			is, found = want.Canonical(), true
+		}
 		restored := RestoredBudget{Budget: want, Created: !found || r.staged}
 		want = want.Canonical().ClampPlans()
 		is.Owner = want.Owner // agents may have recorded another one

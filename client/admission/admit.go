@@ -131,9 +131,7 @@ func (s *Service) prepareOnce(ctx context.Context, r Request) (string, *cacheEnt
 		return "", nil, err
 	}
 	name, err := s.authorizer.AuthorizeLease(ctx, r.Caller, r.Budget, r.Labels)
-	if err == nil {
-		err = r.carriedDenial()
-	} else if r.MaxWait == 0 && s.servesOffline(err) { // waitOffline serves those that wait
+	if err != nil && r.MaxWait == 0 && s.servesOffline(err) { // waitOffline serves those that wait
 		entry, err := s.offline.acquire(ctx, r.Budget, r.Labels)
 		return r.Caller.UnverifiedOwner(), entry, err
 	}

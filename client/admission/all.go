@@ -230,7 +230,7 @@ func (j *joint) record(results []client.Result, err error) {
 		case res.Verdict == 0:
 			j.each[i] = rejection(err)
 		default:
-			j.each[i] = j.members[i].restate(decisionOf(res.Decision, nil))
+			j.each[i] = decisionOf(res.Decision, nil)
 		}
 		if j.each[i].setPolicy(l); res.Slot != nil {
 			j.slots = append(j.slots, res.Slot)

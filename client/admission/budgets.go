@@ -15,9 +15,9 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admission/errs"
-	"github.com/leased-io/leased/client/admission/inline"
 	"github.com/leased-io/leased/client/admission/overload"
 	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/internal/inline"
 )
 
 // This file creates the budgets that front ends derive from their configuration or from requests.

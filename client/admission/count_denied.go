@@ -15,8 +15,8 @@ func (s *Service) chargeEvenIfDenied(ctx context.Context, r Request) Decision {
 		ok && denied.Blocked {
 		return d
 	}
-	if r.amount.asked > 0 {
-		r.amount.asked++
+	if r.amount > 0 {
+		r.amount++
 	}
 	if n, named := r.Cost[InlineMetric]; named {
 		r.Cost, r.Count = nil, n

@@ -12,8 +12,8 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admission/authz"
 	"github.com/leased-io/leased/client/admission/errs"
-	"github.com/leased-io/leased/client/admission/inline"
 	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/internal/inline"
 	"github.com/leased-io/leased/internal/ownership"
 )
 

@@ -162,9 +162,6 @@ func (s *Service) prepareDurable(
 		return r, "", invalidf("hold: is true, must be false unless the reservation is local")
 	}
 	owner, _, err := s.checkAccount(ctx, r)
-	if err == nil {
-		err = r.carriedDenial()
-	}
 	if err != nil {
 		return r, "", err
 	}
@@ -189,7 +186,7 @@ func (s *Service) storeReservation(
 	ctx context.Context, id client.ReservationID, r Request, wait time.Duration,
 ) (held *client.HeldReservation, err error) {
 	err = callCluster(ctx, s.client, cmp.Or(wait, callTimeout), func(ctx context.Context) error {
-		reservations := s.client.Reservations().WithAmount(r.amount.lowered())
+		reservations := s.client.Reservations().WithAmount(int64(r.amount))
 		reserve := reservations.TryReserve
 		if wait > 0 {
 			var stop context.CancelFunc

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/leased-io/leased/budget"
@@ -21,9 +20,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/client/admission/authz"
-	"github.com/leased-io/leased/client/admission/firsthit"
 	"github.com/leased-io/leased/client/clienttest"
-	"github.com/leased-io/leased/transport/leasedv1"
 )
 
 func firstHit(amount budget.Credits, key string) admission.Request {
@@ -131,9 +128,6 @@ func TestFirstHitValidation(t *testing.T) {
 		want(t, s.Wait(ctx, r), admission.Invalid)
 		want(t, s.Check(ctx, firstHit(1, "")), admission.Invalid)
 		want(t, s.Check(ctx, firstHit(0, "ann")), admission.Denied)
-		long := firstHit(1, "ann") // the names of the emulation's budgets would be invalid
-		long.Budget = strings.Repeat("n", 100)
-		want(t, s.Check(ctx, long), admission.Allowed)
 		for _, r.Limit.Per = range []time.Duration{budget.MinPer, 24 * time.Hour, budget.MaxPer} {
 			want(t, s.Check(ctx, r), admission.Allowed)
 			want(t, s.Check(ctx, r), admission.Denied)
@@ -312,99 +306,33 @@ func TestARefundedFirstHitKeepsItsWindow(t *testing.T) {
 	}
 }
 
-// beforeVersion9 has a client see cluster version 8 while old is set, so that it emulates windows.
-func beforeVersion9(old *atomic.Bool) client.Option {
-	return client.WithDialOptions(grpc.WithChainUnaryInterceptor(func(ctx context.Context,
-		method string, in, out any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption,
-	) error {
-		err := invoke(ctx, method, in, out, cc, o...)
-		if response, is := out.(*leasedv1.StatusResponse); is && old.Load() {
-			response.RulesVersion = 8
-		}
-		return err
-	}))
-}
-
-func TestFirstHitCountsSurviveTheUpgrade(t *testing.T) {
+// A request whose budget could not be checked might be decided in a common window.
+func TestAFailedCheckOfTheBudgetRejectsAFirstHit(t *testing.T) {
 	withTwoAgents(t, func(t *testing.T, c *clienttest.Coordinator, agents [2]*admission.Service) {
-		var old atomic.Bool
-		old.Store(true)
-		s := newService(t, admission.DefaultConfig(c.Client(beforeVersion9(&old))))
-		ctx, operator, upgraded := t.Context(), c.Client().Admin(), agents[0]
-		sleep(40 * time.Second)
-		base := wantQuota(t, s.Check(ctx, firstHit(3, "ann")), admission.Allowed, 2, 3).Budget
-		for range 2 {
-			s.Check(ctx, firstHit(1, "locked"))
-		}
-		block := admin.LimitSetting{Metric: admission.InlineMetric, Key: "blocked"}
-		if _, err := operator.SetLimit(ctx, base, block); err != nil {
-			t.Fatal(err)
-		}
-
-		sleep(10 * time.Second) // agents of both kinds share each count
-		wantQuota(t, upgraded.Check(ctx, firstHit(3, "ann")), admission.Allowed, 1, 3)
-		wantQuota(t, upgraded.Check(ctx, firstHit(3, "bob")), admission.Allowed, 2, 3)
-		wantQuota(t, s.Check(ctx, firstHit(3, "bob")), admission.Allowed, 1, 3)
-		want(t, upgraded.Check(ctx, firstHit(3, "blocked")), admission.Denied)
-		want(t, upgraded.Check(ctx, firstHit(1, "locked")), admission.Denied)
-		if err := firsthit.ResetEmulated(ctx, operator, base, "locked"); err != nil {
-			t.Fatal(err)
-		}
-		want(t, upgraded.Check(ctx, firstHit(1, "locked")), admission.Allowed)
-
-		old.Store(false)
-		sleep(49 * time.Second)
-		wantQuota(t, s.Check(ctx, firstHit(3, "ann")), admission.Allowed, 0, 3)
-		want(t, upgraded.Check(ctx, firstHit(3, "ann")), admission.Denied)
-		sleep(2 * time.Second)
-		wantQuota(t, s.Check(ctx, firstHit(3, "ann")), admission.Allowed, 2, 3)
-		if b, err := operator.GetBudget(ctx, base, "ann"); err != nil || b.Limits[0].Used != 1 {
-			t.Errorf("got %+v and %v, want the new window in budget %s", b, err, base)
-		}
-
-		sleep(2 * time.Hour)
-		want(t, s.Check(ctx, firstHit(3, "blocked")), admission.Denied)
-		sleep(time.Second)
-		if all, err := operator.Budgets(ctx); err != nil || len(all) != 1 {
-			t.Errorf("got %d budgets and %v, want none of the emulation", len(all), err)
-		}
-	})
-}
-
-// An upgraded agent once stopped looking for emulated windows as soon as none was open.
-func TestAnOldAgentStartsAWindowOnAQuietLimit(t *testing.T) {
-	withTwoAgents(t, func(t *testing.T, c *clienttest.Coordinator, agents [2]*admission.Service) {
-		var isOld atomic.Bool
-		isOld.Store(true)
-		old, ctx := newService(t, admission.DefaultConfig(c.Client(beforeVersion9(&isOld)))), t.Context()
-		want(t, old.Check(ctx, firstHit(1, "bob")), admission.Allowed)
-		sleep(10 * time.Minute)
-		want(t, agents[0].Check(ctx, firstHit(1, "bob")), admission.Allowed)
-		want(t, old.Check(ctx, firstHit(1, "ann")), admission.Allowed)
-		want(t, agents[0].Check(ctx, firstHit(1, "ann")), admission.Denied)
-	})
-}
-
-// An agent whose first check had failed once gave a locked-out key a second allowance.
-func TestAFailedCheckOfTheUpgradeStartsNoNewCount(t *testing.T) {
-	withTwoAgents(t, func(t *testing.T, c *clienttest.Coordinator, _ [2]*admission.Service) {
-		var isOld, fails atomic.Bool
-		isOld.Store(true)
-		old, ctx := newService(t, admission.DefaultConfig(c.Client(beforeVersion9(&isOld)))), t.Context()
-		want(t, old.Check(ctx, firstHit(1, "ann")), admission.Allowed)
+		common, ctx := firstHit(1, "ann"), t.Context()
+		common.FirstHit = false
+		want(t, agents[0].Check(ctx, common), admission.Allowed)
+		var fails atomic.Bool
 		fails.Store(true)
 		s := newService(t, admission.DefaultConfig(c.Client(client.WithDialOptions(
 			grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, in, out any,
 				cc *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption,
 			) error {
-				if _, is := out.(*leasedv1.StatusResponse); is && fails.Load() {
-					return status.Error(codes.InvalidArgument, "injected")
+				if strings.HasSuffix(method, "/GetBudget") && fails.Load() {
+					<-ctx.Done()
+					return status.FromContextError(ctx.Err()).Err()
 				}
 				return invoke(ctx, method, in, out, cc, o...)
 			})))))
-		want(t, s.Check(ctx, firstHit(1, "ann")), admission.Overloaded)
+		if d := s.Check(ctx, firstHit(1, "bob")); d.Outcome == admission.Allowed {
+			t.Errorf("got %+v, want a rejection", d)
+		}
 		fails.Store(false)
-		want(t, s.Check(ctx, firstHit(1, "ann")), admission.Denied) // the next check is due at once
+		sleep(5 * time.Second)
+		d := want(t, s.Check(ctx, firstHit(1, "bob")), admission.Allowed)
+		if d.Reset < time.Minute {
+			t.Errorf("the window ends in %s, want a minute", d.Reset)
+		}
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission/errs"
 )
@@ -70,7 +71,7 @@ type holding struct {
 	owner   string // the caller's name; empty if it is not authenticated
 	budget  string
 	labels  map[string]string
-	amount  requestAmount
+	amount  budget.Credits
 	entry   *cacheEntry // referenced while the handle is open, which prevents its eviction
 	ttl     time.Duration
 	request uint64        // of a named reservation: see hashRequest

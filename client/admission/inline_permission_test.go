@@ -9,7 +9,6 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/client/admission/authz"
-	"github.com/leased-io/leased/client/admission/firsthit"
 )
 
 func TestInlineLimitsRedefineNothing(t *testing.T) {
@@ -26,10 +25,6 @@ func TestInlineLimitsRedefineNothing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-
-		marker := admission.Request{Labels: r.Labels}
-		marker.Budget, marker.Limit = firsthit.StartLimit(r.Budget, r.Limit.Per, firsthit.MaxMarker)
-		want(t, s.Check(ctx, marker), admission.Forbidden)
 
 		// At the maximum, an idle limit makes room for a new one, unless an operator has edited it.
 		stored.Budget.Limits[0].Amount = 5

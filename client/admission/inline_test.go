@@ -10,7 +10,6 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/client/admission/authz"
-	inlines "github.com/leased-io/leased/client/admission/inline"
 	"github.com/leased-io/leased/client/clienttest"
 )
 
@@ -126,72 +125,12 @@ func TestAnOverrunOfAnInlineLimitIsADebt(t *testing.T) {
 	})
 }
 
-// released creates the budget that an earlier release has for a request, and spends n credits.
-func released(t *testing.T, cluster *clienttest.Coordinator, r admission.Request, n int64) string {
-	t.Helper()
-	b := inlines.PerAmount(r.Budget, *r.Limit)
-	cluster.Put(b)
-	if n > 0 {
-		old := admission.Request{Budget: b.Name, Labels: r.Labels, Count: n}
-		s := newService(t, admission.DefaultConfig(cluster.Client()))
-		want(t, s.Check(t.Context(), old), admission.Allowed)
-	}
-	return b.Name
-}
-
-func TestCountsOfReleasedInlineBudgetsAreCarried(t *testing.T) {
-	ofEachWindow(t, func(t *testing.T, cluster *clienttest.Coordinator, of requestOf) {
-		released(t, cluster, of(5), 3)
-		released(t, cluster, of(77), 0)
-		s, ctx := newService(t, admission.DefaultConfig(cluster.Client())), t.Context()
-		wantQuota(t, s.Peek(ctx, of(5)), admission.Allowed, 2, 5)
-		wantQuota(t, s.Check(ctx, of(3)), admission.Denied, 0, 3)
-		wantQuota(t, s.Reserve(ctx, of(3)), admission.Denied, 0, 3)
-		wantQuota(t, s.Check(ctx, of(5)), admission.Allowed, 1, 5)
-		r := of(5)
-		r.Count = 4
-		if d := wantQuota(t, s.Take(ctx, r), admission.Allowed, 0, 5); d.Granted != 1 {
-			t.Errorf("took %d, want 1", d.Granted)
-		}
-		wantQuota(t, s.Check(ctx, of(5)), admission.Denied, 0, 5)
-		d, _ := s.CheckAll(ctx, []admission.Request{of(5), of(9)})
-		wantQuota(t, d, admission.Denied, 0, 5)
-		r = of(5)
-		r.Labels = map[string]string{"key": "bob"}
-		wantQuota(t, s.Check(ctx, r), admission.Allowed, 4, 5)
-
-		r = of(3)
-		r.MaxWait = 2 * time.Minute
-		want(t, s.Wait(ctx, r), admission.Allowed)
-		sleep(5 * time.Minute)
-		wantQuota(t, s.Check(ctx, of(5)), admission.Allowed, 4, 5)
-		synctest.Wait()
-		if all, err := cluster.Client().Admin().Budgets(ctx); err != nil || len(all) != 1 {
-			t.Errorf("got %d budgets, %v; want only the shared one", len(all), err)
-		}
-	})
-}
-
-func TestResetsAndBlocksReachReleasedInlineBudgets(t *testing.T) {
-	ofEachWindow(t, func(t *testing.T, cluster *clienttest.Coordinator, of requestOf) {
-		override(t, cluster, released(t, cluster, of(5), 5), "eve", 0)
-		s, ctx := newService(t, admission.DefaultConfig(cluster.Client())), t.Context()
-		want(t, s.Check(ctx, of(5)), admission.Denied)
-		want(t, s.Reset(ctx, of(5)), admission.Allowed)
-		wantQuota(t, s.Check(ctx, of(5)), admission.Allowed, 4, 5)
-		r := of(5)
-		r.Labels = map[string]string{"key": "eve"}
-		wantQuota(t, s.Check(ctx, r), admission.Denied, 0, 0)
-	})
-}
-
-// A service that starts during an outage must not take the lack of a listing for an empty one.
-func TestCountsAreCarriedAfterAColdStartInAnOutage(t *testing.T) {
+func TestAnInlineLimitAfterAColdStartInAnOutage(t *testing.T) {
 	for _, maxWait := range []time.Duration{0, 20 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			cluster, r := newCluster(t), inline(5, "")
 			r.Limit.Per, r.MaxWait = time.Hour, maxWait
-			released(t, cluster, r, 5)
+			exhaust(t, cluster, r)
 			cluster.Stop()
 			s := newService(t, admission.DefaultConfig(cluster.Client()))
 			want(t, s.Check(t.Context(), r), admission.Unavailable)
@@ -206,6 +145,14 @@ func TestCountsAreCarriedAfterAColdStartInAnOutage(t *testing.T) {
 			wantQuota(t, s.Check(t.Context(), r), admission.Denied, 0, 5)
 		})
 	}
+}
+
+// exhaust uses up a request's inline limit through another service.
+func exhaust(t *testing.T, cluster *clienttest.Coordinator, r admission.Request) {
+	t.Helper()
+	r.Count = int64(r.Limit.Amount)
+	s := newService(t, admission.DefaultConfig(cluster.Client()))
+	want(t, s.Check(t.Context(), r), admission.Allowed)
 }
 
 // waitThroughRestart starts a stopped cluster while a request waits.
@@ -228,16 +175,16 @@ func wantUnavailableAtOnce(t *testing.T, s *admission.Service, r admission.Reque
 	}
 }
 
-func TestReadsOfCarriedCountsFollowTheOutagePolicy(t *testing.T) {
+func TestAnInlineLimitFollowsTheOutagePolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster, r := newCluster(t), inline(5, "")
-		released(t, cluster, r, 5)
+		exhaust(t, cluster, r)
 		s := newService(t, admission.DefaultConfig(cluster.Client()))
 		want(t, s.Check(t.Context(), r), admission.Denied)
 		cluster.Stop()
 		want(t, s.Check(t.Context(), r), admission.Denied)
 		sleep(2 * time.Minute)
-		want(t, s.Check(t.Context(), r), admission.Unavailable) // the carried count has expired
+		want(t, s.Check(t.Context(), r), admission.Unavailable) // the count has expired
 		r.Labels = map[string]string{"key": "bob"}
 		wantUnavailableAtOnce(t, s, r)
 		r.MaxWait = 20 * time.Second

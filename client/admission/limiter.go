@@ -109,8 +109,8 @@ func (e *cacheEntry) limiterFor(r Request) limiter {
 		return e.single
 	}
 	key := e.keyed.ForLabels(r.Labels)
-	if amount := r.amount.lowered(); amount != 0 {
-		return key.WithAmount(amount)
+	if r.amount != 0 {
+		return key.WithAmount(int64(r.amount))
 	}
 	return key
 }

@@ -86,7 +86,7 @@ func (s *Service) resolveAndCall(ctx context.Context, r Request, h handler) Deci
 			fmt.Errorf("%w: the wait ended early: %w", client.ErrUnavailable, context.Canceled))
 	}
 	s.trackPermission(r.Budget, &d)
-	return classifyShed(ctx, r.restate(d))
+	return classifyShed(ctx, d)
 }
 
 // now reads the clock if there is an observer.

@@ -134,7 +134,7 @@ func (s *Service) readAccount(
 	if err != nil {
 		return usage{}, budget.Budget{}, err
 	}
-	r.amount.lower(levels[0].Limits)
+	r.applyAmount(levels[0].Limits)
 	var local client.Status
 	if entry := s.limiters.cached(r.Budget, r.Labels); entry != nil {
 		local = entry.limiterFor(r).Status()

@@ -90,10 +90,9 @@ type Request struct {
 	FirstHit bool
 	// CountDenied has Check charge a denied cost too. It needs Limit.
 	CountDenied bool
-	// isMarker exempts Limit, which the service has chosen, from MaxInlineAmount.
-	isMarker bool
 
-	amount requestAmount // set by resolveInline
+	// amount is that of Limit if its budget is shared, and otherwise 0. resolveInline sets it.
+	amount budget.Credits
 }
 
 func (r Request) validate() error {

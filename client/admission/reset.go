@@ -52,9 +52,6 @@ func (s *Service) reset(ctx context.Context, r Request) Decision {
 			_, err = s.client.Admin().Exact().ResetAccount(ctx, r.Budget,
 				admin.CreditTarget{Labels: accounts[i].Labels, ID: r.ID})
 		}
-		if err == nil {
-			err = s.resetCarried(ctx, r)
-		}
 		return err
 	})
 	if err != nil {

@@ -12,8 +12,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admission/authz"
 	"github.com/leased-io/leased/client/admission/errs"
-	"github.com/leased-io/leased/client/admission/firsthit"
-	"github.com/leased-io/leased/client/admission/inline"
+	"github.com/leased-io/leased/internal/inline"
 )
 
 const (
@@ -68,36 +67,30 @@ func (s *Service) resetAll(ctx context.Context, r Request) (progress ResetProgre
 	})
 	room := MaxResets
 	for i := 0; i < len(all) && room > 0 && err == nil; i++ {
-		if selected, isCount := r.selects(all[i].Budget); selected {
+		if r.selects(all[i].Budget) {
 			var n int
 			n, err = s.resetKeys(ctx, r.Caller, all[i].Budget.Name, room)
-			if room -= n; !isCount { // the marker stands for the key
-				progress.Keys += n
-			}
+			room, progress.Keys = room-n, progress.Keys+n
 		}
 	}
 	progress.More = room == 0
 	return progress, err
 }
 
-// selects reports whether ResetAll covers a budget, and whether that is a firsthit.CountLimit.
-func (r Request) selects(b budget.Budget) (selected, isCount bool) {
+// selects reports whether ResetAll covers a budget.
+func (r Request) selects(b budget.Budget) bool {
 	if !inline.Is(b) || b.Limits[0].Concurrent() {
-		return false, false
+		return false
 	}
 	l := b.Limits[0]
 	dir, _ := path.Split(b.Name)
 	namespace := dir[:len(dir)-1]
+	if r.Limit == nil {
+		return namespace == r.Budget || namespace == InlineNamespace(r.Budget, l.Zone)
+	}
 	// With r.Limit, r.Budget already includes the zone.
-	if namespace != r.Budget && (r.Limit != nil || namespace != InlineNamespace(r.Budget, l.Zone)) {
-		l.Kind = budget.KindWindow
-		l.Per, isCount = firsthit.ParseNamespace(r.Budget, namespace)
-	}
-	if l.Per == 0 || r.Limit == nil {
-		return l.Per != 0, isCount
-	}
-	return l.Per == r.Limit.Per && l.Align == r.Limit.Align &&
-		l.Kind == cmp.Or(r.Limit.Kind, budget.KindWindow), isCount
+	return namespace == r.Budget && l.Per == r.Limit.Per && l.Align == r.Limit.Align &&
+		l.Kind == cmp.Or(r.Limit.Kind, budget.KindWindow)
 }
 
 // resetKeys resets up to most keys of a budget that have usage, and returns their number.
@@ -115,7 +108,6 @@ func (s *Service) resetKeys(
 	resets.SetLimit(maxConcurrentPuts)
 	for _, key := range keys {
 		resets.Go(func() error {
-			defer s.inline.Forget(name, key)
 			return s.reset(ctx,
 				Request{Caller: by, Budget: name, Labels: map[string]string{KeyLabel: key}}).Err
 		})

@@ -11,8 +11,6 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission/authz"
-	"github.com/leased-io/leased/client/admission/firsthit"
-	"github.com/leased-io/leased/client/admission/inline"
 )
 
 // Config configures a Service. Start from DefaultConfig.
@@ -110,8 +108,7 @@ type Service struct {
 	offline    *limiterCache // of Config.Offline; may be nil
 	handles    *handleTable
 	budgets    *budgetCreator
-	inline     *inline.Directory
-	firstHit   *firsthit.Tracker
+	firstHit   firstHitChecks
 	pacer      durablePacer
 	declared   *declaredBudgets
 	observer   func(Operation, Outcome, time.Duration) // may be nil
@@ -138,9 +135,9 @@ func New(c Config) (*Service, error) {
 	return &Service{
 		client: c.Client, authorizer: authorizer, limiters: newLimiterCache(c),
 		handles: newHandleTable(c), budgets: newBudgetCreator(c), declared: newDeclaredBudgets(c),
-		observer: c.Observe, inline: inline.NewDirectory(c.Client),
-		long: longRequests{limit: int64(c.MaxWaiting)}, offline: newOfflineLimiters(c),
-		versions: versionClaims{client: c.Client}, firstHit: firsthit.NewTracker(c.Client),
+		observer: c.Observe,
+		long:     longRequests{limit: int64(c.MaxWaiting)}, offline: newOfflineLimiters(c),
+		versions:     versionClaims{client: c.Client},
 		resetListing: make(chan struct{}, 1),
 	}, nil
 }
@@ -182,8 +179,6 @@ func (s *Service) AuthorizeRead(ctx context.Context, c authz.Caller, name string
 // taken until their leases expire, because their holders may still be working.
 func (s *Service) Close(ctx context.Context) error {
 	s.authorizer.Close()
-	s.inline.Close()
-	s.firstHit.Close()
 	s.versions.close()
 	err := s.limiters.close(ctx)
 	s.handles.close()

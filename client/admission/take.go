@@ -67,7 +67,8 @@ func takeWith(r Request, charge func(Request) Decision) (d Decision) {
 	n, _ := r.count()
 	r.Cost, r.Count = nil, min(n, int64(budget.MaxAmount))
 	for range maxTakeAttempts {
-		if d = r.restate(charge(r)); d.Outcome == Allowed {
+		d = charge(r)
+		if d.Outcome == Allowed {
 			d.Granted = max(1, r.Count)
 		}
 		left := int64(d.Remaining)

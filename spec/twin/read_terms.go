@@ -103,6 +103,9 @@ func (l *logReader) changeTerms(lim *limit, e *trace.Event) {
 		if e.Amount == 0 {
 			delete(lim.plans, e.Plan)
 		}
+	case e.Kind == trace.KindCarry && e.Until != 0:
+		l.account(lim, e.Key).windowEnd = e.Until
+		return
 	case e.Kind == trace.KindCarry && e.Amount == 0 && e.N == 0 && l.limits[e.From] != nil:
 		lim.carry(l.limits[e.From])
 	case e.Kind == trace.KindCredit:

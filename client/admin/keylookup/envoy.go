@@ -9,8 +9,8 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/client/admission/inline"
 	"github.com/leased-io/leased/internal/accountkey"
+	"github.com/leased-io/leased/internal/inline"
 	"github.com/leased-io/leased/internal/keyname"
 )
 

@@ -69,10 +69,7 @@ func (l *Limit) importWindows(u budget.CarriedUsage) {
 	var byWindow [budget.MaxCarried]budget.Credits
 	total := budget.Credits(0)
 	for _, c := range u.Charges {
-		age := 0
-		if trailing > 0 {
-			age = max(0, trailing-int(l.windowAt(l.now().Add(c.For)-1)-l.window))
-		}
+		age := l.ageCountingUntil(l.now().Add(c.For))
 		n := min(c.N, budget.MaxAmount-total)
 		byWindow[age], total = byWindow[age]+n, total+n
 	}
@@ -80,18 +77,34 @@ func (l *Limit) importWindows(u budget.CarriedUsage) {
 		if n == 0 {
 			continue
 		}
-		t := l.tableAtAge(age)
-		a := t.writable(u.Key)
-		if a == nil {
-			a = t.put(u.Key, budget.Account{})
-			l.ledger.accounts++
-		}
-		a.Used, a.Peak = a.Used+n, max(a.Peak, total)
+		a := l.addToWindow(u.Key, age, n)
+		a.Peak = max(a.Peak, total)
 		l.counters.granted += n
-		if age == 0 {
-			l.writtenOff += n
-		}
 	}
+}
+
+// ageCountingUntil returns the age of the earliest window whose charges count until end, or else 0.
+func (l *Limit) ageCountingUntil(end budget.Instant) int {
+	trailing := l.spec.TrailingWindows()
+	if trailing == 0 {
+		return 0
+	}
+	return max(0, trailing-int(l.windowAt(end-1)-l.window))
+}
+
+// addToWindow adds spent credits to key's account in the window of some age, and returns it.
+func (l *Limit) addToWindow(key string, age int, n budget.Credits) *budget.Account {
+	t := l.tableAtAge(age)
+	a := t.writable(key)
+	if a == nil {
+		a = t.put(key, budget.Account{})
+		l.ledger.accounts++
+	}
+	a.Used += n
+	if age == 0 {
+		l.writtenOff += n
+	}
+	return a
 }
 
 // tableAtAge returns the table that is age windows older than the current one, for writing.

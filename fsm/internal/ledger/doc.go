@@ -34,6 +34,7 @@
 //   - Queries: ForKey, Available, ReadyAt, DenialAt, Balance, Status, Usage, Scanner, Tally.
 //   - Snapshots: Snapshot, ReadLimits, ReadSnapshot, RestoreCounters.
 //   - Backups: the Export and Import methods, RemovedLimits, Resume.
+//   - Moving usage to another budget: UsedKeys, CountsOf, AddCounts.
 //
 // # Terms
 //

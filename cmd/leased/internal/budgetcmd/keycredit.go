@@ -15,7 +15,6 @@ import (
 	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/client/admission/firsthit"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/internal/limitname"
@@ -128,9 +127,7 @@ func (f *creditFlags) run(
 		var result admin.CreditResult
 		a, caller := f.names.creditTarget(c, account)
 		if amount == 0 {
-			if result, err = a.ResetAccount(ctx, args[0], caller); err == nil {
-				err = firsthit.ResetEmulated(ctx, c.Admin(), args[0], account.Key)
-			}
+			result, err = a.ResetAccount(ctx, args[0], caller)
 		} else {
 			result, err = a.CreditAccount(ctx, args[0], caller, amount)
 		}

@@ -80,7 +80,7 @@ func CheckCluster(
 	}
 	requests.Wait()
 	return slices.Concat(checkReports(reports, tlsDir), checkRestore(ctx, c, reports),
-		checkAgents(ctx, c, reports), checkLatency(ctx, c, reports)), nil
+		checkLatency(ctx, c, reports)), nil
 }
 
 func checkReports(reports []report, tlsDir string) []Check {

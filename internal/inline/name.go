@@ -1,12 +1,7 @@
 // Package inline maps the limits that come with requests to budgets.
 //
-// From cluster version 8 on, the fixed or sliding windows of one namespace and period have one
-// shared budget, and each request carries its amount. Other limits, and all limits of earlier
-// releases, have a budget per amount.
-//
-// A Directory owns what a process knows of the cluster version, and of the counts that are left in
-// budgets per amount. Its invariant is that a key's count in such a budget is subtracted from the
-// request's amount for as long as it counts there. Package admission is the only caller.
+// The fixed or sliding windows of one namespace and period have one shared budget, and each request
+// carries its amount. Other limits have a budget per amount.
 package inline
 
 import (
@@ -66,16 +61,6 @@ func IsUnedited(b budget.Budget) bool {
 	}
 	shared, _ := Shared(namespace, b.Limits[0])
 	return b.Equal(shared) || b.Equal(PerAmount(namespace, b.Limits[0]))
-}
-
-// Successor returns the name of the shared budget that replaces a result of PerAmount, or "".
-func Successor(b budget.Budget) string {
-	namespace, found := namespaceOf(b)
-	if !found || b.Name != PerAmount(namespace, b.Limits[0]).Name {
-		return ""
-	}
-	shared, _ := Shared(namespace, b.Limits[0])
-	return shared.Name
 }
 
 func namespaceOf(b budget.Budget) (string, bool) {

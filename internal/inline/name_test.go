@@ -1,13 +1,15 @@
 package inline
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/accountkey"
 )
 
-// The names per amount are those of released versions, whose counts a Directory must find.
+// The names per amount are those of released versions, whose counts the conversion must find.
 func TestNames(t *testing.T) {
 	for _, c := range []struct {
 		limit             budget.Limit
@@ -30,8 +32,23 @@ func TestNames(t *testing.T) {
 		if ok != (c.shared != "") || ok && (shared.Name != "a/b/"+c.shared+Suffix || !Is(shared)) {
 			t.Errorf("%s: got the shared budget %q, %t", old.Name, shared.Name, ok)
 		}
-		if Successor(old) != shared.Name || Successor(shared) != "" {
-			t.Errorf("%s: got the successors %q and %q", old.Name, Successor(old), Successor(shared))
+		if r, found := ReplacementOf(old); found != ok || found && !r.Shared.Equal(shared) {
+			t.Errorf("%s: got the replacement %+v, %t", old.Name, r, found)
+		}
+		if r, found := ReplacementOf(shared); found {
+			t.Errorf("%s: got the replacement %+v", shared.Name, r)
+		}
+	}
+}
+
+// These are the keys that agents of 0.4.0 have stored.
+func TestCountKey(t *testing.T) {
+	fits := strings.Repeat("k", budget.MaxKeyLen-2)
+	for key, want := range map[string]string{
+		"ann": "ann#5", fits: fits + "#5", fits + "k": accountkey.Hash(fits+"k") + "#5",
+	} {
+		if got := CountKey(key, 11); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
