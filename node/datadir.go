@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/atomicfile"
 	"github.com/leased-io/leased/node/internal/raftio"
 )
 
@@ -244,17 +245,5 @@ func keepLine(path string, create func() string, check func(string) error) (stri
 // writeDurably creates the file at path with one line. After a crash the file is whole, or not
 // there.
 func writeDurably(path, line string) error {
-	tmp := path + ".tmp"
-	f, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(line + "\n")
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(tmp, path); err != nil {
-		return err
-	}
-	return raftio.SyncDir(filepath.Dir(path))
+	return atomicfile.WriteFile(path, []byte(line+"\n"), 0o600)
 }

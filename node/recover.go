@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/atomicfile"
 	"github.com/leased-io/leased/node/internal/raftfsm"
 	"github.com/leased-io/leased/node/internal/raftio"
 )
@@ -242,7 +243,7 @@ func removeDurably(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return raftio.SyncDir(filepath.Dir(path))
+	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
 // newClusterID returns a random cluster id.

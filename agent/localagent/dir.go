@@ -108,12 +108,3 @@ func (d Dir) hasAgent() (bool, error) {
 	free, err := lock.TryRLock()
 	return !free, errors.Join(err, lock.Close())
 }
-
-// writeFile replaces a file atomically. The caller holds the agent's lock.
-func (d Dir) writeFile(name string, data []byte) error {
-	temporary := d.file(name + ".tmp")
-	if err := os.WriteFile(temporary, data, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(temporary, d.file(name))
-}

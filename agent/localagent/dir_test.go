@@ -47,7 +47,7 @@ func TestSocketPathsAreShortAndPlain(t *testing.T) {
 
 func TestLogIsRotated(t *testing.T) {
 	d := tempDir(t)
-	must(t, d.writeFile(logFile, make([]byte, maxLogBytes+1)))
+	must(t, os.WriteFile(d.file(logFile), make([]byte, maxLogBytes+1), 0o600))
 	must(t, d.rotateLog())
 	if old, _ := os.ReadFile(d.file(logFile + ".1")); d.logSize() != 0 || len(old) != maxLogBytes {
 		t.Errorf("got sizes %d and %d, want 0 and %d", d.logSize(), len(old), maxLogBytes)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/atomicfile"
 )
 
 // Build identifies a binary.
@@ -67,5 +68,5 @@ func (d Dir) claimData(b Build) error {
 			"upgrade leased, or set %s to another directory",
 			d.path, stored, b.Version, b.ClusterVersion, StateDirEnv)
 	}
-	return d.writeFile(versionFile, fmt.Appendln(nil, b.ClusterVersion))
+	return atomicfile.WriteFile(d.file(versionFile), fmt.Appendln(nil, b.ClusterVersion), 0o600)
 }

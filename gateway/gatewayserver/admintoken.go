@@ -2,12 +2,12 @@ package gatewayserver
 
 import (
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 
+	"github.com/leased-io/leased/internal/atomicfile"
 	"github.com/leased-io/leased/node"
 )
 
@@ -51,16 +51,8 @@ func (t *AdminToken) write(path string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	file, err := os.CreateTemp(filepath.Dir(path), adminTokenFile)
-	if err != nil {
+	if err := atomicfile.WriteFile(path, []byte(t.value), 0o600); err != nil {
 		return err
-	}
-	_, err = file.WriteString(t.value)
-	if err = errors.Join(err, file.Close()); err == nil {
-		err = os.Rename(file.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(file.Name()))
 	}
 	t.files = append(t.files, path)
 	return nil

@@ -16,6 +16,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/leased-io/leased/internal/atomicfile"
 )
 
 const (
@@ -220,19 +222,16 @@ func (a *Authority) verify(leaf *x509.Certificate) error {
 	return nil
 }
 
-// write replaces a file as a whole.
+// write replaces a file atomically. It ignores the umask, because other users read certificates.
 func write(path string, data []byte, mode os.FileMode) error {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
+	f, err := atomicfile.Create(path, mode)
 	if err != nil {
 		return err
 	}
+	defer f.Discard()
 	_, err = f.Write(data)
-	err = errors.Join(err, f.Chmod(mode), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), path)
+	if err := errors.Join(err, f.Chmod(mode)); err != nil {
+		return err
 	}
-	if err != nil {
-		_ = os.Remove(f.Name()) // the first error says what is wrong
-	}
-	return err
+	return f.Commit()
 }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"runtime"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -18,6 +17,8 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/leased-io/leased/internal/atomicfile"
 )
 
 const (
@@ -73,7 +74,7 @@ func openLog(
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, nil, err
 	}
-	if err := SyncDir(dir); err != nil {
+	if err := atomicfile.SyncDir(dir); err != nil {
 		return nil, nil, err
 	}
 	return openWAL(path, snapshots, log)
@@ -143,16 +144,4 @@ func dropCovered(wal *raftwal.WAL, snapshots raft.SnapshotStore) error {
 func isMonotonic(l raft.LogStore) bool {
 	m, ok := l.(raft.MonotonicLogStore)
 	return ok && m.IsMonotonic()
-}
-
-// SyncDir makes durable which files a directory has.
-func SyncDir(path string) error {
-	if runtime.GOOS == "windows" { // which denies the sync of a directory
-		return nil
-	}
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+
+	"github.com/leased-io/leased/internal/atomicfile"
 )
 
 // maxListedSnapshots bounds the snapshots that a salvage considers. A node keeps one, but repeated
@@ -237,7 +239,7 @@ func resetWAL(path string, snapshots raft.SnapshotStore, log hclog.Logger) error
 	if err != nil {
 		return err
 	}
-	return errors.Join(wal.Close(), SyncDir(path))
+	return errors.Join(wal.Close(), atomicfile.SyncDir(path))
 }
 
 // resetBolt atomically replaces boltFile by one that holds only a term.
@@ -257,5 +259,5 @@ func resetBolt(dir string, term uint64) error {
 	if err := os.Rename(filepath.Join(tmp, boltFile), filepath.Join(dir, boltFile)); err != nil {
 		return err
 	}
-	return errors.Join(os.Remove(tmp), SyncDir(dir))
+	return errors.Join(os.Remove(tmp), atomicfile.SyncDir(dir))
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/leased-io/leased/internal/atomicfile"
 )
 
 // Stores are the verified log, votes and snapshots of a data directory. All writes to the directory
@@ -65,7 +67,7 @@ func (s *Stores) open(v *verifier, kind string, log hclog.Logger) error {
 	}
 	s.closers = append(s.closers, bolt)
 	// The other files are evidence that boltFile exists, so they must not become durable before it.
-	if err := errors.Join(SyncDir(s.dir), v.tail.settle()); err != nil {
+	if err := errors.Join(atomicfile.SyncDir(s.dir), v.tail.settle()); err != nil {
 		return err
 	}
 	snapshots, err := OpenSnapshots(s.dir, log)
@@ -82,8 +84,8 @@ func (s *Stores) open(v *verifier, kind string, log hclog.Logger) error {
 		return err
 	}
 	// What the watermark records must be durable, also if the last process was killed before a sync.
-	if err = SyncDir(v.path(snapshotsDir)); err == nil && kind == WAL {
-		err = SyncDir(v.path(walDir))
+	if err = atomicfile.SyncDir(v.path(snapshotsDir)); err == nil && kind == WAL {
+		err = atomicfile.SyncDir(v.path(walDir))
 	}
 	if err == nil && v.recordedStore != kind {
 		err = bolt.Set([]byte(storeKey), []byte(kind))

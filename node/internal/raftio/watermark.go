@@ -12,6 +12,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leased-io/leased/internal/atomicfile"
 )
 
 // watermarkFile holds a data directory's watermark.
@@ -105,7 +107,7 @@ func createWatermark(dir string, initial watermark) (*watermarkWriter, error) {
 	}
 	w := &watermarkWriter{file: file}
 	err = w.update(func(m *watermark) { *m = initial })
-	if err = errors.Join(err, file.Sync(), SyncDir(dir)); err != nil {
+	if err = errors.Join(err, file.Sync(), atomicfile.SyncDir(dir)); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
 	return w, nil

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 	"github.com/leased-io/leased/client/admin/plan"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/internal/atomicfile"
 	"github.com/leased-io/leased/internal/budgetfile"
 	"github.com/leased-io/leased/internal/keycsv"
 	"github.com/leased-io/leased/transport/wire"
@@ -141,15 +141,5 @@ func replaceFile(path string, data []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	temporary := path + ".tmp"
-	err := os.WriteFile(temporary, data, 0o644)
-	if err == nil {
-		err = os.Rename(temporary, path)
-	}
-	if err != nil {
-		if removeErr := os.Remove(temporary); !errors.Is(removeErr, os.ErrNotExist) {
-			return errors.Join(err, removeErr)
-		}
-	}
-	return err
+	return atomicfile.WriteFile(path, data, 0o644)
 }

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+
+	"github.com/leased-io/leased/internal/atomicfile"
 )
 
 // sniffBytes of an existing file are read to see whether it is HTML.
@@ -18,8 +20,7 @@ var htmlStart = regexp.MustCompile(`(?i)^\x{feff}?\s*<(!doctype\s+)?html[\s>]`)
 // HTMLFile is the output file of --html. It is written to a temporary file in the same directory
 // and then renamed, so an existing file is replaced atomically. A nil HTMLFile writes nothing.
 type HTMLFile struct {
-	path string
-	file *os.File // the temporary file; nil after Commit or Discard
+	file *atomicfile.File
 }
 
 // CreateHTMLFile creates the temporary file for path, so that an unwritable path fails before a
@@ -29,17 +30,14 @@ func CreateHTMLFile(path string) (*HTMLFile, error) {
 		return nil, nil
 	}
 	target, err := replaceableTarget(path)
-	if err == nil {
-		var file *os.File
-		if file, err = os.CreateTemp(filepath.Dir(target), "."+filepath.Base(target)+".*"); err == nil {
-			return &HTMLFile{path: target, file: file}, nil
-		}
+	if err != nil {
+		return nil, UsageErrorf("--html: %w", err)
 	}
-	if pathErr, ok := errors.AsType[*os.PathError](err); ok {
-		// Report the user's path, not the temporary one.
-		err = &os.PathError{Op: "write", Path: path, Err: pathErr.Err}
+	file, err := atomicfile.Create(target, 0o600)
+	if err != nil {
+		return nil, UsageErrorf("--html: %w", err)
 	}
-	return nil, UsageErrorf("--html: %w", err)
+	return &HTMLFile{file}, nil
 }
 
 // replaceableTarget returns the file that path names, following symbolic links. An existing file
@@ -73,12 +71,9 @@ func replaceableTarget(path string) (string, error) {
 
 // Discard removes the temporary file, unless the report was committed.
 func (h *HTMLFile) Discard() {
-	if h == nil || h.file == nil {
-		return
+	if h != nil {
+		h.file.Discard()
 	}
-	_ = h.file.Close() // the file is removed next
-	_ = os.Remove(h.file.Name())
-	h.file = nil
 }
 
 // Commit writes the report and renames it to its path.
@@ -87,13 +82,12 @@ func (h *HTMLFile) Commit(write func(io.Writer) error) error {
 		return nil
 	}
 	b := bufio.NewWriter(h.file)
-	err := errors.Join(write(b), b.Flush(), h.file.Chmod(0o644), h.file.Close())
+	err := errors.Join(write(b), b.Flush(), h.file.Chmod(0o644))
 	if err == nil {
-		err = os.Rename(h.file.Name(), h.path)
+		err = h.file.Commit()
 	}
 	if err != nil {
 		return Errorf(ExitFailed, "--html: %w", err)
 	}
-	h.file = nil
 	return nil
 }

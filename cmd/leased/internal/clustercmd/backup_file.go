@@ -4,11 +4,11 @@ import (
 	"errors"
 	"io"
 	"os"
-	"path/filepath"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/internal/atomicfile"
 	"github.com/leased-io/leased/internal/syncwriter"
 )
 
@@ -26,35 +26,25 @@ func checkOverwrite(file string, force bool) error {
 	return nil
 }
 
-// writeFileAtomic writes and syncs a temporary file and renames it, so that a crash leaves either
-// the old file or the new one.
+// writeFileAtomic writes a backup, so that a crash leaves either the old file or the new one.
 func writeFileAtomic(file string, write func(io.Writer) error, force bool) (err error) {
 	defer func() {
 		if err != nil && cli.ExitCodeOf(err) == cli.ExitFailed {
 			err = cli.Errorf(cli.ExitFailed, "write backup: %w", err)
 		}
 	}()
-	dir := filepath.Dir(file)
-	tmp, err := os.CreateTemp(dir, "."+filepath.Base(file)+".*")
+	tmp, err := atomicfile.Create(file, 0o600)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(tmp.Name()) }() // fails after the rename, which is harmless
-	err = errors.Join(write(syncwriter.New(tmp, tmp.Sync)), tmp.Sync(), tmp.Close())
-	if err != nil {
+	defer tmp.Discard()
+	if err := write(syncwriter.New(tmp, tmp.Sync)); err != nil {
 		return err
 	}
 	if err := checkOverwrite(file, force); err != nil { // the file may have been created meanwhile
 		return err
 	}
-	if err := os.Rename(tmp.Name(), file); err != nil {
-		return err
-	}
-	parent, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(parent.Sync(), parent.Close()) // make the rename durable
+	return tmp.Commit()
 }
 
 // readBackup reads and validates a backup file, or stdin if file is "-". errPrefix begins the error
