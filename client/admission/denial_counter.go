@@ -8,10 +8,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+
 	"github.com/leased-io/leased/budget"
 )
 
-// maxDenialCounts bounds the accounts of a DenialCounter, which then takes about 5 MB.
+// maxDenialCounts bounds the accounts of a DenialCounter, which then takes about 10 MB. The
+// least recently used count is dropped first.
 const maxDenialCounts = 65_536
 
 // DenialCounter counts the requests that an account has denied since its last admission, for
@@ -22,8 +25,8 @@ type DenialCounter struct {
 	seed maphash.Seed
 
 	mu     sync.Mutex
-	counts map[uint64]denialCount // by accountHash
-	serial uint64                 // of the newest count
+	counts *simplelru.LRU[uint64, denialCount] // by accountHash
+	serial uint64                              // of the newest count
 }
 
 type denialCount struct {
@@ -44,7 +47,7 @@ type Denials struct {
 // NewDenialCounter returns an empty counter.
 func NewDenialCounter() *DenialCounter {
 	return &DenialCounter{id: rand.Text(), seed: maphash.MakeSeed(),
-		counts: map[uint64]denialCount{}}
+		counts: newLRU[uint64, denialCount](maxDenialCounts)}
 }
 
 // Decide calls decide. If that denies the request, Decide counts the denial and returns the
@@ -63,22 +66,22 @@ func (c *DenialCounter) Decide(
 	switch {
 	case d.Outcome == Denied:
 		if count.serial == 0 {
-			c.evictLocked()
 			c.serial++
 			count.serial = c.serial
 		}
-		if count.denials++; count.denials == 1 {
+		count.denials++
+		if count.denials == 1 {
 			count.expiresAt = time.Now().Add(max(d.Reset, d.RetryAfter))
 		}
-		c.counts[account] = count
+		c.counts.Add(account, count)
 		return d, c.export(count)
 	case d.Outcome != Allowed || before.denials == 0 || count.denials == 0:
 		// In a burst, an admission can return after the first denials, which it must not clear.
 	case d.Remaining >= d.Limit-1: // the account was empty, as after a reset
 		count.denials = 0
-		c.counts[account] = count
+		c.counts.Add(account, count)
 	default:
-		delete(c.counts, account)
+		c.counts.Remove(account)
 	}
 	return d, Denials{}
 }
@@ -98,7 +101,7 @@ func (c *DenialCounter) decrement(account uint64) Denials {
 	before := c.export(count)
 	if count.denials > 0 {
 		count.denials--
-		c.counts[account] = count
+		c.counts.Add(account, count)
 	}
 	return before
 }
@@ -106,10 +109,12 @@ func (c *DenialCounter) decrement(account uint64) Denials {
 // currentLocked returns an account's count. An expired count loses its ID too, because expiry does
 // not mean that the account is empty: the count of a block without an end expires at once.
 func (c *DenialCounter) currentLocked(account uint64) denialCount {
-	if !time.Now().Before(c.counts[account].expiresAt) {
-		delete(c.counts, account)
+	count, _ := c.counts.Get(account)
+	if !time.Now().Before(count.expiresAt) {
+		c.counts.Remove(account)
+		return denialCount{}
 	}
-	return c.counts[account]
+	return count
 }
 
 func (c *DenialCounter) export(count denialCount) Denials {
@@ -117,16 +122,6 @@ func (c *DenialCounter) export(count denialCount) Denials {
 		return Denials{}
 	}
 	return Denials{Count: count.denials, ID: c.id + "-" + strconv.FormatUint(count.serial, 10)}
-}
-
-// evictLocked drops a random count if the table is full.
-func (c *DenialCounter) evictLocked() {
-	for account := range c.counts {
-		if len(c.counts) < maxDenialCounts {
-			return
-		}
-		delete(c.counts, account)
-	}
 }
 
 // accountHash identifies the account of a request whose inline limit is not resolved yet. It

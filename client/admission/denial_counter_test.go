@@ -14,13 +14,18 @@ func denyForAnHour(context.Context, Request) Decision {
 	return Decision{Outcome: Denied, RetryAfter: time.Hour}
 }
 
-func TestDenialCounterIsBounded(t *testing.T) {
+func TestFullDenialCounterDropsLeastRecentlyUsed(t *testing.T) {
 	c := NewDenialCounter()
-	for i := range maxDenialCounts + 10 {
-		c.Decide(t.Context(), Request{Budget: strconv.Itoa(i)}, denyForAnHour)
+	request := func(i int) Request { return Request{Budget: strconv.Itoa(i)} }
+	for i := range maxDenialCounts {
+		c.Decide(t.Context(), request(i), denyForAnHour)
 	}
-	if len(c.counts) != maxDenialCounts {
-		t.Errorf("got %d counts, want %d", len(c.counts), maxDenialCounts)
+	c.Decide(t.Context(), request(0), denyForAnHour)
+	c.Decide(t.Context(), request(maxDenialCounts), denyForAnHour)
+	for i, want := range map[int]int64{0: 2, 1: 0, 2: 1, maxDenialCounts: 1} {
+		if got := c.Get(request(i)).Count; got != want {
+			t.Errorf("account %d: got %d denials, want %d", i, got, want)
+		}
 	}
 }
 

@@ -3,6 +3,8 @@ package admission
 import (
 	"time"
 
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission/errs"
 )
@@ -53,8 +55,8 @@ func (e ending) err() error {
 // the client that has the most, so that one client cannot displace the entries of the others.
 type tombstones struct {
 	capacity int
-	endings  map[handleKey]tombstone
-	byOwner  map[string][]Handle // oldest first
+	size     int
+	byOwner  map[string]*simplelru.LRU[Handle, tombstone] // none is empty
 }
 
 type tombstone struct {
@@ -63,16 +65,20 @@ type tombstone struct {
 }
 
 func newTombstones(capacity int) tombstones {
-	return tombstones{capacity, map[handleKey]tombstone{}, map[string][]Handle{}}
+	return tombstones{capacity: capacity, byOwner: map[string]*simplelru.LRU[Handle, tombstone]{}}
 }
 
 // get returns how a reservation ended, if that was at most tombstoneTTL ago.
 func (t *tombstones) get(key handleKey, now time.Time) (ending, bool) {
-	for len(t.byOwner[key.owner]) > 0 && now.Sub(t.endings[t.oldest(key.owner)].at) > tombstoneTTL {
+	for t.byOwner[key.owner] != nil {
+		owned := t.byOwner[key.owner]
+		if _, oldest, _ := owned.GetOldest(); now.Sub(oldest.at) <= tombstoneTTL {
+			found, ok := owned.Peek(key.handle) // unlike Get, it keeps the entries in order of age
+			return found.ending, ok
+		}
 		t.dropOldest(key.owner)
 	}
-	found, ok := t.endings[key]
-	return found.ending, ok
+	return ending{}, false
 }
 
 // add records an ending, unless the key has one.
@@ -80,26 +86,40 @@ func (t *tombstones) add(key handleKey, end ending, now time.Time) {
 	if _, found := t.get(key, now); found {
 		return
 	}
-	if len(t.endings) >= t.capacity {
-		largest := key.owner
-		for owner, handles := range t.byOwner {
-			if len(handles) > len(t.byOwner[largest]) {
-				largest = owner
-			}
-		}
-		t.dropOldest(largest)
+	if t.size >= t.capacity {
+		t.dropOldest(t.largestOwner(key.owner))
 	}
-	t.endings[key] = tombstone{end, now}
-	t.byOwner[key.owner] = append(t.byOwner[key.owner], key.handle)
+	if t.byOwner[key.owner] == nil {
+		t.byOwner[key.owner] = newLRU[Handle, tombstone](t.capacity)
+	}
+	t.byOwner[key.owner].Add(key.handle, tombstone{end, now})
+	t.size++
 }
 
-func (t *tombstones) oldest(owner string) handleKey {
-	return handleKey{handle: t.byOwner[owner][0], named: true, owner: owner}
+// largestOwner returns the owner with the most entries, and preferred if that is one of several.
+func (t *tombstones) largestOwner(preferred string) (largest string) {
+	most := 0
+	for owner, owned := range t.byOwner {
+		if n := owned.Len(); n > most || n == most && owner == preferred {
+			largest, most = owner, n
+		}
+	}
+	return largest
 }
 
 func (t *tombstones) dropOldest(owner string) {
-	delete(t.endings, t.oldest(owner))
-	if t.byOwner[owner] = t.byOwner[owner][1:]; len(t.byOwner[owner]) == 0 {
+	t.byOwner[owner].RemoveOldest()
+	t.size--
+	if t.byOwner[owner].Len() == 0 {
 		delete(t.byOwner, owner)
 	}
+}
+
+// newLRU returns a table that is not safe for concurrent use. It panics unless size is positive.
+func newLRU[K comparable, V any](size int) *simplelru.LRU[K, V] {
+	table, err := simplelru.NewLRU[K, V](size, nil)
+	if err != nil {
+		panic(err)
+	}
+	return table
 }
