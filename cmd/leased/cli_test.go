@@ -5,6 +5,7 @@ import (
 	"flag"
 	"net"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -114,6 +115,9 @@ func TestUsageErrors(t *testing.T) {
 	}
 }
 
+// unavailableHint matches the last line of the error for an unavailable cluster.
+var unavailableHint = `\nleased: ` + regexp.QuoteMeta(cli.UnavailableHint)
+
 // TestNoLeader: a command waits for a node that accepts connections, even if others do not.
 func TestNoLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -121,8 +125,8 @@ func TestNoLeader(t *testing.T) {
 		c.Kill("n1")
 		c.Kill("n2")
 		r := leased(t, "", "budget", "list")
-		r.WantError(t, cli.ExitUnavailable, `the node at `+c.Endpoints()[2]+
-			` is running, but the request did not complete within 10s: is a majority .*`)
+		r.WantError(t, cli.ExitUnavailable,
+			`the request to .* did not complete within 10s, and is safe to retry: .*`+unavailableHint)
 		if strings.Contains(r.Err, "rpc error") {
 			t.Errorf("the message has gRPC's wrapping: %s", r.Err)
 		}
@@ -158,7 +162,7 @@ func TestUnknownHost(t *testing.T) {
 				return nil, &net.DNSError{Err: "no such host", Name: address, IsNotFound: true}
 			})))
 		leased(t, "", "budget", "list").WantError(t, cli.ExitUnavailable,
-			`no node is running at a.invalid:1, b.invalid:1 \(no such host\): .*`)
+			`the request to a.invalid:1, b.invalid:1 did not complete .*no such host`+unavailableHint)
 	})
 }
 
@@ -174,9 +178,7 @@ func TestUnreachable(t *testing.T) { clitest.InCluster(t, testUnreachable) }
 func testUnreachable(t *testing.T, c *testcluster.Cluster) {
 	c.Kill("n1")
 	addr := c.Endpoint("n1")
-	const hint = `check --endpoints, restart stopped nodes with their existing --data-dir, ` +
-		`or create a new cluster with 'leased dev' .*`
-	noNode := `no node is running at ` + addr + ` \(connection refused\): ` + hint
+	noNode := `the request to ` + addr + ` did not complete.*connection refused.*` + unavailableHint
 	for _, line := range []string{
 		"budget list", "budget get llm", "budget delete llm --yes", "budget list --timeout 200ms",
 		"budget apply -f testdata/budgets.yaml", "budget diff -f testdata/budgets.yaml",
@@ -185,21 +187,23 @@ func testUnreachable(t *testing.T, c *testcluster.Cluster) {
 		"usage llm --since 1h --until 1m", "shadow llm --since 1h", "key list llm", "key block llm a",
 		"key export llm", "access list", "gateway key list", "reserve llm --cost tokens=1 --max-wait 1m",
 	} {
-		began := time.Now()
+		began, maxWait := time.Now(), cli.DefaultTimeout
+		if strings.HasSuffix(line, "--max-wait 1m") {
+			maxWait += time.Minute
+		}
 		leased(t, "", strings.Fields(line)...).WantError(t, cli.ExitUnavailable, noNode)
-		if took := time.Since(began); took >= time.Second {
+		if took := time.Since(began); took > maxWait {
 			t.Errorf("%s: failed after %s", line, took)
 		}
 	}
 	// The command cannot know whether the node stopped before or after the request.
 	if r := leased(t, "", "gateway", "key", "create", "ann"); r.Code != cli.ExitUnavailable ||
-		!strings.Contains(r.Err, "a key may exist") || !strings.Contains(r.Err, "no node is running") {
+		!strings.Contains(r.Err, "a key may exist") || !strings.Contains(r.Err, "connection refused") {
 		t.Errorf("got %+v", r)
 	}
-	// With an explicit timeout, the command reports the same, and waits for a node to start.
+	// The command waits for a node to start until the timeout.
 	began := time.Now()
-	leased(t, "", "budget", "list", "--timeout", "1m").WantError(t, cli.ExitUnavailable,
-		`no node is running at `+addr+` yet: waiting until --timeout; `+hint+`\nleased: `+noNode)
+	leased(t, "", "budget", "list", "--timeout", "1m").WantError(t, cli.ExitUnavailable, noNode)
 	if took := time.Since(began); took < time.Minute {
 		t.Errorf("--timeout 1m: failed after %s", took)
 	}
@@ -207,7 +211,7 @@ func testUnreachable(t *testing.T, c *testcluster.Cluster) {
 	interrupted, interrupt := context.WithCancel(t.Context())
 	interrupt()
 	program.RunContext(interrupted, "", "budget", "list", "--endpoints", addr).WantError(t,
-		cli.ExitUnavailable, `no response from `+addr+` before the interrupt\. .*`)
+		cli.ExitUnavailable, `the request to `+addr+` did not complete before the interrupt, .*`)
 	// A shell that completes names must not wait, nor see errors.
 	r := leased(t, "", "__complete", "budget", "get", "--endpoints", addr, "")
 	if r.Code != cli.ExitOK || !strings.HasPrefix(r.Out, ":4\n") {

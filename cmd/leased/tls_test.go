@@ -186,24 +186,6 @@ func overviewFor(t *testing.T, address, dir string) (d overview.Document) {
 	return d
 }
 
-// TestTLSErrorOfCancelledRequest: the TLS probe can cancel a request that has not seen the
-// handshake fail yet. The command still reports the certificate, and not an outage.
-func TestTLSErrorOfCancelledRequest(t *testing.T) {
-	s, _ := startTLS(t, func(*node.Config) {})
-	otherCA := issue(t, t.TempDir(), "n1")
-	target := cli.Target{Endpoints: s.Endpoints(), Timeout: time.Minute}
-	target.TLSDir = filepath.Join(otherCA, "client")
-	for _, requestErr := range []error{context.Canceled, client.ErrUnavailable} {
-		err := target.Call(t.Context(), func(ctx context.Context, _ *client.Client) error {
-			<-ctx.Done()
-			return requestErr
-		})
-		if err == nil || !strings.Contains(err.Error(), "the certificate of CN=n") {
-			t.Errorf("after %q: got %v, want an error about a node's certificate", requestErr, err)
-		}
-	}
-}
-
 // TestUntrustedClientCertificate: the error describes a certificate that has no host names.
 func TestUntrustedClientCertificate(t *testing.T) {
 	_, pki := startTLS(t, func(*node.Config) {})

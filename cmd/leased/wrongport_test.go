@@ -50,20 +50,14 @@ func TestEndpointIsNotAPIAddress(t *testing.T) {
 		_, _ = io.WriteString(conn, "SSH-2.0-test\r\n")
 		_, _ = io.Copy(io.Discard, conn)
 	})
-	const wrongPort = ` accepts connections but is not a node's API address: pass .*--listen.*`
-	for _, addr := range []string{node.Addrs[0], node.Addrs[1], lis.Addr().String(), otherProtocol} {
-		leased(t, "", "status", "--endpoints", addr).WantError(t, cli.ExitUnavailable, addr+wrongPort)
-	}
-
 	// A node at its connection limit closes new connections without reading from them.
 	full := serveTCP(t, func(net.Conn) {})
-	leased(t, "", "status", "--endpoints", full).WantError(t, cli.ExitUnavailable,
-		`no response from .*: the server closed the connection, .* --max-connections\)`)
-	leased(t, "", "status", "--endpoints", node.Addrs[0]+","+full).WantError(t, cli.ExitUnavailable,
-		node.Addrs[0]+wrongPort+`\nleased: no response from `+full+`: .*`)
-
 	// A paused or starting node has a listener, but does not respond.
 	paused := serveTCP(t, func(conn net.Conn) { _, _ = io.Copy(io.Discard, conn) })
-	leased(t, "", "status", "--endpoints", paused, "--timeout", "1ms").WantError(t,
-		cli.ExitUnavailable, `no response from .*`)
+	for _, addr := range []string{
+		node.Addrs[0], node.Addrs[1], lis.Addr().String(), otherProtocol, full, paused,
+	} {
+		leased(t, "", "status", "--endpoints", addr, "--timeout", "200ms").WantError(t,
+			cli.ExitUnavailable, `the request to `+addr+` did not complete.*`+unavailableHint)
+	}
 }

@@ -62,7 +62,6 @@ func Run(
 	root.SetIn(std.In)
 	root.SetOut(std.Out)
 	root.SetErr(std.Err)
-	ctx = context.WithValue(ctx, stderrKey{}, std.Err)
 	cmd, err := root.ExecuteContextC(context.WithValue(ctx, tokenKey{}, os.Getenv(TokenEnv)))
 	switch {
 	case err == nil:

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/certs"
 	"github.com/leased-io/leased/transport/wire"
 )
 
@@ -42,7 +40,7 @@ func (t *Target) AddFlags(cmd *cobra.Command, fromEnv string) {
 		"API `addresses` (env "+EndpointsEnv+")")
 	t.AddAuthFlags(flags)
 	t.Timeout = DefaultTimeout
-	DurationFlag(flags, &t.Timeout, "timeout", "time limit of a request; if set, also of startup")
+	DurationFlag(flags, &t.Timeout, "timeout", "time limit of a request")
 }
 
 // Call runs f with a client and the timeout. It rewrites connection errors to tell the user what to
@@ -82,26 +80,11 @@ func (t *Target) CallWithin(
 	if err != nil {
 		return err
 	}
-	callCtx, done := t.cancelIfUnreachable(callCtx, c, options)
 	err = f(wire.AsOperator(callCtx), c)
-	timedOut, cause := callCtx.Err() != nil, context.Cause(callCtx)
-	done()
+	timedOut := callCtx.Err() != nil
 	// The command has finished, so an error from closing idle connections is irrelevant.
 	_ = c.Close(callCtx)
-	if !errors.Is(err, client.ErrUnavailable) && !errors.Is(err, context.Canceled) {
-		cause = nil // the command did not fail because a probe cancelled it
-	}
-	if problem, ok := errors.AsType[*certs.Problem](errors.Join(err, cause)); ok {
-		return Errorf(ExitUnavailable, "no connection to %s: %w",
-			strings.Join(t.Endpoints, ", "), problem)
-	}
-	if errors.Is(cause, errNoNode) {
-		return diagnosedError{cause, err}
-	}
-	if errors.Is(err, client.ErrUnavailable) {
-		return t.explainUnavailable(ctx, options, err, timedOut)
-	}
-	return err
+	return t.explainUnavailable(ctx, err, timedOut)
 }
 
 // NewClient returns a client, or a usage error that names --endpoints if the addresses are the

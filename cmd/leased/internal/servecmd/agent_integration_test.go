@@ -230,12 +230,12 @@ func TestCommandsNameAStandaloneProcess(t *testing.T) {
 	other.Stop(t) // the commands now have an endpoint without a node
 	want := func(hint string) {
 		t.Helper()
-		leased(t, "", "budget", "list").WantError(t, cli.ExitUnavailable, "no node is running.*: "+hint)
+		leased(t, "", "status").WantError(t, cli.ExitUnavailable, "the request to .*\nleased: "+hint)
 	}
 	want("for the standalone gateway in leased-gateway, pass --endpoints " + g.Addrs[0])
 	g.Stop(t)
 	want("for the standalone agent in leased-agent, pass --endpoints " + a.Addrs[1])
 	a.Stop(t)
 	cli.PublishAddress(cli.AgentDataDir, a.Addrs[1]) // as a killed agent leaves it
-	want("check --endpoints, .*")
+	want("check that a majority [^\n]*")
 }

@@ -207,7 +207,7 @@ func (f *gatewayFlags) serve(cmd *cobra.Command, s *gatewayserver.Server) error 
 	cfg := f.daemonConfig(ctx, settings.Logger, "gateway")
 	d, err := s.Start(ctx, cfg, out)
 	if errors.Is(err, client.ErrUnavailable) {
-		return fmt.Errorf("%w; if no node is running, %s", err, cli.StartHint)
+		return fmt.Errorf("%w; %s", err, cli.UnavailableHint)
 	}
 	if err != nil {
 		return err

@@ -98,7 +98,7 @@ func (s *Screen) Watch(
 		for waiting := true; waiting; {
 			select {
 			case <-ctx.Done():
-				return err // for example a TLS error, which a retry would not fix
+				return err
 			case <-s.quit:
 				return nil
 			case <-resize.C:
