@@ -114,7 +114,7 @@ func readRequest[B accountBody](w http.ResponseWriter, r *http.Request) (admissi
 		err = readSchemaHeaders(r, &request)
 	}
 	if err == nil {
-		request.CanHoldSlots, err = canHoldSlots(r)
+		request.CanHoldSlots, err = hasHeader(r, "X-Leased-Can-Hold", "slots")
 	}
 	if err != nil {
 		reject(w, http.StatusBadRequest, "invalid", err.Error())
@@ -212,11 +212,6 @@ func writeJSON(w http.ResponseWriter, body any) {
 func writeDecision(w http.ResponseWriter, d *admission.Decision) {
 	ratelimithttp.SetHeaders(w.Header(), d)
 	r := resultOf(d)
-	if body := plainResult(&r); body != nil {
-		w.Header()["Content-Type"] = jsonType
-		_, _ = w.Write(body) // the client may have gone
-		return
-	}
 	writeResult(w, r.Problem, r)
 }
 

@@ -412,7 +412,6 @@ components:
       in: header
       description: >-
         Rejects a budget with a concurrency limit, so that the caller can acquire a slot instead.
-        A request with neither User-Agent nor Accept implies it.
       schema: {enum: [slots]}
     OnOutage:
       name: X-Leased-On-Outage
@@ -818,7 +817,6 @@ components:
           type: string
           description: >-
             Refines the `code` of an error that is not a denial. Treat an unknown value as `other`.
-            Agents of 0.4.0 and earlier omit it.
           examples: [shutting_down, queue_full, cluster_slow, invalid_cost, incomplete_cost,
             slot_mismatch, other]
     EstimateResult:

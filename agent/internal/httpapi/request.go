@@ -136,11 +136,7 @@ func parseCost(field string, raw json.RawMessage) (client.Cost, error) {
 	if raw == nil || string(raw) == "null" {
 		return nil, nil
 	}
-	if bytes.HasPrefix(raw, []byte("{")) {
-		if cost, ok := parsePlainCost(string(raw)); ok {
-			return cost, nil
-		}
-	} else if n, err := strconv.ParseInt(string(raw), 10, 64); err == nil {
+	if n, err := strconv.ParseInt(string(raw), 10, 64); err == nil {
 		return client.Cost{admission.OnlyMetric: n}, nil
 	}
 	var amounts map[string]*int64
@@ -161,12 +157,9 @@ func parseCost(field string, raw json.RawMessage) (client.Cost, error) {
 // readBody decodes a request's body, or rejects the request and returns false.
 func readBody(w http.ResponseWriter, r *http.Request, body any) bool {
 	var err error
-	switch check, isCheck := body.(*checkRequest); {
-	case r.ContentLength > MaxBodyBytes:
+	if r.ContentLength > MaxBodyBytes {
 		err = &http.MaxBytesError{}
-	case isCheck && r.ContentLength > 0 && r.ContentLength <= maxPlainBytes:
-		err = decodeShortCheck(r, check)
-	default:
+	} else {
 		err = decode(http.MaxBytesReader(w, r.Body, MaxBodyBytes), body)
 	}
 	if err != nil {
@@ -188,20 +181,6 @@ func rejectBody(w http.ResponseWriter, err error, maxBytes int) {
 	default:
 		reject(w, http.StatusBadRequest, "invalid", describe(err))
 	}
-}
-
-// decodeShortCheck is decode for a body of known length that is probably a plain check.
-func decodeShortCheck(r *http.Request, check *checkRequest) error {
-	body := make([]byte, r.ContentLength)
-	if _, err := io.ReadFull(r.Body, body); err != nil {
-		return err
-	}
-	text := string(body)
-	if plain, ok := parsePlainCheck(text); ok {
-		*check = plain
-		return nil
-	}
-	return decode(strings.NewReader(text), check)
 }
 
 var errTrailingData = errors.New("data follows the object")

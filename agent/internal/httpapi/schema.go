@@ -25,14 +25,6 @@ func readSchemaHeaders(r *http.Request, request *admission.Request) (err error) 
 	return err
 }
 
-// canHoldSlots reports whether the caller takes a slot if it learns of a concurrency limit. The
-// Python and TypeScript libraries up to 0.4.0 may do so without saying it. Unlike common HTTP
-// clients, they send neither User-Agent nor Accept.
-func canHoldSlots(r *http.Request) (bool, error) {
-	stated, err := hasHeader(r, "X-Leased-Can-Hold", "slots")
-	return stated || r.Header["User-Agent"] == nil && r.Header["Accept"] == nil, err
-}
-
 // hasHeader reports whether a request has a header for which only one value is valid.
 func hasHeader(r *http.Request, name, value string) (bool, error) {
 	got := r.Header[name]

@@ -20,10 +20,8 @@ func TestOnlyCallersThatCanHoldSlotsAreRejected(t *testing.T) {
 			header http.Header
 			want   string
 		}{
-			{http.Header{}, "concurrency limit"}, // the libraries of 0.4.0
-			{http.Header{"User-Agent": {"curl"}}, `"allowed":true`},
-			{http.Header{"Accept": {"*/*"}}, `"allowed":true`},
-			{http.Header{"User-Agent": {"x"}, "X-Leased-Can-Hold": {"slots"}}, "concurrency limit"},
+			{http.Header{}, `"allowed":true`},
+			{http.Header{"X-Leased-Can-Hold": {"slots"}}, "concurrency limit"},
 			{http.Header{"X-Leased-Can-Hold": {"all"}}, `must be \"slots\"`},
 		} {
 			r := post(t.Context(), "check", `{"budget": "api"}`)
@@ -73,7 +71,7 @@ func TestCallerFollowsTheSchema(t *testing.T) {
 		{"check", "X-Leased-Cost: all", full, 400, `must be \"complete\"`},
 
 		// There is one slot, so each admission shows that the previous one has released it.
-		{"check", "", full, 400, "concurrency limit"},
+		{"check", "X-Leased-Can-Hold: slots", full, 400, "concurrency limit"},
 		{"check", transient, full, 200, ""},
 		{"check-all", transient, `{"checks": [` + full + `]}`, 200, ""},
 		{"acquire", complete, full, 200, ""},

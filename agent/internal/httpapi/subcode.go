@@ -11,8 +11,7 @@ import (
 	"github.com/leased-io/leased/internal/cost"
 )
 
-// subcodeOther is the subcode of an error that needs no finer distinction than its code. It is
-// never omitted, because clients take an error without a subcode for that of an older agent.
+// subcodeOther is the subcode of an error that needs no finer distinction than its code.
 const subcodeOther = "other"
 
 // subcodeOf returns the subcode of a decision that is not allowed. A denial has none.
