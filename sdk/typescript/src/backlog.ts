@@ -28,7 +28,7 @@ export class BacklogReporter {
   #timer: NodeJS.Timeout | undefined;
   #running: Promise<void> | undefined;
   #ticks = 0;
-  /** After a failure, such as the 404 of an old agent, only full reports are attempted. */
+  /** After a failure, only full reports are attempted. */
   #failed = false;
 
   constructor(

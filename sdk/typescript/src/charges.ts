@@ -19,7 +19,7 @@ const RESPONSE_MS = 1_000;
 /** The calls of one key that are serialized. Further ones overlap, and may count each other. */
 const MAX_SERIALIZED = 64;
 
-/** Has the agent count denials. Agents before 0.5.0 ignore it. */
+/** Has the agent count denials. */
 export const COUNT_DENIALS = { "x-leased-denials": "count" };
 
 /** A response to a request with `COUNT_DENIALS`, or of `/v1/refund`. */

@@ -11,8 +11,6 @@ const MAX_RAISES = 16;
 const PEEK_FACTOR = 1_024;
 /** How often a compare-and-swap may lose against other processes before it is given up. */
 const MAX_CONFLICTS = 16;
-/** The name of a budget in which all amounts share a count. Clusters before 0.4.0 have none. */
-const SHARED_BUDGET = /\/(window|sliding)-per-[^/]+:inline$/;
 /** The count of a request that the agent has denied, which is above every limit. */
 export const DENIED = Number.MAX_SAFE_INTEGER;
 
@@ -41,7 +39,6 @@ export interface Count {
 export class Counter {
   /** The latest count of each key. A key that is missing here costs at most a denial and a peek. */
   readonly #latest = new Table<Latest>();
-  #warned = false;
 
   constructor(
     private readonly withAmount: (amount: number) => Budget,
@@ -65,8 +62,7 @@ export class Counter {
       const count = await this.#countAfterDenial(key, ceiling);
       if (count >= ceiling) ceiling = ceilingFor(count);
       else if (++contradictions > 1) {
-        // The window cannot have ended twice, so this agent has a separate count for each amount.
-        this.#warnOfSeparateCounts();
+        // The window cannot have ended twice, so a higher ceiling would not help.
         return { count: DENIED, resetMs };
       }
     }
@@ -81,7 +77,7 @@ export class Counter {
   async compareAndSwap(key: string, charge: Charge): Promise<Count> {
     for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts++) {
       const read = await this.get(key).catch(() => undefined); // the charge reports any error
-      if (!read || !SHARED_BUDGET.test(read.budget ?? "")) break;
+      if (!read?.budget) break;
       const [ceiling, sentAt] = [read.count + 1, performance.now()];
       const decision = await charge(this.withAmount(ceiling));
       const { allowed, code, limit = ceiling, remaining = 0 } = decision;
@@ -137,13 +133,6 @@ export class Counter {
       if (!(error instanceof UnavailableError) || !error.outage) throw error;
       return ceiling; // the next charge follows the outage policy
     }
-  }
-
-  #warnOfSeparateCounts(): void {
-    if (this.#warned) return;
-    this.#warned = true;
-    const warning = `a limit function needs a newer agent to allow more than ${HEADROOM} requests`;
-    process.emitWarning(warning, "LeasedWarning");
   }
 
   #recall(key: string): Latest | undefined {

@@ -7,13 +7,10 @@ import {
   UnauthorizedError,
 } from "./errors.js";
 import type { Policy } from "./fallback.js";
-import { subcodeOf } from "./legacy.js";
 import type { Schema } from "./schema.js";
 
 /** How long a denial without a retry time holds. It equals the agent's `Retry-After`. */
 export const DEFAULT_RETRY_MS = 1_000;
-const ALIGN_UNSUPPORTED =
-  "align: an inline limit needs an agent of 0.5.0 or later for it: upgrade the agent";
 
 /** The result of a rate limit decision. The quota fields are undefined if they are unknown. */
 export interface Decision {
@@ -47,7 +44,7 @@ export interface Status {
   readonly budget: string;
   /** The calls that wait in this client and at its agent. */
   readonly waiting: number;
-  /** The calls that wait anywhere. Undefined if the agent or the cluster is too old to know. */
+  /** The calls that wait anywhere. Undefined if the cluster does not respond. */
   readonly fleetWaiting?: number;
   readonly limits: readonly LimitStatus[];
 }
@@ -153,10 +150,8 @@ export function denialError(decision: Decision): DeniedError {
 /** Returns the error for a response with a 4xx status. */
 export function errorOf(response: ApiResponse): LeasedError {
   const { status, body } = response;
-  const { code = "invalid", detail = code } = body;
+  const { code = "invalid", detail = code, subcode = "other" } = body;
   if (status === 429) return denialError(decisionOf(response));
   if (status === 401 || status === 403) return new UnauthorizedError(code, detail);
-  const subcode = subcodeOf(body);
-  const message = subcode === "align_unsupported" ? ALIGN_UNSUPPORTED : detail;
-  return Object.assign(new InvalidError(code, message), { subcode });
+  return Object.assign(new InvalidError(code, detail), { subcode });
 }

@@ -4,10 +4,8 @@ import { isIP, type Socket } from "node:net";
 import { connect, type ConnectionOptions } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 
-import type { ApiResponse } from "./decision.js";
 import { invalid } from "./errors.js";
 import { isUntrusted } from "./failure.js";
-import { subcodeOf } from "./legacy.js";
 import { MAX_CLEANUPS_IN_FLIGHT } from "./queue.js";
 import { MAX_CONNECTIONS, MAX_POLLS } from "./scheduler.js";
 import { afterIO, setPeerTimeout } from "./timer.js";
@@ -16,9 +14,6 @@ import { afterIO, setPeerTimeout } from "./timer.js";
 const MAX_IDLE_MS = 4_000;
 /** Reservations and their settlements reuse all their connections. */
 const MAX_IDLE_CONNECTIONS = MAX_CONNECTIONS + MAX_POLLS + MAX_CLEANUPS_IN_FLIGHT;
-/** The largest `timeout_ms` of the API, and that of older agents. */
-const MAX_WAIT_MS = 86_400_000;
-const LEGACY_MAX_WAIT_MS = 600_000;
 /** How long a connection waits for a TLS alert, if the server sends no session ticket either. */
 const ALERT_TIMEOUT_MS = 1_000;
 
@@ -32,8 +27,6 @@ export class Endpoint {
   /** The name of the endpoint in errors. */
   url: string;
   readonly secure: boolean;
-  /** How long this agent queues a request. A call that waits longer repeats its request. */
-  maxWaitMs = MAX_WAIT_MS;
   /**
    * When this agent last reported its shutdown, refused a connection or failed a probe, on
    * `performance.now`.
@@ -112,14 +105,6 @@ export class Endpoint {
       socket.on("session", () => afterIO(end)); // the socket is in use during this event
     }).finally(() => (this.#certificateCheck = undefined));
     return { socket, result };
-  }
-
-  /** Reports whether a response is an older agent's rejection of a long wait, and adapts to it. */
-  lowerMaxWait(waitMs: number, { status, body }: ApiResponse): boolean {
-    if (waitMs <= LEGACY_MAX_WAIT_MS || status !== 400) return false;
-    if (subcodeOf(body) !== "wait_too_long") return false;
-    this.maxWaitMs = LEGACY_MAX_WAIT_MS;
-    return true;
   }
 
   /** Closes the connections that have no request. */

@@ -3,7 +3,6 @@ import { devNull } from "node:os";
 
 import type { ApiResponse } from "./decision.js";
 import { OverloadedError, UnavailableError } from "./errors.js";
-import { subcodeOf } from "./legacy.js";
 
 /** The errors of a host that is out of descriptors, memory or ports, or has a full backlog. */
 const EXHAUSTED = ["EMFILE", "ENFILE", "ENOBUFS", "ENOMEM", "EAGAIN", "EADDRNOTAVAIL"];
@@ -44,8 +43,7 @@ export function withoutOutage(error: UnavailableError): UnavailableError {
 
 /** Returns the error for a response with a 5xx status. */
 export function responseError({ body }: ApiResponse): UnavailableError {
-  const { code = "unavailable", detail = code } = body;
-  const subcode = subcodeOf(body);
+  const { code = "unavailable", detail = code, subcode = "other" } = body;
   if (code === "overloaded") return Object.assign(new OverloadedError(detail), { subcode });
   const outage: UnavailableError["outage"] = subcode === "shutting_down" ? "agent" : "cluster";
   return Object.assign(new UnavailableError(code, detail), { subcode, outage });

@@ -231,7 +231,7 @@ export class Fallback {
   #chargeShare(charge: Charge, { limits = [], share = 1 }: Policy, debits: Debit[]): boolean {
     const now = performance.now();
     const keyAmounts = this.#keyAmounts.get(charge.accountId);
-    // A 0.4.0 agent omits `parent`, so several limits can share one counter.
+    // Limits that differ only in their kind or zone share one counter.
     const charged = new Set<Usage>();
     return limits.every((limit) => {
       const { per_ms, slots, shadow } = limit;

@@ -5,7 +5,6 @@ import { findBinary } from "./binary.js";
 import type { Endpoint } from "./endpoint.js";
 import { LeasedError, OverloadedError } from "./errors.js";
 import { isExhausted } from "./failure.js";
-import { lacksLocalCommand } from "./legacy.js";
 
 const START = ["local", "start", "--output", "json"];
 /** The timeout is longer than the command's own, whose error says more. */
@@ -96,9 +95,6 @@ function parseOutput(
   if (stdout?.includes('"ready_file"')) return JSON.parse(stdout) as Instance;
   const failure = `cannot run ${binary}: ${cause?.message ?? "it printed no address"}`;
   if (cause && isExhausted(cause)) throw new OverloadedError(failure, { cause });
-  if (stderr && lacksLocalCommand(stderr)) {
-    throw localError(`${binary} has no 'local' command: upgrade it`);
-  }
   throw localError(stderr ? stderr.trim().replace(/^leased: /, "") : failure);
 }
 

@@ -1,9 +1,10 @@
 import { remainingWait, type Result, type StartedCall } from "./call.js";
-import type { Endpoint } from "./endpoint.js";
 import type { UnavailableError } from "./errors.js";
 import type { Exchange } from "./exchange.js";
 import type { Queue } from "./queue.js";
 
+/** The largest `timeout_ms` of the API. A call that waits longer repeats its request. */
+const MAX_WAIT_MS = 86_400_000;
 /** A poll waits this long before it fails open, because a waiting call outlasts 4 s of outage. */
 const CONFIRM_OUTAGE_MS = 5_000;
 
@@ -28,11 +29,11 @@ export interface Progress {
 }
 
 /** Returns how long the agent may queue a waiting call's next request, and records that. */
-export function planWait(call: StartedCall, endpoint: Endpoint, progress: Progress): number {
+export function planWait(call: StartedCall, progress: Progress): number {
   const remainingMs = remainingWait(call);
   const minMs = progress.clusterFailures > 0 && call.policy?.failOpen ? CONFIRM_OUTAGE_MS : 0;
   const turnMs = Math.max(minMs, call.waiter?.maxWaitMs ?? Infinity);
-  const waitMs = Math.min(remainingMs, turnMs, endpoint.maxWaitMs);
+  const waitMs = Math.min(remainingMs, turnMs, MAX_WAIT_MS);
   progress.partialWaitMs = waitMs < remainingMs && remainingMs > 1 ? waitMs : undefined;
   return waitMs;
 }

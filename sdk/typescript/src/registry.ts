@@ -4,13 +4,11 @@ import { type Claims, declareRequest } from "./claims.js";
 import { type Body, errorOf } from "./decision.js";
 import type { Declaration } from "./declaration.js";
 import { LeasedError, UnavailableError } from "./errors.js";
-import { type Account, describeMismatch, inferSchema, type Schema } from "./schema.js";
+import { describeMismatch, type Schema } from "./schema.js";
 import type { Transport } from "./transport.js";
 
 /** What a client remembers with `overwrite`, and again without. A budget never forgets its own. */
 const MAX_DECLARATIONS = 16_384;
-/** How long costs follow the status of an older agent, which reports no changes. */
-const INFERRED_TTL_MS = 10_000;
 
 /** The registrations of a client, which its budgets share. @internal */
 export class Registry {
@@ -41,8 +39,6 @@ export class Registration {
   /** The number of declarations that have succeeded. */
   generation = 0;
   schema: Schema | undefined;
-  /** The expiry of a schema that comes from a status, and otherwise 0. */
-  inferredUntil = 0;
   /** What the agent has given to claim. */
   version: string | undefined;
   #matches = true;
@@ -58,18 +54,13 @@ export class Registration {
     private readonly onMismatch: () => void,
   ) {}
 
-  /** Whether a call must declare the budget first. */
-  get due(): boolean {
-    return !this.generation || (this.inferredUntil > 0 && this.inferredUntil <= performance.now());
-  }
-
   /**
    * Declares the budget unless the generation is past `seen`. An agent can decide without the
    * cluster, so only a `required` declaration fails if that is down.
    */
-  async ensure(call: StartedCall, seen: number, account: Account, required = false): Promise<void> {
+  async ensure(call: StartedCall, seen: number, required = false): Promise<void> {
     for (;;) {
-      const request = this.refresh(seen, account);
+      const request = this.refresh(seen);
       try {
         if (this.#inBackground && !required) request.catch(() => undefined);
         else await abortable(request, call.signal);
@@ -86,10 +77,10 @@ export class Registration {
   }
 
   /** Is one attempt of `ensure`, which callers share. It reports whether this one started it. */
-  async refresh(seen: number, account?: Account): Promise<boolean> {
+  async refresh(seen: number): Promise<boolean> {
     if (this.generation !== seen) return false;
     const first = !this.#inFlight;
-    await (this.#inFlight ??= this.#declare(account));
+    await (this.#inFlight ??= this.#declare());
     return first;
   }
 
@@ -99,10 +90,9 @@ export class Registration {
     this.generation++;
   }
 
-  async #declare(account: Account | undefined): Promise<void> {
+  async #declare(): Promise<void> {
     try {
       await this.#write();
-      if (account && !this.#matches && !this.schema) await this.#inferSchema(account);
       this.#inBackground = false;
       this.generation++;
     } catch (error) {
@@ -142,21 +132,7 @@ export class Registration {
     this.#matches = body.matches !== false;
     this.overwrite = false;
     this.schema = body.schema;
-    this.inferredUntil = 0;
     return body;
-  }
-
-  async #inferSchema({ key, labels }: Account): Promise<void> {
-    const own = this.declaration;
-    try {
-      const body = { budget: own.name, key, labels };
-      const { limits = [] } = await this.#post({ path: "/v1/status", body });
-      if (limits.length > 0) this.schema = inferSchema(own, limits);
-      this.inferredUntil = performance.now() + INFERRED_TTL_MS;
-    } catch (error) {
-      if (!isRefusal(error)) throw error;
-      this.#warn("needs a newer agent if its stored keys differ");
-    }
   }
 
   async #post(request: Request, signal?: AbortSignal): Promise<Body> {

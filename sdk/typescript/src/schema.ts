@@ -19,15 +19,6 @@ export interface Account {
 /** The value of a stored label for which a call has none. */
 const DEFAULT_LABEL = "default";
 
-/** Infers the schema from an older agent's status, which has neither keys nor weights. */
-export function inferSchema(own: Declaration, limits: { metric: string; kind: string }[]): Schema {
-  return {
-    costs: limits.flatMap(({ metric }) => Object.keys(own.weights[metric] ?? { [metric]: 1 })),
-    slots: limits.filter(({ kind }) => kind === "slots").map(({ metric }) => metric),
-    labels: own.labels,
-  };
-}
-
 /** Returns an account with the labels of the stored key template. */
 export function fitAccount(schema: Schema, own: Declaration, { key, labels }: Account): Account {
   const stored = schema.labels ?? [];

@@ -5,7 +5,6 @@ import type { Result, StartedCall } from "./call.js";
 import type { Cost, Metrics } from "./cost.js";
 import { errorOf } from "./decision.js";
 import { InvalidError } from "./errors.js";
-import { subcodeOf } from "./legacy.js";
 import { type Account, fitAccount, fitCost } from "./schema.js";
 import type { Session } from "./session.js";
 import type { Transport } from "./transport.js";
@@ -37,12 +36,12 @@ export async function send(
 ): Promise<Result> {
   for (let refits = 0, strict = true; ; refits++) {
     call.signal?.throwIfAborted();
-    for (const { session, body } of targets) {
+    for (const { session } of targets) {
       const { registration } = session;
-      if (registration?.due) await registration.ensure(call, registration.generation, body);
+      if (registration?.generation === 0) await registration.ensure(call, 0);
     }
-    const seen = targets.flatMap(({ session: { registration: r }, body }) =>
-      r ? [{ registration: r, generation: r.generation, schema: r.schema, account: body }] : [],
+    const seen = targets.flatMap(({ session: { registration: r } }) =>
+      r ? [{ registration: r, generation: r.generation, schema: r.schema }] : [],
     );
     const result = await transport.call(seen.length > 0 ? translate(targets, call, strict) : call);
     const { status, body } = result;
@@ -54,12 +53,12 @@ export async function send(
     }
     if (!strict || refits === MAX_REFITS) throw errorOf(result);
     let changed = false;
-    for (const { registration, generation, schema, account } of seen) {
+    for (const { registration, generation, schema } of seen) {
       if (body.code === "unknown_budget") {
-        await registration.ensure(call, generation, account, true);
+        await registration.ensure(call, generation, true);
         changed = true;
       } else if (body.code === "invalid") {
-        const read = registration.refresh(generation, account).catch(() => undefined);
+        const read = registration.refresh(generation).catch(() => undefined);
         const first = await abortable(read, call.signal);
         if (first === undefined) break;
         // Another caller's read may be older than the change.
@@ -67,7 +66,7 @@ export async function send(
       }
     }
     if (changed) continue;
-    if (subcodeOf(body) !== "incomplete_cost") throw errorOf(result);
+    if (body.subcode !== "incomplete_cost") throw errorOf(result);
     strict = false; // the agent can decide although the schema cannot be read
   }
 }
@@ -84,7 +83,6 @@ function translate(targets: readonly Target[], given: StartedCall, strict: boole
       return target.body;
     }
     const { schema, declaration: own } = registration;
-    complete &&= !registration.inferredUntil;
     const account = fitAccount(schema, own, target.body);
     if (call.estimate) call.estimate.restart(account);
     else if (target.given) target.cost = fitCost(schema, own, target.given, outputWeight);

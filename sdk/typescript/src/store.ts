@@ -13,7 +13,6 @@ import {
   UnauthorizedError,
   UnavailableError,
 } from "./errors.js";
-import { FirstHit } from "./first-hit.js";
 import type { Call } from "./transport.js";
 
 /** Options of a `LeasedStore`, which needs either `name` or `budget`. */
@@ -71,7 +70,6 @@ export class LeasedStore {
   #middleware: MiddlewareOptions | undefined;
   /** Counts the requests if only the middleware knows the limit. */
   #counter: Counter | undefined;
-  readonly #firstHit = new FirstHit();
   #charges = new Charges(0, "any");
   #hasWarned = false;
 
@@ -101,7 +99,7 @@ export class LeasedStore {
     const escaped = escapeKey(key);
     const call = async (): Promise<Hits> => {
       await this.#charges.awaitRefunds(escaped);
-      return this.#firstHit.withFallback(() => this.#increment(escaped));
+      return this.#increment(escaped);
     };
     try {
       // The agent reads the count after a durable reservation, so it includes overlapping ones.
@@ -125,12 +123,12 @@ export class LeasedStore {
 
   /** Returns a key's usage. */
   get(key: string): Promise<Hits> {
-    return this.#firstHit.withFallback(() => this.#get(escapeKey(key)));
+    return this.#get(escapeKey(key));
   }
 
   /** Cancels a key's usage. */
   async resetKey(key: string): Promise<void> {
-    await this.#firstHit.withFallback(() => this.#open().reset({ key: escapeKey(key) }));
+    await this.#open().reset({ key: escapeKey(key) });
     this.#charges.clearDenials(escapeKey(key));
   }
 
@@ -228,7 +226,8 @@ export class LeasedStore {
     const [{ name = "" }, kind] = [this.#options, this.#kind];
     const inline = { amount, perMs: this.#middleware?.windowMs ?? 0, kind };
     const budget = (this.#options.client ??= new Client()).budget(name, { inline });
-    return kind === "window" ? this.#firstHit.apply(budget) : budget;
+    if (kind === "window") budget.session.startAtFirstHit();
+    return budget;
   }
 
   /** The middleware's limit, unless a function computes that. It compares hits with any value. */

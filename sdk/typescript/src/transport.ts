@@ -319,7 +319,7 @@ export class Transport {
     for (let restarts = 0; ; ) {
       if (!signal.aborted && local?.needsStart) await local.restart(restarts++);
       signal.throwIfAborted();
-      const waitMs = call.waitMs ? planWait(call, endpoint, progress) : 0;
+      const waitMs = call.waitMs ? planWait(call, progress) : 0;
       const request = call.estimate?.pending ?? (call.waitMs ? waitRequest(call, waitMs) : call);
       const exchange = this.agents.post(endpoint, request, !!call.waitMs && call.retry === "never");
       const repeated = progress.sent;
@@ -334,7 +334,6 @@ export class Transport {
           call.estimate.apply(response.body);
           continue;
         }
-        if (endpoint.lowerMaxWait(waitMs, response)) continue;
         if (repeated && call.refundId && [409, 410].includes(response.status)) {
           progress.final = true;
           return new UnavailableError("unavailable", "the reservation ended with its connection");

@@ -76,10 +76,9 @@ export class Waiters {
     const status = await readStatus(before.waiter.requestId);
     const found = this.#find(accountId, tag);
     if (!found) return undefined;
-    // An old agent reports only its own queue depth.
-    if (found.waiter.maxWaitMs) return status.queue_position ?? found.ahead + 1;
-    const tail = status.queue_position ?? (status.waiting ?? 0) + 1;
-    return Math.max(tail + found.backlogAhead, found.ahead + 1);
+    const { queue_position: position = 0 } = status;
+    if (found.waiter.maxWaitMs) return position;
+    return Math.max(position + found.backlogAhead, found.ahead + 1);
   }
 
   /** Rejects the calls that wait for a turn, and all later ones. */

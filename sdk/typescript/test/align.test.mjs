@@ -46,7 +46,4 @@ test("an invalid alignment is named", async (t) => {
   }
   const inline = daily(1, "Mars/Olympus");
   await assert.rejects(client.budget(uniqueName(), { inline }).decide(), /Mars\/Olympus/);
-  const body = { code: "invalid", detail: 'body: unknown field "align"' };
-  const old = await fakeAgent(t, (_, response) => reply(response, 400, body));
-  await assert.rejects(connect(t, old.url).budget("b", { inline }).decide(), /upgrade the agent/);
 });

@@ -59,19 +59,16 @@ test("exhausted keys delay no other key, whose calls are charged once and in ord
   for (const error of await Promise.all(stuck)) assert.equal(error.code, "closed");
 });
 
-test("a long wait is repeated within an old agent's maximum", async (t) => {
+test("a long wait is repeated within the API's maximum", async (t) => {
   let now = Math.ceil(performance.now());
   t.mock.method(performance, "now", () => now);
   const { api, calls } = await setUp(t, ({ body }, response) => {
-    if (body.timeout_ms > 600_000) {
-      return reply(response, 400, { code: "invalid", detail: "timeout_ms: is too large" });
-    }
     now += body.timeout_ms;
     return reply(response, 429, denial);
   });
-  await assert.rejects(api.wait(1, { timeoutMs: 1_500_000 }), DeniedError);
+  await assert.rejects(api.wait(1, { timeoutMs: 50 * HOUR_MS }), DeniedError);
   const timeouts = calls.map(({ body }) => body.timeout_ms);
-  assert.deepEqual(timeouts, [1_500_000, 600_000, 600_000, 300_000]);
+  assert.deepEqual(timeouts, [24 * HOUR_MS, 24 * HOUR_MS, 2 * HOUR_MS]);
 });
 
 test("an immediate denial ends a wait without a timeout", async (t) => {
@@ -81,7 +78,7 @@ test("an immediate denial ends a wait without a timeout", async (t) => {
 });
 
 test("a full queue at the agent neither ends a wait nor fails open", async (t) => {
-  const full = { code: "overloaded", detail: "too many requests are waiting or hold slots" };
+  const full = { code: "overloaded", subcode: "queue_full" };
   const handle = (_, response, n) => (n === 2 ? reply(response) : reply(response, 503, full));
   const { api, calls } = await setUp(t, handle, { failOpen: true, retries: 0 });
   assert.equal((await api.wait()).failedOpen, false);
@@ -92,7 +89,7 @@ test("a full queue at the agent neither ends a wait nor fails open", async (t) =
 
 // The agent reports it at the end of a loan, and while its queue is full.
 test("a wait outlasts a slow cluster", async (t) => {
-  const slow = { code: "overloaded", detail: "the cluster responds, but has not decided in time" };
+  const slow = { code: "overloaded", subcode: "cluster_slow" };
   const handle = (_, response, n) => (n === 1 ? reply(response, 503, slow) : reply(response));
   const { api } = await setUp(t, handle, { retries: 0 });
   assert.ok((await api.wait()).allowed);
@@ -153,7 +150,7 @@ test("admissions pause while settlements are queued", async (t) => {
 });
 
 test("a restart that is faster than the probe ends no waiting call", async (t) => {
-  const stopping = { code: "unavailable", detail: "leased: the server is shutting down" };
+  const stopping = { code: "unavailable", subcode: "shutting_down" };
   let first;
   const { api } = await setUp(t, (_, response, n) => {
     if (n === 1) first = response;

@@ -220,7 +220,7 @@ describe("an agent that responds", { concurrency: true }, () => {
 });
 
 describe("a restart", { concurrency: true }, () => {
-  const stopping = { code: "unavailable", detail: "leased: the server is shutting down" };
+  const stopping = { code: "unavailable", subcode: "shutting_down" };
   for (const graceful of [true, false]) {
     test(`ends no waiting call (graceful: ${graceful})`, async (t) => {
       const parked = [];
@@ -590,7 +590,7 @@ test("the usage of a share follows reordered limits", async (t) => {
   }
 });
 
-test("limits of an agent that names no parents count a call once", async (t) => {
+test("limits with one metric and period count a call once", async (t) => {
   const both = [6, 4].map((amount) => ({ ...limits[0], amount }));
   const api = await afterPolicies(t, { policy: "share", limits: both });
   assert.equal(await admittedInOutage(api), 4);

@@ -184,17 +184,6 @@ test("a request does not overtake the refund of the previous one", async (t) => 
   assert.deepEqual(await statuses(200, 200, 200, 401, 200), [200, 200, 200, 401, 429]);
 });
 
-test("an agent without first-hit windows decides, with a warning", async (t) => {
-  const warnings = t.mock.method(process, "emitWarning", () => undefined);
-  const unknown = { code: "invalid", detail: 'body: unknown field "first_hit"' };
-  const { url, requests } = await fakeAgent(t, ({ body }, r) =>
-    body.limit.first_hit ? reply(r, 400, unknown) : reply(r, 200, { limit: 2, remaining: 1 }),
-  );
-  const { statuses } = await serve(t, { store: newStore(t, { client: connect(t, url) }) });
-  assert.deepEqual(await statuses(200, 200), [200, 200]);
-  assert.deepEqual([requests.length, warnings.mock.callCount()], [3, 1]);
-});
-
 test("any key is limited by itself", async (t) => {
   const { statuses } = await serve(t, { store: newStore(t), limit: 1 });
   const keys = ["", "x".repeat(300), "x".repeat(301), "a\nb", "%a", "2001:db8::/56"];
@@ -448,14 +437,12 @@ test("a limit function counts exactly beyond the store's ceilings", async (t) =>
   assert.equal(requests.length, 9 + 2 * 2);
 });
 
-test("an agent with a count for each amount denies beyond the first ceiling", async (t) => {
-  const warnings = t.mock.method(process, "emitWarning", () => undefined);
+test("a denial that the count does not explain is final", async (t) => {
   const { url } = await countingAgent(t, { 256: 255 }, (amount) => amount);
   const store = newStore(t, { client: connect(t, url) });
   store.init({ windowMs: HOUR_MS, limit: () => 300 });
   assert.equal((await store.increment("a")).totalHits, 256);
   for (let i = 0; i < 2; i++) assert.ok((await store.increment("a")).totalHits > 300);
-  assert.equal(warnings.mock.callCount(), 1);
 });
 
 test("a limit that cannot be enforced is an error", async (t) => {

@@ -48,7 +48,7 @@ for (const [error, repeated] of [
   [{ subcode: "queue_full", detail: "reworded" }, true],
   [{ subcode: "cluster_slow", detail: "reworded" }, true],
   [{ subcode: "other", detail: "too many requests are waiting" }, false],
-  [{ detail: "too many requests are waiting or hold slots" }, true], // from 0.4.0
+  [{ detail: "too many requests are waiting" }, false],
 ]) {
   test(`the subcode of an error overrides its text: ${error.subcode}`, async (t) => {
     const { url } = await fakeAgent(t, (_, response, n) =>

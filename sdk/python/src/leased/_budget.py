@@ -174,8 +174,6 @@ class AsyncBudget(LimitDecorator):
         request = s.request("/v1/status", dict(account), Retry.ANYWHERE)
         request.headers = queue.header(found[0])
         _, body = await s.call(request)
-        if "queue_position" not in body:
-            raise Invalid("the agent does not report queue positions: upgrade it")
         found = queue.find(account, tag)
         return int(body["queue_position"]) + found[1] if found else None
 

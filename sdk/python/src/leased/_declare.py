@@ -24,8 +24,6 @@ MAX_DECLARATIONS = 16_384
 never forgets its own."""
 MAX_REFITS = 3
 """How often one request is repeated because the stored definition has changed."""
-INFERRED_TTL = 10.0
-"""The seconds for which costs follow the status of an older agent, which reports no changes."""
 MAX_LOCAL_TTL_MS = 900_000
 """The longest lifetime of a reservation that is not durable."""
 
@@ -50,8 +48,6 @@ class Registration(SingleFlight):
         self.overwrite = overwrite
         """The overwrite is still to be done."""
         self.schema: Schema | None = None
-        self.inferred_until = 0.0
-        """The expiry of a schema that comes from a status, and otherwise 0."""
         self.matching_costs: frozenset[str] | None = None
         """The schema's cost names, if requests that have them need no translation."""
         self._matches = True
@@ -59,14 +55,13 @@ class Registration(SingleFlight):
     def reset(self, overwrite: bool) -> None:
         """Make the next call declare the budget."""
         self.generation, self.overwrite, self._matches = 0, overwrite, True
-        self.schema, self.matching_costs, self.inferred_until = None, None, 0.0
-        self.version = None
+        self.schema = self.matching_costs = self.version = None
 
-    async def refresh(self, session: Session, seen: int, body: Body | None) -> bool:
+    async def refresh(self, session: Session, seen: int) -> bool:
         """Declare the budget and read its schema, as `SingleFlight.run` does."""
         transport = session.transport
         return await self.run(
-            transport.io, seen, 2 * transport.timeout, lambda: self._declare(session, body)
+            transport.io, seen, 2 * transport.timeout, lambda: self._declare(session)
         )
 
     async def update(self, session: Session, indexes: list[int]) -> None:
@@ -75,7 +70,7 @@ class Registration(SingleFlight):
         await self._send(session, mode, True)
         self.generation += 1
 
-    async def _declare(self, session: Session, body: Body | None) -> None:
+    async def _declare(self, session: Session) -> None:
         # Only the first declaration writes, or two releases would keep replacing each other's.
         mode = "compare" if self.generation or self.inherited else "start"
         matched, advice = self._matches, None
@@ -92,8 +87,6 @@ class Registration(SingleFlight):
             advice = advice or reason or "to replace them, pass overwrite=True"
             log.warning(message, session.name, detail, advice)
             session.emit("mismatch", {})
-        if body is not None and not (self._matches or self.schema):
-            await self._infer_schema(session, body)
 
     async def _send(self, session: Session, mode: str, update: bool) -> str | None:
         """Return the agent's reason for a mismatch."""
@@ -107,21 +100,10 @@ class Registration(SingleFlight):
             self.claims.add(version, own.body, replace=mode == "start")
         schema = Schema.parse(response["schema"]) if "schema" in response else None
         self._matches, self.overwrite = response.get("matches", True), False
-        self.schema, self.inferred_until = schema, 0.0
+        self.schema = schema
         same = schema and self._matches and not (own.slots or "parent" in own.body)
         self.matching_costs = schema.costs if schema and same else None
         return response.get("reason")
-
-    async def _infer_schema(self, session: Session, body: Body) -> None:
-        account = session.account(body.get("key"), body.get("labels"))
-        request = session.request("/v1/status", account, Retry.ANYWHERE)
-        try:
-            _, status = await session.transport.call(request)
-        except (Invalid, Unauthorized):
-            log.warning("budget %r: upgrade the agent if the stored keys differ", session.name)
-        else:
-            self.inferred_until = monotonic() + INFERRED_TTL
-            self.schema = Schema.from_status(status, self.declaration)
 
 
 class Registry:
@@ -168,17 +150,17 @@ async def call_declared(
     path, fields, headers = request.path, request.body, request.headers
     refits, strict = 0, True
     while True:
-        for session, body in charges:
-            if (r := session.registration) and (not r.generation or r.inferred_until):
-                await _declare_first(session, r, body, request)
+        for session, _ in charges:
+            if (r := session.registration) and not r.generation:
+                await _declare_first(session, r, request)
         seen, complete, translate = [], strict, False
         for session, body in charges:
             if r := session.registration:
                 if r.claims.paused:
                     r.claims.resume()
-                seen.append((session, r, body, r.generation, r.schema))
+                seen.append((session, r, r.generation, r.schema))
                 translate |= "cost" not in body or body["cost"].keys() != r.matching_costs
-                complete &= r.schema is not None and not r.inferred_until
+                complete &= r.schema is not None
             else:
                 complete &= not isinstance(body.get("cost"), dict)
         try:
@@ -199,13 +181,13 @@ async def call_declared(
             request.path, request.body, request.headers = path, fields, headers
 
 
-async def _declare_first(session: Session, r: Registration, body: Body, request: Request) -> None:
+async def _declare_first(session: Session, r: Registration, request: Request) -> None:
     """Declare a budget unless the cluster is down, since the agent may still be able to decide."""
     registry = session.context.registry
-    if monotonic() < max(registry.postponed_until, r.inferred_until):
+    if monotonic() < registry.postponed_until:
         return
     try:
-        await r.refresh(session, r.generation if r.inferred_until else 0, body)
+        await r.refresh(session, 0)
     except Unavailable as error:
         # During an election the declaration may time out, which must not end a waiting call.
         if error.reason == "overloaded" and request.wait_until:
@@ -216,16 +198,16 @@ async def _declare_first(session: Session, r: Registration, body: Body, request:
 
 
 async def _refresh(
-    seen: Sequence[tuple[Session, Registration, Body, int, Schema | None]], error: Invalid
+    seen: Sequence[tuple[Session, Registration, int, Schema | None]], error: Invalid
 ) -> bool:
     """Declare the budgets of a rejected request again, and report whether a retry may succeed."""
     changed = missing = isinstance(error, UnknownBudget)
-    if not missing and (error.code != "invalid" or error.subcode == "wait_too_long"):
+    if not missing and error.code != "invalid":
         return False
-    for session, r, body, generation, schema in seen:
+    for session, r, generation, schema in seen:
         try:
             # Another caller's read may be older than the change.
-            changed |= not await r.refresh(session, generation, body) or r.schema != schema
+            changed |= not await r.refresh(session, generation) or r.schema != schema
         except LeasedError:
             if missing:
                 raise

@@ -3,7 +3,6 @@
 from collections.abc import Mapping
 from typing import Any, Literal
 
-from ._legacy import legacy_subcode
 from ._results import Decision
 
 Reason = Literal["unreachable", "cluster", "lost", "overloaded"]
@@ -105,11 +104,8 @@ def error_for(body: Mapping[str, Any]) -> LeasedError:
     """Return the exception for an error response that is not a denial."""
     code = body.get("code")
     detail = str(body.get("detail", code))
-    subcode = body.get("subcode") or legacy_subcode(code, detail)
-    if subcode == "align_unsupported":
-        detail = "align: an inline limit needs an agent of 0.5.0 or later for it: upgrade the agent"
     error = _BY_CODE.get(code, Invalid)(detail, code)
-    error.subcode = subcode
+    error.subcode = body.get("subcode") or "other"
     return error
 
 

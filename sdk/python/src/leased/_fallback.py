@@ -256,7 +256,7 @@ class Fallback:
     ) -> Decision | None:
         """Admit a request that fits, in windows that start with their first use."""
         body, account, decisions = ask.body, account_of(ask.body), []
-        # A 0.4.0 agent omits `parent`, so several limits can share one counter.
+        # Limits that differ only in their kind or zone share one counter.
         slots, windows = dict[Hashable, int](), dict[Hashable, _Window]()
         key_amounts = self._key_amounts.get(account, {})
         for limit in policy.get("limits") or ():

@@ -21,7 +21,7 @@ def try_decide(session: Session, cost: int | None, key: str | None) -> Decision 
     transport, r, template = session.transport, session.registration, session.template
     if not template or template.cost != cost or template.declaration is not session.declaration:
         template = session.template = _template(session, cost)
-    if r and (template.metrics != r.matching_costs or r.claims.paused or r.inferred_until):
+    if r and (template.metrics != r.matching_costs or r.claims.paused):
         return None
     endpoint = transport.endpoint
     if transport.outage.error or not (connection := endpoint.take_idle()):

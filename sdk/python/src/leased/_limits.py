@@ -53,7 +53,7 @@ class Limit:
     zone: str | None = None
 
     def __post_init__(self) -> None:
-        if self.kind == "concurrency":  # agents of every release know the older name
+        if self.kind == "concurrency":  # the name in the API
             object.__setattr__(self, "kind", "slots")
         if self.per is _DEFAULT_PER:
             object.__setattr__(self, "per", _ALIGN_SECONDS.get(str(self.align), 60))

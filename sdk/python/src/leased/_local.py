@@ -18,7 +18,6 @@ from ._binary import find_binary
 from ._errors import LeasedError
 from ._http import Closed, Endpoint, is_exhausted
 from ._io import BlockingIO, ForkSafeLock
-from ._legacy import lacks_local_command
 from ._transport import DEFAULT_URL, Request, Retry, Transport
 
 START_TIMEOUT = 60.0
@@ -73,8 +72,6 @@ def _start(*flags: str) -> _Instance:
         return _Instance(s["url"], s["state_dir"], s["ready_file"], s["supervised"])
     except (ValueError, TypeError, KeyError):
         detail = result.stderr.strip().removeprefix("leased: ")
-    if lacks_local_command(detail):
-        raise _error(f"{binary} has no 'local' command: upgrade it")
     raise _error(detail or f"{binary} exited with status {result.returncode} and no address")
 
 

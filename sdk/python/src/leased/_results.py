@@ -100,7 +100,7 @@ class Status:
     """The calls that wait in this client or at its agent."""
     limits: tuple[LimitStatus, ...]
     fleet_waiting: int | None = None
-    """The calls that wait in any process. It is None if the agent or the cluster is too old."""
+    """The calls that wait in any process. It is None if the cluster does not respond."""
 
 
 def parse_status(body: dict[str, Any], waiting_locally: int) -> Status:

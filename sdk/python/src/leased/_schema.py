@@ -27,15 +27,6 @@ class Schema:
         costs, slots, ignored = (frozenset(body.get(k, ())) for k in ("costs", "slots", "ignored"))
         return Schema(costs, slots, tuple(body.get("labels", ())), body.get("weights", {}), ignored)
 
-    @staticmethod
-    def from_status(status: Mapping[str, Any], own: Declaration) -> "Schema | None":
-        """Infer the schema from an older agent's status, which has neither keys nor weights."""
-        limits = status.get("limits") or ()
-        costs = [name for x in limits for name in own.weights.get(x["metric"], [x["metric"]])]
-        slots = [x["metric"] for x in limits if x["kind"] == "slots"]
-        body = {"costs": costs, "slots": slots, "labels": own.labels}
-        return Schema.parse(body) if costs else None
-
     def fit_account(self, own: Declaration, body: Mapping[str, Any]) -> dict[str, Any]:
         """Return a copy of a request with the labels of the stored key template."""
         given = {"key": body["key"]} if "key" in body else body.get("labels", {})

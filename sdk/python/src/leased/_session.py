@@ -119,7 +119,7 @@ class Session:
         if not (old := self.registration):
             raise Invalid(f"budget {self.name!r}: must be declared in code to be updated")
         if not old.generation:  # a later first declaration could revert the update
-            await old.refresh(self, 0, None)
+            await old.refresh(self, 0)
         declaration = old.declaration.merge(changes)
         registration = self.context.registry.get(declaration, False)
         await registration.update(self, declaration.indexes(changes))

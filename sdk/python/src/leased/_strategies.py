@@ -3,14 +3,13 @@
 import math
 import time
 from collections import OrderedDict
-from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Literal, NamedTuple, TypeVar
 
 from ._budget import AsyncBudget
 from ._check_all import check_all
 from ._client import AsyncClient, Budget, Client, session_of
-from ._errors import Invalid, LeasedError, Overloaded, Unauthorized, Unavailable
+from ._errors import LeasedError, Overloaded, Unauthorized, Unavailable
 from ._limits import Limit
 from ._middleware import LOG_INTERVAL
 from ._results import Decision
@@ -29,8 +28,6 @@ MAX_REMEMBERED = 10_000
 """The keys in each table of a storage."""
 MAX_RESET_CALLS = 2_000
 """Ends a reset of all keys that the traffic keeps ahead of."""
-UPGRADE_RETRY = 60.0
-"""The seconds after which an agent without first-hit windows is asked for one again."""
 
 
 class Account(NamedTuple):
@@ -55,10 +52,10 @@ class Strategies:
 
     def __init__(self, client: Client | AsyncClient, name: str) -> None:
         self.client, self._name = client, name
-        self._logged_at = self._old_agent_until = -math.inf
+        self._logged_at = -math.inf
         # When a full sliding window has room again. A peek tells only when it is empty.
         self._room_at: OrderedDict[Account, float] = OrderedDict()
-        self._budgets: OrderedDict[tuple[int, int, Kind, bool], AsyncBudget] = OrderedDict()
+        self._budgets: OrderedDict[tuple[int, int, Kind], AsyncBudget] = OrderedDict()
 
     async def incr(self, account: Account, cost: int) -> int:
         """Count a hit in a fixed window. `limits` takes a result above the limit as a denial."""
@@ -69,7 +66,7 @@ class Strategies:
             return await self.count(account)
         charged = min(cost, limit + 1)
         try:
-            decision = await self._call(account, "window", lambda b: b.decide(charged, key=key))
+            decision = await self._budget(account, "window").decide(charged, key=key)
         except (Overloaded, Unauthorized) as error:
             decision = self._deny(error)
         if not decision.allowed:
@@ -83,10 +80,10 @@ class Strategies:
     async def count(self, account: Account) -> int:
         """Return the count of a fixed window. Denied hits raise it to one above the limit."""
         count, _ = await self.usage(account, "window")
-        if count == account.limit > 0 and time.monotonic() >= self._old_agent_until:
+        if count == account.limit > 0:
             above = account._replace(limit=count + 1)
             with suppress(LeasedError):  # the key is at its limit in any case
-                if not await self._call(above, "window", lambda b: b.peek(key=account.key)):
+                if not await self._budget(above, "window").peek(key=account.key):
                     return count + 1
         return count
 
@@ -133,10 +130,7 @@ class Strategies:
             raise
         except Unavailable:
             return None
-        # Before cluster version 8, each amount has a budget and a count of its own.
-        if d.remaining is None or not (d.budget or "").startswith(f"{self._name}/sliding-per-"):
-            return None
-        return period.limit - d.remaining
+        return None if d.remaining is None else period.limit - d.remaining
 
     async def usage(self, account: Account, kind: Kind) -> tuple[int, float]:
         """Return the count, and the seconds until there are more credits."""
@@ -146,7 +140,7 @@ class Strategies:
         session, sent_at = session_of(self._budget(account, kind)), time.monotonic()
         body = session.charge(None, key, None)
         try:
-            d = await self._call(account, kind, lambda b: b.peek(key=key))
+            d = await self._budget(account, kind).peek(key=key)
         except Unavailable as error:
             # `test` decides from the count, so the count follows the outage policy.
             await session.transport.outage.confirm(session.transport.io, error)
@@ -192,7 +186,7 @@ class Strategies:
     async def clear(self, account: Account, *kinds: Kind) -> None:
         """Cancel the usage of a key."""
         for kind in kinds if account.limit else ():
-            await self._call(account, kind, lambda b: b.reset(key=account.key))
+            await self._budget(account, kind).reset(key=account.key)
         self._room_at.pop(account, None)
 
     async def clear_weighted(self, account: Account) -> None:
@@ -205,10 +199,7 @@ class Strategies:
         session, keys = session_of(self.client.budget(self._name)), 0
         for _ in range(MAX_RESET_CALLS):
             request = session.request("/v1/reset-all", {"budget": self._name}, Retry.ANYWHERE)
-            try:
-                _, response = await session.call(request)
-            except Invalid as error:
-                raise NotImplementedError(f"reset() needs a newer agent: {error}") from error
+            _, response = await session.call(request)
             keys += int(response["keys"])
             if not response["more"]:
                 session.fallback.forget_denials()
@@ -224,36 +215,19 @@ class Strategies:
             return False
         return True
 
-    def _budget(self, account: Account, kind: Kind, first_hit: bool = False) -> AsyncBudget:
+    def _budget(self, account: Account, kind: Kind) -> AsyncBudget:
         """Return the budget of a limit. It is cached, since creating one costs as much as a hit."""
-        identity = account.limit, account.per, kind, first_hit
+        identity = account.limit, account.per, kind
         if budget := self._budgets.get(identity):
             return budget
         limit = Limit("requests", account.limit, account.per, kind)
         created = self.client.budget(self._name, inline=limit)
         budget = created._inner if isinstance(created, Budget) else created
-        if first_hit:
+        if kind == "window":
             session = session_of(budget)
             session.inline = {**(session.inline or {}), "first_hit": True, "count_denied": True}
         remember(self._budgets, identity, budget)
         return budget
-
-    async def _call(
-        self, account: Account, kind: Kind, call: Callable[[AsyncBudget], Awaitable[T]]
-    ) -> T:
-        """Make a call in which a fixed window starts at the first hit, if the agent can do that."""
-        if kind == "window" and time.monotonic() >= self._old_agent_until:
-            try:
-                return await call(self._budget(account, kind, first_hit=True))
-            except Invalid as error:
-                if error.subcode != "first_hit_unsupported":
-                    raise
-            self._old_agent_until = time.monotonic() + UPGRADE_RETRY
-            log.warning(
-                "upgrade the agent: its fixed windows do not start at a key's first hit, and do not"
-                " count denied hits"
-            )
-        return await call(self._budget(account, kind))
 
     def _deny(self, error: LeasedError) -> Decision:
         """With swallow_errors or an in-memory fallback, an exception would admit the request."""

@@ -157,7 +157,6 @@ class Transport:
         self._endpoints = [Endpoint(url.strip(), ssl) for url in urls]
         self.outage = Outage(len(urls), outage_after, self._probe)
         self._cluster_failed_at = -math.inf
-        self.max_wait = MAX_AGENT_WAIT
         self._wait_queues: dict[int, WaitQueue] = {}
         self._current = 0
         self._attempts = (retries + 1) * len(urls)

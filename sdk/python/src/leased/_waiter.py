@@ -9,11 +9,11 @@ import random
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from ._errors import Invalid, Unavailable, unavailable
+from ._errors import Unavailable, unavailable
 from ._http import TimedOut
 from ._results import Decision
 from ._scheduler import Turn
-from ._transport import Request, Retry
+from ._transport import MAX_AGENT_WAIT, Request, Retry
 from ._wait_queue import Place
 
 if TYPE_CHECKING:
@@ -23,8 +23,6 @@ RETRY_INTERVAL = 0.25
 """The most seconds between two rounds of attempts. A round is free while the agents are down."""
 MIN_TIME_SLICE = 10.0
 """A call's first time slice, in seconds. Later ones grow, until one outlasts the fleet's queue."""
-OLD_AGENT_WAIT = 600.0
-"""The longest time for which an agent of an earlier release queues one request."""
 POLL_OUTAGE_DELAY = 3.0
 """The seconds by which the agent reports an outage earlier to a poll than to a waiting request."""
 
@@ -108,11 +106,11 @@ class Waiter:
         """Ask the agent, and return None if the call goes on."""
         request, transport, now = self._request, self._session.transport, monotonic()
         self._first_turn_at = self._first_turn_at or now
-        longest = transport.max_wait
+        longest = MAX_AGENT_WAIT
         if turn is Turn.TIME_SLICE:
             longest = min(longest, max(MIN_TIME_SLICE, now - self._first_turn_at))
         request.wait_until = min(self._until, now + longest)
-        request.deadline = min(self._until, now + transport.max_wait) + transport.timeout
+        request.deadline = min(self._until, now + MAX_AGENT_WAIT) + transport.timeout
         request.polls = turn is Turn.POLL
         # Polls that hang would keep other accounts from applying their outage policy.
         request.ends_on_outage = request.polls or self._ends_on_outage()
@@ -120,11 +118,6 @@ class Waiter:
             decision, held = await self._session.attempt(request)
         except Unavailable as error:
             return await self._after_error(turn, error)
-        except Invalid as error:
-            if not (error.subcode == "wait_too_long" and longest > OLD_AGENT_WAIT):
-                raise
-            transport.max_wait = OLD_AGENT_WAIT
-            return None
         if decision.failed_open and self._defers_outage():
             self._discard_admission()
             return None

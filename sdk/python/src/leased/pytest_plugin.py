@@ -48,8 +48,6 @@ class Agent:
         flags = ["--http-listen", "127.0.0.1:0", "--listen", "127.0.0.1:0"]
         flags += ["--node-listen", "127.0.0.1:0", *_file_flag(budgets, self.state_dir), *args]
         self._start([binary, "agent", "--local-state-dir", str(self.state_dir), *flags])
-        if re.search("unknown flag.*--local-state-dir", self.output):  # an older binary
-            self._start([binary, "agent", "--data-dir", str(self.state_dir / "data"), *flags])
         if not self.url:
             self.stop()
             raise RuntimeError(f"leased agent did not start:\n{self.output}")

@@ -11,7 +11,6 @@ from limits.storage import storage_from_string
 
 import leased
 import leased.limits_storage
-from leased._errors import error_for
 
 STRATEGIES = limits.strategies.STRATEGIES
 DAY = 86400
@@ -96,17 +95,3 @@ def test_fractional_costs_round_up(strategy, storages):
     assert [limiter.hit(item, cost=n) for n in (1.5, 0.1, 0.1)] == [True, True, False]
     with pytest.raises(leased.Invalid, match="cost: is -1"):
         limiter.hit(item, cost=-1)
-
-
-def test_an_agent_without_first_hit_windows(storages, monkeypatch, caplog):
-    call = leased._transport.Transport.call
-
-    async def old_agent(transport, request):
-        if "first_hit" in request.body["limit"]:
-            raise error_for({"code": "invalid", "detail": 'body: unknown field "first_hit"'})
-        return await call(transport, request)
-
-    monkeypatch.setattr("leased._transport.Transport.call", old_agent)
-    limiter = STRATEGIES["fixed-window"](storages()[1])
-    assert [limiter.hit(limits.parse("1/day")) for _ in range(2)] == [True, False]
-    assert caplog.text.count("upgrade the agent") == 1

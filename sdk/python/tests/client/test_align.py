@@ -3,7 +3,6 @@
 import time
 
 import pytest
-from client_support import response
 
 from leased import Invalid, Limit
 
@@ -50,11 +49,8 @@ def test_invalid_alignments(fields, message):
         Limit(amount=1, **fields)
 
 
-def test_an_unknown_zone_and_an_old_agent_are_named(connect, client, serve, name):
+def test_an_unknown_zone_is_named(client, name):
     limit = Limit(amount=1, align="day", zone="Mars/Olympus")
     for options in {"inline": limit}, {"limits": [limit]}:
         with pytest.raises(Invalid, match="Mars/Olympus"):
             client.budget(name, **options).decide()
-    old = serve(response(400, code="invalid", detail='body: unknown field "align"'))
-    with pytest.raises(Invalid, match="upgrade the agent"):
-        connect(old.url).budget(name, inline=limit).decide()

@@ -60,7 +60,7 @@ def test_only_the_prompt_is_sent_and_only_once(connect, serve):
     class Answer(pydantic.BaseModel):
         city: str
 
-    restart = response(503, code="unavailable", detail="shutting down")
+    restart = response(503, code="unavailable", subcode="shutting_down")
     server = serve(restart, ESTIMATE, restart, response())
     arguments = {
         "messages": [ChatCompletionMessage(role="assistant", content="a")],

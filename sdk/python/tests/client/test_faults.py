@@ -174,8 +174,7 @@ def test_the_agent_asks_for_the_body_on_an_idle_connection(client, name, monkeyp
         ({"subcode": "queue_full", "detail": "reworded"}, True),
         ({"subcode": "cluster_slow", "detail": "reworded"}, True),
         ({"subcode": "other", "detail": "too many requests are waiting"}, False),
-        ({"detail": "too many requests are waiting or hold slots"}, True),  # from 0.4.0
-        ({"detail": "the maximum of 9 handles is open"}, False),
+        ({"detail": "too many requests are waiting"}, False),
     ],
 )
 def test_the_subcode_of_an_error_overrides_its_text(connect, serve, error, repeated):

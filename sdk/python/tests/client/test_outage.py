@@ -232,7 +232,7 @@ def test_the_refused_connection_of_another_call_shows_a_restart(serve, monkeypat
 
 
 def test_a_waiting_call_survives_a_rolling_restart_behind_one_address(connect, serve):
-    stopping = response(503, code="unavailable", detail="leased: the server is shutting down")
+    stopping = response(503, code="unavailable", subcode="shutting_down")
     api = connect(serve(*[stopping] * 6, OK).url, fail_open=True).budget("b")
     assert not api.wait().failed_open
 
@@ -722,7 +722,7 @@ def test_the_share_of_an_idle_key_follows_an_edit(connect, serve, amount, edited
     assert admitted_in_outage(api, key="idle") == want
 
 
-def test_limits_of_an_agent_that_names_no_parents_count_a_call_once(connect, serve):
+def test_limits_with_one_metric_and_period_count_a_call_once(connect, serve):
     policy = {"policy": "share", "limits": share(6)["limits"] + share(4)["limits"]}
     api = connect(serve(response(on_outage=policy), BAD_GATEWAY).url).budget("b")
     assert api.decide() and admitted_in_outage(api) == 4

@@ -183,13 +183,6 @@ def test_a_refused_edit_keeps_the_stored_budget(client, observer, name, caplog, 
     assert "refused" in caplog.text
 
 
-def test_an_older_agent_has_no_schema(connect, serve):
-    status = response(limits=[{"metric": "requests", "kind": "window"}])
-    server = serve(response(matches=False), status, response())
-    assert connect(server.url).budget("b", tpm=9).decide(5)
-    assert server.requests[-1][1]["cost"] == {"requests": 1}
-
-
 def test_the_mismatch_warning_names_the_difference(observer, name, caplog):
     keyed = observer.budget(name, tpm=2, keyed=True)
     keyed.status(key="a")

@@ -98,13 +98,6 @@ def test_a_long_wait_is_repeated_at_the_agent(connect, serve, method, timeout):
     assert HOUR * 1000 < server.requests[-1][1]["timeout_ms"] <= 24 * HOUR * 1000
 
 
-def test_an_old_agent_gets_waits_of_ten_minutes(connect, serve):
-    rejected = response(400, code="invalid", detail="timeout_ms: is 3599999, must be in 1..600000")
-    server = serve(rejected, DENIED, response())
-    assert connect(server.url).budget("api").wait(timeout=HOUR)
-    assert [body["timeout_ms"] <= 600_000 for _, body, _ in server.requests] == [False, True, True]
-
-
 @pytest.mark.parametrize("connections", [0, 1])
 def test_an_unlimited_wait_outlasts_a_block_but_not_too_large(
     connect, serve, monkeypatch, no_reports, connections
@@ -124,18 +117,16 @@ def test_a_poll_outlasts_a_slow_cluster(connect, serve, monkeypatch, no_reports)
 @pytest.mark.parametrize("method", METHODS)
 def test_a_wait_outlasts_a_slow_cluster(connect, serve, method):
     """The agent reports it at the end of a time slice, and while its queue is full."""
-    detail = "the cluster responds, but has not decided in time"
-    server = serve(response(503, code="overloaded", detail=detail), response())
+    server = serve(response(503, code="overloaded", subcode="cluster_slow"), response())
     assert admit(connect(server.url, retries=0).budget("api"), method)
 
 
 @pytest.mark.parametrize("method", METHODS)
-@pytest.mark.parametrize("state", ["waiting or hold slots", "in flight"])
 def test_a_call_polls_while_the_agents_queue_is_full(
-    connect, serve, monkeypatch, no_reports, method, state
+    connect, serve, monkeypatch, no_reports, method
 ):
     monkeypatch.setattr("leased._wait_queue.POLL_ONLY_FOR", HOUR)
-    full = response(503, code="overloaded", detail=f"too many requests are {state}")
+    full = response(503, code="overloaded", subcode="queue_full")
     server = serve(full, DENIED, response())
     decision = admit(connect(server.url, retries=0, fail_open=True).budget("api"), method)
     assert decision and not decision.failed_open
