@@ -17,8 +17,8 @@ fail() {
 # A missing tool is reported before the long build, and before the previous release is deleted.
 clients=${CLIENTS:-all}
 [[ $clients =~ ^(all|python|none)$ ]] || fail "CLIENTS is '$clients': it must be all, python or none"
-[[ $clients == none ]] || python3 -c 'import tomllib' 2>/dev/null ||
-	fail "the wheels and npm packages need Python 3.11 or later: install it, or set CLIENTS=none"
+[[ $clients == none ]] || python3 -c 'import hatchling' 2>/dev/null ||
+	fail "the wheels and npm packages need Python with hatchling: run make release, or set CLIENTS=none"
 [[ $clients != all ]] || npm --version &>/dev/null ||
 	fail "the npm packages need npm: install it, or set CLIENTS=python"
 

@@ -10,8 +10,8 @@ platforms: ## check that all packages compile on every platform of a release; SA
 		$(if $(SAMPLE),linux/386 linux/arm darwin/arm64 windows/amd64,$(PLATFORMS))
 
 .PHONY: release
-release: ## archives, images, wheels, npm and Debian packages for PLATFORMS=, and checksums, in release/
-	deploy/release.sh "$(VERSION)" $(PLATFORMS)
+release: $(if $(filter none,$(CLIENTS)),,$(PYTHON_BUILD_TOOLS)) ## archives, images, wheels, npm and Debian packages for PLATFORMS=, and checksums, in release/
+	PATH="$(CURDIR)/$(dir $(PYTHON_BUILD_TOOLS))bin:$$PATH" deploy/release.sh "$(VERSION)" $(PLATFORMS)
 
 .PHONY: image
 image: ARCH ?= $(shell go env GOARCH)

@@ -4,6 +4,7 @@
 NODE_SDKS := test/e2e/callers/node_modules/.installed
 TYPESCRIPT_TOOLS := sdk/typescript/node_modules/.installed
 PYTHON_SDKS := bin/python/.installed
+PYTHON_BUILD_TOOLS := bin/python-build/.installed
 PYTHON_BIN := $(CURDIR)/bin/python/bin
 
 .PHONY: install-sdks
@@ -14,13 +15,14 @@ $(NODE_SDKS) $(TYPESCRIPT_TOOLS): %/node_modules/.installed: %/package-lock.json
 	touch $@
 
 $(PYTHON_SDKS): test/e2e/callers/requirements.txt sdk/python/requirements-dev.txt
-	@rm -rf bin/python
+$(PYTHON_SDKS) $(PYTHON_BUILD_TOOLS): sdk/python/requirements-build.txt
+	@rm -rf $(@D)
 	if command -v micromamba >/dev/null; then
-		micromamba create --yes --quiet --prefix "$(CURDIR)/bin/python" \
+		micromamba create --yes --quiet --prefix "$(CURDIR)/$(@D)" \
 			--override-channels --channel conda-forge python=3.11 pip $$(cat $^)
 	else
-		python3 -m venv bin/python
-		bin/python/bin/python3 -m pip install --quiet $(addprefix --requirement=,$^)
+		python3 -m venv $(@D)
+		$(@D)/bin/python3 -m pip install --quiet $(addprefix --requirement=,$^)
 	fi
 	touch $@
 

@@ -4,19 +4,26 @@ deploy/release.sh runs this program. SOURCE_DATE_EPOCH is the time of the commit
 """
 
 import argparse
+import gzip
+import io
 import itertools
 import json
 import os
+import shutil
 import subprocess
 import sys
+import tarfile
 import tempfile
 from pathlib import Path
 from typing import NamedTuple
 
-from leased_build import PROJECT, Files, client_files, read_files, write_tarball, write_wheel
-from leased_version import versions
+from leased_version import PROJECT, client_sources, versions
 
 TYPESCRIPT = PROJECT.parent / "typescript"
+_MTIME = 315_619_200  # 1980-01-02: files that are older cannot be added to a zip archive
+
+Files = dict[str, bytes]
+"""The contents of an archive, by path."""
 
 
 class Platform(NamedTuple):
@@ -76,7 +83,7 @@ def compile_typescript() -> Files:
         subprocess.run(["npm", "ci", *flags], cwd=TYPESCRIPT, check=True)
     with tempfile.TemporaryDirectory() as directory:
         subprocess.run(["node", "build.mjs", Path(directory, "dist")], cwd=TYPESCRIPT, check=True)
-        return read_files(Path(directory), "dist/**/*.*")
+        return _read_files(Path(directory), "dist/**/*.*")
 
 
 def write_packages(out: Path, described: str, javascript: Files, binaries: dict[str, Path]) -> None:
@@ -84,20 +91,36 @@ def write_packages(out: Path, described: str, javascript: Files, binaries: dict[
 
     The keys of `binaries` are those of PLATFORMS.
     """
-    python = client_files()
     contents = itertools.chain(
-        python.values(), javascript.values(), map(Path.read_bytes, binaries.values())
+        client_sources(), javascript.values(), map(Path.read_bytes, binaries.values())
     )
     version = versions(described, int(os.environ.get("SOURCE_DATE_EPOCH") or 0), contents)
-    write_wheel(out, version.pep440, python)
+    _write_wheel(out, version.pep440)
     if javascript:
         _write_npm(out, version.semver, javascript, None)
     for target, path in binaries.items():
         platform = PLATFORMS[target]
-        binary = {platform.binary: path.read_bytes()}
-        write_wheel(out, version.pep440, python | binary, platform.wheel_tags)
+        _write_platform_wheel(out, version.pep440, platform, path)
         if javascript:
-            _write_npm(out, version.semver, javascript | binary, platform)
+            files = javascript | {platform.binary: path.read_bytes()}
+            _write_npm(out, version.semver, files, platform)
+
+
+def _write_wheel(out: Path, version: str, **variables: str) -> None:
+    variables |= {"LEASED_WHEEL_VERSION": version, "SOURCE_DATE_EPOCH": str(_MTIME)}
+    command = [sys.executable, "-B", "-m", "hatchling", "build", "--target=wheel"]
+    command.append(f"--directory={out.resolve()}")
+    subprocess.run(command, cwd=PROJECT, env=os.environ | variables, check=True)
+
+
+def _write_platform_wheel(out: Path, version: str, platform: Platform, binary: Path) -> None:
+    tag = "py3-none-" + ".".join(sorted(platform.wheel_tags))
+    with tempfile.TemporaryDirectory() as directory:
+        # The wheel takes the script's name and mode from the file.
+        script = Path(directory, Path(platform.binary).name)
+        shutil.copyfile(binary, script)
+        script.chmod(0o755)
+        _write_wheel(out, version, LEASED_WHEEL_BINARY=str(script), LEASED_WHEEL_TAG=tag)
 
 
 def _write_npm(out: Path, version: str, files: Files, platform: Platform | None) -> None:
@@ -111,8 +134,28 @@ def _write_npm(out: Path, version: str, files: Files, platform: Platform | None)
         manifest["preferUnplugged"] = True  # Yarn cannot run a binary inside its zip cache
         suffix = f"{platform.os}-{platform.cpu}"
     metadata = {"package.json": f"{json.dumps(manifest, indent=2)}\n".encode()}
-    metadata |= read_files(TYPESCRIPT, "README.md", "LICENSE")
-    write_tarball(out / f"leased-{version}-{suffix}.tgz", "package", metadata | files)
+    metadata |= _read_files(TYPESCRIPT, "README.md", "LICENSE")
+    _write_tarball(out / f"leased-{version}-{suffix}.tgz", metadata | files)
+
+
+def _write_tarball(path: Path, files: Files) -> None:
+    """Write a reproducible npm package. Files below `bin/` are executable."""
+    with (
+        path.open("wb") as file,
+        gzip.GzipFile("", "wb", compresslevel=6, fileobj=file, mtime=0) as compressed,
+        tarfile.open(fileobj=compressed, mode="w") as archive,
+    ):
+        for name, data in files.items():
+            entry = tarfile.TarInfo(f"package/{name}")
+            entry.size, entry.mtime = len(data), _MTIME
+            entry.mode = 0o755 if name.startswith("bin/") else 0o644
+            archive.addfile(entry, io.BytesIO(data))
+
+
+def _read_files(root: Path, *patterns: str) -> Files:
+    """Return the files below `root` that match the glob patterns, in a fixed order."""
+    paths = sorted(path for pattern in patterns for path in root.glob(pattern))
+    return {path.relative_to(root).as_posix(): path.read_bytes() for path in paths}
 
 
 if __name__ == "__main__":

@@ -1,10 +1,15 @@
 """Converts a build's version to package versions that sort as the commits do."""
 
 import hashlib
+import os
 import re
+import subprocess
 import time
 from collections.abc import Iterable
+from pathlib import Path
 from typing import NamedTuple
+
+PROJECT = Path(__file__).resolve().parents[1]
 
 # Builds without a version tag are development versions of this release.
 NEXT_RELEASE = "0.6.0"
@@ -57,6 +62,40 @@ def versions(described: str, epoch: int, contents: Iterable[bytes]) -> Versions:
         return tag
     post, label = int(distance or 0), _label(commit, digest and f"dirty.{digest}")
     return Versions(f"{tag.pep440}.post{post}+{label}", f"{successor}.{post}.{label}")
+
+
+def source_version() -> str:
+    """Return the version of this checkout or plain directory, unless a release has set one.
+
+    hatchling calls it, except in a source distribution, which records its version.
+    """
+    if version := os.environ.get("LEASED_WHEEL_VERSION"):
+        return version
+    described, epoch = "", ""
+    if _git("rev-parse", "--show-prefix") == "sdk/python/":  # not vendored in another repository
+        # The rules of deploy/version.sh, which needs bash.
+        describe, tag = ("describe", "--tags", "--dirty"), f"v{NEXT_RELEASE}"
+        described = (
+            _git(*describe, "--exact-match", "--match=v[0-9]*")
+            or _git(*describe, f"--match={tag}", f"--match={tag}-*")
+            or _git(*describe, "--always", "--abbrev=8", "--exclude=*")
+        )
+        epoch = _git("log", "-1", "--no-show-signature", "--format=%ct")
+    return versions(described or "dev", int(epoch or 0), client_sources()).pep440
+
+
+def client_sources() -> list[bytes]:
+    """Return the contents of the client's modules, in a fixed order."""
+    return [path.read_bytes() for path in sorted(PROJECT.glob("src/leased/**/*.py"))]
+
+
+def _git(*args: str) -> str:
+    """Return the output of a git command, or "" without git or a repository."""
+    try:
+        output = subprocess.check_output(["git", *args], cwd=PROJECT, stderr=subprocess.DEVNULL)
+    except (OSError, subprocess.CalledProcessError):
+        return ""
+    return output.decode().strip()
 
 
 def _digest(contents: Iterable[bytes]) -> str:

@@ -17,9 +17,8 @@ from packaging.metadata import Metadata
 from packaging.utils import parse_wheel_filename
 from packaging.version import Version
 
-from leased_build import PROJECT
 from leased_release import PLATFORMS, TYPESCRIPT, write_packages
-from leased_version import NEXT_RELEASE, versions
+from leased_version import NEXT_RELEASE, PROJECT, versions
 
 ROOT = PROJECT.parents[1]
 HISTORY = """dev fffffff 0123456 0123456-dirty 1234e56 my_Build/007 v0.99 v1.0.0-snapshot.01

@@ -5,6 +5,7 @@ import re
 import shutil
 import subprocess
 import sys
+import sysconfig
 import tempfile
 import time
 import venv
@@ -12,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from leased_build import PROJECT, build_sdist
+from leased_version import PROJECT
 
 ROOT = PROJECT.parents[1]
 BINARY = os.environ["LEASED_BIN"]
@@ -42,10 +43,13 @@ class Sandbox:
         assert done.returncode == status, done.stdout + done.stderr
         return (done.stderr if status else done.stdout).strip()
 
-    def pip_install(self, *args):
-        self.run(
-            sys.executable, "-m", "pip", "--python", self.python, "install", "--no-index", *args
-        )
+    def pip_install(self, *args, **variables):
+        pip = [sys.executable, "-m", "pip", "--python", self.python]
+        self.run(*pip, "install", "--no-index", *args, **variables)
+
+    def pip_install_source(self, *args):
+        """Build with the hatchling of this environment, which pip would otherwise download."""
+        self.pip_install("--no-build-isolation", *args, PYTHONPATH=sysconfig.get_path("purelib"))
 
     def npm_install(self, file):
         self.run("npm", "install", "--offline", "--ignore-scripts", file)
@@ -152,10 +156,10 @@ def test_pure_npm_package(sandbox, release):
 
 def test_pip_installs_and_upgrades_from_a_git_url(sandbox, repository):
     url = f"git+{repository.as_uri()}#subdirectory=sdk/python"
-    sandbox.pip_install("--no-compile", url)
+    sandbox.pip_install_source("--no-compile", url)
     (repository / "sdk/python/src/leased/added.py").touch()
     commit(sandbox, repository)
-    sandbox.pip_install(url)
+    sandbox.pip_install_source(url)
     sandbox.run(sandbox.python, "-c", "import leased.added")
     sandbox.check_pure_client("python")
 
@@ -169,9 +173,11 @@ def test_npm_installs_from_a_git_url(sandbox, repository):
 
 
 def test_editable_install_of_the_source_distribution(sandbox):
-    name = build_sdist(sandbox.root)
-    shutil.unpack_archive(sandbox.root / name, sandbox.root)
-    source = sandbox.root / name.removesuffix(".tar.gz")
-    sandbox.pip_install("--editable", source)
+    build = [sys.executable, "-m", "hatchling", "build", "--target=sdist"]
+    subprocess.run([*build, f"--directory={sandbox.root}"], cwd=PROJECT, check=True)
+    (archive,) = sandbox.root.glob("leased-*.tar.gz")
+    shutil.unpack_archive(archive, sandbox.root)
+    source = sandbox.root / archive.name.removesuffix(".tar.gz")
+    sandbox.pip_install_source("--editable", source)
     found = sandbox.run(sandbox.python, "-c", "import leased; print(leased.__file__)")
     assert found == str(source / "src/leased/__init__.py")
