@@ -266,8 +266,8 @@ func TestQueueDepthIsAuthorizedByAccount(t *testing.T) {
 		a.call("backlog", backlogOf("x", 10, bob, ann), auth, "Bearer ann")
 		a.call("backlog", backlogOf("x", 100, bob, ann))
 
-		ann := cluster.Client(client.WithToken("ann"), client.TokenInPlainText())
-		direct := ann.Internal().Queues()
+		annClient := cluster.Client(client.WithToken("ann"), client.TokenInPlainText())
+		direct := annClient.Internal().Queues()
 		other := queuedepth.AccountOf("users", "bob", nil)
 		direct.Join(other, nil, nil)
 		time.Sleep(time.Second) //nolint:forbidigo // virtual time
