@@ -43,15 +43,15 @@ func (m method) waitsFor(w *world, v client.Verdict) bool {
 	return v == client.Pending || !decides && (v == client.Denied || v == client.Unavailable)
 }
 
-var directMethods = regexp.MustCompile(`^client\.Key(edLimiter)?\.(Decide|Wait)(Cost)?(Key)?$`)
+var directMethods = regexp.MustCompile(`^client\.Key\.(Decide|Wait)(Cost)?$`)
 
 // decidesKeyDirectly reports whether the method admits a key without opening it.
 func (m method) decidesKeyDirectly() bool { return directMethods.MatchString(m.name) }
 
 // notAdmissions are the methods that ask for no admission. Meter is tested by its Spend.
 var notAdmissions = []string{
-	"Close", "For", "ForLabels", "Key", "KeyBlocked", "Meter", "OutagePolicy", "Quota", "Quotas",
-	"Record", "Reservations", "Status", "WithAmount",
+	"Close", "For", "ForLabels", "Internal", "Key", "KeyBlocked", "Meter", "OutagePolicy", "Quota",
+	"Quotas", "Record", "Reservations", "Status", "WithAmount",
 }
 
 // allMethods returns every exported method of the limiters that asks for an admission.
@@ -118,7 +118,7 @@ func admitVariants(admit method) (all []method) {
 func (m method) call(w *world) (d client.Decision, err error) {
 	w.t.Helper()
 	work := func(context.Context) (client.Cost, error) { return nil, nil }
-	candidates := []any{w.context(), key, w.cost, client.Cost{metric: w.cost}, work}
+	candidates := []any{w.context(), w.cost, client.Cost{metric: w.cost}, work}
 	if m.request != nil {
 		r := *m.request
 		r.Cost = client.Cost{metric: w.cost}
