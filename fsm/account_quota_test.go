@@ -45,7 +45,7 @@ func (s *crowdedKeys) makeUp(at budget.Instant, client uint64) (n int, last Resu
 // TestMadeUpKeysLeaveRoom: a program that made up keys, and closed its sessions, once had all
 // accounts, and until their windows ended nobody's new key got credits.
 func TestMadeUpKeysLeaveRoom(t *testing.T) {
-	s := newCrowdedKeys(MakersSince)
+	s := newCrowdedKeys(version6)
 	n, last := s.makeUp(0, 7)
 	if want := "accounts: this client has about 100, and may have no more than 4 times as many as " +
 		"are free of 125"; n != 100 || last.Code != CodeFull || last.Detail != want {
@@ -89,11 +89,11 @@ func TestMadeUpKeysLeaveRoom(t *testing.T) {
 // TestAccountsBeforeTheirMakersCount: by earlier rules the table is as large as it was, for
 // whoever comes first. What was made then counts for nobody later.
 func TestAccountsBeforeTheirMakersCount(t *testing.T) {
-	s := newCrowdedKeys(MakersSince - 1)
+	s := newCrowdedKeys(version6 - 1)
 	if n, last := s.makeUp(0, 7); n != 100 || last.Detail != "accounts: 100 is the most" {
 		t.Errorf("one client has %d accounts: %+v, want all", n, last)
 	}
-	s.do(0, upgradeTo(MakersSince))
+	s.do(0, upgradeTo(version6))
 	if n, _ := s.makeUp(0, 7); n != 20 {
 		t.Errorf("after the upgrade it has %d more, want 20", n)
 	}
@@ -103,7 +103,7 @@ func TestAccountsBeforeTheirMakersCount(t *testing.T) {
 // nobody is refused before all clients together have as many accounts as one may have.
 func TestClientsTogetherHaveWhatOneMay(t *testing.T) {
 	for clients := range uint64(3) {
-		s := newCrowdedKeys(MakersSince)
+		s := newCrowdedKeys(version6)
 		s.bounds.accounts, s.bounds.sampled = 2000, sampledKeys
 		for i := range uint64(s.bounds.accounts) {
 			if r := s.ask(0, 1+i%(clients+1), fmt.Sprint("tenant-", i)); r.Code != CodeDone {

@@ -32,7 +32,7 @@ func (s *State) Apply(index, term uint64, e Entry) []Result {
 	s.index, s.term, s.revised, s.freed, s.low, s.upgraded =
 		index, term, s.revised[:0], s.freed[:0], s.low[:0], false
 	s.audited = nil // not reused, because the node retains the previous slice
-	s.leapAnnounced, s.leapApplied = false, false
+	s.leapAnnounced, s.leapApplied, s.converted = false, false, false
 	var results []Result
 	switch {
 	case e.Open:
@@ -49,7 +49,7 @@ func (s *State) Apply(index, term uint64, e Entry) []Result {
 		}
 		results = make([]Result, len(e.Commands))
 		for i := range e.Commands {
-			results[i] = s.applyAndAudit(i, &e.Commands[i])
+			results[i] = s.applyAndAudit(&e.Commands[i])
 			if s.calendar.LeapDue(s.t) { // the command has announced it, or ended the last lease
 				s.advance(s.t)
 			}
@@ -104,11 +104,8 @@ func (s *State) applyCommand(c Command) Result {
 	if reason := c.invalidReason(); reason != "" {
 		return Result{Code: CodeInvalid, Detail: reason}
 	}
-	if g := s.version.checkGates(c, onApply); g != nil {
-		if c.Acquire != nil {
-			s.session(c.Acquire.Session) // even a rejected Acquire ends a session that no longer fits
-		}
-		return g.rejection(s.version)
+	if rejection, rejected := s.rejectEarlyField(&c); rejected {
+		return rejection
 	}
 	switch {
 	case c.Decide != nil:

@@ -59,9 +59,6 @@ func AuditActions() []string { return audit.Actions() }
 // budgets.
 func AuditViewOf(g access.Grants) func(AuditRecord) (AuditRecord, bool) { return audit.ViewOf(g) }
 
-// HasAudit reports whether the cluster version keeps a history and accepts Command.Actor.
-func (s *State) HasAudit() bool { return s.version.has(featureAudit) }
-
 // AuditHistory returns the current history, in constant time.
 func (s *State) AuditHistory() AuditHistory { return s.audit.History() }
 
@@ -70,7 +67,7 @@ func (s *State) Audit(q AuditQuery) []AuditRecord { return s.AuditHistory().Find
 
 // checkAudit checks the audit log, which must be empty before the version that introduced it.
 func checkAudit(s *State) error {
-	if s.audit.LastID() > 0 && !s.HasAudit() {
+	if s.audit.LastID() > 0 && !s.version.has(featureAudit) {
 		return fmt.Errorf("there is an audit history at version %d", s.version)
 	}
 	return s.audit.Check()

@@ -9,12 +9,6 @@ import (
 // This file reads the state before and after each administrative command. Package audit turns the
 // difference into records.
 
-// Audited is an audit record of the entry that was applied last.
-type Audited struct {
-	Command int // the index of its command in the entry
-	Record  AuditRecord
-}
-
 // Administrative reports whether c changes the configuration, and so should have an Actor. That
 // holds for every command that limiters and the nodes' own housekeeping do not send.
 func (c *Command) Administrative() bool {
@@ -23,9 +17,9 @@ func (c *Command) Administrative() bool {
 		c.Capacity == nil && c.AddObjectSecret == nil && c.SetObjectOwners == nil && c.Shadow == nil
 }
 
-// applyAndAudit applies command i of an entry and records what it changed. Before version 7 the
-// records are only reported to the node, for its log.
-func (s *State) applyAndAudit(i int, c *Command) Result {
+// applyAndAudit applies a command and records what it changed. Before version 7 the records are
+// not stored.
+func (s *State) applyAndAudit(c *Command) Result {
 	if !c.Administrative() || c.invalidReason() != "" {
 		return s.applyCommand(*c)
 	}
@@ -39,10 +33,10 @@ func (s *State) applyAndAudit(i int, c *Command) Result {
 			r.Actor = c.Actor.Bounded()
 		}
 		dropped := s.Restoring() && s.audit.EvictsImported(r, s.origin.LastAuditID)
-		if s.HasAudit() && !dropped {
+		if s.version.has(featureAudit) && !dropped {
 			r.ID = s.audit.Append(r)
 		}
-		s.audited = append(s.audited, Audited{i, r})
+		s.audited = append(s.audited, r)
 	}
 	return result
 }

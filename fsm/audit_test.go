@@ -21,7 +21,7 @@ func auditText(t *testing.T, s *State) string {
 	t.Helper()
 	var lines []string
 	for _, a := range s.audited {
-		r := a.Record
+		r := a
 		if !slices.Contains(AuditActions(), r.Action) {
 			t.Errorf("AuditActions lacks %s", r.Action)
 		}
@@ -171,7 +171,7 @@ func TestAuditOfABackupFitsVersion9(t *testing.T) {
 		{ID: 2, Category: "import", Changes: make([]backup.AuditChange, 100)},
 	} {
 		load := importOf(backup.Batch{Ledger: backup.Ledger{Audit: []backup.AuditRecord{r}}})
-		if res, _ := fsmOf(newState(upgradeTo(version9))).Gate(load); res.Code != CodeVersion {
+		if res, _ := fsmOf(newState(upgradeTo(version9))).PrepareProposal(load); res.Code != CodeVersion {
 			t.Errorf("record %d: got %s, want a refusal", r.ID, show(res))
 		}
 	}

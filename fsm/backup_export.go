@@ -10,15 +10,15 @@ import (
 	"github.com/leased-io/leased/fsm/internal/usage"
 )
 
-// HasLedger reports whether backups of this cluster version have a ledger.
-func (s *State) HasLedger() bool { return s.version.has(featureBackupLedger) }
-
 // BackupUsage returns the usage of a budget's long limits at now, for at most MaxUsagePage accounts
 // from a cursor on. More is false after the last page. Commands may be applied between pages: no
 // account is missed, and if one is returned twice, the later value is the newer one.
 func (s *State) BackupUsage(
 	name string, cursor UsageCursor, now budget.Instant,
 ) (page []budget.CarriedUsage, next UsageCursor, more bool) {
+	if !s.version.has(featureStagedRestore) { // an offline backup of an old data directory
+		return nil, UsageCursor{}, false
+	}
 	return s.ledger.ExportUsage(name, cursor, MaxUsagePage, max(now, s.t))
 }
 
@@ -81,6 +81,9 @@ var ledgerSections = [...]func(*ledgerExport) LedgerStatus{
 // twice is newer the second time. A backup reads the first page before BackupUsage and the others
 // after it. It then has the effect of every credit whose id it has.
 func (s *State) ExportLedger(cursor *LedgerCursor, now budget.Instant) (backup.Page, LedgerStatus) {
+	if !s.version.has(featureBackupLedger) { // an offline backup of an old data directory
+		return backup.Page{}, LedgerDone
+	}
 	if cursor.Section < 0 || cursor.Section >= len(ledgerSections) ||
 		cursor.Section > 0 && cursor.Epoch != s.epoch ||
 		cursor.Position.Row < 0 || cursor.Position.Category < 0 {

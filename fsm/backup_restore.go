@@ -133,7 +133,7 @@ func (s *State) takeOver(c *TakeOver) Result {
 	if c.WindowTime > 0 {
 		s.origin.Phase = c.WindowTime - time.Duration(s.t)
 	}
-	if s.HasLedger() {
+	if s.version.has(featureBackupLedger) {
 		s.origin.Wall = s.usage.WallTime(s.t)
 	}
 	if len(c.Access) > 0 {

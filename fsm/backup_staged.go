@@ -115,6 +115,3 @@ func (s *State) resizeBucket(p *policy, i int, c ledger.OverrideRequest) Result 
 	b.Limits[i] = fitted
 	return s.storeBudget(p, b)
 }
-
-// RecoverySince is the first version with staged restores, whose backups have usage.
-const RecoverySince = Version(featureStagedRestore)

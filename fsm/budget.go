@@ -166,19 +166,6 @@ func (s *State) canRemove(limits []*ledger.Limit) bool {
 	return s.Counts().Graves+s.ledger.RemovalRecords(limits) <= s.bounds.tombstones
 }
 
-// clampPlans makes the plans of all budgets fit their token buckets, which cluster version 7 did
-// not always enforce.
-func (s *State) clampPlans() {
-	for _, name := range s.BudgetNames() {
-		p := s.budgets[name]
-		def := p.definition()
-		if clamped := def.ClampPlans(); !clamped.Equal(def) {
-			p.Plans = clamped.Plans
-			s.revise(p)
-		}
-	}
-}
-
 // revise assigns the next revision to a budget, and so to its descendants, after a change that
 // affects all keys.
 func (s *State) revise(p *policy) { s.nextRevision(p, nil) }

@@ -5,17 +5,14 @@ import "github.com/leased-io/leased/budget"
 // FreeCapacity is how much the state can still store.
 type FreeCapacity struct {
 	Budgets, RemovedLimits, KeySettings int
-	HasKeySettings, HasSources          bool // the cluster version has them
 }
 
 // FreeCapacity returns how much the state can still store.
 func (s *State) FreeCapacity() FreeCapacity {
 	return FreeCapacity{
-		Budgets:        s.bounds.budgets - len(s.budgets),
-		RemovedLimits:  s.bounds.tombstones - s.Counts().Graves,
-		KeySettings:    s.KeyCounts("").Room,
-		HasKeySettings: s.version.has(featureKeySettings),
-		HasSources:     s.HasSources(),
+		Budgets:       s.bounds.budgets - len(s.budgets),
+		RemovedLimits: s.bounds.tombstones - s.Counts().Graves,
+		KeySettings:   s.KeyCounts("").Room,
 	}
 }
 
@@ -24,9 +21,6 @@ func (s *State) FreeCapacity() FreeCapacity {
 // removed plans, or the calendar, which the leader updates on demand. A dependent command follows
 // changes of its hierarchy, which is therefore not checked.
 func (s *State) CheckChange(c Command, dependent bool) Result {
-	if res := s.CheckVersion(c); res.Code != CodeDone {
-		return res
-	}
 	if c.PutBudget != nil {
 		return s.checkPut(c.PutBudget.Budget.Canonical(), c.PutBudget.Expect, dependent)
 	}

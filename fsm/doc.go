@@ -14,8 +14,7 @@
 //     The commands of an entry from another epoch are answered with CodeStaleEpoch.
 //  2. Cluster time T becomes the later of T and the entry's stamp (R4). Limits whose windows have
 //     ended roll. Sessions, reservations, debts, credits and overrides that are due expire.
-//  3. State.applyCommand runs each command in order. It rejects those that are malformed or need a
-//     later cluster version.
+//  3. State.applyCommand runs each command in order. It rejects those that are malformed.
 //  4. An Acquire has one limit request (lease.Ask) for each limit that it needs credits from.
 //     State.acquire (acquire.go) finds the session, and answers a retry from the session's last
 //     decision (R8). Otherwise it applies the request's returns (leases.go).
@@ -67,15 +66,16 @@
 //
 // While a cluster is upgraded its members run different releases, and a restart replays entries
 // that an older release wrote. So whatever changes what an entry does applies only from a Version
-// that no release has yet, which is version 10. The features and gates in features.go belong to
-// versions 2 to 9, and get no additions.
+// that no release has yet, which is version 10. The features in features.go belong to versions 2
+// to 9, and get no additions. Versions below MinServingVersion only replay: no code outside this
+// package and the trace checker depends on them.
 //
 //  1. An addition needs no check in Apply. A new command or field takes the next CBOR key with
 //     omitempty, and a line in testdata/command_fields.list. The leader keeps it out of the log
-//     until the version is 10, in adaptToVersion9 (version10.go).
+//     until the version is 10, in FSM.PrepareProposal (version10.go).
 //  2. A changed rule is a new command where possible, and the old handler moves whole to
 //     replay_v9.go. Otherwise Version.before10 selects the old rule, which moves there too.
-//  3. Upgrade converts the state (State.convertToVersion10), so that live code reads one shape.
+//  3. Upgrade converts the state (upgrade.go), so that live code reads one shape.
 //     Leave new state out of a snapshot while it is empty, so that older states keep their bytes.
 //  4. The leader computes heuristics, and writes the numbers into the command. The digest covers
 //     codes, IDs and amounts, but no texts or hints (digest.go).

@@ -22,8 +22,7 @@ type Entry struct {
 	// Stamp is the leader's cluster clock, 0..MaxStamp, read when the batch was closed (R1).
 	Stamp    budget.Instant `cbor:"3,keyasint,omitempty"`
 	Commands []Command      `cbor:"4,keyasint,omitempty"`
-	// Wall is the leader's wall time at Stamp, or 0. It only labels the hours of the usage history,
-	// and may be set only if FSM.RecordsUsage is true.
+	// Wall is the leader's wall time at Stamp, or 0. It only labels the hours of the usage history.
 	Wall budget.Calendar `cbor:"5,keyasint,omitempty"`
 }
 

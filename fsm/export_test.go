@@ -16,6 +16,8 @@ import (
 var (
 	// Sample returns how many of a full run's n cases to run.
 	Sample = sample
+	// DropUnloggable invalidates the commands that no leader could have logged at a version.
+	DropUnloggable = dropUnloggable
 	// FSMOf returns an FSM that continues from a state.
 	FSMOf = fsmOf
 	// CheckedTrace returns a sink, and a function that passes its events to the twin.

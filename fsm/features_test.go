@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	_ "embed"
 	"fmt"
 	"go/ast"
 	"go/constant"
@@ -12,218 +13,78 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
+	"sync"
 	"testing"
-	"time"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/budget/access"
-	"github.com/leased-io/leased/budget/backup"
-	"github.com/leased-io/leased/internal/direct"
-	"github.com/leased-io/leased/internal/shadow"
-	"github.com/leased-io/leased/internal/spend"
-	"github.com/leased-io/leased/lease"
-	"github.com/leased-io/leased/lease/parts"
 	"github.com/leased-io/leased/test/tier"
 )
 
-// gatedCommands has, for each gate, a valid command that sets the gate's field and succeeds in
-// gateTestState at the gate's version.
-func gatedCommands() map[string]Command {
-	operators := []access.Client{{Name: "ops", Operate: true}}
-	creditors := []access.Client{{Name: "ops", Operate: true, Credit: []access.Scope{{Budget: "b"}}}}
-	backers := []access.Client{{Name: "ops", Operate: true, Backup: true}}
-	partial := func() []lease.Return { return []lease.Return{{Lease: 1, Amount: 1, Keep: 2}} }
-	owned, counted := reserveOf(2, "b", 1), reserveOf(2, "unused", 1)
-	owned.Reserve.Whom.Owner, counted.Reserve.Whom.Client = "ops", 7
-	timed, ofParent := reserveOf(2, "b", 1), reserveOf(2, "b", 1)
-	timed.Reserve.TTL, ofParent.Reserve.Whom.Parent = time.Second, true
-	sourced := reserveOf(2, "b", 1)
-	sourced.Reserve.Whom.Source = &Source{Host: "h"}
-	honoring := reserveOf(2, "b", 1)
-	honoring.Reserve.HonorsShadowMode = true
-	lowered := reserveOf(2, "b", 1)
-	lowered.Reserve.Whom.Amount = 1000
-	acquire := func(r lease.Request) Command {
-		r.Session, r.Seq, r.Revision = 1, 2, 1
-		return Command{Acquire: &r}
-	}
-	takeOver := func(c TakeOver) Command {
-		c.Backup = backupID('a')
-		return Command{TakeOver: &c}
-	}
-	return map[string]Command{
-		"PutBudget.Budget.Limits.Blocked": put("b", hourly(0).ZeroBlocks()),
-
-		"SetLimit.Block":       {SetLimit: &SetLimit{Budget: "b", Metric: "m", Block: true}},
-		"PutAccess":            {PutAccess: &PutAccess{Clients: operators}},
-		"TakeOver.Access":      takeOver(TakeOver{Access: operators}),
-		"TakeOver.Cluster":     takeOver(TakeOver{Cluster: strings.Repeat("a", ClusterIDLen)}),
-		"TakeOver.Removed":     takeOver(TakeOver{Removed: []Removed{{Out: time.Hour}}}),
-		"OpenSession.Client":   {OpenSession: &OpenSession{Budget: "b", Client: 7}},
-		"OpenSession.Owner":    {OpenSession: &OpenSession{Budget: "b", Owner: "ops"}},
-		"Acquire.Ended":        acquire(lease.Request{Ended: []uint64{1}}),
-		"Acquire.Spent":        acquire(lease.Request{Spent: []lease.Spent{{Lease: 1, Amount: 1}}}),
-		"Acquire.Returns.Keep": acquire(lease.Request{Returns: partial()}),
-		"Return.Returns.Keep":  {Return: &Return{Session: 1, Returns: partial()}},
-		"Reserve":              reserveOf(2, "b", 1),
-		"Settle":               settleOf(1, 1),
-		"Reserve.Instead":      replacing(1, reserveOf(2, "b", 1)),
-		"Reserve.Whom.Owner":   owned,
-		"Reserve.Whom.Client":  counted,
-
-		"OpenSession.Source":  {OpenSession: &OpenSession{Budget: "b", Source: &Source{Host: "h"}}},
-		"Reserve.Whom.Source": sourced,
-		"OpenSession.Amount":  {OpenSession: &OpenSession{Budget: "b", Amount: 5}},
-		"Reserve.Whom.Amount": lowered,
-
-		"Actor":         {DeleteBudget: &DeleteBudget{Name: "unused"}, Actor: &Actor{Client: "ops"}},
-		"RecordCluster": {RecordCluster: &RecordCluster{Members: []ClusterMember{{ID: "n1"}}}},
-
-		"OpenSession.Parent":     parentOn("keyed"),
-		"Reserve.Whom.Parent":    ofParent,
-		"Acquire.Open":           opening(3, 1, 3, "alice", 1),
-		"Acquire.Asks.TTL":       acquire(lease.Request{Asks: []lease.Ask{{Want: 1, TTL: time.Second}}}),
-		"Acquire.Asks.Due":       acquire(lease.Request{Asks: []lease.Ask{{Want: 1, Due: 1}}}),
-		"Acquire.Asks.HeldBelow": acquire(lease.Request{Asks: []lease.Ask{{Want: 1, HeldBelow: 1}}}),
-		"Acquire.Asks.Reserved":  acquire(lease.Request{Asks: []lease.Ask{{Want: 1, Reserved: 1}}}),
-		"Acquire.Spent.Early": acquire(lease.Request{
-			Spent: []lease.Spent{{Lease: 1, Amount: 1, Early: time.Second}}}),
-		"Reserve.TTL":      timed,
-		"Reserve.Cost.N=0": reserveOf(2, "b", 0),
-
-		"Reserve.HonorsShadowMode": honoring,
-
-		"Acquire.Parts.Cooldown": acquire(lease.Request{
-			Parts: []lease.PartsAsk{{Limit: 1, Cooldown: parts.Cooldown{1}}}}),
-		"Capacity":     withMemory(MinAccountMemory),
-		"Return.Parts": {Return: &Return{Session: 1, Parts: []lease.PartsAsk{{Limit: 1}}}},
-		"Return.Spent": {Return: &Return{Session: 1, Spent: []lease.Spent{{Lease: 1, Amount: 1}}}},
-
-		"Acquire.Parts":       acquire(lease.Request{Parts: []lease.PartsAsk{{Limit: 1, Want: 1}}}),
-		"Acquire.Corrections": acquire(lease.Request{Corrections: []lease.Correction{{Life: 1}}}),
-		"Return.Corrections":  {Return: &Return{Session: 1, Corrections: []lease.Correction{{Life: 1}}}},
-
-		"SetKeys": setKeysOf("keyed", budget.KeyAll, budget.KeySettings{Key: "k", Blocked: true}),
-
-		"PutBudget.Budget.Plans": putWithPro(20, hourly(10)),
-		"PutBudget.Budget.History": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "b",
-			Limits: []budget.Limit{hourly(10)}, History: &budget.History{}}}},
-		"PutBudget.Budget.Limits.Burst=1": put("b", budget.Limit{Metric: "m",
-			Kind: budget.KindBucket, Amount: 600, Per: time.Minute, Burst: 1}),
-		"PutBudget.Budget.Rules.Regional": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "r",
-			Limits: []budget.Limit{hourly(10)},
-			Rules:  budget.Rules{Regional: budget.Regional{Survive: time.Minute}}}}},
-		"PutBudget.Budget.Rules.DefaultMetric": ruled("r",
-			budget.Rules{Unlimited: []string{"hits"}, DefaultMetric: "hits"}, hourly(10)),
-		"PutBudget.Budget.Owner": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "b",
-			Limits: []budget.Limit{hourly(10)}, Owner: budget.Owner{Fleet: "f"}}}},
-		"PutBudget.Budget.Sources": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "b",
-			Limits: []budget.Limit{hourly(10)}, Sources: []budget.Source{{Kind: "code", Record: "r"}}}}},
-		"SetKeys.Fields=8": {SetKeys: &SetKeys{Budget: "keyed", Fields: budget.KeyRecord,
-			Keys: []budget.KeySettings{{Key: "a"}}}},
-		"SetKeys.Keys.Record": {SetKeys: &SetKeys{Budget: "keyed", Fields: budget.KeyRecord,
-			Keys: []budget.KeySettings{{Key: "a", Record: "r"}}}},
-
-		"Credit":                   {Credit: &Credit{ID: "a", Budget: "b", Reset: true}},
-		"CreateVirtualKeys":        createKeys("a"),
-		"RevokeVirtualKeys":        revokeKeys("a"),
-		"SetObjectOwners":          {SetObjectOwners: &access.ObjectIndex{SinceUnix: 1}},
-		"AddObjectSecret":          {AddObjectSecret: &AddObjectSecret{Secret: make([]byte, 32)}},
-		"PutAccess.Clients.Credit": {PutAccess: &PutAccess{Clients: creditors}},
-		"TakeOver.Access.Credit":   takeOver(TakeOver{Access: creditors}),
-		"PutAccess.Clients.Backup": {PutAccess: &PutAccess{Clients: backers}},
-		"TakeOver.Access.Backup":   takeOver(TakeOver{Access: backers}),
-
-		"TakeOver.Lineage":    takeOver(TakeOver{Lineage: Lineage{ID: backupID('a')[:32]}}),
-		"TakeOver.WindowTime": takeOver(TakeOver{WindowTime: time.Hour}),
-		"Resume.Budget":       {Resume: &Resume{Budget: "b"}},
-		"TakeOver.Staged":     takeOver(TakeOver{Staged: true}),
-		"TakeOver.Adopt":      takeOver(TakeOver{Staged: true, Adopt: true}),
-		"Load":                finishStaged,
-		"Resume":              resumeUsage,
-		"Load.Batch":          importOf(backup.Batch{Ledger: backup.Ledger{Until: 1}}),
-
-		"Load.Batch.Ledger.Phases": importOf(backup.Batch{Ledger: backup.Ledger{
-			Phases: []backup.Phase{{Budget: "b", Metric: "m", Per: time.Hour}}}}),
-
-		"PutBudget.Budget.Limits.FirstHit": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "b",
-			Limits: []budget.Limit{{Metric: "m", Amount: 1, Per: time.Hour, FirstHit: true}}}}},
-		"Load.Batch.Ledger.CreditIDs.Limits.Limit.FirstHit": importOf(backup.Batch{
-			Ledger: backup.Ledger{CreditIDs: []backup.CreditID{{Limits: []backup.LimitCredit{
-				{Limit: budget.Limit{Metric: "m", Kind: budget.KindWindow, FirstHit: true}}}}}}}),
-
-		"Calendar.Rewind": calendarCommand(SetCalendar{Revision: 1, Rewind: time.Hour}),
-
-		"Spend.Entries.Headroom": {Spend: &spend.Report{Seq: 1,
-			Entries: []spend.Entry{{Account: spender, Headroom: 1}}}},
-		"Spend.Asks.Headroom": {Spend: &spend.Report{Seq: 1,
-			Asks: []spend.Ask{{Account: spender, Hold: 1, Headroom: 1}}}},
-		"Spend.Closing": {Spend: &spend.Report{Seq: 1, Closing: true}},
-
-		"Shadow": {Shadow: &shadow.Report{Seq: 1}},
-		"Spend":  {Spend: &spend.Report{Seq: 1}},
-		"Decide": {Decide: &direct.Batch{Sessions: []direct.Session{{ID: 1, Revision: 1}}}},
-	}
-}
-
-// gateTestState applies c at version v, and describes the state after it. Unless c is part of a
-// restore, the state has a lease and, if the version allows, a reservation and parent session 3.
-func gateTestState(v Version, field string, c Command) (Result, string) {
-	s := newState(upgradeTo(v))
-	s.bounds.sampled = 1
-	switch {
-	case strings.HasPrefix(field, "Load"):
-		s.applyAt(0, gatedCommands()["TakeOver.Staged"])
-	case field == "Calendar.Rewind":
-		s.applyAt(0, calendarCommand(SetCalendar{Leap: time.Duration(usageStart.UnixNano())}))
-	case strings.HasPrefix(field, "Resume"):
-		s.applyAt(0, gatedCommands()["TakeOver.Staged"], put("b", hourly(10)), finishStaged)
-	case !strings.HasPrefix(field, "TakeOver"):
-		s.applyAt(0, put("b", hourly(10)), put("unused", hourly(10)), sessionOn("b", ""),
-			ask(1, 1, 1, 5), reserveOf(1, "b", 1), keyed(put("keyed", hourly(10))), parentOn("keyed"))
-	}
-	res := s.applyAt(0, c)[0]
-	return res, showState(s) + "clients " + strconv.Itoa(len(s.clients)+len(sampledAccounts(s)))
-}
-
-// TestGates checks each gate at each version. Below the gate's version, the field neither passes
-// FSM.Gate nor has an effect in Apply. From that version on, it passes both.
-func TestGates(t *testing.T) {
-	for _, g := range gates {
-		for v := version1; v <= LatestVersion; v++ {
-			c, proposed := gatedCommands()[g.field], gatedCommands()[g.field]
-			if !isSetAt(reflect.ValueOf(c), g.field) {
-				t.Fatalf("%s: gatedCommands has no command that sets the field", g.field)
-			}
-			rejection, rejected := fsmOf(newState(upgradeTo(v))).Gate(proposed)
-			logged := !rejected && isSetAt(reflect.ValueOf(proposed), g.field)
-			if logged != v.has(g.feature) || rejected && rejection.Code != CodeVersion {
-				t.Errorf("%s at version %d: reaches the log: %t, %s", g.field, v, logged, show(rejection))
-			}
-			res, got := gateTestState(v, g.field, c)
-			if v.has(g.feature) {
-				if res.Code != CodeDone {
-					t.Errorf("%s at version %d: got %s, want done", g.field, v, show(res))
-				}
-				continue
-			}
-			if g.inHandler && res.Code == CodeInvalid { // as an older release rejects the value
-				res = rejection
-			}
-			if res.Code == CodeVersion {
-				proposed = Command{} // which is invalid and changes nothing
-			}
-			_, want := gateTestState(v, g.field, proposed)
-			if got != want || rejected && !reflect.DeepEqual(res, rejection) {
-				t.Errorf("%s at version %d: got %s and\n%s\nwant\n%s", g.field, v, show(res), got, want)
-			}
+// listedFields returns the versions in testdata/command_fields.list by field. A field is a path
+// from Command, and "Path=value" is one value of an enumeration.
+var listedFields = sync.OnceValue(func() map[string]Version {
+	listed := map[string]Version{}
+	for line := range strings.Lines(commandFields) {
+		var version Version
+		var field string
+		if _, err := fmt.Sscan(line, &version, &field); err == nil { // otherwise a comment
+			listed[field] = version
 		}
 	}
+	return listed
+})
+
+//go:embed testdata/command_fields.list
+var commandFields string
+
+// screenedFields returns the fields that leaders kept out of the log before their versions, without
+// those that are only as new as the field around them. Apply handles the others at any version.
+var screenedFields = sync.OnceValue(func() map[string]Version {
+	screened := maps.Clone(listedFields())
+	maps.DeleteFunc(screened, func(field string, version Version) bool {
+		outer := field[:max(0, strings.LastIndexAny(field, ".="))]
+		return version <= max(version1, listedFields()[outer]) || slices.Contains([]string{
+			"TakeOver.Cluster", "TakeOver.Removed", "Acquire.Ended", "Acquire.Returns.Keep",
+			"Return.Returns.Keep", "Reserve.Whom.Client"}, field)
+	})
+	return screened
+})
+
+// dropUnloggable replaces each command of an entry that bypasses the leader by one that is invalid,
+// and so changes nothing. v is the version before the entry. It reports whether there was any.
+func dropUnloggable(v Version, commands []Command) (dropped bool) {
+	for i, c := range commands {
+		if c.Upgrade != nil && c.invalidReason() == "" {
+			v = max(v, c.Upgrade.Version)
+		}
+		if bypassesLeader(v, c) {
+			commands[i], dropped = Command{}, true
+		}
+	}
+	return dropped
 }
 
-// isSetAt reports whether a value has a non-zero field at a path, in the form of gate.field.
+// bypassesLeader reports whether c is a valid command that no leader could have logged at version
+// v, which is too old to serve. What Apply does with such a command is undefined.
+func bypassesLeader(v Version, c Command) bool {
+	if v.CanServe() || c.invalidReason() != "" {
+		return false
+	}
+	if c.PutBudget != nil && c.PutBudget.Budget.Paced() && !v.has(featurePacedBuckets) ||
+		c.SetKeys != nil && c.SetKeys.Fields&budget.KeyRecord != 0 {
+		return true
+	}
+	command := reflect.ValueOf(&c)
+	for field, version := range screenedFields() {
+		if v < version && isSetAt(command, field) {
+			return true
+		}
+	}
+	return false
+}
+
+// isSetAt reports whether a value has a non-zero field at a path, in the form of listedFields.
 func isSetAt(v reflect.Value, field string) bool {
 	switch {
 	case field == "" || v.IsZero():
@@ -246,34 +107,18 @@ func isSetAt(v reflect.Value, field string) bool {
 }
 
 // TestCommandFieldsAreListed fails for a command, a field at any depth or a value of an enumeration
-// that testdata/command_fields.list lacks, or lists with another version than gates gives it.
+// that testdata/command_fields.list lacks, and for one of version 10 that is not tested as such.
 func TestCommandFieldsAreListed(t *testing.T) {
-	data, err := os.ReadFile("testdata/command_fields.list")
-	if err != nil {
-		t.Fatal(err)
-	}
-	listed := map[string]Version{}
-	for line := range strings.Lines(string(data)) {
-		if words := strings.Fields(line); len(words) > 0 && words[0] != "#" {
-			listed[words[1]] = Version(scan(t, words[0], strconv.Atoi))
-		}
-	}
+	listed := maps.Clone(listedFields())
 	for _, field := range fieldsOf(reflect.TypeFor[Command](), "", newSources(t)) {
-		version := version1
-		for _, g := range gates {
-			if isWithin(field, g.field) {
-				version = max(version, Version(g.feature))
-			}
-		}
+		tested := false
 		for added := range version10Commands() {
-			if isWithin(field, added) {
-				version = version10
-			}
+			tested = tested || isWithin(field, added)
 		}
-		if want, ok := listed[field]; !ok {
-			t.Errorf("%s is new: handle it in adaptToVersion9, and list it with version 10", field)
-		} else if version != want {
-			t.Errorf("%s is of version %d, but passes the gates at version %d", field, want, version)
+		if version, ok := listed[field]; !ok {
+			t.Errorf("%s is new: handle it in PrepareProposal, and list it with version 10", field)
+		} else if tested != (version == version10) {
+			t.Errorf("%s is of version %d; it is in version10Commands: %t", field, version, tested)
 		}
 		delete(listed, field)
 	}
@@ -282,7 +127,7 @@ func TestCommandFieldsAreListed(t *testing.T) {
 	}
 }
 
-// isWithin reports whether a path, in the form of gate.field, is outer or lies below it.
+// isWithin reports whether a path, in the form of listedFields, is outer or lies below it.
 func isWithin(path, outer string) bool {
 	return strings.HasPrefix(strings.ReplaceAll(path, "=", ".")+".",
 		strings.ReplaceAll(outer, "=", ".")+".")

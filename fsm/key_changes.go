@@ -54,7 +54,7 @@ func (s *State) reviseKey(p *policy, key string) { s.reviseKeys(p, []string{key}
 // reviseKeys is revise after a change of 1..maxKeyChanges keys. A network counts as all keys.
 func (s *State) reviseKeys(p *policy, keys []string) {
 	if keys[0] == "" || !s.version.has(featureKeyChanges) ||
-		s.ResolvesNames() && slices.ContainsFunc(keys, keymatch.IsIndexed) {
+		s.version.has(featureCallerNames) && slices.ContainsFunc(keys, keymatch.IsIndexed) {
 		s.revise(p)
 		return
 	}
@@ -181,7 +181,8 @@ func (s *State) KeyChangesAfter(name string, after uint64, most int) KeyChanges 
 // the accounts of later alternatives themselves, except those up to 0.4.0. So the watch names
 // those of addresses and hashes, which are what such alternatives usually have.
 func (s *State) accountsToNotify(p *policy, key string) []string {
-	if _, isAddress := keymatch.Network(key); s.ResolvesNames() && (isAddress || key[0] == '%') {
+	_, isAddress := keymatch.Network(key)
+	if s.version.has(featureCallerNames) && (isAddress || key[0] == '%') {
 		return keymatch.Accounts(p.template, key)
 	}
 	return []string{key}
@@ -202,7 +203,7 @@ func keyChangesOK(s *State) error {
 			ok = ok && k.Key != "" && k.Revision > c.Since && (i == 0 || c.Keys[i-1].Key < k.Key)
 			latest = max(latest, k.Revision)
 		}
-		if !ok || latest != p.revision || c.Records != 0 && !s.HasSources() {
+		if !ok || latest != p.revision || c.Records != 0 && !s.version.has(featureSources) {
 			return fmt.Errorf("budget %q has revision %d and the key changes %+v", name, p.revision, *c)
 		}
 	}

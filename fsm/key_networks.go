@@ -27,23 +27,3 @@ func (p *policy) changesNetworkRate(changes []keys.Change) bool {
 	}
 	return false
 }
-
-// convertKeySettings follows the upgrade to version 10. It applies the amounts of networks to their
-// members, and revises the budget if that may change the limits of a session. So may a block for
-// all keys, which now outranks overrides.
-func (s *State) convertKeySettings(p *policy) {
-	var networks []netip.Prefix
-	for key, k := range p.settings.After("") {
-		if !k.SameAmounts(nil) {
-			networks = appendNetwork(networks, key)
-		}
-	}
-	s.ledger.ChangeNetworks(p.Name, networks, p.settings.ResolveByNetwork)
-	changed := len(networks) > 0
-	for _, l := range p.states {
-		changed = changed || l.BlocksAllKeys() && p.settings.Overrides(l.Lineage()) > 0
-	}
-	if changed {
-		s.revise(p)
-	}
-}

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/keys"
@@ -47,32 +46,6 @@ func (s *State) adaptAccounts(p *policy, accounts []string, change func()) {
 		after := p.settings.Own(account)
 		p.settings.Pin(account, before[i])
 		s.ledger.ChangeKey(p.Name, account, before[i], after, p.settings.Unpin)
-	}
-}
-
-// startCallerNames applies the settings of names to their accounts after the upgrade to version 9.
-// It revises only the budgets in which that may concern a session.
-func (s *State) startCallerNames() {
-	concerned := map[*policy]bool{}
-	for _, ss := range s.sessions { // in any order
-		if sc, fits := s.scopeOf(ss); fits && sc.hierarchy != nil && ss.Family == nil {
-			for i, p := range sc.policies {
-				_, isAddress := keymatch.Network(sc.keys[i])
-				concerned[p] = concerned[p] || isAddress || strings.Contains(sc.keys[i], "%")
-			}
-		}
-	}
-	for _, name := range s.BudgetNames() {
-		p := s.budgets[name]
-		var accounts []string
-		for key := range p.settings.After("") {
-			accounts = append(accounts, p.bucketsOf(key)...)
-		}
-		slices.Sort(accounts)
-		s.adaptAccounts(p, slices.Compact(accounts), func() { p.settings.ResolveByName(p.template) })
-		if p.settings.Len() > 0 && concerned[p] {
-			s.revise(p)
-		}
 	}
 }
 

@@ -35,7 +35,7 @@ func (s *State) KeySettings(name, key string, now budget.Instant) (budget.KeySet
 }
 
 // EffectiveSettings returns the settings that apply to an account at now, and the other keys that
-// they come from. Package keymatch has the rules, which apply if ResolvesNames.
+// they come from. Package keymatch has the rules.
 func (s *State) EffectiveSettings(
 	name, account string, now budget.Instant,
 ) (k budget.KeySettings, sources []string) {
@@ -46,9 +46,6 @@ func (s *State) EffectiveSettings(
 	k = p.describeKey(account, p.settings.Effective(account), max(now, s.t))
 	return k, p.settings.Sources(account)
 }
-
-// ResolvesNames reports whether the settings of a name or a network apply to its accounts.
-func (s *State) ResolvesNames() bool { return s.version.has(featureCallerNames) }
 
 // ListKeySettings returns the settings of at most n keys after cursor, in the byte order of keys.
 // The empty cursor is the beginning. Next is the cursor of the next page, or empty after the last.

@@ -327,7 +327,9 @@ func TestRandomLeapsPassTheChecker(t *testing.T) {
 		for step := range uint64(120) {
 			r.now = r.now.Add(time.Duration(rnd.Int64N(int64(8 * time.Second))))
 			s := sessions[rnd.IntN(len(sessions))]
-			res := r.run(r.randomCommand(rnd, s, step), r.randomCommand(rnd, s, step))
+			commands := []Command{r.randomCommand(rnd, s, step), r.randomCommand(rnd, s, step)}
+			dropUnloggable(r.a.version, commands)
+			res := r.run(commands...)
 			switch {
 			case res.Session != 0:
 				sessions = append(sessions[max(0, len(sessions)-2):], res.Session)

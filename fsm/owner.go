@@ -2,9 +2,6 @@ package fsm
 
 import "github.com/leased-io/leased/budget"
 
-// HasOwners reports whether the cluster version stores the owners of budgets.
-func (s *State) HasOwners() bool { return s.version.has(featureOwners) }
-
 // BudgetsVersion returns a positive number that grows whenever a budget is created, changed or
 // deleted. A deletion assigns no revision, so it subtracts the budgets; a creation adds 2 - 1.
 func (s *State) BudgetsVersion() uint64 { return 1 + 2*s.last.Revision - uint64(len(s.budgets)) }

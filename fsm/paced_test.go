@@ -16,22 +16,23 @@ func TestPacedBuckets(t *testing.T) {
 	for name, c := range map[string]struct {
 		command Command
 		key     string
-		before  Code
 	}{
-		"budget": {putWithPro(6000, paced), "k", CodeVersion},
-		"plan":   {plan, "pro", CodeVersion},
+		"budget": {putWithPro(6000, paced), "k"},
+		"plan":   {plan, "pro"},
 		"all keys": {Command{SetLimit: &SetLimit{Budget: "b", Metric: "m", Amount: 6000, Burst: 1}},
-			"k", CodeInvalid},
+			"k"},
 		"one key": {Command{SetLimit: &SetLimit{Budget: "b", Metric: "m", Key: "k", Amount: 6000,
-			Burst: 1}}, "k", CodeInvalid},
+			Burst: 1}}, "k"},
 		"key settings": {Command{SetKeys: &SetKeys{Budget: "b", Fields: budget.KeyOverrides,
 			Keys: []budget.KeySettings{{Key: "k", Overrides: []budget.KeyOverride{override}}}}},
-			"k", CodeInvalid},
+			"k"},
 	} {
 		r := openReplicas(t)
 		r.mustApply(t, 0, upgradeTo(version7), putWithPro(6000, plain), assignKeys("pro", "pro"))
-		if got := r.at(t, 0, c.command)[0]; got.Code != c.before {
-			t.Errorf("%s at version 7: got %s", name, show(got))
+		if !bypassesLeader(version7, c.command) {
+			if got := r.at(t, 0, c.command)[0]; got.Code != CodeInvalid {
+				t.Errorf("%s at version 7: got %s", name, show(got))
+			}
 		}
 		r.mustApply(t, 0, upgradeTo(version8))
 		r.mustApply(t, sec(1), c.command)

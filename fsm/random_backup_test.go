@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"reflect"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,7 +23,9 @@ var comparisons = []func(source, restored *fsm.State){compareAccess, compareBudg
 // checkBackup backs up a state through the API, restores the file into a new cluster, and compares
 // the two. Time stands still meanwhile.
 func checkBackup(t *testing.T, source *fsm.State) {
-	if source.Version() == 9 { // drops what is overdue, as the upgrade below would
+	// A node upgrades an old state before it serves. At version 9 this drops what is overdue, as the
+	// upgrade below would.
+	if source.Version() <= 9 {
 		source = upgradedCopy(source, 9)
 	}
 	restored := newClusterLike(source)
@@ -120,20 +121,11 @@ func compareAccess(source, restored *fsm.State) {
 	mustEqual("object owners", was, is)
 }
 
-// comparableKeys returns the accounts that have the same settings in both states. A cluster that is
-// restored at version 9 gives accounts the settings of their names, which an earlier one does not.
-func comparableKeys(source, restored *fsm.State, b budget.Budget) []string {
-	return slices.DeleteFunc(accountKeys(b, allCallerNames), func(key string) bool {
-		_, inherited := restored.EffectiveSettings(b.Name, key, restored.T())
-		return len(inherited) > 0 && !source.ResolvesNames()
-	})
-}
-
 // compareBudgets compares the definitions, and the settings, limits and usage of each key.
 func compareBudgets(source, restored *fsm.State) {
 	mustEqual("budgets", source.BudgetNames(), restored.BudgetNames())
 	for _, b := range source.Budgets(source.T()) {
-		for _, key := range comparableKeys(source, restored, b.Budget) {
+		for _, key := range accountKeys(b.Budget, allCallerNames) {
 			was, _ := source.Budget(b.Budget.Name, key)
 			is, _ := restored.Budget(b.Budget.Name, key)
 			what := fmt.Sprintf("budget %q key %q", b.Budget.Name, key)
@@ -171,8 +163,7 @@ func definition(b budget.Budget) budget.Budget {
 // long limits only. It lacks the charges that belong to no key: those under an earlier key
 // template, and the residual charge of a swept limit.
 func hasUsage(s *fsm.State, b budget.Budget, i int, key string) bool {
-	return s.Version() >= fsm.RecoverySince && b.Limits[i].Long() && s.HasPlainUsage(b.Name, i) &&
-		!s.HasOnlyResidual(b.Name, i, key)
+	return b.Limits[i].Long() && s.HasPlainUsage(b.Name, i) && !s.HasOnlyResidual(b.Name, i, key)
 }
 
 // compareUsage compares an account of a limit that the budget defines as put.

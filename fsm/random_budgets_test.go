@@ -201,10 +201,10 @@ func (w *world) putBudget(name string) budget.Budget {
 		b.Weights, b.History = moneyWeights(w.moneyWeight), nil
 	}
 	// This draws no number, so that known seeds keep their logs.
-	if len(b.Limits) == 2 && w.state.HasOwners() {
+	if len(b.Limits) == 2 && w.state.Version() >= 8 {
 		b.Owner = budget.Owner{Source: "b.yaml", Fleet: "f", Digest: b.Limits[0].Metric, Created: true}
 	}
-	if len(b.Limits) > 1 && w.state.HasSources() {
+	if len(b.Limits) > 1 && w.state.Version() >= 9 {
 		b.Sources = []budget.Source{
 			{Kind: b.Limits[0].Metric, Name: "b.yaml", Version: "1", Record: b.Template}}
 	}
@@ -315,7 +315,7 @@ func (w *world) setKeys() {
 		}
 		c.Keys = append(c.Keys, k)
 	}
-	if revision%2 == 1 && w.state.HasSources() { // draws no number, so known seeds keep their logs
+	if revision%2 == 1 && w.state.Version() >= 9 { // draws no number, so known seeds keep their logs
 		c.Fields |= budget.KeyRecord
 		for i := range c.Keys {
 			c.Keys[i].Record = c.Keys[i].Plan

@@ -84,11 +84,8 @@ func (w *world) loadBalances() {
 
 // compareLedgers reads both states as their users do, and not through the export.
 func compareLedgers(source, restored *fsm.State) {
-	if !source.HasLedger() {
-		return
-	}
 	for _, b := range source.Budgets(source.T()) {
-		for _, key := range comparableKeys(source, restored, b.Budget) {
+		for _, key := range accountKeys(b.Budget, allCallerNames) {
 			compareBalances(source, restored, b.Budget, key)
 		}
 	}

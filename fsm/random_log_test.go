@@ -214,6 +214,8 @@ func (w *world) withActor(c fsm.Command) fsm.Command {
 
 // apply completes a step with an entry and random checks, and applies it.
 func (w *world) apply(e fsm.Entry, s step) []fsm.Result {
+	e.Commands = slices.Clone(e.Commands)
+	fsm.DropUnloggable(w.state.Version(), e.Commands)
 	data, err := fsm.EncodeEntry(e)
 	if err != nil {
 		failf("encode: %v", err)

@@ -76,30 +76,6 @@ func (f *FSM) RecentIndex(index uint64) uint64 {
 // Rights returns State.Rights without waiting for an entry that is being applied.
 func (f *FSM) Rights() *access.Rights { return f.rights.Load() }
 
-// Gate adapts a command to the cluster version, and must be called before the command is proposed.
-// It clears optional fields, in place, that members of an older release could not decode. If the
-// command depends on such a field, Gate returns the result to send to the caller instead, and true.
-func (f *FSM) Gate(c Command) (rejection Result, is bool) {
-	if version := Version(f.version.Load()); version.before10() {
-		if unsupported := adaptToVersion9(c); unsupported != "" {
-			return needsVersion(unsupported, version10, version), true
-		}
-	}
-	return f.checkGates(c, onProposal)
-}
-
-// TooEarly returns the result with which the cluster version makes Apply reject a command, or false
-// if there is none. Unlike Gate, it does not modify the command.
-func (f *FSM) TooEarly(c Command) (rejection Result, is bool) { return f.checkGates(c, onApply) }
-
-func (f *FSM) checkGates(c Command, at stage) (Result, bool) {
-	version := Version(f.version.Load())
-	if g := version.checkGates(c, at); g != nil {
-		return g.rejection(version), true
-	}
-	return Result{}, false
-}
-
 // publishLocked updates the copies of the state's rights and version.
 func (f *FSM) publishLocked() {
 	f.rights.Store(f.state.Rights())
@@ -152,7 +128,9 @@ type Applied struct {
 	Epoch uint64
 	Index uint64
 	// Audit describes the changes that the entry made to the configuration.
-	Audit []Audited
+	Audit []AuditRecord
+	// Upgraded is set if the entry has raised the version of a cluster that was in use.
+	Upgraded bool
 }
 
 // Apply decodes and applies a log entry. An entry that cannot be decoded, or needs rules that this
@@ -205,7 +183,7 @@ func (f *FSM) apply(index, term uint64, e Entry) (Applied, effects) {
 		f.waitlist.queues.QueueGrants(changed.grants)
 	}
 	return Applied{Results: results, T: f.state.T(), Epoch: f.state.Epoch(),
-		Index: f.state.Index(), Audit: f.state.audited}, changed
+		Index: f.state.Index(), Audit: f.state.audited, Upgraded: f.state.converted}, changed
 }
 
 // maxVoters bounds the ids in one event, so that it fits a line of a trace: 128 ids of at most 64

@@ -17,10 +17,7 @@ func TestSessionsLeaveRoom(t *testing.T) {
 	open := func(at budget.Instant, client uint64) Result {
 		return s.applyAt(at, Command{OpenSession: &OpenSession{Budget: "b", Client: client}})[0]
 	}
-	if r := open(0, 7); r.Code != CodeVersion {
-		t.Errorf("before its version: got %+v", r)
-	}
-	s.applyAt(0, upgradeTo(ClientsSince))
+	s.applyAt(0, upgradeTo(version4))
 
 	fill := func(client uint64, at budget.Instant) (n int, last Result) {
 		for last = open(at, client); last.Code == CodeDone; last = open(at, client) {
@@ -54,7 +51,7 @@ func TestSessionsLeaveRoom(t *testing.T) {
 // others a quarter of what they need. In a budget that programs share, they have all of it once
 // their demand is known.
 func TestOneThatReturnsNothing(t *testing.T) {
-	s := newState(upgradeTo(ClientsSince), Command{PutBudget: &PutBudget{Budget: budget.Budget{
+	s := newState(upgradeTo(version4), Command{PutBudget: &PutBudget{Budget: budget.Budget{
 		Name:    "b",
 		Limits:  []budget.Limit{{Metric: "requests", Amount: 100, Per: 10 * time.Second}},
 		Sharing: &budget.Sharing{By: clientLabel}}}})

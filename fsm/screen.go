@@ -32,8 +32,7 @@ func (w *Waitlist) Screen(cmds []Command) (results []Result) {
 	w.queues.Screen(func(tx *unreplicated.Tx, view unreplicated.View, now budget.Instant) {
 		s := view.(stateView).s
 		// An override that is due ends with the next entry, which may also forget a retired limit.
-		current := s.version.has(featureTimedLeases) && (s.NextExpiry() == 0 || now < s.NextExpiry()) &&
-			!s.ledger.GCDue(now)
+		current := (s.NextExpiry() == 0 || now < s.NextExpiry()) && !s.ledger.GCDue(now)
 		for i := range cmds {
 			var res Result
 			switch c := &cmds[i]; {

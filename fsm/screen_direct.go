@@ -9,9 +9,6 @@ import (
 
 // This file is Waitlist.Screen for batches of direct decisions. It only reads the state.
 
-// HasDirectDecisions reports whether the cluster version has Command.Decide.
-func (s *State) HasDirectDecisions() bool { return s.version.has(featureDirectDecisions) }
-
 // concernsBatch reports whether a batch may compete with a waiter, or be denied entirely.
 func (w *Waitlist) concernsBatch(b *direct.Batch) bool {
 	return b.Serial != 0 && len(b.Sessions) > 0 &&
@@ -44,7 +41,7 @@ func (w *Waitlist) screenBatch(
 // peekSessions returns the sessions of a batch, or nil if the batch is invalid or one of them has
 // no accounts.
 func (s *State) peekSessions(b *direct.Batch) []batchSession {
-	if !s.HasDirectDecisions() || b.Validate() != nil {
+	if b.Validate() != nil {
 		return nil
 	}
 	sessions := make([]batchSession, len(b.Sessions))

@@ -95,10 +95,6 @@ func (s *State) newSession(c *OpenSession) (ss *session, at scope, refused Resul
 	ss = &session{Budget: c.Budget, Priority: c.Priority, Client: c.Client, Owner: c.Owner,
 		Source: c.Source, Amount: c.Amount, Touched: s.t}
 	ss.setKey(c.Key, c.Labels)
-	// The gates of OpenSession also apply to Reserve.Whom, but not to a retry of a Reserve.
-	if g := s.version.checkGates(Command{OpenSession: c}, onApply); g != nil {
-		return ss, scope{}, g.rejection(s.version)
-	}
 	at, refused = s.resolve(ss)
 	if refused.Code == CodeKeyNotAllowed && ss.completeLabels(s.budgets[ss.Budget]) {
 		at, refused = s.resolve(ss)

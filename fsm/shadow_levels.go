@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/leased-io/leased/budget"
@@ -33,22 +32,6 @@ func (h *hierarchy) applyModes() {
 		// Clients of 0.4.0 and earlier ignore Level.Shadow, and would otherwise enforce this budget.
 		rules.Mode = budget.ModeShadow
 		h.rules = &rules
-	}
-}
-
-// startLevelModes follows the upgrade to version 9. Open sessions learn the modes of their levels
-// from a new revision.
-func (s *State) startLevelModes() {
-	names := slices.Sorted(maps.Keys(s.budgets))
-	for _, name := range names {
-		if s.budgets[name].Parent == "" {
-			s.rebuildHierarchies(name)
-		}
-	}
-	for _, name := range names {
-		if p := s.budgets[name]; p.hierarchy.mixed {
-			s.revise(p)
-		}
 	}
 }
 

@@ -178,10 +178,9 @@ func TestEnforcedChildOfAShadowBudget(t *testing.T) {
 	for _, mode := range []budget.Mode{budget.ModeShadow, budget.ModeLeased} {
 		w.do(Command{PutBudget: &PutBudget{Budget: budget.Budget{Name: "child", Parent: "b",
 			Keyed: true, Rules: budget.Rules{Mode: mode}, Limits: []budget.Limit{w.limit}}}})
-		child, _ := w.a.InShadowMode("child")
-		if parent, enforcedBelow := w.a.InShadowMode("b"); !parent || enforcedBelow ||
-			child != (mode == budget.ModeShadow) {
-			t.Errorf("mode %q: got child %t, parent %t, enforced %t", mode, child, parent, enforcedBelow)
+		child, parent := w.a.InShadowMode("child"), w.a.InShadowMode("b")
+		if !parent || child != (mode == budget.ModeShadow) {
+			t.Errorf("mode %q: got child %t, parent %t", mode, child, parent)
 		}
 	}
 }

@@ -11,10 +11,6 @@ import (
 // This file stores the records of which configuration has written which setting: Budget.Sources and
 // KeySettings.Record. They are opaque to the cluster, and have no effect on decisions.
 
-// HasSources reports whether the cluster version stores the sources of budgets and the records of
-// keys.
-func (s *State) HasSources() bool { return s.version.has(featureSources) }
-
 // KeyRecord returns the record of a key, or "".
 func (s *State) KeyRecord(name, key string) string {
 	if p := s.budgets[name]; p != nil {
@@ -60,10 +56,6 @@ func (s *State) storeSources(p *policy, sources []budget.Source) Result {
 	return Result{Code: CodeDone, Revision: p.revision, Changed: true}
 }
 
-func (c *SetKeys) hasRecords() bool {
-	return slices.ContainsFunc(c.Keys, func(k budget.KeySettings) bool { return k.Record != "" })
-}
-
 // storeKeyRecords stores the records of a SetKeys after its changes of settings, which are in the
 // order of list. It adds to res the keys of which only the record changes.
 func (s *State) storeKeyRecords(
@@ -98,7 +90,7 @@ func (s *State) reviseRecords(p *policy) {
 func (s *State) checkSources(p *policy) error {
 	records, _ := s.ListKeyRecords(p.Name, "", 1)
 	if !slices.Equal(p.Sources, p.sourcesAfter(nil)) ||
-		len(p.Sources)+len(records) > 0 && !s.HasSources() {
+		len(p.Sources)+len(records) > 0 && !s.version.has(featureSources) {
 		return fmt.Errorf("budget %q has invalid sources or records at version %d", p.Name, s.version)
 	}
 	return nil

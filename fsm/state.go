@@ -96,8 +96,9 @@ type State struct {
 
 	sink      trace.Sink       // receives the trace events; nil disables tracing
 	events    []trace.Event    // buffered, because the entry's KindEntry is written first
-	audited   []Audited        // the changes that the entry made
+	audited   []AuditRecord    // the changes that the entry made
 	upgraded  bool             // the entry raised the version
+	converted bool             // it did so in a cluster that was not new
 	revised   []string         // budgets that were changed or deleted
 	returnBuf []budget.Credits // scratch buffer for applyReturns, reused by each Acquire
 	decider   decider          // scratch buffers, reused by each Decide

@@ -1,10 +1,7 @@
 package fsm
 
 import (
-	"slices"
-
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -19,16 +16,6 @@ func (s *State) withTemplateOf(old, next budget.Budget) budget.Budget {
 		old.Template = next.Template
 	}
 	return old
-}
-
-// separateAccounts replaces the limits whose keys count the usage of other keys, after an upgrade.
-// If the table of retired limits is full, a budget keeps them until its next edit.
-func (s *State) separateAccounts() {
-	for _, name := range s.BudgetNames() {
-		if p := s.budgets[name]; slices.ContainsFunc(p.states, (*ledger.Limit).SharesUsage) {
-			s.storeBudget(p, p.definition())
-		}
-	}
 }
 
 // mayDrain reports whether a session may still return its leases once its labels no longer fit its

@@ -1,19 +1,13 @@
 package fsm
 
 import (
-	"slices"
-
 	"github.com/leased-io/leased/budget"
 )
 
-// InShadowMode reports whether a budget is in shadow mode. If it is, enforcedBelow reports that a
-// descendant is not, and so enforces the budget's limits on its own requests, as before version 9.
-func (s *State) InShadowMode(name string) (shadow, enforcedBelow bool) {
-	if p := s.budgets[name]; p == nil || !p.hierarchy.isShadow() {
-		return false, false
-	}
-	return true, !s.version.has(featureLevelModes) && slices.ContainsFunc(s.descendants(name),
-		func(below string) bool { return !s.budgets[below].hierarchy.isShadow() })
+// InShadowMode reports whether a budget is in shadow mode.
+func (s *State) InShadowMode(name string) bool {
+	p := s.budgets[name]
+	return p != nil && p.hierarchy.isShadow()
 }
 
 // Throttles returns the state of each limit of a budget for a key at now.

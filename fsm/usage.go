@@ -57,13 +57,7 @@ type UsageInfo struct {
 	// ExactFrom is the end of the last selected day of UsageQuery.Zone that the history cannot give
 	// exactly, or the zero time if there is none. State.Usage omits such days.
 	ExactFrom time.Time
-	// Rejection has CodeVersion while the cluster version has no usage history.
-	Rejection Result
 }
-
-// RecordsUsage reports whether the cluster version has a usage history. Until it does, no entry may
-// have a wall time, which members of an older release cannot decode.
-func (f *FSM) RecordsUsage() bool { return Version(f.version.Load()).has(featureUsageHistory) }
 
 // WallTime returns what the leader's wall clock showed at T, or the zero time if the log does not
 // say.
@@ -87,13 +81,6 @@ func (s *State) UsageInfo(q UsageQuery, now budget.Instant) (info UsageInfo, ok 
 	i, ok := s.usage.Info(q, max(now, s.t), s.usageConfig)
 	info = UsageInfo{Template: i.Template, Retention: i.Retention, Now: i.Now,
 		Incomplete: i.Incomplete, Evicted: i.Evicted, Zone: i.Zone, ExactFrom: i.ExactFrom}
-	g := gate{feature: featureUsageHistory, subject: "usage history"}
-	if q.Shadow {
-		g = gate{feature: featureShadowReports, subject: "a shadow report"}
-	}
-	if !s.version.has(g.feature) {
-		info.Rejection = g.rejection(s.version)
-	}
 	return info, ok
 }
 
@@ -116,7 +103,7 @@ func (s *State) UsageGaps(q UsageQuery, now budget.Instant) []backup.Gap {
 // wall time ends the gap. It changes nothing before cluster version 8. Call it only on the state
 // from which all members of a recovered cluster start.
 func (s *State) MarkRecoveryGap() {
-	if s.HasLedger() {
+	if s.version.has(featureBackupLedger) {
 		s.usage.AddGap(backup.Gap{From: s.usage.WallTime(s.t), Cause: backup.CauseRecovery})
 	}
 }
@@ -143,7 +130,7 @@ func (s *State) advanceUsage(wall budget.Calendar) {
 		newHour = s.usage.Advance(s.t)
 	}
 	// During a restore, a budget that already existed may not have the backup's retention yet.
-	if newHour && (!s.Restoring() || !s.HasLedger()) {
+	if newHour && (!s.Restoring() || !s.version.has(featureBackupLedger)) {
 		s.usage.Expire(s.t, s.usageConfig)
 		s.expireDemand()
 	}

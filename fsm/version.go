@@ -10,7 +10,8 @@ import (
 // entries before that are always replayed by the rules that they were written under.
 type Version uint32
 
-// features.go lists what versions 2 to 9 introduced. Version 10 is in version10.go.
+// features.go lists what versions 2 to 9 introduced. Version 10 is in version10.go, and
+// the conversions between versions are in upgrade.go.
 const (
 	// version1 has the rules of the first release. A log or a snapshot without a version is of it.
 	version1 Version = 1 + iota
@@ -24,6 +25,9 @@ const (
 	version9
 	version10
 
+	// MinServingVersion is the oldest version at which a cluster decides requests. The rules of
+	// earlier ones only replay logs: a leader commits an Upgrade before any other command.
+	MinServingVersion = version9
 	// LatestVersion is the newest version that this binary knows.
 	LatestVersion = version10
 )
@@ -52,66 +56,11 @@ const ClusterIDLen = 32
 // ValidClusterID reports whether id has the form of a cluster's id.
 func ValidClusterID(id string) bool { return isHex(id, ClusterIDLen) }
 
-// Upgrade raises the version of the rules, from the next command on. The leader proposes it once
-// every member runs a release that knows the version. An Upgrade to the version in force changes
-// nothing, and one to an earlier version is refused with CodeVersion.
-//
-// This command never gets other fields, and its checks never change: each release must be able to
-// read an Upgrade to a version that it does not know, and tell that it would take effect.
-type Upgrade struct {
-	Version Version `cbor:"1,keyasint"`
-	// Cluster becomes the cluster's id if it has none yet. The proposer draws a new one each time.
-	Cluster string `cbor:"2,keyasint"`
-}
-
-// invalidReason returns why c is malformed, regardless of the state, or "".
-func (c Upgrade) invalidReason() string {
-	switch {
-	case !c.Version.has(featureVersioning):
-		return fmt.Sprintf("upgrade.version: is %d, must be at least %d", c.Version, featureVersioning)
-	case !ValidClusterID(c.Cluster):
-		return fmt.Sprintf("upgrade.cluster: is %.40q, must be %d hex digits, 0-9 and a-f",
-			c.Cluster, ClusterIDLen)
-	}
-	return ""
-}
-
-// upgrade puts the rules of a later version in force.
-func (s *State) upgrade(c *Upgrade) Result {
-	switch {
-	case c.Version == s.version:
-		return Result{Code: CodeDone}
-	case c.Version < s.version:
-		return Result{Code: CodeVersion, Detail: fmt.Sprintf(
-			"upgrade.version: is %d, and version %d is in force", c.Version, s.version)}
-	}
-	if !s.version.has(featureBucketRepairs) && c.Version.has(featureBucketRepairs) {
-		s.clampPlans()
-	}
-	startsCounting := !s.version.has(featureCountedLeases) && c.Version.has(featureCountedLeases)
-	startsLevelModes := !s.version.has(featureLevelModes) && c.Version.has(featureLevelModes)
-	startsCallerNames := !s.version.has(featureCallerNames) && c.Version.has(featureCallerNames)
-	startsVersion10 := s.version.before10() && !c.Version.before10()
-	s.setVersion(c.Version)
-	if startsCounting {
-		s.calendar.AssumeLeases(s.t, s.ledger.UncountedLeasesEnd())
-	}
-	if startsCallerNames {
-		s.startCallerNames()
-	}
-	s.separateAccounts()
-	if startsLevelModes {
-		s.startLevelModes()
-	}
-	if startsVersion10 {
-		s.convertToVersion10()
-	}
-	s.upgraded = true
-	if s.cluster == "" {
-		s.cluster = c.Cluster
-		s.emitCluster()
-	}
-	return Result{Code: CodeDone, Changed: true}
+// needsVersion returns the result of a command that needs a later version than the one in force.
+func needsVersion(subject string, needed, inForce Version) Result {
+	return Result{Code: CodeVersion, Detail: fmt.Sprintf(
+		"%s: needs version %d of the cluster's rules, and version %d is in force; "+
+			"upgrade every member first", subject, needed, inForce)}
 }
 
 // ErrNewer is returned when a log or a snapshot needs a later version of the rules than

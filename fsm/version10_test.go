@@ -16,7 +16,7 @@ import (
 )
 
 // version10Commands has a command for each command, field and value that version 10 has added. The
-// keys have the form of gate.field.
+// keys have the form of listedFields.
 func version10Commands() map[string]Command {
 	relayed := func() Command {
 		c := blockKeys("b", true, "k")
@@ -40,12 +40,12 @@ func version10Commands() map[string]Command {
 // TestVersion10StaysOutOfOlderLogs checks that a member of 0.5.0 gets no entry that it cannot read.
 func TestVersion10StaysOutOfOlderLogs(t *testing.T) {
 	for field := range version10Commands() {
-		for _, v := range []Version{version8, version9, version10} {
+		for _, v := range []Version{version9, version10} {
 			c := version10Commands()[field]
 			if !isSetAt(reflect.ValueOf(c), field) {
 				t.Fatalf("%s: the command does not set the field", field)
 			}
-			rejection, rejected := fsmOf(newState(upgradeTo(v))).Gate(c)
+			rejection, rejected := fsmOf(newState(upgradeTo(v))).PrepareProposal(c)
 			logged := !rejected && isSetAt(reflect.ValueOf(c), field)
 			if logged != (v == version10) || rejected && rejection.Code != CodeVersion {
 				t.Errorf("%s at version %d: reaches the log: %t, %s", field, v, logged, show(rejection))
@@ -54,17 +54,15 @@ func TestVersion10StaysOutOfOlderLogs(t *testing.T) {
 	}
 }
 
-// TestFeaturesAreFrozen fails if the list of features or of gates grows.
+// TestFeaturesAreFrozen fails if the list of features grows.
 func TestFeaturesAreFrozen(t *testing.T) {
-	const mostFeatures, mostGates = 84, 78
+	const most = 68
 	source, err := os.ReadFile("features.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	features := strings.Count(string(source), "= feature(")
-	if features > mostFeatures || len(gates) > mostGates {
-		t.Errorf("got %d features and %d gates, want at most %d and %d: see the package comment",
-			features, len(gates), mostFeatures, mostGates)
+	if features := strings.Count(string(source), "= feature("); features > most {
+		t.Errorf("got %d features, want at most %d: see the package comment", features, most)
 	}
 }
 

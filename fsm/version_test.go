@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"compress/gzip"
+	"encoding/hex"
 	"errors"
 	"flag"
 	"fmt"
@@ -69,6 +70,7 @@ func TestOldLogsAreReplayed(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("got %v, %v, want the logs of at least one version", files, err)
 	}
+	logs, retired := 0, 0
 	for _, name := range files {
 		file, err := os.Open(name)
 		if err != nil {
@@ -82,14 +84,21 @@ func TestOldLogsAreReplayed(t *testing.T) {
 		if err := errors.Join(err, file.Close()); err != nil {
 			t.Fatal(err)
 		}
-		replay(t, string(data))
+		logs += strings.Count("\n"+string(data), "\nlog ")
+		retired += replay(t, string(data))
+	}
+	if retired != 37 {
+		t.Errorf("%d of %d logs have an entry that bypasses the leader, want 37", retired, logs)
 	}
 }
 
-func replay(t *testing.T, logs string) {
+// replay checks logs, and returns how many of them have a retired entry. A script can apply a
+// command that no leader could have logged, which its release rejected without an effect. Such an
+// entry is applied without that command, and gets the recorded digest. Its hash is still checked.
+func replay(t *testing.T, logs string) int {
 	t.Helper()
 	var s *State
-	name := ""
+	name, retired := "", map[string]bool{}
 	for line := range strings.Lines(logs) {
 		if log, begins := strings.CutPrefix(line, "log "); begins {
 			s, name = New(nil), strings.TrimSpace(log)
@@ -106,10 +115,18 @@ func replay(t *testing.T, logs string) {
 		if again, err := EncodeEntry(e); err != nil || !bytes.Equal(again, written) {
 			t.Fatalf("%s: entry %d: got bytes %x, %v, want %x", name, index, again, err, written)
 		}
+		dropped := dropUnloggable(s.version, e.Commands)
 		s.Apply(index, term, e)
+		if dropped {
+			if _, err := hex.Decode(s.digest[:], []byte(digest)); err != nil {
+				t.Fatal(err)
+			}
+			retired[name] = true
+		}
 		if s.Digest() != digest || s.Hash() != hash {
 			t.Fatalf("%s: after entry %d: got digest %s and hash %s, want %s and %s",
 				name, index, s.Digest(), s.Hash(), digest, hash)
 		}
 	}
+	return len(retired)
 }

@@ -56,31 +56,21 @@ func (a *auditLog) writeLine(r fsm.AuditRecord, attrs ...slog.Attr) {
 	a.log.LogAttrs(context.Background(), slog.LevelInfo, "audit", attrs...)
 }
 
-// writeProposed logs the records of an entry that this node proposed. Before version 7 an entry has
-// no actors, so the proposals supply them.
-func (a *auditLog) writeProposed(records []fsm.Audited, proposals []*proposal) {
-	first := 0 // the index in the entry of proposals[0]'s first command
+// writeAll logs the records of an entry.
+func (a *auditLog) writeAll(records []fsm.AuditRecord) {
 	for _, r := range records {
-		for r.Command >= first+len(proposals[0].cmds) {
-			first, proposals = first+len(proposals[0].cmds), proposals[1:]
-		}
-		if r.Record.Actor == (fsm.Actor{}) {
-			r.Record.Actor = *proposals[0].actor
-		}
-		a.write(r.Record)
+		a.write(r)
 	}
 }
 
 // writeInherited logs the records of an entry that an earlier leader proposed and this one commits.
 // The earlier leader may have failed before it logged them.
-func (a *auditLog) writeInherited(records []fsm.Audited, entry *raft.Log) {
+func (a *auditLog) writeInherited(records []fsm.AuditRecord, entry *raft.Log) {
 	if len(records) == 0 || entry.Index <= a.replayed {
 		return
 	}
 	if r := a.raft.Load(); r != nil && r.State() == raft.Leader && entry.Term < r.CurrentTerm() {
-		for _, record := range records {
-			a.write(record.Record)
-		}
+		a.writeAll(records)
 	}
 }
 
@@ -95,27 +85,25 @@ type clusterChange struct {
 // holds membership.changing, so that the change is not attributed to another actor.
 func (n *Node) recordCluster(ctx context.Context, change clusterChange) {
 	now := fsm.ClusterConfig{Members: clusterMembers(n.members.configuration())}
-	var supported, recorded bool
+	var recorded bool
 	n.fsm.View(func(s *fsm.State) {
-		now.Version, supported, recorded = s.Version(), s.HasAudit(), s.ClusterRecorded(now.Members)
+		now.Version, recorded = s.Version(), s.ClusterRecorded(now.Members)
 	})
+	if recorded || len(now.Members) == 0 {
+		return
+	}
 	if change.by == (fsm.Actor{}) {
 		change.by.Node = n.id
 	}
-	if supported {
-		if recorded || len(now.Members) == 0 {
-			return
-		}
-		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-		defer cancel()
-		change.by.Wall = n.cfg.Wall().UnixNano()
-		_, err := n.committer.propose(ctx, fsm.Command{Actor: &change.by,
-			RecordCluster: &fsm.RecordCluster{Members: now.Members, Upgraded: change.upgraded}})
-		if err == nil {
-			return
-		}
-		// A later look records the change without its actor, so the log keeps the actor.
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	change.by.Wall = n.cfg.Wall().UnixNano()
+	_, err := n.committer.propose(ctx, fsm.Command{Actor: &change.by,
+		RecordCluster: &fsm.RecordCluster{Members: now.Members, Upgraded: change.upgraded}})
+	if err == nil {
+		return
 	}
+	// A later look records the change without its actor, so the log keeps the actor.
 	before := fsm.ClusterConfig{Version: change.upgraded, Members: now.Members}
 	if change.servers != nil {
 		before.Members = clusterMembers(change.servers)

@@ -137,9 +137,7 @@ func (k *calendarKeeper) correction(
 	ctx context.Context, clocks voterClocks,
 ) (*fsm.SetCalendar, error) {
 	wall, now, ok := k.read(ctx)
-	// Before the cluster version of rewinds, an announced leap cannot be replaced either.
-	_, legacy := k.n.fsm.TooEarly(fsm.Command{Calendar: &fsm.SetCalendar{Rewind: 1}})
-	if !ok || now.LeapIn > 0 && legacy || clocks.count == 0 {
+	if !ok || clocks.count == 0 {
 		return nil, nil
 	}
 	// The other clocks were read relative to this one, so its step would count as one of all clocks.
@@ -152,8 +150,7 @@ func (k *calendarKeeper) correction(
 	}
 	ahead := now.Time.Sub(budget.CalendarOf(wall))
 	lead := -clocks.correction(ahead)
-	if now.Set && k.noteLead(lead) && !legacy && now.LeapBy >= 0 &&
-		now.Time.Add(-lead) >= budget.MinCalendar {
+	if now.Set && k.noteLead(lead) && now.LeapBy >= 0 && now.Time.Add(-lead) >= budget.MinCalendar {
 		return &fsm.SetCalendar{Revision: now.Revision, Rewind: lead}, nil
 	}
 	return leapOrSlowDown(now, ahead, clocks.median), nil

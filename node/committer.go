@@ -93,6 +93,7 @@ func newCommitter(l *leadership, r recorder) *committer {
 type machine struct {
 	raftfsm.Adapter
 	committed chan<- struct{}
+	upgraded  chan<- struct{} // is told when an entry has upgraded a cluster that was in use
 	audit     *auditLog
 }
 
@@ -107,6 +108,9 @@ func (m machine) Apply(log *raft.Log) any {
 	tell(m.committed)
 	committed := time.Now()
 	done := m.FSM.Apply(log.Index, log.Term, log.Data)
+	if done.Upgraded {
+		tell(m.upgraded)
+	}
 	m.audit.writeInherited(done.Audit, log)
 	return applied{done, committed}
 }
@@ -268,7 +272,7 @@ func (c *committer) answer(future raft.ApplyFuture, taken []*proposal, proposed 
 			future.Index(), n, len(results)))
 	}
 	after := time.Since(proposed)
-	c.audit.writeProposed(done.Audit, taken)
+	c.audit.writeAll(done.Audit)
 	for _, p := range taken {
 		c.metrics.Waited(proposed.Sub(p.queued))
 		c.metrics.Decided(p.cmds, results)

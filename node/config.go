@@ -109,9 +109,9 @@ type Config struct {
 	// Isolation replaces ListenRaft for a node that stays alone; nil: other nodes can connect.
 	Isolation *Isolation
 
-	// HoldUpgrade keeps the cluster's rules at the version that they have, for as long as this node
-	// is a member and runs. Then every node can go back to the release before. Without it, the way
-	// back ends when all members run the new release.
+	// HoldUpgrade keeps the cluster version from rising while this node is a member, so that every
+	// node can go back to the release before. A new or older cluster still rises to
+	// fsm.MinServingVersion. Without it, the way back ends when all members run the new release.
 	HoldUpgrade bool
 
 	// DriftPPM is rho, told to every holder: 0..lease.MaxMaxClockDriftPPM.

@@ -29,12 +29,13 @@
 //     stamped when it closes, and committed as one entry (R1: committer.go). Reads are confirmed
 //     by a majority (reads.go). The leader also follows the wall clocks (calendar.go); adds,
 //     promotes and removes servers (membership.go, join.go, remove.go); and raises the version of
-//     the state machine's rules once every server knows it (upgrade.go).
+//     the state machine's rules once every server knows it. Below fsm.MinServingVersion it does
+//     that before anything else (upgrade.go).
 //   - Follow: it applies what the leader commits, and its API (service.go) forwards calls to the
 //     leader.
-//   - Stop (stop.go): it finishes what is queued, hands leadership over, and closes everything.
-//     Kill ends it as a crash would. It ends by itself if its disk fails, or if its log or snapshot
-//     needs a newer release.
+//   - Stop (stop.go): it finishes what is queued, hands leadership over, takes a snapshot
+//     (snapshot.go), and closes everything. Kill ends it as a crash would. It ends by itself if its
+//     disk fails, or if its log or snapshot needs a newer release.
 //
 // No server is removed for being silent: one that is gone for good counts toward the quorum until
 // an operator removes it.

@@ -20,7 +20,7 @@ const (
 	// voter's complete age, and for the wall clocks of a majority. After an outage, the voters start
 	// at different times, and may not know each other's addresses yet.
 	proofTimeout, majorityTimeout = time.Second, 5 * time.Second
-	// prepareTimeout bounds how long a new leader prepares its epoch before it decides requests.
+	// prepareTimeout bounds how long a new leader corrects the calendar before it decides requests.
 	prepareTimeout = upgradeTimeout + enqueueTimeout
 )
 
@@ -50,7 +50,7 @@ func (n *Node) startEpoch(ctx context.Context, opened fsm.Applied) (*epochClock,
 		guess = loggedWall.Add(age)
 	}
 	n.majorityClock.set(voters.median, guess)
-	start := max(opened.T.Add(age), n.cfg.Isolation.epochStart(opened.T))
+	start := opened.T.Add(max(0, age))
 	if loggedWall.IsZero() {
 		return startClock(opened.Epoch, start, n.cfg.Clock), voters
 	}
@@ -100,10 +100,9 @@ func (n *Node) awaitClocks(ctx context.Context, epoch uint64) voterClocks {
 // prepareEpoch commits what must precede the epoch's first decision. The node rejects other
 // proposals until it returns.
 func (n *Node) prepareEpoch(ctx context.Context, voters voterClocks) {
+	n.upgrader.upgradeToServe(ctx)
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
-	n.upgrader.upgradeNewCluster(ctx)
-	n.upgrader.expectAttempt()
 	if !n.calendar.isSet() {
 		return
 	}
@@ -111,8 +110,6 @@ func (n *Node) prepareEpoch(ctx context.Context, voters voterClocks) {
 	if (cmd == nil || cmd.Leap == 0) && !n.calendar.hasAnnouncedLeap() {
 		return
 	}
-	// Earlier cluster versions delay every leap by a minute. The upgrader logs why it cannot proceed.
-	_ = n.upgrader.upgrade(ctx)
 	if err := n.calendar.correctBy(ctx, voters); err != nil {
 		n.log.Warn("calendar not corrected", "error", err)
 	}

@@ -21,7 +21,7 @@ type meta struct {
 	// Rules is the latest version of the state machine's rules that the server knows. The first
 	// release does not tell it: then it is 0, and stands for 1.
 	Rules fsm.Version `json:"v,omitempty"`
-	// Allows is the latest version that the server lets a new cluster have: Rules, or 1 with
+	// Allows is the latest version that the server lets a new cluster have: Rules, or less with
 	// Config.HoldUpgrade. It is 0 in releases before cluster version 9, which do not tell.
 	Allows fsm.Version `json:"w,omitempty"`
 	// Cluster is the id of the cluster that the server belongs to, or joins; empty until it is known.

@@ -73,8 +73,7 @@ func (n *Node) awaitCaughtUp(ctx context.Context, s raft.Server) bool {
 // same result as this node. If this node has diverged, any result counts.
 func (n *Node) hasApplied(ctx context.Context, id raft.ServerID, index uint64) bool {
 	own, api := n.fingerprint(index), n.members.apiOf(string(id))
-	// Every release that records usage also responds with fingerprints.
-	if own == "" || api == "" || !n.fsm.RecordsUsage() {
+	if own == "" || api == "" {
 		return true // the member cannot be asked, so its log decides
 	}
 	theirs, err := n.server.ReadFingerprint(ctx, string(id), api, index)

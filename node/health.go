@@ -99,6 +99,9 @@ func (n *Node) warnings() (all []string) {
 	for _, c := range n.conditions() {
 		all = append(all, c.String())
 	}
+	if err := n.upgrader.blocked(); err != nil {
+		all = append(all, err.Error())
+	}
 	return all
 }
 

@@ -4,28 +4,11 @@ import (
 	"context"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/leased-io/leased/budget"
 )
 
 // Isolation configures a single-node cluster that no other node can join. The node has no Raft
 // listener, and elects itself without waiting for a heartbeat timeout.
-type Isolation struct {
-	// Resume returns the cluster time at which an epoch starts, given that of the log. A later time
-	// makes windows move while the node is down. It must be the previous epoch's clock, continued on
-	// a monotonic clock and never on a wall clock (R2). Nil, or an earlier time, selects the log's.
-	//
-	// Deprecated: Every node counts the time that it was down. See Config.ClockID and CountDowntime.
-	Resume func(logged budget.Instant) budget.Instant
-}
-
-// epochStart returns the earliest cluster time at which an epoch starts. i may be nil.
-func (i *Isolation) epochStart(logged budget.Instant) budget.Instant {
-	if i == nil || i.Resume == nil {
-		return logged
-	}
-	return max(logged, i.Resume(logged))
-}
+type Isolation struct{}
 
 func (c Config) validateIsolation() []error {
 	if c.AdminToken != nil && c.Isolation == nil {

@@ -73,7 +73,7 @@ type Node struct {
 	snapshotWrites raftio.PendingWrites // durable tracks the other writes
 
 	// Each goroutine of the node is counted by one of these, or joined by a channel of its own.
-	following  sync.WaitGroup // leadership.run
+	following  sync.WaitGroup // what ends only after raft was shut down
 	stopFollow chan struct{}  // closed after raft was shut down
 	looking    sync.WaitGroup // the loops that startMembership starts
 	stopLook   context.CancelFunc

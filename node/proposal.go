@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -37,8 +36,6 @@ type proposal struct {
 	done   chan decision // size 1: the committer never waits for a caller
 	// traced is nil unless the caller traces the call.
 	traced *tracedCall
-	// actor is the caller, if a command is administrative.
-	actor *fsm.Actor
 }
 
 // weightOf returns how many commands one command of a size counts as in an entry.
@@ -82,7 +79,7 @@ const (
 // propose commits cmd and returns its result; see transport.Coordinator. A command of another epoch
 // surely had no effect, so it is proposed again, with a new stamp.
 func (c *committer) propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error) {
-	if rejection, is := c.fsm.Gate(cmd); is {
+	if rejection, rejected := c.fsm.PrepareProposal(cmd); rejected {
 		return rejection, nil
 	}
 	cmds := [1]fsm.Command{cmd}
@@ -118,7 +115,7 @@ func (c *committer) proposeAll(ctx context.Context, cmds []fsm.Command) []transp
 	all := make([]transport.Proposed, len(cmds))
 	places := make([]int, 0, len(cmds)) // in all, of the commands that are not decided yet
 	for i, cmd := range cmds {
-		if rejection, is := c.fsm.Gate(cmd); is {
+		if rejection, rejected := c.fsm.PrepareProposal(cmd); rejected {
 			all[i].Result = rejection
 		} else {
 			places = append(places, i)
@@ -196,10 +193,6 @@ func (c *committer) proposal(ctx context.Context, cmds []fsm.Command) *proposal 
 	cmds = cmds[:n]
 	p.cmds = append(p.cmds, cmds...)
 	p.queued, p.traced = time.Now(), c.spans.call(ctx)
-	p.actor = nil
-	if slices.ContainsFunc(cmds, func(cmd fsm.Command) bool { return cmd.Administrative() }) {
-		p.actor = new(transport.ActorOf(ctx, c.fsm.Rights()))
-	}
 	p.state.Store(proposalWaiting)
 	return p
 }

@@ -79,9 +79,6 @@ func (s service) Read(ctx context.Context, f func(*fsm.State, budget.Instant)) e
 	return nil
 }
 
-// AwaitUpgrade waits for the upgrade that a new leader may be about to commit.
-func (s service) AwaitUpgrade(ctx context.Context) { s.n.upgrader.awaitAttempt(ctx) }
-
 // View calls f with the state as this node knows it.
 func (s service) View(f func(*fsm.State)) { s.n.fsm.View(f) }
 
@@ -95,7 +92,7 @@ func (s service) Leader() transport.Leader {
 		// A diverged leader decides nothing: requests wait for its successor.
 		closing := s.n.committer.closing.Load()
 		if closing || !s.n.IsLeader() || s.n.replicas.diverged() {
-			return transport.Leader{ID: s.n.id, Soon: !closing}
+			return transport.Leader{ID: s.n.id, Soon: !closing, Blocked: s.n.upgrader.blocked()}
 		}
 		return transport.Leader{ID: s.n.id, API: s.n.apiAddress, Self: true}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport"
@@ -29,21 +30,22 @@ func restoreCommand() fsm.Command {
 		Cluster: strings.Repeat("a", fsm.ClusterIDLen)}}
 }
 
-// TestProposalsPassTheVersionGates: a restore once wrote the backup's cluster ID to the log of a
-// cluster at version 1, where members of the first release could not decode it.
-func TestProposalsPassTheVersionGates(t *testing.T) {
+// TestVersion10StaysOutOfTheLog: members of release 0.5.0 could not decode such a command.
+func TestVersion10StaysOutOfTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := startFounders(t, 1, NewDirectory(), func(cfg *Config) { cfg.latestRules = 1 }).leader("")
+		n := startFounders(t, 1, NewDirectory(), func(cfg *Config) { cfg.HoldUpgrade = true }).leader("")
 		synctest.Wait()
+		load := fsm.Command{Load: &fsm.Load{Batch: &backup.Batch{
+			Ledger: backup.Ledger{Audit: []backup.AuditRecord{{ForClient: "alice"}}}}}}
 		before := n.Status().Applied
-		res, err := service{n}.Propose(t.Context(), restoreCommand())
+		res, err := service{n}.Propose(t.Context(), load)
 		if err != nil || res.Code != fsm.CodeVersion || n.Status().Applied != before {
 			t.Errorf("got %+v, %v, want a rejection without a log entry", res, err)
 		}
-		all := service{n}.ProposeAll(t.Context(), []fsm.Command{restoreCommand(),
-			{Acquire: &lease.Request{Session: 1, Seq: 1, Ended: []uint64{1}}}})
+		all := service{n}.ProposeAll(t.Context(), []fsm.Command{load,
+			{Acquire: &lease.Request{Session: 1, Seq: 1}}})
 		if all[0].Result.Code != fsm.CodeVersion || all[1].Result.Code != fsm.CodeUnknownSession {
-			t.Errorf("got %+v, want the first command rejected and the second one stripped", all)
+			t.Errorf("got %+v, want the first command rejected and the second one applied", all)
 		}
 	})
 }

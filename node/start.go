@@ -174,7 +174,7 @@ func (n *Node) startRaft(context.Context) (err error) {
 	n.committer = newCommitter(n.leadership, n.recorder)
 	n.committer.metrics, n.committer.spans = n.metrics, newSpans(n.cfg.Tracing)
 	n.majorityClock.wall, n.majorityClock.mono = n.cfg.Wall, n.cfg.Clock
-	n.committer.usage = usageClock{wall: n.majorityClock.now, fsm: n.fsm}
+	n.committer.usage = usageClock{wall: n.majorityClock.now}
 	n.lastCommand = lastCommandOf(n.data.Logs)
 	audit := &n.committer.audit
 	audit.log = n.log
@@ -188,8 +188,9 @@ func (n *Node) startRaft(context.Context) (err error) {
 			r.ObserveWrite(took)
 		}
 	}
+	upgraded := make(chan struct{}, 1) // size 1: one snapshot covers all upgrades before it
 	n.raft, err = raftio.NewRaft(n.raftConfig(),
-		timed{machine{raftfsm.Adapter{FSM: n.fsm}, n.committer.committed, audit},
+		timed{machine{raftfsm.Adapter{FSM: n.fsm}, n.committer.committed, upgraded, audit},
 			n.cfg.Clock, &n.appliedAt},
 		n.data.Logs, n.data.Stable, n.data.Snapshots, n.network)
 	if stopped := n.fsm.Err(); stopped != nil { // raft's own error would name every snapshot
@@ -199,7 +200,14 @@ func (n *Node) startRaft(context.Context) (err error) {
 		return fmt.Errorf("raft: %w", withRemedy(n.cfg, err))
 	}
 	started.Store(n.raft)
-	audit.raft.Store(n.raft)
+	n.attachToRaft()
+	n.following.Go(func() { n.snapshotAfterUpgrades(upgraded) })
+	return nil
+}
+
+// attachToRaft creates and starts the components that need a running Raft.
+func (n *Node) attachToRaft() {
+	n.committer.audit.raft.Store(n.raft)
 	n.stopRaft = sync.OnceValue(n.raft.Shutdown)
 	n.durable.OnFailure(func() { n.stopRaft() })
 	n.leadership.raft = n.raft
@@ -225,7 +233,6 @@ func (n *Node) startRaft(context.Context) (err error) {
 	n.following.Go(func() { n.leadership.run(n.stopFollow) })
 	go n.committer.run() // joined by its done
 	go n.reader.run()    // joined by its done
-	return nil
 }
 
 func (n *Node) transportConfig() transport.Config {

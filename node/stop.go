@@ -19,10 +19,10 @@ const graceTimeout = 10 * time.Second
 const resignedGrace = 20 * time.Millisecond
 
 // Stop ends the node in order: no new calls, what is queued is committed, leadership is handed
-// over, calls in progress are answered, raft stops, gossip says goodbye, stores and trace are
-// closed. What ctx does not leave time for is cut short, not skipped: when Stop returns,
-// everything has ended. It returns what failed; stopping again, or after Kill, waits for the
-// first and returns the same.
+// over, calls in progress are answered, raft stops, gossip says goodbye, a snapshot is taken,
+// stores and trace are closed. What ctx does not leave time for is cut short, not skipped: when
+// Stop returns, everything has ended, except for a write of the snapshot to a stalled disk. It
+// returns what failed; stopping again, or after Kill, waits for the first and returns the same.
 func (n *Node) Stop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, graceTimeout)
 	defer cancel()
@@ -47,13 +47,15 @@ func (n *Node) Stop(ctx context.Context) error {
 			}
 		case <-ctx.Done():
 		}
+		answering, stopAnswering := context.WithCancel(ctx)
+		defer stopAnswering()
 		if n.raft.State() == raft.Leader && len(n.otherVoters()) > 0 {
 			// The followers start no election while this node sends heartbeats.
 			n.raft.Resign(n.raft.CurrentTerm())
-			defer time.AfterFunc(resignedGrace, cancel).Stop()
+			defer time.AfterFunc(resignedGrace, stopAnswering).Stop()
 		}
-		n.server.Stop(ctx)
-		n.end(true)
+		n.server.Stop(answering)
+		n.end(ctx, true)
 	})
 	<-n.done
 	return n.err
@@ -68,7 +70,7 @@ func (n *Node) Kill() {
 		n.log.Info("node killed")
 		n.server.Kill()
 		n.committer.drain()
-		n.end(false)
+		n.end(context.Background(), false)
 	})
 	<-n.done
 }
@@ -76,8 +78,8 @@ func (n *Node) Kill() {
 // end joins everything. Goroutines that wait for raft are joined before raft is shut down, so that
 // they hear what has become of their entries. They do not wait for long: an entry in flight
 // commits, or the leader loses its lease and raft says so, or a failed disk has stopped raft
-// already.
-func (n *Node) end(polite bool) {
+// already. ctx bounds the snapshot of a polite end.
+func (n *Node) end(ctx context.Context, polite bool) {
 	var problems []error
 	n.leadership.close()
 	<-n.committer.done
@@ -106,6 +108,9 @@ func (n *Node) end(polite bool) {
 			}
 		}
 		problems = append(problems, n.finder.stop())
+	}
+	if polite {
+		n.takeFinalSnapshot(ctx)
 	}
 	problems = append(problems, n.data.close())
 	n.recorder.close()

@@ -13,34 +13,46 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/transport"
 )
 
 const (
-	// upgradeEvery is how often a leader asks the servers again while the version of the rules in
-	// force is older than the latest one that it knows.
+	// upgradeEvery is how often the servers are asked again while the cluster version is older than
+	// the latest one that this node knows.
 	upgradeEvery = 2 * time.Second
 	// upgradeTimeout bounds how long a server may take to answer.
 	upgradeTimeout = time.Second
+	// foundersTimeout bounds how long the leader of a new cluster waits for every founder's answer,
+	// so that the cluster starts at the latest version.
+	foundersTimeout = 3 * time.Second
+	// silentHeartbeats is for how many heartbeat timeouts a server must not have answered Raft before
+	// it counts as down.
+	silentHeartbeats = 2
 )
 
-// errUnreachable is returned when a server does not say which version it allows.
-var errUnreachable = errors.New("unreachable")
+// stopAllNodes is the advice for a cluster whose version is too old to serve.
+const stopAllNodes = "stop all nodes, and start each one with this release"
 
-// upgrader raises the version of the state machine's rules (fsm.Version) while this node leads.
-// During an upgrade the servers run different releases, and an older one could not read an entry
-// that needs a later version. So the leader commits a version only when every server of the
-// configuration, with or without a vote, has answered that it knows it. From then on a server that
-// does not is not added, and one that is started with an older release ends: the way back is over.
+var (
+	// errUnreachable is returned when a server does not say which version it allows.
+	errUnreachable = errors.New("unreachable")
+	// errTooOld is returned when a server allows no version that can serve.
+	errTooOld = errors.New(stopAllNodes)
+)
+
+// upgrader raises the cluster version (fsm.Version) while this node leads. A server of an older
+// release exits at an upgrade to a version that it does not know, and is not added afterwards.
 //
-// A new cluster gets its version before its leader decides a request. The founders have announced
-// theirs before the bootstrap, so they need not be reachable then.
+// Below fsm.MinServingVersion, a leader decides nothing until it has committed an upgrade. It waits
+// for the servers that run and may allow less, but not for those that are down. It commits a later
+// version only when every server of the configuration, with or without a vote, has allowed it.
 type upgrader struct {
 	n     *Node
 	log   *slog.Logger
 	leads chan struct{} // has a value when this node has come to lead. Size 1
-	// first is closed when a new leader has made its first attempt. It is nil after that.
-	first     atomic.Pointer[chan struct{}]
-	loggedWhy string // the last reason for waiting that was logged
+	// blockedBy is why this leader cannot upgrade to a version that serves, or nil.
+	blockedBy atomic.Pointer[error]
+	loggedWhy string // the last reason for waiting that run has logged
 }
 
 func newUpgrader(n *Node) *upgrader {
@@ -55,39 +67,66 @@ func (u *upgrader) wake() {
 	}
 }
 
-// expectAttempt makes awaitAttempt wait. The node calls it before it decides an epoch's requests.
-func (u *upgrader) expectAttempt() {
-	if u.n.rules() < u.n.maxRules() {
-		u.first.CompareAndSwap(nil, new(make(chan struct{})))
+// blocked returns why this leader serves nothing until an operator acts, or nil.
+func (u *upgrader) blocked() error {
+	if err := u.blockedBy.Load(); err != nil {
+		return *err
 	}
+	return nil
 }
 
-// awaitAttempt waits until a new leader has tried once to upgrade the cluster, for at most
-// upgradeTimeout. It returns at once if the cluster has the latest version that this node allows.
-func (u *upgrader) awaitAttempt(ctx context.Context) {
-	if first := u.first.Load(); first != nil {
+// upgradeToServe returns when the cluster version can serve, or ctx ends with the leadership. A new
+// leader calls it before it proposes anything else.
+func (u *upgrader) upgradeToServe(ctx context.Context) {
+	defer u.blockedBy.Store(nil)
+	for began := time.Now(); !u.n.rules().CanServe(); {
+		// The members may be starting together, and not know each other's addresses yet.
+		isStarting := time.Since(began) < foundersTimeout
+		err := u.upgrade(ctx, isStarting && u.n.isNewCluster())
+		if u.n.rules().CanServe() || ctx.Err() != nil {
+			return
+		}
+		if errors.Is(err, errTooOld) || errors.Is(err, errUnreachable) && !isStarting {
+			u.block(err)
+		}
+		pause := openRetry
+		if !isStarting {
+			pause = upgradeTimeout
+		}
 		select {
-		case <-*first:
 		case <-ctx.Done():
-		case <-time.After(upgradeTimeout):
+			return
+		case <-time.After(pause):
 		}
 	}
 }
 
-// run upgrades until ctx ends.
+// block publishes and logs why the leader serves nothing, unless that reason is known.
+func (u *upgrader) block(why error) {
+	err := fmt.Errorf("%w from version %d: %w", transport.ErrUpgradeBlocked, u.n.rules(), why)
+	if old := u.blockedBy.Swap(&err); old == nil || (*old).Error() != err.Error() {
+		u.log.Error("the leader serves nothing until the cluster is upgraded",
+			"version", u.n.rules(), "reason", why)
+		u.n.leaderNews.wake() // for the calls that wait for a leader
+	}
+}
+
+// run upgrades a serving cluster until ctx ends. On a follower it reports members that are too old.
 func (u *upgrader) run(ctx context.Context) {
 	tick := time.NewTicker(upgradeEvery)
 	defer tick.Stop()
 	for {
-		first, leads := u.first.Load(), u.n.IsLeader()
-		if err := u.upgrade(ctx); err != nil && ctx.Err() == nil && err.Error() != u.loggedWhy {
-			u.loggedWhy = err.Error()
-			u.log.Info("cluster version not raised", "version", u.n.rules(),
-				"reason", err)
-		}
-		if first != nil && leads {
-			u.first.Store(nil)
-			close(*first)
+		switch version := u.n.rules(); {
+		case u.n.IsLeader() && version < u.n.latestRules():
+			if err := u.upgrade(ctx, true); u.isNews(ctx, err) {
+				u.log.Info("cluster version not raised", "version", u.n.rules(), "reason", err)
+			}
+		case !version.CanServe() && u.n.raft.State() == raft.Follower && u.n.hadLeader.Load():
+			answers := u.ask(ctx, u.n.members.configuration())
+			if err := tooOld(answers); u.isNews(ctx, err) {
+				u.log.Error("this node will serve nothing if it becomes the leader",
+					"version", version, "reason", err)
+			}
 		}
 		select {
 		case <-ctx.Done():
@@ -98,26 +137,21 @@ func (u *upgrader) run(ctx context.Context) {
 	}
 }
 
-// upgradeNewCluster gives a new cluster its first version. Static peers and older releases announce
-// none, so it keeps asking those that are unreachable until ctx ends. Method run logs a failure.
-func (u *upgrader) upgradeNewCluster(ctx context.Context) {
-	for u.n.isNewCluster() && errors.Is(u.upgrade(ctx), errUnreachable) {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(openRetry):
-		}
+// isNews reports whether err is a reason that run has not just logged, and remembers it.
+func (u *upgrader) isNews(ctx context.Context, err error) bool {
+	if err == nil || ctx.Err() != nil || err.Error() == u.loggedWhy {
+		return false
 	}
+	u.loggedWhy = err.Error()
+	return true
 }
 
-// upgrade commits the latest version that every server knows, if this node leads and the version in
-// force is older. An error says which server keeps the cluster from the latest one.
-func (u *upgrader) upgrade(ctx context.Context) error {
-	if u.n.leadership.clockFor(ctx) == nil || u.n.rules() >= u.n.latestRules() {
-		return nil
-	}
+// upgrade commits the latest version that the servers allow, if that is later than the one in
+// force. If needsAll is set, each of them must answer. An error says which server keeps the cluster
+// from the latest version.
+func (u *upgrader) upgrade(ctx context.Context, needsAll bool) error {
 	servers := u.n.members.configuration()
-	version, why := u.knownByAll(ctx, servers)
+	version, why := u.allowedBy(u.ask(ctx, servers), needsAll)
 	if version <= u.n.rules() {
 		return why
 	}
@@ -140,56 +174,93 @@ func (u *upgrader) upgrade(ctx context.Context) error {
 	if res.Code != fsm.CodeDone {
 		return fmt.Errorf("%s: %s", res.Code, res.Detail)
 	}
-	if res.Changed { // a restore may have proposed the same upgrade
+	if res.Changed {
 		u.log.Info("cluster version raised", "version", version)
 		u.n.recordCluster(ctx, clusterChange{upgraded: before})
 	}
 	return why
 }
 
-// knownByAll returns the latest version that every server allows, and which server allows no later
-// one; nil if all allow the latest. A server that does not answer may run any release.
-func (u *upgrader) knownByAll(
-	ctx context.Context, servers []raft.Server,
-) (version fsm.Version, why error) {
+// allowedVersion is a server's answer: the latest version that it allows, or why that is unknown.
+type allowedVersion struct {
+	server  raft.ServerID
+	version fsm.Version
+	err     error
+}
+
+// ask returns the answer of each server. The founders of a new cluster have announced theirs before
+// the bootstrap, so they need not be reachable.
+func (u *upgrader) ask(ctx context.Context, servers []raft.Server) []allowedVersion {
 	ctx, cancel := context.WithTimeout(ctx, upgradeTimeout)
 	defer cancel()
-	versions, errs := make([]fsm.Version, len(servers)), make([]error, len(servers))
+	answers := make([]allowedVersion, len(servers))
 	var asking sync.WaitGroup
 	isNew := u.n.isNewCluster()
 	for i, s := range servers {
+		a, api := &answers[i], u.n.members.apiOf(string(s.ID))
+		a.server = s.ID
 		if isNew {
-			versions[i] = u.n.members.announcedVersion(s)
+			a.version = u.n.members.announcedVersion(s)
 		}
-		if versions[i] > 0 {
-			continue
+		switch {
+		case string(s.ID) == u.n.id:
+			a.version = u.n.maxRules()
+		case a.version > 0:
+		case api == "":
+			a.err = errors.New("its API address is not known")
+		default:
+			asking.Go(func() { a.version, a.err = u.n.server.ReadMaxRules(ctx, string(s.ID), api) })
 		}
-		asking.Go(func() {
-			if string(s.ID) == u.n.id {
-				versions[i] = u.n.maxRules()
-				return
-			}
-			api := u.n.members.apiOf(string(s.ID))
-			if api == "" {
-				errs[i] = fmt.Errorf("the API address of node %s is not known", s.ID)
-				return
-			}
-			versions[i], errs[i] = u.n.server.ReadMaxRules(ctx, string(s.ID), api)
-		})
 	}
 	asking.Wait()
-	version = u.n.latestRules()
-	for i, s := range servers {
-		if errs[i] != nil {
-			return 0, fmt.Errorf("node %s is %w: %w", s.ID, errUnreachable, errs[i])
+	return answers
+}
+
+// tooOld returns an error for the first server that allows no version that can serve, or nil.
+func tooOld(answers []allowedVersion) error {
+	for _, a := range answers {
+		if a.err == nil && !a.version.CanServe() {
+			return fmt.Errorf("node %s allows only cluster version %d, which cannot be upgraded node "+
+				"by node: %w", a.server, a.version, errTooOld)
 		}
-		if versions[i] < version {
-			version = versions[i]
+	}
+	return nil
+}
+
+// allowedBy returns the version that the answers allow, or 0, and why that is not the latest.
+func (u *upgrader) allowedBy(
+	answers []allowedVersion, needsAll bool,
+) (version fsm.Version, why error) {
+	if err := tooOld(answers); err != nil {
+		return 0, err
+	}
+	version = u.n.latestRules()
+	for _, a := range answers {
+		switch {
+		case a.err != nil:
+			why = fmt.Errorf("node %s is %w: %w", a.server, errUnreachable, a.err)
+			if needsAll {
+				return 0, why
+			}
+			if u.isRunning(a.server) && !u.n.isNewCluster() {
+				// If it is too old, it would exit at the upgrade, and the quorum may depend on it.
+				return 0, fmt.Errorf("%w; it answers Raft, and if it runs a release before 0.5.0, %s",
+					why, stopAllNodes)
+			}
+			version = fsm.MinServingVersion
+		case a.version < version:
+			version = a.version
 			why = fmt.Errorf("node %s allows no later version than %d: it runs an older release, or holds "+
-				"the upgrade", s.ID, version)
+				"the upgrade", a.server, version)
 		}
 	}
 	return version, why
+}
+
+// isRunning reports whether a server has answered this leader's Raft lately. A majority always has.
+func (u *upgrader) isRunning(id raft.ServerID) bool {
+	_, ok := u.n.network.Within(id, silentHeartbeats*u.n.cfg.HeartbeatTimeout)
+	return ok
 }
 
 // rules returns the version of the rules that is in force, as far as this node has applied the log.
@@ -215,7 +286,7 @@ func (n *Node) latestRules() fsm.Version {
 // maxRules returns the latest version that this node lets the cluster have.
 func (n *Node) maxRules() fsm.Version {
 	if n.cfg.HoldUpgrade {
-		return n.rules()
+		return max(n.rules(), fsm.MinServingVersion)
 	}
 	return n.latestRules()
 }

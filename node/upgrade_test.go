@@ -13,7 +13,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/transport/leasedv1"
 )
 
 // rulesAre waits until all nodes have a version of the rules in force, and the same cluster id.
@@ -27,7 +26,7 @@ func (c *virtualCluster) rulesAre(version fsm.Version) {
 				return false
 			}
 		}
-		return ids[""] == (version == 1)
+		return !ids[""]
 	})
 }
 
@@ -55,7 +54,7 @@ func TestNewClusterHasLatestRules(t *testing.T) {
 	}{
 		"same release":  {func(*Config) {}, latest},
 		"lower version": {func(cfg *Config) { cfg.latestRules = latest - 1 }, latest - 1},
-		"held":          {func(cfg *Config) { cfg.HoldUpgrade = true }, 1},
+		"held":          {func(cfg *Config) { cfg.HoldUpgrade = true }, fsm.MinServingVersion},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := startFounders(t, 3, NewDirectory(), func(cfg *Config) {
@@ -82,7 +81,7 @@ func TestNewClusterOfStaticPeers(t *testing.T) {
 		nodes int
 		dead  bool
 		want  fsm.Version
-	}{{1, false, fsm.LatestVersion}, {3, false, fsm.LatestVersion}, {3, true, 1}} {
+	}{{1, false, fsm.LatestVersion}, {3, false, fsm.LatestVersion}, {3, true, fsm.MinServingVersion}} {
 		synctest.Test(t, func(t *testing.T) {
 			c := startFounders(t, tt.nodes, nil, nil)
 			if tt.dead {
@@ -99,7 +98,8 @@ func TestNewClusterOfStaticPeers(t *testing.T) {
 // and not before. Until then the way back is open.
 func TestRollingUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		knows, holds := map[string]fsm.Version{"n1": 1, "n2": 1, "n3": 1}, ""
+		const old = fsm.MinServingVersion
+		knows, holds := map[string]fsm.Version{"n1": old, "n2": old, "n3": old}, ""
 		c := startVirtual(t, 3, func(cfg *Config) {
 			cfg.latestRules, cfg.HoldUpgrade = knows[cfg.ID], cfg.ID == holds
 		})
@@ -116,15 +116,15 @@ func TestRollingUpgrade(t *testing.T) {
 		holds = "n2"
 		for _, id := range all {
 			restart(id, fsm.LatestVersion)
-			c.rulesAre(1)
+			c.rulesAre(old)
 		}
 		holds = ""
 		for _, id := range all { // down again
-			restart(id, 1)
-			c.rulesAre(1)
+			restart(id, old)
+			c.rulesAre(old)
 		}
 		for _, id := range all {
-			c.rulesAre(1)
+			c.rulesAre(old)
 			restart(id, fsm.LatestVersion)
 		}
 		c.rulesAre(fsm.LatestVersion)
@@ -133,37 +133,10 @@ func TestRollingUpgrade(t *testing.T) {
 	})
 }
 
-// TestARestartedClusterReportsItsNewVersion: a client that asked right after the restart was told
-// that the cluster has no sources, and wrote its budgets without them.
-func TestARestartedClusterReportsItsNewVersion(t *testing.T) {
-	for _, held := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			knows, holds := fsm.Version(8), false // the last version without sources
-			c := startVirtual(t, 1, func(cfg *Config) { cfg.latestRules, cfg.HoldUpgrade = knows, holds })
-			c.rulesAre(knows)
-			c.kill("n1")
-			knows, holds = fsm.LatestVersion, held
-			c.start("n1")
-			n := c.nodes["n1"]
-			n.members.changing <- struct{}{} // delays the upgrade
-			c.firstVersionServed()
-			time.AfterFunc(upgradeTimeout/2, func() { <-n.members.changing })
-			began := time.Now()
-			resp, err := leasedv1.NewDryRunClient(c.api("n1")).CheckChanges(t.Context(),
-				&leasedv1.CheckChangesRequest{})
-			if waited := time.Since(began); err != nil || resp.GetHasSources() == held ||
-				held && waited >= upgradeTimeout/2 {
-				t.Errorf("held: %t: got %v and %v after %v", held, resp, err, waited)
-			}
-			pass(upgradeTimeout)
-		})
-	}
-}
-
 // TestASilentServerDelaysTheUpgrade: it may run any release.
 func TestASilentServerDelaysTheUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		knows := fsm.Version(1)
+		knows := fsm.MinServingVersion
 		c := startVirtual(t, 3, func(cfg *Config) { cfg.latestRules = knows })
 		away := c.leader("").ID()
 		c.kill(away)
@@ -176,7 +149,7 @@ func TestASilentServerDelaysTheUpgrade(t *testing.T) {
 		}
 		c.leader("")
 		pass(10 * upgradeEvery)
-		c.rulesAre(1)
+		c.rulesAre(fsm.MinServingVersion)
 		c.remove(away)
 		c.rulesAre(fsm.LatestVersion)
 	})

@@ -13,8 +13,7 @@ const usageClockTolerance = 250 * time.Millisecond
 // usageClock adds the voters' wall time to log entries, so that the usage history can name its
 // hours and a later leader can measure downtime. Only the committer's goroutine uses it.
 type usageClock struct {
-	wall func() time.Time
-	fsm  *fsm.FSM // nil: no entry gets a wall time
+	wall func() time.Time // nil: no entry gets a wall time
 	// epoch is that of the last entry with a wall time, and offset its wall time minus its stamp.
 	epoch  uint64
 	offset time.Duration
@@ -23,7 +22,9 @@ type usageClock struct {
 // stamp sets Entry.Wall in the first entry of an epoch, and whenever the wall clock has moved
 // against cluster time. An entry that is lost ends its epoch, so the next leader sets it again.
 func (c *usageClock) stamp(e *fsm.Entry) {
-	if c.fsm == nil || !c.fsm.RecordsUsage() {
+	// An upgrade is applied by the old rules, which may ignore a wall time. And members of every
+	// release must be able to read it, to say that they are too old.
+	if c.wall == nil || len(e.Commands) == 1 && e.Commands[0].Upgrade != nil {
 		return
 	}
 	wall := max(1, budget.CalendarOf(c.wall()))

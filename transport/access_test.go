@@ -56,8 +56,7 @@ func shared(t testing.TB) *fakeNode {
 		return access.Client{Name: name, Tokens: []access.TokenHash{access.HashToken(name)},
 			Lease: of, Change: of, Read: of}
 	}
-	do := []fsm.Command{{Upgrade: &fsm.Upgrade{Version: fsm.LatestVersion,
-		Cluster: strings.Repeat("a", fsm.ClusterIDLen)}}}
+	var do []fsm.Command
 	for _, name := range []string{"a", "b"} {
 		do = append(do, fsm.Command{PutBudget: &fsm.PutBudget{Budget: budget.Budget{Name: name,
 			Limits: []budget.Limit{{Metric: "requests", Amount: 9, Per: time.Minute}}}}})

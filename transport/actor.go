@@ -69,19 +69,14 @@ func forwardActor(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, addressHeader, url.QueryEscape(addressOf(ctx)))
 }
 
-// withActor returns cmd with the caller as its Actor, if it is an administrative command and the
-// cluster version has the field.
+// withActor returns cmd with the caller as its Actor, if it is an administrative command.
 func (p permitted) withActor(ctx context.Context, cmd fsm.Command) fsm.Command {
 	if !cmd.Administrative() {
 		return cmd
 	}
-	supported := false
-	p.View(func(st *fsm.State) { supported = st.HasAudit() })
-	if supported {
-		actor := ActorOf(ctx, p.Rights())
-		actor.Wall = p.cluster.Wall().UnixNano()
-		cmd.Actor = &actor
-	}
+	actor := ActorOf(ctx, p.Rights())
+	actor.Wall = p.cluster.Wall().UnixNano()
+	cmd.Actor = &actor
 	return cmd
 }
 

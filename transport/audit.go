@@ -2,7 +2,6 @@ package transport
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -46,18 +45,11 @@ func (s *auditServer) ListAuditRecords(
 			return nil, err
 		}
 		var history fsm.AuditHistory
-		var version fsm.Version
-		supported := false
 		err = s.coordinator.Read(ctx, func(st *fsm.State, _ budget.Instant) {
-			history, version, supported = st.AuditHistory(), st.Version(), st.HasAudit()
+			history = st.AuditHistory()
 		})
 		if err != nil {
 			return nil, toStatus(err)
-		}
-		if !supported {
-			return nil, refusal(fsm.Result{Code: fsm.CodeVersion, Detail: fmt.Sprintf("cluster version %d "+
-				"keeps no audit history: upgrade every member first; until then, the leader's log has the "+
-				"changes", version)}, "read the audit history")
 		}
 		q := parseAuditQuery(req)
 		size := q.Limit

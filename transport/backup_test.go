@@ -87,12 +87,15 @@ func TestBackupAndRestore(t *testing.T) {
 // hour. The restored cluster learns of them.
 func TestBackupTellsOfRemovedLimits(t *testing.T) {
 	_, a := serveFake(t)
-	fresh, b := serveFake(t)
+	_, b := serveFake(t)
 	for _, per := range []time.Duration{time.Hour, time.Minute} {
 		if _, err := a.budgets.PutBudget(t.Context(), &leasedv1.PutBudgetRequest{
 			Budget: &leasedv1.Budget{Name: "llm", Limits: []*leasedv1.Limit{
 				{Metric: "requests", Amount: 7, PerNanos: int64(per)}}}}); err != nil {
 			t.Fatal(err)
+		}
+		if per == time.Hour {
+			grantOne(t, a, "llm")
 		}
 	}
 	backup, err := a.cluster.Backup(t.Context(), &leasedv1.BackupRequest{})
@@ -105,13 +108,6 @@ func TestBackupTellsOfRemovedLimits(t *testing.T) {
 	}
 	req := &leasedv1.RestoreRequest{Backup: strings.Repeat("1f", fsm.BackupIDLen/2),
 		Last: backup.GetLast(), Removed: backup.GetRemoved()}
-	if _, err := b.cluster.Restore(t.Context(), req); reasonOf(err) != wire.ReasonVersion {
-		t.Errorf("at version 1 of the rules: got %v, want VERSION", err)
-	}
-	if _, err := fresh.Propose(t.Context(), fsm.Command{Upgrade: &fsm.Upgrade{
-		Version: fsm.LatestVersion, Cluster: strings.Repeat("a", fsm.ClusterIDLen)}}); err != nil {
-		t.Fatal(err)
-	}
 	if _, err := b.cluster.Restore(t.Context(), req); err != nil {
 		t.Fatal(err)
 	}
@@ -119,6 +115,19 @@ func TestBackupTellsOfRemovedLimits(t *testing.T) {
 	if err != nil || !slices.EqualFunc(again.GetRemoved(), backup.GetRemoved(),
 		func(r, s *leasedv1.RemovedLimit) bool { return proto.Equal(r, s) }) {
 		t.Errorf("the restored cluster knows of %v, %v", again.GetRemoved(), err)
+	}
+}
+
+// grantOne leases one credit of a budget's first limit.
+func grantOne(t *testing.T, c api, name string) {
+	t.Helper()
+	s, err := c.leases.OpenSession(t.Context(), &leasedv1.OpenSessionRequest{Budget: name})
+	if err == nil {
+		_, err = c.leases.Acquire(t.Context(), &leasedv1.AcquireRequest{Session: s.GetSession(), Seq: 1,
+			Revision: s.GetRevision(), Asks: []*leasedv1.Ask{{Need: 1, Want: 1}}})
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 

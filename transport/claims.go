@@ -31,11 +31,9 @@ func (s *claimsServer) ReportClaims(
 			n, claims.MaxClaims))
 	}
 	decide := func(ctx context.Context) (*leasedv1.ReportClaimsResponse, error) {
-		resp := &leasedv1.ReportClaimsResponse{}
-		s.awaitUpgrade(ctx)
+		resp := &leasedv1.ReportClaimsResponse{HasOwners: true, HasSources: true} // for 0.5.0 clients
 		err := s.coordinator.Read(ctx, func(st *fsm.State, _ budget.Instant) {
-			resp.BudgetsVersion, resp.HasOwners = st.BudgetsVersion(), st.HasOwners()
-			resp.HasSources = st.HasSources()
+			resp.BudgetsVersion = st.BudgetsVersion()
 		})
 		if err != nil {
 			return nil, toStatus(err)

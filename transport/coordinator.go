@@ -15,6 +15,9 @@ var (
 	// ErrNotLeader is returned when this node does not lead, or leads but has not opened its
 	// epoch yet. The command surely has no effect.
 	ErrNotLeader = errors.New("transport: not the leader")
+	// ErrUpgradeBlocked is returned when this node leads a cluster whose version is too old to serve,
+	// and a member keeps it from upgrading. The command surely has no effect.
+	ErrUpgradeBlocked = errors.New("transport: the cluster serves nothing until it is upgraded")
 	// ErrOverloaded is returned when the queue of proposals is full, or when the caller's time
 	// ran out in it. The command surely has no effect.
 	ErrOverloaded = errors.New("transport: too many requests")
@@ -45,7 +48,7 @@ type Coordinator interface {
 	// changed from then on: it may still be waiting when Propose has given up. A result of
 	// CodeStaleEpoch had no effect and was retried as often as is useful. The errors are those
 	// above; that of ctx stands for ErrOutcomeUnknown. A coordinator whose cluster may be below
-	// fsm.LatestVersion passes cmd through fsm.FSM.Gate first.
+	// fsm.LatestVersion passes cmd through fsm.FSM.PrepareProposal first.
 	Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error)
 	// ProposeAll is Propose of each of cmds, at most MaxBatch, in one entry where that can be. It
 	// returns what each came to, in their order.
@@ -97,6 +100,9 @@ type Leader struct {
 	API  string // host:port of its gRPC API; empty if not known (yet), or if it cannot decide yet
 	Self bool   // it is this node, which decides
 	Soon bool   // it is this node, which decides as soon as its epoch is open
+	// Blocked is set if it is this node, which decides nothing until an operator acts. It matches
+	// ErrUpgradeBlocked.
+	Blocked error
 }
 
 // Status is a node's view of the cluster, from its own, possibly stale state.
@@ -122,7 +128,7 @@ type Status struct {
 	// Rules is the version of the state machine's rules in force at Applied, and MaxRules the latest
 	// that this node lets the cluster have.
 	Rules, MaxRules fsm.Version
-	ClusterID       string // empty before version 2 of the rules
+	ClusterID       string // empty before the first upgrade
 	ClusterBefore   string // the id of the cluster that this one was restored from, if it had one
 	// Warnings are what an operator should do about the node.
 	Warnings []string

@@ -3,7 +3,6 @@ package transport
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -71,25 +70,22 @@ func (n keyedNode) used(key string) (used budget.Credits) {
 	return used
 }
 
-func TestSessionsAreDirectFromVersion8(t *testing.T) {
-	node, c := serveFake(t)
+// Clients of 0.5.0 read these flags to learn what the cluster supports.
+func TestResponsesHaveTheFlagsOfVersion9(t *testing.T) {
+	_, c := serveFake(t)
 	putBudget(t, c, "llm", 100)
-	for _, version := range []fsm.Version{7, 8} {
-		keyedNode{node, t}.do(fsm.Command{Upgrade: &fsm.Upgrade{Version: version,
-			Cluster: strings.Repeat("a", fsm.ClusterIDLen)}})
-		s, err := c.leases.OpenSession(t.Context(), &leasedv1.OpenSessionRequest{Budget: "llm"})
-		if err != nil || s.GetDirect() != (version == 8) {
-			t.Errorf("version %d: got %v, %v", version, s, err)
-		}
-		b := batchOf(lease.SessionID(s.GetSession()), 1, "")
-		resp, err := leasedv1.NewDecisionsClient(c).DecideBatch(t.Context(), decideRequest(b))
-		if err != nil {
-			t.Fatal(err)
-		}
-		reason := resp.GetResults()[0].GetFailure().GetReason()
-		if (reason == wire.ReasonVersion) != (version == 7) {
-			t.Errorf("version %d: got %v", version, resp)
-		}
+	s, err := c.leases.OpenSession(t.Context(), &leasedv1.OpenSessionRequest{Budget: "llm"})
+	if err != nil || !s.GetDirect() {
+		t.Errorf("OpenSession: got %v, %v", s, err)
+	}
+	free, err := leasedv1.NewDryRunClient(c).CheckChanges(t.Context(), &leasedv1.CheckChangesRequest{})
+	if err != nil || !free.GetHasKeySettings() || !free.GetHasSources() {
+		t.Errorf("CheckChanges: got %v, %v", free, err)
+	}
+	claims, err := leasedv1.NewClaimsClient(c).ReportClaims(t.Context(),
+		&leasedv1.ReportClaimsRequest{})
+	if err != nil || !claims.GetHasOwners() || !claims.GetHasSources() {
+		t.Errorf("ReportClaims: got %v, %v", claims, err)
 	}
 }
 

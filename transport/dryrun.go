@@ -35,7 +35,6 @@ func (s *dryRunServer) CheckChanges(
 		if err != nil {
 			return nil, err
 		}
-		s.awaitUpgrade(ctx)
 		var rejected error
 		var free fsm.FreeCapacity
 		err = s.coordinator.Read(ctx, func(st *fsm.State, _ budget.Instant) {
@@ -63,17 +62,9 @@ func (s *dryRunServer) CheckChanges(
 		}
 		return &leasedv1.CheckChangesResponse{FreeBudgets: int64(free.Budgets),
 			FreeRemovedLimits: int64(free.RemovedLimits), FreeKeySettings: int64(free.KeySettings),
-			HasKeySettings: free.HasKeySettings, HasSources: free.HasSources}, nil
+			HasKeySettings: true, HasSources: true}, nil // clients of 0.5.0 read these flags
 	}
 	return call(ctx, s.Server, leasedv1.DryRun_CheckChanges_FullMethodName, req, decide)
-}
-
-// awaitUpgrade precedes a read that reports the features of the cluster version. A cluster that has
-// restarted with a new release serves at its old version until its leader has asked every member.
-func (s *Server) awaitUpgrade(ctx context.Context) {
-	if c, ok := s.cluster.(interface{ AwaitUpgrade(context.Context) }); ok {
-		c.AwaitUpgrade(ctx)
-	}
 }
 
 // authorizeAll returns the error of the first command that the caller has no permission for.

@@ -54,6 +54,7 @@ var errorRows = []struct {
 	row row
 }{
 	{ErrNotLeader, row{codes.Unavailable, wire.ReasonNotLeader}},
+	{ErrUpgradeBlocked, row{codes.Unavailable, wire.ReasonNotLeader}},
 	{ErrOverloaded, row{codes.Unavailable, wire.ReasonOverloaded}},
 	{ErrNoRoom, row{codes.ResourceExhausted, wire.ReasonNoRoom}},
 	{ErrTooFast, row{codes.ResourceExhausted, wire.ReasonTooFast}},

@@ -35,6 +35,7 @@ func TestEveryResultCodeHasARow(t *testing.T) {
 func TestEverySentinelHasARow(t *testing.T) {
 	sentinels := map[string]error{
 		"ErrNotLeader":      ErrNotLeader,
+		"ErrUpgradeBlocked": ErrUpgradeBlocked,
 		"ErrOverloaded":     ErrOverloaded,
 		"ErrNoRoom":         ErrNoRoom,
 		"ErrTooFast":        ErrTooFast,

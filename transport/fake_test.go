@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"net"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -51,6 +52,9 @@ func newFakeNode() *fakeNode {
 		called: make(chan struct{}, 1),
 	}
 	f.state.Apply(f.index, epoch, fsm.Entry{Open: true})
+	f.index++
+	upgrade := &fsm.Upgrade{Version: fsm.LatestVersion, Cluster: strings.Repeat("a", fsm.ClusterIDLen)}
+	f.state.Apply(f.index, epoch, fsm.Entry{Epoch: epoch, Commands: []fsm.Command{{Upgrade: upgrade}}})
 	return f
 }
 

@@ -57,10 +57,9 @@ func (s *keysServer) GetKey(
 		_, err := s.readBudget(ctx, req.GetBudget(), func(st *fsm.State, now budget.Instant) {
 			k, _ := st.KeySettings(req.GetBudget(), req.GetKey(), now)
 			k.Record = st.KeyRecord(req.GetBudget(), req.GetKey())
-			if resp.Settings = wire.EncodeKeySettings(k); st.ResolvesNames() {
-				k, resp.Sources = st.EffectiveSettings(req.GetBudget(), req.GetKey(), now)
-				resp.Effective = wire.EncodeKeySettings(k)
-			}
+			resp.Settings = wire.EncodeKeySettings(k)
+			k, resp.Sources = st.EffectiveSettings(req.GetBudget(), req.GetKey(), now)
+			resp.Effective = wire.EncodeKeySettings(k)
 		})
 		if err != nil {
 			return nil, err

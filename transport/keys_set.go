@@ -79,9 +79,7 @@ func (s *keysServer) dryRun(
 ) (*leasedv1.SetKeysResponse, error) {
 	resp := &leasedv1.SetKeysResponse{}
 	current := make([]budget.KeySettings, len(set.Keys))
-	var tooOld fsm.Result
 	b, err := s.readBudget(ctx, set.Budget, func(st *fsm.State, now budget.Instant) {
-		tooOld = st.CheckVersion(fsm.Command{SetKeys: &set})
 		resp.Capacity = encodeCapacity(st.KeyCounts(set.Budget))
 		for i, k := range set.Keys {
 			current[i], _ = st.KeySettings(set.Budget, k.Key, now)
@@ -91,8 +89,6 @@ func (s *keysServer) dryRun(
 	switch {
 	case err != nil:
 		return nil, err
-	case tooOld.Code == fsm.CodeVersion:
-		return nil, refusal(tooOld, what)
 	case set.Expect != 0 && set.Expect != b.Revision:
 		return nil, refusal(fsm.Result{Code: fsm.CodeConflict, Revision: b.Revision}, what)
 	}

@@ -43,11 +43,9 @@ func (s *Server) opened(
 	if res.Code != fsm.CodeDone {
 		return nil, refusal(res, fmt.Sprintf("open session on budget %q", open.Budget))
 	}
-	direct := false
-	s.coordinator.View(func(st *fsm.State) { direct = st.HasDirectDecisions() })
 	return wire.EncodeSession(wire.Session{ID: res.Session, Revision: res.Revision,
 		Limits: res.Limits, Lives: res.Lives, Levels: res.Levels, Rules: rulesOf(res),
-		DriftPPM: s.driftPPM, Parent: open.Parent, Template: res.Template, Direct: direct}), nil
+		DriftPPM: s.driftPPM, Parent: open.Parent, Template: res.Template, Direct: true}), nil
 }
 
 // rulesOf returns the rules that a result tells. The default ones are left out of it.

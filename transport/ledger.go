@@ -37,22 +37,17 @@ func (s *ledgerServer) ExportLedger(
 			return nil, err
 		}
 		var (
-			next      fsm.LedgerCursor
-			page      backup.Page
-			status    fsm.LedgerStatus
-			supported bool
+			next   fsm.LedgerCursor
+			page   backup.Page
+			status fsm.LedgerStatus
 		)
 		err = s.coordinator.Read(ctx, func(st *fsm.State, now budget.Instant) {
-			if next, supported = from, st.HasLedger(); supported {
-				page, status = st.ExportLedger(&next, now)
-			}
+			next = from
+			page, status = st.ExportLedger(&next, now)
 		})
 		switch {
 		case err != nil:
 			return nil, toStatus(err)
-		case !supported:
-			return nil, refusal(fsm.Result{Code: fsm.CodeVersion,
-				Detail: "it needs cluster version 8: upgrade every member first"}, "export the ledger")
 		case status == fsm.LedgerStale:
 			return &leasedv1.ExportLedgerResponse{Stale: true}, nil
 		}

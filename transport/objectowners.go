@@ -12,16 +12,8 @@ import (
 
 var _ leasedv1.ObjectOwnersServer = (*virtualKeysServer)(nil)
 
-// readsObjectOwners also lets a gateway that sees only some keys learn that there is no index yet.
 var readsObjectOwners = need{what: readVirtualKeys,
-	may: func(g access.Grants, st *fsm.State, _ any) bool {
-		return g.MayReadObjectSecrets() ||
-			g.MaySee(access.VirtualKeys) && checkObjectIndex(st).Code != fsm.CodeDone
-	}}
-
-func checkObjectIndex(st *fsm.State) fsm.Result {
-	return st.CheckVersion(fsm.Command{SetObjectOwners: &access.ObjectIndex{}})
-}
+	may: func(g access.Grants, _ *fsm.State, _ any) bool { return g.MayReadObjectSecrets() }}
 
 func objectOwnersFinding(g access.Grants) finding {
 	if g.MaySetObjectOwners() {
@@ -60,12 +52,11 @@ func (s *virtualKeysServer) GetObjectOwners(
 	}
 	decide := func(ctx context.Context) (*leasedv1.GetObjectOwnersResponse, error) {
 		var (
-			version fsm.Result
-			found   access.ObjectIndex
-			next    uint32
+			found access.ObjectIndex
+			next  uint32
 		)
 		err := s.read(ctx, func(st *fsm.State, _ access.Grants) {
-			if version = checkObjectIndex(st); len(objects) > 0 {
+			if len(objects) > 0 {
 				found = st.FindObjectOwners(objects)
 			} else {
 				found, next = st.ObjectOwners(req.GetPage())
@@ -73,9 +64,6 @@ func (s *virtualKeysServer) GetObjectOwners(
 		})
 		if err != nil {
 			return nil, err
-		}
-		if version.Code != fsm.CodeDone {
-			return nil, refusal(version, "read object owners")
 		}
 		return &leasedv1.GetObjectOwnersResponse{Owners: wire.EncodeObjectOwners(found.Owners),
 			SinceUnix: found.SinceUnix, NextPage: next}, nil

@@ -43,6 +43,5 @@ func objectSecretsFor(st *fsm.State, g access.Grants) (secrets [][]byte, needed 
 	for _, secret := range st.ObjectSecrets() {
 		secrets = append(secrets, secret)
 	}
-	version := st.CheckVersion(fsm.Command{AddObjectSecret: &fsm.AddObjectSecret{}})
-	return secrets, len(secrets) == 0 && version.Code == fsm.CodeDone
+	return secrets, len(secrets) == 0
 }

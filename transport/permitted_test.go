@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -20,8 +19,6 @@ func TestSessionsOfOthers(t *testing.T) {
 	other := WithCaller(t.Context(), Caller{Name: "h", Process: "other"})
 	var opened fsm.Result
 	for _, cmd := range []fsm.Command{
-		{Upgrade: &fsm.Upgrade{Version: fsm.LatestVersion,
-			Cluster: strings.Repeat("a", fsm.ClusterIDLen)}},
 		{PutBudget: &fsm.PutBudget{Budget: budget.Budget{Name: "b", Limits: []budget.Limit{
 			{Metric: "requests", Amount: 9, Per: time.Minute}}}}},
 		{OpenSession: &fsm.OpenSession{Budget: "b", Client: owner.Number()}},

@@ -42,6 +42,7 @@ func TestCompareAndSet(t *testing.T) {
 	}
 	_, err = put(90, fsm.ExpectAbsent)
 	wantConflict(t, err, "1")
+	grantOne(t, c, "llm")
 	resp, err := put(90, 1)
 	if err != nil || resp.GetRevision() != 2 || resp.GetCompliesNanos() != int64(time.Minute) {
 		t.Fatalf("got %v %v", resp, err)

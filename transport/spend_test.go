@@ -1,13 +1,8 @@
 package transport
 
 import (
-	"strings"
 	"testing"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
-	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
@@ -47,20 +42,6 @@ func TestSpendIsAuthorizedByItem(t *testing.T) {
 	}
 	if _, open := send("b", spend.Entry{Account: b, Job: &job, EndsJob: true}); open {
 		t.Error("the owner cannot settle its job")
-	}
-}
-
-func TestSpendNeedsVersion8(t *testing.T) {
-	node := newFakeNode()
-	upgrade := &fsm.Upgrade{Version: 7, Cluster: strings.Repeat("a", fsm.ClusterIDLen)}
-	if _, err := node.Propose(t.Context(), fsm.Command{Upgrade: upgrade}); err != nil {
-		t.Fatal(err)
-	}
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
-	_, err := leasedv1.NewSpendClient(c).ReportSpend(t.Context(),
-		wire.EncodeSpendReport(&spend.Report{Reporter: spend.ReporterID{1}, Seq: 1}, 0))
-	if status.Code(err) != codes.FailedPrecondition {
-		t.Errorf("got %v, want a failed precondition", err)
 	}
 }
 

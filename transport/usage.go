@@ -124,8 +124,6 @@ func (s *usageServer) GetUsage(
 			return nil, err
 		case q.Sum && q.Match != nil:
 			return nil, s.deny(ctx, fmt.Sprintf("read all keys of budget %q", q.Budget))
-		case info.Rejection.Code != 0:
-			return nil, refusal(info.Rejection, fmt.Sprintf("usage of budget %q", q.Budget))
 		case !info.ExactFrom.IsZero():
 			return nil, invalid(inexactZone(q, info))
 		}

@@ -132,17 +132,12 @@ func (s *virtualKeysServer) change(ctx context.Context, cmd fsm.Command) error {
 
 // read calls look with the confirmed state and the caller's permissions in that state.
 func (s *virtualKeysServer) read(ctx context.Context, look func(*fsm.State, access.Grants)) error {
-	var version fsm.Result
 	err := s.coordinator.Read(ctx, func(st *fsm.State, _ budget.Instant) {
-		version = st.CheckVersion(fsm.Command{RevokeVirtualKeys: &fsm.RevokeVirtualKeys{}})
 		g, _ := st.Rights().Of(provenOf(ctx)) // a token that was just revoked has no permissions
 		look(st, g)
 	})
 	if err != nil {
 		return toStatus(err)
-	}
-	if version.Code != fsm.CodeDone {
-		return refusal(version, "read virtual keys")
 	}
 	return nil
 }

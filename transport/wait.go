@@ -53,7 +53,10 @@ func (s *Server) findLeader(
 	var until time.Time
 	for {
 		news := s.cluster.News() // before the leader is read, so that no later change is missed
-		if l := s.cluster.Leader(); forwarded && !l.Self && !l.Soon {
+		switch l := s.cluster.Leader(); {
+		case l.Blocked != nil:
+			return l, nil, toStatus(l.Blocked)
+		case forwarded && !l.Self && !l.Soon:
 			return l, nil, toStatus(ErrNotLeader)
 		}
 		l, conn, err := s.reach()

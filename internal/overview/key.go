@@ -33,11 +33,9 @@ type Key struct {
 	// Blocked says that the whole key is blocked, and Throttled that it gets no new credits.
 	Blocked   bool `json:"blocked,omitempty"`
 	Throttled bool `json:"throttled"`
-	// Shadow says that only shadow limits can deny the key. WouldThrottle replaces Throttled, and
-	// EnforcedBelow says that a child budget enforces these limits on its own requests.
+	// Shadow says that only shadow limits can deny the key. WouldThrottle replaces Throttled.
 	Shadow        bool `json:"shadow,omitempty"`
 	WouldThrottle bool `json:"would_throttle,omitempty"`
-	EnforcedBelow bool `json:"enforced_below,omitempty"`
 	// Explanation names the limit that denies the key, and says when that ends.
 	Explanation string `json:"explanation"`
 	// Limits are those of the budget, and then those of its ancestors.
@@ -108,9 +106,6 @@ func (k *Key) Explain() {
 	k.Throttled, k.WouldThrottle = false, k.Throttled
 	k.Explanation = fmt.Sprintf("Budget %s is in shadow mode, so its limits deny nothing. %s",
 		trial, k.Explanation)
-	if k.EnforcedBelow {
-		k.Explanation += " Child budgets that are not in shadow mode do enforce these limits."
-	}
 }
 
 // explainEnforced is Explain as if the budget were enforced. If several limits deny the key, the

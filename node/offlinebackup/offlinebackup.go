@@ -52,7 +52,7 @@ func Read(dir string, driftPPM int64, warn func(string)) (admin.Backup, error) {
 			b.Budgets = append(b.Budgets, status.Budget)
 			addRecords(&b, s, status)
 		}
-		for cursor, more := (fsm.LedgerCursor{}), s.HasLedger(); more; {
+		for cursor, more := (fsm.LedgerCursor{}), true; more; {
 			page, status := s.ExportLedger(&cursor, s.T()) // the state is fixed, so the cursor stays valid
 			b.AddLedger(page)
 			more = status == fsm.LedgerMore
@@ -99,7 +99,7 @@ func addRecords(b *admin.Backup, s *fsm.State, st fsm.BudgetStatus) {
 	for _, k := range records {
 		b.KeyRecords = append(b.KeyRecords, admin.BackupKey{Budget: name, KeySettings: k})
 	}
-	for cursor, more := (fsm.UsageCursor{}), s.Version() >= fsm.RecoverySince; more; {
+	for cursor, more := (fsm.UsageCursor{}), true; more; {
 		var page []budget.CarriedUsage
 		page, cursor, more = s.BackupUsage(name, cursor, now)
 		for _, u := range page {

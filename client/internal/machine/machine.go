@@ -109,10 +109,11 @@ func (m *Machine) Commit(commands ...fsm.Command) []fsm.Result {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range commands {
-		m.fsm.Gate(c) // clears optional fields as a node does; Apply repeats a rejection
+		m.fsm.PrepareProposal(c) // clears optional fields as a node does
 	}
 	e := fsm.Entry{Epoch: epoch, Stamp: m.Now(), Commands: commands}
-	if !m.sentWall && m.fsm.RecordsUsage() {
+	isUpgrade := len(commands) == 1 && commands[0].Upgrade != nil // the old rules ignore Wall
+	if !m.sentWall && !isUpgrade {
 		e.Wall, m.sentWall = budget.CalendarOf(m.born.Add(time.Duration(e.Stamp))), true
 	}
 	return m.apply(e)

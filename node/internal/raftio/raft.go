@@ -20,6 +20,11 @@ type Raft struct {
 	transport *guardedTransport
 	stop      sync.Once
 	stopped   chan struct{} // closed by Shutdown
+
+	// These are for SnapshotStopped.
+	fsm       raft.FSM
+	logs      raft.LogStore
+	snapshots raft.SnapshotStore
 }
 
 // NewRaft starts raft, as raft.NewRaft does, from the newest snapshot. If that is damaged it fails.
@@ -64,7 +69,8 @@ func NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStore, stable raft.
 	reload.raft.Store(r)
 	close(guarded.started)
 	in.tasks.Go(func() { in.run(network.Consumer(), stopped) })
-	return &Raft{Raft: r, id: config.LocalID, transport: guarded, stopped: stopped}, nil
+	return &Raft{Raft: r, id: config.LocalID, transport: guarded, stopped: stopped,
+		fsm: fsm, logs: logs, snapshots: snapshots}, nil
 }
 
 // readable returns what raft's start came to. It reads the whole log, and panics with the store's

@@ -23,7 +23,7 @@ func (s *searcher) report(k fsm.AccountKey) (overview.Key, bool) {
 		accounts = st.AccountsOf(k.Budget, k.Key)
 		settings, _ := st.EffectiveSettings(k.Budget, k.Key, s.now)
 		report.Plan, report.Blocked = settings.Plan, settings.Blocked
-		report.Shadow, report.EnforcedBelow = st.InShadowMode(k.Budget)
+		report.Shadow = st.InShadowMode(k.Budget)
 	})
 	for _, by := range []fsm.UsagePeriod{fsm.ByHour, fsm.ByDay} {
 		q := fsm.ScanUncertain(s.view, fsm.UsageQuery{Budget: k.Budget, Key: k.Key, By: by})

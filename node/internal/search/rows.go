@@ -60,21 +60,17 @@ func (s *searcher) limitRows(
 		}
 	}
 	maps.DeleteFunc(keys, func(k fsm.AccountKey, _ bool) bool { return !s.matches(k) })
-	top, unenforced := overview.NewTop(overview.MaxLimits, overview.ByUse), map[string]bool{}
+	top := overview.NewTop(overview.MaxLimits, overview.ByUse)
 	for chunk := range slices.Chunk(slices.Collect(maps.Keys(keys)), batchSize) {
 		s.view(func(st *fsm.State) {
 			for _, k := range chunk {
 				limits, keyed := st.Use(k.Budget, k.Key, s.now)
-				if _, known := unenforced[k.Budget]; !known {
-					shadow, enforcedBelow := st.InShadowMode(k.Budget)
-					unenforced[k.Budget] = shadow && !enforcedBelow
-				}
 				specs := Specs(limits)
 				for _, in := range limits {
 					l := overview.Limit{LimitName: overview.Name(k.Budget, in.Limit, specs...),
 						Key:   s.accountName(k),
 						Keyed: keyed, Blocked: in.Limit.Blocked, Parts: int64(in.Parts),
-						Shadow: unenforced[k.Budget]}
+						Shadow: st.InShadowMode(k.Budget)}
 					l.Set(in.Limit, money.WithDebt(in.Used, in.Debt, l.Metric), in.Left, in.Ends.Sub(s.now))
 					if top.Add(l); keyed && in.Used > 0 {
 						inUse--

@@ -3,7 +3,6 @@ package sim
 import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -34,9 +33,6 @@ type cluster struct {
 	verified int    // entries that led to a state that was verified
 	broken   string // the first invariant that a state broke
 	exposed  exposed
-
-	// seqAtUpgrade is the last request of each session that arrived under an older cluster version.
-	seqAtUpgrade map[lease.SessionID]uint64
 }
 
 // batch is how many commands a batch has room for; if more come it grows.
@@ -61,7 +57,7 @@ type proposal struct {
 }
 
 func newCluster(w *world) *cluster {
-	c := &cluster{w: w, leader: -1, seqAtUpgrade: map[lease.SessionID]uint64{}}
+	c := &cluster{w: w, leader: -1}
 	c.replicas = newReplicas(c)
 	c.elect()
 	return c
@@ -137,7 +133,10 @@ func (c *cluster) propose(cmd fsm.Command, answer answerer) {
 	if c.waiting == nil {
 		c.waiting = c.w.calls.several(batch)[:0]
 	}
-	c.waiting = append(c.waiting, call{c.forRules(cmd), answer})
+	if len(c.waiting) == 0 && !c.replicas[c.leader].state.Version().CanServe() { // as a node does
+		c.waiting = append(c.waiting, call{upgradeCommand(fsm.MinServingVersion), nil})
+	}
+	c.waiting = append(c.waiting, call{cmd, answer})
 	c.closeBatch()
 }
 

@@ -66,7 +66,7 @@ type batchAttempt struct {
 
 // decideDirectly is a group of requests that arrives at a process.
 func (p *process) decideDirectly() {
-	if p.asleep > p.w.now || p.c.version() != fsm.LatestVersion {
+	if p.asleep > p.w.now {
 		return
 	}
 	if p.decider == nil || p.decider.life != p.life {

@@ -23,9 +23,6 @@ func drawRates(seed uint64) Options {
 			o.Limits = more
 		}
 	}
-	if (budget.Budget{Limits: o.Limits}).Paced() { // older cluster versions refuse it
-		o.Upgrade = time.Nanosecond
-	}
 	o.Override = o.Limits[0].Per * time.Duration(1+r.IntN(8))
 	o.Local = false // one clock, so that intervals of real time can be judged
 	quiet := seed%3 == 0

@@ -72,7 +72,7 @@ type Options struct {
 	Shift    time.Duration // mean time between shifts of the demand; 0: none
 	Edit     time.Duration // mean time between edits of a regional budget; 0: none
 
-	// Upgrade is when the latest rules of the state machine come into force; 0: never.
+	// Upgrade is when the cluster goes from fsm.MinServingVersion to the latest version; 0: never.
 	Upgrade time.Duration
 	// Legacy: every third process requests leases that end with their windows, as older clients do.
 	Legacy bool

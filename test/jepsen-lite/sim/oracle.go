@@ -29,7 +29,6 @@ type oracle struct {
 	regional   *regionalOracle // nil unless the schedule is regional
 
 	stampedAt  int64        // the true instant at which the latest entry was stamped
-	upgradedAt uint64       // the index of the entry that raised the cluster version; 0: none
 	lost       *lostCluster // nil unless the cluster was restored from a backup
 	removedTTL int64        // see Options.Removed
 
@@ -113,9 +112,6 @@ func (o *oracle) see(e *trace.Event) {
 		o.first = e.Index > o.applied
 		if o.first {
 			o.applied, o.t = e.Index, e.T
-		}
-		if o.first && e.Version != 0 {
-			o.upgradedAt = e.Index
 		}
 	case trace.KindLimit, trace.KindRoll, trace.KindGrant, trace.KindReturn, trace.KindSpent,
 		trace.KindCarry, trace.KindCredit, trace.KindTakeOver, trace.KindParts:

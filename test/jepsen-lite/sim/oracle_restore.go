@@ -9,7 +9,6 @@ import (
 // last instant, it leased all of every limit, for as long as the new cluster ever does.
 type lostCluster struct {
 	stoppedAt int64 // the true instant at which the restore was stamped
-	timed     bool  // its version had timed leases
 }
 
 // firstGrant is the first grant of a limit in a restored cluster.
@@ -21,7 +20,7 @@ type firstGrant struct {
 // restored notes the restore of a backup.
 func (o *oracle) restored() {
 	if o.lost == nil { // further events of the entry list the removed limits
-		o.lost = &lostCluster{o.stampedAt, o.upgradedAt != 0 && o.upgradedAt < o.applied}
+		o.lost = &lostCluster{o.stampedAt}
 	}
 }
 
@@ -36,7 +35,7 @@ func (o *oracle) checkClosure(e *trace.Event, ttl int64) {
 	if l.opened.at == 0 {
 		l.opened = firstGrant{e.At, l.lookback(o.t)}
 	}
-	if e.Timed && !o.lost.timed || l.kind == budget.KindBucket && l.changed {
+	if l.kind == budget.KindBucket && l.changed {
 		ttl = 0 // the lost cluster's limit could not grant such a lease
 	}
 	if l.budget == "b" && l.metric == "requests" {

@@ -9,8 +9,8 @@ import (
 	"github.com/leased-io/leased/lease"
 )
 
-// withProtocols varies how the processes of a schedule with the latest rules request credits. It
-// draws from a source of its own, as withKinds does.
+// withProtocols varies how the processes of a schedule request credits. It draws from a source of
+// its own, as withKinds does.
 func withProtocols(o Options) Options {
 	r := rand.New(rand.NewPCG(o.Seed, 0xc41d))
 	o.Legacy, o.Blocking, o.Children = r.IntN(3) == 0, r.IntN(2) == 0, r.IntN(3) > 0
@@ -31,7 +31,7 @@ const floorLag = 4
 
 // sessionOpener returns the command that opens the process's next session.
 func (p *process) sessionOpener() *fsm.OpenSession {
-	if p.w.o.Children && p.key != "" && !p.legacy && p.c.version() == fsm.LatestVersion {
+	if p.w.o.Children && p.key != "" && !p.legacy {
 		return &fsm.OpenSession{Budget: "b", Parent: true}
 	}
 	return p.opener
@@ -57,8 +57,7 @@ func (p *process) detach(now lease.Reading) {
 	}
 }
 
-// withoutTimedLeases returns a request as an older client sends it, or as a node of an older
-// cluster version proposes it.
+// withoutTimedLeases returns a request as an older client sends it.
 func withoutTimedLeases(r lease.Request) lease.Request {
 	r.Asks = slices.Clone(r.Asks)
 	for i := range r.Asks {
@@ -72,19 +71,15 @@ func withoutTimedLeases(r lease.Request) lease.Request {
 // arbitrary credits for other waiters, or denies a request outside the log and returns false.
 func (c *cluster) queued(l *letter) (fsm.Command, bool) {
 	r := l.cmd.Acquire
-	if r != nil && c.leader >= 0 && c.version() < fsm.LatestVersion {
-		c.seqAtUpgrade[r.Session] = max(c.seqAtUpgrade[r.Session], r.Seq)
-	}
 	if _, holds := l.from.(*process); !holds || r == nil || len(r.Asks) == 0 || !c.ready ||
-		c.version() < fsm.LatestVersion || !c.w.odds(c.w.o.Queue) {
+		!c.w.odds(c.w.o.Queue) {
 		return l.cmd, true
 	}
 	c.w.count(Queued)
 	effects := len(r.Returns)+len(r.Spent)+len(r.Ended)+len(r.Parts) > 0 ||
 		slices.ContainsFunc(r.Asks, func(a lease.Ask) bool { return a.Lease != 0 })
-	// A deposed leader may deny a request that was granted, but not one from before cluster version
-	// 7, because it has applied that grant. The simulation upgrades from below 7 to the latest.
-	if !effects && c.w.rng.IntN(2) == 0 && r.Seq > c.seqAtUpgrade[r.Session] {
+	// A deposed leader may deny a request that was granted.
+	if !effects && c.w.rng.IntN(2) == 0 {
 		l.answer(&fsm.Result{Code: fsm.CodeDenied, Revision: r.Revision, Denial: &lease.Denial{
 			Limit: r.Asks[0].Limit, RetryAfter: 1 + c.w.spread(c.w.o.Limits[0].Per/8)}})
 		return l.cmd, false

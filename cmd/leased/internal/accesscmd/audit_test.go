@@ -215,31 +215,6 @@ func TestAuditCallsAMonthAMonth(t *testing.T) {
 	})
 }
 
-// TestAuditBeforeTheUpgrade: an old cluster version has no history, but the log has the changes.
-func TestAuditBeforeTheUpgrade(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var log clusterLog
-		c := clitest.StartCluster(t, testcluster.Config{Spares: 1, Configure: func(cfg *node.Config) {
-			log.configure(cfg)
-			cfg.HoldUpgrade = true
-		}})
-		c.Put(auditedBudget("api", 10))
-		c.Restart("n1")
-		c.Start("n2")
-		c.WaitReady()
-		clitest.Sleep(time.Second)
-		log.wantLines(t, `"action":"budget.create","address":"`, 1)
-		log.wantLines(t, `"action":"member.promote","by_node":"n1","target":"n2"`, 1)
-		log.wantLines(t, `"msg":"audit"`, 3)
-		began := time.Now()
-		r := leased(t, "", "audit")
-		if !strings.Contains(r.Err, "upgrade") || r.Code == cli.ExitOK ||
-			time.Since(began) > time.Second {
-			t.Errorf("got %+v after %s, want an immediate error", r, time.Since(began))
-		}
-	})
-}
-
 func TestAuditPages(t *testing.T) {
 	clitest.InCluster(t, func(t *testing.T, c *testcluster.Cluster) {
 		clients := make([]access.Client, 600) // more than a page

@@ -10,7 +10,6 @@ import (
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
-	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/test/testcluster"
 )
 
@@ -103,15 +102,5 @@ func TestVirtualKeysAreRestored(t *testing.T) {
 		virtualKey(t, "revoke c").WantOut(t, "revoked c\n")
 		leased(t, "", "cluster", "restore", file).WantOut(t, ".*")
 		virtualKey(t, "revoke c").WantError(t, cli.ExitNotFound, ".*")
-	})
-}
-
-func TestVirtualKeysNeedVersion7(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		clitest.StartCluster(t,
-			testcluster.Config{Configure: func(c *node.Config) { c.HoldUpgrade = true }})
-		for _, line := range []string{"create a", "list", "revoke a"} {
-			virtualKey(t, line).WantError(t, cli.ExitRefused, ".*virtual keys: needs version 7.*")
-		}
 	})
 }

@@ -14,9 +14,6 @@ import (
 // farAway is so many revisions on that no entry comes to one of them.
 const farAway = 1000
 
-// pacedVersion is the first cluster version with paced token buckets.
-const pacedVersion = 8
-
 // conflicts tries to change the budget on a condition that does not hold.
 func (l *log) conflicts() {
 	b := l.b
@@ -35,10 +32,8 @@ func (l *log) conflicts() {
 			Amount: m.Amount, Expect: expect}}
 	}
 	res := l.do(l.wait(), c)
-	// The larger amount may need pacing, and the version is checked before the revision.
-	unsupported := res.Code == fsm.CodeVersion && c.PutBudget != nil && b.Paced() &&
-		l.s.Version() < pacedVersion
-	if res.Code != fsm.CodeConflict && !unsupported && l.broken == nil {
+	// The larger amount may need pacing, and so a later version.
+	if res.Code != fsm.CodeConflict && res.Code != fsm.CodeVersion && l.broken == nil {
 		l.broken = fmt.Errorf("invariant Conflict is broken: entry %d: revision %d was expected, "+
 			"which nobody has: %+v", l.index, expect, res)
 	}

@@ -101,6 +101,10 @@ func (l *log) play(seed uint64) error {
 // do applies one command after a wait. A second replica, which is never restored from a snapshot,
 // reads it as the log has it, and must come to the same.
 func (l *log) do(wait int64, c fsm.Command) fsm.Result {
+	if !l.s.Version().CanServe() && needsUpgrade(c) {
+		l.do(wait, fsm.Command{}) // which is invalid, so only the time passes
+		return fsm.Result{Code: fsm.CodeVersion}
+	}
 	l.index++
 	l.now += wait
 	e := fsm.Entry{Epoch: 1, Stamp: l.s.T() + budget.Instant(wait), Commands: []fsm.Command{c}}
@@ -113,6 +117,12 @@ func (l *log) do(wait int64, c fsm.Command) fsm.Result {
 		l.broken = fmt.Errorf("entry %d: %w", l.index, err)
 	}
 	return res
+}
+
+// needsUpgrade reports whether no leader could have logged c at version 1, where some logs begin.
+func needsUpgrade(c fsm.Command) bool {
+	return c.Credit != nil || c.SetKeys != nil || c.Reserve != nil || c.Settle != nil ||
+		c.SetLimit != nil && c.SetLimit.Block || c.PutBudget != nil && c.PutBudget.Budget.Paced()
 }
 
 func (l *log) replay(e fsm.Entry) error {
@@ -200,7 +210,7 @@ var keys = [...]string{"k0", "k1", "k136"}
 
 // client returns one of two clients, or 0, which names none.
 func (l *log) client() uint64 {
-	if l.s.Version() < fsm.MakersSince {
+	if !l.s.Version().CanServe() {
 		return 0
 	}
 	return l.index % 3
