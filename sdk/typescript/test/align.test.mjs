@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { connect, fakeAgent, HOUR_MS, reply, startAgent, uniqueName } from "./support.mjs";
+import { connect, HOUR_MS, startAgent, uniqueName } from "./support.mjs";
 
 const agent = await startAgent();
 const daily = (amount, zone) => ({ amount, align: "day", zone });
