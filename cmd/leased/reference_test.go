@@ -49,7 +49,8 @@ func TestEnvironmentTable(t *testing.T) {
 	variable := regexp.MustCompile(
 		`(?:Getenv|LookupEnv)\("(\w+)"\)|Env += "([A-Z_]+)"|"((?:LEASED|OTEL|AWS)_\w+)"`)
 	var files []string
-	for _, dir := range []string{".", "internal/*", "../../node/daemon"} {
+	dirs := []string{".", "internal/*", "../../node/daemon", "../../gateway/gatewayserver"}
+	for _, dir := range dirs {
 		more, _ := filepath.Glob(dir + "/*.go") // the pattern is well-formed
 		files = append(files, more...)
 	}

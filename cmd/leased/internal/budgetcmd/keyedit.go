@@ -18,6 +18,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admin/keylookup"
+	"github.com/leased-io/leased/client/admin/plan"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/keycsv"
 	"github.com/leased-io/leased/internal/keymatch"
@@ -195,14 +196,12 @@ func (e *keyEdit) apply(
 	}
 	e.erased, e.written, e.budget = slices.Compact(e.erased), changed, b
 	options := admin.SetKeysOptions{Fields: e.fields, DryRun: e.dryRun}
-	if e.merges {
-		options.Revision = status.Revision
-	}
 	if e.dryRun {
 		lines = append(lines, "dry run: nothing was changed")
 	}
-	if hasAmbiguousOverride(b, changed) && e.merges {
-		return lines, setOverridesIndividually(ctx, c, b, stored, changed, options, resetTimeout)
+	if e.merges {
+		options.Revision = status.Revision
+		return lines, plan.EditKeys(ctx, c, b, stored, changed, options, resetTimeout)
 	}
 	_, err = c.SetKeys(ctx, name, changed, options)
 	return lines, err

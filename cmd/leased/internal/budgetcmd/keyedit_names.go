@@ -7,14 +7,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/spf13/cobra"
-
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admin/keylookup"
-	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/keycsv"
 	"github.com/leased-io/leased/internal/keymatch"
 	"github.com/leased-io/leased/internal/keyname"
 )
@@ -179,35 +174,4 @@ func keyChangeLines(b budget.Budget, stored, changed []budget.KeySettings) (line
 		}
 	}
 	return lines
-}
-
-// addCopies gives the settings of a file's names to those of their accounts that have their own,
-// which would otherwise take precedence. Releases up to 0.4.0 stored settings under such keys.
-func addCopies(cmd *cobra.Command, target *cli.Target, name string, file *keycsv.File) error {
-	return target.CallBatch(cmd.Context(),
-		func(ctx context.Context, c *client.Client, resetTimeout func()) error {
-			copies := map[string][]string{} // by name
-			for k, err := range c.Admin().Keys(ctx, name) {
-				if errors.Is(err, admin.ErrNotAllowed) || err == nil && k.Key > "%:" { // after "%9:"
-					break
-				} else if err != nil {
-					return err
-				}
-				resetTimeout()
-				if of := keymatch.Name(budget.Template{}, k.Key); of != k.Key {
-					copies[of] = append(copies[of], k.Key)
-				}
-			}
-			for _, k := range file.Keys {
-				if of := keymatch.Name(budget.Template{}, k.Key); of != k.Key {
-					copies[of] = slices.DeleteFunc(copies[of], func(key string) bool { return key == k.Key })
-				}
-			}
-			for _, k := range file.Keys {
-				for _, k.Key = range copies[k.Key] {
-					file.Keys = append(file.Keys, k)
-				}
-			}
-			return nil
-		})
 }

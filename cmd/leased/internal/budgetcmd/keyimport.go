@@ -15,6 +15,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admin/keylookup"
+	"github.com/leased-io/leased/client/admin/plan"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/internal/keycsv"
@@ -104,7 +105,12 @@ func (im *keyImport) run(cmd *cobra.Command, target *cli.Target, name, path stri
 	if err != nil {
 		return cli.UsageErrorf("nothing was imported: %w", err)
 	}
-	if err := addCopies(cmd, target, name, &file); err != nil {
+	err = target.CallBatch(cmd.Context(),
+		func(ctx context.Context, c *client.Client, resetTimeout func()) (err error) {
+			file.Keys, err = plan.AddCopies(ctx, c.Admin(), name, file.Keys, resetTimeout)
+			return err
+		})
+	if err != nil {
 		return err
 	}
 	view := importView{Budget: name, Keys: len(file.Keys), DryRun: im.dryRun, Ignored: file.Ignored}
