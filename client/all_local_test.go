@@ -69,7 +69,6 @@ func TestAShedPartInShadowModeRejectsNothing(t *testing.T) {
 // The client remembers a key's block under the one limit that has denied a request.
 func TestAKnownBlockCoversTheOtherRateLimitsInShadowMode(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		f.Upgrade()
 		b := daily("z", true, 9)
 		b.Mode, b.Limits = budget.ModeShadow, append(b.Limits, perMinute("tokens", 100))
 		eve := openLimited(t, f, c, b).keyed.For("eve")
@@ -92,7 +91,6 @@ func TestAKnownBlockCoversTheOtherRateLimitsInShadowMode(t *testing.T) {
 // A durable reservation is denied by the concurrency limit, which the later requests do not use.
 func TestAKnownBlockOfSlotsHoldsWhileTheKeyGetsNoSession(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		f.Upgrade()
 		b := budget.Budget{Name: "z", Keyed: true, Limits: []budget.Limit{
 			{Metric: "calls", Kind: budget.KindSlots, Amount: 5, Per: time.Minute},
 			perMinute("requests", 100)}}
@@ -140,7 +138,6 @@ func TestAKnownBlockHoldsInShadowModeWithoutAResponse(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-				f.Upgrade()
 				a, b := daily("z", true, 9), daily("b", true, 9)
 				a.Mode, b.Mode = budget.ModeShadow, budget.ModeShadow
 				keys, other := openLimited(t, f, c, a).keyed, openLimited(t, f, c, b)

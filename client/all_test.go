@@ -305,18 +305,6 @@ func TestOnlyASharedPartNeedsALimiter(t *testing.T) {
 	})
 }
 
-func TestAdmitAllOnAReleasedCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := fake.NewAtVersion(t, 1, 7)
-		c := newClient(t, f)
-		parts := []Part{openLimited(t, f, c, daily("a", true, 3)).part("ann"),
-			openLimited(t, f, c, daily("b", true, 1)).part("ann")}
-		wantAll(t, parts, Allowed, Allowed)
-		wantAll(t, parts, Allowed, Denied)
-		wantLeft(t, parts[0], 2)
-	})
-}
-
 func TestACanceledCallerIsChargedNothing(t *testing.T) {
 	eachPath(t, 1, func(t *testing.T, b budget.Budget) {
 		bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {

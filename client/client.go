@@ -63,8 +63,6 @@ type Client struct {
 	known sync.Map
 	// records has a *record by the name of each budget that a limiter was opened on.
 	records sync.Map
-	// takesAmounts is set once the cluster is known to take reservations with an amount.
-	takesAmounts atomic.Bool
 	// assumed has the definitions of Assume. lastOpened names the budget of the latest limiter.
 	assumed    atomic.Pointer[assumed.Set]
 	lastOpened atomic.Pointer[string]

@@ -17,9 +17,8 @@ var _ directOwner = (*Limiter)(nil)
 // strictState is the part of a Limiter that only direct decisions in strict mode use. It is guarded
 // by the limiter's mu.
 type strictState struct {
-	supported bool   // the cluster decides directly under the limiter's session
-	terms     *terms // of the holder's current limits; nil until they are needed
-	flushing  bool   // Close waits for refunds, which need the session
+	terms    *terms // of the holder's current limits; nil until they are needed
+	flushing bool   // Close waits for refunds, which need the session
 }
 
 // updateStrictLocked follows a change of the limiter's limits, rules or session.
@@ -27,7 +26,7 @@ func (l *Limiter) updateStrictLocked() {
 	if l.keys == nil {
 		l.strict.terms = nil
 		l.direct.path.Store(nil)
-		l.goesDirect.Store(l.strict.supported && l.holder.Rules().Mode == budget.ModeStrict)
+		l.goesDirect.Store(l.holder.Rules().Mode == budget.ModeStrict)
 	}
 }
 

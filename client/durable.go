@@ -218,8 +218,7 @@ func (r Reservations) skipLateRetry(ctx context.Context, wait time.Duration) tim
 // that sees the job finish can then settle it.
 //
 // The new reservation may use the credits of the old one. If it is denied, the old one stays open
-// and charged, and must still be settled. (Before cluster version 7, the old one is canceled
-// anyway.)
+// and charged, and must still be settled.
 //
 // Replace is idempotent, and any client can retry it. If the old reservation is already closed or
 // never existed, a retry charges nothing more. Options and errors are those of TryReserve.
@@ -288,9 +287,6 @@ func (r *refusal) error(name string) error {
 func (r Reservations) ask(
 	ctx context.Context, req *leasedv1.ReserveRequest,
 ) (got *HeldReservation, refused *refusal, err error) {
-	if err := r.checkAmountsSupported(ctx); err != nil {
-		return nil, nil, rpc.Named("reserve from budget", req.GetBudget(), err)
-	}
 	req.Amount, req.HonorsShadowMode = int64(r.amount), recorder.HonorsShadowMode(ctx)
 	epoch := r.client.denialsEpoch()
 	err = r.call(ctx, func(ctx context.Context, node *rpc.Node) error {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/amounts"
-	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -16,16 +15,13 @@ import (
 // To this client, a key with an amount is a key of its own, with its own cached denial, Limiter and
 // session. Only the cluster knows that all amounts of a key draw on the same accounts.
 
-// amountsSince is the first cluster version in which a request may carry an amount.
-const amountsSince = 8
-
 // WithAmount returns the limiter for the same key, whose requests lower the amount of the budget's
 // fixed and sliding windows to n. Use it if the application knows each key's limit, and give the
 // budget an amount that is at least the largest of them.
 //
 // All amounts of a key share one count: a request is granted only if that count then stays within
 // n. Blocks, smaller overrides and the limits of ancestors still apply. The verdict is Invalid if n
-// is not in 1..budget.MaxAmount, the budget has no such window, or the cluster version is below 8.
+// is not in 1..budget.MaxAmount, or the budget has no such window.
 func (k Key) WithAmount(n int64) Key {
 	key, _ := k.split()
 	k.id, k.hasAmount = amounts.Join(key, budget.Credits(n)), true
@@ -109,26 +105,6 @@ func (a account) lowerLimit(l budget.Limit) budget.Limit {
 		l.Amount = min(l.Amount, a.amount)
 	}
 	return l
-}
-
-// errAmountsUnsupported guards against released nodes, which ignore the amount of a request.
-var errAmountsUnsupported = &rpc.Refusal{Err: ErrInvalid,
-	Message: "amount: needs cluster version 8; upgrade every member first"}
-
-// checkAmountsSupported returns an error unless the cluster takes the reservations' amount.
-func (r Reservations) checkAmountsSupported(ctx context.Context) error {
-	if r.amount == 0 || r.client == nil || r.client.takesAmounts.Load() {
-		return nil
-	}
-	version, err := r.client.Admin().ClusterVersion(ctx)
-	if err != nil {
-		return err
-	}
-	if version < amountsSince {
-		return errAmountsUnsupported
-	}
-	r.client.takesAmounts.Store(true)
-	return nil
 }
 
 // indexLocked adds the Limiter of a key that was just opened to byAmount, if it has an amount.

@@ -170,20 +170,6 @@ func TestInvalidAmounts(t *testing.T) {
 	})
 }
 
-func TestAmountsNeedVersion8(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := fake.NewAtVersion(t, 1, amountsSince-1)
-		f.PutKeyed("llm", perHour(100))
-		key := keyedOn(t, newClient(t, f)).For("ann").WithAmount(1)
-		decides(t, key, 1, Invalid)
-		_, err := key.Reservations().TryReserve(t.Context(), NewReservationID(), "llm",
-			Cost{"requests": 1}, WithKey("ann"))
-		if !errors.Is(err, ErrInvalid) {
-			t.Errorf("got %v, want ErrInvalid", err)
-		}
-	})
-}
-
 func TestTheShareOfAnOutageFollowsTheAmount(t *testing.T) {
 	ofEachWindow(t, func(t *testing.T, f *fake.Cluster, k *KeyedLimiter) {
 		f.SetRules("llm", budget.Rules{Degraded: budget.DegradedShare, Share: 2})

@@ -136,7 +136,7 @@ func withoutBlocks(s wire.Session) wire.Session {
 }
 
 // openParent opens a parent session, and retries until that is decided or ctx is done. If the
-// cluster refuses one, as it does before version 7, the result describes the budget and has no ID.
+// cluster refuses one, the result describes the budget and has no ID.
 // attempted, if not nil, takes the outcome of each attempt to open the session.
 func (c *Client) openParent(
 	ctx context.Context, name string, priority budget.Priority, attempted func(error),
@@ -144,13 +144,13 @@ func (c *Client) openParent(
 	var opened wire.Session
 	request := openRequest(name, account{priority: priority}, &opened)
 	request.Message.(*leasedv1.OpenSessionRequest).Parent = true
-	request.Optional, request.Done = true, attempted
+	request.Done = attempted
 	err := c.batcher.Call(ctx, &request)
 	_, refused := errors.AsType[*rpc.Refusal](err)
 	switch {
-	case err == nil && opened.Parent:
+	case err == nil:
 		return opened, nil
-	case err != nil && !refused, errors.Is(err, ErrUnknownBudget):
+	case !refused, errors.Is(err, ErrUnknownBudget), errors.Is(err, rpc.ErrUnsupported):
 		return wire.Session{}, rpc.Named("budget", name, err)
 	}
 	b, err := c.Admin().GetBudget(ctx, name, "")

@@ -39,8 +39,7 @@ type Limiter struct {
 	fast atomic.Pointer[fastPath]
 	// declared is a copy of layout that can be read without the lock.
 	declared atomic.Pointer[layout]
-	// goesDirect says that the limiter is standalone and in strict mode, and that the cluster makes
-	// direct decisions.
+	// goesDirect says that the limiter is standalone and in strict mode.
 	goesDirect atomic.Bool
 
 	mu sync.Mutex // guards all that follows
@@ -116,7 +115,7 @@ type setup struct {
 // newLimiter returns a limiter that the scheduler does not know yet.
 func newLimiter(with *setup, of account, s wire.Session, sizing lease.Sizing) *Limiter {
 	l := &Limiter{setup: with, account: of, session: s.ID, layout: &layout{}}
-	l.faults, l.strict.supported = rpc.Backoff{Max: faultMax}, s.Direct
+	l.faults = rpc.Backoff{Max: faultMax}
 	s = of.lower(s)
 	readyFor := budget.MaxPer
 	if with.keys != nil { // there may be many rarely used keys

@@ -30,7 +30,7 @@ type parent struct {
 	mu     sync.Mutex
 	id     lease.SessionID // 0: there is no parent session
 	usedAt int64           // Mono of the latest response under it
-	// refused says that the cluster has refused a parent session, as it does before version 7.
+	// refused says that the cluster has refused a parent session, so each key opens its own.
 	refused bool
 	closed  bool
 	// revision is the latest revision of the budget that the client has heard of. changes counts the
@@ -59,13 +59,13 @@ func newTerms(s wire.Session) *terms {
 	return t
 }
 
-// takesBatches reports whether the cluster makes direct decisions, and is not known to be
-// unavailable. It takes no lock.
+// takesBatches reports whether the parent may send direct decisions, and the cluster is not known
+// to be unavailable. It takes no lock.
 func (p *parent) takesBatches() bool { return p.direct.Load() && !p.keys.knowsOutage() }
 
 // session returns the session for the next batch, with its terms. While that is being opened or
 // refreshed, id is 0, and pending is closed when it is worth calling again. All results are zero
-// if the cluster makes no direct decisions.
+// if the parent is refused or closed, or does not know the budget yet.
 func (p *parent) session() (id lease.SessionID, t *terms, pending <-chan struct{}) {
 	now := p.keys.clock.now()
 	p.mu.Lock()
@@ -105,7 +105,7 @@ func (p *parent) responded(id lease.SessionID, t *terms, outcome lease.Outcome) 
 
 // publishLocked follows each change of the state that takesBatches and session report.
 func (p *parent) publishLocked() {
-	p.direct.Store(p.terms.Load().Direct && !p.refused && !p.closed)
+	p.direct.Store(p.terms.Load().Revision != 0 && !p.refused && !p.closed)
 	if p.pending != nil {
 		close(p.pending)
 		p.pending = nil

@@ -16,7 +16,7 @@ import (
 )
 
 // retryParentAfter is how often a KeyedLimiter opens its parent session again while the cluster
-// refuses one or makes no direct decisions. The cluster may have been upgraded since.
+// refuses one. The permissions or the budget may have changed since.
 const retryParentAfter = 4 * time.Minute
 
 // parentLoop is the goroutine that opens the parent session, refreshes its terms, and resumes the
@@ -102,9 +102,9 @@ func (p *parent) waitLocked(now lease.Reading) time.Duration {
 	return p.untilRetryLocked(now)
 }
 
-// untilRetryLocked returns how long it takes until the parent checks for an upgrade of the cluster.
+// untilRetryLocked returns how long it takes until the parent repeats a refused request to open.
 func (p *parent) untilRetryLocked(now lease.Reading) time.Duration {
-	if !p.refused && p.terms.Load().Direct {
+	if !p.refused {
 		return maxTickInterval
 	}
 	return time.Duration(p.loop.retryAt - now.Mono)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
@@ -201,63 +200,32 @@ func TestTheParentRecoversFromEachOutcomeOfABatch(t *testing.T) {
 	})
 }
 
-// withoutDirect returns the response to OpenSession as a cluster of version 7 sends it.
-func withoutDirect(response proto.Message) (any, error) {
-	opened := &leasedv1.OpenSessionResponse{}
-	encoded, err := proto.Marshal(response)
-	if err == nil {
-		err = proto.Unmarshal(encoded, opened)
-	}
-	opened.Direct = false
-	return opened, err
-}
-
-func TestKeysOpenOwnSessionsUntilTheClusterIsUpgraded(t *testing.T) {
-	for name, refusal := range map[string]error{
-		"old node":  fake.Refuse(codes.InvalidArgument, "INVALID", "key: is empty"),
-		"version 6": fake.Refuse(codes.FailedPrecondition, wire.ReasonVersion, "needs version 7"),
-		"version 7": nil,
-	} {
-		t.Run(name, func(t *testing.T) {
-			bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
-				var upgraded atomic.Bool
-				f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
-					if upgraded.Load() {
-						return decide()
-					}
-					switch r := req.(type) {
-					case *leasedv1.DecideRequest:
-						t.Error("a direct decision before the upgrade")
-					case *leasedv1.OpenSessionRequest:
-						if r.GetParent() && refusal != nil {
-							return nil, refusal
-						}
-					}
-					resp, err := decide()
-					if _, opens := req.(*leasedv1.OpenSessionRequest); opens && err == nil {
-						return withoutDirect(resp.(proto.Message))
-					}
-					return resp, err
-				})
-				k := openKeyed(t, f, c, 5)
-				override(t, c, "large", 50)
-				decides(t, k.For("a"), 5, Allowed)
-				decides(t, k.For("a"), 1, Denied)
-				decides(t, k.For("large"), 50, Allowed)
-				decides(t, k.For("b"), 6, TooLarge)
-				if n := f.SessionsOf("a"); n != 1 || k.parent.takesBatches() {
-					t.Errorf("%d sessions of a key, want 1, and no direct decisions", n)
-				}
-				pass(retryParentAfter + time.Second)
-				upgraded.Store(true)
-				pass(retryParentAfter)
-				if n := f.Sessions(); n != 1 || !k.parent.takesBatches() {
-					t.Errorf("%d sessions after the upgrade, want one parent that takes batches", n)
-				}
-				decides(t, k.For("c"), 1, Allowed)
-			})
+func TestKeysOpenOwnSessionsWhileTheParentIsRefused(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
+		var permitted atomic.Bool
+		f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
+			if r, ok := req.(*leasedv1.OpenSessionRequest); ok && r.GetParent() && !permitted.Load() {
+				return nil, fake.Refuse(codes.PermissionDenied, wire.ReasonNotAllowed, "no permission")
+			}
+			return decide()
 		})
-	}
+		k := openKeyed(t, f, c, 5)
+		override(t, c, "large", 50)
+		decides(t, k.For("a"), 5, Allowed)
+		decides(t, k.For("a"), 1, Denied)
+		decides(t, k.For("large"), 50, Allowed)
+		decides(t, k.For("b"), 6, TooLarge)
+		if n := f.SessionsOf("a"); n != 1 || k.parent.takesBatches() {
+			t.Errorf("%d sessions of a key, want 1, and no direct decisions", n)
+		}
+		pass(retryParentAfter + time.Second)
+		permitted.Store(true)
+		pass(retryParentAfter)
+		if n := f.Sessions(); n != 1 || !k.parent.takesBatches() {
+			t.Errorf("%d sessions with the permission, want one parent that takes batches", n)
+		}
+		decides(t, k.For("c"), 1, Allowed)
+	})
 }
 
 // A key's first request used to be judged by the limits of the key that was opened last.

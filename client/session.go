@@ -36,7 +36,7 @@ func (a account) String() string {
 // lost, a session stays behind that holds nothing and expires by itself.
 func openRequest(budget string, of account, s *wire.Session) rpc.Request {
 	return rpc.Request{
-		Method: rpc.OpenSession, Optional: of.amount != 0,
+		Method: rpc.OpenSession,
 		Message: &leasedv1.OpenSessionRequest{Budget: budget, Key: of.key, Labels: of.labels,
 			Priority: string(of.priority), Amount: int64(of.amount)},
 		Read: func(answer proto.Message) (err error) {
@@ -50,10 +50,6 @@ func openRequest(budget string, of account, s *wire.Session) rpc.Request {
 func (l *Limiter) openCall() *call {
 	var opened wire.Session
 	return l.newCall(openRequest(l.budget, l.account, &opened), func(err error) bool {
-		isOld := err == nil && !opened.Direct || errors.Is(err, rpc.ErrUnsupported)
-		if isOld && l.account.amount != 0 {
-			err = errAmountsUnsupported
-		}
 		if err != nil {
 			l.notOpenedLocked(err)
 			return false
@@ -71,7 +67,6 @@ func (l *Limiter) restartLocked(s wire.Session) {
 		max(s.DriftPPM, l.client.driftPPM), s.Levels...)
 	l.holder.SetLives(s.Lives)
 	l.holder.SetRules(s.Rules)
-	l.strict.supported = s.Direct
 	l.noteLostSlotsLocked()
 	l.layOutLocked() // reports what is not reported yet under the lost session
 	l.session, l.lost = s.ID, false
@@ -118,7 +113,7 @@ func (l *Limiter) sessionRefusal(err error) (Decision, bool) {
 		return Decision{Verdict: UnknownBudget, Decider: l.by}, true
 	case errors.Is(err, ErrNotAllowed):
 		return l.notAllowed(err), true
-	case errors.Is(err, ErrInvalid):
+	case errors.Is(err, ErrInvalid), errors.Is(err, rpc.ErrUnsupported):
 		return l.invalid(err), true
 	}
 	return Decision{}, false

@@ -24,7 +24,7 @@ import (
 func (c *Client) reportShadow(ctx context.Context, report func() *shadow.Report) error {
 	return c.cluster.CallInBackground(ctx, func(ctx context.Context, node *rpc.Node) error {
 		_, err := leasedv1.NewShadowClient(node).ReportShadow(ctx, wire.EncodeShadowReport(report()))
-		return rpc.RefuseUnsupported(err)
+		return err
 	})
 }
 

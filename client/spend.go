@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/leased-io/leased/budget"
@@ -94,11 +93,7 @@ func (c *Client) getSpendJob(ctx context.Context, id spend.JobID) (string, bool,
 func (c *Client) callSpend(
 	ctx context.Context, call func(context.Context, leasedv1.SpendClient) error,
 ) error {
-	err := c.cluster.Call(ctx, func(ctx context.Context, node *rpc.Node) error {
-		return rpc.RefuseUnsupported(call(ctx, leasedv1.NewSpendClient(node)))
+	return c.cluster.Call(ctx, func(ctx context.Context, node *rpc.Node) error {
+		return call(ctx, leasedv1.NewSpendClient(node))
 	})
-	if errors.Is(err, rpc.ErrUnsupported) {
-		return wallet.ErrUnsupported
-	}
-	return err
 }

@@ -78,7 +78,7 @@ func (c *Client) Accounts(ctx context.Context, name string, q AccountQuery) (Acc
 	if q.Key == "" {
 		ctx = rpc.ForScan(ctx)
 	}
-	err := c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+	err := c.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 		resp, err = leasedv1.NewUsageClient(node).ListAccounts(ctx, req)
 		return err
 	})

@@ -58,7 +58,7 @@ type AuditChange struct {
 }
 
 // Audit returns the records that q selects and this client may read, the newest first. Errors match
-// ErrInvalid, ErrNotAllowed, ErrClosed, ErrUnsupported before cluster version 7, or ErrUnavailable
+// ErrInvalid, ErrNotAllowed, ErrClosed, or ErrUnavailable
 // together with ctx's error.
 func (c *Client) Audit(ctx context.Context, q AuditQuery) ([]AuditRecord, error) {
 	if q.Limit < 0 {
@@ -77,7 +77,7 @@ func (c *Client) Audit(ctx context.Context, q AuditQuery) ([]AuditRecord, error)
 			req.Limit = uint32(min(q.Limit-len(records), math.MaxInt32))
 		}
 		var resp *leasedv1.ListAuditRecordsResponse
-		err := c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+		err := c.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 			resp, err = leasedv1.NewAuditClient(node).ListAuditRecords(ctx, req)
 			return err
 		})

@@ -45,8 +45,8 @@ type Backup struct {
 	ObjectSecrets []access.ObjectSecret
 	// Objects has the owners of the objects that appear in providers' lists.
 	Objects access.ObjectIndex
-	// Ledger has the credits, debts, window phases, usage history and audit log. It is zero before
-	// cluster version 8. Its durations count from Taken.
+	// Ledger has the credits, debts, window phases, usage history and audit log. It is zero in
+	// backups of releases before 0.4.0. Its durations count from Taken.
 	Ledger backup.Ledger
 
 	// guessed is set if ParseBackup had to guess which limits were blocked: see AssumedBlocked.
@@ -86,10 +86,14 @@ func (c *Client) Backup(ctx context.Context) (Backup, error) {
 func (c *Client) BackupWithProgress(
 	ctx context.Context, progress func(records int),
 ) (b Backup, err error) {
-	ctx = wire.ForExport(ctx)
+	// This fails on a cluster that is too old, whose backup would lack records.
+	if _, err := c.CheckChanges(ctx, nil, nil); err != nil {
+		return Backup{}, rpc.Errorf("backup: %w", err)
+	}
 	for range backupAttempts {
 		r := collector{client: c, backup: &b, progress: progress}
-		if b, r.version, err = c.backupBudgets(ctx); err == nil {
+		b, err = c.backupBudgets(ctx)
+		if err == nil {
 			err = r.collect(ctx)
 		}
 		if err == nil {
@@ -97,7 +101,7 @@ func (c *Client) BackupWithProgress(
 		}
 		if err == nil { // after the last call, since sorting millions of records may outlast ctx
 			b.Seal(time.Now())
-			b.CompactHistory(r.version)
+			b.CompactHistory()
 		}
 		if !errors.Is(err, ErrConflict) {
 			break
@@ -109,8 +113,8 @@ func (c *Client) BackupWithProgress(
 	return b, nil
 }
 
-// backupBudgets reads a backup without its records, and the cluster version.
-func (c *Client) backupBudgets(ctx context.Context) (b Backup, version uint32, err error) {
+// backupBudgets reads a backup without its records.
+func (c *Client) backupBudgets(ctx context.Context) (b Backup, err error) {
 	err = c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		resp, err := node.Cluster().Backup(ctx, &leasedv1.BackupRequest{})
 		if err != nil {
@@ -121,10 +125,10 @@ func (c *Client) backupBudgets(ctx context.Context) (b Backup, version uint32, e
 			return err
 		}
 		b, err = toBackup(resp)
-		b.DriftPPM, version = status.GetDriftPpm(), status.GetRulesVersion()
+		b.DriftPPM = status.GetDriftPpm()
 		return err
 	})
-	return b, version, err
+	return b, err
 }
 
 func toBackup(in *leasedv1.BackupResponse) (Backup, error) {

@@ -14,8 +14,6 @@ import (
 )
 
 const (
-	// recoveryVersion is the first cluster version with key settings and the Recovery service.
-	recoveryVersion = 7
 	// backupAttempts bounds how often a backup starts again because a budget was edited meanwhile.
 	backupAttempts = 3
 	// keysPerProgress is how many keys are read between two progress reports.
@@ -30,14 +28,13 @@ var errEdited = &rpc.Refusal{Err: ErrConflict,
 type collector struct {
 	client   *Client
 	backup   *Backup
-	version  uint32 // of the cluster
 	progress func(records int)
 }
 
 // collect adds the records of all budgets to the backup. They are read page by page, so they are
 // not a snapshot, but they fit the budgets: otherwise the error is errEdited.
 func (r collector) collect(ctx context.Context) error {
-	cursor, err := r.startLedger(ctx)
+	cursor, err := r.collectLedgerPage(ctx, nil)
 	if err != nil {
 		return err
 	}
@@ -103,17 +100,9 @@ func (r collector) records() int {
 		len(r.backup.KeyRecords) + r.backup.Ledger.Len()
 }
 
-func (r collector) collectBudget(ctx context.Context, st BudgetStatus) (err error) {
+func (r collector) collectBudget(ctx context.Context, st BudgetStatus) error {
 	b := st.Budget
-	if r.version < recoveryVersion {
-		if b.Keyed && !st.Idle { // only this call lists the overrides of keys
-			st, err = r.client.GetBudget(ctx, b.Name, "")
-		}
-		r.backup.AddOverrides(st.Budget, st.Overrides)
-		return err
-	}
-	r.backup.AddOverrides(b, slices.DeleteFunc(st.Overrides,
-		func(o Override) bool { return o.Key != "" }))
+	r.backup.AddOverrides(b, st.Overrides)
 	if b.Keyed {
 		if err := r.collectKeyRecords(ctx, b.Name); err != nil {
 			return err
@@ -140,7 +129,7 @@ func (r collector) collectUsage(ctx context.Context, name string) error {
 			resp *leasedv1.BackupUsageResponse
 			page []budget.CarriedUsage
 		)
-		err := r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+		err := r.client.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 			if resp, err = leasedv1.NewRecoveryClient(node).BackupUsage(ctx, req); err == nil {
 				page, err = wire.DecodeCarried(resp.GetUsage())
 			}
@@ -159,23 +148,15 @@ func (r collector) collectUsage(ctx context.Context, name string) error {
 	}
 }
 
-// AddOverrides adds the overrides of a budget to Overrides and Keys. Call Seal afterwards.
+// AddOverrides adds a budget's overrides for all keys. Call Seal afterwards.
 func (b *Backup) AddOverrides(of budget.Budget, overrides []Override) {
-	index := map[string]int{} // in b.Keys
 	for _, o := range overrides {
 		l := of.Limits[o.Limit]
 		one := budget.KeyOverride{For: o.EndsIn, LimitAmount: budget.LimitAmount{
 			Metric: l.Metric, Per: l.Per, Kind: l.Kind, Amount: o.Amount, Burst: o.Burst}}
 		if o.Key == "" {
 			b.Overrides = append(b.Overrides, BackupOverride{of.Name, one})
-			continue
 		}
-		if _, found := index[o.Key]; !found {
-			index[o.Key] = len(b.Keys)
-			b.Keys = append(b.Keys, BackupKey{of.Name, budget.KeySettings{Key: o.Key}})
-		}
-		k := &b.Keys[index[o.Key]]
-		k.Overrides = append(k.Overrides, one)
 	}
 }
 

@@ -13,14 +13,9 @@ import (
 // The records of a usage history repeat their keys for each day and metric. From version 5, a file
 // may list each key once, in history_keys, and its records then refer to the keys by index.
 
-const (
-	// keyTableClusterVersion is the first cluster version whose backups need not be readable by
-	// releases without key tables.
-	keyTableClusterVersion = 9
-	// minKeyTableText is the total length of a history's keys from which its file has a key table.
-	// Smaller files stay easy to search.
-	minKeyTableText = 1 << 20
-)
+// minKeyTableText is the total length of a history's keys from which its file has a key table.
+// Smaller files stay easy to search.
+const minKeyTableText = 1 << 20
 
 // historyRecord is a record of the usage history in a file. At most one field gives its keys.
 type historyRecord struct {
@@ -37,17 +32,16 @@ func (r historyRecord) Validate() error {
 	return r.History.Validate()
 }
 
-// CompactHistory makes Encode write each key of a large usage history only once, if the backup is
-// of a cluster at version 9 or later. That changes the backup's ID, and needs file format 5.
-// Client.Backup has already called it.
-func (b *Backup) CompactHistory(clusterVersion uint32) {
+// CompactHistory makes Encode write each key of a large usage history only once. That changes the
+// backup's ID, and needs file format 5. Client.Backup has already called it.
+func (b *Backup) CompactHistory() {
 	text := 0
 	for _, h := range b.Ledger.History {
 		for _, key := range h.Keys {
 			text += len(key)
 		}
 	}
-	b.keyTable = clusterVersion >= keyTableClusterVersion && text >= minKeyTableText
+	b.keyTable = text >= minKeyTableText
 }
 
 // hasKeyTable reports whether the backup's file has history_keys.

@@ -14,7 +14,7 @@ import (
 )
 
 // historyBackup returns a backup in which the same keys use two metrics on each day.
-func historyBackup(days int32, clusterVersion uint32) (b Backup) {
+func historyBackup(days int32) (b Backup) {
 	for day := range days {
 		page := backup.Page{Ledger: backup.Ledger{Until: 1}}
 		for _, metric := range []string{"requests", "tokens"} {
@@ -30,34 +30,32 @@ func historyBackup(days int32, clusterVersion uint32) (b Backup) {
 		b.AddLedger(page)
 	}
 	b.Seal(time.Unix(1, 0))
-	b.CompactHistory(clusterVersion)
+	b.CompactHistory()
 	return b
 }
 
 func TestLargeHistoryHasAKeyTable(t *testing.T) {
-	sizes := map[uint32]int{}
-	for _, tt := range []struct {
-		days           int32
-		clusterVersion uint32
-		want           int
-	}{{2, 9, ledgerVersion}, {200, 8, ledgerVersion}, {200, 9, sourcesVersion}} {
-		b := historyBackup(tt.days, tt.clusterVersion)
+	for days, want := range map[int32]int{2: ledgerVersion, 200: sourcesVersion} {
+		b := historyBackup(days)
 		data := b.Encode()
 		got, err := ParseBackup(data)
 		if err != nil || !reflect.DeepEqual(got.Ledger, b.Ledger) || got.ID() != b.ID() {
-			t.Errorf("%+v: the parsed backup differs: %v", tt, err)
+			t.Errorf("%d days: the parsed backup differs: %v", days, err)
 		}
-		if sizes[tt.clusterVersion] = len(data); b.file().Version != tt.want {
-			t.Errorf("%+v: got file format %d", tt, b.file().Version)
+		if b.file().Version != want {
+			t.Errorf("%d days: got file format %d", days, b.file().Version)
 		}
 	}
-	if sizes[9] > sizes[8]/5 {
-		t.Errorf("got %d bytes with a key table, and %d without", sizes[9], sizes[8])
+	b := historyBackup(200)
+	compact := len(b.Encode())
+	b.keyTable = false
+	if plain := len(b.Encode()); compact > plain/5 {
+		t.Errorf("got %d bytes with a key table, and %d without", compact, plain)
 	}
 }
 
 func TestWrongKeyReferencesAreRejected(t *testing.T) {
-	data := historyBackup(200, 9).Encode()
+	data := historyBackup(200).Encode()
 	for _, edit := range [][2]string{
 		{`"key_indexes":[0,`, `"key_indexes":[200,`},
 		{`"key_indexes":[0,`, `"key_indexes":[1,`},

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -14,9 +13,6 @@ import (
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
-
-// ledgerClusterVersion is the first cluster version that exports and imports a ledger.
-const ledgerClusterVersion = 8
 
 // errStale is returned when the pages that a backup has read do not fit the remaining ones.
 var errStale = &rpc.Refusal{Err: ErrConflict,
@@ -43,24 +39,10 @@ func (b *Backup) hasBudget(name string) bool {
 	return found
 }
 
-// startLedger reads the first page of the ledger, and returns the cursor of the second one. There
-// is none if the cluster has no ledger. The node that has reported the cluster version may lag
-// behind an upgrade, so the leader is asked at the version before as well.
-func (r collector) startLedger(ctx context.Context) (cursor []byte, err error) {
-	if r.version < recoveryVersion {
-		return nil, nil
-	}
-	cursor, err = r.collectLedgerPage(ctx, nil)
-	if errors.Is(err, ErrUnsupported) && r.version < ledgerClusterVersion {
-		return nil, nil
-	}
-	return cursor, err
-}
-
 // collectLedgerPage reads one page, and returns the cursor of the next one, or none.
 func (r collector) collectLedgerPage(ctx context.Context, cursor []byte) ([]byte, error) {
 	var resp *leasedv1.ExportLedgerResponse
-	err := r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+	err := r.client.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 		resp, err = leasedv1.NewLedgerClient(node).ExportLedger(ctx,
 			&leasedv1.ExportLedgerRequest{Cursor: cursor})
 		return err
@@ -90,9 +72,9 @@ func (r *restorer) importLedger(ctx context.Context, batches iter.Seq[backup.Bat
 		records, age := batch.Ledger.Len(), r.age()
 		batch.Ledger.Credits = backup.Aged(batch.Ledger.Credits, age)
 		batch.Ledger.Debts = backup.Aged(batch.Ledger.Debts, age)
-		batch.Ledger.Phases = r.agedPhases(batch.Ledger.Phases, age)
+		batch.Ledger.Phases = agedPhases(batch.Ledger.Phases, age)
 		req := &leasedv1.ImportLedgerRequest{Backup: r.result.ID, Batch: backup.Encode(batch)}
-		err := r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+		err := r.client.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 			_, err := leasedv1.NewLedgerClient(node).ImportLedger(ctx, req)
 			return err
 		})
@@ -105,11 +87,8 @@ func (r *restorer) importLedger(ctx context.Context, batches iter.Seq[backup.Bat
 	return nil
 }
 
-// agedPhases returns the phases after some time, or none if the cluster cannot import them.
-func (r *restorer) agedPhases(phases []backup.Phase, age time.Duration) (aged []backup.Phase) {
-	if r.version < phaseClusterVersion {
-		return nil
-	}
+// agedPhases returns the phases after some time.
+func agedPhases(phases []backup.Phase, age time.Duration) (aged []backup.Phase) {
 	for _, p := range phases {
 		p.Elapsed = (p.Elapsed + age%p.Per) % p.Per
 		aged = append(aged, p)

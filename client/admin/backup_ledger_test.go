@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/backup"
@@ -46,60 +44,26 @@ func alteredCluster(t *testing.T, alter func(response any) error, opts ...Option
 var hourlyBudget = budget.Budget{Name: "a",
 	Limits: []budget.Limit{{Metric: "calls", Amount: 5, Per: time.Hour}}}
 
-// TestLedgerAndVersion7: the backup of such a cluster has a format that its release reads.
-func TestLedgerAndVersion7(t *testing.T) {
+// TestPhasesInBackups: a restore ages the phase of a window, and the next backup has it.
+func TestPhasesInBackups(t *testing.T) {
+	phase := backup.Phase{Budget: "a", Metric: "calls", Per: time.Hour, Elapsed: 50 * time.Minute}
+	const want = "[{a calls 1h0m0s 20m0s}]"
 	synctest.Test(t, func(t *testing.T) {
-		c := alteredCluster(t, func(response any) error {
-			switch r := response.(type) {
-			case *leasedv1.ExportLedgerResponse, *leasedv1.ImportLedgerResponse:
-				return status.Error(codes.Unimplemented, "unknown service")
-			case *leasedv1.StatusResponse:
-				r.RulesVersion, r.MaxRulesVersion = recoveryVersion, recoveryVersion
-			}
-			return nil
-		})
+		c := alteredCluster(t, func(any) error { return nil })
 		b := Backup{DriftPPM: 5000, Budgets: []budget.Budget{hourlyBudget},
-			Usage: []BackupUsage{{"a",
-				budget.CarriedUsage{Charges: []budget.CarriedCharge{{N: 5, For: time.Hour}}}}}}
+			Taken: time.Now().Add(-90 * time.Minute), Ledger: backup.Ledger{Phases: []backup.Phase{phase}}}
+		b, err := ParseBackup(b.Encode())
+		if err != nil || b.file().Version != sourcesVersion {
+			t.Fatalf("got version %d and %v", b.file().Version, err)
+		}
 		if _, err := c.RestoreWith(t.Context(), b, RestoreOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		again, err := c.Backup(t.Context())
-		if file := string(again.Encode()); err != nil || !strings.Contains(file, `"version": 3,`) {
-			t.Errorf("got %v and %s", err, file)
+		if got := fmt.Sprint(again.Ledger.Phases); err != nil || got != want {
+			t.Errorf("got the phases %s and %v, want %s", got, err, want)
 		}
 	})
-}
-
-// TestPhasesInBackups: a restore ages the phase of a window, and the next backup has it. A cluster
-// of version 8 is sent no phase, because it would reject it.
-func TestPhasesInBackups(t *testing.T) {
-	phase := backup.Phase{Budget: "a", Metric: "calls", Per: time.Hour, Elapsed: 50 * time.Minute}
-	for version, want := range map[uint32]string{
-		phaseClusterVersion: "[{a calls 1h0m0s 20m0s}]", ledgerClusterVersion: "[]",
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			c := alteredCluster(t, func(response any) error {
-				if r, is := response.(*leasedv1.StatusResponse); is {
-					r.RulesVersion = version
-				}
-				return nil
-			})
-			b := Backup{DriftPPM: 5000, Budgets: []budget.Budget{hourlyBudget},
-				Taken: time.Now().Add(-90 * time.Minute), Ledger: backup.Ledger{Phases: []backup.Phase{phase}}}
-			b, err := ParseBackup(b.Encode())
-			if err != nil || b.file().Version != sourcesVersion {
-				t.Fatalf("got version %d and %v", b.file().Version, err)
-			}
-			if _, err := c.RestoreWith(t.Context(), b, RestoreOptions{}); err != nil {
-				t.Fatal(err)
-			}
-			again, err := c.Backup(t.Context())
-			if got := fmt.Sprint(again.Ledger.Phases); err != nil || got != want {
-				t.Errorf("version %d: got the phases %s and %v, want %s", version, got, err, want)
-			}
-		})
-	}
 }
 
 // A backup with audit records that 0.5.0 cannot read must not claim that release's format.

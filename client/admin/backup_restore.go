@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -25,8 +24,9 @@ const (
 	// versionPoll is the pause between two checks.
 	maxVersionWait = 10 * time.Minute
 	versionPoll    = 250 * time.Millisecond
-	// phaseClusterVersion is the first cluster version in which restored windows keep their ends.
-	phaseClusterVersion = 9
+	// baseClusterVersion can hold every backup but those of format auditVersion, which need
+	// auditClusterVersion.
+	baseClusterVersion, auditClusterVersion = 9, 10
 )
 
 // RestoreOptions configure RestoreWith.
@@ -123,9 +123,8 @@ type restorer struct {
 	backup  Backup
 	options RestoreOptions
 	result  RestoreResult
-	version uint32 // of the cluster
-	staged  bool   // a staged restore is in progress
-	done    int    // records
+	staged  bool // a staged restore is in progress
+	done    int  // records
 }
 
 func (r *restorer) run(ctx context.Context) error {
@@ -154,7 +153,7 @@ func (r *restorer) run(ctx context.Context) error {
 		is.Owner = want.Owner // agents may have recorded another one
 		restored.Differs = !restored.Created && !is.Equal(want.Adopt(is))
 		if restored.Created {
-			want.Sources = r.sourcesToPut(want, is)
+			want.Sources = sourcesToPut(want, is)
 			_, err = r.client.PutBudget(ctx, want)
 		}
 		if err == nil && restored.Created {
@@ -174,7 +173,7 @@ func (r *restorer) run(ctx context.Context) error {
 		if err := r.restoreVirtualKeys(ctx); err != nil {
 			return err
 		}
-		err = r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+		err = r.client.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 			_, err := leasedv1.NewRecoveryClient(node).FinishRestore(ctx,
 				&leasedv1.FinishRestoreRequest{Backup: r.result.ID})
 			return err
@@ -196,18 +195,6 @@ func (r *restorer) begin(ctx context.Context) error {
 		return rpc.Invalidf("max_clock_drift: is %d ppm in this cluster, must be at most %d, the "+
 			"value for which the backup's leases were granted", drift, r.backup.DriftPPM)
 	}
-	r.version = status.GetRulesVersion()
-	if r.version < sourcesClusterVersion && r.backup.hasSources() {
-		r.result.Skipped = append(r.result.Skipped, fmt.Sprintf("the records of which source has "+
-			"written which setting: they need cluster version %d", sourcesClusterVersion))
-	}
-	if r.version < recoveryVersion { // the backup has only budgets
-		return r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
-			resp, err := node.Cluster().Restore(ctx, r.request())
-			r.result.Already = resp.GetAlready()
-			return err
-		})
-	}
 	before, err := r.client.Recovery(ctx)
 	if err == nil && before.Backup == "" && before.usedFor > 0 && !r.options.Force {
 		err = r.refuseInUse(ctx, before.usedFor)
@@ -223,13 +210,14 @@ func (r *restorer) begin(ctx context.Context) error {
 	return err
 }
 
-// stagedRestoreWait is how long a backup with only budgets waits for a cluster version with staged
-// restores, if the node allows one. Another node may hold the upgrade.
-const stagedRestoreWait = 5 * time.Second
-
 // awaitVersion returns a node's status once the cluster version can hold the whole backup. The
-// error matches ErrUnsupported if that does not happen within ctx and maxVersionWait.
+// error matches ErrUnsupported if that does not happen within ctx and maxVersionWait. The
+// cluster's own refusal would come in the middle of the restore, and leave all limits closed.
 func (r *restorer) awaitVersion(ctx context.Context) (*leasedv1.StatusResponse, error) {
+	needs := uint32(baseClusterVersion)
+	if r.backup.file().Version >= auditVersion {
+		needs = auditClusterVersion
+	}
 	var tooOld error
 	for began := time.Now(); time.Since(began) < maxVersionWait; {
 		var status *leasedv1.StatusResponse
@@ -242,10 +230,7 @@ func (r *restorer) awaitVersion(ctx context.Context) (*leasedv1.StatusResponse, 
 		} else if err != nil {
 			break
 		}
-		has, needs := max(1, status.GetRulesVersion()), r.neededVersion()
-		if time.Since(began) < stagedRestoreWait { // the node may not have applied the upgrade yet
-			needs = max(needs, min(recoveryVersion, status.GetMaxRulesVersion()))
-		}
+		has := status.GetRulesVersion()
 		if has >= needs {
 			return status, nil
 		}
@@ -262,52 +247,17 @@ func (r *restorer) awaitVersion(ctx context.Context) (*leasedv1.StatusResponse, 
 	return nil, tooOld
 }
 
-// neededVersion returns the lowest cluster version into which the backup may be restored. A backup
-// with only budgets fits the clusters that predate staged restores.
-func (r *restorer) neededVersion() uint32 {
-	switch format := r.backup.file().Version; {
-	case format >= auditVersion:
-		return auditClusterVersion
-	case format >= ledgerVersion:
-		return ledgerClusterVersion
-	case format == recordsVersion, r.options.ResumeUsage:
-		return recoveryVersion
-	}
-	return 1
-}
-
-// auditClusterVersion is the first cluster version that imports every audit record.
-const auditClusterVersion = 10
-
-// lineageClusterVersion is the first cluster version that records its lineage.
-const lineageClusterVersion = 9
-
 func (r *restorer) beginStaged(ctx context.Context) error {
-	req := &leasedv1.BeginRestoreRequest{Restore: r.request(), Adopt: true}
-	if r.version >= lineageClusterVersion {
-		req.LineageId = cmp.Or(r.backup.Lineage, r.backup.Cluster)
-	}
-	if r.version < phaseClusterVersion && r.backup.hasUnalignedWindows() {
-		r.result.Skipped = append(r.result.Skipped, fmt.Sprintf("the ends of fixed windows without "+
-			"align, which may now be later: they need cluster version %d", phaseClusterVersion))
-	}
-	return r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
-		if r.version >= phaseClusterVersion && !r.backup.Taken.IsZero() {
+	req := &leasedv1.BeginRestoreRequest{Restore: r.request(), Adopt: true,
+		LineageId: cmp.Or(r.backup.Lineage, r.backup.Cluster)}
+	return r.client.call(ctx, func(ctx context.Context, node *rpc.Node) error {
+		if !r.backup.Taken.IsZero() {
 			req.WindowTimeNanos = int64(min(backup.MaxWindowTime,
 				min(r.backup.ClusterTime, backup.MaxWindowTime)+min(r.age(), backup.MaxWindowTime)))
 		}
 		resp, err := leasedv1.NewRecoveryClient(node).BeginRestore(ctx, req)
 		r.result.Already = resp.GetAlready()
 		return err
-	})
-}
-
-// hasUnalignedWindows reports whether the backup has a long fixed window that ignores the calendar.
-func (b Backup) hasUnalignedWindows() bool {
-	return slices.ContainsFunc(b.Budgets, func(of budget.Budget) bool {
-		return slices.ContainsFunc(of.Canonical().Limits, func(l budget.Limit) bool {
-			return l.Kind == budget.KindWindow && l.Align == "" && !l.FirstHit && l.Long()
-		})
 	})
 }
 

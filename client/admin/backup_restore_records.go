@@ -166,7 +166,7 @@ func (r *restorer) restoreUsage(ctx context.Context, name string) error {
 		}
 		req := &leasedv1.LoadUsageRequest{Backup: r.result.ID, Budget: name,
 			Usage: wire.EncodeCarried(batch)}
-		err := r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+		err := r.client.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 			_, err := leasedv1.NewRecoveryClient(node).LoadUsage(ctx, req)
 			return err
 		})

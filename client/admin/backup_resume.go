@@ -50,7 +50,7 @@ func (c ClosedLimit) AdmittedTwice() budget.Credits {
 // ErrUnavailable together with ctx's error.
 func (c *Client) Recovery(ctx context.Context) (Recovery, error) {
 	var r Recovery
-	err := c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+	err := c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		resp, err := leasedv1.NewRecoveryClient(node).GetRecovery(ctx, &leasedv1.GetRecoveryRequest{})
 		if err != nil {
 			return err
@@ -91,7 +91,7 @@ func (c *Client) ResumeBudget(ctx context.Context, name string) (opened []Closed
 	if err != nil {
 		return nil, err
 	}
-	err = c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+	err = c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		_, err := leasedv1.NewRecoveryClient(node).Resume(ctx, &leasedv1.ResumeRequest{Budget: name})
 		return err
 	})

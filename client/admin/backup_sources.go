@@ -7,10 +7,6 @@ import (
 	"github.com/leased-io/leased/budget"
 )
 
-// sourcesClusterVersion is the first cluster version that stores the sources of budgets and the
-// records of keys. They have no effect on decisions, so a restore into an earlier one skips them.
-const sourcesClusterVersion = 9
-
 // hasSources reports whether a budget of the backup has sources, or a key has a record.
 func (b Backup) hasSources() bool {
 	return len(b.KeyRecords) > 0 ||
@@ -20,9 +16,6 @@ func (b Backup) hasSources() bool {
 // collectKeyRecords must run before the settings are read. A record that is newer than the settings
 // would keep its source from writing the missing ones after a restore.
 func (r collector) collectKeyRecords(ctx context.Context, name string) error {
-	if r.version < sourcesClusterVersion {
-		return nil
-	}
 	for k, err := range r.client.KeyRecords(ctx, name) {
 		if err != nil {
 			return err
@@ -37,10 +30,7 @@ func (r collector) collectKeyRecords(ctx context.Context, name string) error {
 
 // sourcesToPut returns the sources with which want replaces stored. It removes those that only
 // stored has, since they describe a definition that the restore replaces.
-func (r *restorer) sourcesToPut(want, stored budget.Budget) []budget.Source {
-	if r.version < sourcesClusterVersion {
-		return nil
-	}
+func sourcesToPut(want, stored budget.Budget) []budget.Source {
 	put := slices.Clone(want.Sources)
 	for _, s := range stored.Sources {
 		if len(put) < budget.MaxSources &&
@@ -54,7 +44,7 @@ func (r *restorer) sourcesToPut(want, stored budget.Budget) []budget.Source {
 func (r *restorer) restoreKeyRecords(ctx context.Context, name string) error {
 	records, sent := recordsOf(r.backup.KeyRecords, name), r.done
 	r.done += len(records)
-	if r.version < sourcesClusterVersion || len(records) == 0 {
+	if len(records) == 0 {
 		return nil
 	}
 	keys := make([]budget.KeySettings, len(records))

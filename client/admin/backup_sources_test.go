@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -59,42 +58,30 @@ func TestOtherWritesKeepTheRecords(t *testing.T) {
 }
 
 func TestRecordsSurviveARestore(t *testing.T) {
-	for _, clusterVersion := range []uint32{sourcesClusterVersion - 1, sourcesClusterVersion} {
-		synctest.Test(t, func(t *testing.T) {
-			lost, b, keys := clusterWithSources(t)
-			want, err := lost.Backup(t.Context())
-			want.Ledger.Audit = nil // it needs a later cluster version
-			if err == nil {
-				want, err = ParseBackup(want.Encode())
-			}
-			if err != nil || len(want.KeyRecords) != len(keys) || want.file().Version != sourcesVersion {
-				t.Fatalf("got %d records in format %d, and %v", len(want.KeyRecords), want.file().Version, err)
-			}
-			want.Cluster = "" // both fake clusters have the same ID
-			var version atomic.Uint32
-			version.Store(clusterVersion)
-			c, early := versionedCluster(t, &version, clusterVersion), b
-			if clusterVersion == sourcesClusterVersion { // a program starts before the restore
-				early.Sources = []budget.Source{{Kind: "code", Record: "r"}}
-				if _, err := c.PutBudget(t.Context(), early); err != nil {
-					t.Fatal(err)
-				}
-			}
-			result, err := c.RestoreWith(t.Context(), want, RestoreOptions{})
-			skipped := strings.Contains(strings.Join(result.Skipped, ""), "which source")
-			if err != nil || skipped != (clusterVersion < sourcesClusterVersion) {
-				t.Fatalf("version %d: got %+v and %v", clusterVersion, result, err)
-			}
-			if skipped {
-				b.Sources, want.KeyRecords = nil, nil
-			}
-			version.Store(sourcesClusterVersion)
-			got, err := c.Backup(t.Context())
-			if err != nil || !slices.Equal(got.Budgets[0].Sources, b.Sources) ||
-				!reflect.DeepEqual(got.Keys, want.Keys) || !reflect.DeepEqual(got.KeyRecords, want.KeyRecords) {
-				t.Errorf("version %d: got %+v, %+v, %d records and %v", clusterVersion, got.Budgets, got.Keys,
-					len(got.KeyRecords), err)
-			}
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		lost, b, keys := clusterWithSources(t)
+		want, err := lost.Backup(t.Context())
+		want.Ledger.Audit = nil // it needs a later format
+		if err == nil {
+			want, err = ParseBackup(want.Encode())
+		}
+		if err != nil || len(want.KeyRecords) != len(keys) || want.file().Version != sourcesVersion {
+			t.Fatalf("got %d records in format %d, and %v", len(want.KeyRecords), want.file().Version, err)
+		}
+		want.Cluster = "" // both fake clusters have the same ID
+		c, early := alteredCluster(t, func(any) error { return nil }), b
+		early.Sources = []budget.Source{{Kind: "code", Record: "r"}} // a program has started already
+		if _, err := c.PutBudget(t.Context(), early); err != nil {
+			t.Fatal(err)
+		}
+		result, err := c.RestoreWith(t.Context(), want, RestoreOptions{})
+		if err != nil || len(result.Skipped) > 0 {
+			t.Fatalf("got %+v and %v", result, err)
+		}
+		got, err := c.Backup(t.Context())
+		if err != nil || !slices.Equal(got.Budgets[0].Sources, b.Sources) ||
+			!reflect.DeepEqual(got.Keys, want.Keys) || !reflect.DeepEqual(got.KeyRecords, want.KeyRecords) {
+			t.Errorf("got %+v, %+v, %d records and %v", got.Budgets, got.Keys, len(got.KeyRecords), err)
+		}
+	})
 }

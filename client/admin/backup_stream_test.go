@@ -101,7 +101,7 @@ func TestChecksumReportsProgress(t *testing.T) {
 
 func TestVerifyBackupChecksum(t *testing.T) {
 	// The second file is larger than the buffer, and the third has a key table.
-	for i, b := range []Backup{backupOfUsers(0), backupOfUsers(10_000), historyBackup(200, 9)} {
+	for i, b := range []Backup{backupOfUsers(0), backupOfUsers(10_000), historyBackup(200)} {
 		if err := VerifyBackupChecksum(bytes.NewReader(b.Encode())); err != nil {
 			t.Errorf("backup %d: %v", i, err)
 		}

@@ -17,16 +17,13 @@ func virtualKeyProblem(list []access.VirtualKey) error {
 	return nil
 }
 
-// collectVirtualKeys adds the virtual keys to the backup, if the cluster version has them.
+// collectVirtualKeys adds the virtual keys to the backup.
 func (r collector) collectVirtualKeys(ctx context.Context) (err error) {
-	if r.version < recoveryVersion {
-		return nil
-	}
 	r.backup.VirtualKeys, err = r.client.virtualKeys(ctx, func(page VirtualKeyChanges) {
 		r.backup.ObjectSecrets = page.ObjectSecrets
 		r.progress(r.records())
 	})
-	if err == nil && r.version >= ledgerClusterVersion {
+	if err == nil {
 		err = r.collectObjectOwners(ctx)
 	}
 	return err

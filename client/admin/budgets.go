@@ -7,8 +7,6 @@ import (
 	"math"
 	"time"
 
-	"google.golang.org/grpc/metadata"
-
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -36,8 +34,7 @@ type BudgetStatus struct {
 	// omits per-key overrides. Keys lists all of them, and OverridesTotal counts them.
 	Overrides      []Override
 	OverridesTotal int
-	// Idle reports that no key has usage that still counts, or an override. It is always false if the
-	// leader runs an older release.
+	// Idle reports that no key has usage that still counts, or an override.
 	Idle bool
 	// Accounts is the result of FindAccounts for the requested key. If it has any, the status is that
 	// of the first. It is empty for a client from Exact.
@@ -59,7 +56,6 @@ type LimitUsage struct {
 	OpensIn time.Duration
 	// CreditedAccounts counts the limit's accounts, of all keys, with a reset or credit in effect.
 	// KeepsCredits reports whether an edit that replaces the limit passes these on to its successor.
-	// Both are zero if the leader runs an older release.
 	CreditedAccounts int
 	KeepsCredits     bool
 	// Parts is how much of Used consists of the parts of regional limiters, spent or not.
@@ -97,20 +93,10 @@ func (c *Client) PutBudget(
 ) (PutResult, error) {
 	var resp *leasedv1.PutBudgetResponse
 	req := &leasedv1.PutBudgetRequest{Budget: wire.EncodeBudget(b), Expect: expected(conditions)}
-	call, needsUpgrade := c.call, len(b.Plans) > 0 || b.History != nil
-	if needsUpgrade {
-		call = c.callUpgraded
-	}
-	err := call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
-		ctx = metadata.AppendToOutgoingContext(ctx, wire.PlansHeader, "1")
+	err := c.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 		resp, err = node.Budgets().PutBudget(ctx, req)
 		return err
 	})
-	if needsUpgrade && errors.Is(err, ErrInvalid) { // an older node rejects unknown fields
-		if _, probe := c.KeyCounts(ctx, b.Name); errors.Is(probe, ErrUnsupported) {
-			err = &rpc.Refusal{Err: ErrUnsupported, Message: "a node does not support plans and history"}
-		}
-	}
 	result := PutResult{
 		Revision: resp.GetRevision(), Created: resp.GetCreated(), Changed: resp.GetChanged(),
 		Complies: time.Duration(resp.GetCompliesNanos()),

@@ -17,23 +17,19 @@ type ClaimsStatus struct {
 	Complete bool
 	// BudgetsVersion changes whenever a budget is created, changed or deleted.
 	BudgetsVersion uint64
-	// HasOwners reports whether the cluster version stores budget.Budget.Owner.
-	HasOwners bool
-	// HasSources reports whether it stores budget.Budget.Sources and budget.KeySettings.Record.
-	HasSources bool
 }
 
 // ReportClaims is how agents tell each other which budgets and definitions they use: see ADR 0044.
 // It replaces the claims of the agent with a random ID, unless that is 0, and looks up the claims
-// of query. It writes nothing to the log. Errors match ErrUnsupported if a node runs an older
-// release, ErrInvalid, ErrNotAllowed, ErrClosed, or ErrUnavailable together with ctx's error.
+// of query. It writes nothing to the log. Errors match ErrUnsupported, ErrInvalid, ErrNotAllowed,
+// ErrClosed, or ErrUnavailable together with ctx's error.
 func (c *Client) ReportClaims(
 	ctx context.Context, agent uint64, own, query []uint64,
 ) (ClaimsStatus, error) {
 	own = slices.Sorted(slices.Values(own))
 	set := wire.ClaimSetID(own)
 	var resp *leasedv1.ReportClaimsResponse
-	err := c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+	err := c.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 		service := leasedv1.NewClaimsClient(node)
 		req := &leasedv1.ReportClaimsRequest{Agent: agent, Set: set, Query: query}
 		if resp, err = service.ReportClaims(ctx, req); resp.GetUnknownSet() {
@@ -46,8 +42,7 @@ func (c *Client) ReportClaims(
 		return ClaimsStatus{}, rpc.Errorf("report claims: %w", err)
 	}
 	status := ClaimsStatus{Held: map[uint64]bool{}, Complete: resp.GetComplete(),
-		BudgetsVersion: resp.GetBudgetsVersion(), HasOwners: resp.GetHasOwners(),
-		HasSources: resp.GetHasSources()}
+		BudgetsVersion: resp.GetBudgetsVersion()}
 	for _, claim := range resp.GetHeld() {
 		status.Held[claim] = true
 	}

@@ -85,15 +85,6 @@ func (c *Client) call(ctx context.Context, do func(context.Context, *rpc.Node) e
 		return ErrClosed
 	}
 	return c.cluster.Call(ctx, func(ctx context.Context, node *rpc.Node) error {
-		return rpc.RefuseFull(do(ctx, node))
-	})
-}
-
-// callUpgraded is call for a request that older clusters do not support. It fails at once there.
-func (c *Client) callUpgraded(
-	ctx context.Context, do func(context.Context, *rpc.Node) error,
-) error {
-	return c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
-		return rpc.RefuseUnsupported(do(ctx, node))
+		return rpc.RefuseUnsupported(rpc.RefuseFull(do(ctx, node)))
 	})
 }

@@ -96,7 +96,7 @@ func (c *Client) resolveTarget(
 		return []CreditTarget{of}, nil
 	}
 	accounts, err := c.FindAccounts(ctx, name, of.Key, of.Labels)
-	// The cluster rejects such a credit too, in its own terms. An older leader takes stored keys.
+	// The cluster rejects such a credit too, in its own terms. A 0.5.0 leader takes stored keys.
 	if err != nil && !errors.Is(err, ErrInvalid) && !errors.Is(err, ErrUnknownBudget) &&
 		!errors.Is(err, ErrNotAllowed) && !errors.Is(err, ErrUnsupported) {
 		return nil, err
@@ -120,7 +120,7 @@ func (t CreditTarget) request(name string) *leasedv1.CreditAccountRequest {
 func (c *Client) credit(
 	ctx context.Context, req *leasedv1.CreditAccountRequest,
 ) (result CreditResult, err error) {
-	err = c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+	err = c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		resp, err := leasedv1.NewCreditsClient(node).CreditAccount(ctx, req)
 		result = CreditResult{Repeated: resp.GetRepeated()}
 		for i, in := range resp.GetLimits() {

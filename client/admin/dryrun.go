@@ -4,12 +4,9 @@ import (
 	"context"
 	"errors"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leased-io/leased/budget"
@@ -19,13 +16,9 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-const (
-	// impossibleRevision is a revision that no cluster reaches. A write that expects it passes the
-	// validation, permission and version checks of every release, and then fails with a conflict.
-	impossibleRevision = math.MaxInt64
-	// maxConcurrentProbes bounds such writes in flight.
-	maxConcurrentProbes = 64
-)
+// impossibleRevision is a revision that no cluster reaches. A write that expects it passes the
+// checks of validity and permissions, and then fails with a conflict.
+const impossibleRevision = math.MaxInt64
 
 // BudgetChange is an intended call of PutBudget or DeleteBudget.
 type BudgetChange struct {
@@ -37,58 +30,37 @@ type BudgetChange struct {
 	Dependent bool
 }
 
-// FreeCapacity is how much a cluster can still store. A value that the cluster does not report is
-// math.MaxInt.
+// FreeCapacity is how much a cluster can still store.
 type FreeCapacity struct {
 	Budgets       int
 	RemovedLimits int // deleted or replaced limits, which are kept until their leases have expired
 	KeySettings   int // of all budgets together
-	// HasKeySettings reports that the cluster version has plans and key settings, and that edits of a
-	// budget keep its overrides.
-	HasKeySettings bool
-	// HasSources reports that it stores budget.Budget.Sources and budget.KeySettings.Record.
-	HasSources bool
 }
 
 // CheckChanges is a dry run: it returns the error of the first change that the cluster would reject
 // now, and changes nothing. Each change is checked on its own, so the caller compares their sum
-// with the free capacity. Nodes of earlier releases check only validity, permissions, conditions
-// and the cluster version. CheckChanges calls onResponse, perhaps concurrently, after each
-// response; it may be nil.
+// with the free capacity. CheckChanges calls onResponse, which may be nil, after each response.
 func (c *Client) CheckChanges(
 	ctx context.Context, changes []BudgetChange, onResponse func(),
 ) (FreeCapacity, error) {
 	if onResponse == nil {
 		onResponse = func() {}
 	}
-	free := FreeCapacity{math.MaxInt, math.MaxInt, math.MaxInt, false, false}
-	call := c.call
-	if slices.ContainsFunc(changes, func(ch BudgetChange) bool {
-		return len(ch.Budget.Plans) > 0 || ch.Budget.History != nil
-	}) {
-		call = c.callUpgraded // as PutBudget does
-	}
 	for {
 		req := nextCheckRequest(changes)
 		var resp *leasedv1.CheckChangesResponse
-		err := call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+		err := c.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 			resp, err = leasedv1.NewDryRunClient(node).CheckChanges(ctx, req)
-			if status.Code(err) == codes.Unimplemented { // resp is nil
-				return nil
-			}
 			return err
 		})
 		if err != nil {
-			return free, changeError(changes[:len(req.GetChanges())], err)
-		}
-		if resp == nil {
-			return free, c.probeChanges(ctx, changes, onResponse)
+			return FreeCapacity{}, changeError(changes[:len(req.GetChanges())], err)
 		}
 		onResponse()
-		free = FreeCapacity{int(resp.GetFreeBudgets()), int(resp.GetFreeRemovedLimits()),
-			int(resp.GetFreeKeySettings()), resp.GetHasKeySettings(), resp.GetHasSources()}
-		if changes = changes[len(req.GetChanges()):]; len(changes) == 0 {
-			return free, nil
+		changes = changes[len(req.GetChanges()):]
+		if len(changes) == 0 {
+			return FreeCapacity{int(resp.GetFreeBudgets()), int(resp.GetFreeRemovedLimits()),
+				int(resp.GetFreeKeySettings())}, nil
 		}
 	}
 }
@@ -126,31 +98,6 @@ func nextCheckRequest(changes []BudgetChange) *leasedv1.CheckChangesRequest {
 		req.Changes = append(req.Changes, one)
 	}
 	return req
-}
-
-// probeChanges checks changes with writes that cannot succeed: see impossibleRevision.
-func (c *Client) probeChanges(
-	ctx context.Context, changes []BudgetChange, onResponse func(),
-) error {
-	probe := func(ctx context.Context, i int) (err error) {
-		ch := changes[i]
-		if ch.Delete {
-			err = c.DeleteBudget(ctx, ch.Budget.Name, IfRevision(impossibleRevision))
-		} else {
-			_, err = c.PutBudget(ctx, ch.Budget, IfRevision(impossibleRevision))
-		}
-		conflict, ok := errors.AsType[*ConflictError](err)
-		if err != nil && !ok {
-			return err
-		}
-		onResponse()
-		want := expected(ch.Conditions)
-		if !ok || want == 0 || want == conflict.Revision || want == absent && conflict.Revision == 0 {
-			return nil
-		}
-		return rpc.Named("change budget", ch.Budget.Name, &ConflictError{Revision: conflict.Revision})
-	}
-	return forEach(ctx, len(changes), maxConcurrentProbes, probe)
 }
 
 // CheckAccess is a dry run of PutAccess without the open option: it returns the error that

@@ -37,8 +37,8 @@ var (
 	// ErrFull is returned at once when a change would exceed a capacity limit of the cluster, which
 	// the message names. The request had no effect. It also matches client.ErrNoRoom.
 	ErrFull = rpc.ErrFull
-	// ErrUnsupported is returned at once when the request needs a newer release on the nodes, or a
-	// higher cluster version. The request had no effect.
+	// ErrUnsupported is returned at once when the request needs a higher cluster version or a newer
+	// leader, or the cluster is older than release 0.5.0. The request had no effect.
 	ErrUnsupported = rpc.ErrUnsupported
 )
 

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"iter"
 
@@ -38,22 +37,20 @@ type ResolvedKey struct {
 	// it. Sources are those other keys, in order of precedence.
 	Effective budget.KeySettings
 	Sources   []string
-	// ByName is false before cluster version 9, when only Stored applies and Effective equals it.
-	ByName bool
 }
 
 // ResolveKey is like GetKey, and also returns the settings that apply to the key's account.
 func (c *Client) ResolveKey(ctx context.Context, budgetName, key string) (ResolvedKey, error) {
 	var k ResolvedKey
 	req := &leasedv1.GetKeyRequest{Budget: budgetName, Key: key}
-	err := c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+	err := c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		resp, err := leasedv1.NewKeysClient(node).GetKey(ctx, req)
 		if err != nil {
 			return err
 		}
-		k.Sources, k.ByName = resp.GetSources(), resp.GetEffective() != nil
+		k.Sources = resp.GetSources()
 		if k.Stored, err = wire.DecodeKeySettings(resp.GetSettings()); err == nil {
-			k.Effective, err = wire.DecodeKeySettings(cmp.Or(resp.GetEffective(), resp.GetSettings()))
+			k.Effective, err = wire.DecodeKeySettings(resp.GetEffective())
 		}
 		return err
 	})
@@ -86,8 +83,7 @@ func (c *Client) listKeys(
 				return
 			}
 			for _, k := range page {
-				// A node of an earlier release has no records, and lists settings instead.
-				if records && k.Record == "" || !yield(k, nil) {
+				if !yield(k, nil) {
 					return
 				}
 			}
@@ -102,7 +98,7 @@ func (c *Client) keysPage(
 	ctx context.Context, name, cursor string, records bool,
 ) (page []budget.KeySettings, next string, err error) {
 	req := &leasedv1.ListKeySettingsRequest{Budget: name, Cursor: cursor, Records: records}
-	err = c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+	err = c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		resp, err := leasedv1.NewKeysClient(node).ListKeySettings(ctx, req)
 		page, next = make([]budget.KeySettings, len(resp.GetKeys())), resp.GetNext()
 		for i := 0; i < len(page) && err == nil; i++ {
@@ -118,7 +114,7 @@ func (c *Client) keysPage(
 func (c *Client) KeyCounts(ctx context.Context, budgetName string) (KeyCounts, error) {
 	var resp *leasedv1.CountKeysResponse
 	req := &leasedv1.CountKeysRequest{Budget: budgetName}
-	err := c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+	err := c.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 		resp, err = leasedv1.NewKeysClient(node).CountKeys(ctx, req)
 		return err
 	})

@@ -27,7 +27,7 @@ const (
 // SetKeysOptions configure SetKeys. The callbacks are never called concurrently.
 type SetKeysOptions struct {
 	// Fields selects the settings to replace; a key keeps the others. 0 means budget.KeyAll.
-	// budget.KeyRecord needs FreeCapacity.HasSources. A key whose record changes counts as changed.
+	// With budget.KeyRecord, a key whose record changes counts as changed.
 	Fields budget.KeyFields
 	// DryRun runs all checks and counts the changes, but changes nothing.
 	DryRun bool
@@ -210,11 +210,11 @@ func (w *keyWriter) sendBatch(ctx context.Context, b *keyBatch, dryRun bool) err
 	}
 	for _, k := range b.keys {
 		if !req.GetSetRecord() {
-			k.Record = "" // nodes of earlier releases reject the field
+			k.Record = "" // it is not written
 		}
 		req.Keys = append(req.Keys, wire.EncodeKeySettings(k))
 	}
-	return w.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+	return w.client.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 		b.resp, err = leasedv1.NewKeysClient(node).SetKeys(ctx, req)
 		return err
 	})

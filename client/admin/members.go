@@ -33,7 +33,7 @@ type NodeStatus struct {
 	// RulesVersion is the cluster version at AppliedIndex. MaxRulesVersion is the highest cluster
 	// version that this node permits, which is lower if it runs an older release or holds the upgrade.
 	RulesVersion, MaxRulesVersion int
-	ClusterID                     string // empty before cluster version 2
+	ClusterID                     string
 	ClusterBefore                 string // the ID of the cluster that this one was restored from
 	// Warnings describe conditions on the node that need an operator's attention.
 	Warnings []string
@@ -87,24 +87,23 @@ func (c *Client) Status(ctx context.Context, endpoint string) (NodeStatus, error
 		return NodeStatus{}, rpc.Errorf("status: %w", err)
 	}
 	return NodeStatus{
-		Node:         resp.GetNode(),
-		Version:      resp.GetVersion(),
-		State:        resp.GetState(),
-		Leader:       resp.GetLeader(),
-		Term:         resp.GetTerm(),
-		Epoch:        resp.GetEpoch(),
-		AppliedIndex: resp.GetAppliedIndex(),
-		ClusterTime:  time.Duration(resp.GetClusterTimeNanos()),
-		Sessions:     resp.GetSessions(),
-		Budgets:      resp.GetBudgets(),
-		Accounts:     resp.GetAccounts(),
-		Digest:       resp.GetDigest(),
-		DriftPPM:     resp.GetDriftPpm(),
-		Members:      toMembers(resp.GetMembers()),
-		Calendar:     toCalendar(resp),
-		// The first release does not tell them, and has version 1.
-		RulesVersion:    max(1, int(resp.GetRulesVersion())),
-		MaxRulesVersion: max(1, int(resp.GetMaxRulesVersion())),
+		Node:            resp.GetNode(),
+		Version:         resp.GetVersion(),
+		State:           resp.GetState(),
+		Leader:          resp.GetLeader(),
+		Term:            resp.GetTerm(),
+		Epoch:           resp.GetEpoch(),
+		AppliedIndex:    resp.GetAppliedIndex(),
+		ClusterTime:     time.Duration(resp.GetClusterTimeNanos()),
+		Sessions:        resp.GetSessions(),
+		Budgets:         resp.GetBudgets(),
+		Accounts:        resp.GetAccounts(),
+		Digest:          resp.GetDigest(),
+		DriftPPM:        resp.GetDriftPpm(),
+		Members:         toMembers(resp.GetMembers()),
+		Calendar:        toCalendar(resp),
+		RulesVersion:    int(resp.GetRulesVersion()),
+		MaxRulesVersion: int(resp.GetMaxRulesVersion()),
 		ClusterID:       resp.GetClusterId(),
 		ClusterBefore:   resp.GetClusterBefore(),
 		Warnings:        resp.GetWarnings(),

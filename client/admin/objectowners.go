@@ -22,7 +22,7 @@ func (c *Client) SetObjectOwners(ctx context.Context, owners []access.ObjectOwne
 }
 
 func (c *Client) setObjectOwners(ctx context.Context, since int64, set []access.ObjectOwner) error {
-	return c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+	return c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		_, err := leasedv1.NewObjectOwnersClient(node).SetObjectOwners(ctx,
 			&leasedv1.SetObjectOwnersRequest{SinceUnix: since, Owners: wire.EncodeObjectOwners(set)})
 		return err
@@ -47,7 +47,7 @@ func (c *Client) readObjectOwners(
 	ctx context.Context, req *leasedv1.GetObjectOwnersRequest, into *access.ObjectIndex,
 ) (nextPage uint32, err error) {
 	var resp *leasedv1.GetObjectOwnersResponse
-	err = c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+	err = c.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 		resp, err = leasedv1.NewObjectOwnersClient(node).GetObjectOwners(ctx, req)
 		return err
 	})

@@ -20,7 +20,7 @@ func (c *Client) EnsureObjectSecret(ctx context.Context) error {
 }
 
 func (c *Client) addObjectSecret(ctx context.Context, secret access.ObjectSecret) error {
-	return c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+	return c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		_, err := leasedv1.NewObjectSecretsClient(node).AddObjectSecret(ctx,
 			&leasedv1.AddObjectSecretRequest{Secret: secret})
 		return err

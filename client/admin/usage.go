@@ -21,8 +21,8 @@ type UsageQuery struct {
 	// Hourly reports by UTC hour instead of by day.
 	Hourly bool
 	// Zone is the time zone of the days, such as "Europe/Berlin". Empty means UTC. It excludes Shadow.
-	// The history has exact days in UsagePage.QuotaZone from cluster version 9. In another zone, it
-	// has them while it keeps their hours, if the zone is a whole number of hours from UTC.
+	// The history has exact days in UsagePage.QuotaZone. In another zone, it has them while it keeps
+	// their hours, if the zone is a whole number of hours from UTC.
 	Zone string
 	// From and To select the periods that overlap [From, To). A zero time is no bound.
 	From, To time.Time
@@ -31,7 +31,7 @@ type UsageQuery struct {
 	// Cursor is UsagePage.Next of the previous page.
 	Cursor string
 	// Shadow selects the series from which "leased shadow" builds its report, instead of usage. It
-	// excludes Sum, and needs cluster version 8.
+	// excludes Sum.
 	Shadow bool
 }
 
@@ -48,13 +48,12 @@ type UsagePage struct {
 	// Incomplete reports that usage which the query selects may be in rows marked Other.
 	Incomplete bool
 	// Evicted reports that a selected day has lost its keys, because the histories of all budgets
-	// reached their memory bound. Otherwise the cause of Incomplete is the budget's History.Keys. A
-	// leader that runs a release before 0.5.0 does not set it.
+	// reached their memory bound. Otherwise the cause of Incomplete is the budget's History.Keys.
 	Evicted bool
 	// Gaps has the gaps of the history that overlap a period which the query selects.
 	Gaps []UsageGap
 	// QuotaZone is the time zone of the daily, weekly or monthly limits of the budget or its parents,
-	// or "UTC". It is empty if the budget was deleted, or the leader runs a release before 0.5.0.
+	// or "UTC". It is empty if the budget was deleted.
 	QuotaZone string
 }
 
@@ -81,9 +80,8 @@ type UsageRow struct {
 	Uncertain budget.Credits
 }
 
-// Usage returns one page of a budget's usage history. The error matches ErrUnsupported before
-// cluster version 7 or if the leader's release has no q.Zone, and ErrInvalid if the history cannot
-// give a selected day of q.Zone exactly.
+// Usage returns one page of a budget's usage history. The error matches ErrInvalid if the history
+// cannot give a selected day of q.Zone exactly.
 func (c *Client) Usage(ctx context.Context, name string, q UsageQuery) (UsagePage, error) {
 	req := &leasedv1.GetUsageRequest{Budget: name, Keys: q.encode(), Sum: q.Sum, Metric: q.Metric,
 		Hourly: q.Hourly, PageSize: usagePageSize(q.PageSize), Cursor: q.Cursor, Shadow: q.Shadow,
@@ -95,18 +93,10 @@ func (c *Client) Usage(ctx context.Context, name string, q UsageQuery) (UsagePag
 		req.ToUnix = max(1, q.To.Add(time.Second-1).Unix())
 	}
 	var resp *leasedv1.GetUsageResponse
-	err := c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+	err := c.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 		resp, err = leasedv1.NewUsageClient(node).GetUsage(ctx, req)
 		return err
 	})
-	if err == nil && q.Shadow && !resp.GetShadow() {
-		err = &rpc.Refusal{Err: ErrUnsupported,
-			Message: "a shadow report needs cluster version 8; upgrade every node first"}
-	}
-	if err == nil && q.Zone != resp.GetZone() && q.Zone != budget.UTCZone {
-		err = &rpc.Refusal{Err: ErrUnsupported,
-			Message: "a report in a time zone needs release 0.5.0; upgrade every node first"}
-	}
 	if err != nil {
 		return UsagePage{}, rpc.Named("get usage of budget", name, err)
 	}

@@ -13,7 +13,7 @@ import (
 func (c *Client) ClusterVersion(ctx context.Context) (version int, err error) {
 	err = c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		resp, err := node.Cluster().Status(ctx, &leasedv1.StatusRequest{})
-		version = max(1, int(resp.GetRulesVersion())) // the first release does not report it
+		version = int(resp.GetRulesVersion())
 		return err
 	})
 	if err != nil {

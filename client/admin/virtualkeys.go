@@ -78,7 +78,7 @@ func (c *Client) createVirtualKeys(ctx context.Context, batch []access.VirtualKe
 	for i := range batch {
 		req.Keys = append(req.Keys, wire.EncodeVirtualKey(&batch[i]))
 	}
-	return c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+	return c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		_, err := leasedv1.NewVirtualKeysClient(node).CreateVirtualKeys(ctx, req)
 		return err
 	})
@@ -140,7 +140,7 @@ func (c *Client) findVirtualKeys(
 	ctx context.Context, req *leasedv1.FindVirtualKeysRequest,
 ) (keys []access.VirtualKey, freeCapacity int, err error) {
 	var resp *leasedv1.FindVirtualKeysResponse
-	err = c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+	err = c.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 		resp, err = leasedv1.NewVirtualKeysClient(node).FindVirtualKeys(ctx, req)
 		return err
 	})
@@ -157,7 +157,7 @@ func (c *Client) findVirtualKeys(
 func (c *Client) RevokeVirtualKeys(ctx context.Context, hashes ...access.TokenHash) error {
 	for batch := range slices.Chunk(hashes, access.MaxVirtualKeyBatch) {
 		req := &leasedv1.RevokeVirtualKeysRequest{Hashes: encodeHashes(batch)}
-		err := c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+		err := c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 			_, err := leasedv1.NewVirtualKeysClient(node).RevokeVirtualKeys(ctx, req)
 			return err
 		})

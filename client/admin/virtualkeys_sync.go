@@ -43,7 +43,7 @@ func (c *Client) SyncVirtualKeys(
 	req := &leasedv1.SyncVirtualKeysRequest{Cursor: &leasedv1.VirtualKeyCursor{
 		View: after.view, Created: after.created, Revoked: after.revoked}, WithObjectSecrets: true}
 	var resp *leasedv1.SyncVirtualKeysResponse
-	err := c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+	err := c.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 		resp, err = leasedv1.NewVirtualKeysClient(node).SyncVirtualKeys(ctx, req)
 		return err
 	})

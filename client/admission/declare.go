@@ -149,8 +149,7 @@ func isRefusal(err error) bool {
 			errors.Is(err, client.ErrNoRoom))
 }
 
-// writeDeclaration stores an edit, or returns the zero result if there is no need. It removes the
-// edit's record if the cluster stores none.
+// writeDeclaration stores an edit, or returns the zero result if there is no need.
 func (s *Service) writeDeclaration(
 	ctx context.Context, caller authz.Caller, e *edit,
 ) (none admin.PutResult, err error) {
@@ -182,11 +181,8 @@ func (s *Service) writeDeclaration(
 	own := e.version.claim()
 	other := codeVersion{name, ownership.VersionOf(old.Budget, ownership.Code)}.claim()
 	status, err := ops.ReportClaims(ctx, own, []uint64{own}, []uint64{other})
-	if err != nil && !errors.Is(err, admin.ErrUnsupported) {
+	if err != nil {
 		return none, err
-	}
-	if !status.HasSources {
-		e.Budget.Sources = nil
 	}
 	condition := admin.IfRevision(old.Revision)
 	switch {
@@ -195,8 +191,7 @@ func (s *Service) writeDeclaration(
 			return none, err
 		}
 		condition = admin.IfAbsent()
-	case !e.changes && !status.HasSources,
-		e.mode == DeclareRenew && (status.Held[other] || !status.Complete):
+	case e.mode == DeclareRenew && (status.Held[other] || !status.Complete):
 		return none, nil
 	}
 	return ops.PutBudget(s.onBehalfOf(ctx, caller), e.Budget, condition)

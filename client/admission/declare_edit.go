@@ -3,7 +3,6 @@ package admission
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -73,9 +72,6 @@ func withLimits(stored budget.Budget, limits []budget.Limit) budget.Budget {
 // written one, so a declaration that merely omits its keys must not erase it.
 func checkNoKeySettings(ctx context.Context, c *admin.Client, name string) error {
 	for k, err := range c.Keys(ctx, name) {
-		if errors.Is(err, admin.ErrUnsupported) {
-			return nil
-		}
 		if err != nil {
 			return err
 		}

@@ -67,7 +67,7 @@ func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision
 	}
 	held, err := s.storeReservation(ctx, id, r, 0)
 	if errors.Is(err, client.ErrDenied) && r.waitLeft() > 0 {
-		if u, _ := s.readUsage(ctx, r); !s.appliesShadowMode(ctx, u, err) {
+		if u, _ := s.readUsage(ctx, r); !u.shadow {
 			held, err = s.awaitReservation(ctx, id, r)
 		}
 	}
@@ -85,7 +85,7 @@ func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision
 	u, readErr := read()
 	policy := s.learnOutagePolicy(ctx, r, u)
 	if err != nil {
-		d := u.refuseReservation(r, err, s.appliesShadowMode(ctx, u, err))
+		d := u.refuseReservation(r, err)
 		if d.OnOutage = policy; d.Shadowed {
 			s.recordShadow(ctx, r, u, err)
 		}
@@ -268,9 +268,8 @@ func (s *Service) closeDurably(
 	return Decision{Outcome: Allowed}
 }
 
-// refuseReservation returns the decision for a reservation that the cluster has not made. shadow
-// says that shadow mode applies to err.
-func (u usage) refuseReservation(r Request, err error, shadow bool) Decision {
+// refuseReservation returns the decision for a reservation that the cluster has not made.
+func (u usage) refuseReservation(r Request, err error) Decision {
 	if outcome, _ := Classify(err); outcome == Invalid && u.enforcesConcurrency() {
 		err = invalidf("budget %q has a concurrency limit, so its reservations must be local", u.budget)
 	}
@@ -284,5 +283,5 @@ func (u usage) refuseReservation(r Request, err error, shadow bool) Decision {
 			}
 		}
 	}
-	return d.final(shadow, false).withHandle(shadowHandle, r)
+	return d.final(u.shadow, false).withHandle(shadowHandle, r)
 }

@@ -85,16 +85,9 @@ func TestBlockInAShadowConcurrencyBudgetDeniesDurableReservations(t *testing.T) 
 }
 
 // The child enters shadow mode between the cluster's denial and the service's read of the modes.
-// Admitting the reservation would not charge the parent, which only an older cluster requires.
-func TestOnlyOlderClustersLeaveAShadowChildToTheService(t *testing.T) {
-	for _, tc := range []struct {
-		oldCluster bool
-		cost       int64 // 2 is too large
-		want       admission.Outcome
-	}{
-		{false, 1, admission.Denied}, {false, 2, admission.Denied},
-		{true, 1, admission.Allowed}, {true, 2, admission.Allowed},
-	} {
+// Admitting the reservation would not charge the parent.
+func TestADenialStandsIfTheChildEntersShadowMode(t *testing.T) {
+	for _, cost := range []int64{1, 2} { // 2 is too large
 		synctest.Test(t, func(t *testing.T) {
 			child := perMinute("child", 1)
 			child.Parent = "parent"
@@ -102,9 +95,6 @@ func TestOnlyOlderClustersLeaveAShadowChildToTheService(t *testing.T) {
 			intercept := grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string,
 				in, out any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption,
 			) error {
-				if tc.oldCluster && path.Base(method) == "Status" {
-					return nil // an empty status has version 1
-				}
 				err := invoke(ctx, method, in, out, cc, o...)
 				if path.Base(method) == "Reserve" {
 					child.Mode = budget.ModeShadow
@@ -114,7 +104,7 @@ func TestOnlyOlderClustersLeaveAShadowChildToTheService(t *testing.T) {
 			})
 			cluster.Exhaust("child")
 			s := newService(t, admission.DefaultConfig(cluster.Client(client.WithDialOptions(intercept))))
-			want(t, s.Reserve(t.Context(), durableRequest("child", tc.cost)), tc.want)
+			want(t, s.Reserve(t.Context(), durableRequest("child", cost)), admission.Denied)
 		})
 	}
 }

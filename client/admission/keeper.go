@@ -84,9 +84,6 @@ func (s *Service) getForDeclaration(ctx context.Context, name string) (admin.Bud
 // isClaimed reports whether a running agent has a budget in its files.
 func (s *Service) isClaimed(ctx context.Context, name string) (bool, error) {
 	status, err := s.client.Admin().ReportClaims(ctx, 0, nil, []uint64{claims.OfBudget(name)})
-	if errors.Is(err, admin.ErrUnsupported) {
-		return false, nil
-	}
 	return len(status.Held) > 0, err
 }
 

@@ -2,7 +2,6 @@ package llm_test
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"time"
 
@@ -45,14 +44,6 @@ func TestShadowReportCountsARequestOnce(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestShadowModeInAnOlderCluster(t *testing.T) {
-	inSpendWorldAt(t, 7, 1000, func(t *testing.T, w *spendWorld) {
-		if _, err := w.shadowReport(monthly(1000)); !errors.Is(err, admin.ErrUnsupported) {
-			t.Errorf("got %v, want ErrUnsupported", err)
-		}
-	})
 }
 
 // A batch job over the limit waited for all of MaxWait before shadow mode admitted it.

@@ -17,7 +17,6 @@ import (
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/fsm"
 )
 
 // spendWorld has a monthly budget "llm", and a provider that bills a microdollar for each output
@@ -41,15 +40,8 @@ func monthly(amount budget.Credits) budget.Limit {
 
 func inSpendWorld(t *testing.T, amount budget.Credits, test func(t *testing.T, w *spendWorld)) {
 	t.Helper()
-	inSpendWorldAt(t, fsm.LatestVersion, amount, test)
-}
-
-func inSpendWorldAt(
-	t *testing.T, v fsm.Version, amount budget.Credits, test func(t *testing.T, w *spendWorld),
-) {
-	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := &spendWorld{world: &world{t: t, fleet: fake.NewAtVersion(t, 1, v)}}
+		w := &spendWorld{world: &world{t: t, fleet: fake.New(t, 1)}}
 		w.base = w
 		w.fleet.EnableWatch()
 		w.put(budget.Rules{}, monthly(amount))

@@ -236,21 +236,6 @@ func TestMoneyIsReservedAgainInANewPeriod(t *testing.T) {
 	})
 }
 
-func TestMoneyIsLeasedUntilTheClusterIsUpgraded(t *testing.T) {
-	inSpendWorldAt(t, 7, 10_000, func(_ *testing.T, w *spendWorld) {
-		p := w.spender()
-		p.order(order{Cap: 4000, Output: 3000}, 200)
-		w.wantCharged()
-		p.order(order{Cap: 8000, Output: 8000}, 429)
-		go p.order(order{Cap: 2000, Output: 1000, Takes: 3 * time.Second}, 200)
-		pass(time.Second)
-		w.fleet.Upgrade()
-		pass(5 * time.Second)
-		p.order(order{Cap: 8000, Output: 8000}, 200)
-		w.wantCharged()
-	})
-}
-
 // A caller that timed out was charged a typical response, and its retries overspent the budget.
 func TestAbandonedRequestsCostTheirUsage(t *testing.T) {
 	inSpendWorld(t, 1e6, func(t *testing.T, w *spendWorld) {

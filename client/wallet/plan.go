@@ -1,7 +1,6 @@
 package wallet
 
 import (
-	"errors"
 	"slices"
 	"time"
 
@@ -177,7 +176,6 @@ func (r *Reporter) accept(b *batch, resp Response, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	defer r.signalProgressLocked()
-	r.unsupported.Store(errors.Is(err, ErrUnsupported))
 	if r.refusal = err; err != nil {
 		r.resume = time.Now().Add(refusalPause)
 		r.failWaitersLocked(err)

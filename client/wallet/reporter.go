@@ -57,8 +57,6 @@ type Reporter struct {
 	// closing is closed when Close begins.
 	closing     chan struct{}
 	closingOnce sync.Once
-	// unsupported says that refusal is ErrUnsupported.
-	unsupported atomic.Bool
 	// unsettled counts the reservations, with or without a hold, that are not done.
 	unsettled atomic.Int64
 

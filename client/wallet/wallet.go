@@ -15,8 +15,6 @@ import (
 )
 
 var (
-	// ErrUnsupported is returned while the cluster version has no spend ledger.
-	ErrUnsupported = errors.New("the spend ledger needs cluster version 8")
 	// ErrUnreported is returned when a flush has failed.
 	ErrUnreported = errors.New("spend has not reached the cluster")
 
@@ -107,7 +105,7 @@ type Request struct {
 func Probe() Request { return Request{Amount: 1, Exclusive: true, probe: true} }
 
 // Reserve returns a reservation, which the caller must settle, cancel or detach. The error is
-// ErrUnsupported, or one of client.Limiter.Reserve. A rejection also matches *Rejection.
+// one of client.Limiter.Reserve. A rejection also matches *Rejection.
 func (w *Wallet) Reserve(ctx context.Context, q Request) (*Reservation, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -123,9 +121,6 @@ func (w *Wallet) Reserve(ctx context.Context, q Request) (*Reservation, error) {
 		}
 	}
 	res, cause := w.await(ctx, q, amount, typical)
-	if errors.Is(cause, ErrUnsupported) {
-		return nil, ErrUnsupported
-	}
 	if res != nil {
 		amount = res.amount
 	}
@@ -147,9 +142,6 @@ func (res *Reservation) Cause() error { return res.cause }
 
 // Queued reports whether the request has waited for money that other requests had reserved.
 func (res *Reservation) Queued() bool { return res != nil && res.queued }
-
-// Supported reports false while the cluster is known to have no spend ledger.
-func (w *Wallet) Supported() bool { return !w.Reporter.unsupported.Load() }
 
 // Unreserved returns a reservation without a hold, for work that runs whatever the budget has left.
 // The caller must settle, cancel or detach it.

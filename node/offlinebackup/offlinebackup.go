@@ -30,9 +30,9 @@ func Read(dir string, driftPPM int64, warn func(string)) (admin.Backup, error) {
 		warn(warning)
 	}
 	b := admin.Backup{DriftPPM: driftPPM}
-	restoring, lastWritten, version := false, time.Time{}, fsm.Version(0)
+	restoring, lastWritten := false, time.Time{}
 	state.View(func(s *fsm.State) {
-		restoring, lastWritten, version = s.Restoring(), s.WallTime(), s.Version()
+		restoring, lastWritten = s.Restoring(), s.WallTime()
 		last := s.Last()
 		b.ClusterTime, b.AppliedIndex, b.Digest = s.WindowTime(s.T()), s.Index(), s.Digest()
 		b.Cluster, b.Lineage = s.ClusterID(), s.Lineage().ID
@@ -74,7 +74,7 @@ func Read(dir string, driftPPM int64, warn func(string)) (admin.Backup, error) {
 		taken = lastWritten
 	}
 	b.Seal(taken)
-	b.CompactHistory(uint32(version))
+	b.CompactHistory()
 	return b, nil
 }
 

@@ -42,9 +42,9 @@ type queueAgent struct {
 	client *client.Client
 	mux    *http.ServeMux
 
-	rpcs        atomic.Int64 // of the service Queues
-	latency     atomic.Int64 // of unary RPCs
-	unsupported atomic.Bool  // they fail as at a node of an older release
+	rpcs    atomic.Int64 // of the service Queues
+	latency atomic.Int64 // of unary RPCs
+	failing atomic.Bool  // they fail
 }
 
 func newQueueAgent(t *testing.T, c *clienttest.Coordinator, opts ...client.Option) *queueAgent {
@@ -60,8 +60,8 @@ func (a *queueAgent) intercept(
 	opts ...grpc.CallOption,
 ) error {
 	if strings.Contains(method, ".Queues/") {
-		if a.rpcs.Add(1); a.unsupported.Load() {
-			return status.Error(codes.Unimplemented, "unknown service")
+		if a.rpcs.Add(1); a.failing.Load() {
+			return status.Error(codes.Unavailable, "no route")
 		}
 	}
 	time.Sleep(time.Duration(a.latency.Load())) //nolint:forbidigo // virtual time
@@ -206,7 +206,7 @@ func TestQueueDepthIsSoftState(t *testing.T) {
 		time.Sleep(6 * time.Second) //nolint:forbidigo // virtual time
 		a.wantDepth(ann, 2, 3)
 
-		b.unsupported.Store(true)
+		b.failing.Store(true)
 		b.wantDepth(ann, -1, 2)
 		time.Sleep(queuedepth.TTL) //nolint:forbidigo // virtual time
 		a.wantDepth(ann, 1, 2)

@@ -68,8 +68,7 @@ func setNewestTokens(clients []access.Client, hashes map[string]access.TokenHash
 
 // A managed token is one that 'access apply --prune-tokens' has registered. Each has a marker in
 // the access policy: a client without permissions or tokens, named after the token's fingerprint.
-// Unlike a field, a marker works at every cluster version and survives the writes of older
-// releases, so it can be written during an upgrade. The commands hide the markers.
+// The commands hide the markers.
 
 const markerPrefix = "managed-token:"
 

@@ -84,9 +84,7 @@ func (k keeper) run(name string, c *creation, needsKeys bool) {
 // create creates a budget after its parents, unless it exists, and sets its keys.
 func (k keeper) create(ctx context.Context, d *definition, needsKeys bool) (bool, error) {
 	b, files := d.budget, k.version.Files
-	k.mu.Lock()
-	w, hasSources := k.writer(d), k.cluster.HasSources
-	k.mu.Unlock()
+	w := k.writer(d)
 	_, err := k.client.GetBudget(ctx, b.Name, "")
 	if errors.Is(err, admin.ErrUnknownBudget) {
 		if k.version.definitions[b.Parent] != nil {
@@ -95,9 +93,7 @@ func (k keeper) create(ctx context.Context, d *definition, needsKeys bool) (bool
 			}
 		}
 		b.Owner = k.ownerOf(k.version, d, b.Owner, true)
-		if hasSources {
-			b = w.Merge(budget.Budget{}, b, len(files.Keys[b.Name]) > 0).Budget
-		}
+		b = w.Merge(budget.Budget{}, b, len(files.Keys[b.Name]) > 0).Budget
 		var put admin.PutResult
 		put, err = k.client.PutBudget(ctx, b, admin.IfAbsent())
 		if errors.Is(err, admin.ErrConflict) {
@@ -110,16 +106,13 @@ func (k keeper) create(ctx context.Context, d *definition, needsKeys bool) (bool
 		}
 	}
 	if keys := files.Keys[b.Name]; err == nil && needsKeys && len(keys) > 0 {
-		options := admin.SetKeysOptions{Fields: files.KeyFields[b.Name]}
-		if hasSources {
-			options.Fields = cmp.Or(options.Fields, budget.KeyAll) | budget.KeyRecord
-			keys = slices.Clone(keys)
-			for i, key := range keys {
-				text := ownership.KeyText{Settings: key.Canonical(b), IsListed: true}
-				keys[i].Record = w.MergeKey(budget.KeySettings{}, text).Record
-			}
+		fields := cmp.Or(files.KeyFields[b.Name], budget.KeyAll) | budget.KeyRecord
+		keys = slices.Clone(keys)
+		for i, key := range keys {
+			text := ownership.KeyText{Settings: key.Canonical(b), IsListed: true}
+			keys[i].Record = w.MergeKey(budget.KeySettings{}, text).Record
 		}
-		_, err = k.client.SetKeys(ctx, b.Name, keys, options)
+		_, err = k.client.SetKeys(ctx, b.Name, keys, admin.SetKeysOptions{Fields: fields})
 	}
 	return needsKeys && err != nil, err
 }

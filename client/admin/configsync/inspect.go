@@ -15,7 +15,7 @@ const maxNamesInLog = 10
 // findings are the differences between a version and the cluster's budgets. They are immutable.
 type findings struct {
 	// at is the cluster's status just before the budgets were read. Its BudgetsVersion is 0 if they
-	// were not, or if the cluster has no such number.
+	// were not.
 	at       admin.ClaimsStatus
 	missing  []string
 	unmarked []string // have the version's definition, and no owner or record
@@ -65,23 +65,21 @@ func (f *findings) compare(v *version, d *definition, w ownership.Writer, st adm
 		f.inForce[b.Name] = inForce
 	}
 	switch {
-	case matches && !otherVersion && !v.cannotMark && f.isUnmarked(b, w):
+	case matches && !otherVersion && !v.cannotMark && isUnmarked(b, w):
 		f.unmarked = append(f.unmarked, b.Name)
-	case !matches && otherVersion && endsOverride(st, d, w, f.at.HasSources):
+	case !matches && otherVersion && endsOverride(st, d, w):
 	case otherVersion:
 		f.outdated[b.Name] = digest
 	}
 }
 
-// endsOverride reports whether a repair of a budget would end an override for all keys. With
-// namedAccounts, which came with cluster version 9, overrides outlast a change of the key template.
-func endsOverride(
-	st admin.BudgetStatus, d *definition, w ownership.Writer, namedAccounts bool,
-) bool {
+// endsOverride reports whether a repair of a budget would end an override for all keys. Overrides
+// outlast a change of the key template.
+func endsOverride(st admin.BudgetStatus, d *definition, w ownership.Writer) bool {
 	w.Yield = true
 	old := st.Budget
 	next := w.Merge(old, d.budget, false).Budget.Adopt(old)
-	if namedAccounts && old.Keyed {
+	if old.Keyed {
 		old.Template = next.Template
 	}
 	successors := budget.CarryOver(old, next)
@@ -92,9 +90,9 @@ func endsOverride(
 }
 
 // isUnmarked reports whether a budget lacks an owner or a record that w would store.
-func (f *findings) isUnmarked(b budget.Budget, w ownership.Writer) bool {
-	return f.at.HasOwners && w.Kind == ownership.Agent && b.Owner.Source == "" ||
-		f.at.HasSources && ownership.SourceOf(b, w.Kind).Record == "" && (!w.Guest || len(b.Sources) == 0)
+func isUnmarked(b budget.Budget, w ownership.Writer) bool {
+	return w.Kind == ownership.Agent && b.Owner.Source == "" ||
+		ownership.SourceOf(b, w.Kind).Record == "" && (!w.Guest || len(b.Sources) == 0)
 }
 
 // leaves returns the selected budgets that are not a parent.

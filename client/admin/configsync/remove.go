@@ -198,7 +198,7 @@ func (s *Syncer) removable(
 	for i, st := range candidates {
 		query[i] = claims.OfBudget(st.Budget.Name)
 	}
-	status, err := s.held(ctx, query)
+	status, err := s.client.ReportClaims(ctx, 0, nil, query)
 	var unconfirmed, unowned []admin.BudgetStatus
 	for i := 0; i < len(candidates) && err == nil; i++ {
 		st := candidates[i]

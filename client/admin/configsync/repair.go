@@ -12,12 +12,8 @@ import (
 	"github.com/leased-io/leased/transport/reports/claims"
 )
 
-const (
-	// listPausePerBudget bounds the leader's work for each agent of a cluster that keeps changing.
-	listPausePerBudget = time.Millisecond
-	// blindListPause applies if the leader does not say whether budgets have changed.
-	blindListPause = 10 * time.Second
-)
+// listPausePerBudget bounds the leader's work for each agent of a cluster that keeps changing.
+const listPausePerBudget = time.Millisecond
 
 // repairs are the findings that no running agent objects to.
 type repairs struct {
@@ -36,8 +32,7 @@ func (s *Syncer) check(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, StoreTimeout)
 	defer cancel()
 	var err error
-	due := now.BudgetsVersion == 0 || now.BudgetsVersion != last.at.BudgetsVersion ||
-		now.HasOwners != last.at.HasOwners || now.HasSources != last.at.HasSources ||
+	due := now.BudgetsVersion != last.at.BudgetsVersion ||
 		len(last.missing) > 0 || s.repairError != "" || len(s.unfinished()) > 0
 	if !due { // only claims may have expired
 		var r repairs
@@ -62,11 +57,7 @@ func (s *Syncer) repair(ctx context.Context, v *version, now admin.ClaimsStatus)
 	if err != nil {
 		return err
 	}
-	pause := time.Duration(len(all)) * listPausePerBudget
-	if now.BudgetsVersion == 0 && len(all) > 0 {
-		pause = max(pause, blindListPause)
-	}
-	s.listAt = time.Now().Add(pause)
+	s.listAt = time.Now().Add(time.Duration(len(all)) * listPausePerBudget)
 	f := s.inspect(v, all, now)
 	s.publish(f)
 	// Agents claim before they write, so claims are read after the budgets.
@@ -93,7 +84,7 @@ func (s *Syncer) unclaimed(ctx context.Context, v *version, f findings) (r repai
 	if len(query) == 0 {
 		return r, nil
 	}
-	status, err := s.held(ctx, query)
+	status, err := s.client.ReportClaims(ctx, 0, nil, query)
 	if err != nil || !status.Complete {
 		return r, err
 	}

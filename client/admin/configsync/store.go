@@ -254,12 +254,12 @@ func (s *Syncer) noteCreated(b budget.Budget) {
 }
 
 // ownerOf returns the owner to write with a definition. The first fleet that has a budget keeps it.
-// The result is zero in a gateway, and if the cluster stores no owners or has not been read yet.
+// The result is zero in a gateway, and if the agent has not found its fleet yet.
 func (s *Syncer) ownerOf(v *version, d *definition, old budget.Owner, isNew bool) budget.Owner {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch fleet := fleetOf(budget.Budget{Name: d.budget.Name, Owner: old}); {
-	case !s.cluster.HasOwners || v.fleet == "" || s.kind != ownership.Agent:
+	case v.fleet == "" || s.kind != ownership.Agent:
 		return budget.Owner{}
 	case fleet == "":
 		// Only agents give a budget a derived name, so one of an earlier release has created it.

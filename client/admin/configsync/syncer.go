@@ -210,9 +210,6 @@ func (s *Syncer) report(ctx context.Context) (err error) {
 			status, err = s.client.ReportClaims(ctx, s.agent+uint64(i), v.claims, nil)
 		}
 	}
-	if errors.Is(err, admin.ErrUnsupported) {
-		err = nil
-	}
 	if errors.Is(ctx.Err(), context.Canceled) { // which says nothing about the cluster
 		return ctx.Err()
 	}
@@ -224,15 +221,6 @@ func (s *Syncer) report(ctx context.Context) (err error) {
 		s.activateLocked(v)
 	}
 	return err
-}
-
-// held looks up claims. On a cluster without claims, the result is empty and incomplete.
-func (s *Syncer) held(ctx context.Context, query []uint64) (admin.ClaimsStatus, error) {
-	status, err := s.client.ReportClaims(ctx, 0, nil, query)
-	if errors.Is(err, admin.ErrUnsupported) {
-		err = nil
-	}
-	return status, err
 }
 
 func isOutage(err error) bool {

@@ -31,8 +31,7 @@ func Lint(b budget.Budget, keys []budget.KeySettings) []string {
 }
 
 // LintUsage returns warnings about the keys of a file that do not fit the accounts in use: IPv6
-// networks of another size, and secrets that the budget counts by their hashes. It also warns of
-// addresses that the cluster's version does not match in every alternative of a rule.
+// networks of another size, and secrets that the budget counts by their hashes.
 func (l *Lookup) LintUsage(ctx context.Context, name string, keys []budget.KeySettings) []string {
 	if len(keys) == 0 {
 		return nil
@@ -51,7 +50,7 @@ func (l *Lookup) LintUsage(ctx context.Context, name string, keys []budget.KeySe
 		lengths = []int{accountkey.DefaultIPv6Prefix}
 	}
 	hashed := 0
-	lines := collect(name, keys, func(k budget.KeySettings) string {
+	return collect(name, keys, func(k budget.KeySettings) string {
 		if network, ok := keymatch.Network(k.Key); ok && network.Addr().Is6() {
 			return keyname.NetworkWarning(k, lengths)
 		}
@@ -66,39 +65,6 @@ func (l *Lookup) LintUsage(ctx context.Context, name string, keys []budget.KeySe
 		}
 		return ""
 	})
-	return append(lines, l.lintVersion(ctx, name, keys)...)
-}
-
-// lintVersion returns a warning if the cluster does not apply settings by name yet, and an address
-// or a network lacks the key of a later alternative.
-func (l *Lookup) lintVersion(
-	ctx context.Context, name string, keys []budget.KeySettings,
-) (lines []string) {
-	hasCopy := map[string]bool{}
-	for _, k := range keys {
-		if of := keymatch.Display(k.Key); of != k.Key {
-			hasCopy[of] = true
-		}
-	}
-	i := slices.IndexFunc(keys, func(k budget.KeySettings) bool {
-		_, isAddress := keymatch.Network(k.Key)
-		return isAddress && !k.Empty() && !hasCopy[k.Key]
-	})
-	if i < 0 {
-		return nil
-	}
-	l.try(func() error {
-		// Version 9 also adds sources. Unlike ResolveKey, this call works before the budget exists.
-		cluster, err := l.client.CheckChanges(ctx, nil, nil)
-		if err == nil && !cluster.HasSources {
-			lines = []string{fmt.Sprintf("warning: budget %s: until the cluster has version 9, an "+
-				"address or network such as %q matches only the account with exactly that key, and none "+
-				`of a rule's later alternatives: for the second, also list it with the prefix "%%2:"`,
-				name, keys[i].Key)}
-		}
-		return err
-	})
-	return lines
 }
 
 func collect(

@@ -234,14 +234,14 @@ func (l *Lookup) Accounts(ctx context.Context, c Caller) []string {
 }
 
 // SettingsKey returns the key that should store the settings of an account: its name, unless the
-// account has its own settings or the cluster does not apply those of names.
+// account has its own settings.
 func (l *Lookup) SettingsKey(ctx context.Context, budgetName, account string) string {
 	name := keymatch.Name(l.budgets[budgetName].KeyTemplate(), account)
 	if name == account {
 		return account
 	}
 	k, err := l.client.ResolveKey(ctx, budgetName, account)
-	if err != nil || !k.ByName || !k.Stored.Empty() {
+	if err != nil || !k.Stored.Empty() {
 		return account
 	}
 	return name

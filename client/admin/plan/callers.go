@@ -27,14 +27,8 @@ func (p *Plan) describeCallers(r *reader, texts []budget.Budget) {
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		kept := s.stored().DefaultMetric
-		s.dropsDefaultMetric = !r.hasSources // both came with cluster version 9
-		switch own, listed := alone[s.Desired.Name]; {
-		case kept == "":
-		case s.dropsDefaultMetric:
-			p.DenialWarnings = append(p.DenialWarnings, fmt.Sprintf("budget %s: the cluster cannot store "+
-				"'default_metric: %s' before version 9: upgrade it first, or name the metrics in every cost",
-				s.Desired.Name, kept))
-		case listed && own != kept:
+		own, listed := alone[s.Desired.Name]
+		if kept != "" && listed && own != kept {
 			effect := "would fail"
 			if own != "" {
 				effect = "would count " + own

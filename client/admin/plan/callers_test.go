@@ -65,20 +65,16 @@ func TestAnImpliedDefaultMetricIsDescribed(t *testing.T) {
 	const tokens = "budgets: [{name: api, limits: [{metric: tokens, amount: 9, per: 1m}"
 	existing := statusOf(parsed(t, tokens+"]}]").Budgets)
 	both := parsed(t, tokens+", {metric: requests, amount: 9, per: 1m}]}]")
-	for hasSources, want := range map[bool]string{
-		true: `^\[\] \[.*would count requests.*'default_metric: tokens'.*\] .*\+ default_metric: tokens`,
-		false: `^\[.*before version 9.*will count requests instead of tokens\] \[\] ` +
-			`\[\+ limit: [^+]*$`,
-	} {
-		p, err := newPlan(both, existing, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		p.describeCallers(&reader{budgets: existing, hasSources: hasSources}, both.Budgets)
-		got := fmt.Sprint(p.DenialWarnings, p.Notes, p.Preview()[0].Diff)
-		if !regexp.MustCompile(want).MatchString(got) {
-			t.Errorf("version 9 is %t: got %s, want %s", hasSources, got, want)
-		}
+	const want = `^\[\] \[.*would count requests.*'default_metric: tokens'.*\] ` +
+		`.*\+ default_metric: tokens`
+	p, err := newPlan(both, existing, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.describeCallers(&reader{budgets: existing}, both.Budgets)
+	got := fmt.Sprint(p.DenialWarnings, p.Notes, p.Preview()[0].Diff)
+	if !regexp.MustCompile(want).MatchString(got) {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
 
@@ -105,7 +101,7 @@ func TestOutageShareNotes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			p.describeCallers(&reader{budgets: statusOf(c.existing), hasSources: true}, nil)
+			p.describeCallers(&reader{budgets: statusOf(c.existing)}, nil)
 			if got := strings.Join(p.Notes, "; "); !regexp.MustCompile(c.want).MatchString(got) {
 				t.Errorf("%s: got %q, want %s", text, got, c.want)
 			}

@@ -43,7 +43,7 @@ func ReadExport(
 			continue
 		}
 		e.Budgets = append(e.Budgets, b)
-		if common := effectsOf(st, admin.KeyCounts{}, b, true).common; common.total > 0 {
+		if common := effectsOf(st, admin.KeyCounts{}, b).common; common.total > 0 {
 			e.note(b.Name, "overrides for all keys are not exported: "+common.String())
 		}
 		if withKeys {
@@ -59,13 +59,6 @@ func ReadExport(
 }
 
 func (e *Export) readKeys(ctx context.Context, r *reader, b budget.Budget) error {
-	if !r.hasKeySettings {
-		st, err := r.overrides(ctx, b)
-		if slices.ContainsFunc(st.Overrides, func(o admin.Override) bool { return o.Key != "" }) {
-			e.note(b.Name, "overrides of keys are not exported before cluster version 7")
-		}
-		return err
-	}
 	temporary := 0
 	err := r.eachKey(ctx, b, func(k budget.KeySettings) error {
 		kept := permanent(k)
@@ -81,7 +74,7 @@ func (e *Export) readKeys(ctx context.Context, r *reader, b budget.Budget) error
 		return strings.Compare(a.Key, b.Key)
 	})
 	if keys := e.Keys[b.Name]; len(keys) > 0 && err == nil {
-		e.Keys[b.Name], err = OmitCopies(ctx, r.client, b, keys)
+		e.Keys[b.Name] = OmitCopies(b, keys)
 	}
 	if keys, note := OmitAmbiguous(b, e.Keys[b.Name]); note != "" {
 		e.Notes = append(e.Notes, note)
@@ -96,13 +89,10 @@ func (e *Export) readKeys(ctx context.Context, r *reader, b budget.Budget) error
 }
 
 // OmitCopies removes the accounts that have the same settings as their names. Releases up to 0.4.0
-// stored such copies. It keeps them before cluster version 9, when a name does not apply to its
-// accounts. The keys must be sorted.
-func OmitCopies(
-	ctx context.Context, c *admin.Client, b budget.Budget, keys []budget.KeySettings,
-) ([]budget.KeySettings, error) {
+// stored such copies. The keys must be sorted.
+func OmitCopies(b budget.Budget, keys []budget.KeySettings) []budget.KeySettings {
 	template := b.KeyTemplate()
-	kept := slices.DeleteFunc(slices.Clone(keys), func(k budget.KeySettings) bool {
+	return slices.DeleteFunc(slices.Clone(keys), func(k budget.KeySettings) bool {
 		name := keymatch.Name(template, k.Key)
 		if name == k.Key {
 			return false
@@ -112,13 +102,6 @@ func OmitCopies(
 		k.Key = name
 		return found && k.Equal(keys[i])
 	})
-	if len(kept) == len(keys) {
-		return keys, nil
-	}
-	if k, err := c.ResolveKey(ctx, b.Name, keys[0].Key); err != nil || !k.ByName {
-		return keys, err
-	}
-	return kept, nil
 }
 
 // OmitAmbiguous removes the overrides of ambiguous limits, which no file can express, and the keys

@@ -8,7 +8,6 @@ import (
 	"strconv"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/internal/budgetfile"
 	"github.com/leased-io/leased/internal/keymatch"
 	"github.com/leased-io/leased/internal/ownership"
@@ -41,13 +40,12 @@ type keyLimit struct {
 
 // keyPlanner compares the keys of one budget with the list in the files.
 type keyPlanner struct {
-	writer     ownership.Writer
-	text       ownership.KeyText // with the fields that all keys have in common
-	hasSources bool
-	previous   budget.Budget
-	next       budget.Budget
-	template   budget.Template // of next
-	changes    keyChanges
+	writer   ownership.Writer
+	text     ownership.KeyText // with the fields that all keys have in common
+	previous budget.Budget
+	next     budget.Budget
+	template budget.Template // of next
+	changes  keyChanges
 
 	assigned         map[string]int // keys of each plan after the changes
 	lifted, kept     sample         // blocks
@@ -61,7 +59,7 @@ type keyPlanner struct {
 func (p *Plan) planKeys(ctx context.Context, r *reader, s *Step, files *budgetfile.Parsed) error {
 	name := s.Desired.Name
 	want, hasList := files.Keys[name]
-	k := keyPlanner{writer: s.writer, hasSources: r.hasSources, previous: s.current, next: s.stored(),
+	k := keyPlanner{writer: s.writer, previous: s.current, next: s.stored(),
 		text: ownership.KeyText{IsRepeated: p.options.Reapplied[name]}, assigned: map[string]int{}}
 	k.template = k.next.KeyTemplate()
 	k.text.IsAdopted = s.writer.Guest && s.current.Name != "" && len(s.current.Sources) == 0
@@ -76,8 +74,6 @@ func (p *Plan) planKeys(ctx context.Context, r *reader, s *Step, files *budgetfi
 		}
 	case !s.Desired.Keyed || !hasList && !ownership.HasKeys(s.current, s.writer.Kind):
 		return p.planRemovedPlans(ctx, r, s, files, nil)
-	case len(want) > 0 && !r.hasKeySettings:
-		return fmt.Errorf("budget %s: keys need cluster version 7: %w", name, admin.ErrUnsupported)
 	case hasList:
 		k.text.Fields = files.KeyFields[name]
 	}
@@ -194,7 +190,7 @@ func (k *keyPlanner) compare(stored, current, want budget.KeySettings, isListed 
 		k.unlistedSettings++
 	}
 	fields := changedFields(current, next)
-	hasNewRecord := k.hasSources && next.Record != stored.Record
+	hasNewRecord := next.Record != stored.Record
 	if fields == 0 {
 		if hasNewRecord {
 			k.changes.records = append(k.changes.records,

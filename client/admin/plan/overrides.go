@@ -62,7 +62,7 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 	}
 	st.Budget.Template = s.carried().Template
 	converted, convertedCounts := withoutSuperseded(st, counts, next, s.keys.superseded)
-	e := effectsOf(converted, convertedCounts, next, r.hasKeySettings)
+	e := effectsOf(converted, convertedCounts, next)
 	add := func(lines *[]string, n int, format string, items any) {
 		if n > 0 {
 			*lines = append(*lines, "budget "+s.Desired.Name+": "+fmt.Sprintf(format, items))
@@ -129,18 +129,9 @@ type effects struct {
 
 // effectsOf predicts what becomes of the overrides of st when the budget becomes next. st may list
 // only some overrides of keys; counts has their numbers.
-func effectsOf(
-	st admin.BudgetStatus, counts admin.KeyCounts, next budget.Budget, carriesOver bool,
-) (e effects) {
+func effectsOf(st admin.BudgetStatus, counts admin.KeyCounts, next budget.Budget) (e effects) {
 	old := st.Budget
 	successors := budget.CarryOver(old, next)
-	if !carriesOver {
-		for i, l := range old.Limits {
-			if successors[i] = -1; old.SameKeys(next) {
-				successors[i] = slices.IndexFunc(next.Limits, l.Same)
-			}
-		}
-	}
 	overrides, unlisted := slices.Clone(st.Overrides), slices.Clone(counts.Overrides)
 	slices.SortStableFunc(overrides, func(a, b admin.Override) int { // blocks first
 		return int(min(a.Amount, 1) - min(b.Amount, 1))
@@ -152,7 +143,7 @@ func effectsOf(
 		if j := successors[o.Limit]; j < 0 {
 			e.ended.add(formatOverride(old.Limits[o.Limit], old, o))
 		} else {
-			e.add(o, old, next, j, carriesOver)
+			e.add(o, old, next, j)
 		}
 	}
 	for i, n := range unlisted[:min(len(unlisted), len(successors))] {
@@ -166,10 +157,10 @@ func effectsOf(
 }
 
 // add records what becomes of an override whose limit has the successor next.Limits[j].
-func (e *effects) add(o admin.Override, old, next budget.Budget, j int, carriesOver bool) {
+func (e *effects) add(o admin.Override, old, next budget.Budget, j int) {
 	from, to := old.Limits[o.Limit], next.Limits[j]
 	text := formatOverride(from, old, o)
-	kept := from == to || carriesOver && budget.KeepsCommonOverride(from, to, o.Amount)
+	kept := from == to || budget.KeepsCommonOverride(from, to, o.Amount)
 	if o.Key == "" && !kept {
 		e.ended.add(text)
 		return

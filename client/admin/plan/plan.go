@@ -52,10 +52,6 @@ type Step struct {
 	newRecord bool          // its owner or its source changes
 	writer    ownership.Writer
 	keys      keyChanges
-	// namedAccounts says that keys keep their accounts by name: see template.go.
-	namedAccounts bool
-	// dropsDefaultMetric says that the cluster's version cannot store Budget.DefaultMetric.
-	dropsDefaultMetric bool
 	// interim is Desired with the plans that keys still have. If it is set, it is put first, and
 	// Desired after the keys have moved.
 	interim *budget.Budget
@@ -66,11 +62,7 @@ type Step struct {
 
 // stored returns Desired as the cluster stores it in place of the current budget.
 func (s *Step) stored() budget.Budget {
-	b := s.Desired.Adopt(s.current).FitBlocked()
-	if s.dropsDefaultMetric {
-		b.DefaultMetric = ""
-	}
-	return b
+	return s.Desired.Adopt(s.current).FitBlocked()
 }
 
 func (s *Step) isNoOp() bool { return s.unchanged && s.keys.changed == 0 }
@@ -148,7 +140,7 @@ func (o Options) Diff(
 		s.writer = o.writer(files, s.Desired.Name)
 		s.newRecord = m.NewRecord || s.stored().Owner != s.current.Owner
 		p.describeMerge(s, m)
-		p.describeTemplate(r, s)
+		p.describeTemplate(s)
 		if err := p.planKeys(ctx, r, s, files); err != nil {
 			return nil, err
 		}
@@ -161,7 +153,9 @@ func (o Options) Diff(
 }
 
 // newPlan plans how to put the budgets of the files and delete the pruned ones.
-func newPlan(files *budgetfile.Parsed, existing []admin.BudgetStatus, pruned []string) (*Plan, error) {
+func newPlan(
+	files *budgetfile.Parsed, existing []admin.BudgetStatus, pruned []string,
+) (*Plan, error) {
 	if err := validateResult(files, existing, pruned); err != nil {
 		return nil, err
 	}

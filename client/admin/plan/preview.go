@@ -22,7 +22,7 @@ func PreviewPut(
 		return nil, FileError{err}
 	}
 	p.describeCallers(r, nil)
-	p.describeTemplate(r, &p.Steps[0])
+	p.describeTemplate(&p.Steps[0])
 	p.describeKeyDenials(ctx, r, &p.Steps[0])
 	if err := p.describeOverrides(ctx, r, &p.Steps[0]); err != nil {
 		return nil, err

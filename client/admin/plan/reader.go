@@ -18,11 +18,6 @@ type reader struct {
 	onResponse func()
 	budgets    []admin.BudgetStatus // those that the client may see
 	statuses   map[string]admin.BudgetStatus
-	// hasKeySettings is false before cluster version 7, where keys have only overrides, and those end
-	// with their limits.
-	hasKeySettings bool
-	// hasSources is false before cluster version 9, which stores no records.
-	hasSources bool
 }
 
 func newReader(ctx context.Context, c *admin.Client, onResponse func()) (*reader, error) {
@@ -31,8 +26,7 @@ func newReader(ctx context.Context, c *admin.Client, onResponse func()) (*reader
 		return nil, err
 	}
 	onResponse()
-	free, err := c.CheckChanges(ctx, nil, onResponse)
-	return &reader{c, onResponse, budgets, byName(budgets), free.HasKeySettings, free.HasSources}, err
+	return &reader{c, onResponse, budgets, byName(budgets)}, nil
 }
 
 func byName(budgets []admin.BudgetStatus) map[string]admin.BudgetStatus {
@@ -47,7 +41,7 @@ func byName(budgets []admin.BudgetStatus) map[string]admin.BudgetStatus {
 func (r *reader) eachKey(
 	ctx context.Context, b budget.Budget, visit func(budget.KeySettings) error,
 ) error {
-	if !b.Keyed || !r.hasKeySettings {
+	if !b.Keyed {
 		return nil
 	}
 	n := 0
@@ -69,7 +63,7 @@ func (r *reader) eachKey(
 // keyRecords returns the record of each key of b that has one.
 func (r *reader) keyRecords(ctx context.Context, b budget.Budget) (map[string]string, error) {
 	records := map[string]string{}
-	if !b.Keyed || !r.hasSources {
+	if !b.Keyed {
 		return records, nil
 	}
 	for k, err := range r.client.KeyRecords(ctx, b.Name) {
@@ -120,7 +114,7 @@ func (r *reader) overriddenLimits(
 
 // keyCounts returns the numbers of b's keys with settings.
 func (r *reader) keyCounts(ctx context.Context, b budget.Budget) (admin.KeyCounts, error) {
-	if !b.Keyed || !r.hasKeySettings {
+	if !b.Keyed {
 		return admin.KeyCounts{}, nil
 	}
 	defer r.onResponse()

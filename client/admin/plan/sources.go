@@ -42,9 +42,6 @@ func (o Options) merge(
 	result.Budgets = make([]budget.Budget, len(files.Budgets))
 	for i, b := range files.Budgets {
 		m := o.writer(files, b.Name).Merge(r.statuses[b.Name].Budget, b, len(files.Keys[b.Name]) > 0)
-		if !r.hasSources {
-			m.Budget.Sources, m.NewRecord, m.Budget.DefaultMetric = nil, false, b.DefaultMetric
-		}
 		result.Budgets[i], merges[b.Name] = m.Budget, m
 	}
 	return &result, merges

@@ -9,8 +9,7 @@ import (
 )
 
 // describeTemplate adds what a change of the key template does to accounts and to callers.
-func (p *Plan) describeTemplate(r *reader, s *Step) {
-	s.namedAccounts = r.hasSources // both came with cluster version 9
+func (p *Plan) describeTemplate(s *Step) {
 	if s.current.Name == "" || s.Delete || s.current.SameKeys(s.Desired) {
 		return
 	}
@@ -18,14 +17,10 @@ func (p *Plan) describeTemplate(r *reader, s *Step) {
 		*lines = append(*lines, "budget "+s.Desired.Name+": "+text)
 	}
 	old, next := s.current.KeyTemplate(), s.Desired.KeyTemplate()
-	switch {
-	case !s.namedAccounts:
-		add(&p.DenialWarnings, "callers will be denied: before cluster version 9, every key of the "+
-			"new key template inherits the usage of all old keys; upgrade all nodes first")
-	case !s.Desired.Keyed:
+	if !s.Desired.Keyed {
 		add(&p.Notes, "the usage of the keys is not carried over: the budget starts with one empty "+
 			"account")
-	default:
+	} else {
 		add(&p.Notes, "keys whose names change start with empty accounts, and without blocks or plans; "+
 			"a key that keeps its name keeps its usage and settings")
 	}
@@ -48,11 +43,11 @@ func formatLabels(names []string) string {
 	return "only the label " + names[0]
 }
 
-// carried returns the current budget as CarryOver must see it. From cluster version 9, overrides
-// and credits stay with the name of their key, whichever template builds it.
+// carried returns the current budget as CarryOver must see it. Overrides and credits stay with the
+// name of their key, whichever template builds it.
 func (s *Step) carried() budget.Budget {
 	b := s.current
-	if s.namedAccounts && b.Keyed {
+	if b.Keyed {
 		b.Template = s.Desired.Template
 	}
 	return b

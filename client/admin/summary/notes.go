@@ -31,7 +31,6 @@ func (r *reader) notes() (n notes) {
 	}
 	if len(r.all) == 0 {
 		n.addIf(true, "No requests were reported in this range; history.%s is %d.", field, kept)
-		n.addIf(true, "Clients, agents and gateways of release 0.3.0 or earlier send no reports.")
 		return n
 	}
 	n.addIf((r.step == day || r.page.KeptDays == 0) && !r.from.After(oldestKept(r.step, kept)),

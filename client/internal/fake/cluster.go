@@ -61,7 +61,7 @@ func New(t testing.TB, n int) *Cluster {
 	return NewAtVersion(t, n, fsm.LatestVersion)
 }
 
-// NewAtVersion is New for a cluster version of at least 2. Version 7 has no direct decisions.
+// NewAtVersion is New for a cluster version of at least 9.
 func NewAtVersion(t testing.TB, n int, version fsm.Version) *Cluster {
 	t.Helper()
 	c := &Cluster{

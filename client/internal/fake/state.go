@@ -46,9 +46,6 @@ func (c *Cluster) SetRules(name string, rules budget.Rules) {
 	c.PutBudget(status.Budget)
 }
 
-// Upgrade raises the cluster version to the latest.
-func (c *Cluster) Upgrade() { c.machine.Upgrade(fsm.LatestVersion) }
-
 // Delete deletes a budget.
 func (c *Cluster) Delete(name string) {
 	c.machine.Commit(fsm.Command{DeleteBudget: &fsm.DeleteBudget{Name: name}})

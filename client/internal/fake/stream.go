@@ -13,9 +13,8 @@ import (
 
 // StreamFaults are the faults of a node's Exchange streams. The zero value has none.
 type StreamFaults struct {
-	Unimplemented bool // the node does not have the method
-	NoRead        bool // the node never reads from the stream
-	Late          bool // an intercepted call gets its response even after its timeout
+	NoRead bool // the node never reads from the stream
+	Late   bool // an intercepted call gets its response even after its timeout
 }
 
 // SetStreamFaults sets the faults of the Exchange streams that are opened from now on.
@@ -41,9 +40,6 @@ func (n *Node) Exchange(
 	n.streams++
 	faults := n.streamFaults
 	n.mu.Unlock()
-	if faults.Unimplemented {
-		return n.UnimplementedLeasesServer.Exchange(stream)
-	}
 	if faults.NoRead {
 		<-stream.Context().Done()
 		return stream.Context().Err()

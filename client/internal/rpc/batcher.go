@@ -40,9 +40,6 @@ type Request struct {
 	Done func(error)
 	// Waiting are the spans of some callers who wait for the request.
 	Waiting []Span
-	// Optional says that the caller can do without the request if the cluster's version is too old
-	// for it. The outcome is then a *Refusal; otherwise it is an *Undecided.
-	Optional bool
 
 	// These are guarded by the batcher's mu.
 	dropped bool
@@ -271,9 +268,6 @@ func (b *Batcher) send(key queueKey, batch []*Request) (tooFast bool) {
 	}
 	b.mu.Unlock()
 	for i, r := range batch {
-		if r.Optional && wire.InfoOf(outcomes[i]).GetReason() == wire.ReasonVersion {
-			outcomes[i] = &Refusal{Err: ErrInvalid, Message: outcomes[i].Error()}
-		}
 		r.Done(outcomes[i])
 	}
 	return tooFast

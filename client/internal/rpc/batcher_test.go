@@ -343,18 +343,6 @@ func TestOnlyResponsesCountForTheRoundTrip(t *testing.T) {
 	})
 }
 
-func TestAnOptionalRequestIsNotRetriedOnAnOldCluster(t *testing.T) {
-	bubble(t, 3, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
-		f.Intercept(func(context.Context, any, func() (any, error)) (any, error) {
-			return nil, fake.Refuse(codes.FailedPrecondition, wire.ReasonVersion, "needs version 7")
-		})
-		r := opening("llm", "")
-		wantErr(t, b.Call(within(t, time.Second), r), ErrUnavailable)
-		r.Optional = true
-		wantErr(t, b.Call(within(t, time.Second), r), ErrInvalid)
-	})
-}
-
 // Read ran after a cancelled call had returned, and raced with the caller's use of its result.
 func TestACancelledCallReadsNoResponse(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {

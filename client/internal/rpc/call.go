@@ -52,6 +52,9 @@ func (n *Node) Invoke(
 	if v := trailer.Get(wire.LeaderTrailer); len(v) == 1 {
 		n.leader = v[0]
 	}
+	if err == nil {
+		return checkRelease(reply)
+	}
 	return unsendable(args, err)
 }
 

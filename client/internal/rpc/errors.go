@@ -53,14 +53,10 @@ func IsBudgetFull(err error) bool {
 	return err != nil && wire.InfoOf(err).GetMetadata()[wire.TableKey] == wire.AccountsTable
 }
 
-// RefuseUnsupported turns the status of a cluster that is too old for a request into a *Refusal, so
-// that the call is not retried. It returns other errors unchanged.
+// RefuseUnsupported turns the status of a request that needs a higher cluster version into a
+// *Refusal, so that the call is not retried. It returns other errors unchanged.
 func RefuseUnsupported(err error) error {
-	switch {
-	case err == nil:
-	case status.Code(err) == codes.Unimplemented:
-		return &Refusal{Err: ErrUnsupported, Message: "a node runs a release without this feature"}
-	case wire.InfoOf(err).GetReason() == wire.ReasonVersion:
+	if err != nil && wire.InfoOf(err).GetReason() == wire.ReasonVersion {
 		return &Refusal{Err: ErrUnsupported, Message: status.Convert(err).Message()}
 	}
 	return err
@@ -217,6 +213,8 @@ func outcome(endpoint string, err error) error {
 		return &Refusal{Err: ErrUnknownBudget, Message: st.Message()}
 	case codes.InvalidArgument:
 		return &Refusal{Err: ErrInvalid, Message: st.Message()}
+	case codes.Unimplemented: // another endpoint may do
+		err = fmt.Errorf("the server is not a node of leased %s or later: %w", oldestRelease, err)
 	}
 	undecided := &Undecided{Endpoint: endpoint, Cause: err}
 	switch info.GetReason() {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -16,10 +15,6 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// unaryFor is how long batches go as calls of their own after a node did not know streams. The node
-// may be of a newer version by then.
-const unaryFor = time.Minute
-
 // streamInterceptor sends the batches of one connection on one stream, which costs the coordinator
 // less than a call each. It is the connection's innermost interceptor, so that the interceptors of
 // users see calls with their outcomes, as if each went by itself.
@@ -30,13 +25,12 @@ type streamInterceptor struct {
 	interrupted   func()                 // see Config.Interrupted
 	token         *token                 // nil: the client has none
 
-	mu         sync.Mutex
-	stream     *stream   // the latest; nil: none was opened yet
-	unaryUntil time.Time // no stream is opened before
+	mu     sync.Mutex
+	stream *stream // the latest; nil: none was opened yet
 }
 
-// intercept makes a call on the stream if it is a batch without metadata of its own, and the node
-// knows streams. Otherwise it makes the call as it is.
+// intercept makes a call on the stream if it is a batch without metadata of its own. Otherwise it
+// makes the call as it is.
 func (i *streamInterceptor) intercept(
 	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
@@ -50,11 +44,6 @@ func (i *streamInterceptor) intercept(
 		return invoke(ctx, method, req, reply, cc, opts...)
 	}
 	answer, err := s.call(ctx, call)
-	if status.Code(err) == codes.Unimplemented && s.isBroken() {
-		// The node does not know streams, so none of the calls on this one had an effect.
-		i.stopStreaming(s)
-		return invoke(ctx, method, req, reply, cc, opts...)
-	}
 	if err != nil {
 		return err
 	}
@@ -99,15 +88,12 @@ func forbidsAnItem(r *leasedv1.DecideResult) bool {
 }
 
 // open returns the stream to cc, which is a new one if the latest is broken. It returns nil if
-// calls go by themselves for now.
+// the cluster is closed.
 func (i *streamInterceptor) open(cc *grpc.ClientConn) *stream {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.stream != nil && !i.stream.isBroken() {
 		return i.stream
-	}
-	if time.Now().Before(i.unaryUntil) {
-		return nil
 	}
 	s := newStream(i.notified)
 	if i.token != nil {
@@ -123,15 +109,6 @@ func (i *streamInterceptor) open(cc *grpc.ClientConn) *stream {
 	}
 	i.stream = s
 	return s
-}
-
-// stopStreaming opens no further stream for a while, since the node did not know s.
-func (i *streamInterceptor) stopStreaming(s *stream) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if i.stream == s {
-		i.stream, i.unaryUntil = nil, time.Now().Add(unaryFor)
-	}
 }
 
 // toStream returns the message that carries a batch on a stream, or nil if req is no batch.

@@ -46,7 +46,7 @@ func newStream(notified func(*leasedv1.Notice)) *stream {
 }
 
 // call sends one call and waits for its answer. If ctx ends or the stream breaks before, the call
-// may have taken effect, unless the stream broke with codes.Unimplemented.
+// may have taken effect.
 func (s *stream) call(
 	ctx context.Context, call *leasedv1.ExchangeRequest,
 ) (*leasedv1.ExchangeResponse, error) {

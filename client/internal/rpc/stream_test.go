@@ -30,32 +30,6 @@ func TestBatchesShareAStream(t *testing.T) {
 	})
 }
 
-// TestANodeThatKnowsNoStreams: its calls go by themselves, at once, and after a while it is asked
-// again: it may have been replaced by a newer one.
-func TestANodeThatKnowsNoStreams(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
-		n := f.Node("a:1")
-		n.SetStreamFaults(fake.StreamFaults{Unimplemented: true})
-		for range 2 {
-			if err := open(b); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if opened, calls := n.OnStreams(); opened != 1 || calls != 0 || time.Since(f.Born) > 0 {
-			t.Errorf("%d streams, %d calls, after %s, want one attempt that costs no time",
-				opened, calls, time.Since(f.Born))
-		}
-		n.SetStreamFaults(fake.StreamFaults{})
-		pass(unaryFor + time.Second)
-		if err := open(b); err != nil {
-			t.Fatal(err)
-		}
-		if opened, calls := n.OnStreams(); opened != 2 || calls != 1 {
-			t.Errorf("%d streams, %d calls, want another stream", opened, calls)
-		}
-	})
-}
-
 // The end of a stream ends its notices, unless the node never responded on it.
 func TestTheEndOfAStreamIsReported(t *testing.T) {
 	var interruptions atomic.Int64

@@ -98,7 +98,7 @@ func isOtherCluster(err error) bool {
 }
 
 // discardResponse returns the error for a call to a successor that the client does not follow.
-// Nodes of release 0.4.0 and earlier execute such a call, so its outcome is unknown then.
+// The outcome is unknown unless the node has rejected the call.
 func discardResponse(err error) error {
 	if isOtherCluster(err) {
 		return err

@@ -2,21 +2,19 @@ package metering
 
 import (
 	"context"
-	"errors"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/client/wallet"
 	"github.com/leased-io/leased/internal/cost"
 )
 
 // Money is reserved and recorded in the spend ledger (package wallet), and all other metrics in the
-// limiter. Without a ledger, which needs cluster version 8 and a limiter of package client, money
-// is one more metric of the limiter.
+// limiter. Without a ledger, which needs a limiter of package client, money is one more metric of
+// the limiter.
 
 // usesLedger reports whether the account's money is in the spend ledger.
-func (a *account) usesLedger() bool { return a.wallet != nil && a.wallet.Supported() }
+func (a *account) usesLedger() bool { return a.wallet != nil }
 
 // setStatus sets the account's status, and its wallet if the budget has money or may have.
 func (a *account) setStatus(status client.Status) {
@@ -64,9 +62,7 @@ func (a *account) reserveFunds(ctx context.Context, wait bool) (err error) {
 		a.funds = a.wallet.Unreserved(0)
 	default:
 		a.money.Wait, a.money.OnHeld = wait, a.onHeld
-		if a.funds, err = a.wallet.Reserve(ctx, a.money); errors.Is(err, wallet.ErrUnsupported) {
-			return nil
-		}
+		a.funds, err = a.wallet.Reserve(ctx, a.money)
 	}
 	return err
 }

@@ -85,8 +85,7 @@ func (f *fleetPauses) read(cluster *admin.Client, done chan struct{}) {
 	f.readEnd = now
 }
 
-// pausedAmount is the amount of a pause's override. Its value has no effect, but it cannot be 0,
-// which clusters of older versions reject.
+// pausedAmount is the amount of a pause's override. Its value has no effect.
 const pausedAmount = 1
 
 // publishPause pauses all processes. The first pause in a cluster creates pausesBudget.

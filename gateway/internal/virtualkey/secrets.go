@@ -8,7 +8,7 @@ import (
 )
 
 // ObjectSecrets returns the cluster's secrets for object IDs, the oldest first. The result is
-// read-only. It is empty before cluster version 8, and if the client may read only some keys.
+// read-only. It is empty if the client may read only some keys.
 func (s *Store) ObjectSecrets() []access.ObjectSecret {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -28,7 +28,7 @@ func (s *Store) readPage(ctx context.Context) (admin.VirtualKeyChanges, error) {
 	}
 	if err == nil && page.Restart && len(page.ObjectSecrets) == 0 {
 		s.log.Warn("objects stored at providers get no owner, so only legacy_object_teams can use " +
-			"them: owners need cluster version 8, and the permission to read all virtual keys")
+			"them: owners need the permission to read all virtual keys")
 	}
 	return page, err
 }

@@ -6,9 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
@@ -17,8 +14,6 @@ const (
 	firstReportDelay = 100 * time.Millisecond
 	// reportInterval applies to a queue that has changed, and refreshInterval to the others.
 	reportInterval, refreshInterval = time.Second, TTL / 3
-	// unsupportedInterval is the pause after a node of an older release has rejected a report.
-	unsupportedInterval = 30 * time.Second
 	// maxLag is the time in which a process learns of a call that waits in another one.
 	maxLag = 2 * reportInterval
 	// rpcTimeout bounds an RPC. closeTimeout bounds the last report, without which entries expire.
@@ -36,11 +31,8 @@ func (t *Tracker) run(ctx context.Context) {
 		case <-timer.C:
 		}
 		timer.Reset(reportInterval)
-		switch err := t.report(ctx); {
-		case err == nil:
+		if t.report(ctx) == nil {
 			t.fetch(ctx)
-		case status.Code(err) == codes.Unimplemented:
-			timer.Reset(unsupportedInterval)
 		}
 		if t.stopIfIdle() {
 			return

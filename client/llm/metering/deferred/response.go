@@ -188,7 +188,7 @@ func (r Retrieval) settleMoney(
 	if w == nil && len(accounts) > 0 { // a limit on some models does not apply to a retrieval
 		w = limiterWallet(accounts[0].Limiter)
 	}
-	if w == nil || !w.Supported() || !result.Reported && !result.Failed {
+	if w == nil || !result.Reported && !result.Failed {
 		return nil
 	}
 	quote, open, err := openQuote(ctx, w, key.ledgerID())

@@ -1,7 +1,6 @@
 package accesscmd
 
 import (
-	"context"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -9,18 +8,13 @@ import (
 	"testing/synctest"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/leased-io/leased/budget/access"
-	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/budgetcmd"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/cmd/leased/internal/clustercmd"
 	"github.com/leased-io/leased/test/testcluster"
-	"github.com/leased-io/leased/transport/leasedv1"
 )
 
 var (
@@ -74,27 +68,12 @@ func TestWarnUnknownBudgets(t *testing.T) {
 }
 
 // TestApplyWithoutPermission checks that "budget apply" changes nothing unless it may change every
-// budget, and that a dry run fails likewise. Nodes without the DryRun service must give the same
-// results.
+// budget, and that a dry run fails likewise.
 func TestApplyWithoutPermission(t *testing.T) {
-	withoutDryRun := client.WithDialOptions(grpc.WithChainUnaryInterceptor(func(
-		ctx context.Context, method string, req, reply any, conn *grpc.ClientConn,
-		invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
-	) error {
-		if method == leasedv1.DryRun_CheckChanges_FullMethodName {
-			return status.Error(codes.Unimplemented, "unknown service")
-		}
-		return invoke(ctx, method, req, reply, conn, opts...)
-	}))
-	for name, options := range map[string][]client.Option{"new": nil, "old": {withoutDryRun}} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				clitest.StartCluster(t, testcluster.Config{})
-				clitest.ClientOptions = append(clitest.ClientOptions, options...)
-				testApplyWithoutPermission(t)
-			})
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		clitest.StartCluster(t, testcluster.Config{})
+		testApplyWithoutPermission(t)
+	})
 }
 
 func testApplyWithoutPermission(t *testing.T) {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/transport/wire"
 )
 
 func newExport(target *cli.Target) *cobra.Command {
@@ -25,7 +24,7 @@ The output contains neither tokens nor their hashes, and applying it keeps the c
 		Args:              cli.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			clients, err := getClients(wire.ForExport(cmd.Context()), target)
+			clients, err := getClients(cmd.Context(), target)
 			if err != nil {
 				return err
 			}

@@ -4,8 +4,15 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/cmd/leased/internal/clitest"
+	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/test/fakenode"
 )
 
 const (
@@ -21,13 +28,33 @@ const (
 	ambiguityText   = ".*differ only in align or zone.*"
 )
 
-// withAmbiguousOverride runs a test on cluster version 7, where key ann has an ambiguous block.
+// withAmbiguousOverride runs a test on a cluster where key ann has an ambiguous block, which only a
+// log of cluster version 7 can have left.
 func withAmbiguousOverride(t *testing.T, test func(*testing.T)) {
+	put := func(file string) fsm.Command {
+		budgets, err := budgetfile.Parse([]byte(file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return fsm.Command{PutBudget: &fsm.PutBudget{Budget: budgets[0].Canonical()}}
+	}
 	synctest.Test(t, func(t *testing.T) {
-		connectToVersion7(t)
-		mustApply(t, unambiguousBudget)
-		wantLine(t, "key set b ann --limit m=0", ".*")
-		mustApply(t, ambiguousBudget)
+		state, id := fsm.New(nil), strings.Repeat("a", fsm.ClusterIDLen)
+		state.Apply(1, 1, fsm.Entry{Open: true})
+		state.Apply(2, 1, fsm.Entry{Epoch: state.Epoch(), Stamp: state.T(), Commands: []fsm.Command{
+			{Upgrade: &fsm.Upgrade{Version: 7, Cluster: id}},
+			{Calendar: &fsm.SetCalendar{Leap: time.Duration(budget.CalendarOf(time.Now()))}},
+			put(unambiguousBudget),
+			{SetLimit: &fsm.SetLimit{Budget: "b", Key: "ann", Metric: "m", Block: true}},
+			put(ambiguousBudget),
+			{Upgrade: &fsm.Upgrade{Version: fsm.LatestVersion, Cluster: id}},
+		}})
+		dial, stop, err := fakenode.Serve(state)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(stop)
+		clitest.ConnectTo(t, []string{fakenode.Address}, client.WithDialOptions(dial))
 		test(t)
 	})
 }

@@ -96,11 +96,11 @@ func deletePreview(name string, conditions []admin.Condition) previewer {
 		if err != nil {
 			return nil, explainUnknownBudget(ctx, c, name, err)
 		}
-		free, err := c.Admin().CheckChanges(ctx, []admin.BudgetChange{
+		_, err = c.Admin().CheckChanges(ctx, []admin.BudgetChange{
 			{Budget: status.Budget, Delete: true, Conditions: conditions}}, resetTimeout)
 		warnings := []string{"budget " + name + ": all requests will fail once it is deleted"}
 		var counts admin.KeyCounts
-		if err == nil && status.Budget.Keyed && free.HasKeySettings {
+		if err == nil && status.Budget.Keyed {
 			counts, err = c.Admin().KeyCounts(ctx, name)
 		}
 		if counts.Keys > 0 {

@@ -20,7 +20,6 @@ import (
 	"github.com/leased-io/leased/internal/atomicfile"
 	"github.com/leased-io/leased/internal/budgetfile"
 	"github.com/leased-io/leased/internal/keycsv"
-	"github.com/leased-io/leased/transport/wire"
 )
 
 const exportHelp = `Write budgets, with their plans, history and key settings, in the format
@@ -56,7 +55,7 @@ func newExport(target *cli.Target) *cobra.Command {
 				return cli.UsageErrorf("--match: %w", err)
 			}
 			var e *plan.Export
-			err := target.CallBatch(wire.ForExport(cmd.Context()), func(
+			err := target.CallBatch(cmd.Context(), func(
 				ctx context.Context, c *client.Client, resetTimeout func(),
 			) (err error) {
 				e, err = plan.ReadExport(ctx, c.Admin(), scope, !noKeys, resetTimeout)

@@ -177,9 +177,7 @@ func TestPatchAndSetLimitWithPlans(t *testing.T) {
 	})
 }
 
-// TestOlderClientKeepsPlans: a client that drops the fields it does not know erases no plan, and a
-// current client can remove plans through a follower.
-func TestOlderClientKeepsPlans(t *testing.T) {
+func TestPlansAreRemovedThroughAFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clitest.StartCluster(t, testcluster.Config{Nodes: 3})
 		applyPlannedBudget(t)
@@ -190,12 +188,6 @@ func TestOlderClientKeepsPlans(t *testing.T) {
 		edited := before.Budget.Canonical()
 		edited.Plans, edited.History, edited.Limits[0].Amount = nil, nil, 11
 		edited.Sources = nil
-		_, err = leasedv1.NewBudgetsClient(c.Conn(c.Follower())).PutBudget(t.Context(),
-			&leasedv1.PutBudgetRequest{Budget: wire.EncodeBudget(edited)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		wantLine(t, "budget get saas", `.*window +11 .*7 days.*pro +0 +calls/1d=1000, tokens/1m=5000\n`)
 		follower, err := client.New([]string{c.Endpoint(c.Follower())}, c.ClientOptions()...)
 		if err != nil {
 			t.Fatal(err)
@@ -314,7 +306,6 @@ func TestRefusalsAreNotRetried(t *testing.T) {
 		}{
 			{codes.ResourceExhausted, wire.ReasonFull, "budget set-limit saas calls 5 --key a",
 				".*capacity limit reached: keys: 7"},
-			{codes.Unimplemented, "", "key block saas a", ".*upgrade the cluster.*"},
 			{codes.FailedPrecondition, wire.ReasonVersion, "key block saas a", ".*upgrade the cluster.*"},
 		} {
 			var calls atomic.Int32

@@ -16,7 +16,7 @@ import (
 
 // readKeys returns the stored settings of the keys that an edit of a caller changes, its name
 // first. An account that a name covers is among them only if it has its own settings, which would
-// otherwise hide the change. Before cluster version 9, a name covers no other account.
+// otherwise hide the change.
 func (e *keyEdit) readKeys(
 	ctx context.Context, c *admin.Client, b budget.Budget, caller keylookup.Caller,
 	addressKeys func() ([]string, error), resetTimeout func(),
@@ -40,7 +40,7 @@ func (e *keyEdit) readKeys(
 		if !covered[key] || !k.Stored.Empty() {
 			keys = append(keys, k.Stored)
 		}
-		if e.names.exact || !k.ByName && !caller.IsPlain {
+		if e.names.exact {
 			continue
 		}
 		for _, account := range keymatch.Accounts(template, key) {
@@ -161,7 +161,7 @@ func withoutExpiry(k budget.KeySettings) budget.KeySettings {
 }
 
 // keyChangeLines describes the changed keys of one caller, or else its first key. The hashes of a
-// secret share one line, as do the copies that a cluster before version 9 needs.
+// secret share one line.
 func keyChangeLines(b budget.Budget, stored, changed []budget.KeySettings) (lines []string) {
 	for i, before := range stored {
 		after := changed[i].Canonical(b)

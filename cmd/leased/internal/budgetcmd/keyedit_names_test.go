@@ -1,7 +1,6 @@
 package budgetcmd
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
@@ -85,20 +84,4 @@ func TestOnlyThePrefixOfAnAlternativeIsHidden(t *testing.T) {
 			expect(t, cli.ExitOK, "", command+" team", `a/red .* 2\b`)
 		}
 	})
-}
-
-// Before cluster version 9, only the key with the prefix applies to a later alternative.
-func TestAnOldClusterNeedsTheKeysOfAlternatives(t *testing.T) {
-	const warning = "until the cluster has version 9"
-	connectToVersion7(t)
-	expect(t, cli.ExitOK, "budgets: [{name: api, keyed: true, keys: {192.0.2.2: {blocked: true}}, "+
-		"limits: [{metric: calls, amount: 1, per: 1m}]}]", "budget apply -f -", warning)
-	expect(t, cli.ExitOK, "key,blocked\n192.0.2.2,yes\n", "key import api -", warning)
-	r := expect(t, cli.ExitOK, "", "key block api 192.0.2.1 192.0.2.2 2001:db8::1", "")
-	if strings.Contains(r.Err, warning) {
-		t.Errorf("got %q, although the command writes each alternative", r.Err)
-	}
-	for _, line := range []string{"key export api", "budget export"} {
-		expect(t, cli.ExitOK, "", line, "%2:192.0.2.1")
-	}
 }

@@ -41,8 +41,8 @@ removes. Nothing is written unless all keys could be read.`,
 					resetTimeout()
 					keys = append(keys, k)
 				}
-				keys, err = plan.OmitCopies(ctx, c.Admin(), status.Budget, keys)
-				return err
+				keys = plan.OmitCopies(status.Budget, keys)
+				return nil
 			}
 			if err := target.CallBatch(cmd.Context(), read); err != nil {
 				return err

@@ -267,12 +267,3 @@ func TestTenantReadsItsAccountsOnly(t *testing.T) {
 		expect(t, cli.ExitOK, "", "key block api 10.0.0.1", `^key "10.0.0.1": no settings`)
 	})
 }
-
-// During a rolling upgrade, the cluster does not apply the settings of a name to its accounts yet.
-func TestAnOldClusterGetsABlockForEachAlternative(t *testing.T) {
-	connectToVersion7(t)
-	mustRun(t, "budgets: [{name: api, keyed: true, limits: [{metric: calls, amount: 1, per: 1m}]}]",
-		".*", "budget", "apply", "-f", "-")
-	wantLine(t, "key block api 192.0.2.1", `key "192.0.2.1": no settings -> blocked\n`)
-	expect(t, cli.ExitOK, "", "key get api %2:192.0.2.1 --exact", `"%2:192.0.2.1": blocked`)
-}

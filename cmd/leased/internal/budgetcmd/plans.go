@@ -59,7 +59,7 @@ func readKeyDetails(
 			d.settings.Record = k.Stored.Record
 		}
 	}
-	if errors.Is(err, admin.ErrUnsupported) || errors.Is(err, admin.ErrNotAllowed) {
+	if errors.Is(err, admin.ErrNotAllowed) {
 		return d, nil
 	}
 	return d, err

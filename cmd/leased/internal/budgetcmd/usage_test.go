@@ -2,7 +2,6 @@ package budgetcmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -103,23 +102,7 @@ func TestUsageInTheZoneOfTheQuota(t *testing.T) {
 		}
 		usage("--zone Europe/Berlin").WantError(t, cli.ExitUsage, ".*only from 2000-01-03.*")
 		usage("--zone Asia/Kolkatta").WantError(t, cli.ExitUsage, ".*--zone.*mean Asia/Kolkata.*")
-
-		older := c.Admin(client.WithDialOptions(grpc.WithChainUnaryInterceptor(dropZone)))
-		_, err := older.Usage(t.Context(), "b", admin.UsageQuery{Zone: "Atlantic/Azores"})
-		if !errors.Is(err, admin.ErrUnsupported) {
-			t.Errorf("a node that ignores the zone: got %v, want ErrUnsupported", err)
-		}
 	})
-}
-
-// dropZone makes a node look like one of an older release, whose responses have no zone.
-func dropZone(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn,
-	invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-	err := invoke(ctx, method, req, reply, cc, opts...)
-	if strings.HasSuffix(method, "/GetUsage") {
-		reply.(interface{ Reset() }).Reset()
-	}
-	return err
 }
 
 func TestUsageHintsAtTheZoneOnATerminal(t *testing.T) {

@@ -45,7 +45,7 @@ func (u *usageFlags) resolveQuotaZone(ctx context.Context, c *admin.Client, name
 	if page.QuotaZone == "" {
 		return cli.Errorf(cli.ExitFailed,
 			"--zone quota: the cluster reports no time zone for budget %s. "+
-				"If the budget was deleted, name the zone. Otherwise upgrade every node to 0.5.0", name)
+				"If the budget was deleted, name the zone", name)
 	}
 	return u.setZone(page.QuotaZone, time.Now())
 }

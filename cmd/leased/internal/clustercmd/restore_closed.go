@@ -3,7 +3,6 @@ package clustercmd
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -34,10 +33,9 @@ func readClosedLimits(
 	ctx context.Context, c *admin.Client, isNew func(name string) bool,
 ) (closed []closedLimit, err error) {
 	recovery, err := c.Recovery(ctx)
-	if err != nil && !errors.Is(err, admin.ErrUnsupported) {
+	if err != nil {
 		return nil, err
 	}
-	canResume := err == nil
 	budgets, err := c.Budgets(ctx)
 	if err != nil {
 		return nil, err
@@ -60,7 +58,7 @@ func readClosedLimits(
 				row.perKey = l.Keyed
 			case found:
 				row.opensIn, row.afterResume = l.OpensIn, "opens within minutes"
-			case u.Left > 0 || u.Limit.Blocked || u.Limit.Long() && canResume || !isNew(row.budget):
+			case u.Left > 0 || u.Limit.Blocked || u.Limit.Long() || !isNew(row.budget):
 				continue
 			}
 			closed = append(closed, row)

@@ -72,7 +72,7 @@ func CheckCluster(
 					failed.Node = n.Node
 					r.status = failed
 				}
-				return // otherwise an older release, which has no overview
+				return
 			}
 			r.doc, r.roundTrip = d, time.Since(began)
 			r.clockOffset = time.UnixMilli(d.WallMS).Sub(began.Add(r.roundTrip / 2))

@@ -13,8 +13,8 @@ import (
 	"github.com/leased-io/leased/internal/overview"
 )
 
-// conditions returns what a node reports about itself. Earlier releases have only warnings, all of
-// which are about TLS.
+// conditions returns what a node reports about itself. Without its overview, only the warnings of
+// its status are known, all of which are about TLS.
 func (r report) conditions() (all []overview.Condition) {
 	if r.doc != nil && r.doc.Conditions != nil {
 		return r.doc.Conditions
@@ -48,8 +48,7 @@ func reported(reports []report, name string) (checks []Check) {
 }
 
 // checkReplicas reports the nodes' own comparisons of digests. It also compares the digests of
-// nodes that happen to be at the same index, which covers earlier releases and nodes that cannot
-// reach each other.
+// nodes that happen to be at the same index, which covers nodes that cannot reach each other.
 func checkReplicas(reports []report) []Check {
 	if checks := reported(reports, "replicas"); len(checks) > 0 {
 		return checks

@@ -17,8 +17,6 @@ const (
 	latencyProbes = 3
 	// latencyTimeout bounds the check, which needs a leader.
 	latencyTimeout = 5 * time.Second
-	// timedLeasesVersion is the first cluster version whose leases are sized by the round trip.
-	timedLeasesVersion = 7
 	// maxSlowLimits bounds the findings that name a limit.
 	maxSlowLimits = 10
 )
@@ -55,11 +53,11 @@ func checkLatency(ctx context.Context, c *admin.Client, reports []report) []Chec
 	if doc := reports[i].doc; doc != nil {
 		roundTrip += ms(doc.Disk.MedianMS)
 	}
-	return checkLimits(budgets, roundTrip, reports[i].Rules)
+	return checkLimits(budgets, roundTrip)
 }
 
 // checkLimits judges the limits in force, without per-key overrides, at a round trip time.
-func checkLimits(budgets []admin.BudgetStatus, roundTrip time.Duration, version int) []Check {
+func checkLimits(budgets []admin.BudgetStatus, roundTrip time.Duration) []Check {
 	var checks []Check
 	onlyParts := 0 // limits whose ordinary leases are too short, but whose parts work
 	measured := roundTrip.Round(100 * time.Microsecond)
@@ -68,8 +66,6 @@ func checkLimits(budgets []admin.BudgetStatus, roundTrip time.Duration, version 
 			l := usage.Limit
 			most, fix := l.MaxRoundTrip(), "raise per and amount by the same factor"
 			switch {
-			case l.Timed() && version < timedLeasesVersion && roundTrip <= most:
-				most, fix = l.Span()/2, "upgrade all nodes"
 			case l.Refills():
 				fix = "raise burst"
 			case l.Concurrent():

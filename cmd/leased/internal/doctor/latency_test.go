@@ -27,24 +27,21 @@ func TestCheckLimits(t *testing.T) {
 	bucket := budget.Limit{Kind: budget.KindBucket, Amount: 100, Per: time.Second}
 	small := budget.Limit{Kind: budget.KindBucket, Amount: 100, Per: time.Second, Burst: 16}
 	for _, test := range []struct {
-		limit   budget.Limit
-		version int
-		fix     string
+		limit budget.Limit
+		fix   string
 	}{
-		{bucket, 7, ""},
-		{bucket, 6, "upgrade all nodes"},
-		{small, 7, "raise burst"},
-		{small, 6, "raise burst"},
-		{budget.Limit{Amount: 10, Per: time.Second}, 6, ""},
-		{budget.Limit{Amount: 10, Per: 100 * time.Millisecond}, 7, "raise per and amount"},
-		{budget.Limit{Kind: budget.KindSlots, Amount: 10, Per: 100 * time.Millisecond}, 7, "raise per,"},
+		{bucket, ""},
+		{small, "raise burst"},
+		{budget.Limit{Amount: 10, Per: time.Second}, ""},
+		{budget.Limit{Amount: 10, Per: 100 * time.Millisecond}, "raise per and amount"},
+		{budget.Limit{Kind: budget.KindSlots, Amount: 10, Per: 100 * time.Millisecond}, "raise per,"},
 	} {
-		got := checkLimits(withLimit(test.limit), roundTrip, test.version)
+		got := checkLimits(withLimit(test.limit), roundTrip)
 		if len(got) != 1 || got[0].OK != (test.fix == "") || !strings.HasPrefix(got[0].Fix, test.fix) {
-			t.Errorf("%+v at version %d: got %+v, want the fix %q", test.limit, test.version, got, test.fix)
+			t.Errorf("%+v: got %+v, want the fix %q", test.limit, got, test.fix)
 		}
 	}
-	got := checkLimits(slices.Repeat(withLimit(small), maxSlowLimits+5), roundTrip, 7)
+	got := checkLimits(slices.Repeat(withLimit(small), maxSlowLimits+5), roundTrip)
 	if len(got) != maxSlowLimits+1 || !strings.Contains(got[maxSlowLimits].Text, "5 more") {
 		t.Errorf("got %+v, want %d limits and a count of the others", got, maxSlowLimits)
 	}
@@ -77,7 +74,7 @@ func TestDistantClient(t *testing.T) {
 func TestPartsWorkAtAnyRoundTrip(t *testing.T) {
 	budgets := withLimit(budget.Limit{Kind: budget.KindBucket, Amount: 100, Per: time.Second})
 	budgets[0].Budget.Regional = budget.Regional{Survive: time.Minute, Percent: 50}
-	got := checkLimits(budgets, time.Second, 8)
+	got := checkLimits(budgets, time.Second)
 	if len(got) != 1 || !got[0].OK || !strings.Contains(got[0].Text, "only with --regional") {
 		t.Errorf("got %+v, want a passed check that names the flag", got)
 	}

@@ -13,9 +13,6 @@ import (
 	"strings"
 	"sync"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/internal/overview"
@@ -221,10 +218,6 @@ func Overview(
 	ctx context.Context, c *admin.Client, endpoint, filter string,
 ) (*overview.Document, json.RawMessage, error) {
 	raw, err := c.Overview(ctx, endpoint, filter)
-	if status.Code(err) == codes.Unimplemented {
-		return nil, nil, fmt.Errorf(
-			"the node at %s runs an older release that does not support this command: upgrade it", endpoint)
-	}
 	if err != nil {
 		return nil, nil, err
 	}
