@@ -253,9 +253,9 @@ func (s *clusterServer) PutAccess(
 	}
 	decide := func(ctx context.Context) (*leasedv1.PutAccessResponse, error) {
 		put := &fsm.PutAccess{Clients: clients, Expect: req.GetExpect(), Open: req.GetOpen()}
-		res, err := s.replace(ctx, req, fsm.Command{PutAccess: put})
+		res, err := s.coordinator.Propose(ctx, fsm.Command{PutAccess: put})
 		if err != nil {
-			return nil, err
+			return nil, toStatus(err)
 		}
 		if res.Code != fsm.CodeDone {
 			return nil, refusal(res, "put access")

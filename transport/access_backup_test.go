@@ -3,13 +3,11 @@ package transport
 import (
 	"context"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -20,7 +18,6 @@ import (
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/transport/leasedv1"
-	"github.com/leased-io/leased/transport/wire"
 )
 
 // backupMethods are the methods that the backup permission allows.
@@ -101,7 +98,6 @@ func firstResponse(
 			t.Fatalf("%s: %v", m.Name(), err)
 		}
 	}
-	ctx = metadata.AppendToOutgoingContext(ctx, wire.RevisionHeader, strconv.Itoa(wire.APIRevision()))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := c.NewStream(ctx, &grpc.StreamDesc{ClientStreams: m.IsStreamingClient(),

@@ -35,9 +35,9 @@ func (s *budgetsServer) PutBudget(
 	}
 	put := fsm.PutBudget{Budget: b, Expect: req.GetExpect()}
 	decide := func(ctx context.Context) (*leasedv1.PutBudgetResponse, error) {
-		res, err := s.replace(ctx, req, fsm.Command{PutBudget: &put})
+		res, err := s.coordinator.Propose(ctx, fsm.Command{PutBudget: &put})
 		if err != nil {
-			return nil, err
+			return nil, toStatus(err)
 		}
 		if res.Code != fsm.CodeDone {
 			res.Detail = errtext.NameLimits(res.Detail, b.Limits)

@@ -45,9 +45,6 @@ func call[T any, R interface {
 		if refusal == nil {
 			resp, refusal = decide(ctx)
 		}
-		if refusal == nil {
-			refusal = checkExport(ctx, method, resp)
-		}
 		if reasonOf(refusal) != wire.ReasonNotLeader {
 			setTrailer(ctx, leader)
 			return resp, refusal

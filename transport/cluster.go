@@ -129,15 +129,10 @@ func (s *clusterServer) Backup(
 			return nil, err
 		}
 		defer done()
-		client, err := revisionOf(ctx)
-		if err != nil {
-			return nil, err
-		}
 		var resp *leasedv1.BackupResponse
-		var loss error
 		err = s.coordinator.Read(ctx, func(st *fsm.State, now budget.Instant) {
 			if !st.Restoring() {
-				resp, loss = backupOf(st, now), checkBackupRecords(client, st)
+				resp = backupOf(st, now)
 			}
 		})
 		if err != nil {
@@ -145,9 +140,6 @@ func (s *clusterServer) Backup(
 		}
 		if resp == nil {
 			return nil, invalid(errors.New("a restore of this cluster is not finished: run it again"))
-		}
-		if loss != nil {
-			return nil, outdated(ctx, loss)
 		}
 		return resp, checkSize(resp)
 	}

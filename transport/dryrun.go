@@ -31,22 +31,11 @@ func (s *dryRunServer) CheckChanges(
 		if err := s.authorizeAll(ctx, cmds); err != nil {
 			return nil, toStatus(err)
 		}
-		client, err := revisionOf(ctx)
-		if err != nil {
-			return nil, err
-		}
 		var rejected error
 		var free fsm.FreeCapacity
-		err = s.coordinator.Read(ctx, func(st *fsm.State, _ budget.Instant) {
+		err := s.coordinator.Read(ctx, func(st *fsm.State, _ budget.Instant) {
 			free = st.FreeCapacity()
 			for i, cmd := range cmds {
-				if cmd.PutBudget != nil && !client.Knows(req) {
-					var loss error
-					if cmd.PutBudget, loss = preserveBudget(client, st, *cmd.PutBudget); loss != nil {
-						rejected = outdated(ctx, fmt.Errorf("%s: %w", describeChange(cmd), loss))
-						return
-					}
-				}
 				res := st.CheckChange(cmd, req.GetChanges()[i].GetDependent())
 				if res.Code != fsm.CodeDone {
 					rejected = refusal(res, describeChange(cmd))

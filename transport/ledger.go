@@ -11,9 +11,6 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// phasesRevision is the first API revision whose clients read backup.Ledger.Phases.
-const phasesRevision = 5
-
 // ledgerServer exports and imports the ledger of a backup.
 type ledgerServer struct {
 	leasedv1.UnimplementedLedgerServer
@@ -32,16 +29,12 @@ func (s *ledgerServer) ExportLedger(
 			cursor))
 	}
 	decide := func(ctx context.Context) (*leasedv1.ExportLedgerResponse, error) {
-		client, err := revisionOf(ctx)
-		if err != nil {
-			return nil, err
-		}
 		var (
 			next   fsm.LedgerCursor
 			page   backup.Page
 			status fsm.LedgerStatus
 		)
-		err = s.coordinator.Read(ctx, func(st *fsm.State, now budget.Instant) {
+		err := s.coordinator.Read(ctx, func(st *fsm.State, now budget.Instant) {
 			next = from
 			page, status = st.ExportLedger(&next, now)
 		})
@@ -50,9 +43,6 @@ func (s *ledgerServer) ExportLedger(
 			return nil, toStatus(err)
 		case status == fsm.LedgerStale:
 			return &leasedv1.ExportLedgerResponse{Stale: true}, nil
-		}
-		if client < phasesRevision { // it rejects unknown records, and a restore works without these
-			page.Ledger.Phases = nil
 		}
 		resp := &leasedv1.ExportLedgerResponse{Page: backup.Encode(page)}
 		if status == fsm.LedgerMore {

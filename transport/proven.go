@@ -67,7 +67,7 @@ func passOn(ctx context.Context) context.Context {
 	ctx = metadata.AppendToOutgoingContext(ctx, ForwardedHeader, CallerOf(ctx).String())
 	ctx = forwardSource(ctx)
 	ctx = forwardActor(ctx)
-	ctx = forwardRevision(ctx)
+	ctx = forwardHeaders(ctx, wire.RevisionHeader)
 	by := provenOf(ctx)
 	if by.Name != "" {
 		name := url.QueryEscape(by.Name)
@@ -93,4 +93,18 @@ func (s *Server) mayForward(ctx context.Context) error {
 		return toStatus(fmt.Errorf("%w: %s", ErrNotLeader, needsRights))
 	}
 	return nil
+}
+
+// forwardHeaders copies the first value of some headers to a call to the leader.
+func forwardHeaders(ctx context.Context, names ...string) context.Context {
+	for _, name := range names {
+		if values := metadata.ValueFromIncomingContext(ctx, name); len(values) > 0 {
+			ctx = metadata.AppendToOutgoingContext(ctx, name, values[0])
+		}
+	}
+	return ctx
+}
+
+func hasHeader(ctx context.Context, name string) bool {
+	return len(metadata.ValueFromIncomingContext(ctx, name)) > 0
 }

@@ -32,7 +32,7 @@ const (
 type AuditClient interface {
 	// ListAuditRecords returns one page of records, the newest first. It omits the records that the
 	// caller has no permission to read. A record with the action `audit.drop` counts dropped records
-	// that may have matched. It needs cluster version 7.
+	// that may have matched.
 	ListAuditRecords(ctx context.Context, in *ListAuditRecordsRequest, opts ...grpc.CallOption) (*ListAuditRecordsResponse, error)
 }
 
@@ -62,7 +62,7 @@ func (c *auditClient) ListAuditRecords(ctx context.Context, in *ListAuditRecords
 type AuditServer interface {
 	// ListAuditRecords returns one page of records, the newest first. It omits the records that the
 	// caller has no permission to read. A record with the action `audit.drop` counts dropped records
-	// that may have matched. It needs cluster version 7.
+	// that may have matched.
 	ListAuditRecords(context.Context, *ListAuditRecordsRequest) (*ListAuditRecordsResponse, error)
 	mustEmbedUnimplementedAuditServer()
 }

@@ -28,7 +28,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Credits is the service that resets and credits accounts. It needs cluster version 7.
+// Credits is the service that resets and credits accounts.
 type CreditsClient interface {
 	// CreditAccount resets or credits one key's accounts in a budget, not in its parents. It needs the
 	// permission `credit` or `change`. A retry with the same `id` takes effect only once.
@@ -57,7 +57,7 @@ func (c *creditsClient) CreditAccount(ctx context.Context, in *CreditAccountRequ
 // All implementations must embed UnimplementedCreditsServer
 // for forward compatibility.
 //
-// Credits is the service that resets and credits accounts. It needs cluster version 7.
+// Credits is the service that resets and credits accounts.
 type CreditsServer interface {
 	// CreditAccount resets or credits one key's accounts in a budget, not in its parents. It needs the
 	// permission `credit` or `change`. A retry with the same `id` takes effect only once.

@@ -187,8 +187,8 @@ type SetKeysRequest struct {
 	Expect uint64 `protobuf:"varint,6,opt,name=expect,proto3" json:"expect,omitempty"`
 	// Check the permission, the revision and the settings, and change nothing.
 	DryRun bool `protobuf:"varint,7,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	// Replace each key's `record`; an empty one deletes it. A record that exceeds the cluster's capacity
-	// is not stored, and the call succeeds. It needs cluster version 9.
+	// Replace each key's `record`; an empty one deletes it. A record that exceeds the cluster's
+	// capacity is not stored, and the call succeeds.
 	SetRecord     bool `protobuf:"varint,8,opt,name=set_record,json=setRecord,proto3" json:"set_record,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -532,7 +532,7 @@ type GetKeyResponse struct {
 	// The settings and the record. Only `key` is set if the key has neither.
 	Settings *KeySettings `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
 	// The settings that apply to the key's account, including those of its name and of the networks
-	// that contain it. Unset before cluster version 9, when only `settings` apply.
+	// that contain it.
 	Effective *KeySettings `protobuf:"bytes,2,opt,name=effective,proto3" json:"effective,omitempty"`
 	// The other keys that `effective` comes from, in order of precedence.
 	Sources       []string `protobuf:"bytes,3,rep,name=sources,proto3" json:"sources,omitempty"`

@@ -31,8 +31,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Keys manages the settings of the keys of a keyed budget. Changes need cluster version 7. Reads
-// reflect every acknowledged change.
+// Keys manages the settings of the keys of a keyed budget. Reads reflect every acknowledged change.
 type KeysClient interface {
 	// SetKeys replaces the selected settings of up to 1,000 keys atomically. It is idempotent, except
 	// that durations count from the last attempt. It needs the change permission for every key.
@@ -98,8 +97,7 @@ func (c *keysClient) CountKeys(ctx context.Context, in *CountKeysRequest, opts .
 // All implementations must embed UnimplementedKeysServer
 // for forward compatibility.
 //
-// Keys manages the settings of the keys of a keyed budget. Changes need cluster version 7. Reads
-// reflect every acknowledged change.
+// Keys manages the settings of the keys of a keyed budget. Reads reflect every acknowledged change.
 type KeysServer interface {
 	// SetKeys replaces the selected settings of up to 1,000 keys atomically. It is idempotent, except
 	// that durations count from the last attempt. It needs the change permission for every key.

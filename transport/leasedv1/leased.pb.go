@@ -195,8 +195,7 @@ type Limit struct {
 	// Set with `blocked` if the key itself is blocked, which shadow mode enforces. Set in responses
 	// only, and before cluster version 10 only on shadow limits.
 	KeyBlocked bool `protobuf:"varint,12,opt,name=key_blocked,json=keyBlocked,proto3" json:"key_blocked,omitempty"`
-	// For "window" without `align`, each key's window starts at its first request. Needs cluster
-	// version 9.
+	// For "window" without `align`, each key's window starts at its first request.
 	FirstHit      bool `protobuf:"varint,13,opt,name=first_hit,json=firstHit,proto3" json:"first_hit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -469,8 +468,8 @@ func (x *Budget) GetSources() []*BudgetSource {
 	return nil
 }
 
-// BudgetSource records what one kind of configuration has last written to a budget. It has no effect
-// on decisions, and needs cluster version 9.
+// BudgetSource records what one kind of configuration has last written to a budget. It has no
+// effect on decisions.
 type BudgetSource struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "apply", "agent", "gateway" or "code".
@@ -543,7 +542,7 @@ func (x *BudgetSource) GetRecord() string {
 	return ""
 }
 
-// Owner records that agents have a budget in their configuration files. It needs cluster version 8.
+// Owner records that agents have a budget in their configuration files.
 type Owner struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The file or directory that defines the budget. Empty once that has dropped it.
@@ -1024,11 +1023,11 @@ type Level struct {
 	Weights []*Weight `protobuf:"bytes,3,rep,name=weights,proto3" json:"weights,omitempty"`
 	// The budget is in shadow mode, and another level is not. If one of its limits denies a request,
 	// the client asks again with a cost of 0 for all shadow limits. It ignores the mode "shadow" in
-	// the rules. Needs cluster version 9.
+	// the rules.
 	Shadow bool `protobuf:"varint,4,opt,name=shadow,proto3" json:"shadow,omitempty"`
 	// The labels of the budget's key template, if the first level has shadow set. The lowest enforced
 	// level also has the fair sharing labels from there up. For a missing label that no enforced
-	// level has, the client sends the value "(missing)". Needs cluster version 9.
+	// level has, the client sends the value "(missing)".
 	KeyLabels     []string `protobuf:"bytes,5,rep,name=key_labels,json=keyLabels,proto3" json:"key_labels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1112,10 +1111,10 @@ type Rules struct {
 	Share int64 `protobuf:"varint,3,opt,name=share,proto3" json:"share,omitempty"`
 	// At most 16 metrics that callers can name but that have no limit.
 	Unlimited []string `protobuf:"bytes,4,rep,name=unlimited,proto3" json:"unlimited,omitempty"`
-	// Lets limiters that opt in keep serving through a network partition. Requires cluster version 8.
+	// Lets limiters that opt in keep serving through a network partition.
 	Regional *Regional `protobuf:"bytes,5,opt,name=regional,proto3" json:"regional,omitempty"`
 	// The metric that a cost without a name is charged to. If it is empty, an edit keeps the previous
-	// default. Requires cluster version 9.
+	// default.
 	DefaultMetric string `protobuf:"bytes,6,opt,name=default_metric,json=defaultMetric,proto3" json:"default_metric,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1261,10 +1260,10 @@ type OpenSessionRequest struct {
 	// "high", "low", or empty for normal priority. It applies only to budgets with sharing.
 	Priority string `protobuf:"bytes,11,opt,name=priority,proto3" json:"priority,omitempty"`
 	// Opens a parent session for all keys of a keyed budget. `key` and `labels` must be empty. A
-	// parent session holds no credits: see Open. Requires cluster version 7.
+	// parent session holds no credits: see Open.
 	Parent bool `protobuf:"varint,12,opt,name=parent,proto3" json:"parent,omitempty"`
 	// Lowers the amount of the budget's fixed and sliding windows for this session, unless it is 0.
-	// Sessions with different amounts share the key's accounts. Requires cluster version 8.
+	// Sessions with different amounts share the key's accounts.
 	Amount        int64 `protobuf:"varint,13,opt,name=amount,proto3" json:"amount,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1358,14 +1357,13 @@ type OpenSessionResponse struct {
 	Levels []*Level `protobuf:"bytes,10,rep,name=levels,proto3" json:"levels,omitempty"`
 	// How the limiter must decide.
 	Rules *Rules `protobuf:"bytes,20,opt,name=rules,proto3" json:"rules,omitempty"`
-	// The unique ID of each limit. A limit that is removed and created again gets a new ID. Empty
-	// before cluster version 3.
+	// The unique ID of each limit. A limit that is removed and created again gets a new ID.
 	Lives []uint64 `protobuf:"varint,21,rep,packed,name=lives,proto3" json:"lives,omitempty"`
-	// The session is a parent session. A node that does not support them leaves this false.
+	// The session is a parent session.
 	Parent bool `protobuf:"varint,22,opt,name=parent,proto3" json:"parent,omitempty"`
 	// The budget's key template, for a parent session. Empty if the key is the label "key".
 	Template string `protobuf:"bytes,23,opt,name=template,proto3" json:"template,omitempty"`
-	// The cluster accepts DecideBatch. Set from cluster version 8 on.
+	// The cluster accepts DecideBatch. It is always set.
 	Direct        bool `protobuf:"varint,24,opt,name=direct,proto3" json:"direct,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1491,8 +1489,8 @@ type Ask struct {
 	Lease uint64 `protobuf:"varint,4,opt,name=lease,proto3" json:"lease,omitempty"`
 	// The number of slots to keep, 0 to 1,000,000.
 	Keep int64 `protobuf:"varint,5,opt,name=keep,proto3" json:"keep,omitempty"`
-	// The requested duration of the lease. From cluster version 7 on, a sliding window or a token
-	// bucket grants a timed lease of at least this duration, up to its period or fill time.
+	// The requested duration of the lease. A sliding window or a token bucket grants a timed lease of
+	// at least this duration, up to its period or fill time.
 	TtlNanos int64 `protobuf:"varint,6,opt,name=ttl_nanos,json=ttlNanos,proto3" json:"ttl_nanos,omitempty"`
 	// The part of `want` that callers need for a decision now. It is granted as far as credits are
 	// left, whereas the rest is limited to the session's share of them.
@@ -1683,7 +1681,7 @@ type Return struct {
 	// The number of credits to return.
 	Amount int64 `protobuf:"varint,3,opt,name=amount,proto3" json:"amount,omitempty"`
 	// How many more credits of the lease the limiter may still return, because open reservations hold
-	// them. If this is 0, and before cluster version 3, the rest of the lease counts as spent.
+	// them. If this is 0, the rest of the lease counts as spent.
 	Keep          int64 `protobuf:"varint,4,opt,name=keep,proto3" json:"keep,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1765,17 +1763,17 @@ type AcquireRequest struct {
 	Ended []uint64 `protobuf:"varint,6,rep,packed,name=ended,proto3" json:"ended,omitempty"`
 	// At most 64 reports of when credits of sliding windows were spent.
 	Spent []*Spent `protobuf:"bytes,7,rep,name=spent,proto3" json:"spent,omitempty"`
-	// Identifies a key that has no session. `session` must be 0 then. Requires cluster version 7.
+	// Identifies a key that has no session. `session` must be 0 then.
 	Open *Open `protobuf:"bytes,8,opt,name=open,proto3" json:"open,omitempty"`
 	// How long the limiter waits for credits if the request is denied. If it is positive, the leader
 	// queues the session and notifies it at its turn.
 	WaitNanos int64 `protobuf:"varint,9,opt,name=wait_nanos,json=waitNanos,proto3" json:"wait_nanos,omitempty"`
 	// How long the limiter has waited already, which determines its position in the queue.
 	WaitedNanos int64 `protobuf:"varint,10,opt,name=waited_nanos,json=waitedNanos,proto3" json:"waited_nanos,omitempty"`
-	// Corrections of the usage history, at most 32. Before cluster version 7 they are ignored.
+	// Corrections of the usage history, at most 32.
 	Corrections []*Correction `protobuf:"bytes,11,rep,name=corrections,proto3" json:"corrections,omitempty"`
 	// At most 32 requests for parts, one for each limit. They take effect after `asks`, under any
-	// `revision`. Requires cluster version 8.
+	// `revision`.
 	Parts []*PartsAsk `protobuf:"bytes,12,rep,name=parts,proto3" json:"parts,omitempty"`
 	// One entry for each limit, or none if the limiter leases nothing ahead. The leader recalls
 	// unspent credits that a denied request needs: see `Notice.recalled`.
@@ -1921,7 +1919,7 @@ type PartsAsk struct {
 	Spent int64 `protobuf:"varint,5,opt,name=spent,proto3" json:"spent,omitempty"`
 	// For at most 32 values of i, how many of the released parts the limiter could have reused within
 	// i/32 of their period. They count against the limit only that long, and all others for a whole
-	// period. Before cluster version 9 it is ignored.
+	// period.
 	Cooldown      []int64 `protobuf:"varint,6,rep,packed,name=cooldown,proto3" json:"cooldown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2715,7 +2713,7 @@ type ReturnRequest struct {
 	// The parts that `close` releases. Only `life` and `cooldown` count.
 	Parts []*PartsAsk `protobuf:"bytes,5,rep,name=parts,proto3" json:"parts,omitempty"`
 	// At most 64 reports of when credits of sliding windows were spent. They are ignored without
-	// `close`, and before cluster version 9.
+	// `close`.
 	Spent         []*Spent `protobuf:"bytes,6,rep,name=spent,proto3" json:"spent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2914,7 +2912,7 @@ type Failure struct {
 	// A human-readable description.
 	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	// With "FULL", the `table` of ErrorInfo's metadata. "accounts" means that the budget has no room
-	// for a new key. Releases before 0.5.0 do not set it.
+	// for a new key.
 	Table         string `protobuf:"bytes,4,opt,name=table,proto3" json:"table,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4451,15 +4449,15 @@ type ReserveRequest struct {
 	// request with a higher number charges the reservation again. The first charge counts as used.
 	Seq uint64 `protobuf:"varint,8,opt,name=seq,proto3" json:"seq,omitempty"`
 	// The ID of a reservation to cancel first, or empty. Its credits become available to this
-	// reservation atomically, so no other client can take them. Requires cluster version 6.
+	// reservation atomically, so no other client can take them.
 	Instead []byte `protobuf:"bytes,9,opt,name=instead,proto3" json:"instead,omitempty"`
 	// The minimum time in which to start the operation, on a sliding window or a token bucket. It
-	// should exceed the round trip. Ignored before cluster version 7.
+	// should exceed the round trip.
 	TtlNanos int64 `protobuf:"varint,10,opt,name=ttl_nanos,json=ttlNanos,proto3" json:"ttl_nanos,omitempty"`
 	// The amount, as in OpenSessionRequest. It also applies when the reservation is settled.
 	Amount int64 `protobuf:"varint,11,opt,name=amount,proto3" json:"amount,omitempty"`
 	// Whether the caller admits the request after a denial if the budget is in shadow mode. It only
-	// affects how the denial is counted. Ignored before cluster version 8.
+	// affects how the denial is counted.
 	HonorsShadowMode bool `protobuf:"varint,12,opt,name=honors_shadow_mode,json=honorsShadowMode,proto3" json:"honors_shadow_mode,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -5903,7 +5901,6 @@ type LimitStatus struct {
 	// The cluster time until the full amount can be granted again.
 	OpensInNanos int64 `protobuf:"varint,6,opt,name=opens_in_nanos,json=opensInNanos,proto3" json:"opens_in_nanos,omitempty"`
 	// The number of accounts, of all keys, with a reset or credit in effect.
-	// Older nodes do not set it.
 	CreditedAccounts uint64 `protobuf:"varint,7,opt,name=credited_accounts,json=creditedAccounts,proto3" json:"credited_accounts,omitempty"`
 	// An edit that replaces the limit passes its resets and credits on to the new limit.
 	KeepsCredits bool `protobuf:"varint,8,opt,name=keeps_credits,json=keepsCredits,proto3" json:"keeps_credits,omitempty"`
@@ -6018,13 +6015,14 @@ type GetBudgetResponse struct {
 	// The overrides for all keys, those of the requested key, and up to 1,024 others. ListBudgets
 	// omits overrides for single keys.
 	Overrides []*Override `protobuf:"bytes,4,rep,name=overrides,proto3" json:"overrides,omitempty"`
-	// No key has usage that still counts, or an override. Older nodes do not set it.
+	// No key has usage that still counts, or an override.
 	Idle bool `protobuf:"varint,5,opt,name=idle,proto3" json:"idle,omitempty"`
-	// The number of overrides, including those that `overrides` omits. Older nodes do not set it.
+	// The number of overrides, including those that `overrides` omits.
 	OverridesTotal uint64 `protobuf:"varint,6,opt,name=overrides_total,json=overridesTotal,proto3" json:"overrides_total,omitempty"`
 	// With `by_name`: the caller's accounts.
 	Accounts []*AccountID `protobuf:"bytes,7,rep,name=accounts,proto3" json:"accounts,omitempty"`
-	// The node has applied `by_name`. Older nodes ignore it, and take the key for a stored one.
+	// The node has applied `by_name`. Nodes of release 0.5.0 ignore it, and take the key for a stored
+	// one.
 	Resolved      bool `protobuf:"varint,8,opt,name=resolved,proto3" json:"resolved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6377,11 +6375,11 @@ type StatusResponse struct {
 	LeapByNanos int64 `protobuf:"varint,23,opt,name=leap_by_nanos,json=leapByNanos,proto3" json:"leap_by_nanos,omitempty"`
 	// The remaining correction by which calendar time is being slowed down.
 	SlowNanos int64 `protobuf:"varint,24,opt,name=slow_nanos,json=slowNanos,proto3" json:"slow_nanos,omitempty"`
-	// The cluster version at `applied_index`. Nodes that support only version 1 send 0.
+	// The cluster version at `applied_index`.
 	RulesVersion uint32 `protobuf:"varint,25,opt,name=rules_version,json=rulesVersion,proto3" json:"rules_version,omitempty"`
-	// The highest cluster version that this node allows. Nodes that support only version 1 send 0.
+	// The highest cluster version that this node allows.
 	MaxRulesVersion uint32 `protobuf:"varint,26,opt,name=max_rules_version,json=maxRulesVersion,proto3" json:"max_rules_version,omitempty"`
-	// The cluster ID, 32 hexadecimal digits. Empty before cluster version 2.
+	// The cluster ID, 32 hexadecimal digits.
 	ClusterId string `protobuf:"bytes,27,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// The ID of the cluster that this one was restored from, if that cluster had one.
 	ClusterBefore string `protobuf:"bytes,28,opt,name=cluster_before,json=clusterBefore,proto3" json:"cluster_before,omitempty"`
@@ -7045,7 +7043,7 @@ type BackupResponse struct {
 	AppliedIndex uint64 `protobuf:"varint,4,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
 	// A running hash of the log's effects up to `applied_index`.
 	Digest string `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
-	// The cluster ID. Empty before cluster version 2.
+	// The cluster ID.
 	ClusterId string `protobuf:"bytes,6,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// At most 512 removed limits, sorted by budget, then by metric.
 	Removed []*RemovedLimit `protobuf:"bytes,7,rep,name=removed,proto3" json:"removed,omitempty"`
@@ -7414,9 +7412,9 @@ type AccessClient struct {
 	Change []*AccessScope `protobuf:"bytes,5,rep,name=change,proto3" json:"change,omitempty"`
 	// The budgets that the client can read.
 	Read []*AccessScope `protobuf:"bytes,6,rep,name=read,proto3" json:"read,omitempty"`
-	// The accounts that the client can reset and credit. Needs cluster version 7.
+	// The accounts that the client can reset and credit.
 	Credit []*AccessScope `protobuf:"bytes,7,rep,name=credit,proto3" json:"credit,omitempty"`
-	// The client can take backups. Needs cluster version 8.
+	// The client can take backups.
 	Backup        bool `protobuf:"varint,8,opt,name=backup,proto3" json:"backup,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7512,7 +7510,7 @@ func (x *AccessClient) GetBackup() bool {
 type GetAccessRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Return only the client "*" and the clients that have one of `token_hashes`. This needs the
-	// permission to see any budget instead of `operate`. Older nodes ignore it.
+	// permission to see any budget instead of `operate`.
 	ByToken bool `protobuf:"varint,1,opt,name=by_token,json=byToken,proto3" json:"by_token,omitempty"`
 	// SHA-256 hashes of tokens, at most 4,096.
 	TokenHashes   [][]byte `protobuf:"bytes,2,rep,name=token_hashes,json=tokenHashes,proto3" json:"token_hashes,omitempty"`
@@ -7571,7 +7569,7 @@ type GetAccessResponse struct {
 	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The clients, sorted by name.
 	Clients []*AccessClient `protobuf:"bytes,2,rep,name=clients,proto3" json:"clients,omitempty"`
-	// Access control is enabled: some client has `operate`. Older nodes do not set it.
+	// Access control is enabled: some client has `operate`.
 	Enabled       bool `protobuf:"varint,3,opt,name=enabled,proto3" json:"enabled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -63,10 +63,9 @@ type LeasesClient interface {
 	// ReturnBatch is the batch form of Return. It reports results as OpenSessions does.
 	ReturnBatch(ctx context.Context, in *ReturnBatchRequest, opts ...grpc.CallOption) (*ReturnBatchResponse, error)
 	// Exchange multiplexes the three batch calls and DecideBatch on one stream. Each request message
-	// is one call. The node sends its response, with the same `id`, as soon as the call is decided, so
-	// responses can arrive out of order. The node can also send notices between responses. If the
-	// stream breaks, calls without a response may have taken effect. A node that does not support
-	// Exchange fails it with UNIMPLEMENTED, and no call has taken effect.
+	// is one call. The node sends its response, with the same `id`, as soon as the call is decided,
+	// so responses can arrive out of order. The node can also send notices between responses. If the
+	// stream breaks, calls without a response may have taken effect.
 	Exchange(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ExchangeRequest, ExchangeResponse], error)
 	// Watch streams the revisions of the named budgets as soon as the called node applies a change.
 	// It is only an optimization: a limiter that misses a message learns of the change from its next
@@ -202,10 +201,9 @@ type LeasesServer interface {
 	// ReturnBatch is the batch form of Return. It reports results as OpenSessions does.
 	ReturnBatch(context.Context, *ReturnBatchRequest) (*ReturnBatchResponse, error)
 	// Exchange multiplexes the three batch calls and DecideBatch on one stream. Each request message
-	// is one call. The node sends its response, with the same `id`, as soon as the call is decided, so
-	// responses can arrive out of order. The node can also send notices between responses. If the
-	// stream breaks, calls without a response may have taken effect. A node that does not support
-	// Exchange fails it with UNIMPLEMENTED, and no call has taken effect.
+	// is one call. The node sends its response, with the same `id`, as soon as the call is decided,
+	// so responses can arrive out of order. The node can also send notices between responses. If the
+	// stream breaks, calls without a response may have taken effect.
 	Exchange(grpc.BidiStreamingServer[ExchangeRequest, ExchangeResponse]) error
 	// Watch streams the revisions of the named budgets as soon as the called node applies a change.
 	// It is only an optimization: a limiter that misses a message learns of the change from its next
@@ -567,9 +565,7 @@ const (
 //
 // Budgets is the service that operators use to manage budgets.
 type BudgetsClient interface {
-	// PutBudget creates a budget or replaces its definition. Fields that are later than the
-	// API revision in the call's metadata `leased-api-revision` keep their values. Without that
-	// metadata or `leased-plans: 1`, a budget with neither `plans` nor `history` keeps both.
+	// PutBudget creates a budget or replaces its definition.
 	PutBudget(ctx context.Context, in *PutBudgetRequest, opts ...grpc.CallOption) (*PutBudgetResponse, error)
 	// DeleteBudget deletes a budget. Its limiters admit nothing after their leases expire.
 	DeleteBudget(ctx context.Context, in *DeleteBudgetRequest, opts ...grpc.CallOption) (*DeleteBudgetResponse, error)
@@ -648,9 +644,7 @@ func (c *budgetsClient) ListBudgets(ctx context.Context, in *ListBudgetsRequest,
 //
 // Budgets is the service that operators use to manage budgets.
 type BudgetsServer interface {
-	// PutBudget creates a budget or replaces its definition. Fields that are later than the
-	// API revision in the call's metadata `leased-api-revision` keep their values. Without that
-	// metadata or `leased-plans: 1`, a budget with neither `plans` nor `history` keeps both.
+	// PutBudget creates a budget or replaces its definition.
 	PutBudget(context.Context, *PutBudgetRequest) (*PutBudgetResponse, error)
 	// DeleteBudget deletes a budget. Its limiters admit nothing after their leases expire.
 	DeleteBudget(context.Context, *DeleteBudgetRequest) (*DeleteBudgetResponse, error)

@@ -30,8 +30,8 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Ledger carries credits and their ids, debts, the usage history and the audit log from a lost
-// cluster to a new one. It requires cluster version 8. The records have the JSON form of the Go
-// package budget/backup, as in a backup file. A reader must reject a field that it does not know.
+// cluster to a new one. The records have the JSON form of the Go package budget/backup, as in a
+// backup file. A reader must reject a field that it does not know.
 type LedgerClient interface {
 	// ExportLedger reads one page of the ledger. It requires the same permission as Cluster.Backup. A
 	// backup reads the first page before Recovery.BackupUsage, and the other pages after it.
@@ -74,8 +74,8 @@ func (c *ledgerClient) ImportLedger(ctx context.Context, in *ImportLedgerRequest
 // for forward compatibility.
 //
 // Ledger carries credits and their ids, debts, the usage history and the audit log from a lost
-// cluster to a new one. It requires cluster version 8. The records have the JSON form of the Go
-// package budget/backup, as in a backup file. A reader must reject a field that it does not know.
+// cluster to a new one. The records have the JSON form of the Go package budget/backup, as in a
+// backup file. A reader must reject a field that it does not know.
 type LedgerServer interface {
 	// ExportLedger reads one page of the ledger. It requires the same permission as Cluster.Backup. A
 	// backup reads the first page before Recovery.BackupUsage, and the other pages after it.

@@ -297,10 +297,10 @@ type BeginRestoreRequest struct {
 	// key settings.
 	Adopt bool `protobuf:"varint,2,opt,name=adopt,proto3" json:"adopt,omitempty"`
 	// The backup's cluster time plus its age. Fixed windows without `align` count from it, and so end
-	// when they would have in the old cluster. It is 0 if unknown, and requires cluster version 9.
+	// when they would have in the old cluster. It is 0 if unknown.
 	WindowTimeNanos int64 `protobuf:"varint,3,opt,name=window_time_nanos,json=windowTimeNanos,proto3" json:"window_time_nanos,omitempty"`
 	// The backup's `lineage_id`, or else its `cluster_id`. Clients of earlier clusters of that
-	// lineage then accept the new one. It may be empty, and requires cluster version 9.
+	// lineage then accept the new one. It may be empty.
 	LineageId     string `protobuf:"bytes,4,opt,name=lineage_id,json=lineageId,proto3" json:"lineage_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -597,7 +597,7 @@ func (*FinishRestoreResponse) Descriptor() ([]byte, []int) {
 // ResumeRequest selects the limits to open.
 type ResumeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The name of one budget, which requires cluster version 9. It is empty for all budgets.
+	// The name of one budget. It is empty for all budgets.
 	Budget        string `protobuf:"bytes,1,opt,name=budget,proto3" json:"budget,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

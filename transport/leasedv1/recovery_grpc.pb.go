@@ -34,8 +34,8 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Recovery restores a cluster in stages, and carries the usage of long limits from the lost cluster
-// to the new one. It requires cluster version 7. GetRecovery requires the read permission on all
-// budgets, and the other methods the operate permission. Every method can be repeated.
+// to the new one. GetRecovery requires the read permission on all budgets, and the other methods
+// the operate permission. Every method can be repeated.
 type RecoveryClient interface {
 	// BackupUsage reads one page of the usage of a budget's long limits.
 	BackupUsage(ctx context.Context, in *BackupUsageRequest, opts ...grpc.CallOption) (*BackupUsageResponse, error)
@@ -125,8 +125,8 @@ func (c *recoveryClient) GetRecovery(ctx context.Context, in *GetRecoveryRequest
 // for forward compatibility.
 //
 // Recovery restores a cluster in stages, and carries the usage of long limits from the lost cluster
-// to the new one. It requires cluster version 7. GetRecovery requires the read permission on all
-// budgets, and the other methods the operate permission. Every method can be repeated.
+// to the new one. GetRecovery requires the read permission on all budgets, and the other methods
+// the operate permission. Every method can be repeated.
 type RecoveryServer interface {
 	// BackupUsage reads one page of the usage of a budget's long limits.
 	BackupUsage(context.Context, *BackupUsageRequest) (*BackupUsageResponse, error)

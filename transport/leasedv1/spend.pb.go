@@ -293,8 +293,8 @@ type SpendEntry struct {
 	Note string `protobuf:"bytes,9,opt,name=note,proto3" json:"note,omitempty"`
 	// The entry instead settles all holds of `job` with `spent`.
 	EndsJob bool `protobuf:"varint,10,opt,name=ends_job,json=endsJob,proto3" json:"ends_job,omitempty"`
-	// The part of `keep` beyond the typical cost of the work in flight. From cluster version 9, it is
-	// refunded if the process is silent for 10 seconds.
+	// The part of `keep` beyond the typical cost of the work in flight. It is refunded if the process
+	// is silent for 10 seconds.
 	Headroom      int64 `protobuf:"varint,11,opt,name=headroom,proto3" json:"headroom,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -29,8 +29,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Spend reserves money in holds, and records what requests have cost. Amounts are microdollars. It
-// needs cluster version 8.
+// Spend reserves money in holds, and records what requests have cost. Amounts are microdollars.
 type SpendClient interface {
 	// ReportSpend applies a report once. A process sends one at a time, and repeats it until it is
 	// answered. While it has holds, it sends one each second.
@@ -71,8 +70,7 @@ func (c *spendClient) GetSpendJob(ctx context.Context, in *GetSpendJobRequest, o
 // All implementations must embed UnimplementedSpendServer
 // for forward compatibility.
 //
-// Spend reserves money in holds, and records what requests have cost. Amounts are microdollars. It
-// needs cluster version 8.
+// Spend reserves money in holds, and records what requests have cost. Amounts are microdollars.
 type SpendServer interface {
 	// ReportSpend applies a report once. A process sends one at a time, and repeats it until it is
 	// answered. While it has holds, it sends one each second.

@@ -587,9 +587,9 @@ type GetUsageResponse struct {
 	Incomplete bool `protobuf:"varint,6,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	// The gaps of the history that overlap a selected period.
 	Gaps []*UsageGap `protobuf:"bytes,7,rep,name=gaps,proto3" json:"gaps,omitempty"`
-	// The request's `shadow`. A node of an older release leaves it unset.
+	// The request's `shadow`.
 	Shadow bool `protobuf:"varint,8,opt,name=shadow,proto3" json:"shadow,omitempty"`
-	// The request's `zone`. A node of an older release leaves it empty, and reports UTC days.
+	// The request's `zone`.
 	Zone string `protobuf:"bytes,9,opt,name=zone,proto3" json:"zone,omitempty"`
 	// The time zone of the budget's quota, or "UTC". It is empty if the budget was deleted.
 	QuotaZone string `protobuf:"bytes,10,opt,name=quota_zone,json=quotaZone,proto3" json:"quota_zone,omitempty"`

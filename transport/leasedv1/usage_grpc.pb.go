@@ -34,8 +34,7 @@ const (
 type UsageClient interface {
 	// ListAccounts returns one page of a budget's keys, in key order or by highest use.
 	ListAccounts(ctx context.Context, in *ListAccountsRequest, opts ...grpc.CallOption) (*ListAccountsResponse, error)
-	// GetUsage returns one page of a budget's usage history, in order of time. The history starts
-	// with cluster version 7.
+	// GetUsage returns one page of a budget's usage history, in order of time.
 	GetUsage(ctx context.Context, in *GetUsageRequest, opts ...grpc.CallOption) (*GetUsageResponse, error)
 }
 
@@ -76,8 +75,7 @@ func (c *usageClient) GetUsage(ctx context.Context, in *GetUsageRequest, opts ..
 type UsageServer interface {
 	// ListAccounts returns one page of a budget's keys, in key order or by highest use.
 	ListAccounts(context.Context, *ListAccountsRequest) (*ListAccountsResponse, error)
-	// GetUsage returns one page of a budget's usage history, in order of time. The history starts
-	// with cluster version 7.
+	// GetUsage returns one page of a budget's usage history, in order of time.
 	GetUsage(context.Context, *GetUsageRequest) (*GetUsageResponse, error)
 	mustEmbedUnimplementedUsageServer()
 }
@@ -183,7 +181,7 @@ const (
 // Shadow collects the traffic of budgets in shadow mode.
 type ShadowClient interface {
 	// ReportShadow adds a client's requests in shadow mode to the usage history. It skips entries
-	// without the lease permission, and needs cluster version 8.
+	// without the lease permission.
 	ReportShadow(ctx context.Context, in *ReportShadowRequest, opts ...grpc.CallOption) (*ReportShadowResponse, error)
 }
 
@@ -212,7 +210,7 @@ func (c *shadowClient) ReportShadow(ctx context.Context, in *ReportShadowRequest
 // Shadow collects the traffic of budgets in shadow mode.
 type ShadowServer interface {
 	// ReportShadow adds a client's requests in shadow mode to the usage history. It skips entries
-	// without the lease permission, and needs cluster version 8.
+	// without the lease permission.
 	ReportShadow(context.Context, *ReportShadowRequest) (*ReportShadowResponse, error)
 	mustEmbedUnimplementedShadowServer()
 }

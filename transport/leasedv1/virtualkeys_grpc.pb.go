@@ -31,8 +31,8 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// VirtualKeys is the service that stores the API keys of an LLM gateway's callers. It needs cluster
-// version 7, and permissions on the name `virtual-keys`.
+// VirtualKeys is the service that stores the API keys of an LLM gateway's callers. It needs
+// permissions on the name `virtual-keys`.
 type VirtualKeysClient interface {
 	// CreateVirtualKeys creates all of the keys or none. A key that exists with the same name and
 	// hash is left unchanged, so a retry is safe. It needs the permission `change`.
@@ -98,8 +98,8 @@ func (c *virtualKeysClient) SyncVirtualKeys(ctx context.Context, in *SyncVirtual
 // All implementations must embed UnimplementedVirtualKeysServer
 // for forward compatibility.
 //
-// VirtualKeys is the service that stores the API keys of an LLM gateway's callers. It needs cluster
-// version 7, and permissions on the name `virtual-keys`.
+// VirtualKeys is the service that stores the API keys of an LLM gateway's callers. It needs
+// permissions on the name `virtual-keys`.
 type VirtualKeysServer interface {
 	// CreateVirtualKeys creates all of the keys or none. A key that exists with the same name and
 	// hash is left unchanged, so a retry is safe. It needs the permission `change`.
@@ -264,8 +264,8 @@ const (
 //
 // ObjectSecrets is the service that creates the secrets which SyncVirtualKeys returns.
 type ObjectSecretsClient interface {
-	// AddObjectSecret adds a secret with which gateways encrypt the IDs of stored objects. It needs
-	// cluster version 8. A retry is safe.
+	// AddObjectSecret adds a secret with which gateways encrypt the IDs of stored objects. A retry is
+	// safe.
 	AddObjectSecret(ctx context.Context, in *AddObjectSecretRequest, opts ...grpc.CallOption) (*AddObjectSecretResponse, error)
 }
 
@@ -293,8 +293,8 @@ func (c *objectSecretsClient) AddObjectSecret(ctx context.Context, in *AddObject
 //
 // ObjectSecrets is the service that creates the secrets which SyncVirtualKeys returns.
 type ObjectSecretsServer interface {
-	// AddObjectSecret adds a secret with which gateways encrypt the IDs of stored objects. It needs
-	// cluster version 8. A retry is safe.
+	// AddObjectSecret adds a secret with which gateways encrypt the IDs of stored objects. A retry is
+	// safe.
 	AddObjectSecret(context.Context, *AddObjectSecretRequest) (*AddObjectSecretResponse, error)
 	mustEmbedUnimplementedObjectSecretsServer()
 }
@@ -374,7 +374,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // ObjectOwners is the index with which gateways filter providers' lists of stored objects. It needs
-// cluster version 8, and the permission to read all virtual keys.
+// the permission to read all virtual keys.
 type ObjectOwnersClient interface {
 	// SetObjectOwners adds, replaces and removes entries. A retry is safe.
 	SetObjectOwners(ctx context.Context, in *SetObjectOwnersRequest, opts ...grpc.CallOption) (*SetObjectOwnersResponse, error)
@@ -415,7 +415,7 @@ func (c *objectOwnersClient) GetObjectOwners(ctx context.Context, in *GetObjectO
 // for forward compatibility.
 //
 // ObjectOwners is the index with which gateways filter providers' lists of stored objects. It needs
-// cluster version 8, and the permission to read all virtual keys.
+// the permission to read all virtual keys.
 type ObjectOwnersServer interface {
 	// SetObjectOwners adds, replaces and removes entries. A retry is safe.
 	SetObjectOwners(context.Context, *SetObjectOwnersRequest) (*SetObjectOwnersResponse, error)

@@ -7,10 +7,6 @@ import (
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
-// PlansHeader in a PutBudget call says that the client knows plans and history. It is for nodes of
-// release 88e7013e, which do not read RevisionHeader. Later nodes take it for API revision 3.
-const PlansHeader = "leased-plans"
-
 // EncodeKeySettings converts the settings of a key.
 func EncodeKeySettings(k budget.KeySettings) *leasedv1.KeySettings {
 	out := &leasedv1.KeySettings{Key: k.Key, Plan: k.Plan, Blocked: k.Blocked,

@@ -32,6 +32,14 @@ const ClusterLineageHeader = "leased-cluster-lineage"
 // What clients share is bounded for each program: see transport.Caller.
 const ProcessHeader = "leased-process"
 
+// RevisionHeader is in each call of a client, with the value APIRevision, and followers forward it.
+// Only nodes of release 0.5.0 read it. Without it, they keep the client from replacing or backing
+// up the fields that their first release did not have.
+const (
+	RevisionHeader = "leased-api-revision"
+	APIRevision    = "5"
+)
+
 // TokenHeader has the token of the client that calls, if it has one. A node that passes a call on
 // passes it on as well.
 const TokenHeader = "leased-token"
@@ -76,8 +84,8 @@ const (
 	// ReasonVersion: the request needs a later version of the cluster's rules. It had no effect;
 	// upgrade every member first.
 	ReasonVersion = "VERSION"
-	// ReasonOutdatedClient: the client would lose stored fields that it does not know. The request
-	// had no effect; upgrade the client. See RevisionHeader.
+	// ReasonOutdatedClient: a node of release 0.5.0 assumes that the client would lose stored fields.
+	// The request had no effect. See RevisionHeader.
 	ReasonOutdatedClient = "OUTDATED_CLIENT"
 	// ReasonQuorum: a server is not removed, because those left could not decide anything.
 	ReasonQuorum = "QUORUM"

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"sync"
 	"time"
 
@@ -38,7 +37,7 @@ func (i *identity) GetRequestMetadata(context.Context, ...string) (map[string]st
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	added := map[string]string{wire.ProcessHeader: process(), wire.SourceHeader: source(),
-		wire.RevisionHeader: strconv.Itoa(wire.APIRevision())}
+		wire.RevisionHeader: wire.APIRevision}
 	if i.cluster != "" {
 		added[wire.ClusterHeader], added[wire.ClusterExactHeader] = i.cluster, "1"
 	}

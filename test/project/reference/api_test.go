@@ -157,9 +157,6 @@ func typeLink(d protoreflect.Descriptor) string {
 // statuses documents the errors of the API. TestStatusesMatchServer compares it with the server.
 var statuses = []struct{ code, reason, meaning string }{
 	{"INVALID_ARGUMENT", wire.ReasonInvalid, "The request is malformed. Do not retry it."},
-	{"INVALID_ARGUMENT", wire.ReasonOutdatedClient, "The client would lose stored fields that " +
-		"[it does not know](../../docs/reference/compatibility.md#older-clients). " +
-		"The request had no effect."},
 	{"NOT_FOUND", wire.ReasonUnknownBudget, "The budget does not exist."},
 	{"NOT_FOUND", wire.ReasonUnknownReservation,
 		"The reservation does not exist, or was settled more than 10 minutes ago."},
