@@ -1,6 +1,8 @@
 // Package agent serves the admission service over the network: the HTTP API, forward
 // authentication, Envoy's rate limit service and ThrottleKit's protocol. It adds what those front
 // ends share: TLS, health checks, metrics and configuration reloads.
+//
+// The Go API of this package may change in any release.
 package agent
 
 import (

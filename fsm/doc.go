@@ -83,4 +83,6 @@
 //     TestOldLogsAreReplayed holds every later release to their digests.
 //
 // Nothing else is needed: the leader proposes an Upgrade once every member knows the version.
+//
+// The Go API of this package may change in any release.
 package fsm

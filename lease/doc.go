@@ -35,4 +35,6 @@
 //   - refund_bucket.go: how reservations on a token bucket stay refundable
 //   - pool.go, checkout.go: the local token pool, from which many goroutines spend without a lock
 //   - record.go, status.go: what a holder reports
+//
+// The Go API of this package may change in any release.
 package lease

@@ -37,4 +37,6 @@
 // The comment of learner proves what that guarantees, whatever the demand is. When the load shifts,
 // the best fixed size becomes a bad one. So some learners start anew now and then, beside the one
 // that never does, and another learner weighs them (learners.go).
+//
+// The Go API of this package may change in any release.
 package sizing

@@ -4,6 +4,8 @@
 //
 // Every call ends by its deadline or after CallTimeout, with UNAVAILABLE if there is no better
 // answer. Every response names the leader in a trailer.
+//
+// The Go API of this package may change in any release.
 package transport
 
 import (

@@ -18,4 +18,6 @@
 // removes the file some time before it closes any connection, so its exit loses no request.
 //
 // Different releases share a directory, so these names and the control API must stay compatible.
+//
+// The Go API of this package may change in any release.
 package localagent

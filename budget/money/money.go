@@ -1,5 +1,7 @@
 // Package money formats amounts of money. Budgets count whole microdollars, and people read
 // dollars. No function rounds, so printed amounts add up exactly.
+//
+// The Go API of this package may change in any release.
 package money
 
 import (

@@ -1,6 +1,8 @@
 // Package quote quotes text in the same way in every release of Go. The characters that strconv and
 // %q escape depend on Go's Unicode version, so nodes of two builds would disagree on any replicated
 // text that they produce.
+//
+// The Go API of this package may change in any release.
 package quote
 
 import (

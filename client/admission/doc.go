@@ -24,4 +24,6 @@
 // share a budget between callers, a front end passes the label "client".
 //
 // Package admissiontest has the conformance suite for front ends.
+//
+// The Go API of this package may change in any release.
 package admission

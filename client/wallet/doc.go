@@ -11,4 +11,6 @@
 //     has refunded its headroom after a silence (spend.ReleaseDelay).
 //   - A hold admits requests only within its TTL, counted from the send of the attempt (R6, R7).
 //   - A settled cost is in exactly one report, which is repeated until it is answered (R8).
+//
+// The Go API of this package may change in any release.
 package wallet

@@ -1,5 +1,7 @@
 // Package gatewayconfig parses the configuration file of 'leased gateway --config'. It reads no
 // other file and contacts no cluster. docs/reference/llm-gateway.md describes the format.
+//
+// The Go API of this package may change in any release.
 package gatewayconfig
 
 import (

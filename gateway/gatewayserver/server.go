@@ -4,6 +4,8 @@
 //
 // New validates all settings and files before Start opens a listener or a data directory. A failed
 // reload keeps the previous configuration. Messages name the flags of 'leased gateway'.
+//
+// The Go API of this package may change in any release.
 package gatewayserver
 
 import (

@@ -17,4 +17,6 @@
 // The package has both sides of the protocol. Table is the replicated state, which the ledger owns.
 // Pool and Demand are a limiter's state, which lease.Holder owns. Everything is pure: callers pass
 // the time, and provide the locking.
+//
+// The Go API of this package may change in any release.
 package parts

@@ -5,6 +5,8 @@
 // Start opens listeners, telemetry, the node, the client and the servers, in this order. Shutdown
 // releases them in reverse order, so in-flight requests can still use the client, and the client
 // can still return its unused credits to the node.
+//
+// The Go API of this package may change in any release.
 package daemon
 
 import (

@@ -1,5 +1,7 @@
 // Package offlinebackup creates a backup from a node's data directory. It is separate from package
 // node because it links the admin client.
+//
+// The Go API of this package may change in any release.
 package offlinebackup
 
 import (

@@ -13,4 +13,6 @@
 // The files read_*.go derive the facts from traces of format 1, which all releases write.
 // exemptions.go asks for evidence where a client claims that the bound does not apply. The rest
 // selects files and writes the report. spec/trace-invariants.md says what the checker trusts.
+//
+// The Go API of this package may change in any release.
 package twin

@@ -1,5 +1,7 @@
 // Package hostclock reads the host's monotonic clock. Unlike Go's, its readings are comparable
 // between the processes of one boot, and it runs while the host is suspended.
+//
+// The Go API of this package may change in any release.
 package hostclock
 
 import (

@@ -5,6 +5,8 @@
 // amount and list length is within its bounds afterwards. An error names the field and its value.
 // The sender of a request is told that error; the reader of a bad answer has an unknown outcome
 // and sends the request again.
+//
+// The Go API of this package may change in any release.
 package wire
 
 import (

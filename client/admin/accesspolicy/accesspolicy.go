@@ -1,5 +1,7 @@
 // Package accesspolicy computes the access policy that results from applying access files to a
 // cluster's policy. It makes no request.
+//
+// The Go API of this package may change in any release.
 package accesspolicy
 
 import (

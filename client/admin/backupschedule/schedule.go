@@ -4,6 +4,8 @@
 // The directory is the schedule's only state, so a restart neither repeats nor delays a backup.
 // Only backups of the same cluster are deleted, and never its newest intact one: an empty cluster
 // that replaces a lost one cannot displace the backups that must restore it.
+//
+// The Go API of this package may change in any release.
 package backupschedule
 
 import (

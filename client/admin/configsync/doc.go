@@ -18,4 +18,6 @@
 //   - A Syncer deletes only budgets that no running agent claims and that have no children and no
 //     settings of others. Its fleet has created them, or they are unused rules of its Envoy domains
 //     in a full cluster.
+//
+// The Go API of this package may change in any release.
 package configsync

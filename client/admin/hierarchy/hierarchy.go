@@ -4,6 +4,8 @@
 // most budget.MaxLevels entries. Each level is a separate read, so the result is not a snapshot.
 //
 // The keyed limiter, the admission service, the gateway and "leased budget get" call it.
+//
+// The Go API of this package may change in any release.
 package hierarchy
 
 import (

@@ -8,6 +8,8 @@
 //   - Evidence is optional: a read that fails counts as an unknown key, and ends further reads.
 //
 // Package budgetcmd calls it, and the agent checks the keys of its files with it.
+//
+// The Go API of this package may change in any release.
 package keylookup
 
 import (

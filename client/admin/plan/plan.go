@@ -4,6 +4,8 @@
 // The package keeps no state outside a Plan. The budget commands prepare a Plan, print it and apply
 // it. The agent and the gateway do so through package configsync. Package ownership decides what
 // becomes of each setting.
+//
+// The Go API of this package may change in any release.
 package plan
 
 import (

@@ -1,5 +1,7 @@
 // Package summary reads a budget's shadow series from the usage history, and builds the report of
 // "leased shadow". Its memory grows with the number of keys.
+//
+// The Go API of this package may change in any release.
 package summary
 
 import (

@@ -1,5 +1,7 @@
 // Package admissiontest is the conformance suite for front ends of the admission service. It runs
 // three instances of a front end against one in-memory cluster, in virtual time.
+//
+// The Go API of this package may change in any release.
 package admissiontest
 
 import (

@@ -7,6 +7,8 @@
 // use for Config.MaxPolicyAge; after that, every caller but Self gets ErrUnverified. So do the
 // callers of a service that starts during an outage, if it requires tokens or its client has
 // credentials.
+//
+// The Go API of this package may change in any release.
 package authz
 
 import (

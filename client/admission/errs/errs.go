@@ -1,5 +1,7 @@
 // Package errs has the errors that the admission service and its authorizer share. Each matches an
 // error of package client, from which admission.Classify derives the outcome.
+//
+// The Go API of this package may change in any release.
 package errs
 
 import (

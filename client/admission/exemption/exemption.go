@@ -5,6 +5,8 @@
 // writes it: a request whose path or address is open to interpretation is limited. Keys are
 // normalised for the same reason, so the two must not share their form of a path. /api/../health
 // has the key of /health, but an application may route it to /api.
+//
+// The Go API of this package may change in any release.
 package exemption
 
 import (

@@ -1,4 +1,6 @@
 // Package grpcapi has what the gRPC front ends share: the caller's identity and the status codes.
+//
+// The Go API of this package may change in any release.
 package grpcapi
 
 import (

@@ -7,6 +7,8 @@
 //
 // A Gate owns the count of requests in flight, and at most its limit of them can block. Package
 // agent has one Gate for all listeners. Package admission calls Shed and IsNonBlocking.
+//
+// The Go API of this package may change in any release.
 package overload
 
 import (

@@ -1,5 +1,7 @@
 // Package ratelimithttp writes decisions as HTTP responses: the status, the RateLimit headers of
 // draft-ietf-httpapi-ratelimit-headers, and problem details (RFC 9457). All HTTP front ends use it.
+//
+// The Go API of this package may change in any release.
 package ratelimithttp
 
 import (

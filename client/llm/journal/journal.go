@@ -1,6 +1,8 @@
 // Package journal keeps spend on disk while the cluster is unavailable, so that it survives the end
 // of the process. The next process that opens the file reports it. While the cluster responds,
 // nothing is written.
+//
+// The Go API of this package may change in any release.
 package journal
 
 import (

@@ -18,4 +18,6 @@
 //   - An admitted request is settled or cancelled exactly once, however its response ends.
 //   - An estimate alone never rejects a request. It is reduced to the limit, and usage beyond the
 //     reservation becomes debt.
+//
+// The Go API of this package may change in any release.
 package metering

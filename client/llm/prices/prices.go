@@ -1,5 +1,7 @@
 // Package prices converts the usage of LLM requests to money, from a price file. All arithmetic is
 // in integers. docs/reference/llm-prices.md describes the file.
+//
+// The Go API of this package may change in any release.
 package prices
 
 import (

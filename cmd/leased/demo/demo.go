@@ -1,6 +1,8 @@
 // Package demo runs a cluster and a fleet of limiters in one process, and measures three phases:
 // local decisions under normal load, the limit under overload while the fleet grows, and a
 // failover. It then checks the recorded trace against the specification.
+//
+// The Go API of this package may change in any release.
 package demo
 
 import (

@@ -33,4 +33,6 @@
 //     TLC's, and says so.
 //
 // The names of configurations, actions and invariants are those of the .cfg files and modules.
+//
+// The Go API of this package may change in any release.
 package explore

@@ -5,6 +5,8 @@
 // the leaders and the outages. It has no part in the verdict.
 //
 // The page has no script and loads nothing. Charts are inline SVG.
+//
+// The Go API of this package may change in any release.
 package timeline
 
 import (

@@ -3,6 +3,8 @@
 // Each client's Reporter sends that time to the leader's Table, which counts it down until the next
 // report. This is soft state: it affects no decision, is not in the Raft log, and is rebuilt at a
 // new leader by the periodic reports.
+//
+// The Go API of this package may change in any release.
 package autonomy
 
 import (

@@ -4,6 +4,8 @@
 //
 // Invariant: while an answer is Complete, Held has every queried claim of every agent that has
 // reported at least once per TTL to this node, or has tried to.
+//
+// The Go API of this package may change in any release.
 package claims
 
 import (

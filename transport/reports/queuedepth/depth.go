@@ -3,6 +3,8 @@
 // Each client's Tracker reports its waiting calls to the leader's Table. This is soft state: it
 // affects no decision, is not in the Raft log, expires after TTL, and is rebuilt at a new leader by
 // the periodic reports.
+//
+// The Go API of this package may change in any release.
 package queuedepth
 
 import (

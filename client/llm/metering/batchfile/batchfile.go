@@ -1,5 +1,7 @@
 // Package batchfile parses the requests and the results of OpenAI's and Anthropic's batch jobs. It
 // reads them as a stream, holds one item in memory at a time, and has no state.
+//
+// The Go API of this package may change in any release.
 package batchfile
 
 import (

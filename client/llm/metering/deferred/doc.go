@@ -12,4 +12,6 @@
 //     ID, so work is charged once, regardless of which process sees it end and how often.
 //   - The derivation of these IDs never changes, because gateways of different releases share them.
 //   - The number of polling goroutines and the lifetime of each are bounded.
+//
+// The Go API of this package may change in any release.
 package deferred

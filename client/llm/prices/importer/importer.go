@@ -1,4 +1,6 @@
 // Package importer converts the public price lists of LiteLLM and models.dev to a price file.
+//
+// The Go API of this package may change in any release.
 package importer
 
 import (
