@@ -230,12 +230,13 @@ func TestCommandsNameAStandaloneProcess(t *testing.T) {
 	other.Stop(t) // the commands now have an endpoint without a node
 	want := func(hint string) {
 		t.Helper()
-		leased(t, "", "status").WantError(t, cli.ExitUnavailable, "the request to .*\nleased: "+hint)
+		leased(t, "", "budget", "list", "--timeout", "200ms").WantError(t, cli.ExitUnavailable,
+			`the request to .*\nleased: check that a majority .*`+hint)
 	}
-	want("for the standalone gateway in leased-gateway, pass --endpoints " + g.Addrs[0])
+	want("\nleased: for the standalone gateway in leased-gateway, pass --endpoints " + g.Addrs[0])
 	g.Stop(t)
-	want("for the standalone agent in leased-agent, pass --endpoints " + a.Addrs[1])
+	want("\nleased: for the standalone agent in leased-agent, pass --endpoints " + a.Addrs[1])
 	a.Stop(t)
 	cli.PublishAddress(cli.AgentDataDir, a.Addrs[1]) // as a killed agent leaves it
-	want("check that a majority [^\n]*")
+	want("")
 }
