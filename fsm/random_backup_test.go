@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -121,11 +122,21 @@ func compareAccess(source, restored *fsm.State) {
 	mustEqual("object owners", was, is)
 }
 
+// comparableKeys returns the accounts that have the same settings in both states. A restore skips
+// ambiguous overrides, which also changes the accounts that inherit them from a name.
+func comparableKeys(source *fsm.State, b budget.Budget) []string {
+	ambiguous := len(ambiguousOverrides(source)) > 0
+	return slices.DeleteFunc(accountKeys(b, allCallerNames), func(key string) bool {
+		_, inherited := source.EffectiveSettings(b.Name, key, source.T())
+		return ambiguous && len(inherited) > 0
+	})
+}
+
 // compareBudgets compares the definitions, and the settings, limits and usage of each key.
 func compareBudgets(source, restored *fsm.State) {
 	mustEqual("budgets", source.BudgetNames(), restored.BudgetNames())
 	for _, b := range source.Budgets(source.T()) {
-		for _, key := range accountKeys(b.Budget, allCallerNames) {
+		for _, key := range comparableKeys(source, b.Budget) {
 			was, _ := source.Budget(b.Budget.Name, key)
 			is, _ := restored.Budget(b.Budget.Name, key)
 			what := fmt.Sprintf("budget %q key %q", b.Budget.Name, key)

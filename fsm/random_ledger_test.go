@@ -85,7 +85,7 @@ func (w *world) loadBalances() {
 // compareLedgers reads both states as their users do, and not through the export.
 func compareLedgers(source, restored *fsm.State) {
 	for _, b := range source.Budgets(source.T()) {
-		for _, key := range accountKeys(b.Budget, allCallerNames) {
+		for _, key := range comparableKeys(source, b.Budget) {
 			compareBalances(source, restored, b.Budget, key)
 		}
 	}

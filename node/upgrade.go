@@ -231,7 +231,9 @@ func tooOld(answers []allowedVersion) error {
 func (u *upgrader) allowedBy(
 	answers []allowedVersion, needsAll bool,
 ) (version fsm.Version, why error) {
-	if err := tooOld(answers); err != nil {
+	// In a cluster that serves, such an answer is from a member of 0.5.0 that holds the upgrade, and
+	// is still replaying its log.
+	if err := tooOld(answers); err != nil && !u.n.rules().CanServe() {
 		return 0, err
 	}
 	version = u.n.latestRules()
