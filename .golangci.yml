@@ -161,10 +161,6 @@ linters:
       # Tests start short-lived processes and listeners whose life is the test's.
       - path: _test\.go$
         linters: [noctx, bodyclose, containedctx]
-      # These tests call the deprecated names on purpose.
-      - path: ^test/compat/deprecated/
-        linters: [staticcheck]
-        text: SA1019
       # An address or a directive cannot be wrapped.
       - linters: [lll]
         source: (https?://|^//go:)
