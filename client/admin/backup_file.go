@@ -14,13 +14,11 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/internal/textfile"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -218,15 +216,10 @@ func sameFields(a, b []byte) bool {
 // plainText returns a file as UTF-8 without a byte-order mark: shells and editors may have saved it
 // as UTF-16, or with one.
 func plainText(data []byte) ([]byte, error) {
-	switch {
-	case bytes.HasPrefix(data, []byte("\x1f\x8b")), bytes.HasPrefix(data, []byte("\x28\xb5\x2f\xfd")):
+	if kind := textfile.Detect(data); kind == textfile.Gzip || kind == textfile.Zstd {
 		return nil, errors.New("the file is compressed: decompress it first")
-	case bytes.HasPrefix(data, []byte("\xff\xfe")), bytes.HasPrefix(data, []byte("\xfe\xff")),
-		bytes.HasPrefix(data, []byte("\xef\xbb\xbf")):
-		text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
-		return text, err
 	}
-	return data, nil
+	return textfile.Decode(data), nil
 }
 
 // supportedHeader matches the beginning of a file as Encode writes it.

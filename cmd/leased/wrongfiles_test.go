@@ -23,11 +23,14 @@ import (
 	"github.com/leased-io/leased/test/testcluster"
 )
 
+// The memory of the whole process, in KiB.
 const (
-	// wrongFileMemory is what refusing a wrong file may take, in KiB, of the process as a whole. What
-	// it may reserve is more by what Go takes at once.
+	// wrongFileMemory is what rejecting a wrong file may take.
 	wrongFileMemory = 200 << 10
-	wrongFileData   = wrongFileMemory + 64<<10
+	// bracketsMemory applies to YAML within the limits, of which the library keeps all tokens.
+	bracketsMemory = 1200 << 10
+	// reservedMemory is what Go may reserve beyond that.
+	reservedMemory = 64 << 10
 )
 
 // asLeased makes the tests' binary the command itself.
@@ -58,14 +61,14 @@ const hugeFile = 4 << 30
 // wrongFile is an input of a command: a prefix, a text repeated up to a size, and a suffix.
 type wrongFile struct {
 	command, name string
-	size          int64
+	size, memory  int64
 	parts         [3]string
 }
 
 func wrongFiles() (all []wrongFile) {
 	add := func(command string, size int64, shapes map[string][3]string) {
 		for _, name := range slices.Sorted(maps.Keys(shapes)) {
-			all = append(all, wrongFile{command, name, size, shapes[name]})
+			all = append(all, wrongFile{command, name, size, wrongFileMemory, shapes[name]})
 		}
 	}
 	for _, line := range []string{
@@ -92,11 +95,14 @@ func wrongFiles() (all []wrongFile) {
 		"comments":         {"budgets:\n", "#\n", ""},
 		"a text":           {`budgets: "`, "x", ""},
 		"one twice":        {"budgets:\n", "- " + aBudget + "\n", ""},
-		"one twice, JSON":  {"budgets:\n  [", aBudget + ",\n", "]"},
 		"joined":           {"budgets: [", "{name:a, limits: [{metric: m, amount:1, per:1m}]},", "]"},
 	}
 	add("budget apply -f", budgetfile.MaxFileBytes, budgets)
 	add("budget apply -f", budgetfile.MaxFileBytes/8, budgets)
+	inBrackets := [3]string{"budgets:\n  [", aBudget + ",\n", "]"}
+	all = append(all,
+		wrongFile{"budget apply -f", "brackets", budgetfile.MaxFileBytes, wrongFileMemory, inBrackets},
+		wrongFile{"budget apply -f", "brackets", 1 << 20, bracketsMemory, inBrackets})
 
 	add("access apply -f", accessfile.MaxBytes, map[string][3]string{
 		"dashes of clients": {"clients:\n  ", "- ", "x\n"},
@@ -153,7 +159,7 @@ func (f wrongFile) write(t *testing.T) (path string) {
 func (f wrongFile) reject(t *testing.T, path string) time.Duration {
 	t.Helper()
 	args := append([]string{"-c", fmt.Sprintf(`ulimit -s 1024 && ulimit -d %d && exec "$0" "$@"`,
-		wrongFileData), os.Args[0]}, append(strings.Fields(f.command), path)...)
+		f.memory+reservedMemory), os.Args[0]}, append(strings.Fields(f.command), path)...)
 	cmd := exec.CommandContext(t.Context(), "sh", args...)
 	cmd.Env = append(os.Environ(), asLeased+"=1", cli.EndpointsEnv+"="+testcluster.ReserveAddress(t),
 		"GOGC=", "GOMEMLIMIT=") // the bound is for the default garbage collector settings
@@ -165,7 +171,7 @@ func (f wrongFile) reject(t *testing.T, path string) time.Duration {
 	}
 	text := strings.ReplaceAll(string(out), path, "") // each problem's line repeats the path
 	if code := cmd.ProcessState.ExitCode(); code != int(cli.ExitUsage) || len(text) > 3000 ||
-		usage.Maxrss > max(wrongFileMemory, own.Maxrss) {
+		usage.Maxrss > max(f.memory, own.Maxrss) {
 		t.Errorf("%s, %s: exit code %d after %d KiB: %.500s", f.command, f.name, code, usage.Maxrss, out)
 	}
 	return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()

@@ -9,9 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"github.com/leased-io/leased/internal/textfile"
 )
 
@@ -83,6 +80,5 @@ func readSecretFile(name string, stdin io.Reader) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
-	return string(text), err
+	return string(textfile.Decode(data)), nil
 }

@@ -99,7 +99,7 @@ func TestManyInlineKeys(t *testing.T) {
 		slices.ContainsFunc(parsed.Keys["a"], budget.KeySettings.Empty) {
 		t.Errorf("4,000 keys: %v", err)
 	}
-	if _, err := parseKeyed(keys(30_000)); !strings.Contains(fmt.Sprint(err), "keys_file") {
-		t.Errorf("30,000 keys: got %v, want a hint at keys_file", err)
+	if _, err := parseKeyed(keys(60_000)); !strings.Contains(fmt.Sprint(err), "keys_file") {
+		t.Errorf("60,000 keys: got %v, want a hint at keys_file", err)
 	}
 }

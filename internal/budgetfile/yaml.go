@@ -68,7 +68,7 @@ type File struct {
 //	history: {hours: 48, days: 62, keys: 100_000}
 //
 // Parse returns the budgets in canonical form, in file order. Multiple YAML documents in one file
-// are treated as one. The file may be UTF-8 or UTF-16, with or without a byte-order mark.
+// are treated as one. The file may be UTF-8, or UTF-16 with a byte-order mark.
 //
 // Parse is strict, so that a typo cannot become a policy. It rejects unknown and duplicate fields,
 // duplicate names, aliases, tags, a file without budgets, and ambiguous numbers and periods (see

@@ -36,21 +36,20 @@ func TestFormsOfAFile(t *testing.T) {
 	}
 	change := func(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(plain) }
 	for name, file := range map[string]string{
-		"UTF-8 with a mark":     "\ufeff" + plain,
-		"UTF-16 of PowerShell":  utf16(unicode.LittleEndian, unicode.UseBOM),
-		"UTF-16, big-endian":    utf16(unicode.BigEndian, unicode.UseBOM),
-		"UTF-16 without a mark": utf16(unicode.LittleEndian, unicode.IgnoreBOM),
-		"Windows lines":         change("\n", "\r\n"),
-		"old Mac lines":         change("\n", "\r"),
-		"no last line end":      strings.TrimSpace(plain),
-		"blank lines":           change("\n", "\n\n  \n"),
-		"blanks at line ends":   change("\n", "  \t\n"),
-		"comments":              "# ours\n" + change("\n", " # this\n"),
-		"a comment of Windows":  "# caf\xe9\n" + plain,
-		"version":               "%YAML 1.2\n---\n" + plain,
-		"version 1.1":           "%YAML 1.1 # old\r\n---\r\n" + plain,
-		"empty documents":       "---\n---\n\n---\n# none\n---\n" + plain + "---\n...\n---\n",
-		"null documents":        "null\n---\n~\n---\n" + plain,
+		"UTF-8 with a mark":    "\ufeff" + plain,
+		"UTF-16 of PowerShell": utf16(unicode.LittleEndian, unicode.UseBOM),
+		"UTF-16, big-endian":   utf16(unicode.BigEndian, unicode.UseBOM),
+		"Windows lines":        change("\n", "\r\n"),
+		"old Mac lines":        change("\n", "\r"),
+		"no last line end":     strings.TrimSpace(plain),
+		"blank lines":          change("\n", "\n\n  \n"),
+		"blanks at line ends":  change("\n", "  \t\n"),
+		"comments":             "# ours\n" + change("\n", " # this\n"),
+		"a comment of Windows": "# caf\xe9\n" + plain,
+		"version":              "%YAML 1.2\n---\n" + plain,
+		"version 1.1":          "%YAML 1.1 # old\r\n---\r\n" + plain,
+		"empty documents":      "---\n---\n\n---\n# none\n---\n" + plain + "---\n...\n---\n",
+		"null documents":       "null\n---\n~\n---\n" + plain,
 		"wider": change("  - n", "    -   n", "    l", "        l", "      -",
 			"          -"),
 		"not indented lists":      change("\n  ", "\n"),
@@ -94,6 +93,10 @@ func TestCauses(t *testing.T) {
 			"in YAML: use #": "// ours\n{\"budgets\": []}",
 		`4:18: “ is a typographic quote: use " or '`:              change("requests", "“requests”"),
 		"5:34: 30,000: the comma ends the value here: use 30_000": change("30_000", "30,000"),
+
+		"the file is binary, or UTF-16 without a byte-order mark: save it as UTF-8": "b\x00u\x00",
+		"1:13: budgets: 5 is not allowed; use a list, such as [{name: api, limits: " +
+			"[...]}]": `{"budgets": 5}`,
 
 		"the file is compressed: decompress it first": "\x1f\x8b\b\x00",
 

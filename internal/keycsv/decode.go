@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"regexp"
 	"unicode/utf8"
 
@@ -30,7 +29,7 @@ var (
 type decoder struct {
 	file  io.LimitedReader
 	lines *bufio.Scanner
-	utf16 bool
+	utf16 bool // U+FFFD then stands for invalid input
 
 	line       int  // the number of lines so far
 	multibyte  bool // some line has a UTF-8 sequence for a non-ASCII character
@@ -45,7 +44,7 @@ type decoder struct {
 	errLine int   // 0: err concerns the file as a whole
 }
 
-// newDecoder detects the file's type and encoding from its first bytes.
+// newDecoder detects the file's type from its first bytes.
 func newDecoder(file io.Reader) *decoder {
 	d := &decoder{file: io.LimitedReader{R: file, N: MaxFileBytes + 1}}
 	buffered := bufio.NewReaderSize(&d.file, 64<<10)
@@ -53,8 +52,6 @@ func newDecoder(file io.Reader) *decoder {
 	switch kind := textfile.Detect(head); {
 	case err != nil && !errors.Is(err, io.EOF):
 		d.err = err
-	case sizeOf(file) > MaxFileBytes:
-		d.err = errTooLarge
 	case kind == textfile.Workbook:
 		d.err = errors.New("the file is a workbook or a ZIP archive: save the sheet as CSV")
 	case kind == textfile.Parquet:
@@ -62,21 +59,11 @@ func newDecoder(file io.Reader) *decoder {
 	case kind != textfile.Text:
 		d.err = errors.New("the file is compressed: decompress it first")
 	}
-	text, utf16 := textfile.FromUTF16(buffered, head)
-	d.lines, d.utf16 = bufio.NewScanner(text), utf16
+	d.utf16 = len(head) > 0 && head[0] >= 0xfe
+	d.lines = bufio.NewScanner(textfile.NewReader(buffered))
 	d.lines.Buffer(nil, maxRowBytes)
 	d.lines.Split(textfile.ScanLines)
 	return d
-}
-
-// sizeOf returns the size of a regular file, and 0 for any other reader.
-func sizeOf(file io.Reader) int64 {
-	if f, ok := file.(fs.File); ok {
-		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-			return info.Size()
-		}
-	}
-	return 0
 }
 
 // next returns the next line without its ending, valid until the next call. It reports false at the
@@ -97,9 +84,6 @@ func (d *decoder) next() (line []byte, ok bool) {
 		d.line++
 		line = d.toUTF8(d.lines.Bytes())
 	}
-	if d.line == 1 {
-		line = bytes.TrimPrefix(line, []byte(textfile.BOM))
-	}
 	if bytes.Contains(line, []byte(`="`)) {
 		line = bareFormula.ReplaceAll(line, []byte(`$1"=""$2"""`))
 	}
@@ -109,18 +93,18 @@ func (d *decoder) next() (line []byte, ok bool) {
 // toUTF8 converts a line, or sets d.err. A line that is not valid UTF-8 is in Windows-1252, unless
 // the file also has UTF-8.
 func (d *decoder) toUTF8(line []byte) []byte {
-	converted := d.utf16
-	if !d.utf16 {
-		d.multibyte = d.multibyte || hasMultibyteUTF8(line)
-		if converted = !utf8.Valid(line); converted {
-			d.legacyLine = cmp.Or(d.legacyLine, d.line)
-			line = textfile.AppendWindows1252(nil, line)
-		}
+	d.multibyte = d.multibyte || hasMultibyteUTF8(line)
+	legacy := !utf8.Valid(line)
+	if legacy {
+		d.legacyLine = cmp.Or(d.legacyLine, d.line)
+		line = textfile.AppendWindows1252(nil, line)
 	}
 	switch {
+	case bytes.IndexByte(line, 0) >= 0:
+		d.err, d.errLine = textfile.ErrNUL, d.line
 	case d.multibyte && d.legacyLine > 0:
 		d.err, d.errLine = errMixed, d.legacyLine
-	case bytes.IndexByte(line, 0) >= 0, converted && bytes.ContainsRune(line, utf8.RuneError):
+	case (legacy || d.utf16) && bytes.ContainsRune(line, utf8.RuneError):
 		d.err, d.errLine = errNotText, d.line
 	}
 	return line
@@ -157,12 +141,13 @@ func (d *decoder) Read(p []byte) (int, error) {
 // hasMultibyteUTF8 reports whether data has a valid UTF-8 sequence for a non-ASCII character. Text
 // in Windows-1252 almost never does.
 func hasMultibyteUTF8(data []byte) bool {
-	for len(data) > 0 {
-		_, size := utf8.DecodeRune(data)
-		if size > 1 {
+	for i, c := range data {
+		if c < utf8.RuneSelf {
+			continue
+		}
+		if _, size := utf8.DecodeRune(data[i:]); size > 1 {
 			return true
 		}
-		data = data[size:]
 	}
 	return false
 }

@@ -5,7 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -61,7 +62,6 @@ func TestVariantsGiveTheSameResult(t *testing.T) {
 		"byte-order mark":    "\ufeff" + plain,
 		"UTF-16LE":           utf16(unicode.LittleEndian, unicode.UseBOM),
 		"UTF-16BE":           utf16(unicode.BigEndian, unicode.UseBOM),
-		"UTF-16 unmarked":    utf16(unicode.LittleEndian, unicode.IgnoreBOM),
 		"Windows-1252":       encode(t, charmap.Windows1252, plain),
 		"CRLF":               with("\n", "\r\n"),
 		"CR":                 with("\n", "\r"),
@@ -132,7 +132,7 @@ func TestBadFilesAreRejectedWithLineAndCause(t *testing.T) {
 		{head + strings.Repeat("k", 257) + ",pro,\n", "3:1: key:"},
 		{"key,blocked\na,maybe\n", `2:2: blocked: "maybe" is not allowed`},
 		{head + "ü,pro,\n\xfc,pro,\n", "4:1: the file mixes UTF-8 with another encoding"},
-		{head + "\x00", "3:1: the file is not UTF-8"},
+		{head + "\x00", "3:1: the file is binary"},
 		{"\xff\xfek\x00e", "1:1: the file is not UTF-8"},
 		{"PK\x03\x04", "k.csv: the file is a workbook"},
 		{head + strings.Repeat("a,gold,\n", 500), "stopped reading after 100 errors"},
@@ -312,6 +312,7 @@ func TestAWrongFileIsRejectedEarly(t *testing.T) {
 		{"", "2026-01-02 GET /index.html 200\n", "1:1: no header row"},
 		{"", strings.Repeat("x", 500_000) + "\n", "1:1: no header row"},
 		{"", "\x00", "1:1: the line is longer than 1 MiB"},
+		{"", "k\x00\n\x00", "1:1: the file is binary, or UTF-16 without a byte-order mark"},
 		{head, "a", "2:1: the line is longer than 1 MiB"},
 		{head + "a,pro\n\n\"b,pro\n", "c,pro\n", "4:1: unclosed or misplaced quote"},
 		{head + "\"", "\n", "2:1: unclosed or misplaced quote"},
@@ -326,19 +327,16 @@ func TestAWrongFileIsRejectedEarly(t *testing.T) {
 	}
 }
 
-// hugeFile is a regular file above the size limit.
-type hugeFile struct {
-	fs.File
-	fs.FileInfo
-}
-
-func (hugeFile) Read(p []byte) (int, error)   { return copy(p, "key,plan\n"), nil }
-func (f hugeFile) Stat() (fs.FileInfo, error) { return f, nil }
-func (hugeFile) Mode() fs.FileMode            { return 0 }
-func (hugeFile) Size() int64                  { return keycsv.MaxFileBytes + 1 }
-
 func TestALargeFileIsRejectedByItsSize(t *testing.T) {
-	_, err := keycsv.ReadFrom(hugeFile{}, tenants, keycsv.Options{})
+	file, err := os.Create(filepath.Join(t.TempDir(), "sparse.csv"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	if err := file.Truncate(keycsv.MaxFileBytes + 1); err != nil {
+		t.Fatal(err)
+	}
+	_, err = keycsv.ReadFrom(file, tenants, keycsv.Options{})
 	if !strings.Contains(fmt.Sprint(err), "larger than 512 MiB") {
 		t.Errorf("got %v", err)
 	}

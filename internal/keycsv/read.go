@@ -59,6 +59,8 @@ type reader struct {
 	keys      []budget.KeySettings
 	seen      map[string]position
 	problems  []*yamlfile.ParseError
+	// add takes a valid row. It returns the line of other settings for the same key, or 0.
+	add func(k budget.KeySettings, line int) (conflictLine int)
 	// long counts the keys that are long numbers, and rounded those of them that end in zeros.
 	long, rounded, firstRoundedLine int
 	// total sums the amounts of all rows so far, and subtotal those since the last summary row.
@@ -68,14 +70,31 @@ type reader struct {
 // position locates a key in reader.keys and in the file.
 type position struct{ index, line int }
 
-// ReadFrom parses the settings of keys of budget b. It holds the keys and one row in memory, and
-// stops early in a file of another kind. The error joins the problems of the file, each a
-// *yamlfile.ParseError whose Column is the number of the cell.
-func ReadFrom(file io.Reader, b budget.Budget, o Options) (File, error) {
+func newReader(b budget.Budget, o Options) *reader {
 	r := &reader{name: o.Name, budget: b, seen: map[string]position{}, total: sums{},
 		subtotal:  sums{},
 		keyColumn: strings.ToLower(cmp.Or(trim(o.KeyColumn), columnKey))}
-	r.read(file)
+	r.add = r.keep
+	return r
+}
+
+// ReadFrom parses the settings of keys of budget b. It stops early in a file of another kind, and
+// holds the keys of a large file in memory only after it has validated all of them. The error joins
+// the problems of the file, each a *yamlfile.ParseError whose Column is the number of the cell.
+func ReadFrom(source io.Reader, b budget.Budget, o Options) (File, error) {
+	file := newRereader(source)
+	defer file.close()
+	if file.size > MaxFileBytes {
+		return File{}, yamlfile.Place{File: o.Name}.Problem(errTooLarge)
+	}
+	r, rows := newReader(b, o), 0
+	r.read(file.fromStart(), func(line int, cells []string) bool {
+		rows++
+		return rows <= maxUncheckedRows && r.readRow(line, cells)
+	})
+	if rows > maxUncheckedRows {
+		r = readLarge(file, b, o)
+	}
 	if len(r.problems) > 0 {
 		return File{}, yamlfile.Join(r.problems)
 	}
@@ -92,7 +111,11 @@ func ReadFrom(file io.Reader, b budget.Budget, o Options) (File, error) {
 	return f, nil
 }
 
-func (r *reader) read(file io.Reader) {
+// rowFunc takes the cells of a row, and reports whether reading continues.
+type rowFunc func(line int, cells []string) bool
+
+// read reads the header, and passes each further row to each.
+func (r *reader) read(file io.Reader, each rowFunc) {
 	if !r.budget.Keyed {
 		r.fail(0, 0, fmt.Errorf("budget %s has no keys: set keyed: true", r.budget.Name))
 		return
@@ -124,7 +147,7 @@ func (r *reader) read(file io.Reader) {
 		}
 	}
 	if len(r.problems) == 0 {
-		r.readRows(text)
+		r.readRows(text, each)
 	}
 	if r.long >= minRounded && r.rounded == r.long {
 		r.fail(r.firstRoundedLine, h.key, fmt.Errorf("all %d keys with more than %d digits end in "+
@@ -142,7 +165,7 @@ func (r *reader) isData(cells []string) bool {
 }
 
 // readRows reads the text after the header.
-func (r *reader) readRows(text *decoder) {
+func (r *reader) readRows(text *decoder, each rowFunc) {
 	in := newCSVReader(text, r.header.separator)
 	in.ReuseRecord = true
 	for {
@@ -159,20 +182,34 @@ func (r *reader) readRows(text *decoder) {
 				`cell in quotes, and write "" for a quote inside it`))
 			return
 		}
-		line := text.rowLine
-		r.readRow(line, cells)
-		switch {
-		case len(r.problems) >= maxProblems:
-			r.fail(line, 0, fmt.Errorf("stopped reading after %d errors", len(r.problems)))
-			return
-		case len(r.keys) > MaxKeys:
-			r.fail(line, 0, fmt.Errorf("the file has more than %d keys", MaxKeys))
+		if !each(text.rowLine, cells) {
 			return
 		}
 	}
 }
 
-func (r *reader) readRow(line int, cells []string) {
+// readRow is the rowFunc that validates a row and adds it.
+func (r *reader) readRow(line int, cells []string) bool {
+	r.parseRow(line, cells)
+	switch {
+	case len(r.problems) >= maxProblems:
+		r.fail(line, 0, fmt.Errorf("stopped reading after %d errors", len(r.problems)))
+		return false
+	case len(r.keys) > MaxKeys: // the file has grown since its keys were counted
+		r.fail(0, 0, errTooManyKeys)
+		return false
+	}
+	return true
+}
+
+// isHeader reports whether a row repeats the header, as the start of an appended file does.
+func (r *reader) isHeader(cells []string) bool {
+	h := r.header
+	return h.key < len(cells) && strings.EqualFold(trim(cells[h.key]), r.keyColumn) &&
+		slices.Equal(normalize(cells), h.cells)
+}
+
+func (r *reader) parseRow(line int, cells []string) {
 	h, before := r.header, len(r.problems)
 	used := len(cells)
 	for used > 0 && trim(cells[used-1]) == "" {
@@ -185,10 +222,8 @@ func (r *reader) readRow(line int, cells []string) {
 		return "" // Excel omits the separators of empty cells at the end of some rows
 	}
 	switch {
-	case used == 0:
+	case used == 0, r.isHeader(cells):
 		return
-	case strings.EqualFold(trim(cell(h.key)), r.keyColumn) && slices.Equal(normalize(cells), h.cells):
-		return // the header of an appended file
 	case used > len(h.cells) || len(cells) == 1:
 		r.fail(line, used-1, fmt.Errorf("the header has %d cells and this row has %d: separate cells "+
 			"with %q, and quote a cell that contains it", len(h.cells), used, h.separator))
@@ -217,15 +252,22 @@ func (r *reader) readRow(line int, cells []string) {
 	}
 	r.total.add(k)
 	r.subtotal.add(k)
-	k = k.Canonical(r.budget)
+	if other := r.add(k.Canonical(r.budget), line); other != 0 {
+		r.fail(line, h.key, &budget.FieldError{Field: r.keyColumn, Value: budget.Quote(k.Key),
+			Allowed: fmt.Sprintf("line %d has different settings for the same key", other)})
+	}
+}
+
+// keep appends a new key to r.keys. It is the default of r.add.
+func (r *reader) keep(k budget.KeySettings, line int) (conflictLine int) {
 	switch first, repeated := r.seen[k.Key]; {
 	case !repeated:
 		r.seen[k.Key] = position{len(r.keys), line}
 		r.keys = append(r.keys, k)
 	case !k.Equal(r.keys[first.index]):
-		r.fail(line, h.key, &budget.FieldError{Field: r.keyColumn, Value: budget.Quote(k.Key),
-			Allowed: fmt.Sprintf("line %d has different settings for the same key", first.line)})
+		return first.line
 	}
+	return 0
 }
 
 const keepAsText = "format the column as text and fill it again from the source, or put an " +

@@ -4,17 +4,21 @@ package textfile
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
 	"io"
+	"os"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // BOM is the byte-order mark in UTF-8.
 const BOM = "\xef\xbb\xbf"
 
-// MagicBytes is how much of a file Detect and FromUTF16 need.
+// MagicBytes is how much of a file Detect needs.
 const MagicBytes = 8
 
 // Type is the type of a file.
@@ -51,20 +55,40 @@ func Detect(head []byte) Type {
 	return Text
 }
 
-// FromUTF16 converts file to UTF-8 if its first bytes, head, show that it is in UTF-16, with or
-// without a byte-order mark. Otherwise it returns file and false.
-func FromUTF16(file io.Reader, head []byte) (text io.Reader, converted bool) {
-	order := unicode.LittleEndian
-	switch {
-	case len(head) < 2:
-		return file, false
-	case head[0] == 0xff && head[1] == 0xfe, head[0] != 0 && head[1] == 0:
-	case head[0] == 0xfe && head[1] == 0xff, head[0] == 0 && head[1] != 0:
-		order = unicode.BigEndian
-	default:
-		return file, false
+// ErrNUL is the error for a text file that contains the byte 0.
+var ErrNUL = errors.New("the file is binary, or UTF-16 without a byte-order mark: save it as UTF-8")
+
+// NewReader returns a reader that removes a leading byte-order mark, and converts to UTF-8 if the
+// mark is that of UTF-16. It does not change a file without a mark.
+func NewReader(file io.Reader) io.Reader {
+	return transform.NewReader(file, unicode.BOMOverride(transform.Nop))
+}
+
+// Decode is like NewReader for a file in memory. The result may share memory with data.
+func Decode(data []byte) []byte {
+	if len(data) == 0 || data[0] < utf8.RuneSelf {
+		return data // without a copy, because a backup can be large
 	}
-	return unicode.UTF16(order, unicode.UseBOM).NewDecoder().Reader(file), true
+	// The decoders replace invalid input, and never fail.
+	text, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	return text
+}
+
+// ReadFile reads and decodes a file. It stops with an error after maxBytes.
+func ReadFile(path string, maxBytes int) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	data, err := io.ReadAll(io.LimitReader(file, int64(maxBytes)+1))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(data) > maxBytes:
+		return nil, fmt.Errorf("%s: has more than %d bytes", path, maxBytes)
+	}
+	return Decode(data), nil
 }
 
 // AppendWindows1252 converts text from Windows-1252 to UTF-8, and appends it to dst.

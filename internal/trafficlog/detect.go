@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+
+	"github.com/leased-io/leased/internal/textfile"
 )
 
 const formatHint = "want the access log of a web server or load balancer, JSON objects, or CSV " +
@@ -97,7 +99,7 @@ func detect(in *input, o Options) (layout, error) {
 	}
 	switch {
 	case bytes.IndexByte(in.sample, 0) >= 0 && len(timeFields(l.Fields, o.TimeField)) == 0:
-		return l, errors.New("the file is not UTF-8, UTF-16 or Windows-1252 text")
+		return l, textfile.ErrNUL
 	case !ok:
 		return l, &HintError{fmt.Sprintf("unknown log format, or no header row (%s)", c.first),
 			formatHint}

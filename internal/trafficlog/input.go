@@ -93,7 +93,7 @@ func (in *input) decode() error {
 		}
 		switch textfile.Detect(head) {
 		case textfile.Text:
-			in.rest, _ = textfile.FromUTF16(buffered, head)
+			in.rest = textfile.NewReader(buffered)
 			return nil
 		case textfile.Gzip:
 			in.rest, err = gzip.NewReader(buffered)

@@ -126,7 +126,7 @@ func variants() map[string]string {
 		all[name+" UTF-16LE"] = must(
 			unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(text))
 		all[name+" UTF-16BE"] = must(
-			unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM).NewEncoder().String(text))
+			unicode.UTF16(unicode.BigEndian, unicode.UseBOM).NewEncoder().String(text))
 		all[name+" gzip members"] = gzipped(text[:20]) + gzipped(text[20:])
 		all[name+" zstd"] = string(encoder.EncodeAll([]byte(text), nil))
 	}
@@ -184,9 +184,9 @@ func TestErrorsNameTheCause(t *testing.T) {
 		{text: "[]", want: "no requests"},
 		{text: row0 + row1, want: "no header row"},
 		{text: "some \x1b[2J words\n", want: "(some \ufffd[2J words)"},
-		{text: "\x7fELF\x00\x00,a", want: "not UTF-8"},
+		{text: "\x7fELF\x00\x00,a", want: "without a byte-order mark"},
 		{text: "\xfd7zXZ\x00", want: "xz -d"},
-		{text: "\x00\x00\x00", want: "not UTF-8"},
+		{text: "\x00\x00\x00", want: "without a byte-order mark"},
 		{text: "PK\x03\x04", want: "ZIP archive"},
 		{text: gzipped(strings.Repeat("\x00", 257) + "ustar"), want: "tar archive"},
 		{text: gzipped(table)[:14], want: "truncated"},

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -29,6 +30,9 @@ func (r *Reader) onlyDocument(body *yaml.Node) {
 	r.item(body, "")
 }
 
+// maxForeignDepth bounds the nesting in the formats of other programs, which state no bound.
+const maxForeignDepth = 1000
+
 // Unmarshal reads a file in the format of another program into out, as yaml.Unmarshal does, so it
 // accepts anchors and tags. Encodings, bounds and error messages are those of a Reader.
 func (f *Form) Unmarshal(name string, data []byte, out any) error {
@@ -38,11 +42,11 @@ func (f *Form) Unmarshal(name string, data []byte, out any) error {
 	if problem != nil {
 		return problem
 	}
-	if err := r.scan(data).run(); err != nil {
-		return r.at(0, 0).Problem(err)
-	}
-	err := yaml.Unmarshal(data, out)
+	loader, err := newLoader(data, maxForeignDepth, yaml.WithV3Defaults())
 	if err == nil {
+		err = loader.Load(out)
+	}
+	if err == nil || errors.Is(err, io.EOF) {
 		return nil
 	}
 	if cause := f.FirstCause(name, data); cause != nil {

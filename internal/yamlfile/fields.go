@@ -45,7 +45,7 @@ func (r *Reader) Mapping(n *yaml.Node, path string, known ...string) (Fields, bo
 		r.Refuse(f.Pos, path, Shown(n), "a mapping of "+strings.Join(known, ", "))
 		return f, false
 	}
-	for i := 0; i+1 < len(n.Content); i += 2 {
+	for i := 0; i+1 < len(n.Content) && !r.hasTooManyProblems(); i += 2 {
 		key, value := n.Content[i], n.Content[i+1]
 		if !Is(key, yaml.ScalarNode) || !slices.Contains(known, key.Value) {
 			r.unknownField(f, key, known)
@@ -191,8 +191,8 @@ func (r *Reader) Advise(pos Place, problem FieldError, advice string) {
 
 // at returns a place in the file that is being read.
 func (r *Reader) at(line, column int) Place {
-	if r.piece.line > 0 && line > 0 {
-		line, column = r.piece.inFile(line, column)
+	if line == 1 {
+		column = max(1, column-r.prefixLen)
 	}
 	return Place{r.file, line, column}
 }

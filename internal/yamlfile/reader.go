@@ -2,7 +2,7 @@
 // such as the budgets, or one document with any fields (document.go). However an editor, a shell or
 // a program has saved a file, it is read as it was meant, or refused with the place and the cause.
 //
-// reader.go takes a file apart, scan.go bounds it before the YAML library sees it, text.go knows
+// reader.go takes a file apart, bounds.go limits what the YAML library reads, text.go knows
 // encodings, fields.go reads single fields, and causes.go finds what is behind a problem.
 package yamlfile
 
@@ -17,14 +17,10 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
-	"go.yaml.in/yaml/v4/plugin/loaderlimits"
 )
 
-// Bounds of a file, beside its size. They are checked while it is read.
 const (
-	// maxDepth is how deep lists and mappings may lie in one another. A budget file needs six levels.
-	maxDepth = 16
-	// maxProblems is after how many problems no further piece of a file is read.
+	// maxProblems is the number of problems after which no further item is read.
 	maxProblems = 1000
 	// surelyLarge is the size from which on a file is read only if the name of its list is in it. In a
 	// smaller one it may be misspelt.
@@ -36,21 +32,20 @@ type Reader struct {
 	*Form
 	// Problems are all that were found so far.
 	Problems []*ParseError
-	// PieceTokens is from how many tokens on a piece of a file ends with its item.
-	PieceTokens int
 
 	item  func(n *yaml.Node, path string)
 	again func() *Reader
 	file  string // the name of the one that is being read
 	seen  int    // the number of its items so far, good or not
 	most  int    // after how many problems reading ends
-	piece cut    // the piece of the file that is being read
+	// prefixLen is the length of what the library reads before the first line of the file.
+	prefixLen int
 }
 
 // NewReader returns a reader that calls item for each item, with its path in the file, such as
 // "budgets[2]". again returns another such reader, to try how a text is read.
 func (f *Form) NewReader(item func(n *yaml.Node, path string), again func() *Reader) *Reader {
-	return &Reader{Form: f, PieceTokens: pieceTokens, item: item, again: again, most: maxProblems}
+	return &Reader{Form: f, item: item, again: again, most: maxProblems}
 }
 
 // Read reads a file. What is wrong with its YAML is told by its cause, if that is known.
@@ -86,41 +81,32 @@ func (r *Reader) documents(data []byte) *ParseError {
 		return r.at(0, 0).Problem(&FieldError{Field: r.list,
 			Allowed: fmt.Sprintf("a file that defines %s", r.list)})
 	}
-	found := r.scan(data)
-	if err := found.run(); err != nil {
-		if _, ofFile := errors.AsType[*FieldError](err); ofFile {
-			return r.at(0, 0).Problem(err)
-		}
-		return r.at(found.place(found.from)).Problem(err)
+	if bytes.HasPrefix(data, []byte("{")) {
+		// The library would keep all tokens of a JSON file, because the object could be a mapping's
+		// key. After a document marker, it cannot.
+		const marker = "--- "
+		data, r.prefixLen = append([]byte(marker), data...), len(marker)
+		defer func() { r.prefixLen = 0 }()
 	}
-	defer func() { r.piece = cut{} }()
-	for piece, text := range found.pieces() {
-		if len(r.Problems) > r.most {
-			return r.at(piece.line, piece.column).Problem(errors.New("stopped reading after " +
-				strconv.Itoa(len(r.Problems)) + " errors"))
-		}
-		r.piece = piece
-		if problem := r.load(text); problem != nil {
-			return problem
-		}
-		r.piece = cut{}
-	}
-	return nil
-}
-
-// load reads the documents of a piece.
-func (r *Reader) load(text []byte) *ParseError {
-	loader, err := yaml.NewLoader(bytes.NewReader(text),
-		yaml.WithPlugin(loaderlimits.New(loaderlimits.DepthFunc(checkDepth))))
+	loader, err := newLoader(data, maxDepth, yaml.WithV4Defaults())
 	for err == nil {
 		var doc yaml.Node
-		if err = loader.Load(&doc); err == nil && len(doc.Content) > 0 && !isNull(doc.Content[0]) {
-			r.document(doc.Content[0])
+		err = loader.Load(&doc)
+		if err != nil || len(doc.Content) == 0 || isNull(doc.Content[0]) {
+			continue
+		}
+		if problem := r.document(doc.Content[0]); problem != nil {
+			return problem
 		}
 	}
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
+	return r.syntaxProblem(data, err)
+}
+
+// syntaxProblem rewords an error of the library.
+func (r *Reader) syntaxProblem(text []byte, err error) *ParseError {
 	at, ok := errors.AsType[*yaml.LoadError](err)
 	switch {
 	case !ok:
@@ -146,30 +132,40 @@ func (r *Reader) load(text []byte) *ParseError {
 	return r.at(at.Mark.Line, at.Mark.Column).Problem(errors.New("YAML: " + at.Message))
 }
 
-// checkDepth ends the reading of a file that is nested too deep.
-func checkDepth(depth int, _ *loaderlimits.DepthContext) error {
-	if depth > maxDepth {
-		return fmt.Errorf("lists and mappings are nested more than %d levels deep", maxDepth)
-	}
-	return nil
-}
-
-// document reads one YAML document: {budgets: [...]}.
-func (r *Reader) document(body *yaml.Node) {
-	if r.isDocument() {
+// document reads one YAML document: {budgets: [...]}. It returns what ended the reading, if
+// anything did.
+func (r *Reader) document(body *yaml.Node) *ParseError {
+	switch {
+	case r.hasTooManyProblems():
+		return r.stopAt(body)
+	case r.isDocument():
 		r.onlyDocument(body)
-		return
+		return nil
 	}
 	top, ok := r.Mapping(body, "", r.list)
 	if !ok {
-		return
+		return nil
 	}
 	list, ok := r.List(top, r.list)
 	if ok && len(list) == 0 {
 		r.Refuse(top.PosOf(r.list), r.list, "an empty list", "1 or more "+r.list)
 	}
-	for _, n := range list {
+	for i, n := range list {
+		if r.hasTooManyProblems() {
+			return r.stopAt(n)
+		}
+		if err := r.checkItem(n); err != nil {
+			return r.Position(n).Problem(err)
+		}
 		r.item(n, r.list+"["+strconv.Itoa(r.seen)+"]")
 		r.seen++
+		list[i] = nil // frees the item's nodes
 	}
+	return nil
+}
+
+func (r *Reader) hasTooManyProblems() bool { return len(r.Problems) > r.most }
+
+func (r *Reader) stopAt(n *yaml.Node) *ParseError {
+	return r.Position(n).Problem(fmt.Errorf("stopped reading after %d errors", len(r.Problems)))
 }

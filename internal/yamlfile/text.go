@@ -8,31 +8,28 @@ import (
 	"regexp"
 	"unicode/utf8"
 
-	utf "golang.org/x/text/encoding/unicode"
+	"github.com/leased-io/leased/internal/textfile"
 )
 
-// text8 returns the text of a file as UTF-8 without a byte-order mark.
+// text8 returns the text of a file as UTF-8 without a byte-order mark, if it is within the bounds
+// of size and values.
 func (r *Reader) text8(data []byte) ([]byte, *ParseError) {
 	if len(data) > r.maxBytes {
 		return nil, r.at(0, 0).Problem(&FieldError{Field: "file",
 			Value: fmt.Sprintf("%d bytes or more", len(data)), Allowed: fmt.Sprintf("0..%d", r.maxBytes)})
 	}
-	if bytes.HasPrefix(data, []byte("\x1f\x8b")) || bytes.HasPrefix(data, []byte("\x28\xb5\x2f\xfd")) {
+	if kind := textfile.Detect(data); kind == textfile.Gzip || kind == textfile.Zstd {
 		return nil, r.at(0, 0).Problem(errors.New("the file is compressed: decompress it first"))
 	}
-	// Without a mark, the first letter tells, as YAML 1.2 has it: it is ASCII.
-	from := utf.UTF8BOM
-	switch {
-	case bytes.HasPrefix(data, []byte{0xff, 0xfe}), len(data) > 1 && data[0] != 0 && data[1] == 0:
-		from = utf.UTF16(utf.LittleEndian, utf.UseBOM)
-	case bytes.HasPrefix(data, []byte{0xfe, 0xff}), len(data) > 1 && data[0] == 0 && data[1] != 0:
-		from = utf.UTF16(utf.BigEndian, utf.UseBOM)
-	case !utf8.Valid(data):
-		return r.otherEncoding(data)
+	text := textfile.Decode(data)
+	if bytes.IndexByte(text, 0) >= 0 {
+		return nil, r.at(0, 0).Problem(textfile.ErrNUL)
 	}
-	text, err := from.NewDecoder().Bytes(data)
-	if err != nil {
-		return nil, r.at(0, 0).Problem(fmt.Errorf("the encoding is neither UTF-8 nor UTF-16: %w", err))
+	if err := checkValues(text); err != nil {
+		return nil, r.at(0, 0).Problem(err)
+	}
+	if !utf8.Valid(text) {
+		return r.otherEncoding(text)
 	}
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
 		text = withoutPairs(text)
@@ -97,18 +94,28 @@ var compact = regexp.MustCompile(`([{,]\s*[\w.-]+:)([^\s:])`)
 // withBlanks returns a file with blanks after the colons of its fields, if it has no problem only
 // then: it can mean nothing else.
 func (r *Reader) withBlanks(data []byte) []byte {
-	found := r.scan(data)
-	if err := found.run(); err != nil || !found.joined {
+	if !hasJoinedColon(data) {
 		return data
 	}
 	spaced := compact.ReplaceAll(data, []byte("$1 $2"))
 	reads := func(text []byte) bool {
 		trial := r.again()
-		trial.most, trial.PieceTokens = 0, r.PieceTokens
+		trial.most = 0
 		return trial.documents(text) == nil && len(trial.Problems) == 0
 	}
-	if len(spaced) == len(data) || reads(data) || !reads(spaced) {
+	if len(spaced) == len(data) || checkValues(spaced) != nil || reads(data) || !reads(spaced) {
 		return data
 	}
 	return spaced
+}
+
+// hasJoinedColon reports whether a word ends in a colon that no blank follows. It is much faster
+// than compact.
+func hasJoinedColon(text []byte) bool {
+	for i := 1; i+1 < len(text); i++ {
+		if text[i] == ':' && isWordByte(text[i-1]) && text[i+1] > ' ' {
+			return true
+		}
+	}
+	return false
 }

@@ -1,11 +1,9 @@
 package rpc
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"sync"
@@ -13,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 
+	"github.com/leased-io/leased/internal/textfile"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -62,18 +61,9 @@ func (t Token) open() (*token, error) {
 }
 
 func readToken(file string) (string, error) {
-	f, err := os.Open(file)
+	data, err := textfile.ReadFile(file, maxTokenFile)
 	if err != nil {
 		return "", err
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxTokenFile))
-	if err != nil {
-		return "", err
-	}
-	// A shell of Windows may have saved it as UTF-16. Of ASCII, that differs by a mark and zeros.
-	if bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) {
-		data = bytes.ReplaceAll(data[2:], []byte{0}, nil)
 	}
 	text := trimToken(string(data))
 	if err := checkToken(text); err != nil {

@@ -4,7 +4,6 @@
 package importer
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -14,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/client/llm/prices"
+	"github.com/leased-io/leased/internal/textfile"
 )
 
 // MaxBytes bounds a price list. The public ones have a few megabytes.
@@ -87,7 +87,7 @@ func parse(data []byte) (entries []entry, _ error) {
 		return nil, fmt.Errorf("the file is larger than %d bytes", MaxBytes)
 	}
 	var list object
-	if err := json.Unmarshal(bytes.TrimPrefix(data, []byte("\ufeff")), &list); err != nil {
+	if err := json.Unmarshal(textfile.Decode(data), &list); err != nil {
 		return nil, fmt.Errorf("the file must be %s: %w", formats, err)
 	}
 	for _, key := range sortedKeys(list) {

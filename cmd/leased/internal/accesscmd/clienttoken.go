@@ -33,7 +33,7 @@ func readClientTokens(
 		if err != nil {
 			return nil, cli.UsageErrorf("--client-token of client %q: %w", name, err)
 		}
-		token := strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff"))
+		token := strings.TrimSpace(string(textfile.Decode(data)))
 		if len(token) < minTokenLen || len(token) > maxTokenLen ||
 			strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
 			return nil, cli.UsageErrorf("--client-token: the token in %s has %d bytes: it must be %d to "+

@@ -54,7 +54,7 @@ func (f *nameFlags) read(cmd *cobra.Command, hasKey bool) error {
 	if err != nil { // the error has the name, which may be the secret by mistake
 		return cli.UsageErrorf("--secret-file: must name a readable file, or be - for stdin")
 	}
-	f.secret = strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff"))
+	f.secret = strings.TrimSpace(string(textfile.Decode(data)))
 	if f.secret == "" || len(data) > keyname.MaxSecret || strings.Contains(f.secret, "\n") {
 		return cli.UsageErrorf("--secret-file: must have one line of 1..%d bytes", keyname.MaxSecret)
 	}
