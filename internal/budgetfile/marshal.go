@@ -1,10 +1,12 @@
 package budgetfile
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
-	"strconv"
-	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v4"
 
 	"github.com/leased-io/leased/budget"
 )
@@ -23,189 +25,202 @@ func Marshal(budgets []budget.Budget, keys map[string][]budget.KeySettings) ([]b
 func MarshalWithKeysFiles(
 	budgets []budget.Budget, keys map[string][]budget.KeySettings, files map[string]string,
 ) ([]byte, error) {
-	w := &yamlWriter{}
-	w.line("budgets:")
+	list, inlineKeys := &yaml.Node{Kind: yaml.SequenceNode}, 0
 	for _, b := range budgets {
 		b = b.Canonical()
-		w.budget(b)
+		m := budgetNode(b)
 		if path, ok := files[b.Name]; ok {
-			w.line("    keys_file: %s", scalar(path))
+			m.add(true, "keys_file", path)
 		} else if settings, ok := keys[b.Name]; ok && (b.Keyed || len(settings) > 0) {
-			w.keys(b, settings)
+			inlineKeys += len(settings)
+			if inlineKeys > maxInlineKeys {
+				return nil, errors.New("budget: too many keys for a budget file")
+			}
+			m.add(true, "keys", keysNode(b, settings))
 		}
+		list.Content = append(list.Content, m.Node)
 	}
-	if _, err := Parse(w.out); err != nil {
+	file := newMapping(blockStyle)
+	file.add(true, "budgets", list)
+	data, err := yaml.Dump(file.Node, yaml.WithV4Defaults(), yaml.WithCompactSeqIndent(false),
+		yaml.WithLineWidth(-1))
+	if err == nil {
+		_, err = Parse(data)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("budget: cannot write a valid budget file: %w", err)
 	}
-	return w.out, nil
+	return data, nil
 }
 
-// yamlWriter writes the layout that the documentation uses: one limit, plan or key in each line.
-type yamlWriter struct{ out []byte }
+// maxInlineKeys is more keys than a budget file can hold. It bounds the memory of Marshal.
+const maxInlineKeys = 250_000
 
-func (w *yamlWriter) line(format string, args ...any) {
-	w.out = append(fmt.Appendf(w.out, format, args...), '\n')
-}
-
-func (w *yamlWriter) budget(b budget.Budget) {
-	w.line("  - name: %s", scalar(b.Name))
-	if b.Template != "" {
-		w.line("    key: %s", scalar(b.Template))
-	} else if b.Keyed {
-		w.line("    keyed: true")
-	}
-	if b.Parent != "" {
-		w.line("    parent: %s", scalar(b.Parent))
-	}
-	if len(b.Limits) > 0 {
-		w.line("    limits:")
-	}
-	for _, l := range b.Limits {
-		w.line("      - %s", limitFields(l))
-	}
-	w.rules(b.Rules)
-	w.weights(b.Weights)
+// budgetNode has the layout that the documentation uses: one limit or plan in each line.
+func budgetNode(b budget.Budget) mapping {
+	m := newMapping(blockStyle)
+	m.add(true, "name", b.Name)
+	m.add(b.Template != "", "key", b.Template)
+	m.add(b.Template == "" && b.Keyed, "keyed", true)
+	m.add(b.Parent != "", "parent", b.Parent)
+	m.add(len(b.Limits) > 0, "limits", sequence(blockStyle, b.Limits, limitNode))
+	addRules(m, b.Rules)
+	m.add(len(b.Weights) > 0, "weights", weightsNode(b.Weights))
 	if s := b.Sharing; s != nil {
-		var f flow
-		f.add(true, "by", scalar(s.By))
-		f.add(len(s.Weights) > 0, "weights", portionFields(s.Weights))
-		f.add(len(s.Guaranteed) > 0, "guaranteed", portionFields(s.Guaranteed))
-		f.add(s.Reserved > 0, "reserved", s.Reserved)
-		w.line("    sharing: %s", f)
+		sharing := newMapping(yaml.FlowStyle)
+		sharing.add(true, "by", s.By)
+		sharing.add(len(s.Weights) > 0, "weights", portionsNode(s.Weights))
+		sharing.add(len(s.Guaranteed) > 0, "guaranteed", portionsNode(s.Guaranteed))
+		sharing.add(s.Reserved > 0, "reserved", s.Reserved)
+		m.add(true, "sharing", sharing.Node)
 	}
 	if h := b.History; h != nil {
-		w.line("    history: {hours: %d, days: %d, keys: %d}", h.Hours, h.Days, h.Keys)
+		history := newMapping(yaml.FlowStyle)
+		history.add(true, "hours", h.Hours)
+		history.add(true, "days", h.Days)
+		history.add(true, "keys", h.Keys)
+		m.add(true, "history", history.Node)
 	}
-	if len(b.Plans) > 0 {
-		w.line("    plans:")
-	}
+	plans := newMapping(blockStyle)
 	for _, p := range b.Plans {
-		var amounts []string
-		for _, a := range p.Limits {
-			amounts = append(amounts, amountFields(b, budget.KeyOverride{LimitAmount: a}).String())
-		}
-		w.line("      %s: [%s]", scalar(p.Name), strings.Join(amounts, ", "))
+		plans.add(true, p.Name, sequence(yaml.FlowStyle, p.Limits, func(a budget.LimitAmount) any {
+			return amountNode(b, budget.KeyOverride{LimitAmount: a})
+		}))
 	}
+	m.add(len(b.Plans) > 0, "plans", plans.Node)
+	return m
 }
 
-func (w *yamlWriter) rules(r budget.Rules) {
-	if r.Mode != budget.ModeLeased {
-		w.line("    mode: %s", r.Mode)
-	}
+func addRules(m mapping, r budget.Rules) {
+	m.add(r.Mode != budget.ModeLeased, "mode", r.Mode)
 	if r.Degraded == budget.DegradedShare {
-		w.line("    degraded: {share: %d}", r.Share)
-	} else if r.Degraded != budget.DegradedClosed {
-		w.line("    degraded: %s", r.Degraded)
+		degraded := newMapping(yaml.FlowStyle)
+		degraded.add(true, "share", r.Share)
+		m.add(true, "degraded", degraded.Node)
+	} else {
+		m.add(r.Degraded != budget.DegradedClosed, "degraded", r.Degraded)
 	}
-	if r.Regional.Enabled() {
-		w.line("    regional: %s", r.Regional)
-	}
-	if r.DefaultMetric != "" {
-		w.line("    default_metric: %s", scalar(r.DefaultMetric))
-	}
-	var metrics []string
-	for _, metric := range r.Unlimited {
-		metrics = append(metrics, scalar(metric))
-	}
-	if len(metrics) > 0 {
-		w.line("    unlimited: [%s]", strings.Join(metrics, ", "))
-	}
+	regional := newMapping(yaml.FlowStyle)
+	regional.add(true, "survive", r.Regional.Survive)
+	regional.add(true, "percent", r.Regional.Percent)
+	m.add(r.Regional.Enabled(), "regional", regional.Node)
+	m.add(r.DefaultMetric != "", "default_metric", r.DefaultMetric)
+	m.add(len(r.Unlimited) > 0, "unlimited",
+		sequence(yaml.FlowStyle, r.Unlimited, func(metric string) any { return metric }))
 }
 
-// weights writes canonical weights, which are sorted by metric.
-func (w *yamlWriter) weights(weights []budget.Weight) {
-	if len(weights) > 0 {
-		w.line("    weights:")
-	}
-	var costs flow
+// weightsNode takes canonical weights, which are sorted by metric.
+func weightsNode(weights []budget.Weight) *yaml.Node {
+	metrics := newMapping(blockStyle)
+	var costs mapping
 	for i, weight := range weights {
-		costs.add(true, scalar(weight.Cost), weight.Times)
-		if i+1 == len(weights) || weights[i+1].Metric != weight.Metric {
-			w.line("      %s: %s", scalar(weight.Metric), costs)
-			costs = nil
+		if i == 0 || weights[i-1].Metric != weight.Metric {
+			costs = newMapping(yaml.FlowStyle)
+			metrics.add(true, weight.Metric, costs.Node)
 		}
+		costs.add(true, weight.Cost, weight.Times)
 	}
+	return metrics.Node
 }
 
-func (w *yamlWriter) keys(b budget.Budget, keys []budget.KeySettings) {
-	if len(keys) == 0 {
-		w.line("    keys: {}")
-		return
-	}
-	w.line("    keys:")
+func keysNode(b budget.Budget, keys []budget.KeySettings) *yaml.Node {
+	all := newMapping(blockStyle)
 	for _, k := range keys {
-		var amounts []string
-		for _, o := range k.Overrides {
-			amounts = append(amounts, amountFields(b, o).String())
-		}
-		var f flow
-		f.add(k.Plan != "", "plan", scalar(k.Plan))
-		f.add(k.Blocked, "blocked", true)
-		f.add(k.BlockedFor != 0, "blocked_for", budget.FormatPer(k.BlockedFor))
-		f.add(len(amounts) > 0, "limits", "["+strings.Join(amounts, ", ")+"]")
-		w.line("      %s: %s", scalar(k.Key), f)
+		m := newMapping(yaml.FlowStyle)
+		m.add(k.Plan != "", "plan", k.Plan)
+		m.add(k.Blocked, "blocked", true)
+		m.add(k.BlockedFor != 0, "blocked_for", k.BlockedFor)
+		m.add(len(k.Overrides) > 0, "limits", sequence(yaml.FlowStyle, k.Overrides,
+			func(o budget.KeyOverride) any { return amountNode(b, o) }))
+		all.add(true, k.Key, m.Node)
 	}
+	return all.Node
 }
 
-func limitFields(l budget.Limit) (f flow) {
-	f.add(true, "metric", scalar(l.Metric))
-	f.add(l.Kind != budget.KindWindow, "kind", l.Kind)
-	f.add(true, "amount", l.InForce())
-	f.add(l.Align == "", "per", budget.FormatPer(l.Per))
-	f.add(l.Slots != 0 && l.Slots != budget.DefaultSlots, "slots", l.Slots)
+func limitNode(l budget.Limit) any {
+	m := newMapping(yaml.FlowStyle)
+	m.add(true, "metric", l.Metric)
+	m.add(l.Kind != budget.KindWindow, "kind", l.Kind)
+	m.add(true, "amount", l.InForce())
+	m.add(l.Align == "", "per", l.Per)
+	m.add(l.Slots != 0 && l.Slots != budget.DefaultSlots, "slots", l.Slots)
 	// A bucket that was created blocked has MaxAmount as a placeholder for both numbers.
-	f.add(l.Burst != 0 && (l.Burst != l.Amount || l.Blocked && l.Burst != budget.MaxAmount), "burst", l.Burst)
-	f.add(l.Align != "", "align", l.Align)
-	f.add(l.Zone != "" && l.Zone != budget.UTCZone, "zone", scalar(l.Zone))
-	f.add(l.FirstHit, "first_hit", true)
-	return f
+	ownBurst := l.Burst != l.Amount || l.Blocked && l.Burst != budget.MaxAmount
+	m.add(l.Burst != 0 && ownBurst, "burst", l.Burst)
+	m.add(l.Align != "", "align", l.Align)
+	m.add(l.Zone != "" && l.Zone != budget.UTCZone, "zone", l.Zone)
+	m.add(l.FirstHit, "first_hit", true)
+	return m.Node
 }
 
-// amountFields writes the period and the kind only where they are needed to identify the limit.
-func amountFields(b budget.Budget, o budget.KeyOverride) (f flow) {
+// amountNode has the period and the kind only where they are needed to identify the limit.
+func amountNode(b budget.Budget, o budget.KeyOverride) *yaml.Node {
 	i, invalid := o.Find(b.Limits)
 	_, needsPer := budget.LimitAmount{Metric: o.Metric}.Find(b.Limits)
 	_, needsKind := budget.LimitAmount{Metric: o.Metric, Per: o.Per}.Find(b.Limits)
-	f.add(true, "metric", scalar(o.Metric))
-	f.add(o.Kind != "" && (invalid != nil || needsKind != nil), "kind", o.Kind)
-	f.add(true, "amount", o.Amount)
+	m := newMapping(yaml.FlowStyle)
+	m.add(true, "metric", o.Metric)
+	m.add(o.Kind != "" && (invalid != nil || needsKind != nil), "kind", o.Kind)
+	m.add(true, "amount", o.Amount)
 	if invalid == nil && b.Limits[i].Align != "" {
-		f.add(o.Per != 0 && needsPer != nil, "align", b.Limits[i].Align)
+		m.add(o.Per != 0 && needsPer != nil, "align", b.Limits[i].Align)
 	} else {
-		f.add(o.Per != 0 && (invalid != nil || needsPer != nil), "per", budget.FormatPer(o.Per))
+		m.add(o.Per != 0 && (invalid != nil || needsPer != nil), "per", o.Per)
 	}
-	f.add(o.Burst != 0, "burst", o.Burst)
-	f.add(o.For != 0, "for", budget.FormatPer(o.For))
-	return f
+	m.add(o.Burst != 0, "burst", o.Burst)
+	m.add(o.For != 0, "for", o.For)
+	return m.Node
 }
 
-func portionFields(portions []budget.Portion) (f flow) {
+func portionsNode(portions []budget.Portion) *yaml.Node {
+	m := newMapping(yaml.FlowStyle)
 	for _, p := range portions {
-		f.add(true, scalar(p.Tenant), p.N)
+		m.add(true, p.Tenant, p.N)
 	}
-	return f
+	return m.Node
 }
 
-// flow is the fields of a YAML flow mapping.
-type flow []string
+const blockStyle yaml.Style = 0
 
-func (f *flow) add(present bool, name string, value any) {
+// mapping is a YAML mapping whose fields keep the order in which they are added.
+type mapping struct{ *yaml.Node }
+
+func newMapping(style yaml.Style) mapping {
+	return mapping{&yaml.Node{Kind: yaml.MappingNode, Style: style}}
+}
+
+func (m mapping) add(present bool, name string, value any) {
 	if present {
-		*f = append(*f, fmt.Sprintf("%s: %v", name, value))
+		m.Content = append(m.Content, toNode(name), toNode(value))
 	}
 }
 
-func (f flow) String() string { return "{" + strings.Join(f, ", ") + "}" }
+func sequence[T any](style yaml.Style, items []T, value func(T) any) *yaml.Node {
+	n := &yaml.Node{Kind: yaml.SequenceNode, Style: style}
+	for _, item := range items {
+		n.Content = append(n.Content, toNode(value(item)))
+	}
+	return n
+}
 
+// The library would leave no and 1:30 unquoted, which tools for YAML 1.1 read as other types.
 var (
-	plainScalar = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_./@-]*$`)
-	yamlKeyword = regexp.MustCompile(`(?i)^(true|false|null|yes|no|on|off|y|n)$`)
+	plainString = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_./@-]*$`)
+	keyword     = regexp.MustCompile(`(?i)^(true|false|null|yes|no|on|off|y|n)$`)
 )
 
-// scalar returns s as a YAML string. Go's escape sequences are a subset of YAML's.
-func scalar(s string) string {
-	if plainScalar.MatchString(s) && !yamlKeyword.MatchString(s) {
-		return s
+func toNode(value any) *yaml.Node {
+	switch v := value.(type) {
+	case *yaml.Node:
+		return v
+	case string:
+		n := &yaml.Node{Kind: yaml.ScalarNode, Value: v}
+		if !plainString.MatchString(v) || keyword.MatchString(v) {
+			n.Style = yaml.DoubleQuotedStyle
+		}
+		return n
+	case time.Duration:
+		value = budget.FormatPer(v)
 	}
-	return strconv.Quote(s)
+	return &yaml.Node{Kind: yaml.ScalarNode, Value: fmt.Sprint(value)}
 }

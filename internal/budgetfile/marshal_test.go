@@ -34,7 +34,7 @@ const everyField = `budgets:
       acme: {plan: pro}
       "007": {blocked: true, blocked_for: 1h}
       "no": {limits: [{metric: calls, amount: 0, for: 2h}]}
-      "a: \"b\" #\u2028": {}
+      "a: \"b\" #": {}
   - name: team
     key: "{org}/{team}"
     parent: org
@@ -58,6 +58,28 @@ func TestMarshalWritesWhatWasParsed(t *testing.T) {
 	}
 	if _, err := budgetfile.Marshal([]budget.Budget{{Name: "no limits"}}, nil); err == nil {
 		t.Error("an invalid budget was written")
+	}
+}
+
+func TestMarshalQuotesKeys(t *testing.T) {
+	parsed, err := parseKeyed("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var keys []budget.KeySettings
+	for _, key := range []string{"<<", "~", "null", "True", "1e3", "0x1f", "2025-03-14", "*a", "- a",
+		"::1", "a,b:c", "{a}", " a ", "é", "😀", "a\u00a0b", "\ufeffa", "'", "%YAML 1.2", "---", "=",
+		"a\u2028b",
+		strings.Repeat("long ", 50)} {
+		keys = append(keys, budget.KeySettings{Key: key, Blocked: true})
+	}
+	data, err := budgetfile.Marshal(parsed.Budgets, map[string][]budget.KeySettings{"a": keys})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := budgetfile.ParseFiles(budgetfile.File{Data: data})
+	if err != nil || !slices.EqualFunc(got.Keys["a"], keys, budget.KeySettings.Equal) {
+		t.Errorf("got %v\n%s", err, data)
 	}
 }
 
