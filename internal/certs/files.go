@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -62,16 +61,9 @@ func readOnce(dir string) (c contents, err error) {
 }
 
 func readFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
+	data, err := ReadPEM(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
-	} else if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	if err == nil && len(data) > maxFile {
-		err = fmt.Errorf("%s: has more than %d bytes", path, maxFile)
 	}
 	return data, err
 }
@@ -110,15 +102,12 @@ func (c contents) parse(dir string, member bool, now time.Time) (s *set, err err
 	case len(c.key) == 0:
 		return nil, fmt.Errorf("%s: is missing or empty", path(KeyFile))
 	}
-	key, err := parseKey(c.key)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path(KeyFile), err)
-	}
 	certs, err := parseCerts(c.cert, false)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path(CertFile), err)
 	}
-	if s.own, s.chain, err = keyPair(certs, key); err != nil {
+	s.own, s.chain, err = keyPair(certs, c.key)
+	if err != nil {
 		return nil, fmt.Errorf("%s with %s: %w", path(CertFile), KeyFile, err)
 	}
 	s.names = clusterNames(s.own.Leaf)

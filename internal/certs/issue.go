@@ -85,14 +85,10 @@ func OpenAuthority(dir string) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", certPath, err)
 	}
-	key, err := parseKey(keyText)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", keyPath, err)
-	}
 	a := &Authority{pem: encodeCerts(cas...)}
 	// Of a CA that was renewed with the same key, the certificate that expires last is used.
 	slices.SortStableFunc(cas, func(a, b *x509.Certificate) int { return byExpiry(b, a) })
-	pair, ordered, err := keyPair(cas, key)
+	pair, ordered, err := keyPair(cas, keyText)
 	if err != nil {
 		return nil, fmt.Errorf("%s with %s: %w", certPath, CAKeyFile, err)
 	}

@@ -2,6 +2,7 @@ package certs
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -9,66 +10,47 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
+
+	"github.com/leased-io/leased/internal/textfile"
 )
 
-var (
-	beginLine   = regexp.MustCompile(`(?m)^-----BEGIN `)
-	indentation = regexp.MustCompile(`(?m)^[ \t]+`)
-)
+// beginLine matches the start of a block that is not commented out.
+var beginLine = regexp.MustCompile(`(?m)^[^#\n]*-----BEGIN `)
 
-// decodePEM returns the blocks of a file as editors, templates and secret stores write it: with
-// byte order marks, in UTF-16, with CRLF, indented, or with text between the blocks. A damaged
-// block is an error, where encoding/pem would skip it.
-func decodePEM(data []byte, what string) (blocks []*pem.Block, err error) {
-	if bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) {
-		data = bytes.ReplaceAll(data[2:], []byte{0}, nil) // PEM is ASCII
-	}
-	rest := indentation.ReplaceAll(bytes.ReplaceAll(data, []byte("\ufeff"), nil), nil)
+// encrypted matches the marks of a key with a passphrase, in PKCS#8 and in OpenSSL's older form.
+var encrypted = regexp.MustCompile(`ENCRYPTED PRIVATE KEY|Proc-Type: 4,ENCRYPTED`)
+
+// ReadPEM reads a PEM file of at most 1 MiB, in the form that encoding/pem expects.
+func ReadPEM(path string) ([]byte, error) {
+	text, err := textfile.ReadFile(path, maxFile)
 	// Vault returns PEM without a final newline, so concatenated blocks share a line.
-	rest = bytes.ReplaceAll(rest, []byte("----------BEGIN "), []byte("-----\n-----BEGIN "))
-	begun := len(beginLine.FindAllIndex(rest, -1))
-	for {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
-		blocks = append(blocks, block)
-	}
-	switch {
-	case len(blocks) > 0 && len(blocks) == begun:
-		return blocks, nil
-	case bytes.Contains(data, []byte(`-----\n`)):
-		return nil, errors.New(`has \n in place of line breaks: decode the JSON string (jq -r)`)
-	case begun > 0:
-		return nil, errors.New("has a PEM block that is truncated or damaged")
-	case bytes.HasPrefix(bytes.TrimSpace(data), []byte("LS0tLS1CRUdJTi")):
-		return nil, errors.New("is base64-encoded PEM: decode it (base64 -d)")
-	}
-	return nil, fmt.Errorf("has no %s in PEM form: convert DER or PKCS#12 with openssl", what)
+	return bytes.ReplaceAll(text, []byte("----------BEGIN "), []byte("-----\n-----BEGIN ")), err
 }
 
-// parseCerts returns the certificates of a file. If only is set, any other block is an error.
+// parseCerts returns the certificates of a file. If only is set, any other block is an error. So is
+// a damaged block, which encoding/pem would skip.
 func parseCerts(data []byte, only bool) (certs []*x509.Certificate, err error) {
-	blocks, err := decodePEM(data, "certificate")
-	if err != nil {
-		return nil, err
-	}
-	for _, block := range blocks {
-		if block.Type != "CERTIFICATE" {
-			if only {
-				return nil, fmt.Errorf("has a %s: only certificates belong there", block.Type)
+	blocks := 0
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		blocks++
+		switch {
+		case block.Type == "CERTIFICATE":
+			cert, err := x509.ParseCertificate(block.Bytes)
+			if err != nil {
+				return nil, err
 			}
-			continue
+			certs = append(certs, cert)
+		case only:
+			return nil, fmt.Errorf("has a %s: only certificates belong there", block.Type)
 		}
-		cert, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, err
-		}
-		certs = append(certs, cert)
 	}
-	if len(certs) == 0 {
-		return nil, fmt.Errorf("has a %s and no certificate", blocks[0].Type)
+	switch {
+	case blocks < len(beginLine.FindAllIndex(data, blocks+1)):
+		return nil, errors.New("has a PEM block that is truncated or damaged: each -----BEGIN must " +
+			"start a line, without indentation, quotes or a byte-order mark")
+	case len(certs) == 0:
+		return nil, errors.New("has no certificate in PEM form: decode base64, or convert DER or " +
+			"PKCS#12 with openssl")
 	}
 	return certs, nil
 }
@@ -83,30 +65,12 @@ func parseCAs(data []byte) ([]*x509.Certificate, error) {
 	return cas, err
 }
 
-// parseKey returns the private key of a file, as plain PEM.
-func parseKey(data []byte) ([]byte, error) {
-	blocks, err := decodePEM(data, "private key")
-	if err != nil {
-		return nil, err
-	}
-	for _, block := range blocks {
-		switch {
-		case !strings.HasSuffix(block.Type, "PRIVATE KEY"): // EC PARAMETERS, or a certificate
-		case block.Type == "ENCRYPTED PRIVATE KEY" ||
-			strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED"):
-			return nil, errors.New("has a passphrase: write the key without one")
-		case block.Type == "OPENSSH PRIVATE KEY":
-			return nil, errors.New("is an OpenSSH key: want PKCS#8, PKCS#1 or SEC 1")
-		default:
-			return encode(block.Type, block.Bytes), nil
-		}
-	}
-	return nil, fmt.Errorf("has a %s and no private key", blocks[0].Type)
-}
-
 // keyPair pairs a key with its certificate, wherever that is among certs. The chain that it
 // returns has that certificate first.
 func keyPair(certs []*x509.Certificate, key []byte) (*tls.Certificate, []*x509.Certificate, error) {
+	if encrypted.Match(key) {
+		return nil, nil, errors.New("has a passphrase: write the key without one")
+	}
 	var first error
 	for i, leaf := range certs {
 		pair, err := tls.X509KeyPair(encodeCerts(leaf), key)
@@ -118,11 +82,10 @@ func keyPair(certs []*x509.Certificate, key []byte) (*tls.Certificate, []*x509.C
 			pair.Leaf = leaf
 			return &pair, chain, nil
 		}
-		if first == nil {
-			first = err
-		}
+		first = cmp.Or(first, err)
 	}
-	return nil, nil, first
+	return nil, nil, fmt.Errorf("%w: want the certificate's key in PEM form (PKCS#8, PKCS#1 or SEC "+
+		"1), without indentation", first)
 }
 
 func encode(kind string, der []byte) []byte {

@@ -68,10 +68,9 @@ func TestDeliveredFiles(t *testing.T) {
 			works(name, bundle(root), bundle(certify(middle, node, year, form.key), middle), form.pem)
 		}
 		for name, change := range map[string]func([]byte) []byte{
-			"CRLF":             replacing("\n", "\r\n"),
-			"byte order marks": replacing("-----BEGIN", "\ufeff-----BEGIN"),
-			"indented":         replacing("\n", "\n    "),
-			"trailing blanks":  replacing("\n", " \n"),
+			"CRLF":            replacing("\n", "\r\n"),
+			"byte order mark": func(text []byte) []byte { return append([]byte("\ufeff"), text...) },
+			"trailing blanks": replacing("\n", " \n"),
 			"no final newline": func(text []byte) []byte {
 				return bytes.TrimSpace(replacing("-\n-", "--")(text))
 			},
@@ -98,14 +97,17 @@ func TestDeliveredFiles(t *testing.T) {
 		}{
 			{CAFile, whole[:len(whole)-40], "ca.crt: has a PEM block that is truncated"},
 			{CAFile, slices.Concat(bundle(unused), []byte("# "), bundle(root)), "ca.crt does not have"},
-			{CAFile, base64.StdEncoding.AppendEncode(nil, whole), "ca.crt: is base64-encoded"},
-			{CertFile, []byte(strconv.Quote(string(bundle(leaf)))), `tls.crt: has \n in place of`},
+			{CAFile, base64.StdEncoding.AppendEncode(nil, whole), "decode base64"},
+			{CertFile, []byte(strconv.Quote(string(bundle(leaf)))), "without indentation, quotes"},
 			{CertFile, leaf.Raw, "tls.crt: has no certificate in PEM form"},
-			{CertFile, leaf.keyPEM(), "tls.crt: has a PRIVATE KEY and no certificate"},
+			{CertFile, leaf.keyPEM(), "tls.crt: has no certificate"},
 			{CertFile, bundle(leaf), "was issued by CN=middle, which ca.crt does not have"},
 			{CertFile, bundle(certify(restricted, node, year, leaf.key), restricted), "so do their CAs"},
-			{KeyFile, bundle(leaf), "tls.key: has a CERTIFICATE and no private key"},
-			{KeyFile, encode("OPENSSH PRIVATE KEY", []byte{1}), "tls.key: is an OpenSSH key"},
+			{KeyFile, bundle(leaf), "found a certificate rather than a key"},
+			{KeyFile, encode("OPENSSH PRIVATE KEY", []byte{1}), "PKCS#8, PKCS#1 or SEC 1"},
+			{CAFile, replacing("\n", "\n  ")(whole), "without indentation"},
+			{CAFile, slices.Concat(bundle(unused), []byte("\ufeff"), bundle(root)), "byte-order mark"},
+			{CAFile, make([]byte, maxFile+1), "ca.crt: has more than 1048576 bytes"},
 		} {
 			files := map[string][]byte{
 				CAFile: whole, CertFile: bundle(leaf, middle), KeyFile: leaf.keyPEM()}

@@ -6,9 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"sync"
 	"time"
+
+	"github.com/leased-io/leased/internal/certs"
 )
 
 // TLSMaxAge is how long a listener uses its files before it reads them again.
@@ -56,7 +57,12 @@ func (f TLSFiles) load() (*tls.Config, error) {
 	if f.Cert == "" || f.Key == "" || f.ClientName != "" && f.ClientCA == "" {
 		return nil, errors.New("TLS needs a certificate and a key, and a client name needs a CA")
 	}
-	certificate, err := tls.LoadX509KeyPair(f.Cert, f.Key)
+	certPEM, certErr := certs.ReadPEM(f.Cert)
+	keyPEM, keyErr := certs.ReadPEM(f.Key)
+	if err := errors.Join(certErr, keyErr); err != nil {
+		return nil, err
+	}
+	certificate, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
 		return nil, fmt.Errorf("certificate %s with key %s: %w", f.Cert, f.Key, err)
 	}
@@ -65,7 +71,7 @@ func (f TLSFiles) load() (*tls.Config, error) {
 	if f.ClientCA == "" {
 		return c, nil
 	}
-	pem, err := os.ReadFile(f.ClientCA)
+	pem, err := certs.ReadPEM(f.ClientCA)
 	if err != nil {
 		return nil, err
 	}
