@@ -114,7 +114,7 @@ func countTimedRows(in *input, l layout) (n int) {
 	for rows := in.scanSample(l.split); rows.Scan(); {
 		cells, _ := p.parse(rows.record(), rows.line)
 		cell := cellAt(cells, column)
-		if _, isNumber := checkNumber(cell); isNumber || new(dateTime).scan(cell) {
+		if _, isNumber := checkNumber(cell); isNumber || isDate(string(cell)) {
 			n++
 		}
 	}

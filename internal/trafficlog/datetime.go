@@ -2,179 +2,182 @@ package trafficlog
 
 import (
 	"bytes"
+	"cmp"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
 
-// dateTime has the parts of a written time. One pass over its numbers and words covers all the
-// combinations of date, clock and zone styles, each of which would need a layout for time.Parse.
-type dateTime struct {
-	numbers   [3]int // of the date, as they are written
-	count     int    // of numbers
-	separator byte   // follows the first number
-	longYear  bool   // a number has four digits
-	month     int    // if it is written as a name
-
-	clock, offset           time.Duration
-	hasClock, hasOffset     bool
-	hasSeconds, hasFraction bool
-	zoneName                []byte // an abbreviation other than UTC
+// The layouts of dates, by the order of their parts. Those of order "" have only one meaning.
+var dateLayouts = map[string][]string{
+	"": {time.DateOnly, "2/Jan/2006", "2006-1-2", "2006/1/2", "2006.1.2", "Jan 2, 2006",
+		"January 2, 2006", "2 Jan 2006", "2 January 2006", "2-Jan-2006", "2-Jan-06",
+		"Mon, 2 Jan 2006"},
+	"dmy": {"2/1/2006", "2.1.2006", "2-1-2006", "2/1/06", "2.1.06", "2-1-06"},
+	"mdy": {"1/2/2006", "1.2.2006", "1-2-2006", "1/2/06", "1.2.06", "1-2-06"},
+	"ymd": {"06/1/2", "06.1.2", "06-1-2"},
 }
 
-// dateWords maps the names of months to their numbers, and words without information to 0.
-var dateWords = func() map[string]int {
-	words := map[string]int{"sept": 9, "at": 0, "st": 0, "nd": 0, "rd": 0, "th": 0}
-	add := func(name string, value int) {
-		name = strings.ToLower(name)
-		words[name], words[name[:3]] = value, value
-	}
-	for month := time.January; month <= time.December; month++ {
-		add(month.String(), int(month))
-	}
-	for day := time.Sunday; day <= time.Saturday; day++ {
-		add(day.String(), 0)
-	}
-	return words
-}()
+// zoneLayouts are the layouts of what follows the time of day.
+var zoneLayouts = []string{"", "Z07:00", "Z0700", "Z07", " Z07:00", " Z0700", " Z07", " MST",
+	" Z0700 MST"}
 
-// scan reports whether text is a complete date, with an optional time of day and zone.
-func (d *dateTime) scan(text []byte) bool {
-	for len(text) > 0 {
-		n := 0 // the bytes consumed; 0 is a syntax error
-		switch c := text[0]; {
-		case isDigit(c):
-			n = d.scanNumber(text)
-		case isLetter(c):
-			n = d.scanWord(text)
-		case d.hasClock && (c == '+' || c == '-' && (d.hasDate() || d.month != 0)):
-			n = d.scanOffset(text)
-		case d.hasOffset && (c == '(' || c == '['): // the zone's name, from JavaScript or Java
-			n = len(text)
-		case strings.IndexByte("-/ .,:_@[]'", c) >= 0:
-			n = 1
-		default: // spreadsheets put a narrow space before PM
-			n = len(text) - len(bytes.TrimLeft(text, "\u00a0\u202f"))
-		}
-		if n == 0 {
-			return false
-		}
-		text = text[n:]
-	}
-	return d.hasDate()
+// basicLayouts are those of ISO 8601 without separators.
+var basicLayouts = []string{"20060102T150405Z0700", "20060102T150405"}
+
+// timeParts splits a time into date, separator, seconds, the space before AM or PM, that word, and
+// zone. Spreadsheets write a no-break space before AM.
+var timeParts = regexp.MustCompile(`^(.*?\d)([T:_]|,? +(?:@ |at )?)\d\d?:\d\d(:\d\d(?:[.,]\d+)?)?` +
+	`(?:([ \x{a0}\x{202f}]?)([AP]M|[ap]m))?(.*)$`)
+
+// timeLayout is a layout for time.Parse, and what times of that layout state.
+type timeLayout struct {
+	text                               string
+	hasSeconds, hasOffset, hasZoneName bool
 }
 
-func (d *dateTime) hasDate() bool { return d.count+min(d.month, 1) == 3 }
-
-func (d *dateTime) scanNumber(text []byte) int {
-	n, next := countDigits(text), byte(0)
-	if n < len(text) {
-		next = text[n]
+// findLayout returns the first of the layouts that parses text.
+func findLayout(layouts []string, text string) (layout string, ok bool) {
+	i := slices.IndexFunc(layouts, func(layout string) bool {
+		_, err := time.ParseInLocation(layout, text, time.UTC)
+		return err == nil
+	})
+	if i < 0 {
+		return "", false
 	}
+	return layouts[i], true
+}
+
+// isDate reports whether text is a date in any order, with or without a time of day.
+func isDate(text string) bool {
+	if parts := timeParts.FindStringSubmatch(text); parts != nil {
+		text = parts[1]
+	}
+	for _, layouts := range dateLayouts {
+		if _, ok := findLayout(layouts, text); ok {
+			return true
+		}
+	}
+	_, ok := findLayout(basicLayouts, text)
+	return ok
+}
+
+// parseDate converts a date with a time of day. It tries the previous time's layout first.
+func (p *timeParser) parseDate(text []byte) (int64, *lineError) {
+	layout := p.layout
+	t, err := time.ParseInLocation(layout.text, string(text), time.UTC)
+	if err != nil {
+		var problem *lineError
+		layout, problem = p.detectLayout(string(text))
+		if problem != nil {
+			return 0, problem
+		}
+		t, err = time.ParseInLocation(layout.text, string(text), time.UTC)
+	}
+	if err != nil || t.Year() < minYear || t.Year() > maxYear {
+		return 0, errTime
+	}
+	p.sawSeconds = p.sawSeconds || layout.hasSeconds
+	p.sawFraction = p.sawFraction || hasFractionalSeconds(text)
+	switch zone, _ := t.Zone(); {
+	case layout.hasOffset, layout.hasZoneName && (zone == "UTC" || zone == "GMT"):
+		p.sawZoned = true
+		return t.UnixNano(), nil
+	case layout.hasZoneName:
+		return p.inZone(t, zone)
+	}
+	return p.inZone(t, "")
+}
+
+// hasFractionalSeconds reports whether a time has a fraction, even one of zero.
+func hasFractionalSeconds(text []byte) bool {
+	i := max(bytes.LastIndexByte(text, '.'), bytes.LastIndexByte(text, ','))
+	return i >= len(":05") && text[i-len(":05")] == ':' ||
+		i == len("20060102T150405") && text[len("20060102")] == 'T'
+}
+
+// detectLayout composes the layout of a time from those of its parts. It stores the layout for the
+// following times, unless it has guessed the order of a date such as 03/03/2025.
+func (p *timeParser) detectLayout(text string) (timeLayout, *lineError) {
+	if basic, ok := findLayout(basicLayouts, text); ok {
+		p.layout = timeLayout{text: basic, hasSeconds: true,
+			hasOffset: strings.Contains(basic, "Z07")}
+		return p.layout, nil
+	}
+	parts := timeParts.FindStringSubmatch(text)
 	switch {
-	case !d.hasClock && (d.hasDate() || n <= 2 && next == ':'):
-		return d.scanClock(text)
-	case d.count == 0 && (n == len("20060102") || n == len("20060102150405")):
-		d.numbers = [3]int{int(atoi(text[:4])), int(atoi(text[4:6])), int(atoi(text[6:8]))}
-		d.count, d.longYear = 3, true
-		return len("20060102")
-	case d.count == len(d.numbers) || n == 3 || n > 4:
-		return 0
-	case d.count == 0:
-		d.separator = next
+	case parts == nil && isDate(text):
+		return timeLayout{}, errDateOnly
+	case parts == nil:
+		return timeLayout{}, errTime
 	}
-	d.numbers[d.count], d.longYear = int(atoi(text[:n])), d.longYear || n == 4
-	d.count++
-	return n
-}
-
-// scanClock reads 15:04, 15:04:05, 15.04.05 or 150405. Seconds may have a fraction.
-func (d *dateTime) scanClock(text []byte) int {
-	var parts [3]int64
-	n, count := countDigits(text), 1
-	if n == len("150405") {
-		parts, count = [3]int64{atoi(text[:2]), atoi(text[2:4]), atoi(text[4:6])}, 3
-	} else if n <= 2 && n < len(text) && (text[n] == ':' || text[n] == '.') {
-		parts[0] = atoi(text[:n])
-		for mark := text[n]; count < 3 && n < len(text) && text[n] == mark; count++ {
-			if countDigits(text[n+1:]) != 2 {
-				return 0
-			}
-			parts[count] = atoi(text[n+1 : n+3])
-			n += 3
+	separator, seconds, space, meridiem := parts[2], parts[3], parts[4], parts[5]
+	zone, ok := findLayout(zoneLayouts, parts[6])
+	if !ok {
+		return timeLayout{}, errTime
+	}
+	date, unambiguous := findLayout(dateLayouts[""], parts[1])
+	if !unambiguous {
+		var problem *lineError
+		date, problem = p.orderedLayout(parts[1])
+		if problem != nil {
+			return timeLayout{}, problem
 		}
 	}
-	if count < 2 || parts[0] > 23 || parts[1] > 59 || parts[2] > 60 { // 60 is a leap second
-		return 0
+	clock := "15:04"
+	if seconds != "" {
+		clock += ":05"
 	}
-	d.clock, d.hasClock = time.Duration(parts[0]*3600+parts[1]*60+parts[2])*time.Second, true
-	if d.hasSeconds = count == 3; d.hasSeconds && n < len(text) && (text[n] == '.' || text[n] == ',') {
-		digits := countDigits(text[n+1:])
-		d.clock += time.Duration(nanoseconds(text[n+1:][:digits]))
-		n, d.hasFraction = n+1+digits, digits > 0
-	}
-	return n
-}
-
-// nanoseconds converts the digits of a fraction of a second.
-func nanoseconds(fraction []byte) int64 {
-	n := atoi(fraction[:min(len(fraction), 9)])
-	for range 9 - len(fraction) {
-		n *= 10
-	}
-	return n
-}
-
-// scanOffset reads +2, +02, +0200 or +02:00.
-func (d *dateTime) scanOffset(text []byte) int {
-	n := 1 + countDigits(text[1:])
-	hours, minutes := atoi(text[1:min(n, 3)]), int64(0)
-	switch {
-	case n == len("+0200"):
-		minutes = atoi(text[3:5])
-	case n == 1 || n > len("+02"):
-		return 0
-	case n < len(text) && text[n] == ':' && countDigits(text[n+1:]) == 2:
-		minutes = atoi(text[n+1 : n+3])
-		n += 3
-	}
-	if hours > 14 || minutes > 59 {
-		return 0
-	}
-	d.offset, d.hasOffset = time.Duration(hours*60+minutes)*time.Minute, true
-	if text[0] == '-' {
-		d.offset = -d.offset
-	}
-	return n
-}
-
-func (d *dateTime) scanWord(text []byte) (n int) {
-	var lower [len("september")]byte
-	for ; n < len(text) && isLetter(text[n]); n++ {
-		if n == len(lower) {
-			return 0
-		}
-		lower[n] = text[n] | 0x20
-	}
-	switch string(lower[:n]) {
-	case "t":
-	case "z", "utc", "gmt":
-		d.hasOffset = true
+	switch meridiem {
+	case "AM", "PM":
+		clock = "3" + clock[len("15"):] + space + "PM"
 	case "am", "pm":
-		if !d.hasClock || d.clock >= 13*time.Hour {
-			return 0
-		}
-		if d.clock %= 12 * time.Hour; lower[0] == 'p' {
-			d.clock += 12 * time.Hour
-		}
-	default:
-		switch month, known := dateWords[string(lower[:n])]; {
-		case known && (month == 0 || d.month == 0):
-			d.month += month
-		case !known && d.hasClock && n >= 3 && text[n-1] <= 'Z':
-			d.zoneName = text[:n]
-		default:
-			return 0
-		}
+		clock = "3" + clock[len("15"):] + space + "pm"
 	}
-	return n
+	layout := timeLayout{text: date + separator + clock + zone, hasSeconds: seconds != "",
+		hasOffset: strings.Contains(zone, "Z07"), hasZoneName: strings.Contains(zone, "MST")}
+	if unambiguous || p.order != "" {
+		p.layout = layout
+	}
+	return layout, nil
+}
+
+// orderedLayout returns the layout of a date whose meaning depends on the file's date order. It
+// learns the order from a date that is valid in only one.
+func (p *timeParser) orderedLayout(date string) (string, *lineError) {
+	if p.order != "" && p.order == p.format {
+		layout, ok := findLayout(dateLayouts[p.order], date)
+		if !ok {
+			return "", errTime
+		}
+		return layout, nil
+	}
+	dayFirst, isDayFirst := findLayout(dateLayouts["dmy"], date)
+	monthFirst, isMonthFirst := findLayout(dateLayouts["mdy"], date)
+	evidence := ""
+	switch {
+	case !isDayFirst && !isMonthFirst:
+		return "", errTime
+	case strings.HasSuffix(cmp.Or(dayFirst, monthFirst), "-06"): // 25-03-14 may start with the year
+		return "", errDateOrder
+	case !isDayFirst:
+		evidence = "mdy"
+	case !isMonthFirst, strings.Contains(date, ".") && p.order == "":
+		evidence = "dmy"
+	}
+	p.order = cmp.Or(p.order, evidence)
+	switch {
+	case evidence != "" && evidence != p.order:
+		return "", errMixedOrder
+	case p.order == "mdy":
+		return monthFirst, nil
+	case p.order == "dmy":
+		return dayFirst, nil
+	}
+	t, _ := time.ParseInLocation(dayFirst, date, time.UTC) // findLayout has parsed it
+	if t.Day() != int(t.Month()) {
+		return "", errDateOrder
+	}
+	return dayFirst, nil
 }

@@ -59,6 +59,7 @@ type timeParser struct {
 	unit         time.Duration  // of all numbers; 0: detect it
 	relativeUnit time.Duration  // of numbers that are not Unix times; 0: unknown
 	order        string         // "dmy", "mdy", "ymd", or "" while it is unknown
+	layout       timeLayout     // of the latest date
 
 	sawLocal, sawZoned, sawRelative bool
 	sawSeconds                      bool // a time was not written as hours and minutes
@@ -145,8 +146,6 @@ func (p *timeParser) parseNumber(text []byte) (int64, *lineError) {
 		return p.parseSerialDate()
 	case epochUnit != 0 && exponent >= 0 && exponent <= len("1.74194"): // a spreadsheet's default
 		return 0, errRounded
-	case unit == 0 && len(whole) == len("20060102150405"):
-		return p.parseDate(text)
 	case unit == 0 || p.unit == 0 && epochUnit == 0 && p.sawZoned:
 		return 0, errUnit
 	case n >= maxUnixNano/unit:
@@ -160,6 +159,15 @@ func (p *timeParser) parseNumber(text []byte) (int64, *lineError) {
 	}
 	p.sawFraction = p.sawFraction || unit < int64(time.Second) || hasFraction(text, whole)
 	return n*unit + nanoseconds(fraction)*unit/int64(time.Second), nil
+}
+
+// nanoseconds converts the digits of a fraction of a second.
+func nanoseconds(fraction []byte) int64 {
+	n := atoi(fraction[:min(len(fraction), 9)])
+	for range 9 - len(fraction) {
+		n *= 10
+	}
+	return n
 }
 
 // hasFraction reports whether the text of a number has a decimal mark after its whole part.
@@ -192,88 +200,28 @@ func (p *timeParser) parseSerialDate() (int64, *lineError) {
 	if err != nil || days < unixEpochDay || days > lastDay {
 		return 0, errTime
 	}
-	return p.inZone(time.UnixMilli(int64((days-unixEpochDay)*millisPerDay+0.5)), nil)
-}
-
-func (p *timeParser) parseDate(text []byte) (int64, *lineError) {
-	var d dateTime
-	if !d.scan(text) {
-		return 0, errTime
-	}
-	if !d.hasClock {
-		return 0, errDateOnly
-	}
-	year, month, day, problem := p.orderDate(&d)
-	if problem != nil {
-		return 0, problem
-	}
-	if year < 100 && !d.longYear {
-		year = 1969 + (year+31)%100 // as in POSIX, 69 is 1969 and 68 is 2068
-	}
-	midnight := time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC)
-	if year < minYear || year > maxYear || month < 1 || month > 12 || midnight.Day() != day {
-		return 0, errTime
-	}
-	p.sawFraction = p.sawFraction || d.hasFraction
-	if p.sawSeconds = p.sawSeconds || d.hasSeconds; !d.hasOffset {
-		return p.inZone(midnight.Add(d.clock), d.zoneName)
-	}
-	p.sawZoned = true
-	return midnight.UnixNano() + int64(d.clock-d.offset), nil
-}
-
-// orderDate assigns the numbers of a date to year, month and day.
-func (p *timeParser) orderDate(d *dateTime) (year, month, day int, problem *lineError) {
-	a, b, c := d.numbers[0], d.numbers[1], d.numbers[2]
-	yearFirst := a > 31 || p.order == "ymd" && !d.longYear
-	evidence := ""
-	switch {
-	case d.month != 0 && yearFirst:
-		return a, d.month, b, nil
-	case d.month != 0:
-		return b, d.month, a, nil
-	case yearFirst:
-		return a, b, c, nil
-	case min(a, b) > 12 || min(a, b) == 0 || b > 31 || p.order == "ymd":
-		return 0, 0, 0, errTime
-	case p.order != "" && p.order == p.format:
-	case d.separator == '-' && !d.longYear: // 25-03-14
-		return 0, 0, 0, errDateOrder
-	case b > 12:
-		evidence = "mdy"
-	case a > 12, d.separator == '.' && p.order == "":
-		evidence = "dmy"
-	}
-	switch p.order = cmp.Or(p.order, evidence); {
-	case evidence != "" && evidence != p.order:
-		return 0, 0, 0, errMixedOrder
-	case p.order == "" && a != b:
-		return 0, 0, 0, errDateOrder
-	case p.order == "mdy":
-		return c, a, b, nil
-	}
-	return c, b, a, nil
+	return p.inZone(time.UnixMilli(int64((days-unixEpochDay)*millisPerDay+0.5)), "")
 }
 
 // inZone converts a wall-clock time, given as UTC, with an optional zone abbreviation. In the hour
 // that repeats when daylight saving time ends, the time with the smaller distance applies.
-func (p *timeParser) inZone(wall time.Time, abbreviation []byte) (int64, *lineError) {
+func (p *timeParser) inZone(wall time.Time, abbreviation string) (int64, *lineError) {
 	if p.zone == nil {
-		if abbreviation != nil {
+		if abbreviation != "" {
 			return 0, errZoneName
 		}
 		p.sawLocal = true
 		return wall.UnixNano(), nil
 	}
 	best, problem := int64(0), errTime // the clocks skipped this time
-	if abbreviation != nil {
+	if abbreviation != "" {
 		problem = errZoneName
 	}
 	for _, shift := range [...]time.Duration{-24 * time.Hour, 24 * time.Hour} {
 		_, offset := wall.Add(shift).In(p.zone).Zone()
 		t := wall.Add(-time.Duration(offset) * time.Second)
 		name, actual := t.In(p.zone).Zone()
-		if actual != offset || abbreviation != nil && name != string(abbreviation) {
+		if actual != offset || abbreviation != "" && name != abbreviation {
 			continue
 		}
 		p.sawRepeated = p.sawRepeated || problem == nil && t.UnixNano() != best
