@@ -79,6 +79,8 @@ func (in *input) start(progress *atomic.Int64) error {
 		return in.describe(in.err)
 	case bytes.HasPrefix(in.sample[min(tarMagicOffset-1, len(in.sample)):], []byte("\x00ustar")):
 		return errors.New("the file is a tar archive: extract it")
+	case len(in.sample) > 1 && (in.sample[0] == 0) != (in.sample[1] == 0): // not a sparse file
+		return textfile.ErrNUL
 	}
 	return nil
 }

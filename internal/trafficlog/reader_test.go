@@ -186,6 +186,7 @@ func TestErrorsNameTheCause(t *testing.T) {
 		{text: "some \x1b[2J words\n", want: "(some \ufffd[2J words)"},
 		{text: "\x7fELF\x00\x00,a", want: "without a byte-order mark"},
 		{text: "\xfd7zXZ\x00", want: "xz -d"},
+		{text: replace("time,ip\n"+t0+",a\n", "", "\x00")[1:], want: "without a byte-order mark"},
 		{text: "\x00\x00\x00", want: "without a byte-order mark"},
 		{text: "PK\x03\x04", want: "ZIP archive"},
 		{text: gzipped(strings.Repeat("\x00", 257) + "ustar"), want: "tar archive"},
