@@ -86,10 +86,6 @@ func (c *Client) Backup(ctx context.Context) (Backup, error) {
 func (c *Client) BackupWithProgress(
 	ctx context.Context, progress func(records int),
 ) (b Backup, err error) {
-	// This fails on a cluster that is too old, whose backup would lack records.
-	if _, err := c.CheckChanges(ctx, nil, nil); err != nil {
-		return Backup{}, rpc.Errorf("backup: %w", err)
-	}
 	for range backupAttempts {
 		r := collector{client: c, backup: &b, progress: progress}
 		b, err = c.backupBudgets(ctx)
@@ -123,6 +119,12 @@ func (c *Client) backupBudgets(ctx context.Context) (b Backup, err error) {
 		status, err := node.Cluster().Status(ctx, &leasedv1.StatusRequest{})
 		if err != nil {
 			return err
+		}
+		if status.GetRulesVersion() < baseClusterVersion { // such a backup would lack records
+			if status.GetAppliedIndex() < resp.GetAppliedIndex() {
+				return errors.New("the node has not applied the cluster version yet") // it is retried
+			}
+			return rpc.ErrOldCluster
 		}
 		b, err = toBackup(resp)
 		b.DriftPPM = status.GetDriftPpm()

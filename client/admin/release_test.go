@@ -15,6 +15,8 @@ func TestAnOlderClusterIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, ctx := alteredCluster(t, func(response any) error {
 			switch r := response.(type) {
+			case *leasedv1.StatusResponse:
+				r.RulesVersion = 8
 			case *leasedv1.CheckChangesResponse:
 				r.HasSources = false
 			case *leasedv1.ReportClaimsResponse:

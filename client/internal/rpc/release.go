@@ -9,10 +9,11 @@ import (
 // oldestRelease is the oldest release whose clusters this client supports.
 const oldestRelease = "0.5.0"
 
-var errOldCluster = &Refusal{Err: ErrUnsupported, Message: "this client needs cluster version 9: " +
+// ErrOldCluster is returned for a cluster that is older than oldestRelease.
+var ErrOldCluster = &Refusal{Err: ErrUnsupported, Message: "this client needs cluster version 9: " +
 	"every node must run leased " + oldestRelease + " or later, and be reachable"}
 
-// checkRelease returns a *Refusal if a response shows that the cluster is older than oldestRelease.
+// checkRelease returns ErrOldCluster if a response shows that the cluster is too old.
 // Such a cluster ignores fields that the client relies on. The protocol has no handshake, but these
 // responses have a field that every supported cluster sets. A node's status is never refused, so
 // that an operator can see the versions.
@@ -31,7 +32,7 @@ func checkRelease(response any) error {
 		isOld = r.GetEffective() == nil
 	}
 	if isOld {
-		return errOldCluster
+		return ErrOldCluster
 	}
 	return nil
 }
