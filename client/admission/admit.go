@@ -96,7 +96,7 @@ func (s *Service) admitWithSlots(ctx context.Context, l limiter, r Request) (res
 // slotHold returns HoldSlot if the budget has a concurrency limit, and RejectSlots otherwise. The
 // limiter rejects either if it does not fit the definition at the time of admission.
 func slotHold(l limiter) client.Hold {
-	if l.Internal().Layout().HasSlots() {
+	if layoutOf(l).HasSlots() {
 		return client.HoldSlot
 	}
 	return cost.RejectSlots
@@ -110,7 +110,7 @@ func needsSlot(l limiter, r Request, d Decision) bool {
 	if _, unnamed := r.count(); unnamed {
 		r.Cost = nil
 	}
-	layout := l.Internal().Layout()
+	layout := layoutOf(l)
 	return r.CanHoldSlots && layout.HasSlots() || layout.NeedsSlot(r.Cost)
 }
 
@@ -209,7 +209,7 @@ func decide(
 	case !unnamed && !r.addsSlots:
 		request.Cost = r.Cost
 	case !unnamed || hold == client.HoldReservation || hold == client.HoldSlot && n == 0:
-		if request.Cost, err = r.namedCost(l.Internal().Layout()); err != nil {
+		if request.Cost, err = r.namedCost(layoutOf(l)); err != nil {
 			return resource{}, rejection(err)
 		}
 	case n == 0:

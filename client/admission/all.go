@@ -151,10 +151,10 @@ func (j *joint) partRequest(l limiter, r Request) (p client.Request, err error) 
 	switch n, unnamed := r.count(); {
 	case unnamed && n != 0:
 		p.N = n
-	case unnamed && l.Internal().Layout().Empty(): // any name is valid while the budget is not known
+	case unnamed && layoutOf(l).Empty(): // any name is valid while the budget is not known
 		p.Cost = client.Cost{OnlyMetric: 0}
 	default:
-		p.Cost, err = r.namedCost(l.Internal().Layout())
+		p.Cost, err = r.namedCost(layoutOf(l))
 	}
 	return p, err
 }

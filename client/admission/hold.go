@@ -108,7 +108,7 @@ func (s *Service) open(ctx context.Context, r Request, hold client.Hold, held *h
 	// A cost that names one of several concurrency limits has chosen it. A reservation without Hold
 	// may belong to work whose caller has acquired the slot separately.
 	r.addsSlots = (r.Hold || hold == client.HoldSlot) && !r.hasZeroCost() &&
-		l.Internal().Layout().OmitsAllSlots(r.Cost)
+		layoutOf(l).OmitsAllSlots(r.Cost)
 	held.resource, d = s.admit(ctx, l, r, hold)
 	if d.Outcome != Allowed {
 		s.handles.unclaim(held.owner)
@@ -165,7 +165,7 @@ func (s *Service) settleLocally(
 			return invalidf("id: belongs to a slot, must belong to a reservation")
 		}
 		l := held.entry.limiterFor(Request{Labels: held.labels, amount: held.amount})
-		layout := l.Internal().Layout()
+		layout := layoutOf(l)
 		used, err := namedUsage(used, held.reservation.Cost(), layout)
 		if err != nil {
 			return err

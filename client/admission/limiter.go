@@ -8,6 +8,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/internal/internalapi"
+	"github.com/leased-io/leased/internal/cost"
 	"github.com/leased-io/leased/internal/shadow"
 )
 
@@ -29,6 +30,15 @@ var (
 	_ limiter = (*client.Limiter)(nil)
 	_ limiter = client.Key{}
 )
+
+// layoutOf returns a limiter's layout of costs. It is on the path of every request, and a call of
+// Internal through the interface would allocate its result.
+func layoutOf(l limiter) *cost.Layout {
+	if key, ok := l.(client.Key); ok {
+		return key.Internal().Layout()
+	}
+	return l.(*client.Limiter).Internal().Layout()
+}
 
 // limiterID identifies a cached limiter.
 type limiterID struct {
@@ -100,7 +110,7 @@ func (c *limiterCache) keyedCompletes(name string, labels map[string]string) boo
 
 // completeLabels is shadow.CompleteLabels for the limiter's budget and its ancestors.
 func completeLabels(l limiter, labels map[string]string) map[string]string {
-	return shadow.CompleteLabels(l.Internal().Layout().Levels(), labels)
+	return shadow.CompleteLabels(layoutOf(l).Levels(), labels)
 }
 
 // limiterFor returns the limiter for the request with which the entry was looked up.

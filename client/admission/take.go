@@ -55,7 +55,7 @@ func (s *Service) takeAsEnforced(ctx context.Context, r Request) Decision {
 	})
 	if denial != nil {
 		r.Count -= d.Granted
-		rest, _ := r.namedCost(l.Internal().Layout()) // valid in each attempt
+		rest, _ := r.namedCost(layoutOf(l)) // valid in each attempt
 		l.Internal().RecordShadow(rest, denial,
 			recorder.Outcome{Unmetered: true, RequestCounted: d.Granted > 0, DenialCounted: d.Shadowed})
 	}

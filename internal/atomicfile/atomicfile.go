@@ -58,7 +58,9 @@ func (f *File) Commit() error {
 		return err
 	}
 	err := SyncDir(filepath.Dir(f.target))
-	if errors.Is(err, syscall.EINVAL) { // some network file systems cannot sync a directory
+	// Some network file systems cannot sync a directory, and a drop box cannot be opened.
+	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) ||
+		errors.Is(err, fs.ErrPermission) {
 		return nil
 	}
 	return err

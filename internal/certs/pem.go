@@ -23,7 +23,9 @@ var encrypted = regexp.MustCompile(`ENCRYPTED PRIVATE KEY|Proc-Type: 4,ENCRYPTED
 // ReadPEM reads a PEM file of at most 1 MiB, in the form that encoding/pem expects.
 func ReadPEM(path string) ([]byte, error) {
 	text, err := textfile.ReadFile(path, maxFile)
-	// Vault returns PEM without a final newline, so concatenated blocks share a line.
+	// Concatenated files keep their byte-order marks. Vault's lack a final newline, so their blocks
+	// share a line.
+	text = bytes.ReplaceAll(text, []byte("\ufeff"), nil)
 	return bytes.ReplaceAll(text, []byte("----------BEGIN "), []byte("-----\n-----BEGIN ")), err
 }
 
@@ -47,7 +49,7 @@ func parseCerts(data []byte, only bool) (certs []*x509.Certificate, err error) {
 	switch {
 	case blocks < len(beginLine.FindAllIndex(data, blocks+1)):
 		return nil, errors.New("has a PEM block that is truncated or damaged: each -----BEGIN must " +
-			"start a line, without indentation, quotes or a byte-order mark")
+			"start a line, without indentation or quotes")
 	case len(certs) == 0:
 		return nil, errors.New("has no certificate in PEM form: decode base64, or convert DER or " +
 			"PKCS#12 with openssl")

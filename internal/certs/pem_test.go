@@ -70,6 +70,7 @@ func TestDeliveredFiles(t *testing.T) {
 		for name, change := range map[string]func([]byte) []byte{
 			"CRLF":            replacing("\n", "\r\n"),
 			"byte order mark": func(text []byte) []byte { return append([]byte("\ufeff"), text...) },
+			"joined marks":    replacing("-----BEGIN", "\ufeff-----BEGIN"),
 			"trailing blanks": replacing("\n", " \n"),
 			"no final newline": func(text []byte) []byte {
 				return bytes.TrimSpace(replacing("-\n-", "--")(text))
@@ -98,7 +99,7 @@ func TestDeliveredFiles(t *testing.T) {
 			{CAFile, whole[:len(whole)-40], "ca.crt: has a PEM block that is truncated"},
 			{CAFile, slices.Concat(bundle(unused), []byte("# "), bundle(root)), "ca.crt does not have"},
 			{CAFile, base64.StdEncoding.AppendEncode(nil, whole), "decode base64"},
-			{CertFile, []byte(strconv.Quote(string(bundle(leaf)))), "without indentation, quotes"},
+			{CertFile, []byte(strconv.Quote(string(bundle(leaf)))), "without indentation or quotes"},
 			{CertFile, leaf.Raw, "tls.crt: has no certificate in PEM form"},
 			{CertFile, leaf.keyPEM(), "tls.crt: has no certificate"},
 			{CertFile, bundle(leaf), "was issued by CN=middle, which ca.crt does not have"},
@@ -106,7 +107,6 @@ func TestDeliveredFiles(t *testing.T) {
 			{KeyFile, bundle(leaf), "found a certificate rather than a key"},
 			{KeyFile, encode("OPENSSH PRIVATE KEY", []byte{1}), "PKCS#8, PKCS#1 or SEC 1"},
 			{CAFile, replacing("\n", "\n  ")(whole), "without indentation"},
-			{CAFile, slices.Concat(bundle(unused), []byte("\ufeff"), bundle(root)), "byte-order mark"},
 			{CAFile, make([]byte, maxFile+1), "ca.crt: has more than 1048576 bytes"},
 		} {
 			files := map[string][]byte{

@@ -3,6 +3,7 @@ package trafficlog
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,8 +21,7 @@ var dateLayouts = map[string][]string{
 }
 
 // zoneLayouts are the layouts of what follows the time of day.
-var zoneLayouts = []string{"", "Z07:00", "Z0700", "Z07", " Z07:00", " Z0700", " Z07", " MST",
-	" Z0700 MST"}
+var zoneLayouts = []string{"", "Z07:00", "Z0700", "Z07", " Z07:00", " Z0700", " Z07", " MST"}
 
 // basicLayouts are those of ISO 8601 without separators.
 var basicLayouts = []string{"20060102T150405Z0700", "20060102T150405"}
@@ -35,6 +35,26 @@ var timeParts = regexp.MustCompile(`^(.*?\d)([T:_]|,? +(?:@ |at )?)\d\d?:\d\d(:\
 type timeLayout struct {
 	text                               string
 	hasSeconds, hasOffset, hasZoneName bool
+}
+
+// parse reads a time of the layout. Go also takes "+03" and "GMT+1" for names of zones, and then
+// ignores their offsets.
+func (l timeLayout) parse(text string) (time.Time, error) {
+	t, err := time.ParseInLocation(l.text, text, time.UTC)
+	if name, _ := t.Zone(); l.hasZoneName && strings.ContainsAny(name, "+-") {
+		return t, errors.New("trafficlog: an offset is no zone name")
+	}
+	return t, err
+}
+
+// withoutZoneName drops the name after an offset, as in "+0100 CET", because the offset decides.
+func withoutZoneName(text []byte) []byte {
+	end := bytes.LastIndexByte(text, ' ')
+	start := end - len(" +0100")
+	if start >= 0 && text[start] == ' ' && (text[start+1] == '+' || text[start+1] == '-') {
+		return text[:end]
+	}
+	return text
 }
 
 // findLayout returns the first of the layouts that parses text.
@@ -65,15 +85,15 @@ func isDate(text string) bool {
 
 // parseDate converts a date with a time of day. It tries the previous time's layout first.
 func (p *timeParser) parseDate(text []byte) (int64, *lineError) {
-	layout := p.layout
-	t, err := time.ParseInLocation(layout.text, string(text), time.UTC)
+	text, layout := withoutZoneName(text), p.layout
+	t, err := layout.parse(string(text))
 	if err != nil {
 		var problem *lineError
 		layout, problem = p.detectLayout(string(text))
 		if problem != nil {
 			return 0, problem
 		}
-		t, err = time.ParseInLocation(layout.text, string(text), time.UTC)
+		t, err = layout.parse(string(text))
 	}
 	if err != nil || t.Year() < minYear || t.Year() > maxYear {
 		return 0, errTime
