@@ -134,44 +134,42 @@ func (s *State) sharedLimit(shared budget.Budget) (*policy, *ledger.Limit) {
 	return p, p.states[i]
 }
 
-// copyRestrictions copies the blocks and overrides of a budget per amount to the limit of the
-// shared budget p, where they are stricter. No override there can raise a request's amount.
+// copyRestrictions adds the blocks, plans and overrides of a budget per amount to those of the
+// shared budget p. It omits those that raise the amount, which no setting there can.
 func (s *State) copyRestrictions(old, p *policy, to *ledger.Limit) {
 	from := old.states[0]
-	isStricter := func(o, existing *keys.Override) bool {
-		def := to.Definition()
-		return o != nil && o.Resolve(def).Amount < min(from.Definition().Amount, def.Amount) &&
-			(existing == nil || o.Resolve(def).Amount < existing.Resolve(def).Amount)
-	}
-	if o := from.Override(); isStricter(o, to.Override()) {
-		to.SetOverride(to.Definition().With(o.Resolve(to.Definition())), o.Until())
-		p.setLimits(p.states)
-	}
 	for key, settings := range old.settings.After("") {
 		next := p.settings.Get(key)
 		if b := settings.Block(); b != nil && !next.Block().InForce(cmp.Or(b.Until(), never)) {
 			block := keys.NewOverride(p.Name, keys.OverrideItem{Key: key, Until: b.Until()})
 			next = next.With(0, block)
 		}
-		if o := settings.Override(from.Lineage()); isStricter(o, next.Override(to.Lineage())) {
-			amount := o.Resolve(to.Definition()).Amount
-			next = next.With(to.Lineage(), to.NewOverride(nil, key, amount, 0, o.Until()))
+		if r, ok := from.RestrictionOf(key); ok {
+			r = to.Tighten(key, r)
+			next = next.With(to.Lineage(), to.NewOverride(nil, key, r.Amount, 0, r.Until))
 		}
 		if !next.Equal(p.settings.Get(key)) {
 			s.changeKey(p, key, next)
 		}
 	}
+	// This comes last, so that it does not tighten the keys that had their own amounts.
+	if r, ok := from.RestrictionOf(""); ok {
+		r = to.Tighten("", r)
+		to.SetOverride(to.Definition().With(budget.LimitAmount{Amount: r.Amount}), r.Until)
+		p.setLimits(p.states)
+	}
 }
 
-// replacedReason returns why an agent may not create a budget per amount, or "". Creating it would
-// revive the counts that were converted, without its blocks. An agent of 0.5.0 tries that for a
-// blocked key in the second after the conversion, and one of 0.3.0 for every key.
+// replacedReason returns why an agent may not create a budget that the conversion replaces, or "".
+// Creating it would revive the counts that were converted, without its blocks, and the next restore
+// would add its counts to another limit. An agent of 0.5.0 tries that for a blocked key in the
+// second after the conversion, and one of 0.3.0 for every key.
 func (s *State) replacedReason(c *PutBudget) string {
 	if c.Expect != ExpectAbsent || s.version.before10() {
 		return ""
 	}
 	r, ok := inline.ReplacementOf(c.Budget.Canonical())
-	if !ok || r.Counts != "" {
+	if !ok {
 		return ""
 	}
 	return fmt.Sprintf("name: this inline limit is now counted in budget %q; upgrade the agent",

@@ -138,6 +138,47 @@ func TestConversionKeepsRestrictionsButRaisesNothing(t *testing.T) {
 	}
 }
 
+// The conversion compared only the amounts of two overrides, and ignored plans.
+func TestConversionLiftsNoRestriction(t *testing.T) {
+	set := func(name, key string, amount budget.Credits, d time.Duration) Command {
+		return Command{SetLimit: &SetLimit{Budget: name, Metric: inline.Metric, Key: key,
+			Amount: amount, Block: amount == 0, For: d}}
+	}
+	old := hourlyFive()
+	for name, amount := range map[string]budget.Credits{"low": 1, "banned": 0} {
+		old.PutBudget.Budget.Plans = append(old.PutBudget.Budget.Plans, budget.Plan{Name: name,
+			Limits: []budget.LimitAmount{{Metric: inline.Metric, Amount: amount}}})
+	}
+	r := newInlineRun(t)
+	r.must(old, sharedInline(sharedName, budget.KindWindow, time.Hour), set(sharedName, "", 3, 0),
+		Command{SetKeys: &SetKeys{Budget: perAmountName, Fields: budget.KeyPlan,
+			Keys: []budget.KeySettings{{Key: "low", Plan: "low"}, {Key: "banned", Plan: "banned"},
+				{Key: "exempt", Plan: "banned"}}}},
+		set(perAmountName, "exempt", 2, 0), set(perAmountName, "above all", 4, 0),
+		set(perAmountName, "old lasts", 0, 0), set(sharedName, "old lasts", 0, time.Minute),
+		set(perAmountName, "shared lasts", 1, time.Minute), set(sharedName, "shared lasts", 2, 0),
+		upgradeTo(version10))
+	for key, want := range map[string]budget.Credits{
+		"low": 1, "banned": 0, "exempt": 2, "above all": 3, "old lasts": 0, "shared lasts": 1,
+	} {
+		for _, at := range []budget.Instant{r.now, r.now.Add(time.Hour)} {
+			if got := r.statusAt(sharedName, key, at).Left; got != want {
+				t.Errorf("%s has %d at %d, want %d", key, got, at, want)
+			}
+		}
+	}
+}
+
+// Markers would let a caller who may only lease change another limit at the next restore.
+func TestAnAgentCannotCreateAStartBudget(t *testing.T) {
+	r, create := newInlineRun(t), emulationBudgets()[0]
+	create.PutBudget.Expect = ExpectAbsent
+	r.must(upgradeTo(version10))
+	if res := r.do(create); res.Code != CodeIncompatible {
+		t.Errorf("got %s, want a rejection", show(res))
+	}
+}
+
 func TestConversionLeavesSimilarBudgetsAlone(t *testing.T) {
 	edited := func(edit func(*budget.Budget)) Command {
 		c := hourlyFive()

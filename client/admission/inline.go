@@ -49,6 +49,10 @@ func (s *Service) resolveInline(ctx context.Context, r Request) (Request, error)
 	if err := b.Validate(); err != nil {
 		return r, invalidf("limit: %s", errtext.Reword(err.Error()))
 	}
+	// The cluster converts such a budget into the counts of another limit.
+	if replacement, _ := inline.ReplacementOf(b); replacement.Counts != "" {
+		return r, invalidf("budget: %q is reserved; choose another name", r.Budget)
+	}
 	r.Budget, r.Declared = b.Name, &b
 	return r, s.retry(ctx, r, func() error {
 		_, err := s.authorizeReader(ctx, r)
