@@ -291,15 +291,6 @@ func (i *identity) livesOn(s start) bool {
 	return err == nil && life == s.Life
 }
 
-// CheckUnnamed refuses servers of the first release once the cluster has an id: no member is of
-// that release any more.
-func (i *identity) CheckUnnamed() error {
-	if cluster, _ := i.clusterIDs(); cluster != "" {
-		return errors.New("the peer runs an older release or belongs to another cluster")
-	}
-	return nil
-}
-
 // refusals returns the servers that were refused lately, by id.
 func (i *identity) refusals() []refused {
 	i.mu.Lock()

@@ -425,16 +425,13 @@ func listen(ctx context.Context, what, flag, address string) (net.Listener, erro
 }
 
 // dialMember connects to the API of the member that advertises an address. Members take each
-// other's calls on their raft addresses; those of the first release do not know that.
+// other's calls on their raft addresses.
 func (n *Node) dialMember(ctx context.Context, address string) (net.Conn, error) {
 	if n.cfg.DialAPI != nil {
 		return n.cfg.DialAPI(ctx, address)
 	}
 	if to, known := n.members.at(address); known && n.conns != nil {
-		conn, err := n.conns.DialCalls(to, dialTimeout)
-		if !errors.Is(err, raftio.ErrOldRelease) {
-			return conn, err
-		}
+		return n.conns.DialCalls(to, dialTimeout)
 	}
 	dialer := net.Dialer{Timeout: dialTimeout, KeepAliveConfig: raftio.KeepAlive}
 	conn, err := dialer.DialContext(ctx, "tcp", address)

@@ -38,7 +38,6 @@ type anyone struct{}
 
 func (anyone) Self() Caller        { return Caller{ID: "n1", Life: "one"} }
 func (anyone) Check(Caller) error  { return nil }
-func (anyone) CheckUnnamed() error { return nil }
 func (anyone) Where(string) string { return "" }
 
 // newTestTransport returns a network for the server of a disk, and its host:port.

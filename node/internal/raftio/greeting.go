@@ -1,14 +1,12 @@
 package raftio
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"strings"
 	"time"
 
@@ -24,9 +22,6 @@ import (
 // another cluster.
 //
 // A connection may also be for calls of the API: see Conns.Calls.
-//
-// Servers of the first release know a shorter greeting, which names only the disk and has no
-// answer. They hang up on any other, so that a caller who gets no answer greets again as they do.
 
 // Caller is how a server names itself to another one.
 type Caller struct {
@@ -38,7 +33,7 @@ type Caller struct {
 	Cluster string `json:"c,omitempty"` // the cluster's id, once it is known
 	At      string `json:"a"`           // the host:port at which it is called back
 	// API and Gossip are the server's other addresses, so that a Raft connection is enough to find
-	// them. Either is empty before its listener is up, and in releases before cluster version 7.
+	// them. Either is empty before its listener is up.
 	API    string `json:"p,omitempty"`
 	Gossip string `json:"g,omitempty"`
 }
@@ -50,8 +45,6 @@ type Others interface {
 	// Check returns why a caller must not speak to this server; nil if it may. It blocks for no longer
 	// than one exchange.
 	Check(Caller) error
-	// CheckUnnamed is Check for a caller that does not name itself, as those of the first release.
-	CheckUnnamed() error
 	// Where returns the host:port at which a disk's server was seen last; "" if it was not.
 	Where(disk string) string
 }
@@ -60,13 +53,12 @@ type Others interface {
 const DiskLen = 12
 
 const (
-	// namedWord and plainWord begin the two greetings. They have the same length, and tell a program
-	// that does not speak raft from a server that is meant for another address.
+	// namedWord begins a greeting. It tells a program that does not speak raft from a server that
+	// is meant for another address.
 	namedWord = "leased-name "
-	plainWord = "leased-raft "
 	// maxGreeting bounds the rest of a greeting, and an answer, in bytes.
 	maxGreeting = 1024
-	// The answers to a named greeting are a line that begins with one of these. The life of the server
+	// The answers to a greeting are a line that begins with one of these. The life of the server
 	// or the reason follows.
 	welcome = "ok "
 	refusal = "no "
@@ -101,16 +93,11 @@ func (l Lost) Before(other Lost) bool {
 
 var (
 	errOtherServer = errors.New("node: the connection is meant for another server")
-	// errNoAnswer is returned when a server hangs up on a named greeting without an answer.
+	// errNoAnswer is returned when a server does not answer a greeting.
 	errNoAnswer = errors.New("node: no response to the handshake")
 )
 
-// plainGreeting is the greeting of the first release. All of them have the same length.
-func plainGreeting(disk string) []byte {
-	return fmt.Appendf(nil, "%s%-*s\n", plainWord, DiskLen, disk)
-}
-
-// greet sends a named greeting and returns what the server answers: its life, and perhaps more.
+// greet sends a greeting and returns what the server answers: its life, and perhaps more.
 func greet(conn net.Conn, hello named, timeout time.Duration) (answer string, err error) {
 	line, err := json.Marshal(hello)
 	if err != nil {
@@ -123,10 +110,7 @@ func greet(conn net.Conn, hello named, timeout time.Duration) (answer string, er
 		return "", fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
 	answer, err = readLine(conn)
-	switch {
-	case errors.Is(err, os.ErrDeadlineExceeded): // it does not hang up, so it knows the greeting
-		return "", err
-	case err != nil:
+	if err != nil {
 		return "", fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
 	if why, ok := strings.CutPrefix(answer, refusal); ok {
@@ -196,32 +180,17 @@ func (c *greetedConn) receive() error {
 	if conn, ok := c.Conn.(*certs.Conn); ok && conn.Begin() != nil {
 		return io.EOF // the reason was logged
 	}
-	word := make([]byte, len(plainWord))
+	word := make([]byte, len(namedWord))
 	if _, err := io.ReadFull(c.Conn, word); err != nil {
 		return err
 	}
-	check := c.receivePlain
-	if string(word) == namedWord {
-		check = c.receiveNamed
-	} else if string(word) != plainWord {
+	if string(word) != namedWord {
 		return errOtherServer
 	}
-	if err := check(); err != nil {
+	if err := c.receiveNamed(); err != nil {
 		return err
 	}
 	return c.SetDeadline(time.Time{})
-}
-
-func (c *greetedConn) receivePlain() error {
-	got := make([]byte, DiskLen+1)
-	if _, err := io.ReadFull(c.Conn, got); err != nil {
-		return err
-	}
-	disk := string(bytes.TrimRight(got, " \n"))
-	if got[DiskLen] != '\n' || disk != "" && disk != c.of.self.Disk {
-		return errOtherServer
-	}
-	return c.of.others.CheckUnnamed()
 }
 
 func (c *greetedConn) receiveNamed() error {

@@ -13,15 +13,11 @@ import (
 	"github.com/leased-io/leased/internal/memnet"
 )
 
-// TestGreetings: a connection that does not begin as it must is closed, and not waited for. The
-// greeting of the first release is understood.
+// TestGreetings: a connection that does not begin as it must is closed, and not waited for.
 func TestGreetings(t *testing.T) { synctest.Test(t, testGreetings) }
 
 func testGreetings(t *testing.T) {
 	for said, want := range map[string]error{
-		string(plainGreeting("mine")) + "x":           nil,
-		string(plainGreeting("")) + "x":               nil,
-		string(plainGreeting("yours")):                errOtherServer,
 		namedWord + `{"to":"mine","i":"n2"}` + "\nx":  nil,
 		namedWord + `{"to":"yours","i":"n2"}` + "\nx": errOtherServer,
 		namedWord + `{"to":"mine"}` + "\n":            io.EOF,
@@ -80,46 +76,6 @@ func TestCallersAreToldWhy(t *testing.T) {
 	if life != "one" || err != nil {
 		t.Errorf("its life: got %q, %v", life, err)
 	}
-}
-
-// older has the listener of the first release: it reads a greeting of its own kind, and hangs up on
-// any other.
-type older struct{ net.Listener }
-
-func (o older) Accept() (net.Conn, error) {
-	conn, err := o.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	got := make([]byte, len(plainGreeting("")))
-	if _, err := io.ReadFull(conn, got); err != nil || string(got) != string(plainGreeting("theirs")) {
-		return conn, errors.Join(err, conn.Close())
-	}
-	return conn, nil
-}
-
-// TestServersOfTheFirstReleaseAreReached: while a cluster is upgraded, new servers call old ones.
-func TestServersOfTheFirstReleaseAreReached(t *testing.T) {
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = lis.Close() })
-	go func() {
-		for conn, err := (older{lis}).Accept(); err == nil; conn, err = (older{lis}).Accept() {
-			_, _ = conn.Write([]byte("x"))
-		}
-	}()
-	mine := NewConns(lis, Address{"mine", ""}, anyone{})
-	conn, err := mine.Dial(raft.ServerAddress("theirs@"+lis.Addr().String()), socketTimeout)
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := make([]byte, 1)
-	if _, err := conn.Read(got); err != nil || got[0] != 'x' {
-		t.Errorf("got %q, %v", got, err)
-	}
-	_ = conn.Close()
 }
 
 // A connection that no API server accepted once kept its goroutine after Close, until a timeout.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net"
 	"strings"
 	"sync"
@@ -92,28 +91,18 @@ func (c *Conns) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, er
 	if leaving := c.leaving.Load(); leaving != nil && *leaving == to {
 		return nil, net.ErrClosed
 	}
-	address := c.locate(to)
-	conn, _, err := greetAt(c.Gate, address, named{Caller: c.others.Self()}, timeout)
-	if errors.Is(err, errNoAnswer) { // perhaps a server of the first release
-		conn, err = greetPlainlyAt(c.Gate, address, timeout)
-	}
+	conn, _, err := greetAt(c.Gate, c.locate(to), named{Caller: c.others.Self()}, timeout)
 	if err != nil {
 		return nil, err
 	}
 	return c.keep(conn, to)
 }
 
-// ErrOldRelease is returned for a server that takes no calls on its raft address.
-var ErrOldRelease = errors.New("node: the peer may be running the first release")
-
 // DialCalls connects to the server of an address for calls of its API. Servers call each other
 // there, so that each knows who the other is, and clients can not keep them out.
 func (c *Conns) DialCalls(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	conn, _, err := greetAt(
 		c.Gate, c.locate(to), named{Calls: true, Caller: c.others.Self()}, timeout)
-	if errors.Is(err, errNoAnswer) {
-		return nil, fmt.Errorf("%w: %w", ErrOldRelease, err)
-	}
 	return conn, err
 }
 
@@ -194,7 +183,7 @@ func (c *Conns) locate(of raft.ServerAddress) Address {
 	return address
 }
 
-// greetAt connects and sends a named greeting.
+// greetAt connects and sends a greeting.
 func greetAt(
 	gate *certs.Gate, to Address, hello named, timeout time.Duration,
 ) (net.Conn, string, error) {
@@ -208,28 +197,6 @@ func greetAt(
 		return nil, "", errors.Join(err, conn.Close())
 	}
 	return conn, life, nil
-}
-
-// greetPlainlyAt connects and sends the greeting of the first release. If another server is there,
-// it closes the connection.
-func greetPlainlyAt(
-	gate *certs.Gate, to Address, timeout time.Duration,
-) (net.Conn, error) {
-	conn, err := connect(gate, to.HostPort, timeout)
-	if err != nil {
-		return nil, err
-	}
-	err = conn.SetWriteDeadline(time.Now().Add(timeout))
-	if err == nil {
-		_, err = conn.Write(plainGreeting(to.Disk))
-	}
-	if err == nil {
-		err = conn.SetWriteDeadline(time.Time{})
-	}
-	if err != nil {
-		return nil, errors.Join(err, conn.Close())
-	}
-	return conn, nil
 }
 
 func connect(gate *certs.Gate, address string, timeout time.Duration) (net.Conn, error) {
