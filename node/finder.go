@@ -61,8 +61,7 @@ type finder interface {
 	dismiss(m member) error
 	// dismissed reports whether this server was told so since it started.
 	dismissed() bool
-	// explain tells a server why it is not added to the cluster. The message may get lost, and servers
-	// of the first release do not understand it.
+	// explain tells a server why it is not added to the cluster. The message may get lost.
 	explain(m member, why string) error
 	// explained returns what this server was told last; empty if nothing.
 	explained() string

@@ -40,7 +40,7 @@ const (
 	leaveTimeout = time.Second
 	// dismissal begins the message that tells a server that it is no member. Its id follows and, on a
 	// line of its own, the id of the cluster that it is no member of. Clusters without an id leave
-	// that line out, as the first release does.
+	// that line out.
 	dismissal = "no member: "
 	// explanation begins the message that tells a server why it is not added. Its id and the reason
 	// follow, on a line each.

@@ -16,11 +16,11 @@ var _ memberlist.PingDelegate = (*gossip)(nil)
 func (g *gossip) AckPayload() []byte { return []byte(g.identity.life) }
 
 // NotifyPingComplete records whether the process that acknowledged a ping is the one that the
-// member's metadata describes. Releases before cluster version 7 send no payload.
+// member's metadata describes.
 func (g *gossip) NotifyPingComplete(n *memberlist.Node, _ time.Duration, life []byte) {
 	g.mu.Lock()
 	m, listed := g.alive[n.Name]
-	replaced := len(life) > 0 && string(life) != m.Life
+	replaced := string(life) != m.Life
 	changed := listed && g.replaced[m.id] != replaced
 	if changed {
 		g.replaced[m.id] = replaced

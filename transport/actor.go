@@ -53,14 +53,7 @@ func addressOf(ctx context.Context) string {
 	if !trusted || len(metadata.ValueFromIncomingContext(ctx, ForwardedHeader)) == 0 {
 		return hostOf(from.Addr)
 	}
-	if header := metadata.ValueFromIncomingContext(ctx, addressHeader); len(header) == 1 {
-		address, _ := url.QueryUnescape(header[0]) // empty on error
-		return address
-	}
-	if provenOf(ctx).Name == "" { // earlier releases name such a caller by its host
-		return CallerOf(ctx).Name
-	}
-	return ""
+	return unescapedHeader(ctx, addressHeader)
 }
 
 // forwardActor adds the caller's address, and what it says about itself, to a call to the leader.

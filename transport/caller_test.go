@@ -40,7 +40,7 @@ func TestCallers(t *testing.T) {
 			Caller{Name: "billing.example"}},
 		{"a member for a client", certOf("n1", "leased-server.internal"),
 			metadata.Pairs(ForwardedHeader, other.String()), other},
-		{"a member of the first release", certOf("n1", "leased-server.internal"),
+		{"a member with a malformed header", certOf("n1", "leased-server.internal"),
 			metadata.Pairs(ForwardedHeader, "1"), Caller{Name: "n1"}},
 		{"a client for another one", certOf("billing"),
 			metadata.Pairs(ForwardedHeader, other.String()), Caller{Name: "billing"}},

@@ -17,7 +17,7 @@ import (
 // Each answer names the cluster, and the one that it was restored from. A call that names another
 // cluster is refused before anything is done: clients and nodes may have an address that a server
 // of another cluster has by now. That one may be so new that it has no id, and knows no session of
-// theirs. A call that names none is welcome, as those of the first release.
+// theirs. A call that names none is accepted.
 
 // checkCall is the interceptor of single calls.
 func (s *Server) checkCall(

@@ -13,8 +13,7 @@ import (
 
 const (
 	// pingEvery is how long a connection with open streams may be silent before the other end is asked
-	// whether it is there. Nodes of the first release hang up on those who ask more often than every
-	// five seconds.
+	// whether it is there.
 	pingEvery = 10 * time.Second
 	// unanswered is how long the other end may leave a ping or, on Linux, any data unacknowledged.
 	// Without this a connection that a partition has broken is noticed only when TCP sends again,
