@@ -154,22 +154,17 @@ func (s *State) decide(ss *session, sc *scope, r *lease.Request) Result {
 }
 
 // peekRequest returns the session and scope that acquire would pass to decide at t, or false if
-// acquire would not call decide. It does not modify the state. Only peekOpening sets limits.
-func (s *State) peekRequest(
-	r *lease.Request, t budget.Instant,
-) (ss *session, sc scope, limits []budget.Limit, ok bool) {
-	ss, o := s.sessions[SessionOf(r)], r.Open
-	if next := s.NextExpiry(); ss == nil || ss.expires() <= t || (ss.Family != nil) != (o != nil) ||
-		next != 0 && next <= t || acquireProblem(r) != "" {
-		return nil, scope{}, nil, false
+// acquire would not call decide or the request has Open set. It does not modify the state.
+func (s *State) peekRequest(r *lease.Request, t budget.Instant) (ss *session, sc scope, ok bool) {
+	ss = s.sessions[r.Session]
+	if next := s.NextExpiry(); r.Open != nil || ss == nil || ss.expires() <= t ||
+		ss.Family != nil || next != 0 && next <= t || acquireProblem(r) != "" {
+		return nil, scope{}, false
 	}
 	if sc, ok = s.scopeOf(ss); !ok || sc.hierarchy == nil {
-		return nil, scope{}, nil, false
+		return nil, scope{}, false
 	}
-	if o == nil {
-		return ss, sc, nil, r.Seq > ss.Seq && sc.isCurrent(r.Revision) && sc.invalidReason(r.Asks) == ""
-	}
-	return s.peekOpening(ss, r)
+	return ss, sc, r.Seq > ss.Seq && sc.isCurrent(r.Revision) && sc.invalidReason(r.Asks) == ""
 }
 
 // SessionOf returns the session that a request belongs to, which is the parent if Open is set.

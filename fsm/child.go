@@ -5,12 +5,12 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
 )
 
-// This file has the child sessions of cluster version 7. Current clients open none, but released
-// clients do, and logs contain them. So its behaviour is frozen: new features go into decide.go.
+// This file has the child sessions of cluster version 7. No client since release 0.5.0 opens one,
+// but logs contain them. So its behaviour is frozen: new features go into decide.go. The leader
+// proposes every opening request unchanged, and neither queues it nor recalls leases for it.
 //
 // A key without a session sends an opening request: an Acquire with lease.Request.Open. One command
 // decides it and, if the key is granted credits or waits for them, opens a child session. From then
@@ -61,24 +61,6 @@ func (s *State) acquireForKey(r *lease.Request) Result {
 	res.Session = ss.ID
 	s.addBalances(&res, &at)
 	return res
-}
-
-// peekOpening is peekRequest for an opening request of a current parent session. It returns a child
-// with no ID and its parent's Touched, and the value of Result.Limits.
-func (s *State) peekOpening(
-	parent *session, r *lease.Request,
-) (ss *session, sc scope, limits []budget.Limit, ok bool) {
-	o := r.Open
-	if !hasKey(o) || o.Serial < o.Floor || parent.Family.isStale(o.Serial) ||
-		s.childSessions[parent.ID][o.Serial] != 0 {
-		return nil, scope{}, nil, false
-	}
-	ss = parent.newChild(o)
-	sc, res := s.resolve(ss)
-	if res.Code != 0 || s.refuseOpening(ss, &sc, r).Code != 0 {
-		return nil, scope{}, nil, false
-	}
-	return ss, sc, sc.overriddenLimits(), true
 }
 
 // hasKey reports whether an opening request is of a key, and not of the parent itself.

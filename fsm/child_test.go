@@ -133,8 +133,7 @@ func TestFrozenParentDoesNotChange(t *testing.T) {
 }
 
 // TestOpeningRequestsAreChargedOnce sends copies of earlier requests between new ones, while
-// children are closed or expire, the floor rises, overrides change and leaders fail over. It also
-// checks that undecided predicts which requests are decided anew.
+// children are closed or expire, the floor rises, overrides change and leaders fail over.
 func TestOpeningRequestsAreChargedOnce(t *testing.T) {
 	tier.Long(t)
 	for seed := range uint64(sample(16)) {
@@ -160,18 +159,17 @@ func TestOpeningRequestsAreChargedOnce(t *testing.T) {
 					Amount: 1 + budget.Credits(rng.IntN(30)), For: 5 * time.Minute}})
 			}
 			c = sent[len(sent)-1-rng.IntN(min(len(sent), 12))]
-			_, _, _, fresh := r.a.peekRequest(c.Acquire, r.a.t)
 			res := r.at(t, r.a.t, c)[0]
 			r.at(t, r.a.t.Add(time.Duration(rng.IntN(40))*time.Second))
 			serial = c.Acquire.Open.Serial
 			first, charged := leases[serial]
 			switch {
-			case res.Code != CodeDone && res.Code != CodeDenied && (res.Code != CodeStale || fresh):
+			case res.Code != CodeDone && res.Code != CodeDenied && res.Code != CodeStale:
 				t.Fatalf("seed %d, serial %d: got %s", seed, serial, show(res))
 			case res.Code != CodeDone:
-			case charged && first != res.Grants[0].Lease || charged == fresh:
-				t.Fatalf("seed %d, serial %d: got %s after lease %d; undecided: %t",
-					seed, serial, show(res), first, fresh)
+			case charged && first != res.Grants[0].Lease:
+				t.Fatalf("seed %d, serial %d: got %s after lease %d",
+					seed, serial, show(res), first)
 			default:
 				leases[serial] = res.Grants[0].Lease
 			}

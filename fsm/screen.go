@@ -59,14 +59,14 @@ func (w *Waitlist) Screen(cmds []Command) (results []Result) {
 // concerns reports whether a command may be denied, or may compete with a waiter. It takes no lock.
 func (w *Waitlist) concerns(c Command) bool {
 	return c.Reserve != nil || c.Decide != nil && w.concernsBatch(c.Decide) ||
-		c.Acquire != nil && (w.queues.Waiting() || w.queues.DeniedLately(c.Acquire))
+		c.Acquire != nil && (w.queues.Waiting() || w.queues.DeniedLately(c.Acquire.Session))
 }
 
 // screenAcquire adjusts an Acquire to the queues, and returns its result unless it needs the log.
 func (w *Waitlist) screenAcquire(
 	tx *unreplicated.Tx, s *State, c *Command, now budget.Instant,
 ) Result {
-	ss, at, limits, ok := s.peekRequest(c.Acquire, now)
+	ss, at, ok := s.peekRequest(c.Acquire, now)
 	if !ok {
 		return Result{}
 	}
@@ -79,33 +79,29 @@ func (w *Waitlist) screenAcquire(
 	}
 	res := Result{Code: CodeDone} // a request without asks only leaves the queue
 	if len(r.Asks) > 0 {
-		if res = s.predictDenial(&at, r.Asks, now); res.Code == 0 || at.owesDemand(ss, r, &res, now) {
+		if res = s.predictDenial(&at, r.Asks, now); res.Code == 0 || at.owesDemand(ss, r, now) {
 			return Result{}
 		}
-	} else if r.Open != nil || !w.queues.DeniedLately(r) {
+	} else if !w.queues.DeniedLately(r.Session) {
 		return Result{}
 	}
-	res.Revision, res.Limits, res.Balances = at.revision, limits, at.balancesAt(now)
+	res.Revision, res.Balances = at.revision, at.balancesAt(now)
 	return res
 }
 
 // hasEffects reports whether a request changes the state even if it is denied.
 func hasEffects(r *lease.Request) bool {
 	return len(r.Returns)+len(r.Spent)+len(r.Ended)+len(r.Corrections)+len(r.Parts) > 0 ||
-		r.Open != nil && (r.Open.Waits || len(r.Open.Close) > 0) ||
 		slices.ContainsFunc(r.Asks, func(a lease.Ask) bool { return a.Keep > 0 })
 }
 
 // owesDemand reports whether a denied request must be logged to record its demand of a shared
-// limit. A key without session has no record of its own, so it is logged if that limit denies it.
-func (sc *scope) owesDemand(ss *session, r *lease.Request, res *Result, now budget.Instant) bool {
+// limit.
+func (sc *scope) owesDemand(ss *session, r *lease.Request, now budget.Instant) bool {
 	return slices.ContainsFunc(r.Asks, func(a lease.Ask) bool {
 		l, last := sc.states[a.Limit], &ss.Decided
-		switch {
-		case l.Sharing() == nil:
+		if l.Sharing() == nil {
 			return false
-		case r.Open != nil:
-			return a.Limit == res.Denial.Limit
 		}
 		start, end := l.WindowBounds()
 		return last.Result.Denial == nil || last.At < start || now >= end ||

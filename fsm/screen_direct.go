@@ -12,7 +12,7 @@ import (
 // concernsBatch reports whether a batch may compete with a waiter, or be denied entirely.
 func (w *Waitlist) concernsBatch(b *direct.Batch) bool {
 	return b.Serial != 0 && len(b.Sessions) > 0 &&
-		(w.queues.Waiting() || w.queues.DeniedLately(&lease.Request{Session: b.Sessions[0].ID}))
+		(w.queues.Waiting() || w.queues.DeniedLately(b.Sessions[0].ID))
 }
 
 // screenBatch adjusts a Decide to the queues, and returns its result unless it needs the log.

@@ -81,19 +81,6 @@ func (v stateView) Accounts(id lease.SessionID, revision uint64) []unreplicated.
 	return at.accounts(ss)
 }
 
-func (v stateView) KeyAccounts(open *lease.Open) []unreplicated.Account {
-	parent := v.s.sessions[open.Parent]
-	if parent == nil {
-		return nil
-	}
-	ss, at, refused := v.s.newSession(&OpenSession{Budget: parent.Budget, Key: open.Key,
-		Labels: open.Labels, Priority: parent.Priority, Client: parent.Client})
-	if refused.Code != 0 {
-		return nil
-	}
-	return at.accounts(ss)
-}
-
 func (v stateView) Slots(id lease.SessionID) (slots []unreplicated.AccountID, exists bool) {
 	ss := v.s.sessions[id]
 	if ss == nil {

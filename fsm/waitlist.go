@@ -54,7 +54,7 @@ func (w *Waitlist) record(r *lease.Request, res *Result, stream bool) time.Durat
 		res.Denial = new(*d) // the state shares the original
 		res.Denial.Guess = true
 	}
-	a := lease.Answer{Denial: res.Denial, Session: res.Session, Revision: res.Revision}
+	a := lease.Answer{Denial: res.Denial, Revision: res.Revision}
 	switch res.Code {
 	case CodeDone:
 		a.Outcome = lease.Granted

@@ -95,11 +95,8 @@ func (s *State) shortfalls(
 		}
 		return all, items
 	case c.Acquire != nil:
-		id := cmp.Or(c.Acquire.Session, res.Session)
+		id := c.Acquire.Session
 		accounts := stateView{s}.Accounts(id, res.Revision)
-		if id == 0 && c.Acquire.Open != nil {
-			accounts = stateView{s}.KeyAccounts(c.Acquire.Open)
-		}
 		for _, ask := range c.Acquire.Asks {
 			if ask.Limit == res.Denial.Limit && ask.Limit < len(accounts) {
 				a := &accounts[ask.Limit]

@@ -297,23 +297,19 @@ func TestFloodsAreDeniedOutsideTheLog(t *testing.T) {
 	}
 }
 
-func TestKeysAndReservationsAreDeniedOutsideTheLog(t *testing.T) {
+func TestReservationsAreDeniedOutsideTheLog(t *testing.T) {
 	l := newLeaderTest(t, keyedBelow(hourly(5), hourly(100))...)
-	parent := l.commit(Command{OpenSession: &OpenSession{Budget: "b", Parent: true}})[0].Session
 	l.want(CodeDone, l.next(l.open("a"), 0, 5, 5))
 	l.logged = 0
-	for serial := range uint64(100) {
-		r := l.next(0, 0, 1, 1)
-		r.Open = &lease.Open{Parent: parent, Serial: serial + 1, Key: "a"}
-		l.want(CodeDenied, r)
-		reserve := reserveOf(byte(serial), "b", 1)
+	for id := range byte(100) {
+		reserve := reserveOf(id, "b", 1)
 		reserve.Reserve.Whom.Key = "a"
 		if res := l.propose(reserve); res.Code != CodeDenied || res.Detail != "b" {
 			t.Fatalf("got %+v", res)
 		}
 	}
-	if l.logged != 1 {
-		t.Errorf("%d commands were logged, want 1", l.logged)
+	if l.logged != 0 {
+		t.Errorf("%d commands were logged, want 0", l.logged)
 	}
 }
 

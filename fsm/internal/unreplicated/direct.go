@@ -49,7 +49,7 @@ func (tx *Tx) ReservedForWaiters(
 // RecordDeniedBatch records that every item of a session's batch was denied. It takes no lock.
 func (w *Waitlist) RecordDeniedBatch(id lease.SessionID) {
 	now, _ := w.clock()
-	w.recently.add(&lease.Request{Session: id}, 0, now)
+	w.recently.add(id, now)
 }
 
 // DeniedDirectly records denials that were sent to the client. Find returns them, and must not keep

@@ -1,7 +1,6 @@
 package unreplicated
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -19,15 +18,15 @@ const (
 
 // Record takes note of the leader's answer to a request: it queues the session, keeps its position
 // or removes it. It returns the value of lease.Answer.Turn. Stream says that the client is
-// connected to this node by a stream, so it gets notices. Only the answer's Outcome, Denial,
-// Session and Revision are read.
+// connected to this node by a stream, so it gets notices. Only the answer's Outcome, Denial
+// and Revision are read. A request without a session is ignored.
 func (w *Waitlist) Record(req *lease.Request, a *lease.Answer, stream bool) time.Duration {
-	if a.Denial == nil && !w.isQueued(req.Session) {
+	id := req.Session
+	if id == 0 || a.Denial == nil && !w.isQueued(id) {
 		return 0
 	}
 	tx := w.begin()
 	defer tx.end()
-	id := cmp.Or(req.Session, a.Session)
 	r := w.waiters[id]
 	if r != nil && req.Seq < r.seq {
 		return 0
@@ -46,17 +45,14 @@ func (w *Waitlist) Record(req *lease.Request, a *lease.Answer, stream bool) time
 		}
 		return 0
 	}
-	w.recently.add(req, a.Session, tx.now)
+	w.recently.add(id, tx.now)
 	accounts := tx.view.Accounts(id, a.Revision)
-	if id == 0 && req.Open != nil {
-		accounts = tx.view.KeyAccounts(req.Open)
-	}
 	if a.Denial.Limit >= len(accounts) {
 		w.removeLocked(r)
 		return 0
 	}
 	tx.recall(accounts[a.Denial.Limit].ID, id)
-	if id == 0 || req.Wait <= 0 && !isImplicit(req) {
+	if req.Wait <= 0 && !isImplicit(req) {
 		tx.abandon(r)
 		return 0
 	}
@@ -71,7 +67,7 @@ func (w *Waitlist) Record(req *lease.Request, a *lease.Answer, stream bool) time
 
 // isQueued reports whether a session waits. It does not take the state's lock.
 func (w *Waitlist) isQueued(id lease.SessionID) bool {
-	if id == 0 || !w.Waiting() {
+	if !w.Waiting() {
 		return false
 	}
 	w.mu.Lock()
@@ -107,7 +103,7 @@ func askOf(req *lease.Request, limit int) lease.Ask {
 	return lease.Ask{}
 }
 
-// positionOf returns the position of a request of a session, which is 0 if it has none.
+// positionOf returns the position of a session's request.
 func (tx *Tx) positionOf(id lease.SessionID, req *lease.Request) position {
 	at := tx.nextPosition(id, min(req.Waited, budget.MaxWait))
 	// Waited excludes the time in transit, which varies.

@@ -91,7 +91,7 @@ func (tx *Tx) ReservedForLarger(a *Account, need budget.Credits) budget.Credits 
 	return 0
 }
 
-// recentDenials remembers which sessions and keys were denied lately. Only their requests are worth
+// recentDenials remembers which sessions were denied lately. Only their requests are worth
 // evaluating before they are proposed, so other requests do not wait for the state's lock. It is a
 // lock-free filter of fixed size, in which a collision costs one needless evaluation.
 type recentDenials struct {
@@ -101,37 +101,19 @@ type recentDenials struct {
 // denialMemory is how long recentDenials remembers a denial.
 const denialMemory = 2 * time.Minute
 
-// add records the denial of a request, which may have opened a child session.
-func (d *recentDenials) add(req *lease.Request, child lease.SessionID, now budget.Instant) {
-	d.slot(req).Store(int64(now.Add(denialMemory)))
-	if child != 0 {
-		d.slot(&lease.Request{Session: child}).Store(int64(now.Add(denialMemory)))
-	}
+// add records the denial of a session's request.
+func (d *recentDenials) add(id lease.SessionID, now budget.Instant) {
+	d.slot(id).Store(int64(now.Add(denialMemory)))
 }
 
-func (d *recentDenials) slot(req *lease.Request) *atomic.Int64 {
-	hash := uint64(req.Session)
-	if open := req.Open; open != nil {
-		hash = fnv(uint64(open.Parent), open.Key)
-		for _, label := range open.Labels {
-			hash = fnv(hash, label.Value)
-		}
-	}
-	return &d.until[hash%uint64(len(d.until))]
+func (d *recentDenials) slot(id lease.SessionID) *atomic.Int64 {
+	return &d.until[uint64(id)%uint64(len(d.until))]
 }
 
-// fnv adds a string to an FNV-1a hash.
-func fnv(hash uint64, s string) uint64 {
-	for i := range len(s) {
-		hash = (hash ^ uint64(s[i])) * 1099511628211
-	}
-	return hash
-}
-
-// DeniedLately reports whether the session or key of a request may have been denied in the last
-// minutes. It takes no lock.
-func (w *Waitlist) DeniedLately(req *lease.Request) bool {
-	slot := w.recently.slot(req)
+// DeniedLately reports whether a session may have been denied in the last minutes. It takes no
+// lock.
+func (w *Waitlist) DeniedLately(id lease.SessionID) bool {
+	slot := w.recently.slot(id)
 	until := slot.Load()
 	if until == 0 {
 		return false

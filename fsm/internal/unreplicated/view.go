@@ -29,8 +29,6 @@ type View interface {
 	// Accounts returns a session's accounts, indexed like lease.Ask.Limit. It returns nil if the
 	// session does not exist or the revision is outdated.
 	Accounts(id lease.SessionID, revision uint64) []Account
-	// KeyAccounts returns the accounts of a key without session, or nil if it has none.
-	KeyAccounts(*lease.Open) []Account
 	// Slots returns the accounts of which a session holds slots, and whether the session exists.
 	Slots(id lease.SessionID) ([]AccountID, bool)
 	// Limit returns the limit in force for an account, or false if it was removed.

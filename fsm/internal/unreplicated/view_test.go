@@ -24,7 +24,6 @@ func (s *fakeState) Epoch() uint64               { return 1 }
 func (s *fakeState) Revision(name string) uint64 { return s.revisions[name] }
 
 func (s *fakeState) Accounts(lease.SessionID, uint64) []Account { return []Account{onlyAccount} }
-func (s *fakeState) KeyAccounts(*lease.Open) []Account          { return []Account{onlyAccount} }
 func (s *fakeState) Limit(AccountID) (budget.Limit, bool)       { return onlyAccount.Limit, true }
 
 func (s *fakeState) Parts(AccountID, budget.Instant) budget.Credits { return s.parts }
