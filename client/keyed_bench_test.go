@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -34,13 +35,16 @@ func heldKeys(
 		k.For(key).AllowN(1)
 		l, _ := k.find(k.For(key))
 		l.mu.Lock()
-		request, due := l.holder.Poll(l.clock.now())
+		now := l.clock.now()
+		l.holder.Reset(now, lease.SessionID(i+2), 1, limits, 0)
+		l.holder.Admit(now, slices.Repeat(lease.Cost{1}, len(limits)))
+		request, due := l.holder.Poll(now)
 		l.phase = resting
 		l.mu.Unlock()
 		if !due {
 			tb.Fatal("a key without credits asks for none")
 		}
-		answer := lease.Answer{Outcome: lease.Granted, Revision: 1, Session: lease.SessionID(i + 2)}
+		answer := lease.Answer{Outcome: lease.Granted, Revision: 1}
 		for j, ask := range request.Asks {
 			answer.Grants = append(answer.Grants, lease.Grant{
 				Lease: lease.ID(i*len(limits) + j + 1), Limit: ask.Limit,

@@ -74,10 +74,6 @@ func (h *Holder) applyAnswer(now Reading, a attempt, answer Answer) {
 	if h.optsIn {
 		h.reviewStocks(now)
 	}
-	if h.keyChanged && h.rec.session == 0 {
-		h.keyChanged = false
-		h.forgetLimits()
-	}
 }
 
 // acceptGrants adds at most one lease for each ask. It reports whether the answer had one, or there

@@ -11,7 +11,7 @@ import (
 // to size its leases and to report the remaining quota. No admission depends on it.
 type lastBalance struct {
 	known bool
-	// inferred says that the coordinator sends no balances, so left is only a guess.
+	// inferred says that the response had no balances, so left is only a guess.
 	inferred bool
 	// peak is a slowly decaying maximum of holders, which omits idle ones. It counts sixteenths.
 	peak    uint16
@@ -49,8 +49,8 @@ func (h *Holder) acceptBalances(now, sent Reading, answer Answer) {
 	}
 }
 
-// inferBalances guesses the balances from the response of an older node, which grants at most half
-// of what is left.
+// inferBalances guesses the balances from a response that has none: see Answer.Balances. The
+// coordinator grants at most half of what is left.
 func (h *Holder) inferBalances(now Reading, answer Answer) {
 	for _, ask := range h.request.asks {
 		l := &h.states[ask.Limit]

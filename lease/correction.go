@@ -72,7 +72,7 @@ func (h *Holder) correctReserved(r *Reservation, i int, n budget.Credits) {
 // correctionsDue reports whether corrections or late returns need a request of their own, because
 // the session is about to be detached. Otherwise they wait for the next request, at most KeepAlive.
 func (h *Holder) correctionsDue(now Reading) bool {
-	if !h.transient || !h.rec.corrections.enabled || h.hasBacklog || h.missedWaits {
+	if !h.detaches || !h.rec.corrections.enabled || h.hasBacklog || h.missedWaits {
 		return false
 	}
 	due := len(h.rec.corrections.pending) > 0

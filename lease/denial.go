@@ -316,7 +316,7 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 // a session when credits are returned, so a fixed window's denial holds until the window ends.
 // Other denials are cached briefly, and longer the longer they have gone on.
 func (h *Holder) trust(now Reading, l *limitState, d *denial, ask Ask) time.Duration {
-	notified := h.rec.session != 0 && !h.transient && !d.guess && !l.reserves && !ask.Spare
+	notified := h.rec.session != 0 && !h.detaches && !d.guess && !l.reserves && !ask.Spare
 	switch {
 	case d.recalling:
 		return 0

@@ -38,7 +38,7 @@ type Config struct {
 	IdleRenewals uint16
 	// Unkeyed says that no override of a key can apply, so Limits are known even without a session.
 	Unkeyed bool
-	// Detaches says that the caller ends each session with Detach, also one that was given to Reset.
+	// Detaches says that the caller ends each session with Detach.
 	Detaches bool
 	// Corrects makes the holder report corrections of the usage history: see Correction.
 	Corrects bool
@@ -100,13 +100,12 @@ type Holder struct {
 	waiting
 	pacing
 
-	// transient says that the session ends with Detach: an opening request opened it, or detaches is
-	// set. limitsKnown is LimitsKnown, and keyChanged says that NotifyKeyChanged was called since the
+	// limitsKnown is LimitsKnown, and keyChanged says that NotifyKeyChanged was called since the
 	// last request was planned.
-	transient, limitsKnown, keyChanged bool
-	unkeyed, detaches                  bool   // see Config
-	optsIn                             bool   // Config.Regional
-	idleRenewals                       uint16 // see Config
+	limitsKnown, keyChanged bool
+	unkeyed, detaches       bool   // see Config
+	optsIn                  bool   // Config.Regional
+	idleRenewals            uint16 // see Config
 	recalls
 
 	// notified says that NotifyRevision told of notifiedRevision since the last request was planned.
@@ -149,7 +148,6 @@ func NewHolder(cfg Config) *Holder {
 		optsIn:       cfg.Regional,
 		idleRenewals: cfg.IdleRenewals,
 		detaches:     cfg.Detaches,
-		transient:    cfg.Detaches,
 		waiting:      waiting{since: math.MaxInt64, until: math.MaxInt64, queuedUntil: math.MinInt64},
 	}
 	h.rec.corrections.enabled = cfg.Corrects
@@ -362,7 +360,7 @@ func (h *Holder) Reset(
 	}
 	h.endAll()
 	h.rec.session, h.revision, h.driftPPM = session, revision, driftPPM
-	h.state, h.transient, h.keyChanged = 0, h.detaches, false
+	h.state, h.keyChanged = 0, false
 	h.limitsKnown = session != 0 || h.unkeyed
 	h.noteQueued(false)
 	h.request = request{attempts: h.request.attempts, lastAttempt: h.request.lastAttempt,

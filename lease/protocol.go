@@ -237,7 +237,8 @@ type Answer struct {
 	// Turn is how long a denied holder that waits should pause before it asks again, unless it is
 	// notified earlier. It is a hint of the leader, not of the state machine. 0: there is none.
 	Turn time.Duration
-	// Balances has one entry for each limit, with Granted and Denied. Older nodes send none.
+	// Balances has one entry for each limit, with Granted and Denied. It is empty in the answer to
+	// a retry if the budget has changed since the request was decided.
 	Balances []Balance
 	// Session is the child session that a request with Open has opened, or 0 if it needed none.
 	Session SessionID

@@ -45,7 +45,7 @@ func (r *recorder) sent(a attempt) {
 
 // denied reports a denial, of which the log may have no record.
 func (r *recorder) denied(a attempt) {
-	if r.sink != nil && a.session != 0 {
+	if r.sink != nil {
 		r.sink(trace.Event{
 			Kind: trace.KindDenied, At: r.at,
 			Session: uint64(a.session), Seq: a.seq, Attempt: a.id,

@@ -120,9 +120,7 @@ func (h *Holder) StartAttempt(now Reading) (id uint64) {
 	} else {
 		r.attempts[(a.id-1)%MaxAttempts] = a
 	}
-	if a.session != 0 {
-		h.rec.sent(a)
-	}
+	h.rec.sent(a)
 	return a.id
 }
 
@@ -143,9 +141,6 @@ func (h *Holder) Accept(now Reading, id uint64, answer Answer) {
 	}
 	r.outstanding, r.answeredAt = false, now.Mono
 	r.rtt.Record(elapsed(a.start.Mono, now.Mono))
-	if a.session == 0 {
-		a = h.acceptOpened(a, answer)
-	}
 	h.applyAnswer(now, a, answer)
 }
 

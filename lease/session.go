@@ -1,20 +1,13 @@
 package lease
 
-import (
-	"slices"
-
-	"github.com/leased-io/leased/budget"
-)
-
 // A holder for one key of many has a session only while it holds something. When it has a
-// request without one, the caller opens a session and calls Reset. Clients of cluster version 7
-// send an opening request (Open) instead, whose response names the child session if there is one.
+// request without one, the caller opens a session and calls Reset.
 
 // Session returns the holder's session, or 0 if it has none.
 func (h *Holder) Session() SessionID { return h.rec.session }
 
-// LimitsKnown reports whether Limits are those of the holder's own key. Without a session that is
-// only known from a response, and until then no cost is Oversized.
+// LimitsKnown reports whether Limits are those of the holder's own key. They are known from the
+// key's first session until they may have changed without one. Otherwise no cost is Oversized.
 func (h *Holder) LimitsKnown() bool { return h.limitsKnown }
 
 // Detach gives up the holder's session if it holds, awaits and owes nothing, and no further
@@ -58,8 +51,7 @@ func (h *Holder) NotifyKeyChanged(now Reading) bool {
 	if h.rec.session == 0 {
 		h.forgetLimits()
 	}
-	// The response to an outstanding request may be older than the change.
-	h.keyChanged = h.rec.session != 0 || h.request.outstanding
+	h.keyChanged = h.rec.session != 0
 	return true
 }
 
@@ -70,38 +62,6 @@ func (h *Holder) forgetLimits() {
 		l := &h.states[i]
 		l.ceiling, l.denial = ceilingOf(l.limit, h.unkeyed), denial{}
 	}
-}
-
-// acceptOpened takes the session and the key's limits from the response to an opening request. It
-// returns the attempt as one of that session.
-func (h *Holder) acceptOpened(a attempt, answer Answer) attempt {
-	if answer.Session != 0 {
-		h.rec.session, h.transient, a.session = answer.Session, true, answer.Session
-		h.rec.sent(a)
-		for i := range h.states {
-			if l := &h.states[i]; l.debt > 0 {
-				h.rec.owes(l)
-			}
-		}
-	}
-	if answer.Outcome != Granted && answer.Outcome != Denied && answer.Outcome != TooLarge {
-		return a
-	}
-	h.limitsKnown, h.revision = true, max(h.revision, answer.Revision)
-	if !slices.Equal(answer.Limits, h.limits) && sameLimits(answer.Limits, h.limits) {
-		h.setLimits(answer.Limits, h.levels)
-	}
-	for i := range h.states {
-		h.states[i].ceiling = ceilingOf(h.limits[i], true)
-	}
-	return a
-}
-
-// sameLimits reports whether a are valid, and the limits of b with other amounts.
-func sameLimits(a, b []budget.Limit) bool {
-	return slices.EqualFunc(a, b, func(l, m budget.Limit) bool {
-		return sameExceptSpan(l, m) && l.Validate() == nil
-	})
 }
 
 // Reopen follows Close if the holder is to continue under another session. It keeps its debts, and

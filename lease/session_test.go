@@ -3,32 +3,28 @@ package lease
 import (
 	"testing"
 	"time"
-
-	"github.com/leased-io/leased/trace"
 )
 
-// keyRig is a rig whose holder has no session, on a budget of 100 a minute.
-func keyRig(t *testing.T) *rig {
+// keyRig is a rig for one key of many, on a budget of 100 a minute. Session 0 means none.
+func keyRig(t *testing.T, session SessionID) *rig {
 	t.Helper()
-	r := newRig(t, perMinute(100)...)
-	r.h.Reset(r.now, 0, 3, perMinute(100), DefaultMaxClockDriftPPM)
+	r := newRig(t)
+	r.h = NewHolder(Config{Session: session, Revision: 3, Limits: perMinute(100),
+		DriftPPM: DefaultMaxClockDriftPPM, Detaches: true})
 	return r
 }
 
-// A key is judged by its own amount, which the first response tells.
+// A key is judged by its own amount, which its session tells.
 func TestKeyLearnsItsLimits(t *testing.T) {
-	r := keyRig(t)
+	r := keyRig(t, 0)
 	r.waiting(Pending, 500)
 	if req := r.asks(); req.Session != 0 || req.Asks[0].Need != 500 {
-		t.Fatalf("got %+v, want an opening request for the whole cost", req)
+		t.Fatalf("got %+v, want a request for the whole cost without a session", req)
 	}
-	a := r.grants(time.Minute, 500)
-	a.Session, a.Limits = 9, perMinute(1000)
-	sent := r.now.Mono
-	r.answers(time.Millisecond, a)
-	if e := r.took(trace.KindSend); len(e) != 1 || e[0].Session != 9 || e[0].At != sent {
-		t.Errorf("got %+v, want the send under the child session", e)
-	}
+	r.h.Reset(r.now, 9, 3, perMinute(1000), DefaultMaxClockDriftPPM)
+	r.waiting(Pending, 500)
+	r.asks()
+	r.answers(time.Millisecond, r.grants(time.Minute, 500))
 	r.waiting(Admitted, 500)
 	r.admits(Oversized, 1001)
 
@@ -44,13 +40,11 @@ func TestKeyLearnsItsLimits(t *testing.T) {
 }
 
 func TestKeyKeepsItsSessionWhileItHolds(t *testing.T) {
-	r := keyRig(t)
+	r := keyRig(t, 9)
 	var taken Reservation
 	r.h.ReserveWaiting(r.now, Cost{5}, &taken)
 	r.asks()
-	a := r.grants(time.Minute, 5)
-	a.Session = 9
-	r.answers(0, a)
+	r.answers(0, r.grants(time.Minute, 5))
 	r.h.ReserveWaiting(r.now, Cost{5}, &taken)
 	if _, ok := r.h.Detach(r.now); ok {
 		t.Fatal("it detaches with an open reservation")
@@ -60,16 +54,16 @@ func TestKeyKeepsItsSessionWhileItHolds(t *testing.T) {
 		t.Fatal("it detaches with refunded credits")
 	}
 	if sent := r.idles(time.Second, Balance{Left: 98}); len(sent) != 1 || sent[0].Session != 9 {
-		t.Fatalf("got %+v, want one return of the child session", sent)
+		t.Fatalf("got %+v, want one return of the key's session", sent)
 	}
 	if _, ok := r.h.Detach(r.now); !ok {
 		t.Error("it keeps a session although it holds nothing")
 	}
 }
 
-// No notice reaches a key without session, so it caches a denial briefly, and longer under a flood.
+// A key may detach and miss a notice, so it caches a denial briefly, and longer under a flood.
 func TestKeyBacksOffUnderAFlood(t *testing.T) {
-	r, requests := keyRig(t), 0
+	r, requests := keyRig(t, 9), 0
 	for left := 50 * time.Second; left > 0; left -= 10 * time.Millisecond {
 		if r.h.AdmitBlocking(r.now, Cost{1}) == Pending {
 			r.h.SetBacklog(Cost{1})

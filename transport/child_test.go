@@ -82,7 +82,12 @@ func openKey(ctx context.Context, c api, o lease.Open) (lease.Answer, error) {
 	if err != nil {
 		return lease.Answer{}, err
 	}
-	return wire.DecodeAnswer(resp, r)
+	a, err := wire.DecodeAnswer(resp, r)
+	a.Session = lease.SessionID(resp.GetSession())
+	for _, l := range resp.GetLimits() {
+		a.Limits = append(a.Limits, budget.Limit{Amount: budget.Credits(l.GetAmount())})
+	}
+	return a, err
 }
 
 func TestOpeningRequestThroughAFollower(t *testing.T) {

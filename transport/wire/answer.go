@@ -103,9 +103,6 @@ func DecodeAnswer(in *leasedv1.AcquireResponse, r lease.Request) (a lease.Answer
 	if grants := in.GetParts(); err == nil && len(grants) > 0 {
 		a.Parts, err = decodePartsGrants(grants, r.Parts)
 	}
-	if err == nil && r.Open != nil {
-		err = decodeChild(in, &a)
-	}
 	return a, err
 }
 

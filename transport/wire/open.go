@@ -80,15 +80,3 @@ func decodeOpen(req *leasedv1.AcquireRequest) (*lease.Open, error) {
 	}
 	return o, nil
 }
-
-// decodeChild adds to the answer to an opening request its child session and the key's own limits.
-func decodeChild(in *leasedv1.AcquireResponse, a *lease.Answer) (err error) {
-	a.Session = lease.SessionID(in.GetSession())
-	if a.Session == 0 && len(a.Grants) > 0 {
-		return errors.New("session: is 0, must be at least 1 with grants")
-	}
-	if a.Outcome != lease.Changed && len(in.GetLimits()) > 0 {
-		a.Limits, _, err = decodePolicy(in.GetLimits(), nil)
-	}
-	return err
-}

@@ -25,18 +25,6 @@ func TestOpeningRequestsRoundTrip(t *testing.T) {
 	for _, r := range []lease.Request{byKey, byLabels, {Open: &lease.Open{Parent: 3}}} {
 		same(t, r, EncodeRequest(r), DecodeRequest)
 	}
-	own := []budget.Limit{limit("requests")}
-	for _, a := range []lease.Answer{
-		{Outcome: lease.Granted, Session: 8, Limits: own,
-			Grants:   []lease.Grant{{Lease: 1, Amount: 1, TTL: time.Minute, Timed: true}},
-			Balances: []lease.Balance{{Left: 9, Reset: time.Second, Holders: 2}}},
-		{Outcome: lease.Denied, Denial: &lease.Denial{RetryAfter: 3}},
-		{Outcome: lease.TooLarge, Limits: own},
-	} {
-		same(t, a, EncodeAnswer(a), func(in *leasedv1.AcquireResponse) (lease.Answer, error) {
-			return DecodeAnswer(in, byKey)
-		})
-	}
 }
 
 func TestMalformedOpeningRequestsAreRejected(t *testing.T) {
@@ -64,19 +52,11 @@ func TestMalformedOpeningRequestsAreRejected(t *testing.T) {
 	}
 }
 
-func TestAnswersToOpeningRequestsAreChecked(t *testing.T) {
+func TestNegativeBalancesAreClamped(t *testing.T) {
 	answer := EncodeAnswer(lease.Answer{Outcome: lease.Granted,
-		Grants: []lease.Grant{{Lease: 1, Amount: 1}}, Balances: []lease.Balance{{Left: -1, Reset: -1}}})
-	if _, err := DecodeAnswer(answer, openingRequest()); err == nil {
-		t.Error("a grant without a child session was accepted")
-	}
-	answer.Session = 1
-	got, err := DecodeAnswer(answer, openingRequest())
+		Balances: []lease.Balance{{Left: -1, Reset: -1}}})
+	got, err := DecodeAnswer(answer, lease.Request{Session: 1})
 	if err != nil || got.Balances[0] != (lease.Balance{}) {
 		t.Errorf("got %+v, %v, want a balance of zero", got, err)
-	}
-	answer.Limits = []*leasedv1.Limit{{Metric: "requests", Amount: 1}}
-	if _, err := DecodeAnswer(answer, openingRequest()); err == nil {
-		t.Error("a limit without a period was accepted")
 	}
 }

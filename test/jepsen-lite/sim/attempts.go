@@ -18,18 +18,11 @@ func (p *process) ask(now lease.Reading) {
 	}
 	if req, ok := p.holder.Poll(now); ok {
 		p.holder.Holdings() // the simulated leader ignores the report, and recalls at random
-		if p.legacy {
-			req = withoutTimedLeases(req)
-		}
-		if req.Session == 0 {
-			req.Open = p.nextOpen(req.Wait > 0)
-		}
 		p.pending = p.w.requests.one()
 		*p.pending = p.resize(req)
 		p.transmit()
 		return
 	}
-	p.detach(now)
 	if d, ok := p.holder.WakeAfter(now); ok && p.pending == nil {
 		// Some timers are exact, and have a request come at the very instant at which something
 		// ends: it is over then, not still good (R6).
@@ -103,7 +96,7 @@ func (p *process) transmit() {
 // sending tells the holder of an attempt.
 func (p *process) sending(now lease.Reading) uint64 {
 	p.latest = p.holder.StartAttempt(now)
-	p.starts[p.latest%lease.MaxAttempts], p.sentAt[p.latest%lease.MaxAttempts] = now, p.w.now
+	p.starts[p.latest%lease.MaxAttempts] = now
 	return p.latest
 }
 
@@ -151,7 +144,7 @@ func answerOf(r *fsm.Result, drift int64) (lease.Answer, bool) {
 	return lease.Answer{
 		Outcome: outcome, Grants: r.Grants, Denial: r.Denial, Revision: r.Revision,
 		Limits: r.Limits, Lives: r.Lives, Levels: r.Levels, Limit: r.Limit, DriftPPM: drift,
-		Balances: r.Balances, Session: r.Session, Parts: r.Parts,
+		Balances: r.Balances, Parts: r.Parts,
 		Rules: regionalRules(r),
 	}, ok
 }

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -24,16 +23,15 @@ type process struct {
 	regional    bool  // it opts in to Options.Regional
 	traced      int64 // credits that the holder has traced of the admission that is under way
 
-	holder           *lease.Holder
-	decider          *decider         // nil before the first direct decision
-	purse            *lease.TokenPool // the last that was lent
-	parent           parent           // its session is 0 if the holder has a session of its own
-	legacy, blocking bool             // see Options
-	since            int64            // Mono at which the head of the queue arrived
-	life             int              // counts incarnations, whose messages are kept apart
-	mono             clock
-	wall             clock
-	asleep           int64 // suspended until this true instant
+	holder   *lease.Holder
+	decider  *decider         // nil before the first direct decision
+	purse    *lease.TokenPool // the last that was lent
+	blocking bool             // see Options
+	since    int64            // Mono at which the head of the queue arrived
+	life     int              // counts incarnations, whose messages are kept apart
+	mono     clock
+	wall     clock
+	asleep   int64 // suspended until this true instant
 	// sleepy processes are suspended, and their wall clocks are never set back: a suspend and a
 	// step back of the wall clock within one lease would hide each other (R6's stated edge).
 	sleepy bool
@@ -48,10 +46,9 @@ type process struct {
 	latest  uint64 // the last attempt that was sent
 	// starts are the readings that the holder was told just before it sent its latest attempts.
 	starts [lease.MaxAttempts]lease.Reading
-	sentAt [lease.MaxAttempts]int64 // the true instants of these readings
-	slots  bool                     // there are some
-	losses uint64                   // the holder's, when it was last looked at
-	owed   bool                     // slots were lost since
+	slots  bool   // there are some
+	losses uint64 // the holder's, when it was last looked at
+	owed   bool   // slots were lost since
 	// patience is when the pending request is sent again.
 	patience timer
 	queue    []lease.Cost
@@ -66,7 +63,7 @@ type process struct {
 func newProcess(w *world, c *cluster, i int) *process {
 	p := &process{w: w, c: c, name: fmt.Sprintf("p%d", i), sleepy: i%2 == 0}
 	p.trusting = i%4 >= 2
-	p.legacy, p.blocking = w.o.Legacy && i%3 == 2, w.o.Blocking && i%2 == 1
+	p.blocking = w.o.Blocking && i%2 == 1
 	p.slots = w.o.slots()
 	p.regional = w.o.Regional.Enabled() && i != 2
 	if w.o.onlyWindows() || w.o.Regional.Enabled() {
@@ -109,10 +106,6 @@ func (p *process) sink(e trace.Event) {
 	if admits {
 		e.First, e.Last = p.w.now, p.w.now
 	}
-	deferred := e.Kind == trace.KindSend && e.Attempt <= p.latest // of an opening request
-	if deferred {
-		e.At = p.sentAt[e.Attempt%lease.MaxAttempts]
-	}
 	p.w.judge.see(&e)
 	p.checkKey(&e)
 	if r := p.w.judge.regional; r != nil {
@@ -126,9 +119,6 @@ func (p *process) sink(e trace.Event) {
 	}
 	if p.w.o.Local {
 		e.At = p.mono.at(p.w.now) + recorderBorn
-		if deferred {
-			e.At = p.starts[e.Attempt%lease.MaxAttempts].Mono + recorderBorn
-		}
 		if admits {
 			e.First, e.Last = e.At, e.At
 		}
@@ -151,7 +141,7 @@ func (p *process) open(life int) {
 	if life != p.life || p.holder != nil {
 		return
 	}
-	l := p.letter(fsm.Command{OpenSession: p.sessionOpener()})
+	l := p.letter(fsm.Command{OpenSession: p.opener})
 	l.life = life
 	p.w.send(l)
 	p.w.after(20*time.Millisecond+p.w.spread(p.w.o.Limits[0].Per), (*opening)(p), life)
@@ -167,13 +157,9 @@ func (p *process) opened(l *letter, r *fsm.Result) {
 	if l.life != p.life || p.holder != nil || r.Code != fsm.CodeDone {
 		return
 	}
-	session := r.Session
-	p.parent, p.latest = parent{}, 0
-	if l.cmd.OpenSession.Parent {
-		p.parent.session, session = r.Session, 0
-	}
+	p.latest = 0
 	p.holder = lease.NewHolder(lease.Config{
-		Session: session, Revision: r.Revision, Limits: r.Limits,
+		Session: r.Session, Revision: r.Revision, Limits: r.Limits,
 		Levels: r.Levels, DriftPPM: p.drift(), Sink: p.sink,
 		Rules: regionalRules(r), Regional: p.regional,
 	})
@@ -246,7 +232,7 @@ func (p *process) closing() {
 	}
 	p.w.count(Closed)
 	p.decider.close()
-	session := cmp.Or(p.holder.Session(), p.parent.session)
+	session := p.holder.Session()
 	returns := p.holder.Close(p.reading())
 	l := p.letter(fsm.Command{Return: &fsm.Return{
 		Session: session, Returns: returns, Close: p.w.rng.IntN(2) == 0,

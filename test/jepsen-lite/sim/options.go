@@ -74,12 +74,8 @@ type Options struct {
 
 	// Upgrade is when the cluster goes from fsm.MinServingVersion to the latest version; 0: never.
 	Upgrade time.Duration
-	// Legacy: every third process requests leases that end with their windows, as older clients do.
-	Legacy bool
 	// Blocking: the callers of every second process wait for credits, so its leases are short.
 	Blocking bool
-	// Children: processes that have a key use a parent session and opening requests.
-	Children bool
 	// Heir: the cluster takes the place of another one, of which there is a backup.
 	Heir bool
 	// Removed is for how long, according to that backup, leases of a removed limit on the

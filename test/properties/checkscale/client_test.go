@@ -43,7 +43,6 @@ func (g *generator) runDirect() {
 // keyHolder is the holder of one key.
 type keyHolder struct {
 	*lease.Holder
-	key     string
 	waiting bool // a blocking caller waits for the response
 	attempt uint64
 }
@@ -54,24 +53,20 @@ type leaseClient struct {
 	holders  []keyHolder
 	asking   []*keyHolder // whose requests are in commands
 	commands []fsm.Command
-	serial   uint64 // of the last request under the parent session
-	closing  []lease.SessionID
 }
 
 // runLeases offers each decision to its key's holder, and commits the holders' requests together.
 func (g *generator) runLeases() {
 	c := &leaseClient{generator: g, holders: make([]keyHolder, g.keys)}
 	for i, key := range g.keyNames {
-		cfg := lease.Config{Revision: g.opened.Revision, Limits: g.opened.Limits, Lives: g.opened.Lives,
+		open := &fsm.OpenSession{Budget: "users", Key: key}
+		cfg := lease.Config{Session: g.mustCommit(fsm.Command{OpenSession: open}).Session,
+			Revision: g.opened.Revision, Limits: g.opened.Limits, Lives: g.opened.Lives,
 			DriftPPM: driftPPM, Sink: g.client}
-		if g.protocol != childSessions {
-			open := &fsm.OpenSession{Budget: "users", Key: key}
-			cfg.Session = g.mustCommit(fsm.Command{OpenSession: open}).Session
-		}
 		if g.protocol == prefetchedLeases {
 			cfg.ReadyFor = time.Minute
 		}
-		c.holders[i] = keyHolder{Holder: lease.NewHolder(cfg), key: key}
+		c.holders[i] = keyHolder{Holder: lease.NewHolder(cfg)}
 	}
 	g.arrivals(func(keys []int) {
 		for _, key := range keys {
@@ -108,16 +103,10 @@ func (c *leaseClient) finish(h *keyHolder, v lease.Verdict) {
 	}
 }
 
-// poll queues the holder's next request, or closes its child session if that holds nothing.
+// poll queues the holder's next request, if it has one.
 func (c *leaseClient) poll(h *keyHolder) {
 	r, ok := h.Poll(c.reading())
 	if !ok {
-		if c.protocol != childSessions {
-			return
-		}
-		if child, ok := h.Detach(c.reading()); ok {
-			c.closing = append(c.closing, child)
-		}
 		return
 	}
 	if c.protocol != prefetchedLeases {
@@ -127,13 +116,6 @@ func (c *leaseClient) poll(h *keyHolder) {
 			a.Want = max(1, a.Need)
 			a.Due = min(a.Due, a.Want)
 		}
-	}
-	if r.Session == 0 {
-		c.serial++
-		n := min(len(c.closing), lease.MaxClose)
-		r.Open = &lease.Open{Parent: c.opened.Session, Serial: c.serial, Floor: c.serial, Key: h.key,
-			Close: c.closing[:n]}
-		c.closing = c.closing[n:]
 	}
 	h.attempt = h.StartAttempt(c.reading())
 	c.asking, c.commands = append(c.asking, h), append(c.commands, fsm.Command{Acquire: &r})
@@ -150,7 +132,7 @@ func (c *leaseClient) exchange() {
 	for i, r := range c.commit(commands...) {
 		h := asking[i]
 		h.Accept(c.reading(), h.attempt, lease.Answer{Outcome: c.outcome(&r), Grants: r.Grants,
-			Denial: r.Denial, Revision: r.Revision, Balances: r.Balances, Session: r.Session})
+			Denial: r.Denial, Revision: r.Revision, Balances: r.Balances})
 		if h.waiting {
 			c.finish(h, h.AdmitWaiting(c.reading(), oneCredit))
 			h.waiting = false

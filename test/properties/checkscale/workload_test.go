@@ -18,8 +18,6 @@ const (
 	prefetchedLeases protocol = "prefetch"
 	// exactLeases serve blocking callers, with one lease for each: the most that a trace can have.
 	exactLeases protocol = "blocking"
-	// childSessions are exactLeases in a child session, which is closed when it holds nothing.
-	childSessions protocol = "children"
 )
 
 const shortPeriod = time.Second
@@ -61,7 +59,7 @@ func workloads(decisions, keys, perSecond, perEntry int) (all []workload) {
 		{"hot-bucket-1h", budget.Limit{Kind: budget.KindBucket, Per: time.Hour}},
 	} {
 		hot := strings.HasPrefix(l.name, "hot")
-		for _, p := range []protocol{directDecisions, prefetchedLeases, exactLeases, childSessions} {
+		for _, p := range []protocol{directDecisions, prefetchedLeases, exactLeases} {
 			if p != directDecisions || l.Kind != budget.KindSlots {
 				all = append(all, workload{fmt.Sprintf("%s/%s", l.name, p), l.Limit, p,
 					decisions, keys, hot, perSecond, perEntry})
