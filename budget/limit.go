@@ -12,18 +12,22 @@ import (
 // Within a budget, a limit is identified by its ID. A limit keeps its accounts when its amount or
 // burst changes. Any other change replaces it with a new limit: see Same.
 type Limit struct {
-	Metric string        `json:"metric" cbor:"1,keyasint"`
-	Kind   Kind          `json:"kind" cbor:"2,keyasint"`
-	Amount Credits       `json:"amount" cbor:"3,keyasint"` // credits per period, 1..MaxAmount
-	Per    time.Duration `json:"per" cbor:"4,keyasint"`    // the period, MinPer..MaxPer
+	// Metric names what is counted, such as "requests" or "tokens".
+	Metric string `json:"metric" cbor:"1,keyasint"`
+	// Kind is KindWindow, KindSliding, KindBucket or KindSlots. The default is KindWindow.
+	Kind Kind `json:"kind" cbor:"2,keyasint"`
+	// Amount is the number of credits per period: 1..MaxAmount. To allow none, set Blocked.
+	Amount Credits `json:"amount" cbor:"3,keyasint"`
+	// Per is the period: MinPer..MaxPer.
+	Per time.Duration `json:"per" cbor:"4,keyasint"`
 	// Slots is the number of sub-windows into which a sliding window divides its period: 1..MaxSlots.
 	// It is 0 for the other kinds.
 	Slots int `json:"slots,omitempty" cbor:"5,keyasint,omitempty"`
 	// Burst is the capacity of a token bucket: 1..MaxAmount. It is 0 for the other kinds. See Paced
 	// for small bursts.
 	Burst Credits `json:"burst,omitempty" cbor:"6,keyasint,omitempty"`
-	// Lease is the span of a bucket's windows, which Adopt chooses. It is 0 for the other kinds, and
-	// before it is chosen.
+	// Lease is the span of a bucket's windows. Leave it 0: the cluster chooses it with Adopt. It stays
+	// 0 for the other kinds.
 	Lease time.Duration `json:"-" cbor:"7,keyasint,omitempty"`
 	// Align makes a fixed window start on a calendar minute, day or month in the time zone named by
 	// Zone. Per is then the nominal window length. If Align is empty, windows are consecutive
@@ -38,7 +42,7 @@ type Limit struct {
 	// or has an override of 0. Shadow mode enforces that. A definition ignores the field.
 	KeyBlocked bool `json:"-" cbor:"-"`
 	// FirstHit starts each key's fixed window at its first request, like a counter with a TTL. A reset
-	// ends the window. It excludes Align, and needs cluster version 9.
+	// ends the window. It excludes Align.
 	FirstHit bool `json:"first_hit,omitempty" cbor:"11,keyasint,omitempty"`
 }
 

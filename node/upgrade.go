@@ -44,7 +44,8 @@ var (
 // release exits at an upgrade to a version that it does not know, and is not added afterwards.
 //
 // Below fsm.MinServingVersion, a leader decides nothing until it has committed an upgrade. It waits
-// for the servers that run and may allow less, but not for those that are down. It commits a later
+// for the servers that run and may allow less, but not for those that are down: stopping below the
+// latest version would leave old data unconverted. In a cluster that serves, it commits a later
 // version only when every server of the configuration, with or without a vote, has allowed it.
 type upgrader struct {
 	n     *Node
@@ -244,12 +245,13 @@ func (u *upgrader) allowedBy(
 			if needsAll {
 				return 0, why
 			}
-			if u.isRunning(a.server) && !u.n.isNewCluster() {
+			if u.n.isNewCluster() { // it may be a founder of the last release
+				version = fsm.MinServingVersion
+			} else if u.isRunning(a.server) {
 				// If it is too old, it would exit at the upgrade, and the quorum may depend on it.
 				return 0, fmt.Errorf("%w; it answers Raft, and if it runs a release before 0.5.0, %s",
 					why, stopAllNodes)
 			}
-			version = fsm.MinServingVersion
 		case a.version < version:
 			version = a.version
 			why = fmt.Errorf("node %s allows no later version than %d: it runs an older release, or holds "+

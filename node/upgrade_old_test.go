@@ -121,7 +121,7 @@ func TestOldClusterUpgradesBeforeAnyOtherCommand(t *testing.T) {
 		"first release":  {1, fsm.LatestVersion, []string{"n1", "n2", "n3"}, false},
 		"all nodes":      {oldVersion, fsm.LatestVersion, []string{"n1", "n2", "n3"}, false},
 		"held":           {oldVersion, fsm.MinServingVersion, []string{"n1", "n2", "n3"}, true},
-		"a node is down": {oldVersion, fsm.MinServingVersion, []string{"n1", "n2"}, false},
+		"a node is down": {oldVersion, fsm.LatestVersion, []string{"n1", "n2"}, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := startOldCluster(t, tt.from)

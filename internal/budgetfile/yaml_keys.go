@@ -126,9 +126,11 @@ func (r *fileReader) keySettings(f yamlfile.Fields, b budget.Budget, valid bool)
 		path := r.TextOf(file, f.At("keys_file"))
 		switch pos := r.Position(file); {
 		case !yamlfile.IsText(file):
-		case inline || path == "" || !b.Keyed:
+		case inline:
+			r.Refuse(pos, f.At("keys_file"), "a file together with keys", "only one of the two fields")
+		case path == "" || !b.Keyed:
 			r.Refuse(pos, f.At("keys_file"), budget.Quote(path),
-				"the path of a CSV file, in a keyed budget without the keys field")
+				"the path of a CSV file, in a keyed budget")
 		case filepath.IsAbs(path):
 			r.keysFiles[b.Name] = path
 		default:

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -59,11 +60,8 @@ func (f TLSFiles) load() (*tls.Config, error) {
 	}
 	certPEM, certErr := certs.ReadPEM(f.Cert)
 	keyPEM, keyErr := certs.ReadPEM(f.Key)
-	if err := errors.Join(certErr, keyErr); err != nil {
-		return nil, err
-	}
 	certificate, err := tls.X509KeyPair(certPEM, keyPEM)
-	if err != nil {
+	if err := cmp.Or(certErr, keyErr, err); err != nil {
 		return nil, fmt.Errorf("certificate %s with key %s: %w", f.Cert, f.Key, err)
 	}
 	c := &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12,

@@ -196,6 +196,10 @@ func checkVersions(reports []report) []Check {
 			rules[r.Node] = r.Versions
 		}
 	}
+	if nodestatus.NeedsOfflineUpgrade(rules) {
+		return []Check{finding("versions", "", "the cluster is too old for an upgrade node by node",
+			nodestatus.OfflineUpgrade)}
+	}
 	if len(by) > 1 {
 		var parts []string
 		for _, version := range slices.Sorted(maps.Keys(by)) {

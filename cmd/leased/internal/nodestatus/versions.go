@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/fsm"
 )
 
 // Versions are the cluster ID and cluster version that a node reports, and the latest cluster
@@ -25,6 +26,21 @@ func VersionsOf(s admin.NodeStatus) Versions {
 	return Versions{s.ClusterID, s.RulesVersion, s.MaxRulesVersion, s.Version}
 }
 
+// OfflineUpgrade is the advice for a cluster of which NeedsOfflineUpgrade is true.
+const OfflineUpgrade = "stop all nodes, and start each one with this release"
+
+// NeedsOfflineUpgrade reports whether a member is too old for an upgrade node by node.
+func NeedsOfflineUpgrade(members map[string]Versions) bool {
+	isOld := false
+	for _, m := range members {
+		if fsm.Version(m.Rules).CanServe() {
+			return false
+		}
+		isOld = isOld || !fsm.Version(m.MaxRules).CanServe()
+	}
+	return isOld
+}
+
 // DescribeVersions returns a line with the highest cluster version that any member reports, and the
 // members that prevent an upgrade. It returns no line if there are no members.
 func DescribeVersions(members map[string]Versions) []string {
@@ -36,6 +52,9 @@ func DescribeVersions(members map[string]Versions) []string {
 	text := fmt.Sprintf("Cluster version %d", now.Rules)
 	if now.ClusterID != "" {
 		text = fmt.Sprintf("Cluster %s, cluster version %d", now.ClusterID, now.Rules)
+	}
+	if NeedsOfflineUpgrade(members) {
+		return []string{text + ", which this release does not serve; " + OfflineUpgrade + "."}
 	}
 	next := slices.MaxFunc(all, func(a, b Versions) int {
 		return cmp.Compare(a.MaxRules, b.MaxRules)
