@@ -26,7 +26,7 @@ import (
 // agents are the data directories of standalone agents that counted requests with inline limits.
 const agents = "agent*.tar.zst"
 
-// agentState has an agent's last decision for each key: see testdata/make/older.go.
+// agentState has an agent's last decision for each key: see testdata/make/agent.go.
 type agentState struct {
 	Wall   time.Time `json:"wall"`
 	Checks []struct {

@@ -55,6 +55,5 @@ func oldModule(t *testing.T, pkg string) (dir string) {
 			t.Fatal(err)
 		}
 	}
-	command(t, nil, ".", "../pin-versions.sh", dir)
 	return dir
 }

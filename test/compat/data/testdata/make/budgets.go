@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/budgetfile"
 )
 
 // written is a budget file, and what the release read in it.
@@ -22,7 +23,7 @@ func parse(out string) error {
 	if err != nil {
 		return err
 	}
-	nested, err := filepath.Glob("docs/*/*.md") // the layout since 0.4.0
+	nested, err := filepath.Glob("docs/*/*.md")
 	if err != nil {
 		return err
 	}
@@ -45,7 +46,7 @@ func parse(out string) error {
 		}
 	}
 	for i := range files {
-		if files[i].Budgets, err = budget.Parse([]byte(files[i].Text)); err != nil {
+		if files[i].Budgets, err = budgetfile.Parse([]byte(files[i].Text)); err != nil {
 			return err
 		}
 	}

@@ -1,5 +1,3 @@
-//go:build version9
-
 package main
 
 import (
@@ -7,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 

@@ -1,5 +1,5 @@
-// Make writes the fixtures beside it. make.sh builds and runs it in a checkout of the release that
-// they are of, whose packages it uses; no other version needs to build it.
+// Make writes the fixtures beside it. make.sh builds and runs it in a checkout of the new release,
+// whose packages it uses. It does not build against earlier releases.
 package main
 
 import (
@@ -19,6 +19,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/node"
 )
 
@@ -50,10 +51,8 @@ func main() {
 		"serve":        serve(filepath.Join(out, "serve")),
 		"trace":        record(filepath.Join(out, "trace")),
 		"budget files": parse(out),
-		"backup":       writeFormat2Backup(out),
 		"restore":      writeRestoredBackup(out),
-		"violations":   writeViolations(out),
-		"older":        writeOlder(out),
+		"agent":        writeAgent(filepath.Join(out, "agent")),
 	} {
 		if err != nil {
 			fmt.Fprintf(os.Stderr, "make: %s: %v\n", name, err)
@@ -82,18 +81,18 @@ func (c *clocks) wall() time.Time { return c.began.Add(c.since() - c.behind) }
 
 // expected is what a later version is to find, as of the instant at which the clocks stopped.
 type expected struct {
-	Wall     time.Time             `json:"wall"`
-	Index    uint64                `json:"index"`
-	Digest   string                `json:"digest"`
-	Hash     string                `json:"hash"` // of the whole state
-	Sessions uint64                `json:"sessions"`
-	Last     client.Serials        `json:"last"`
-	Leases   []outstanding         `json:"leases"`
-	Budgets  []client.BudgetStatus `json:"budgets"`
-	Accounts []account             `json:"accounts"`
-	Version7 *version7State        `json:"version7,omitempty"`
-	Version8 *version8State        `json:"version8,omitempty"`
-	Version9 *version9State        `json:"version9,omitempty"`
+	Wall     time.Time            `json:"wall"`
+	Index    uint64               `json:"index"`
+	Digest   string               `json:"digest"`
+	Hash     string               `json:"hash"` // of the whole state
+	Sessions uint64               `json:"sessions"`
+	Last     admin.Serials        `json:"last"`
+	Leases   []outstanding        `json:"leases"`
+	Budgets  []admin.BudgetStatus `json:"budgets"`
+	Accounts []account            `json:"accounts"`
+	Version7 *version7State       `json:"version7,omitempty"`
+	Version8 *version8State       `json:"version8,omitempty"`
+	Version9 *version9State       `json:"version9,omitempty"`
 }
 
 // outstanding is a lease that a session holds.
@@ -107,45 +106,46 @@ type outstanding struct {
 
 // account is what a budget says of the account that labels name.
 type account struct {
-	Labels map[string]string   `json:"labels"`
-	Status client.BudgetStatus `json:"status"`
+	Labels map[string]string  `json:"labels"`
+	Status admin.BudgetStatus `json:"status"`
 }
 
 // write has a cluster do its work, stops it as a crash would, and leaves its data in out/name.
 func write(out, name string, stores []string, snapshots bool) error {
-	ctx, c := context.Background(), &clocks{began: time.Now(), behind: pastDays * 24 * time.Hour}
+	ctx := context.Background()
+	clock := &clocks{began: time.Now(), behind: pastDays * 24 * time.Hour}
 	dir := filepath.Join(out, name)
-	nodes, err := start(dir, "", c, stores, snapshots)
+	nodes, err := start(dir, "", clock, stores, snapshots)
 	if err != nil {
 		return err
 	}
-	if err := usePastDays(ctx, nodes[0].APIAddr(), c); err != nil {
+	if err := usePastDays(ctx, nodes[0].APIAddr(), clock); err != nil {
 		return err
 	}
-	admin, err := connect(nodes[0].APIAddr())
+	c, err := connect(nodes[0].APIAddr())
 	if err != nil {
 		return err
 	}
-	defer admin.Close(ctx)
+	defer c.Close(ctx)
 	var want expected
-	if want.Leases, err = lease(ctx, admin, nodes[0].APIAddr()); err != nil {
+	if want.Leases, err = lease(ctx, c, nodes[0].APIAddr()); err != nil {
 		return err
 	}
-	return want.finish(dir, c, nodes, stores, admin)
+	return want.finish(dir, clock, nodes, stores, c)
 }
 
 // finish stops the clocks, reads the state, kills the nodes, and packs their data.
 func (want *expected) finish(
-	dir string, c *clocks, nodes []*node.Node, stores []string, admin *client.Client,
+	dir string, clock *clocks, nodes []*node.Node, stores []string, c *client.Client,
 ) error {
 	ctx, out, name := context.Background(), filepath.Dir(dir), filepath.Base(dir)
-	c.stopped.Store(int64(c.since()))
-	want.Wall = c.wall()
-	if err := want.read(ctx, admin, nodes[0].APIAddr()); err != nil {
+	clock.stopped.Store(int64(clock.since()))
+	want.Wall = clock.wall()
+	if err := want.read(ctx, c, nodes[0].APIAddr()); err != nil {
 		return err
 	}
 	if name == "boltdb" {
-		b, err := admin.Backup(ctx)
+		b, err := c.Admin().Backup(ctx)
 		if err != nil {
 			return err
 		}
@@ -171,7 +171,7 @@ func (want *expected) finish(
 		}
 		want.Hash = hash
 	}
-	if err := want.Version9.settleCopy(dir, c, stores); err != nil {
+	if err := want.Version9.settleCopy(dir, clock, stores); err != nil {
 		return err
 	}
 	data, err := json.MarshalIndent(want, "", " ")
@@ -233,7 +233,7 @@ func start(
 			config.SnapshotThreshold = []uint64{100, 1_300, 1 << 20}[i]
 			config.SnapshotInterval, config.TrailingLogs = 20*time.Millisecond, node.MinTrailingLogs
 		}
-		configureVersion9(&config)
+		config.AccountMemory = 256 << 20
 		n, err := node.Start(context.Background(), config)
 		if err != nil {
 			return nil, err
@@ -248,36 +248,36 @@ func start(
 
 // read asks for everything that the cluster says of itself. The entry before it has the stamp of
 // the clocks, so that a leader that starts from the log is at the same instant.
-func (e *expected) read(ctx context.Context, admin *client.Client, address string) error {
-	last := client.LimitSetting{Key: "last", Metric: "calls", Amount: 7}
-	if _, err := admin.SetLimit(ctx, "users", last); err != nil {
+func (e *expected) read(ctx context.Context, c *client.Client, address string) error {
+	last := admin.LimitSetting{Key: "last", Metric: "calls", Amount: 7}
+	if _, err := c.Admin().SetLimit(ctx, "users", last); err != nil {
 		return err
 	}
 	for _, a := range accounts {
-		status, err := admin.GetBudgetOf(ctx, a.budget, a.labels)
+		status, err := c.Admin().GetBudgetOf(ctx, a.budget, a.labels)
 		if err != nil {
 			return fmt.Errorf("%s %v: %w", a.budget, a.labels, err)
 		}
 		e.Accounts = append(e.Accounts, account{Labels: a.labels, Status: status})
 	}
 	var err error
-	if e.Budgets, err = admin.Budgets(ctx); err != nil {
+	if e.Budgets, err = c.Admin().Budgets(ctx); err != nil {
 		return err
 	}
-	if e.Version7, err = readVersion7(ctx, admin); err != nil {
+	if e.Version7, err = readVersion7(ctx, c); err != nil {
 		return err
 	}
-	if e.Version8, err = readVersion8(ctx, admin); err != nil {
+	if e.Version8, err = readVersion8(ctx, c); err != nil {
 		return err
 	}
-	if e.Version9, err = readVersion9(ctx, admin); err != nil {
+	if e.Version9, err = readVersion9(ctx, c); err != nil {
 		return err
 	}
-	b, err := admin.Backup(ctx)
+	b, err := c.Admin().Backup(ctx)
 	if err != nil {
 		return err
 	}
-	status, err := admin.Status(ctx, address)
+	status, err := c.Admin().Status(ctx, address)
 	e.Last, e.Index, e.Digest, e.Sessions = b.Last, b.AppliedIndex, b.Digest, status.Sessions
 	return err
 }

@@ -1,5 +1,3 @@
-//go:build !first
-
 package main
 
 import (
@@ -11,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 )
 
 // randomSteps take about ten seconds, so that windows roll, debts are repaid and reservations
@@ -23,7 +22,7 @@ func randomCommands(ctx context.Context, c *client.Client, address string) error
 	r, s := rand.New(rand.NewPCG(1, 2)), &steps{ctx: ctx, c: c}
 	budgets := []string{"random-parent", "random-child", "random-shared", "random-plain"}
 	for _, name := range budgets {
-		_, err := c.PutBudget(ctx, randomBudget(r, name))
+		_, err := c.Admin().PutBudget(ctx, randomBudget(r, name))
 		s.note(err)
 	}
 	fleet, err := connect(address)
@@ -61,22 +60,23 @@ func randomCommands(ctx context.Context, c *client.Client, address string) error
 		case p < 86:
 			err = c.Reservations().Cancel(ctx, recent)
 		case p < 92:
-			_, err = c.SetLimit(ctx, name, client.LimitSetting{Metric: "tokens", Kind: budget.KindWindow,
-				Amount: budget.Credits(100 * r.IntN(4)), For: time.Second})
+			_, err = c.Admin().SetLimit(ctx, name, admin.LimitSetting{Metric: "tokens",
+				Kind: budget.KindWindow, For: time.Second,
+				Amount: budget.Credits(100 * r.IntN(4))})
 			if errors.Is(err, client.ErrInvalid) { // the budget has no such limit now, or two
 				err = nil
 			}
 		case p < 94 && name != "random-parent":
-			s.note(c.DeleteBudget(ctx, name))
+			s.note(c.Admin().DeleteBudget(ctx, name))
 			fallthrough
 		default:
-			_, err = c.PutBudget(ctx, randomBudget(r, name))
+			_, err = c.Admin().PutBudget(ctx, randomBudget(r, name))
 		}
 		s.note(err)
 	}
 	s.note(fleet.Close(ctx))
 	for _, name := range []string{"random-child", "random-parent", "random-shared", "random-plain"} {
-		s.note(c.DeleteBudget(ctx, name))
+		s.note(c.Admin().DeleteBudget(ctx, name))
 	}
 	return s.err
 }

@@ -47,7 +47,7 @@ func replay(dir, store string) (index uint64, digest, hash string, err error) {
 			return 0, "", "", fmt.Errorf("entry %d: %w", next, err)
 		}
 		if entry.Type == raft.LogCommand {
-			machine.Apply(&entry)
+			machine.Apply(entry.Index, entry.Term, entry.Data)
 		}
 	}
 	machine.View(func(s *fsm.State) { index, digest, hash = s.Index(), s.Digest(), s.Hash() })
@@ -68,5 +68,6 @@ func restore(dir string, machine *fsm.FSM) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
+	defer data.Close()
 	return meta.Index + 1, machine.Restore(data)
 }

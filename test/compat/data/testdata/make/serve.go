@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -37,17 +36,17 @@ func serve(dir string) error {
 		return err
 	}
 	address := regexp.MustCompile(`api (\S+),`).FindStringSubmatch(ready)[1]
-	admin, err := connect(address)
+	c, err := connect(address)
 	if err != nil {
 		return err
 	}
 	var want expected
-	if want.Leases, err = lease(ctx, admin, address); err != nil {
+	if want.Leases, err = lease(ctx, c, address); err != nil {
 		return err
 	}
 	time.Sleep(quiet)
 	want.Wall = time.Now()
-	if err := want.read(ctx, admin, address); err != nil {
+	if err := want.read(ctx, c, address); err != nil {
 		return err
 	}
 	if err := cmd.Process.Kill(); err != nil {
@@ -56,7 +55,7 @@ func serve(dir string) error {
 	_ = cmd.Wait() // it was killed
 	// An idle leader may have appended an entry since the reading.
 	n1 := filepath.Join(dir, "n1")
-	want.Index, want.Digest, want.Hash, err = replay(n1, storeOf(n1))
+	want.Index, want.Digest, want.Hash, err = replay(n1, node.LogStoreWAL)
 	if err != nil {
 		return err
 	}
@@ -65,12 +64,4 @@ func serve(dir string) error {
 		return err
 	}
 	return pack(dir, "expected.json", data)
-}
-
-// storeOf returns the log store of a data directory.
-func storeOf(dir string) string {
-	if _, err := os.Stat(filepath.Join(dir, "wal")); err == nil { // the default since 0.4.0
-		return node.LogStoreWAL
-	}
-	return node.LogStoreBolt
 }

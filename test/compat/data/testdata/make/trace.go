@@ -12,7 +12,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/spec/twin"
@@ -24,8 +23,8 @@ import (
 func record(dir string) error {
 	ctx, traces := context.Background(), filepath.Join(dir, "trace")
 	stores := []string{node.LogStoreBolt, node.LogStoreBolt, node.LogStoreBolt}
-	data, c := dir+"-data", &clocks{began: time.Now()}
-	nodes, err := start(data, traces, c, stores, false)
+	data, clock := dir+"-data", &clocks{began: time.Now()}
+	nodes, err := start(data, traces, clock, stores, false)
 	if err != nil {
 		return err
 	}
@@ -34,18 +33,12 @@ func record(dir string) error {
 	for _, n := range nodes {
 		endpoints = append(endpoints, n.APIAddr())
 	}
-	admin, err := connect(endpoints...)
+	c, err := connect(endpoints...)
 	if err != nil {
 		return err
 	}
-	budgets, err := budget.Parse([]byte(policy))
-	if err != nil {
+	if err := putAll(ctx, c, policy); err != nil {
 		return err
-	}
-	for _, b := range budget.ParentsFirst(budgets) {
-		if _, err := admin.PutBudget(ctx, b); err != nil {
-			return err
-		}
 	}
 	var fleet errgroup.Group
 	for _, name := range []string{"fleet-1.jsonl", "fleet-2.jsonl.zst"} {
@@ -55,9 +48,9 @@ func record(dir string) error {
 	leader := slices.IndexFunc(nodes, (*node.Node).IsLeader)
 	nodes[leader].Kill()
 	survivor := endpoints[(leader+1)%len(nodes)]
-	err = errors.Join(fleet.Wait(), traceLaterVersions(ctx, admin),
-		useVersion8(ctx, admin, survivor, "early"), useVersion9(ctx, admin, survivor, "early"),
-		admin.Close(ctx))
+	err = errors.Join(fleet.Wait(), traceLaterVersions(ctx, c),
+		useVersion8(ctx, c, survivor, "early"), useVersion9(ctx, c, survivor, "early"),
+		c.Close(ctx))
 	if err != nil {
 		return err
 	}
@@ -121,7 +114,7 @@ func spend(ctx context.Context, endpoints []string, file string) error {
 		if _, err := strict.Decide(ctx, 1); err != nil {
 			return err
 		}
-		if err := users.WaitKey(ctx, fmt.Sprint("user-", i%3), 1); err != nil {
+		if err := users.For(fmt.Sprint("user-", i%3)).Wait(ctx, 1); err != nil {
 			return err
 		}
 		time.Sleep(100 * time.Millisecond)

@@ -1,20 +1,14 @@
-//go:build version7
-
 package main
 
 import (
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
@@ -206,32 +200,4 @@ func readVersion7(ctx context.Context, c *client.Client) (*version7State, error)
 	state.Daily, state.Hourly, state.Audit = daily.Rows, hourly.Rows, audit
 	state.VirtualKeys, state.Access = virtualKeys, policy.Clients
 	return state, errors.Join(dailyErr, hourlyErr, auditErr, keysErr, accessErr)
-}
-
-// writeFormat2Backup backs up a cluster with a blocked limit, and with nothing that needs format 3.
-func writeFormat2Backup(out string) error {
-	if fsm.LatestVersion != 7 { // later cluster versions always write format 4 or higher
-		return nil
-	}
-	ctx, dir := context.Background(), filepath.Join(out, "format2")
-	defer os.RemoveAll(dir)
-	nodes, err := start(dir, "", &clocks{began: time.Now()}, []string{node.LogStoreBolt}, false)
-	if err != nil {
-		return err
-	}
-	defer nodes[0].Kill()
-	c, err := connect(nodes[0].APIAddr())
-	if err != nil {
-		return err
-	}
-	defer c.Close(ctx)
-	err = errors.Join(putAll(ctx, c, laterPolicy), grantAccess(ctx, c), grantCredit(ctx, c, "early"))
-	if err != nil {
-		return err
-	}
-	b, err := c.Admin().Backup(ctx)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(filepath.Join(out, "backup-format2.json"), b.Encode(), 0o666)
 }

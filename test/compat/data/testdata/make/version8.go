@@ -1,5 +1,3 @@
-//go:build version8
-
 package main
 
 import (
@@ -13,10 +11,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/transport/leasedv1"
 )

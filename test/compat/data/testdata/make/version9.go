@@ -1,5 +1,3 @@
-//go:build version9
-
 package main
 
 import (
@@ -15,9 +13,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
@@ -69,8 +67,6 @@ type version9State struct {
 
 // held has the open reservations and leases of each cluster, by its client.
 var held = map[*client.Client]*version9State{}
-
-func configureVersion9(config *node.Config) { config.AccountMemory = 256 << 20 }
 
 // usePastDays leaves finished days in the usage history. It moves the clocks to the present.
 func usePastDays(ctx context.Context, address string, clock *clocks) error {

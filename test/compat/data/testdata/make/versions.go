@@ -1,5 +1,3 @@
-//go:build !first
-
 package main
 
 import (
@@ -13,8 +11,10 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/budgetfile"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -122,12 +122,12 @@ func traceLaterVersions(ctx context.Context, c *client.Client) error {
 }
 
 func putAll(ctx context.Context, c *client.Client, file string) error {
-	budgets, err := budget.Parse([]byte(file))
+	budgets, err := budgetfile.Parse([]byte(file))
 	if err != nil {
 		return err
 	}
 	for _, b := range budget.ParentsFirst(budgets) {
-		if _, err := c.PutBudget(ctx, b); err != nil {
+		if _, err := c.Admin().PutBudget(ctx, b); err != nil {
 			return err
 		}
 	}
@@ -170,8 +170,8 @@ func script(ctx context.Context, c *client.Client, round string) error {
 	s.reserve("jobs", 1, key)
 	s.settle(s.reserve("tenants", 1, client.WithKey(round)), 3_000) // the parent is charged too
 
-	block := client.LimitSetting{Key: "blocked", Metric: "tokens", For: time.Hour}
-	_, err := c.SetLimit(ctx, "jobs", block)
+	block := admin.LimitSetting{Key: "blocked", Metric: "tokens", For: time.Hour}
+	_, err := c.Admin().SetLimit(ctx, "jobs", block)
 	s.note(err)
 	s.reserve("jobs", 1, client.WithKey("blocked"))
 	s.reserve("blocked", 1)
@@ -181,9 +181,9 @@ func script(ctx context.Context, c *client.Client, round string) error {
 		s.settle(s.reserve(name, 40), 40)
 		s.reserve(name, 20) // stays open
 		if name == "recreated" {
-			s.note(c.DeleteBudget(ctx, name))
+			s.note(c.Admin().DeleteBudget(ctx, name))
 		}
-		_, err := c.PutBudget(ctx, budget.Budget{Name: name, Limits: []budget.Limit{
+		_, err := c.Admin().PutBudget(ctx, budget.Budget{Name: name, Limits: []budget.Limit{
 			{Metric: "tokens", Amount: 100, Per: per},
 			{Metric: "tokens", Amount: 150, Per: 12 * per, Kind: budget.KindSliding},
 		}})

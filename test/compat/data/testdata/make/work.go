@@ -10,6 +10,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
@@ -72,15 +73,9 @@ var accounts = []accountName{
 
 // lease has leases granted under every limit, gives some back, and changes the budgets while the
 // others are out. It returns those.
-func lease(ctx context.Context, admin *client.Client, address string) ([]outstanding, error) {
-	budgets, err := budget.Parse([]byte(policy))
-	if err != nil {
+func lease(ctx context.Context, c *client.Client, address string) ([]outstanding, error) {
+	if err := putAll(ctx, c, policy); err != nil {
 		return nil, err
-	}
-	for _, b := range budget.ParentsFirst(budgets) {
-		if _, err := admin.PutBudget(ctx, b); err != nil {
-			return nil, err
-		}
 	}
 	connection, err := grpc.NewClient(address,
 		grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -120,36 +115,36 @@ func lease(ctx context.Context, admin *client.Client, address string) ([]outstan
 	if err := h.giveBack(ctx, 10); err != nil {
 		return nil, err
 	}
-	if err := change(ctx, admin); err != nil {
+	if err := change(ctx, c); err != nil {
 		return nil, err
 	}
-	later, err := useLaterVersions(ctx, admin, address)
+	later, err := useLaterVersions(ctx, c, address)
 	return append(h.out, later...), err
 }
 
 // change sets limits, corrects a budget and deletes one.
-func change(ctx context.Context, admin *client.Client) error {
-	for _, s := range []client.LimitSetting{
+func change(ctx context.Context, c *client.Client) error {
+	for _, s := range []admin.LimitSetting{
 		{Metric: "calls", Amount: 150, For: 24 * time.Hour},
 		{Key: "ada", Metric: "calls", Amount: 500},
 		{Key: "bob", Metric: "calls", Amount: 20, For: time.Hour},
 	} {
-		if _, err := admin.SetLimit(ctx, "users", s); err != nil {
+		if _, err := c.Admin().SetLimit(ctx, "users", s); err != nil {
 			return err
 		}
 	}
-	bucket := client.LimitSetting{Metric: "calls", Amount: 2_000, Burst: 6_000}
-	if _, err := admin.SetLimit(ctx, "team", bucket); err != nil {
+	bucket := admin.LimitSetting{Metric: "calls", Amount: 2_000, Burst: 6_000}
+	if _, err := c.Admin().SetLimit(ctx, "team", bucket); err != nil {
 		return err
 	}
-	_, err := admin.PatchBudget(ctx, "workers", func(b *budget.Budget) error {
+	_, err := c.Admin().PatchBudget(ctx, "workers", func(b *budget.Budget) error {
 		b.Limits[0].Amount = 15
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	return admin.DeleteBudget(ctx, "gone")
+	return c.Admin().DeleteBudget(ctx, "gone")
 }
 
 // holders are sessions that hold leases.

@@ -1,11 +1,8 @@
-//go:build version9
-
 package main
 
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,56 +13,8 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/node"
 )
-
-// writeOlder leaves data that began under an earlier release, and the directory of an agent.
-func writeOlder(out string) error {
-	err := writeAgent(filepath.Join(out, "agent"), binary, true)
-	if fsm.LatestVersion != 9 { // the rest is recorded once
-		return err
-	}
-	return errors.Join(err, writeAgent(filepath.Join(out, "agent-0.3.0"), binary+"-88e7013e", false),
-		writeAgent(filepath.Join(out, "agent-0.4.0"), binary+"-834191e4", true),
-		writeUpgraded(filepath.Join(out, "upgraded"), "boltdb"),
-		writeUpgraded(filepath.Join(out, "upgraded-snapshot"), "boltdb-snapshot"))
-}
-
-// writeUpgraded continues a fixture of 0.2.0 from the instant at which it ended. The upgrade takes
-// no snapshot, so the log has the entries of both releases.
-func writeUpgraded(dir, name string) error {
-	archive := filepath.Join(dir, "..", "..", "ad3b822", name+".tar.zst")
-	err := errors.Join(os.Mkdir(dir, 0o777), exec.Command("tar", "-xf", archive, "-C", dir).Run())
-	data, readErr := os.ReadFile(filepath.Join(dir, "expected.json"))
-	var before expected
-	if err := errors.Join(err, readErr, json.Unmarshal(data, &before)); err != nil {
-		return err
-	}
-	ctx, stores := context.Background(), []string{node.LogStoreBolt}
-	clock := &clocks{began: time.Now(), behind: time.Since(before.Wall)}
-	nodes, err := start(dir, "", clock, stores, false)
-	if err != nil {
-		return err
-	}
-	address := nodes[0].APIAddr()
-	c, err := connect(address)
-	if err != nil {
-		return err
-	}
-	defer c.Close(ctx)
-	for version := 0; version != int(fsm.LatestVersion); time.Sleep(10 * time.Millisecond) {
-		if version, err = c.Admin().ClusterVersion(ctx); err != nil {
-			return err
-		}
-	}
-	for _, round := range []string{"early", "late"} {
-		err = errors.Join(err, useVersion7(ctx, c, nil, round), useVersion8(ctx, c, address, round),
-			useVersion9(ctx, c, address, round))
-	}
-	want := expected{Leases: before.Leases}
-	return errors.Join(err, want.finish(dir, clock, nodes, stores, c))
-}
 
 // agentState is what an agent left: its last decision for each key, and the state of its node.
 type agentState struct {
@@ -84,7 +33,7 @@ type agentCheck struct {
 
 // writeAgent has a standalone agent count requests with inline limits, and stops it as an upgrade
 // would. One key uses a part of each limit, and another all of it.
-func writeAgent(dir, binary string, firstHit bool) error {
+func writeAgent(dir string) error {
 	data := filepath.Join(dir, "n1")
 	cmd := exec.Command(binary, "agent", "--data-dir", data,
 		"--http-listen", "127.0.0.1:0", "--listen", "127.0.0.1:0")
@@ -101,9 +50,7 @@ func writeAgent(dir, binary string, firstHit bool) error {
 	url := "http://" + regexp.MustCompile(`http (\S+),`).FindStringSubmatch(ready)[1] + "/v1/check"
 	limits := names{
 		"window": `"kind":"window"`, "sliding": `"kind":"sliding"`, "bucket": `"kind":"bucket"`,
-	}
-	if firstHit {
-		limits["first-hit"] = `"first_hit":true`
+		"first-hit": `"first_hit":true`,
 	}
 	var want agentState
 	for name, fields := range limits {
@@ -128,7 +75,7 @@ func writeAgent(dir, binary string, firstHit bool) error {
 		return err
 	}
 	want.Wall = time.Now()
-	want.Index, want.Digest, want.Hash, err = replay(data, storeOf(data))
+	want.Index, want.Digest, want.Hash, err = replay(data, node.LogStoreWAL)
 	text, encodeErr := json.MarshalIndent(want, "", " ")
 	return errors.Join(err, encodeErr, pack(dir, "expected.json", text))
 }
