@@ -84,8 +84,8 @@ func (c *Client) Resume(ctx context.Context) (opened []ClosedLimit, err error) {
 }
 
 // ResumeBudget is Resume for one budget, or for all if the name is empty. If the old cluster never
-// had the budget, nothing is admitted twice. It requires cluster version 9. The error may also
-// match ErrUnknownBudget, or ErrFull after 512 budgets.
+// had the budget, nothing is admitted twice. The error may also match ErrUnknownBudget, or
+// ErrFull after 512 budgets.
 func (c *Client) ResumeBudget(ctx context.Context, name string) (opened []ClosedLimit, err error) {
 	before, err := c.Recovery(ctx)
 	if err != nil {

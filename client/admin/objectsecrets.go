@@ -10,8 +10,8 @@ import (
 )
 
 // EnsureObjectSecret has the cluster generate a secret for the gateways' object IDs, unless it has
-// one. SyncVirtualKeys returns the secret. It needs cluster version 8, and the permission to read
-// all virtual keys. Errors are those of VirtualKeys.
+// one. SyncVirtualKeys returns the secret. It needs the permission to read all virtual keys.
+// Errors are those of VirtualKeys.
 func (c *Client) EnsureObjectSecret(ctx context.Context) error {
 	if err := c.addObjectSecret(ctx, nil); err != nil {
 		return rpc.Errorf("create object secret: %w", err)

@@ -29,7 +29,7 @@ func (s *Service) CheckAll(ctx context.Context, requests []Request) (Decision, [
 	j := joint{service: s}
 	defer j.release()
 	d := j.decide(ctx, requests)
-	for i := range requests { // a client before 0.5.0 declares all of them again
+	for i := range requests { // the caller may declare all of them again
 		s.rejections.record(requests[i].Budget, d.Outcome)
 	}
 	return s.observe(OpCheck, began, d), j.each

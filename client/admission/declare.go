@@ -26,7 +26,7 @@ type DeclareMode uint8
 // The modes. Each creates a missing budget.
 const (
 	// DeclareUnmarked is DeclareCompare just after a request for the budget was rejected, and
-	// otherwise DeclareStart. Clients before 0.5.0 do not say which they mean.
+	// otherwise DeclareStart. It is the default for a caller that names no mode.
 	DeclareUnmarked DeclareMode = iota
 	// DeclareStart writes the settings whose text differs from the stored version's.
 	DeclareStart

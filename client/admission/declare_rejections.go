@@ -14,7 +14,7 @@ const (
 )
 
 // rejections has the time at which a request for each budget was last rejected as invalid, or
-// because the budget was missing. Clients before 0.5.0 declare again after such a rejection.
+// because the budget was missing. A caller declares the budget again after such a rejection.
 //
 // It remembers at least the last maxRejectedBudgets budgets. The zero value is empty.
 type rejections struct {

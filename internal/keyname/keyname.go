@@ -22,7 +22,7 @@ import (
 )
 
 // alternatives is the number of a rule's alternatives, as in "bearer,cookie:id,ip", for which a
-// name has keys. Tools read each of them, and write each in a cluster before version 9.
+// name has keys. Tools read each of them.
 const alternatives = 3
 
 // Kind says what a name is.

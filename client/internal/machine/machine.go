@@ -45,7 +45,7 @@ const epoch = 1
 // New returns a machine at the latest cluster version. Cluster time starts now.
 func New(id, endpoint string) *Machine { return NewAtVersion(id, endpoint, fsm.LatestVersion) }
 
-// NewAtVersion is New for a cluster version of at least 2.
+// NewAtVersion is New for a cluster version of at least 9.
 func NewAtVersion(id, endpoint string, version fsm.Version) *Machine {
 	m := &Machine{id: id, endpoint: endpoint, born: time.Now(), fsm: fsm.NewFSM(nil)}
 	m.fsm.Waitlist().SetClock(func() (budget.Instant, uint64) { return m.Now(), epoch })

@@ -126,7 +126,7 @@ func describeBackup(b admin.Backup) string {
 
 // noLedgerWarning is printed for a backup in the format of earlier releases.
 const noLedgerWarning = "warning: the backup has no unspent credits, ids of credits, debts, " +
-	"usage history or audit log: they need cluster version 8 and a current CLI"
+	"usage history or audit log: it comes from a release before 0.4.0"
 
 // describeLedger returns the suffix of describeBackup for the ledger records.
 func describeLedger(l backup.Ledger) (text string) {
