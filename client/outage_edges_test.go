@@ -188,7 +188,7 @@ func TestOnlyALeaderEndsAnOutage(t *testing.T) {
 			return nil, fake.Refuse(codes.Unavailable, wire.ReasonNotLeader, "no leader")
 		})
 		for name, call := range map[string]func(context.Context){
-			"status":  func(ctx context.Context) { _, _ = c.Admin().ClusterVersion(ctx) },
+			"status":  func(ctx context.Context) { _, _ = c.Admin().Members(ctx) },
 			"read":    func(ctx context.Context) { _, _ = c.Admin().GetBudget(ctx, malformed, "") },
 			"limiter": func(ctx context.Context) { _, _ = c.Keyed(ctx, malformed) },
 		} {

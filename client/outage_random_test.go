@@ -90,7 +90,7 @@ func (r *faultRun) call(ctx context.Context, kind int, key Key) {
 	case 0:
 		_, _ = r.c.Admin().GetBudget(ctx, "llm", "")
 	case 1:
-		_, _ = r.c.Admin().ClusterVersion(ctx)
+		_, _ = r.c.Admin().Members(ctx)
 	case 2:
 		d, _ = key.Decide(ctx, 1)
 	default:

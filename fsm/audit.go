@@ -17,8 +17,6 @@ type (
 	AuditRecord = audit.Record
 	// AuditChange is the old and the new value of a field. An empty value means that it was not set.
 	AuditChange = audit.Change
-	// AuditCategory selects the bounded queue that keeps a record.
-	AuditCategory = audit.Category
 	// AuditQuery selects records. A zero field selects all.
 	AuditQuery = audit.Query
 	// AuditHistory is the history as it was between two entries. Any goroutine may search it while
@@ -26,26 +24,11 @@ type (
 	AuditHistory = audit.History
 )
 
-// These are the bounds of the audit history.
-const (
-	// MaxActorText bounds each text of an Actor, in bytes. It fits a client's name.
-	MaxActorText = audit.MaxActorText
-	// MaxAuditRecords bounds what a category keeps of operators, and again of applications.
-	MaxAuditRecords = audit.MaxRecords
-)
+// MaxActorText bounds each text of an Actor, in bytes. It fits a client's name.
+const MaxActorText = audit.MaxActorText
 
-// These are the categories.
-const (
-	AuditCluster    = audit.CategoryCluster    // membership, upgrades and restores
-	AuditAccess     = audit.CategoryAccess     // clients, permissions and tokens
-	AuditBudget     = audit.CategoryBudget     // budget definitions and plans
-	AuditOverride   = audit.CategoryOverride   // overrides for all keys
-	AuditKey        = audit.CategoryKey        // the settings of single keys
-	AuditImport     = audit.CategoryImport     // batches of key settings
-	AuditCredit     = audit.CategoryCredit     // resets and credits
-	AuditDerived    = audit.CategoryDerived    // budgets that agents derive
-	AuditVirtualKey = audit.CategoryVirtualKey // virtual keys of the LLM gateway
-)
+// MaxAuditRecords bounds what a category keeps of operators, and again of applications.
+const MaxAuditRecords = audit.MaxRecords
 
 // AuditActionDrop is the action of a record that stands for evicted records. Its Target is their
 // action, and Omitted is their number.

@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/budget/backup"
+	"github.com/leased-io/leased/fsm/internal/audit"
 )
 
 // listedKeys is the number of keys that the record of a batch lists before version 10.
@@ -194,14 +195,16 @@ func TestAuditFloodKeepsOtherCategories(t *testing.T) {
 		s.applyAt(0, blockKeys("b", i%2 == 0, keys...))
 	}
 	s = restored(t, s, nil) // checks the bounds
-	count := func(c AuditCategory) int { return len(slices.Collect(s.audit.After(c, 0))) }
-	for category, n := range map[AuditCategory]int{AuditBudget: 1, AuditKey: MaxAuditRecords,
-		AuditDerived: MaxAuditRecords, AuditCredit: MaxAuditRecords} {
+	count := func(c audit.Category) int { return len(slices.Collect(s.audit.After(c, 0))) }
+	for category, n := range map[audit.Category]int{
+		audit.CategoryBudget: 1, audit.CategoryKey: MaxAuditRecords,
+		audit.CategoryDerived: MaxAuditRecords, audit.CategoryCredit: MaxAuditRecords,
+	} {
 		if got := count(category); got != n {
 			t.Errorf("%s: got %d records, want %d", category, got, n)
 		}
 	}
-	if n := count(AuditImport); n == 0 || n >= batches {
+	if n := count(audit.CategoryImport); n == 0 || n >= batches {
 		t.Errorf("%d of %d large records are kept", n, batches)
 	}
 	var got bytes.Buffer

@@ -198,7 +198,7 @@ func (e *ledgerExport) creditIDs() LedgerStatus {
 // Otherwise a backup could contain a credit's ID without its effect, and the ID would prevent the
 // credit from being repeated.
 func (e *ledgerExport) exportRecentCredits() {
-	for r := range e.s.audit.After(AuditCredit, e.LastAuditID) {
+	for r := range e.s.audit.After(audit.CategoryCredit, e.LastAuditID) {
 		p := e.s.budgets[r.Budget]
 		if p == nil || p.Keyed != (r.Key != "") {
 			continue

@@ -14,13 +14,10 @@ type Refusal struct {
 	Shadow bool
 }
 
-// The reasons for a refusal.
+// The reasons that are compared by name. Package ledger defines all of them.
 const (
 	ReasonUsedUp   = ledger.ReasonUsedUp   // the limit has less left than was needed
-	ReasonShared   = ledger.ReasonShared   // enough is left, but it is withheld for other tenants
-	ReasonOpening  = ledger.ReasonOpening  // the limit is closed until older leases have ended
 	ReasonTooLarge = ledger.ReasonTooLarge // more was needed than the limit ever grants at once
-	ReasonBlocked  = ledger.ReasonBlocked  // the limit is blocked for the key
 )
 
 // LimitNamed returns the limit with the given serial number and the name of its budget, or false if

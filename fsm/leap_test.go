@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/test/testseed"
@@ -231,7 +232,7 @@ func TestStaleWindowGrantsNothing(t *testing.T) {
 	r.wait(10 * time.Second)
 	r.run(r.leap(time.Second))
 	r.run(r.leap(oneDay)) // a restart in the morning replaces the small leap
-	r.wantDenial("other", 50*time.Second, ReasonOpening)
+	r.wantDenial("other", 50*time.Second, ledger.ReasonOpening)
 	if got := r.a.NextLeap(); got != sec(61) {
 		t.Errorf("the next leap is at %d, want at 61 s", got)
 	}
@@ -249,7 +250,7 @@ func TestSmallLeapDeniesOnlyAfterTheTrueEnd(t *testing.T) {
 		t.Errorf("got a TTL of %s, want 1s, until the true end of the window", g.TTL)
 	}
 	r.wait(time.Second)
-	r.wantDenial("k", time.Second, ReasonOpening)
+	r.wantDenial("k", time.Second, ledger.ReasonOpening)
 	r.wait(time.Second)
 	r.use(10)
 }

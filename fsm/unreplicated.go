@@ -29,16 +29,10 @@ type (
 	Notice = unreplicated.Notice
 )
 
-const (
-	// MaxWatches bounds the watches of one replica.
-	MaxWatches = unreplicated.MaxWatches
-	// MaxWatched bounds the budgets of one watch.
-	MaxWatched = unreplicated.MaxWatched
-	// MaxWaiting bounds the sessions that wait at one replica.
-	MaxWaiting = unreplicated.MaxWaiting
-)
+// MaxWatched bounds the budgets of one watch.
+const MaxWatched = unreplicated.MaxWatched
 
-// ErrWatches is returned when a replica has MaxWatches watches.
+// ErrWatches is returned when a replica has unreplicated.MaxWatches watches.
 var ErrWatches = unreplicated.ErrWatches
 
 // Watch starts a watch on 1..MaxWatched budgets, which need not exist. All of them initially count

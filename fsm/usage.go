@@ -31,9 +31,6 @@ const (
 )
 
 const (
-	// MaxUsageBytes bounds the estimated memory of all usage histories. Beyond it, the largest history
-	// loses the keys of its oldest day and keeps that day's totals.
-	MaxUsageBytes = usage.MaxBytes
 	// MaxUsageRows is the default and the maximum of UsageQuery.N.
 	MaxUsageRows = usage.MaxRows
 	// maxHistories bounds the usage histories, including those of deleted budgets.
@@ -50,7 +47,7 @@ type UsageInfo struct {
 	Now time.Time
 	// Incomplete reports that usage which the query selects may be in rows marked Other.
 	Incomplete bool
-	// Evicted reports that MaxUsageBytes is a cause of Incomplete. Otherwise it is Retention.Keys.
+	// Evicted reports that usage.MaxBytes is a cause of Incomplete. Otherwise it is Retention.Keys.
 	Evicted bool
 	// Zone is the time zone of the budget's quota or UTC, and nil if the budget was deleted.
 	Zone *budget.Zone

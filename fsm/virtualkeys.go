@@ -20,12 +20,8 @@ type RevokeVirtualKeys struct {
 	Hashes []access.TokenHash `cbor:"1,keyasint"`
 }
 
-// Bounds of the virtual keys, of which every gateway keeps a copy.
-const (
-	MaxVirtualKeys = virtualkeys.MaxKeys
-	// MaxVirtualKeyBytes bounds the sum of their sizes.
-	MaxVirtualKeyBytes = virtualkeys.MaxBytes
-)
+// MaxVirtualKeys bounds the virtual keys, of which every gateway keeps a copy.
+const MaxVirtualKeys = virtualkeys.MaxKeys
 
 // Validate returns the first problem of the command, or nil.
 func (c *CreateVirtualKeys) Validate() error {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leased-io/leased/budget/access"
+	"github.com/leased-io/leased/fsm/internal/virtualkeys"
 )
 
 // createKeys creates virtual keys whose tokens are their names.
@@ -75,7 +76,7 @@ func TestVirtualKeyCommands(t *testing.T) {
 func TestVirtualKeysAreBounded(t *testing.T) {
 	s := newState(upgradeTo(LatestVersion))
 	c := createKeys(virtualKeyNames(0, 2)...).CreateVirtualKeys
-	models := slices.Repeat([]string{strings.Repeat("m", 1<<10)}, MaxVirtualKeyBytes>>11)
+	models := slices.Repeat([]string{strings.Repeat("m", 1<<10)}, virtualkeys.MaxBytes>>11)
 	c.Keys[0].Models, c.Keys[1].Models = models, models
 	const full = "virtual keys: the maximum is 200000 keys or 67108864 bytes: " +
 		"revoke expired or unused keys"

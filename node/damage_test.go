@@ -83,7 +83,8 @@ func TestDamagedLogStopsTheNode(t *testing.T) {
 			<-n.Done()
 			wantError(t, "running", n.Err(), path, "checksum", standaloneRemedy)
 			wantError(t, "restart", startError(t, cfg), path, standaloneRemedy)
-			wantError(t, "backup", CopyState(cfg.DataDir, io.Discard), path, "earlier backup")
+			_, err = SalvageState(cfg.DataDir, io.Discard)
+			wantError(t, "backup", err, path, "earlier backup")
 		})
 	}
 }

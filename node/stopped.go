@@ -11,21 +11,13 @@ import (
 	"github.com/leased-io/leased/node/internal/raftio"
 )
 
-// CopyState writes the state of a cluster, as far as a stopped node has it in its data directory,
-// in the form of a snapshot of package fsm. It is for a cluster that has lost a majority for good:
-// no leader can say any more whether the node had heard of the latest changes. It fails if the node
-// runs.
-func CopyState(dir string, to io.Writer) error {
-	state := fsm.NewFSM(nil)
-	err := raftio.ReplayStopped(dir, raftfsm.Adapter{FSM: state},
-		raftio.NewLogger(slog.New(slog.DiscardHandler)))
-	return writeState(dir, state, err, to)
-}
-
-// SalvageState is CopyState for a directory that may be a file-by-file copy of a running node's,
-// whose files need not match. It writes the state at the end of the longest consistent prefix of
-// the log. The warnings say what is missing; an intact directory has none. SalvageState fails if a
-// snapshot is corrupt, or an entry in the middle of the log.
+// SalvageState writes the state that a data directory holds, as a snapshot of package fsm. It is
+// for a cluster that has lost its majority for good, so the state may lack the latest changes.
+//
+// The directory may be a file-by-file copy of a running node's, whose files need not match. The
+// state is that at the end of the longest consistent prefix of the log. The warnings say what is
+// missing; an intact directory has none. SalvageState fails if the node is running, or if a
+// snapshot or an entry in the middle of the log is corrupt.
 func SalvageState(dir string, to io.Writer) (warnings []string, err error) {
 	state := fsm.NewFSM(nil)
 	end, err := raftio.Salvage(dir, raftfsm.Adapter{FSM: state},

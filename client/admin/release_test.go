@@ -41,7 +41,7 @@ func TestAnOlderClusterIsRefused(t *testing.T) {
 				t.Errorf("%s: got %v, want ErrUnsupported with the release", name, err)
 			}
 		}
-		if _, err := c.ClusterVersion(ctx); err != nil {
+		if _, err := c.Members(ctx); err != nil {
 			t.Errorf("the status is refused too: %v", err)
 		}
 	})

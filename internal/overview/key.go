@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/money"
+	"github.com/leased-io/leased/internal/impact"
 )
 
 // Bounds of the key reports of a document.
@@ -209,16 +209,7 @@ func (l LimitName) format(n int64) string {
 	if l.Metric == money.Metric {
 		return money.Format(n)
 	}
-	return formatNumber(n)
-}
-
-// formatNumber formats a number that is not negative with thousands separators.
-func formatNumber(n int64) string {
-	text := strconv.FormatInt(n, 10)
-	for i := len(text) - 3; i > 0; i -= 3 {
-		text = text[:i] + "," + text[i:]
-	}
-	return text
+	return impact.Number(n)
 }
 
 // FormatMillis formats a duration for a sentence, rounded up to at most two units: "3 h 20 min".

@@ -84,9 +84,6 @@ const (
 	// ReasonVersion: the request needs a later version of the cluster's rules. It had no effect;
 	// upgrade every member first.
 	ReasonVersion = "VERSION"
-	// ReasonOutdatedClient: a node of release 0.5.0 assumes that the client would lose stored fields.
-	// The request had no effect. See RevisionHeader.
-	ReasonOutdatedClient = "OUTDATED_CLIENT"
 	// ReasonQuorum: a server is not removed, because those left could not decide anything.
 	ReasonQuorum = "QUORUM"
 	// ReasonOtherCluster: the call names another cluster than the server's. It had no effect.

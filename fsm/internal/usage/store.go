@@ -10,7 +10,8 @@ import (
 	"github.com/leased-io/leased/budget/backup"
 )
 
-// MaxBytes bounds the estimated memory of all histories.
+// MaxBytes bounds the estimated memory of all histories. Beyond it, the largest history loses the
+// keys of its oldest day and keeps that day's totals.
 const MaxBytes = 256 << 20
 
 // Store holds the usage histories of all budgets. It is not safe for concurrent use.

@@ -62,7 +62,7 @@ func main() {
 func age(dirs []string, users callers, phases []phase) (err error) {
 	r := replica{FSM: fsm.NewFSM(nil)}
 	adapter := raftfsm.Adapter{FSM: r.FSM}
-	if r.end, err = raftio.ReplayToEnd(dirs[0], adapter, hclog.NewNullLogger()); err != nil {
+	if r.end, err = raftio.ReplayStopped(dirs[0], adapter, hclog.NewNullLogger()); err != nil {
 		return err
 	}
 	start := time.Now()

@@ -195,7 +195,7 @@ func TestDamageIsRefused(t *testing.T) {
 				wantDamage(t, "open", err, d.path(name))
 				// Without a watermark or a flag, nothing says that the log was not in raft.db.
 				if name != walDir || !d.oldRelease {
-					err = ReplayStopped(d.dir, &recordingFSM{}, hclog.NewNullLogger())
+					_, err = ReplayStopped(d.dir, &recordingFSM{}, hclog.NewNullLogger())
 					wantDamage(t, "replay", err, d.path(name))
 				}
 				if !maps.Equal(d.files(), before) {
@@ -247,7 +247,7 @@ func TestFlippedBits(t *testing.T) {
 				_, err := file.WriteAt([]byte{data[at] ^ 1<<(at%8)}, int64(at))
 				d.must(err)
 				fsm := &recordingFSM{}
-				err = ReplayStopped(d.dir, fsm, hclog.NewNullLogger())
+				_, err = ReplayStopped(d.dir, fsm, hclog.NewNullLogger())
 				if _, is := errors.AsType[*DamageError](err); is {
 					refused++
 				} else if err != nil || !slices.EqualFunc(fsm.applied, want, bytes.Equal) {

@@ -8,14 +8,8 @@ import (
 // ReplayStopped gives a state machine all that the data directory of a stopped server holds: the
 // newest snapshot, and every entry after it, committed or not. It verifies the directory as
 // OpenStores does, locks it meanwhile, and changes nothing in it. After an error the state machine
-// must be discarded.
-func ReplayStopped(dir string, fsm raft.FSM, log hclog.Logger) error {
-	_, err := ReplayToEnd(dir, fsm, log)
-	return err
-}
-
-// ReplayToEnd is ReplayStopped, and also returns the end of the log: the zero value if it is empty.
-func ReplayToEnd(dir string, fsm raft.FSM, log hclog.Logger) (LogEnd, error) {
+// must be discarded. It returns the end of the log, which is the zero value if the log is empty.
+func ReplayStopped(dir string, fsm raft.FSM, log hclog.Logger) (LogEnd, error) {
 	v := &verifier{dir: dir, fsm: fsm}
 	err := v.run(log)
 	v.end.Stored = max(v.found.LastIndex, v.found.Snapshot.Index)

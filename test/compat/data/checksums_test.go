@@ -10,8 +10,6 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-
-	"github.com/leased-io/leased/node"
 )
 
 // TestLogsHaveChecksums checks that each fixture of 0.4.0 has the log store that its name says,
@@ -42,7 +40,7 @@ func TestChangedBoltEntry(t *testing.T) {
 	if err := os.WriteFile(file, changed, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	err = node.CopyState(dir, io.Discard)
+	err = salvage(dir, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "checksum") {
 		t.Errorf("got %v, want an error about a checksum", err)
 	}

@@ -11,12 +11,22 @@ import (
 	"github.com/leased-io/leased/node"
 )
 
+// salvage writes the state of a data directory as an offline backup does. It returns the warnings
+// about damage as an error.
+func salvage(dir string, to io.Writer) error {
+	warnings, err := node.SalvageState(dir, to)
+	if err == nil && len(warnings) > 0 {
+		return errors.New(strings.Join(warnings, "; "))
+	}
+	return err
+}
+
 // TestDamage: a file of the log that was deleted or cut is named also in the directories of earlier
 // releases. Those before 0.4.0 have no checksums and no watermark.
 func TestDamage(t *testing.T) {
 	eachCluster(t, inMemory, func(t *testing.T, dir string, _ expected) {
 		dir = filepath.Join(dir, nodesIn(t, dir)[0])
-		if err := node.CopyState(dir, io.Discard); err != nil {
+		if err := salvage(dir, io.Discard); err != nil {
 			t.Fatalf("intact: %v", err)
 		}
 		files, _ := filepath.Glob(filepath.Join(dir, "wal", "*")) // the pattern is valid
@@ -26,7 +36,7 @@ func TestDamage(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				err = node.CopyState(dir, io.Discard)
+				err = salvage(dir, io.Discard)
 				if err == nil || !strings.Contains(err.Error(), file) {
 					t.Errorf("%s %s: got %v, want an error that names it", file, damage, err)
 				}

@@ -11,19 +11,19 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admin/restorecheck"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/test/testcluster"
 )
 
 // violations has states that release 88e7013e accepted and then refused to read: no node restarted,
-// and backups could be neither taken offline nor restored. See testdata/make/violations.go.
+// and backups could be neither taken offline nor restored. testdata/make/violations.go wrote
+// it, in the commit that added the fixture.
 const violations = "testdata/88e7013e/violations.tar.zst"
 
 // violationOf returns the invariant that a stopped node's state breaks, or nil.
 func violationOf(t *testing.T, dir string) error {
 	t.Helper()
 	var state bytes.Buffer
-	if err := node.CopyState(dir, &state); err != nil {
+	if err := salvage(dir, &state); err != nil {
 		t.Fatal(err)
 	}
 	_, violation, err := fsm.VerifySnapshot(&state)

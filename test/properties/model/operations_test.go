@@ -252,7 +252,6 @@ var withoutOperation = map[string]string{
 	"admin.Resume calls it, for all budgets":                        `admin.ResumeBudget`,
 	"the operations of sources call it":                             `admin.KeyRecords`,
 	"the key commands and fsm cover the names of callers":           `admin.ResolveKey`,
-	"ServiceInline calls it":                                        `admin.ClusterVersion`,
 	"the tests of package client cover the amounts of reservations": `Reservations.WithAmount`,
 	"they are not public API": `Client.Internal Limiter.Internal
 		Key.Internal Reservation.Internal`,
