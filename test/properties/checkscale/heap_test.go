@@ -32,7 +32,7 @@ func checkHeaps(t *testing.T, decisions int, names ...string) {
 		}
 		t.Run(w.name, func(t *testing.T) {
 			node, client := generate(t, w, t.TempDir())
-			early, late := peakHeaps(t, []string{node, client})
+			early, late := medianHeaps(t, []string{node, client})
 			t.Logf("the live heap was %d and then %d bytes", early, late)
 			if late > early+maxGrowth {
 				t.Errorf("the live heap grew by %d bytes, want at most %d", late-early, maxGrowth)
@@ -41,12 +41,14 @@ func checkHeaps(t *testing.T, decisions int, names ...string) {
 	}
 }
 
-// peakHeaps checks a trace, and returns the largest live heap in its first and its second half.
-func peakHeaps(t *testing.T, files []string) (early, late uint64) {
+// medianHeaps checks a trace, and returns the median live heap in its first and its second half.
+// Single samples vary by megabytes, because the readers go on allocating during a collection.
+func medianHeaps(t *testing.T, files []string) (early, late uint64) {
 	t.Helper()
 	const samples = 32
 	var stats runtime.MemStats
 	var next int64
+	var first, second []uint64
 	r, err := twin.Check(files, twin.Options{Progress: func(read, total int64) {
 		if read < next {
 			return
@@ -55,16 +57,18 @@ func peakHeaps(t *testing.T, files []string) (early, late uint64) {
 		runtime.GC()
 		runtime.ReadMemStats(&stats)
 		if read < total/2 {
-			early = max(early, stats.HeapAlloc)
+			first = append(first, stats.HeapAlloc)
 		} else {
-			late = max(late, stats.HeapAlloc)
+			second = append(second, stats.HeapAlloc)
 		}
 	}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.Verdict != twin.Valid || early == 0 || late == 0 {
-		t.Fatalf("got %s (%v) and heaps of %d and %d bytes", r.Verdict, r.Violation, early, late)
+	if r.Verdict != twin.Valid || len(first) == 0 || len(second) == 0 {
+		t.Fatalf("got %s (%v) and the heaps %d and %d", r.Verdict, r.Violation, first, second)
 	}
-	return early, late
+	slices.Sort(first)
+	slices.Sort(second)
+	return first[len(first)/2], second[len(second)/2]
 }
