@@ -9,7 +9,6 @@ import (
 	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/cost"
-	"github.com/leased-io/leased/internal/limitname"
 	"github.com/leased-io/leased/internal/timetext"
 )
 
@@ -120,7 +119,7 @@ func (e *DeniedError) Error() string {
 		retry = "retry after " + timetext.Format(e.RetryAfter)
 	}
 	return fmt.Sprintf("leased: budget %q: denied: %s per %s%s has %s left, %s",
-		e.Budget, money.Unit(e.Metric), limitname.Period(e.LimitID()), of(e.Budget, e.LimitOf),
+		e.Budget, money.Unit(e.Metric), e.LimitID().ProsePeriod(), of(e.Budget, e.LimitOf),
 		money.Amount(e.Left, e.Metric), retry)
 }
 
@@ -167,7 +166,7 @@ func (e *TooLargeError) Error() string {
 			e.Budget, e.Cost, e.Amount, e.Metric, of(e.Budget, e.LimitOf))
 	}
 	return fmt.Sprintf("leased: budget %q: cost %s exceeds the limit of %s per %s%s",
-		e.Budget, need, amount, limitname.Period(e.LimitID()), of(e.Budget, e.LimitOf))
+		e.Budget, need, amount, e.LimitID().ProsePeriod(), of(e.Budget, e.LimitOf))
 }
 
 // LimitID returns the identity of the limit within the budget LimitOf.

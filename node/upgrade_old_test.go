@@ -183,7 +183,7 @@ func TestNewNodeInARunningOldCluster(t *testing.T) {
 				c.kill(id)
 			}
 		}
-		c.rulesAre(fsm.MinServingVersion)
+		c.rulesAre(fsm.LatestVersion)
 		if warnings := c.leader("").Status().Warnings; len(warnings) > 0 {
 			t.Errorf("got the warnings %q after the upgrade", warnings)
 		}

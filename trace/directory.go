@@ -11,8 +11,6 @@ import (
 	"runtime"
 	"syscall"
 	"time"
-
-	"github.com/leased-io/leased/trace/filelock"
 )
 
 // A rotated file is named RECORDER-STREAM-SEGMENT.jsonl. A stream is the UTC time of its start and
@@ -102,7 +100,7 @@ var openFile = func(path string) (file, error) {
 	if err != nil {
 		return nil, err
 	}
-	filelock.Lock(f)
+	lockFile(f)
 	return f, nil
 }
 

@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
-
-	"github.com/leased-io/leased/trace/filelock"
 )
 
 // maxFiles bounds the rotated files of a directory, which many short-lived processes could
@@ -113,7 +111,7 @@ func (d *directory) reclaim(size int64) bool {
 	files, total := d.list()
 	d.capacity = total
 	files = slices.DeleteFunc(files, func(f rotatedFile) bool {
-		open := f.path == d.current.path || filelock.IsLocked(f.path)
+		open := f.path == d.current.path || IsBeingWritten(f.path)
 		if open && f.path != d.current.path {
 			total -= f.size
 		}
@@ -140,7 +138,7 @@ func (d *directory) reclaim(size int64) bool {
 
 // remove deletes a file unless a process is writing it, and reports whether the file is gone.
 func (d *directory) remove(path string) bool {
-	if path == d.current.path || filelock.IsLocked(path) {
+	if path == d.current.path || IsBeingWritten(path) {
 		return false
 	}
 	err := os.Remove(path)

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/internal/limitname"
 )
 
 // storedName matches a fixed window in a rejection, `m/30d/window` or `"m" per 30d`. It also
@@ -44,9 +43,9 @@ func Indistinguishable(name budget.Selector, l budget.Limit, limits []budget.Lim
 	var same, others []string
 	for _, m := range limits {
 		if m.Selector() == l.Selector() {
-			same = append(same, limitname.Title(m, limits))
+			same = append(same, m.Title(limits))
 		} else {
-			others = append(others, limitname.Title(m, limits))
+			others = append(others, m.Title(limits))
 		}
 	}
 	return fmt.Errorf("limit %q: %s differ only in align or zone, so no override, plan or credit "+

@@ -9,7 +9,6 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/internal/keymatch"
-	"github.com/leased-io/leased/internal/limitname"
 )
 
 // Name names a limit of a budget, also in words that distinguish it among the given limits.
@@ -18,7 +17,7 @@ func Name(of string, l budget.Limit, among ...budget.Limit) LimitName {
 	text := unit + " per " + inWords(per)
 	switch {
 	case l.Align != "" || l.Ambiguous(among): // "1d" stays, as "day" would mean the aligned limit
-		text = unit + " per " + limitname.Period(l.ID())
+		text = unit + " per " + l.ID().ProsePeriod()
 	case l.Concurrent():
 		text = unit + " at a time"
 	case l.Refills():
@@ -40,7 +39,7 @@ func (l LimitName) Short(listed []Limit) string {
 		}
 	}
 	if own.Kind == budget.KindWindow {
-		return limitname.Title(own, limits)
+		return own.Title(limits)
 	}
 	return money.LimitTitle(own.Name(limits))
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/limitname"
 )
 
 // creditWarnings names the resets and credits that end, or may end early, when the budget of st
@@ -28,7 +27,7 @@ func creditWarnings(st admin.BudgetStatus, next budget.Budget) (lines []string) 
 			loss = "credits beyond an account's usage end, because only a fixed window holds them"
 		case next.Limits[j].Per < from.Per:
 			loss = "its credits end with the current window of " +
-				limitname.Title(next.Limits[j], next.Limits)
+				next.Limits[j].Title(next.Limits)
 		default:
 			continue
 		}
@@ -37,7 +36,7 @@ func creditWarnings(st admin.BudgetStatus, next budget.Budget) (lines []string) 
 			accounts = fmt.Sprintf("%d accounts", use.CreditedAccounts)
 		}
 		lines = append(lines, fmt.Sprintf("budget %s: %s has %s with a reset or credit: %s",
-			st.Budget.Name, limitname.Title(from, st.Budget.Limits), accounts, loss))
+			st.Budget.Name, from.Title(st.Budget.Limits), accounts, loss))
 	}
 	return lines
 }

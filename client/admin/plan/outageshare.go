@@ -6,7 +6,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/limitname"
 )
 
 // outageShareNotes names the amounts whose outage share rounds down to 0, so that a budget which is
@@ -36,7 +35,7 @@ func amountsBelowShare(levels []budget.Budget) (small sample) {
 			continue
 		}
 		for i, l := range b.Limits {
-			title := limitname.Title(l, b.Limits)
+			title := l.Title(b.Limits)
 			if depth > 0 {
 				title += " of budget " + b.Name
 			}

@@ -10,7 +10,6 @@ import (
 	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/internal/keymatch"
-	"github.com/leased-io/leased/internal/limitname"
 )
 
 // An edit can scale or end overrides, and so serve a blocked tenant again. The operator should know
@@ -169,7 +168,7 @@ func (e *effects) add(o admin.Override, old, next budget.Budget, j int) {
 	o.Amount = budget.LimitAmount{Metric: from.Metric, Per: from.Per, Kind: from.Kind,
 		Amount: o.Amount, Burst: o.Burst}.Resolve(to).Amount
 	if o.Amount != before || o.Amount > 0 && from.Per != to.Per {
-		e.scaled.add(fmt.Sprintf("%s becomes %s=%s", text, limitname.Title(to, next.Limits),
+		e.scaled.add(fmt.Sprintf("%s becomes %s=%s", text, to.Title(next.Limits),
 			money.Amount(o.Amount, to.Metric)))
 	}
 	if o.Key == "" {
@@ -178,7 +177,7 @@ func (e *effects) add(o admin.Override, old, next budget.Budget, j int) {
 }
 
 func formatOverride(l budget.Limit, b budget.Budget, o admin.Override) string {
-	text := limitname.Title(l, b.Limits) + "=" + money.Amount(o.Amount, l.Metric)
+	text := l.Title(b.Limits) + "=" + money.Amount(o.Amount, l.Metric)
 	if o.Key != "" {
 		text += fmt.Sprintf(" for key %q", keymatch.Name(b.KeyTemplate(), o.Key))
 	}

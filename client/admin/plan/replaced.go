@@ -12,7 +12,6 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/internal/cost"
 	"github.com/leased-io/leased/internal/keymatch"
-	"github.com/leased-io/leased/internal/limitname"
 	"github.com/leased-io/leased/internal/timetext"
 )
 
@@ -54,7 +53,7 @@ func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
 		}
 		lines = append(lines, fmt.Sprintf("budget %s: %s may deny all requests %s: %s "+
 			"leased under the previous limit; reachable limiters return their unused credits "+
-			"immediately", s.Desired.Name, limitname.Title(l, s.stored().Limits),
+			"immediately", s.Desired.Name, l.Title(s.stored().Limits),
 			denialDuration(l, first), used))
 	}
 	return lines
@@ -163,7 +162,7 @@ func (p *Plan) describeKeyDenials(ctx context.Context, r *reader, s *Step) {
 		if keys.total > 0 {
 			p.DenialWarnings = append(p.DenialWarnings, fmt.Sprintf("budget %s: %s may deny all "+
 				"requests of keys %s, because of their usage under the previous limit: %s",
-				s.Desired.Name, limitname.Title(l, s.stored().Limits), denialDuration(l, old), &keys))
+				s.Desired.Name, l.Title(s.stored().Limits), denialDuration(l, old), &keys))
 		}
 	}
 }
@@ -182,7 +181,7 @@ func (s Step) slotWarnings(usage []admin.LimitUsage) (lines []string) {
 		if mayBeHeld && !s.Delete && !s.keeps(u.Limit) {
 			lines = append(lines, fmt.Sprintf("budget %s: callers will lose any held slots of %s, "+
 				"because the edit removes that limit, or changes its period, kind or key template",
-				s.Desired.Name, limitname.Title(u.Limit, s.current.Limits)))
+				s.Desired.Name, u.Limit.Title(s.current.Limits)))
 		}
 	}
 	return lines
@@ -198,7 +197,7 @@ func (s Step) firstHitNotes() (lines []string) {
 			counted := formatRecovery(l, countingTime(l))
 			lines = append(lines, fmt.Sprintf("budget %s: usage of %s keeps counting until its "+
 				"first-hit window ends, and for up to %s more; 'leased key reset' ends a lockout",
-				next.Name, limitname.Title(old, s.current.Limits), counted))
+				next.Name, old.Title(s.current.Limits), counted))
 		}
 	}
 	return lines
@@ -236,7 +235,7 @@ func (s Step) blockWarnings() (lines []string) {
 		if l.Blocked && (was < 0 || !s.current.Limits[was].Blocked) {
 			lines = append(lines, fmt.Sprintf("budget %s: %s is blocked by its amount of 0: it denies "+
 				"all requests until the amount is changed", s.Desired.Name,
-				limitname.Title(l, s.stored().Limits)))
+				l.Title(s.stored().Limits)))
 		}
 	}
 	return lines
@@ -263,7 +262,7 @@ func (s Step) capacityAfter(
 		if i < 0 || now.Limits[i].Limit.Blocked {
 			continue // another client has changed the limit again, or it has no capacity
 		}
-		name := limitname.Title(l, now.Budget.Limits)
+		name := l.Title(now.Budget.Limits)
 		u, all := now.Limits[i], now.Limits[i].Limit.Capacity()
 		text := fmt.Sprintf("  %s: all %s can be granted%s now", name, money.Amount(all, l.Metric), to)
 		if u.Left < all {

@@ -17,7 +17,6 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/client/wallet"
-	"github.com/leased-io/leased/internal/limitname"
 	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/internal/timetext"
 )
@@ -126,7 +125,7 @@ func describeDenial(denied *client.DeniedError, status client.Status) string {
 				l.Amount, l.Metric, parent)
 		default:
 			limit = fmt.Sprintf("limit of %s per %s", money.Quantity(l.Amount, l.Metric),
-				limitname.Period(l.LimitID()))
+				l.LimitID().ProsePeriod())
 		}
 	}
 	return fmt.Sprintf("the %s%s has %s left%s", limit, parent,
@@ -145,7 +144,7 @@ func describeUnfunded(r *wallet.Rejection, denied *client.DeniedError) string {
 	l := r.Balances[r.Limit].Limit
 	parent, retry := denialClauses(denied)
 	text := fmt.Sprintf("the limit of %s per %s%s has %s left", money.Quantity(l.Amount, l.Metric),
-		limitname.Period(l.ID()), parent, money.Amount(r.Left, spend.Cost))
+		l.ID().ProsePeriod(), parent, money.Amount(r.Left, spend.Cost))
 	switch {
 	case r.Pending():
 		return fmt.Sprintf("%s, and requests in flight have reserved %s: retry when they have ended",

@@ -23,9 +23,9 @@ const version9Release = "7f04b8db"
 
 // version9State is what a cluster reported of the state that cluster version 9 added.
 type version9State struct {
-	Callers    map[string]any `json:"callers"`
-	KeyRecords []any          `json:"key_records"`
-	LocalDays  []any          `json:"local_days"`
+	Callers    map[string]map[string]any `json:"callers"`
+	KeyRecords []any                     `json:"key_records"`
+	LocalDays  []any                     `json:"local_days"`
 	// Accounts has the usage, leases, credits and debts of every account, by budget.
 	Accounts map[string][]any `json:"accounts"`
 	// Reservations and Leases are open. Settled has the accounts after the release had restarted,
@@ -40,6 +40,7 @@ type version9State struct {
 func checkVersion9(t *testing.T, c *admin.Client, want *version9State) {
 	t.Helper()
 	for key, settings := range want.Callers {
+		delete(settings, "ByName") // a constant that told the client of version 9, not stored data
 		got, err := c.ResolveKey(t.Context(), "callers", key)
 		compareRecords(t, "caller "+key, []any{settings}, []any{got}, err)
 	}

@@ -17,7 +17,6 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/internal/limitname"
 )
 
 // creditFlags are the flags of 'key reset' and 'key credit'.
@@ -188,7 +187,7 @@ func printCredit(
 		case c.Debt > 0:
 			note = fmt.Sprintf("includes %s of debt", money.Amount(c.Debt, c.Limit.Metric))
 		}
-		title := limitname.Title(c.Limit, limits)
+		title := c.Limit.Title(limits)
 		rows = append(rows, []string{title, money.Amount(c.Credited, c.Limit.Metric),
 			formatLeft(c.Limit, c.Before), formatLeft(c.Limit, c.Left), note})
 	}

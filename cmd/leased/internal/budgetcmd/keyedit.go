@@ -22,7 +22,6 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/keycsv"
 	"github.com/leased-io/leased/internal/keymatch"
-	"github.com/leased-io/leased/internal/limitname"
 )
 
 // maxKeyEdits bounds the attempts of an edit while other clients keep changing the budget.
@@ -245,7 +244,7 @@ func describeKey(b budget.Budget, k budget.KeySettings) string {
 func describeAmount(b budget.Budget, o budget.KeyOverride) string {
 	name := money.Unit(o.Metric)
 	if i, err := o.Find(b.Limits); err == nil {
-		name = limitname.Title(b.Limits[i], b.Limits)
+		name = b.Limits[i].Title(b.Limits)
 	}
 	return name + "=" + keycsv.DescribeOverride(o)
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/limitname"
 )
 
 // scanTimeout replaces the default of --timeout for a page of keys, for which the leader scans
@@ -198,7 +197,7 @@ func addAccountRows(
 			money.JSON(l.Leased, l.Metric), money.JSON(l.Left, l.Metric)}
 		limit, shown := spec.Name(limits), budget.Limit{Amount: l.Amount}
 		if f != cli.FormatCSV {
-			limit, shown.Metric = limitname.Title(spec, limits), l.Metric
+			limit, shown.Metric = spec.Title(limits), l.Metric
 		}
 		err := out.Add(row, cli.UserText(a.Key), cli.UserText(a.Plan), limit,
 			formatLeft(shown, l.Amount), money.Amount(l.Spent, shown.Metric),

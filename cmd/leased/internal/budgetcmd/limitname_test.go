@@ -12,7 +12,6 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/internal/keycsv"
-	"github.com/leased-io/leased/internal/limitname"
 	"github.com/leased-io/leased/internal/overview"
 	"github.com/leased-io/leased/test/testcluster"
 	"github.com/leased-io/leased/test/tier"
@@ -46,7 +45,7 @@ func printedNames(b budget.Budget, i int) []string {
 		listed = append(listed, overview.Limit{LimitName: overview.Name(b.Name, m, b.Limits...)})
 	}
 	denial := &client.DeniedError{Metric: l.Metric, Kind: l.Kind, Per: l.Per, Zone: l.Zone}
-	return []string{l.Name(b.Limits), l.ShortName(b.Limits), limitname.Title(l, b.Limits),
+	return []string{l.Name(b.Limits), l.ShortName(b.Limits), l.Title(b.Limits),
 		keycsv.LimitName(b, i), listed[i].Text, listed[i].Short(listed),
 		regexp.MustCompile(`denied: (.*) has `).FindStringSubmatch(denial.Error())[1]}
 }
@@ -118,7 +117,7 @@ func TestEveryCommandAcceptsEveryName(t *testing.T) {
 				func(n namedLimit) bool { return n.column == l.Name(b.Limits) })]
 			names := append(printedNames(b, i), strings.Fields(named.aliases)...)
 			for j, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-				checkName(t, fmt.Sprintf("b%d-%d", i, j), named, limitname.Title(l, b.Limits), name)
+				checkName(t, fmt.Sprintf("b%d-%d", i, j), named, l.Title(b.Limits), name)
 			}
 		}
 	})

@@ -17,7 +17,6 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/errtext"
 	"github.com/leased-io/leased/internal/keycsv"
-	"github.com/leased-io/leased/internal/limitname"
 )
 
 // patch holds the flags of 'leased budget patch'.
@@ -174,7 +173,7 @@ func (p *patch) findRemovable(limits []budget.Limit, text string) (int, error) {
 	if err != nil {
 		return 0, usageError(adviseLimitFlags("--remove", limits, text, err))
 	}
-	reason := "it only resembles the name of " + limitname.Title(limits[i], limits)
+	reason := "it only resembles the name of " + limits[i].Title(limits)
 	if !isProseFallback(name, limits[i]) {
 		rest := slices.Delete(slices.Clone(limits), i, i+1)
 		j, err := name.Find(rest)
@@ -191,7 +190,7 @@ func (p *patch) findRemovable(limits []budget.Limit, text string) (int, error) {
 	for _, l := range limits {
 		title := l.ShortName(limits)
 		if l.Align == "" && l.Ambiguous(limits) { // only the prose name excludes aligned limits
-			title = fmt.Sprintf("'%s per %s'", l.Metric, limitname.Period(l.ID()))
+			title = fmt.Sprintf("'%s per %s'", l.Metric, l.ID().ProsePeriod())
 		}
 		names = append(names, title)
 	}
@@ -217,7 +216,7 @@ func (p *patch) warnInexact(flag, value string, limits []budget.Limit) {
 	}
 	if i, err := name.Find(limits); err == nil && limits[i].Align != name.Align {
 		p.warnings = append(p.warnings, fmt.Sprintf("warning: %s %q was applied to %s, which has the "+
-			"same nominal period", flag, text, limitname.Title(limits[i], limits)))
+			"same nominal period", flag, text, limits[i].Title(limits)))
 	}
 }
 
@@ -228,7 +227,7 @@ func checkPlansSelectable(plans []budget.Plan, limits []budget.Limit) error {
 			var names []string
 			for _, l := range limits {
 				if l.Selector() == a.Selector() {
-					names = append(names, limitname.Title(l, limits))
+					names = append(names, l.Title(limits))
 				}
 			}
 			if len(names) > 1 {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/internal/budgetfile"
-	"github.com/leased-io/leased/internal/limitname"
 )
 
 // A denial's "m per 1m" used to select a token bucket as well as the window that denied, and
@@ -28,12 +27,12 @@ func TestPrintedNameSelectsExactlyItsLimit(t *testing.T) {
 			}
 		}
 		for i, l := range limits {
-			prose := "m per " + limitname.Period(l.ID())
+			prose := "m per " + l.ID().ProsePeriod()
 			s, _ := budgetfile.ParseSelector(prose)
 			if got, err := s.Select(limits); !slices.Equal(got, []int{i}) {
 				t.Errorf("%s among %v: got %v, %v, want only %d", prose, limits, got, err, i)
 			}
-			s, _ = budgetfile.ParseSelector(limitname.Title(l, limits))
+			s, _ = budgetfile.ParseSelector(l.Title(limits))
 			if got, err := s.Find(limits); got != i {
 				t.Errorf("%s among %v: got %d, %v, want %d", s, limits, got, err, i)
 			}

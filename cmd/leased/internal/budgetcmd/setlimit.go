@@ -16,7 +16,6 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/internal/limitname"
 )
 
 const setLimitHelp = "" +
@@ -115,7 +114,7 @@ func setLimitPreview(name string, set admin.LimitSetting, limit budget.Selector)
 			return nil, nil
 		}
 		return []string{fmt.Sprintf("budget %s: an amount of 0 blocks %s: it denies all requests", name,
-			limitname.Title(status.Budget.Limits[found[0]], status.Budget.Limits))}, nil
+			status.Budget.Limits[found[0]].Title(status.Budget.Limits))}, nil
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/internal/keymatch"
-	"github.com/leased-io/leased/internal/limitname"
 	"github.com/leased-io/leased/internal/timetext"
 )
 
@@ -194,7 +193,7 @@ func overrideRows(budgets []admin.BudgetStatus) (rows [][]string) {
 				expires = timetext.Format(o.EndsIn)
 			}
 			rows = append(rows, []string{
-				b.Budget.Name, limitname.Title(l, b.Budget.Limits), scope,
+				b.Budget.Name, l.Title(b.Budget.Limits), scope,
 				formatAmount(budget.Limit{Metric: l.Metric, Amount: o.Amount, Blocked: o.Amount == 0}),
 				formatAmount(l), expires,
 			})

@@ -14,7 +14,6 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/limitname"
 	"github.com/leased-io/leased/node"
 )
 
@@ -107,7 +106,7 @@ func newRecoverReport(r node.RecoverResult, dryRun bool) recoverReport {
 	}
 	for _, b := range r.Budgets {
 		for _, l := range b.Limits {
-			name := limitname.Title(l.Limit, b.Budget.Limits)
+			name := l.Limit.Title(b.Budget.Limits)
 			row := recoverLimit{Budget: b.Budget.Name, Limit: name, PerKey: b.Budget.Keyed}
 			if !l.Limit.Blocked {
 				row.AtMost = int64(l.Limit.Capacity())

@@ -19,7 +19,6 @@ import (
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/internal/limitname"
 	"github.com/leased-io/leased/internal/timetext"
 )
 
@@ -158,7 +157,7 @@ func printRestored(out io.Writer, b admin.Backup, r admin.RestoreResult, created
 			if created[assumed.Name] {
 				fmt.Fprintf(out, "budget %s: %s is restored as blocked: older releases backed up an amount "+
 					"of 0 as %s. If that amount was intended, apply the budget again\n",
-					assumed.Name, limitname.Title(l, b.Budgets[i].Limits), money.Amount(l.Amount, l.Metric))
+					assumed.Name, l.Title(b.Budgets[i].Limits), money.Amount(l.Amount, l.Metric))
 			}
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/internal/limitname"
 	"github.com/leased-io/leased/internal/timetext"
 )
 
@@ -50,7 +49,7 @@ func readClosedLimits(
 	}
 	for _, b := range budgets {
 		for _, u := range b.Limits {
-			row := closedLimit{budget: b.Budget.Name, title: limitname.Title(u.Limit, b.Budget.Limits),
+			row := closedLimit{budget: b.Budget.Name, title: u.Limit.Title(b.Budget.Limits),
 				opensIn: u.OpensIn}
 			switch l, found := resumable[limitKey{row.budget, u.Limit.ID()}]; {
 			case found && l.Limit.Long():

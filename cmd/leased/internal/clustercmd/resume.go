@@ -15,7 +15,6 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/internal/limitname"
 	"github.com/leased-io/leased/internal/timetext"
 )
 
@@ -106,7 +105,7 @@ func printShortLimits(ctx context.Context, c *admin.Client, name string, out io.
 				continue
 			}
 			fmt.Fprintf(out, "%s stays closed for %s, until %s: a resume opens only limits of two "+
-				"minutes or longer\n", limitname.Title(u.Limit, b.Budget.Limits),
+				"minutes or longer\n", u.Limit.Title(b.Budget.Limits),
 				timetext.Format(u.OpensIn.Round(time.Second)),
 				time.Now().Add(u.OpensIn).Round(time.Second).UTC().Format(time.RFC3339))
 		}
@@ -128,7 +127,7 @@ func printResumed(out io.Writer, verb string, limits []admin.ClosedLimit) error 
 	rows, keyed := [][]string{{"BUDGET", "LIMIT", "WAIT SKIPPED", "ADMITTED TWICE, AT MOST"}}, false
 	for _, l := range limits {
 		keyed = keyed || l.Keyed
-		rows = append(rows, []string{l.Budget, limitname.Title(l.Limit, closed[l.Budget]),
+		rows = append(rows, []string{l.Budget, l.Limit.Title(closed[l.Budget]),
 			timetext.Format(l.OpensIn.Round(time.Second)), admittedTwice(l)})
 	}
 	if err := display.Table(out, rows); err != nil || !keyed {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/trace"
-	"github.com/leased-io/leased/trace/filelock"
 )
 
 // archiveTraces creates the trace directory, and moves the files of an earlier run to a
@@ -36,7 +35,7 @@ func archiveTraces(dir string, out io.Writer) error {
 		}
 		header := r.Header()
 		_ = r.Close() // the file was only read
-		if header.Role == trace.RoleNode && filelock.IsLocked(file) {
+		if header.Role == trace.RoleNode && trace.IsBeingWritten(file) {
 			return cli.UsageErrorf("--trace-dir is %q, in which the running node %q records: stop "+
 				"that cluster, or use another directory", dir, header.Recorder)
 		}

@@ -109,7 +109,7 @@ func TestCheckCluster(t *testing.T) {
 				d.Members = append(d.Members, overview.Member{ID: m, Role: "voter", Alive: true})
 			}
 			all = append(all, report{doc: d, status: status{Node: id, Version: "v2", Leader: "n1",
-				DriftPPM: 5000, Versions: nodestatus.Versions{Rules: 4, MaxRules: 4}}})
+				DriftPPM: 5000, Versions: nodestatus.Versions{Rules: 9, MaxRules: 9}}})
 		}
 		change(all)
 		for _, r := range all {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/limitname"
 )
 
 const (
@@ -78,7 +77,7 @@ func checkLimits(budgets []admin.BudgetStatus, roundTrip time.Duration) []Check 
 			default:
 				checks = append(checks, finding("latency", "", fmt.Sprintf(
 					"limit %s of budget %s needs a round trip of at most %s, but this machine's is %s",
-					limitname.Title(l, b.Budget.Limits), b.Budget.Name, most, measured),
+					l.Title(b.Budget.Limits), b.Budget.Name, most, measured),
 					fix+", or run the clients closer to the cluster"))
 			}
 		}

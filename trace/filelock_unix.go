@@ -1,6 +1,6 @@
 //go:build unix && !aix && !solaris
 
-package filelock
+package trace
 
 import (
 	"errors"
@@ -9,14 +9,14 @@ import (
 	"syscall"
 )
 
-// Lock marks f as being written until it is closed. The lock is advisory, so readers ignore it.
-func Lock(f *os.File) {
+// lockFile marks f as being written until it is closed. The lock is advisory, so readers ignore it.
+func lockFile(f *os.File) {
 	// A file system without locks can still hold a trace.
 	_ = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 }
 
-// IsLocked reports whether a process may be writing the file.
-func IsLocked(path string) bool {
+// IsBeingWritten reports whether a process may be writing a trace file.
+func IsBeingWritten(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist)
