@@ -144,7 +144,8 @@ linters:
       - path-except: ^((budget|fsm)/|lease/parts/(table|protocol))
         linters: [forbidigo]
         text: '"integers: '
-      - path: _test\.go$
+      # Package money also converts amounts for metrics.
+      - path: _test\.go$|^budget/money/
         linters: [forbidigo]
         text: '"integers: '
       # Sleeping is banned in the pure packages and in every test.

@@ -22,7 +22,8 @@ func (f *fixture) setKey(k budget.KeySettings) {
 // apply does what 'leased budget apply' does.
 func (f *fixture) apply(o plan.Options, entries ...string) *plan.Plan {
 	f.t.Helper()
-	files, err := budgetfile.ParseFiles(budgetfile.File{Name: "ci.yaml", Data: []byte(budgetsOf(entries...))})
+	files, err := budgetfile.ParseFiles(
+		budgetfile.File{Name: "ci.yaml", Data: []byte(budgetsOf(entries...))})
 	must(f.t, err)
 	p, err := o.Prepare(f.t.Context(), f.ops(), files, func() {})
 	must(f.t, err)

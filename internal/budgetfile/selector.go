@@ -25,7 +25,8 @@ func ParseSelector(name string) (budget.Selector, error) {
 	if i := strings.LastIndexByte(zone, '/'); i >= 0 && isKind(strings.TrimSpace(zone[i+1:])) {
 		zone, parts = zone[:i], append(parts, zone[i+1:])
 	}
-	s := budget.Selector{Metric: strings.TrimSpace(parts[0]), Zone: strings.TrimSpace(zone), Prose: prose}
+	s := budget.Selector{Metric: strings.TrimSpace(parts[0]), Zone: strings.TrimSpace(zone),
+		Prose: prose}
 	valid := s.Metric != "" && hasZone == (s.Zone != "")
 	for _, text := range parts[1:] {
 		text = strings.TrimSpace(text)
@@ -84,6 +85,6 @@ func parseSelectorPeriod(text string) (time.Duration, budget.Align, bool) {
 }
 
 func isKind(text string) bool {
-	return slices.Contains([]budget.Kind{budget.KindWindow, budget.KindSliding, budget.KindBucket, budget.KindSlots},
-		budget.KindNamed(text))
+	kinds := []budget.Kind{budget.KindWindow, budget.KindSliding, budget.KindBucket, budget.KindSlots}
+	return slices.Contains(kinds, budget.KindNamed(text))
 }

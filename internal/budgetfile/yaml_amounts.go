@@ -72,7 +72,7 @@ func (r *fileReader) refuseUnknownPeriod(
 	}
 	field, value := item+".per", budget.FormatPer(a.Per)
 	if at[field] == at[item] { // The file omits per, so the period comes from align.
-		for _, unit := range [...]budget.Align{budget.AlignMinute, budget.AlignHour, budget.AlignDay, budget.AlignWeek, budget.AlignMonth} {
+		for _, unit := range calendarUnits {
 			if nominalPeriod(unit) == a.Per {
 				field, value = item+".align", budget.Quote(string(unit))
 			}

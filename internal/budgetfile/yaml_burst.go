@@ -16,8 +16,8 @@ func (r *fileReader) burst(l *budget.Limit, f yamlfile.Fields) (bucket budget.Li
 	if l.Burst <= 0 || l.Align != "" || l.Kind == budget.KindBucket || l.Kind == budget.KindSlots {
 		return budget.Limit{}, false
 	}
-	bucket = budget.Limit{Metric: l.Metric, Kind: budget.KindBucket, Amount: l.Amount, Per: l.Per, Burst: l.Burst,
-		Blocked: l.Blocked}
+	bucket = budget.Limit{Metric: l.Metric, Kind: budget.KindBucket, Amount: l.Amount, Per: l.Per,
+		Burst: l.Burst, Blocked: l.Blocked}
 	l.Burst = 0
 	var fe *budget.FieldError
 	if errors.As(bucket.Validate(), &fe) { // of other fields the limit itself is told

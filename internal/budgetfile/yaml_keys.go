@@ -97,8 +97,7 @@ func (r *fileReader) limitAmount(f yamlfile.Fields) budget.LimitAmount {
 		Amount: r.amount(f, "amount", allowedAmount),
 		Burst:  r.optional(f, "burst", budget.AllowedBurst),
 	}
-	align := yamlfile.Choice(r.Reader, f, "align", budget.AlignMinute, budget.AlignHour, budget.AlignDay, budget.AlignWeek,
-		budget.AlignMonth)
+	align := yamlfile.Choice(r.Reader, f, "align", calendarUnits...)
 	if align != "" && a.Per == 0 {
 		a.Per = nominalPeriod(align)
 	}
@@ -195,7 +194,9 @@ func (r *fileReader) validateKey(k budget.KeySettings, b budget.Budget, path str
 const allowedOneLimit = "the name of exactly one "
 
 // refuseField reports a validation error of b or of one of its keys.
-func (r *fileReader) refuseField(pos yamlfile.Place, path string, fe *budget.FieldError, b budget.Budget) {
+func (r *fileReader) refuseField(
+	pos yamlfile.Place, path string, fe *budget.FieldError, b budget.Budget,
+) {
 	if fe.Allowed == budget.AllowedAmount && strings.HasSuffix(fe.Field, ".amount") {
 		fe.Allowed = allowedAmount
 	}

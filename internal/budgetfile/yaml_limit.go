@@ -13,6 +13,11 @@ import (
 	"github.com/leased-io/leased/internal/yamlfile"
 )
 
+// calendarUnits are the values of the field align.
+var calendarUnits = []budget.Align{
+	budget.AlignMinute, budget.AlignHour, budget.AlignDay, budget.AlignWeek, budget.AlignMonth,
+}
+
 var limitFieldNames = []string{"metric", "kind", "amount", "per", "slots", "burst", "align",
 	"zone", "first_hit"}
 
@@ -21,7 +26,9 @@ const allowedAmount = "0..9007199254740992"
 
 // limits reads the limits of a budget, followed by the buckets that their bursts add. Only a budget
 // that has unlimited metrics may have none.
-func (r *fileReader) limits(f yamlfile.Fields, at places, optional bool) ([]budget.Limit, burstFields) {
+func (r *fileReader) limits(
+	f yamlfile.Fields, at places, optional bool,
+) ([]budget.Limit, burstFields) {
 	if _, ok := f.Values["limits"]; !ok && optional {
 		return nil, nil
 	}
@@ -54,11 +61,10 @@ func (r *fileReader) limit(n *yaml.Node, path string) (budget.Limit, yamlfile.Fi
 		return budget.Limit{}, f
 	}
 	l := budget.Limit{
-		Metric: r.Text(f, "metric", true),
-		Kind:   r.kind(f),
-		Amount: r.amount(f, "amount", allowedAmount),
-		Align: yamlfile.Choice(r.Reader, f, "align", budget.AlignMinute, budget.AlignHour, budget.AlignDay, budget.AlignWeek,
-			budget.AlignMonth),
+		Metric:   r.Text(f, "metric", true),
+		Kind:     r.kind(f),
+		Amount:   r.amount(f, "amount", allowedAmount),
+		Align:    yamlfile.Choice(r.Reader, f, "align", calendarUnits...),
 		Zone:     r.Text(f, "zone", false),
 		FirstHit: r.Boolean(f, "first_hit"),
 	}
@@ -95,11 +101,12 @@ func (r *fileReader) limit(n *yaml.Node, path string) (budget.Limit, yamlfile.Fi
 
 // kind reads the kind of a limit. Messages list concurrency instead of its older name, slots.
 func (r *fileReader) kind(f yamlfile.Fields) budget.Kind {
-	if n, ok := f.Values["kind"]; ok && yamlfile.IsText(n) && budget.Kind(n.Value) == budget.KindSlots {
+	n, ok := f.Values["kind"]
+	if ok && yamlfile.IsText(n) && budget.Kind(n.Value) == budget.KindSlots {
 		return budget.KindSlots
 	}
-	name := yamlfile.Choice(r.Reader, f, "kind", budget.KindWindow, budget.KindSliding, budget.KindBucket,
-		budget.ConcurrencyName)
+	name := yamlfile.Choice(r.Reader, f, "kind", budget.KindWindow, budget.KindSliding,
+		budget.KindBucket, budget.ConcurrencyName)
 	return budget.KindNamed(string(name))
 }
 
@@ -126,7 +133,7 @@ func (r *fileReader) adviseAlign(f yamlfile.Fields, l budget.Limit) {
 		l.Per = nominalPeriod(budget.Align(strings.ToLower(per)))
 	}
 	advice := "zone needs align: remove zone, or replace per with align and adjust the amount"
-	for _, unit := range [...]budget.Align{budget.AlignMinute, budget.AlignHour, budget.AlignDay, budget.AlignWeek, budget.AlignMonth} {
+	for _, unit := range calendarUnits {
 		if nominal := nominalPeriod(unit); (nominal - l.Per).Abs() <= nominal/15 { // month: 28d to 32d
 			advice = fmt.Sprintf(`zone needs align: replace "per: %.40s" with "align: %s"`, per, unit)
 		}
@@ -135,7 +142,8 @@ func (r *fileReader) adviseAlign(f yamlfile.Fields, l budget.Limit) {
 		advice = "zone conflicts with first_hit, whose windows do not follow the calendar: remove zone"
 	}
 	r.Advise(f.PosOf("zone"),
-		budget.FieldError{Field: f.At("zone"), Value: budget.Quote(l.Zone), Allowed: "only with align"}, advice)
+		budget.FieldError{Field: f.At("zone"), Value: budget.Quote(l.Zone), Allowed: "only with align"},
+		advice)
 }
 
 // fieldHomes says where each field of a budget or a limit belongs.

@@ -314,7 +314,8 @@ func TestAlignInFiles(t *testing.T) {
 	file := func(limit string) string {
 		return "budgets:\n  - name: a\n    limits:\n    - " + limit + "\n"
 	}
-	got, err := budgetfile.Parse([]byte(file("{metric: tokens, amount: 5, align: day, zone: Asia/Tokyo}")))
+	got, err := budgetfile.Parse(
+		[]byte(file("{metric: tokens, amount: 5, align: day, zone: Asia/Tokyo}")))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -356,8 +357,8 @@ func TestBurstIsALimit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want, err := budgetfile.Parse([]byte("budgets: [{name: b, limits: [{metric: requests, amount: 600, " +
-		"per: 1m}, {metric: requests, kind: bucket, amount: 600, per: 1m, burst: 10}, " +
+	want, err := budgetfile.Parse([]byte("budgets: [{name: b, limits: [{metric: requests, " +
+		"amount: 600, per: 1m}, {metric: requests, kind: bucket, amount: 600, per: 1m, burst: 10}, " +
 		"{metric: tokens, amount: 9, per: 1m}]}]"))
 	if err != nil {
 		t.Fatal(err)

@@ -32,8 +32,8 @@ func EncodeSpendReport(r *spend.Report, elapsed time.Duration) *leasedv1.ReportS
 		if elapsed > maxAskAge {
 			a.Amount = 0
 		}
-		out.Asks = append(out.Asks, &leasedv1.SpendAsk{Account: encodeSpendAccount(a.Account), Hold: a.Hold,
-			Amount: int64(a.Amount), Prefetch: int64(a.Prefetch), Waiter: a.Waiter,
+		out.Asks = append(out.Asks, &leasedv1.SpendAsk{Account: encodeSpendAccount(a.Account),
+			Hold: a.Hold, Amount: int64(a.Amount), Prefetch: int64(a.Prefetch), Waiter: a.Waiter,
 			WaitedNanos: int64(min(a.Waited+elapsed, budget.MaxPer)), Headroom: int64(a.Headroom)})
 	}
 	return out

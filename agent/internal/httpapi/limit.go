@@ -69,7 +69,8 @@ func (b *inlineLimit) period(kind budget.Kind) (time.Duration, error) {
 		return per, nil
 	}
 	hint := ""
-	if _, err := budgetfile.ParsePer(b.Per); err != nil { // it names the readings of an ambiguous value
+	// The file parser names the readings of an ambiguous value.
+	if _, err := budgetfile.ParsePer(b.Per); err != nil {
 		hint = strings.TrimPrefix(err.Error(), budget.ErrPer.Error())
 	}
 	return 0, fmt.Errorf("limit.per: is %s, must be a period such as 30s, 1m or 1d%.200s", value, hint)

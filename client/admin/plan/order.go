@@ -11,7 +11,9 @@ import (
 
 // order returns the steps in an order that the cluster accepts. Deletions come last, so that a
 // failed apply has destroyed nothing, unless the other changes are possible only after them.
-func order(files *budgetfile.Parsed, existing []admin.BudgetStatus, pruned []string) (*Plan, error) {
+func order(
+	files *budgetfile.Parsed, existing []admin.BudgetStatus, pruned []string,
+) (*Plan, error) {
 	p, h := &Plan{}, newHierarchy(existing)
 	err := p.addPuts(h, files)
 	if len(pruned) > 0 && (err != nil || len(h.budgets) > fsm.MaxBudgets) {

@@ -76,7 +76,9 @@ func TestAChangeOfRegionalLimitsIsAnnouncedAsLate(t *testing.T) {
 
 // An edit extended the windows of a first-hit limit, and apply did not say so.
 func TestReplacingAFirstHitLimitIsDescribed(t *testing.T) {
-	file := func(text string) *budgetfile.Parsed { return parsed(t, "budgets: [{name: b, "+text+"}]}]") }
+	file := func(text string) *budgetfile.Parsed {
+		return parsed(t, "budgets: [{name: b, "+text+"}]}]")
+	}
 	const keyed = "keyed: true, limits: [{metric: m, "
 	existing := statusOf(file(keyed + "amount: 5, per: 1h, first_hit: true").Budgets)
 	for text, want := range map[string]string{

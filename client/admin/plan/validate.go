@@ -54,7 +54,9 @@ func CheckResult(files *budgetfile.Parsed, existing []admin.BudgetStatus, pruned
 
 // validateResult checks the budgets that the cluster would have in the end. The error lists every
 // problem with its position in the files.
-func validateResult(files *budgetfile.Parsed, existing []admin.BudgetStatus, pruned []string) error {
+func validateResult(
+	files *budgetfile.Parsed, existing []admin.BudgetStatus, pruned []string,
+) error {
 	after := newHierarchy(existing)
 	knownZones := map[string]bool{"": true, budget.UTCZone: true}
 	for _, b := range existing {

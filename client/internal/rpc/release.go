@@ -11,8 +11,8 @@ const oldestRelease = "0.5.0"
 
 // ErrOldCluster is returned for a cluster that is older than oldestRelease.
 var ErrOldCluster = &Refusal{Err: ErrUnsupported, Message: "this client needs cluster version 9: " +
-	"every node must run leased " + oldestRelease + " or later, and be reachable. Stop all nodes of an " +
-	"older cluster to upgrade it, and use its own release's commands until then"}
+	"every node must run leased " + oldestRelease + " or later, and be reachable. Stop all " +
+	"nodes of an older cluster to upgrade it, and use its own release's commands until then"}
 
 // checkRelease returns ErrOldCluster if a response shows that the cluster is too old.
 // Such a cluster ignores fields that the client relies on. The protocol has no handshake, but these

@@ -242,10 +242,10 @@ var withoutOperation = map[string]string{
 		admin.AnyAlternative`,
 	"test/jepsen-lite covers membership and node status": `admin.Members admin.RemoveMember
 		admin.Status admin.Overview admin.Close`,
-	"client/admission covers the tokens of callers":        `admin.LookupTokens`,
-	"gateway/internal/virtualkey covers the object secret": `admin.EnsureObjectSecret`,
-	"gateway covers the index of object owners":            `admin.SetObjectOwners admin.FindObjectOwners`,
-	"agent covers the claims of agents":                    `admin.ReportClaims`,
+	"client/admission covers the tokens of callers": `admin.LookupTokens`,
+	"gateway covers the object secret":              `admin.EnsureObjectSecret`,
+	"gateway covers the index of object owners":     `admin.SetObjectOwners admin.FindObjectOwners`,
+	"agent covers the claims of agents":             `admin.ReportClaims`,
 	"the tests of package client cover outages and known blocks": `Client.Assume Client.Outage
 		Client.UntilOutage Client.HasCredentials Limiter.OutagePolicy Key.OutagePolicy
 		Limiter.KeyBlocked Key.KeyBlocked`,

@@ -91,7 +91,9 @@ func (h *httpAPI) delayReadiness(next http.Handler) http.Handler {
 
 // readBudgets parses the named files, or the examples if there are none. watchable reports that all
 // are regular files.
-func readBudgets(names []string, stdin io.Reader) (_ *budgetfile.Parsed, watchable bool, err error) {
+func readBudgets(
+	names []string, stdin io.Reader,
+) (_ *budgetfile.Parsed, watchable bool, err error) {
 	var files []budgetfile.File
 	watchable = len(names) > 0
 	for _, name := range names {
