@@ -1,3 +1,7 @@
+//go:build !race
+
+// These tests measure allocations, which the race detector multiplies.
+
 package keycsv_test
 
 import (
