@@ -53,7 +53,7 @@ func TestSlots(t *testing.T) {
 	}
 }
 
-// TestSlotsReadyAt tells when there is room if nobody does anything.
+// TestSlotsReadyAt checks when slots become free if no holder renews or releases one.
 func TestSlotsReadyAt(t *testing.T) {
 	a := budget.Account{At: 3, Used: 4, Out: []budget.Out{{5, 1}, {9, 3}}}
 	for n, want := range map[budget.Credits]budget.Instant{1: 3, 2: 5, 3: 9, 5: 9, 6: 1<<63 - 1} {
