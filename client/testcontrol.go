@@ -37,8 +37,8 @@ func (in clientInternals) Retry() {
 	}
 }
 
-// Rest reports whether every limiter is at rest: nothing is under way or due or, in an outage, it
-// knows that nobody answers. Next is how long nothing will be due.
+// Rest reports whether every limiter is idle: it has no request in flight or due or, in an outage,
+// it has found the cluster unavailable. Next is the time until a request is due.
 func (in clientInternals) Rest(outage bool) (next time.Duration, atRest bool) {
 	if !outage && in.client.detector.Suspected() {
 		return 0, false
