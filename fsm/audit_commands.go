@@ -104,7 +104,7 @@ func (s *State) describeBudget(name string) describer {
 		}
 		counts := s.KeyCounts(name)
 		b := &audit.Budget{Definition: p.definition(), Overrides: p.auditOverrides(s.t),
-			Keys: counts.Keys, BlockedKeys: counts.Blocked}
+			Keys: counts.Keys, BlockedKeys: counts.Blocked, KeyOverrides: counts.DormantOverrides}
 		for _, n := range counts.Overrides {
 			b.KeyOverrides += n
 		}
@@ -150,10 +150,10 @@ func (p *policy) auditOverrides(now budget.Instant) (overrides []audit.Override)
 func (s *State) describeKeys(c *SetKeys) describer {
 	old := make([]budget.KeySettings, len(c.Keys))
 	for i, k := range c.Keys {
-		old[i], _ = s.KeySettings(c.Budget, k.Key, s.t)
+		old[i] = s.StoredSettings(c.Budget, k.Key, s.t)
 	}
 	changeAt := func(i int) (key string, before, after budget.KeySettings) {
-		after, _ = s.KeySettings(c.Budget, c.Keys[i].Key, s.t)
+		after = s.StoredSettings(c.Budget, c.Keys[i].Key, s.t)
 		return c.Keys[i].Key, old[i], after
 	}
 	return func(res Result) []AuditRecord {

@@ -25,6 +25,8 @@ type policy struct {
 	states []*ledger.Limit
 	// settings holds the per-key settings. It is never nil, and outlives edits of the budget.
 	settings *keys.Table
+	// dormant lists removed limits, oldest first: see dormant.go. The slice is immutable.
+	dormant []dormantLimit
 	// template builds the keys of the budget's accounts.
 	template budget.Template
 	// hierarchy is rebuilt whenever this budget or an ancestor changes.
@@ -66,22 +68,28 @@ func (s *State) storeBudget(old *policy, b budget.Budget) Result {
 	if !s.canRemove(s.ledger.RemovedBy(b)) {
 		return tableFull("graves", s.bounds.tombstones)
 	}
-	if reason := cmp.Or(s.hierarchyConflict(b), old.planConflict(b)); reason != "" {
+	if reason := cmp.Or(s.hierarchyConflict(b), s.planConflict(old, b)); reason != "" {
 		return Result{Code: CodeIncompatible, Detail: reason}
 	}
-	p := &policy{Budget: b, template: b.KeyTemplate(), settings: keys.NewTable(b.Name)}
+	lineages := s.inheritedLineages(old, b)
+	dormant, ok := s.dormantAfter(old, lineages)
+	if !ok {
+		return tableFull("removed limits with overrides of keys", maxDormantLimits)
+	}
+	p := &policy{Budget: b, template: b.KeyTemplate(), settings: keys.NewTable(b.Name),
+		dormant: dormant}
 	var oldDef budget.Budget
 	if exists {
 		oldDef, p.settings = s.withTemplateOf(old.definition(), b), old.settings
 	}
 	overspend := s.ledger.OverspendToCarry(oldDef, b)
-	limits, complies, carryCredits := s.ledger.Put(oldDef, b, p.settings)
+	limits, complies, carryCredits := s.ledger.Put(oldDef, b, p.settings, lineages)
 	s.resolveByName(p)
 	p.setLimits(limits)
-	if !p.Keyed {
+	if !p.Keyed && s.version.before10() {
 		s.dropKeys(p)
 	}
-	s.keys.Sweep(p.settings, p.hasLineage)
+	s.keys.Sweep(p.settings, p.knowsLineage)
 	s.budgets[b.Name] = p
 	s.reparent(b.Name, oldDef.Parent, b.Parent)
 	s.revise(p)
@@ -230,9 +238,9 @@ func (p *policy) rules() *budget.Rules {
 }
 
 // planConflict returns why b cannot replace the budget if b removes a plan that has keys assigned.
-// It returns "" otherwise, or if p is nil.
-func (p *policy) planConflict(b budget.Budget) string {
-	if p == nil {
+// It returns "" otherwise, if p is nil, and from version 10 on.
+func (s *State) planConflict(p *policy, b budget.Budget) string {
+	if p == nil || !s.version.before10() {
 		return ""
 	}
 	for _, plan := range p.Plans {

@@ -53,7 +53,7 @@ func (s *State) reviseKey(p *policy, key string) { s.reviseKeys(p, []string{key}
 
 // reviseKeys is revise after a change of 1..maxKeyChanges keys. A network counts as all keys.
 func (s *State) reviseKeys(p *policy, keys []string) {
-	if keys[0] == "" || !s.version.has(featureKeyChanges) ||
+	if keys[0] == "" || !p.Keyed || !s.version.has(featureKeyChanges) ||
 		s.version.has(featureCallerNames) && slices.ContainsFunc(keys, keymatch.IsIndexed) {
 		s.revise(p)
 		return

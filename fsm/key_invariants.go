@@ -15,10 +15,11 @@ func checkOverrides(s *State) error {
 	var tables []*keys.Table
 	commonTimers := 0
 	for name, p := range s.budgets {
-		if err := cmp.Or(p.definition().Validate(), s.checkSources(p)); err != nil {
+		if err := cmp.Or(p.definition().Validate(), s.checkSources(p), s.checkDormant(p)); err != nil {
 			return err
 		}
 		env := p.keysEnv(s.t, s.last.Limit)
+		env.Dormancy = !s.version.before10()
 		if err := s.ledger.CheckBudget(p.Budget, p.settings, p.states); err != nil {
 			return err
 		}
@@ -38,7 +39,7 @@ func checkOverrides(s *State) error {
 			return fmt.Errorf("budget %q: %w", name, err)
 		}
 		if !s.version.has(featureKeySettings) &&
-			(p.countOverrides() > MaxOverrides || p.settings.NeedsSweep(p.hasLineage)) {
+			(p.countOverrides() > MaxOverrides || p.settings.NeedsSweep(p.knowsLineage)) {
 			return fmt.Errorf("budget %q: %d overrides at version %d", name, p.countOverrides(), s.version)
 		}
 		tables = append(tables, p.settings)
@@ -55,5 +56,5 @@ func (p *policy) keysEnv(now budget.Instant, lastLimit uint64) keys.Env {
 		return o.Lineage() <= lastLimit &&
 			(!ownLimit || (o.Burst() > 0) == (o.Amount() > 0 && p.states[i].Spec().Refills()))
 	}
-	return keys.Env{Budget: p.Budget, Now: now, Live: p.hasLineage, FitsLimit: fits}
+	return keys.Env{Budget: p.Budget, Now: now, Live: p.knowsLineage, FitsLimit: fits}
 }

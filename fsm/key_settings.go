@@ -16,6 +16,9 @@ func (s *State) changeKey(p *policy, key string, next *keys.Settings) {
 	if s.version.has(featureCallerNames) {
 		accounts = append(accounts, p.bucketsOf(key)...)
 	}
+	if !p.Keyed { // the settings are dormant
+		accounts = nil
+	}
 	s.ledger.ChangeNetworks(p.Name, appendNetwork(nil, key), func() {
 		s.adaptAccounts(p, accounts, func() { s.keys.Put(p.settings, key, next) })
 	})
@@ -79,7 +82,7 @@ const _ = uint(keys.SweepBatch - MaxOverrides)
 // removed a budget's last stale override since it was queued.
 func (s *State) sweepKeys() {
 	for name, ok := s.keys.NextSweep(); ok; name, ok = s.keys.NextSweep() {
-		if p := s.budgets[name]; s.keys.Sweep(p.settings, p.hasLineage) {
+		if p := s.budgets[name]; s.keys.Sweep(p.settings, p.knowsLineage) {
 			return
 		}
 	}
@@ -89,5 +92,3 @@ func (s *State) sweepKeys() {
 func (p *policy) limitIndex(lineage uint64) int {
 	return slices.IndexFunc(p.states, func(l *ledger.Limit) bool { return l.Lineage() == lineage })
 }
-
-func (p *policy) hasLineage(lineage uint64) bool { return p.limitIndex(lineage) >= 0 }

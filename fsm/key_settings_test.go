@@ -137,18 +137,18 @@ func TestEditsKeepKeySettings(t *testing.T) {
 		{limit(budget.KindSliding, time.Minute), "large=500 unpaid=0 abuser=0 other=60"},
 		{hourly(11), "large=30000 unpaid=0 abuser=0 other=11"},
 		{budget.Limit{Metric: "n", Amount: 5, Per: time.Hour}, "large=5 unpaid=5 abuser=0"},
-		{hourly(11), "large=11 unpaid=11 abuser=0"},
+		{hourly(11), "large=30000 unpaid=0 abuser=0"},
 	} {
 		r.mustApply(t, sec(int64(i)), keyed(put("b", c.next)))
 		checkAmounts(t, r.a, 0, c.want)
 	}
-	if c := r.a.KeyCounts("b"); c.Keys != 1 || c.Blocked != 1 || c.Room != MaxKeys-1 {
-		t.Errorf("got %+v, want one blocked key", c)
+	if c := r.a.KeyCounts("b"); c.Keys != 3 || c.Blocked != 1 || c.Room != MaxKeys-3 {
+		t.Errorf("got %+v, want three keys, one of them blocked", c)
 	}
 }
 
 func TestSetKeysIsAtomic(t *testing.T) {
-	s := newState(upgradeTo(LatestVersion), putWithPro(100, hourly(10)), assignKeys("pro", "a"))
+	s := newState(upgradeTo(version9), putWithPro(100, hourly(10)), assignKeys("pro", "a"))
 	s.keys.SetMaxKeys(20)
 	s.applyAt(0, assignKeys("pro", numberedKeys(0, 18)...))
 	bad := assignKeys("pro", "x", "y")
@@ -183,7 +183,7 @@ func TestSetKeysIsAtomic(t *testing.T) {
 // TestManyKeys crosses the bounds of pages, of the sweep and of BudgetStatus.
 func TestManyKeys(t *testing.T) {
 	const n = 3 * MaxKeysPerCommand
-	s := newState(upgradeTo(LatestVersion), putWithPro(100, hourly(10)))
+	s := newState(upgradeTo(version9), putWithPro(100, hourly(10)))
 	for _, from := range []int{2000, 0, 1000} {
 		c := assignKeys("", numberedKeys(from, MaxKeysPerCommand)...)
 		c.SetKeys.Fields = budget.KeyOverrides
@@ -215,6 +215,7 @@ func TestManyKeys(t *testing.T) {
 	if _, has := s.KeySettings("b", listed[n-1], 0); has || left != n-keys.SweepBatch {
 		t.Errorf("the last key has settings: %t; %d keys are left to sweep", has, left)
 	}
+	s.setVersion(version10) // an Upgrade would take an entry, and so finish the sweep
 	s = restored(t, s, nil)
 	s.applyAt(0)
 	if _, queued := s.keys.NextSweep(); queued || s.KeyCounts("b").Room != MaxKeys {
@@ -268,7 +269,7 @@ func TestKeyTableCanBreak(t *testing.T) {
 			*field[time.Duration](p.states[0], "rates", "Fill") = time.Second
 		},
 	} {
-		s := newState(upgradeTo(LatestVersion), putWithPro(600, perMinuteBucket(60)),
+		s := newState(upgradeTo(version9), putWithPro(600, perMinuteBucket(60)),
 			assignKeys("pro", "k"), blockWholeKey("k", time.Hour))
 		if fault(s, s.budgets["b"]); checkOverrides(s) == nil {
 			t.Errorf("%s: not detected", name)

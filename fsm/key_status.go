@@ -2,8 +2,8 @@ package fsm
 
 import (
 	"cmp"
+	"maps"
 	"slices"
-	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/keys"
@@ -17,6 +17,11 @@ type KeyCounts struct {
 	Overrides []int
 	// Plans has the number of assigned keys, for each plan of the budget.
 	Plans map[string]int
+	// DormantPlans has the number of assigned keys for each removed plan that has any, and
+	// DormantOverrides counts the overrides of removed limits. Keys and Blocked include dormant
+	// settings.
+	DormantPlans     map[string]int
+	DormantOverrides int
 	// Room is the number of further keys that can have settings, in all budgets together. BlockRoom
 	// is that number for keys that are only blocked.
 	Room, BlockRoom int
@@ -24,7 +29,8 @@ type KeyCounts struct {
 	OverrideRoom int
 }
 
-// KeySettings returns the settings of a key at now, in canonical form, and whether it has any.
+// KeySettings returns the settings of a key at now, in canonical form, and whether it has any. It
+// omits dormant settings, as EffectiveSettings and ListKeySettings do.
 func (s *State) KeySettings(name, key string, now budget.Instant) (budget.KeySettings, bool) {
 	p := s.budgets[name]
 	if p == nil {
@@ -34,13 +40,33 @@ func (s *State) KeySettings(name, key string, now budget.Instant) (budget.KeySet
 	return k, !k.Empty()
 }
 
+// DormantSettings returns the settings of a key that do not fit its budget at now.
+func (s *State) DormantSettings(name, key string, now budget.Instant) budget.KeySettings {
+	p := s.budgets[name]
+	if p == nil {
+		return budget.KeySettings{Key: key}
+	}
+	return p.describeDormant(key, p.settings.Get(key), max(now, s.t))
+}
+
+// StoredSettings returns the settings of a key at now, including the dormant ones.
+func (s *State) StoredSettings(name, key string, now budget.Instant) budget.KeySettings {
+	k, _ := s.KeySettings(name, key, now)
+	dormant := s.DormantSettings(name, key, now)
+	if dormant.Blocked {
+		k = k.Merge(dormant, budget.KeyBlock)
+	}
+	k.Plan, k.Overrides = cmp.Or(k.Plan, dormant.Plan), append(k.Overrides, dormant.Overrides...)
+	return k
+}
+
 // EffectiveSettings returns the settings that apply to an account at now, and the other keys that
 // they come from. Package keymatch has the rules.
 func (s *State) EffectiveSettings(
 	name, account string, now budget.Instant,
 ) (k budget.KeySettings, sources []string) {
 	p := s.budgets[name]
-	if p == nil {
+	if p == nil || !p.Keyed {
 		return budget.KeySettings{Key: account}, nil
 	}
 	k = p.describeKey(account, p.settings.Effective(account), max(now, s.t))
@@ -53,6 +79,20 @@ func (s *State) EffectiveSettings(
 func (s *State) ListKeySettings(
 	name, cursor string, n int, now budget.Instant,
 ) (page []budget.KeySettings, next string) {
+	return s.listKeys(name, cursor, n, now, (*policy).describeKey)
+}
+
+// ListDormantSettings is like ListKeySettings, but returns only dormant settings.
+func (s *State) ListDormantSettings(
+	name, cursor string, n int, now budget.Instant,
+) (page []budget.KeySettings, next string) {
+	return s.listKeys(name, cursor, n, now, (*policy).describeDormant)
+}
+
+func (s *State) listKeys(
+	name, cursor string, n int, now budget.Instant,
+	describe func(*policy, string, *keys.Settings, budget.Instant) budget.KeySettings,
+) (page []budget.KeySettings, next string) {
 	p := s.budgets[name]
 	if p == nil {
 		return nil, ""
@@ -62,7 +102,7 @@ func (s *State) ListKeySettings(
 		if visited++; visited > max(1, n) {
 			return page, cursor
 		}
-		if described := p.describeKey(key, k, max(now, s.t)); !described.Empty() {
+		if described := describe(p, key, k, max(now, s.t)); !described.Empty() {
 			page = append(page, described)
 		}
 		cursor = key
@@ -85,23 +125,64 @@ func (s *State) KeyCounts(name string) KeyCounts {
 	for _, plan := range p.Plans {
 		c.Plans[plan.Name] = p.settings.Assigned(plan.Name)
 	}
+	c.DormantPlans = maps.Collect(p.settings.Assignments())
+	maps.DeleteFunc(c.DormantPlans, func(plan string, _ int) bool { return p.hasPlan(plan) })
+	for _, d := range p.dormant {
+		c.DormantOverrides += p.settings.Overrides(d.Lineage)
+	}
 	return c
 }
 
-// describeKey returns the settings k of a key as they are at now.
+// describeKey returns those of a key's settings k that apply at now.
 func (p *policy) describeKey(key string, k *keys.Settings, now budget.Instant) budget.KeySettings {
-	remaining := func(o *keys.Override) time.Duration { return max(0, o.Until().Sub(now)) }
-	out := budget.KeySettings{Key: key, Plan: k.Plan()}
-	if block := k.Block(); block.InForce(now) {
-		out.Blocked, out.BlockedFor = true, remaining(block)
+	out := budget.KeySettings{Key: key}
+	if p.hasPlan(k.Plan()) {
+		out.Plan = k.Plan()
+	}
+	if p.Keyed {
+		describeBlock(&out, k.Block(), now)
 	}
 	for _, l := range p.states {
-		if o := k.Override(l.Lineage()); o.InForce(now) {
-			out.Overrides = append(out.Overrides,
-				budget.KeyOverride{LimitAmount: o.Resolve(l.Definition()), For: remaining(o)})
-		}
+		describeOverride(&out, k.Override(l.Lineage()), l.Definition(), now)
 	}
 	return out
+}
+
+// describeDormant returns those of a key's settings k that are dormant at now.
+func (p *policy) describeDormant(
+	key string, k *keys.Settings, now budget.Instant,
+) budget.KeySettings {
+	out := budget.KeySettings{Key: key}
+	if !p.hasPlan(k.Plan()) {
+		out.Plan = k.Plan()
+	}
+	if !p.Keyed {
+		describeBlock(&out, k.Block(), now)
+	}
+	for _, d := range p.dormant {
+		describeOverride(&out, k.Override(d.Lineage), d.Limit, now)
+	}
+	return out
+}
+
+func (p *policy) hasPlan(name string) bool {
+	_, ok := p.Plan(name)
+	return ok
+}
+
+func describeBlock(out *budget.KeySettings, block *keys.Override, now budget.Instant) {
+	if block.InForce(now) {
+		out.Blocked, out.BlockedFor = true, max(0, block.Until().Sub(now))
+	}
+}
+
+func describeOverride(
+	out *budget.KeySettings, o *keys.Override, l budget.Limit, now budget.Instant,
+) {
+	if o.InForce(now) {
+		out.Overrides = append(out.Overrides,
+			budget.KeyOverride{LimitAmount: o.Resolve(l), For: max(0, o.Until().Sub(now))})
+	}
 }
 
 // countOverrides returns the number of overrides of all limits, for all keys and for single keys.

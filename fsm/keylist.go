@@ -157,8 +157,8 @@ func (s *State) accountRows(
 	rows := make([]AccountRow, len(keys))
 	for i, key := range keys {
 		rows[i].Key = key
-		settings := p.settings.Effective(key)
-		rows[i].Plan, rows[i].Blocked = settings.Plan(), settings.Block().InForce(max(now, s.t))
+		settings := p.describeKey(key, p.settings.Effective(key), max(now, s.t))
+		rows[i].Plan, rows[i].Blocked = settings.Plan, settings.Blocked
 	}
 	for _, l := range p.states {
 		sum := func(key string) budget.Credits { return leased[limitKey{l.Serial(), key}] }

@@ -100,6 +100,7 @@ func (s *State) setVersion(v Version) {
 		ReservedParts:     v.has(featureReservedParts),
 
 		BlocksOutrankOverrides: !v.before10(),
+		DormantSettings:        !v.before10(),
 		ConservativeResizes:    !v.before10(),
 	})
 }

@@ -67,17 +67,18 @@ func (s *State) setKeys(c *SetKeys) Result {
 		return Result{Code: CodeUnknownBudget}
 	case !p.matchesRevision(c.Expect):
 		return p.conflictResult()
-	case !p.Keyed:
+	case !s.acceptsKeys(p, c):
 		return Result{Code: CodeKeyNotAllowed, Detail: unexpectedKey(c.Keys[0].Key)}
 	}
 	b := p.definition()
+	b.Keyed = true // see acceptsKeys
 	var changes []keys.Change
 	for _, k := range c.Keys {
 		k = budget.KeySettings{}.Merge(k, c.Fields)
-		if err := s.validateKey(b, k); err != nil {
+		old := p.settings.Get(k.Key)
+		if err := s.validateKey(b, old, k); err != nil {
 			return Result{Code: CodeInvalid, Detail: "key " + budget.Quote(k.Key) + ": " + oneLine(err)}
 		}
-		old := p.settings.Get(k.Key)
 		if next := s.mergeKey(p, old, k, c.Fields); !next.Equal(old) {
 			changes = append(changes, keys.Change{Key: k.Key, Settings: next})
 		}
@@ -106,6 +107,9 @@ func (s *State) mergeKey(
 	}
 	if fields&budget.KeyOverrides != 0 {
 		overrides = nil
+		if len(k.Overrides) > 0 { // only a clear removes dormant overrides
+			overrides = p.dormantOverrides(old)
+		}
 		for _, want := range k.Overrides {
 			i, _ := want.Find(p.Limits)
 			l := p.states[i]
@@ -143,8 +147,12 @@ func (s *State) changeKeys(p *policy, changes []keys.Change, limits ...*ledger.L
 		Complies: s.ledger.RemainingTTL(limits...)}
 }
 
-// validateKey validates the settings of a key of b by the rules of the cluster's version.
-func (s *State) validateKey(b budget.Budget, k budget.KeySettings) error {
+// validateKey validates the settings of a key of b by the rules of the cluster's version. The key
+// may keep the plan of its old settings, even if that is dormant.
+func (s *State) validateKey(b budget.Budget, old *keys.Settings, k budget.KeySettings) error {
+	if k.Plan == old.Plan() {
+		k.Plan = ""
+	}
 	if s.version.has(featurePacedBuckets) {
 		return k.Validate(b)
 	}

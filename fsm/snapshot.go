@@ -91,6 +91,7 @@ type budgetItem struct {
 	States   []ledger.LimitItem `cbor:"3,keyasint"` // of Budget.Limits
 	Changes  *keyChanges        `cbor:"4,keyasint,omitempty"`
 	Keys     keys.TableItem     `cbor:"30,keyasint,omitzero"`
+	Dormant  []dormantLimit     `cbor:"31,keyasint,omitempty"` // since version 10
 }
 
 // Snapshot encodes the state to w without modifying it. It fails only if w does.
@@ -147,7 +148,7 @@ func (s *State) image(frozen bool) *Image {
 }
 
 func (p *policy) image(frozen bool) budgetImage {
-	b := budgetImage{budget: p.Budget, revision: p.revision, changes: p.changes,
+	b := budgetImage{budget: p.Budget, revision: p.revision, changes: p.changes, dormant: p.dormant,
 		keys: p.settings.Snapshot(frozen), states: make([]ledger.LimitSnapshot, len(p.states))}
 	for i, l := range p.states {
 		b.states[i] = l.Snapshot(frozen)

@@ -176,7 +176,7 @@ func (s *State) readBudget(in *codec.Reader) error {
 		return err
 	}
 	p := &policy{Budget: item.Budget, revision: item.Revision, changes: item.Changes,
-		template: item.Budget.KeyTemplate(), settings: settings}
+		template: item.Budget.KeyTemplate(), settings: settings, dormant: item.Dormant}
 	s.budgets[p.Name] = p
 	s.resolveByName(p)
 	p.setLimits(limits)
@@ -185,7 +185,7 @@ func (s *State) readBudget(in *codec.Reader) error {
 			return err
 		}
 	}
-	return s.keys.Restore(p.settings, in, item.Keys, p.hasLineage)
+	return s.keys.Restore(p.settings, in, item.Keys, p.knowsLineage)
 }
 
 // readLegacyOverrides restores the overrides of single keys, which snapshots before version 7 store

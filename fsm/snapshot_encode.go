@@ -42,7 +42,8 @@ type Image struct {
 type budgetImage struct {
 	budget   budget.Budget // with its overrides applied
 	revision uint64
-	changes  *keyChanges // immutable
+	changes  *keyChanges    // immutable
+	dormant  []dormantLimit // immutable
 	states   []ledger.LimitSnapshot
 	keys     keys.Snapshot
 }
@@ -121,7 +122,7 @@ func writeAll[T any](out *codec.Writer, items []T) error {
 }
 
 func (b *budgetImage) write(out *codec.Writer, v Version) error {
-	item := budgetItem{Budget: b.budget, Revision: b.revision, Changes: b.changes,
+	item := budgetItem{Budget: b.budget, Revision: b.revision, Changes: b.changes, Dormant: b.dormant,
 		States: make([]ledger.LimitItem, len(b.states))}
 	item.Budget.Limits = make([]budget.Limit, len(b.states))
 	for i := range b.states {

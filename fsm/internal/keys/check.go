@@ -13,12 +13,15 @@ type Env struct {
 	Budget budget.Budget
 	Now    budget.Instant
 	Live   IsLive
+	// Dormancy allows keys in a budget without keys, and assignments to unknown plans.
+	Dormancy bool
 	// FitsLimit reports whether an override is consistent with the limit that it names.
 	FitsLimit func(*Override) bool
 }
 
 // CheckTable checks a table's keys, overrides and counters, and its place in the sweep queue.
 func (s *Store) CheckTable(t *Table, env Env) error {
+	env.Budget.Keyed = env.Budget.Keyed || env.Dormancy
 	keys, last := 0, ""
 	want := Table{plans: map[string]int{}, overrides: map[uint64]int{}}
 	for key, k := range t.list.after("") {
@@ -37,7 +40,7 @@ func (s *Store) CheckTable(t *Table, env Env) error {
 		keys, last = keys+1, key
 	}
 	for name := range t.plans {
-		if _, ok := env.Budget.Plan(name); !ok {
+		if _, ok := env.Budget.Plan(name); !ok && !env.Dormancy {
 			return fmt.Errorf("keys are assigned to the unknown plan %q", name)
 		}
 	}

@@ -5,8 +5,8 @@ import "slices"
 // SweepBatch is the number of keys that one call of Sweep visits.
 const SweepBatch = 2048
 
-// IsLive reports whether a limit of the budget has the given lineage. When a limit is removed
-// without a successor, its overrides stop applying at once. The sweep frees their memory later.
+// IsLive reports whether the budget keeps the overrides of a lineage. Those of other lineages no
+// longer apply, and the sweep frees their memory.
 type IsLive func(lineage uint64) bool
 
 // NeedsSweep reports whether some key has an override of a removed limit.

@@ -3,6 +3,7 @@ package keys
 import (
 	"cmp"
 	"iter"
+	"maps"
 
 	"github.com/leased-io/leased/internal/keymatch"
 )
@@ -51,6 +52,12 @@ func (t *Table) Expiring() int { return t.expiring }
 
 // Assigned returns the number of keys that are assigned to a plan.
 func (t *Table) Assigned(plan string) int { return t.plans[plan] }
+
+// Assignments yields the plans that have keys, with their numbers of keys, in any order.
+func (t *Table) Assignments() iter.Seq2[string, int] { return maps.All(t.plans) }
+
+// HasRecords reports whether any key has a record.
+func (t *Table) HasRecords() bool { return t.records.count > 0 }
 
 // Overrides returns the number of keys with an override of a lineage.
 func (t *Table) Overrides(lineage uint64) int { return t.overrides[lineage] }

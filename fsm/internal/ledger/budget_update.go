@@ -17,6 +17,12 @@ func (ld *Ledger) RemovedBy(b budget.Budget) []*Limit {
 	return removed
 }
 
+// KeptBy returns, for each limit of b, the active limit that Put would keep for it, or nil.
+func (ld *Ledger) KeptBy(b budget.Budget) []*Limit {
+	kept, _ := ld.matchLimits(b)
+	return kept
+}
+
 // matchLimits returns the matching active limit, or nil, for each limit of b, and the limits that b
 // lacks.
 func (ld *Ledger) matchLimits(b budget.Budget) (kept, removed []*Limit) {
@@ -39,10 +45,10 @@ func (ld *Ledger) matchLimits(b budget.Budget) (kept, removed []*Limit) {
 // leases from before the edit may be outstanding. The caller must call carryCredits once it has
 // emitted its own trace events for the edit.
 //
-// Old has no overrides, and b is a result of Budget.Adopt(old). The caller clears settings if b has
-// no keys, and sweeps the overrides of removed limits from it.
+// Old has no overrides, and b is a result of Budget.Adopt(old). A new limit i takes lineages[i]
+// if that exists and is not 0. The caller decides what becomes of settings that do not fit b.
 func (ld *Ledger) Put(
-	old, b budget.Budget, settings *keys.Table,
+	old, b budget.Budget, settings *keys.Table, lineages []uint64,
 ) (limits []*Limit, leaseTTL time.Duration, carryCredits func()) {
 	previous := ld.byBudget[b.Name]
 	limits, removed := ld.matchLimits(b)
@@ -59,6 +65,12 @@ func (ld *Ledger) Put(
 		leaseTTL = max(leaseTTL, ld.RemainingTTL(ld.withLeases(previous)...))
 		l = ld.createLimit(b, b.Limits[i])
 		limits[i], l.settings = l, settings
+		if i < len(lineages) && lineages[i] != 0 {
+			l.lineage = lineages[i]
+		}
+		if ld.emit != nil && l.lineage != inherited[i].lineage { // they were dormant
+			l.describeOverrides(ld.emit)
+		}
 		l.inheritOverrides(inherited[i])
 		if ld.rules.ResizedBuckets {
 			// Under an override, the budget's own burst never applied, and must not absorb the usage.
@@ -203,7 +215,8 @@ func (l *Limit) inheritOverrides(from inheritance) {
 			l.ledger.emit(trace.Event{Kind: trace.KindCarry, Limit: l.serial, From: from.serial})
 		}
 	}
-	if l.lineage != l.serial && l.spec.Refills() { // assume the slowest inherited rate
+	mayHaveOverrides := l.settings.Overrides(l.lineage) > 0 || !l.ledger.rules.DormantSettings
+	if l.lineage != l.serial && l.spec.Refills() && mayHaveOverrides { // assume the slowest inherited rate
 		l.rates.Fill = max(l.rates.Fill, l.slowestKeyFill())
 	}
 	o := from.defaultOverride

@@ -32,6 +32,11 @@ func (l *Limit) describe(emit trace.Sink) {
 			emit(l.planEvent(name, plan))
 		}
 	}
+	l.describeOverrides(emit)
+}
+
+// describeOverrides emits the limit's overrides of single keys, with the amounts as they were set.
+func (l *Limit) describeOverrides(emit trace.Sink) {
 	if l.settings == nil || l.settings.Overrides(l.lineage) == 0 {
 		return
 	}

@@ -153,7 +153,9 @@ func (l *Limit) checkOverrides(b budget.Budget, settings *keys.Table) error {
 		maxRates *= 2
 	}
 	for name, plan := range l.plans {
-		if _, ok := b.Plan(name); !ok || len(plan.rateHistory) > maxRates ||
+		_, defined := b.Plan(name)
+		dormant := l.ledger.rules.DormantSettings && !plan.hasAmount
+		if !defined && !dormant || len(plan.rateHistory) > maxRates ||
 			l.spec.Refills() && plan.amount.Amount > 0 && l.spec.With(plan.amount).Memory() > l.rates.Fill {
 			return fmt.Errorf("plan %q is %+v, and buckets fill in %s", name, plan, l.rates.Fill)
 		}

@@ -108,7 +108,7 @@ type Rules struct {
 	RekeyedCredits, InheritedRates, PacedBuckets, CompactCharges                bool
 	RecordedAmounts, FirstPeriodDemand, SmoothedDemand                          bool
 	// These have no feature: they are set from version 10.
-	BlocksOutrankOverrides, ConservativeResizes bool
+	BlocksOutrankOverrides, ConservativeResizes, DormantSettings bool
 }
 
 // never is an instant after all others.

@@ -25,7 +25,7 @@ type fixture struct {
 
 var latestRules = Rules{true, true, true, true, true, true, true, true, true, true, true, true,
 	true, true, true, true, true, true, true, true, true, true, true, true, true, true, true,
-	true, true, true, true, true}
+	true, true, true, true, true, true}
 
 func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t, budgets: map[string]budget.Budget{}, settings: keys.NewTable("b"), key: "k"}
@@ -54,7 +54,7 @@ func (*fixture) KeyFor(l *Limit) (string, error) {
 func (f *fixture) put(name string, kind budget.Kind, per time.Duration) *Limit {
 	b := budget.Budget{Name: name, Keyed: f.key != "",
 		Limits: []budget.Limit{{Metric: "m", Kind: kind, Amount: 100, Per: per}}}.Canonical()
-	limits, _, carryCredits := f.Put(f.budgets[name], b, f.settings)
+	limits, _, carryCredits := f.Put(f.budgets[name], b, f.settings, nil)
 	carryCredits()
 	f.budgets[name] = b
 	return limits[0]
@@ -183,7 +183,7 @@ func TestPlanDoesNotRefillInheritedUsage(t *testing.T) {
 		b.Plans = []budget.Plan{{Name: "pro",
 			Limits: []budget.LimitAmount{{Metric: "m", Amount: amount}}}}
 		f.budgets["b"] = b.Canonical().Adopt(old)
-		f.Put(old, f.budgets["b"], f.settings)
+		f.Put(old, f.budgets["b"], f.settings, nil)
 	}
 	f.wantAvailable("without a plan", l, 40)
 	pro := keys.NewSettings("pro", nil, nil)

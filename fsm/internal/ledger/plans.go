@@ -34,11 +34,20 @@ func planAmounts(b budget.Budget, i int) (plans map[string]planLimit) {
 }
 
 // nextPlans returns the limit's plans for the time after an edit at t, in which it is limit i of b.
-// The limit has not changed yet.
+// The limit has not changed yet. A removed plan keeps its rate history while it has keys.
 func (l *Limit) nextPlans(b budget.Budget, i int, t budget.Instant) map[string]planLimit {
 	plans := planAmounts(b, i)
+	var names []string
 	for _, plan := range b.Plans {
-		old, next := l.plans[plan.Name], plans[plan.Name]
+		names = append(names, plan.Name)
+	}
+	for name := range l.plans { // the order does not affect the result
+		if _, ok := b.Plan(name); !ok && l.settings.Assigned(name) > 0 {
+			names = append(names, name)
+		}
+	}
+	for _, name := range names {
+		old, next := l.plans[name], plans[name]
 		next.rateHistory = old.rateHistory
 		if l.spec.Refills() && (old.amount.Amount != next.amount.Amount ||
 			old.amount.Burst != next.amount.Burst) {
@@ -46,7 +55,7 @@ func (l *Limit) nextPlans(b budget.Budget, i int, t budget.Instant) map[string]p
 			if old.amount.Amount > 0 {
 				prev = prev.With(old.amount)
 			}
-			next.rateHistory = appendRate(prev, l.planRateHistory(plan.Name), t, l.ledger.rules)
+			next.rateHistory = appendRate(prev, l.planRateHistory(name), t, l.ledger.rules)
 		}
 		if l.ledger.rules.BucketRepairs { // planRateHistory may have added the limit's history
 			next.rateHistory = trimRates(next.rateHistory)
@@ -55,7 +64,7 @@ func (l *Limit) nextPlans(b budget.Budget, i int, t budget.Instant) map[string]p
 			if plans == nil {
 				plans = map[string]planLimit{}
 			}
-			plans[plan.Name] = next
+			plans[name] = next
 		}
 	}
 	return plans

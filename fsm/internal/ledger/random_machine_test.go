@@ -111,7 +111,7 @@ func (m *machine) changeKey(key string, next *keys.Settings) {
 }
 
 func (m *machine) put(b budget.Budget) {
-	limits, leaseTTL, carryCredits := m.Put(m.Budget, b, m.settings)
+	limits, leaseTTL, carryCredits := m.Put(m.Budget, b, m.settings, nil)
 	if m.Budget, m.limits = b, limits; !b.Keyed {
 		m.store.Clear(m.settings)
 	}

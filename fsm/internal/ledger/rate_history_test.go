@@ -82,7 +82,7 @@ func TestMergedHistoryKeepsInheritedCharges(t *testing.T) {
 	f.grant(f.put("b", budget.KindWindow, time.Second), 100, 0)
 	spec := budget.Limit{Metric: "m", Kind: budget.KindBucket, Amount: 100, Per: time.Hour}
 	b := budget.Budget{Name: "b", Keyed: true, Limits: []budget.Limit{spec}}.Canonical()
-	limits, _, _ := f.Put(f.budgets["b"], b, f.settings)
+	limits, _, _ := f.Put(f.budgets["b"], b, f.settings, nil)
 	l, original := limits[0], limits[0].spec
 	f.now = f.now.Add(5 * time.Second)
 	for i := range maxRateHistory + 4 {

@@ -62,6 +62,8 @@ func (l *terms) learn(e *trace.Event, t, driftPPM int64) {
 		}
 		if l.own[e.Key] = (keyOverride{e.Amount, l.per}); e.Amount == 0 {
 			delete(l.own, e.Key)
+		} else if e.Own != 0 && e.Per != 0 { // it was dormant
+			l.own[e.Key] = keyOverride{e.Own, e.Per}
 		}
 		return
 	}
