@@ -67,7 +67,7 @@ large-state: ## fill three nodes with ACCOUNTS= accounts, then check and time ev
 bench-tenants: KEYS ?= 1000000
 bench-tenants: ## measure plan assignments, imports, key lists, usage history and backups at KEYS= keys
 	go test ./fsm -run '^$$' -bench PlanAssignments -benchtime 1x
-	go test ./fsm -run '^$$' -bench 'TopKeys|ScanUse|UsageGrants'
+	go test ./fsm -run '^$$' -bench 'TopKeys|ListAllKeys|ScanUse|UsageGrants'
 	go test -tags integration ./cmd/leased/internal/budgetcmd -run '^$$' -bench KeyImport -benchtime 1x
 	go test ./cmd/leased/internal/clustercmd -run '^$$' -bench BackupAndRestore -benchtime 1x \
 		-backup.accounts $(KEYS)

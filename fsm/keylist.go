@@ -27,6 +27,8 @@ type AccountQuery struct {
 	Match func(key string) bool
 	// Cursor is from the previous page: the list continues after this key.
 	Cursor string
+	// Listing, if set, is shared by all pages of one list in key order.
+	Listing *AccountListing
 	// Top lists the keys with the highest use of one limit, and has no further pages. The limit is the
 	// longest with Metric and Per. Without a metric, it is that of the budget's first limit.
 	Top    bool
@@ -72,10 +74,16 @@ func ScanAccounts(
 		return nil, "", err
 	}
 	keys := []string{q.Key}
-	if keyed && q.Key == "" {
+	var leased map[limitKey]budget.Credits
+	switch {
+	case !keyed || q.Key != "":
+		leased = scan.leased(keys)
+	case q.Listing != nil && !q.Top:
+		keys, leased, next = q.Listing.nextPage(scan, limits)
+	default:
 		keys, next = scan.selectKeys(limits)
+		leased = scan.leased(keys)
 	}
-	leased := scan.leased(keys)
 	for chunk := range slices.Chunk(keys, scanStep/budget.MaxLimits) {
 		scan.step(func(s *State, p *policy, now budget.Instant) {
 			rows = append(rows, s.accountRows(p, chunk, leased, now)...)

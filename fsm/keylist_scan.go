@@ -42,6 +42,7 @@ func (a *accountScan) step(read func(s *State, p *policy, now budget.Instant)) {
 			read(s, p, max(a.now, s.t))
 		}
 	})
+	a.trimIfFull()
 }
 
 // descend reads a list in steps, from its end to its start. A removal moves the last element to a
@@ -87,9 +88,14 @@ func (a *accountScan) wants(k rankedKey) bool {
 
 func (a *accountScan) offer(k rankedKey) {
 	if a.wants(k) {
-		if a.best = append(a.best, k); len(a.best) > 2*(a.N+1) {
-			a.trim()
-		}
+		a.best = append(a.best, k)
+	}
+}
+
+// trimIfFull bounds the candidates. It may sort many, so it is not called under the state's lock.
+func (a *accountScan) trimIfFull() {
+	if len(a.best) > 2*(a.N+1) {
+		a.trim()
 	}
 }
 
@@ -153,6 +159,7 @@ func (a *accountScan) scanToday() {
 	})
 	for key := range keys {
 		a.offer(rankedKey{key: key})
+		a.trimIfFull()
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 type usageServer struct {
 	leasedv1.UnimplementedUsageServer
 	*Server
+	listings listingCache
 }
 
 var _ leasedv1.UsageServer = (*usageServer)(nil)
@@ -50,9 +51,16 @@ func (s *usageServer) ListAccounts(
 		if err != nil {
 			return nil, err
 		}
+		id := req.GetListingId()
+		if id != 0 {
+			q.Listing = s.listings.take(id)
+		}
 		rows, next, err := fsm.ScanAccounts(s.viewAndYield, q, now)
 		if err != nil {
 			return nil, invalid(err)
+		}
+		if id != 0 && next != "" {
+			s.listings.put(id, q.Listing)
 		}
 		return encodeAccounts(rows, next), nil
 	}

@@ -36,6 +36,9 @@ type AccountQuery struct {
 	PageSize int
 	// Cursor is AccountPage.Next of the previous page.
 	Cursor string
+	// ListingID makes a list of many pages much faster. Use the same random number for all of them.
+	// The list may then miss keys that appear meanwhile, and Leased is up to a second old.
+	ListingID uint64
 }
 
 // AccountPage is one page of a budget's keys.
@@ -73,7 +76,8 @@ type AccountLimit struct {
 // whether or not a limiter is open. A page is not an atomic snapshot.
 func (c *Client) Accounts(ctx context.Context, name string, q AccountQuery) (AccountPage, error) {
 	req := &leasedv1.ListAccountsRequest{Budget: name, Keys: q.encode(), Top: q.Top,
-		Metric: q.Metric, PerNanos: int64(q.Per), PageSize: usagePageSize(q.PageSize), Cursor: q.Cursor}
+		Metric: q.Metric, PerNanos: int64(q.Per), PageSize: usagePageSize(q.PageSize), Cursor: q.Cursor,
+		ListingId: q.ListingID}
 	var resp *leasedv1.ListAccountsResponse
 	if q.Key == "" {
 		ctx = rpc.ForScan(ctx)

@@ -103,7 +103,11 @@ type ListAccountsRequest struct {
 	// The maximum number of keys, up to 5,000. The default is 100.
 	PageSize uint32 `protobuf:"varint,6,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The `next_cursor` of the previous page.
-	Cursor        string `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor string `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// A random number that is the same for all pages of one list, or 0. With it, the leader scans the
+	// accounts once for many pages, and may miss keys that appear meanwhile. `leased` is then up to a
+	// second old.
+	ListingId     uint64 `protobuf:"fixed64,8,opt,name=listing_id,json=listingId,proto3" json:"listing_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -185,6 +189,13 @@ func (x *ListAccountsRequest) GetCursor() string {
 		return x.Cursor
 	}
 	return ""
+}
+
+func (x *ListAccountsRequest) GetListingId() uint64 {
+	if x != nil {
+		return x.ListingId
+	}
+	return 0
 }
 
 // ListAccountsResponse is one page of keys.
@@ -1256,7 +1267,7 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\x06labels\x18\x03 \x03(\v2 .leased.v1.KeyFilter.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd3\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf2\x01\n" +
 	"\x13ListAccountsRequest\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12(\n" +
 	"\x04keys\x18\x02 \x01(\v2\x14.leased.v1.KeyFilterR\x04keys\x12\x10\n" +
@@ -1264,7 +1275,9 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\x06metric\x18\x04 \x01(\tR\x06metric\x12\x1b\n" +
 	"\tper_nanos\x18\x05 \x01(\x03R\bperNanos\x12\x1b\n" +
 	"\tpage_size\x18\x06 \x01(\rR\bpageSize\x12\x16\n" +
-	"\x06cursor\x18\a \x01(\tR\x06cursor\"j\n" +
+	"\x06cursor\x18\a \x01(\tR\x06cursor\x12\x1d\n" +
+	"\n" +
+	"listing_id\x18\b \x01(\x06R\tlistingId\"j\n" +
 	"\x14ListAccountsResponse\x121\n" +
 	"\baccounts\x18\x01 \x03(\v2\x15.leased.v1.KeyAccountR\baccounts\x12\x1f\n" +
 	"\vnext_cursor\x18\x02 \x01(\tR\n" +

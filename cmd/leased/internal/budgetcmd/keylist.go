@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -100,7 +101,7 @@ func (k *keyList) parse(cmd *cobra.Command) error {
 		}
 	}
 	if k.query.PageSize = k.limit; k.all {
-		k.query.PageSize = fsm.MaxAccountRows
+		k.query.PageSize, k.query.ListingID = fsm.MaxAccountRows, rand.Uint64()
 	}
 	return nil
 }

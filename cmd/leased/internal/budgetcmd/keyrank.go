@@ -2,6 +2,7 @@ package budgetcmd
 
 import (
 	"cmp"
+	"math/rand/v2"
 	"slices"
 
 	"github.com/leased-io/leased/budget"
@@ -36,7 +37,8 @@ func topAccounts(
 		return list(q)
 	}
 	used := func(a admin.Account) budget.Credits { return a.Limits[i].Spent + a.Limits[i].Leased }
-	scan := admin.AccountQuery{KeyFilter: q.KeyFilter, PageSize: fsm.MaxAccountRows}
+	scan := admin.AccountQuery{KeyFilter: q.KeyFilter, PageSize: fsm.MaxAccountRows,
+		ListingID: rand.Uint64()}
 	for more := true; more; more = scan.Cursor != "" {
 		page, err := list(scan)
 		if err != nil {
