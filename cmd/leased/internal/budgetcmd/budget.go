@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -20,7 +19,6 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admin/plan"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/internal/spelling"
 	"github.com/leased-io/leased/internal/timetext"
 )
@@ -57,60 +55,6 @@ label of its key.`,
 	}
 	output.AddFlag(cmd)
 	return cmd
-}
-
-func newDelete(target *cli.Target) *cobra.Command {
-	var revision revisionFlag
-	var ask confirmation
-	cmd := &cobra.Command{
-		Use:               "delete NAME",
-		Short:             "Delete a budget; its limiters deny all requests once their leases expire",
-		Args:              cli.OneArg,
-		ValidArgsFunction: target.Complete(cli.BudgetNames),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			err := ask.preview(cmd, target, deletePreview(args[0], revision.conditions()))
-			if err != nil {
-				return err
-			}
-			if ask.dryRun {
-				return printDryRun(cmd, args[0], "deleted")
-			}
-			return target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-				if err := c.Admin().DeleteBudget(ctx, args[0], revision.conditions()...); err != nil {
-					return explainUnknownBudget(ctx, c, args[0], err)
-				}
-				fmt.Fprintf(cmd.OutOrStdout(), "budget %s: deleted\n", args[0])
-				return nil
-			})
-		},
-	}
-	revision.addFlag(cmd, false)
-	ask.addFlags(cmd)
-	return cmd
-}
-
-// deletePreview checks the deletion of a budget, and says what ends with it.
-func deletePreview(name string, conditions []admin.Condition) previewer {
-	return func(ctx context.Context, c *client.Client, resetTimeout func()) ([]string, error) {
-		status, err := c.Admin().GetBudget(ctx, name, "")
-		if err != nil {
-			return nil, explainUnknownBudget(ctx, c, name, err)
-		}
-		_, err = c.Admin().CheckChanges(ctx, []admin.BudgetChange{
-			{Budget: status.Budget, Delete: true, Conditions: conditions}}, resetTimeout)
-		warnings := []string{"budget " + name + ": all requests will fail once it is deleted"}
-		var counts admin.KeyCounts
-		if err == nil && status.Budget.Keyed {
-			counts, err = c.Admin().KeyCounts(ctx, name)
-		}
-		if counts.Keys > 0 {
-			warnings = append(warnings, display.Count(counts.Keys, "key")+" will lose settings")
-		}
-		if slices.ContainsFunc(status.Overrides, func(o admin.Override) bool { return o.Key == "" }) {
-			warnings = append(warnings, "the overrides for all keys will end")
-		}
-		return warnings, err
-	}
 }
 
 // explainUnknownBudget turns ErrUnknownBudget into a message that suggests a name. It returns other
