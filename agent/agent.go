@@ -170,14 +170,16 @@ func (a *Agent) storeAtStart(ctx context.Context, d *daemon.Daemon) error {
 	if embedded {
 		timeout = embeddedStartTimeout
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if embedded && len(a.sources) > 0 {
-		d.WaitForUpgrade(ctx)
+	if !embedded {
+		ctx = waiting // only an embedded node must finish, which takes long with many keys
+	} else if len(a.sources) > 0 {
+		d.WaitForUpgrade(waiting)
 	}
 	for _, s := range a.sources {
 		err := s.syncer.Store(ctx)
-		for embedded && errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		for embedded && errors.Is(err, context.DeadlineExceeded) && waiting.Err() == nil {
 			err = s.syncer.Store(ctx) // a report of claims times out long before the start does
 		}
 		if s.syncer.PreventsStart(err) && (embedded || !configsync.IsTemporary(err)) {
