@@ -110,7 +110,7 @@ func (p *patch) change(b *budget.Budget) error {
 	old := *b
 	b.Limits, b.Plans, p.warnings = slices.Clone(b.Limits), nil, nil
 	for _, text := range p.remove {
-		i, err := p.findRemovable(b.Limits, text)
+		i, err := findRemovable(b.Limits, text)
 		if err != nil {
 			return err
 		}
@@ -163,8 +163,7 @@ func (p *patch) change(b *budget.Budget) error {
 
 // findRemovable returns the index of the limit that a value of --remove names. It rejects a name
 // that would select a second limit once the first is gone, so a retry removes nothing more.
-// The exception is a custom metric named dollars beside a spend limit, which only gets a warning.
-func (p *patch) findRemovable(limits []budget.Limit, text string) (int, error) {
+func findRemovable(limits []budget.Limit, text string) (int, error) {
 	name, err := parseSelector(text)
 	if err != nil {
 		return 0, err
@@ -181,10 +180,6 @@ func (p *patch) findRemovable(limits []budget.Limit, text string) (int, error) {
 			return i, nil
 		}
 		reason = "a retry would also remove " + rest[j].ShortName(limits)
-		if rest[j].Metric != limits[i].Metric { // a custom metric named dollars has no other name
-			p.warnings = append(p.warnings, fmt.Sprintf("warning: --remove %q: %s", text, reason))
-			return i, nil
-		}
 	}
 	var names []string
 	for _, l := range limits {
@@ -192,7 +187,9 @@ func (p *patch) findRemovable(limits []budget.Limit, text string) (int, error) {
 		if l.Align == "" && l.Ambiguous(limits) { // only the prose name excludes aligned limits
 			title = fmt.Sprintf("'%s per %s'", l.Metric, l.ID().ProsePeriod())
 		}
-		names = append(names, title)
+		if title != text { // beside a spend limit, a metric named dollars may have no exact name
+			names = append(names, title)
+		}
 	}
 	return 0, cli.UsageErrorf("--remove: %q is not allowed, because %s: use 'leased budget apply', "+
 		"or the exact name of one of the limits %s", text, reason, strings.Join(names, ", "))
