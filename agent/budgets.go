@@ -45,5 +45,8 @@ func (a *Agent) parseBudgets(files []budgetfile.File) (configsync.Version, error
 	if err != nil {
 		return configsync.Version{}, err
 	}
+	for _, warning := range parsed.Warnings {
+		a.config.Logger.Warn("a setting of the budget files is ignored", "setting", warning)
+	}
 	return configsync.Version{Files: parsed}, nil
 }

@@ -90,6 +90,9 @@ func (s *Server) loadConfigFile() (*configFile, error) {
 	if loaded.budgets, err = loadBudgetFile(file.Budgets); invalid != nil || err != nil {
 		return nil, errors.Join(invalid, err)
 	}
+	for _, warning := range loaded.budgets.Warnings {
+		s.log.Warn("a setting of the budget file is ignored", "setting", warning)
+	}
 	return loaded, loaded.checkBudgets()
 }
 

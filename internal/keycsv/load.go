@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/internal/budgetfile"
 )
 
@@ -32,6 +34,23 @@ func ParseBudgetFiles(files ...budgetfile.File) (*budgetfile.Parsed, error) {
 			continue
 		}
 		p.Keys[b.Name], p.KeyFields[b.Name] = f.Keys, f.Fields
+		p.Warnings = append(p.Warnings, f.columnWarnings(path)...)
 	}
 	return p, errors.Join(errs...)
+}
+
+// columnWarnings reports the ignored columns, since one may name a limit that has been renamed.
+func (f File) columnWarnings(path string) []string {
+	if len(f.Ignored) == 0 {
+		return nil
+	}
+	var names []string
+	for _, name := range f.Ignored {
+		names = append(names, budget.Quote(name))
+	}
+	warnings := []string{path + ": ignored columns: " + strings.Join(names, ", ")}
+	for _, hint := range f.Warnings {
+		warnings = append(warnings, path+": "+hint)
+	}
+	return warnings
 }

@@ -98,10 +98,7 @@ func ReadFrom(source io.Reader, b budget.Budget, o Options) (File, error) {
 	if len(r.problems) > 0 {
 		return File{}, yamlfile.Join(r.problems)
 	}
-	f := File{Keys: r.keys, Ignored: r.header.ignored}
-	for _, hint := range r.ignoredLimits() {
-		f.Warnings = append(f.Warnings, "warning: "+hint)
-	}
+	f := File{Keys: r.keys, Ignored: r.header.ignored, Warnings: r.ignoredLimits()}
 	for _, c := range r.header.columns {
 		f.Fields |= c.field
 		if c.field == budget.KeyOverrides {

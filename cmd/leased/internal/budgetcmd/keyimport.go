@@ -120,7 +120,11 @@ func (im *keyImport) run(cmd *cobra.Command, target *cli.Target, name, path stri
 	var samples []string
 	err = target.CallBatch(cmd.Context(),
 		func(ctx context.Context, c *client.Client, resetTimeout func()) error {
-			warnings := slices.Concat(file.Warnings, keylookup.Lint(status.Budget, file.Keys),
+			var warnings []string
+			for _, text := range file.Warnings {
+				warnings = append(warnings, "warning: "+text)
+			}
+			warnings = slices.Concat(warnings, keylookup.Lint(status.Budget, file.Keys),
 				newLookup(cmd, c, resetTimeout).LintUsage(ctx, name, file.Keys))
 			if err := cli.PrintLines(cmd.ErrOrStderr(), warnings...); err != nil {
 				return err

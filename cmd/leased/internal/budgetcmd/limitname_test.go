@@ -350,8 +350,13 @@ func TestRetriedRemoveRemovesNothing(t *testing.T) {
 		}
 		mustApply(t, "budgets: [{name: d, limits: [{metric: x, amount: 9, per: 1m}, "+
 			"{metric: dollars, amount: 9, per: 1d}, {metric: microdollars, amount: 9, per: 1d}]}]")
-		expect(t, cli.ExitOK, "", "budget patch d --remove dollars/1d",
-			".*retry would also remove microdollars/1d.*")
+		// The first of these used to remove the custom metric, and the second the spend limit.
+		for _, name := range []string{"dollars", "dollars/1d"} {
+			expect(t, cli.ExitUsage, "", "budget patch d --remove "+name,
+				"retry would also remove microdollars/1d: use 'leased budget apply'")
+		}
+		expect(t, cli.ExitOK, "", "budget patch d --remove microdollars", "changed")
+		expect(t, cli.ExitOK, "", "budget patch d --remove dollars", "changed")
 	})
 }
 
@@ -395,6 +400,20 @@ func TestSetLimitBurstHasTheUnitOfTheName(t *testing.T) {
 		for _, args := range []string{"dollars $5 --burst 10", "microdollars 5 --burst $10",
 			"dollars --clear --burst $10"} {
 			expect(t, cli.ExitUsage, "", "budget set-limit d "+args, "--burst")
+		}
+	})
+}
+
+// A keys_file used to drop the column of a renamed limit without a message.
+func TestKeysFileReportsIgnoredColumns(t *testing.T) {
+	clitest.InCluster(t, func(t *testing.T, _ *testcluster.Cluster) {
+		keys := writeTemp(t, "key,blocked,calls/1h,dollars\nann,no,5,$1\n")
+		file := "budgets: [{name: api, keyed: true, keys_file: " + keys + ", limits: [" +
+			"{metric: requests, amount: 9, per: 1h}, {metric: microdollars, amount: 9, per: 1d}]}]"
+		for _, line := range []string{"budget validate -f -", "budget apply -f -",
+			"key import api " + keys} {
+			expect(t, cli.ExitOK, file, line, `ignored columns: "?calls/1h`)
+			expect(t, cli.ExitOK, file, line, `warning: .*"dollars" is ignored: to import it`)
 		}
 	})
 }
